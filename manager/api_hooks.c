@@ -152,25 +152,20 @@ static const char *remove_volume(void *arg, struct id request, struct id node, c
 static bool explain(void *arg, const struct explain_question *q, struct explanation *ret)
 {
     struct manager *m = arg;
-    if (m->leader != NULL)
-        scheduler_explain(leader_scheduler(m->leader), q, ret);
-    return m->leader != NULL;
+    return m->leader != NULL && scheduler_explain(leader_scheduler(m->leader), q, ret);
 }
 
 static bool rebalance(void *arg, const struct rebalance_question *q, struct rebalance_plan *ret)
 {
     struct manager *m = arg;
-    if (m->leader != NULL)
-        scheduler_rebalance(leader_scheduler(m->leader), q, ret);
-    return m->leader != NULL;
+    return m->leader != NULL && scheduler_rebalance(leader_scheduler(m->leader), q, ret);
 }
 
 static bool foresee(void *arg, const struct foreseen *v, size_t n, foreseen_cb each, void *each_arg)
 {
     struct manager *m = arg;
-    if (m->leader != NULL)
-        scheduler_foresee(leader_scheduler(m->leader), v, n, each, each_arg);
-    return m->leader != NULL;
+    return m->leader != NULL &&
+           scheduler_foresee(leader_scheduler(m->leader), v, n, each, each_arg);
 }
 
 /* ---------------------------------------------------------------- what is in the nodes' kernels */

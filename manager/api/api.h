@@ -100,8 +100,8 @@ struct api_ops {
     bool (*would_lose_quorum)(void *arg, const struct node *n);
     bool (*is_reachable)(void *arg, const struct node *n); /* a manager, as raft sees it */
 
-    /* The scheduler's answers, now; asked on the leader only. False: it has just stopped to lead.
-     * May be NULL (then that answers 501). */
+    /* The scheduler's answers, now; asked on the leader only. False: it has just stopped to lead,
+     * or its scheduler is still loading; ask again. May be NULL (then that answers 501). */
     bool (*explain)(void *arg, const struct explain_question *q, struct explanation *ret);
     bool (*rebalance)(void *arg, const struct rebalance_question *q, struct rebalance_plan *ret);
 

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "manager/scheduler/eligible.h"
 #include "manager/scheduler/pick.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/rollout.h"
@@ -35,15 +36,14 @@ static void gather(const struct homing *h, struct volume_group *g)
 static uint64_t other_slots_on(const struct homing *h, struct id node)
 {
     const struct store *s = h->set->store;
-    uint64_t n = 0, last = h->task->slot;
-    for (const struct task *t = store_service_tasks(s, h->svc); t != NULL;
-         t = store_next_of_service(s, t)) {
-        if (t->slot == h->task->slot || t->slot == last || !id_equal(t->node_id, node) ||
-            t->desired > TASK_STATE__COMPLETE || task_state_is_over(task_state(t)))
-            continue;
-        last = t->slot;
-        n++;
-    }
+    struct map slots;
+    map_init(&slots, 0);
+    for (const struct task *t = store_tasks_on(s, node); t != NULL; t = store_next_of_node(s, t))
+        if (id_equal(t->spec->service_id, h->svc->id) && t->slot != h->task->slot &&
+            t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t)))
+            (void)map_set(&slots, &t->slot, sizeof(t->slot), &slots);
+    uint64_t n = slots.len;
+    map_done(&slots, NULL);
     return n;
 }
 
@@ -150,10 +150,7 @@ static struct node_view *pick_among(struct homing *h, const struct node_list *no
     struct node_view *v = picker_next(p);
     picker_free(p);
     h->wish->volume_nodes = (struct volume_nodes){0};
-    if (v != NULL) {
-        v->dirty = true; /* no task of the store is there */
-        h->has_moved = true;
-    }
+    h->has_moved = h->has_moved || v != NULL;
     return v;
 }
 
@@ -161,9 +158,10 @@ static struct node_view *pick_among(struct homing *h, const struct node_list *no
 static struct node_view *pick_target(struct homing *h, const struct volume_group *g, unsigned bears)
 {
     CLEANUP(node_list_done) struct node_list all = {0}, holding = {0};
+    CLEANUP(freep) uint8_t *refused_by = eligible_nodes(h->set, h->wish);
     for (size_t i = 0; i < h->set->n; i++) {
         const struct node_view *v = h->set->views[i];
-        if (filter_first_refusal(v, h->wish) != FILTERS)
+        if (refused_by[v->index] != FILTERS)
             continue;
         CLEANUP(freep)
         char *refusal = target_refusal(h, g, store_node(h->set->store, v->id), bears);
@@ -279,9 +277,10 @@ static struct node_view *pick_settling(struct homing *h, unsigned bears)
     CLEANUP(freep) char *why = NULL;
     struct refusals refusals = {0};
     size_t fewest = SIZE_MAX;
+    CLEANUP(freep) uint8_t *refused_by = eligible_nodes(h->set, h->wish);
     for (size_t i = 0; i < h->set->n; i++) {
         const struct node_view *v = h->set->views[i];
-        enum filter_id by = filter_first_refusal(v, h->wish);
+        enum filter_id by = refused_by[v->index];
         if (by != FILTERS) {
             refusals_add(&refusals, by, v, h->wish);
             continue;
@@ -403,22 +402,31 @@ bool evacuate_follow(struct homing *h)
     return false;
 }
 
-bool evacuate_reserve(struct nodeset *set, const char *volume)
+/* The move that stands for its group; NULL: the copy has none. */
+static const VolumeMove *leading_move(const VolumeCopy *copy)
+{
+    const VolumeMove *move = copy->state == VOLUME_COPY__STATE__CURRENT ? copy->move : NULL;
+    return move != NULL && id_equal(field_id(move->id), field_id(move->group)) ? move : NULL;
+}
+
+bool evacuate_is_under_way(const VolumeRecord *r)
+{
+    for (size_t i = 0; r != NULL && i < r->n_copies; i++)
+        if (leading_move(r->copies[i]) != NULL)
+            return true;
+    return false;
+}
+
+void evacuate_reserve(struct nodeset *set, const char *volume)
 {
     const VolumeRecord *r = volume_record(set->store, volume);
-    bool has_move = false;
     for (size_t i = 0; r != NULL && i < r->n_copies; i++) {
-        const VolumeMove *move = r->copies[i]->move;
-        if (move == NULL || r->copies[i]->state != VOLUME_COPY__STATE__CURRENT ||
-            !id_equal(field_id(move->id), field_id(move->group)))
+        const VolumeMove *move = leading_move(r->copies[i]);
+        if (move == NULL)
             continue;
-        has_move = true;
         const struct service *svc = store_service_named(set->store, move->service);
         struct node_view *v = nodeset_find(set, field_id(move->target));
-        if (svc != NULL && v != NULL) {
+        if (svc != NULL && v != NULL)
             nodeset_place(v, svc->spec);
-            v->dirty = true;
-        }
     }
-    return has_move;
 }

@@ -19,8 +19,10 @@ bool evacuate_start(struct homing *h);
  * this slot is given up if it is not needed any more, and gets another target if it is stuck. */
 bool evacuate_follow(struct homing *h);
 
-/* Keeps room on their targets for the tasks that wait for moves of the volume, until the next
- * refresh of `set`. False: it has no such move. */
-bool evacuate_reserve(struct nodeset *set, const char *volume);
+/* Has the record, which may be NULL, a move that evacuate_reserve() keeps room for? */
+bool evacuate_is_under_way(const VolumeRecord *r);
+/* Keeps room on their targets for the tasks that wait for moves of the volume, during the present
+ * trial of `set`. */
+void evacuate_reserve(struct nodeset *set, const char *volume);
 
 #endif

@@ -6,9 +6,9 @@
 #include "common/mem.h"
 #include "manager/scheduler/filter.h"
 #include "manager/scheduler/homes.h"
-#include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/remedy.h"
+#include "manager/scheduler/views/nodeset.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/relocation.h"
 #include "proto/task_state.h"
@@ -113,8 +113,8 @@ static const char *parted_by(const struct asked *a)
 {
     const Placement *p = a->wish.spec->spec->placement;
     for (size_t i = 0; p != NULL && i < p->n_spread; i++) {
-        const char *here = node_label(a->here->o, p->spread[i]);
-        if (here != NULL && strcmp(here, node_label(a->next->o, p->spread[i])) != 0)
+        const char *here = node_label(a->here->node->o, p->spread[i]);
+        if (here != NULL && strcmp(here, node_label(a->next->node->o, p->spread[i])) != 0)
             return p->spread[i];
     }
     return NULL;
@@ -144,13 +144,14 @@ static void tell_choice(const struct asked *a, uint32_t takers, struct buf *out)
         buf_addf(
             out,
             ", because %s=%s has no more of the service's tasks than %s=%s, not counting this task",
-            parted, node_label(a->next->o, parted), parted, node_label(a->here->o, parted));
+            parted, node_label(a->next->node->o, parted), parted,
+            node_label(a->here->node->o, parted));
     else
         buf_addf(out,
                  ", which has %" PRIu32 " of the service's tasks and %" PRIu32
                  " in all, against %" PRIu32 " and %" PRIu32 " here, not counting this task",
                  other, a->next->wanted, own, a->here->wanted);
-    if (a->next->o->created_at_ns > a->q->task->created_at_ns)
+    if (a->next->node->o->created_at_ns > a->q->task->created_at_ns)
         buf_addf(out, "; %s joined after the task was created", next);
 }
 

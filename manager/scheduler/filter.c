@@ -52,17 +52,18 @@ void wish_done(struct wish *w)
 static bool is_ready(const struct node_view *v, const struct wish *w)
 {
     (void)w;
-    return v->o->state == NODE__STATE__READY && !v->o->left &&
-           v->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE;
+    return v->node->o->state == NODE__STATE__READY && !v->node->o->left &&
+           v->node->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE;
 }
 
 static void explain_ready(const struct node_view *v, const struct wish *w, struct buf *out)
 {
     (void)w;
     static const char *const availability[] = {"active", "paused", "drained"};
-    unsigned a = (unsigned)v->o->spec->availability;
-    if (v->o->state != NODE__STATE__READY)
-        buf_addf(out, "not ready%s%s", v->o->message[0] != '\0' ? ": " : "", v->o->message);
+    unsigned a = (unsigned)v->node->o->spec->availability;
+    if (v->node->o->state != NODE__STATE__READY)
+        buf_addf(out, "not ready%s%s", v->node->o->message[0] != '\0' ? ": " : "",
+                 v->node->o->message);
     else
         buf_adds(out, a < ARRAY_SIZE(availability) ? availability[a] : "not active");
 }
@@ -70,7 +71,7 @@ static void explain_ready(const struct node_view *v, const struct wish *w, struc
 static bool has_disk_space(const struct node_view *v, const struct wish *w)
 {
     (void)w;
-    return v->o->description == NULL || !v->o->description->disk_full;
+    return v->node->o->description == NULL || !v->node->o->description->disk_full;
 }
 
 static void explain_disk(const struct node_view *v, const struct wish *w, struct buf *out)
@@ -124,7 +125,7 @@ static void explain_resources(const struct node_view *v, const struct wish *w, s
 static const struct constraint *unmet(const struct node_view *v, const struct wish *w)
 {
     for (size_t i = 0; i < w->n_constraints; i++)
-        if (!constraint_matches(&w->constraints[i], v->o))
+        if (!constraint_matches(&w->constraints[i], v->node->o))
             return &w->constraints[i];
     return NULL;
 }
@@ -142,7 +143,7 @@ static void explain_constraints(const struct node_view *v, const struct wish *w,
         return;
     }
     buf_addf(out, "%s %s %s is not met", c->key, c->negated ? "!=" : "==", c->value);
-    const char *label = node_label(v->o, c->key);
+    const char *label = node_label(v->node->o, c->key);
     if (label != NULL)
         buf_addf(out, ", it is \"%s\"", label);
 }
@@ -150,13 +151,13 @@ static void explain_constraints(const struct node_view *v, const struct wish *w,
 static bool has_platform(const struct node_view *v, const struct wish *w)
 {
     const Placement *p = w->spec->spec->placement;
-    return p == NULL || platforms_match(p->platforms, p->n_platforms, v->o);
+    return p == NULL || platforms_match(p->platforms, p->n_platforms, v->node->o);
 }
 
 static void explain_platform(const struct node_view *v, const struct wish *w, struct buf *out)
 {
     (void)w;
-    const NodeDescription *d = v->o->description;
+    const NodeDescription *d = v->node->o->description;
     if (d != NULL && d->platform != NULL)
         buf_addf(out, "is %s/%s", d->platform->os, d->platform->architecture);
     else
@@ -165,7 +166,7 @@ static void explain_platform(const struct node_view *v, const struct wish *w, st
 
 static bool can_encrypt(const struct node_view *v, const struct wish *w)
 {
-    const NodeDescription *d = v->o->description;
+    const NodeDescription *d = v->node->o->description;
     return !w->needs_esp || (d != NULL && d->esp_life != 0);
 }
 
@@ -177,7 +178,7 @@ static void explain_encryption(const struct node_view *v, const struct wish *w, 
 
 static bool can_mount(const struct node_view *v, const struct wish *w)
 {
-    const NodeDescription *d = v->o->description;
+    const NodeDescription *d = v->node->o->description;
     return w->foreign_mount == NULL && (w->image_mount == NULL || (d != NULL && d->mounts_images));
 }
 
@@ -194,7 +195,7 @@ static void explain_mounts(const struct node_view *v, const struct wish *w, stru
 static bool has_log_driver(const struct node_view *v, const struct wish *w)
 {
     const LogDriver *d = w->spec->spec->log_driver;
-    return d == NULL || log_driver_is_on_node(d->name, v->o->description);
+    return d == NULL || log_driver_is_on_node(d->name, v->node->o->description);
 }
 
 static void explain_log_driver(const struct node_view *v, const struct wish *w, struct buf *out)
@@ -208,7 +209,7 @@ static const Mount *mount_without_plugin(const struct node_view *v, const struct
 {
     const ContainerSpec *c = w->spec->spec->container;
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
-        if (!mount_has_driver_on(c->mounts[i], v->o->description))
+        if (!mount_has_driver_on(c->mounts[i], v->node->o->description))
             return c->mounts[i];
     return NULL;
 }
@@ -217,7 +218,7 @@ static const NodeLocalNetwork *network_without_driver(const struct node_view *v,
                                                       const struct wish *w)
 {
     const TaskSpec *t = w->spec->spec;
-    if (v->o->description != NULL && v->o->description->node_local_networks)
+    if (v->node->o->description != NULL && v->node->o->description->node_local_networks)
         return NULL;
     for (size_t i = 0; i < t->n_networks; i++)
         if (t->networks[i]->node_local != NULL)
@@ -358,6 +359,54 @@ enum filter_id filter_first_refusal(const struct node_view *v, const struct wish
         if (!filters[i].accepts(v, w))
             return (enum filter_id)i;
     return FILTERS;
+}
+
+enum filter_id filter_fixed_refusal(const struct node_view *v, const struct wish *w)
+{
+    static const enum filter_id fixed[] = {FILTER_READY,      FILTER_DISK,   FILTER_PLATFORM,
+                                           FILTER_ENCRYPTION, FILTER_MOUNTS, FILTER_PLUGINS,
+                                           FILTER_LOG_DRIVER};
+    _Static_assert(ARRAY_SIZE(fixed) + 5 == FILTERS,
+                   "a new filter is listed here or in eligible.c");
+    for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)
+        if (!filters[fixed[i]].accepts(v, w))
+            return fixed[i];
+    return FILTERS;
+}
+
+static void add_demand(struct buf *out, const char *kind, const char *text)
+{
+    buf_addf(out, " %s %zu:%s", kind, strlen(text), text);
+}
+
+char *filter_fixed_demands(const struct wish *w)
+{
+    const TaskSpec *t = w->spec->spec;
+    struct buf out = {0};
+    bool has_node_local = false;
+    for (size_t i = 0; i < t->n_networks; i++)
+        has_node_local = has_node_local || t->networks[i]->node_local != NULL;
+    buf_addf(&out, "%d%d%d%d", w->needs_esp, w->foreign_mount != NULL, w->image_mount != NULL,
+             has_node_local);
+    for (size_t i = 0; t->placement != NULL && i < t->placement->n_platforms; i++) {
+        add_demand(&out, "os", t->placement->platforms[i]->os);
+        add_demand(&out, "arch", t->placement->platforms[i]->architecture);
+    }
+    for (size_t i = 0; t->container != NULL && i < t->container->n_mounts; i++)
+        if (t->container->mounts[i]->driver != NULL)
+            add_demand(&out, "volume", t->container->mounts[i]->driver);
+    if (t->log_driver != NULL)
+        add_demand(&out, "log", t->log_driver->name);
+    return buf_steal_str(&out);
+}
+
+enum filter_id filter_load_refusal(const struct node_view *v, const struct wish *w)
+{
+    if (!has_resources(v, w))
+        return FILTER_RESOURCES;
+    if (!has_ports(v, w))
+        return FILTER_HOST_PORTS;
+    return has_room_for_replica(v, w) ? FILTERS : FILTER_MAX_REPLICAS;
 }
 
 bool filter_refuses(enum filter_id f, const struct node_view *v, const struct wish *w)

@@ -9,7 +9,7 @@
 
 #include "common/buf.h"
 #include "manager/scheduler/node_list.h"
-#include "manager/scheduler/nodeset.h"
+#include "manager/scheduler/views/nodeset.h"
 #include "manager/store/rules/constraint.h"
 
 /* Where the local volumes of the task at hand allow it to go (homes.h). {0}: anywhere. */
@@ -56,6 +56,13 @@ enum filter_id {
 
 /* The first filter that refuses the node, FILTERS if none does. */
 enum filter_id filter_first_refusal(const struct node_view *v, const struct wish *w);
+
+/* The same among the filters that read only the Node, except for the constraints. */
+enum filter_id filter_fixed_refusal(const struct node_view *v, const struct wish *w);
+/* All that those filters read of the wish, as a key for their verdicts. The caller's to free. */
+char *filter_fixed_demands(const struct wish *w);
+/* The first refusal among the filters that a task placed on the node can turn against the next. */
+enum filter_id filter_load_refusal(const struct node_view *v, const struct wish *w);
 
 /* One filter by itself; and its figures, of a node that it refuses. */
 bool filter_refuses(enum filter_id f, const struct node_view *v, const struct wish *w);

@@ -34,7 +34,7 @@ static uint64_t place_everywhere(struct nodeset *set, const struct wish *wish, s
         refusals_add(r, by, v, wish);
         bool is_meant = by != FILTER_READY && by != FILTER_DISK && by != FILTER_PLATFORM;
         for (size_t k = 0; k < wish->n_constraints; k++)
-            is_meant = is_meant && constraint_matches(&wish->constraints[k], v->o);
+            is_meant = is_meant && constraint_matches(&wish->constraints[k], v->node->o);
         unplaced += is_meant;
     }
     return placed == 0 && unplaced == 0 ? 1 : unplaced;
@@ -117,13 +117,13 @@ static void place(struct nodeset *set, ServiceSpec *spec, size_t i, foreseen_cb 
                             ? place_everywhere(set, &wish, &r)
                             : place_slots(set, &wish, &svc, tasks_at_once(spec), &r);
     wish_done(&wish);
+    store_add_visits(set->store, set->n / (spec_is_global(spec) ? 1 : 8));
     for (size_t k = 0; k < set->n; k++) {
         struct node_view *v = set->views[k];
         uint32_t tasks = node_view_wanted(v, version.service_id, 0);
         if (tasks == 0)
             continue;
         each(arg, i, v->id, tasks, NULL);
-        v->dirty = true;
         if (spec->mode == SERVICE_SPEC__MODE__REPLICATED_JOB)
             unplaced = 0; /* the others come after these */
         while (spec_is_job(spec) && tasks-- > 0)
@@ -136,7 +136,11 @@ static void place(struct nodeset *set, ServiceSpec *spec, size_t i, foreseen_cb 
 
 void foresee(struct nodeset *set, const struct foreseen *v, size_t n, foreseen_cb each, void *arg)
 {
-    uint64_t tasks = 0;
+    uint64_t tasks = 0, old_tasks = 0, visits_before = store_visits(set->store);
+    for (size_t i = 0; i < n; i++)
+        old_tasks += v[i].old != NULL ? service_task_count(v[i].old) : 0;
+    if (old_tasks > FORESEE_TASKS_MAX)
+        return;
     for (size_t i = 0; i < n; i++)
         if (v[i].old != NULL)
             think_away(set, v[i].old);
@@ -144,7 +148,8 @@ void foresee(struct nodeset *set, const struct foreseen *v, size_t n, foreseen_c
         if (v[i].spec == NULL)
             continue;
         tasks += spec_is_global(v[i].spec) ? set->n : tasks_at_once(v[i].spec);
-        if (tasks <= FORESEE_TASKS_MAX)
+        if (tasks <= FORESEE_TASKS_MAX &&
+            store_visits(set->store) - visits_before <= FORESEE_VISITS_MAX)
             place(set, v[i].spec, i, each, arg);
     }
 }

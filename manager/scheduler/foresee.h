@@ -9,12 +9,14 @@
 
 #include "manager/store/rules/foreseen.h"
 
-/* Of more tasks in one question nothing is said. */
-#define FORESEE_TASKS_MAX 100000u
+/* Of more tasks in one question, present or future, nothing is said; nor of the services that are
+ * left after this much work (store_visits()). */
+#define FORESEE_TASKS_MAX  100000u
+#define FORESEE_VISITS_MAX 200000u
 
 struct nodeset;
 
-/* `set` must be fresh; nothing in it is changed for good. */
+/* Changes `set`, which must be fresh, on trial. */
 void foresee(struct nodeset *set, const struct foreseen *v, size_t n, foreseen_cb each, void *arg);
 
 #endif

@@ -93,6 +93,32 @@ static bool has_files(const struct homing *h, size_t use, struct id node)
     return v != NULL && v->bytes != 0; /* or is not measured yet */
 }
 
+static int compare_ids(const void *a, const void *b)
+{
+    return id_compare(*(const struct id *)a, *(const struct id *)b);
+}
+
+/* The nodes that the volume's record or their own reports name, each once, by id. */
+static struct node_list possible_holders(const struct homing *h, size_t use)
+{
+    const VolumeRecord *r = record_of(h, use);
+    size_t n_reported, n_copies = r != NULL ? r->n_copies : 0;
+    const struct id *reported =
+        volume_reports_holders(h->reports, h->uses.v[use].name, &n_reported);
+    struct node_list l = {.v = xcalloc(n_reported + n_copies + 1, sizeof(*l.v))};
+    for (size_t i = 0; i < n_reported; i++)
+        l.v[l.n++] = reported[i];
+    for (size_t i = 0; i < n_copies; i++) {
+        struct id node = field_id(r->copies[i]->node_id);
+        if (bsearch(&node, l.v, n_reported, sizeof(*l.v), compare_ids) == NULL)
+            l.v[l.n++] = node;
+    }
+    if (l.n > n_reported)
+        qsort(l.v, l.n, sizeof(*l.v), compare_ids);
+    store_add_visits(h->set->store, l.n);
+    return l;
+}
+
 /* The nodes that meet the task's constraints and have the volume. Replicas that share the name
  * still spread. Copies that a service uses come first, then those that one used last, then those
  * with files, then empty ones. */
@@ -101,10 +127,12 @@ static struct node_list holders_of(const struct homing *h, size_t use)
     const struct store *s = h->set->store;
     const struct volume_use *u = &h->uses.v[use];
     struct node_list used = {0}, unused = {0};
-    for (size_t i = 0; i < h->set->n; i++) {
-        const struct node_view *v = h->set->views[i];
-        if ((u->is_shared && node_view_wanted(v, h->svc->id, 0) > 0) || v->o->left ||
-            !has_data(h, use, v->id) || (u->is_shared && has_other_slot(h, use, v->id)) ||
+    CLEANUP(node_list_done) struct node_list possible = possible_holders(h, use);
+    for (size_t i = 0; i < possible.n; i++) {
+        const struct node_view *v = nodeset_find(h->set, possible.v[i]);
+        if (v == NULL || (u->is_shared && node_view_wanted(v, h->svc->id, 0) > 0) ||
+            v->node->o->left || !has_data(h, use, v->id) ||
+            (u->is_shared && has_other_slot(h, use, v->id)) ||
             !volume_node_suits(store_node(s, v->id), h->task->spec->spec))
             continue;
         node_list_add(volume_is_used_on(s, u->name, record_of(h, use), v->id) ? &used : &unused,
@@ -369,9 +397,10 @@ static bool has_replacement(const struct homing *h, size_t use)
                                   volume_record(h->set->store, h->uses.v[use].name),
                                   h->uses.v[use].name, h->homes[use]))
         return false;
-    for (size_t i = 0; i < h->set->n; i++)
-        if (volume_reports_find(h->reports, h->set->views[i]->id, h->uses.v[use].name,
-                                NODE_VOLUME__STATE__CURRENT) != NULL)
+    size_t n;
+    const struct id *holders = volume_reports_holders(h->reports, h->uses.v[use].name, &n);
+    for (size_t i = 0; i < n; i++)
+        if (nodeset_find(h->set, holders[i]) != NULL)
             return true;
     return false;
 }
@@ -446,7 +475,7 @@ static struct node_view *decide(struct homing *h)
     if (v == NULL || !waits_for_task(h, v->id))
         return v;
     nodeset_unplace(v, h->wish->spec);
-    v->dirty = h->has_moved = true;
+    h->has_moved = true;
     return NULL;
 }
 

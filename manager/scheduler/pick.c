@@ -1,153 +1,215 @@
-/* pick.c - see pick.h. */
+/* pick.c - see pick.h.
+ *
+ * A heap holds 64-bit keys that compare in the picker's order, so sifting follows no pointers:
+ *
+ *     a node     fails:1 | tasks of the service:21 | tasks in all:21 | position in the set:21
+ *     a branch   fails:1 | tasks of the service:42                   | number among siblings:21 */
 #include "manager/scheduler/pick.h"
 
 #include <assert.h>
 
 #include "common/mem.h"
+#include "manager/scheduler/eligible.h"
+#include "manager/store/store.h"
 
-/* A node (a leaf), or those that have the value of a label in common. */
+#define FIELD_BITS 21
+#define FIELD_MAX  ((UINT64_C(1) << FIELD_BITS) - 1)
+#define KEY_FAILS  (UINT64_C(1) << 63)
+
+/* The nodes that have the values of the first few spread preferences in common. */
 struct branch {
-    struct node_view *view; /* NULL: an inner one */
-    bool fails;
-    uint64_t of_service;  /* tasks, of all its leaves */
-    size_t order;         /* decides between equals: position among all nodes */
-    struct branch **heap; /* the least first */
-    size_t n, cap;
+    uint64_t *heap; /* the least first: of its children, or if it has none, of its nodes */
+    size_t n;
+    struct branch *children;
+    size_t n_children;
+};
+
+/* One spread preference, while the tree is built. */
+struct level {
+    const struct column *column;
+    uint32_t *child_of; /* by value: 1 + its child in the branch at hand; else 0 */
 };
 
 struct picker {
+    struct nodeset *set;
     const struct wish *wish;
     struct refusals refusals;
-    struct branch *root;
-    struct branch *leaves; /* one array: most groups are small, and look at many nodes */
-    size_t n_leaves;
+    struct branch root;
+    uint64_t *nodes; /* the heaps of nodes are parts of it */
 };
 
-static bool is_before(const struct branch *a, const struct branch *b)
+static uint64_t saturated(uint64_t count)
 {
-    if (a->fails != b->fails)
-        return b->fails;
-    if (a->of_service != b->of_service)
-        return a->of_service < b->of_service;
-    if (a->view != NULL && a->view->wanted != b->view->wanted)
-        return a->view->wanted < b->view->wanted;
-    return a->order < b->order;
+    return count < FIELD_MAX ? count : FIELD_MAX;
 }
 
-static void sift_down(struct branch *b, size_t at)
+static uint64_t node_key(uint64_t of_service, const struct node_view *v, uint64_t position)
 {
-    for (;;) {
-        size_t least = at;
-        for (size_t child = 2 * at + 1; child <= 2 * at + 2 && child < b->n; child++)
-            if (is_before(b->heap[child], b->heap[least]))
-                least = child;
-        if (least == at)
-            return;
-        struct branch *swap = b->heap[at];
-        b->heap[at] = b->heap[least];
-        b->heap[least] = swap;
-        at = least;
+    return saturated(of_service) << (2 * FIELD_BITS) | saturated(v->wanted) << FIELD_BITS |
+           position;
+}
+
+static uint64_t of_service_in(uint64_t key)
+{
+    return key >> (2 * FIELD_BITS) & FIELD_MAX;
+}
+
+static void sift_down(uint64_t *heap, size_t n, size_t at)
+{
+    uint64_t key = heap[at];
+    for (size_t child = 2 * at + 1; child < n; child = 2 * at + 1) {
+        size_t right = child + 1 < n ? child + 1 : child;
+        child += heap[right] < heap[child];
+        if (key <= heap[child])
+            break;
+        heap[at] = heap[child];
+        at = child;
     }
+    heap[at] = key;
 }
 
-static void branch_link(struct branch *to, struct branch *b)
+static void make_heap(uint64_t *heap, size_t n)
 {
-    if (to->n == to->cap) {
-        to->cap = to->cap == 0 ? 8 : 2 * to->cap;
-        to->heap = xreallocarray(to->heap, to->cap, sizeof(struct branch *));
-    }
-    to->heap[to->n++] = b;
+    for (size_t i = n / 2; i-- > 0;)
+        sift_down(heap, n, i);
 }
 
-/* The inner ones; leaves lie in their array. */
-static void branch_free(struct branch *b)
+/* Groups the nodes in `b` by value, in their order, and makes a child of each group. */
+static void split(const struct picker *p, struct branch *b, const struct level *level)
 {
-    if (b->view != NULL)
-        return;
-    for (size_t i = 0; i < b->n; i++)
-        branch_free(b->heap[i]);
-    free(b->heap);
-    free(b);
-}
-
-/* Makes heaps of it and all below it, and sums up. An inner branch fails if all its leaves do. */
-static void branch_settle(struct branch *b)
-{
-    if (b->view != NULL)
-        return;
-    b->fails = true;
+    CLEANUP(freep) uint64_t *nodes = xmemdup(b->heap, b->n * sizeof(*nodes));
+    CLEANUP(freep) uint32_t *values = xreallocarray(NULL, b->n, sizeof(*values));
+    size_t children_max = b->n < level->column->n_texts ? b->n : level->column->n_texts;
+    b->children = xcalloc(children_max, sizeof(*b->children));
     for (size_t i = 0; i < b->n; i++) {
-        branch_settle(b->heap[i]);
-        b->of_service += b->heap[i]->of_service;
-        b->fails = b->fails && b->heap[i]->fails;
+        values[i] = level->column->of[p->set->views[nodes[i] & FIELD_MAX]->index];
+        if (level->child_of[values[i]] == 0)
+            level->child_of[values[i]] = (uint32_t)++b->n_children;
+        b->children[level->child_of[values[i]] - 1].n++;
     }
-    for (size_t i = b->n / 2; i-- > 0;)
-        sift_down(b, i);
+    uint64_t *part = b->heap;
+    for (struct branch *child = b->children; child < b->children + b->n_children; child++) {
+        child->heap = part;
+        part += child->n;
+        child->n = 0;
+    }
+    for (size_t i = 0; i < b->n; i++) {
+        struct branch *child = &b->children[level->child_of[values[i]] - 1];
+        child->heap[child->n++] = nodes[i];
+    }
+    for (size_t i = 0; i < b->n; i++)
+        level->child_of[values[i]] = 0;
+    store_add_visits(p->set->store, b->n_children + b->n / NODESET_VIEWS_PER_VISIT);
 }
 
-/* The branch of `b` for nodes with this value. While the tree is built its branches are few: as
- * many as the label has values. */
-static struct branch *branch_of_value(struct branch *b, struct map *index, const char *value,
-                                      size_t order)
+/* `b` has its nodes in the set's order. Returns its key, without the number. A branch fails if all
+ * its nodes do. */
+static uint64_t build(const struct picker *p, struct branch *b, const struct level *levels,
+                      size_t n_levels)
 {
-    /* A key of branch and value finds it at once, however many values there are. */
-    size_t n = strlen(value);
-    CLEANUP(freep) char *key = xmalloc(sizeof(struct branch *) + n);
-    memcpy(key, &b, sizeof(struct branch *));
-    memcpy(key + sizeof(struct branch *), value, n);
-    struct branch *found = map_get(index, key, sizeof(struct branch *) + n);
-    if (found == NULL) {
-        found = xcalloc(1, sizeof(*found));
-        found->order = order;
-        branch_link(b, found);
-        (void)map_set(index, key, sizeof(struct branch *) + n, found);
+    uint64_t fails = KEY_FAILS, of_service = 0;
+    for (size_t i = 0; i < b->n; i++) {
+        fails &= b->heap[i];
+        of_service += of_service_in(b->heap[i]);
     }
-    return found;
+    if (n_levels > 0) {
+        split(p, b, levels);
+        b->n = b->n_children;
+        b->heap = xreallocarray(NULL, b->n, sizeof(*b->heap));
+        for (size_t i = 0; i < b->n; i++)
+            b->heap[i] = build(p, &b->children[i], levels + 1, n_levels - 1) | i;
+    }
+    make_heap(b->heap, b->n);
+    return fails | of_service << FIELD_BITS;
 }
 
-static void add_leaf(struct picker *p, struct map *index, struct node_view *v, size_t order)
+static void build_tree(struct picker *p)
+{
+    const Placement *placement = p->wish->spec->spec->placement;
+    size_t n_spread = placement != NULL ? placement->n_spread : 0, n_levels = 0;
+    CLEANUP(freep) struct level *levels = xcalloc(n_spread + 1, sizeof(*levels));
+    for (size_t i = 0; i < n_spread; i++) {
+        if (!constraint_key_is_label(placement->spread[i]))
+            continue;
+        const struct column *column = columns_attribute(p->set, placement->spread[i]);
+        levels[n_levels++] = (struct level){column, xcalloc(column->n_texts, sizeof(uint32_t))};
+    }
+    (void)build(p, &p->root, levels, n_levels);
+    while (n_levels > 0)
+        free(levels[--n_levels].child_of);
+}
+
+static void add_counters(uint32_t *by_index, const struct counters *c, int times)
+{
+    for (uint32_t i = 0; i < c->cap; i++) /* a free slot adds 0, to a key that was valid */
+        by_index[c->slots[i].key] += (uint32_t)times * c->slots[i].count;
+}
+
+/* node_view_wanted() of every node, and in `fails` node_view_fails(); both by index. */
+static void read_counts(const struct picker *p, uint32_t *of_service, bool *fails)
 {
     const struct spec_version *spec = p->wish->spec;
-    const Placement *placement = spec->spec->placement;
-    struct branch *b = p->root;
-    for (size_t i = 0; placement != NULL && i < placement->n_spread; i++) {
-        const char *value = node_label(v->o, placement->spread[i]);
-        b = branch_of_value(b, index, value != NULL ? value : "", order);
+    for (const struct spec_counts *c = counts_of_service(&p->set->counts, spec->service_id);
+         c != NULL; c = c->next) {
+        add_counters(of_service, &c->of[COUNT_WANTED], 1);
+        add_counters(of_service, &c->of[COUNT_PAIRED], -1);
+        const struct counters *failed = &c->of[COUNT_FAILED];
+        for (uint32_t i = 0; c->version == spec->version && i < failed->cap; i++) {
+            if (failed->slots[i].count < NODE_FAILURES_MAX)
+                continue;
+            const struct node_view *v = p->set->by_index[failed->slots[i].key];
+            fails[v->index] = node_view_fails(v, spec);
+            store_add_visits(p->set->store, 1);
+        }
     }
-    struct branch *leaf = &p->leaves[p->n_leaves++];
-    *leaf = (struct branch){.view = v,
-                            .order = order,
-                            .of_service = node_view_wanted(v, spec->service_id, 0),
-                            .fails = node_view_fails(v, spec)};
-    branch_link(b, leaf);
 }
 
 struct picker *picker_new(struct nodeset *set, const struct wish *wish)
 {
+    assert(set->n <= FIELD_MAX);
     struct picker *p = xcalloc(1, sizeof(*p));
+    p->set = set;
     p->wish = wish;
-    p->root = xcalloc(1, sizeof(*p->root));
-    p->leaves = xreallocarray(NULL, set->n + 1, sizeof(*p->leaves));
-    struct map index;
-    map_init(&index, 0);
-    for (size_t i = 0; i < set->n; i++) {
-        enum filter_id refused_by = filter_first_refusal(set->views[i], wish);
-        if (refused_by == FILTERS)
-            add_leaf(p, &index, set->views[i], i);
-        else
-            refusals_add(&p->refusals, refused_by, set->views[i], wish);
+    p->nodes = xreallocarray(NULL, set->n + 1, sizeof(*p->nodes));
+    CLEANUP(freep) uint8_t *refused_by = eligible_nodes(set, wish);
+    CLEANUP(freep) uint32_t *of_service = xcalloc(set->n_indexes + 1, sizeof(*of_service));
+    CLEANUP(freep) bool *fails = xcalloc(set->n_indexes + 1, sizeof(*fails));
+    read_counts(p, of_service, fails);
+    size_t n = 0;
+    uint32_t refused[FILTERS + 1] = {0};
+    for (size_t i = 0; i < set->n; i++) { /* with no branch that a constraint would mispredict */
+        const struct node_view *v = set->views[i];
+        uint8_t by = refused_by[v->index];
+        p->nodes[n] = node_key(of_service[v->index], v, i) | (fails[v->index] ? KEY_FAILS : 0);
+        n += by == FILTERS;
+        if (by == FILTER_HOST_PORTS)
+            refusals_add(&p->refusals, by, v, wish); /* for the name of the port's user */
+        refused[by]++;
     }
-    map_done(&index, NULL);
-    branch_settle(p->root);
+    memcpy(p->refusals.by, refused, sizeof(p->refusals.by));
+    store_add_visits(set->store, 4 + 2 * set->n / NODESET_VIEWS_PER_VISIT);
+    p->root = (struct branch){.heap = p->nodes, .n = n};
+    if (n > 0)
+        build_tree(p);
     return p;
+}
+
+static void branch_done(struct branch *b)
+{
+    if (b->children == NULL)
+        return;
+    for (size_t i = 0; i < b->n_children; i++)
+        branch_done(&b->children[i]);
+    free(b->children);
+    free(b->heap);
 }
 
 void picker_free(struct picker *p)
 {
     if (p == NULL)
         return;
-    branch_free(p->root);
-    free(p->leaves);
+    branch_done(&p->root);
+    free(p->nodes);
     free(p);
 }
 
@@ -155,30 +217,32 @@ void picker_free(struct picker *p)
  * goes. Depth: one level for each spread preference. */
 static struct node_view *take(struct picker *p, struct branch *b)
 {
-    b->of_service++;
-    if (b->view != NULL) {
-        nodeset_place(b->view, p->wish->spec);
-        return b->view;
-    }
     assert(b->n > 0);
-    struct branch *least = b->heap[0];
-    struct node_view *v = take(p, least);
-    enum filter_id refused_by =
-        least->view != NULL ? filter_first_refusal(least->view, p->wish) : FILTERS;
-    if (refused_by != FILTERS)
-        refusals_add(&p->refusals, refused_by, least->view, p->wish);
-    if (refused_by != FILTERS || (least->view == NULL && least->n == 0)) {
-        b->heap[0] = b->heap[--b->n];
-        branch_free(least);
+    uint64_t key = b->heap[0], which = key & FIELD_MAX;
+    struct node_view *v;
+    bool stays;
+    if (b->children != NULL) {
+        v = take(p, &b->children[which]);
+        stays = b->children[which].n > 0;
+        key += UINT64_C(1) << FIELD_BITS;
+    } else {
+        v = p->set->views[which];
+        nodeset_place(v, p->wish->spec);
+        enum filter_id refused_by = filter_load_refusal(v, p->wish);
+        stays = refused_by == FILTERS;
+        if (!stays)
+            refusals_add(&p->refusals, refused_by, v, p->wish);
+        key = (key & KEY_FAILS) | node_key(of_service_in(key) + 1, v, which);
     }
-    if (b->n > 0)
-        sift_down(b, 0);
+    b->heap[0] = stays ? key : b->heap[--b->n];
+    sift_down(b->heap, b->n, 0);
     return v;
 }
 
 struct node_view *picker_next(struct picker *p)
 {
-    return p->root->n > 0 ? take(p, p->root) : NULL;
+    store_add_visits(p->set->store, 1);
+    return p->root.n > 0 ? take(p, &p->root) : NULL;
 }
 
 const struct refusals *picker_refusals(const struct picker *p)

@@ -12,7 +12,7 @@
 #define MANAGER_SCHEDULER_PICK_H
 
 #include "manager/scheduler/filter.h"
-#include "manager/scheduler/nodeset.h"
+#include "manager/scheduler/views/nodeset.h"
 
 struct picker;
 

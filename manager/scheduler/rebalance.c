@@ -5,7 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/scheduler/filter.h"
-#include "manager/scheduler/nodeset.h"
+#include "manager/scheduler/views/nodeset.h"
 #include "proto/task_state.h"
 
 #define SPREADS_MAX 8 /* preferences of one service */
@@ -40,13 +40,12 @@ struct spread {
     struct movable *tasks;
     uint32_t n_places, n_branches;
     size_t levels; /* preferences */
-    bool is_moving;
+    bool is_moving, is_held;
 };
 
 struct planning {
     struct nodeset *set;
     struct rebalance_plan *plan;
-    struct map planned; /* ids of tasks that move already */
     uint64_t steps;
 };
 
@@ -55,10 +54,18 @@ static bool takes(const struct spread *s, const struct node_view *v)
     return filter_first_refusal(v, &s->wish) == FILTERS && !node_view_fails(v, s->wish.spec);
 }
 
+/* Other services' moves have changed the views since it was last asked. */
+static void ask_places(struct spread *s)
+{
+    for (struct place *p = s->places; p < s->places + s->n_places; p++)
+        p->takes = takes(s, p->view);
+}
+
 static void grow_branches(struct spread *s, struct place *p, struct map *index)
 {
     for (size_t level = 0; level < s->levels; level++) {
-        const char *value = node_label(p->view->o, s->wish.spec->spec->placement->spread[level]);
+        const char *value =
+            node_label(p->view->node->o, s->wish.spec->spec->placement->spread[level]);
         CLEANUP(freep)
         char *key = xasprintf("%" PRIu32 " %s", p->branch[level], value != NULL ? value : "");
         struct branch *b = map_gets(index, key);
@@ -91,8 +98,7 @@ static void gather_tasks(const struct planning *pl, struct spread *s, const stru
             continue;
         }
         struct place *p = bsearch(&t->node_id, s->places, s->n_places, sizeof(*p), compare_place);
-        if (p == NULL || filter_refuses(FILTER_READY, p->view, &s->wish) ||
-            map_get(&pl->planned, t->id.b, ID_BYTES) != NULL)
+        if (p == NULL || filter_refuses(FILTER_READY, p->view, &s->wish))
             continue;
         s->tasks[n] = (struct movable){.task = t, .next = p->movable};
         p->movable = n++;
@@ -115,10 +121,8 @@ static void spread_init(struct spread *s, const struct planning *pl, const struc
     map_init(&index, 0);
     for (uint32_t i = 0; i < s->n_places; i++) {
         struct node_view *v = pl->set->views[i];
-        s->places[i] = (struct place){.view = v,
-                                      .of_service = node_view_wanted(v, svc->id, 0),
-                                      .movable = NONE,
-                                      .takes = takes(s, v)};
+        s->places[i] = (struct place){
+            .view = v, .of_service = node_view_wanted(v, svc->id, 0), .movable = NONE};
         grow_branches(s, &s->places[i], &index);
     }
     map_done(&index, NULL);
@@ -204,8 +208,8 @@ static char *reason_of(const struct spread *s, const struct gain *g)
                          g->by == s->levels ? "tasks of the service" : "tasks in all", to, less);
     const char *key = s->wish.spec->spec->placement->spread[g->by];
     return xasprintf("%s=%s has %" PRIu32 " tasks of the service, %s=%s has %" PRIu32, key,
-                     node_label(g->from->view->o, key), more, key, node_label(g->to->view->o, key),
-                     less);
+                     node_label(g->from->view->node->o, key), more, key,
+                     node_label(g->to->view->node->o, key), less);
 }
 
 static void plan_move(struct planning *pl, struct spread *s, const struct gain *g)
@@ -221,7 +225,6 @@ static void plan_move(struct planning *pl, struct spread *s, const struct gain *
                               .from_tasks = from->view->wanted,
                               .to_tasks = to->view->wanted,
                               .reason = reason_of(s, g)};
-    (void)map_set(&pl->planned, m->task->id.b, ID_BYTES, pl);
     from->movable = m->next;
     from->of_service--;
     to->of_service++;
@@ -231,44 +234,50 @@ static void plan_move(struct planning *pl, struct spread *s, const struct gain *
     }
     nodeset_unplace(from->view, s->wish.spec);
     nodeset_place(to->view, s->wish.spec);
-    nodeset_mark(pl->set, to->view->id);
     from->takes = takes(s, from->view);
     to->takes = takes(s, to->view);
 }
 
-static void plan_service(struct planning *pl, const struct service *svc, size_t round)
+static void plan_service(struct planning *pl, struct spread *s, size_t round)
 {
-    struct spread s;
     struct gain g;
-    spread_init(&s, pl, svc);
-    while (find_move(&s, round == 0 ? s.levels : s.levels + 1, &g)) {
+    ask_places(s);
+    while (find_move(s, round == 0 ? s->levels : s->levels + 1, &g)) {
         pl->plan->is_cut =
             pl->plan->n_moves == REBALANCE_MOVES_MAX || pl->steps > REBALANCE_STEPS_MAX;
         if (pl->plan->is_cut)
             break;
-        pl->steps += s.n_places * (s.levels + 1) * (s.levels + 1);
-        plan_move(pl, &s, &g);
+        pl->steps += s->n_places * (s->levels + 1) * (s->levels + 1);
+        plan_move(pl, s, &g);
     }
-    spread_done(&s);
 }
 
-/* True: none of its tasks moves. Why is said if one would, or somebody has named it. */
-static bool hold(struct planning *pl, const struct service *svc, bool is_named)
+/* Makes `s`, held if none of the service's tasks moves. Why is said if one would, or somebody has
+ * named it. */
+static void consider(struct planning *pl, struct spread *s, const struct service *svc,
+                     bool is_named)
 {
-    struct spread s;
     struct gain g;
-    spread_init(&s, pl, svc);
-    char *why = relocation_hindrance(svc);
-    if (why == NULL && s.is_moving)
+    if (service_task_count(svc) > REBALANCE_TASKS_MAX) {
+        *s = (struct spread){.is_held = true};
+        pl->plan->held[pl->plan->n_held++] = (struct held_service){
+            svc->id, xasprintf("it has more than %u tasks, ended ones included; spread it with "
+                               "`swarm service update --force`",
+                               REBALANCE_TASKS_MAX)};
+        return;
+    }
+    spread_init(s, pl, svc);
+    CLEANUP(freep) char *why = relocation_hindrance(svc);
+    if (why == NULL && s->is_moving)
         why = xstrdup("one of its tasks is being moved; try again when that has finished");
     if (why == NULL && preferences_of(svc) > SPREADS_MAX)
         why = xasprintf("it has more than %d spread preferences", SPREADS_MAX);
-    bool is_held = why != NULL;
-    if (is_held && (is_named || s.is_moving || find_move(&s, s.levels + 1, &g)))
+    s->is_held = why != NULL;
+    if (!s->is_held)
+        return;
+    ask_places(s);
+    if (is_named || s->is_moving || find_move(s, s->levels + 1, &g))
         pl->plan->held[pl->plan->n_held++] = (struct held_service){svc->id, STEAL(why)};
-    free(why);
-    spread_done(&s);
-    return is_held;
 }
 
 void rebalance_plan(struct nodeset *set, const struct rebalance_question *q,
@@ -277,20 +286,20 @@ void rebalance_plan(struct nodeset *set, const struct rebalance_question *q,
     struct planning pl = {.set = set, .plan = ret};
     *ret = (struct rebalance_plan){.moves = xcalloc(REBALANCE_MOVES_MAX, sizeof(*ret->moves)),
                                    .held = xcalloc(q->n + 1, sizeof(*ret->held))};
-    map_init(&pl.planned, 0);
-    CLEANUP(freep) bool *is_held = xcalloc(q->n + 1, sizeof(*is_held));
+    CLEANUP(freep) struct spread *spreads = xcalloc(q->n + 1, sizeof(*spreads));
     for (size_t pairs = 0; ret->n_seen < q->n && pairs < REBALANCE_PAIRS_MAX; ret->n_seen++) {
         const struct service *svc = q->services[ret->n_seen];
-        is_held[ret->n_seen] = hold(&pl, svc, q->are_named);
+        consider(&pl, &spreads[ret->n_seen], svc, q->are_named);
         pairs += set->n * (preferences_of(svc) + 1) + service_task_count(svc);
     }
     for (size_t round = 0; round < ROUNDS_MAX && !ret->is_cut; round++) {
         size_t before = ret->n_moves;
         for (size_t i = 0; i < ret->n_seen && !ret->is_cut; i++)
-            if (!is_held[i])
-                plan_service(&pl, q->services[i], round);
+            if (!spreads[i].is_held)
+                plan_service(&pl, &spreads[i], round);
         if (round > 0 && ret->n_moves == before)
             break;
     }
-    map_done(&pl.planned, NULL);
+    for (size_t i = 0; i < ret->n_seen; i++)
+        spread_done(&spreads[i]);
 }

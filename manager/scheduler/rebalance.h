@@ -18,6 +18,7 @@ struct nodeset;
 /* The limits of one plan; it says so when it has met one. */
 #define REBALANCE_MOVES_MAX 500u
 #define REBALANCE_PAIRS_MAX 50000u   /* of a service and a node, or a task of its own */
+#define REBALANCE_TASKS_MAX 100000u  /* of one service: a larger one is left as it is */
 #define REBALANCE_STEPS_MAX 4000000u /* nodes that are compared, for all moves together */
 
 /* `set` must be fresh, and be refreshed again before its next use. */

@@ -65,7 +65,7 @@ static void say(struct way *w, char *take)
 
 static void mend_readiness(struct way *w)
 {
-    const Node *n = w->v->o;
+    const Node *n = w->v->node->o;
     if (n->state != NODE__STATE__READY && needs(w, REVIVE))
         say(w, xasprintf("bring node %s back", node_view_name(w->v)));
     if (n->spec->availability != NODE_SPEC__AVAILABILITY__ACTIVE && needs(w, ACTIVATE)) {
@@ -141,7 +141,7 @@ static bool label_meets(const struct way *w, const struct constraint *c)
     if (w->wish->n_constraints > LABEL_CONSTRAINTS_MAX)
         return false;
     if (c->negated || strncasecmp(c->key, NODE_LABELS, strlen(NODE_LABELS)) != 0 ||
-        node_label(w->v->o, c->key)[0] != '\0')
+        node_label(w->v->node->o, c->key)[0] != '\0')
         return false;
     for (size_t i = 0; i < w->wish->n_constraints; i++)
         if (&w->wish->constraints[i] != c && strcasecmp(w->wish->constraints[i].key, c->key) == 0)
@@ -155,7 +155,7 @@ static void mend_constraints(struct way *w)
     for (size_t i = 0; i < w->wish->n_constraints; i++) {
         const struct constraint *c = &w->wish->constraints[i];
         const char *text = w->wish->spec->spec->placement->constraints[i];
-        if (constraint_matches(c, w->v->o))
+        if (constraint_matches(c, w->v->node->o))
             continue;
         bool labels = w->by_label && label_meets(w, c);
         if (!needs(w, labels ? LABEL : DROP))
@@ -249,7 +249,7 @@ void remedies_find(const struct store *s, struct node_view *const *views, size_t
     for (size_t i = 0; i < 2 * n && !wish->is_unreadable; i++) {
         struct way w = {.v = views[i / 2], .wish = wish, .by_label = i % 2 == 1};
         go_through(&w);
-        if (w.kinds != 0 && !w.v->o->left)
+        if (w.kinds != 0 && !w.v->node->o->left)
             ways[n_ways++] = w;
     }
     qsort(ways, n_ways, sizeof(*ways), compare_ways);

@@ -1,37 +1,27 @@
-/* scheduler.c - see scheduler.h. */
+/* scheduler.c - see scheduler.h. Events, and what a pass does in which order. */
 #include "manager/scheduler/scheduler.h"
 
-#include <inttypes.h>
-
-#include "common/log.h"
 #include "common/mem.h"
-#include "manager/scheduler/backlog.h"
 #include "manager/scheduler/evacuate.h"
 #include "manager/scheduler/explain.h"
-#include "manager/scheduler/filter.h"
 #include "manager/scheduler/foresee.h"
-#include "manager/scheduler/homes.h"
-#include "manager/scheduler/nodeset.h"
-#include "manager/scheduler/pick.h"
+#include "manager/scheduler/placing.h"
 #include "manager/scheduler/rebalance.h"
-#include "manager/scheduler/successors.h"
-#include "manager/store/rules/job.h"
-#include "manager/store/rules/pass.h"
 #include "manager/store/rules/succession.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
 
-#define MESSAGE_WAITS     "pending task scheduling"
-#define MESSAGE_CONFIRMED "scheduler confirmed task can run on preassigned node"
-
-/* A pass looks at no more nodes than this (some 10 ms), once for each group. */
-#define LOOKS_MAX 200000u
-
-/* Of more tasks at once the log says only how many. */
-#define LOG_EACH_MAX 8u
-
 /* How long a new slot waits for ready nodes to report which volumes they have. */
 #define REPORTS_WAIT_MS 10000u
+/* The reasons of a large backlog are rewritten after this time and a millisecond for each task. */
+#define REASONS_WAIT_MS 1000u
+
+/* The walk over the tasks that were pending before the scheduler was made. */
+struct scan {
+    bool is_done;
+    struct id service; /* none: it has not begun */
+    uint64_t slot;
+};
 
 struct scheduler {
     struct loop *loop;
@@ -40,273 +30,138 @@ struct scheduler {
     struct pass pass;
     struct nodeset nodes;
     struct backlog backlog;
+    struct scan scan;
     struct scheduler_numbers numbers;
+    unsigned wakes;   /* enum wake: what has happened since the last pass */
+    bool is_behind;   /* the last ordinary pass has left groups open */
+    bool was_express; /* the last pass was for small services alone */
+    struct timer reasons_timer;
+
+    struct id_queue in_flight; /* tasks that the change in flight assigns */
+    size_t applied;            /* how many of those have been */
+
     struct volume_edits edits;            /* of the present pass */
     const struct volume_reports *reports; /* NULL: nobody reports */
-    struct map moving;                    /* names of volumes that may have a move under way */
+    struct map moving;                    /* names of volumes that have a move under way */
     struct timer reports_timer;           /* runs while reports are waited for */
     bool reports_are_late;                /* it has fired, and they are still not complete */
+    bool reports_are_checked;             /* in the present pass */
     bool awaits_start;                    /* a task waits until another has been prepared */
-    bool retry;                           /* something changed that may help those who wait */
-    bool requeue; /* the backlog is made anew when all events of the entry are told */
 };
 
-static bool is_waiting(const struct task *t)
+static void wake(struct scheduler *s, unsigned wakes)
 {
-    return t->state == TASK_STATE__PENDING && t->desired <= TASK_STATE__COMPLETE;
+    s->wakes |= wakes;
+    pass_mark(&s->pass);
 }
 
 static void queue(struct scheduler *s, const struct task *t)
 {
-    backlog_add(&s->backlog, t->spec->service_id, t->spec->version, t->id);
-    pass_mark(&s->pass);
+    if (t != NULL && task_is_waiting(t))
+        backlog_add(&s->backlog, s->store, t);
 }
 
-static void queue_all(struct scheduler *s)
-{
-    backlog_clear(&s->backlog);
-    nodeset_mark_all(&s->nodes);
-    for (const struct resource *r = volume_next_record(s->store, NULL); r != NULL;
-         r = volume_next_record(s->store, r))
-        (void)map_sets(&s->moving, r->o->name, s);
-    for (const struct service *svc = store_next_service(s->store, NULL); svc != NULL;
-         svc = store_next_service(s->store, svc)) {
-        if (svc->tasks_in_state[TASK_STATE__PENDING] == 0)
-            continue;
-        for (const struct task *t = store_service_tasks(s->store, svc); t != NULL;
-             t = store_next_of_service(s->store, t))
-            if (is_waiting(t))
-                queue(s, t);
-    }
-}
-
-static void retry(struct scheduler *s)
-{
-    s->retry = true;
-    pass_mark(&s->pass);
-}
+/* ---- events */
 
 static void on_task_event(struct scheduler *s, const struct store_event *e)
 {
-    bool arrives = e->state == TASK_STATE__PENDING &&
-                   (e->type == STORE_CREATED || (e->changed & CHANGED_STATE) != 0);
-    const struct task *t = arrives ? store_task(s->store, e->id) : NULL;
-    if (t != NULL && is_waiting(t))
+    bool is_new_state = e->type == STORE_CREATED || (e->changed & CHANGED_STATE) != 0;
+    const struct task *t =
+        is_new_state && e->state == TASK_STATE__PENDING ? store_task(s->store, e->id) : NULL;
+    if (t != NULL) {
         queue(s, t);
-    if (t != NULL && task_is_held(t))
-        retry(s); /* its predecessor may give up a host port that another successor waits for */
+        /* Its predecessor may give up a host port that another successor waits for. */
+        wake(s, task_is_held(t) ? WAKE_ROOM : 0);
+    }
     if (id_is_none(e->node_id))
         return;
-    bool held = e->type != STORE_CREATED && task_state_holds_resources(e->old_state);
-    bool holds = e->type != STORE_REMOVED && task_state_holds_resources(e->state);
-    if (e->type == STORE_REMOVED)
-        held = task_state_holds_resources(e->state);
-    if (held != holds || (e->changed & CHANGED_DESIRED) != 0)
-        nodeset_mark(&s->nodes, e->node_id);
-    if ((held && !holds) || (e->changed & CHANGED_DESIRED) != 0 ||
-        (s->awaits_start && e->old_state < TASK_STATE__READY && e->state >= TASK_STATE__READY))
-        retry(s);
+    s->applied += e->old_state == TASK_STATE__PENDING && e->state == TASK_STATE__ASSIGNED;
+    bool is_gone = e->type == STORE_REMOVED || task_state_is_over(e->state);
+    if ((is_gone && !task_state_is_over(e->old_state)) || (e->changed & CHANGED_DESIRED) != 0) {
+        backlog_note_change(&s->backlog, e->node_id);
+        wake(s, WAKE_ROOM);
+    }
+    if (s->awaits_start && e->old_state < TASK_STATE__READY && e->state >= TASK_STATE__READY)
+        wake(s, WAKE_VOLUMES);
+}
+
+static void on_volume_event(struct scheduler *s, const char *name)
+{
+    bool had_move = map_dels(&s->moving, name) != NULL;
+    if (evacuate_is_under_way(volume_record(s->store, name)))
+        (void)map_sets(&s->moving, name, s);
+    if (had_move) /* the room on its target may be free again */
+        backlog_note_change_of_all(&s->backlog);
+    wake(s, WAKE_VOLUMES | (had_move ? WAKE_ROOM : 0));
 }
 
 static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct scheduler *s = CONTAINER_OF(w, struct scheduler, watcher);
-    unsigned of_node = CHANGED_SPEC | CHANGED_STATE | CHANGED_DESCRIPTION;
+    nodeset_note(&s->nodes, e);
     if (e->kind == OBJECT_KIND__OBJECT_TASK) {
         on_task_event(s, e);
     } else if (e->kind == OBJECT_KIND__OBJECT_NODE) {
-        nodeset_mark(&s->nodes, e->id);
-        if (e->type != STORE_UPDATED || (e->changed & of_node) != 0)
-            retry(s);
-        /* What is on its way to that node will be skipped, and has left the backlog. */
-        if (e->type == STORE_REMOVED && s->pass.flight != NULL)
-            s->requeue = true;
+        backlog_note_change(&s->backlog, e->id);
+        wake(s, WAKE_SPECS);
     } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE) {
-        if (e->resource != RESOURCE__KIND__VOLUME)
-            return;
-        (void)map_sets(&s->moving, e->name, s);
-        retry(s);
-    } else if ((e->changed & CHANGED_SPEC) != 0) {
-        retry(s); /* a label about volumes, a user of the same volume, the feature level */
+        if (e->resource == RESOURCE__KIND__VOLUME)
+            on_volume_event(s, e->name);
+    } else if ((e->changed & CHANGED_SPEC) != 0 || e->type == STORE_REMOVED) {
+        wake(s, WAKE_SPECS); /* a label about volumes, another user of one, the feature level */
     }
 }
 
-/* Not sooner: the store has the whole entry already, and a later event would queue a task twice. */
 static void on_commit(struct store_watcher *w, uint64_t index)
 {
     struct scheduler *s = CONTAINER_OF(w, struct scheduler, watcher);
     (void)index;
-    if (s->requeue)
-        queue_all(s);
-    s->requeue = false;
+    if (nodeset_is_behind(&s->nodes))
+        pass_mark(&s->pass);
+}
+
+static void begin(struct scheduler *s)
+{
+    backlog_init(&s->backlog);
+    map_init(&s->moving, 0);
+    s->scan = (struct scan){0};
+    for (const struct resource *r = volume_next_record(s->store, NULL); r != NULL;
+         r = volume_next_record(s->store, r))
+        if (evacuate_is_under_way(r->o->volume))
+            (void)map_sets(&s->moving, r->o->name, s);
+    pass_mark(&s->pass);
 }
 
 static void on_reset(struct store_watcher *w)
 {
-    queue_all(CONTAINER_OF(w, struct scheduler, watcher));
+    struct scheduler *s = CONTAINER_OF(w, struct scheduler, watcher);
+    nodeset_mark_all(&s->nodes);
+    backlog_done(&s->backlog);
+    map_done(&s->moving, NULL);
+    begin(s);
 }
 
-/* Keeps in the group only tasks that still wait. */
-static void drop_stale(struct scheduler *s, struct group *g)
+static void on_reasons_due(struct timer *t)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < g->n; i++) {
-        const struct task *t = store_task(s->store, g->tasks[i]);
-        if (t != NULL && is_waiting(t) && t->spec->version == g->spec_version)
-            g->tasks[kept++] = g->tasks[i];
-    }
-    g->n = kept;
-}
-
-/* Says why the task waits, if that is news. */
-static void tell(Change *c, const struct task *t, const char *error)
-{
-    if (strcmp(t->error, error) != 0)
-        change_advance_task(c, t->id, TASK_STATE__PENDING, MESSAGE_WAITS, error);
-}
-
-/* One group, while its tasks are placed. */
-struct placing {
-    struct scheduler *scheduler;
-    struct wish *wish;
-    struct picker *picker;
-    char *error; /* once no node is left */
-    struct successors successors;
-    size_t looks;
-    Change *change;
-    const struct task *task; /* the one at hand */
-    bool has_volumes, reports_are_due;
-};
-
-/* The task's node is given (a global service, a volume): is there room? */
-static struct node_view *confirm(struct placing *p, struct id node, char **ret_error)
-{
-    struct node_view *v = nodeset_find(&p->scheduler->nodes, node);
-    struct refusals refusals = {0};
-    enum filter_id refused_by = v != NULL ? filter_first_refusal(v, p->wish) : FILTER_READY;
-    if (refused_by == FILTERS) {
-        nodeset_place(v, p->wish->spec);
-        return v;
-    }
-    if (v != NULL)
-        refusals_add(&refusals, refused_by, v, p->wish);
-    else
-        refusals.by[refused_by] = 1;
-    *ret_error = refusals_text(&refusals);
-    return NULL;
-}
-
-static struct node_view *pick(struct placing *p)
-{
-    if (p->error != NULL)
-        return NULL;
-    if (p->picker == NULL) {
-        p->picker = picker_new(&p->scheduler->nodes, p->wish);
-        p->looks += p->scheduler->nodes.n;
-    }
-    struct node_view *v = picker_next(p->picker);
-    if (v == NULL)
-        p->error = refusals_error(picker_refusals(p->picker));
-    return v;
-}
-
-/* Finds room for the task at hand: on the node `only`, or with none on the best one. */
-static struct node_view *find_room(struct placing *p, struct id only, char **ret_why)
-{
-    const struct task *t = p->task;
-    struct successors *successors = &p->successors;
-    const struct task *old = succession_predecessor(p->scheduler->store, t);
-    if (old != NULL && successors->set == NULL) {
-        successors_init(successors, &p->scheduler->nodes, p->wish);
-        picker_free(STEAL(p->picker));
-    }
-    bool is_discounted = old != NULL && successors_discount(successors, old);
-    if (is_discounted)
-        picker_free(STEAL(p->picker));
-    CLEANUP(freep) char *refusal = NULL;
-    struct node_view *v = !id_is_none(only) ? confirm(p, only, &refusal) : pick(p);
-    if (old != NULL && v != NULL && successors->starts_first) {
-        change_desire(p->change, t->id, TASK_STATE__RUNNING, NULL);
-        successors->room_is_coming = true;
-    }
-    if (old != NULL && v == NULL)
-        v = successors_place_instead(successors, old);
-    if (is_discounted) {
-        successors_recount(successors, old, v);
-        picker_free(STEAL(p->picker));
-    }
-    if (v == NULL)
-        *ret_why = refusal != NULL ? STEAL(refusal) : xstrdup(p->error);
-    return v;
-}
-
-/* What a picker has found holds for one set of allowed nodes, and for views that it alone changes.
- */
-static struct node_view *find_room_for_volumes(void *arg, struct id only, char **ret_why)
-{
-    struct placing *p = arg;
-    if (p->wish->volume_nodes.only == NULL && p->wish->volume_nodes.barred == NULL)
-        return find_room(p, only, ret_why);
-    size_t looks = p->looks;
-    char *error = STEAL(p->error);
-    picker_free(STEAL(p->picker));
-    struct node_view *v = find_room(p, only, ret_why);
-    picker_free(STEAL(p->picker));
-    free(p->error);
-    p->error = error;
-    if (v == NULL)
-        p->looks = looks; /* tasks that wait stay first in their group: they must not end a pass */
-    return v;
-}
-
-static struct node_view *find_home(struct placing *p, char **ret_why)
-{
-    struct scheduler *s = p->scheduler;
-    struct homing h = {.set = &s->nodes,
-                       .edits = &s->edits,
-                       .reports = s->reports,
-                       .reports_are_due = p->reports_are_due,
-                       .task = p->task,
-                       .wish = p->wish,
-                       .place = find_room_for_volumes,
-                       .arg = p};
-    struct node_view *v = homes_place(&h);
-    s->awaits_start = s->awaits_start || h.awaits_start;
-    if (h.has_moved)
-        picker_free(STEAL(p->picker));
-    if (v != NULL)
-        p->looks += s->nodes.n;
-    *ret_why = h.why;
-    return v;
-}
-
-/* Assigns the task and returns its node, or writes why it waits and returns NULL. */
-static struct node_view *place_task(struct placing *p, Change *c, const struct task *t)
-{
-    CLEANUP(freep) char *why = NULL;
-    bool has_node = !id_is_none(t->node_id);
-    p->task = t;
-    struct node_view *v =
-        p->has_volumes && !has_node ? find_home(p, &why) : find_room(p, t->node_id, &why);
-    if (v != NULL && has_node)
-        change_advance_task(c, t->id, TASK_STATE__ASSIGNED, MESSAGE_CONFIRMED, "");
-    else if (v != NULL)
-        change_assign(c, t->id, v->id);
-    else if (why != NULL)
-        tell(c, t, why);
-    return v;
+    wake(CONTAINER_OF(t, struct scheduler, reasons_timer), WAKE_REASONS);
 }
 
 static void on_reports_late(struct timer *t)
 {
     struct scheduler *s = CONTAINER_OF(t, struct scheduler, reports_timer);
     s->reports_are_late = true;
-    retry(s);
+    wake(s, WAKE_VOLUMES);
 }
 
+/* ---- a pass */
+
 /* A new leader does not know yet which volumes exist outside of its records. */
-static bool reports_are_due(struct scheduler *s)
+static bool reports_are_due(void *arg)
 {
+    struct scheduler *s = arg;
+    if (s->reports_are_checked)
+        return timer_running(&s->reports_timer);
+    s->reports_are_checked = true;
     if (s->reports == NULL || volume_reports_are_complete(s->reports, s->store)) {
         timer_stop(&s->reports_timer);
         s->reports_are_late = false;
@@ -317,66 +172,38 @@ static bool reports_are_due(struct scheduler *s)
     return !s->reports_are_late;
 }
 
-static bool is_full(const struct scheduler *s, const Change *c)
+/* False: the pass is full, and the scan is at the next slot. */
+static bool scan_service(struct scheduler *s, const Change *c, const struct service *svc)
 {
-    return change_bytes(c) >= CHANGE_BYTES_GOOD || volume_edits_are_full(&s->edits);
+    if (svc->tasks_in_state[TASK_STATE__PENDING] == 0)
+        return true;
+    for (const struct task *t = store_service_tasks_from(s->store, svc, s->scan.slot); t != NULL;
+         t = store_next_of_service(s->store, t)) {
+        bool is_next_slot = t->slot != s->scan.slot;
+        s->scan.slot = t->slot;
+        if (is_next_slot && pass_is_full(&s->pass, c))
+            return false;
+        queue(s, t);
+    }
+    return true;
 }
 
-/* Finds places for the group's tasks, oldest first. Those that found none stay in it. True: the
- * pass has done enough. */
-static bool place_group(struct scheduler *s, Change *c, struct group *g, struct wish *wish)
+/* Adds to the backlog what no event brings. False: more is left. */
+static bool fill_backlog(struct scheduler *s, const Change *c)
 {
-    const struct service *svc = store_service(s->store, g->service_id);
-    struct placing p = {.scheduler = s,
-                        .wish = wish,
-                        .change = c,
-                        .has_volumes = volume_use_is_possible(svc, wish->spec->spec)};
-    p.reports_are_due = p.has_volumes && reports_are_due(s);
-    size_t n = g->n, kept = 0, at = 0, placed = 0;
-    for (; at < n && !is_full(s, c) && p.looks < LOOKS_MAX; at++) {
-        const struct task *t = store_task(s->store, g->tasks[at]);
-        const struct node_view *v = place_task(&p, c, t);
-        if (v == NULL)
-            g->tasks[kept++] = t->id;
-        if (v == NULL || !id_is_none(t->node_id))
-            continue;
-        placed++;
-        if (n <= LOG_EACH_MAX)
-            log_info("%s.%" PRIu64 " -> %s", svc->o->spec->name, task_slot_shown(t),
-                     node_view_name(v));
+    while (!s->scan.is_done) {
+        const struct service *svc = store_service(s->store, s->scan.service);
+        if (pass_is_full(&s->pass, c) || (svc != NULL && !scan_service(s, c, svc)))
+            return false;
+        svc = store_service_after(s->store, s->scan.service);
+        s->scan = svc != NULL ? (struct scan){.service = svc->id} : (struct scan){.is_done = true};
     }
-    picker_free(p.picker);
-    successors_done(&p.successors);
-    bool full = at < g->n;
-    s->numbers.placements += at - kept;
-    s->numbers.refusals += kept;
-    memmove(g->tasks + kept, g->tasks + at, (g->n - at) * sizeof(*g->tasks));
-    g->n = kept + (g->n - at);
-    if (placed > 0 && n > LOG_EACH_MAX)
-        log_info("%s: %zu tasks waited -> placed", svc->o->spec->name, placed);
-    if (p.error != NULL && kept > 0)
-        log_info("%s: %zu tasks: %s -> wait", svc->o->spec->name, kept, p.error);
-    free(p.error);
-    return full;
-}
-
-static bool decide_group(struct scheduler *s, Change *c, struct group *g)
-{
-    drop_stale(s, g);
-    const struct service *svc = store_service(s->store, g->service_id);
-    const struct spec_version *spec = store_spec(s->store, g->service_id, g->spec_version);
-    bool full = false;
-    if (g->n > 0) {
-        struct wish wish;
-        wish_init(&wish, s->store, svc, spec);
-        full = place_group(s, c, g, &wish);
-        wish_done(&wish);
-    }
-    if (g->n == 0)
-        backlog_remove(&s->backlog, g);
-    else if (!full)
-        backlog_block(&s->backlog, g);
-    return full;
+    /* Not all at once: placing goes on meanwhile. */
+    for (size_t i = 0; i < PASS_VISITS_MAX / 4 && id_queue_len(&s->backlog.requeued) > 0; i++)
+        queue(s, store_task(s->store, id_queue_pop(&s->backlog.requeued)));
+    if (id_queue_len(&s->backlog.requeued) == 0)
+        id_queue_done(&s->backlog.requeued);
+    return true;
 }
 
 static void reserve_for_moves(struct scheduler *s)
@@ -385,36 +212,94 @@ static void reserve_for_moves(struct scheduler *s)
     size_t n;
     for (size_t it = 0; map_next(&s->moving, &it, &key, &n) != NULL;) {
         CLEANUP(freep) char *name = xstrndup(key, n);
-        if (!evacuate_reserve(&s->nodes, name))
-            (void)map_dels(&s->moving, name);
+        evacuate_reserve(&s->nodes, name);
     }
+}
+
+static void take_express_turns(struct scheduler *s, struct placing_pass *pp)
+{
+    do {
+        (void)placing_take_turn(pp, backlog_first_express(&s->backlog));
+    } while (backlog_first_express(&s->backlog) != NULL && !placing_is_full(pp));
+}
+
+/* In the order of arrival. A group that needs a whole pass lets the others go first then. */
+static void take_turns(struct scheduler *s, struct placing_pass *pp)
+{
+    struct group *g = backlog_first(&s->backlog);
+    if (placing_take_turn(pp, g))
+        backlog_rotate(&s->backlog, g);
+    while (!placing_is_full(pp) && (g = backlog_first(&s->backlog)) != NULL)
+        (void)placing_take_turn(pp, g);
+    s->is_behind = backlog_first(&s->backlog) != NULL;
+}
+
+static void place(struct scheduler *s, Change *c)
+{
+    uint64_t began_ns = metrics_now_ns();
+    /* Under a backlog every other pass may go to small services: its change is applied quickly. */
+    s->was_express = s->is_behind && !s->was_express && backlog_first_express(&s->backlog) != NULL;
+    s->reports_are_checked = false;
+    struct placing_pass pp = {.pass = &s->pass,
+                              .change = c,
+                              .nodes = &s->nodes,
+                              .backlog = &s->backlog,
+                              .edits = &s->edits,
+                              .reports = s->reports,
+                              .reports_are_due = reports_are_due,
+                              .arg = s,
+                              .logs_each = !s->is_behind};
+    nodeset_begin_trial(&s->nodes, loop_wall_ns(s->loop));
+    reserve_for_moves(s);
+    if (s->was_express)
+        take_express_turns(s, &pp);
+    else
+        take_turns(s, &pp);
+    nodeset_roll_back(&s->nodes);
+    volume_edits_commit(&s->edits, c);
+
+    counters_done(&pp.assigned_handles);
+    s->in_flight = pp.assigned;
+    s->applied = 0;
+    s->awaits_start = s->awaits_start || pp.awaits_start;
+    if (pp.skipped_reasons && !timer_running(&s->reasons_timer))
+        timer_start(&s->reasons_timer, REASONS_WAIT_MS + s->backlog.n_tried);
+    s->numbers.placements += id_queue_len(&pp.assigned);
+    s->numbers.refusals += pp.refusals;
+    histogram_note(&s->numbers.passes, metrics_now_ns() - began_ns);
 }
 
 static bool decide(struct pass *p, Change *c)
 {
     struct scheduler *s = CONTAINER_OF(p, struct scheduler, pass);
-    if (s->retry)
-        backlog_unblock(&s->backlog);
-    s->awaits_start = s->awaits_start && !s->retry;
-    s->retry = false;
-    if (backlog_first(&s->backlog) == NULL)
-        return false;
-    uint64_t began_ns = metrics_now_ns();
-    nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
-    reserve_for_moves(s);
-    struct group *g;
-    for (size_t looks = 0; looks < LOOKS_MAX && (g = backlog_first(&s->backlog)) != NULL;
-         looks += s->nodes.n + 1)
-        if (decide_group(s, c, g) || is_full(s, c))
-            break;
-    volume_edits_commit(&s->edits, c);
-    histogram_note(&s->numbers.passes, metrics_now_ns() - began_ns);
-    return backlog_first(&s->backlog) != NULL;
+    if (!nodeset_catch_up(&s->nodes) || !fill_backlog(s, c))
+        return true;
+    if (s->wakes != 0)
+        backlog_wake(&s->backlog, s->wakes);
+    s->awaits_start = s->awaits_start && (s->wakes & WAKE_VOLUMES) == 0;
+    s->wakes = 0;
+    if (backlog_first(&s->backlog) != NULL)
+        place(s, c);
+    s->is_behind = s->is_behind && backlog_first(&s->backlog) != NULL;
+    return backlog_first(&s->backlog) != NULL || id_queue_len(&s->backlog.requeued) > 0;
+}
+
+/* The store skips an assignment whose node or task has gone meanwhile. */
+static void on_verdict(struct pass *p, int rv, const struct err *e)
+{
+    struct scheduler *s = CONTAINER_OF(p, struct scheduler, pass);
+    (void)e;
+    if (rv < 0 || s->applied != id_queue_len(&s->in_flight)) {
+        id_queue_move(&s->backlog.requeued, &s->in_flight);
+        backlog_note_change_of_all(&s->backlog);
+        wake(s, WAKE_ROOM);
+    }
+    id_queue_done(&s->in_flight);
 }
 
 static void failed(struct pass *p)
 {
-    queue_all(CONTAINER_OF(p, struct scheduler, pass));
+    CONTAINER_OF(p, struct scheduler, pass)->wakes |= WAKE_FAILURE;
 }
 
 struct scheduler *scheduler_new(struct loop *loop, struct store *store)
@@ -423,15 +308,15 @@ struct scheduler *scheduler_new(struct loop *loop, struct store *store)
     s->loop = loop;
     s->store = store;
     nodeset_init(&s->nodes, store);
-    backlog_init(&s->backlog);
     volume_edits_init(&s->edits, store, loop);
-    map_init(&s->moving, 0);
     timer_init(&s->reports_timer, loop, on_reports_late);
+    timer_init(&s->reasons_timer, loop, on_reasons_due);
     pass_init(&s->pass, loop, store, "scheduler", decide, failed);
+    s->pass.on_verdict = on_verdict;
     s->watcher =
         (struct store_watcher){.on_event = on_event, .on_commit = on_commit, .on_reset = on_reset};
     store_watch(store, &s->watcher);
-    queue_all(s);
+    begin(s);
     return s;
 }
 
@@ -448,7 +333,7 @@ void scheduler_read_volumes(struct scheduler *s, const struct volume_reports *re
 
 void scheduler_try_again(struct scheduler *s)
 {
-    retry(s);
+    wake(s, WAKE_PORTS | WAKE_VOLUMES);
 }
 
 void scheduler_free(struct scheduler *s)
@@ -458,32 +343,51 @@ void scheduler_free(struct scheduler *s)
     store_unwatch(s->store, &s->watcher);
     pass_done(&s->pass);
     timer_stop(&s->reports_timer);
+    timer_stop(&s->reasons_timer);
     map_done(&s->moving, NULL);
     volume_edits_done(&s->edits);
+    id_queue_done(&s->in_flight);
     backlog_done(&s->backlog);
     nodeset_done(&s->nodes);
     free(s);
 }
 
-void scheduler_explain(struct scheduler *s, const struct explain_question *q,
+struct nodeset *scheduler_nodes(struct scheduler *s)
+{
+    if (nodeset_refresh(&s->nodes, loop_wall_ns(s->loop)))
+        return &s->nodes;
+    pass_mark(&s->pass);
+    return NULL;
+}
+
+bool scheduler_explain(struct scheduler *s, const struct explain_question *q,
                        struct explanation *ret)
 {
-    nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
+    if (scheduler_nodes(s) == NULL)
+        return false;
     explain_task(&s->nodes, q, ret);
+    nodeset_roll_back(&s->nodes);
+    return true;
 }
 
-void scheduler_rebalance(struct scheduler *s, const struct rebalance_question *q,
+bool scheduler_rebalance(struct scheduler *s, const struct rebalance_question *q,
                          struct rebalance_plan *ret)
 {
-    nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
+    if (scheduler_nodes(s) == NULL)
+        return false;
     rebalance_plan(&s->nodes, q, ret);
+    nodeset_roll_back(&s->nodes);
+    return true;
 }
 
-void scheduler_foresee(struct scheduler *s, const struct foreseen *v, size_t n, foreseen_cb each,
+bool scheduler_foresee(struct scheduler *s, const struct foreseen *v, size_t n, foreseen_cb each,
                        void *arg)
 {
-    nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
+    if (scheduler_nodes(s) == NULL)
+        return false;
     foresee(&s->nodes, v, n, each, arg);
+    nodeset_roll_back(&s->nodes);
+    return true;
 }
 
 const struct scheduler_numbers *scheduler_numbers(const struct scheduler *s)

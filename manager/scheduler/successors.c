@@ -17,12 +17,14 @@ static bool is_being_replaced(const struct store *store, const struct service *s
     return false;
 }
 
-static bool is_room_coming(const struct successors *s, const struct service *svc)
+static bool will_free_room(const void *arg, uint64_t slot)
 {
+    const struct successors *s = arg;
     const struct store *store = s->set->store;
-    for (const struct task *t = store_service_tasks(store, svc); t != NULL;
-         t = store_next_of_service(store, t)) {
-        if (t->slot == 0 || t->spec == s->wish->spec || !task_state_holds_resources(task_state(t)))
+    const struct service *svc = store_service(store, s->wish->spec->service_id);
+    for (const struct task *t = store_slot_tasks(store, svc, slot); t != NULL;
+         t = store_next_of_slot(store, t)) {
+        if (t->spec == s->wish->spec || !task_state_holds_resources(task_state(t)))
             continue;
         const struct node_view *v = nodeset_find(s->set, t->node_id);
         if (v != NULL && !filter_refuses(FILTER_READY, v, s->wish) &&
@@ -32,18 +34,12 @@ static bool is_room_coming(const struct successors *s, const struct service *svc
     return false;
 }
 
-static void for_predecessors(const struct successors *s,
-                             void (*change)(struct node_view *v, const struct spec_version *spec))
+static bool is_room_coming(struct successors *s)
 {
-    const struct store *store = s->set->store;
-    const struct service *svc = store_service(store, s->wish->spec->service_id);
-    for (const struct task *t = store_service_tasks(store, svc); t != NULL;
-         t = store_next_of_service(store, t)) {
-        const struct task *old = succession_predecessor(store, t);
-        struct node_view *v = old != NULL ? nodeset_find(s->set, old->node_id) : NULL;
-        if (v != NULL && !id_equal(t->node_id, v->id)) /* a pair on one node counts once already */
-            change(v, old->spec);
-    }
+    if (s->starts_first && !s->room_is_coming && !s->has_looked)
+        s->room_is_coming = transitions_any(s->set, s->wish->spec->service_id, will_free_room, s);
+    s->has_looked = true;
+    return s->room_is_coming;
 }
 
 void successors_init(struct successors *s, struct nodeset *set, const struct wish *wish)
@@ -51,16 +47,14 @@ void successors_init(struct successors *s, struct nodeset *set, const struct wis
     const struct service *svc = store_service(set->store, wish->spec->service_id);
     *s =
         (struct successors){.set = set, .wish = wish, .starts_first = rollout_starts_first(svc->o)};
-    if (s->starts_first)
-        s->room_is_coming = is_room_coming(s, svc);
-    else if (wish->replicas_max == 0)
-        for_predecessors(s, nodeset_uncount);
+    if (!s->starts_first && wish->replicas_max == 0)
+        nodeset_count_replaced(set, svc->id, -1);
 }
 
 void successors_done(struct successors *s)
 {
     if (s->set != NULL && !s->starts_first && s->wish->replicas_max == 0)
-        for_predecessors(s, nodeset_count);
+        nodeset_count_replaced(s->set, s->wish->spec->service_id, 1);
 }
 
 bool successors_discount(struct successors *s, const struct task *predecessor)
@@ -103,7 +97,7 @@ static void for_ports_given_up(const struct successors *s, struct node_view *v,
 struct node_view *successors_place_instead(struct successors *s, const struct task *predecessor)
 {
     struct node_view *v = nodeset_find(s->set, predecessor->node_id);
-    if (v == NULL || (s->room_is_coming && predecessor->slot != 0))
+    if (v == NULL || (predecessor->slot != 0 && is_room_coming(s)))
         return NULL;
     nodeset_release(v, predecessor->spec->spec);
     for_ports_given_up(s, v, nodeset_release_ports);

@@ -15,6 +15,7 @@ struct successors {
     const struct wish *wish;
     bool starts_first;
     bool room_is_coming; /* another slot starts first, and its old task will free room */
+    bool has_looked;     /* for such a slot in the store */
 };
 
 /* Borrows `set` and `wish`. Unless the service limits its replicas per node, its predecessors no

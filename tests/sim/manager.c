@@ -17,6 +17,7 @@
 #include "manager/store/store.h"
 #include "manager/volumes/volumes.h"
 #include "tests/lib/owned_twice.h"
+#include "tests/lib/views_check.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/updates.h"
@@ -93,6 +94,16 @@ static void look_at_owners(struct sim_manager *m)
         sim_end(m->boot->server->sim, SIM_UNSAFE, "manager %llu: %s", m->boot->server->id, why);
 }
 
+static void look_at_views(struct sim_manager *m)
+{
+    const struct nodeset *set = m->scheduler != NULL ? scheduler_nodes(m->scheduler) : NULL;
+    const char *what = set != NULL ? views_differ(set) : NULL;
+    if (what != NULL)
+        sim_end(m->boot->server->sim, SIM_UNSAFE,
+                "manager %llu: the scheduler's views differ from the store in: %s",
+                m->boot->server->id, what);
+}
+
 static void on_apply(struct raft_node *n, raft_index index, const struct raft_buffer *buf)
 {
     struct sim_manager *m = n->arg;
@@ -104,6 +115,8 @@ static void on_apply(struct raft_node *n, raft_index index, const struct raft_bu
         uint64_t digest = index % DIGEST_EVERY == 0 ? store_digest(m->store) | 1 : 0;
         oracle_applied(sv, index, buf->base, buf->len, digest);
         look_at_owners(m);
+        if (digest != 0)
+            look_at_views(m);
         if (sv->sim->jobs != NULL)
             jobs_look(sv->sim->jobs, m->store, index);
         if (sv->sim->updates != NULL)

@@ -278,7 +278,8 @@ void services_explain(struct request *q)
         return;
     }
     if (!api->ops->explain(api->arg, &asked, &x)) {
-        reply_verdict(q, ERR_NOT_LEADER, "");
+        if (!request_wait(q))
+            reply_verdict(q, ERR_NOT_LEADER, "");
         return;
     }
     if (asked.task == NULL ||

@@ -128,7 +128,8 @@ void rebalance_show(struct request *q)
         return;
     }
     if (!api->ops->rebalance(api->arg, &question, &plan)) {
-        reply_verdict(q, ERR_NOT_LEADER, "");
+        if (!request_wait(q))
+            reply_verdict(q, ERR_NOT_LEADER, "");
         return;
     }
     jw_begin(&w, '{');

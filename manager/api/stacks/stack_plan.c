@@ -486,7 +486,8 @@ void stacks_plan(struct request *q)
     }
     if (a->ops->foresee != NULL &&
         !a->ops->foresee(a->arg, p.moves, json_array_size(p.changes_of_moves), on_foreseen, &p)) {
-        reply_verdict(q, ERR_NOT_LEADER, "");
+        if (!request_wait(q))
+            reply_verdict(q, ERR_NOT_LEADER, "");
         return;
     }
     json_t *list = json_array();

@@ -125,28 +125,56 @@ static const char *role_name(const Node *n)
     return n->spec != NULL && n->spec->role == NODE_SPEC__ROLE__MANAGER ? "manager" : "worker";
 }
 
-bool constraint_matches(const struct constraint *c, const Node *n)
+const char *constraint_subject(const char *key, const Node *n, struct id_text *scratch)
 {
     const NodeDescription *d = n->description;
     const Platform *platform = d != NULL ? d->platform : NULL;
-    struct id_text id = id_text(field_id(n->id));
-    const char *is;
+    const char *label = node_label(n, key);
+    if (label != NULL)
+        return label;
+    if (strcasecmp(key, "node.role") == 0)
+        return role_name(n);
+    if (strcasecmp(key, "node.hostname") == 0)
+        return d != NULL ? d->hostname : "";
+    if (strcasecmp(key, "node.ip") == 0)
+        return n->addr;
+    if (strcasecmp(key, "node.platform.os") == 0)
+        return platform != NULL ? platform->os : "";
+    if (strcasecmp(key, "node.platform.arch") == 0)
+        return platform != NULL ? platform->architecture : "";
+    if (strcasecmp(key, "node.id") != 0)
+        return NULL;
+    *scratch = id_text(field_id(n->id));
+    return scratch->s;
+}
+
+bool constraint_accepts(const struct constraint *c, const char *subject)
+{
     if (strcasecmp(c->key, "node.ip") == 0)
-        return ip_matches(c, n->addr);
+        return ip_matches(c, subject);
     if (strcasecmp(c->key, "node.platform.arch") == 0)
-        return same_architecture(c->value, platform != NULL ? platform->architecture : "") !=
-               c->negated;
-    if (strcasecmp(c->key, "node.id") == 0)
-        is = id.s;
-    else if (strcasecmp(c->key, "node.hostname") == 0)
-        is = d != NULL ? d->hostname : "";
-    else if (strcasecmp(c->key, "node.role") == 0)
-        is = role_name(n);
-    else if (strcasecmp(c->key, "node.platform.os") == 0)
-        is = platform != NULL ? platform->os : "";
-    else
-        is = node_label(n, c->key);
-    return is != NULL && (strcasecmp(is, c->value) == 0) != c->negated;
+        return same_architecture(c->value, subject) != c->negated;
+    return (strcasecmp(subject, c->value) == 0) != c->negated;
+}
+
+bool constraint_key_is_known(const char *key)
+{
+    const Node blank = NODE__INIT;
+    struct id_text scratch;
+    return constraint_subject(key, &blank, &scratch) != NULL;
+}
+
+bool constraint_key_is_label(const char *key)
+{
+    const Node blank = NODE__INIT;
+    return node_label(&blank, key) != NULL;
+}
+
+bool constraint_matches(const struct constraint *c, const Node *n)
+{
+    struct id_text scratch;
+    const char *subject = constraint_subject(c->key, n, &scratch);
+    return subject != NULL && constraint_accepts(c, subject);
 }
 
 const char *constraints_refused(char *const *texts, size_t n_texts, const Node *n)

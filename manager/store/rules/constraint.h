@@ -14,6 +14,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "common/id.h"
 #include "proto/objects.pb-c.h"
 
 #define CONSTRAINT_BYTES_MAX 1024 /* longer ones are refused */
@@ -27,6 +28,13 @@ struct constraint {
 int constraint_parse(const char *text, struct constraint *ret, struct err *e);
 void constraint_done(struct constraint *c);
 bool constraint_matches(const struct constraint *c, const Node *n);
+
+/* The two halves of that, for matching many nodes with few distinct values. What the node has for
+ * `key`, which may point into `scratch`; NULL if the key is unknown. */
+const char *constraint_subject(const char *key, const Node *n, struct id_text *scratch);
+bool constraint_accepts(const struct constraint *c, const char *subject);
+bool constraint_key_is_known(const char *key);
+bool constraint_key_is_label(const char *key);
 
 /* The first of `texts` that the node does not meet, NULL if it meets all. One that cannot be read
  * is met by no node. */

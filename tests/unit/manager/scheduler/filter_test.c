@@ -92,7 +92,7 @@ START_TEST(a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver)
     LogDriver driver = {.name = "gelf"};
     TaskSpec task = {.log_driver = &driver};
     const struct spec_version spec = {.spec = &task};
-    const struct node_view view = {.o = &node};
+    const struct node_view view = {.node = &(struct node){.o = &node}};
     const struct wish w = {.spec = &spec};
     ck_assert(filter_refuses(FILTER_LOG_DRIVER, &view, &w));
     engine.log_drivers = &driver.name;
@@ -109,7 +109,7 @@ START_TEST(a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network)
     NetworkAttachment attachment = {.node_local = &lan}, *list[] = {&attachment};
     TaskSpec task = {.networks = list, .n_networks = 1};
     const struct spec_version spec = {.spec = &task};
-    const struct node_view view = {.o = &node};
+    const struct node_view view = {.node = &(struct node){.o = &node}};
     const struct wish w = {.spec = &spec};
     ck_assert(filter_refuses(FILTER_PLUGINS, &view, &w));
     description.node_local_networks = true;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "manager/scheduler/nodeset.h"
+#include "manager/scheduler/views/nodeset.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 

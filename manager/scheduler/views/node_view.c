@@ -1,0 +1,145 @@
+/* node_view.c - reading one view, and the arithmetic on its resources. See nodeset.h. */
+#include "manager/scheduler/views/nodeset.h"
+
+#include "common/mem.h"
+
+static struct free_generic *find_generic(const struct node_view *v, const char *kind)
+{
+    for (size_t i = 0; i < v->n_generic; i++)
+        if (strcmp(v->generic[i].kind, kind) == 0)
+            return &v->generic[i];
+    return NULL;
+}
+
+const char *node_view_name(const struct node_view *v)
+{
+    return v->node->o->description != NULL ? v->node->o->description->hostname
+                                           : "a node without a name";
+}
+
+uint32_t node_view_wanted(const struct node_view *v, struct id service_id, uint64_t version)
+{
+    uint32_t wanted = 0;
+    for (const struct spec_counts *c = counts_of_service(&v->set->counts, service_id); c != NULL;
+         c = c->next) {
+        if (version == 0 || c->version == version)
+            wanted += counters_get(&c->of[COUNT_WANTED], v->index);
+        if (version == 0)
+            wanted -= counters_get(&c->of[COUNT_PAIRED], v->index);
+    }
+    return wanted;
+}
+
+int64_t node_view_free_generic(const struct node_view *v, const char *kind)
+{
+    const struct free_generic *g = find_generic(v, kind);
+    return g != NULL ? g->count : 0;
+}
+
+bool node_view_fails(const struct node_view *v, const struct spec_version *spec)
+{
+    size_t recent = 0;
+    for (size_t i = v->n_failures; i-- > 0 && recent < NODE_FAILURES_MAX;) {
+        const struct failure *f = &v->failures[i];
+        recent += f->at_ns > v->set->now_ns - NODE_FAILURES_WINDOW_NS &&
+                  f->spec->version == spec->version &&
+                  id_equal(f->spec->service_id, spec->service_id);
+    }
+    return recent >= NODE_FAILURES_MAX;
+}
+
+static size_t find_port(const struct node_view *v, const PortConfig *port)
+{
+    size_t at = 0;
+    while (at < v->n_ports &&
+           (v->ports[at].port != port->published_port || v->ports[at].protocol != port->protocol))
+        at++;
+    return at;
+}
+
+bool node_view_has_port(const struct node_view *v, const PortConfig *port)
+{
+    return find_port(v, port) < v->n_ports;
+}
+
+char *node_view_port_user(const struct node_view *v, const PortConfig *port)
+{
+    const struct nodeset *set = v->set;
+    return set != NULL && set->port_user != NULL ? set->port_user(set->port_user_arg, v->id, port)
+                                                 : NULL;
+}
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+struct free_resources node_view_overlap(const struct node_view *v, const TaskSpec *a,
+                                        const TaskSpec *b)
+{
+    const Resources *x = a->reservations, *y = b->reservations;
+    if (x == NULL || y == NULL)
+        return (struct free_resources){0};
+    struct free_resources r = {.nano_cpus = least(x->nano_cpus, y->nano_cpus),
+                               .memory_bytes = least(x->memory_bytes, y->memory_bytes)};
+    if (v->n_generic == 0)
+        return r;
+    r.generic = xcalloc(v->n_generic, sizeof(*r.generic));
+    for (size_t i = 0; i < x->n_generic; i++) {
+        const struct free_generic *g = find_generic(v, x->generic[i]->kind);
+        for (size_t k = 0; g != NULL && k < y->n_generic; k++)
+            if (strcmp(g->kind, y->generic[k]->kind) == 0)
+                r.generic[g - v->generic] += least(x->generic[i]->count, y->generic[k]->count);
+    }
+    return r;
+}
+
+void node_view_add_free(struct node_view *v, const struct free_resources *r, int times)
+{
+    v->free_nano_cpus += times * r->nano_cpus;
+    v->free_memory_bytes += times * r->memory_bytes;
+    for (size_t i = 0; r->generic != NULL && i < v->n_generic; i++)
+        v->generic[i].count += times * r->generic[i];
+}
+
+void node_view_add_reserved(struct node_view *v, const TaskSpec *spec, int times)
+{
+    const Resources *r = spec->reservations;
+    if (r == NULL)
+        return;
+    v->free_nano_cpus += times * r->nano_cpus;
+    v->free_memory_bytes += times * r->memory_bytes;
+    for (size_t i = 0; i < r->n_generic; i++) {
+        struct free_generic *g = find_generic(v, r->generic[i]->kind);
+        if (g != NULL)
+            g->count += times * r->generic[i]->count;
+    }
+}
+
+static void take_port(struct node_view *v, const PortConfig *p)
+{
+    if (v->n_ports == v->cap_ports) {
+        v->cap_ports = v->cap_ports == 0 ? 4 : 2 * v->cap_ports;
+        v->ports = xreallocarray(v->ports, v->cap_ports, sizeof(*v->ports));
+    }
+    v->ports[v->n_ports++] =
+        (struct host_port){.port = (uint16_t)p->published_port, .protocol = (uint8_t)p->protocol};
+}
+
+static void free_port(struct node_view *v, const PortConfig *p)
+{
+    size_t at = find_port(v, p);
+    if (at < v->n_ports)
+        v->ports[at] = v->ports[--v->n_ports];
+}
+
+void node_view_add_ports(struct node_view *v, const TaskSpec *spec, int times)
+{
+    for (size_t i = 0; i < spec->n_host_ports; i++) {
+        const PortConfig *p = spec->host_ports[i];
+        if (p->published_port != 0 && times < 0)
+            take_port(v, p);
+        else if (p->published_port != 0)
+            free_port(v, p);
+    }
+}
