@@ -154,7 +154,8 @@ _Noreturn void child_run(const struct child *c)
 
     report_send(c->sync, REPORT_READY, 0, master);
     intercept_load(c->plan, c->sync); /* while swarmd sets up the network */
-    report_wait(c->sync);             /* the network is up: go */
+    confine_prepare(c->plan->process.caps, c->sync);
+    report_wait(c->sync); /* the network is up: go */
 
     confine_process(c->plan, c->plan, c->plan->process.caps, c->sync);
     if ((flags & PLAN_INIT) != 0)

@@ -88,6 +88,7 @@ static _Noreturn void run_process(const struct job *j)
         report_fail(j->sync, "enter the container", NULL);
     if ((j->plan->flags & PLAN_TTY) != 0)
         take_terminal(j, who->process.uid);
+    confine_prepare(caps_of(j), j->sync);
     confine_process(who, container, caps_of(j), j->sync);
     confine_exec(j->plan, container, j->sync);
 }

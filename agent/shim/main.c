@@ -334,6 +334,8 @@ static bool begin(struct shim *s)
     umask(077);
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, NULL); /* nothing but SIGKILL ends a shim before its container */
+    for (int signo = 1; signo < NSIG; signo++) /* here once, for every process that we start */
+        signal(signo, SIG_DFL);
     sigemptyset(&all);
     sigaddset(&all, SIGCHLD);
     sigaddset(&all, SIGTERM);

@@ -237,7 +237,27 @@ int cgroup_read_key(const char *mount, const char *path, const char *file, const
 static int make_dirs(const char *mount, const char *path, struct err *e)
 {
     CLEANUP(freep) char *dir = xasprintf("%s%s", mount, path);
+    if (mkdir(dir, 0755) == 0) /* the parent is missing only for the first container */
+        return 0;
     return fs_mkdirs(dir, 0755, e) < 0 ? err_wrap(e, "cgroup") : 0;
+}
+
+/* Gives the group at `path` its parent's value of `file` if it has none, the parent first. `*ret`
+ * is the value that it has afterwards. */
+static int inherit(const char *mount, const char *path, const char *file, char **ret, struct err *e)
+{
+    CLEANUP(freep) char *value = NULL;
+    int rv = cgroup_read(mount, path, file, &value, e);
+    if (rv == 0 && strcmp(value, "\n") == 0 && path[0] != '\0') {
+        CLEANUP(freep) char *parent = xstrndup(path, (size_t)(strrchr(path, '/') - path));
+        free(STEAL(value));
+        rv = inherit(mount, parent, file, &value, e);
+        if (rv == 0)
+            rv = cgroup_write(mount, path, file, value, e);
+    }
+    if (rv == 0)
+        *ret = STEAL(value);
+    return rv;
 }
 
 /* A fresh cpuset is empty and takes no process: it starts as its parent is. */
@@ -245,23 +265,12 @@ static int inherit_cpuset(const struct cgroups *cg, const char *path, struct err
 {
     static const char *const files[] = {"cpuset.cpus", "cpuset.mems"};
     const struct cgroup_tree *t = cgroup_v1_tree(cg, "cpuset");
-    CLEANUP(freep) char *at = xstrdup(path);
-    for (char *slash = t == NULL ? NULL : at; slash != NULL;) {
-        CLEANUP(freep) char *parent = xstrndup(at, (size_t)(slash - at));
-        slash = strchr(slash + 1, '/');
-        CLEANUP(freep)
-        char *child = slash != NULL ? xstrndup(at, (size_t)(slash - at)) : xstrdup(at);
-        for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
-            CLEANUP(freep) char *has = NULL;
-            CLEANUP(freep) char *gets = NULL;
-            if (cgroup_read(t->mount, child, files[i], &has, e) < 0 ||
-                cgroup_read(t->mount, parent, files[i], &gets, e) < 0)
-                return e != NULL ? e->code : ERR_IO;
-            if (strcmp(has, "\n") == 0 && cgroup_write(t->mount, child, files[i], gets, e) < 0)
-                return e != NULL ? e->code : ERR_IO;
-        }
+    int rv = 0;
+    for (size_t i = 0; t != NULL && rv == 0 && i < ARRAY_SIZE(files); i++) {
+        CLEANUP(freep) char *value = NULL;
+        rv = inherit(t->mount, path, files[i], &value, e);
     }
-    return 0;
+    return rv;
 }
 
 bool cgroup_can_limit_pids(const struct cgroups *cg, const char *parent)

@@ -1,7 +1,8 @@
 /* seccomp_ranges.c - the calls that a profile always allows, as ranges of numbers in classic BPF.
  *
  * The kernel takes about 1 µs per instruction to load a filter, at every start and exec. libseccomp
- * emits one comparison per call and ABI; ranges need a quarter of that. */
+ * emits one comparison per call and ABI; ranges need a quarter of that. They are searched as a
+ * binary tree, because while loading it the kernel also runs the filter once for every call. */
 #include <assert.h>
 #include <errno.h>
 #include <linux/filter.h>
@@ -69,6 +70,23 @@ static void emit(struct buf *out, uint16_t code, uint32_t k, uint32_t if_true, u
     buf_add(out, &instruction, sizeof(instruction));
 }
 
+/* Emits the ranges from `begin` up to `end`: two instructions for the middle one, then those below
+ * it, then those above. `after` instructions lie between these and the one for a miss; the one that
+ * allows is two further. */
+static void emit_tree(const struct ranges *r, uint32_t begin, uint32_t end, uint32_t after,
+                      struct buf *out)
+{
+    if (begin == end)
+        return;
+    uint32_t middle = begin + (end - begin) / 2;
+    uint32_t below = 2 * (middle - begin), above = 2 * (end - middle - 1);
+    uint32_t to_miss = below + above + after; /* from the second instruction */
+    emit(out, BPF_JMP | BPF_JGT | BPF_K, r->v[middle].last, 1 + (above > 0 ? below : to_miss), 0);
+    emit(out, BPF_JMP | BPF_JGE | BPF_K, r->v[middle].first, to_miss + 2, below > 0 ? 0 : to_miss);
+    emit_tree(r, begin, middle, above + after, out);
+    emit_tree(r, middle + 1, end, after, out);
+}
+
 void seccomp_emit_ranges(const struct seccomp_rule *rules, size_t n, uint32_t arch, struct buf *out)
 {
     struct ranges r = {.count = 0};
@@ -81,11 +99,7 @@ void seccomp_emit_ranges(const struct seccomp_rule *rules, size_t n, uint32_t ar
     emit(out, BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch), 0, 0);
     emit(out, BPF_JMP | BPF_JEQ | BPF_K, arch, 0, 2 * r.count + 4);
     emit(out, BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr), 0, 0);
-    for (uint32_t i = 0; i < r.count; i++) {
-        uint32_t to_allow = 2 * (r.count - 1 - i) + 2;
-        emit(out, BPF_JMP | BPF_JGT | BPF_K, r.v[i].last, 1, 0);
-        emit(out, BPF_JMP | BPF_JGE | BPF_K, r.v[i].first, to_allow, to_allow + 1);
-    }
+    emit_tree(&r, 0, r.count, 0, out);
     /* As under runc, a call newer than the profile does not exist: a C library then falls back to
      * an older one, which it does not do after EPERM. */
     emit(out, BPF_JMP | BPF_JGT | BPF_K, r.highest_known, 0, 2);

@@ -7,10 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 
 #include "agent/runtime/setup/idrange.h"
+#include "agent/runtime/spawn/vfork.h"
 #include "agent/shim/libc/sys.h"
 #include "common/buf.h"
 #include "common/fs.h"
@@ -69,35 +68,23 @@ static int map_and_open(pid_t pid, uint32_t base, int *ret_fd, struct err *e)
     return *ret_fd < 0 ? err_errno(e, errno, "open %s", path) : 0;
 }
 
-/* The raw calls: we may have threads, so the child does nothing but raw calls either. It is ended
- * by a signal: any descriptor meant for that would be copied into the children of other workers.
- * It has copies of all of ours, swarmd's lock too: it must not outlive us. If we die before it has
- * asked for that signal, it has another parent by then. */
-static pid_t clone_holder(void)
+/* The namespace's only process exits at once. Until it is reaped, /proc still has its maps and its
+ * namespace, but it holds nothing of ours that could outlive us. */
+VFORK_CHILD static int exit_at_once(void *arg)
 {
-    struct clone_args args = {.flags = CLONE_NEWUSER, .exit_signal = SIGCHLD};
-    pid_t parent = getpid();
-    pid_t pid = (pid_t)sys_clone3(&args);
-    if (pid == 0) {
-        syscall(SYS_prctl, PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-        while (syscall(SYS_getppid) == parent)
-            syscall(SYS_ppoll, NULL, 0, NULL, NULL, 0);
-        _exit(EXIT_FAILURE);
-    }
-    return pid;
+    (void)arg;
+    return EXIT_SUCCESS;
 }
 
 int idmap_open(uint32_t base, int *ret_fd, struct err *e)
 {
-    pid_t pid = clone_holder();
+    pid_t pid = vfork_run(CLONE_NEWUSER | CLONE_FILES, exit_at_once, NULL);
     if (pid < 0 && (errno == EINVAL || errno == ENOSPC)) /* not built in; a limit of 0 */
         return err_set(e, ERR_UNIMPLEMENTED, "create a user namespace: %s", strerrordesc_np(errno));
     if (pid < 0)
         return err_errno(e, errno, "create a user namespace");
     int rv = map_and_open(pid, base, ret_fd, e);
-    kill(pid, SIGKILL);
-    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-        ;
+    vfork_reap(pid);
     return rv < 0 ? err_wrap(e, "user namespace of ids %u+", base) : 0;
 }
 

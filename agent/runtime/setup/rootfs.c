@@ -99,8 +99,12 @@ static int overlay_by_fd(const struct rootfs_overlay *o, int *ret_fd, struct err
     int rv = add_layers(fs, o, layers, e);
     if (rv == 0)
         rv = finish_overlay(fs, o, ret_fd, e);
-    for (size_t i = 0; i < LAYERS_MAX; i++)
-        closep(&layers[i]);
+    for (size_t i = 0; i < LAYERS_MAX; i++) {
+        if (layers[i] >= 0 && o->close_later != NULL)
+            buf_add(o->close_later, &layers[i], sizeof(layers[i]));
+        else
+            closep(&layers[i]);
+    }
     return rv;
 }
 

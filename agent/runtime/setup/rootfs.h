@@ -12,6 +12,8 @@
 #include "agent/runtime/spec/container_spec.h"
 #include "common/err.h"
 
+struct buf;
+
 struct rootfs_overlay {
     const char *const *layers; /* uppermost first */
     const char *upper, *work;  /* directories of one file system; empty unless `used`. `upper`
@@ -24,6 +26,9 @@ struct rootfs_overlay {
     bool by_path;              /* do not even try descriptors */
     bool lasting;              /* `upper` will be mounted again */
     bool used;                 /* it was before: its owner and mode are the container's affair */
+    /* Closing a layer's mount waits for an RCU grace period. If set, such descriptors (int) are
+     * appended here instead, for the caller to close when nobody waits for it. */
+    struct buf *close_later;
 };
 
 /* The image's layers with a writable one on top. ERR_UNIMPLEMENTED as idmap_clone(). */

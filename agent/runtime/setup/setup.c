@@ -1,15 +1,17 @@
 /* setup.c - see setup.h. */
 #include "agent/runtime/setup/setup.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <linux/capability.h>
 #include <linux/filter.h>
-#include <spawn.h>
+#include <pthread.h>
+#include <sched.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
@@ -26,9 +28,9 @@
 #include "agent/runtime/setup/setup_files.h"
 #include "agent/runtime/setup/state.h"
 #include "agent/runtime/setup/user.h"
+#include "agent/runtime/spawn/shim_process.h"
 #include "agent/runtime/spec/spec_check.h"
 #include "agent/shim/libc/sys.h"
-#include "agent/shim/protocol/protocol.h"
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/linux/linux_names.h"
@@ -39,6 +41,19 @@
 #define SHIM_BYTES_MAX    (16u << 20)
 #define PATH_DEFAULT      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
+/* A second thread makes the directories and then the control groups, while the worker makes the
+ * user namespace, starts the shim, and then makes the mounts. */
+struct side {
+    pthread_t thread;
+    bool has_thread;
+    sem_t dirs_done;
+    int dirs_rv;     /* set before that is posted; an error's message is in `e` */
+    bool has_cgroup; /* from here on: the thread's until side_wait() */
+    struct cgroup_fds cgroup_fds;
+    int rv;
+    struct err e;
+};
+
 /* One container in the making; what is set is undone on failure. */
 struct making {
     const struct setup_env *env;
@@ -47,7 +62,9 @@ struct making {
     char *run_dir, *data_dir, *cgroup_path;
     struct setup_files files;
     int userns_fd;
-    bool has_cgroup;
+    struct buf close_later; /* of int, once the shim has its plan */
+    struct shim_process shim;
+    struct side side;
     struct plan_writer w;
 };
 
@@ -136,7 +153,7 @@ static int make_cgroups(struct making *k, struct err *e)
     int rv = k->spec->privileged
                  ? cgroup_create(k->env->cgroups, k->cgroup_path, &k->spec->limits, &all, 1, e)
                  : cgroup_create(k->env->cgroups, k->cgroup_path, &k->spec->limits, devices, n, e);
-    k->has_cgroup = rv == 0;
+    k->side.has_cgroup = rv == 0;
     return rv;
 }
 
@@ -154,17 +171,73 @@ static void allow_low_ports(const struct making *k)
                  k->spec->id, e.msg);
 }
 
-static int put_cgroup_fds(struct making *k, struct err *e)
+/* The plan takes them. */
+static void put_cgroup_fds(struct making *k)
 {
-    struct cgroup_fds fds;
-    int rv = cgroup_open(k->env->cgroups, k->cgroup_path, &fds, e);
-    if (rv < 0)
-        return rv;
-    for (size_t i = 0; i < fds.tasks_count; i++)
-        k->w.head.task_fds[i] = plan_put_fd(&k->w, fds.tasks[i]);
-    k->w.head.cgroup_fd = plan_put_fd(&k->w, fds.dir);
-    k->w.head.oom_fd = plan_put_fd(&k->w, fds.oom);
-    return 0;
+    const struct cgroup_fds *fds = &k->side.cgroup_fds;
+    for (size_t i = 0; i < fds->tasks_count; i++)
+        k->w.head.task_fds[i] = plan_put_fd(&k->w, fds->tasks[i]);
+    k->w.head.cgroup_fd = plan_put_fd(&k->w, fds->dir);
+    k->w.head.oom_fd = plan_put_fd(&k->w, fds->oom);
+}
+
+/* ---- the second thread ------------------------------------------------------------------------
+ */
+
+/* The directories come first: by them the next swarmd finds whatever a killed one has left. */
+static void *side_run(void *arg)
+{
+    struct making *k = arg;
+    struct side *s = &k->side;
+    s->rv = s->dirs_rv = setup_files_make(&k->files, &s->e);
+    sem_post(&s->dirs_done);
+    if (s->rv == 0)
+        s->rv = prepare_cgroup_parent(k, &s->e);
+    if (s->rv == 0)
+        s->rv = make_cgroups(k, &s->e);
+    if (s->rv == 0)
+        s->rv = cgroup_open(k->env->cgroups, k->cgroup_path, &s->cgroup_fds, &s->e);
+    return NULL;
+}
+
+/* On another CPU: the kernel tends to queue a new thread behind its creator, and moves it later
+ * than this one lives. A child would inherit that restriction, so the shim is not started there.
+ * Without another CPU or thread, the work is done at once. */
+static void side_start(struct making *k)
+{
+    struct side *s = &k->side;
+    cpu_set_t others;
+    pthread_attr_t attr;
+    int cpu = sched_getcpu();
+    sem_init(&s->dirs_done, 0, 0);
+    if (cpu >= 0 && sched_getaffinity(0, sizeof(others), &others) == 0 && CPU_COUNT(&others) > 1) {
+        CPU_CLR((size_t)cpu, &others);
+        pthread_attr_init(&attr);
+        s->has_thread = pthread_attr_setaffinity_np(&attr, sizeof(others), &others) == 0 &&
+                        pthread_create(&s->thread, &attr, side_run, k) == 0;
+        pthread_attr_destroy(&attr);
+    }
+    if (!s->has_thread)
+        side_run(k);
+}
+
+static int side_wait_for_dirs(struct side *s)
+{
+    while (sem_wait(&s->dirs_done) < 0)
+        assert(errno == EINTR);
+    return s->dirs_rv;
+}
+
+/* Returns its result, any number of times. */
+static int side_wait(struct making *k, struct err *e)
+{
+    struct side *s = &k->side;
+    if (s->has_thread)
+        pthread_join(s->thread, NULL);
+    s->has_thread = false;
+    if (s->rv < 0 && e != NULL)
+        *e = s->e;
+    return s->rv;
 }
 
 /* ---- the process ------------------------------------------------------------------------------
@@ -357,11 +430,13 @@ static int mount_root(struct making *k, int *ret_fd, struct err *e)
         .by_path = k->env->layers_by_path,
         .lasting = k->spec->lasting,
         .used = k->files.record->run > 1,
+        .close_later = &k->close_later,
     };
     return rootfs_mount_overlay(&overlay, ret_fd, e);
 }
 
-static int make_plan(struct making *k, int *ret_memfd, struct err *e)
+/* All but the control groups. */
+static int make_plan(struct making *k, struct err *e)
 {
     struct plan *p = &k->w.head;
     CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, k->run_dir);
@@ -384,8 +459,8 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
     rv = put_process(k, root, e);
     if (rv == 0)
         rv = plan_put_joins(&k->w, k->spec, k->id_base, e);
-    if (rv == 0)
-        rv = put_cgroup_fds(k, e);
+    if (rv == 0 && k->spec->host_cgroups) /* its groups are among its mounts */
+        rv = side_wait(k, e);
     if (rv == 0)
         rv = plan_put_mounts(&k->w, &pm, e);
     if (rv == 0)
@@ -397,79 +472,7 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
     p->rlimits = put_rlimits(k);
     int run = open_dir(k->run_dir, e);
     p->run_dir_fd = plan_put_fd(&k->w, run);
-    rv = run < 0 ? run : log_place_prepare(k->env->data_root, k->files.record, k->spec, &k->w, e);
-    return rv < 0 ? rv : plan_seal(&k->w, ret_memfd, e);
-}
-
-/* ---- the shim ---------------------------------------------------------------------------------
- */
-
-static int spawn_shim(const struct making *k, int control_end, pid_t *ret, struct err *e)
-{
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-    sigset_t none;
-    char path[32];
-    char name[] = "swarm-shim";
-    char *const argv[] = {name, (char *)(uintptr_t)k->spec->id, NULL};
-    char *const env[] = {NULL};
-    sigemptyset(&none);
-    snprintf(path, sizeof(path), "/proc/self/fd/%d", k->env->shim_fd);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawnattr_init(&attr);
-    posix_spawn_file_actions_adddup2(&actions, control_end, SHIM_CONTROL_FD);
-    for (int fd = 0; fd < 3; fd++)
-        posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
-    posix_spawnattr_setsigmask(&attr, &none);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSID);
-    int rv = posix_spawn(ret, path, &actions, &attr, argv, env);
-    posix_spawnattr_destroy(&attr);
-    posix_spawn_file_actions_destroy(&actions);
-    return rv != 0 ? err_errno(e, rv, "start swarm-shim") : 0;
-}
-
-/* The plan goes first into the shim's socket, before the shim even runs. */
-static int send_plan(const struct making *k, int control, int memfd, struct err *e)
-{
-    union {
-        struct cmsghdr align;
-        char bytes[CMSG_SPACE((PLAN_FDS_MAX + 1) * sizeof(int))];
-    } space = {0};
-    struct shim_request r = {.version = SHIM_PROTOCOL_VERSION, .type = SHIM_PLAN, .tag = 1};
-    struct iovec iov = {.iov_base = &r, .iov_len = sizeof(r)};
-    size_t n = k->w.head.fd_count;
-    struct msghdr msg = {.msg_iov = &iov,
-                         .msg_iovlen = 1,
-                         .msg_control = &space,
-                         .msg_controllen = CMSG_SPACE((n + 1) * sizeof(int))};
-    struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
-    c->cmsg_level = SOL_SOCKET;
-    c->cmsg_type = SCM_RIGHTS;
-    c->cmsg_len = CMSG_LEN((n + 1) * sizeof(int));
-    memcpy(CMSG_DATA(c), &memfd, sizeof(int));
-    memcpy(CMSG_DATA(c) + sizeof(int), k->w.fds, n * sizeof(int));
-    return sendmsg(control, &msg, MSG_NOSIGNAL) < 0 ? err_errno(e, errno, "send the plan") : 0;
-}
-
-static int start_shim(const struct making *k, int memfd, struct setup_result *ret, struct err *e)
-{
-    int ends[2];
-    pid_t pid = 0;
-    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) < 0)
-        return err_errno(e, errno, "socketpair");
-    int rv = send_plan(k, ends[0], memfd, e);
-    if (rv == 0)
-        rv = spawn_shim(k, ends[1], &pid, e);
-    close(ends[1]);
-    int pidfd = rv == 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
-    if (rv == 0 && pidfd < 0)
-        rv = err_errno(e, errno, "pidfd of swarm-shim");
-    if (rv < 0) {
-        close(ends[0]); /* a shim that runs ends by itself now */
-        return rv;
-    }
-    *ret = (struct setup_result){.control_fd = ends[0], .shim_pidfd = pidfd, .shim_pid = pid};
-    return 0;
+    return run < 0 ? run : log_place_prepare(k->env->data_root, k->files.record, k->spec, &k->w, e);
 }
 
 /* ---- all of it --------------------------------------------------------------------------------
@@ -478,23 +481,44 @@ static int start_shim(const struct making *k, int memfd, struct setup_result *re
 static int make(struct making *k, struct setup_result *ret, struct err *e)
 {
     CLEANUP(closep) int memfd = -1;
-    int rv = setup_files_make(&k->files, e);
+    const struct shim_process *shim = &k->shim;
+    side_start(k);
+    int rv = k->id_base != 0 ? idmap_open(k->id_base, &k->userns_fd, e) : 0;
     if (rv == 0)
-        rv = prepare_cgroup_parent(k, e);
+        rv = shim_process_start(k->env->shim_fd, k->spec->id, &k->shim, e);
     if (rv == 0)
-        rv = make_cgroups(k, e);
-    if (rv == 0 && k->id_base != 0)
-        rv = idmap_open(k->id_base, &k->userns_fd, e);
+        rv = side_wait_for_dirs(&k->side);
     if (rv == 0)
-        rv = make_plan(k, &memfd, e);
+        rv = make_plan(k, e);
+    if (side_wait(k, e) < 0)
+        return k->side.rv;
+    put_cgroup_fds(k);
     if (rv == 0)
-        allow_low_ports(k);
-    return rv == 0 ? start_shim(k, memfd, ret, e) : rv;
+        rv = plan_seal(&k->w, &memfd, e);
+    if (rv < 0)
+        return rv;
+    allow_low_ports(k);
+    rv = shim_process_send_plan(shim, memfd, k->w.fds, k->w.head.fd_count, e);
+    if (rv == 0)
+        *ret = (struct setup_result){
+            .control_fd = shim->control_fd, .shim_pidfd = shim->pidfd, .shim_pid = shim->pid};
+    return rv;
+}
+
+static void close_all(struct buf *fds)
+{
+    for (size_t at = 0; at < fds->len; at += sizeof(int)) {
+        int fd;
+        memcpy(&fd, fds->data + at, sizeof(fd));
+        close(fd);
+    }
+    buf_done(fds);
 }
 
 static void undo(struct making *k)
 {
-    if (k->has_cgroup)
+    shim_process_discard(&k->shim);
+    if (k->side.has_cgroup)
         (void)cgroup_remove(k->env->cgroups, k->cgroup_path, NULL);
     setup_files_undo(&k->files);
 }
@@ -525,6 +549,8 @@ int setup_container(const struct setup_env *env, const struct container_spec *sp
     plan_writer_init(&k->w);
     rv = make(k, ret, e);
     plan_writer_done(&k->w);
+    close_all(&k->close_later);
+    sem_destroy(&k->side.dirs_done);
     closep(&k->userns_fd);
     if (rv < 0)
         undo(k);

@@ -45,7 +45,7 @@ int setup_open_process(pid_t pid, const char *id);
  * from inside it (CVE-2019-5736). */
 int setup_load_shim(const char *path, int *ret_fd, struct err *e);
 
-/* Makes all of it and starts the shim, with its plan already in its socket. `record` says
+/* Makes all of it and starts the shim, and puts its plan into its socket. `record` says
  * which ids and which run, and goes to the disk unless that run is a later one: then the caller
  * writes it, and has removed groups and run directory of the one before. On failure everything that
  * was made is gone again. */

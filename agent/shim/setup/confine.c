@@ -39,10 +39,13 @@ void confine_chdir(const struct plan *plan, int sync, int root)
 static void drop_bounding(uint64_t keep, int sync)
 {
     for (unsigned long cap = 0; cap < 64; cap++) {
-        int has = prctl(PR_CAPBSET_READ, cap, 0, 0, 0);
+        if ((keep >> cap & 1) != 0 || prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) == 0)
+            continue;
+        int error = errno, has = prctl(PR_CAPBSET_READ, cap, 0, 0, 0);
         if (has < 0)
             return; /* past the last capability this kernel knows */
-        if (has > 0 && (keep >> cap & 1) == 0 && prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) < 0)
+        errno = error;
+        if (has > 0) /* else it was dropped before we lost the right to */
             report_fail(sync, "drop a capability", NULL);
     }
 }
@@ -115,14 +118,21 @@ static void load_filter(const struct plan *plan, int sync)
         report_fail(sync, "load the system call filter", NULL);
 }
 
-void confine_reset_signals(void)
+void confine_unblock_signals(void)
 {
     sigset_t none;
-    for (int signo = 1; signo < 65; signo++)
-        if (signo != SIGKILL && signo != SIGSTOP)
-            signal(signo, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+void confine_prepare(uint64_t wanted_caps, int sync)
+{
+    if (sys_close_range(3, (unsigned)sync - 1, 0) < 0 && sync > 3)
+        report_fail(sync, "close descriptors", NULL);
+    if (sys_close_range((unsigned)sync + 1, ~0u, 0) < 0)
+        report_fail(sync, "close descriptors", NULL);
+    umask(022);
+    drop_bounding(held_caps(wanted_caps, sync), sync);
 }
 
 void confine_process(const struct plan *who, const struct plan *limits, uint64_t wanted_caps,
@@ -130,13 +140,7 @@ void confine_process(const struct plan *who, const struct plan *limits, uint64_t
 {
     const struct plan_process *proc = &limits->process;
     uint64_t caps = held_caps(wanted_caps, sync);
-    if (sys_close_range(3, (unsigned)sync - 1, 0) < 0 && sync > 3)
-        report_fail(sync, "close descriptors", NULL);
-    if (sys_close_range((unsigned)sync + 1, ~0u, 0) < 0)
-        report_fail(sync, "close descriptors", NULL);
-    confine_reset_signals();
-    umask(022);
-    drop_bounding(caps, sync);
+    confine_unblock_signals();
     /* Without no_new_privs a filter needs CAP_SYS_ADMIN, so it has to come before ids change; with
      * it, it comes last and has the least to allow. */
     if (!proc->no_new_privs)

@@ -16,13 +16,17 @@ void confine_become_root(int sync);
  * do to `caps` and what confine_process() still needs. */
 void confine_join(const struct plan *limits, uint64_t caps, int sync);
 
-/* What the shim blocked or ignored is none of the next program's business. */
-void confine_reset_signals(void);
+/* What the shim blocked is none of the next program's business. It ignores none. */
+void confine_unblock_signals(void);
 
-/* Capabilities, groups, ids, no_new_privs and the system call filter, in the only order that works;
- * nothing of ours but `sync` (close-on-exec) stays open above descriptor 2. Ids come from `who`,
- * what else limits it from `limits`: an exec can choose its user, never those. `caps` is the
- * bounding set, and what root gets, as far as we have them ourselves. */
+/* The part of confine_process() that need not wait for the start, and must come before it: `caps`
+ * becomes the bounding set, and nothing but `sync` (close-on-exec) stays open above descriptor 2.
+ */
+void confine_prepare(uint64_t caps, int sync);
+
+/* Capabilities, groups, ids, no_new_privs and the system call filter, in the only order that works.
+ * Ids come from `who`, what else limits it from `limits`: an exec can choose its user, never those.
+ * `caps` is what root gets, as far as we have them ourselves. */
 void confine_process(const struct plan *who, const struct plan *limits, uint64_t caps, int sync);
 
 /* Finds the command of `plan` as execvp() would, in the PATH of its environment, and becomes it.

@@ -38,7 +38,7 @@ _Noreturn static void become(const struct plan *plan, const struct plan_hook *h,
     char path[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
     char *default_env[] = {path, NULL};
     char **env = plan_list(plan, h->env);
-    confine_reset_signals();
+    confine_unblock_signals();
     umask(022);
     if (dup2(in, 0) == 0 && dup2(out, 1) == 1 && dup2(out, 2) == 2 && chdir("/") == 0 &&
         sys_close_range(3, ~0U, 0) == 0)

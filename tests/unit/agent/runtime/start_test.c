@@ -3,6 +3,8 @@
  * It also says how long a start takes, from the spec to the exit of busybox `true`, as a median; to
  * be set beside other runtimes' in the same minute. SWARM_STARTS=N and SWARM_PAUSE_MS=N change how
  * many and how far apart. */
+#include <sys/wait.h>
+
 #include "tests/unit/agent/runtime/rig.h"
 
 static struct rig r;
@@ -114,4 +116,59 @@ START_TEST(many_run_side_by_side)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/start", starts_back_to_back_leave_nothing_open, many_run_side_by_side)
+static void expect_no_child(void)
+{
+    ck_assert_int_eq(waitpid(-1, NULL, WNOHANG | __WALL), -1);
+    ck_assert_int_eq(errno, ECHILD);
+}
+
+/* The shim is already running when the mounts or the control groups fail. */
+START_TEST(a_create_that_fails_leaves_no_process_and_nothing_open)
+{
+    rig_up(&r);
+    const char *const args[] = {"/bin/true", NULL}, *const missing[] = {"/nonexistent", NULL};
+    size_t before = open_descriptors();
+    struct container_spec spec = rig_spec(&r, args);
+    spec.layers = missing;
+    ck_assert_int_eq(rig_create(&r, &spec).rv, ERR_NOT_FOUND);
+    expect_no_child();
+
+    spec = rig_spec(&r, args);
+    spec.limits.cpuset_cpus = "8000";
+    ck_assert_ptr_nonnull(strstr(rig_create(&r, &spec).e.msg, "CPUs 8000 are not available"));
+    expect_no_child();
+    ck_assert(comes_down_to(before));
+    rig_down(&r);
+}
+END_TEST
+
+START_TEST(a_shim_that_cannot_be_executed_fails_the_create)
+{
+    rig_up(&r);
+    rig_close(&r);
+    r.options.shim_path = "/etc/passwd";
+    rig_open(&r);
+    const char *const args[] = {"/bin/true", NULL};
+    struct container_spec spec = rig_spec(&r, args);
+    ck_assert_str_eq(rig_create(&r, &spec).e.msg, "start swarm-shim: Exec format error");
+    expect_no_child();
+    rig_down(&r);
+}
+END_TEST
+
+START_TEST(a_container_inherits_no_blocked_or_ignored_signal)
+{
+    rig_up(&r);
+    signal(SIGPIPE, SIG_IGN);
+    const char *const args[] = {"/bin/busybox", "grep", "^Sig[BI]", "/proc/self/status", NULL};
+    struct container_spec spec = rig_spec(&r, args);
+    ck_assert_str_eq(rig_run(&r, &spec).out,
+                     "SigBlk:\t0000000000000000\nSigIgn:\t0000000000000000\n");
+    rig_down(&r);
+}
+END_TEST
+
+UNIT_MAIN("agent/runtime/start", starts_back_to_back_leave_nothing_open, many_run_side_by_side,
+          a_create_that_fails_leaves_no_process_and_nothing_open,
+          a_shim_that_cannot_be_executed_fails_the_create,
+          a_container_inherits_no_blocked_or_ignored_signal)
