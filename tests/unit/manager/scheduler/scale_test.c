@@ -3,7 +3,7 @@
  * SCALE_NODES=5000 runs the same with a million tasks, and prints the time spent in passes. */
 #include "common/log.h"
 #include "common/loop.h"
-#include "manager/scheduler/backlog.h"
+#include "manager/scheduler/rebalance.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/rules/explained.h"
 #include "manager/store/rules/pass.h"
@@ -134,6 +134,58 @@ static uint64_t place_all(size_t n, size_t services)
     return visits;
 }
 
+static void count_foreseen(void *arg, size_t i, struct id node, uint64_t tasks, const char *why)
+{
+    (void)i, (void)node, (void)why;
+    *(uint64_t *)arg += tasks;
+}
+
+/* Asks all three queries about the service. Returns of how many tasks foresee speaks. */
+static uint64_t ask(const struct service *svc, struct rebalance_plan *plan)
+{
+    struct explanation x = {0};
+    uint64_t foreseen = 0, at_ns[4] = {metrics_now_ns()};
+    ck_assert(scheduler_explain(scheduler, &(struct explain_question){.svc = svc}, &x));
+    at_ns[1] = metrics_now_ns();
+    ck_assert(scheduler_foresee(scheduler, &(struct foreseen){svc, svc->o->spec}, 1, count_foreseen,
+                                &foreseen));
+    at_ns[2] = metrics_now_ns();
+    ck_assert(scheduler_rebalance(scheduler, &(struct rebalance_question){.services = &svc, .n = 1},
+                                  plan));
+    at_ns[3] = metrics_now_ns();
+    if (getenv("SCALE_NODES") != NULL)
+        printf("%u tasks: explain %.1f ms, foresee %.1f ms, rebalance %.1f ms\n",
+               service_task_count(svc), (double)(at_ns[1] - at_ns[0]) / 1e6,
+               (double)(at_ns[2] - at_ns[1]) / 1e6, (double)(at_ns[3] - at_ns[2]) / 1e6);
+    explanation_done(&x);
+    return foreseen;
+}
+
+static void then_queries_read_one_service(const char *name)
+{
+    struct rebalance_plan plan = {0};
+    const struct service *svc = the_service(g, name);
+    uint64_t before = store_visits(g->store);
+    ck_assert_uint_eq(ask(svc, &plan), service_task_count(svc));
+    ck_assert_uint_le(store_visits(g->store) - before, 8 * (service_task_count(svc) + nodes));
+    rebalance_plan_done(&plan);
+}
+
+START_TEST(queries_leave_out_a_service_that_is_too_large)
+{
+    struct rebalance_plan plan = {0};
+    begin(2);
+    add_tasks(given_service(g, "huge", 1), 1, REBALANCE_TASKS_MAX + 1);
+    uint64_t before = store_visits(g->store);
+    ck_assert_uint_eq(ask(the_service(g, "huge"), &plan), 0);
+    ck_assert_uint_le(store_visits(g->store) - before, 100);
+    ck_assert_uint_eq(plan.n_held, 1);
+    ck_assert_ptr_nonnull(strstr(plan.held[0].why, "more than 100000 tasks"));
+    rebalance_plan_done(&plan);
+    end();
+}
+END_TEST
+
 START_TEST(ten_times_the_swarm_costs_about_ten_times_as_much)
 {
     uint64_t small = place_all(full_size() / 10, 20);
@@ -141,6 +193,7 @@ START_TEST(ten_times_the_swarm_costs_about_ten_times_as_much)
     uint64_t large = place_all(full_size(), 20);
     ck_assert_uint_le(large, 12 * small);
     ck_assert_uint_le(large, 8 * nodes * TASKS_PER_NODE);
+    then_queries_read_one_service("s0");
     end();
 }
 END_TEST
@@ -171,6 +224,7 @@ static void lose_nodes(void)
 START_TEST(a_full_swarm_takes_a_small_service_a_loss_of_nodes_and_a_new_leader)
 {
     (void)place_all(full_size(), full_size() / 5);
+    then_queries_read_one_service("s0");
     add_tasks(given_service_of(g, mixed(given_spec("small", 3), 15)), 1, 3);
     ck_assert_uint_le(run("a small service"), 100 + nodes / 4);
     ck_assert_uint_eq(tasks_in(TASK_STATE__PENDING), 0);
@@ -311,4 +365,5 @@ UNIT_MAIN("manager/scheduler/scale", ten_times_the_swarm_costs_about_ten_times_a
           tasks_that_fit_nowhere_cost_next_to_nothing_until_there_is_room,
           a_global_task_that_waits_is_retried_only_for_its_own_node,
           a_step_of_an_update_does_not_walk_the_service,
+          queries_leave_out_a_service_that_is_too_large,
           a_failed_change_loses_neither_tasks_nor_reasons)

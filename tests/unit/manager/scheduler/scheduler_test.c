@@ -120,6 +120,27 @@ START_TEST(a_waiting_task_is_placed_when_resources_become_free)
 }
 END_TEST
 
+START_TEST(room_that_a_task_with_a_given_node_takes_is_not_given_again)
+{
+    struct given *g = given_new();
+    given_node_with_id(g, "a", (struct id){{1}});
+    given_node_with_id(g, "b", (struct id){{2}});
+    ServiceSpec *spec = given_spec("big", 3);
+    spec->task->reservations = xmalloc(sizeof(Resources));
+    resources__init(spec->task->reservations);
+    spec->task->reservations->nano_cpus = INT64_C(3000000000);
+    given_service_of(g, spec);
+    given_pending(g, "big", 1, 1);
+    given_task(g, "big", 2, TASK_STATE__PENDING, "b");
+    given_pending(g, "big", 3, 3);
+    struct scheduler *s = scheduler_new(g->loop, g->store);
+    given_wait(g, 20);
+    then_tasks(g, "big.1 assigned a\nbig.2 assigned b\nbig.3 pending -\n");
+    scheduler_free(s);
+    given_free(g);
+}
+END_TEST
+
 /* Tasks that publish port 80 on their node. */
 static void given_web_on_port_80(struct given *g, uint64_t replicas)
 {
@@ -369,6 +390,7 @@ UNIT_MAIN("manager/scheduler/scheduler",
           a_task_with_a_held_successor_counts_for_the_limit_of_its_version,
           an_older_spec_keeps_its_limit_while_an_update_lifts_it,
           a_service_spreads_over_the_emptiest_nodes,
+          room_that_a_task_with_a_given_node_takes_is_not_given_again,
           a_task_whose_node_is_removed_while_it_is_assigned_gets_another,
           a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once,
           racks_get_equal_shares_however_many_nodes_they_have,
