@@ -96,7 +96,7 @@ static void change_tasks(void)
     const struct task *t = some_task();
     for (size_t n = 1 + draw(3); n > 0; n--) {
         size_t what = t != NULL ? draw(9) : 0;
-        if (what < 3 && store_task_count(g->store) < 80)
+        if (t == NULL || (what < 3 && store_task_count(g->store) < 80))
             create_task(c);
         else if (what == 3)
             change_assign(c, t->id, some_node()->id);
