@@ -5,17 +5,21 @@
 #include "manager/allocator/task_queues.h"
 #include "manager/store/store.h"
 
+/* One line, in two parts: forget_unwanted() moves tasks from the second to the first. */
 struct waiters {
-    struct id_queue tasks;
-    size_t kept; /* by the last forget_unwanted() */
+    struct id_queue checked, unchecked;
 };
 
-#define WAITERS_MIN 32u /* fewer are not worth a search for those that are gone */
+static size_t count_waiters(const struct waiters *l)
+{
+    return id_queue_len(&l->checked) + id_queue_len(&l->unchecked);
+}
 
 static void waiters_free(void *waiters)
 {
     struct waiters *l = waiters;
-    id_queue_done(&l->tasks);
+    id_queue_done(&l->checked);
+    id_queue_done(&l->unchecked);
     free(l);
 }
 
@@ -35,15 +39,16 @@ bool waiting_is_wanted(const struct task *t)
     return t != NULL && t->state == TASK_STATE__NEW && t->desired <= TASK_STATE__COMPLETE;
 }
 
-/* A list grows only with those who still wait: services that come and go leave nothing behind. */
+/* A list grows only with those who still wait: for each that is added, two are checked. */
 static void forget_unwanted(const struct waiting *w, struct waiters *l)
 {
-    for (size_t left = id_queue_len(&l->tasks); left > 0; left--) {
-        struct id id = id_queue_pop(&l->tasks);
+    for (int i = 0; i < 2 && id_queue_len(&l->unchecked) > 0; i++) {
+        struct id id = id_queue_pop(&l->unchecked);
         if (waiting_is_wanted(store_task(w->store, id)))
-            id_queue_push(&l->tasks, id);
+            id_queue_push(&l->checked, id);
     }
-    l->kept = id_queue_len(&l->tasks);
+    if (id_queue_len(&l->unchecked) == 0)
+        id_queue_move(&l->unchecked, &l->checked);
 }
 
 void waiting_add(struct waiting *w, struct id what, struct id task)
@@ -53,9 +58,8 @@ void waiting_add(struct waiting *w, struct id what, struct id task)
         l = xcalloc(1, sizeof(*l));
         (void)map_set(&w->lists, what.b, ID_BYTES, l);
     }
-    if (id_queue_len(&l->tasks) >= 2 * (l->kept + WAITERS_MIN))
-        forget_unwanted(w, l);
-    id_queue_push(&l->tasks, task);
+    id_queue_push(&l->unchecked, task);
+    forget_unwanted(w, l);
 }
 
 void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_queues *to)
@@ -64,15 +68,17 @@ void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_que
     if (l == NULL || max == 0)
         return;
     struct id_queue *woken = task_queues_queue(to, what);
-    if (max >= id_queue_len(&l->tasks))
-        id_queue_move(woken, &l->tasks);
-    while (max > 0 && id_queue_len(&l->tasks) > 0) {
-        struct id id = id_queue_pop(&l->tasks);
+    if (max >= count_waiters(l)) {
+        id_queue_move(woken, &l->checked);
+        id_queue_move(woken, &l->unchecked);
+    }
+    while (max > 0 && count_waiters(l) > 0) {
+        struct id id = id_queue_pop(id_queue_len(&l->checked) > 0 ? &l->checked : &l->unchecked);
         if (!waiting_is_wanted(store_task(w->store, id)))
             continue;
         id_queue_push(woken, id);
         max--;
     }
-    if (id_queue_len(&l->tasks) == 0)
+    if (count_waiters(l) == 0)
         waiters_free(map_del(&w->lists, what.b, ID_BYTES));
 }

@@ -42,7 +42,7 @@ START_TEST(a_small_service_does_not_wait_behind_large_ones)
 }
 END_TEST
 
-START_TEST(a_new_leader_takes_a_large_task_queues_in_bounded_turns)
+START_TEST(a_new_leader_takes_a_large_backlog_in_bounded_turns)
 {
     struct given *g = given_new();
     given_large_services(g);
@@ -58,7 +58,7 @@ START_TEST(a_new_leader_takes_a_large_task_queues_in_bounded_turns)
 }
 END_TEST
 
-START_TEST(a_task_that_is_created_during_the_search_gets_one_address)
+START_TEST(a_task_that_is_created_during_the_search_is_not_missed)
 {
     struct given *g = given_new();
     struct id net = given_network(g, "net", "10.16.0.0/16");
@@ -100,6 +100,6 @@ START_TEST(a_join_and_a_change_of_the_cluster_cost_the_same_in_a_large_swarm)
 END_TEST
 
 UNIT_MAIN("manager/allocator/task_queues", a_small_service_does_not_wait_behind_large_ones,
-          a_new_leader_takes_a_large_task_queues_in_bounded_turns,
-          a_task_that_is_created_during_the_search_gets_one_address,
+          a_new_leader_takes_a_large_backlog_in_bounded_turns,
+          a_task_that_is_created_during_the_search_is_not_missed,
           a_join_and_a_change_of_the_cluster_cost_the_same_in_a_large_swarm)

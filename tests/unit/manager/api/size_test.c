@@ -52,6 +52,7 @@ static struct world *given_large_swarm(size_t services)
     }
     given_many_tasks(g, given_service(g, "small", 3), 3, nodes, 3);
     given_network(g, "unused", "10.16.0.0/24");
+    given_node_state(g, "many-9", NODE__STATE__DOWN);
     CLEANUP(buf_done) struct buf snapshot = {0};
     struct frozen *f = store_freeze(g->store);
     frozen_encode(f, &snapshot);
@@ -76,7 +77,7 @@ START_TEST(no_request_walks_all_tasks_in_one_turn)
                       50);
     ck_assert_uint_eq(count_tasks(w), 3);
     ck_assert_uint_lt(most_in_a_turn(w, "GET", "/services?status=1", NULL), 15 * nodes);
-    ck_assert_ptr_nonnull(strstr(buf_str(&w->body), "\"RunningTasks\":1000"));
+    ck_assert_ptr_nonnull(strstr(buf_str(&w->body), "\"DesiredTasks\":1000"));
     ck_assert_uint_lt(most_in_a_turn(w, "GET", "/networks/unused?status=1", NULL), 5 * nodes);
     ck_assert_uint_lt(most_in_a_turn(w, "GET", "/tasks?filters={\"node\":[\"many-7\"]}", NULL),
                       (2 * nodes) + 2000);
