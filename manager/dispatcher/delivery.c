@@ -1,15 +1,18 @@
 /* delivery.c - assignments on their way to the agents, who take turns: after a failover the full
  * sets of all of them are due at once. What the next message to one agent says is assignments.c's.
  *
- * News for an agent leaves in the next turn of the loop, unless it has just had some. Then it waits
- * until those served before it have each had MESSAGE_GAP_US. So a burst, in which every change has
- * a task or two for each node, becomes a few large messages per node. */
+ * News for an agent leaves in the next turn of the loop. But a message and the statuses that answer
+ * it cost the leader as much as placing twenty tasks, and in a burst every entry has a task or two
+ * for thousands of nodes. So while such bulk entries keep coming their nodes are served at a fixed
+ * pace, in a few large messages, and all at once when the burst ends. */
 #include "common/log.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/store/rules/pass.h"
 #include "proto/message.h"
 
-#define MESSAGE_GAP_US 200 /* ten times what one costs to send; its statuses cost as much again */
+#define PACE_MS        2   /* for each node: a tenth of the leader's time */
+#define PACE_NODES_MAX 16  /* at once */
+#define BULK_MS        100 /* without a bulk entry: the burst has ended */
 #define SLOW_MS        20
 #define IDLE_MS        2000 /* then the packed specs are dropped */
 
@@ -18,11 +21,14 @@
 #define BYTES_PER_VISIT 64
 
 static void on_send_turn(struct defer *turn);
+static void on_pace_timer(struct timer *t);
 static void on_idle_timer(struct timer *t);
 
 void delivery_init(struct dispatcher *d)
 {
     list_init(&d->senders);
+    list_init(&d->paced);
+    timer_init(&d->pace_timer, d->loop, on_pace_timer);
     defer_init(&d->send_turn, d->loop, on_send_turn);
     timer_init(&d->idle_timer, d->loop, on_idle_timer);
 }
@@ -30,12 +36,15 @@ void delivery_init(struct dispatcher *d)
 void delivery_stop(struct dispatcher *d)
 {
     defer_cancel(&d->send_turn);
+    timer_stop(&d->pace_timer);
     timer_stop(&d->idle_timer);
     packed_specs_done(&d->packed_specs);
 }
 
 static void enqueue(struct peer *p)
 {
+    p->is_paced = false;
+    list_remove(&p->to_send);
     list_add_tail(&p->dispatcher->senders, &p->to_send);
     defer_call(&p->dispatcher->send_turn);
 }
@@ -47,20 +56,63 @@ void peer_on_send_timer(struct timer *t)
 
 void peer_send_soon(struct peer *p)
 {
-    if (!list_empty(&p->to_send) || timer_running(&p->send_timer))
-        return;
-    uint64_t now_ms = loop_now_ms(p->dispatcher->loop);
-    if (now_ms < p->gathers_until_ms)
-        timer_start(&p->send_timer, p->gathers_until_ms - now_ms);
-    else
+    if (!timer_running(&p->send_timer) && (p->is_paced || list_empty(&p->to_send)))
         enqueue(p);
+}
+
+void peer_send_after_commit(struct peer *p)
+{
+    struct dispatcher *d = p->dispatcher;
+    if (list_empty(&p->to_send) && !timer_running(&p->send_timer)) {
+        p->is_paced = true;
+        list_add_tail(&d->paced, &p->to_send);
+    }
+    if (d->n_marked > DELIVERY_BULK_NODES)
+        return;
+    for (size_t i = 0; i < d->n_marked; i++)
+        if (id_equal(d->marked[i], p->id))
+            return;
+    if (d->n_marked < DELIVERY_BULK_NODES)
+        d->marked[d->n_marked] = p->id;
+    d->n_marked++;
+}
+
+void delivery_on_commit(struct dispatcher *d)
+{
+    size_t n = d->n_marked;
+    d->n_marked = 0;
+    if (n > DELIVERY_BULK_NODES) {
+        d->bulk_until_ms = loop_now_ms(d->loop) + BULK_MS;
+        if (!timer_running(&d->pace_timer))
+            timer_start(&d->pace_timer, 0);
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct peer *p = dispatcher_peer(d, d->marked[i]);
+        if (p != NULL && p->conn != NULL)
+            peer_send_soon(p);
+    }
+}
+
+static void on_pace_timer(struct timer *t)
+{
+    struct dispatcher *d = CONTAINER_OF(t, struct dispatcher, pace_timer);
+    uint64_t now_ms = loop_now_ms(d->loop), due = (now_ms - d->paced_at_ms) / PACE_MS;
+    if (now_ms >= d->bulk_until_ms) {
+        list_splice(&d->senders, &d->paced);
+        defer_call(&d->send_turn);
+        return;
+    }
+    for (uint64_t i = 0; i < due && i < PACE_NODES_MAX && !list_empty(&d->paced); i++)
+        enqueue(LIST_FIRST(&d->paced, struct peer, to_send));
+    d->paced_at_ms += due * PACE_MS;
+    timer_start(t, PACE_MS);
 }
 
 void peer_send_nothing(struct peer *p)
 {
     list_remove(&p->to_send);
     timer_stop(&p->send_timer);
-    p->gathers_until_ms = 0;
 }
 
 /* One message; returns its bytes, 0 if nothing was to be said or could be. Secrets and configs go
@@ -90,18 +142,6 @@ static size_t send_one(struct peer *p)
     return 0;
 }
 
-/* No wait is longer than one gap for each session. */
-static void begin_gathering(struct peer *p)
-{
-    struct dispatcher *d = p->dispatcher;
-    uint64_t now_us = loop_now_ms(d->loop) * 1000;
-    uint64_t latest_us = now_us + d->sessions * MESSAGE_GAP_US;
-    d->gaps_until_us = (d->gaps_until_us > now_us ? d->gaps_until_us : now_us) + MESSAGE_GAP_US;
-    if (d->gaps_until_us > latest_us)
-        d->gaps_until_us = latest_us;
-    p->gathers_until_ms = d->gaps_until_us / 1000;
-}
-
 /* The agents take turns, a message each, until this turn of the loop has had enough. */
 static void on_send_turn(struct defer *turn)
 {
@@ -122,8 +162,6 @@ static void on_send_turn(struct defer *turn)
             sending += MESSAGE_VISITS + bytes / BYTES_PER_VISIT;
         if (p->conn != NULL && assignments_pending(&p->assignments))
             list_add_tail(&d->senders, &p->to_send);
-        else if (bytes > 0)
-            begin_gathering(p);
     }
     if (!list_empty(&d->senders))
         defer_call(&d->send_turn);

@@ -150,23 +150,25 @@ static void on_node_event(struct dispatcher *d, const struct store_event *ev)
     peer_tell_soon(p);
 }
 
-static void look_at(struct dispatcher *d, struct id node, struct id task, unsigned marks)
+/* Returns the task's agent, or NULL if it has no session. */
+static struct peer *look_at(struct dispatcher *d, struct id node, struct id task, unsigned marks)
 {
     struct peer *p = dispatcher_peer(d, node);
     if (p == NULL || p->conn == NULL)
-        return;
+        return NULL;
     assignments_mark(&p->assignments, task, marks);
     files_mark(&p->files, store_task(d->store, task));
     if ((marks & ASSIGNMENT_RENEWED) != 0)
         files_mark(&p->files, NULL);
-    peer_send_soon(p);
+    return p;
 }
 
 void dispatcher_look_at(struct dispatcher *d, struct id task)
 {
     const struct task *t = store_task(d->store, task);
-    if (t != NULL)
-        look_at(d, t->node_id, task, ASSIGNMENT_CHANGED);
+    struct peer *p = t != NULL ? look_at(d, t->node_id, task, ASSIGNMENT_CHANGED) : NULL;
+    if (p != NULL)
+        peer_send_soon(p);
 }
 
 /* What the event means for the task's agent: enum assignment_marks, or 0. That the task runs is no
@@ -235,8 +237,15 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         return;
     }
     unsigned marks = ev->kind == OBJECT_KIND__OBJECT_TASK ? marks_of(ev) : 0;
-    if (marks != 0)
-        look_at(d, ev->node_id, ev->id, marks);
+    struct peer *p = marks != 0 ? look_at(d, ev->node_id, ev->id, marks) : NULL;
+    if (p != NULL)
+        peer_send_after_commit(p);
+}
+
+static void on_store_commit(struct store_watcher *w, uint64_t index)
+{
+    (void)index;
+    delivery_on_commit(CONTAINER_OF(w, struct dispatcher, watcher));
 }
 
 /* ---------------------------------------------------------------- what agents say */
@@ -329,6 +338,7 @@ struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,
     look_at_certificate_life(d);
     look_at_roots(d);
     d->watcher.on_event = on_store_event;
+    d->watcher.on_commit = on_store_commit;
     store_watch(store, &d->watcher);
     for (const struct node *n = store_next_node(store, NULL); n != NULL;
          n = store_next_node(store, n))

@@ -17,6 +17,7 @@
 #include "manager/dispatcher/statuses.h"
 #include "manager/store/store.h"
 
+#define DELIVERY_BULK_NODES  64 /* an entry with news for more nodes is bulk */
 #define PEER_REPORT_AGAIN_MS 1000
 #define PEER_MESSAGE_LEFT    "left the swarm"
 
@@ -83,10 +84,10 @@ struct peer {
     struct assignments assignments;
     struct files files;
     struct status_sender statuses;
-    struct list to_send;     /* in dispatcher.senders: there is something to say */
-    struct timer send_timer; /* or it gathers, or must read first */
-    uint64_t gathers_until_ms;
-    bool is_pending; /* it was told NodeChanged.is_pending last */
+    struct list to_send;     /* in dispatcher.senders or .paced: there is something to say */
+    bool is_paced;           /* it came into the second */
+    struct timer send_timer; /* or it must read first */
+    bool is_pending;         /* it was told NodeChanged.is_pending last */
 };
 
 struct dispatcher {
@@ -108,7 +109,11 @@ struct dispatcher {
     /* delivery.c */
     struct list senders; /* peers with assignments to send, in turn */
     struct defer send_turn;
-    uint64_t gaps_until_us;
+    struct list paced; /* those whose news came in bulk */
+    struct timer pace_timer;
+    uint64_t bulk_until_ms, paced_at_ms;
+    struct id marked[DELIVERY_BULK_NODES]; /* by the entry that is being applied */
+    size_t n_marked;                       /* may be more than fit there */
     struct packed_specs packed_specs;
     struct timer idle_timer;
 
@@ -185,6 +190,9 @@ void delivery_init(struct dispatcher *d);
 void delivery_stop(struct dispatcher *d);
 /* There is something to say to this agent, which has a session. */
 void peer_send_soon(struct peer *p);
+/* The same, in an event of the store. delivery_on_commit() follows the entry's last event. */
+void peer_send_after_commit(struct peer *p);
+void delivery_on_commit(struct dispatcher *d);
 void peer_send_nothing(struct peer *p); /* its session ends */
 void peer_on_send_timer(struct timer *t);
 

@@ -15,6 +15,11 @@
 #include "manager/store/objects/tasks.h"
 #include "manager/store/store.h"
 
+struct reading {
+    uint64_t visits;
+    struct tasks_cursor cursor;
+};
+
 struct store {
     /* the replicated state */
     uint64_t index;
@@ -35,7 +40,7 @@ struct store {
 
     /* not part of it: stays when the state is replaced */
     struct watching *watching;
-    uint64_t *visits; /* a pointer, because readers count too */
+    struct reading *reading; /* a pointer, because readers change it */
     struct proposer *proposer;
 };
 

@@ -18,7 +18,7 @@ struct store *store_new(void)
     map_init(&s->service_names, 0x5e12);
     map_init(&s->resource_names, 0x4e50);
     s->watching = watching_new();
-    s->visits = xcalloc(1, sizeof(*s->visits));
+    s->reading = xcalloc(1, sizeof(*s->reading));
     return s;
 }
 
@@ -64,7 +64,7 @@ void store_free(struct store *s)
         return;
     watching_free(s->watching);
     free_state(s);
-    free(s->visits);
+    free(s->reading);
     free(s);
 }
 
@@ -74,9 +74,9 @@ void store_take_state(struct store *s, struct store *from)
     *s = *from;
     *from = old;
     from->watching = s->watching; /* the fresh one's */
-    from->visits = s->visits;
+    from->reading = s->reading;
     from->proposer = NULL;
-    s->visits = old.visits;
+    s->reading = old.reading;
     s->watching = old.watching;
     s->proposer = old.proposer;
 }
@@ -107,7 +107,7 @@ uint64_t store_index(const struct store *s)
 const struct task *store_task(const struct store *s, struct id id)
 {
     store_add_visits(s, 1);
-    return tasks_row(&s->tasks, tasks_find(&s->tasks, id));
+    return tasks_row(&s->tasks, tasks_find_near(&s->tasks, &s->reading->cursor, id));
 }
 
 const struct node *store_node(const struct store *s, struct id id)
@@ -271,12 +271,12 @@ const struct spec_version *store_spec(const struct store *s, struct id service_i
 
 uint64_t store_visits(const struct store *s)
 {
-    return *s->visits;
+    return s->reading->visits;
 }
 
 void store_add_visits(const struct store *s, uint64_t n)
 {
-    *s->visits += n;
+    s->reading->visits += n;
 }
 
 /* ---- changing and watching */

@@ -108,6 +108,22 @@ uint32_t tasks_find(const struct tasks *t, struct id id)
     return t->hash_cap == 0 ? 0 : t->hash[hash_at(t, id)].handle;
 }
 
+static bool is_at(const struct tasks *t, uint32_t handle, struct id id)
+{
+    const struct task *row = handle < t->unused ? tasks_row(t, handle) : NULL;
+    return row != NULL && row->handle != 0 && id_equal(row->id, id);
+}
+
+uint32_t tasks_find_near(const struct tasks *t, struct tasks_cursor *c, struct id id)
+{
+    if (is_at(t, c->handle, id))
+        return c->handle;
+    uint32_t next = c->handle + 1;
+    c->handle = c->is_in_run && is_at(t, next, id) ? next : tasks_find(t, id);
+    c->is_in_run = c->handle == next;
+    return c->handle;
+}
+
 void tasks_prefetch(const struct tasks *t, struct id id)
 {
     if (t->hash_cap > 0)

@@ -32,6 +32,12 @@ struct hash_slot {
     uint32_t hash;   /* of the id: probing and growing read no rows */
 };
 
+/* Where the last lookup ended. Zeroed is fine, and so is a stale one. */
+struct tasks_cursor {
+    uint32_t handle;
+    bool is_in_run; /* it was the row behind the one before */
+};
+
 struct tasks {
     struct slab **slabs;
     struct links (**links)[ORDER_KINDS]; /* links[slab][row][kind] */
@@ -56,6 +62,9 @@ void tasks_remove(struct tasks *t, uint32_t handle);
 
 /* Begins to load what tasks_find() will need: the hash of a million tasks fits no cache. */
 void tasks_prefetch(const struct tasks *t, struct id id);
+/* tasks_find() for callers who mostly ask in the order in which tasks were made: then no hash is
+ * read. */
+uint32_t tasks_find_near(const struct tasks *t, struct tasks_cursor *c, struct id id);
 uint32_t tasks_find(const struct tasks *t, struct id id);             /* 0: none */
 const struct task *tasks_row(const struct tasks *t, uint32_t handle); /* NULL for 0 */
 struct task *tasks_edit(struct tasks *t, uint32_t handle); /* copies a slab that others hold */
