@@ -97,13 +97,15 @@ class Cluster:
 
 
 def _load(cluster, name, services):
-    """Nodes report each task as soon as they have it, so statuses compete with placement."""
+    """The nodes hold their statuses back until all tasks are placed, and then all report at once."""
+    cluster.fleet.ask("hold")
     with cluster.phase(name):
         begin = time.monotonic()
         for number in range(services):
             cluster.create(fleet_service(number, cluster.tasks // services))
         cluster.await_tasks(PLACED, cluster.tasks)
         cluster.note(name + " placed", time.monotonic() - begin)
+        cluster.fleet.ask("report")
         cluster.await_tasks(["running"], cluster.tasks)
     cluster.fleet.await_all(told=cluster.tasks)
     _check_tasks(cluster, cluster.tasks)

@@ -8,6 +8,8 @@
 #include "manager/store/objects/container_id.h"
 #include "manager/store/objects/shared.h"
 
+#define FREE_SHARE 32 /* rows are reused once one in so many is free, which bounds the search */
+
 void tasks_init(struct tasks *t, struct text_pool *texts)
 {
     *t = (struct tasks){.texts = texts, .unused = 1};
@@ -192,15 +194,26 @@ static void add_slab(struct tasks *t)
     t->n_slabs++;
 }
 
+/* Goes round, so that tasks which are made together get neighbouring rows also after deletions. */
+static uint32_t next_free_handle(struct tasks *t)
+{
+    for (;;) {
+        if (++t->reused >= t->unused)
+            t->reused = 1;
+        const struct slab *s = t->slabs[t->reused / SLAB_TASKS];
+        if (s->live == SLAB_TASKS)
+            t->reused |= SLAB_TASKS - 1;
+        else if (s->rows[t->reused % SLAB_TASKS].handle == 0)
+            return t->reused;
+    }
+}
+
 static uint32_t take_handle(struct tasks *t)
 {
-    uint32_t handle = t->free;
-    if (handle != 0) {
-        t->free = tasks_links(t, BY_SERVICE, handle)->up;
-        tasks_links(t, BY_SERVICE, handle)->up = 0;
-        return handle;
-    }
-    handle = t->unused++;
+    uint32_t n_free = t->unused - 1 - t->count;
+    if (n_free > t->unused / FREE_SHARE)
+        return next_free_handle(t);
+    uint32_t handle = t->unused++;
     if (handle / SLAB_TASKS >= t->n_slabs)
         add_slab(t);
     return handle;
@@ -234,6 +247,4 @@ void tasks_remove(struct tasks *t, uint32_t handle)
     t->count--;
     for (int kind = 0; kind < ORDER_KINDS; kind++)
         *tasks_links(t, (enum order_kind)kind, handle) = (struct links){0};
-    tasks_links(t, BY_SERVICE, handle)->up = t->free;
-    t->free = handle;
 }

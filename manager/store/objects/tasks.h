@@ -43,7 +43,7 @@ struct tasks {
     struct links (**links)[ORDER_KINDS]; /* links[slab][row][kind] */
     uint32_t n_slabs, cap_slabs;
     uint32_t unused; /* first handle never used */
-    uint32_t free;   /* first of those given back, linked through `up` of BY_SERVICE */
+    uint32_t reused; /* the handle that was last used again */
 
     struct hash_slot *hash; /* handles by id, linear probing, at most 2/3 full */
     uint32_t hash_cap;
