@@ -19,32 +19,33 @@
  *
  * The column made_by names the usual file. These also move tasks:
  *
- *   manager/store/rules/relocation.c   NEW: the successor of a task that is moved on request
- *   manager/store/rules/attachment.c   NEW to ASSIGNED: the task of a standalone container
- *   manager/recovery/adoption.c        NEW to ASSIGNED, and SHUTDOWN: after a restore
- *   manager/orchestrator/reaper.c      SHUTDOWN: a task that never had a node
- *   manager/store/operation.c          REMOVE: the tasks of a service that is removed
- *   manager/dispatcher/statuses.c      FAILED: an unhealthy task whose agent was restarted */
+ *   manager/orchestrator/decisions/task_new.c  PENDING: it needs no allocation
+ *   manager/store/rules/relocation.c           NEW: the successor in a move on request
+ *   manager/store/rules/attachment.c           NEW to ASSIGNED: a standalone container's task
+ *   manager/recovery/adoption.c                NEW to ASSIGNED, and SHUTDOWN: after a restore
+ *   manager/orchestrator/decisions/reaper.c    SHUTDOWN: a task that never had a node
+ *   manager/store/operation.c                  REMOVE: the tasks of a service that is removed
+ *   manager/dispatcher/statuses.c              FAILED: unhealthy, and its agent was restarted */
 /* clang-format off */
 static const struct step {
     const char *name;
     const char *made_by; /* for the reader: the file that usually moves a task into this state */
     unsigned next;
 } steps[] = {
-    [S(NEW)]       = {"new",       "manager/orchestrator/task_new.c",  TO(PENDING) | ENDS},
-    [S(PENDING)]   = {"pending",   "manager/allocator/allocator.c",    TO(ASSIGNED) | ENDS},
-    [S(ASSIGNED)]  = {"assigned",  "manager/scheduler/scheduler.c",    TO(ACCEPTED) | ENDS},
-    [S(ACCEPTED)]  = {"accepted",  "agent/task/task.c",                TO(PREPARING) | ENDS},
-    [S(PREPARING)] = {"preparing", "agent/task/task.c",                TO(READY) | ENDS},
-    [S(READY)]     = {"ready",     "agent/task/task.c",                TO(STARTING) | ENDS},
-    [S(STARTING)]  = {"starting",  "agent/task/task.c",                TO(RUNNING) | TO(COMPLETE) | ENDS},
-    [S(RUNNING)]   = {"running",   "agent/task/task.c",                TO(COMPLETE) | ENDS},
-    [S(COMPLETE)]  = {"complete",  "agent/task/task.c",                0},
-    [S(SHUTDOWN)]  = {"shutdown",  "agent/task/task.c",                0},
-    [S(FAILED)]    = {"failed",    "agent/task/task.c",                0},
-    [S(REJECTED)]  = {"rejected",  "agent/task/task.c",                0},
-    [S(REMOVE)]    = {"remove",    "manager/orchestrator/cell.c",      0}, /* desired only */
-    [S(ORPHANED)]  = {"orphaned",  "manager/orchestrator/reaper.c",    0},
+    [S(NEW)]       = {"new",       "manager/orchestrator/decisions/task_new.c", TO(PENDING) | ENDS},
+    [S(PENDING)]   = {"pending",   "manager/allocator/allocator.c",             TO(ASSIGNED) | ENDS},
+    [S(ASSIGNED)]  = {"assigned",  "manager/scheduler/scheduler.c",             TO(ACCEPTED) | ENDS},
+    [S(ACCEPTED)]  = {"accepted",  "agent/task/task.c",                         TO(PREPARING) | ENDS},
+    [S(PREPARING)] = {"preparing", "agent/task/task.c",                         TO(READY) | ENDS},
+    [S(READY)]     = {"ready",     "agent/task/task.c",                         TO(STARTING) | ENDS},
+    [S(STARTING)]  = {"starting",  "agent/task/task.c",                         TO(RUNNING) | TO(COMPLETE) | ENDS},
+    [S(RUNNING)]   = {"running",   "agent/task/task.c",                         TO(COMPLETE) | ENDS},
+    [S(COMPLETE)]  = {"complete",  "agent/task/task.c",                         0},
+    [S(SHUTDOWN)]  = {"shutdown",  "agent/task/task.c",                         0},
+    [S(FAILED)]    = {"failed",    "agent/task/task.c",                         0},
+    [S(REJECTED)]  = {"rejected",  "agent/task/task.c",                         0},
+    [S(REMOVE)]    = {"remove",    "manager/orchestrator/decisions/cell.c",     0}, /* desired only */
+    [S(ORPHANED)]  = {"orphaned",  "manager/orchestrator/decisions/reaper.c",   0},
 };
 /* clang-format on */
 

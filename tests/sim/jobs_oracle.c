@@ -1,4 +1,5 @@
-/* jobs_oracle.c - what manager/orchestrator/job.h promises, asked of every committed state.
+/* jobs_oracle.c - what manager/orchestrator/decisions/job.h promises, asked of every committed
+ * state.
  *
  * It keeps books of its own, for what a reaper or a new leader makes the store forget is the very
  * danger. A task is lost once its node was down or gone before it was over: nobody waits for such a
@@ -6,7 +7,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "manager/orchestrator/cell.h"
+#include "manager/orchestrator/decisions/cell.h"
 #include "manager/store/rules/job.h"
 #include "proto/task_state.h"
 #include "tests/sim/jobs.h"

@@ -159,6 +159,12 @@ static void on_volumes_report(void *arg)
 
 static const struct volumes_ops volumes_ops = {.send = send_orders, .on_report = on_volumes_report};
 
+static struct orchestrator_limits low_limits(uint64_t seed)
+{
+    return (struct orchestrator_limits){.pass_visits = 1u << 2 * (seed / 3 % 4),
+                                        .range_cells = 1 + (uint32_t)(seed / 12 % 3)};
+}
+
 static void on_leadership(void *arg, bool is_leader)
 {
     struct sim_manager *m = arg;
@@ -170,6 +176,8 @@ static void on_leadership(void *arg, bool is_leader)
         const struct sim_options *options = &m->boot->server->sim->options;
         if (options->jobs || options->updates || options->volumes) {
             m->orchestrator = orchestrator_new(m->loop, m->store);
+            if (sim_decides_in_pieces(options))
+                orchestrator_set_limits(m->orchestrator, low_limits(options->seed));
             m->scheduler = scheduler_new(m->loop, m->store);
         }
         if (options->volumes) {

@@ -1,6 +1,6 @@
 /* outages_oracle.c - what may be done to tasks because their node is silent or shuts down, asked of
  * every committed state of a run with updates. README.md lists the rules. */
-#include "manager/orchestrator/move.h"
+#include "manager/orchestrator/decisions/move.h"
 #include "manager/store/rules/node_status.h"
 #include "proto/task_state.h"
 #include "tests/sim/load.h"

@@ -313,6 +313,12 @@ struct sim_options {
     struct sim_report *report; /* NULL but in a schedule */
 };
 
+/* In these runs the orchestrator's limits are so low that it decides every service in pieces. */
+static inline bool sim_decides_in_pieces(const struct sim_options *options)
+{
+    return options->seed % 3 == 0;
+}
+
 struct sim {
     struct sim_options options;
     bool manual; /* nothing happens but by hand: schedules.c */

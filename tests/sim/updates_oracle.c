@@ -331,8 +331,12 @@ static void judge_cells(const struct look *l)
         slots_gone += (c->book->is_used & (NOW | BEFORE)) == BEFORE;
     }
     lately is_asked_for = 0;
-    for (unsigned i = STATES; i-- > 0;)
-        note(&is_asked_for, l->b->replicas[i] == (int64_t)slots);
+    for (unsigned i = STATES; i-- > 0;) {
+        int64_t missing = l->b->replicas[i] - (int64_t)slots;
+        bool is_on_its_way = missing > 0 ? slots_gone == 0 : slots_made == 0;
+        note(&is_asked_for,
+             missing == 0 || (is_on_its_way && sim_decides_in_pieces(&l->u->sim->options)));
+    }
     if (!spec_is_global(o->spec) && slots_made + slots_gone > 0 && !ever(l->u, is_asked_for))
         updates_harm(l->u, l->svc, "is scaled to %d, which nobody asked for", (int)slots);
 }

@@ -2,7 +2,7 @@
  *
  * Its TaskSpec names the run (JobRun), and every update begins another. So a task's spec tells
  * which run it is of, and no task needs a field for it. They are desired COMPLETE. What is to be
- * done about them is decided in manager/orchestrator/job.h. */
+ * done about them is decided in manager/orchestrator/decisions/job.h. */
 #ifndef MANAGER_STORE_JOB_H
 #define MANAGER_STORE_JOB_H
 

@@ -1,7 +1,7 @@
 /* relocation.h - a task that may stay where it is, and is moved because somebody asks for it.
  *
  *     API: a successor in its slot, with its node given -> scheduler: is there room? -> it runs
- *          -> orchestrator: the old one is stopped like any other (orchestrator/move.h)
+ *          -> orchestrator: the old one is stopped like any other (orchestrator/decisions/move.h)
  *
  * The pair of tasks is all that is kept, so the next leader goes on with it. If the successor does
  * not come to run, it is the one to go. A successor is known by a restart delay that ended in the

@@ -154,11 +154,13 @@ static UpdateStatus *begin_status(Service *o, UpdateStatus__State state, const c
 
 static bool serves_alone(const struct store *s, const struct service *svc)
 {
+    if (!rollout_is_under_way(svc->o) || svc->tasks_running != svc->tasks_wanted)
+        return false;
     for (const struct task *t = store_service_tasks(s, svc); t != NULL;
          t = store_next_of_service(s, t))
-        if (t->desired <= TASK_STATE__COMPLETE && (t->spec != svc->spec || !task_runs_well(t)))
+        if (t->desired <= TASK_STATE__COMPLETE && t->spec != svc->spec)
             return false;
-    return rollout_is_under_way(svc->o);
+    return true;
 }
 
 static void forget_proven(Service *o)

@@ -1,8 +1,9 @@
 /* rollout.h - what an update is in the store: a service's UpdateStatus, and its revisions.
  *
- * The API begins and steers an update, the orchestrator moves it (manager/orchestrator/update.h),
- * endpoints give its tasks their share of connections: what they must agree on is here. All is
- * pure. What takes a `Service *` edits the caller's copy, which is then put.
+ * The API begins and steers an update, the orchestrator moves it
+ * (manager/orchestrator/decisions/update.h), endpoints give its tasks their share of connections:
+ * what they must agree on is here. All is pure. What takes a `Service *` edits the caller's copy,
+ * which is then put.
  *
  * The *proven* spec is the one that a failed update goes back to. It is the previous one, unless
  * that never came to serve alone: its update was paused, or superseded half-way. */

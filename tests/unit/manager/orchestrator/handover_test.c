@@ -1,4 +1,5 @@
-/* handover_test.c - tests manager/orchestrator/handover.c, with manager/scheduler/successors.c. */
+/* handover_test.c - tests manager/orchestrator/decisions/handover.c, with
+ * manager/scheduler/successors.c. */
 #include "tests/lib/unit.h"
 
 #include "manager/store/rules/rollout.h"

@@ -1,7 +1,6 @@
 #include "tests/lib/unit.h"
 
 #include "manager/store/rules/job.h"
-#include "manager/store/rules/pass.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 static struct given *g;
@@ -233,7 +232,10 @@ END_TEST
 /* The scheduler's change may be on its way: only a committed stop is sure to come before it. */
 START_TEST(a_task_without_a_node_keeps_its_place_until_its_stop_is_committed)
 {
+    const uint32_t commit_ms = 2;
     g = given_new();
+    loopback_free(g->loopback);
+    g->loopback = loopback_new(g->loop, g->store, commit_ms);
     given_service_of(g, job_spec(1, 1));
     l = leader_of(g);
     given_wait(g, 200);
@@ -241,7 +243,7 @@ START_TEST(a_task_without_a_node_keeps_its_place_until_its_stop_is_committed)
     when_run_again(job_spec(1, 1));
     ck_assert_uint_eq(store_task_count(g->store), 2);
     ck_assert_int_gt(store_task(g->store, task_in(g, "job", 1))->created_at_ns,
-                     the_service(g, "job")->o->updated_at_ns + PASS_GATHER_MS * 1000000);
+                     the_service(g, "job")->o->updated_at_ns + commit_ms * INT64_C(1000000));
     ck_assert_int_eq(store_task(g->store, old)->desired, TASK_STATE__SHUTDOWN);
     end();
 }

@@ -1,7 +1,6 @@
 /* move_test.c - a task that has to leave its node waits for its successor, but not for ever; and
  * the limit per node leaves room for a successor wherever one starts first. */
-#include "manager/orchestrator/move.h"
-#include "manager/store/rules/pass.h"
+#include "manager/orchestrator/decisions/move.h"
 #include "manager/store/rules/relocation.h"
 #include "manager/store/rules/rollout.h"
 #include "tests/lib/unit.h"
@@ -342,7 +341,7 @@ START_TEST(a_move_that_is_on_its_way_while_its_slot_is_given_up_leaves_no_replic
     given_node(g, "b");
     given_wait(g, 50);
     timer_init(&just_before, g->loop, on_asked_to_move);
-    timer_start(&just_before, PASS_GATHER_MS);
+    timer_start(&just_before, 0);
     given_update_service(g, given_spec("web", 1));
     lead_for(g, 1000);
     then_tasks(g, "web.1 running a\n");

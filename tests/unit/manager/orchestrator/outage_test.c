@@ -1,5 +1,5 @@
 /* outage_test.c - what becomes of tasks while their node is down, and when its host shuts down. */
-#include "manager/orchestrator/move.h"
+#include "manager/orchestrator/decisions/move.h"
 #include "manager/store/rules/node_status.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"

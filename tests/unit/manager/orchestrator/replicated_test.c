@@ -1,6 +1,6 @@
 #include "tests/lib/unit.h"
 
-#include "manager/orchestrator/replicated.h"
+#include "manager/orchestrator/work/ranking.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 START_TEST(a_new_service_gets_its_replicas_and_they_are_spread)
@@ -274,10 +274,13 @@ START_TEST(slots_that_do_not_run_are_given_up_first_then_those_of_the_fullest_no
                                {.slot = 3, .runs = false, .node_id = b},
                                {.slot = 4, .runs = true, .node_id = b},
                                {.slot = 5, .runs = true, .node_id = a}};
-    replicated_order_by_worth(slots, ARRAY_SIZE(slots));
+    struct ranking ranking = {0};
+    for (size_t i = 0; i < ARRAY_SIZE(slots); i++)
+        ranking_add(&ranking, slots[i]);
     static const uint64_t expected[] = {3, 5, 2, 4, 1};
     for (size_t i = 0; i < ARRAY_SIZE(slots); i++)
-        ck_assert_uint_eq(slots[i].slot, expected[i]);
+        ck_assert_uint_eq(ranking_take(&ranking), expected[i]);
+    ranking_done(&ranking);
 }
 END_TEST
 
@@ -292,8 +295,8 @@ START_TEST(a_module_may_go_while_its_change_is_in_flight)
     orchestrator_free(o);
     loopback_hold(g->loopback, false);
     given_wait(g, 50);
-    then_tasks(g, "web.1 new -\n"
-                  "web.2 new -\n");
+    then_tasks(g, "web.1 pending -\n"
+                  "web.2 pending -\n");
     given_free(g);
 }
 END_TEST
@@ -307,7 +310,7 @@ START_TEST(a_change_that_failed_is_decided_again)
     given_wait(g, 50);
     loopback_fail(g->loopback, 0);
     given_wait(g, 1000);
-    then_tasks(g, "web.1 new -\n");
+    then_tasks(g, "web.1 pending -\n");
     orchestrator_free(o);
     given_free(g);
 }

@@ -1,7 +1,7 @@
 #include "tests/lib/unit.h"
 
 #include "common/mem.h"
-#include "manager/orchestrator/restart.h"
+#include "manager/orchestrator/decisions/restart.h"
 
 #define S INT64_C(1000000000)
 

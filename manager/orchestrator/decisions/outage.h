@@ -1,0 +1,37 @@
+/* outage.h - the tasks of a node that is down, and may only be stalled or cut off.
+ *
+ *     no other node could run it    it stays, and no successor is made
+ *     it runs, in a slot            it stays wanted until its successor runs; if the node returns
+ *                                   first, the successor is given up
+ *     global                        it stays, unless its service has changed since
+ *     anything else                 it is stopped and replaced at once
+ *
+ * None of this holds for a node that has left, is drained or no longer meets the constraints. Pure.
+ */
+#ifndef MANAGER_ORCHESTRATOR_DECISIONS_OUTAGE_H
+#define MANAGER_ORCHESTRATOR_DECISIONS_OUTAGE_H
+
+#include "manager/orchestrator/decisions/cell.h"
+#include "manager/orchestrator/decisions/node_changes.h"
+
+/* Of one service; begins as {0}. */
+struct outage {
+    struct node_search ready;  /* for a node that could take a task now */
+    struct node_search active; /* global.c: for one that may be silent, too */
+    bool awaits_node;          /* a task has no alternative: ask outage_has_ended() */
+};
+
+/* True, once, when a node could run the tasks that had no alternative. */
+bool outage_has_ended(const struct deciding *d, const struct service *svc);
+
+/* Does `t`, whose node is down, stay without a successor because no other node could run it? */
+bool outage_has_no_alternative(const struct deciding *d, const struct service *svc,
+                               const struct task *t);
+
+/* Does `t`, whose node is down, stay wanted until its successor runs? */
+bool outage_awaits_successor(const struct deciding *d, const struct task *t);
+
+/* Do the tasks of a global service's cell stay as they are while its node is down? */
+bool outage_keeps_global(const struct deciding *d, const struct cell *cell);
+
+#endif

@@ -1,0 +1,67 @@
+/* reaper.c - see reaper.h. */
+#include "manager/orchestrator/decisions/reaper.h"
+
+#include "manager/store/rules/rollout.h"
+#include "proto/task_state.h"
+
+static bool node_is_gone(const struct deciding *d, const struct task *t)
+{
+    return !id_is_none(t->node_id) && fit_cache_get(d->fits, d->store, t)->node == NULL;
+}
+
+static bool is_to_forget(const struct deciding *d, const struct task *t)
+{
+    return t->desired == TASK_STATE__REMOVE &&
+           (task_state_is_over(task_state(t)) || t->state < TASK_STATE__ASSIGNED ||
+            node_is_gone(d, t));
+}
+
+/* Ends what nobody reports about. A task without a node cannot get one any more once it is wanted
+ * to stop, so nothing is ended here that just began elsewhere. */
+static void end_abandoned(struct deciding *d, const struct task *t)
+{
+    if (task_state_is_over(task_state(t)))
+        return;
+    if (node_is_gone(d, t))
+        change_advance_task(d->change, t->id, TASK_STATE__ORPHANED, "node was removed", t->error);
+    else if (t->state < TASK_STATE__ASSIGNED && t->desired > TASK_STATE__COMPLETE)
+        change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, "stopped before it had a node",
+                            t->error);
+}
+
+/* How many tasks a slot keeps, the one that lives among them, as swarmkit counts. While a service
+ * is updated its failures are counted from the records. */
+static uint64_t history_limit(const struct deciding *d, const struct service *svc)
+{
+    return rollout_is_under_way(svc->o) && d->history_limit < 2 ? 2 : d->history_limit;
+}
+
+void reaper_decide(struct deciding *d, const struct cell *cell, const struct task *spared)
+{
+    uint64_t kept = 0;
+    bool any_live = false;
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        if (t->desired == TASK_STATE__REMOVE)
+            continue;
+        kept++;
+        any_live = any_live || task_is_live(t);
+    }
+    uint64_t limit = history_limit(d, cell->svc);
+    if (limit == 0 && !any_live)
+        limit = 1;
+    uint64_t excess = kept > limit ? kept - limit : 0;
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        bool forget = is_to_forget(d, t);
+        if (t->desired != TASK_STATE__REMOVE && task_state_is_over(task_state(t)) && excess > 0 &&
+            t != spared) {
+            excess--;
+            forget = true;
+        }
+        if (forget)
+            change_remove_task(d->change, t->id);
+        else
+            end_abandoned(d, t);
+    }
+}

@@ -1,0 +1,29 @@
+/* restart.h - may what ended run again, and when: the restart policy, as a pure decision. */
+#ifndef MANAGER_ORCHESTRATOR_DECISIONS_RESTART_H
+#define MANAGER_ORCHESTRATOR_DECISIONS_RESTART_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "manager/store/objects/objects.h"
+
+#define RESTART_DELAY_NS INT64_C(5000000000) /* Docker's default */
+
+struct restart {
+    bool allowed;
+    uint32_t attempt;      /* of the task that takes its place */
+    int64_t not_before_ns; /* 0: at once */
+    int64_t after_ns;      /* it is younger than this, whatever the leader's clock says */
+};
+
+/* `ended` is over by itself (COMPLETE, FAILED, REJECTED); `spec` is what comes after it.
+ *
+ * A task that lived as long as the policy's window counts as having made it: attempts are counted
+ * anew. The first restart, and one after a life longer than the delay, does not wait: only what
+ * fails again and again is slowed down. */
+struct restart restart_decide(const struct task *ended, const TaskSpec *spec);
+
+/* Did it end by itself? Otherwise we stopped it, or its node was lost, and no policy applies. */
+bool restart_ended_by_itself(const struct task *t);
+
+#endif

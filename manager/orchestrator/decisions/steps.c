@@ -1,0 +1,75 @@
+/* steps.c - see steps.h. */
+#include "manager/orchestrator/decisions/steps.h"
+
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/orchestrator/decisions/update_status.h"
+#include "manager/store/rules/rollout.h"
+
+int64_t steps_pause_end_ns(const struct service *svc)
+{
+    const UpdateStep *step = rollout_step(svc->o);
+    const UpdateStatus *status = svc->o->update_status;
+    if (step->by_hand || status->promoted || status->step_reached_ns == 0)
+        return 0;
+    return status->step_reached_ns +
+           (step->pause_ns != 0 ? step->pause_ns : update_monitor_ns(svc));
+}
+
+static void reach(struct deciding *d, const struct update *u, const UpdateStep *step)
+{
+    UpdateStatus status = *u->svc->o->update_status;
+    size_t n = u->svc->o->spec->strategy->n_steps;
+    CLEANUP(freep)
+    char *message = xasprintf("update in progress: step %zu of %zu, %" PRIu64
+                              " new task%s with %" PRIu32 "%% of the connections%s",
+                              n - status.steps_left + 1, n, u->running, u->running == 1 ? "" : "s",
+                              step->traffic_percent, step->by_hand ? ", until it is promoted" : "");
+    status.message = message;
+    status.step_reached_ns = status.progress_at_ns = d->now_ns;
+    status_put(d, u->svc, &status);
+}
+
+/* That the last step was reached stays written: its share holds while the old tasks go. */
+static void leave(struct deciding *d, const struct update *u, uint32_t steps_left)
+{
+    UpdateStatus status = *u->svc->o->update_status;
+    status.message = (char *)"update in progress";
+    status.steps_left = steps_left;
+    status.promoted = false;
+    status.progress_at_ns = d->now_ns;
+    if (steps_left > 0) {
+        status.step_reached_ns = 0;
+        status.gate = UPDATE_STATUS__GATE__NOT_ASKED;
+    }
+    status_put(d, u->svc, &status);
+}
+
+size_t steps_decide(struct deciding *d, const struct update *u)
+{
+    const UpdateStep *step = rollout_step(u->svc->o);
+    const UpdateStatus *status = u->svc->o->update_status;
+    uint64_t wanted = (u->cells * step->tasks_percent + 99) / 100;
+    if (u->changing > 0) { /* a task that is only made wakes nobody */
+        deciding_wake_at(d, d->now_ns);
+        return 0;
+    }
+    bool has_begun =
+        status->step_reached_ns != 0 || status->steps_left < u->svc->o->spec->strategy->n_steps;
+    if (u->n_outdated == 0 && u->pairs == 0 && !has_begun) { /* there was nothing old */
+        leave(d, u, 0);
+        return 0;
+    }
+    if (u->begun < wanted)
+        return wanted - u->begun < u->n_outdated ? (size_t)(wanted - u->begun) : u->n_outdated;
+    if (u->running < wanted)
+        return 0;
+    if (status->step_reached_ns == 0)
+        reach(d, u, step);
+    else if (steps_pause_end_ns(u->svc) > d->now_ns)
+        deciding_wake_at(d, steps_pause_end_ns(u->svc));
+    else if (!rollout_awaits_promotion(u->svc->o) && status_passes_gate(d, u->svc, u->running))
+        leave(d, u, status->steps_left - 1);
+    return 0;
+}
