@@ -345,7 +345,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
     }
     enum node_fit lost = NODE_FITS;
     TaskState desired = TASK_STATE__RUNNING; /* of a successor */
-    bool moves = false;
+    bool moves = false, writer_moves = false;
     const struct task *silent = NULL; /* waits for its successor on a node that is down */
     struct live live = {0};
     for (size_t i = 0; i < cell->n; i++) {
@@ -359,6 +359,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         }
         if (serves_on(d, cell, t, fit)) {
             moves = moves || fit != NODE_DOWN;
+            writer_moves = writer_moves || (fit != NODE_DOWN && task_writes_to_mount(t));
             silent = fit == NODE_DOWN ? t : silent;
             lost = successor_has_ended(d, cell, t) ? NODE_FITS : fit;
             continue;
@@ -393,7 +394,9 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         replace(d, cell, lost, desired, &v);
     if (moves || silent != NULL)
         end_moves(d, cell, &v);
-    if (v.live != NULL && v.live->desired < TASK_STATE__RUNNING &&
+    /* The scheduler may have chosen the writer's node for a held task, just before a drain. */
+    bool awaits_node = writer_moves && v.live != NULL && id_is_none(v.live->node_id);
+    if (v.live != NULL && v.live->desired < TASK_STATE__RUNNING && !awaits_node &&
         (!holds || v.live->state >= TASK_STATE__READY))
         release(d, cell, &v);
     if (live.n == 1 && want == CELL_WANTED && v.live->spec == cell->svc->spec && !v.acted &&

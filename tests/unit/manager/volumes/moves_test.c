@@ -98,6 +98,28 @@ START_TEST(a_drain_that_is_called_off_leaves_task_and_volume_where_they_are)
 }
 END_TEST
 
+/* The scheduler's choice of the old node may be on its way. */
+START_TEST(a_drain_releases_no_held_successor_that_has_no_node_yet)
+{
+    struct rig *r = with_database();
+    resign(r);
+    struct orchestrator *o = orchestrator_new(r->g->loop, r->g->store);
+    ServiceSpec *spec = database();
+    spec->task->force_update = 1;
+    given_update_service(r->g, spec);
+    given_wait(r->g, 10);
+    given_availability(r->g, "a", DRAIN);
+    given_wait(r->g, 10);
+    struct id successor = task_in(r->g, "db", 1);
+    ck_assert_int_eq(store_task(r->g->store, successor)->desired, TASK_STATE__READY);
+    orchestrator_free(o);
+    lead(r);
+    run_for(r, 3000);
+    ck_assert_int_eq(store_task(r->g->store, successor)->state, TASK_STATE__RUNNING);
+    rig_free(r);
+}
+END_TEST
+
 START_TEST(all_volumes_and_all_their_users_go_together)
 {
     struct rig *r = rig_new();
@@ -338,6 +360,7 @@ UNIT_MAIN("manager/volumes/moves", a_store_restored_from_before_a_move_follows_t
           a_change_of_constraints_moves_it_and_outlasts_the_update_s_deadline,
           a_move_survives_a_new_leader_and_the_loss_of_either_node_at_each_step,
           a_drain_that_is_called_off_leaves_task_and_volume_where_they_are,
+          a_drain_releases_no_held_successor_that_has_no_node_yet,
           all_volumes_and_all_their_users_go_together,
           a_volume_is_not_taken_from_a_service_that_cannot_follow,
           replicas_keep_their_data_when_a_stack_is_moved_one_service_at_a_time,
