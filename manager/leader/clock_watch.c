@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/store/future_times.h"
+#include "manager/store/rules/task_walk.h"
 #include "manager/store/store.h"
 
 #define LOOK_MS  1000
@@ -21,6 +22,17 @@ struct clock_watch {
     struct task_walk look; /* how far the present one is */
 };
 
+struct slice {
+    int64_t now_ns;
+    bool has_found;
+};
+
+static void look_at_task(void *slice, const struct task *t)
+{
+    struct slice *s = slice;
+    s->has_found |= future_times_in_task(t, s->now_ns);
+}
+
 static void on_timer(struct timer *t)
 {
     struct clock_watch *w = CONTAINER_OF(t, struct clock_watch, timer);
@@ -34,13 +46,16 @@ static void on_timer(struct timer *t)
     if (!w->must_look || now_ns < FUTURE_TIMES_CLOCK_MIN_NS ||
         !store_has_level(w->store, STORE_LEVEL_REWIND))
         return;
-    enum future_times found = future_times_search(w->store, now_ns, &w->look);
-    if (found == FUTURE_TIMES_NOT_YET) {
+    struct slice slice = {.now_ns = now_ns};
+    const struct task_visitor v = {.visit = look_at_task, .arg = &slice};
+    if (id_is_none(w->look.service))
+        slice.has_found = future_times_outside_tasks(w->store, now_ns);
+    if (task_walk_all(&w->look, w->store, TASK_WALK_VISITS, &v) && !slice.has_found) {
         timer_start(t, SLICE_MS);
         return;
     }
     w->look = (struct task_walk){0};
-    w->must_look = found == FUTURE_TIMES_FOUND;
+    w->must_look = slice.has_found;
     if (!w->must_look)
         return;
     log_warn("the state has timestamps far ahead of this host's clock (%s) -> they are moved back, "

@@ -44,7 +44,7 @@ static int compare_times(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void add_of_task(void *all, const struct task *t)
+static void add_of_task(struct times *all, const struct task *t)
 {
     add(all, t->created_at_ns);
     add(all, t->status_at_ns);
@@ -86,20 +86,20 @@ static struct times collect(const struct store *s, int64_t now_ns)
     return all;
 }
 
-enum future_times future_times_search(const struct store *s, int64_t now_ns, struct task_walk *walk)
+bool future_times_outside_tasks(const struct store *s, int64_t now_ns)
 {
-    struct times all = {.now_ns = now_ns};
-    if (id_is_none(walk->service))
-        all = collect_but_tasks(s, now_ns);
-    const struct task_visitor v = {.visit = add_of_task, .arg = &all};
-    bool has_more = task_walk_all(walk, s, TASK_WALK_VISITS, &v);
+    struct times all = collect_but_tasks(s, now_ns);
     bool is_found = false;
     for (size_t i = 0; i < all.n; i++)
         is_found |= time_is_far_ahead(all.v[i], now_ns);
     free(all.v);
-    if (is_found)
-        return FUTURE_TIMES_FOUND;
-    return has_more ? FUTURE_TIMES_NOT_YET : FUTURE_TIMES_NONE;
+    return is_found;
+}
+
+bool future_times_in_task(const struct task *t, int64_t now_ns)
+{
+    return time_is_far_ahead(t->created_at_ns, now_ns) ||
+           time_is_far_ahead(t->status_at_ns, now_ns);
 }
 
 /* The n-th future time becomes now plus n nanoseconds. */

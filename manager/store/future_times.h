@@ -11,7 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "manager/store/rules/task_walk.h"
+struct store;
+struct task;
 
 #define FUTURE_TIMES_TOLERANCE_NS (INT64_C(600) * 1000000000)
 /* 2025-01-01. A clock that shows less has not been set, and proves nothing about other times. */
@@ -23,10 +24,9 @@ static inline bool time_is_far_ahead(int64_t time_ns, int64_t now_ns)
            time_ns - now_ns > FUTURE_TIMES_TOLERANCE_NS;
 }
 
-/* Is any such time far ahead of `now_ns`? Reads a slice of the tasks, from `walk` on; NOT_YET: call
- * again. change_rewind_times() corrects them. */
-enum future_times { FUTURE_TIMES_NONE, FUTURE_TIMES_FOUND, FUTURE_TIMES_NOT_YET };
-enum future_times future_times_search(const struct store *s, int64_t now_ns,
-                                      struct task_walk *walk);
+/* Is any such time far ahead of `now_ns`: outside the tasks, and in one task?
+ * change_rewind_times() corrects them. */
+bool future_times_outside_tasks(const struct store *s, int64_t now_ns);
+bool future_times_in_task(const struct task *t, int64_t now_ns);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "common/loop.h"
 #include "manager/store/future_times.h"
+#include "manager/store/rules/task_walk.h"
 #include "tests/lib/given.h"
 #include "tests/lib/many.h"
 #include "tests/lib/unit.h"
@@ -47,11 +48,10 @@ static void when_a_leader_looks(void)
 
 static bool future_times_exist(const struct store *s, int64_t now_ns)
 {
-    struct task_walk walk = {0};
-    enum future_times found = FUTURE_TIMES_NOT_YET;
-    while (found == FUTURE_TIMES_NOT_YET)
-        found = future_times_search(s, now_ns, &walk);
-    return found == FUTURE_TIMES_FOUND;
+    for (const struct task *t = NULL; (t = store_next_task(s, t)) != NULL;)
+        if (future_times_in_task(t, now_ns))
+            return true;
+    return future_times_outside_tasks(s, now_ns);
 }
 
 START_TEST(times_of_a_clock_that_was_ahead_come_back_in_their_order)
