@@ -260,6 +260,7 @@ static void on_leadership(void *arg, bool is_leader)
         propose_new_epoch(m);
     else
         manager_answer_start(m, 0, NULL);
+    gate_set_follows(m->gate, false);
     m->leader = leader_new(m->loop, m->store, m->keys);
     relocate_hold_nodes(m);
     keys_lead(m->keys, true);
@@ -324,6 +325,15 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         defer_call(&m->check_peers);
 }
 
+/* A commit is a follower's sign that its leader lives; raft_hooks.c sees the opposite. */
+static void on_store_commit(struct store_watcher *w, uint64_t index)
+{
+    struct manager *m = CONTAINER_OF(w, struct manager, watcher);
+    uint64_t leader = m->raft != NULL ? raft_node_leader(m->raft) : 0;
+    (void)index;
+    gate_set_follows(m->gate, leader != 0 && leader != m->start.raft_id);
+}
+
 /* ---------------------------------------------------------------- start */
 
 static enum raft_check_mode check_mode(const struct start *s)
@@ -364,6 +374,7 @@ int manager_open(struct manager *m, struct err *e)
     const struct start *s = &m->start;
     m->store = store_new();
     m->watcher.on_event = on_store_event;
+    m->watcher.on_commit = on_store_commit;
     m->keys = keys_new(m->loop, m->store, &s->keys, &keys_ops, m);
     m->levels = levels_new(m->loop, m->store, s->raft_id);
     m->joins = joins_new(m->loop, m->store, m->keys);

@@ -86,6 +86,8 @@ static int check_level(void *arg, uint64_t raft_id, uint32_t level, struct err *
 static void broken(void *arg, uint64_t raft_id)
 {
     struct manager *m = arg;
+    if (raft_node_leader(m->raft) == raft_id)
+        gate_set_follows(m->gate, false);
     if (raft_node_leader(m->raft) != m->start.raft_id)
         raft_disk_redial(m->disk, raft_id);
 }

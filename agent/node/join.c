@@ -41,7 +41,8 @@ struct join {
 
     struct rpc *conn;
     char addr[HOST_BYTES + 8];
-    bool is_open; /* the connection stood: what is refused now, the manager refused */
+    struct id peer; /* the manager that was dialled last */
+    bool is_open;   /* the connection stood: what is refused now, the manager refused */
     struct err last;
     struct timer pause;
 
@@ -114,7 +115,8 @@ static int take_answer(struct join *j, const JoinReply *r, struct identity *ret,
     return 0;
 }
 
-static void take_managers(const JoinReply *r, struct identity *id)
+/* The leader, which has answered, comes first: the session then needs no handshake to find it. */
+static void take_managers(const JoinReply *r, struct id leader, struct identity *id)
 {
     id->managers = xcalloc(r->n_managers + 1, sizeof(*id->managers));
     for (size_t i = 0; i < r->n_managers; i++) {
@@ -126,6 +128,10 @@ static void take_managers(const JoinReply *r, struct identity *id)
         m->node_id.data = xmemdup(theirs->node_id.data, theirs->node_id.len);
         m->node_id.len = theirs->node_id.len;
         m->raft_id = theirs->raft_id;
+        if (m->node_id.len == ID_BYTES && memcmp(m->node_id.data, leader.b, ID_BYTES) == 0) {
+            id->managers[i] = id->managers[0];
+            id->managers[0] = m;
+        }
     }
 }
 
@@ -147,7 +153,7 @@ static void on_reply(struct join *j, const JoinReply *r)
     } else if (take_answer(j, r, &id, &e) < 0) {
         failed(j, &e, true);
     } else {
-        take_managers(r, &id);
+        take_managers(r, j->peer, &id);
         finish(j, 0, &id, NULL);
         identity_done(&id); /* what was not taken */
     }
@@ -199,10 +205,9 @@ static void on_answer(void *arg, int rv, const uint8_t *p, size_t n, const struc
  * (join.h says who still passes for one). */
 static int check_manager(void *arg, X509 *leaf, struct err *e)
 {
-    (void)arg;
+    struct join *j = arg;
     struct x509_facts f;
-    struct id id;
-    if (x509_facts(leaf, &f, e) < 0 || x509_node_id(leaf, &id, e) < 0)
+    if (x509_facts(leaf, &f, e) < 0 || x509_node_id(leaf, &j->peer, e) < 0)
         return ERR_DENIED;
     return strcmp(f.unit, X509_UNIT_MANAGER) == 0
                ? 0
@@ -354,7 +359,8 @@ int join_new(struct join **ret, struct loop *loop, const struct join_options *op
                               .root_digest = token.root_digest,
                               .alpn = alpn,
                               .ignores_not_before = true,
-                              .check_peer = check_manager};
+                              .check_peer = check_manager,
+                              .arg = j};
     int rv = add_addresses(j, opt->remote_addrs, e);
     if (rv == 0)
         rv = make_request(j, opt, e);

@@ -3,6 +3,7 @@
 
 #include "common/loop.h"
 
+#define CONNECT_TIMEOUT_MS  1000
 #define ELECTION_MS         1200 /* raft's longest election timeout, and the election itself */
 #define SPREAD_AGAIN_MS     400  /* from this backoff on, failures look like overload */
 #define TIMEOUT_STEP_MS     1000
@@ -21,7 +22,7 @@ void retry_set_spread(struct retry *r, uint32_t spread_ms)
 uint64_t retry_pause_ms(struct retry *r, struct loop *loop, enum retry_target target)
 {
     uint64_t ms = r->backoff_ms / 2 + loop_random_below(loop, r->backoff_ms);
-    if (target == RETRY_SAME_LEADER)
+    if (target != RETRY_ANY_MANAGER)
         return ms;
     if (!r->has_spread)
         ms += loop_random_below(loop, r->spread_ms + 1);
@@ -31,6 +32,11 @@ uint64_t retry_pause_ms(struct retry *r, struct loop *loop, enum retry_target ta
     r->backoff_ms =
         r->backoff_ms * 2 < RETRY_BACKOFF_MS_MAX ? r->backoff_ms * 2 : RETRY_BACKOFF_MS_MAX;
     return ms;
+}
+
+uint32_t retry_connect_timeout_ms(const struct retry *r)
+{
+    return CONNECT_TIMEOUT_MS + r->spread_ms;
 }
 
 uint32_t retry_timeout_ms(const struct retry *r)

@@ -27,6 +27,7 @@ struct retry {
 
 enum retry_target {
     RETRY_SAME_LEADER, /* one cheap attempt: it is there, or its host refuses the connection */
+    RETRY_NEXT_GUESS,  /* likewise: it leads, or refuses before the handshake (leader_hint.h) */
     RETRY_ANY_MANAGER,
 };
 
@@ -37,6 +38,8 @@ void retry_set_spread(struct retry *r, uint32_t spread_ms);
 /* Counts a failure, and returns the pause before the next attempt. */
 uint64_t retry_pause_ms(struct retry *r, struct loop *loop, enum retry_target target);
 
+/* Thousands of connections at once overflow the backlog, and a dropped SYN takes a second. */
+uint32_t retry_connect_timeout_ms(const struct retry *r);
 /* For a handshake or a call. Grows with `timeouts` too: a node that has just started knows no
  * spread. */
 uint32_t retry_timeout_ms(const struct retry *r);

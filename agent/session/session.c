@@ -18,11 +18,13 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
+#include "common/tls/tls.h"
+#include "common/tls/tls_hint.h"
 #include "proto/message.h"
 #include "proto/node/assignment_sums.h"
+#include "proto/node/leader_hint.h"
 #include "proto/port.h"
 
-#define CONNECT_TIMEOUT_MS    1000
 #define LARGE_SWARM_SPREAD_MS 50
 #define PERIOD_MS_DEFAULT     500
 #define PERIOD_MS_MIN         50
@@ -65,6 +67,7 @@ struct session {
     struct retry retry;
     char leader[HOST_BYTES + 8]; /* the last one that we knew of */
     enum last_leader leader_is;
+    size_t guesses; /* attempts left, the present one included, that accept only a leader */
 
     uint64_t period_ms;
     uint64_t count;      /* heartbeats sent */
@@ -84,6 +87,11 @@ struct session {
 static void advance(struct session *s);
 static void lose(struct session *s, const char *why);
 static void lose_leader(struct session *s, const char *why);
+
+static bool is_large_swarm(const struct session *s)
+{
+    return s->retry.spread_ms >= LARGE_SWARM_SPREAD_MS;
+}
 
 /* ---------------------------------------------------------------- heartbeats */
 
@@ -127,6 +135,12 @@ static bool is_leader_silent(struct session *s)
            loop_now_ms(s->loop) - heard_ms > SESSION_SILENT_PERIODS * s->period_ms;
 }
 
+/* The check takes several system calls. A large swarm has the time to wait for a missed answer. */
+static bool has_lost_address(const struct session *s)
+{
+    return (s->unanswered > 0 || !is_large_swarm(s)) && !stream_has_address(rpc_stream(s->conn));
+}
+
 static void on_timer(struct timer *t)
 {
     struct session *s = CONTAINER_OF(t, struct session, timer);
@@ -137,7 +151,7 @@ static void on_timer(struct timer *t)
     } else if (s->phase == ATTACHED) {
         if (is_leader_silent(s))
             lose_leader(s, "the leader does not respond");
-        else if (!stream_has_address(rpc_stream(s->conn)))
+        else if (has_lost_address(s))
             lose(s, "this host no longer has the address that it connected from");
         else if (strcmp(data_addr(s), s->data_addr) != 0)
             session_renew(s);
@@ -207,6 +221,7 @@ static void on_leader_gone(struct session *s, ProtobufCMessage *m)
     if (host_port_parse(w->leader_addr, SWARM_PORT, host, &port, NULL) == 0) {
         snprintf(s->leader, sizeof(s->leader), "%s", w->leader_addr);
         s->leader_is = LEADER_TO_TRY;
+        s->guesses = 0;
     }
 }
 
@@ -270,15 +285,18 @@ static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err
 
 static const struct rpc_ops rpc_ops = {.on_note = on_note, .on_closed = on_conn_closed};
 
-static void dial(struct session *s, const char *addr)
+/* `wants_leader`: a follower may refuse before the handshake. */
+static void dial(struct session *s, const char *addr, bool wants_leader)
 {
     char host[HOST_BYTES];
     uint16_t port = SWARM_PORT;
     if (host_port_parse(own_manager_route(&s->own, addr), SWARM_PORT, host, &port, NULL) < 0)
         host[0] = '\0'; /* cannot be: it was looked at before; the stream says so then */
     snprintf(s->addr, sizeof(s->addr), "%s", addr);
-    const struct stream_options opt = {.tls = s->papers.tls,
-                                       .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+    CLEANUP(tls_ctx_unrefp)
+    struct tls_ctx *hinting = wants_leader ? tls_ctx_with_hint(s->papers.tls, LEADER_HINT) : NULL;
+    const struct stream_options opt = {.tls = hinting != NULL ? hinting : s->papers.tls,
+                                       .connect_timeout_ms = retry_connect_timeout_ms(&s->retry),
                                        .handshake_timeout_ms = retry_timeout_ms(&s->retry),
                                        .tcp_user_timeout_ms = USER_TIMEOUT_MS,
                                        .linger_ms = LINGER_MS};
@@ -302,6 +320,16 @@ static void hang_up(struct session *s, bool flush)
         s->ops->on_detached(s->arg);
 }
 
+/* In a large swarm the other managers are tried once each, from a random one on, with LEADER_HINT.
+ * Otherwise most nodes would pay for a handshake only to hear where the leader is. */
+static void begin_guessing(struct session *s)
+{
+    if (!is_large_swarm(s) || s->managers.len < 2)
+        return;
+    s->guesses = s->managers.len - 1;
+    managers_skip(&s->managers, loop_random_below(s->loop, s->guesses));
+}
+
 /* The line has failed, in whatever phase: another try, a little later. */
 static void retry_later(struct session *s, const char *why, enum retry_target target)
 {
@@ -315,11 +343,12 @@ static void retry_later(struct session *s, const char *why, enum retry_target ta
     managers_blame(&s->managers, s->addr);
     if (target == RETRY_SAME_LEADER) {
         s->leader_is = LEADER_TO_TRY;
+    } else if (s->guesses > 0) {
+        s->guesses--;
+        target = RETRY_NEXT_GUESS;
     } else if (strcmp(s->addr, s->leader) == 0 && s->leader_is != LEADER_FAILED) {
         s->leader_is = LEADER_FAILED;
-        /* Thousands must not all ask the same follower. */
-        if (s->retry.spread_ms >= LARGE_SWARM_SPREAD_MS && s->managers.len > 1)
-            managers_skip(&s->managers, loop_random_below(s->loop, s->managers.len - 1));
+        begin_guessing(s);
     }
     s->phase = WAITING;
     timer_start(&s->timer, retry_pause_ms(&s->retry, s->loop, target));
@@ -354,6 +383,8 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
         return;
     }
     s->wants_tasks = w->wants_tasks;
+    if (w->leader_addr[0] != '\0')
+        s->guesses = 0;
     if (w->leader_addr[0] != '\0' || !own_manager_is_at(&s->own, s->addr)) /* else we know more */
         own_manager_take_list(&s->own, &s->managers, w->managers, w->n_managers);
     char host[HOST_BYTES];
@@ -366,7 +397,7 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
         lose(s, "a leader without an address");
     } else {
         hang_up(s, false);
-        dial(s, w->leader_addr);
+        dial(s, w->leader_addr, /* wants_leader */ false);
         attach(s);
     }
     who_leads__free_unpacked(w, NULL);
@@ -477,6 +508,8 @@ static void advance(struct session *s)
 {
     assert(s->phase == WAITING && s->conn == NULL);
     const char *addr = s->leader_is == LEADER_TO_TRY ? s->leader : managers_take(&s->managers);
+    if (s->guesses > 0 && addr != NULL && strcmp(addr, s->leader) == 0)
+        addr = managers_take(&s->managers);
     if (s->leader_is == LEADER_TO_TRY)
         s->leader_is = LEADER_IN_TURN;
     if (addr == NULL || s->papers.tls == NULL) {
@@ -485,7 +518,8 @@ static void advance(struct session *s)
         s->phase = IDLE;
         return;
     }
-    dial(s, addr);
+    /* The last leader's process may be back already, as a follower. */
+    dial(s, addr, s->guesses > 0 || (addr == s->leader && is_large_swarm(s)));
     s->phase = ASKING;
     WhoLeadsRequest q = WHO_LEADS_REQUEST__INIT;
     q.wait_ms = retry_election_ms(&s->retry);
@@ -601,6 +635,7 @@ void session_stop(struct session *s, bool will_be_back)
     }
     if (s->phase == ATTACHED)
         s->leader_is = LEADER_TO_TRY;
+    s->guesses = 0;
     hang_up(s, true);
     s->phase = IDLE;
 }

@@ -1,5 +1,5 @@
 /* libctx.c - see libctx.h. The context's one provider forwards to OpenSSL's default provider, and
- * leaves rows out of two of its tables (provider-base(7), OSSL_PROVIDER_query_operation(3)). */
+ * leaves rows out of three of its tables (provider-base(7), OSSL_PROVIDER_query_operation(3)). */
 #include "common/crypto/libctx.h"
 
 #include <openssl/core_dispatch.h>
@@ -21,7 +21,7 @@ static struct {
     OSSL_LIB_CTX *libctx;
     EVP_KEYMGMT *ec; /* keeps `source` loaded */
     const OSSL_PROVIDER *source;
-    OSSL_ALGORITHM *decoders, *encoders;
+    OSSL_ALGORITHM *key_types, *decoders, *encoders;
 } shared = {.once = CRYPTO_ONCE_STATIC_INIT};
 
 /* A row's names are separated by colons, the usual one first. */
@@ -31,9 +31,11 @@ static bool is_named(const OSSL_ALGORITHM *row, const char *name)
            strncmp(row->algorithm_names, name, strlen(name)) == 0;
 }
 
-static bool is_needed(const OSSL_ALGORITHM *row)
+static bool is_needed(int operation, const OSSL_ALGORITHM *row)
 {
     const char *properties = row->property_definition;
+    if (operation == OSSL_OP_KEYMGMT)
+        return is_named(row, "EC") || is_named(row, "RSA") || is_named(row, "X25519");
     if (is_named(row, "DER"))
         return strstr(properties, "input=pem") != NULL;
     return (is_named(row, "EC") || is_named(row, "RSA")) &&
@@ -49,7 +51,7 @@ static OSSL_ALGORITHM *needed_rows(int operation)
     for (const OSSL_ALGORITHM *row =
              OSSL_PROVIDER_query_operation(shared.source, operation, &no_cache);
          row != NULL && row->algorithm_names != NULL; row++) {
-        if (!is_needed(row))
+        if (!is_needed(operation, row))
             continue;
         rows = xreallocarray(rows, n + 2, sizeof(*rows));
         rows[n++] = *row;
@@ -62,6 +64,8 @@ static const OSSL_ALGORITHM *on_query(void *provider_ctx, int operation, int *no
 {
     (void)provider_ctx;
     const OSSL_ALGORITHM *all = OSSL_PROVIDER_query_operation(shared.source, operation, no_cache);
+    if (operation == OSSL_OP_KEYMGMT)
+        return shared.key_types;
     if (operation == OSSL_OP_DECODER)
         return shared.decoders;
     return operation == OSSL_OP_ENCODER ? shared.encoders : all;
@@ -103,6 +107,7 @@ static void create(void)
         ERR_clear_error();
         return;
     }
+    shared.key_types = needed_rows(OSSL_OP_KEYMGMT);
     shared.decoders = needed_rows(OSSL_OP_DECODER);
     shared.encoders = needed_rows(OSSL_OP_ENCODER);
     OSSL_LIB_CTX *libctx = OSSL_LIB_CTX_new();

@@ -2,8 +2,8 @@
  *
  * Before 3.2, OpenSSL matches every decoder against every key type each time it parses a key or a
  * certificate, and likewise its encoders. That is most of a join's time and a third of a
- * handshake's. This context has the same algorithms from the same provider, but only the few
- * decoders and encoders for ECDSA and RSA keys in certificates and in PKCS 8. */
+ * handshake's. This context has the same algorithms from the same provider, but no keys other
+ * than ECDSA, RSA and X25519, and only the decoders and encoders for certificates and PKCS 8. */
 #ifndef COMMON_LIBCTX_H
 #define COMMON_LIBCTX_H
 

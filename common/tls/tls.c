@@ -14,8 +14,10 @@
 
 #include "common/buf.h"
 #include "common/crypto/libctx.h"
+#include "common/crypto/x509_internal.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/tls/tls_hint.h"
 #include "common/tls/tls_session.h"
 
 struct tls_ctx {
@@ -32,11 +34,14 @@ struct tls_ctx {
     char *roots_for_alpn;
     STACK_OF(X509) * roots; /* for clients of that protocol */
     OSSL_LIB_CTX *libctx;
+    _Atomic(const char *) refused_hint;
+    struct tls_ctx *original; /* of one with a hint: it owns everything but `alpn` */
     int (*check_peer)(void *arg, X509 *leaf, struct err *e);
     void *arg;
 };
 
 static int tls_session_on_verify(X509_STORE_CTX *sc, void *ctx);
+static void tls_session_refuse_hint(SSL *ssl, const char *hint);
 static int tls_err(struct err *e, const char *what);
 static int tls_digest(const X509 *x, uint8_t ret[TLS_DIGEST_BYTES]);
 static int use_groups(SSL_CTX *ssl, struct err *e);
@@ -116,9 +121,13 @@ void tls_ctx_unref(struct tls_ctx *c)
 {
     if (c == NULL || atomic_fetch_sub(&c->refs, 1) != 1)
         return;
-    SSL_CTX_free(c->ssl);
-    sk_X509_pop_free(c->roots, X509_free);
-    free(c->roots_for_alpn);
+    if (c->original != NULL) {
+        tls_ctx_unref(c->original);
+    } else {
+        SSL_CTX_free(c->ssl);
+        sk_X509_pop_free(c->roots, X509_free);
+        free(c->roots_for_alpn);
+    }
     free(c->alpn);
     free(c);
 }
@@ -133,14 +142,26 @@ bool tls_ctx_leaves_loop(const struct tls_ctx *c)
     return c->server && c->check_peer == NULL;
 }
 
-static void x509_freep(X509 **x)
+struct tls_ctx *tls_ctx_with_hint(struct tls_ctx *client, const char *hint)
 {
-    X509_free(*x);
+    uint8_t len = (uint8_t)strlen(hint);
+    struct buf wire = {0};
+    assert(!client->server && client->alpn_len > 0 && len == strlen(hint));
+    buf_add(&wire, client->alpn, client->alpn_len);
+    buf_add(&wire, &len, 1);
+    buf_add(&wire, hint, len);
+    struct tls_ctx *c = xmemdup(client, sizeof(*c));
+    atomic_init(&c->refs, 1);
+    c->original = tls_ctx_ref(client);
+    c->alpn = wire.data;
+    c->alpn_len = wire.len;
+    return c;
 }
 
-static void bio_freep(BIO **b)
+void tls_ctx_refuse_hint(struct tls_ctx *server, const char *hint)
 {
-    BIO_free(*b);
+    assert(server->server);
+    atomic_store(&server->refused_hint, hint);
 }
 
 static BIO *bio_of(const char *pem)
@@ -244,7 +265,8 @@ static int use_key(struct tls_ctx *c, const char *pem, struct err *e)
     if (pem == NULL)
         return err_set(e, ERR_INVALID, "missing");
     CLEANUP(bio_freep) BIO *b = bio_of(pem);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey_ex(b, NULL, no_passphrase, NULL, c->libctx, NULL);
+    EVP_PKEY *key = c->libctx != NULL ? x509_load_key(pem, NULL)
+                                      : PEM_read_bio_PrivateKey(b, NULL, no_passphrase, NULL);
     int ok = key != NULL && SSL_CTX_use_PrivateKey(c->ssl, key) == 1 &&
              SSL_CTX_check_private_key(c->ssl) == 1;
     EVP_PKEY_free(key);
@@ -277,11 +299,25 @@ static int add_roots_to_chain(const struct tls_ctx *c, SSL *ssl)
     return ok;
 }
 
+static bool is_offered(const char *name, const uint8_t *wire, size_t wire_len)
+{
+    size_t n = strlen(name);
+    for (size_t at = 0; at + 1 + n <= wire_len; at += 1 + (size_t)wire[at])
+        if (wire[at] == n && memcmp(wire + at + 1, name, n) == 0)
+            return true;
+    return false;
+}
+
 static int on_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_len,
                    const unsigned char *in, unsigned in_len, void *arg)
 {
     const struct tls_ctx *c = arg;
     unsigned char *chosen = NULL;
+    const char *hint = atomic_load(&c->refused_hint);
+    if (hint != NULL && is_offered(hint, in, in_len)) {
+        tls_session_refuse_hint(ssl, hint);
+        return SSL_TLSEXT_ERR_ALERT_FATAL;
+    }
     if (SSL_select_next_proto(&chosen, out_len, c->alpn, (unsigned)c->alpn_len, in, in_len) !=
         OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_ALERT_FATAL;
@@ -409,6 +445,9 @@ int tls_session_new(struct tls_session **ret, struct tls_ctx *ctx, const char *s
         SSL_set_accept_state(t->ssl);
     else
         SSL_set_connect_state(t->ssl);
+    if (ctx->original != NULL &&
+        SSL_set_alpn_protos(t->ssl, ctx->alpn, (unsigned)ctx->alpn_len) != 0)
+        abort(); /* out of memory, like mem.c */
     if (server_name != NULL && !ctx->server) {
         struct in6_addr numeric;
         bool is_ip = inet_pton(AF_INET, server_name, &numeric) == 1 ||
@@ -554,6 +593,14 @@ const char *tls_session_alpn(const struct tls_session *t)
 
 /* ---- The verdict ---- */
 
+static void tls_session_refuse_hint(SSL *ssl, const char *hint)
+{
+    struct tls_session *t = SSL_get_app_data(ssl);
+    free(t->refusal);
+    t->refusal = xcalloc(1, sizeof(*t->refusal));
+    (void)err_set(t->refusal, ERR_CANCELED, "the peer asks for %s, which is elsewhere", hint);
+}
+
 static void asn1_time_text(const ASN1_TIME *when, char *out, size_t n)
 {
     struct tm tm;
@@ -605,7 +652,7 @@ static X509 *find_pinned_root(const struct tls_ctx *c, STACK_OF(X509) * chain)
         X509 *x = sk_X509_value(chain, i);
         uint8_t digest[TLS_DIGEST_BYTES];
         if (tls_digest(x, digest) == 0 && memcmp(digest, c->root_digest, sizeof(digest)) == 0 &&
-            X509_self_signed(x, 1) == 1)
+            X509_self_signed(x, 0) == 1) /* the digest covers its signature */
             return x;
     }
     return NULL;

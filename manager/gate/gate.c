@@ -18,11 +18,13 @@
 #include "common/net/throttle.h"
 #include "common/net/turnstile.h"
 #include "common/tls/tls.h"
+#include "common/tls/tls_hint.h"
 #include "manager/ca/ca.h"
 #include "manager/gate/guests.h"
 #include "manager/store/rules/recovery.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
+#include "proto/node/leader_hint.h"
 #include "proto/port.h"
 
 #define USER_TIMEOUT_MS 5000
@@ -46,6 +48,7 @@ struct gate {
     struct buf last_note;     /* for those who are leaving */
     struct defer send_away;
     struct gate_numbers numbers;
+    bool follows;
     struct guests guests;
     uint64_t root_step;                        /* RootCa.step, as last seen */
     unsigned hurry;                            /* 1 but in tests */
@@ -494,6 +497,7 @@ int gate_set_certificate(struct gate *g, const char *certificate_pem, const char
     g->server_tls = STEAL(server);
     g->raft_tls = STEAL(raft);
     g->api_tls = STEAL(api);
+    gate_set_follows(g, g->follows);
     if (g->listener != NULL)
         listener_set_tls(g->listener, g->server_tls);
     return 0;
@@ -556,6 +560,13 @@ const struct gate_numbers *gate_numbers(const struct gate *g)
 void gate_hurry(struct gate *g, unsigned times)
 {
     g->hurry = times;
+}
+
+void gate_set_follows(struct gate *g, bool follows)
+{
+    g->follows = follows;
+    if (g->server_tls != NULL)
+        tls_ctx_refuse_hint(g->server_tls, follows ? LEADER_HINT : NULL);
 }
 
 static void on_listener_closed(void *arg)

@@ -102,6 +102,10 @@ struct tls_ctx *gate_client_tls(struct gate *g, const char *alpn);
  * silence has lasted. */
 void gate_send_away(struct gate *g, const void *p, size_t n);
 
+/* Another manager leads, as far as we know: nodes that only want the leader are turned away before
+ * their handshake (proto/node/leader_hint.h). Being wrong costs them time, nothing else. */
+void gate_set_follows(struct gate *g, bool follows);
+
 /* Since gate_new(). */
 struct gate_numbers {
     uint64_t handshakes;        /* completed, of any protocol */

@@ -53,6 +53,8 @@ START_TEST(timeouts_grow_with_the_swarm_and_with_each_that_expires)
     ck_assert_uint_eq(retry_timeout_ms(&small), 3000);
     ck_assert_uint_eq(retry_timeout_ms(&large), 13000);
     ck_assert_uint_eq(retry_timeout_ms(&absurd), RETRY_TIMEOUT_MS_MAX);
+    ck_assert_uint_eq(retry_connect_timeout_ms(&small), 1000);
+    ck_assert_uint_eq(retry_connect_timeout_ms(&large), 3500);
     small.timeouts = 2;
     ck_assert_uint_eq(retry_timeout_ms(&small), 5000);
     retry_reset(&small);

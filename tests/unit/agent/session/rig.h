@@ -28,6 +28,7 @@ struct manager {
     NodeSpec__Role role;
     char data_addr[32]; /* as the last SESSION said */
     uint64_t endpoints_version;
+    uint32_t spread_ms;        /* in its answers to heartbeats */
     size_t n_asked;            /* WHO_LEADS */
     char unreachable_addr[32]; /* as the last one said */
     struct manager *other;     /* is in its list of managers too */
@@ -119,6 +120,7 @@ static void on_note(struct rpc *c, void *arg, uint16_t method, const uint8_t *p,
     HeartbeatAck a = HEARTBEAT_ACK__INIT;
     a.count = h->count;
     a.period_ns = INT64_C(50) * 1000000;
+    a.reconnect_spread_ms = m->spread_ms;
     heartbeat__free_unpacked(h, NULL);
     if (!m->silent)
         note(m, METHOD__HEARTBEAT, &a.base);

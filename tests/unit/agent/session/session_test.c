@@ -1,5 +1,7 @@
 /* session_test.c - a session with a fake leader, over TLS on loopback: found, kept, lost, found
  * again. (papers_test.c: whom it obeys, and certificates that end.) */
+#include "common/tls/tls_hint.h"
+#include "proto/node/leader_hint.h"
 #include "tests/unit/agent/session/rig.h"
 
 START_TEST(a_session_attaches_beats_and_says_goodbye)
@@ -358,6 +360,34 @@ START_TEST(a_node_whose_own_loop_was_held_up_keeps_its_session)
 }
 END_TEST
 
+static void given_large_swarm(struct manager *leader, struct manager *follower)
+{
+    *leader = (struct manager){.other = follower, .spread_ms = 50};
+    given_session();
+    manager_start(leader);
+    manager_start(follower);
+    session_add_manager(session, (struct id){0}, leader->addr);
+    session_start(session);
+    run_until(leader->n_beats == 2);
+}
+
+START_TEST(in_a_large_swarm_a_follower_refuses_the_first_guess_and_answers_the_next_round)
+{
+    struct manager leader, follower = {0};
+    given_large_swarm(&leader, &follower);
+    tls_ctx_refuse_hint(server_tls, LEADER_HINT);
+    size_t before = attached;
+    manager_stop(&leader);
+    run_until(listener_streams(follower.ln) == 1);
+    run_until(listener_streams(follower.ln) == 0 || follower.n_asked > 0);
+    ck_assert_uint_eq(follower.n_asked, 0);
+    run_until(attached > before);
+    close_session();
+    manager_stop(&follower);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("agent/session/session", a_session_attaches_beats_and_says_goodbye,
           a_follower_sends_it_to_the_leader, a_dead_manager_is_passed_over,
           it_waits_until_somebody_leads, a_lost_line_is_made_again, a_shorter_period_counts_at_once,
@@ -371,4 +401,5 @@ UNIT_MAIN("agent/session/session", a_session_attaches_beats_and_says_goodbye,
           a_call_on_a_line_that_we_give_up_is_answered_once,
           managers_are_remembered_for_the_next_start, a_list_of_managers_that_is_junk_is_refused,
           a_cut_leads_back_to_the_leader_and_only_its_death_to_another_manager,
-          a_node_whose_own_loop_was_held_up_keeps_its_session)
+          a_node_whose_own_loop_was_held_up_keeps_its_session,
+          in_a_large_swarm_a_follower_refuses_the_first_guess_and_answers_the_next_round)

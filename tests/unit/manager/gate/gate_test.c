@@ -1,5 +1,7 @@
 /* gate_test.c - who gets in at the manager's port, and how much of us one caller can take. */
+#include "common/tls/tls_hint.h"
 #include "manager/gate/guests.h"
+#include "proto/node/leader_hint.h"
 #include "tests/lib/log_count.h"
 #include "tests/unit/manager/gate/gate_rig.h"
 
@@ -468,6 +470,37 @@ START_TEST(many_nodes_are_counted_and_sent_away_over_several_turns)
 }
 END_TEST
 
+static int call_with_hint(struct tls_ctx *tls)
+{
+    struct caller c = {.tls = tls_ctx_with_hint(tls, LEADER_HINT)};
+    const struct stream_options opt = {.tls = c.tls};
+    c.conn = rpc_new(stream_connect_tcp(loop, gate_host, gate_port(gate), &opt, NULL, NULL), NULL,
+                     &caller_ops, &c);
+    call(&c, METHOD__WHO_LEADS);
+    hang_up(&c);
+    return c.rv;
+}
+
+START_TEST(a_follower_turns_away_only_nodes_that_ask_for_the_leader)
+{
+    setup();
+    struct paper w = given_worker("w");
+    struct caller plain;
+    gate_set_follows(gate, true);
+    ck_assert_int_eq(gate_set_certificate(gate, own_paper.pem, own_paper.key, root_pem, NULL), 0);
+    dial(&plain, "swarm-rpc", &w);
+    call(&plain, METHOD__WHO_LEADS);
+    ck_assert_int_eq(plain.rv, 0);
+    ck_assert_int_eq(call_with_hint(plain.tls), ERR_DENIED);
+    ck_assert_uint_eq(gate_numbers(gate)->handshakes, 1);
+    gate_set_follows(gate, false);
+    ck_assert_int_eq(call_with_hint(plain.tls), 0);
+    hang_up(&plain);
+    paper_done(&w);
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("manager/gate/gate", each_protocol_lets_in_whom_it_should,
           wrong_ca_expired_and_unknown_each_hear_their_own_words,
           a_stranger_that_hangs_up_is_heard_of, a_removed_node_loses_its_connection,
@@ -482,4 +515,5 @@ UNIT_MAIN("manager/gate/gate", each_protocol_lets_in_whom_it_should,
           a_node_that_begins_session_after_session_must_wait,
           a_node_that_attaches_container_after_container_must_wait,
           a_stranger_waits_for_the_place_of_another_at_its_address,
-          many_nodes_are_counted_and_sent_away_over_several_turns)
+          many_nodes_are_counted_and_sent_away_over_several_turns,
+          a_follower_turns_away_only_nodes_that_ask_for_the_leader)
