@@ -37,7 +37,7 @@
 #include "proto/node.pb-c.h"
 #include "proto/node/assignment_sums.h"
 
-#define JOINING_MAX     8
+#define JOINING_MAX     32
 #define UPDATES_MAX     1000 /* in one report */
 #define CALL_TIMEOUT_MS 10000
 #define RETRY_MS        500 /* from when the call was sent, as in agent/task/reporter.c */
