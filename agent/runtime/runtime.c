@@ -13,6 +13,7 @@
 #include "agent/runtime/cgroup/cgroup_parent.h"
 #include "agent/runtime/instance.h"
 #include "agent/runtime/setup/log_place.h"
+#include "agent/runtime/spawn/shim_process.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -405,7 +406,7 @@ static int set_up(struct runtime *rt, struct err *e)
                           o->idrange_count != 0 ? o->idrange_count : IDRANGE_COUNT, e);
     if (rv == 0)
         rt->userns = (struct userns_policy){o->userns, userns_probe_node(&rt->env)};
-    return rv == 0 ? setup_load_shim(o->shim_path, &rt->env.shim_fd, e) : rv;
+    return rv == 0 ? shim_process_load(o->shim_path, &rt->env.shim_fd, e) : rv;
 }
 
 int runtime_new(struct runtime **ret, struct loop *loop, const struct runtime_options *options,

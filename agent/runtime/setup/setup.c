@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
@@ -38,7 +37,6 @@
 #include "common/mem.h"
 
 #define CGROUPS_BYTES_MAX 65536
-#define SHIM_BYTES_MAX    (16u << 20)
 #define PATH_DEFAULT      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 /* A second thread makes the directories and then the control groups, while the worker makes the
@@ -96,26 +94,6 @@ int setup_open_process(pid_t pid, const char *id)
         closep(&proc);
     buf_done(&groups);
     return proc;
-}
-
-int setup_load_shim(const char *path, int *ret_fd, struct err *e)
-{
-    struct buf program = {0};
-    CLEANUP(closep) int fd = memfd_create("swarm-shim", MFD_CLOEXEC | MFD_ALLOW_SEALING);
-    if (fd < 0)
-        return err_errno(e, errno, "memfd for swarm-shim");
-    int rv = fs_read_file(AT_FDCWD, path, SHIM_BYTES_MAX, &program, e);
-    if (rv == 0)
-        rv = fs_write_all(fd, program.data, program.len, e);
-    buf_done(&program);
-    if (rv == 0 &&
-        fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) < 0)
-        rv = err_errno(e, errno, "seal");
-    if (rv < 0)
-        return err_wrap(e, "load %s", path);
-    *ret_fd = fd;
-    fd = -1; /* handed on */
-    return 0;
 }
 
 /* ---- control groups ---------------------------------------------------------------------------

@@ -41,10 +41,6 @@ char *setup_find_cgroup(const struct setup_env *env, const char *id);
 /* In a worker: /proc/<pid> as O_PATH, if that is still a process of the container; else -1. */
 int setup_open_process(pid_t pid, const char *id);
 
-/* Reads the shim's program into a sealed memfd: what runs beside a container can't be written to
- * from inside it (CVE-2019-5736). */
-int setup_load_shim(const char *path, int *ret_fd, struct err *e);
-
 /* Makes all of it and starts the shim, and puts its plan into its socket. `record` says
  * which ids and which run, and goes to the disk unless that run is a later one: then the caller
  * writes it, and has removed groups and run directory of the one before. On failure everything that

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -14,7 +15,11 @@
 #include "agent/runtime/spawn/vfork.h"
 #include "agent/shim/protocol/plan.h"
 #include "agent/shim/protocol/protocol.h"
+#include "common/buf.h"
+#include "common/fs.h"
 #include "common/mem.h"
+
+#define SHIM_BYTES_MAX (16u << 20)
 
 struct launch {
     char path[32];
@@ -22,6 +27,26 @@ struct launch {
     int null_fd, control_fd;
     int error; /* the child's errno, if it did not get to exec */
 };
+
+int shim_process_load(const char *path, int *ret_fd, struct err *e)
+{
+    struct buf program = {0};
+    CLEANUP(closep) int fd = memfd_create("swarm-shim", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (fd < 0)
+        return err_errno(e, errno, "memfd for swarm-shim");
+    int rv = fs_read_file(AT_FDCWD, path, SHIM_BYTES_MAX, &program, e);
+    if (rv == 0)
+        rv = fs_write_all(fd, program.data, program.len, e);
+    buf_done(&program);
+    if (rv == 0 &&
+        fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) < 0)
+        rv = err_errno(e, errno, "seal");
+    if (rv < 0)
+        return err_wrap(e, "load %s", path);
+    *ret_fd = fd;
+    fd = -1; /* handed on */
+    return 0;
+}
 
 /* Makes `to` a copy of `from` that survives exec. */
 VFORK_CHILD static long inherit(int from, int to)

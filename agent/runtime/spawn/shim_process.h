@@ -16,6 +16,10 @@ struct shim_process {
     int control_fd;
 };
 
+/* Reads the shim's program into a sealed memfd: what runs beside a container can't be written to
+ * from inside it (CVE-2019-5736). */
+int shim_process_load(const char *path, int *ret_fd, struct err *e);
+
 /* Starts the program in `program_fd`, in a session of its own and with `id` as its argument. */
 int shim_process_start(int program_fd, const char *id, struct shim_process *ret, struct err *e);
 
