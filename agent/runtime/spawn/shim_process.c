@@ -31,7 +31,7 @@ struct launch {
 int shim_process_load(const char *path, int *ret_fd, struct err *e)
 {
     struct buf program = {0};
-    CLEANUP(closep) int fd = memfd_create("swarm-shim", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    int fd = memfd_create("swarm-shim", MFD_CLOEXEC | MFD_ALLOW_SEALING);
     if (fd < 0)
         return err_errno(e, errno, "memfd for swarm-shim");
     int rv = fs_read_file(AT_FDCWD, path, SHIM_BYTES_MAX, &program, e);
@@ -41,10 +41,11 @@ int shim_process_load(const char *path, int *ret_fd, struct err *e)
     if (rv == 0 &&
         fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) < 0)
         rv = err_errno(e, errno, "seal");
-    if (rv < 0)
+    if (rv < 0) {
+        close(fd);
         return err_wrap(e, "load %s", path);
+    }
     *ret_fd = fd;
-    fd = -1; /* handed on */
     return 0;
 }
 
