@@ -40,6 +40,8 @@ struct deciding {
     struct global_index *globals;
     struct fit_cache *fits;
     struct decision_log *log;
+    struct id spare_ids[64]; /* random bytes cost a system call, however few */
+    size_t n_spare_ids;
 };
 
 /* Loops ask after their step, not before it, so that every turn makes progress. */

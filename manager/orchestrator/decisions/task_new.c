@@ -1,6 +1,8 @@
 /* task_new.c - see task_new.h. */
 #include "manager/orchestrator/decisions/task_new.h"
 
+#include "common/loop.h"
+#include "common/mem.h"
 #include "manager/orchestrator/decisions/update.h"
 #include "manager/store/rules/rollout.h"
 
@@ -9,6 +11,16 @@ static bool needs_no_allocation(const struct service *svc, const struct spec_ver
 {
     return spec->n_networks == 0 && svc->spec->n_networks == 0 && svc->o->n_vips == 0 &&
            svc->o->spec->n_ports == 0 && svc->o->n_ports == 0;
+}
+
+static struct id next_id(struct deciding *d)
+{
+    if (d->n_spare_ids == 0) {
+        loop_random(d->loop, d->spare_ids, sizeof(d->spare_ids));
+        d->n_spare_ids = ARRAY_SIZE(d->spare_ids);
+    }
+    struct id id = d->spare_ids[--d->n_spare_ids];
+    return id_is_none(id) ? id_new(d->loop) : id;
 }
 
 struct id task_new(struct deciding *d, const struct service *svc, struct cell_key key,
@@ -25,7 +37,7 @@ struct id task_new_of(struct deciding *d, const struct service *svc,
     /* What was decided for one run of a job is not for the next; and a task without addresses must
      * not get a spec with networks that arrives before this change. */
     bool is_pinned = spec->spec->job != NULL || spec != svc->spec || is_pending;
-    struct new_task t = {.id = id_new(d->loop),
+    struct new_task t = {.id = next_id(d),
                          .service_id = spec->service_id,
                          .slot = key.slot,
                          .node_id = key.node_id,
