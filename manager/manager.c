@@ -97,9 +97,14 @@ static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
 
 static void reply_who_leads(void *arg, struct rpc *conn, uint64_t call_id)
 {
+    struct manager *m = arg;
+    const char *leader = manager_leader_addr(m);
     size_t len;
-    CLEANUP(freep) uint8_t *p = who_leads(arg, &len);
+    CLEANUP(freep) uint8_t *p = who_leads(m, &len);
     rpc_reply(conn, call_id, p, len);
+    /* Raft does not tell a follower of a new leader: the first node to ask does. That holds until
+     * this manager leads, or its connection to the leader breaks (raft_hooks.c). */
+    gate_set_follows(m->gate, leader != NULL && leader[0] != '\0');
 }
 
 static const char *current_leader_addr(void *arg)
@@ -325,15 +330,6 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         defer_call(&m->check_peers);
 }
 
-/* A commit is a follower's sign that its leader lives; raft_hooks.c sees the opposite. */
-static void on_store_commit(struct store_watcher *w, uint64_t index)
-{
-    struct manager *m = CONTAINER_OF(w, struct manager, watcher);
-    uint64_t leader = m->raft != NULL ? raft_node_leader(m->raft) : 0;
-    (void)index;
-    gate_set_follows(m->gate, leader != 0 && leader != m->start.raft_id);
-}
-
 /* ---------------------------------------------------------------- start */
 
 static enum raft_check_mode check_mode(const struct start *s)
@@ -374,7 +370,6 @@ int manager_open(struct manager *m, struct err *e)
     const struct start *s = &m->start;
     m->store = store_new();
     m->watcher.on_event = on_store_event;
-    m->watcher.on_commit = on_store_commit;
     m->keys = keys_new(m->loop, m->store, &s->keys, &keys_ops, m);
     m->levels = levels_new(m->loop, m->store, s->raft_id);
     m->joins = joins_new(m->loop, m->store, m->keys);
