@@ -148,6 +148,34 @@ START_TEST(a_lone_assignment_leaves_without_delay)
 }
 END_TEST
 
+START_TEST(a_small_entry_is_delivered_at_once_while_bulk_entries_are_paced)
+{
+    begin_patiently(1000);
+    run_ms(1000);
+    assign_service(0, fleet_size);
+    run_ms(10);
+    struct agent *last = &fleet[fleet_size - 1], *waiting = last - 1;
+    ck_assert_uint_eq(last->tasks.len, 0);
+
+    const struct new_task t = {.id = id_new(g->loop),
+                               .service_id = given_service(g, "small", 1),
+                               .slot = 1,
+                               .node_id = last->node,
+                               .state = TASK_STATE__ASSIGNED,
+                               .desired = TASK_STATE__RUNNING};
+    Change *c = given_change(g);
+    change_create_task(c, &t);
+    given_update(g, c);
+    ck_assert_uint_eq(last->tasks.len, 2);
+    ck_assert_uint_eq(waiting->tasks.len, 0);
+
+    run_ms(200); /* the burst has ended */
+    for (const struct agent *a = fleet; a < last; a++)
+        ck_assert_uint_eq(a->tasks.len, 1);
+    end_fleet();
+}
+END_TEST
+
 START_TEST(reports_that_do_not_fit_the_queue_are_sent_twice_at_most)
 {
     begin_patiently(128);
@@ -186,5 +214,6 @@ END_TEST
 UNIT_MAIN("manager/dispatcher/scale",
           ten_times_the_swarm_is_ten_times_the_work_in_bounded_turns_and_few_messages,
           a_lone_assignment_leaves_without_delay,
+          a_small_entry_is_delivered_at_once_while_bulk_entries_are_paced,
           reports_that_do_not_fit_the_queue_are_sent_twice_at_most,
           a_data_path_address_is_checked_without_a_walk_over_all_nodes)
