@@ -220,6 +220,14 @@ static void look_at_period(struct dispatcher *d)
     dispatcher_tell_next_turn(d, NEWS_PERIOD);
 }
 
+/* Any network may end a complaint, and a further subnet of the ingress network may cause one. */
+static void on_network_event(struct dispatcher *d, struct id network)
+{
+    const struct resource *r = store_resource(d->store, network);
+    if (d->complaints > 0 || (r != NULL && r->o->network != NULL && r->o->network->ingress))
+        dispatcher_tell_next_turn(d, NEWS_NETWORK);
+}
+
 static void on_store_event(struct store_watcher *w, const struct store_event *ev)
 {
     struct dispatcher *d = CONTAINER_OF(w, struct dispatcher, watcher);
@@ -229,9 +237,8 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         look_at_period(d);
         period_on_change(&d->period);
     }
-    if (ev->kind == OBJECT_KIND__OBJECT_RESOURCE && ev->resource == RESOURCE__KIND__NETWORK &&
-        d->complaints > 0)
-        dispatcher_tell_next_turn(d, NEWS_NETWORK);
+    if (ev->kind == OBJECT_KIND__OBJECT_RESOURCE && ev->resource == RESOURCE__KIND__NETWORK)
+        on_network_event(d, ev->id);
     if (ev->kind == OBJECT_KIND__OBJECT_NODE) {
         on_node_event(d, ev);
         return;

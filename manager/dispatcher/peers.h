@@ -40,7 +40,7 @@ struct goodbye {
 enum news {
     NEWS_NODE = 1 << 0,    /* NODE_CHANGED */
     NEWS_PERIOD = 1 << 1,  /* the swarm's HeartbeatPeriod */
-    NEWS_NETWORK = 1 << 2, /* its complaint may be void */
+    NEWS_NETWORK = 1 << 2, /* its complaint may be another */
 };
 
 struct node_reports {
@@ -182,7 +182,7 @@ void registration_done(struct peer *p);
 /* A session of the node `n` begins: it is READY, and what is new of it goes into the store, now or
  * soon. Takes the description out of `q`. */
 void registration_take(struct peer *p, const struct node *n, SessionRequest *q, const char *addr);
-/* One was made anew or removed: perhaps the one in which the host lay. */
+/* One has changed or was removed: perhaps the one in which the host lay, or the ingress network. */
 void registration_on_network(struct peer *p);
 
 /* delivery.c */
