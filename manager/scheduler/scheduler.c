@@ -7,6 +7,7 @@
 #include "manager/scheduler/foresee.h"
 #include "manager/scheduler/placing.h"
 #include "manager/scheduler/rebalance.h"
+#include "manager/store/rules/attachment.h"
 #include "manager/store/rules/succession.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
@@ -63,6 +64,17 @@ static void queue(struct scheduler *s, const struct task *t)
 
 /* ---- events */
 
+/* A standalone container takes the same step, without the scheduler. */
+static bool is_own_assignment(const struct scheduler *s, const struct store_event *e)
+{
+    if (e->old_state != TASK_STATE__PENDING || e->state != TASK_STATE__ASSIGNED)
+        return false;
+    if ((e->changed & CHANGED_NODE) != 0)
+        return true;
+    const struct task *t = store_task(s->store, e->id);
+    return t != NULL && !task_is_attachment(t);
+}
+
 static void on_task_event(struct scheduler *s, const struct store_event *e)
 {
     bool is_new_state = e->type == STORE_CREATED || (e->changed & CHANGED_STATE) != 0;
@@ -75,7 +87,7 @@ static void on_task_event(struct scheduler *s, const struct store_event *e)
     }
     if (id_is_none(e->node_id))
         return;
-    s->applied += e->old_state == TASK_STATE__PENDING && e->state == TASK_STATE__ASSIGNED;
+    s->applied += is_own_assignment(s, e);
     bool is_gone = e->type == STORE_REMOVED || task_state_is_over(e->state);
     if ((is_gone && !task_state_is_over(e->old_state)) || (e->changed & CHANGED_DESIRED) != 0) {
         backlog_note_change(&s->backlog, e->node_id);

@@ -287,6 +287,31 @@ START_TEST(a_task_whose_node_is_removed_while_it_is_assigned_gets_another)
 }
 END_TEST
 
+START_TEST(a_container_that_attaches_meanwhile_does_not_hide_a_skipped_assignment)
+{
+    struct given *g = given_new();
+    struct id a = given_node(g, "a");
+    struct id b = given_node(g, "b");
+    struct id network = given_network(g, "net", "10.0.1.0/24");
+    given_service(g, "web", 2);
+    given_pending(g, "web", 1, 2);
+    loopback_hold(g->loopback, true);
+    Change *c = given_change(g);
+    change_remove_node(c, b);
+    struct id attachment = change_attach(c, g->loop, "shell", a, network, 5);
+    store_update(g->store, c, NULL, NULL);
+    struct scheduler *s = scheduler_new(g->loop, g->store);
+    given_wait(g, 20);
+    ck_assert_uint_eq(loopback_waiting(g->loopback), 2);
+    loopback_hold(g->loopback, false);
+    given_wait(g, 200);
+    ck_assert_ptr_nonnull(store_task(g->store, attachment));
+    ck_assert_uint_eq(placed_on(g, "web", "a"), 2);
+    scheduler_free(s);
+    given_free(g);
+}
+END_TEST
+
 START_TEST(a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once)
 {
     struct given *g = given_new();
@@ -392,6 +417,7 @@ UNIT_MAIN("manager/scheduler/scheduler",
           a_service_spreads_over_the_emptiest_nodes,
           room_that_a_task_with_a_given_node_takes_is_not_given_again,
           a_task_whose_node_is_removed_while_it_is_assigned_gets_another,
+          a_container_that_attaches_meanwhile_does_not_hide_a_skipped_assignment,
           a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once,
           racks_get_equal_shares_however_many_nodes_they_have,
           no_more_than_the_maximum_goes_to_a_node_and_the_rest_say_why,
