@@ -2,10 +2,12 @@
 #include "common/linux/startup_trim.h"
 
 #include <fcntl.h>
+#include <link.h>
 #include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "common/buf.h"
 #include "common/fs.h"
@@ -54,18 +56,50 @@ static void find_clean_mappings(struct buf *ranges)
     }
 }
 
+/* The pages of an object's segments before its first writable one; they are in address order. */
+static struct range read_only_part(const struct dl_phdr_info *object)
+{
+    uintptr_t mask = (uintptr_t)sysconf(_SC_PAGESIZE) - 1;
+    struct range part = {0, 0};
+    for (size_t i = 0; i < object->dlpi_phnum; i++) {
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+        if (segment->p_type != PT_LOAD)
+            continue;
+        if ((segment->p_flags & PF_W) != 0)
+            break;
+        uintptr_t begin = object->dlpi_addr + segment->p_vaddr;
+        if (part.end == 0)
+            part.begin = begin & ~mask;
+        part.end = (begin + segment->p_memsz + mask) & ~mask;
+    }
+    return part;
+}
+
+/* Since smaps was read, another thread may have put live data where a file was mapped: dlopen()
+ * maps its cache and each library read-only for a moment. A loaded object stays where it is for as
+ * long as dl_iterate_phdr() runs, so only those are trimmed. */
+static int trim_object(struct dl_phdr_info *object, size_t size, void *arg)
+{
+    (void)size;
+    const struct buf *ranges = arg;
+    struct range part = read_only_part(object);
+    for (size_t at = 0; at < ranges->len; at += sizeof(struct range)) {
+        struct range r;
+        memcpy(&r, ranges->data + at, sizeof(r));
+        /* It fails for locked memory, which then stays. */
+        if (r.begin >= part.begin && r.end <= part.end)
+            (void)madvise((void *)r.begin, r.end - r.begin, MADV_DONTNEED);
+    }
+    return 0;
+}
+
 static void on_timer(struct timer *timer)
 {
     (void)timer;
     CLEANUP(buf_done) struct buf ranges = {0};
     find_clean_mappings(&ranges);
     (void)malloc_trim(0); /* it says only whether there was anything */
-    for (size_t at = 0; at < ranges.len; at += sizeof(struct range)) {
-        struct range r;
-        memcpy(&r, ranges.data + at, sizeof(r));
-        /* It fails for locked memory, which then stays. */
-        (void)madvise((void *)r.begin, r.end - r.begin, MADV_DONTNEED);
-    }
+    (void)dl_iterate_phdr(trim_object, &ranges);
 }
 
 void startup_trim_init(struct startup_trim *t, struct loop *loop)
