@@ -3,13 +3,15 @@
 
 #include <assert.h>
 
+#include "common/ip.h"
 #include "common/mem.h"
 #include "manager/store/rules/node_status.h"
 
 struct changed_node {
     struct list link;
     struct node_change change;
-    bool was_up; /* at its last event */
+    bool was_up;    /* at its last event */
+    struct ip addr; /* likewise: `node.ip` constraints read it */
 };
 
 void node_changes_init(struct node_changes *c)
@@ -30,7 +32,14 @@ static bool is_up(const struct node *n)
            n->o->state != NODE__STATE__DISCONNECTED && !n->o->left && !node_is_shutting_down(n);
 }
 
-static struct changed_node *changed_node_of(struct node_changes *c, const struct store_event *e)
+static struct ip addr_of(const struct node *n)
+{
+    struct ip addr = {0};
+    return n != NULL && ip_parse(n->o->addr, &addr) ? addr : (struct ip){0};
+}
+
+static struct changed_node *changed_node_of(struct node_changes *c, const struct store_event *e,
+                                            const struct node *n)
 {
     struct changed_node *node = map_get(&c->nodes, e->id.b, ID_BYTES);
     if (node != NULL)
@@ -38,6 +47,7 @@ static struct changed_node *changed_node_of(struct node_changes *c, const struct
     node = xcalloc(1, sizeof(*node));
     list_init(&node->link);
     node->change.node_id = e->id;
+    node->addr = addr_of(n);
     /* A suspect node may have been shutting down. */
     node->was_up =
         e->old_node_state == NODE__STATE__READY || e->old_node_state == NODE__STATE__UNKNOWN;
@@ -54,10 +64,12 @@ bool node_changes_on_event(struct node_changes *c, const struct store *s,
     c->latest[c->count++ % NODE_CHANGES_KEPT] = e->id;
     if (!is_edited && (e->changed & CHANGED_STATE) == 0 && (n == NULL || !node_is_shutting_down(n)))
         return false;
-    struct changed_node *node = changed_node_of(c, e);
-    if (is_edited || !node->was_up || !is_up(n))
+    struct changed_node *node = changed_node_of(c, e, n);
+    struct ip addr = addr_of(n);
+    if (is_edited || !node->was_up || !is_up(n) || !ip_equal(addr, node->addr))
         node->change.affects_slots = true;
     node->was_up = is_up(n);
+    node->addr = addr;
     if (list_empty(&node->link))
         list_add_tail(&c->queue, &node->link);
     return true;

@@ -191,6 +191,39 @@ START_TEST(a_task_leaves_a_node_that_no_longer_meets_its_constraints)
 }
 END_TEST
 
+START_TEST(a_node_that_returns_at_another_address_is_checked_again)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    ServiceSpec *spec = given_spec("web", 1);
+    spec->task->placement = xmalloc(sizeof(Placement));
+    placement__init(spec->task->placement);
+    spec->task->placement->n_constraints = 1;
+    spec->task->placement->constraints = xcalloc(1, sizeof(char *));
+    spec->task->placement->constraints[0] = xstrdup("node.ip == 10.0.0.0/24");
+    given_service_of(g, spec);
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    given_node_state(g, "a", NODE__STATE__UNKNOWN);
+    lead_for(g, 200);
+    then_tasks(g, "web.1 running a\n");
+
+    NodeReport *r = xmalloc(sizeof(*r));
+    node_report__init(r);
+    field_set_id(&r->node_id, the_node(g, "a")->id);
+    r->state = NODE__STATE__READY;
+    r->addr = xstrdup("10.0.1.1");
+    Change *c = given_change(g);
+    change_report_node(c, r);
+    given_update(g, c);
+    lead_for(g, 200);
+    then_tasks(g, "web.1 shutdown a -> shutdown\n"
+                  "web.1 pending -\n");
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
 START_TEST(a_deleted_service_goes_with_its_last_task)
 {
     struct given *g = given_new();
@@ -324,6 +357,7 @@ UNIT_MAIN("manager/orchestrator/replicated", a_new_service_gets_its_replicas_and
           a_new_leader_forgets_the_slots_that_were_given_up_before_it,
           a_drained_node_is_emptied_and_a_paused_one_keeps_what_it_has,
           a_task_leaves_a_node_that_no_longer_meets_its_constraints,
+          a_node_that_returns_at_another_address_is_checked_again,
           a_deleted_service_goes_with_its_last_task,
           tasks_of_a_removed_node_are_orphaned_and_replaced,
           a_slot_keeps_as_many_tasks_as_the_limit_says_the_live_one_among_them,
