@@ -2,16 +2,22 @@
 #include "common/map.h"
 
 #include "common/mem.h"
+#include <assert.h>
+
+#define SHORT_KEY_BYTES 16 /* an id: kept in the slot, so that a lookup reads one cache line */
+#define KEY_LEN_MAX     ((1u << 30) - 1)
+
+enum slot_state { SLOT_UNUSED, SLOT_LIVE, SLOT_DELETED };
 
 struct map_slot {
-    void *key; /* NULL: never used; TOMBSTONE: deleted */
-    size_t key_len;
-    uint64_t hash;
+    union {
+        uint8_t bytes[SHORT_KEY_BYTES];
+        uint8_t *elsewhere;
+    } key;
     void *value;
+    uint32_t hash;
+    uint32_t key_len : 30, state : 2;
 };
-
-static const char tombstone;
-#define TOMBSTONE ((void *)&tombstone)
 
 /* 64-bit multiply-and-fold over 8-byte words; good spread, seeded, not cryptographic. */
 uint64_t hash_bytes(const void *p, size_t n, uint64_t seed)
@@ -21,7 +27,10 @@ uint64_t hash_bytes(const void *p, size_t n, uint64_t seed)
     while (n > 0) {
         uint64_t w = 0;
         size_t take = n < 8 ? n : 8;
-        memcpy(&w, b, take);
+        if (take == sizeof(w))
+            memcpy(&w, b, sizeof(w)); /* inline */
+        else
+            memcpy(&w, b, take);
         __uint128_t m =
             (__uint128_t)(h ^ w ^ UINT64_C(0xa0761d6478bd642f)) * UINT64_C(0xe7037ed1a0b428db);
         h = (uint64_t)(m >> 64) ^ (uint64_t)m;
@@ -39,7 +48,18 @@ void map_init(struct map *m, uint64_t seed)
 
 static bool is_live(const struct map_slot *s)
 {
-    return s->key != NULL && s->key != TOMBSTONE;
+    return s->state == SLOT_LIVE;
+}
+
+static const uint8_t *key_of(const struct map_slot *s)
+{
+    return s->key_len <= SHORT_KEY_BYTES ? s->key.bytes : s->key.elsewhere;
+}
+
+static void free_key(struct map_slot *s)
+{
+    if (s->key_len > SHORT_KEY_BYTES)
+        free(s->key.elsewhere);
 }
 
 void map_done(struct map *m, void (*free_value)(void *))
@@ -47,12 +67,20 @@ void map_done(struct map *m, void (*free_value)(void *))
     for (size_t i = 0; i < m->cap; i++) {
         if (!is_live(&m->slots[i]))
             continue;
-        free(m->slots[i].key);
+        free_key(&m->slots[i]);
         if (free_value != NULL)
             free_value(m->slots[i].value);
     }
     free(m->slots);
     map_init(m, m->seed);
+}
+
+static bool has_key(const struct map_slot *s, const void *key, size_t key_len)
+{
+    if (s->key_len != key_len)
+        return false;
+    return key_len == SHORT_KEY_BYTES ? memcmp(s->key.bytes, key, SHORT_KEY_BYTES) == 0 /* inline */
+                                      : memcmp(key_of(s), key, key_len) == 0;
 }
 
 static struct map_slot *find(const struct map *m, const void *key, size_t key_len, uint64_t hash)
@@ -61,23 +89,21 @@ static struct map_slot *find(const struct map *m, const void *key, size_t key_le
         return NULL;
     for (size_t i = hash & (m->cap - 1);; i = (i + 1) & (m->cap - 1)) {
         struct map_slot *s = &m->slots[i];
-        if (s->key == NULL)
+        if (s->state == SLOT_UNUSED)
             return NULL;
-        if (s->key != TOMBSTONE && s->hash == hash && s->key_len == key_len &&
-            memcmp(s->key, key, key_len) == 0)
+        if (is_live(s) && s->hash == (uint32_t)hash && has_key(s, key, key_len))
             return s;
     }
 }
 
-/* Keys own at least one byte, so that an empty key is not NULL. */
-static void place(struct map *m, void *owned_key, size_t key_len, uint64_t hash, void *value)
+static void place(struct map *m, const struct map_slot *slot)
 {
-    size_t i = hash & (m->cap - 1);
+    size_t i = slot->hash & (m->cap - 1);
     while (is_live(&m->slots[i]))
         i = (i + 1) & (m->cap - 1);
-    if (m->slots[i].key == NULL)
+    if (m->slots[i].state == SLOT_UNUSED)
         m->used++;
-    m->slots[i] = (struct map_slot){owned_key, key_len, hash, value};
+    m->slots[i] = *slot;
     m->len++;
 }
 
@@ -92,7 +118,7 @@ static void grow(struct map *m)
     m->len = m->used = 0;
     for (size_t i = 0; i < old.cap; i++)
         if (is_live(&old.slots[i]))
-            place(m, old.slots[i].key, old.slots[i].key_len, old.slots[i].hash, old.slots[i].value);
+            place(m, &old.slots[i]);
     free(old.slots);
 }
 
@@ -111,11 +137,18 @@ void *map_set(struct map *m, const void *key, size_t key_len, void *value)
         s->value = value;
         return old;
     }
+    assert(key_len <= KEY_LEN_MAX);
+    struct map_slot slot = {.value = value,
+                            .hash = (uint32_t)hash,
+                            .key_len = key_len & KEY_LEN_MAX,
+                            .state = SLOT_LIVE};
+    if (key_len > SHORT_KEY_BYTES)
+        slot.key.elsewhere = xmemdup(key, key_len);
+    else
+        memcpy(slot.key.bytes, key, key_len);
     if (m->used + 1 > m->cap / 4 * 3)
         grow(m);
-    uint8_t *owned = xmalloc(key_len);
-    memcpy(owned, key, key_len);
-    place(m, owned, key_len, hash, value);
+    place(m, &slot);
     return NULL;
 }
 
@@ -125,8 +158,8 @@ void *map_del(struct map *m, const void *key, size_t key_len)
     if (s == NULL)
         return NULL;
     void *value = s->value;
-    free(s->key);
-    *s = (struct map_slot){.key = TOMBSTONE};
+    free_key(s);
+    *s = (struct map_slot){.state = SLOT_DELETED};
     m->len--;
     return value;
 }
@@ -153,7 +186,7 @@ void *map_next(const struct map *m, size_t *it, const void **key, size_t *key_le
         if (!is_live(s))
             continue;
         if (key != NULL)
-            *key = s->key;
+            *key = key_of(s);
         if (key_len != NULL)
             *key_len = s->key_len;
         return s->value;

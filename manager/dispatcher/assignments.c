@@ -13,6 +13,8 @@
 #define ROW_BYTES_MAX     128
 #define ADDRESS_BYTES_MAX 6
 
+#define PREFETCH_TASKS 32
+
 /* A message in the making. Packed messages that are joined read as one with all their rows. */
 struct draft {
     struct assignments *a;
@@ -259,12 +261,27 @@ static bool is_news(const struct assignments *a, const struct task *t, TaskState
            id_table_get(&a->stopping, t->id) != told;
 }
 
+/* Those that id_table_pop_cell() gives next. */
+static void prefetch_dirty(const struct draft *d)
+{
+    const struct id_table *dirty = &d->a->dirty;
+    struct id ids[PREFETCH_TASKS];
+    size_t n = 0;
+    for (size_t at = dirty->popped; n < PREFETCH_TASKS && n < dirty->len; at++)
+        if (dirty->cells[at & (dirty->cap - 1)].value != 0)
+            ids[n++] = dirty->cells[at & (dirty->cap - 1)].id;
+    store_prefetch_tasks(d->store, ids, n);
+}
+
 static void draft_difference(struct draft *d)
 {
     struct assignments *a = d->a;
     struct id_cell mark;
     d->rows_max = ASSIGNMENTS_TASKS_MAX;
-    while (has_room(d) && id_table_pop_cell(&a->dirty, &mark)) {
+    for (size_t i = 0; has_room(d) && a->dirty.len > 0; i++) {
+        if (i % PREFETCH_TASKS == 0)
+            prefetch_dirty(d);
+        (void)id_table_pop_cell(&a->dirty, &mark);
         const struct task *t = store_task(d->store, mark.id);
         if (!is_assigned(a, t)) {
             add_removed(d, mark.id);

@@ -14,10 +14,11 @@
 #include "proto/node.pb-c.h"
 #include "proto/task_state.h"
 
-#define CHANGE_BYTES (96u * 1024) /* applying it takes one turn of every manager's loop */
-#define CHANGE_CALLS 64           /* and so does answering them */
-#define CALL_COST    20           /* as so many reports: its answer */
-#define NO_ROOM      "too many statuses are waiting to be read"
+#define PREFETCH_TASKS 32
+#define CHANGE_BYTES   (96u * 1024) /* applying it takes one turn of every manager's loop */
+#define CHANGE_CALLS   64           /* and so does answering them */
+#define CALL_COST      20           /* as so many reports: its answer */
+#define NO_ROOM        "too many statuses are waiting to be read"
 
 /* Waits to be read (`bytes`), for room to be refused, or for its reports to be committed. */
 struct status_call {
@@ -336,6 +337,15 @@ static void wait_for_commit(struct flight *f, struct status_call *c)
     f->n_calls++;
 }
 
+static void prefetch_tasks(const struct statuses *s, const StatusReport *r, size_t from)
+{
+    struct id ids[PREFETCH_TASKS];
+    size_t n = 0;
+    for (size_t i = from; i < r->n_updates && i < from + PREFETCH_TASKS; i++)
+        n += id_from_bytes(r->updates[i]->task_id.data, r->updates[i]->task_id.len, &ids[n]);
+    store_prefetch_tasks(s->store, ids, n);
+}
+
 /* Moves what is news into the open change, or answers the call. */
 static void take_report(struct statuses *s, struct status_call *c, const StatusReport *r)
 {
@@ -343,6 +353,8 @@ static void take_report(struct statuses *s, struct status_call *c, const StatusR
     if (s->open != NULL && change_bytes(s->open->change) + c->n > CHANGE_BYTES)
         close_open(s);
     for (size_t i = 0; i < r->n_updates; i++) {
+        if (i % PREFETCH_TASKS == 0)
+            prefetch_tasks(s, r, i);
         const struct task *t = news_of(s, c->from->node, r->updates[i]);
         if (t == NULL)
             continue;

@@ -14,7 +14,7 @@
 #include "manager/store/withdrawn.h"
 #include "proto/task_state.h"
 
-#define PREFETCH_ROWS 8
+#define PREFETCH_ROWS 32
 
 static void count(struct service *svc, const struct task *t, int by)
 {
@@ -22,6 +22,11 @@ static void count(struct service *svc, const struct task *t, int by)
     svc->tasks_in_state[t->state] += (uint32_t)by;
     svc->tasks_wanted += wanted ? (uint32_t)by : 0;
     svc->tasks_running += wanted && task_runs_well(t) ? (uint32_t)by : 0;
+}
+
+static bool is_wanted_replica(const struct task *t)
+{
+    return t->slot != 0 && t->desired <= TASK_STATE__COMPLETE;
 }
 
 /* The node's list holder, made if the node itself is not known (any more). */
@@ -87,7 +92,9 @@ const struct task *state_add_task(struct store *s, struct service *svc, struct s
 
 void state_link_node(struct store *s, const struct task *t)
 {
-    order_insert(&s->tasks, BY_NODE, &list_holder(s, t->node_id)->tasks, t->handle);
+    struct node *n = list_holder(s, t->node_id);
+    order_insert(&s->tasks, BY_NODE, &n->tasks, t->handle);
+    n->replicas_wanted += is_wanted_replica(t);
 }
 
 /* What the order of a node's list goes by, side by side, so that sorting does not hop about. */
@@ -114,11 +121,12 @@ void state_link_all_nodes(struct store *s)
     size_t n = 0;
     for (uint32_t h = 1; h < s->tasks.unused; h++) {
         const struct task *t = tasks_row(&s->tasks, h);
-        if (t->handle != 0 && !id_is_none(t->node_id))
-            keys[n++] = (struct node_key){.n = list_holder(s, t->node_id),
-                                          .created_at_ns = t->created_at_ns,
-                                          .id = t->id,
-                                          .handle = h};
+        if (t->handle == 0 || id_is_none(t->node_id))
+            continue;
+        struct node *node = list_holder(s, t->node_id);
+        node->replicas_wanted += is_wanted_replica(t);
+        keys[n++] = (struct node_key){
+            .n = node, .created_at_ns = t->created_at_ns, .id = t->id, .handle = h};
     }
     qsort(keys, n, sizeof(*keys), compare_node_keys);
     for (size_t i = 0; i < n; i++)
@@ -135,7 +143,7 @@ struct touched {
 static struct touched touch(struct store *s, const struct task *t)
 {
     struct touched x = {.t = tasks_edit(&s->tasks, t->handle),
-                        .svc = table_get(&s->services, t->spec->service_id),
+                        .svc = t->spec->service,
                         .state = task_state(t),
                         .desired = task_desired(t)};
     count(x.svc, x.t, -1);
@@ -176,14 +184,13 @@ static void set_text(struct store *s, const char **field, const char *value)
     text_unref(s->texts, old);
 }
 
-/* While the i-th of packed ids is worked on. */
+/* Before the i-th of packed ids is worked on. */
 static void prefetch_ahead(const struct store *s, ProtobufCBinaryData ids, size_t i)
 {
-    struct id id;
-    if (i + PREFETCH_ROWS >= ids.len / ID_BYTES)
-        return;
-    memcpy(id.b, ids.data + (i + PREFETCH_ROWS) * ID_BYTES, ID_BYTES);
-    tasks_prefetch(&s->tasks, id);
+    size_t left = ids.len / ID_BYTES - i;
+    if (i % PREFETCH_ROWS == 0)
+        store_prefetch_tasks(s, ids.data + i * ID_BYTES,
+                             left < PREFETCH_ROWS ? left : PREFETCH_ROWS);
 }
 
 void create_tasks(struct store *s, struct moment now, const TaskColumns *tc)
@@ -195,7 +202,7 @@ void create_tasks(struct store *s, struct moment now, const TaskColumns *tc)
     struct task_row row;
     columns_reader_init(&reader, tc);
     while (columns_next(&reader, &row)) {
-        prefetch_ahead(s, tc->ids, reader.row);
+        prefetch_ahead(s, tc->ids, reader.row - 1);
         store_add_visits(s, 1);
         struct spec_version *spec =
             state_find_spec(svc, row.spec_version != 0 ? row.spec_version : svc->spec->version);
@@ -249,6 +256,8 @@ static void desire(struct store *s, struct moment now, const struct task *t, Tas
     if (t->desired >= desired)
         return;
     struct touched x = touch(s, t);
+    if (is_wanted_replica(x.t) && desired > TASK_STATE__COMPLETE && !id_is_none(x.t->node_id))
+        list_holder(s, x.t->node_id)->replicas_wanted--;
     x.t->desired = (uint8_t)desired;
     bool said = message[0] != '\0' && t->state < TASK_STATE__STARTING;
     if (said)
@@ -407,7 +416,7 @@ void report_tasks(struct store *s, struct moment now, const TaskColumns *tc)
     struct task_row row;
     columns_reader_init(&reader, tc);
     while (columns_next(&reader, &row)) {
-        prefetch_ahead(s, tc->ids, reader.row);
+        prefetch_ahead(s, tc->ids, reader.row - 1);
         TaskStatus status = TASK_STATUS__INIT;
         status.state = row.state;
         status.at_ns = row.status_at_ns;
@@ -432,12 +441,13 @@ static void remove_task(struct store *s, struct moment now, const struct task *t
         withdrawn_add(s, t, now.at_ns);
     else if (!task_state_is_over(task_state(t)))
         free_addresses(s, t);
-    struct service *svc = table_get(&s->services, t->spec->service_id);
+    struct service *svc = t->spec->service;
     count(svc, t, -1);
     order_remove(&s->tasks, BY_SERVICE, &svc->tasks, t->handle);
     if (!id_is_none(t->node_id)) {
         struct node *n = table_get(&s->nodes, t->node_id);
         order_remove(&s->tasks, BY_NODE, &n->tasks, t->handle);
+        n->replicas_wanted -= is_wanted_replica(t);
         if (n->o == NULL && n->tasks.count == 0)
             state_remove_node(s, n);
     }

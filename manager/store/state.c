@@ -170,6 +170,7 @@ void state_add_spec(struct service *svc, struct spec_version *v)
     while (*at != NULL && (*at)->version > v->version)
         at = &(*at)->next;
     v->next = *at;
+    v->service = svc;
     *at = v;
 }
 

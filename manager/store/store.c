@@ -110,6 +110,11 @@ const struct task *store_task(const struct store *s, struct id id)
     return tasks_row(&s->tasks, tasks_find_near(&s->tasks, &s->reading->cursor, id));
 }
 
+void store_prefetch_tasks(const struct store *s, const void *ids, size_t n)
+{
+    tasks_prefetch(&s->tasks, ids, n);
+}
+
 const struct node *store_node(const struct store *s, struct id id)
 {
     store_add_visits(s, 1);
@@ -131,9 +136,8 @@ const struct resource *store_resource(const struct store *s, struct id id)
 
 const struct service *store_task_service(const struct store *s, const struct task *t)
 {
-    const struct service *svc = table_get(&s->services, t->spec->service_id);
-    assert(svc != NULL);
-    return svc;
+    (void)s;
+    return t->spec->service;
 }
 
 /* ---- lists */

@@ -61,6 +61,9 @@ bool store_has_level(const struct store *s, uint32_t level);
 uint64_t store_index(const struct store *s); /* of the last applied entry */
 
 const struct task *store_task(const struct store *s, struct id id);
+/* Loads `n` tasks, by their packed ids, into the CPU's cache. In a large store that takes a
+ * fraction of the time that looking them up one by one would wait for memory. */
+void store_prefetch_tasks(const struct store *s, const void *ids, size_t n);
 const struct node *store_node(const struct store *s, struct id id);
 /* Also one that is pending_delete; see service_is_deleted(). */
 const struct service *store_service(const struct store *s, struct id id);

@@ -6,8 +6,9 @@ import re
 import signal
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from daemons import drained_managers
+from daemons import Client, drained_managers
 from lib.fleet import Fleet, fleet_service, metrics
 from machine import wait_for
 from table import Row, Series
@@ -18,6 +19,8 @@ REPLICAS = 1000
 LARGE_SERVICES = 20
 SMALL_SERVICES = 300
 IDLE_S = 10
+CLIENTS = 8
+POLL_S = 0.25  # a scrape of the metrics is work for the leader, too
 SETTLE_S = 6  # the snapshot that follows a burst
 BUSY = re.compile(r"loop: was busy for \d+ ms \((\d+) ms of CPU time\)")
 PLACED = ("assigned", "running")
@@ -54,7 +57,7 @@ class Cluster:
         def reached():
             found = self.metrics()
             return sum(found.get(f'swarm_tasks{{state="{state}"}}', 0) for state in states) >= count
-        wait_for(reached, 240, f"{count} tasks are {' or '.join(states)}", 0.05)
+        wait_for(reached, 240, f"{count} tasks are {' or '.join(states)}", POLL_S)
 
     def _log(self, host):
         return f"{self.swarm.hosts.dir}/{host}/daemon.log"
@@ -95,14 +98,21 @@ class Cluster:
     def create(self, spec):
         self.services.append(self.swarm.client(self.leader).ok("POST", "/services/create", spec)["ID"])
 
+    def create_all(self, specs):
+        def create(part):
+            with contextlib.closing(Client(self.swarm.hosts.socket(self.leader))) as client:
+                return [client.ok("POST", "/services/create", spec)["ID"] for spec in part]
+        with ThreadPoolExecutor(CLIENTS) as pool:
+            for made in pool.map(create, [specs[i::CLIENTS] for i in range(CLIENTS)]):
+                self.services += made
+
 
 def _load(cluster, name, services):
     """The nodes hold their statuses back until all tasks are placed, and then all report at once."""
     cluster.fleet.ask("hold")
     with cluster.phase(name):
         begin = time.monotonic()
-        for number in range(services):
-            cluster.create(fleet_service(number, cluster.tasks // services))
+        cluster.create_all([fleet_service(number, cluster.tasks // services) for number in range(services)])
         cluster.await_tasks(PLACED, cluster.tasks)
         cluster.note(name + " placed", time.monotonic() - begin)
         cluster.fleet.ask("report")
@@ -122,7 +132,7 @@ def _remove_services(cluster, name):
     with cluster.phase(name):
         while cluster.services:
             cluster.swarm.client(cluster.leader).ok("DELETE", f"/services/{cluster.services.pop()}")
-        wait_for(lambda: cluster.metrics()['swarm_store_objects{kind="task"}'] == 0, 240, "no tasks", 0.1)
+        wait_for(lambda: cluster.metrics()['swarm_store_objects{kind="task"}'] == 0, 240, "no tasks", POLL_S)
     wait_for(lambda: cluster.fleet.ask()["tasks"] == 0, 60, "the nodes have no tasks")
 
 
@@ -188,14 +198,16 @@ def _await_managers(cluster):
 def _lose_nodes(cluster):
     lost = cluster.nodes // 5
     with cluster.phase("loss", down=lost):
+        cluster.fleet.ask("hold")
         cluster.fleet.ask(f"lose {lost}")
-        wait_for(lambda: cluster.nodes_down(cluster.metrics()) > 0, 120, "a node is down", 0.05)
+        wait_for(lambda: cluster.nodes_down(cluster.metrics()) > 0, 120, "a node is down", POLL_S)
         first = time.monotonic()
-        wait_for(lambda: cluster.nodes_down(cluster.metrics()) >= lost, 120, f"{lost} nodes are down", 0.05)
+        wait_for(lambda: cluster.nodes_down(cluster.metrics()) >= lost, 120, f"{lost} nodes are down", POLL_S)
         last = time.monotonic()
         cluster.fleet.await_all(tasks=cluster.tasks)
         cluster.note("replaced after the first", time.monotonic() - first)
         cluster.note("replaced after the last", time.monotonic() - last)
+        cluster.fleet.ask("report")
         cluster.fleet.await_all(told=cluster.tasks)
 
 

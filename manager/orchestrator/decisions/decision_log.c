@@ -13,7 +13,7 @@ static void on_summary(struct timer *t)
 {
     struct decision_log *l = CONTAINER_OF(t, struct decision_log, summary);
     log_info("orchestrator: %" PRIu64 " more tasks were replaced, restarted or stopped in the last "
-             "second; `swarm service ps` and the debug log level show each",
+             "second; `swarm service ps` shows each",
              l->left_out);
     l->left_out = 0;
 }
@@ -48,7 +48,7 @@ static bool admits(struct decision_log *l)
 void decision_log(struct decision_log *l, enum log_level level, const struct cell *cell,
                   const char *fmt, ...)
 {
-    if (!log_enabled(level) || (!log_enabled(LOG_DEBUG) && !admits(l)))
+    if (!log_enabled(level) || !admits(l))
         return;
     char name[CELL_NAME_BYTES], text[STORE_TEXT_BYTES_MAX + 128]; /* a task's error, and ours */
     va_list ap;

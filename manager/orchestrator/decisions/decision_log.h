@@ -1,7 +1,7 @@
 /* decision_log.h - one log line for each decision about a cell, unless there are too many.
  *
  * The loss of a thousand nodes must not write a line per task. Beyond DECISION_LOG_LINES in a
- * second, lines are written only at the debug level, and one line says how many there were. */
+ * second, lines are left out, and one line says how many there were. */
 #ifndef MANAGER_ORCHESTRATOR_DECISIONS_DECISION_LOG_H
 #define MANAGER_ORCHESTRATOR_DECISIONS_DECISION_LOG_H
 

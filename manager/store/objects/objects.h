@@ -39,6 +39,7 @@ struct spec_version {
     uint32_t users;            /* how many tasks, + 1 if it is the service's current one */
     uint64_t hash;             /* of the packed spec */
     struct spec_version *next; /* of the service, newest first, while it has users */
+    struct service *service;   /* likewise */
 };
 
 /* Host-mode ports as the agent bound them; never changes. */
@@ -157,6 +158,7 @@ struct node {
     struct id id;
     const Node *o;
     uint64_t generation;
+    uint32_t replicas_wanted; /* its tasks that have a slot, and desired <= COMPLETE */
 
     /* the store's own */
     struct order tasks; /* by age */

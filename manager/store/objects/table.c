@@ -14,6 +14,7 @@ void table_done(struct table *t)
 {
     free(t->v);
     free(t->prefixes);
+    map_done(&t->by_id, NULL);
     *t = (struct table){0};
 }
 
@@ -40,8 +41,7 @@ size_t table_from(const struct table *t, struct id id)
 
 void *table_get(const struct table *t, struct id id)
 {
-    size_t at = table_from(t, id);
-    return at < t->n && id_equal(*id_at(t, at), id) ? t->v[at] : NULL;
+    return map_get(&t->by_id, id.b, ID_BYTES);
 }
 
 void table_add(struct table *t, void *object)
@@ -58,6 +58,7 @@ void table_add(struct table *t, void *object)
     t->v[at] = object;
     t->prefixes[at] = id_prefix(*id_at(t, at));
     t->n++;
+    (void)map_set(&t->by_id, id_at(t, at)->b, ID_BYTES, object);
 }
 
 void *table_remove(struct table *t, struct id id)
@@ -66,6 +67,7 @@ void *table_remove(struct table *t, struct id id)
     if (at == t->n || !id_equal(*id_at(t, at), id))
         return NULL;
     void *object = t->v[at];
+    (void)map_del(&t->by_id, id.b, ID_BYTES);
     t->n--;
     memmove(t->v + at, t->v + at + 1, (t->n - at) * sizeof(*t->v));
     memmove(t->prefixes + at, t->prefixes + at + 1, (t->n - at) * sizeof(*t->prefixes));

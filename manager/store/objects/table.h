@@ -1,7 +1,7 @@
 /* table.h - objects sorted by id: services, nodes, resources.
  *
- * Tens of thousands at most: a sorted vector finds one in a few comparisons, walks in canonical
- * order and answers prefixes of ids. Every object begins with its struct id. */
+ * Tens of thousands at most: a hash finds one; a sorted vector walks in canonical order and answers
+ * prefixes of ids. Every object begins with its struct id. */
 #ifndef MANAGER_STORE_TABLE_H
 #define MANAGER_STORE_TABLE_H
 
@@ -9,11 +9,13 @@
 #include <stddef.h>
 
 #include "common/id.h"
+#include "common/map.h"
 
 struct table {
     void **v;
     uint64_t *prefixes; /* id_prefix() of each: a search touches no object but the one it finds */
     size_t n, cap;
+    struct map by_id;
 };
 
 void table_done(struct table *t); /* not what it points to */

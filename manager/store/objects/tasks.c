@@ -8,7 +8,9 @@
 #include "manager/store/objects/container_id.h"
 #include "manager/store/objects/shared.h"
 
-#define FREE_SHARE 32 /* rows are reused once one in so many is free, which bounds the search */
+#define FREE_SHARE         32 /* rows are reused once one in so many is free, which bounds the search */
+#define PREFETCH_TASKS_MIN 4096 /* fewer stay in the cache */
+#define CACHE_LINE         64
 
 void tasks_init(struct tasks *t, struct text_pool *texts)
 {
@@ -126,10 +128,20 @@ uint32_t tasks_find_near(const struct tasks *t, struct tasks_cursor *c, struct i
     return c->handle;
 }
 
-void tasks_prefetch(const struct tasks *t, struct id id)
+void tasks_prefetch(const struct tasks *t, const struct id *ids, size_t n)
 {
-    if (t->hash_cap > 0)
-        __builtin_prefetch(&t->hash[hash_home(t, hash_of(id))]);
+    if (t->count < PREFETCH_TASKS_MIN)
+        return;
+    for (size_t i = 0; i < n; i++)
+        __builtin_prefetch(&t->hash[hash_home(t, hash_of(ids[i]))]);
+    for (size_t i = 0; i < n; i++) {
+        uint32_t hash = hash_of(ids[i]), at = hash_home(t, hash);
+        while (t->hash[at].handle != 0 && t->hash[at].hash != hash)
+            at = (at + 1) & (t->hash_cap - 1);
+        const char *row = (const char *)tasks_row(t, t->hash[at].handle);
+        for (size_t offset = 0; row != NULL && offset < sizeof(struct task); offset += CACHE_LINE)
+            __builtin_prefetch(row + offset);
+    }
 }
 
 static void hash_remove(struct tasks *t, struct id id)

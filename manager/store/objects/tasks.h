@@ -60,8 +60,7 @@ uint32_t tasks_add(struct tasks *t, const struct task *row);
 /* The row goes, and its references; it must be in no list any more. */
 void tasks_remove(struct tasks *t, uint32_t handle);
 
-/* Begins to load what tasks_find() will need: the hash of a million tasks fits no cache. */
-void tasks_prefetch(const struct tasks *t, struct id id);
+void tasks_prefetch(const struct tasks *t, const struct id *ids, size_t n); /* store.h */
 /* tasks_find() for callers who mostly ask in the order in which tasks were made: then no hash is
  * read. */
 uint32_t tasks_find_near(const struct tasks *t, struct tasks_cursor *c, struct id id);

@@ -3,12 +3,17 @@
 
 #include "common/map.h"
 #include "common/mem.h"
+#include "manager/store/rules/job.h"
+
+/* Tasks on nodes that are down: some 20 ms. More are there only while they are being replaced. */
+#define WALK_TASKS_MAX 30000u
 
 struct service_counter {
     const struct store *store;
     size_t walked; /* tasks of the services that were asked about */
     bool has_counted_nodes;
-    size_t on_down_nodes; /* tasks */
+    bool has_down_node;
+    size_t on_down_nodes; /* tasks of those that have wanted replicas */
     bool has_sums;
     struct map deductions; /* service id -> struct service_counts */
 };
@@ -29,15 +34,30 @@ void service_counter_free(struct service_counter *c)
     free(c);
 }
 
-static bool is_walk_cheaper(struct service_counter *c)
+static bool has_replicas_to_deduct(const struct node *n)
+{
+    return n->o->state == NODE__STATE__DOWN && n->replicas_wanted > 0;
+}
+
+static void count_nodes(struct service_counter *c)
 {
     const struct store *s = c->store;
-    if (c->walked <= store_node_count(s))
-        return true;
-    for (const struct node *n = NULL; !c->has_counted_nodes && (n = store_next_node(s, n)) != NULL;)
-        c->on_down_nodes += n->o->state == NODE__STATE__DOWN ? node_task_count(n) : 0;
+    for (const struct node *n = NULL;
+         !c->has_counted_nodes && (n = store_next_node(s, n)) != NULL;) {
+        c->has_down_node = c->has_down_node || n->o->state == NODE__STATE__DOWN;
+        c->on_down_nodes += has_replicas_to_deduct(n) ? node_task_count(n) : 0;
+    }
     c->has_counted_nodes = true;
-    return c->walked <= c->on_down_nodes;
+}
+
+static bool is_walk_cheaper(struct service_counter *c, const struct service *svc)
+{
+    if (c->walked <= store_node_count(c->store))
+        return true;
+    count_nodes(c);
+    if (spec_is_global(svc->o->spec)) /* the sums leave these out */
+        return c->has_down_node;
+    return !c->has_sums && c->walked <= c->on_down_nodes && c->walked <= WALK_TASKS_MAX;
 }
 
 static void add_node(struct service_counter *c, const struct node *n)
@@ -45,7 +65,7 @@ static void add_node(struct service_counter *c, const struct node *n)
     const struct store *s = c->store;
     for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t)) {
         struct service_counts less = task_deduction(s, t);
-        if (less.wanted == 0 && less.running == 0)
+        if (t->slot == 0 || (less.wanted == 0 && less.running == 0))
             continue;
         struct service_counts *sum = map_get(&c->deductions, t->spec->service_id.b, ID_BYTES);
         if (sum == NULL) {
@@ -66,10 +86,11 @@ static uint32_t deduct(uint32_t count, uint32_t less)
 struct service_counts service_counter_get(struct service_counter *c, const struct service *svc)
 {
     c->walked += service_task_count(svc);
-    if (!c->has_sums && is_walk_cheaper(c))
+    if (is_walk_cheaper(c, svc))
         return service_counts(c->store, svc);
+    c->has_sums = c->has_sums || c->on_down_nodes > WALK_TASKS_MAX;
     for (const struct node *n = NULL; !c->has_sums && (n = store_next_node(c->store, n)) != NULL;)
-        if (n->o->state == NODE__STATE__DOWN)
+        if (has_replicas_to_deduct(n))
             add_node(c, n);
     c->has_sums = true;
     const struct service_counts *less = map_get(&c->deductions, svc->id.b, ID_BYTES);

@@ -2,7 +2,8 @@
  *
  * It walks services until that has cost as much as the tasks of all nodes that are down. Then it
  * walks those once, and answers from their sums. The sums are not renewed, so a counter serves one
- * request. */
+ * request. While the nodes that are down hold more than 30,000 tasks that are not replaced yet,
+ * only small and global services get the deduction. */
 #ifndef MANAGER_STORE_RULES_SERVICE_COUNTER_H
 #define MANAGER_STORE_RULES_SERVICE_COUNTER_H
 
