@@ -1,12 +1,12 @@
 /* agents_bench.c - a fleet of nodes without containers, for benchmarks and tests of scale.
  *
- *     agents_bench MANAGER:PORT TOKEN COUNT DIR
+ *     agents_bench MANAGER:PORT TOKEN FIRST COUNT DIR
  *
  * Each node joins with a key of its own and holds a session with the leader: agent/node/join.h and
  * agent/session/session.h, as swarmd uses them. It takes its assignments and, instead of running
  * anything, reports each task RUNNING, with a container id (or ended, when it should end). Of
- * networks it acknowledges what it is told. Node n has the engine label zone=z<n mod 10>. DIR gets
- * a directory per node and belongs on a tmpfs.
+ * networks it acknowledges what it is told. Nodes are numbered from FIRST; node n has the engine
+ * label zone=z<n mod 10>. DIR gets a directory per node and belongs on a tmpfs.
  *
  * It is driven by lines on stdin, and answers each with one line of JSON:
  *
@@ -54,7 +54,7 @@ struct fleet {
     size_t command_len;
     const char *manager, *token, *dir;
     struct agent *agents;
-    size_t count, next_join, joining;
+    size_t first, count, next_join, joining;
     size_t lost;           /* the first so many */
     size_t detached;       /* sessions that have ended */
     uint64_t last_task_ns; /* when a node last got a new task, by CLOCK_MONOTONIC */
@@ -96,7 +96,8 @@ struct agent {
     struct list lists[KNOWN_KINDS];
     size_t counts[KNOWN_KINDS];
     uint64_t sequence;
-    bool whole; /* a full set came since the session began */
+    bool whole;      /* a full set came since the session began */
+    bool is_routing; /* it knows of a task that serves on some network */
     bool reporting;
     uint64_t reported_ms;
     struct timer report_timer, start_timer;
@@ -312,14 +313,15 @@ static int on_assignments(void *arg, const Assignments *m, struct err *e)
 
 /* ---------------------------------------------------------------- networks */
 
-static void note_serving(const struct agent *a, const TaskRow *t)
+static void note_serving(struct agent *a, const TaskRow *t)
 {
     struct fleet *f = a->fleet;
+    a->is_routing = a->is_routing || t->serving;
     struct spread *s = map_get(&f->spreading, t->id.data, t->id.len);
     if (!t->serving || s == NULL || s->has[a->nth])
         return;
     s->has[a->nth] = true;
-    if (++s->n < f->count - f->lost)
+    if (++s->n < f->count)
         return;
     f->known_ms = xreallocarray(f->known_ms, f->n_known + 1, sizeof(*f->known_ms));
     f->known_ms[f->n_known++] = (double)(uv_hrtime() - s->since_ns) / 1e6;
@@ -412,7 +414,7 @@ static void on_joined(void *arg, int rv, struct identity *id, const struct err *
     struct err why = {0};
     if (rv < 0)
         die("join", e);
-    CLEANUP(freep) char *dir = xasprintf("%s/%zu", a->fleet->dir, a->nth);
+    CLEANUP(freep) char *dir = xasprintf("%s/%zu", a->fleet->dir, a->fleet->first + a->nth);
     if (mkdir(dir, 0700) < 0 && errno != EEXIST) {
         err_errno(&why, errno, "make %s", dir);
         die("directory", &why);
@@ -460,7 +462,7 @@ static void agent_init(struct agent *a, struct fleet *f, size_t nth)
         list_init(&a->lists[i]);
     timer_init(&a->report_timer, f->loop, on_report_timer);
     timer_init(&a->start_timer, f->loop, on_start_timer);
-    snprintf(a->hostname, sizeof(a->hostname), "fleet-%zu", nth);
+    snprintf(a->hostname, sizeof(a->hostname), "fleet-%zu", f->first + nth);
     platform__init(&a->platform);
     a->platform.os = (char *)"linux";
     a->platform.architecture = (char *)"x86_64";
@@ -471,7 +473,7 @@ static void agent_init(struct agent *a, struct fleet *f, size_t nth)
     a->description.hostname = a->hostname;
     a->description.platform = &a->platform;
     a->description.resources = &a->resources;
-    snprintf(a->zone, sizeof(a->zone), "z%zu", nth % ZONES);
+    snprintf(a->zone, sizeof(a->zone), "z%zu", (f->first + nth) % ZONES);
     key_value__init(&a->label);
     a->label.key = (char *)"zone";
     a->label.value = a->zone;
@@ -488,18 +490,20 @@ static void agent_init(struct agent *a, struct fleet *f, size_t nth)
 
 static void tell(const struct fleet *f)
 {
-    size_t joined = 0, attached = 0, whole = 0, tasks = 0, told = 0;
+    size_t joined = 0, attached = 0, whole = 0, tasks = 0, told = 0, routing = 0;
     for (size_t i = f->lost; i < f->count; i++) {
         const struct agent *a = &f->agents[i];
         joined += a->session != NULL;
         attached += a->session != NULL && session_is_attached(a->session);
         whole += a->whole;
+        routing += a->is_routing;
         tasks += a->tasks.len;
         told += a->counts[KNOWN_TOLD];
     }
     printf("{\"joined\": %zu, \"attached\": %zu, \"whole\": %zu, \"tasks\": %zu, \"told\": %zu, "
-           "\"detached\": %zu, \"last_task_ns\": %" PRIu64 ", \"known\": %zu, \"known_ms\": [",
-           joined, attached, whole, tasks, told, f->detached, f->last_task_ns, f->n_known);
+           "\"routing\": %zu, \"detached\": %zu, \"last_task_ns\": %" PRIu64
+           ", \"known\": %zu, \"known_ms\": [",
+           joined, attached, whole, tasks, told, routing, f->detached, f->last_task_ns, f->n_known);
     for (size_t i = 0; i < f->n_known; i++)
         printf("%s%.2f", i > 0 ? ", " : "", f->known_ms[i]);
     printf("]}\n");
@@ -547,8 +551,8 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 int main(int argc, char **argv)
 {
     struct fleet f = {0};
-    if (argc != 5) {
-        fprintf(stderr, "usage: agents_bench MANAGER:PORT TOKEN COUNT DIR\n");
+    if (argc != 6) {
+        fprintf(stderr, "usage: agents_bench MANAGER:PORT TOKEN FIRST COUNT DIR\n");
         return 2;
     }
     signal(SIGPIPE, SIG_IGN);
@@ -562,8 +566,9 @@ int main(int argc, char **argv)
     f.loop = loop_uv_new(&f.uv);
     f.manager = argv[1];
     f.token = argv[2];
-    f.count = strtoul(argv[3], NULL, 10);
-    f.dir = argv[4];
+    f.first = strtoul(argv[3], NULL, 10);
+    f.count = strtoul(argv[4], NULL, 10);
+    f.dir = argv[5];
     f.agents = xcalloc(f.count, sizeof(*f.agents));
     map_init(&f.spreading, 0);
     for (size_t i = 0; i < f.count; i++)

@@ -108,7 +108,7 @@ class Cluster:
         """One per host and time out, kept."""
         key = (name, timeout_s)
         if key not in self.clients:
-            self.clients[key] = self._connect(name, timeout_s)
+            self.clients[key] = self.connect(name, timeout_s)
         return self.clients[key]
 
     def create(self, name, replicas, via=None):
@@ -193,7 +193,7 @@ class Swarm(Cluster):
     def boot(self, name):
         self.hosts.restart(name)
 
-    def _connect(self, name, timeout_s):
+    def connect(self, name, timeout_s):
         return Client(_UnixConnection(self.endpoint(name), timeout_s), API)
 
     def endpoint(self, name):

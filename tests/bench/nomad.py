@@ -166,7 +166,7 @@ class Nomad(Cluster):
         self.hosts.restart(name, "--no-daemon")
         self.start_daemon(name)
 
-    def _connect(self, name: str, timeout_s: float) -> Client:
+    def connect(self, name: str, timeout_s: float) -> Client:
         return Client(_HostConnection(self.hosts.init_pid(name), self._addresses[name], timeout_s), "/v1")
 
     def _get(self, path: str, via: str | None = None) -> Any:

@@ -8,7 +8,7 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from daemons import Client, drained_managers
+from daemons import drained_managers
 from lib.fleet import Fleet, fleet_service, metrics
 from machine import wait_for
 from table import Row, Series
@@ -100,7 +100,7 @@ class Cluster:
 
     def create_all(self, specs):
         def create(part):
-            with contextlib.closing(Client(self.swarm.hosts.socket(self.leader))) as client:
+            with contextlib.closing(self.swarm.connect(self.leader, 30)) as client:
                 return [client.ok("POST", "/services/create", spec)["ID"] for spec in part]
         with ThreadPoolExecutor(CLIENTS) as pool:
             for made in pool.map(create, [specs[i::CLIENTS] for i in range(CLIENTS)]):
@@ -196,10 +196,10 @@ def _await_managers(cluster):
 
 
 def _lose_nodes(cluster):
-    lost = cluster.nodes // 5
+    lost = cluster.nodes // 5 // cluster.fleet.n_processes * cluster.fleet.n_processes
     with cluster.phase("loss", down=lost):
         cluster.fleet.ask("hold")
-        cluster.fleet.ask(f"lose {lost}")
+        cluster.fleet.ask(f"lose {lost // cluster.fleet.n_processes}")
         wait_for(lambda: cluster.nodes_down(cluster.metrics()) > 0, 120, "a node is down", POLL_S)
         first = time.monotonic()
         wait_for(lambda: cluster.nodes_down(cluster.metrics()) >= lost, 120, f"{lost} nodes are down", POLL_S)
@@ -215,9 +215,8 @@ def _publish(cluster):
     """The first published port puts every node on the ingress network."""
     fleet = cluster.fleet
     with cluster.phase("publish", down=cluster.nodes // 5):
-        fleet.ask("time")
         cluster.create({**fleet_service(2 * cluster.tasks, 3), "EndpointSpec": {"Ports": [{"TargetPort": 80}]}})
-        fleet.await_all(known=3)
+        fleet.await_all(routing=fleet.ask()["attached"])
 
 
 def _measure(nodes):
@@ -226,7 +225,7 @@ def _measure(nodes):
     with drained_managers() as swarm, contextlib.ExitStack() as stack:
         cluster = Cluster(swarm, nodes)
         with cluster.phase("join"):
-            cluster.fleet = stack.enter_context(Fleet(swarm.hosts, "h4", cluster.leader, nodes))
+            cluster.fleet = stack.enter_context(Fleet(swarm.hosts, "h4", cluster.leader, nodes, os.cpu_count()))
             cluster.fleet.await_all(whole=nodes)
         cluster.note("RSS without tasks", cluster.rss_bytes())
         _load(cluster, "many", cluster.tasks // REPLICAS)

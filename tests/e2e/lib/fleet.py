@@ -13,33 +13,41 @@ ZONES = 10
 
 
 class Fleet:
-    """`count` nodes in the network of `host`, which join the swarm at the manager on the host `leader`."""
+    """`count` nodes in the network of `host`, which join the swarm at the manager on the host `leader`.
+    They are divided among `n_processes`, each of which gets every command; `time` needs a single one."""
 
-    def __init__(self, lab, host, leader, count):
+    def __init__(self, lab, host, leader, count, n_processes=1):
         token = lab.api(leader).get("/swarm").json["JoinTokens"]["Worker"]
         address = f"{lab.ip(leader)}:2377"
         # Each node syncs its list of managers: on a disk, that would be what is measured.
         self._dir = tempfile.mkdtemp(prefix="swarm-fleet-", dir="/dev/shm")
-        self.count = count
-        self._process = subprocess.Popen(
+        self.n_processes = n_processes
+        firsts = [count * i // n_processes for i in range(n_processes + 1)]
+        self._processes = [subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", "--", "nsenter", "-t", str(lab.init_pid(host)), "-n", "--",
-             os.path.join(PROGRAMS, "agents_bench"), address, token, str(count), self._dir],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+             os.path.join(PROGRAMS, "agents_bench"), address, token, str(first), str(end - first), self._dir],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) for first, end in zip(firsts, firsts[1:])]
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
-        self._process.kill()
-        self._process.wait()
+        for process in self._processes:
+            process.kill()
+            process.wait()
         shutil.rmtree(self._dir, ignore_errors=True)
 
     def ask(self, command="stat"):
-        self._process.stdin.write(command + "\n")
-        self._process.stdin.flush()
-        return json.loads(self._process.stdout.readline())
+        for process in self._processes:
+            process.stdin.write(command + "\n")
+            process.stdin.flush()
+        total, *others = [json.loads(process.stdout.readline()) for process in self._processes]
+        for other in others:
+            for name, value in other.items():
+                total[name] = max(total[name], value) if name == "last_task_ns" else total[name] + value
+        return total
 
-    def await_all(self, interval_s=0.02, **figures):
+    def await_all(self, interval_s=0.05, **figures):
         """Waits until each figure is reached, and returns the seconds that took."""
         def reached():
             now = self.ask()
