@@ -1,4 +1,4 @@
-/* tls_test.c - tests common/tls/tls.c, through streams on a socketpair
+/* tls_test.c - tests common/tls/tls.c and tls_session.c, through streams on a socketpair
  */
 #include "common/tls/tls.h"
 
