@@ -6,10 +6,8 @@
 #include "manager/allocator/calls.h"
 #include "manager/allocator/ingress.h"
 #include "manager/allocator/networks.h"
-#include "manager/allocator/ports.h"
-#include "manager/allocator/subnets.h"
+#include "manager/allocator/service_queue.h"
 #include "manager/allocator/task_queues.h"
-#include "manager/allocator/vips.h"
 #include "manager/allocator/waiting.h"
 #include "manager/store/rules/pass.h"
 #include "manager/store/store.h"
@@ -20,7 +18,6 @@
 #define MESSAGE_WAITS "waiting for network resources"
 
 #define SERVICE_CHANGES_MAX 8 /* in a row; then nodes and tasks get one */
-#define SERVICE_VISITS      9 /* what checking one costs, beside reading it */
 
 #define EXPIRE_MS 1000 /* addresses whose hold time ends within this share a change */
 
@@ -30,8 +27,7 @@ struct allocator {
     struct store_watcher watcher;
     struct pass pass;
     struct networks networks;
-    struct map services;   /* id -> itself: those to look at */
-    struct port_set ports; /* in use, once that was asked; for as long as services are looked at */
+    struct service_queue queue;
     unsigned service_changes; /* since nodes and tasks had their turn */
     struct task_queues tasks;
     struct map nodes;          /* ids of those that may lack an ingress address */
@@ -40,22 +36,19 @@ struct allocator {
     bool is_growth_blocked;    /* the ingress network cannot grow ... */
     struct id outdated;        /* ... because of this node, if any */
     uint32_t level;            /* the cluster's feature level at the last mark_all() */
-    struct map refused;        /* service id -> why it does not get what it needs */
     struct waiting waiting;    /* tasks */
     bool retry;                /* something changed that may help those who wait */
     struct timer expire_timer; /* runs while services hold addresses of ended tasks */
     bool expire;               /* it has fired */
     struct calls calls;
-    bool calls_were_last;          /* the change before was theirs */
-    allocator_each_port each_port; /* NULL: nobody knows */
-    void *each_port_arg;
+    bool calls_were_last; /* the change before was theirs */
 };
 
 /* ---------------------------------------------------------------- what to look at */
 
 static void mark_service(struct allocator *a, struct id id)
 {
-    (void)map_set(&a->services, id.b, ID_BYTES, a);
+    service_queue_add(&a->queue, id);
     pass_mark(&a->pass);
 }
 
@@ -78,24 +71,16 @@ static void mark_all(struct allocator *a)
 /* Something is free again, or may be. */
 static void mark_waiting(struct allocator *a)
 {
-    if (a->refused.len == 0 && a->waiting.lists.len == 0 && !a->nodes_wait)
+    if (a->queue.refused.len == 0 && a->waiting.lists.len == 0 && !a->nodes_wait)
         return;
     a->retry = true;
     pass_mark(&a->pass);
 }
 
-/* Whatever was missing: tasks that waited for the service are looked at again, if they are there.
- */
-static void go_on(struct allocator *a, struct id service)
-{
-    free(map_del(&a->refused, service.b, ID_BYTES));
-    waiting_wake(&a->waiting, service, SIZE_MAX, &a->tasks);
-}
-
 static void on_service_event(struct allocator *a, const struct store_event *e)
 {
     if (e->type == STORE_REMOVED)
-        go_on(a, e->id);
+        service_queue_unblock(&a->queue, e->id);
     else
         mark_service(a, e->id);
     mark_waiting(a); /* it may have given up a port */
@@ -197,161 +182,14 @@ static void on_reset(struct store_watcher *w)
 static void retry(struct allocator *a)
 {
     struct network_view *v;
-    const void *key;
     size_t it = 0;
     if (!a->retry)
         return;
     a->retry = false;
     a->nodes_wait = false;
-    while (map_next(&a->refused, &it, &key, NULL) != NULL)
-        (void)map_set(&a->services, key, ID_BYTES, a);
-    it = 0;
+    service_queue_retry(&a->queue);
     while ((v = map_next(&a->networks.views, &it, NULL, NULL)) != NULL)
         waiting_wake(&a->waiting, v->id, networks_room(&a->networks, v), &a->tasks);
-}
-
-/* ---------------------------------------------------------------- services */
-
-/* Before all managers know of networks, nobody is on one; and services of that time stay as they
- * are until somebody updates them: an upgrade restarts no task. */
-static bool lacks_ingress(const struct allocator *a, const Service *svc)
-{
-    const Cluster *c = store_cluster(a->store);
-    return store_has_level(a->store, STORE_LEVEL_NETWORKS) &&
-           (c == NULL || svc->version > c->level_raised_at) &&
-           ingress_is_missing(svc, a->networks.ingress);
-}
-
-static bool has_all(const struct allocator *a, const Service *svc)
-{
-    return !lacks_ingress(a, svc) && ports_are_allocated(svc) && vips_are_allocated(svc);
-}
-
-static int make_ingress(struct allocator *a, Change *c, struct err *e)
-{
-    if (store_resource_named(a->store, RESOURCE__KIND__NETWORK, INGRESS_NAME) != NULL)
-        return err_set(e, ERR_EXISTS,
-                       "there is no ingress network for published ports, and another network has "
-                       "the name \"" INGRESS_NAME
-                       "\" -> create one (swarm network create --ingress NAME)");
-    Network *n = ingress_network();
-    int rv = subnets_allocate(a->store, n, true, e);
-    if (rv < 0) {
-        object_free(n);
-        return err_wrap(e, "network " INGRESS_NAME);
-    }
-    struct id id = id_new(a->loop);
-    change_require_network_free(c, id, n);
-    change_put_resource(c, ingress_resource(id, n));
-    log_info("a service publishes a port, and there is no ingress network -> created");
-    return 0;
-}
-
-static void on_port(void *arg, PortConfig__Protocol protocol, uint32_t port)
-{
-    port_set_add(arg, protocol, port);
-}
-
-static void read_ports(struct allocator *a)
-{
-    port_set_init(&a->ports, a->store);
-    if (a->each_port != NULL)
-        a->each_port(a->each_port_arg, on_port, &a->ports);
-}
-
-/* `take`: the service as it shall be. With `attaches` its last attachment is new. */
-static void give(const struct allocator *a, Change *c, Service *take, bool attaches)
-{
-    if (!store_has_level(a->store, STORE_LEVEL_NETWORKS)) {
-        change_put_service(c, take); /* older managers know no other way to give ports */
-        return;
-    }
-    AllocateService given = ALLOCATE_SERVICE__INIT;
-    given.service_id = take->id;
-    given.ports = take->ports;
-    given.n_ports = take->n_ports;
-    given.vips = take->vips;
-    given.n_vips = take->n_vips;
-    if (attaches)
-        given.attachment = take->spec->task->networks[take->spec->task->n_networks - 1];
-    change_allocate_service(c, &given);
-    object_free(take);
-}
-
-/* Puts into the change what the service lacks. */
-static int complete(struct allocator *a, Change *c, const struct service *svc, struct err *e)
-{
-    Service *o = service_copy(svc->o);
-    size_t mark = a->networks.n_grants;
-    bool attaches = lacks_ingress(a, o);
-    if (attaches)
-        ingress_attach(o, a->networks.ingress);
-    int rv = vips_allocate(o, &a->networks, e);
-    if (rv == 0 && a->ports.bits[0] == NULL)
-        read_ports(a);
-    if (rv == 0)
-        rv = ports_allocate(o, &a->ports, e);
-    if (rv < 0) {
-        networks_undo(&a->networks, mark);
-        object_free(o);
-        return rv;
-    }
-    change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, svc->o->version);
-    if (attaches)
-        change_require_exists(c, OBJECT_KIND__OBJECT_RESOURCE, a->networks.ingress);
-    for (size_t i = 0; i < o->n_ports; i++)
-        if (o->spec->ports[i]->published_port == 0 && o->ports[i]->published_port != 0)
-            change_require_ingress_port_free(c, svc->id, o->ports[i]->protocol,
-                                             o->ports[i]->published_port);
-    give(a, c, o, attaches);
-    return 0;
-}
-
-/* Its tasks are told why they wait. */
-static void refuse(struct allocator *a, const struct service *svc, const char *why)
-{
-    const char *before = map_get(&a->refused, svc->id.b, ID_BYTES);
-    if (before != NULL && strcmp(before, why) == 0)
-        return;
-    log_warn("%s: %s", svc->o->spec->name, why);
-    go_on(a, svc->id);
-    (void)map_set(&a->refused, svc->id.b, ID_BYTES, xstrdup(why));
-}
-
-/* False: it has to be looked at again, after this change. */
-static bool allocate_service(struct allocator *a, Change *c, const struct service *svc)
-{
-    struct err e = {0};
-    if (service_is_deleted(svc))
-        return true;
-    if (has_all(a, svc->o)) {
-        go_on(a, svc->id);
-        return true;
-    }
-    bool needs_ingress = id_is_none(a->networks.ingress) && lacks_ingress(a, svc->o);
-    int rv = needs_ingress ? make_ingress(a, c, &e) : complete(a, c, svc, &e);
-    if (rv < 0)
-        refuse(a, svc, e.msg);
-    return rv < 0 || !needs_ingress;
-}
-
-/* A change is done whole or not at all: one service each, so that one which was updated meanwhile
- * does not hold up the others. True: there are more. */
-static bool allocate_services(struct allocator *a, Change *c)
-{
-    size_t it = 0;
-    const void *key;
-    while (change_is_empty(c) && !pass_is_full(&a->pass, c) &&
-           map_next(&a->services, &it, &key, NULL) != NULL) {
-        struct id id;
-        memcpy(id.b, key, ID_BYTES);
-        const struct service *svc = store_service(a->store, id);
-        store_add_visits(a->store, SERVICE_VISITS);
-        if (svc == NULL || allocate_service(a, c, svc))
-            (void)map_del(&a->services, id.b, ID_BYTES);
-    }
-    port_set_done(&a->ports);
-    return !change_is_empty(c) || a->services.len > 0;
 }
 
 /* ---------------------------------------------------------------- nodes, tasks */
@@ -475,13 +313,13 @@ static void allocate_tasks(struct allocator *a, const struct network_view *ingre
             continue;
         if (svc == NULL || !id_equal(svc->id, t->spec->service_id)) {
             svc = store_task_service(a->store, t);
-            is_ready = has_all(a, svc->o);
+            is_ready = service_queue_has_all(&a->queue, svc->o);
         }
         if (is_ready) {
             allocate_task(a, c, t);
             continue;
         }
-        wait_for(a, c, t, svc->id, map_get(&a->refused, svc->id.b, ID_BYTES));
+        wait_for(a, c, t, svc->id, map_get(&a->queue.refused, svc->id.b, ID_BYTES));
         pass_on(a, t);
     }
 }
@@ -505,14 +343,15 @@ static bool allocate(struct allocator *a, Change *c)
     retry(a);
     if (grow_ingress(a, ingress, c) || allocate_calls(a, c))
         return true;
-    if (a->service_changes < SERVICE_CHANGES_MAX && allocate_services(a, c)) {
+    if (a->service_changes < SERVICE_CHANGES_MAX &&
+        service_queue_allocate(&a->queue, &a->pass, c)) {
         a->service_changes++;
         return true;
     }
     a->service_changes = 0;
     allocate_nodes(a, ingress, c);
     allocate_tasks(a, ingress, c);
-    return a->services.len > 0 || (a->nodes.len > 0 && !a->nodes_wait) ||
+    return a->queue.services.len > 0 || (a->nodes.len > 0 && !a->nodes_wait) ||
            !task_queues_is_empty(&a->tasks) || must_grow(a, ingress) || a->retry ||
            calls_wait(&a->calls);
 }
@@ -555,8 +394,7 @@ struct allocator *allocator_new(struct loop *loop, struct store *store)
     waiting_init(&a->waiting, store);
     task_queues_init(&a->tasks, store);
     map_init(&a->nodes, 0);
-    map_init(&a->services, 0);
-    map_init(&a->refused, 0);
+    service_queue_init(&a->queue, loop, store, &a->networks, &a->waiting, &a->tasks);
     pass_init(&a->pass, loop, store, "allocator", decide, failed);
     a->pass.on_verdict = on_verdict;
     calls_init(&a->calls);
@@ -571,8 +409,8 @@ struct allocator *allocator_new(struct loop *loop, struct store *store)
 
 void allocator_ask_ports(struct allocator *a, allocator_each_port each_port, void *arg)
 {
-    a->each_port = each_port;
-    a->each_port_arg = arg;
+    a->queue.each_port = each_port;
+    a->queue.each_port_arg = arg;
 }
 
 void allocator_on_call(struct allocator *a, const struct allocator_call *call, const uint8_t *p,
@@ -597,8 +435,7 @@ void allocator_free(struct allocator *a)
     calls_done(&a->calls);
     networks_done(&a->networks);
     waiting_done(&a->waiting);
-    map_done(&a->services, NULL);
-    map_done(&a->refused, free);
+    service_queue_done(&a->queue);
     map_done(&a->nodes, NULL);
     task_queues_done(&a->tasks);
     free(a);
