@@ -140,9 +140,9 @@ void backup_start(const struct backup_source *from, const struct backup_recipien
                                .key_pem = xstrdup(from->key_pem),
                                .done = done,
                                .arg = arg};
-    if (job->header.without_quorum)
-        job->tail = log_tail_new(from->raft);
+    if (job->header.without_quorum) /* run() sees the error of either */
+        job->tail = log_tail_new(from->raft, &job->error);
     else
-        (void)describe(job, from->store, &job->error); /* run() sees the error */
+        (void)describe(job, from->store, &job->error);
     thread_work_start(from->loop, run, on_done, job);
 }

@@ -60,14 +60,17 @@ bool raft_node_has_quorum(const struct raft_node *n)
     return false;
 }
 
-struct log_tail *log_tail_new(const struct raft_node *n)
+struct log_tail *log_tail_new(const struct raft_node *n, struct err *e)
 {
     const struct raft_log *log = &n->raft.log;
     raft_index last = shim_log_last_index(log);
     raft_index applied = raft_node_applied(n);
-    if (applied < log->offset)
-        applied =
-            last; /* a leader's snapshot is not loaded yet: the log does not continue the store */
+    if (applied < log->offset) {
+        (void)err_set(e, ERR_UNAVAILABLE,
+                      "this manager is still loading a snapshot from the leader, so its state is "
+                      "out of date: try again");
+        return NULL;
+    }
     struct log_tail *t = xcalloc(1, sizeof(*t));
     t->keys = n->keys;
     t->entries = xcalloc(last > applied ? last - applied : 1, sizeof(*t->entries));

@@ -25,8 +25,9 @@ struct log_end raft_node_log_end(const struct raft_node *n);
 /* Does it lead, or has it heard from a leader within the last few election timeouts? */
 bool raft_node_has_quorum(const struct raft_node *n);
 
-/* A copy of the entries that are not applied yet. Any one thread may use it. */
-struct log_tail *log_tail_new(const struct raft_node *n);
+/* A copy of the entries that are not applied yet. Any one thread may use it. NULL while a
+ * leader's snapshot is not loaded yet: the log does not continue the store then. */
+struct log_tail *log_tail_new(const struct raft_node *n, struct err *e);
 /* Applies them to a copy of the node's store as it was at log_tail_new(). */
 int log_tail_apply(const struct log_tail *t, struct store *copy, struct err *e);
 void log_tail_free(struct log_tail *t); /* NULL is fine */

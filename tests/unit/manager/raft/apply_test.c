@@ -1,5 +1,6 @@
 /* apply_test.c - tests manager/raft/apply.c, install.c and shim/shim_window.c by counting what a
  * manager writes and applies in one turn of the loop. */
+#include "manager/raft/log_tail.h"
 #include "manager/raft/raft_node_internal.h"
 #include "tests/lib/bulk.h"
 #include "tests/unit/manager/raft/raft_node_rig.h"
@@ -146,11 +147,13 @@ END_TEST
 
 static int (*restore)(struct raft_fsm *fsm, struct raft_buffer *buf);
 static bool has_come, was_loaded_at_once;
+static struct err tail_error;
 
 static int watch_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 {
     int rv = restore(fsm, buf);
     was_loaded_at_once = store_index(servers[1].store) != 0;
+    log_tail_free(log_tail_new(servers[1].raft, &tail_error));
     has_come = true;
     return rv;
 }
@@ -173,6 +176,7 @@ START_TEST(a_leaders_snapshot_is_loaded_on_a_thread_and_survives_a_restart)
     ck_assert_int_eq(put_node(1, NODE_SPEC__ROLE__MANAGER), 0);
     until(has_snapshot_come);
     ck_assert(!was_loaded_at_once);
+    ck_assert_int_eq(tail_error.code, ERR_UNAVAILABLE); /* a backup would hold the older state */
     server_close(1);
     ck_assert_int_eq(server_open(1, false, &(struct err){0}), 0);
     ck_assert_ptr_nonnull(store_node(servers[1].store, NODE(0)));
