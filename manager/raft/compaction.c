@@ -139,8 +139,9 @@ static void on_quiet(struct timer *t)
 {
     struct raft_node *n = CONTAINER_OF(t, struct raft_node, compaction.quiet_timer);
     bool is_long = n->fixed_threshold == 0 && compaction_is_due(measure(n), true);
-    if (raft_node_is_leader(n) && (is_long || n->compaction.had_burst)) {
-        raft_node_append_barrier(n);
+    if (raft_node_is_leader(n)) {
+        if (n->compaction.had_burst || (is_long && compaction_wants_snapshot(n)))
+            raft_node_append_barrier(n);
         if (is_long)
             timer_start(t, 2 * QUIET_MS); /* the snapshot may have to wait for a follower */
     }
