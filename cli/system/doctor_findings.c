@@ -146,6 +146,13 @@ void doctor_judge_nodes(json_t *findings, const json_t *nodes)
     if (json_array_size(findings) == before)
         doctor_add(findings, (struct finding_head){"", "nodes", "ok", ""}, "%zu of %zu are ready",
                    json_array_size(nodes), json_array_size(nodes));
+    json_array_foreach(nodes, i, n) {
+        const char *message = spec_text(n, "Status.Message");
+        CLEANUP(freep) char *remedy = xasprintf("swarm node inspect %s", spec_text(n, "ID"));
+        if (is_ready(n) && message[0] != '\0')
+            doctor_add(findings, (struct finding_head){hostname_of(n), "nodes", "warning", remedy},
+                       "%s", message);
+    }
     judge_versions(findings, nodes);
 }
 

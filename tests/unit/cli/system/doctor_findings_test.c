@@ -46,6 +46,19 @@ START_TEST(older_versions_and_wrong_clocks_are_named)
 }
 END_TEST
 
+START_TEST(the_message_of_a_ready_node_is_a_warning)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    CLEANUP(json_decrefp) json_t *nodes = json_pack("[oo]", node("a", "0.2.0"), node("b", "0.2.0"));
+    json_object_set_new(json_object_get(json_array_get(nodes, 1), "Status"), "Message",
+                        json_string("requests to published ports may fail"));
+    doctor_judge_nodes(findings, nodes);
+    then_found(findings, "ok : 2 of 2 are ready\n"
+                         "warning b: requests to published ports may fail\n"
+                         "ok : all nodes run 0.2.0\n");
+}
+END_TEST
+
 static json_t *manager(const char *name, const char *last_success, const char *last_error)
 {
     return json_pack("{ss sb ss ss}", "Hostname", name, "Answers", 1, "LastSuccess", last_success,
@@ -70,4 +83,4 @@ START_TEST(a_failed_and_an_overdue_backup_are_named)
 END_TEST
 
 UNIT_MAIN("cli/doctor_findings", older_versions_and_wrong_clocks_are_named,
-          a_failed_and_an_overdue_backup_are_named)
+          the_message_of_a_ready_node_is_a_warning, a_failed_and_an_overdue_backup_are_named)
