@@ -21,6 +21,7 @@
 #define FOLLOWER_TURN_BYTES ((size_t)RAFT_NODE_ENTRY_BYTES)
 #define ENTRY_BYTES         1024u /* added to each entry's length */
 #define SHORT_BACKLOG       8     /* entries */
+#define LONG_BACKLOG        128
 
 static void apply_entry(struct raft_node *n, raft_index index, const struct raft_buffer *buf)
 {
@@ -81,6 +82,15 @@ static void apply_some(struct raft_node *n)
         apply_next(n);
 }
 
+/* Backpressure: a follower that falls ever further behind applies two entries for each new one,
+ * and so acknowledges more slowly. The leader's window bounds how many are new in one turn. */
+static void catch_up(struct raft_node *n)
+{
+    for (int i = 0; i < 2 && n->is_catching_up && n->raft.state == RAFT_FOLLOWER; i++)
+        if (can_apply(n) && !waits_for_encoder(n))
+            apply_next(n);
+}
+
 /* Always returns 0: a failure would only stop libraft silently. */
 static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
 {
@@ -90,10 +100,13 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     if (!apply_is_behind(n))
         n->applied = n->raft.last_applied;
     n->apply_until = n->raft.last_applied + 1; /* libraft 0.15 counts up after this call */
-    if (n->started)
-        apply_some(n);
-    else
+    if (!n->started) {
         apply_all(n);
+        return 0;
+    }
+    catch_up(n);
+    apply_some(n);
+    apply_resume(n);
     return 0;
 }
 
@@ -108,6 +121,8 @@ static void on_turn(struct defer *d)
         else if (can_apply(n) && !waits_for_encoder(n))
             defer_call(d);
     }
+    raft_index backlog = n->apply_until > n->applied ? n->apply_until - n->applied : 0;
+    n->is_catching_up = backlog > (n->is_catching_up ? SHORT_BACKLOG / 2 : LONG_BACKLOG);
     n->turn_bytes = 0;
 }
 

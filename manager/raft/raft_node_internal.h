@@ -76,6 +76,7 @@ struct raft_node {
     /* apply.c */
     raft_index applied, apply_until; /* the backlog lies between them */
     size_t turn_bytes;
+    bool is_catching_up;
     struct defer apply_turn;
     void (*apply_entry)(struct raft_node *n, raft_index index, const struct raft_buffer *buf);
 

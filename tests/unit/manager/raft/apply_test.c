@@ -145,6 +145,38 @@ START_TEST(a_leader_applies_one_large_entry_per_turn)
 }
 END_TEST
 
+static int slow;
+static uint64_t backlog_max;
+
+static void use_up_the_turn(uv_prepare_t *h)
+{
+    struct raft_node *n = servers[slow].raft;
+    (void)h;
+    n->turn_bytes = SIZE_MAX / 2;
+    if (apply_is_behind(n) && n->apply_until - n->applied > backlog_max)
+        backlog_max = n->apply_until - n->applied;
+}
+
+START_TEST(a_follower_that_cannot_keep_up_bounds_its_backlog)
+{
+    setup();
+    election_timeout_ms = 3000;
+    form_cluster();
+    slow = (leader() + 1) % SERVERS;
+    uv_prepare_init(&uv, &turn_end);
+    uv_prepare_start(&turn_end, use_up_the_turn);
+    for (int i = 0; i < 600; i++) {
+        answered = 0;
+        store_update(servers[leader()].store, bulk_change(loop_wall_ns(loop), 16), on_answer, NULL);
+        until(is_answered);
+    }
+    uv_close((uv_handle_t *)&turn_end, NULL);
+    ck_assert_uint_gt(backlog_max, 100);
+    ck_assert_uint_lt(backlog_max, 400);
+    end_cluster();
+}
+END_TEST
+
 static int (*restore)(struct raft_fsm *fsm, struct raft_buffer *buf);
 static bool has_come, was_loaded_at_once;
 static struct err tail_error;
@@ -188,6 +220,7 @@ START_TEST(a_leaders_snapshot_is_loaded_on_a_thread_and_survives_a_restart)
 END_TEST
 
 UNIT_MAIN("manager/raft/apply", after_a_restart_the_log_is_applied_in_pieces,
+          a_follower_that_cannot_keep_up_bounds_its_backlog,
           a_leader_applies_one_large_entry_per_turn,
           a_follower_that_was_away_gets_one_window_at_a_time,
           a_leaders_snapshot_is_loaded_on_a_thread_and_survives_a_restart)
