@@ -23,7 +23,7 @@ install(PROGRAMS as-docker DESTINATION lib/swarmd)
 
 # The manual and all that it links to, in the layout of the source tree.
 get_filename_component(top .. ABSOLUTE)
-file(GLOB_RECURSE pages CONFIGURE_DEPENDS RELATIVE "${top}" "${top}/docs/*.md")
+file(GLOB_RECURSE pages CONFIGURE_DEPENDS RELATIVE "${top}" "${top}/docs/*.md" "${top}/docs/*.svg")
 list(APPEND pages README.md deploy/stacks/voting/README.md)
 foreach(example Jenkinsfile deploy.sh github-actions.yml gitlab-ci.yml pre-receive)
   list(APPEND pages deploy/ci/${example})

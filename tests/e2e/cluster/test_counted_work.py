@@ -4,7 +4,6 @@ import pytest
 
 from lib.fleet import Fleet, fleet_service, metrics
 from lib.lab import Lab
-from lib.programs import manager_pid
 from lib.services import create, leader
 from lib.wait import wait_until
 
