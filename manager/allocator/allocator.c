@@ -6,7 +6,7 @@
 #include "manager/allocator/calls.h"
 #include "manager/allocator/ingress.h"
 #include "manager/allocator/networks.h"
-#include "manager/allocator/service_queue.h"
+#include "manager/allocator/pending_services.h"
 #include "manager/allocator/task_queues.h"
 #include "manager/allocator/waiting.h"
 #include "manager/store/rules/pass.h"
@@ -27,7 +27,7 @@ struct allocator {
     struct store_watcher watcher;
     struct pass pass;
     struct networks networks;
-    struct service_queue queue;
+    struct pending_services queue;
     unsigned service_changes; /* since nodes and tasks had their turn */
     struct task_queues tasks;
     struct map nodes;          /* ids of those that may lack an ingress address */
@@ -48,7 +48,7 @@ struct allocator {
 
 static void mark_service(struct allocator *a, struct id id)
 {
-    service_queue_add(&a->queue, id);
+    pending_services_add(&a->queue, id);
     pass_mark(&a->pass);
 }
 
@@ -80,7 +80,7 @@ static void mark_waiting(struct allocator *a)
 static void on_service_event(struct allocator *a, const struct store_event *e)
 {
     if (e->type == STORE_REMOVED)
-        service_queue_unblock(&a->queue, e->id);
+        pending_services_unblock(&a->queue, e->id);
     else
         mark_service(a, e->id);
     mark_waiting(a); /* it may have given up a port */
@@ -187,7 +187,7 @@ static void retry(struct allocator *a)
         return;
     a->retry = false;
     a->nodes_wait = false;
-    service_queue_retry(&a->queue);
+    pending_services_retry(&a->queue);
     while ((v = map_next(&a->networks.views, &it, NULL, NULL)) != NULL)
         waiting_wake(&a->waiting, v->id, networks_room(&a->networks, v), &a->tasks);
 }
@@ -313,7 +313,7 @@ static void allocate_tasks(struct allocator *a, const struct network_view *ingre
             continue;
         if (svc == NULL || !id_equal(svc->id, t->spec->service_id)) {
             svc = store_task_service(a->store, t);
-            is_ready = service_queue_has_all(&a->queue, svc->o);
+            is_ready = pending_services_has_all(&a->queue, svc->o);
         }
         if (is_ready) {
             allocate_task(a, c, t);
@@ -344,7 +344,7 @@ static bool allocate(struct allocator *a, Change *c)
     if (grow_ingress(a, ingress, c) || allocate_calls(a, c))
         return true;
     if (a->service_changes < SERVICE_CHANGES_MAX &&
-        service_queue_allocate(&a->queue, &a->pass, c)) {
+        pending_services_allocate(&a->queue, &a->pass, c)) {
         a->service_changes++;
         return true;
     }
@@ -394,7 +394,7 @@ struct allocator *allocator_new(struct loop *loop, struct store *store)
     waiting_init(&a->waiting, store);
     task_queues_init(&a->tasks, store);
     map_init(&a->nodes, 0);
-    service_queue_init(&a->queue, loop, store, &a->networks, &a->waiting, &a->tasks);
+    pending_services_init(&a->queue, loop, store, &a->networks, &a->waiting, &a->tasks);
     pass_init(&a->pass, loop, store, "allocator", decide, failed);
     a->pass.on_verdict = on_verdict;
     calls_init(&a->calls);
@@ -435,7 +435,7 @@ void allocator_free(struct allocator *a)
     calls_done(&a->calls);
     networks_done(&a->networks);
     waiting_done(&a->waiting);
-    service_queue_done(&a->queue);
+    pending_services_done(&a->queue);
     map_done(&a->nodes, NULL);
     task_queues_done(&a->tasks);
     free(a);

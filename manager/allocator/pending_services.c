@@ -1,5 +1,5 @@
-/* service_queue.c - see service_queue.h. */
-#include "manager/allocator/service_queue.h"
+/* pending_services.c - see pending_services.h. */
+#include "manager/allocator/pending_services.h"
 
 #include "common/log.h"
 #include "common/mem.h"
@@ -11,28 +11,28 @@
 
 #define SERVICE_VISITS 9 /* what checking one costs, beside reading it */
 
-void service_queue_init(struct service_queue *q, struct loop *loop, struct store *store,
-                        struct networks *networks, struct waiting *waiting,
-                        struct task_queues *tasks)
+void pending_services_init(struct pending_services *q, struct loop *loop, struct store *store,
+                           struct networks *networks, struct waiting *waiting,
+                           struct task_queues *tasks)
 {
-    *q = (struct service_queue){
+    *q = (struct pending_services){
         .loop = loop, .store = store, .networks = networks, .waiting = waiting, .tasks = tasks};
     map_init(&q->services, 0);
     map_init(&q->refused, 0);
 }
 
-void service_queue_done(struct service_queue *q)
+void pending_services_done(struct pending_services *q)
 {
     map_done(&q->services, NULL);
     map_done(&q->refused, free);
 }
 
-void service_queue_add(struct service_queue *q, struct id service)
+void pending_services_add(struct pending_services *q, struct id service)
 {
     (void)map_set(&q->services, service.b, ID_BYTES, q);
 }
 
-void service_queue_retry(struct service_queue *q)
+void pending_services_retry(struct pending_services *q)
 {
     const void *key = NULL;
     size_t it = 0;
@@ -40,7 +40,7 @@ void service_queue_retry(struct service_queue *q)
         (void)map_set(&q->services, key, ID_BYTES, q);
 }
 
-void service_queue_unblock(struct service_queue *q, struct id service)
+void pending_services_unblock(struct pending_services *q, struct id service)
 {
     free(map_del(&q->refused, service.b, ID_BYTES));
     waiting_wake(q->waiting, service, SIZE_MAX, q->tasks);
@@ -48,7 +48,7 @@ void service_queue_unblock(struct service_queue *q, struct id service)
 
 /* Before all managers know of networks, nobody is on one; and services of that time stay as they
  * are until somebody updates them: an upgrade restarts no task. */
-static bool lacks_ingress(const struct service_queue *q, const Service *svc)
+static bool lacks_ingress(const struct pending_services *q, const Service *svc)
 {
     const Cluster *c = store_cluster(q->store);
     return store_has_level(q->store, STORE_LEVEL_NETWORKS) &&
@@ -56,12 +56,12 @@ static bool lacks_ingress(const struct service_queue *q, const Service *svc)
            ingress_is_missing(svc, q->networks->ingress);
 }
 
-bool service_queue_has_all(const struct service_queue *q, const Service *svc)
+bool pending_services_has_all(const struct pending_services *q, const Service *svc)
 {
     return !lacks_ingress(q, svc) && ports_are_allocated(svc) && vips_are_allocated(svc);
 }
 
-static int make_ingress(struct service_queue *q, Change *c, struct err *e)
+static int make_ingress(struct pending_services *q, Change *c, struct err *e)
 {
     if (store_resource_named(q->store, RESOURCE__KIND__NETWORK, INGRESS_NAME) != NULL)
         return err_set(e, ERR_EXISTS,
@@ -86,7 +86,7 @@ static void on_port(void *arg, PortConfig__Protocol protocol, uint32_t port)
     port_set_add(arg, protocol, port);
 }
 
-static void read_ports(struct service_queue *q)
+static void read_ports(struct pending_services *q)
 {
     port_set_init(&q->ports, q->store);
     if (q->each_port != NULL)
@@ -94,7 +94,7 @@ static void read_ports(struct service_queue *q)
 }
 
 /* `take`: the service as it shall be. With `attaches` its last attachment is new. */
-static void give(const struct service_queue *q, Change *c, Service *take, bool attaches)
+static void give(const struct pending_services *q, Change *c, Service *take, bool attaches)
 {
     if (!store_has_level(q->store, STORE_LEVEL_NETWORKS)) {
         change_put_service(c, take); /* older managers know no other way to give ports */
@@ -113,7 +113,7 @@ static void give(const struct service_queue *q, Change *c, Service *take, bool a
 }
 
 /* Puts into the change what the service lacks. */
-static int complete(struct service_queue *q, Change *c, const struct service *svc, struct err *e)
+static int complete(struct pending_services *q, Change *c, const struct service *svc, struct err *e)
 {
     Service *o = service_copy(svc->o);
     size_t mark = q->networks->n_grants;
@@ -142,24 +142,24 @@ static int complete(struct service_queue *q, Change *c, const struct service *sv
 }
 
 /* Its tasks are told why they wait. */
-static void refuse(struct service_queue *q, const struct service *svc, const char *why)
+static void refuse(struct pending_services *q, const struct service *svc, const char *why)
 {
     const char *before = map_get(&q->refused, svc->id.b, ID_BYTES);
     if (before != NULL && strcmp(before, why) == 0)
         return;
     log_warn("%s: %s", svc->o->spec->name, why);
-    service_queue_unblock(q, svc->id);
+    pending_services_unblock(q, svc->id);
     (void)map_set(&q->refused, svc->id.b, ID_BYTES, xstrdup(why));
 }
 
 /* False: it has to be looked at again, after this change. */
-static bool allocate_service(struct service_queue *q, Change *c, const struct service *svc)
+static bool allocate_service(struct pending_services *q, Change *c, const struct service *svc)
 {
     struct err e = {0};
     if (service_is_deleted(svc))
         return true;
-    if (service_queue_has_all(q, svc->o)) {
-        service_queue_unblock(q, svc->id);
+    if (pending_services_has_all(q, svc->o)) {
+        pending_services_unblock(q, svc->id);
         return true;
     }
     bool needs_ingress = id_is_none(q->networks->ingress) && lacks_ingress(q, svc->o);
@@ -169,7 +169,7 @@ static bool allocate_service(struct service_queue *q, Change *c, const struct se
     return rv < 0 || !needs_ingress;
 }
 
-bool service_queue_allocate(struct service_queue *q, struct pass *pass, Change *c)
+bool pending_services_allocate(struct pending_services *q, struct pass *pass, Change *c)
 {
     size_t it = 0;
     const void *key;

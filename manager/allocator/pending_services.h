@@ -1,7 +1,7 @@
-/* service_queue.h - the services to look at, and the allocation of what they lack: the ingress
+/* pending_services.h - the services to look at, and the allocation of what they lack: the ingress
  * network, virtual IPs and published ports. */
-#ifndef MANAGER_ALLOCATOR_SERVICE_QUEUE_H
-#define MANAGER_ALLOCATOR_SERVICE_QUEUE_H
+#ifndef MANAGER_ALLOCATOR_PENDING_SERVICES_H
+#define MANAGER_ALLOCATOR_PENDING_SERVICES_H
 
 #include "common/map.h"
 #include "manager/allocator/allocator.h"
@@ -11,7 +11,7 @@
 #include "manager/allocator/waiting.h"
 #include "manager/store/rules/pass.h"
 
-struct service_queue {
+struct pending_services {
     struct loop *loop;
     struct store *store;
     struct networks *networks;
@@ -25,21 +25,21 @@ struct service_queue {
 };
 
 /* Borrows its arguments. */
-void service_queue_init(struct service_queue *q, struct loop *loop, struct store *store,
-                        struct networks *networks, struct waiting *waiting,
-                        struct task_queues *tasks);
-void service_queue_done(struct service_queue *q);
+void pending_services_init(struct pending_services *q, struct loop *loop, struct store *store,
+                           struct networks *networks, struct waiting *waiting,
+                           struct task_queues *tasks);
+void pending_services_done(struct pending_services *q);
 
-void service_queue_add(struct service_queue *q, struct id service);
+void pending_services_add(struct pending_services *q, struct id service);
 /* Queues the refused services again: something may be free now. */
-void service_queue_retry(struct service_queue *q);
+void pending_services_retry(struct pending_services *q);
 /* Forgets why the service was refused, and wakes the tasks that waited for it. */
-void service_queue_unblock(struct service_queue *q, struct id service);
+void pending_services_unblock(struct pending_services *q, struct id service);
 
 /* Does the service have all that its tasks need? */
-bool service_queue_has_all(const struct service_queue *q, const Service *svc);
+bool pending_services_has_all(const struct pending_services *q, const Service *svc);
 /* Allocates for one service at most: a change is applied whole or not at all, and a service that
  * was updated meanwhile must not hold up the others. True: there are more. */
-bool service_queue_allocate(struct service_queue *q, struct pass *pass, Change *c);
+bool pending_services_allocate(struct pending_services *q, struct pass *pass, Change *c);
 
 #endif
