@@ -4,6 +4,7 @@ import pytest
 
 from lib.fleet import Fleet, fleet_service, metrics
 from lib.lab import Lab
+from lib.programs import manager_pid
 from lib.services import create, leader
 from lib.wait import wait_until
 
@@ -23,7 +24,15 @@ def counted(lab, host):
 
 
 def since(before, lab, host):
-    return {what: value - before[what] for what, value in counted(lab, host).items()}
+    """Once the messages that follow a session's start have been exchanged too."""
+    seen = [{}]
+
+    def is_quiet():
+        seen.append(counted(lab, host))
+        return seen[-1]["messages"] == seen[-2].get("messages")
+
+    wait_until(is_quiet, 60, "no more messages", interval_s=0.5)
+    return {what: value - before[what] for what, value in seen[-1].items()}
 
 
 def form(lab):
@@ -58,7 +67,8 @@ def work_of(nodes):
 
             others = {other: counted(lab, other) for other in MANAGERS if other != host}
             detached = fleet.ask()["detached"]
-            lab.kill(host)
+            lab.daemon(host, "kill9")  # or it would restart the manager
+            lab.exec(host, "kill", "-9", manager_pid(lab, host))
             fleet.await_all(detached=detached + nodes, whole=nodes)
             host = wait_until(lambda: leader(lab, others), 60, "a new leader")
             work["failover"] = since(others[host], lab, host)
