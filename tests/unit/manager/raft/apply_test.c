@@ -168,7 +168,8 @@ START_TEST(a_follower_that_cannot_keep_up_bounds_its_backlog)
     for (int i = 0; i < 600; i++) {
         answered = 0;
         store_update(servers[leader()].store, bulk_change(loop_wall_ns(loop), 16), on_answer, NULL);
-        until(is_answered);
+        while (!is_answered()) /* the backlog keeps the loop turning, so turns measure no time */
+            pump();
     }
     uv_close((uv_handle_t *)&turn_end, NULL);
     ck_assert_uint_gt(backlog_max, 100);
