@@ -110,10 +110,13 @@ START_TEST(a_loop_knows_its_longest_turn)
     struct timer slow;
     uv_timer_t keep;
     uv_timer_init(&uv, &keep);
-    uv_timer_start(&keep, on_keep, 200, 0); /* turns after the slow one */
+    uv_timer_start(&keep, on_keep, 1000, 1000);
+    uv_run(&uv, UV_RUN_NOWAIT); /* the time before the first wait is not measured */
     timer_init(&slow, l, burn);
-    timer_start(&slow, 5);
-    uv_run(&uv, UV_RUN_DEFAULT);
+    timer_start(&slow, 0);
+    while (said == 0)
+        uv_run(&uv, UV_RUN_NOWAIT);
+    uv_run(&uv, UV_RUN_NOWAIT); /* a turn is measured when the next wait begins */
     ck_assert_uint_eq(said, 1);
     ck_assert_uint_ge(loop_busy_ms_max(l), 25); /* the clocks of libuv are coarse */
     ck_assert_uint_eq(loop_busy_ms_max(l), 0);
