@@ -4,6 +4,7 @@
 set(D ${CMAKE_CURRENT_SOURCE_DIR})
 folder(agent_runtime ${D}/runtime LINK proto common PkgConfig::SECCOMP PkgConfig::CAPNG)
 add_subdirectory(swarm-image)
+add_subdirectory(swarm-build)
 add_subdirectory(probe)
 add_subdirectory(shim)
 folder(agent_image ${D}/image LINK proto common)
@@ -27,4 +28,4 @@ folder(agent_api ${D}/api LINK agent_standalone agent_session agent_node agent_t
 folder(agent ${D} LINK agent_firewall agent_api agent_node agent_session agent_task agent_executor proto common)
 add_executable(swarmd main.c)
 target_link_libraries(swarmd PRIVATE agent)
-add_dependencies(swarmd swarm-probe swarm-image)
+add_dependencies(swarmd swarm-probe swarm-image swarm-build)

@@ -4,4 +4,8 @@ channels:
 dependencies:
   - docker-cli=29.5
   - docker-compose=5.5
+  - docker-buildx=0.34
   - traefik=3
+  - cosign=3
+  - syft=1.44
+  - osv-scanner=2.2
