@@ -24,6 +24,10 @@ api_handler api_image_create, api_image_load, api_image_push, api_distribution, 
 
 api_handler api_build;
 
+/* ---- present_layers.c ---- */
+
+api_handler api_image_present_layers;
+
 /* ---- save.c ---- */
 
 api_handler api_image_save;

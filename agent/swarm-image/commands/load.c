@@ -16,6 +16,7 @@
 #include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/layers/assemble.h"
 #include "agent/swarm-image/layers/blobs.h"
+#include "agent/swarm-image/layers/layer.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -105,6 +106,23 @@ static int keep_member(const struct load *l, const char *path, const struct dige
     return blob_keep(l->job, "blob-member", &ret->digest, e);
 }
 
+/* Whether the archive leaves out the file of layer `index`, which the store has. */
+static bool is_left_out(const struct load *l, const char *path, const struct buf *config,
+                        size_t index)
+{
+    CLEANUP(image_config_freep) struct image_config *c = NULL;
+    struct err e = {0};
+    struct digest chain = {0};
+    CLEANUP(closep) int fd = open_member(l, path, &e);
+    if (fd != ERR_NOT_FOUND || image_config_parse(&c, config->data, config->len, &e) < 0 ||
+        index >= c->layers_len)
+        return false;
+    for (size_t i = 0; i <= index; i++)
+        chain = digest_chain(&chain, &c->diff_ids[i]);
+    CLEANUP(json_decrefp) json_t *stored = layer_find(l->job, &chain);
+    return stored != NULL;
+}
+
 /* Tags as they were written, checked and normalised. */
 static int read_tags(char *const *texts, json_t *ret, struct err *e)
 {
@@ -184,7 +202,8 @@ static int load_docker_image(struct load *l, const json_t *j, struct err *e)
         rv = read_member(l, config_path, &config, e);
     blobs = xcalloc(n + 1, sizeof(*blobs));
     for (size_t i = 0; rv == 0 && i < n; i++)
-        rv = keep_member(l, layers[i], NULL, &blobs[i], e);
+        if (!is_left_out(l, layers[i], &config, i))
+            rv = keep_member(l, layers[i], NULL, &blobs[i], e);
     if (rv == 0) {
         struct digest none = {0};
         rv = finish_image(l, &config, blobs, n, &none, NULL, STEAL(tag_list), e);
@@ -254,6 +273,8 @@ static int load_oci_image(struct load *l, const struct descriptor *d, struct err
     for (size_t i = 0; rv == 0 && i < m.len; i++) {
         struct descriptor found;
         blob_member(path, &m.entries[i].digest);
+        if (is_left_out(l, path, &config, i))
+            continue;
         rv = keep_member(l, path, &m.entries[i].digest, &found, e);
         if (rv == 0 && found.size != m.entries[i].size)
             rv = err_set(e, ERR_CORRUPT, "%s has %lld bytes instead of %lld", path,

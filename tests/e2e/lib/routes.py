@@ -227,6 +227,7 @@ GOOD = {
     "POST /images/create": [Good(query="fromImage=<registry>/small&tag=1&platform="),
                             Good(query="fromSrc=-&repo=new&tag=&message=&changes=", body=tar(("file", "x")))],
     "POST /images/load": Good(query="quiet=", body=Image(tar(("new", "x"))).docker_archive("new:1")),
+    "POST /swarm.v1/images/present-layers": Good(body={"Layers": ["sha256:" + "0" * 64]}),
     "POST /images/prune": Good(query=FILTERS),
     "POST /images/**/tag": Good(201, "repo=new&tag=1"),
     "POST /images/**/push": Good(query="tag=1", name="<registry>/small"),
