@@ -110,6 +110,8 @@ static void free_request(struct request *q)
     assert(!q->in_flight && !q->waits_for_barrier);
     timer_stop(&q->retry);
     list_remove(&q->link);
+    if (q->admission != NULL)
+        q->free_admission(q->admission);
     free(q->no_way);
     free(q->word);
     free(q);

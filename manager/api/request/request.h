@@ -33,6 +33,7 @@
 #include "manager/store/change/change.h"
 #include "manager/store/store.h"
 
+struct admission;
 struct request;
 struct json_cache;
 
@@ -90,6 +91,9 @@ struct request {
     uint8_t choices;       /* how many were refused */
     bool was_applied;      /* a change that it has proposed itself */
     uint64_t done_index;   /* the entry that did it before it came again (repeat.h); 0: none */
+    /* What admission has found out so far, kept while the handler runs again. */
+    struct admission *admission;
+    void (*free_admission)(struct admission *a);
     struct list link;
 };
 

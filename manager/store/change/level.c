@@ -60,8 +60,19 @@ static bool asks_for_renewal(const Operation *op)
            renewal_is_asked(op->put_service->spec->task);
 }
 
+/* An older manager would keep the policy, and as the leader admit every image. */
+static bool is_about_trust(const Operation *op)
+{
+    if (op->op_case == OPERATION__OP_PUT_RESOURCE)
+        return op->put_resource->kind == RESOURCE__KIND__IMAGE_SIGNATURES;
+    return op->op_case == OPERATION__OP_PUT_CLUSTER && op->put_cluster->trust_policy.len > 0;
+}
+
 uint32_t change_level(const Change *c)
 {
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (is_about_trust(c->operations[i]))
+            return STORE_LEVEL_TRUST;
     for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_REPORT_TASKS)
             return STORE_LEVEL_SCALE;

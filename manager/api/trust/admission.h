@@ -1,0 +1,50 @@
+/* admission.h - checks the images of a spec against the swarm's image policy, before the spec is
+ * stored.
+ *
+ *     registry allowed? ─► digest ─► signature (the store's, else the registry's) ─► scan rules
+ *
+ * A check may have to wait for a registry or a scan. The handler then postpones its request and
+ * runs again; what was found out so far is kept with the request, and goes with it. So a refusal is
+ * never remembered: a client that signs its image and tries again is admitted. Without a policy
+ * every function here returns at once. */
+#ifndef MANAGER_API_TRUST_ADMISSION_H
+#define MANAGER_API_TRUST_ADMISSION_H
+
+#include "manager/api/request/request.h"
+#include "proto/trust.pb-c.h"
+
+#define ADMISSION_WAIT 1 /* no verdict yet: call request_postpone() */
+
+/* An image that has passed the rules for registries and signatures. All borrowed for the call. */
+struct admission_image {
+    const char *reference;     /* pinned: "registry.example.com/shop/web:2@sha256:..." */
+    const char *repository;    /* normalised: "docker.io/library/nginx" */
+    const char *digest;        /* of its manifest or index */
+    const char *registry_auth; /* as X-Registry-Auth; "": none */
+};
+
+/* A further rule of the policy. Returns 0, ADMISSION_WAIT (it is asked again every 100 ms, and must
+ * bound the wait itself), or an error that says why the image is refused, without naming it. */
+typedef int admission_rule(struct request *q, const TrustPolicy *policy,
+                           const struct admission_image *image, struct err *e);
+
+/* Checks the container's image and the image mounts of `spec`, which is to replace `old` (NULL: the
+ * service is new), and pins each to the digest that was checked. A spec that replaces no task is
+ * admitted as it is. `registry_auth` may be NULL. Returns 0, ADMISSION_WAIT, or ERR_DENIED. In warn
+ * mode a violation is added to the request's warnings instead. */
+int admission_check(struct request *q, ServiceSpec *spec, const ServiceSpec *old,
+                    const char *registry_auth, struct err *e);
+
+/* The same for a handler. False: the request was answered or postponed, and `spec` is freed. */
+bool admission_admit(struct request *q, ServiceSpec *spec, const ServiceSpec *old,
+                     const char *registry_auth);
+
+/* Checks one image against `policy`, whatever its mode; it need not be the swarm's. Returns as
+ * admission_check(). *ret_pinned is the caller's; NULL if the policy needs no digest. */
+int admission_check_image(struct request *q, const TrustPolicy *policy, const char *reference,
+                          const char *registry_auth, char **ret_pinned, struct err *e);
+
+/* The warnings so far, an array of strings; borrowed, and NULL if there are none. */
+const json_t *admission_warnings(const struct request *q);
+
+#endif
