@@ -40,6 +40,12 @@ struct image_layer {
     bool opaque_root; /* nothing below it is to be seen */
 };
 
+/* SwarmTag in proto/image.proto. */
+struct image_swarm_tag {
+    char *name;
+    int64_t tagged_ns;
+};
+
 struct image {
     char *id; /* "sha256:<hex>" */
     struct image_config *config;
@@ -52,6 +58,12 @@ struct image {
     char *manifest;    /* "sha256:..." of its manifest, or "" (loaded, imported) */
     char *manifest_type;
     bool hidden; /* deleted, but a container still needs its layers */
+
+    /* What the swarm has to do with it: held.h. */
+    bool is_copy; /* the swarm brought it here, and may remove it */
+    bool is_kept; /* a service needs it here */
+    struct image_swarm_tag *swarm_tags;
+    size_t swarm_tags_len;
 
     /* In memory only, for reclaim.h. */
     uint64_t used_ms; /* when it arrived, or last had a container; 0: before swarmd started */

@@ -26,6 +26,9 @@ struct image_store {
     image_in_use_fn in_use;
     void *in_use_arg;
 
+    void (*on_change)(void *arg); /* image_store_watch() */
+    void *on_change_arg;
+
     struct records records;
     struct list jobs; /* struct job */
     uint64_t next_tmp;
@@ -73,5 +76,9 @@ enum image_use image_store_use(const struct image_store *s, const struct image *
 
 /* Writes down an image that swarm-image has announced: its record, not its names. */
 struct image *image_store_commit(struct image_store *s, const json_t *announced, struct err *e);
+/* The same for an image that is in no registry and came from another node: unless it was here
+ * before, it is a copy (held.h). `reference` is what the task calls it; NULL: no task waits. */
+struct image *image_store_commit_copy(struct image_store *s, const json_t *announced,
+                                      const char *reference, struct err *e);
 
 #endif

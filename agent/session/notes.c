@@ -2,6 +2,7 @@
 #include "agent/session/notes.h"
 
 #include "common/mem.h"
+#include "proto/image.pb-c.h"
 #include "proto/message.h"
 #include "proto/volume.pb-c.h"
 #include "proto/volume_record.pb-c.h"
@@ -93,6 +94,15 @@ static int on_volume_note(const struct session_ops *ops, void *arg, const Protob
     return 0;
 }
 
+static int on_image_note(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                         struct err *e)
+{
+    (void)e;
+    if (ops->on_image_note != NULL)
+        ops->on_image_note(arg, m);
+    return 0;
+}
+
 static const struct note_kind {
     uint16_t method;
     const ProtobufCMessageDescriptor *type;
@@ -109,6 +119,7 @@ static const struct note_kind {
     {METHOD__VOLUME_ORDERS, &volume_orders__descriptor, on_volume_note},
     {METHOD__VOLUME_GRANT, &volume_access__descriptor, on_volume_note},
     {METHOD__VOLUME_REMOVE, &volume_removal__descriptor, on_volume_note},
+    {METHOD__IMAGE_ORDERS, &image_orders__descriptor, on_image_note},
     {METHOD__FILES, &files__descriptor, on_files},
 };
 

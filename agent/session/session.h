@@ -90,6 +90,8 @@ struct session_ops {
     void (*on_host_check)(void *arg, const HostCheck *q);
     /* VolumeOrders, VolumeAccess or VolumeRemoval. */
     void (*on_volume_note)(void *arg, const ProtobufCMessage *m);
+    /* A note about images, such as ImageOrders; `m->descriptor` says which. */
+    void (*on_image_note)(void *arg, const ProtobufCMessage *m);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
     void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked

@@ -25,6 +25,7 @@
 
 struct api;
 struct buf;
+struct image_index;
 struct loop;
 struct recovery_ops;
 struct store;
@@ -129,6 +130,9 @@ struct api_ops {
      * manager/volumes/volumes.h. Both may be NULL. */
     const struct volume_reports *(*volume_reports)(void *arg);
     const char *(*remove_volume)(void *arg, struct id request, struct id node, const char *name);
+
+    /* Which images the nodes have; NULL unless this manager leads. May be NULL. */
+    const struct image_index *(*image_index)(void *arg);
 
     /* Compares what nodes have of a network in their kernels (none: of all) with what they should
      * have; asked on the leader only. The handle is for verify_stop(), until on_end(). NULL:

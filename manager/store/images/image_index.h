@@ -1,0 +1,55 @@
+/* image_index.h - which node has which image, as the nodes report it (proto/image.proto).
+ *
+ * It is not replicated: manager/images fills it on the leader, and other modules read it. A node is
+ * believed about what it has, so whoever fetches from a holder verifies the digest that it asked
+ * for. Pointers into the index are good until the loop turns. */
+#ifndef MANAGER_STORE_IMAGE_INDEX_H
+#define MANAGER_STORE_IMAGE_INDEX_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/id.h"
+#include "proto/image.pb-c.h"
+
+struct image_index;
+
+/* Where a name comes from. Of several images with one tag the later in this list wins, then the one
+ * that was tagged last. */
+enum image_origin {
+    IMAGE_FROM_WORKER,   /* built, loaded or tagged on a worker, or on a node that is gone */
+    IMAGE_FROM_REGISTRY, /* pulled or pushed under this name */
+    IMAGE_FROM_MANAGER,  /* built, loaded or tagged on a manager */
+};
+
+struct image_match {
+    const NodeImage *image; /* as one of its holders has it */
+    const char *digest;     /* to pin and fetch it by: a registry's, or else image->id */
+    enum image_origin origin;
+    int64_t tagged_at_ns;
+    /* The registry is asked first, and this serves if it has nothing or is down. False for an image
+     * id, and for a name without a registry that is IMAGE_FROM_MANAGER. */
+    bool asks_registry_first;
+};
+
+/* What a spec's `reference` (a tag, name@digest or a whole id) means for a node of `architecture`
+ * ("x86_64" or "amd64"; NULL: any). False: no node that is up has such an image. */
+bool image_index_resolve(const struct image_index *ix, const char *reference,
+                         const char *architecture, struct image_match *ret);
+
+/* Calls `each` for the nodes with a session that have the image `digest` (an id or a registry's
+ * digest) for `architecture`, until it returns false. Those that got it last come first. */
+void image_index_each_holder(const struct image_index *ix, const char *digest,
+                             const char *architecture,
+                             bool (*each)(void *arg, struct id node, const NodeImage *image),
+                             void *arg);
+
+/* Has the leader ordered the node to fetch this image, to keep a copy of it? */
+bool image_index_is_ordered(const struct image_index *ix, struct id node, const char *image_id);
+
+/* False for a few seconds after an election, while nodes have yet to report: an image that is not
+ * found may still turn up. */
+bool image_index_is_complete(const struct image_index *ix);
+
+#endif
