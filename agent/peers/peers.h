@@ -1,0 +1,65 @@
+/* peers.h - gets images from other nodes or from their registry, as the leader directs, and serves
+ * this node's images to the nodes that the leader names. proto/peers.proto has the protocol.
+ *
+ * Lives as long as swarmd, on its loop, which must be a libuv one. It has no timer, socket or
+ * process while no image is on its way. */
+#ifndef AGENT_PEERS_PEERS_H
+#define AGENT_PEERS_PEERS_H
+
+#include "agent/image/image.h"
+#include "common/id.h"
+#include "common/net/rpc.h"
+#include "proto/peers.pb-c.h"
+
+struct loop;
+struct peers;
+struct peers_request;
+struct transfers;
+
+struct peers_ops {
+    /* To the leader, as session_note() and session_call(). */
+    void (*note)(void *arg, uint16_t method, const void *p, size_t n);
+    void (*call)(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
+                 rpc_reply_cb cb, void *cb_arg);
+};
+
+/* All borrowed. */
+struct peers_options {
+    struct loop *loop;
+    struct image_store *images;
+    struct transfers *transfers; /* has the port and the TLS credentials */
+    const struct peers_ops *ops;
+    void *arg;
+};
+
+struct peers *peers_new(const struct peers_options *opt);
+
+struct peers_get_args {
+    const char *reference; /* name[:tag][@digest], or an image id, which no registry is asked for */
+    const char *auth;      /* as in image_pull_args */
+    /* The task that needs it. Without one, other nodes serve only an image that this node is to
+     * keep; a manager gets any. */
+    struct id task;
+    /* For a tag that is here, and was looked up just now: one of the two, else both NULL. */
+    const char *digest;             /* it names another image now; "": the registry does not say */
+    const struct err *lookup_error; /* only other nodes are asked whether the tag has moved */
+};
+
+/* Brings the image into the store, under the names that a pull gives it. Requests for the same
+ * reference and login share the work. `done` comes once, from the loop, as for image_pull(); its
+ * error is the registry's, if that was asked. Copies `args`. */
+struct peers_request *peers_get(struct peers *p, const struct peers_get_args *args,
+                                image_result_cb done, void *arg);
+/* `done` comes with ERR_CANCELED. */
+void peers_cancel(struct peers_request *r);
+
+/* The leader's note IMAGE_GRANT; borrowed. */
+void peers_on_grant(struct peers *p, const ImageGrant *grant);
+/* The node has left the swarm: it stops serving. */
+void peers_on_left(struct peers *p);
+
+/* Before the transfers and the image store are closed. Requests end with ERR_CANCELED. Frees, then
+ * calls `closed`. */
+void peers_close(struct peers *p, void (*closed)(void *arg), void *arg);
+
+#endif
