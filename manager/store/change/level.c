@@ -64,7 +64,8 @@ static bool asks_for_renewal(const Operation *op)
 static bool is_about_trust(const Operation *op)
 {
     if (op->op_case == OPERATION__OP_PUT_RESOURCE)
-        return op->put_resource->kind == RESOURCE__KIND__IMAGE_SIGNATURES;
+        return op->put_resource->kind == RESOURCE__KIND__IMAGE_SIGNATURES ||
+               op->put_resource->kind == RESOURCE__KIND__IMAGE_SCAN;
     return op->op_case == OPERATION__OP_PUT_CLUSTER && op->put_cluster->trust_policy.len > 0;
 }
 
