@@ -35,6 +35,7 @@ static const struct {
     {ERR_EOF,             500, "connection closed"},
     {ERR_SWARM_STATE,     503, "swarm state"},
     {ERR_UNKNOWN,         500, "unknown"},
+    {ERR_IMAGE_POLICY,    403, "image policy"},
 };
 /* clang-format on */
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/buf.h"
 #include "common/err.h"
 #include "common/mem.h"
 #include "proto/scan.h"
@@ -243,6 +244,20 @@ void *message_copy(const ProtobufCMessage *m)
     mem_wipe(p, n);
     free(p);
     return copy;
+}
+
+void message_pack(const ProtobufCMessage *m, struct buf *out)
+{
+    size_t n = protobuf_c_message_get_packed_size(m);
+    protobuf_c_message_pack(m, buf_reserve(out, n + 1));
+    out->len += n;
+}
+
+void message_freep(void *pp)
+{
+    ProtobufCMessage **m = pp;
+    if (*m != NULL)
+        protobuf_c_message_free_unpacked(STEAL(*m), NULL);
 }
 
 void message_wipe(ProtobufCMessage *m)

@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 struct arena_block;
+struct buf;
 struct err;
 
 /* The message in the `n` bytes at `p`, without unknown fields, or NULL if they are none. On the
@@ -46,6 +47,10 @@ void *message_unpack_into(struct message_arena *arena, const ProtobufCMessageDes
 
 /* A deep copy, on the heap, that leaves nothing of a secret behind. NULL for NULL. */
 void *message_copy(const ProtobufCMessage *m);
+/* Appends the packed message to `out`. */
+void message_pack(const ProtobufCMessage *m, struct buf *out);
+/* For CLEANUP, on a pointer to any message of the heap. NULL is fine. */
+void message_freep(void *pp);
 /* Overwrites every text and byte string of a message, at every depth, with zeros. */
 void message_wipe(ProtobufCMessage *m);
 /* For a message of the heap that holds keys, tokens or passwords. NULL is fine. */

@@ -227,6 +227,8 @@ int app_exit_code(int code)
         return EXIT_USAGE;
     case ERR_CONFLICT:
         return EXIT_CONFLICT;
+    case ERR_IMAGE_POLICY:
+        return EXIT_IMAGE;
     case ERR_TIMEOUT:
         return EXIT_TIMED_OUT;
     case ERR_NOT_LEADER:  /* the managers have no majority */

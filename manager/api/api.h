@@ -23,6 +23,8 @@
 #include "manager/store/rules/foreseen.h"
 #include "proto/node.pb-c.h"
 
+struct SignaturesFetch;
+struct SignaturesFetched;
 struct api;
 struct buf;
 struct image_index;
@@ -133,6 +135,13 @@ struct api_ops {
 
     /* Which images the nodes have; NULL unless this manager leads. May be NULL. */
     const struct image_index *(*image_index)(void *arg);
+
+    /* As signature_fetches_start() and signature_fetches_cancel() of manager/leader. May be NULL.
+     */
+    void *(*fetch_signatures)(void *arg, const struct SignaturesFetch *question,
+                              void (*cb)(void *cb_arg, const struct SignaturesFetched *answer),
+                              void *cb_arg);
+    void (*cancel_fetch)(void *arg, void *handle);
 
     /* Compares what nodes have of a network in their kernels (none: of all) with what they should
      * have; asked on the leader only. The handle is for verify_stop(), until on_end(). NULL:

@@ -32,11 +32,11 @@ typedef int admission_rule(struct request *q, const TrustPolicy *policy,
  * service is new), and pins each to the digest that was checked. A spec that replaces no task is
  * admitted as it is. `registry_auth` may be NULL. Returns 0, ADMISSION_WAIT, or ERR_DENIED. In warn
  * mode a violation is added to the request's warnings instead. */
-int admission_check(struct request *q, ServiceSpec *spec, const ServiceSpec *old,
+int admission_check(struct request *q, ServiceSpec *spec, const struct service *old,
                     const char *registry_auth, struct err *e);
 
 /* The same for a handler. False: the request was answered or postponed, and `spec` is freed. */
-bool admission_admit(struct request *q, ServiceSpec *spec, const ServiceSpec *old,
+bool admission_admit(struct request *q, ServiceSpec *spec, const struct service *old,
                      const char *registry_auth);
 
 /* Checks one image against `policy`, whatever its mode; it need not be the swarm's. Returns as

@@ -1,0 +1,17 @@
+/* trust_api.h - what the daemons and the CLI agree on about the image policy. */
+#ifndef COMMON_API_TRUST_API_H
+#define COMMON_API_TRUST_API_H
+
+#define TRUST_PATH "/swarm.v1/trust"
+
+/* Every refusal contains this, in an API response and in a task's error: "<this> IMAGE: why". */
+#define TRUST_REFUSAL "the image policy refuses"
+#define TRUST_WARNING "the image policy would refuse" /* the same in warn mode */
+
+#define TRUST_POLICY_BYTES_MAX  (256u << 10) /* as JSON */
+#define TRUST_PAYLOAD_BYTES_MAX (16u << 10)  /* of what one signature covers */
+
+/* critical.type of a simple signing payload. */
+#define TRUST_PAYLOAD_TYPE "cosign container image signature"
+
+#endif
