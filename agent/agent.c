@@ -26,6 +26,7 @@
 #include "agent/host/roots.h"
 #include "agent/host_check.h"
 #include "agent/image/image.h"
+#include "agent/image/swarm/inventory.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/network/neighbour_limits.h"
 #include "agent/network/network.h"
@@ -518,6 +519,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
         return;
     }
     agent_open_transfers(g);
+    agent_open_image_links(g);
     if (tasks_load(g->tasks, &failure) < 0 || open_node(g, &failure) < 0 ||
         listen_for_metrics(g, &failure) < 0 || listen_all(g, &failure) < 0) {
         g->failed(g->failed_arg, &failure);
@@ -630,6 +632,7 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     g->closed_arg = arg;
     startup_trim_done(&g->trim);
     shutdown_free(STEAL(g->shutdown));
+    image_inventory_free(STEAL(g->image_inventory));
     step_begin(g, close_api);
     CLOSE(g, session, session_close);
     CLOSE(g, host_check, host_check_close);

@@ -16,6 +16,8 @@ struct disk_collector;
 struct findings;
 struct firewall;
 struct host_check;
+struct image_inventory;
+struct image_keeping;
 struct image_store;
 struct listeners;
 struct log_server;
@@ -64,6 +66,8 @@ struct agent {
     struct node *node;
     struct plugin_watch *plugin_watch;
     struct transfers *transfers;
+    struct image_inventory *image_inventory;
+    struct image_keeping *image_keeping;
     struct shutdown *shutdown;
     struct disk_collector *disk_collector;
 
@@ -126,6 +130,11 @@ void agent_transfers_on_container(struct agent *g, const struct container_view *
                                   const char *action);
 void agent_on_volume_note(void *arg, const ProtobufCMessage *m);
 struct transfers *agent_transfers(void *arg); /* NULL while swarmd stops */
+
+/* image_links.c */
+void agent_open_image_links(struct agent *g);
+void agent_images_on_session(struct agent *g, bool is_attached);
+void agent_on_image_note(void *arg, const ProtobufCMessage *m);
 
 /* firewall_links.c */
 int agent_open_firewall(struct agent *g, struct err *e);

@@ -208,6 +208,7 @@ static void on_attached(void *arg, const SessionReply *reply)
     tell_ports(g);
     shutdown_on_attached(g->shutdown, reply);
     transfers_on_session(g->transfers);
+    agent_images_on_session(g, true);
     reporter_online(g->reporter, send_statuses, g);
 }
 
@@ -216,6 +217,7 @@ static void on_detached(void *arg)
     struct agent *g = arg;
     reporter_offline(g->reporter);
     tasks_on_detached(g->tasks);
+    agent_images_on_session(g, false);
     if (g->log_server != NULL)
         log_server_stop_all(g->log_server);
 }
@@ -351,6 +353,7 @@ const struct session_ops agent_session_ops = {
     .on_host_check = agent_on_host_check,
     .on_gate_ask = on_gate_ask,
     .on_volume_note = agent_on_volume_note,
+    .on_image_note = agent_on_image_note,
     .data_addr = data_addr,
     .endpoints = endpoints,
     .on_files = on_files,

@@ -140,6 +140,12 @@ static const struct volume_reports *volume_reports(void *arg)
     return m->leader != NULL ? volumes_reports(leader_volumes(m->leader)) : NULL;
 }
 
+static const struct image_index *image_index(void *arg)
+{
+    const struct manager *m = arg;
+    return m->leader != NULL ? leader_image_index(m->leader) : NULL;
+}
+
 static const char *remove_volume(void *arg, struct id request, struct id node, const char *name)
 {
     struct manager *m = arg;
@@ -330,6 +336,7 @@ const struct api_ops manager_api_ops = {
     .port_user = port_user,
     .volume_reports = volume_reports,
     .remove_volume = remove_volume,
+    .image_index = image_index,
     .verify = verify,
     .verify_stop = verify_stop,
     .probe = probe,

@@ -271,6 +271,8 @@ void image_store_save(struct image_store *s, image_done_cb done, void *arg)
     list_add_tail(&s->wait_next, &waiter->link);
     if (!s->saving)
         save_begin(s);
+    if (s->on_change != NULL)
+        s->on_change(s->on_change_arg);
 }
 
 /* ---- looking up, naming ---- */
@@ -301,6 +303,7 @@ struct image *image_store_commit(struct image_store *s, const json_t *announced,
     image = records_add(&s->records, image);
     image->used_ms = loop_now_ms(s->loop);
     image->is_fresh = true;
+    image->is_copy = false;
     return image;
 }
 

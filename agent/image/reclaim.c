@@ -39,17 +39,26 @@ static bool is_in_a_registry(const struct image *image)
 static bool is_candidate(const struct image_store *s, const struct image *image)
 {
     char container[65];
-    return !image->hidden && is_in_a_registry(image) &&
+    bool is_elsewhere = image->is_copy ? image->swarm_tags_len > 0 : is_in_a_registry(image);
+    return !image->hidden && !image->is_kept && is_elsewhere &&
            (!image->is_fresh || loop_now_ms(s->loop) - image->used_ms >= IMAGE_UNUSED_GRACE_MS) &&
            image_store_use(s, image, container) == IMAGE_UNUSED;
 }
 
-/* "web" of "docker.io/shop/web@sha256:...". */
+/* The `i`th name under which it can be fetched again; NULL after the last. */
+static const char *remote_name(const struct image *image, size_t i)
+{
+    if (image->is_copy)
+        return i < image->swarm_tags_len ? image->swarm_tags[i].name : NULL;
+    return image->digests[i];
+}
+
+/* "web" of "docker.io/shop/web@sha256:..." or "docker.io/shop/web:1". */
 static char *last_component(const char *name_at_digest)
 {
     const char *slash = strrchr(name_at_digest, '/');
     const char *name = slash != NULL ? slash + 1 : name_at_digest;
-    return xstrndup(name, strcspn(name, "@"));
+    return xstrndup(name, strcspn(name, ":@"));
 }
 
 static bool has_string(char *const *v, const char *s)
@@ -68,8 +77,8 @@ char **image_candidate_repositories(struct image_store *s)
         const struct image *image = s->records.images[i];
         if (!is_candidate(s, image))
             continue;
-        for (char **d = image->digests; *d != NULL; d++) {
-            CLEANUP(freep) char *name = last_component(*d);
+        for (size_t k = 0; remote_name(image, k) != NULL; k++) {
+            CLEANUP(freep) char *name = last_component(remote_name(image, k));
             if (has_string(names, name))
                 continue;
             names = xreallocarray(names, n + 2, sizeof(*names));
@@ -82,8 +91,8 @@ char **image_candidate_repositories(struct image_store *s)
 
 static bool was_asked_about(const struct image *image, char *const *asked)
 {
-    for (char **d = image->digests; *d != NULL; d++) {
-        CLEANUP(freep) char *name = last_component(*d);
+    for (size_t i = 0; remote_name(image, i) != NULL; i++) {
+        CLEANUP(freep) char *name = last_component(remote_name(image, i));
         if (!has_string(asked, name))
             return false;
     }
@@ -139,7 +148,7 @@ size_t image_reclaim(struct image_store *s, const struct image_reclaim *q)
     find_eligible(s, q, &eligible);
     while ((n == 0 || freed < q->bytes) && (image = least_recently_used(s, &eligible)) != NULL) {
         log_info("images: the disk is nearly full -> removed the unused image %s",
-                 strv_len(image->tags) > 0 ? image->tags[0] : image->digests[0]);
+                 strv_len(image->tags) > 0 ? image->tags[0] : remote_name(image, 0));
         freed += unshared_bytes(s, image);
         n++;
         q->removed(q->arg, image->id);

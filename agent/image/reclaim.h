@@ -2,7 +2,8 @@
  *
  * An image is a candidate if no container uses it and each of its names is in a repository that it
  * was pulled from or pushed to. So an image that was only built, loaded or imported here stays. So
- * does one that has just arrived and has had no container yet. */
+ * does one that has just arrived and has had no container yet. A copy from another node is a
+ * candidate too, and no image that the swarm keeps here is one (swarm/held.h). */
 #ifndef AGENT_IMAGE_RECLAIM_H
 #define AGENT_IMAGE_RECLAIM_H
 

@@ -6,6 +6,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/node/image_key.h"
 
 #define RECORDS_VERSION 1
 
@@ -103,7 +104,10 @@ static struct image *by_name(const struct records *r, const struct reference *re
     CLEANUP(freep) char *name = reference_name(ref);
     if (ref->digest != NULL) {
         CLEANUP(freep) char *at = xasprintf("%s@%s", name, ref->digest);
-        return records_by_digest(r, at);
+        struct image *image = records_by_digest(r, at);
+        if (image == NULL) /* an image that is in no registry is pinned by its id */
+            image = records_by_id(r, ref->digest);
+        return image != NULL && !image->hidden ? image : NULL;
     }
     CLEANUP(freep) char *tagged = reference_tagged(ref);
     return records_by_tag(r, tagged);
@@ -196,6 +200,7 @@ void records_remove(struct records *r, struct image *image)
 bool records_tag(struct records *r, struct image *image, const char *tagged, int64_t now_ns)
 {
     struct image *had = records_by_tag(r, tagged);
+    image->is_copy = false;
     if (had == image)
         return false;
     for (; had != NULL; had = records_by_tag(r, tagged)) /* records on disk may have it twice */
@@ -216,6 +221,23 @@ bool records_add_digest(struct image *image, const char *name_at_digest)
 bool records_untag(struct image *image, const char *name)
 {
     return names_remove(image->tags, name) || names_remove(image->digests, name);
+}
+
+void records_add_swarm_tag(struct image *image, const char *tagged, int64_t tagged_ns)
+{
+    if (image->swarm_tags_len == IMAGE_SWARM_TAGS_MAX)
+        return;
+    image->swarm_tags =
+        xreallocarray(image->swarm_tags, image->swarm_tags_len + 1, sizeof(*image->swarm_tags));
+    image->swarm_tags[image->swarm_tags_len++] =
+        (struct image_swarm_tag){xstrdup(tagged), tagged_ns};
+}
+
+void records_clear_swarm_tags(struct image *image)
+{
+    while (image->swarm_tags_len > 0)
+        free(image->swarm_tags[--image->swarm_tags_len].name);
+    free(STEAL(image->swarm_tags));
 }
 
 bool records_same_repository(const char *a, const char *b)
@@ -260,6 +282,20 @@ static json_t *layer_json(const struct image_layer *l)
                      l->opaque_root);
 }
 
+/* NULL if the swarm has nothing to do with the image. */
+static json_t *swarm_json(const struct image *image)
+{
+    if (!image->is_copy && !image->is_kept && image->swarm_tags_len == 0)
+        return NULL;
+    json_t *tags = json_array();
+    for (size_t i = 0; i < image->swarm_tags_len; i++)
+        json_array_append_new(tags,
+                              json_pack("{s:s, s:I}", "name", image->swarm_tags[i].name,
+                                        "tagged_ns", (json_int_t)image->swarm_tags[i].tagged_ns));
+    return json_pack("{s:b, s:b, s:o}", "copy", image->is_copy, "kept", image->is_kept, "tags",
+                     tags);
+}
+
 json_t *records_json(const struct records *r)
 {
     json_t *images = json_array();
@@ -268,12 +304,13 @@ json_t *records_json(const struct records *r)
         json_t *layers = json_array();
         for (size_t k = 0; k < image->layers_len; k++)
             json_array_append_new(layers, layer_json(&image->layers[k]));
-        json_array_append_new(
-            images, json_pack("{s:s, s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "id", image->id,
-                              "manifest", image->manifest, "manifest_type", image->manifest_type,
-                              "tagged_ns", (json_int_t)image->tagged_ns, "hidden", image->hidden,
-                              "tags", json_strings(image->tags), "digests",
-                              json_strings(image->digests), "layers", layers));
+        json_array_append_new(images, json_pack("{s:s, s:s, s:s, s:I, s:b, s:o, s:o, s:o, s:o*}",
+                                                "id", image->id, "manifest", image->manifest,
+                                                "manifest_type", image->manifest_type, "tagged_ns",
+                                                (json_int_t)image->tagged_ns, "hidden",
+                                                image->hidden, "tags", json_strings(image->tags),
+                                                "digests", json_strings(image->digests), "layers",
+                                                layers, "swarm", swarm_json(image)));
     }
     size_t k;
     json_t *damaged;
@@ -339,6 +376,20 @@ static int read_layers(struct image *image, const json_t *j, struct err *e)
     return 0;
 }
 
+static void read_swarm(struct image *image, const json_t *j)
+{
+    size_t i;
+    json_t *tag;
+    image->is_copy = json_is_true(json_object_get(j, "copy"));
+    image->is_kept = json_is_true(json_object_get(j, "kept"));
+    json_array_foreach(json_object_get(j, "tags"), i, tag) {
+        const char *name = json_string_value(json_object_get(tag, "name"));
+        if (name != NULL)
+            records_add_swarm_tag(image, name,
+                                  json_integer_value(json_object_get(tag, "tagged_ns")));
+    }
+}
+
 int image_from_json(struct image **ret, const json_t *j, records_config_fn load_config, void *arg,
                     struct err *e)
 {
@@ -385,6 +436,7 @@ int records_parse(struct records *ret, const json_t *j, records_config_fn load_c
         struct err why = {0};
         json_t *record = json_array_get(images, i);
         if (image_from_json(&image, record, load_config, arg, &why) == 0) {
+            read_swarm(image, json_object_get(record, "swarm"));
             records_add(ret, image);
             continue;
         }
@@ -406,6 +458,7 @@ void image_free(struct image *image)
     free(image->layers);
     strv_free(image->tags);
     strv_free(image->digests);
+    records_clear_swarm_tags(image);
     image_config_free(image->config);
     free(image);
 }

@@ -22,8 +22,8 @@ struct image *records_by_tag(const struct records *r, const char *tagged);
 /* The shared owner of a repository digest "docker.io/library/x@sha256:..". */
 struct image *records_by_digest(const struct records *r, const char *name_at_digest);
 
-/* What a user may mean by `text`: an id, a name, a unique prefix of an id. Hidden images are not
- * found. */
+/* What a user may mean by `text`: an id, a name, name@id, a unique prefix of an id. Hidden images
+ * are not found. */
 struct image *records_resolve(const struct records *r, const char *text, struct err *e);
 
 /* Takes `image`, unless its id is there already: then the known one is shown again and `image` is
@@ -35,6 +35,9 @@ void records_remove(struct records *r, struct image *image); /* frees it */
 bool records_tag(struct records *r, struct image *image, const char *tagged, int64_t now_ns);
 bool records_add_digest(struct image *image, const char *name_at_digest);
 bool records_untag(struct image *image, const char *name); /* a tag or a digest name */
+/* At most IMAGE_SWARM_TAGS_MAX; more are ignored. */
+void records_add_swarm_tag(struct image *image, const char *tagged, int64_t tagged_ns);
+void records_clear_swarm_tags(struct image *image);
 
 /* Whether two normalised names, by tag or by digest, are of one repository. */
 bool records_same_repository(const char *a, const char *b);

@@ -67,6 +67,8 @@ static int64_t delete_image(struct image_store *s, struct image *image, json_t *
         record(records, "Deleted", digest_text(&l->chain).s);
         bytes += l->size;
     }
+    image->is_kept = false;
+    records_clear_swarm_tags(image);
     if (image_store_use(s, image, container) != IMAGE_UNUSED)
         image->hidden = true;
     else
@@ -191,7 +193,7 @@ int image_prune(struct image_store *s, const char *filters, json_t **ret_answer,
     json_t *deleted = json_array();
     for (size_t i = s->records.len; i-- > 0;) {
         struct image *image = s->records.images[i];
-        if (!image->hidden && image_filter_accepts(&f, image) &&
+        if (!image->hidden && !image->is_kept && image_filter_accepts(&f, image) &&
             image_store_use(s, image, container) == IMAGE_UNUSED)
             bytes += delete_image(s, image, deleted);
     }

@@ -20,6 +20,18 @@ static json_t *familiar_names(char *const *names, const struct image_filter *f)
     return a;
 }
 
+/* An image that has only swarm tags is shown as if it had been pulled by the digest that pins it.
+ */
+static json_t *repo_digests(const struct image *image, const struct image_filter *f)
+{
+    if (strv_len(image->tags) + strv_len(image->digests) > 0 || image->swarm_tags_len == 0)
+        return familiar_names(image->digests, f);
+    const char *tag = image->swarm_tags[0].name;
+    CLEANUP(freep)
+    char *pinned = xasprintf("%.*s@%s", (int)reference_name_chars(tag), tag, image->id);
+    return familiar_names((char *[]){pinned, NULL}, f);
+}
+
 static json_t *graph_driver(const struct image_store *s, const struct image *image)
 {
     char **dirs = image_layer_dirs(s, image);
@@ -88,7 +100,7 @@ json_t *image_inspect_json(struct image_store *s, const char *reference, struct 
         "{s:s, s:o, s:o, s:s, s:s, s:s, s:s, s:s, s:o, s:s, s:s, s:I, s:o, s:{s:s, s:o}, "
         "s:{s:s}}",
         "Id", image->id, "RepoTags", familiar_names(image->tags, NULL), "RepoDigests",
-        familiar_names(image->digests, NULL), "Parent", "", "Comment", c->comment, "Created",
+        repo_digests(image, NULL), "Parent", "", "Comment", c->comment, "Created",
         c->created[0] != '\0' ? c->created : never, "DockerVersion", docker_version, "Author",
         c->author, "Config", run_config(document), "Architecture", c->architecture, "Os", c->os,
         "Size", (json_int_t)image->size, "GraphDriver", graph_driver(s, image), "RootFS", "Type",
@@ -117,7 +129,7 @@ static json_t *summary(const struct image *image, const struct image_filter *f)
     return json_pack("{s:i, s:I, s:s, s:o, s:s, s:o, s:o, s:i, s:I}", "Containers", -1, "Created",
                      (json_int_t)(image->config->created_ns / 1000000000), "Id", image->id,
                      "Labels", labels_json(image->config), "ParentId", "", "RepoDigests",
-                     familiar_names(image->digests, f), "RepoTags", familiar_names(image->tags, f),
+                     repo_digests(image, f), "RepoTags", familiar_names(image->tags, f),
                      "SharedSize", -1, "Size", (json_int_t)image->size);
 }
 

@@ -8,6 +8,8 @@
 #include "manager/ca/ca.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/endpoints/endpoints.h"
+#include "manager/images/catalog.h"
+#include "manager/images/pin.h"
 #include "manager/leader/clock_watch.h"
 #include "manager/leader/collector.h"
 #include "manager/leader/host_checks.h"
@@ -44,6 +46,7 @@ struct leader {
     struct host_ports *host_ports;
     struct rotator *rotator;
     struct volumes *volumes;
+    struct catalog *catalog;
     struct host_checks *host_checks;
     struct join_probe *join_probe;
 };
@@ -82,6 +85,8 @@ static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *
         endpoints_on_session(l->endpoints, node, up, has, n_has);
     if (l->volumes != NULL)
         volumes_on_session(l->volumes, node);
+    if (l->catalog != NULL)
+        catalog_on_session(l->catalog, node);
     if (!up)
         host_ports_forget(l->host_ports, node);
 }
@@ -193,6 +198,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
+    l->catalog = catalog_new(loop, store, send_note, l);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
@@ -209,6 +215,7 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    catalog_free(STEAL(l->catalog));
     volumes_free(STEAL(l->volumes));
     trials_free(l->trials);
     collector_free(l->collector);
@@ -243,6 +250,17 @@ static void answer_needed_images(const struct leader *l, struct rpc *conn, uint6
         wire_rpc.reply(conn, call_id, needed.data, needed.len);
 }
 
+static void answer_image_query(const struct leader *l, struct rpc *conn, struct id node,
+                               uint64_t call_id, const uint8_t *p, size_t n)
+{
+    CLEANUP(buf_done) struct buf reply = {0};
+    struct err e = {0};
+    if (image_pin_answer(catalog_index(l->catalog), node, p, n, &reply, &e) < 0)
+        wire_rpc.fail(conn, call_id, e.code, e.msg);
+    else
+        wire_rpc.reply(conn, call_id, reply.data, reply.len);
+}
+
 static void answer_volume_access(struct leader *l, struct rpc *conn, struct id node,
                                  uint64_t call_id, const uint8_t *p, size_t n)
 {
@@ -270,6 +288,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         allocator_on_call(l->allocator, &call, p, n);
     else if (method == METHOD__IMAGES_NEEDED && dispatcher_has_session(l->dispatcher, conn, node))
         answer_needed_images(l, conn, call_id, p, n);
+    else if (method == METHOD__IMAGE_RESOLVE && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_image_query(l, conn, node, call_id, p, n);
     else if (method == METHOD__DATA_PATH && dispatcher_has_session(l->dispatcher, conn, node))
         join_probe_on_call(l->join_probe, conn, node, call_id);
     else if (method == METHOD__VOLUME_ACCESS && dispatcher_has_session(l->dispatcher, conn, node))
@@ -285,6 +305,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
                             method == METHOD__VOLUME_REMOVED;
     if (is_about_volumes && dispatcher_has_session(l->dispatcher, conn, node))
         volumes_on_note(l->volumes, node, method, p, n);
+    else if (method == METHOD__IMAGES && dispatcher_has_session(l->dispatcher, conn, node))
+        catalog_on_report(l->catalog, node, p, n);
     else if (method == METHOD__LOGS_DATA)
         logbroker_on_note(l->logbroker, node, method, p, n);
     else if (method == METHOD__NETWORK_VERIFIED)
@@ -354,4 +376,9 @@ struct allocator *leader_allocator(struct leader *l)
 struct volumes *leader_volumes(struct leader *l)
 {
     return l->volumes;
+}
+
+const struct image_index *leader_image_index(const struct leader *l)
+{
+    return catalog_index(l->catalog);
 }

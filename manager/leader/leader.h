@@ -15,6 +15,7 @@ struct dispatcher;
 struct endpoints;
 struct host_checks;
 struct host_ports;
+struct image_index;
 struct keys;
 struct leader;
 struct logbroker;
@@ -48,5 +49,6 @@ const struct host_ports *leader_host_ports(const struct leader *l);
 struct host_checks *leader_host_checks(struct leader *l);
 struct allocator *leader_allocator(struct leader *l);
 struct volumes *leader_volumes(struct leader *l);
+const struct image_index *leader_image_index(const struct leader *l);
 
 #endif

@@ -6,6 +6,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/api/stacks/stack.h"
+#include "manager/store/images/spec_images.h"
 #include "manager/store/store.h"
 #include "proto/health.pb-c.h"
 #include "proto/message.h"
@@ -23,8 +24,9 @@ static bool is_image_id(const char *reference)
            reference[strspn(reference, "0123456789abcdef")] == '\0';
 }
 
-static void consider(struct search *q, const char *reference)
+static void consider(void *arg, const char *reference)
 {
+    struct search *q = arg;
     if (reference == NULL || reference[0] == '\0' || map_gets(&q->found, reference) != NULL)
         return;
     const char *slash = strrchr(reference, '/');
@@ -33,26 +35,9 @@ static void consider(struct search *q, const char *reference)
         map_sets(&q->found, reference, xstrdup(reference));
 }
 
-static void consider_spec(struct search *q, const ServiceSpec *spec)
-{
-    if (spec != NULL && spec->task != NULL && spec->task->container != NULL)
-        consider(q, spec->task->container->image);
-}
-
-/* Parsing every stack's revisions would hold up the loop. A member named Image that is not a
- * container's can only keep an image too many. */
 static void consider_revision(void *arg, const struct resource *r)
 {
-    static const char key[] = "\"Image\"";
-    CLEANUP(freep) char *json = xstrndup((const char *)r->o->data.data, r->o->data.len);
-    for (const char *at = strcasestr(json, key); at != NULL; at = strcasestr(at, key)) {
-        at += strlen(key);
-        at += strspn(at, ": ");
-        if (*at != '"')
-            continue;
-        CLEANUP(freep) char *reference = xstrndup(at + 1, strcspn(at + 1, "\""));
-        consider(arg, reference);
-    }
+    spec_images_of_revision(r, consider, arg);
 }
 
 static void pack_found(const struct search *q, struct buf *ret)
@@ -82,11 +67,8 @@ int needed_images_answer(const struct store *s, const uint8_t *p, size_t n, stru
         map_sets(&q.repositories, m->repositories[i], &q);
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
-        if (service_is_deleted(svc))
-            continue;
-        consider_spec(&q, svc->o->spec);
-        consider_spec(&q, svc->o->previous_spec);
-        consider_spec(&q, svc->o->proven_spec);
+        if (!service_is_deleted(svc))
+            spec_images_of_service(svc, consider, &q);
     }
     stack_each_rollback_revision(s, consider_revision, &q);
     pack_found(&q, ret);

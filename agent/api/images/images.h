@@ -18,7 +18,11 @@ void api_images_count_containers(struct api *a, json_t *images);
 
 /* ---- transfer.c ---- */
 
-api_handler api_image_create, api_image_load, api_image_push, api_distribution, api_auth;
+api_handler api_image_create, api_image_load, api_image_push, api_auth;
+
+/* ---- distribution.c ---- */
+
+api_handler api_distribution;
 
 /* ---- build.c ---- */
 

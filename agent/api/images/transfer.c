@@ -355,17 +355,6 @@ static void lookup_begin(struct api *a, struct lookup *l, const struct err *e)
     }
 }
 
-void api_distribution(struct api *a, struct http_request *r, const char *name)
-{
-    struct err e;
-    CLEANUP(freep) char *auth = api_registry_auth(r);
-    struct lookup *l = lookup_new(r);
-    l->request = image_distribution(a->images, name, auth, on_answer, l, &e);
-    if (auth != NULL)
-        mem_wipe(auth, strlen(auth));
-    lookup_begin(a, l, &e);
-}
-
 /* "https://index.docker.io/v1/" -> "docker.io", "http://host:5000/" -> "host:5000". The caller's.
  */
 static char *registry_of(const char *address)

@@ -1,0 +1,166 @@
+/* distribution.c - GET /distribution/{name}/json, by which clients pin a service's image.
+ *
+ *     leader ─ no such image ─────────────────────────────► the registry's answer
+ *       ├─ an image, but the registry comes first ─► HEAD ─┤ found
+ *       │                                                  └ fails ─┐
+ *       └─ an image ────────────────────────────────────────────────┴► its id as the digest
+ *
+ * Only a manager asks the leader. */
+#include "agent/api/images/images.h"
+#include "agent/api/request/reply.h"
+#include "agent/image/image.h"
+#include "common/mem.h"
+#include "proto/message.h"
+#include "proto/node/image_key.h"
+
+#define LEADER_WAIT_MS  5000 /* for an election, as requests to the manager do */
+#define LEADER_RETRY_MS 50
+
+enum step { ASK_LEADER, LOOK_UP, ASK_REGISTRY };
+
+struct resolution {
+    struct api_stream stream;
+    struct api *api;
+    struct http_request *r;
+    char *reference, *auth;
+    enum step step;
+    struct timer timer;
+    uint64_t leader_until_ms;
+    ImageAnswer *held;             /* LOOK_UP: the swarm's image */
+    struct image_request *request; /* NULL: none runs */
+};
+
+static void finish(struct resolution *q, const struct err *e, json_t *answer)
+{
+    struct api *a = q->api;
+    list_remove(&q->stream.link);
+    if (answer != NULL)
+        api_reply_json(q->r, 200, answer);
+    else
+        api_reply_err(q->r, e);
+    if (q->held != NULL)
+        image_answer__free_unpacked(q->held, NULL);
+    if (q->auth != NULL)
+        mem_wipe(q->auth, strlen(q->auth));
+    free(q->auth);
+    free(q->reference);
+    free(q);
+    api_unref(a);
+}
+
+/* The digest is that of the image's config, whose length the leader does not know. */
+static void answer_held(struct resolution *q)
+{
+    const NodeImage *image = q->held->image;
+    json_t *platforms = json_array();
+    if (image->architecture[0] != '\0')
+        json_array_append_new(platforms,
+                              json_pack("{s:s, s:s, s:s*}", "architecture", image->architecture,
+                                        "os", image->os, "variant",
+                                        image->variant[0] != '\0' ? image->variant : NULL));
+    finish(q, NULL,
+           json_pack("{s:{s:s, s:s, s:i}, s:o}", "Descriptor", "mediaType",
+                     "application/vnd.oci.image.config.v1+json", "digest", image->id, "size", 0,
+                     "Platforms", platforms));
+}
+
+static void go_on(struct resolution *q, enum step step, uint64_t delay_ms)
+{
+    q->step = step;
+    q->request = NULL;
+    timer_start(&q->timer, delay_ms);
+}
+
+static void on_leader(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
+{
+    struct resolution *q = arg;
+    (void)e;
+    if ((rv == ERR_UNAVAILABLE || rv == ERR_NOT_LEADER) &&
+        loop_now_ms(q->api->loop) < q->leader_until_ms) {
+        go_on(q, ASK_LEADER, LEADER_RETRY_MS);
+        return;
+    }
+    q->held = rv == 0 ? message_unpack(&image_answer__descriptor, n, p) : NULL;
+    if (q->held == NULL || q->held->image == NULL || !node_image_is_valid(q->held->image))
+        go_on(q, ASK_REGISTRY, 0);
+    else if (q->held->asks_registry_first && strchr(q->reference, '@') == NULL)
+        go_on(q, LOOK_UP, 0);
+    else
+        answer_held(q);
+}
+
+static void on_registry(void *arg, int rv, const struct err *e, const json_t *result)
+{
+    struct resolution *q = arg;
+    if (q->step == ASK_REGISTRY || rv == ERR_CANCELED)
+        finish(q, e, rv == 0 ? json_deep_copy(result) : NULL);
+    else if (rv < 0)
+        answer_held(q);
+    else
+        go_on(q, ASK_REGISTRY, 0);
+}
+
+static void ask_leader(struct resolution *q)
+{
+    ImageQuery m = IMAGE_QUERY__INIT;
+    m.reference = q->reference;
+    size_t n = image_query__get_packed_size(&m);
+    CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
+    image_query__pack(&m, packed);
+    q->api->ops->call_leader(q->api->ops_arg, METHOD__IMAGE_RESOLVE, packed, n, LEADER_WAIT_MS,
+                             on_leader, q);
+}
+
+static void advance(struct timer *t)
+{
+    struct resolution *q = CONTAINER_OF(t, struct resolution, timer);
+    struct image_store *images = q->api->images;
+    struct err e = {0};
+    if (q->api->closing) {
+        (void)err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping");
+        finish(q, &e, NULL);
+    } else if (q->step == ASK_LEADER) {
+        ask_leader(q);
+    } else {
+        q->request = q->step == LOOK_UP
+                         ? image_lookup(images, q->reference, q->auth, on_registry, q, &e)
+                         : image_distribution(images, q->reference, q->auth, on_registry, q, &e);
+        if (q->request == NULL)
+            finish(q, &e, NULL);
+    }
+}
+
+/* A call to the leader ends with the session, and a timer by itself. */
+static void on_stop(struct api_stream *s)
+{
+    struct resolution *q = CONTAINER_OF(s, struct resolution, stream);
+    if (q->request != NULL)
+        image_request_cancel(q->request);
+}
+
+/* A client would append the digest to an image id as if that were a name. */
+static bool may_be_held(const struct api *a, const char *reference)
+{
+    struct node_info info;
+    CLEANUP(freep) char *as_id = xasprintf("sha256:%.65s", reference);
+    if (a->ops->call_leader == NULL || image_is_whole_id(reference) || image_is_whole_id(as_id))
+        return false;
+    a->ops->node_info(a->ops_arg, &info);
+    return info.state == NODE_ACTIVE && info.is_manager;
+}
+
+void api_distribution(struct api *a, struct http_request *r, const char *name)
+{
+    struct resolution *q = xcalloc(1, sizeof(*q));
+    *q = (struct resolution){.stream.stop = on_stop,
+                             .api = a,
+                             .r = r,
+                             .reference = xstrdup(name),
+                             .auth = api_registry_auth(r),
+                             .step = may_be_held(a, name) ? ASK_LEADER : ASK_REGISTRY,
+                             .leader_until_ms = loop_now_ms(a->loop) + LEADER_WAIT_MS};
+    a->pending++;
+    list_add_tail(&a->streams, &q->stream.link);
+    timer_init(&q->timer, a->loop, advance);
+    advance(&q->timer);
+}

@@ -1,0 +1,95 @@
+/* held.c - see held.h. */
+#include "agent/image/swarm/held.h"
+
+#include "agent/image/store.h"
+#include "common/log.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "proto/node/image_key.h"
+
+void image_store_watch(struct image_store *s, void (*on_change)(void *arg), void *arg)
+{
+    s->on_change = on_change;
+    s->on_change_arg = arg;
+}
+
+static bool has_swarm_tags(const struct image *image, SwarmTag *const *tags, size_t n)
+{
+    bool is_same = image->swarm_tags_len == n;
+    for (size_t i = 0; is_same && i < n; i++)
+        is_same = strcmp(image->swarm_tags[i].name, tags[i]->name) == 0 &&
+                  image->swarm_tags[i].tagged_ns == tags[i]->tagged_at_ns;
+    return is_same;
+}
+
+/* `order` NULL: it is not to be kept. A copy has no other name than its swarm tags. */
+static bool set_kept(struct image *image, const ImageToKeep *order)
+{
+    bool has_changed = image->is_kept != (order != NULL);
+    size_t n = order != NULL ? order->n_tags : 0;
+    image->is_kept = order != NULL;
+    if ((n == 0 && image->is_copy) || has_swarm_tags(image, n > 0 ? order->tags : NULL, n))
+        return has_changed;
+    records_clear_swarm_tags(image);
+    for (size_t i = 0; i < n; i++)
+        records_add_swarm_tag(image, order->tags[i]->name, order->tags[i]->tagged_at_ns);
+    return true;
+}
+
+void image_set_kept(struct image_store *s, ImageToKeep *const *keep, size_t n)
+{
+    struct map orders;
+    bool has_changed = false;
+    map_init(&orders, 0);
+    for (size_t i = 0; i < n; i++)
+        map_sets(&orders, keep[i]->id, keep[i]);
+    for (size_t i = 0; i < s->records.len; i++) {
+        struct image *image = s->records.images[i];
+        has_changed |= set_kept(image, image->hidden ? NULL : map_gets(&orders, image->id));
+    }
+    map_done(&orders, NULL);
+    if (has_changed)
+        image_store_save(s, NULL, NULL);
+}
+
+enum image_release image_release_copy(struct image_store *s, const char *id)
+{
+    char container[65];
+    struct image *image = records_by_id(&s->records, id);
+    if (image == NULL || image->hidden || !image->is_copy || image->is_kept)
+        return IMAGE_RELEASE_NO_COPY;
+    if (image_store_use(s, image, container) != IMAGE_UNUSED)
+        return IMAGE_RELEASE_IN_USE;
+    log_info("image %.19s: no service needs this copy any more -> removed", image->id);
+    records_remove(&s->records, image);
+    image_store_save(s, NULL, NULL);
+    image_store_collect_soon(s);
+    return IMAGE_RELEASE_REMOVED;
+}
+
+/* Until the leader says more, a copy is shown under the name that its task has for it. */
+static void name_copy(struct image *image, const char *reference)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference == NULL || image->swarm_tags_len > 0 || image_is_whole_id(reference) ||
+        reference_parse(&r, reference, NULL) < 0)
+        return;
+    reference_default_tag(&r);
+    CLEANUP(freep) char *tagged = r.tag != NULL ? reference_tagged(&r) : NULL;
+    if (tagged != NULL)
+        records_add_swarm_tag(image, tagged, 0);
+}
+
+struct image *image_store_commit_copy(struct image_store *s, const json_t *announced,
+                                      const char *reference, struct err *e)
+{
+    const char *id = json_string_value(json_object_get(announced, "id"));
+    const struct image *before = id != NULL ? records_by_id(&s->records, id) : NULL;
+    bool is_copy = before == NULL || before->hidden || before->is_copy;
+    struct image *image = image_store_commit(s, announced, e);
+    if (image != NULL && is_copy) {
+        image->is_copy = true;
+        name_copy(image, reference);
+    }
+    return image;
+}

@@ -1,0 +1,23 @@
+/* held.h - the marks that the swarm puts on this node's images.
+ *
+ * A *copy* came from another node and is in no registry. It has no tag, and is the swarm's to
+ * remove until a user tags, loads, builds or pulls the same image. A *kept* image is one of the two
+ * that the swarm relies on: prune and the disk collector spare it, `rmi` does not. */
+#ifndef AGENT_IMAGE_SWARM_HELD_H
+#define AGENT_IMAGE_SWARM_HELD_H
+
+#include "agent/image/image.h"
+#include "proto/image.pb-c.h"
+
+/* `on_change` is called whenever records are about to be written. One watcher; NULL ends it. */
+void image_store_watch(struct image_store *s, void (*on_change)(void *arg), void *arg);
+
+/* Makes exactly these images kept, as far as they are here, with these swarm tags. */
+void image_set_kept(struct image_store *s, ImageToKeep *const *keep, size_t n);
+
+enum image_release { IMAGE_RELEASE_REMOVED, IMAGE_RELEASE_IN_USE, IMAGE_RELEASE_NO_COPY };
+
+/* Removes the image if it is a copy that is not kept, and no container uses it. */
+enum image_release image_release_copy(struct image_store *s, const char *id);
+
+#endif

@@ -1,0 +1,238 @@
+/* inventory.c - see inventory.h. */
+#include "agent/image/swarm/inventory.h"
+
+#include "agent/image/store.h"
+#include "agent/image/swarm/held.h"
+#include "common/json.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "proto/node/image_key.h"
+
+#define DESCRIPTIONS_BYTES (128u << 10) /* in one report; the leader asks for the rest */
+#define RETRY_MS           1000
+
+struct image_inventory {
+    struct image_store *store;
+    image_inventory_send *send;
+    void *arg;
+    struct defer report;
+    struct timer retry;
+    bool is_attached;
+    bool has_reported; /* in any session */
+    bool must_be_full;
+    struct map reported; /* key -> int64_t tagged_at_ns */
+};
+
+/* A NodeImage that borrows its texts from the image. */
+struct description {
+    NodeImage image;
+    SwarmTag tags[IMAGE_SWARM_TAGS_MAX], *tag_pointers[IMAGE_SWARM_TAGS_MAX];
+};
+
+/* A report under construction. */
+struct draft {
+    ImageReport m;
+    size_t bytes;
+};
+
+static char *word(char *text)
+{
+    return node_image_is_word(text) ? text : "unknown";
+}
+
+/* The newest names, if there are too many. */
+static size_t take_names(char **names, char ***ret)
+{
+    size_t n = strv_len(names), skipped = n > NODE_IMAGE_NAMES_MAX ? n - NODE_IMAGE_NAMES_MAX : 0;
+    *ret = n > 0 ? names + skipped : NULL;
+    return n - skipped;
+}
+
+/* Returns its key. */
+static uint64_t describe(const struct image *image, struct description *ret)
+{
+    NodeImage *m = &ret->image;
+    node_image__init(m);
+    m->id = image->id;
+    m->os = word(image->config->os);
+    m->architecture = word(image->config->architecture);
+    m->variant = word(image->config->variant);
+    m->size = image->size;
+    m->created_at_ns = image->config->created_ns;
+    m->n_tags = take_names(image->tags, &m->tags);
+    m->n_digests = take_names(image->digests, &m->digests);
+    m->is_copy = image->is_copy;
+    m->is_kept = image->is_kept;
+    m->swarm_tags = ret->tag_pointers;
+    for (size_t i = 0; i < image->swarm_tags_len; i++) {
+        SwarmTag *tag = m->swarm_tags[m->n_swarm_tags++] = &ret->tags[i];
+        swarm_tag__init(tag);
+        tag->name = image->swarm_tags[i].name;
+        tag->tagged_at_ns = image->swarm_tags[i].tagged_ns;
+    }
+    return node_image_key(m);
+}
+
+static void draft_init(struct draft *d, size_t keys, size_t removed)
+{
+    *d = (struct draft){.m = IMAGE_REPORT__INIT};
+    d->m.keys = xcalloc(keys + 1, sizeof(*d->m.keys));
+    d->m.tagged_at_ns = xcalloc(keys + 1, sizeof(*d->m.tagged_at_ns));
+    d->m.removed = xcalloc(removed + 1, sizeof(*d->m.removed));
+    d->m.images = xcalloc(keys + 1, sizeof(NodeImage *));
+}
+
+static void draft_describe(struct draft *d, const struct image *image)
+{
+    struct description *copy = xmalloc(sizeof(*copy));
+    (void)describe(image, copy);
+    d->m.images[d->m.n_images++] = &copy->image;
+    d->bytes += node_image__get_packed_size(&copy->image);
+}
+
+static void draft_done(struct draft *d)
+{
+    for (size_t i = 0; i < d->m.n_images; i++)
+        free(CONTAINER_OF(d->m.images[i], struct description, image));
+    free(d->m.images);
+    free(d->m.removed);
+    free(d->m.tagged_at_ns);
+    free(d->m.keys);
+}
+
+static int send_report(const struct image_inventory *v, const ImageReport *m)
+{
+    size_t n = image_report__get_packed_size(m);
+    CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
+    image_report__pack(m, packed);
+    return v->send(v->arg, packed, n);
+}
+
+/* Moves what is still there from v->reported to `now`. The newest images come first. */
+static void compare(struct image_inventory *v, struct draft *d, struct map *now)
+{
+    const struct records *records = &v->store->records;
+    for (size_t i = records->len; i-- > 0 && now->len < NODE_IMAGES_MAX;) {
+        const struct image *image = records->images[i];
+        struct description scratch;
+        if (image->hidden)
+            continue;
+        uint64_t key = describe(image, &scratch);
+        int64_t *tagged_ns = map_del(&v->reported, &key, sizeof(key));
+        if (d->m.full || tagged_ns == NULL || *tagged_ns != image->tagged_ns) {
+            d->m.keys[d->m.n_keys++] = key;
+            d->m.tagged_at_ns[d->m.n_tagged_at_ns++] = image->tagged_ns;
+        }
+        if (tagged_ns == NULL && v->has_reported && d->bytes < DESCRIPTIONS_BYTES)
+            draft_describe(d, image);
+        free(tagged_ns);
+        free(map_set(now, &key, sizeof(key), xmemdup(&image->tagged_ns, sizeof(int64_t))));
+    }
+}
+
+static void report(struct image_inventory *v)
+{
+    CLEANUP(draft_done) struct draft d;
+    struct map now;
+    const void *key;
+    draft_init(&d, v->store->records.len, v->reported.len);
+    d.m.full = v->must_be_full;
+    map_init(&now, 0);
+    compare(v, &d, &now);
+    for (size_t it = 0; !d.m.full && map_next(&v->reported, &it, &key, NULL) != NULL;)
+        memcpy(&d.m.removed[d.m.n_removed++], key, sizeof(uint64_t));
+    map_done(&v->reported, free);
+    v->reported = now;
+    v->has_reported = true;
+    if (d.m.full || d.m.n_keys + d.m.n_removed > 0)
+        v->must_be_full = send_report(v, &d.m) < 0;
+    if (v->must_be_full)
+        timer_start(&v->retry, RETRY_MS);
+}
+
+static void on_report(struct defer *d)
+{
+    struct image_inventory *v = CONTAINER_OF(d, struct image_inventory, report);
+    if (v->is_attached)
+        report(v);
+}
+
+static void on_retry(struct timer *t)
+{
+    defer_call(&CONTAINER_OF(t, struct image_inventory, retry)->report);
+}
+
+static void on_change(void *arg)
+{
+    struct image_inventory *v = arg;
+    defer_call(&v->report);
+}
+
+struct image_inventory *image_inventory_new(struct image_store *s, image_inventory_send *send,
+                                            void *arg)
+{
+    struct image_inventory *v = xcalloc(1, sizeof(*v));
+    *v = (struct image_inventory){.store = s, .send = send, .arg = arg};
+    defer_init(&v->report, s->loop, on_report);
+    timer_init(&v->retry, s->loop, on_retry);
+    map_init(&v->reported, 0);
+    image_store_watch(s, on_change, v);
+    return v;
+}
+
+void image_inventory_free(struct image_inventory *v)
+{
+    if (v == NULL)
+        return;
+    image_store_watch(v->store, NULL, NULL);
+    defer_cancel(&v->report);
+    timer_stop(&v->retry);
+    map_done(&v->reported, free);
+    free(v);
+}
+
+void image_inventory_on_session(struct image_inventory *v, bool is_attached)
+{
+    v->is_attached = is_attached;
+    v->must_be_full = true;
+    timer_stop(&v->retry);
+    if (is_attached)
+        report(v);
+}
+
+void image_inventory_describe(struct image_inventory *v, const uint64_t *keys, size_t n)
+{
+    const struct records *records = &v->store->records;
+    struct draft d;
+    struct map asked;
+    map_init(&asked, 0);
+    for (size_t i = 0; i < n; i++)
+        map_set(&asked, &keys[i], sizeof(keys[i]), &asked);
+    draft_init(&d, records->len, 0);
+    for (size_t i = 0; i < records->len && asked.len > 0; i++) {
+        struct description scratch;
+        uint64_t key = describe(records->images[i], &scratch);
+        if (map_del(&asked, &key, sizeof(key)) != NULL)
+            draft_describe(&d, records->images[i]);
+        if (d.bytes >= DESCRIPTIONS_BYTES) {
+            (void)send_report(v, &d.m); /* else the leader asks again */
+            draft_done(&d);
+            draft_init(&d, records->len, 0);
+        }
+    }
+    if (d.m.n_images > 0)
+        (void)send_report(v, &d.m);
+    draft_done(&d);
+    map_done(&asked, NULL);
+}
+
+void image_inventory_report_failure(struct image_inventory *v, const char *id, const char *error)
+{
+    ImageFailure failure = IMAGE_FAILURE__INIT, *failures[] = {&failure};
+    ImageReport m = IMAGE_REPORT__INIT;
+    failure.id = (char *)id;
+    failure.error = (char *)error;
+    m.failures = failures;
+    m.n_failures = 1;
+    (void)send_report(v, &m); /* else the next session's orders make it try again */
+}

@@ -1,0 +1,37 @@
+/* image_links.c - connects the image store with the session and with other nodes. */
+#include "agent/agent_internal.h"
+#include "agent/image/swarm/inventory.h"
+
+static int send_report(void *arg, const void *p, size_t n)
+{
+    const struct agent *g = arg;
+    return g->session != NULL ? session_note(g->session, METHOD__IMAGES, p, n) : ERR_UNAVAILABLE;
+}
+
+void agent_open_image_links(struct agent *g)
+{
+    g->image_inventory = image_inventory_new(g->images, send_report, g);
+    g->description.shares_images = true;
+}
+
+void agent_images_on_session(struct agent *g, bool is_attached)
+{
+    if (g->image_inventory == NULL)
+        return;
+    image_inventory_on_session(g->image_inventory, is_attached);
+}
+
+static void on_orders(struct agent *g, const ImageOrders *orders)
+{
+    if (orders->n_describe > 0)
+        image_inventory_describe(g->image_inventory, orders->describe, orders->n_describe);
+}
+
+void agent_on_image_note(void *arg, const ProtobufCMessage *m)
+{
+    struct agent *g = arg;
+    if (g->closing)
+        return;
+    if (m->descriptor == &image_orders__descriptor)
+        on_orders(g, (const ImageOrders *)m);
+}

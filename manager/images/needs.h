@@ -1,0 +1,30 @@
+/* needs.h - which images the services and the revisions of stacks refer to, by their names in the
+ * image table (image_table_name()).
+ *
+ * A revision counts while its stack has a service: `docker stack rm` leaves the revisions behind.
+ */
+#ifndef MANAGER_IMAGES_NEEDS_H
+#define MANAGER_IMAGES_NEEDS_H
+
+#include <stdbool.h>
+
+struct image_needs;
+struct store;
+struct store_event;
+
+/* `changed` gets each name that is needed now and was not, or the reverse; only from inside
+ * image_needs_step(). Borrows the store. */
+struct image_needs *image_needs_new(const struct store *s,
+                                    void (*changed)(void *arg, const char *name), void *arg);
+void image_needs_free(struct image_needs *n);
+
+/* True: there is something to read again. */
+bool image_needs_on_event(struct image_needs *n, const struct store_event *e);
+void image_needs_on_reset(struct image_needs *n);
+
+/* Reads one service or revision again. False: none was left, and the names are up to date. */
+bool image_needs_step(struct image_needs *n);
+
+bool image_needs_has(const struct image_needs *n, const char *name);
+
+#endif

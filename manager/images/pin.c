@@ -1,0 +1,90 @@
+/* pin.c - see pin.h. */
+#include "manager/images/pin.h"
+
+#include "common/mem.h"
+#include "manager/store/images/image_table.h"
+#include "manager/store/rules/constraint.h"
+#include "manager/store/store.h"
+#include "proto/message.h"
+
+static const Platform *platform_of(const struct node *n)
+{
+    return n != NULL && n->o->description != NULL ? n->o->description->platform : NULL;
+}
+
+static bool is_up(const struct node *n)
+{
+    return n->o->state == NODE__STATE__READY || n->o->state == NODE__STATE__SUSPECT;
+}
+
+static bool has_old_node(const struct store *s)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (is_up(n) && n->o->description != NULL && !n->o->description->shares_images)
+            return true;
+    return false;
+}
+
+/* As the scheduler compares them. */
+static bool has_node_for(const struct store *s, const NodeImage *image)
+{
+    Platform wanted = PLATFORM__INIT;
+    wanted.os = image->os;
+    wanted.architecture = image->architecture;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (platform_of(n) != NULL && platform_matches(&wanted, platform_of(n)))
+            return true;
+    return false;
+}
+
+static bool has_other_architecture(const struct image_index *ix, const char *reference,
+                                   const NodeImage *chosen)
+{
+    CLEANUP(freep) char *name = image_table_name(reference);
+    const struct list *named = image_table_named(ix, name);
+    LIST_FOR_EACH(l, named, struct image_link, link) {
+        const char *architecture = l->entry->image->architecture;
+        if (image_table_runs_on(chosen->architecture, architecture))
+            continue;
+        LIST_FOR_EACH(h, &l->entry->holdings, struct image_holding, link) {
+            const Platform *is = platform_of(store_node(ix->store, h->node->id));
+            if (is != NULL && image_table_runs_on(architecture, is->architecture))
+                return true;
+        }
+    }
+    return false;
+}
+
+int image_pin_answer(const struct image_index *ix, struct id node, const uint8_t *p, size_t n,
+                     struct buf *ret, struct err *e)
+{
+    const struct node *asker = store_node(ix->store, node);
+    const struct image_node *reported = image_table_node(ix, node);
+    if (asker == NULL || !node_manages(asker))
+        return err_set(e, ERR_DENIED, "only a manager may resolve the swarm's images");
+    if (reported == NULL || !reported->has_session || !image_table_is_described(ix, reported))
+        return err_set(e, ERR_UNAVAILABLE, "this node has not reported its images yet");
+    ImageQuery *q = message_unpack_within(&image_query__descriptor, 4, n, p, NULL);
+    if (q == NULL)
+        return err_set(e, ERR_INVALID, "the image query is unreadable");
+    ImageAnswer answer = IMAGE_ANSWER__INIT;
+    NodeImage image = NODE_IMAGE__INIT;
+    struct image_match m;
+    if (image_table_resolve_on(ix, q->reference, node, &m) && m.origin != IMAGE_FROM_REGISTRY &&
+        !has_other_architecture(ix, q->reference, m.image) && !has_old_node(ix->store)) {
+        image.id = m.image->id;
+        if (has_node_for(ix->store, m.image)) { /* else it is meant to run in emulation */
+            image.os = m.image->os;
+            image.architecture = m.image->architecture;
+            image.variant = m.image->variant;
+        }
+        answer.image = &image;
+        answer.asks_registry_first = m.asks_registry_first;
+    }
+    size_t len = image_answer__get_packed_size(&answer);
+    CLEANUP(freep) uint8_t *packed = xmalloc(len + 1);
+    image_answer__pack(&answer, packed);
+    buf_add(ret, packed, len);
+    image_query__free_unpacked(q, NULL);
+    return 0;
+}

@@ -1,0 +1,176 @@
+/* image_index.c - what a reference means, and who has it. See image_index.h and image_table.h. */
+#include "manager/store/images/image_index.h"
+
+#include "common/api/image_reference.h"
+#include "common/mem.h"
+#include "manager/store/images/image_table.h"
+#include "manager/store/rules/constraint.h"
+#include "manager/store/store.h"
+
+struct search {
+    const struct image_index *ix;
+    const char *name;
+    struct id asker; /* none: nobody's tag wins */
+    struct image_match best;
+    bool is_of_asker;
+};
+
+char *image_table_name(const char *reference)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    CLEANUP(freep) char *as_id = xasprintf("sha256:%.65s", reference);
+    if (image_is_whole_id(as_id))
+        return STEAL(as_id);
+    if (image_is_whole_id(reference))
+        return xstrdup(reference);
+    if (reference_parse(&r, reference, NULL) < 0)
+        return NULL;
+    reference_default_tag(&r);
+    return r.digest != NULL ? xstrdup(r.digest) : reference_tagged(&r);
+}
+
+bool image_table_runs_on(const char *architecture, const char *machine)
+{
+    if (machine == NULL || machine[0] == '\0')
+        return true;
+    Platform wanted = PLATFORM__INIT, is = PLATFORM__INIT;
+    wanted.architecture = (char *)architecture;
+    is.architecture = (char *)(strncmp(machine, "armv", 4) == 0 ? "arm"
+                               : strcmp(machine, "i686") == 0   ? "386"
+                                                                : machine);
+    return architecture == NULL || platform_matches(&wanted, &is);
+}
+
+static bool is_better(const struct image_match *a, const struct image_match *b)
+{
+    if (b->image == NULL || a->origin != b->origin)
+        return b->image == NULL || a->origin > b->origin;
+    if (a->tagged_at_ns != b->tagged_at_ns)
+        return a->tagged_at_ns > b->tagged_at_ns;
+    return strcmp(a->image->id, b->image->id) < 0;
+}
+
+static void offer(struct search *q, const struct image_match *m, bool is_of_asker)
+{
+    if (is_of_asker || (!q->is_of_asker && is_better(m, &q->best))) {
+        q->best = *m;
+        q->is_of_asker = is_of_asker;
+    }
+}
+
+static bool is_manager(const struct store *s, struct id node)
+{
+    const struct node *n = store_node(s, node);
+    return n != NULL && n->o->spec->role == NODE_SPEC__ROLE__MANAGER;
+}
+
+static void offer_user_tag(struct search *q, const struct image_entry *entry)
+{
+    const char *pulled = node_image_registry_digest(entry->image, q->name);
+    struct image_match m = {.image = entry->image,
+                            .digest = pulled != NULL ? pulled : entry->image->id,
+                            .origin = IMAGE_FROM_REGISTRY};
+    const struct image_node *asker = image_table_node(q->ix, q->asker);
+    if (pulled != NULL) { /* thousands may hold it: the last one speaks for them */
+        m.tagged_at_ns = LIST_ENTRY(entry->holdings.next, struct image_holding, link)->tagged_at_ns;
+        offer(q, &m,
+              asker != NULL && map_get(&asker->holdings, &entry->key, sizeof(entry->key)) != NULL);
+        return;
+    }
+    LIST_FOR_EACH(h, &entry->holdings, struct image_holding, link) {
+        m.origin = is_manager(q->ix->store, h->node->id) ? IMAGE_FROM_MANAGER : IMAGE_FROM_WORKER;
+        m.tagged_at_ns = h->tagged_at_ns;
+        offer(q, &m, h->node == asker);
+    }
+}
+
+static void offer_tags(struct search *q, const struct image_entry *entry)
+{
+    const NodeImage *image = entry->image;
+    for (size_t i = 0; i < image->n_tags; i++)
+        if (strcmp(image->tags[i], q->name) == 0)
+            offer_user_tag(q, entry);
+    for (size_t i = 0; i < image->n_swarm_tags; i++)
+        if (strcmp(image->swarm_tags[i]->name, q->name) == 0)
+            offer(q,
+                  &(struct image_match){.image = image,
+                                        .digest = image->id,
+                                        .origin = IMAGE_FROM_WORKER,
+                                        .tagged_at_ns = image->swarm_tags[i]->tagged_at_ns},
+                  false);
+}
+
+static bool resolve(const struct image_index *ix, const char *reference, const char *architecture,
+                    struct id asker, struct image_match *ret)
+{
+    CLEANUP(freep) char *name = image_table_name(reference);
+    if (name == NULL)
+        return false;
+    struct search q = {.ix = ix, .name = name, .asker = asker};
+    bool is_digest = image_is_whole_id(name);
+    const struct list *named = image_table_named(ix, name);
+    LIST_FOR_EACH(l, named, struct image_link, link) {
+        const NodeImage *image = l->entry->image;
+        bool is_id = is_digest && strcmp(image->id, name) == 0;
+        store_add_visits(ix->store, 1);
+        if (!is_id && !image_table_runs_on(image->architecture, architecture))
+            continue;
+        if (is_digest)
+            offer(&q,
+                  &(struct image_match){.image = image,
+                                        .digest = l->name,
+                                        .origin = is_id ? IMAGE_FROM_WORKER : IMAGE_FROM_REGISTRY},
+                  false);
+        else
+            offer_tags(&q, l->entry);
+    }
+    if (q.best.image == NULL)
+        return false;
+    *ret = q.best;
+    ret->asks_registry_first =
+        is_digest ? ret->origin == IMAGE_FROM_REGISTRY
+                  : ret->origin != IMAGE_FROM_MANAGER || strncmp(name, "docker.io/", 10) != 0;
+    return true;
+}
+
+bool image_index_resolve(const struct image_index *ix, const char *reference,
+                         const char *architecture, struct image_match *ret)
+{
+    return resolve(ix, reference, architecture, (struct id){0}, ret);
+}
+
+bool image_table_resolve_on(const struct image_index *ix, const char *reference, struct id node,
+                            struct image_match *ret)
+{
+    return resolve(ix, reference, NULL, node, ret);
+}
+
+void image_index_each_holder(const struct image_index *ix, const char *digest,
+                             const char *architecture,
+                             bool (*each)(void *arg, struct id node, const NodeImage *image),
+                             void *arg)
+{
+    const struct list *named = image_table_named(ix, digest);
+    for (const struct list *at = named->prev; at != named; at = at->prev) {
+        const struct image_entry *entry = LIST_ENTRY(at, struct image_link, link)->entry;
+        if (strcmp(entry->image->id, digest) != 0 &&
+            !image_table_runs_on(entry->image->architecture, architecture))
+            continue;
+        LIST_FOR_EACH(h, &entry->holdings, struct image_holding, link) {
+            store_add_visits(ix->store, 1);
+            if (h->node->has_session && !each(arg, h->node->id, entry->image))
+                return;
+        }
+    }
+}
+
+bool image_index_is_ordered(const struct image_index *ix, struct id node, const char *image_id)
+{
+    const struct image_node *n = image_table_node(ix, node);
+    return n != NULL && map_gets(&n->orders, image_id) != NULL;
+}
+
+bool image_index_is_complete(const struct image_index *ix)
+{
+    return ix->is_complete;
+}

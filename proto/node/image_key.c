@@ -1,0 +1,73 @@
+/* image_key.c - see image_key.h. */
+#include "proto/node/image_key.h"
+
+#include <endian.h>
+#include <openssl/evp.h>
+
+#include "common/api/image_reference.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+uint64_t node_image_key(const NodeImage *image)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    uint64_t key;
+    size_t n = node_image__get_packed_size(image);
+    CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
+    node_image__pack(image, packed);
+    if (EVP_Digest(packed, n, digest, NULL, EVP_sha256(), NULL) != 1)
+        fail_stop("OpenSSL has no SHA-256");
+    memcpy(&key, digest, sizeof(key));
+    return be64toh(key);
+}
+
+static bool is_printable(const char *text, size_t chars_max)
+{
+    size_t n = 0;
+    while (text[n] > ' ' && text[n] <= '~')
+        n++;
+    return text[n] == '\0' && n <= chars_max;
+}
+
+/* A normalised name is a little longer than what a user may write. */
+static bool is_name(const char *text)
+{
+    return is_printable(text, 2 * (size_t)REFERENCE_CHARS_MAX) && strchr(text, '/') != NULL;
+}
+
+bool node_image_is_valid(const NodeImage *image)
+{
+    bool ok = image_is_whole_id(image->id) && node_image_is_word(image->os) &&
+              node_image_is_word(image->architecture) && node_image_is_word(image->variant) &&
+              image->n_tags <= NODE_IMAGE_NAMES_MAX && image->n_digests <= NODE_IMAGE_NAMES_MAX &&
+              image->n_swarm_tags <= IMAGE_SWARM_TAGS_MAX;
+    for (size_t i = 0; ok && i < image->n_tags; i++)
+        ok = is_name(image->tags[i]);
+    for (size_t i = 0; ok && i < image->n_swarm_tags; i++)
+        ok = is_name(image->swarm_tags[i]->name);
+    for (size_t i = 0; ok && i < image->n_digests; i++) {
+        const char *at = strchr(image->digests[i], '@');
+        ok = is_name(image->digests[i]) && at != NULL && image_is_whole_id(at + 1);
+    }
+    return ok;
+}
+
+bool node_image_is_word(const char *text)
+{
+    return is_printable(text, NODE_IMAGE_WORD_MAX);
+}
+
+bool image_is_whole_id(const char *text)
+{
+    return strncmp(text, "sha256:", 7) == 0 && strspn(text + 7, "0123456789abcdef") == 64 &&
+           text[IMAGE_ID_CHARS] == '\0';
+}
+
+const char *node_image_registry_digest(const NodeImage *image, const char *tag)
+{
+    size_t n = reference_name_chars(tag);
+    for (size_t i = image->n_digests; i-- > 0;)
+        if (strncmp(image->digests[i], tag, n) == 0 && image->digests[i][n] == '@')
+            return image->digests[i] + n + 1;
+    return NULL;
+}
