@@ -12,6 +12,7 @@
 #include "manager/raft/membership.h"
 #include "manager/raft/raft_node.h"
 #include "manager/scheduler/scheduler.h"
+#include "manager/store/images/image_table.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/service_counter.h"
 #include "proto/task_state.h"
@@ -90,6 +91,20 @@ static void write_voters(const struct raft_node *raft, struct buf *out)
     metric_single(out, "swarm_raft_voters", METRIC_GAUGE, "Voting managers.", voters);
     metric_single(out, "swarm_raft_voters_reachable", METRIC_GAUGE,
                   "Voting managers that the leader can reach, including itself.", reachable);
+}
+
+static void write_images(const struct image_index *ix, struct buf *out)
+{
+    const struct image_held *h;
+    uint64_t held = 0, lacking = 0;
+    for (size_t it = 0; (h = map_next(&ix->held, &it, NULL, NULL)) != NULL;) {
+        held += h->is_needed;
+        lacking += image_held_is_short(h);
+    }
+    metric_single(out, "swarm_images_held", METRIC_GAUGE,
+                  "Images in no registry that the swarm keeps for services and revisions.", held);
+    metric_single(out, "swarm_images_under_replicated", METRIC_GAUGE,
+                  "Held images that are on fewer nodes than they should be.", lacking);
 }
 
 static void write_nodes(const struct store *s, struct buf *out)
@@ -177,6 +192,7 @@ void manager_write_metrics(void *arg, struct buf *out)
     write_voters(m->raft, out);
     write_nodes(m->store, out);
     write_services(m->store, out);
+    write_images(leader_image_index(m->leader), out);
     write_scheduler(scheduler_numbers(leader_scheduler(m->leader)), out);
     metric_single(out, "swarm_sessions", METRIC_GAUGE, "Nodes that have a session with the leader.",
                   dispatcher_sessions(d));

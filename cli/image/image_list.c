@@ -5,6 +5,7 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/image/image.h"
+#include "cli/image/swarm_image_list.h"
 #include "cli/spec/spec.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"
@@ -17,8 +18,11 @@ const struct flag image_ls_flags[] = {
     {"all", 'a', FLAG_SWITCH, NULL, "Include intermediate images", NULL},
     {"digests", 0, FLAG_SWITCH, NULL, "Show digests", NULL},
     {"filter", 'f', FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
+    {"local", 0, FLAG_SWITCH, NULL, "List only this node's images, as docker does", NULL},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
+    {"swarm", 0, FLAG_SWITCH, NULL,
+     "List the images of all nodes, also with --quiet, --format or --filter", NULL},
     {0},
 };
 const struct flag image_history_flags[] = {
@@ -42,6 +46,8 @@ static const struct column ls_columns[] = {
     {"SharedSize", "SHARED SIZE", false},
     {"UniqueSize", "UNIQUE SIZE", false},
     {"Containers", "CONTAINERS", false},
+    {"Copies", "COPIES", true}, /* these two only for the swarm */
+    {"Nodes", "NODES", true},
     {0},
 };
 
@@ -71,33 +77,53 @@ json_t *image_row(const json_t *image, const char *tag, enum row_detail detail)
     return row;
 }
 
+static int get_local(struct app *a, const struct opts *o, json_t *filters, json_t **ret,
+                     struct err *e)
+{
+    struct query q;
+    query_init(&q, "/images/json", NULL);
+    if (opts_switch(o, "all"))
+        query_add(&q, "all", "1");
+    query_filters_json(&q, filters);
+    int rv = app_get(a, query_path(&q), ret, e);
+    query_done(&q);
+    return rv;
+}
+
+static void add_row(json_t *rows, const json_t *image, const char *tag, enum row_detail detail)
+{
+    json_t *row = image_row(image, tag, detail);
+    if (json_get(image, "Nodes") != NULL)
+        swarm_images_set_cells(row, image, detail);
+    json_array_append_new(rows, row);
+}
+
 int image_ls(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *images = NULL, *rows = json_array(), *filters = json_object();
-    struct query q;
     int rv = filters_from_opts(filters, o, "filter", e);
     if (rv < 0)
         return rv;
     if (o->n_args > 0)
         filters_add(filters, "reference", o->args[0]);
-    query_init(&q, "/images/json", NULL);
-    if (opts_switch(o, "all"))
-        query_add(&q, "all", "1");
-    query_filters_json(&q, filters);
-    rv = app_get(a, query_path(&q), &images, e);
-    query_done(&q);
+    rv = swarm_images_get(a, o, filters, &images, e);
+    bool of_swarm = images != NULL;
+    if (rv == 0 && !of_swarm)
+        rv = get_local(a, o, filters, &images, e);
     if (rv < 0)
         return rv;
     size_t i, k;
     json_t *image, *tag;
     json_array_foreach(images, i, image) {
         json_array_foreach(json_get(image, "RepoTags"), k, tag)
-            json_array_append_new(rows, image_row(image, json_string_value(tag), row_detail_of(o)));
+            add_row(rows, image, json_string_value(tag), row_detail_of(o));
         if (json_array_size(json_get(image, "RepoTags")) == 0)
-            json_array_append_new(rows, image_row(image, NULL, row_detail_of(o)));
+            add_row(rows, image, NULL, row_detail_of(o));
     }
     struct column shown[ARRAY_SIZE(ls_columns)];
     memcpy(shown, ls_columns, sizeof(shown));
+    if (!of_swarm)
+        shown[ARRAY_SIZE(shown) - 3] = (struct column){0};
     for (struct column *c = shown; c->field != NULL; c++)
         c->shown |= strcmp(c->field, "Digest") == 0 && opts_switch(o, "digests");
     return format_rows(a, o, opts_switch(o, "quiet"), shown, rows, e);

@@ -42,6 +42,15 @@ static json_t *ask(struct app *a, json_t *findings, const char *check, const cha
     return answer;
 }
 
+/* An older leader holds no images, and other failures show in the checks before this one. */
+static void check_images(struct app *a, json_t *findings)
+{
+    CLEANUP(json_decrefp) json_t *images = NULL;
+    struct err e = {0};
+    if (app_get(a, "/swarm.v1/images?missing=1", &images, &e) == 0)
+        doctor_judge_images(findings, images);
+}
+
 static void check_swarm(struct app *a, const json_t *info, json_t *findings)
 {
     CLEANUP(json_decrefp) json_t *quorum = ask(a, findings, "quorum", "/swarm.v1/quorum");
@@ -59,6 +68,7 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
     CLEANUP(json_decrefp) json_t *hosts = ask(a, findings, "nodes", "/swarm.v1/doctor/nodes");
     if (hosts != NULL)
         doctor_judge_hosts(findings, nodes, hosts, spec_text(info, "Swarm.NodeID"));
+    check_images(a, findings);
     if (json_array_size(nodes) < 2)
         return;
     CLEANUP(json_decrefp) json_t *probe = ask(a, findings, "data path", "/swarm.v1/networks/probe");

@@ -290,3 +290,26 @@ void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_n
         doctor_add(findings, (struct finding_head){"", "backups", "ok", ""},
                    "the managers back up every %s", interval);
 }
+
+void doctor_judge_images(json_t *findings, const json_t *images)
+{
+    size_t i;
+    json_t *image;
+    json_array_foreach(images, i, image) {
+        const char *name = json_string_value(json_array_get(json_get(image, "RepoDigests"), 0));
+        const char *error = spec_text(image, "Held.Error");
+        name = name != NULL ? name : spec_text(image, "Id");
+        if (json_array_size(json_get(image, "Nodes")) == 0)
+            doctor_add(
+                findings,
+                (struct finding_head){"", "images", "error",
+                                      "start a node that has it, or build and deploy it again"},
+                "no node that is up has the image %s, which a service or revision needs", name);
+        else
+            doctor_add(findings, (struct finding_head){"", "images", "warning", "swarm image ls"},
+                       "the image %s is in no registry, and is kept on %lld of %lld nodes%s%s",
+                       name, spec_number(image, "Held.Copies"),
+                       spec_number(image, "Held.CopiesWanted"), error[0] != '\0' ? ": " : "",
+                       error);
+    }
+}

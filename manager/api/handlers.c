@@ -6,6 +6,7 @@
 #include "common/api/routes.h"
 #include "common/mem.h"
 #include "manager/api/events/events.h"
+#include "manager/api/images/swarm_images.h"
 #include "manager/api/networks/networks.h"
 #include "manager/api/nodes/nodes.h"
 #include "manager/api/secrets/resources.h"

@@ -434,6 +434,7 @@ bool copies_step(struct copies *c)
     if (swarm_tags_gather(&h->tags, c->ix, h->shown.id))
         LIST_FOR_EACH(k, &h->shown.keepers, struct image_keeper, link)
             make_due(c, k->node);
+    h->shown.tag = h->tags.len > 0 ? h->tags.v[0].name : NULL;
     h->shown.is_needed = is_needed(c, h);
     if (!h->shown.is_needed) {
         review_unneeded(c, h);

@@ -64,11 +64,17 @@ struct image_keeper {
 /* An image that is in no registry, and that services need or have needed. */
 struct image_held {
     char id[IMAGE_ID_CHARS + 1];
+    const char *tag; /* the newest of its swarm tags, or NULL */
     bool is_needed;
     uint32_t copies, copies_wanted; /* kept, on nodes that are neither down nor drained */
     char *error;                    /* of the last fetch, while copies are missing; or NULL */
     struct list keepers;
 };
+
+static inline bool image_held_is_short(const struct image_held *h)
+{
+    return h->is_needed && h->copies < h->copies_wanted;
+}
 
 struct image_index {
     const struct store *store;

@@ -153,6 +153,7 @@ GOOD = {
     **{f"POST /swarm.v1/services/*/{verb}": Good(400, "version=<version>", name="idle")  # it has no update
        for verb in ("pause", "resume", "promote", "abort")},
     "GET /swarm.v1/services/*/explain": Good(query="node="),
+    "GET /swarm.v1/images": Good(query="missing="),
     "GET /swarm.v1/volumes": Good(),
     "GET /swarm.v1/volumes/*": Good(404, name="nowhere"),
     "DELETE /swarm.v1/volumes/*": Good(404, "node=nobody&superseded=", name="nowhere"),
