@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "agent/agent_internal.h"
+#include "agent/builder/builder.h"
 #include "agent/container/runner.h"
 #include "agent/container/spec/launch.h"
 #include "agent/container/spec/nvidia.h"
@@ -96,8 +97,7 @@ static int take_lock(struct agent *g, struct err *e)
     return 0;
 }
 
-/* A program of ours: they lie side by side. */
-static char *program(const char *name)
+char *agent_program(const char *name)
 {
     char self[PATH_MAX];
     ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
@@ -221,7 +221,7 @@ static int describe_host(struct agent *g, struct err *e)
 static int open_runtime(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
-    CLEANUP(freep) char *shim = program("swarm-shim");
+    CLEANUP(freep) char *shim = agent_program("swarm-shim");
     struct runtime_options opt = {.data_root = o->data_root,
                                   .exec_root = o->exec_root,
                                   .cgroup_parent = o->cgroup_parent,
@@ -254,17 +254,21 @@ static int open_overlay(struct agent *g, struct err *e)
     return overlay_open(&g->overlay, g->loop, &opt, &agent_overlay_ops, g, e);
 }
 
+json_t *agent_image_limits(const struct options *o)
+{
+    struct disk_threshold full = o->disk_limits.full;
+    return json_pack("{s:I, s:I, s:I, s:I}", "reserve_percent", (json_int_t)full.percent,
+                     "reserve_bytes", (json_int_t)(full.bytes < INT64_MAX ? full.bytes : INT64_MAX),
+                     "parallel_downloads", (json_int_t)o->parallel_downloads, "download_attempts",
+                     (json_int_t)o->download_attempts);
+}
+
 static int open_images(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
-    CLEANUP(freep) char *swarm_image = program("swarm-image");
+    CLEANUP(freep) char *swarm_image = agent_program("swarm-image");
     const char *offline = getenv("DOCKER_SERVICE_PREFER_OFFLINE_IMAGE"); /* as dockerd reads it */
-    struct disk_threshold full = o->disk_limits.full;
-    CLEANUP(json_decrefp)
-    json_t *limits = json_pack(
-        "{s:I, s:I, s:I, s:I}", "reserve_percent", (json_int_t)full.percent, "reserve_bytes",
-        (json_int_t)(full.bytes < INT64_MAX ? full.bytes : INT64_MAX), "parallel_downloads",
-        (json_int_t)o->parallel_downloads, "download_attempts", (json_int_t)o->download_attempts);
+    CLEANUP(json_decrefp) json_t *limits = agent_image_limits(o);
     struct image_store_options opt = {
         .data_root = o->data_root,
         .swarm_image_path = swarm_image,
@@ -323,7 +327,7 @@ static int open_parts(struct agent *g, struct err *e)
     if (volumes_open(&g->volumes, volumes, e) < 0)
         return err_wrap(e, "volumes");
     g->secrets = secrets_new();
-    CLEANUP(freep) char *swarm_probe = program("swarm-probe");
+    CLEANUP(freep) char *swarm_probe = agent_program("swarm-probe");
     g->runner = runner_new(g->loop,
                            &(struct runner_options){.runtime = g->runtime,
                                                     .network = g->network,
@@ -358,6 +362,7 @@ static int open_parts(struct agent *g, struct err *e)
     g->host.bridge_gateway = network_gateway(g->network);
     g->host.bridge_has_icc = !g->options->no_icc;
     g->host.bridge_prefix = network_prefix(g->network);
+    agent_open_builder(g);
     g->api = api_new(&(struct api_options){.loop = g->loop,
                                            .ops = &agent_api_ops,
                                            .ops_arg = g,
@@ -365,6 +370,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .volumes = g->volumes,
                                            .runner = g->runner,
                                            .standalones = g->standalones,
+                                           .builder = g->builder,
                                            .audit_dir = audit,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
@@ -411,7 +417,7 @@ static void on_adopted(void *arg, int rv, const struct err *e)
 static int open_node(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
-    CLEANUP(freep) char *manager = program("swarm-manager");
+    CLEANUP(freep) char *manager = agent_program("swarm-manager");
     struct node_options opt = {.data_root = o->data_root,
                                .exec_root = o->exec_root,
                                .manager_path = manager,
@@ -618,6 +624,7 @@ static void close_api(struct agent *g)
 {
     step_begin(g, close_runner);
     CLOSE(g, api, api_close);
+    CLOSE(g, builder, builder_close);
     CLOSE(g, transfers, transfers_close);
     CLOSE(g, log_server, log_server_close);
     CLOSE(g, node, node_close);

@@ -3,6 +3,8 @@
 #ifndef AGENT_AGENT_INTERNAL_H
 #define AGENT_AGENT_INTERNAL_H
 
+#include <jansson.h>
+
 #include "agent/api/api.h"
 #include "agent/node/node.h"
 #include "agent/session/session.h"
@@ -62,6 +64,7 @@ struct agent {
     struct log_server *log_server;
     struct session *session;
     struct host_check *host_check;
+    struct builder *builder;
     struct api *api;
     struct node *node;
     struct plugin_watch *plugin_watch;
@@ -100,6 +103,14 @@ struct agent {
 
 /* agent.c: puts the labels of the options into the description, in place of earlier ones. */
 void agent_describe_labels(struct agent *g);
+
+/* The path of a program of ours, which lie side by side; the caller's to free. */
+char *agent_program(const char *name);
+/* The overrides of swarm-image's limits; the caller's. */
+json_t *agent_image_limits(const struct options *o);
+
+/* build_links.c */
+void agent_open_builder(struct agent *g);
 
 /* links.c: callbacks between the parts; `arg` is the agent. */
 extern const struct node_ops agent_node_ops;

@@ -34,6 +34,7 @@ struct api *api_new(const struct api_options *o)
     a->volumes = o->volumes;
     a->runner = o->runner;
     a->standalones = o->standalones;
+    a->builder = o->builder;
     a->host = o->host;
     a->audit = o->audit_dir != NULL ? audit_new(a, o->audit_dir) : NULL;
     a->events = json_array();

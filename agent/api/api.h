@@ -25,6 +25,7 @@
 #include "common/net/listener.h"
 
 struct api;
+struct builder;
 struct disk_status;
 struct findings;
 struct image_store;
@@ -112,6 +113,7 @@ struct api_options {
     struct volumes *volumes;    /* likewise */
     struct runner *runner;      /* likewise: for visits to containers */
     struct standalones *standalones; /* likewise: for commands on them */
+    struct builder *builder;         /* likewise: for builds */
     const char *audit_dir;           /* copied; NULL in tests that need no audit log */
     struct api_host host;
 };

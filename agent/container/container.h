@@ -172,6 +172,7 @@ struct container {
 
     struct lifecycle life;
     struct stop_request stop;
+    bool is_transient;      /* a build's: it has no image and no events, and clients never see it */
     bool removes_after_end; /* a task's, by `docker rm`: once the task has learned how it ended */
     struct draft draft;
     struct pull pull;

@@ -104,7 +104,8 @@ static struct container_view view(struct container *c, const struct container_in
 /* Between its runs a standalone container is unknown to the runtime, or may be. */
 static bool is_seen(const struct container *c)
 {
-    return c->life.is_listed && (!c->ops->is_task || container_runtime_info(c).id != NULL);
+    return c->life.is_listed && !c->is_transient &&
+           (!c->ops->is_task || container_runtime_info(c).id != NULL);
 }
 
 struct container_view container_view(struct container *c)
@@ -121,7 +122,7 @@ void container_event(struct container *c, const char *action)
 void container_event_with(struct container *c, const char *action, const char *const *more)
 {
     struct runner *r = c->runner;
-    if (r->on_event == NULL)
+    if (r->on_event == NULL || c->is_transient)
         return;
     struct container_view v = container_view(c);
     r->on_event(r->on_event_arg, &v, action, more);

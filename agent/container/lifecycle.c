@@ -320,6 +320,8 @@ static void enter_preparing(struct container *c)
     struct err e = {0};
     const char *reference = c->pull.source.reference;
     c->pull.source = (struct image_source){0};
+    if (c->is_transient)
+        return;
     int rv = container_use_image(c, reference != NULL ? reference : c->record.image_id, &e);
     if (rv < 0 && rv != ERR_NOT_FOUND && reference != NULL)
         rv = err_wrap(&e, "image %s", reference);
@@ -403,7 +405,7 @@ static void enter_removing(struct container *c)
 static void enter_gone(struct container *c)
 {
     struct image_store *images = c->runner->images;
-    bool was_listed = c->life.is_listed;
+    bool was_listed = c->life.is_listed && !c->is_transient;
     container_drop(c);
     if (was_listed)
         image_gc(images);

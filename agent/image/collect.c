@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/image/holds.h"
 #include "agent/image/store.h"
 #include "common/fs.h"
 #include "common/log.h"
@@ -27,7 +28,7 @@ struct names {
     struct map *layers, *blobs;
 };
 
-/* Of a damaged record: it does not matter of which kind. */
+/* Of a damaged record, or a held one: it does not matter of which kind. */
 static void keep_digest(void *arg, const char *digest)
 {
     struct names *names = arg;
@@ -138,7 +139,12 @@ static void on_collect(struct defer *d)
     map_init(&layers, 0);
     map_init(&blobs, 0);
     names_in_use(s, &layers, &blobs);
-    size_t n = take_away(s, "layers", &layers), m = take_away(s, "blobs/sha256", &blobs);
+    CLEANUP(closep) int lock = -1;
+    size_t n = 0, m = 0;
+    if (image_holds_read(s->root, &lock, keep_digest, &(struct names){&layers, &blobs})) {
+        n = take_away(s, "layers", &layers);
+        m = take_away(s, "blobs/sha256", &blobs);
+    }
     map_done(&layers, NULL);
     map_done(&blobs, NULL);
     s->has_freed = n + m > 0;

@@ -274,7 +274,7 @@ void records_repack(struct records *r, const struct digest *chain, const struct 
 
 /* ---- their text ---- */
 
-static json_t *layer_json(const struct image_layer *l)
+json_t *image_layer_json(const struct image_layer *l)
 {
     return json_pack("{s:s, s:s, s:s, s:I, s:I, s:b}", "chain", digest_text(&l->chain).s, "diff_id",
                      digest_text(&l->diff_id).s, "blob", digest_text(&l->blob).s, "blob_size",
@@ -303,7 +303,7 @@ json_t *records_json(const struct records *r)
         const struct image *image = r->images[i];
         json_t *layers = json_array();
         for (size_t k = 0; k < image->layers_len; k++)
-            json_array_append_new(layers, layer_json(&image->layers[k]));
+            json_array_append_new(layers, image_layer_json(&image->layers[k]));
         json_array_append_new(images, json_pack("{s:s, s:s, s:s, s:I, s:b, s:o, s:o, s:o, s:o*}",
                                                 "id", image->id, "manifest", image->manifest,
                                                 "manifest_type", image->manifest_type, "tagged_ns",
@@ -350,7 +350,7 @@ static int read_digest(const json_t *j, const char *key, struct digest *ret, str
     return digest_parse(s, ret) ? 0 : err_set(e, ERR_INVALID, "%s is not a valid digest", key);
 }
 
-static int read_layer(struct image_layer *l, const json_t *j, struct err *e)
+int image_layer_from_json(struct image_layer *l, const json_t *j, struct err *e)
 {
     if (read_digest(j, "chain", &l->chain, e) < 0 ||
         read_digest(j, "diff_id", &l->diff_id, e) < 0 || read_digest(j, "blob", &l->blob, e) < 0 ||
@@ -369,7 +369,7 @@ static int read_layers(struct image *image, const json_t *j, struct err *e)
     image->layers_len = json_array_size(layers);
     image->layers = xcalloc(image->layers_len + 1, sizeof(*image->layers));
     for (size_t i = 0; i < image->layers_len; i++) {
-        if (read_layer(&image->layers[i], json_array_get(layers, i), e) < 0)
+        if (image_layer_from_json(&image->layers[i], json_array_get(layers, i), e) < 0)
             return err_wrap(e, "layer %zu", i);
         image->size += image->layers[i].size;
     }

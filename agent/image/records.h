@@ -66,6 +66,9 @@ void records_damaged_digests(const struct records *r, void (*each)(void *arg, co
  * images.json, which have the same members. */
 int image_from_json(struct image **ret, const json_t *j, records_config_fn load_config, void *arg,
                     struct err *e);
+/* One element of its "layers". */
+json_t *image_layer_json(const struct image_layer *l);
+int image_layer_from_json(struct image_layer *l, const json_t *j, struct err *e);
 void image_free(struct image *image);
 
 #endif

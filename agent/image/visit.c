@@ -12,14 +12,12 @@ static const struct {
     const char *name;
     enum job_archive archive;
 } verbs[] = {
-    [IMAGE_STAT] = {"stat", ARCHIVE_OUT},  [IMAGE_GET] = {"get", ARCHIVE_OUT},
-    [IMAGE_PUT] = {"put", ARCHIVE_IN},     [IMAGE_EXPORT] = {"export", ARCHIVE_OUT},
-    [IMAGE_DIFF] = {"diff", ARCHIVE_OUT},  [IMAGE_COMMIT] = {"commit", ARCHIVE_NONE},
-    [IMAGE_BUILD] = {"build", ARCHIVE_IN},
+    [IMAGE_STAT] = {"stat", ARCHIVE_OUT}, [IMAGE_GET] = {"get", ARCHIVE_OUT},
+    [IMAGE_PUT] = {"put", ARCHIVE_IN},    [IMAGE_EXPORT] = {"export", ARCHIVE_OUT},
+    [IMAGE_DIFF] = {"diff", ARCHIVE_OUT}, [IMAGE_COMMIT] = {"commit", ARCHIVE_NONE},
 };
 
 struct image_visit {
-    enum image_verb verb;
     struct job *job; /* NULL once it has ended */
     const struct image_visit_ops *ops;
     void *arg;
@@ -37,29 +35,10 @@ static void finish(void *arg, int rv, const struct err *e)
     free(v);
 }
 
-/* What a build has pulled stays, with the names that a pull would give it. */
-static void keep_base(struct image_visit *v, struct image_store *s, const json_t *base)
-{
-    const char *tag = json_string_value(json_object_get(base, "tag"));
-    const char *digest = json_string_value(json_object_get(base, "digest"));
-    struct image *image = image_store_commit(s, json_object_get(base, "image"), &v->failed);
-    if (image == NULL)
-        return;
-    if (tag != NULL)
-        records_tag(&s->records, image, tag, loop_wall_ns(s->loop));
-    if (digest != NULL && records_by_digest(&s->records, digest) == NULL)
-        records_add_digest(image, digest);
-    image_store_save(s, NULL, NULL);
-}
-
 static void on_line(struct job *job, const char *key, json_t *value)
 {
     struct image_visit *v = job->visit;
     struct image_store *s = job->store;
-    if (strcmp(key, "base") == 0) {
-        keep_base(v, s, value);
-        return;
-    }
     if (strcmp(key, "image") != 0) {
         v->ops->line(v->arg, key, value);
         return;
@@ -116,9 +95,7 @@ static json_t *bases_of(const struct image_store *s, const struct image_visit_ar
     json_t *bases = json_array();
     for (size_t i = 0; i < s->records.len; i++) {
         const struct image *image = s->records.images[i];
-        if (args->verb == IMAGE_BUILD
-                ? image->hidden
-                : args->base_id == NULL || strcmp(args->base_id, image->id) != 0)
+        if (args->base_id == NULL || strcmp(args->base_id, image->id) != 0)
             continue;
         json_t *entry = selection_entry(bases, image);
         json_object_set_new(entry, "tags", json_strings(image->tags));
@@ -140,8 +117,7 @@ struct image_visit *image_visit(struct image_store *s, const struct image_visit_
                        args->n_fds, e) < 0)
         return NULL;
     struct image_visit *v = xcalloc(1, sizeof(*v));
-    *v = (struct image_visit){
-        .verb = args->verb, .job = job, .ops = ops, .arg = arg, .tags = STEAL(tags)};
+    *v = (struct image_visit){.job = job, .ops = ops, .arg = arg, .tags = STEAL(tags)};
     job->visit = v;
     job->on_line = on_line;
     job->on_archive = on_archive;
@@ -164,9 +140,7 @@ void image_visit_feed_end(struct image_visit *v)
 
 void image_visit_read(struct image_visit *v, bool on)
 {
-    if (v->job != NULL && v->verb == IMAGE_BUILD)
-        job_read_lines(v->job, on);
-    else if (v->job != NULL)
+    if (v->job != NULL)
         job_read_archive(v->job, on);
 }
 
@@ -174,4 +148,28 @@ void image_visit_cancel(struct image_visit *v)
 {
     if (v->job != NULL)
         job_cancel(v->job);
+}
+
+int image_record_built(struct image_store *s, const json_t *built, char *const *names,
+                       image_done_cb done, void *arg, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *tags = json_array();
+    for (char *const *name = names; name != NULL && *name != NULL; name++)
+        if (add_tag(tags, *name, e) < 0)
+            return ERR_INVALID;
+    const char *id = "";
+    if (json_get_string(built, "id", &id, e) < 0)
+        return e->code;
+    bool has_changed = json_object_get(built, "layers") != NULL;
+    struct image *image =
+        has_changed ? image_store_commit(s, built, e) : records_resolve(&s->records, id, e);
+    if (image == NULL)
+        return e->code;
+    for (size_t i = 0; i < json_array_size(tags); i++)
+        has_changed |= records_tag(&s->records, image, json_string_value(json_array_get(tags, i)),
+                                   loop_wall_ns(s->loop));
+    if (!has_changed && !s->saving && s->save_err.code == 0)
+        return 1;
+    image_store_save(s, done, arg);
+    return 0;
 }

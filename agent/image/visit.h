@@ -1,20 +1,12 @@
-/* visit.h - swarm-image at a container's files, or at a Dockerfile's: cp, export, diff, commit,
- * build. What the verbs want in `details` and what they answer is told in
+/* visit.h - swarm-image at a container's files: cp, export, diff, commit.
+ * What the verbs want in `details` and what they answer is told in
  * agent/swarm-image/commands/verbs.h. */
 #ifndef AGENT_IMAGE_VISIT_H
 #define AGENT_IMAGE_VISIT_H
 
 #include "agent/image/image.h"
 
-enum image_verb {
-    IMAGE_STAT,
-    IMAGE_GET,
-    IMAGE_PUT,
-    IMAGE_EXPORT,
-    IMAGE_DIFF,
-    IMAGE_COMMIT,
-    IMAGE_BUILD
-};
+enum image_verb { IMAGE_STAT, IMAGE_GET, IMAGE_PUT, IMAGE_EXPORT, IMAGE_DIFF, IMAGE_COMMIT };
 
 #define IMAGE_VISIT_FIRST_FD 4 /* fds[i] is descriptor 4 + i to swarm-image */
 
@@ -25,13 +17,13 @@ struct image_visit_args {
     json_t *details; /* borrowed for the call, as all of these */
     const int *fds;
     size_t n_fds;
-    char *const *names;  /* COMMIT, BUILD: of the new image; NULL or NULL-terminated */
+    char *const *names;  /* COMMIT: of the new image; NULL or NULL-terminated */
     const char *base_id; /* COMMIT: the container's image */
 };
 
 struct image_visit_ops {
     image_bytes_cb bytes;       /* STAT, GET, EXPORT, DIFF: the answer, piece by piece */
-    void (*drained)(void *arg); /* PUT, BUILD: as for image_feed() */
+    void (*drained)(void *arg); /* PUT: as for image_feed() */
     void (*line)(void *arg, const char *key,
                  const json_t *value); /* others of agent/swarm-image/job/out.h */
     /* Once, when the process has ended, and a new image is on disk: {"id"}. The visit is gone. */
@@ -43,8 +35,15 @@ struct image_visit *image_visit(struct image_store *s, const struct image_visit_
                                 const struct image_visit_ops *ops, void *arg, struct err *e);
 size_t image_visit_feed(struct image_visit *v, const void *p, size_t n);
 void image_visit_feed_end(struct image_visit *v);
-/* With `on` false no more bytes come (BUILD: no more lines), and swarm-image waits. */
+/* With `on` false no more bytes come, and swarm-image waits. */
 void image_visit_read(struct image_visit *v, bool on);
 void image_visit_cancel(struct image_visit *v);
+
+/* Records an image that swarm-build has put into the store. `built` is as swarm-image announces
+ * one, or just {"id"} for an image that may be recorded already: ERR_NOT_FOUND if it is not.
+ * Returns 0 if `done` follows once the records are on disk, 1 if they did not change, or an error.
+ */
+int image_record_built(struct image_store *s, const json_t *built, char *const *names,
+                       image_done_cb done, void *arg, struct err *e);
 
 #endif

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/builder/settings.h"
 #include "agent/options/options_table.h"
 #include "common/fs.h"
 #include "common/ip.h"
@@ -218,6 +219,10 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
     json_t *item;
     if (is_unset(value))
         return 0;
+    if (l->at == AT(builder) && l->kind == TEXT) {
+        CLEANUP(freep) char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+        return set_value(o, l, text, e);
+    }
     switch (l->kind) {
     case TEXT:
         return json_is_string(value) ? set_value(o, l, json_string_value(value), e)
@@ -463,6 +468,9 @@ int options_check(struct options *o, struct err *e)
         rv = err_set(e, ERR_INVALID, "--volume-port %.40s: must be a number from 1 to 65535",
                      o->volume_port_text);
     o->volume_port = (uint16_t)port;
+    CLEANUP(json_decrefp) json_t *builder = rv == 0 ? builder_settings_read(o->builder, e) : NULL;
+    if (rv == 0 && builder == NULL)
+        rv = err_wrap(e, "builder");
     if (rv == 0)
         rv = check_registries(o, e);
     if (rv == 0)

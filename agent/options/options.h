@@ -52,6 +52,7 @@ struct options {
     char *group; /* of the API socket */
     char *volume_port_text;
     uint16_t volume_port;
+    char *builder; /* JSON text; "": the defaults */
     char *disk_collect_below, *disk_full_below;
     struct disk_limits disk_limits; /* what these two say */
 

@@ -62,6 +62,8 @@ struct standalone {
     int64_t began_ns;            /* when it set out for this run */
     bool is_releasing;           /* a run is over, and the leader may have to be told */
 
+    struct transient *transient; /* transient.h; NULL for a person's container */
+
     bool by_command; /* the next or present start is a person's, not the policy's */
     bool is_restart; /* and that person has said `restart` */
     bool must_remove;

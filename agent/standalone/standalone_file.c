@@ -202,12 +202,16 @@ void standalone_save(struct standalone *s)
     s->is_dirty = s->is_saving;
     if (s->is_saving || container_is_removing(s->container))
         return;
-    struct writing *w = xcalloc(1, sizeof(*w));
     s->o->is_halting = s->container->stop.is_requested;
     s->o->is_restarting = s->container->stop.is_requested && s->by_command;
     s->o->keeps_resolver = s->container->net.keeps_resolver;
     s->o->chooses_gateway = !s->container->net.keeps_default_gateway;
     s->o->keeps_way_out = s->container->net.keeps_way_out;
+    if (s->container->is_transient) {
+        standalone_advance(s);
+        return;
+    }
+    struct writing *w = xcalloc(1, sizeof(*w));
     w->bytes.len =
         standalone__pack(s->o, buf_reserve(&w->bytes, standalone__get_packed_size(s->o)));
     s->is_saving = true;

@@ -5,6 +5,7 @@
 
 #include "agent/standalone/standalone.h"
 #include "agent/standalone/supervisor.h"
+#include "agent/standalone/transient.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -30,6 +31,8 @@ static int load(struct runner_owner *o, struct err *e)
 static bool adopt(struct runner_owner *o, const struct container_info *info, struct err *why)
 {
     (void)why;
+    if (transient_remove_leftover(set_of(o), info))
+        return true;
     if (strcmp(info->note, STANDALONE_NOTE) != 0)
         return false;
     const struct container *c = container_by_ref(set_of(o)->runner, info->id, NULL);

@@ -8,6 +8,7 @@
 #include "agent/container/spec/launch_standalone.h"
 #include "agent/standalone/links.h"
 #include "agent/standalone/restart_policy.h"
+#include "agent/standalone/transient.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/utf8.h"
@@ -40,6 +41,8 @@ static int configure(struct container *c, struct container_spec *spec, struct er
     if (spec != &c->draft.launch.spec) /* a visit starts no process */
         return 0;
     launch_standalone(&c->draft.launch, s->o);
+    if (s->transient != NULL)
+        transient_configure(s->transient, &c->draft.launch);
     return links_launch(s, &c->draft.launch, e) < 0 ? e->code : sharing_check(s, e);
 }
 
@@ -173,6 +176,8 @@ static void on_gone(struct standalone *s)
 static void on_moved(struct container *c, enum life_state from)
 {
     struct standalone *s = c->owner;
+    if (s->transient != NULL)
+        transient_on_moved(s->transient, from);
     switch (c->life.state) {
     case LIFE_RUNNING:
         on_started(s);
@@ -399,6 +404,17 @@ struct standalone *supervisor_create(struct standalones *set, Standalone *o)
         standalone_step_done(s, &e);
     else
         container_volumes_mount(s->container, VOLUMES_FILL, standalone_on_step);
+    return s;
+}
+
+struct standalone *supervisor_create_transient(struct standalones *set, Standalone *o,
+                                               struct transient *t)
+{
+    struct standalone *s = standalone_new(set, o);
+    s->transient = t;
+    s->container->is_transient = true;
+    o->is_wanted = s->by_command = true;
+    standalone_advance(s);
     return s;
 }
 

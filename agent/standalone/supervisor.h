@@ -8,6 +8,9 @@
 /* Both take `o`. A new container has its volumes made and its file written before clients see it;
  * its waiters for UNTIL_MADE learn how that went. */
 struct standalone *supervisor_create(struct standalones *set, Standalone *o);
+/* One that starts at once, and has no file. */
+struct standalone *supervisor_create_transient(struct standalones *set, Standalone *o,
+                                               struct transient *t);
 /* One that was read from disk does not move until supervisor_resume(). */
 void supervisor_load(struct standalones *set, Standalone *o);
 

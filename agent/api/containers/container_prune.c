@@ -7,6 +7,7 @@
 #include "agent/api/request/reply.h"
 #include "agent/standalone/commands.h"
 #include "common/clock.h"
+#include "common/disk/tree_size.h"
 #include "common/mem.h"
 #include "proto/filters.h"
 
@@ -42,7 +43,7 @@ static void measure(void *arg)
     size_t i;
     json_t *one;
     json_array_foreach(p->candidates, i, one) {
-        int64_t bytes = api_tree_bytes(json_string_value(json_array_get(one, 1)));
+        int64_t bytes = tree_size_bytes(json_string_value(json_array_get(one, 1)));
         json_array_append_new(one, json_integer(bytes > 0 ? bytes : 0));
     }
 }

@@ -2,7 +2,6 @@
  * written (SizeRw), and those with its image's (SizeRootFs). */
 #include <dirent.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,9 +11,8 @@
 #include "common/map.h"
 #include "common/mem.h"
 
-#define BLOCK_BYTES 512        /* of st_blocks */
-#define DEPTH_MAX   256        /* as deep as an export goes; what lies deeper is not counted */
-#define LINKED_MAX  (1u << 18) /* files with many names that are remembered; more count by name */
+#define DEPTH_MAX  256        /* as deep as an export goes; what lies deeper is not counted */
+#define LINKED_MAX (1u << 18) /* files with many names that are remembered; more count by name */
 
 struct tally {
     struct map linked;
@@ -109,18 +107,4 @@ void api_reply_sized(struct api *a, struct http_request *r, json_t *take)
     struct sized *s = xmalloc(sizeof(*s));
     *s = (struct sized){r, take};
     api_work(a, work, done, s);
-}
-
-int64_t api_tree_bytes(const char *path)
-{
-    char *const paths[] = {(char *)path, NULL};
-    FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
-    int64_t sum = 0;
-    if (tree == NULL)
-        return -1;
-    for (FTSENT *f; (f = fts_read(tree)) != NULL;)
-        if (f->fts_info == FTS_F || f->fts_info == FTS_SL || f->fts_info == FTS_DEFAULT)
-            sum += (int64_t)f->fts_statp->st_blocks * BLOCK_BYTES;
-    fts_close(tree);
-    return sum;
 }

@@ -47,10 +47,6 @@ void api_sizes_fill(json_t *containers);
 /* Does that, and answers with them. */
 void api_reply_sized(struct api *a, struct http_request *r, json_t *take);
 
-/* The blocks of all files below `path`, on its file system alone; hard links count as often as they
- * are there. What vanishes meanwhile is left out. Blocks: in a worker. */
-int64_t api_tree_bytes(const char *path);
-
 /* ---- logs.c ---- */
 
 api_handler api_container_logs;

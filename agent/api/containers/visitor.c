@@ -284,7 +284,7 @@ int visitor_check_room(const struct api *a, struct err *e)
     return a->n_visits < API_VISITS_MAX
                ? 0
                : err_set(e, ERR_LIMIT,
-                         "%d copies, exports, commits and builds are in progress: try again later",
+                         "%d copies, exports and commits are in progress: try again later",
                          API_VISITS_MAX);
 }
 

@@ -22,7 +22,7 @@ struct visitor_plan {
     const char *action; /* of the container's event after a success; NULL: none */
 };
 
-/* ERR_LIMIT if API_VISITS_MAX are under way, builds among them. */
+/* ERR_LIMIT if API_VISITS_MAX are under way. */
 int visitor_check_room(const struct api *a, struct err *e);
 
 /* Answers the request, sooner or later. */

@@ -26,7 +26,8 @@ api_handler api_distribution;
 
 /* ---- build.c ---- */
 
-api_handler api_build;
+/* The first is for every route that swarm-build answers. */
+api_handler api_build, api_build_prune;
 
 /* ---- present_layers.c ---- */
 

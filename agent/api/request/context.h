@@ -28,6 +28,7 @@ struct api {
     atomic_bool cancel; /* set by api_close(), for api_thread_work() */
     struct runner *runner;
     struct standalones *standalones;
+    struct builder *builder;
     struct api_host host;
 
     struct http_fields headers; /* on every response */
@@ -46,7 +47,7 @@ struct api {
     struct list readers; /* of events (events.c) */
     size_t n_readers;
     size_t n_watchers;     /* of what containers use (stats.c) */
-    size_t n_visits;       /* to containers' files (visitor.h), and builds */
+    size_t n_visits;       /* to containers' files (visitor.h) */
     size_t n_tops;         /* processes of ps that run (top.c) */
     uint64_t system_ns;    /* the processors' time, shared by these, */
     uint64_t system_at_ms; /* and when it was read */

@@ -1,4 +1,4 @@
-/* disk_usage.c - GET /system/df: what images, containers and volumes take.
+/* disk_usage.c - GET /system/df: what images, containers, volumes and the build cache take.
  *
  * Layers are counted once, however many images have them. A volume's size is what lies in it, added
  * up by a worker, as is what containers have written themselves. */
@@ -9,8 +9,11 @@
 #include "agent/api/json/container_json.h"
 #include "agent/api/request/reply.h"
 #include "agent/api/system/system.h"
+#include "agent/builder/builder.h"
 #include "agent/image/image.h"
 #include "agent/volume/volume.h"
+#include "common/disk/tree_size.h"
+#include "common/log.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -18,7 +21,7 @@ struct usage {
     struct api *api;
     struct http_request *r;
     bool wants_containers, wants_volumes; /* measuring them takes long */
-    json_t *containers, *images, *volumes;
+    json_t *containers, *images, *volumes, *build_cache;
     int64_t layers_bytes, used_layers_bytes, now_ns;
 };
 
@@ -131,7 +134,7 @@ static void work(void *arg)
         const char *path = json_string_value(json_object_get(volume, "Mountpoint"));
         /* What is mounted takes no room of ours, and its server may be dead. */
         bool is_mount = json_is_object(json_object_get(volume, "Options"));
-        json_int_t bytes = is_mount ? -1 : api_tree_bytes(path);
+        json_int_t bytes = is_mount ? -1 : tree_size_bytes(path);
         json_object_set_new(volume, "UsageData",
                             json_pack("{s:I s:I}", "Size", bytes, "RefCount",
                                       (json_int_t)count_users(u->containers, name)));
@@ -163,6 +166,21 @@ static void set_usage(json_t *answer, const char *key, json_t *items, struct tot
                                       "Items", is_verbose ? items : NULL));
 }
 
+/* A record whose layer belongs to an image frees nothing. */
+static struct totals cache_totals(const struct usage *u)
+{
+    struct totals t = {0};
+    size_t i;
+    json_t *item;
+    json_array_foreach(u->build_cache, i, item) {
+        bool is_in_use = json_is_true(json_object_get(item, "InUse"));
+        add_item(&t, is_in_use, number_of(item, "Size"));
+        if (!is_in_use && json_is_true(json_object_get(item, "Shared")))
+            t.reclaimable_bytes -= number_of(item, "Size");
+    }
+    return t;
+}
+
 /* From API 1.52 on. */
 static void add_totals(const struct usage *u, json_t *answer, bool is_verbose)
 {
@@ -186,7 +204,9 @@ static void add_totals(const struct usage *u, json_t *answer, bool is_verbose)
     set_usage(answer, "ImageUsage", u->images, images, is_verbose);
     set_usage(answer, "ContainerUsage", u->containers, containers, is_verbose);
     set_usage(answer, "VolumeUsage", u->volumes, volumes, is_verbose);
-    if (is_wanted(u->r, "build-cache"))
+    if (json_array_size(u->build_cache) > 0)
+        set_usage(answer, "BuildCacheUsage", u->build_cache, cache_totals(u), is_verbose);
+    else if (is_wanted(u->r, "build-cache"))
         json_object_set_new(answer, "BuildCacheUsage", json_object());
 }
 
@@ -198,15 +218,25 @@ static void done(void *arg)
         u->containers = json_null();
     }
     CLEANUP(json_decrefp)
-    json_t *lists = json_pack("{s:I s:o s:o s:o s:[] s:i}", "LayersSize",
-                              (json_int_t)u->layers_bytes, "Images", u->images, "Containers",
-                              u->containers, "Volumes", u->volumes, "BuildCache", "BuilderSize", 0);
+    json_t *lists =
+        json_pack("{s:I s:o s:o s:o s:o s:I}", "LayersSize", (json_int_t)u->layers_bytes, "Images",
+                  u->images, "Containers", u->containers, "Volumes", u->volumes, "BuildCache",
+                  u->build_cache, "BuilderSize", cache_totals(u).bytes);
     bool has_totals = api_minor(u->r) >= 52;
     bool is_verbose = has_totals && http_param_bool(&u->r->query, "verbose", false);
     json_t *answer = is_verbose ? json_object() : json_incref(lists);
     if (has_totals)
         add_totals(u, answer, is_verbose);
     api_reply_json(u->r, 200, answer);
+}
+
+static void on_build_cache(void *arg, const json_t *records, const struct err *e)
+{
+    struct usage *u = arg;
+    if (records == NULL)
+        log_warn("the build cache was not measured: %s -> reported as empty", e->msg);
+    u->build_cache = records != NULL ? json_deep_copy(records) : json_array();
+    api_work(u->api, work, done, u);
 }
 
 void api_disk_usage(struct api *a, struct http_request *r, const char *name)
@@ -223,5 +253,10 @@ void api_disk_usage(struct api *a, struct http_request *r, const char *name)
     u->images = is_wanted(r, "image") ? api_images_for(r, image_list_json(a->images, NULL, NULL))
                                       : json_null();
     add_images(u);
+    if (a->builder != NULL && is_wanted(r, "build-cache")) {
+        builder_disk_usage(a->builder, on_build_cache, u);
+        return;
+    }
+    u->build_cache = json_array();
     api_work(a, work, done, u);
 }

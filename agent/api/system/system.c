@@ -23,7 +23,7 @@ void api_ping(struct api *a, struct http_request *r, const char *name)
     (void)name;
     struct node_info info;
     a->ops->node_info(a->ops_arg, &info);
-    http_reply_header(r, "Builder-Version", "1"); /* the classic builder, not BuildKit */
+    http_reply_header(r, "Builder-Version", "2"); /* BuildKit's API */
     http_reply_header(r, "Cache-Control", "no-cache, no-store, must-revalidate");
     http_reply_header(r, "Pragma", "no-cache");
     http_reply_header(r, "Swarm", info_swarm_header(&info));
@@ -172,10 +172,4 @@ void api_plugin_list(struct api *a, struct http_request *r, const char *name)
 {
     (void)a, (void)name;
     api_reply_json(r, 200, json_array());
-}
-
-void api_build_prune(struct api *a, struct http_request *r, const char *name)
-{
-    (void)a, (void)name;
-    api_reply_json(r, 200, json_pack("{s:n s:i}", "CachesDeleted", "SpaceReclaimed", 0));
 }

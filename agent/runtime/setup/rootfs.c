@@ -49,6 +49,16 @@ static int fs_error(int fs, int errno_value, const char *what, struct err *e)
     return err_errno(e, errno_value, "%s: %s", what, text + 2);
 }
 
+/* Without "volatile" the unmount would sync the upper directory's whole file system. */
+static bool set_layer_options(int fs)
+{
+    static const char *const off[] = {"redirect_dir", "metacopy", "index"};
+    for (size_t i = 0; i < ARRAY_SIZE(off); i++)
+        if (sys_fsconfig(fs, FSCONFIG_SET_STRING, off[i], "off", 0) < 0)
+            return false;
+    return sys_fsconfig(fs, FSCONFIG_SET_FLAG, "volatile", NULL, 0) == 0;
+}
+
 static int finish_overlay(int fs, const struct rootfs_overlay *o, int *ret_fd, struct err *e)
 {
     if (o->upper != NULL && (sys_fsconfig(fs, FSCONFIG_SET_STRING, "upperdir", o->upper, 0) < 0 ||
@@ -58,6 +68,8 @@ static int finish_overlay(int fs, const struct rootfs_overlay *o, int *ret_fd, s
      * layers, and refuses it while anybody still has a file of the last mount open. */
     if (o->lasting && sys_fsconfig(fs, FSCONFIG_SET_STRING, "index", "off", 0) < 0)
         return fs_error(fs, errno, "overlay: turn the index off", e);
+    if (o->is_layer && !set_layer_options(fs))
+        return fs_error(fs, errno, "overlay: set the options for a build step", e);
     if (sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return fs_error(fs, errno, "overlay: create", e);
     *ret_fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, 0);
@@ -160,6 +172,8 @@ static int path_options(const struct rootfs_overlay *o, const struct held_layers
     if (o->upper != NULL)
         buf_addf(options, ",upperdir=%s,workdir=%s%s", o->upper, o->work,
                  o->lasting ? ",index=off" : "");
+    if (o->is_layer)
+        buf_adds(options, ",redirect_dir=off,metacopy=off,index=off,volatile");
     if (options->len > MOUNT_OPTIONS_MAX)
         return err_set(
             e, ERR_LIMIT,

@@ -25,6 +25,7 @@ struct rootfs_overlay {
     uint32_t id_base;          /* who owns the upper directory */
     bool by_path;              /* do not even try descriptors */
     bool lasting;              /* `upper` will be mounted again */
+    bool is_layer;             /* container_spec.upper_is_layer */
     bool used;                 /* it was before: its owner and mode are the container's affair */
     /* Closing a layer's mount waits for an RCU grace period. If set, such descriptors (int) are
      * appended here instead, for the caller to close when nobody waits for it. */

@@ -407,6 +407,7 @@ static int mount_root(struct making *k, int *ret_fd, struct err *e)
         .id_base = k->id_base,
         .by_path = k->env->layers_by_path,
         .lasting = k->spec->lasting,
+        .is_layer = k->spec->upper_is_layer,
         .used = k->files.record->run > 1,
         .close_later = &k->close_later,
     };

@@ -109,6 +109,7 @@ struct container_spec {
     bool lasting;     /* its files outlast its runs, and a power cut: see runtime_create() */
 
     const char *const *layers; /* directories, uppermost first; at least one */
+    bool upper_is_layer;       /* its upper directory holds whole files only, and is never synced */
     bool read_only_root;
     bool read_only_etc; /* /etc/hosts, hostname and resolv.conf */
 

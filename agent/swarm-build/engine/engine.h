@@ -16,15 +16,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/api/api_version.h"
 #include "common/err.h"
 
 struct build;
 struct engine;
-struct stream;
+struct files_workspace;
 
 /* Set by swarmd on every request, whatever the client has sent: who is calling. Sessions and kept
  * contexts of different callers must stay apart. */
-#define BUILD_CALLER_HEADER "X-Swarm-Build-Caller"
+#define BUILD_CALLER_HEADER API_IDENTITY_HEADER
 
 /* ---- options ---- */
 
@@ -57,15 +58,17 @@ struct build_options {
     bool no_cache;
     char *const *no_cache_stages;
     bool pull;   /* ask the registry even for a base image that is here */
-    bool squash; /* the layers above the base image become one */
+    bool squash; /* all layers become one */
 
     /* For each RUN, with the keys of the Engine API's HostConfig: NetworkMode ("default", "none",
      * "host" or a network's name), ExtraHosts, Memory, MemorySwap, CpuShares, CpuQuota, CpuPeriod,
      * CpusetCpus, CpusetMems, CgroupParent, ShmSize, Ulimits. Other keys are ignored. */
     json_t *host_config;
     const char *hostname;
-    bool allows_host_network; /* for RUN --network=host */
+    /* For RUN --network=host, --security=insecure and --device; daemon.json must allow them too. */
+    bool allows_host_network, allows_insecure, allows_devices;
 
+    bool only_plans;  /* `done` comes after the warnings, and no step runs */
     bool skips_image; /* the result is not recorded as an image: only its files are exported */
     char *const *tags;
     bool push; /* each tag, before `done` */
@@ -112,7 +115,7 @@ struct build_result {
 
     const char *image_id;
     const char *config;          /* the image's, as JSON text */
-    const char *manifest_digest; /* after a push, that of the registry */
+    const char *manifest_digest; /* of the registry after a push; else the image id */
     const char *manifest_type;
     int64_t manifest_size;
 };
@@ -177,7 +180,13 @@ void build_export(struct build *b, enum build_export what, build_export_cb cb, v
 /* At any time, also from inside a callback: cancels what is under way, and releases the layers. */
 void build_free(struct build *b);
 
+/* The address that "host-gateway" stands for in ExtraHosts. */
+const char *engine_host_gateway(const struct engine *en);
+
 /* ---- directories for contexts ---- */
+
+/* For files.h, deleted when the caller closes it. NULL on failure. */
+struct files_workspace *engine_workspace(struct engine *en, struct err *e);
 
 struct engine_dir;
 

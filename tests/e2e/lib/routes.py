@@ -236,7 +236,10 @@ GOOD = {
     "POST /commit": Good(201, "container=still&repo=new&tag=&author=&comment=&changes=&pause=", CONFIG),
     "POST /build": Good(query="t=new&dockerfile=&buildargs=&labels=&target=&platform=&networkmode=", slow=True,
                         body=tar(("Dockerfile", "FROM scratch\nCOPY Dockerfile /\n"))),
-    "POST /build/prune": Good(),
+    "POST /build/prune": Good(query="all=&keep-storage=&reserved-space=&max-used-space=&min-free-space=&" + FILTERS),
+    "POST /build/cancel": Good(query="id=unknown"),
+    "POST /grpc": Good(400),  # without the upgrade to HTTP/2
+    "POST /session": Good(400),
 
     "GET /swarm.v1/volumes/*/archive": Good(query="node=", name="vol", endless=True),
     "PUT /swarm.v1/volumes/*/archive": Good(204, "node=&force=1", name="vol", body=tar(("file", "x"))),

@@ -206,7 +206,7 @@ START_TEST(a_ping_says_who_we_are)
     say(GET("/_ping"));
     run_until(heard("\r\n\r\nOK"));
     ck_assert(heard("HTTP/1.1 200 OK\r\n") && heard("Api-Version: 1.54\r\n"));
-    ck_assert(heard("Ostype: linux\r\n") && heard("Builder-Version: 1\r\n"));
+    ck_assert(heard("Ostype: linux\r\n") && heard("Builder-Version: 2\r\n"));
     ck_assert(heard("Swarm: inactive\r\n") && heard("Docker-Experimental: false\r\n"));
     done();
 }

@@ -1,0 +1,67 @@
+/* build_links.c - connects the builder to the API's parsers and events, and to the image policy. */
+#include "agent/agent_internal.h"
+#include "agent/api/events/tell.h"
+#include "agent/api/spec/cgroup_request.h"
+#include "agent/api/spec/container_request.h"
+#include "agent/builder/builder.h"
+#include "agent/builder/settings.h"
+#include "agent/container/runner_parts.h"
+#include "agent/options/options.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+static int read_container(void *arg, json_t *body, Standalone **ret, struct err *e)
+{
+    const struct agent *g = arg;
+    CLEANUP(json_decrefp) json_t *warnings = json_array();
+    *e = (struct err){0};
+    cgroup_request_discard(json_get(body, "HostConfig"), containers_support, g->runner, warnings);
+    int rv = container_request_read(body, NULL, ret, warnings, e);
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        log_warn("build: %s", json_string_value(json_array_get(warnings, i)));
+    return rv;
+}
+
+static bool check_image(void *arg, const char *image_id, const char *reference, const char *auth,
+                        void (*cb)(void *cb_arg, int rv, const struct err *e), void *cb_arg)
+{
+    (void)arg, (void)image_id, (void)reference, (void)auth, (void)cb, (void)cb_arg;
+    return false;
+}
+
+static void image_event(void *arg, const char *action, const char *reference)
+{
+    const struct agent *g = arg;
+    if (g->api != NULL)
+        tell_image(g->api, action, reference);
+}
+
+static json_t *settings(void *arg)
+{
+    const struct agent *g = arg;
+    const struct options *o = g->options;
+    struct err checked_at_start;
+    CLEANUP(freep) char *swarm_image = agent_program("swarm-image");
+    return json_pack("{s:s s:s s:s s:s s:{s:s s:s s:s} s:o s:s s:b s:o}", "host_gateway",
+                     g->runner->node.gateway, "data_root", o->data_root, "exec_root", o->exec_root,
+                     "swarm_image", swarm_image, "proxies", "http", o->http_proxy, "https",
+                     o->https_proxy, "no_proxy", o->no_proxy, "limits", agent_image_limits(o),
+                     "log_level", o->log_level, "log_json", strcmp(o->log_format, "json") == 0,
+                     "builder", builder_settings_read(o->builder, &checked_at_start));
+}
+
+void agent_open_builder(struct agent *g)
+{
+    static const struct builder_ops ops = {.read_container = read_container,
+                                           .check_image = check_image,
+                                           .image_event = image_event,
+                                           .settings = settings};
+    CLEANUP(freep) char *program = agent_program("swarm-build");
+    g->builder = builder_new(g->loop, &(struct builder_options){.program = program,
+                                                                .data_root = g->options->data_root,
+                                                                .images = g->images,
+                                                                .standalones = g->standalones,
+                                                                .ops = &ops,
+                                                                .arg = g});
+}
