@@ -333,6 +333,8 @@ static int send_request(int fd, const struct request *r, struct err *e)
         buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);
     if (r->registry_config != NULL)
         buf_addf(&b, "X-Registry-Config: %s\r\n", r->registry_config);
+    if (r->build_secrets != NULL)
+        buf_addf(&b, "X-Build-Secrets: %s\r\n", r->build_secrets);
     if (r->name != NULL || r->key != NULL)
         buf_addf(&b, "%s: %s\r\n", r->name != NULL ? API_NAME_HEADER : API_KEY_HEADER,
                  r->name != NULL ? r->name : r->key);

@@ -31,6 +31,7 @@ struct request {
     const json_t *body;          /* NULL: none */
     const char *registry_auth;   /* X-Registry-Auth; NULL: none */
     const char *registry_config; /* X-Registry-Config; NULL: none */
+    const char *build_secrets;   /* X-Build-Secrets; NULL: none */
     const char *key;             /* API_KEY_HEADER; NULL: retry.h makes one where it is of use */
     const char *name;            /* API_NAME_HEADER; NULL: none */
     int silence_ms;              /* ERR_UNAVAILABLE after so long without a byte; 0: never */

@@ -21,6 +21,7 @@ struct compose {
     json_t *unreadable; /* name -> why its line in `.env` cannot be read */
     /* May be changed before the first file is added. */
     bool keep_variables; /* they are not filled in: the model can be shown, but not deployed */
+    bool builds_images;  /* `build` is read, for builds.h, instead of ignored */
     int (*read_file)(const char *path, size_t bytes_max, struct buf *ret, struct err *e);
 
     json_t *model;

@@ -235,7 +235,8 @@ int convert_service(struct convert *v, const char *name, const json_t *service, 
 {
     const char *image = spec_text(service, "image");
     if (image[0] == '\0') {
-        (void)err_set(e, ERR_INVALID, "no image specified");
+        (void)err_set(e, ERR_INVALID,
+                      "no image specified: name one, or add --build if it has `build`");
         return compose_blame(v->compose, "services", name, "image", e);
     }
     spec_set(spec, "Name", json_sprintf("%s_%s", v->stack, name));

@@ -153,6 +153,13 @@ int forms_ulimit(struct reading *r, const char *text, json_t *items, struct err 
     return 0;
 }
 
+int forms_build(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    (void)r, (void)e;
+    json_array_append_new(items, json_pack("{ss}", "context", text));
+    return 0;
+}
+
 int forms_external(struct reading *r, const char *text, json_t *items, struct err *e)
 {
     (void)r;

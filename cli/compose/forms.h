@@ -21,6 +21,8 @@ int forms_mount(struct reading *r, const char *text, json_t *items, struct err *
 int forms_reference(struct reading *r, const char *text, json_t *items, struct err *e);
 /* one number for soft and hard */
 int forms_ulimit(struct reading *r, const char *text, json_t *items, struct err *e);
+/* the context of a build */
+int forms_build(struct reading *r, const char *text, json_t *items, struct err *e);
 /* true or false */
 int forms_external(struct reading *r, const char *text, json_t *items, struct err *e);
 

@@ -342,6 +342,8 @@ static int read_keys(struct reading *r, const struct key *table, const struct ya
         CLEANUP(json_decrefp) json_t *value = NULL;
         if (strncmp(name, "x-", 2) == 0)
             continue;
+        if (k != NULL && k->with_build != NULL && r->compose->builds_images)
+            k = k->with_build;
         size_t before = enter(r, node->keys[i]);
         if (reading_charge(r, r->path.len, e) < 0)
             return ERR_INVALID;

@@ -74,6 +74,24 @@ static const struct key logging[] = {KEY("driver", TEXT), KEY("options", PAIRS),
 static const struct key credential_spec[] = {
     KEY("file", TEXT), KEY("registry", TEXT), REFUSED("config", "it applies only to Windows nodes"), {0}};
 
+static const struct key build_secret[] = {KEY("source", TEXT), KEY("target", TEXT), {0}};
+static const struct key build_keys[] = {
+    KEY("context", TEXT), KEY("dockerfile", TEXT), KEY("dockerfile_inline", TEXT), KEY("target", TEXT),
+    KEY("args", PAIRS), KEY("labels", PAIRS), KEY("additional_contexts", PAIRS), KEY("tags", TEXTS),
+    KEY("network", TEXT), KEY("extra_hosts", HOSTS), KEY("platforms", TEXTS), KEY("cache_from", TEXTS),
+    KEY("no_cache", BOOL), KEY("pull", BOOL), KEY("shm_size", SIZE),
+    WITH("secrets", LIST,  .inside = build_secret, .short_form = forms_reference, .finish = forms_finish_reference, .identity = forms_source),
+    WITH("ulimits", NAMED, .inside = ulimit, .short_form = forms_ulimit, .finish = forms_finish_ulimit, .replaces = true),
+    IGNORED("cache_to", "the cache stays on the node that builds"),
+    IGNORED("isolation", "it applies only to Windows"),
+    IGNORED("provenance", "builds write no attestations"),
+    IGNORED("sbom", "builds write no attestations; see `swarm image scan`"),
+    IGNORED("privileged", "RUN instructions get the default confinement"),
+    IGNORED("entitlements", "RUN instructions get the default confinement"),
+    REFUSED("ssh", "build with `docker compose build`, and deploy without --build"),
+    {0}};
+static const struct key build = WITH("build", OBJECT, .inside = build_keys, .short_form = forms_build);
+
 static const struct key service[] = {
     KEY("image", TEXT), KEY("hostname", TEXT), KEY("user", TEXT), KEY("working_dir", TEXT),
     KEY("stop_signal", TEXT), KEY("stop_grace_period", DURATION), KEY("isolation", TEXT),
@@ -94,7 +112,7 @@ static const struct key service[] = {
     WITH("depends_on", NAMES, .inside = dependency),
     WITH("restart",    TEXT,  .words = "applies only without deploy.restart_policy, and \"no\" never applies: use deploy.restart_policy"),
 
-    IGNORED("build", "build and push the image first, and name it in `image`"),
+    WITH("build", IGNORED, .words = "ignored: add --build to build the image", .with_build = &build),
     IGNORED("container_name", "containers are named after their service and slot"),
     IGNORED("expose", "all ports are open to the services on the same network"),
     IGNORED("links", "services on the same network find each other by name"),
@@ -130,9 +148,10 @@ static const struct key network[] = {
     KEY("internal", BOOL), KEY("attachable", BOOL), KEY("enable_ipv6", BOOL), {0}};
 static const struct key volume[] = {
     OF_ALL_OBJECTS, KEY("driver", TEXT), KEY("driver_opts", PAIRS), {0}};
+static const struct key secret_variable = KEY("environment", TEXT);
 static const struct key secret[] = {
     OF_ALL_OBJECTS, KEY("file", PATH), KEY("driver", TEXT), KEY("driver_opts", PAIRS), KEY("template_driver", TEXT),
-    REFUSED("environment", "put the value into a `file`"), {0}};
+    WITH("environment", REFUSED, .words = "refused: put the value into a `file`", .with_build = &secret_variable), {0}};
 static const struct key config[] = {
     OF_ALL_OBJECTS, KEY("file", PATH), KEY("template_driver", TEXT),
     REFUSED("environment", "put the value into a `file`"), REFUSED("content", "put it into a `file`"), {0}};

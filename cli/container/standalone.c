@@ -408,7 +408,7 @@ const struct command standalone_commands[] = {
     {"container", "diff", "CONTAINER", 1, 1, false, NULL, files_diff, "Show which files a container has added, changed and deleted"},
     {"container", "export", "CONTAINER", 1, 1, false, files_export_flags, files_export, "Export a container's files, without its volumes, as a tar archive"},
     {"container", "commit", "CONTAINER [REPOSITORY[:TAG]]", 1, 2, false, files_commit_flags, files_commit, "Create an image from a container"},
-    {"image", "build", "PATH|-", 1, 1, false, build_flags, build_image, "Build an image from a Dockerfile; - reads it, or the context as a tar archive, from standard input"},
+    {"image", "build", "PATH|URL|-", 1, 1, false, build_flags, build_image, "Build an image from a Dockerfile; - reads it, or the context as a tar archive, from standard input"},
     {"network", "connect", "NETWORK CONTAINER", 2, 2, false, connect_flags, network_connect, "Connect a container to a network"},
     {"network", "disconnect", "NETWORK CONTAINER", 2, 2, false, disconnect_flags, network_disconnect, "Disconnect a container from a network"},
     {0},

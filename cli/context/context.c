@@ -83,7 +83,7 @@ static int use_tls(const struct app *a, const char *name, const json_t *endpoint
     return 0;
 }
 
-static int open_named(const struct app *a, const char *name, struct client **ret, struct err *e)
+int context_open_named(const struct app *a, const char *name, struct client **ret, struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
     /* Before the first use of OpenSSL: the threads of TLS connections may outlive main(). */
@@ -108,7 +108,7 @@ int context_open_client(struct app *a, struct client **ret, struct err *e)
                        "conflicting options: cannot specify both --host and --context");
     CLEANUP(freep) char *name = choose_name(a);
     if (name[0] != '\0' && strcmp(name, "default") != 0)
-        return open_named(a, name, ret, e) < 0 ? err_wrap(e, "context \"%s\"", name) : 0;
+        return context_open_named(a, name, ret, e) < 0 ? err_wrap(e, "context \"%s\"", name) : 0;
     int rv = client_new(ret, a->host, e);
     return rv < 0 ? rv : client_use_tls(*ret, a->global, e);
 }

@@ -16,4 +16,7 @@ extern const struct flag context_flags[]; /* --context, before the command */
  * a failure too. */
 int context_open_client(struct app *a, struct client **ret, struct err *e);
 
+/* The same for the context `name`. */
+int context_open_named(const struct app *a, const char *name, struct client **ret, struct err *e);
+
 #endif

@@ -16,6 +16,7 @@
 #include "cli/base/json_stream.h"
 #include "cli/base/query.h"
 #include "cli/image/image_progress.h"
+#include "cli/image/push_swarm.h"
 #include "cli/image/registry.h"
 #include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
@@ -128,11 +129,11 @@ static int image_pull(struct app *a, const struct opts *o, struct err *e)
     return end_transfer(a, request_pull(a, &r, o, e), whole, e);
 }
 
-static int image_push(struct app *a, const struct opts *o, struct err *e)
+int image_push_to_registry(struct app *a, const char *image, const struct opts *o, struct err *e)
 {
     CLEANUP(reference_done) struct reference reference = {0};
-    bool all = opts_switch(o, "all-tags");
-    if (reference_parse(&reference, o->args[0], e) < 0)
+    bool all = opts_has_flag(o, "all-tags") && opts_switch(o, "all-tags");
+    if (reference_parse(&reference, image, e) < 0)
         return end_transfer(a, e->code, "", e);
     if (all && (reference.tag != NULL || reference.digest != NULL))
         return err_set(e, ERR_INVALID, "tag can't be used with --all-tags/-a");
@@ -141,7 +142,7 @@ static int image_push(struct app *a, const struct opts *o, struct err *e)
             a, err_set(e, ERR_PRECONDITION, "cannot push a digest reference: push a tag"), "", e);
     reference_default_tag(&reference);
     CLEANUP(freep) char *name = reference_name(&reference), *tagged = reference_tagged(&reference);
-    CLEANUP(freep) char *auth = registry_auth(a, o->args[0]);
+    CLEANUP(freep) char *auth = registry_auth(a, image);
     CLEANUP(query_done) struct query q;
     query_init(&q, "/images/%i/push", name);
     if (!all)
@@ -151,6 +152,15 @@ static int image_push(struct app *a, const struct opts *o, struct err *e)
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
     int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), NULL, e);
     return end_transfer(a, rv, all ? name : tagged, e);
+}
+
+static int image_push(struct app *a, const struct opts *o, struct err *e)
+{
+    if (opts_switch(o, "swarm"))
+        return push_to_swarm(a, o, e);
+    if (opts_is_set(o, "from") || opts_is_set(o, "input"))
+        return err_set(e, ERR_INVALID, "--from and --input need --swarm");
+    return image_push_to_registry(a, o->args[0], o, e);
 }
 
 static int open_input(const char *path, int *ret_fd, struct err *e)
@@ -347,8 +357,15 @@ static const struct flag pull_own[] = {
 };
 static const struct flag push_own[] = {
     {"all-tags", 'a', FLAG_SWITCH, NULL, "Include all local tags of the repository", NULL},
+    {"from", 0, FLAG_TEXT, "address",
+     "With --swarm: the daemon or docker context that has the image (default: this machine's)",
+     NULL},
+    {"input", 'i', FLAG_TEXT, "file",
+     "With --swarm: take the image from this archive; - is standard input", NULL},
     {"platform", 0, FLAG_TEXT, "string", "Push only if the image is for OS/ARCH[/VARIANT]", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
+    {"swarm", 0, FLAG_SWITCH, NULL,
+     "Send the image to the swarm instead of a registry, without the layers that are there", NULL},
     {0},
 };
 static const struct flag load_own[] = {
@@ -398,7 +415,7 @@ const struct command image_commands[] = {
     {"image", "ls", "[REPOSITORY[:TAG]]", 0, 1, false, ls_flags, image_ls, "List images"},
     {"image", "prune", "", 0, 0, false, pruning_flags, prune_images, "Remove unused images"},
     {"image", "pull", "NAME[:TAG|@DIGEST]", 1, 1, false, pull_flags, image_pull, "Pull an image from a registry"},
-    {"image", "push", "NAME[:TAG]", 1, 1, false, push_flags, image_push, "Push an image to a registry"},
+    {"image", "push", "NAME[:TAG]", 1, 1, false, push_flags, image_push, "Push an image to a registry, or to the swarm"},
     {"image", "rm", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, rm_flags, image_rm, "Remove images"},
     {"image", "save", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, save_flags, image_save, "Save images to an archive"},
     {"image", "tag", "SOURCE[:TAG] TARGET[:TAG]", 2, 2, false, NULL, image_tag, "Add a tag to an image"},

@@ -24,6 +24,9 @@ int build_image(struct app *a, const struct opts *o, struct err *e); /* build.c 
 /* Pulls `image`, as the command's --platform and --quiet say; progress goes to a->out. */
 int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e);
 
+/* Pushes `image` likewise. A positive result is the exit code of a failure that was reported. */
+int image_push_to_registry(struct app *a, const char *image, const struct opts *o, struct err *e);
+
 /* A request whose answer is lines of progress, which go to a->out. `ret_built_id` may be NULL; it
  * gets the ID of a build's image or NULL, which the caller frees. */
 int image_run_stream(struct app *a, const struct request *r, bool quiet, char **ret_built_id,

@@ -1,7 +1,6 @@
 /* stdin_dockerfile.c - see stdin_dockerfile.h. */
 #include "cli/image/stdin_dockerfile.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -45,25 +44,9 @@ bool stdin_dockerfile_is_given(void)
     return n > 0 && strlen(head) == (size_t)n;
 }
 
-int stdin_dockerfile_save(struct stdin_dockerfile *ret, struct err *e)
+int stdin_dockerfile_read(struct buf *ret, struct err *e)
 {
-    CLEANUP(buf_done) struct buf text = {0};
-    if (fs_read_fd(STDIN_FILENO, STDIN_BYTES_MAX, &text, e) < 0)
+    if (fs_read_fd(STDIN_FILENO, STDIN_BYTES_MAX, ret, e) < 0)
         return err_wrap(e, "read the Dockerfile from standard input");
-    const char *tmp = getenv("TMPDIR");
-    CLEANUP(freep)
-    char *dir = xasprintf("%s/swarm-build-XXXXXX", tmp != NULL && tmp[0] != '\0' ? tmp : "/tmp");
-    if (mkdtemp(dir) == NULL)
-        return err_errno(e, errno, "create %s", dir);
-    ret->path = xasprintf("%s/Dockerfile", dir);
-    ret->dir = STEAL(dir);
-    return fs_write_file(AT_FDCWD, ret->path, text.data, text.len, 0600, e);
-}
-
-void stdin_dockerfile_done(struct stdin_dockerfile *d)
-{
-    if (d->dir != NULL)
-        (void)fs_remove_tree(AT_FDCWD, d->dir, NULL);
-    free(d->dir);
-    free(d->path);
+    return 0;
 }

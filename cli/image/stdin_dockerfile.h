@@ -6,18 +6,12 @@
 
 #include <stdbool.h>
 
+#include "common/buf.h"
 #include "common/err.h"
-
-/* A temporary directory with one file, Dockerfile. */
-struct stdin_dockerfile {
-    char *dir, *path;
-};
 
 /* Whether standard input begins like text, not like an archive. Consumes nothing. */
 bool stdin_dockerfile_is_given(void);
 
-/* `ret` must be zeroed, and ended with stdin_dockerfile_done() also after a failure. */
-int stdin_dockerfile_save(struct stdin_dockerfile *ret, struct err *e);
-void stdin_dockerfile_done(struct stdin_dockerfile *d);
+int stdin_dockerfile_read(struct buf *ret, struct err *e);
 
 #endif

@@ -5,14 +5,16 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 
-#define WORDS_MAX 16
+#define WORDS_MAX 20
 
 static void add_escaped(struct buf *b, const char *text, const char *special)
 {
@@ -20,18 +22,23 @@ static void add_escaped(struct buf *b, const char *text, const char *special)
         buf_addf(b, "%s%c", strchr(special, *text) != NULL ? "\\" : "", *text);
 }
 
-/* Of names and of what hard links name; not of what symbolic links say. `from` NULL: a first part.
- */
+/* Of names and of what hard links name; not of what symbolic links say. `from` is a directory, or
+ * NULL for a first part. */
 static char *transform(const char *from, const char *to)
 {
     struct buf b = {0};
     buf_adds(&b, "--transform=s,^");
     if (from != NULL)
         add_escaped(&b, from, "\\,.[*^$");
-    buf_adds(&b, from != NULL ? "$," : "[^/]*,");
+    buf_adds(&b, from != NULL ? "/," : "[^/]*,");
     add_escaped(&b, to, "\\,&");
     buf_adds(&b, ",S");
     return buf_steal_str(&b);
+}
+
+static bool packs(const struct tar_plan *p)
+{
+    return p->name != NULL || p->names != NULL;
 }
 
 static char **words_of(const struct tar_plan *p)
@@ -39,15 +46,17 @@ static char **words_of(const struct tar_plan *p)
     char **w = xcalloc(WORDS_MAX, sizeof(*w));
     size_t n = 0;
     w[n++] = xstrdup("tar");
-    w[n++] = xstrdup(p->name != NULL ? "-cPf-" : "-xf-");
+    w[n++] = xstrdup(packs(p) ? "-cP" : "-x");
+    w[n++] = xasprintf("--file=%s", p->file != NULL ? p->file : "-");
+    w[n++] = xstrdup("--force-local");
     w[n++] = xstrdup("--numeric-owner");
     w[n++] = xstrdup("--no-unquote");
     w[n++] = xasprintf("--directory=%s", p->dir);
     if (p->rename != NULL)
         w[n++] = transform(NULL, p->rename);
-    if (p->more != NULL)
-        w[n++] = transform(p->more, p->more_as);
-    if (p->name == NULL) {
+    if (p->strip != NULL)
+        w[n++] = transform(p->strip, "./");
+    if (!packs(p)) {
         w[n++] = xstrdup("--warning=no-unknown-keyword");
         w[n++] = xstrdup("--warning=no-timestamp");
         w[n++] = xstrdup("--no-overwrite-dir");
@@ -59,22 +68,42 @@ static char **words_of(const struct tar_plan *p)
         w[n++] = xstrdup("--owner=0");
         w[n++] = xstrdup("--group=0");
     }
-    w[n++] = xasprintf("--add-file=%s", p->name);
-    if (p->more != NULL)
-        w[n++] = xasprintf("--add-file=%s", p->more);
+    if (p->compresses)
+        w[n++] = xstrdup("--use-compress-program=gzip -1");
+    if (p->names == NULL) {
+        w[n++] = xasprintf("--add-file=%s", p->name);
+        return w;
+    }
+    w[n++] = xstrdup("--no-recursion");
+    w[n++] = xstrdup("--null");
+    w[n++] = xstrdup("--files-from=-");
     return w;
+}
+
+static int open_names(const struct buf *names, int *ret_fd, struct err *e)
+{
+    *ret_fd = memfd_create("names", MFD_CLOEXEC);
+    if (*ret_fd < 0)
+        return err_errno(e, errno, "list the files for tar");
+    int rv = fs_write_all(*ret_fd, names->data, names->len, e);
+    return rv == 0 && lseek(*ret_fd, 0, SEEK_SET) < 0 ? err_errno(e, errno, "seek") : rv;
 }
 
 int tar_start(struct tar *t, const struct tar_plan *plan, struct err *e)
 {
     posix_spawn_file_actions_t actions;
-    int ends[2], theirs = plan->name != NULL ? STDOUT_FILENO : STDIN_FILENO;
+    int ends[2], theirs = packs(plan) ? STDOUT_FILENO : STDIN_FILENO;
     char *const env[] = {NULL}; /* no TAR_OPTIONS */
+    CLEANUP(closep) int names = -1;
+    if (plan->names != NULL && open_names(plan->names, &names, e) < 0)
+        return e->code;
     if (pipe2(ends, O_CLOEXEC) < 0)
         return err_errno(e, errno, "pipe");
     char **words = words_of(plan);
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, ends[theirs], theirs);
+    if (names >= 0)
+        posix_spawn_file_actions_adddup2(&actions, names, STDIN_FILENO);
     int rv = posix_spawnp(&t->pid, "tar", &actions, NULL, words, env);
     posix_spawn_file_actions_destroy(&actions);
     strv_free(words);

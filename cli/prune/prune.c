@@ -238,7 +238,7 @@ static const struct flag *const system_flags[] = {system_own, prune_flags, NULL}
 
 const struct command prune_commands[] = {
     /* clang-format off */
-    {"builder", "prune", "", 0, 0, false, builder_flags, prune_build_cache, "Remove the build cache (swarmd keeps none)"},
+    {"builder", "prune", "", 0, 0, false, builder_flags, prune_build_cache, "Remove the build cache of this node"},
     {"system", "prune", "", 0, 0, false, system_flags, prune_system, "Remove stopped containers, unused networks and dangling images"},
     {0},
     /* clang-format on */

@@ -89,14 +89,14 @@ static int pinned_image(struct app *a, const char *image, json_t **ret, struct e
     return rv == 0 && *ret == NULL ? ERR_CORRUPT : rv;
 }
 
-void service_pin_image(struct app *a, json_t *spec, const char *image)
+bool service_pin_image(struct app *a, json_t *spec, const char *image)
 {
     struct err e = {0};
     CLEANUP(json_decrefp) json_t *found = NULL;
     const char *digest = NULL;
     int rv = pinned_image(a, image, &found, &e);
     if (rv == ERR_UNAVAILABLE || rv == ERR_CANCELED)
-        return; /* nobody answers at all: the request that follows says so */
+        return false; /* nobody answers at all: the request that follows says so */
     if (rv == 0)
         digest = json_string_value(spec_get(found, "Descriptor.digest"));
     if (digest == NULL) {
@@ -106,7 +106,7 @@ void service_pin_image(struct app *a, json_t *spec, const char *image)
                       "possibly leading to different nodes running different\n"
                       "versions of the image.\n",
                       image, image);
-        return;
+        return false;
     }
     if (strchr(image, '@') == NULL)
         spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_sprintf("%s@%s", image, digest));
@@ -125,6 +125,7 @@ void service_pin_image(struct app *a, json_t *spec, const char *image)
     if (json_array_size(platforms) > 0)
         spec_set(spec, "TaskTemplate.Placement.Platforms", json_incref(platforms));
     json_decref(platforms);
+    return true;
 }
 
 void service_print_warnings(struct app *a, const json_t *answer)

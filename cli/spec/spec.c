@@ -112,3 +112,8 @@ char *spec_image_with_tag(const char *image)
     bool complete = image[reference_name_chars(image)] != '\0';
     return complete ? xstrdup(image) : xasprintf("%s:latest", image);
 }
+
+bool spec_is_url(const char *context)
+{
+    return strstr(context, "://") != NULL || strncmp(context, "git@", strlen("git@")) == 0;
+}

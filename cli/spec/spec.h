@@ -47,4 +47,7 @@ int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *name
 /* nginx -> nginx:latest; what has a tag or digest stays. The caller's. */
 char *spec_image_with_tag(const char *image);
 
+/* Whether a build context is one that the daemon fetches, and not a path. */
+bool spec_is_url(const char *context);
+
 #endif

@@ -121,6 +121,7 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
     compose_init(c, dir, environ);
     c->keep_variables =
         opts_has_flag(o, "skip-interpolation") && opts_switch(o, "skip-interpolation");
+    c->builds_images = opts_has_flag(o, "build") && opts_switch(o, "build");
     if (first == NULL)
         return err_set(e, ERR_INVALID, "no compose file: name one with -c FILE, or -c - for stdin");
     if (dir[0] != '/')
@@ -361,6 +362,7 @@ static const struct flag config_own[] = {
     {0},
 };
 static const struct flag target_flags[] = {
+    {"build", 0, FLAG_SWITCH, NULL, "First build the images of the services that have a `build` key", NULL},
     {"prune", 0, FLAG_SWITCH, NULL, "Remove the stack's services, secrets, configs and networks that the files no longer have", NULL},
     {"resolve-image", 0, FLAG_TEXT, "string", "When to resolve image digests: always, changed or never (default always)", "always"},
     {0},

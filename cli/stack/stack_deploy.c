@@ -266,6 +266,8 @@ static int deploy(struct pipeline *p, struct err *e)
     if (rv == 0)
         rv = stack_rerun_check(p, &t, "deploy", json_pack("[Ob]", t.wanted, t.prunes), e);
     if (rv == 0)
+        rv = target_build(&t, p, e);
+    if (rv == 0)
         rv = stack_rerun_take_turn(p, &t, e);
     if (rv != 0)
         return rv == STACK_RERUN_OVER ? 0 : rv;

@@ -121,7 +121,8 @@ static int plan(struct pipeline *p, struct err *e)
 {
     CLEANUP(target_done) struct target t = {0};
     const char *output = opts_text(p->o, "output");
-    if (target_read(&t, p, e) < 0 || pipeline_need_managers(p, e) < 0 || target_look(&t, p, e) < 0)
+    if (target_read(&t, p, e) < 0 || pipeline_need_managers(p, e) < 0 ||
+        target_build(&t, p, e) < 0 || target_look(&t, p, e) < 0)
         return e->code;
     target_show(&t, p, true);
     if ((output != NULL && save(&t, p, output, e) < 0) || target_check_placement(&t, p, e) < 0)

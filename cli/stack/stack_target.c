@@ -4,6 +4,7 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
+#include "cli/compose/builds.h"
 #include "cli/compose/compose.h"
 #include "cli/compose/wanted.h"
 #include "cli/service/service.h"
@@ -17,7 +18,7 @@ static const struct stack_kind *const file_kinds[] = {&stack_secrets, &stack_con
 
 void target_done(struct target *t)
 {
-    json_t *all[] = {t->wanted, t->data, t->paths, t->services, t->changes};
+    json_t *all[] = {t->wanted, t->data, t->paths, t->builds, t->services, t->changes};
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         json_decref(all[i]);
 }
@@ -58,7 +59,8 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
         return err_set(
             e, ERR_INVALID,
             "the stack has no name: give one as the argument, or as `name:` in the file");
-    if (wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0)
+    if ((c.builds_images && builds_take(&c, stack, &t->builds, e) < 0) ||
+        wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0)
         return e->code;
     stack_print_notes(p->a, &c);
     t->data = json_object();
@@ -260,7 +262,7 @@ int target_look(struct target *t, struct pipeline *p, struct err *e)
         const json_t *there = json_object_get(t->services, spec_text(service, "Spec.Name"));
         if (pipeline_renew(p, e) < 0)
             return e->code;
-        if (t->resolve_image != NULL)
+        if (t->resolve_image != NULL && !target_builds_image(t, json_get(service, "Spec")))
             resolve_image(p->a, t->resolve_image, json_get(service, "Spec"),
                           json_get(there, "Spec"));
     }

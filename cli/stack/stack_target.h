@@ -18,8 +18,9 @@ struct pipeline;
 
 struct target {
     json_t *wanted;
-    json_t *data;  /* {"Secrets": {name: base64}, "Configs": ...}, of those that were read */
-    json_t *paths; /* the same with the files that they came from */
+    json_t *data;   /* {"Secrets": {name: base64}, "Configs": ...}, of those that were read */
+    json_t *paths;  /* the same with the files that they came from */
+    json_t *builds; /* cli/compose/builds.h; NULL: nothing is built */
     bool prunes, runs_jobs;
     const char *resolve_image; /* as the flag; NULL: images stay as they are written */
 
@@ -48,6 +49,13 @@ int target_check_placement(const struct target *t, struct pipeline *p, struct er
 
 /* The stack as target_look() has found it, as a wanted. */
 int target_as_found(const struct target *t, struct pipeline *p, json_t **ret, struct err *e);
+
+/* ---- stack_build.c */
+
+/* Builds the images, and pins the services to them. */
+int target_build(struct target *t, struct pipeline *p, struct err *e);
+/* Whether the spec's image is one that target_build() builds. */
+bool target_builds_image(const struct target *t, const json_t *spec);
 
 /* ---- stack_plan.c */
 

@@ -4,12 +4,18 @@
 # shellcheck disable=SC2154 # here and keep are the quickstart's
 
 app=$here/stacks/voting
-lost=h3 # not the one that keeps the votes
+lost=h3 # builds the images, and does not keep the votes
 
 # True if all replicas of the stack's five services run and are healthy, as host h1 tells.
 voting_runs() {
     lab swarm h1 stack services voting --format '{{.Replicas}}' 2>/dev/null |
         awk -F '[/ ]' '$1 == $2 { whole++ } END { exit whole != 5 }'
+}
+
+voting_has_healed() {
+    local nodes
+    nodes=$(lab swarm h1 stack ps voting --filter desired-state=running --format '{{.Node}}') &&
+        [[ $nodes != *$lost* ]] && voting_runs
 }
 
 # Host $1 votes $2 by host $3; fails unless the vote is taken. Who votes twice counts once.
@@ -27,13 +33,13 @@ counted() {
         jq -e --argjson votes "$2" 'add == $votes' >/dev/null
 }
 
-step "the images of the voting app, from Debian's packages"
-run "$app/images"
-run "$here/lab" exec registry "$app/images" "$(lab registry url)"
+step "the lab has no internet access, so $lost gets a base image made from Debian's packages"
+echo "  $ base-image | swarm import - voting-base"
+"$app/base-image" | lab swarm "$lost" import - voting-base
 
-step "one command deploys it: five services, two networks, two volumes"
-run env REGISTRY="$(lab registry address)" DATA_HOST=h1 \
-    "$here/lab" swarm h1 stack deploy -c "$app/voting.yml" voting
+step "one command on $lost builds and deploys it: five services, two networks, two volumes, no registry"
+run env BASE=voting-base DATA_HOST=h1 \
+    "$here/lab" swarm "$lost" stack deploy --build -c "$app/voting.yml" voting
 await 90 voting_runs
 run "$here/lab" swarm h1 stack services voting
 run "$here/lab" swarm h1 stack ps voting --format 'table {{.Name}}\t{{.Node}}\t{{.CurrentState}}'
@@ -49,13 +55,18 @@ echo
 step "the access log has the voters' own addresses"
 lab swarm h1 service logs --raw voting_vote 2>&1 | grep POST | sed 's/^/    /'
 
-step "$lost loses power; who votes by the others does not care"
+step "$lost, which built the images, loses power; the others keep taking votes"
 run "$here/lab" kill "$lost"
 await 20 vote h1 Coffee h2
 await 20 vote h2 Coffee h1
 await 30 counted h1 5
 run "$here/lab" exec h1 curl -s http://h1:5001/votes.json
 echo
+
+step "its tasks run on the other hosts, from their copies of the images"
+await 60 voting_has_healed
+run "$here/lab" swarm h1 stack ps voting --filter desired-state=running \
+    --format 'table {{.Name}}\t{{.Node}}\t{{.CurrentState}}'
 
 if [[ $keep = yes ]]; then
     step "$lost has power again"

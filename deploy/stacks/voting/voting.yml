@@ -3,15 +3,17 @@
 #     voter ─► vote ─► queue ─► worker ─► database ─► result ─► you
 #              └── network front ──┘└──── network back ────┘
 #
-#     REGISTRY=registry.lan:5000 DATA_HOST=host1 swarm stack deploy -c voting.yml voting
+#     DATA_HOST=host1 swarm stack deploy --build -c voting.yml voting
 #
 # Volumes belong to a host and do not move. So the two services that keep votes stay on DATA_HOST:
 # while it is away nobody can vote, and when it is back every vote is there. Elsewhere they would
 # start with nothing. All other services run anywhere, and move when their host is lost.
 version: "3.8"
 
+x-base: &base {BASE: "${BASE:-debian:12-slim}"}
 x-app: &app
-  image: ${REGISTRY:?the registry that has the images, like registry.lan:5000}/voting/app:v1
+  image: voting-app
+  build: {context: app, args: *base}
   environment: {CHOICES: "${CHOICES:-Tea Coffee}"}
 x-often: &often {interval: 2s, timeout: 5s, start_period: 60s}
 x-healthy-page: &healthy-page
@@ -44,14 +46,16 @@ services:
     networks: [front, back]
 
   queue: # redis
-    image: ${REGISTRY}/voting/queue:v1
+    image: voting-queue
+    build: {context: queue, args: *base}
     networks: [front]
     volumes: ["queue:/data"]
     healthcheck: {<<: *often, test: [CMD, redis-cli, -e, ping]}
     deploy: *data-host
 
   database: # PostgreSQL
-    image: ${REGISTRY}/voting/database:v1
+    image: voting-database
+    build: {context: database, args: *base}
     networks: [back]
     volumes: ["database:/data"]
     healthcheck: {<<: *often, test: [CMD, pg_isready, -h, 127.0.0.1, -d, postgres]}

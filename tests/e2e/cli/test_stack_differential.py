@@ -23,7 +23,7 @@ from test_cli_differential import DOCKER, INFO, Server
 FOLDER = os.path.join(ROOT, "tests", "e2e", "cli", "compose")
 FILES = sorted(glob.glob(FOLDER + "/*.yml")) + [ROOT + "/deploy/stacks/voting/voting.yml"]
 VARIABLES = {"SET": "value", "EMPTY": "", "NUMBER": "8", "YES": "yes", "TRICKY": "${SET} $$",
-             "REGISTRY": "registry.lan:5000", "DATA_HOST": "h1"}
+             "DATA_HOST": "h1"}
 KINDS = ("services", "networks", "secrets", "configs")
 
 

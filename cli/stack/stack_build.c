@@ -1,0 +1,139 @@
+/* stack_build.c - --build: builds a stack's images, one after the other, on the node that is asked.
+ */
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/compose/wanted.h"
+#include "cli/image/build_request.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "cli/stack/stack.h"
+#include "cli/stack/stack_pipeline.h"
+#include "cli/stack/stack_target.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+/* A list gives the parameter once for each item. */
+static void add_parameter(struct query *q, const char *parameter, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(value); i++)
+        query_add(q, parameter, json_string_value(json_array_get(value, i)));
+    if (json_is_string(value))
+        query_add(q, parameter, json_string_value(value));
+    if (json_is_true(value))
+        query_add(q, parameter, "1");
+    if (json_is_integer(value)) {
+        CLEANUP(freep) char *text = xasprintf("%lld", json_integer_value(value));
+        query_add(q, parameter, text);
+    }
+}
+
+static int add_options(struct build_request *b, const json_t *build, struct err *e)
+{
+    static const struct {
+        const char *key, *parameter;
+    } plain[] = {{"tags", "t"},
+                 {"target", "target"},
+                 {"network", "networkmode"},
+                 {"extra_hosts", "extrahosts"},
+                 {"platforms", "platform"},
+                 {"no_cache", "nocache"},
+                 {"pull", "pull"},
+                 {"shm_size", "shmsize"}};
+    CLEANUP(json_decrefp) json_t *ulimits = json_array();
+    const char *name;
+    json_t *value;
+    for (size_t i = 0; i < ARRAY_SIZE(plain); i++)
+        add_parameter(&b->query, plain[i].parameter, json_get(build, plain[i].key));
+    build_request_add_json(b, "cachefrom", json_get(build, "cache_from"));
+    json_object_foreach(json_get(build, "ulimits"), name, value)
+        json_array_append_new(ulimits,
+                              json_pack("{ss sO* sO*}", "Name", name, "Soft",
+                                        json_get(value, "soft"), "Hard", json_get(value, "hard")));
+    build_request_add_json(b, "ulimits", ulimits);
+    json_object_foreach(json_get(build, "args"), name, value)
+        json_object_set(b->arguments, name, value);
+    json_object_foreach(json_get(build, "labels"), name, value)
+        json_object_set_new(b->labels, name,
+                            json_is_null(value) ? json_string("") : json_copy(value));
+    json_object_foreach(json_get(build, "additional_contexts"), name, value)
+        json_object_set_new(b->named_contexts, name, json_copy(value));
+    json_object_foreach(json_get(build, "secrets"), name, value) {
+        const char *file = spec_text(value, "file"), *text = spec_text(value, "value");
+        int rv = file[0] != '\0' ? build_request_add_secret_file(b, name, file, e)
+                                 : build_request_add_secret(b, name, text, strlen(text), e);
+        if (rv < 0)
+            return rv;
+    }
+    return 0;
+}
+
+static int build_one(struct pipeline *p, const char *image, const json_t *build, char **ret_id,
+                     struct err *e)
+{
+    CLEANUP(build_request_done) struct build_request b;
+    CLEANUP(buf_done) struct buf inline_text = {0};
+    struct app shown = *p->a;
+    if (p->json) { /* standard output has only events */
+        shown.out = shown.err;
+        shown.out_is_tty = shown.err_is_tty;
+    }
+    build_request_init(&b, p->a);
+    b.context = spec_text(build, "context");
+    b.dockerfile = json_string_value(json_get(build, "dockerfile"));
+    buf_adds(&inline_text, spec_text(build, "dockerfile_inline"));
+    b.dockerfile_text = inline_text.len > 0 ? &inline_text : NULL;
+    query_add(&b.query, "t", image);
+    pipeline_say_change(p, "Building", "image", image);
+    bool quiet = opts_has_flag(p->o, "quiet") && opts_switch(p->o, "quiet");
+    int rv = add_options(&b, build, e);
+    return rv < 0 ? rv : build_request_send(&shown, &b, quiet, ret_id, e);
+}
+
+static const char *image_as_written(const json_t *spec)
+{
+    return json_string_value(json_object_get(json_get(spec, "Labels"), STACK_IMAGE_LABEL));
+}
+
+bool target_builds_image(const struct target *t, const json_t *spec)
+{
+    const char *image = image_as_written(spec);
+    return image != NULL && json_object_get(t->builds, image) != NULL;
+}
+
+/* By ID, because another pipeline may move the tag while this one waits for the deploy lock, and a
+ * registry may have another image under it. A daemon that does not know such a name gets the tag.
+ */
+static void pin_services(struct target *t, struct pipeline *p, const char *image, const char *id)
+{
+    size_t i;
+    json_t *service;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
+        json_t *spec = json_get(service, "Spec");
+        CLEANUP(freep) char *pinned = xasprintf("%s@%s", spec_text(spec, STACK_IMAGE), id);
+        if (strcmp(image_as_written(spec), image) == 0 && service_pin_image(p->a, spec, pinned))
+            spec_set(spec, STACK_IMAGE, json_string(pinned));
+    }
+}
+
+int target_build(struct target *t, struct pipeline *p, struct err *e)
+{
+    const char *image;
+    json_t *build;
+    json_object_foreach(t->builds, image, build) {
+        CLEANUP(freep) char *id = NULL;
+        int64_t began_ms = app_monotonic_ms();
+        int rv = build_one(p, image, build, &id, e);
+        if (rv == 0 && id == NULL)
+            rv = err_set(e, ERR_CORRUPT, "the daemon sent no image ID");
+        if (rv < 0) {
+            (void)err_wrap(e, "stack %s is unchanged: build %s", p->stack, image);
+            return rv == ERR_UNKNOWN ? pipeline_end_with(p, EXIT_IMAGE, "no image") : rv;
+        }
+        int64_t took_ms = app_monotonic_ms() - began_ms; /* does not count against --timeout */
+        p->deadline_ms += p->deadline_ms >= 0 ? took_ms : 0;
+        p->a->deadline_ms += p->a->deadline_ms != 0 ? took_ms : 0;
+        pin_services(t, p, image, id);
+    }
+    return 0;
+}
