@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/executor/reclaim.h"
+#include "agent/image/exchange.h"
 #include "agent/image/reclaim.h"
 #include "common/json.h"
 #include "common/list.h"
@@ -241,10 +242,8 @@ void disk_collector_check(struct disk_collector *d)
 bool disk_collector_make_room(struct disk_collector *d, const struct err *why, runner_room_cb *cb,
                               void *arg)
 {
-    /* The error is swarm-image's, and arrives as text. */
-    bool is_of_disk = strstr(why->msg, "No space left on device") != NULL ||
-                      strstr(why->msg, "Disk quota exceeded") != NULL;
-    if (!is_of_disk || disk_threshold_bytes(d->o.limits.collect, &d->o.status->space) == 0)
+    if (!image_lacked_space(why) ||
+        disk_threshold_bytes(d->o.limits.collect, &d->o.status->space) == 0)
         return false;
     struct room_waiter *w = xcalloc(1, sizeof(*w));
     w->cb = cb;

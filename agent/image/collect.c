@@ -131,7 +131,7 @@ static void on_collect(struct defer *d)
 {
     struct image_store *s = CONTAINER_OF(d, struct image_store, collect);
     struct map layers, blobs;
-    if (!list_empty(&s->jobs) || s->deleting || s->saving)
+    if (!list_empty(&s->jobs) || s->gc_suspensions > 0 || s->deleting || s->saving)
         return; /* whoever ends calls again */
     s->collect_wanted = false;
     if (drop_hidden(s))

@@ -1,19 +1,20 @@
-/* errand.h - what image requests wait for, shared by request.c and lookup.c. */
+/* errand.h - what image requests wait for, shared by request.c, lookup.c and exchange.c. */
 #ifndef AGENT_IMAGE_ERRAND_H
 #define AGENT_IMAGE_ERRAND_H
 
 #include "agent/image/image.h"
 #include "common/api/image_reference.h"
 #include "common/list.h"
+#include "common/loop.h"
 
-enum errand_kind { PULL, LOAD, IMPORT, DISTRIBUTION, LOOKUP, SAVE, PUSH, LOGIN };
+enum errand_kind { PULL, FETCH, SERVE, LOAD, IMPORT, DISTRIBUTION, LOOKUP, SAVE, PUSH, LOGIN };
 
 struct errand {
     enum errand_kind kind;
     struct image_store *store;
     struct job *job;      /* NULL once it has ended */
     struct list requests; /* struct image_request */
-    struct reference ref; /* of a pull or a push */
+    struct reference ref; /* of a pull, a fetch or a push */
     /* of a pull; the first two also of a lookup: */
     char *key;      /* what is pulled, and for which platform: equal keys share */
     char *auth;     /* credentials it was started with; "" if none */
@@ -21,6 +22,17 @@ struct errand {
     json_t *result;
     struct err failed; /* an announced image that could not be recorded */
     bool is_new;       /* the tag points elsewhere than before */
+};
+
+struct image_request {
+    struct list link;
+    struct errand *errand;
+    struct defer defer; /* tells a canceled caller from the loop */
+    image_progress_cb progress;
+    image_bytes_cb bytes;
+    void (*drained)(void *arg);
+    image_result_cb done;
+    void *arg;
 };
 
 /* Starts its job. Takes `spec`. */

@@ -200,7 +200,9 @@ static int spawn(struct job *job, const char *verb, enum job_archive archive, co
     char *args[] = {job->store->swarm_image_path, (char *)verb, NULL};
     static const int archive_flags[] = {[ARCHIVE_NONE] = UV_IGNORE,
                                         [ARCHIVE_IN] = UV_CREATE_PIPE | UV_READABLE_PIPE,
-                                        [ARCHIVE_OUT] = UV_CREATE_PIPE | UV_WRITABLE_PIPE};
+                                        [ARCHIVE_OUT] = UV_CREATE_PIPE | UV_WRITABLE_PIPE,
+                                        [ARCHIVE_BOTH] =
+                                            UV_CREATE_PIPE | UV_READABLE_PIPE | UV_WRITABLE_PIPE};
     const uv_stdio_container_t own[] = {
         {.flags = (uv_stdio_flags)archive_flags[archive],
          .data.stream = (uv_stream_t *)&job->archive},
@@ -255,8 +257,8 @@ int job_start_with(struct job **ret, struct image_store *s, const char *verb, js
     uv_pipe_init(uv, &job->out, 0);
     uv_pipe_init(uv, &job->spec, 0);
     job->process.data = job->archive.data = job->out.data = job->spec.data = job;
-    job->in_ended = archive != ARCHIVE_IN;
-    job->archive_ended = archive != ARCHIVE_OUT;
+    job->in_ended = archive != ARCHIVE_IN && archive != ARCHIVE_BOTH;
+    job->archive_ended = archive != ARCHIVE_OUT && archive != ARCHIVE_BOTH;
     list_add_tail(&s->jobs, &job->link);
     add_store_members(owned, s, job->tmp);
     int rv = spawn(job, verb, archive, fds, n_fds, e);
@@ -303,7 +305,8 @@ static void on_shutdown(uv_shutdown_t *r, int status)
     (void)status; /* the job has gone before its archive had ended */
     struct job *job = r->handle->data;
     free(r);
-    close_handle((uv_handle_t *)&job->archive);
+    if (job->archive_ended)
+        close_handle((uv_handle_t *)&job->archive);
 }
 
 void job_feed_end(struct job *job)

@@ -13,7 +13,7 @@
 #include "common/buf.h"
 #include "common/list.h"
 
-enum job_archive { ARCHIVE_NONE, ARCHIVE_IN, ARCHIVE_OUT };
+enum job_archive { ARCHIVE_NONE, ARCHIVE_IN, ARCHIVE_OUT, ARCHIVE_BOTH };
 
 struct job {
     struct list link; /* in the store's jobs */

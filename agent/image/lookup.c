@@ -1,6 +1,5 @@
 /* lookup.c - which tags are looked up in their registry again, and what the answer means. See
  * image.h. */
-#include <assert.h>
 #include <string.h>
 
 #include "agent/image/errand.h"
@@ -51,9 +50,10 @@ struct image_request *image_lookup(struct image_store *s, const char *reference,
     if (reference_parse(&ref, reference, e) < 0)
         return NULL;
     reference_default_tag(&ref);
-    assert(ref.digest == NULL);
     auth = auth != NULL ? auth : "";
-    CLEANUP(freep) char *key = reference_tagged(&ref);
+    CLEANUP(freep) char *name = reference_name(&ref);
+    CLEANUP(freep)
+    char *key = ref.digest != NULL ? xasprintf("%s@%s", name, ref.digest) : reference_tagged(&ref);
     struct errand *errand = errand_find(s, LOOKUP, key, auth);
     if (errand != NULL)
         return errand_join(errand, NULL, done, arg);

@@ -15,17 +15,6 @@
 
 #define REPLAY_MAX 256 /* the last line of so many ids is told to who comes late */
 
-struct image_request {
-    struct list link;
-    struct errand *errand;
-    struct defer defer; /* tells a canceled caller from the loop */
-    image_progress_cb progress;
-    image_bytes_cb bytes;
-    void (*drained)(void *arg);
-    image_result_cb done;
-    void *arg;
-};
-
 static void errand_free(struct errand *errand)
 {
     assert(list_empty(&errand->requests));
@@ -171,6 +160,9 @@ static void on_line(struct job *job, const char *key, json_t *value)
         json_t *tags = json_object_get(value, "tags");
         if (image != NULL && tags != NULL)
             name_loaded(errand, image, tags);
+    } else if (strcmp(key, "copy") == 0) {
+        (void)image_store_commit_copy(errand->store, value, errand->key, &errand->failed);
+        reference_done(&errand->ref); /* it gets no name */
     } else if (strcmp(key, "pulled") == 0) {
         name_one_of_all_tags(errand, value);
     } else if (strcmp(key, "pushed") == 0) {
@@ -239,8 +231,8 @@ static void on_end(struct job *job, int rv, const struct err *e)
         e = &errand->failed;
     }
     const char *tag = errand->ref.digest == NULL ? errand->ref.tag : NULL;
-    if (rv == 0 && errand->kind == PULL && !is_for_all_tags(&errand->ref) &&
-        name_pulled(errand, errand->result, tag, &why) < 0) {
+    if (rv == 0 && (errand->kind == PULL || errand->kind == FETCH) &&
+        !is_for_all_tags(&errand->ref) && name_pulled(errand, errand->result, tag, &why) < 0) {
         rv = why.code;
         e = &why;
     }
@@ -293,6 +285,8 @@ struct errand *errand_begin(struct image_store *s, enum errand_kind kind, json_t
         bool changes_records;
     } kinds[] = {
         [PULL] = {"pull", ARCHIVE_NONE, true},
+        [FETCH] = {"fetch", ARCHIVE_BOTH, true},
+        [SERVE] = {"serve", ARCHIVE_BOTH, false},
         [LOAD] = {"load", ARCHIVE_IN, true},
         [IMPORT] = {"import", ARCHIVE_IN, true},
         [DISTRIBUTION] = {"distribution", ARCHIVE_NONE, false},

@@ -43,8 +43,9 @@ struct image_store {
 
     struct defer collect;
     bool collect_wanted;
-    bool deleting;  /* a worker is */
-    bool has_freed; /* the last collection found something */
+    size_t gc_suspensions; /* exchange.h */
+    bool deleting;         /* a worker is */
+    bool has_freed;        /* the last collection found something */
     uv_work_t delete_work;
 
     bool closing;

@@ -1,6 +1,7 @@
 /* main.c - swarm-image: brings images into the store and out of it, at arm's length from swarmd.
  *
  *     swarm-image pull | load | import | distribution | lookup | save | push | login
+ *     swarm-image fetch | serve
  *     swarm-image stat | get | put | export | diff | commit | build
  *
  * Started by swarmd for one job and gone after it. The job is read from descriptor 3 (job.h), an
@@ -27,7 +28,8 @@ static const struct {
     {"get", verb_get},       {"put", verb_put},
     {"export", verb_export}, {"diff", verb_diff},
     {"commit", verb_commit}, {"build", verb_build},
-    {"lookup", verb_lookup},
+    {"lookup", verb_lookup}, {"fetch", verb_fetch},
+    {"serve", verb_serve},
 };
 
 int main(int argc, char **argv)

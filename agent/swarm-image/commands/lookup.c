@@ -32,14 +32,15 @@ static int await_answer(struct fetcher *f, struct fetch_event *ret, struct err *
 
 int verb_lookup(struct job *job, struct err *e)
 {
-    if (job->ref.path == NULL || job->ref.tag == NULL)
-        return err_set(e, ERR_INVALID, "the job has no reference with a tag");
+    if (job->ref.path == NULL)
+        return err_set(e, ERR_INVALID, "the job has no reference");
     job->limits.attempts = 1;
     job->limits.outage_ms = 0;
     if (job->limits.stall_ms > STALL_MS)
         job->limits.stall_ms = STALL_MS;
     struct fetch_request request = {.kind = FETCH_MANIFEST, .method = FETCH_HEAD};
-    snprintf(request.name, sizeof(request.name), "%s", job->ref.tag);
+    snprintf(request.name, sizeof(request.name), "%s",
+             job->ref.digest != NULL ? job->ref.digest : job->ref.tag);
     CLEANUP(closep) int no_body = open("/dev/null", O_WRONLY | O_CLOEXEC);
     if (no_body < 0)
         return err_errno(e, errno, "open /dev/null");

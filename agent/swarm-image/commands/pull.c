@@ -1,4 +1,4 @@
-/* pull.c - `swarm-image pull` and `swarm-image distribution`. */
+/* pull.c - `swarm-image pull`, `swarm-image fetch` and `swarm-image distribution`. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,6 +7,9 @@
 #include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/layers/assemble.h"
 #include "agent/swarm-image/layers/blobs.h"
+#include "agent/swarm-image/peer/contents.h"
+#include "agent/swarm-image/peer/peer_child.h"
+#include "agent/swarm-image/peer/wire.h"
 #include "agent/swarm-image/registry/document.h"
 #include "common/mem.h"
 
@@ -90,15 +93,9 @@ static int check_platform(const struct pull *p, const struct manifest *m, struct
                          c->layers_len, m->len);
 }
 
-static int get_image(struct pull *p, struct err *e)
+/* `m` names the config, and the blobs to download. */
+static int get_parts(struct pull *p, const struct manifest *m, struct err *e)
 {
-    const struct manifest *m;
-    if (document_get_manifest(&p->fetcher, p->job, &p->top, &p->top_manifest, e) < 0)
-        return e->code;
-    out_status(p->job->ref.tag != NULL ? p->job->ref.tag : p->job->ref.digest, "Pulling from %s",
-               p->job->ref.path);
-    if (get_image_manifest(p, &m, e) < 0)
-        return e->code;
     if (document_get(&p->fetcher, p->job, FETCH_BLOB, &m->config, &p->config, e) < 0)
         return err_wrap(e, "image config");
     if (check_platform(p, m, e) < 0 ||
@@ -106,15 +103,29 @@ static int get_image(struct pull *p, struct err *e)
         return e->code;
     p->assembly.fetcher = &p->fetcher;
     p->assembly.manifest = m;
-    if (assemble(&p->assembly, e) < 0)
-        return e->code;
+    return assemble(&p->assembly, e) < 0 ? e->code : keep_document(p, &p->config, e);
+}
+
+static int keep_manifests(struct pull *p, const struct manifest *m, struct err *e)
+{
     const struct document *image = m == &p->top_manifest ? &p->top : &p->image;
-    if (keep_document(p, &p->config, e) < 0 || keep_document(p, &p->top, e) < 0 ||
-        (image != &p->top && keep_document(p, image, e) < 0))
+    if (keep_document(p, &p->top, e) < 0 || (image != &p->top && keep_document(p, image, e) < 0))
         return e->code;
     p->pulled = assembly_image(&p->assembly, &p->config.digest, &image->digest, m->media_type);
     p->named = p->top.digest;
     return 0;
+}
+
+static int get_image(struct pull *p, struct err *e)
+{
+    const struct manifest *m;
+    if (document_get_manifest(&p->fetcher, p->job, &p->top, &p->top_manifest, e) < 0)
+        return e->code;
+    out_status(p->job->ref.tag != NULL ? p->job->ref.tag : p->job->ref.digest, "Pulling from %s",
+               p->job->ref.path);
+    if (get_image_manifest(p, &m, e) < 0 || get_parts(p, m, e) < 0)
+        return e->code;
+    return keep_manifests(p, m, e);
 }
 
 static int need_reference(const struct job *job, struct err *e)
@@ -194,6 +205,58 @@ int verb_pull(struct job *job, struct err *e)
 {
     return with_fetcher(&(struct pull){.job = job}, job->all_tags ? pull_all_tags : pull_one_tag,
                         e);
+}
+
+static int fetch_copy(struct pull *p, const struct manifest *contents, struct err *e)
+{
+    if (get_parts(p, contents, e) < 0)
+        return e->code;
+    const struct digest_text id = digest_text(&p->config.digest);
+    out_line("copy", assembly_image(&p->assembly, &p->config.digest, &(struct digest){0}, NULL));
+    out_line("result", json_pack("{s:s, s:s}", "id", id.s, "digest", id.s));
+    return 0;
+}
+
+/* The manifest vouches for the config, and the config for the layers, however they are compressed.
+ */
+static int fetch_named(struct pull *p, const char *digest, const struct manifest *contents,
+                       struct err *e)
+{
+    const struct manifest *m;
+    if (document_get_named(&p->fetcher, p->job, digest, &p->top, e) < 0 ||
+        manifest_parse(&p->top_manifest, NULL, p->top.bytes.data, p->top.bytes.len, e) < 0 ||
+        get_image_manifest(p, &m, e) < 0)
+        return e->code;
+    if (!digest_equal(&m->config.digest, &contents->config.digest))
+        return err_set(e, ERR_PRECONDITION, "it has another image than %s names for %s", digest,
+                       platform_text(&p->job->platform).s);
+    if (get_parts(p, contents, e) < 0 || keep_manifests(p, m, e) < 0)
+        return e->code;
+    announce(p, "result", NULL);
+    return 0;
+}
+
+int verb_fetch(struct job *job, struct err *e)
+{
+    struct pull p = {.job = job};
+    struct digest wanted;
+    CLEANUP(document_done) struct document text = {0};
+    CLEANUP(manifest_done) struct manifest contents = {0};
+    const char *digest = json_string_value(json_object_get(job->details, "digest"));
+    if (digest == NULL || !digest_parse(digest, &wanted))
+        return err_set(e, ERR_INVALID, "the job has no digest");
+    int rv = peer_fetcher_start(&p.fetcher, job, e);
+    if (rv == 0)
+        rv = document_get_named(&p.fetcher, job, WIRE_CONTENTS, &text, e);
+    if (rv == 0)
+        rv = contents_parse(&contents, text.bytes.data, text.bytes.len, e);
+    if (rv == 0 && digest_equal(&wanted, &contents.config.digest))
+        rv = fetch_copy(&p, &contents, e);
+    else if (rv == 0)
+        rv = fetch_named(&p, digest, &contents, e);
+    fetcher_stop(&p.fetcher);
+    release_image(&p);
+    return rv;
 }
 
 static json_t *platform_json(const struct platform *p)

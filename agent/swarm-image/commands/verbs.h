@@ -34,6 +34,15 @@ int verb_distribution(struct job *job, struct err *e);
  * answer to HEAD. It tries once, and for a few seconds. */
 int verb_lookup(struct job *job, struct err *e);
 
+/* ---- with another node, on descriptor 0: peer/wire.h ---- */
+
+/* Receives the manifest or index details.digest, and ends as verb_pull(). If that is an image id,
+ * {"copy":...} takes the place of {"image":...}. */
+int verb_fetch(struct job *job, struct err *e);
+/* Sends details.contents, and those of details.blobs that it is asked for. {"result":{}} when the
+ * other side has gone. */
+int verb_serve(struct job *job, struct err *e);
+
 /* ---- at a container's files: job->details as in inside.h, and what is said here ---- */
 
 /* "path", "container" (its name, for errors). Descriptor 0 gets a line: spot_json(). */

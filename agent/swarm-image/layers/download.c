@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/swarm-image/layers/blobs.h"
@@ -21,12 +22,45 @@ struct download {
     int fd;
     struct hasher *hasher;
     int64_t hashed;
+    bool resumes;      /* and has not ended */
     struct err damage; /* of the last bytes that were wrong */
 };
+
+/* No record names it, so the next collection removes it. */
+static char *partial_path(const struct download *d)
+{
+    return xasprintf("%s/blobs/sha256/partial-%s", d->job->store, d->blob->digest.hex);
+}
+
+/* Takes over what an earlier job has left. The rename lets only one job have it. */
+static bool adopt_partial(struct download *d)
+{
+    struct stat st;
+    CLEANUP(freep) char *from = partial_path(d);
+    CLEANUP(freep) char *to = xasprintf("%s/%s", d->job->tmp, d->name);
+    if (rename(from, to) < 0)
+        return false;
+    d->fd = open(to, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+    if (d->fd < 0 || fstat(d->fd, &st) < 0 || st.st_size > d->blob->size)
+        return false;
+    d->request.offset = st.st_size;
+    return true;
+}
+
+/* If this fails, the next job starts from the beginning. */
+static void leave_partial(const struct download *d)
+{
+    int64_t have = d->hashed > d->request.offset ? d->hashed : d->request.offset;
+    CLEANUP(freep) char *from = xasprintf("%s/%s", d->job->tmp, d->name);
+    CLEANUP(freep) char *to = partial_path(d);
+    if (have > 0 && ftruncate(d->fd, have) == 0)
+        (void)rename(from, to);
+}
 
 static int send_request(struct download *d, struct err *e)
 {
     closep(&d->fd);
+    d->request.offset = 0;
     hasher_reset(d->hasher);
     d->hashed = 0;
     d->fd = blob_tmp(d->job, d->name, e);
@@ -60,9 +94,11 @@ int download_start(struct download **ret, const struct job *job, struct fetcher 
                                        .bytes_max = bytes_max(job, blob->size)},
                            .name = xasprintf("blob-%s", blob->digest.hex),
                            .fd = -1,
+                           .resumes = fetcher->resumes,
                            .hasher = hasher_new()};
     (void)snprintf(d->request.name, sizeof(d->request.name), "%s", digest_text(&blob->digest).s);
-    if (send_request(d, e) < 0) {
+    bool is_resumed = d->resumes && adopt_partial(d);
+    if ((is_resumed ? fetcher_get(fetcher, &d->request, d->fd, e) : send_request(d, e)) < 0) {
         download_free(d);
         return e->code;
     }
@@ -97,6 +133,7 @@ static void note_damage(struct download *d, const struct digest *got)
 static int finish(struct download *d, const struct fetch_event *done, struct err *e)
 {
     struct digest got = hasher_finish(d->hasher);
+    d->resumes = false;
     if (!digest_equal(&got, &d->blob->digest)) {
         note_damage(d, &got);
         if (fetch_request_renew(&d->request, done))
@@ -140,6 +177,8 @@ void download_free(struct download *d)
 {
     if (d == NULL)
         return;
+    if (d->resumes && d->fd >= 0)
+        leave_partial(d);
     closep(&d->fd);
     hasher_free(d->hasher);
     free(d->name);

@@ -128,6 +128,16 @@ int document_get(struct fetcher *f, const struct job *job, enum fetch_kind kind,
     return read_stored(job, r.name, ret) ? 0 : download(f, job, &r, ret, NULL, e);
 }
 
+int document_get_named(struct fetcher *f, const struct job *job, const char *name,
+                       struct document *ret, struct err *e)
+{
+    struct fetch_request r = {
+        .id = UINT32_MAX, .kind = FETCH_BLOB, .bytes_max = MANIFEST_BYTES_MAX};
+    (void)snprintf(r.name, sizeof(r.name), "%s", name);
+    document_done(ret);
+    return read_stored(job, r.name, ret) ? 0 : download(f, job, &r, ret, NULL, e);
+}
+
 void document_done(struct document *d)
 {
     buf_done(&d->bytes);

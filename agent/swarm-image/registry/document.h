@@ -17,6 +17,9 @@ struct document {
  * or holds an earlier one, and is to be released after a failure too. */
 int document_get(struct fetcher *f, const struct job *job, enum fetch_kind kind,
                  const struct descriptor *wanted, struct document *ret, struct err *e);
+/* The same by a name, whose bytes are checked only if it is a digest. */
+int document_get_named(struct fetcher *f, const struct job *job, const char *name,
+                       struct document *ret, struct err *e);
 void document_done(struct document *d);
 
 /* Gets and parses the manifest or index that job->ref names. The registry is always asked, but

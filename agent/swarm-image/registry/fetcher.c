@@ -14,15 +14,23 @@
 
 int fetcher_start(struct fetcher *f, const struct job *job, struct err *e)
 {
-    int pair[2];
     struct fetch_child_args args = {.job = job};
+    args.endpoints = endpoints_new(job, &args.endpoints_len); /* as root: certificates */
+    int rv =
+        fetcher_spawn(f, -1, job->purpose == TO_PULL ? fetch_child_run : push_child_run, &args, e);
+    endpoints_free(args.endpoints, args.endpoints_len);
+    return rv;
+}
+
+int fetcher_spawn(struct fetcher *f, int fd, int (*run)(void *arg), void *arg, struct err *e)
+{
+    int pair[2];
     *f = (struct fetcher){.fd = -1};
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
         return err_errno(e, errno, "socketpair");
-    args.endpoints = endpoints_new(job, &args.endpoints_len); /* as root: certificates */
-    pid_t pid = sandbox_spawn(SANDBOX_FETCH, NULL, &pair[1], 1, LAYER_BYTES_MAX,
-                              job->purpose == TO_PULL ? fetch_child_run : push_child_run, &args, e);
-    endpoints_free(args.endpoints, args.endpoints_len);
+    const int fds[] = {pair[1], fd};
+    pid_t pid =
+        sandbox_spawn(SANDBOX_FETCH, NULL, fds, fd < 0 ? 1 : 2, LAYER_BYTES_MAX, run, arg, e);
     close(pair[1]);
     f->fd = pair[0];
     if (pid < 0) {

@@ -42,6 +42,7 @@ struct fetch_request {
     char url[MANIFEST_URL_BYTES_MAX]; /* of a foreign layer; "": the registry is asked */
     uint32_t first_endpoint;          /* those before it have sent wrong bytes */
     bool is_last_try;
+    int64_t offset; /* so many bytes are in the file already; only if the fetcher `resumes` */
 };
 
 enum fetch_event_kind {
@@ -71,11 +72,14 @@ struct fetch_event {
 struct fetcher {
     pid_t pid;
     int fd;
+    bool resumes; /* what an earlier job has left of a blob */
 };
 
 /* Starts the child for job->ref's repository, with the job's credentials, which it alone keeps:
  * wipe the keeper's copy afterwards. */
 int fetcher_start(struct fetcher *f, const struct job *job, struct err *e);
+/* Starts another kind of child. It has `fd` too, unless that is -1. */
+int fetcher_spawn(struct fetcher *f, int fd, int (*run)(void *arg), void *arg, struct err *e);
 /* `file` is borrowed for the call. */
 int fetcher_get(struct fetcher *f, const struct fetch_request *r, int file, struct err *e);
 /* Waits for the next event. ERR_EOF if the fetcher has died. */

@@ -1,0 +1,90 @@
+/* exchange.c - see exchange.h. */
+#include "agent/image/exchange.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "agent/image/errand.h"
+#include "agent/image/store.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+static struct image_request *join(struct errand *errand, const struct image_exchange_ops *ops,
+                                  void *arg)
+{
+    struct image_request *r = errand_join(errand, NULL, ops->done, arg);
+    r->bytes = ops->bytes;
+    r->drained = ops->drained;
+    image_save_read(r, true);
+    return r;
+}
+
+struct image_request *image_fetch(struct image_store *s, const char *reference, const char *digest,
+                                  const struct image_exchange_ops *ops, void *arg, struct err *e)
+{
+    json_t *spec = json_pack("{s:{s:s}}", "details", "digest", digest);
+    struct errand *errand = errand_begin(s, FETCH, spec != NULL ? spec : json_object(), e);
+    if (errand == NULL)
+        return NULL;
+    errand->key = reference != NULL ? xstrdup(reference) : NULL;
+    if (reference != NULL && reference_parse(&errand->ref, reference, NULL) == 0)
+        reference_default_tag(&errand->ref);
+    return join(errand, ops, arg);
+}
+
+static bool is_known_by(const struct image *image, const char *digest)
+{
+    for (char **name = image->digests; name != NULL && *name != NULL; name++) {
+        const char *at = strchr(*name, '@');
+        if (at != NULL && strcmp(at + 1, digest) == 0)
+            return true;
+    }
+    return strcmp(image->id, digest) == 0;
+}
+
+int image_check_servable(struct image_store *s, const char *id, const char *digest, struct err *e)
+{
+    const struct image *image = records_by_id(&s->records, id);
+    if (image == NULL || image->hidden || !is_known_by(image, digest))
+        return err_set(e, ERR_NOT_FOUND, "the node no longer has the image %.71s", digest);
+    return 0;
+}
+
+struct image_request *image_serve(struct image_store *s, const char *id, const char *digest,
+                                  const struct image_exchange_ops *ops, void *arg, struct err *e)
+{
+    if (image_check_servable(s, id, digest, e) < 0)
+        return NULL;
+    const struct image *image = records_by_id(&s->records, id);
+    json_t *blobs = json_pack("[s, s, s]", id, digest, image->manifest);
+    json_t *layers = json_array();
+    for (size_t i = 0; i < image->layers_len; i++) {
+        const struct digest_text blob = digest_text(&image->layers[i].blob);
+        json_array_append_new(blobs, json_string(blob.s));
+        json_array_append_new(layers, json_pack("{s:s, s:I}", "digest", blob.s, "size",
+                                                (json_int_t)image->layers[i].blob_size));
+    }
+    json_t *spec = json_pack("{s:{s:o, s:{s:s, s:o}}}", "details", "blobs", blobs, "contents", "id",
+                             id, "layers", layers);
+    struct errand *errand = errand_begin(s, SERVE, spec, e);
+    return errand != NULL ? join(errand, ops, arg) : NULL;
+}
+
+void image_gc_suspend(struct image_store *s)
+{
+    s->gc_suspensions++;
+}
+
+void image_gc_resume(struct image_store *s)
+{
+    assert(s->gc_suspensions > 0);
+    s->gc_suspensions--;
+    image_store_collect_soon(s);
+}
+
+/* The error is swarm-image's, and arrives as text. */
+bool image_lacked_space(const struct err *why)
+{
+    return strstr(why->msg, "No space left on device") != NULL ||
+           strstr(why->msg, "Disk quota exceeded") != NULL;
+}
