@@ -17,11 +17,12 @@ folder(agent_logs ${D}/logs LINK proto common PkgConfig::ZLIB)
 folder(agent_secret ${D}/secret LINK proto common)
 folder(agent_container ${D}/container
        LINK agent_runtime agent_image agent_network agent_overlay agent_resolver agent_volume agent_logs
-            agent_probe proto common)
+            agent_peers agent_probe proto common)
 folder(agent_executor ${D}/executor LINK agent_container agent_secret agent_task proto common)
 folder(agent_standalone ${D}/standalone LINK agent_container agent_task proto common)
 folder(agent_builder ${D}/builder LINK agent_standalone proto common)
 folder(agent_transfer ${D}/transfer LINK agent_volume proto common PkgConfig::SECCOMP)
+folder(agent_peers ${D}/peers LINK agent_image agent_transfer proto common)
 folder(agent_task ${D}/task LINK proto common)
 folder(agent_session ${D}/session LINK proto common)
 folder(agent_node ${D}/node LINK proto common)

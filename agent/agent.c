@@ -34,6 +34,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/ports/listeners.h"
 #include "agent/options/options.h"
+#include "agent/peers/peers.h"
 #include "agent/plugin_watch.h"
 #include "agent/resolver/resolver.h"
 #include "agent/runtime/runtime.h"
@@ -349,6 +350,7 @@ static int open_parts(struct agent *g, struct err *e)
     if (open_images(g, e) < 0)
         return err_wrap(e, "images");
     runner_set_images(g->runner, g->images);
+    agent_open_peers(g);
     g->standalones = standalones_new(g->runner, agent_call_for_container, g);
     standalones_set_address_pools(g->standalones, o->address_pools);
     struct executor *executor =
@@ -605,6 +607,7 @@ static void close_tasks(struct agent *g)
 {
     step_begin(g, close_runtime);
     CLOSE(g, tasks, tasks_close);
+    CLOSE(g, peers, peers_close);
     CLOSE(g, images, image_store_close);
     CLOSE(g, resolver, resolver_close); /* the overlay answers what it waits for */
     step_go(g);
@@ -639,6 +642,8 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     g->closed_arg = arg;
     startup_trim_done(&g->trim);
     shutdown_free(STEAL(g->shutdown));
+    if (g->peers != NULL)
+        peers_stop(g->peers);
     image_inventory_free(STEAL(g->image_inventory));
     step_begin(g, close_api);
     CLOSE(g, session, session_close);

@@ -12,8 +12,10 @@
 #include "common/linux/startup_trim.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
+#include "proto/volume.pb-c.h"
 
 struct runner_event;
+struct channel;
 struct disk_collector;
 struct findings;
 struct firewall;
@@ -28,6 +30,7 @@ struct network;
 struct options;
 struct overlay;
 struct overlay_ops;
+struct peers;
 struct plugin_watch;
 struct reporter;
 struct resolver;
@@ -59,6 +62,7 @@ struct agent {
     struct runner *runner;
     struct standalones *standalones; /* the runner frees it */
     struct image_store *images;
+    struct peers *peers;
     struct reporter *reporter;
     struct tasks *tasks;
     struct log_server *log_server;
@@ -133,6 +137,10 @@ void agent_on_other_event(void *arg, const struct runner_event *event);
 void agent_open_disk_collector(struct agent *g);
 bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
                      void *cb_arg);
+
+/* peer_links.c */
+void agent_open_peers(struct agent *g);
+void agent_on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q);
 
 /* volume_links.c */
 void agent_open_transfers(struct agent *g);

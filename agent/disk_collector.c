@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "agent/executor/reclaim.h"
-#include "agent/image/exchange.h"
 #include "agent/image/reclaim.h"
+#include "agent/image/swarm/exchange.h"
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"

@@ -1,6 +1,7 @@
 /* image_links.c - connects the image store with the session and with other nodes. */
 #include "agent/agent_internal.h"
 #include "agent/image/swarm/inventory.h"
+#include "agent/peers/peers.h"
 
 static int send_report(void *arg, const void *p, size_t n)
 {
@@ -34,4 +35,6 @@ void agent_on_image_note(void *arg, const ProtobufCMessage *m)
         return;
     if (m->descriptor == &image_orders__descriptor)
         on_orders(g, (const ImageOrders *)m);
+    if (m->descriptor == &image_grant__descriptor)
+        peers_on_grant(g->peers, (const ImageGrant *)m);
 }

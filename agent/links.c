@@ -22,6 +22,7 @@
 #include "agent/network/ports/listeners.h"
 #include "agent/node/identity/identity.h"
 #include "agent/node/restore.h"
+#include "agent/peers/peers.h"
 #include "agent/resolver/resolver.h"
 #include "agent/secret/secrets.h"
 #include "agent/shutdown.h"
@@ -99,6 +100,7 @@ static void on_left(void *arg)
     session_forget(g->session);
     secrets_clear(g->secrets);
     transfers_on_left(g->transfers);
+    peers_on_left(g->peers);
     tasks_clear(g->tasks, on_tasks_cleared, g);
 }
 

@@ -41,8 +41,10 @@ static void note(void *arg, uint16_t method, const void *p, size_t n)
 
 void agent_open_transfers(struct agent *g)
 {
-    static const struct transfers_ops ops = {
-        .each_user = each_user, .note = note, .call = agent_call_for_container};
+    static const struct transfers_ops ops = {.each_user = each_user,
+                                             .note = note,
+                                             .call = agent_call_for_container,
+                                             .on_image_request = agent_on_image_request};
     /* This very program, also after an upgrade has replaced its file. */
     g->transfers = transfers_new(&(struct transfers_options){.loop = g->loop,
                                                              .volumes = g->volumes,

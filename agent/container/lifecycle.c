@@ -322,7 +322,8 @@ static void enter_preparing(struct container *c)
     c->pull.source = (struct image_source){0};
     if (c->is_transient)
         return;
-    int rv = container_use_image(c, reference != NULL ? reference : c->record.image_id, &e);
+    int rv = container_use_image(
+        c, reference != NULL ? container_pulled_image(c, reference) : c->record.image_id, &e);
     if (rv < 0 && rv != ERR_NOT_FOUND && reference != NULL)
         rv = err_wrap(&e, "image %s", reference);
     if (rv < 0)

@@ -5,11 +5,13 @@
 
 #include "agent/container/container.h"
 #include "agent/image/image.h"
+#include "agent/peers/peers.h"
 #include "common/api/base64_header.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/message.h"
 
 static const char *reference_of(const struct container *c)
 {
@@ -70,15 +72,10 @@ static void pull_failed(struct container *c, int rv, const struct err *why)
     c->pull.done(c, rv, &e);
 }
 
-static void on_progress(void *arg, const char *line)
-{
-    const struct container *c = arg;
-    log_debug("container %.12s: pull: %s", c->id, line);
-}
-
 /* The request has come back. True: the container still needs its image. */
 static bool goes_on(struct container *c)
 {
+    c->pull.lookup = NULL;
     c->pull.request = NULL;
     if (container_is_dead(c))
         return false;
@@ -88,7 +85,7 @@ static bool goes_on(struct container *c)
     return false;
 }
 
-static void pull(struct container *c);
+static void pull(struct container *c, const char *digest);
 
 static void on_room(void *arg, bool has_freed)
 {
@@ -96,7 +93,7 @@ static void on_room(void *arg, bool has_freed)
     CLEANUP(freep) struct err *why = STEAL(c->pull.no_room);
     bool is_wanted = goes_on(c);
     if (is_wanted && has_freed)
-        pull(c);
+        pull(c, NULL);
     else if (is_wanted)
         pull_failed(c, why->code, why);
     container_unref(c);
@@ -113,34 +110,41 @@ static bool waits_for_room(struct container *c, int rv, const struct err *why)
     return true;
 }
 
+static void note_pulled(struct container *c, const json_t *result)
+{
+    json_t *id = json_object_get(result, "id");
+    if (image_resolve(c->runner->images, reference_of(c), NULL) == NULL) {
+        if (c->pull.ids == NULL)
+            c->pull.ids = json_object();
+        json_object_set_new(c->pull.ids, reference_of(c), json_deep_copy(id));
+    }
+    if (!json_is_true(json_object_get(result, "was_here")))
+        runner_tell(c->runner, &(struct runner_event){
+                                   .type = "image", .action = "pull", .name = reference_of(c)});
+}
+
 static void on_pulled(void *arg, int rv, const struct err *e, const json_t *result)
 {
-    (void)result;
     struct container *c = arg;
     bool is_wanted = goes_on(c);
     if (is_wanted && rv < 0) {
         if (!waits_for_room(c, rv, e))
             pull_failed(c, rv, e);
     } else if (is_wanted) {
-        runner_tell(c->runner, &(struct runner_event){
-                                   .type = "image", .action = "pull", .name = reference_of(c)});
+        note_pulled(c, result);
         pull_next(c);
     }
     container_unref(c);
 }
 
-static void pull(struct container *c)
+/* `digest` as in struct peers_get_args. */
+static void pull(struct container *c, const char *digest)
 {
-    struct err e = {0};
     log_info("container %.12s: pulling %s", c->id, reference_of(c));
     CLEANUP(wipe_login) char *login = login_of(c);
-    const struct image_pull_args args = {.reference = reference_of(c), .auth = login};
-    c->pull.request =
-        image_pull(c->runner->images, &args, on_progress, on_pulled, container_ref(c), &e);
-    if (c->pull.request == NULL) {
-        pull_failed(c, e.code, &e);
-        container_unref(c);
-    }
+    const struct peers_get_args args = {
+        .reference = reference_of(c), .auth = login, .task = c->record.task_id, .digest = digest};
+    c->pull.request = peers_get(c->runner->peers, &args, on_pulled, container_ref(c));
 }
 
 static void use_lookup(struct container *c, int rv, const struct err *e, const char *digest)
@@ -153,7 +157,7 @@ static void use_lookup(struct container *c, int rv, const struct err *e, const c
         return;
     }
     c->pull.tag_has_moved = digest[0] != '\0';
-    pull(c);
+    pull(c, digest);
 }
 
 static void on_looked_up(void *arg, int rv, const struct err *e, const json_t *result)
@@ -171,7 +175,7 @@ static void pull_if_needed(struct container *c)
     struct err e = {0};
     c->pull.tag_has_moved = false;
     if (image_resolve(images, reference_of(c), &e) == NULL && e.code == ERR_NOT_FOUND) {
-        pull(c);
+        pull(c, NULL);
         return;
     }
     if (!image_needs_lookup(images, reference_of(c))) {
@@ -179,9 +183,9 @@ static void pull_if_needed(struct container *c)
         return;
     }
     CLEANUP(wipe_login) char *login = login_of(c);
-    c->pull.request =
+    c->pull.lookup =
         image_lookup(images, reference_of(c), login, on_looked_up, container_ref(c), &e);
-    if (c->pull.request == NULL) {
+    if (c->pull.lookup == NULL) {
         use_lookup(c, e.code, &e, "");
         container_unref(c);
     }
@@ -210,6 +214,24 @@ void container_pull(struct container *c, container_cb *done)
 
 void container_pull_cancel(struct container *c)
 {
+    if (c->pull.lookup != NULL)
+        image_request_cancel(c->pull.lookup);
     if (c->pull.request != NULL)
-        image_request_cancel(c->pull.request);
+        peers_cancel(c->pull.request);
+}
+
+const char *container_pulled_image(const struct container *c, const char *reference)
+{
+    const char *id = json_string_value(json_object_get(c->pull.ids, reference));
+    return id != NULL ? id : reference;
+}
+
+void container_pin_image_mounts(const struct container *c, ContainerSpec *spec)
+{
+    for (size_t i = 0; i < spec->n_mounts; i++) {
+        Mount *m = spec->mounts[i];
+        const char *id = json_string_value(json_object_get(c->pull.ids, m->source));
+        if (m->type == MOUNT__TYPE__IMAGE && id != NULL)
+            field_set(&m->image_id, id);
+    }
 }

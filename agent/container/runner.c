@@ -247,6 +247,11 @@ void runner_set_default_shm(struct runner *r, int64_t bytes)
     r->node.defaults.shm_bytes = bytes;
 }
 
+void runner_set_peers(struct runner *r, struct peers *peers)
+{
+    r->peers = peers;
+}
+
 void runner_set_images(struct runner *r, struct image_store *images)
 {
     r->images = images;

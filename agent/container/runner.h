@@ -18,6 +18,7 @@ struct container_view;
 struct loop;
 struct network;
 struct overlay;
+struct peers;
 struct resolver;
 struct runner;
 struct runtime;
@@ -51,6 +52,8 @@ struct runner_options {
 struct runner *runner_new(struct loop *loop, const struct runner_options *opt);
 /* The image store is made after the runner, for it asks runner_image_in_use(). */
 void runner_set_images(struct runner *r, struct image_store *images);
+/* They get the images of tasks. */
+void runner_set_peers(struct runner *r, struct peers *peers);
 /* The size of /dev/shm for containers made from now on whose spec sets none. */
 void runner_set_default_shm(struct runner *r, int64_t bytes);
 /* Ours in the swarm: in names and labels of containers made from now on. */

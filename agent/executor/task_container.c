@@ -124,9 +124,10 @@ static int prepare(struct container *c, struct err *e)
 {
     struct task_container *t = c->owner;
     if (c->record.spec == NULL) {
-        if (resolve_spec(t->task, &c->runner->node, c->draft.image->config, &c->record.spec, e) <
-                0 ||
-            image_mounts_resolve(c->runner->images, c->record.spec->spec->container, e) < 0)
+        if (resolve_spec(t->task, &c->runner->node, c->draft.image->config, &c->record.spec, e) < 0)
+            return e->code;
+        container_pin_image_mounts(c, c->record.spec->spec->container);
+        if (image_mounts_resolve(c->runner->images, c->record.spec->spec->container, e) < 0)
             return e->code;
         launch_log_defaults(c->record.spec->spec, c->runner->limits.log_driver);
     }

@@ -43,7 +43,7 @@ struct image_store {
 
     struct defer collect;
     bool collect_wanted;
-    size_t gc_suspensions; /* exchange.h */
+    size_t gc_suspensions; /* swarm/exchange.h */
     bool deleting;         /* a worker is */
     bool has_freed;        /* the last collection found something */
     uv_work_t delete_work;

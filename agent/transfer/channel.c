@@ -237,8 +237,9 @@ struct channel *channel_dial(struct loop *loop, struct tls_ctx *tls,
     c->peer_id = peer->id;
     c->peer_name = xstrdup(peer->name);
     c->peer_port = peer->port;
-    c->stream = stream_connect_tcp(loop, peer->host, peer->port,
-                                   &(struct stream_options){.tls = tls}, &stream_ops, c);
+    const struct stream_options options = {.tls = tls,
+                                           .connect_timeout_ms = peer->connect_timeout_ms};
+    c->stream = stream_connect_tcp(loop, peer->host, peer->port, &options, &stream_ops, c);
     return c;
 }
 
@@ -290,6 +291,31 @@ void channel_finish(struct channel *c, const struct err *result)
     c->stage = FINISHED;
     send_answer(c, FRAME_RESULT, &r);
     channel_resume(c); /* a close with unread bytes could destroy the result on its way */
+}
+
+void channel_set_ops(struct channel *c, const struct channel_ops *ops, void *arg)
+{
+    c->ops = ops;
+    c->arg = arg;
+}
+
+static void on_refused_closed(void *arg, int rv, const struct err *e)
+{
+    (void)arg, (void)rv, (void)e;
+}
+
+void channel_refuse(struct channel *c, int code, const char *why)
+{
+    static const struct channel_ops nobody = {.on_closed = on_refused_closed};
+    struct err e = {0};
+    (void)err_set(&e, code, "%s", why);
+    channel_set_ops(c, &nobody, NULL);
+    channel_finish(c, &e);
+    if (c->stage == CLOSING)
+        return;
+    c->stage = CLOSING;
+    timer_stop(&c->ping);
+    stream_finish(c->stream);
 }
 
 bool channel_send(struct channel *c, const void *p, size_t n)

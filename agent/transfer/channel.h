@@ -1,4 +1,4 @@
-/* channel.h - one request for a volume's data, on a connection of its own.
+/* channel.h - one request for a volume's data or an image, on a connection of its own.
  *
  *     client                          server (has the volume)
  *     REQUEST  TransferRequest  ─►
@@ -43,6 +43,7 @@ struct channel_peer {
     struct id id; /* the request is sent to this node alone */
     const char *name, *host;
     uint16_t port;
+    unsigned connect_timeout_ms; /* 0: the default of stream.h */
 };
 
 /* Copies `peer` and `q`; borrows `ops`. */
@@ -53,6 +54,11 @@ struct channel *channel_dial(struct loop *loop, struct tls_ctx *tls,
 struct channel *channel_request(struct stream *s, const TransferRequest *q,
                                 const struct channel_ops *ops, void *arg);
 struct channel *channel_serve(struct stream *s, const struct channel_ops *ops, void *arg);
+
+/* Hands the channel to another owner. */
+void channel_set_ops(struct channel *c, const struct channel_ops *ops, void *arg);
+/* Answers a request with an error, and lets go of the channel: no callback follows. */
+void channel_refuse(struct channel *c, int code, const char *why);
 
 /* A server's answers. After channel_finish() only on_closed() comes. */
 void channel_accept(struct channel *c, const TransferResult *r);

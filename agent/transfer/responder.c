@@ -207,6 +207,12 @@ static void on_request(void *arg, const TransferRequest *q)
 {
     struct responder *r = arg;
     const VolumeOrder *order = NULL;
+    if (q->kind == TRANSFER_REQUEST__KIND__IMAGE) {
+        const struct transfers_options *opt = &r->context->opt;
+        opt->ops->on_image_request(opt->arg, STEAL(r->channel), r->client.node, q);
+        responder_free(r);
+        return;
+    }
     r->client.request = message_copy(&q->base);
     r->stage = ADMITTED;
     r->now_ns = loop_wall_ns(r->context->opt.loop);

@@ -232,7 +232,9 @@ void server_grant(struct server *s, const VolumeAccess *access)
 
 void server_open_port(struct server *s, uint32_t duration_ms)
 {
-    s->open_until_ms = loop_now_ms(s->timer.loop) + duration_ms;
+    uint64_t until_ms = loop_now_ms(s->timer.loop) + duration_ms;
+    if (until_ms > s->open_until_ms)
+        s->open_until_ms = until_ms;
     listen_if_needed(s);
 }
 

@@ -411,6 +411,13 @@ const char *transfers_open_port(struct transfers *t, uint32_t duration_ms)
     return server_error(t->context.server);
 }
 
+struct channel *transfers_dial(struct transfers *t, const struct channel_peer *peer,
+                               const TransferRequest *q, const struct channel_ops *ops, void *arg)
+{
+    struct tls_ctx *tls = t->context.client_tls;
+    return tls != NULL ? channel_dial(t->context.opt.loop, tls, peer, q, ops, arg) : NULL;
+}
+
 void transfers_close(struct transfers *t, void (*closed)(void *arg), void *arg)
 {
     t->context.is_closing = true;

@@ -12,8 +12,11 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/net/rpc.h"
+#include "proto/volume.pb-c.h"
 
+struct channel;
 struct channel_ops;
+struct channel_peer;
 struct loop;
 struct transfers;
 struct volumes;
@@ -27,6 +30,9 @@ struct transfers_ops {
     void (*note)(void *arg, uint16_t method, const void *p, size_t n);
     void (*call)(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
                  rpc_reply_cb cb, void *cb_arg);
+    /* Images share the port. Takes the channel; the request is borrowed, and not yet authorised. */
+    void (*on_image_request)(void *arg, struct channel *c, struct id from,
+                             const TransferRequest *q);
 };
 
 /* All borrowed. */
@@ -55,9 +61,14 @@ void transfers_on_left(struct transfers *t);
 /* A container with a volume has started or ended. */
 void transfers_on_users(struct transfers *t);
 
-/* Listens on the volume port for so long, so that other nodes can test it; no request is allowed by
- * that. Returns why it cannot, or "", borrowed until the loop turns. */
+/* Listens on the volume port for at least so long, so that other nodes can test it or fetch an
+ * image; no request is allowed by that. Returns why it cannot, or "", borrowed until the loop
+ * turns. */
 const char *transfers_open_port(struct transfers *t, uint32_t duration_ms);
+
+/* channel_dial() with this node's certificate; NULL if it has none. */
+struct channel *transfers_dial(struct transfers *t, const struct channel_peer *peer,
+                               const TransferRequest *q, const struct channel_ops *ops, void *arg);
 
 /* ---- archive.c: backup and restore, for the API ---- */
 

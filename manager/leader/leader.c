@@ -10,6 +10,7 @@
 #include "manager/endpoints/endpoints.h"
 #include "manager/images/catalog.h"
 #include "manager/images/pin.h"
+#include "manager/images/sources.h"
 #include "manager/leader/clock_watch.h"
 #include "manager/leader/collector.h"
 #include "manager/leader/host_checks.h"
@@ -47,6 +48,7 @@ struct leader {
     struct rotator *rotator;
     struct volumes *volumes;
     struct catalog *catalog;
+    struct sources *sources;
     struct host_checks *host_checks;
     struct join_probe *join_probe;
 };
@@ -87,6 +89,8 @@ static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *
         volumes_on_session(l->volumes, node);
     if (l->catalog != NULL)
         catalog_on_session(l->catalog, node);
+    if (l->sources != NULL)
+        sources_on_session(l->sources, node, up);
     if (!up)
         host_ports_forget(l->host_ports, node);
 }
@@ -199,6 +203,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->rotator = rotator_new(loop, store);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
     l->catalog = catalog_new(loop, store, send_note, l);
+    l->sources = sources_new(loop, store, catalog_index(l->catalog), send_note, l);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
@@ -215,6 +220,7 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    sources_free(STEAL(l->sources));
     catalog_free(STEAL(l->catalog));
     volumes_free(STEAL(l->volumes));
     trials_free(l->trials);
@@ -261,6 +267,17 @@ static void answer_image_query(const struct leader *l, struct rpc *conn, struct 
         wire_rpc.reply(conn, call_id, reply.data, reply.len);
 }
 
+static void answer_image_source(struct leader *l, struct rpc *conn, struct id node,
+                                uint64_t call_id, const uint8_t *p, size_t n)
+{
+    CLEANUP(buf_done) struct buf reply = {0};
+    struct err e = {0};
+    if (sources_answer(l->sources, node, p, n, &reply, &e) < 0)
+        wire_rpc.fail(conn, call_id, e.code, e.msg);
+    else
+        wire_rpc.reply(conn, call_id, reply.data, reply.len);
+}
+
 static void answer_volume_access(struct leader *l, struct rpc *conn, struct id node,
                                  uint64_t call_id, const uint8_t *p, size_t n)
 {
@@ -290,6 +307,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         answer_needed_images(l, conn, call_id, p, n);
     else if (method == METHOD__IMAGE_RESOLVE && dispatcher_has_session(l->dispatcher, conn, node))
         answer_image_query(l, conn, node, call_id, p, n);
+    else if (method == METHOD__IMAGE_SOURCE && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_image_source(l, conn, node, call_id, p, n);
     else if (method == METHOD__DATA_PATH && dispatcher_has_session(l->dispatcher, conn, node))
         join_probe_on_call(l->join_probe, conn, node, call_id);
     else if (method == METHOD__VOLUME_ACCESS && dispatcher_has_session(l->dispatcher, conn, node))
@@ -307,6 +326,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         volumes_on_note(l->volumes, node, method, p, n);
     else if (method == METHOD__IMAGES && dispatcher_has_session(l->dispatcher, conn, node))
         catalog_on_report(l->catalog, node, p, n);
+    else if (method == METHOD__IMAGE_GRANTED && dispatcher_has_session(l->dispatcher, conn, node))
+        sources_on_granted(l->sources, node, p, n);
     else if (method == METHOD__LOGS_DATA)
         logbroker_on_note(l->logbroker, node, method, p, n);
     else if (method == METHOD__NETWORK_VERIFIED)

@@ -1,5 +1,5 @@
 /* exchange.c - see exchange.h. */
-#include "agent/image/exchange.h"
+#include "agent/image/swarm/exchange.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,0 +1,150 @@
+/* holder_search.c - see holder_search.h. */
+#include "manager/images/holder_search.h"
+
+#include <string.h>
+
+#include "common/api/image_reference.h"
+#include "common/mem.h"
+#include "manager/store/images/image_index.h"
+#include "manager/store/store.h"
+#include "proto/node/image_key.h"
+
+#define CANDIDATES_MAX 128
+
+struct search {
+    const struct holder_query *q;
+    struct holder_found found;
+    size_t candidates, best_load;
+};
+
+bool wanted_image_parse(struct wanted_image *ret, const char *reference)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    CLEANUP(freep) char *as_id = xasprintf("sha256:%.65s", reference);
+    if (image_is_whole_id(reference) || image_is_whole_id(as_id)) {
+        ret->digest = ret->name = xstrdup(image_is_whole_id(reference) ? reference : as_id);
+        return true;
+    }
+    if (reference_parse(&r, reference, NULL) < 0)
+        return false;
+    reference_default_tag(&r);
+    CLEANUP(freep) char *repository = reference_name(&r);
+    ret->name = r.digest != NULL ? xasprintf("%s@%s", repository, r.digest) : reference_tagged(&r);
+    ret->digest = r.digest != NULL ? ret->name + strlen(repository) + 1 : NULL;
+    return true;
+}
+
+void wanted_image_done(struct wanted_image *w)
+{
+    free(w->name);
+    *w = (struct wanted_image){0};
+}
+
+static bool is_passed_over(const struct holder_query *q, struct id node)
+{
+    for (size_t i = 0; i < q->request->n_failed_holders; i++) {
+        const ProtobufCBinaryData *failed = &q->request->failed_holders[i];
+        if (failed->len == ID_BYTES && memcmp(failed->data, node.b, ID_BYTES) == 0)
+            return true;
+    }
+    for (size_t i = 0; i < q->demand->n_skipped; i++)
+        if (id_equal(q->demand->skipped[i], node))
+            return true;
+    return id_equal(node, q->demand->node->id) || q->demand->n_skipped == DEMAND_SKIPPED_MAX;
+}
+
+static bool can_serve(const struct node *n)
+{
+    return n != NULL && n->o->state == NODE__STATE__READY && n->o->description != NULL &&
+           n->o->description->volume_port != 0;
+}
+
+/* One node cannot take all of a holder's connections for an image. */
+static bool is_busy(const struct demand_node *holder, const struct demand *d)
+{
+    size_t of_image = 0;
+    if (holder == NULL)
+        return false;
+    LIST_FOR_EACH(other, &holder->served, struct demand, of_holder) {
+        if (other->group == d->group && other->node == d->node)
+            return true;
+        of_image += other->group == d->group;
+    }
+    return of_image >= HOLDER_SENDS_OF_IMAGE_MAX || holder->n_served >= HOLDER_SENDS_MAX;
+}
+
+/* False: the search is over. */
+static bool consider(struct search *s, struct id node, const char *image_id)
+{
+    const struct demand_node *holder = demands_node(s->q->demands, node);
+    size_t load = holder != NULL ? holder->n_served : 0;
+    if (!is_passed_over(s->q, node) && can_serve(store_node(s->q->store, node))) {
+        if (s->found.holders == HOLDERS_NONE)
+            s->found.holders = HOLDERS_BUSY;
+        if (load < s->best_load && !is_busy(holder, s->q->demand)) {
+            s->found.holders = HOLDERS_FREE;
+            s->found.node = node;
+            s->found.image_id = image_id;
+            s->best_load = load;
+        }
+    }
+    return s->best_load > 0 && ++s->candidates < CANDIDATES_MAX;
+}
+
+static bool is_among(char *const *names, size_t n, const char *name)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
+static bool on_holder(void *arg, struct id node, const NodeImage *image)
+{
+    struct search *s = arg;
+    const char *name = s->q->wanted->name;
+    bool is_named = is_among(image->tags, image->n_tags, name) ||
+                    is_among(image->digests, image->n_digests, name);
+    bool is_meant = s->found.is_id ? strcmp(image->id, s->found.digest) == 0 : is_named;
+    return is_meant ? consider(s, node, image->id) : ++s->candidates < CANDIDATES_MAX;
+}
+
+/* A registry that has refused is not bypassed for a tag that came from it. */
+static struct holder_found resolve(const struct holder_query *q)
+{
+    const ImageSourceRequest__Registry registry = q->request->registry;
+    const struct wanted_image *w = q->wanted;
+    struct image_match m = {0};
+    bool is_known = image_index_resolve(q->index, w->name, q->architecture, &m);
+    bool is_id = is_known && strcmp(m.digest, m.image->id) == 0;
+    if (w->digest != NULL)
+        return (struct holder_found){.digest = w->digest, .is_id = is_id || w->digest == w->name};
+    if (registry == IMAGE_SOURCE_REQUEST__REGISTRY__ANSWERS)
+        return (struct holder_found){
+            .digest = image_is_whole_id(q->request->digest) ? q->request->digest : NULL};
+    if (registry == IMAGE_SOURCE_REQUEST__REGISTRY__UNASKED &&
+        (!is_known || m.asks_registry_first)) {
+        bool is_held = is_known || !list_empty(&q->demand->group->finished);
+        return (struct holder_found){.holders = is_held ? HOLDERS_BUSY : HOLDERS_NONE,
+                                     .needs_lookup = true};
+    }
+    if (!is_known || (registry == IMAGE_SOURCE_REQUEST__REGISTRY__REFUSES && !is_id))
+        return (struct holder_found){0};
+    return (struct holder_found){.digest = m.digest, .is_id = is_id};
+}
+
+struct holder_found holder_search(const struct holder_query *q)
+{
+    struct search s = {.q = q, .found = resolve(q), .best_load = SIZE_MAX};
+    if (s.found.digest == NULL)
+        return s.found;
+    LIST_FOR_EACH(d, &q->demand->group->finished, struct demand, in_finished) {
+        bool is_meant = strcmp(d->digest, s.found.digest) == 0;
+        if (is_meant ? !consider(&s, d->node->id, d->image_id) : ++s.candidates >= CANDIDATES_MAX)
+            break;
+    }
+    s.candidates = 0;
+    if (s.best_load > 0)
+        image_index_each_holder(q->index, s.found.digest, q->architecture, on_holder, &s);
+    return s.found;
+}
