@@ -1,0 +1,124 @@
+/* pin_test.c - tests manager/images/pin.c, and the index's choice among images of one tag. */
+#include "manager/images/pin.h"
+
+#include "tests/unit/manager/images/hosts.h"
+
+#define WEB "docker.io/library/web:1"
+
+static int ask(const struct host *h, const char *reference, struct buf *ret)
+{
+    ImageQuery q = IMAGE_QUERY__INIT;
+    uint8_t packed[256];
+    struct err e = {0};
+    q.reference = (char *)reference;
+    size_t n = image_query__pack(&q, packed);
+    return image_pin_answer(catalog_index(t.catalog), h->id, packed, n, ret, &e);
+}
+
+/* "none", or the image's number, its architecture, and whether the registry comes first. */
+static void then_pin(const struct host *h, const char *reference, const char *expected)
+{
+    CLEANUP(buf_done) struct buf packed = {0};
+    ck_assert_int_eq(ask(h, reference, &packed), 0);
+    ImageAnswer *a = image_answer__unpack(NULL, packed.len, (const uint8_t *)packed.data);
+    CLEANUP(freep)
+    char *text = a->image == NULL
+                     ? xstrdup("none")
+                     : xasprintf("%d %s%s", number_of(a->image->id), a->image->architecture,
+                                 a->asks_registry_first ? " after the registry" : "");
+    ck_assert_str_eq(text, expected);
+    image_answer__free_unpacked(a, NULL);
+}
+
+START_TEST(the_asker_wins_then_a_manager_then_a_registry_then_the_newest)
+{
+    struct host *h = given_hosts(4);
+    edit_node(&h[1], as_manager);
+    then_pin(h, "web:1", "none");
+    build(&h[3], 1, WEB);
+    build(&h[2], 2, WEB);
+    then_pin(h, "web:1", "2 amd64 after the registry");
+    pull(&h[3], 3, "docker.io/library/web");
+    build(&h[2], 4, WEB);
+    then_pin(h, "web:1", "none");
+    build(&h[0], 5, WEB);
+    then_pin(&h[1], "web:1", "5 amd64");
+    build(&h[1], 6, WEB);
+    then_pin(&h[0], "web:1", "5 amd64");
+    then_pin(&h[1], "web:1", "6 amd64");
+    hosts_done();
+}
+END_TEST
+
+START_TEST(a_name_with_a_registry_is_looked_up_there_unless_it_is_pinned_to_an_id)
+{
+    struct host *h = given_hosts(1);
+    CLEANUP(freep) char *pinned = xasprintf("registry.example/web:1@%s", id_of(1).s);
+    build(h, 1, "registry.example/web:1");
+    then_pin(h, "registry.example/web:1", "1 amd64 after the registry");
+    then_pin(h, pinned, "1 amd64");
+    then_pin(h, "NOT A NAME", "none");
+    hosts_done();
+}
+END_TEST
+
+START_TEST(a_tag_that_each_architecture_has_for_itself_is_not_pinned)
+{
+    struct image_match m;
+    struct host *h = given_hosts(3);
+    build(&h[0], 1, WEB);
+    field_set(&tag_image(&h[1], 2, WEB)->architecture, "arm64");
+    report(&h[1], false);
+    then_pin(h, "web:1", "1 amd64"); /* built there for another machine */
+    describe_host(&h[1], "aarch64", true);
+    then_pin(h, "web:1", "none");
+    ck_assert(image_index_resolve(catalog_index(t.catalog), "web:1", "aarch64", &m));
+    ck_assert_int_eq(number_of(m.digest), 2);
+    hosts_done();
+}
+END_TEST
+
+START_TEST(an_image_that_fits_no_node_is_pinned_without_a_platform)
+{
+    struct host *h = given_hosts(1);
+    field_set(&tag_image(h, 1, WEB)->architecture, "386");
+    report(h, false);
+    then_pin(h, "web:1", "1 ");
+    hosts_done();
+}
+END_TEST
+
+START_TEST(nothing_is_pinned_while_an_old_agent_is_up)
+{
+    struct host *h = given_hosts(2);
+    build(h, 1, WEB);
+    describe_host(&h[1], "x86_64", false);
+    then_pin(h, "web:1", "none");
+    lose(&h[1]);
+    then_pin(h, "web:1", "1 amd64");
+    hosts_done();
+}
+END_TEST
+
+START_TEST(only_a_manager_whose_images_are_known_gets_an_answer)
+{
+    struct buf unused = {0};
+    struct host *h = given_hosts(2);
+    build(h, 1, WEB);
+    ck_assert_int_eq(ask(&h[1], "web:1", &unused), ERR_DENIED);
+    new_leader();
+    ck_assert_int_eq(ask(h, "web:1", &unused), ERR_UNAVAILABLE);
+    attach(h);
+    ck_assert_int_eq(ask(h, "web:1", &unused), ERR_UNAVAILABLE);
+    read_mail();
+    then_pin(h, "web:1", "1 amd64");
+    hosts_done();
+}
+END_TEST
+
+UNIT_MAIN("manager/images/pin", the_asker_wins_then_a_manager_then_a_registry_then_the_newest,
+          a_name_with_a_registry_is_looked_up_there_unless_it_is_pinned_to_an_id,
+          a_tag_that_each_architecture_has_for_itself_is_not_pinned,
+          an_image_that_fits_no_node_is_pinned_without_a_platform,
+          nothing_is_pinned_while_an_old_agent_is_up,
+          only_a_manager_whose_images_are_known_gets_an_answer)
