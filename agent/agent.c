@@ -28,6 +28,7 @@
 #include "agent/host_check.h"
 #include "agent/image/image.h"
 #include "agent/image/swarm/inventory.h"
+#include "agent/image/swarm/keeper.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/network/neighbour_limits.h"
 #include "agent/network/network.h"
@@ -648,6 +649,7 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     step_begin(g, close_api);
     CLOSE(g, session, session_close);
     CLOSE(g, host_check, host_check_close);
+    CLOSE(g, image_keeping, image_keeping_close);
     CLOSE(g, disk_collector, disk_collector_close);
     step_go(g);
 }

@@ -135,6 +135,7 @@ void agent_on_other_event(void *arg, const struct runner_event *event);
 
 /* disk_links.c */
 void agent_open_disk_collector(struct agent *g);
+void agent_on_image_removed(void *arg, const char *image_id);
 bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
                      void *cb_arg);
 

@@ -11,7 +11,7 @@ static void on_full_changed(void *arg)
         session_renew(g->session);
 }
 
-static void on_image_removed(void *arg, const char *image_id)
+void agent_on_image_removed(void *arg, const char *image_id)
 {
     const struct agent *g = arg;
     api_event(g->api, "image", "delete", image_id, (const char *const[]){"name", image_id, NULL});
@@ -26,7 +26,7 @@ void agent_open_disk_collector(struct agent *g)
                                              .status = &g->disk,
                                              .call_leader = agent_call_for_container,
                                              .on_full_changed = on_full_changed,
-                                             .on_image_removed = on_image_removed,
+                                             .on_image_removed = agent_on_image_removed,
                                              .arg = g};
     g->disk_collector = disk_collector_new(g->loop, &o);
 }

@@ -17,6 +17,7 @@
 #include "agent/executor/log_server.h"
 #include "agent/host/used_ports.h"
 #include "agent/host_check.h"
+#include "agent/image/swarm/keeper.h"
 #include "agent/network/netlink/netns.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/ports/listeners.h"
@@ -101,6 +102,7 @@ static void on_left(void *arg)
     secrets_clear(g->secrets);
     transfers_on_left(g->transfers);
     peers_on_left(g->peers);
+    image_keeping_on_left(g->image_keeping);
     tasks_clear(g->tasks, on_tasks_cleared, g);
 }
 

@@ -82,5 +82,22 @@ START_TEST(a_failed_and_an_overdue_backup_are_named)
 }
 END_TEST
 
-UNIT_MAIN("cli/doctor_findings", older_versions_and_wrong_clocks_are_named,
-          the_message_of_a_ready_node_is_a_warning, a_failed_and_an_overdue_backup_are_named)
+START_TEST(an_image_that_lacks_a_copy_is_a_warning_and_a_lost_one_an_error)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    CLEANUP(json_decrefp)
+    json_t *images = json_pack("[{s[s] s[{}] s{si si ss}} {ss s[] s{}}]", "RepoDigests",
+                               "web@sha256:1", "Nodes", "Held", "Copies", 1, "CopiesWanted", 2,
+                               "Error", "no space", "Id", "sha256:2", "Nodes", "Held");
+    doctor_judge_images(findings, images);
+    then_found(findings,
+               "warning : the image web@sha256:1 is in no registry, and is kept on 1 of 2 "
+               "nodes: no space\n"
+               "error : no node that is up has the image sha256:2, which a service or "
+               "revision needs\n");
+}
+END_TEST
+
+UNIT_MAIN("cli/doctor_findings", an_image_that_lacks_a_copy_is_a_warning_and_a_lost_one_an_error,
+          older_versions_and_wrong_clocks_are_named, the_message_of_a_ready_node_is_a_warning,
+          a_failed_and_an_overdue_backup_are_named)
