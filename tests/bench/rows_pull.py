@@ -67,10 +67,13 @@ def _store(root: pathlib.Path, kind: str, data: bytes) -> dict[str, object]:
     return {"mediaType": OCI + kind, "digest": digest, "size": len(data)}
 
 
-def _publish(root: pathlib.Path) -> str:
-    """Returns the image's id."""
+def layers_of(sizes: list[int]) -> list[bytes]:
     files = _files()
-    tars = [_layer(files, size * MB) for size in LAYERS_MB]
+    return [_layer(files, size) for size in sizes]
+
+
+def publish(root: pathlib.Path, tars: list[bytes]) -> str:
+    """Writes app:1 to a registry's disk, and returns the image's id."""
     with ThreadPoolExecutor() as pool:
         layers = [_store(root, "layer.v1.tar+gzip", packed) for packed in pool.map(lambda t: gzip.compress(t, 4), tars)]
     config = json.dumps({"architecture": "amd64", "os": "linux", "config": {},
@@ -132,7 +135,7 @@ def pull() -> list[Row]:
         for host in hosts.values():
             host.hosts.up(1)
         root = pathlib.Path(hosts["ours"].hosts.dir, "h1", "published")
-        image_id = _publish(root / "docker/registry/v2")
+        image_id = publish(root / "docker/registry/v2", layers_of([size * MB for size in LAYERS_MB]))
         for kind, host in hosts.items():  # which also warms the registry up
             _serve(host, root)
             peak[kind] = Series([_peak_mb(host)])

@@ -171,18 +171,19 @@ class Store:
         self.jobs = 0
 
     def run(self, verb, stdin=b"", timeout=60, env=None, wrapper=(), **job):
-        """Runs one job to its end; `wrapper` is a command that runs its arguments."""
+        """Runs one job to its end; `stdin` is bytes or a socket, `wrapper` a command that runs its arguments."""
         self.jobs += 1
         tmp = self.path / "tmp" / str(self.jobs)
         tmp.mkdir()
         job = {"store": str(self.path), "tmp": str(tmp), **job}
         read_end, write_end = os.pipe()
         with tempfile.TemporaryFile() as source:
-            source.write(stdin)
+            is_socket = hasattr(stdin, "fileno")
+            source.write(b"" if is_socket else stdin)
             source.seek(0)
             process = subprocess.Popen(
                 ["bash", "-c", f'exec "$0" "$@" 3<&{read_end}', *wrapper, swarm_image(), verb],
-                stdin=source, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                stdin=stdin if is_socket else source, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                 pass_fds=[read_end], env=env)
             os.close(read_end)
             os.write(write_end, json.dumps(job).encode())

@@ -1,0 +1,186 @@
+"""Images from node to node: the registry sends an image once, and is not needed when a node has it."""
+import os
+import pathlib
+import re
+
+import pytest
+
+from lib.furnished import busybox
+from lib.services import create, service_spec, tasks_of
+from lib.wait import wait_until
+
+import hostile_registry as hr
+from image_tools import OCI_MANIFEST, digest, entry
+
+HOSTS = ("h1", "h2", "h3")
+ADDRESS = "127.0.0.1:5555"
+ASK_WITHOUT_TICKET = """
+import socket, ssl, struct, sys
+folder, holder = sys.argv[1:]
+tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+tls.load_cert_chain(folder + "/node.crt", folder + "/node.key")
+tls.set_alpn_protocols(["swarm-volume"])
+with tls.wrap_socket(socket.create_connection((holder, 7946), 30)) as s:
+    request = b"\\x08\\x04\\x12\\x10" + bytes(range(16))  # TransferRequest: IMAGE, and a ticket
+    s.sendall(struct.pack(">BI", 2, len(request)) + request)
+    print(s.makefile("rb").read())
+"""
+
+
+class Registry:
+    """One registry, which each host reaches on its loopback."""
+
+    def __init__(self, lab):
+        self.ends = [hr.Registry(server=hr.bind_in(f"/proc/{lab.init_pid(host)}/ns/net", ("127.0.0.1", 5555)))
+                     for host in HOSTS]
+        self.first = self.ends[0]
+        for end in self.ends:
+            end.routes, end.requests = self.first.routes, self.first.requests
+
+    def push(self, name, size=1):
+        """Gives the image, and its pinned reference."""
+        image = busybox((entry(name), os.urandom(size)))
+        text = image.manifest_bytes()
+        self.first.serve(name, "1", image)
+        self.answer(name, hr.ok(text, OCI_MANIFEST, **{"Docker-Content-Digest": digest(text)}), "1")
+        return image, f"{ADDRESS}/{name}@{digest(text)}"
+
+    def answer(self, name, answer, tag=""):
+        for path in self.first.routes:
+            if path.startswith(f"/v2/{name}/" + (tag and f"manifests/{tag}")):
+                self.first.route(path, answer)
+
+    def downloads(self, name, image):
+        return len(self.first.asked(f"/v2/{name}/blobs/{layer_of(image)}"))
+
+
+@pytest.fixture(scope="module")
+def registry(lab):
+    lab.up(3)
+    lab.form_cluster(managers=("h1",), workers=("h2", "h3"))
+    made = Registry(lab)
+    yield made
+    for end in made.ends:
+        end.close()
+
+
+def layer_of(image):
+    return image.manifest["layers"][0]["digest"]
+
+
+def deploy(lab, name, reference, host=None):
+    spec = service_spec(name, reference, command=["sleep", "1000"], StopGracePeriod=0)
+    spec["Mode"] = {"Global": {}}
+    spec["TaskTemplate"].update(RestartPolicy={"Condition": "none"},
+                                Placement={"Constraints": [f"node.hostname=={host}"] if host else []})
+    create(lab, "h1", spec)
+
+
+def statuses(lab, name, state, count):
+    def reached():
+        found = [task["Status"] for task in tasks_of(lab, "h1", name, desired=None)]
+        assert [status["State"] for status in found] == [state] * count, found
+        return found
+    return wait_until(reached, 60, f"{count} tasks of {name} are {state}", 0.05)
+
+
+def run_on(lab, name, reference, host):
+    deploy(lab, f"{name}-{host}", reference, host)
+    statuses(lab, f"{name}-{host}", "running", 1)
+
+
+def await_holders(lab, image, count):
+    def listed():
+        return any(row["Id"] == image.id and len(row["Nodes"]) == count
+                   for row in lab.api("h1").get("/v1.47/swarm/images").json)
+    wait_until(listed, 30, "the leader knows who has the image", 0.05)
+
+
+def names(lab, host, image):
+    found = lab.api(host).get(f"/v1.47/images/{image.id}/json").json
+    return found["RepoTags"], found["RepoDigests"]
+
+
+def log(lab, host):
+    return pathlib.Path(lab.dir, host, "daemon.log").read_text()
+
+
+def store(lab, host):
+    return pathlib.Path(lab.dir, host, "data/image")
+
+
+def firewall(lab, host, rule=None):
+    lab.exec(host, "nft", "delete table inet test" if rule is None else
+             f"add table inet test; add chain inet test in {{ type filter hook input priority 0; }}; "
+             f"add rule inet test in tcp sport 7946 {rule}")
+
+
+@pytest.mark.parametrize("name", ["pinned", "tagged"])
+def test_the_registry_sends_an_image_once_and_every_node_names_it_as_after_a_pull(lab, registry, name):
+    image, pinned = registry.push(name)
+    tags = [f"{ADDRESS}/{name}:1"] if name == "tagged" else []
+    deploy(lab, name, tags[0] if tags else pinned)
+    statuses(lab, name, "running", 3)
+    assert registry.downloads(name, image) == 1
+    assert [names(lab, host, image) for host in HOSTS] == [(tags, [pinned])] * 3
+
+
+def test_tasks_start_while_the_registry_is_down_and_a_node_without_a_grant_gets_nothing(lab, registry):
+    image, pinned = registry.push("down")
+    run_on(lab, "down", f"{ADDRESS}/down:1", "h1")
+    await_holders(lab, image, 1)
+    registry.answer("down", hr.status(503))
+    run_on(lab, "down", pinned, "h2")
+    run_on(lab, "down", f"{ADDRESS}/down:1", "h3")
+    identity = next(pathlib.Path(lab.dir, "h2").rglob("node.key")).parent
+    assert "the leader has not authorized" in lab.exec(
+        "h2", "/usr/bin/python3", "-c", ASK_WITHOUT_TICKET, identity, lab.ip("h1")).stdout
+
+
+def test_a_refusal_reaches_every_task_and_holds_for_a_tag_that_another_node_has(lab, registry):
+    deploy(lab, "missing", f"{ADDRESS}/missing:1")
+    assert all("manifest unknown" in status["Err"] for status in statuses(lab, "missing", "rejected", 3))
+    image, _ = registry.push("private")
+    run_on(lab, "private", f"{ADDRESS}/private:1", "h1")
+    await_holders(lab, image, 1)
+    registry.answer("private", hr.status(403))
+    deploy(lab, "private", f"{ADDRESS}/private:1", "h2")
+    assert "pull access denied" in statuses(lab, "private", "rejected", 1)[0]["Err"]
+
+
+def test_the_registry_serves_when_the_holder_is_corrupt_or_unreachable(lab, registry):
+    image, pinned = registry.push("corrupt")
+    run_on(lab, "corrupt", pinned, "h1")
+    with open(store(lab, "h1") / "blobs/sha256" / layer_of(image)[7:], "r+b") as blob:
+        blob.write(b"damage")
+    run_on(lab, "corrupt", pinned, "h2")
+    assert f"{pinned} from node h1: filesystem layer verification failed" in log(lab, "h2")
+    firewall(lab, "h3", "tcp flags syn,ack / syn,ack drop")
+    try:
+        run_on(lab, "corrupt", pinned, "h3")
+    finally:
+        firewall(lab, "h3")
+    assert "open TCP port 7946" in log(lab, "h3")
+    assert registry.downloads("corrupt", image) == 3
+
+
+def test_another_holder_takes_over_from_one_that_is_killed(lab, registry):
+    image, pinned = registry.push("large", 16 << 20)
+    run_on(lab, "large", pinned, "h2")
+    run_on(lab, "large", pinned, "h3")
+    await_holders(lab, image, 2)
+    registry.answer("large", hr.status(404))
+    firewall(lab, "h1", "quota over 2 mbytes drop")
+    try:
+        deploy(lab, "large", pinned, "h1")
+        wait_until(lambda: any(f.stat().st_size for f in store(lab, "h1").glob("tmp/job-*/blob-*")), 30,
+                   "the transfer has begun", 0.05)
+        holder = re.search(f"fetching {pinned} from node (h.)", log(lab, "h1"))[1]
+        lab.daemon(holder, "kill9")
+    finally:
+        firewall(lab, "h1")
+    statuses(lab, "large", "running", 1)
+    lab.daemon(holder, "start")
+    assert sorted(re.findall(f"fetching {pinned} from node (h.)", log(lab, "h1"))) == ["h2", "h3"]
+    wait_until(lambda: not list(store(lab, "h1").glob("blobs/sha256/partial-*")), 30, "nothing is left over")
