@@ -93,7 +93,7 @@ def run_on(lab, name, reference, host):
 def await_holders(lab, image, count):
     def listed():
         return any(row["Id"] == image.id and len(row["Nodes"]) == count
-                   for row in lab.api("h1").get("/v1.47/swarm/images").json)
+                   for row in lab.api("h1").get("/v1.47/swarm.v1/images").json)
     wait_until(listed, 30, "the leader knows who has the image", 0.05)
 
 
