@@ -2,7 +2,8 @@
  *
  *     swarm-image pull | load | import | distribution | lookup | save | push | login
  *     swarm-image fetch | serve
- *     swarm-image stat | get | put | export | diff | commit | build
+ *     swarm-image stat | get | put | export | diff | commit
+ *     swarm-image build              a server for swarm-build: see build/server.c
  *
  * Started by swarmd for one job and gone after it. The job is read from descriptor 3 (job.h), an
  * archive comes or goes by descriptor 0, progress and result go to stdout (out.h). Exit 0: done, 1:
@@ -27,9 +28,8 @@ static const struct {
     {"login", verb_login},   {"stat", verb_stat},
     {"get", verb_get},       {"put", verb_put},
     {"export", verb_export}, {"diff", verb_diff},
-    {"commit", verb_commit}, {"build", verb_build},
-    {"lookup", verb_lookup}, {"fetch", verb_fetch},
-    {"serve", verb_serve},
+    {"commit", verb_commit}, {"lookup", verb_lookup},
+    {"fetch", verb_fetch},   {"serve", verb_serve},
 };
 
 int main(int argc, char **argv)
@@ -39,7 +39,8 @@ int main(int argc, char **argv)
     size_t v = 0;
     while (argc == 2 && v < ARRAY_SIZE(verbs) && strcmp(verbs[v].name, argv[1]) != 0)
         v++;
-    if (argc != 2 || v == ARRAY_SIZE(verbs)) {
+    bool is_build = argc == 2 && strcmp(argv[1], "build") == 0;
+    if (!is_build && (argc != 2 || v == ARRAY_SIZE(verbs))) {
         fprintf(stderr, "usage: swarm-image pull|load|import|distribution|save|push|login 3<job\n");
         return 2;
     }
@@ -48,6 +49,8 @@ int main(int argc, char **argv)
      * container with the host's pids could trace it, while it has descriptors of the host yet. */
     prctl(PR_SET_DUMPABLE, 0);
     umask(022);
+    if (is_build)
+        return verb_build();
     int rv = job_read(&job, JOB_FD, &e);
     if (rv == 0) {
         rv = verbs[v].run(&job, &e);

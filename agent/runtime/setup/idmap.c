@@ -30,6 +30,17 @@ uint32_t idmap_host_id(uint32_t base, uint32_t id)
     return id < IDRANGE_SIZE ? base + id : HIGH_ON_HOST + (id - IDRANGE_SIZE);
 }
 
+uint32_t idmap_container_id(uint32_t base, uint32_t host_id)
+{
+    if (base == 0)
+        return host_id;
+    if (host_id - base < IDRANGE_SIZE)
+        return host_id - base;
+    if (host_id - HIGH_ON_HOST < HIGH_COUNT)
+        return host_id - HIGH_ON_HOST + IDRANGE_SIZE;
+    return host_id - IDRANGE_END < TOP_COUNT ? host_id - IDRANGE_END + TOP_FIRST : host_id;
+}
+
 uint32_t idmap_id_limit(pid_t pid)
 {
     CLEANUP(freep) char *path = xasprintf("/proc/%d/uid_map", (int)pid);

@@ -19,6 +19,8 @@
 
 /* The host's id for one below IDMAP_ID_LIMIT; `base` 0 means the host's ids. */
 uint32_t idmap_host_id(uint32_t base, uint32_t id);
+/* The other way, for any id of the map. An id outside of it stays as it is. */
+uint32_t idmap_container_id(uint32_t base, uint32_t host_id);
 
 /* IDMAP_ID_LIMIT, or 65536 if the process is in a container that an earlier version started with
  * the first line of the map alone. Blocks. */

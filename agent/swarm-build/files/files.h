@@ -1,6 +1,6 @@
 /* files.h - everything that a build does with files: contexts, checksums, COPY, layers, exports.
  *
- * Each operation runs in a process that one long-lived `swarm-image serve` forks for it, so none
+ * Each operation runs in a process that one long-lived `swarm-image build` forks for it, so none
  * blocks the loop or pays for a program start. An operation copies its arguments. Its callback
  * comes once, from the loop, also after a cancel or a close (with ERR_CANCELED); the
  * `struct files_op *` is valid until then. Operations of one workspace may run at the same time.

@@ -148,17 +148,6 @@ static int with_fetcher(struct pull *p, int (*what)(struct pull *p, struct err *
     return rv;
 }
 
-int pull_image(struct job *job, json_t **ret_image, struct digest *ret_digest, struct err *e)
-{
-    struct pull p = {.job = job};
-    int rv = with_fetcher(&p, get_image, e);
-    if (rv < 0)
-        return rv;
-    *ret_image = p.pulled;
-    *ret_digest = p.named;
-    return 0;
-}
-
 /* Takes p->pulled. The tag is left out of a pull's result. */
 static void announce(struct pull *p, const char *key, const char *tag)
 {

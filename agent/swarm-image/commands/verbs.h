@@ -61,16 +61,11 @@ int verb_diff(struct job *job, struct err *e);
  * when the container is needed no more, then {"image":...} and {"result":{"id"}}. */
 int verb_commit(struct job *job, struct err *e);
 
-/* Builds the context on descriptor 0 with buildah, on job->images or what it pulls. Details:
- * "dockerfile", "target", "platform", "network", "pull", "squash", "hosts", "args", "labels", and
- * "logins" by registry. {"base":{"image","tag","digest"}} for each image that it has pulled,
- * {"progress":{"stream"}}, then {"image":...} and {"result":{"id"}}. */
-int verb_build(struct job *job, struct err *e);
+/* ---- for swarm-build ---- */
 
-/* ---- what a build uses of the others ---- */
+/* Reads no job: it serves requests until descriptor 3 ends, and returns the exit code. */
+int verb_build(void);
 
-/* verb_pull() without its last lines: assembly_image(), and the digest of what the name named. */
-int pull_image(struct job *job, json_t **ret_image, struct digest *ret_digest, struct err *e);
 /* Unpacks descriptor 0, a tar that may be compressed, into the new directory `dir`. */
 int load_unpack_stdin(const struct job *job, const char *dir, struct err *e);
 

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <iconv.h>
 #include <linux/securebits.h>
 #include <sched.h>
 #include <stdio.h>
@@ -13,7 +12,6 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "agent/swarm-image/sandbox/sandbox.h"
@@ -157,16 +155,6 @@ static int on_run(void *arg)
 
 /* ---------------------------------------------------------------- the keeper */
 
-/* The C library reads these files when it first needs them: not the container's (CVE-2019-14271).
- */
-static void load_host_files(void)
-{
-    iconv_t cd = iconv_open("UTF-8", "ANSI_X3.4-1968");
-    if (cd != (iconv_t)-1)
-        iconv_close(cd);
-    tzset();
-}
-
 int inside_start(struct inside *in, int stream, struct err *e)
 {
     int ends[2];
@@ -175,7 +163,7 @@ int inside_start(struct inside *in, int stream, struct err *e)
     const int fds[] = {stream, ends[1], fd_of(in->job->details, "lower"),
                        fd_of(in->job->details, "upper")};
     struct child c = {.in = in, .error_fd = ends[1]};
-    load_host_files();
+    sandbox_load_host_files();
     in->pid = sandbox_spawn_inside(fds, fds[2] >= 0 ? 4 : 2, in->job->limits.layer_bytes, on_enter,
                                    on_run, &c, e);
     close(ends[1]);

@@ -17,10 +17,10 @@
 #define MQUEUE_MAGIC    0x19800202
 #define CONFIGFS_MAGIC  0x62656570
 
-int tree_open(struct tree *t, struct err *e)
+int tree_open(struct tree *t, const char *root, struct err *e)
 {
     *t = (struct tree){.rootfd = -1, .dirfd = -1};
-    t->rootfd = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    t->rootfd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return t->rootfd < 0 ? err_errno(e, errno, "open the tree") : 0;
 }
 

@@ -28,8 +28,8 @@ struct tree {
     bool is_in_use;
 };
 
-/* Opens "/" as the tree. */
-int tree_open(struct tree *t, struct err *e);
+/* Opens the directory `root` as the tree. */
+int tree_open(struct tree *t, const char *root, struct err *e);
 void tree_done(struct tree *t);
 
 /* Cleans `path` ("./a//b/" -> "a/b", "/a" -> "a", "a/../b" -> "b", "." -> "") into `out`; a ".."

@@ -32,6 +32,8 @@ struct late_dir {
 
 struct untar {
     const struct untar_job *job;
+    const char *root;
+    int in_fd;
     struct archive *a;
     struct tree tree;
     struct late_dir *late;
@@ -381,6 +383,10 @@ static int do_entry(struct untar *u, struct archive_entry *ae, struct err *e)
         int fd = openat(at.dirfd, at.name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
         if (fd < 0)
             return err_errno(e, errno, "open %s", path);
+        struct timespec times[2];
+        times_of(ae, times);
+        if (futimens(fd, times) < 0)
+            return err_errno(e, errno, "set times of %s", path);
         return set_owner_and_mode(fd, ae, path, e);
     }
     default:
@@ -411,7 +417,7 @@ static ssize_t read_stream(struct archive *a, void *arg, const void **ret)
     struct untar *u = arg;
     ssize_t n;
     do {
-        n = read(UNTAR_IN_FD, u->block, sizeof(u->block));
+        n = read(u->in_fd, u->block, sizeof(u->block));
     } while (n < 0 && errno == EINTR);
     if (n < 0)
         archive_set_error(a, errno, "read");
@@ -425,14 +431,8 @@ static ssize_t read_stream(struct archive *a, void *arg, const void **ret)
     return n;
 }
 
-static int unpack(struct untar *u, struct err *e)
+static int open_archive(struct untar *u, struct err *e)
 {
-    struct archive_entry *ae;
-    int rv;
-    map_init(&u->devices, 0);
-    if (tree_open(&u->tree, e) < 0)
-        return e->code;
-    u->tree.is_in_use = u->job->into != NULL;
     u->a = archive_read_new();
     if (u->a != NULL && u->job->into != NULL) { /* by libraries: no program is ever run for it */
         archive_read_support_filter_gzip(u->a);
@@ -445,6 +445,19 @@ static int unpack(struct untar *u, struct err *e)
         archive_read_open(u->a, u, NULL, read_stream, NULL) != ARCHIVE_OK)
         return err_set(e, ERR_CORRUPT, "%s",
                        u->a != NULL ? archive_error_string(u->a) : "libarchive");
+    return 0;
+}
+
+static int unpack(struct untar *u, struct err *e)
+{
+    struct archive_entry *ae;
+    int rv;
+    map_init(&u->devices, 0);
+    if (tree_open(&u->tree, u->root, e) < 0)
+        return e->code;
+    u->tree.is_in_use = u->job->into != NULL;
+    if (open_archive(u, e) < 0)
+        return e->code;
     /* ARCHIVE_WARN: among others a name that is not ASCII, which we want byte for byte. (No locale
      * is set: libarchive would "normalise" names of one.) */
     while ((rv = archive_read_next_header(u->a, &ae)) == ARCHIVE_OK || rv == ARCHIVE_WARN)
@@ -472,7 +485,22 @@ static void untar_done(struct untar *u)
 
 int untar_into(const struct untar_job *job, struct err *e)
 {
-    struct untar u = {.job = job};
+    return untar_file(job, "/", UNTAR_IN_FD, e);
+}
+
+bool untar_is_archive(int fd)
+{
+    const struct untar_job job = {.into = &(struct untar_into){0}};
+    struct untar u = {.job = &job, .in_fd = fd};
+    struct archive_entry *ae;
+    int rv = open_archive(&u, NULL) < 0 ? ARCHIVE_FATAL : archive_read_next_header(u.a, &ae);
+    archive_read_free(u.a);
+    return lseek(fd, 0, SEEK_SET) == 0 && (rv == ARCHIVE_OK || rv == ARCHIVE_WARN);
+}
+
+int untar_file(const struct untar_job *job, const char *root, int fd, struct err *e)
+{
+    struct untar u = {.job = job, .root = root, .in_fd = fd};
     int rv = unpack(&u, e);
     untar_done(&u);
     if (rv != ERR_CORRUPT)
@@ -483,7 +511,7 @@ int untar_into(const struct untar_job *job, struct err *e)
 
 int untar_run(void *job)
 {
-    struct untar u = {.job = job};
+    struct untar u = {.job = job, .root = "/", .in_fd = UNTAR_IN_FD};
     struct err e = {0};
     struct buf out = {0};
     int rv = unpack(&u, &e);

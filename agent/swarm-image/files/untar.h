@@ -42,6 +42,10 @@ struct untar_job {
 int untar_run(void *job); /* for sandbox_spawn() */
 /* The same, but it tells how it ended as any function does. */
 int untar_into(const struct untar_job *job, struct err *e);
+/* The same, from `fd` into the directory `root`. */
+int untar_file(const struct untar_job *job, const char *root, int fd, struct err *e);
+/* Whether the file is a tar, plain or compressed, with at least one entry. Rewinds it. */
+bool untar_is_archive(int fd);
 
 bool untar_takes_xattr(const char *name);
 

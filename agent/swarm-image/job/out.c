@@ -8,6 +8,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/utf8.h"
 
 void out_line(const char *key, json_t *value)
 {
@@ -40,8 +41,6 @@ void out_status(const char *id, const char *fmt, ...)
 
 void out_error(const struct err *e)
 {
-    json_t *message = json_string(e->msg);
-    if (message == NULL) /* not UTF-8: a registry's words */
-        message = json_string("the error message is not valid UTF-8");
-    out_line("error", json_pack("{s:i, s:o}", "code", e->code, "message", message));
+    CLEANUP(freep) char *message = utf8_mend(e->msg); /* a registry's words, or a file's name */
+    out_line("error", json_pack("{s:i, s:s}", "code", e->code, "message", message));
 }

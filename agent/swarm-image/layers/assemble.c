@@ -73,26 +73,11 @@ static void show(struct layer *l, const char *status, int64_t current, bool done
     out_progress(l->label, status, current, l->blob.size);
 }
 
-/* A layer is there if its blob is too: one that another image brought may have gone with it. */
-static json_t *find_whole(const struct job *job, const struct digest *chain)
-{
-    struct err e;
-    struct digest blob;
-    json_t *meta = layer_find(job, chain);
-    const char *name = json_string_value(json_object_get(meta, "blob"));
-    CLEANUP(closep)
-    int fd = name != NULL && digest_parse(name, &blob) ? blob_open(job, &blob, &e) : -1;
-    if (fd >= 0)
-        return meta;
-    json_decref(meta);
-    return NULL;
-}
-
 static void find_existing(struct assembly *a)
 {
     for (size_t i = 0; i < a->len; i++) {
         struct layer *l = &a->layers[i];
-        l->meta = find_whole(a->job, &l->chain);
+        l->meta = layer_find_whole(a->job, &l->chain);
         if (l->meta != NULL) {
             l->state = LAYER_KEPT;
             json_object_set_new(l->meta, "chain", json_string(digest_text(&l->chain).s));

@@ -81,7 +81,8 @@ static int decompress(struct source *s, int filter, struct err *e)
     if (a == NULL || archive_read_append_filter(a, filter) != ARCHIVE_OK ||
         archive_read_support_format_raw(a) != ARCHIVE_OK ||
         archive_read_support_format_empty(a) != ARCHIVE_OK ||
-        archive_read_open(a, s, NULL, on_read, NULL) != ARCHIVE_OK)
+        archive_read_open(a, s, NULL, on_read, NULL) != ARCHIVE_OK ||
+        archive_error_string(a) != NULL) /* cut before its first byte of output: not empty */
         rv = err_set(e, ERR_CORRUPT, "%s", a != NULL ? archive_error_string(a) : "libarchive");
     int header = rv == 0 ? archive_read_next_header(a, &ae) : ARCHIVE_FATAL;
     if (rv == 0 && header == ARCHIVE_OK) {
@@ -96,6 +97,17 @@ static int decompress(struct source *s, int filter, struct err *e)
     return rv;
 }
 
+static int filter_of(const char *head, size_t n)
+{
+    /* zstd may begin with a skippable frame, 0x184D2A50 to 0x184D2A5F (RFC 8878, 3.1.2) */
+    if (n >= 8 && (head[0] & 0xf0) == 0x50 && memcmp(head + 1, "\x2a\x4d\x18", 3) == 0)
+        return ARCHIVE_FILTER_ZSTD;
+    for (size_t i = 0; i < ARRAY_SIZE(magics); i++)
+        if (n >= magics[i].len && memcmp(head, magics[i].bytes, magics[i].len) == 0)
+            return magics[i].filter;
+    return ARCHIVE_FILTER_NONE;
+}
+
 static int inflate(struct source *s, struct err *e)
 {
     while (s->first < 8) {
@@ -106,14 +118,13 @@ static int inflate(struct source *s, struct err *e)
             break;
         s->first += (size_t)n;
     }
-    /* zstd may begin with a skippable frame, 0x184D2A50 to 0x184D2A5F (RFC 8878, 3.1.2) */
-    if (s->first >= 8 && (s->block[0] & 0xf0) == 0x50 &&
-        memcmp(s->block + 1, "\x2a\x4d\x18", 3) == 0)
-        return decompress(s, ARCHIVE_FILTER_ZSTD, e);
-    for (size_t i = 0; i < ARRAY_SIZE(magics); i++)
-        if (s->first >= magics[i].len && memcmp(s->block, magics[i].bytes, magics[i].len) == 0)
-            return decompress(s, magics[i].filter, e);
-    return copy_plain(s, e);
+    int filter = filter_of(s->block, s->first);
+    return filter != ARCHIVE_FILTER_NONE ? decompress(s, filter, e) : copy_plain(s, e);
+}
+
+bool inflate_is_compressed(const char *head, size_t n)
+{
+    return filter_of(head, n) != ARCHIVE_FILTER_NONE;
 }
 
 int inflate_run(void *unused)

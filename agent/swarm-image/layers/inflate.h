@@ -7,10 +7,16 @@
 #ifndef AGENT_SWARM_IMAGE_INFLATE_H
 #define AGENT_SWARM_IMAGE_INFLATE_H
 
+#include <stdbool.h>
+#include <stddef.h>
+
 #define INFLATE_IN_FD    3
 #define INFLATE_OUT_FD   4
 #define INFLATE_ERROR_FD 5
 
 int inflate_run(void *unused); /* for sandbox_spawn() */
+
+/* Whether a stream that begins with these bytes would be decompressed. */
+bool inflate_is_compressed(const char *head, size_t n);
 
 #endif

@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "agent/swarm-image/layers/blobs.h"
 #include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -38,6 +39,20 @@ json_t *layer_find(const struct job *job, const struct digest *chain)
         checksum_keep_damaged(AT_FDCWD, path); /* the layer is fetched again, which replaces it */
     buf_done(&text);
     return meta;
+}
+
+json_t *layer_find_whole(const struct job *job, const struct digest *chain)
+{
+    struct err e;
+    struct digest blob;
+    json_t *meta = layer_find(job, chain);
+    const char *name = json_string_value(json_object_get(meta, "blob"));
+    CLEANUP(closep)
+    int fd = name != NULL && digest_parse(name, &blob) ? blob_open(job, &blob, &e) : -1;
+    if (fd >= 0)
+        return meta;
+    json_decref(meta);
+    return NULL;
 }
 
 /* Opens directory `path` below `rootfd` without following any symlink. The path comes from the

@@ -18,6 +18,8 @@
 
 /* layer.json of a layer that the store has, the caller's to release; NULL if it has not. */
 json_t *layer_find(const struct job *job, const struct digest *chain);
+/* The same, but only if its blob is there too: one that another image brought may have gone. */
+json_t *layer_find_whole(const struct job *job, const struct digest *chain);
 
 /* Applies the untar child's notes to the unpacked `dir` ("<tmp>/layer-2"): marks opaque
  * directories, and gives directories the layer did not describe the attributes they have below.

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <iconv.h>
 #include <linux/close_range.h>
 #include <linux/landlock.h>
 #include <poll.h>
@@ -19,6 +20,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/linux/capabilities.h"
@@ -52,7 +54,7 @@ static int set_limits(enum sandbox kind, uint64_t file_bytes_max, struct err *e)
     if (limit(RLIMIT_CORE, 0, e) < 0 || limit(RLIMIT_NOFILE, CHILD_FILES, e) < 0 ||
         limit(RLIMIT_FSIZE, file_bytes_max, e) < 0)
         return e->code;
-    if (kind != SANDBOX_FETCH && !SANITIZED)
+    if (kind != SANDBOX_FETCH && kind != SANDBOX_PROGRAM && !SANITIZED) /* git maps its packs */
         return limit(RLIMIT_AS, CHILD_MEMORY_BYTES, e);
     return 0;
 }
@@ -135,15 +137,21 @@ static const int calls_untar[] = {
 /* Added for reading them. (qsort() asks how much memory there is.) */
 static const int calls_inside[] = {NR(fstatfs), NR(fgetxattr), NR(sysinfo), NR(renameat), NR(renameat2)};
 
-/* Refused to the fetcher: it needs what a resolver and a TLS library need, which is much and
- * changes with the C library, so that its filter is a list of what it has no business with. */
+/* Refused to the fetcher and to programs: they need what a resolver and a TLS library need, which
+ * is much and changes with the C library, so that their filter is a list of what they have no
+ * business with. */
+static const int calls_refused[] = {
+    NR(ptrace), NR(process_vm_readv), NR(process_vm_writev), NR(mount), NR(umount2), NR(pivot_root),
+    NR(chroot), NR(unshare), NR(setns), NR(open_tree), NR(move_mount), NR(fsopen), NR(bpf),
+    NR(perf_event_open), NR(userfaultfd), NR(keyctl), NR(add_key), NR(request_key),
+    NR(io_uring_setup), NR(open_by_handle_at), NR(init_module), NR(finit_module), NR(kexec_load),
+    NR(pidfd_getfd), NR(mknodat), NR(mknod), NR(chown), NR(fchown), NR(fchownat),
+};
+
+/* Refused to the fetcher besides. */
 static const int calls_not_fetch[] = {
-    NR(execve), NR(execveat), NR(ptrace), NR(process_vm_readv), NR(process_vm_writev), NR(mount),
-    NR(umount2), NR(pivot_root), NR(chroot), NR(unshare), NR(setns), NR(open_tree), NR(move_mount),
-    NR(fsopen), NR(bpf), NR(perf_event_open), NR(userfaultfd), NR(keyctl), NR(add_key),
-    NR(request_key), NR(io_uring_setup), NR(open_by_handle_at), NR(init_module), NR(finit_module),
-    NR(kexec_load), NR(kill), NR(tkill), NR(pidfd_getfd), NR(pidfd_send_signal), NR(mknodat),
-    NR(mknod), NR(chmod), NR(fchmod), NR(fchmodat), NR(chown), NR(fchown), NR(fchownat),
+    NR(execve), NR(execveat), NR(kill), NR(tkill), NR(pidfd_send_signal), NR(chmod), NR(fchmod),
+    NR(fchmodat),
 };
 // clang-format on
 
@@ -159,7 +167,7 @@ static int filter_calls(enum sandbox kind, struct err *e)
 {
     if (SANITIZED)
         return 0;
-    bool allow_list = kind != SANDBOX_FETCH;
+    bool allow_list = kind != SANDBOX_FETCH && kind != SANDBOX_PROGRAM;
     scmp_filter_ctx ctx = seccomp_init(allow_list ? SCMP_ACT_KILL_PROCESS : SCMP_ACT_ALLOW);
     if (ctx == NULL)
         return err_set(e, ERR_IO, "seccomp_init");
@@ -167,6 +175,8 @@ static int filter_calls(enum sandbox kind, struct err *e)
     if (allow_list)
         rv = add_calls(ctx, SCMP_ACT_ALLOW, calls_inflate, ARRAY_SIZE(calls_inflate));
     else
+        rv = add_calls(ctx, SCMP_ACT_ERRNO(EPERM), calls_refused, ARRAY_SIZE(calls_refused));
+    if (rv == 0 && kind == SANDBOX_FETCH)
         rv = add_calls(ctx, SCMP_ACT_ERRNO(EPERM), calls_not_fetch, ARRAY_SIZE(calls_not_fetch));
     if (rv == 0 && kind == SANDBOX_INSIDE)
         rv = add_calls(ctx, SCMP_ACT_ALLOW, calls_inside, ARRAY_SIZE(calls_inside));
@@ -180,7 +190,7 @@ static int filter_calls(enum sandbox kind, struct err *e)
 
 static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max, struct err *e)
 {
-    if (kind != SANDBOX_FETCH && kind != SANDBOX_INSIDE && enter_root(root, e) < 0)
+    if ((kind == SANDBOX_INFLATE || kind == SANDBOX_UNTAR) && enter_root(root, e) < 0)
         return e->code;
     if (set_limits(kind, file_bytes_max, e) < 0)
         return e->code;
@@ -243,6 +253,8 @@ static pid_t spawn(enum sandbox kind, const char *root, const int *fds, size_t n
     if (kind != SANDBOX_FETCH)
         flags |= CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID |
                  CLONE_NEWCGROUP;
+    if (kind == SANDBOX_PROGRAM)
+        flags &= ~(unsigned long)CLONE_NEWNET;
     CLEANUP(closep) int keeper = (int)syscall(SYS_pidfd_open, getpid(), 0);
     pid_t pid = keeper < 0 ? -1 : (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, 0);
     if (pid < 0)
@@ -276,4 +288,19 @@ pid_t sandbox_spawn_inside(const int *fds, size_t n, uint64_t file_bytes_max,
                            int (*enter)(void *arg), int (*run)(void *arg), void *arg, struct err *e)
 {
     return spawn(SANDBOX_INSIDE, NULL, fds, n, file_bytes_max, enter, run, arg, e);
+}
+
+pid_t sandbox_spawn_program(const int *fds, size_t n, uint64_t file_bytes_max,
+                            int (*enter)(void *arg), int (*run)(void *arg), void *arg,
+                            struct err *e)
+{
+    return spawn(SANDBOX_PROGRAM, NULL, fds, n, file_bytes_max, enter, run, arg, e);
+}
+
+void sandbox_load_host_files(void)
+{
+    iconv_t cd = iconv_open("UTF-8", "ANSI_X3.4-1968");
+    if (cd != (iconv_t)-1)
+        iconv_close(cd);
+    tzset();
 }

@@ -13,6 +13,8 @@
  *                      be made by anybody; other device nodes are left out.)
  *     SANDBOX_INSIDE   the same rights, and it may read files too; its root is a container's
  *                      (inside.h).
+ *     SANDBOX_PROGRAM  runs git. Unprivileged user, no capabilities, the host's network, a root
+ *                      that its caller puts together; may not mount or trace.
  *
  * A child dies with its keeper. If any step of the confinement fails, the child ends before it has
  * read a byte. */
@@ -25,7 +27,7 @@
 
 #include "common/err.h"
 
-enum sandbox { SANDBOX_FETCH, SANDBOX_INFLATE, SANDBOX_UNTAR, SANDBOX_INSIDE };
+enum sandbox { SANDBOX_FETCH, SANDBOX_INFLATE, SANDBOX_UNTAR, SANDBOX_INSIDE, SANDBOX_PROGRAM };
 
 #define SANDBOX_UID 65534 /* nobody */
 
@@ -44,5 +46,13 @@ pid_t sandbox_spawn(enum sandbox kind, const char *root, const int *fds, size_t 
 pid_t sandbox_spawn_inside(const int *fds, size_t n, uint64_t file_bytes_max,
                            int (*enter)(void *arg), int (*run)(void *arg), void *arg,
                            struct err *e);
+/* The same for SANDBOX_PROGRAM. Whatever the child starts ends with it. */
+pid_t sandbox_spawn_program(const int *fds, size_t n, uint64_t file_bytes_max,
+                            int (*enter)(void *arg), int (*run)(void *arg), void *arg,
+                            struct err *e);
+
+/* Has the C library read the files that it loads on first use, so that a child does not take them
+ * from a container or an image (CVE-2019-14271). */
+void sandbox_load_host_files(void);
 
 #endif

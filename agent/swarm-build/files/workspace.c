@@ -1,0 +1,200 @@
+/* workspace.c - the `swarm-image build` process, and the life of a workspace. See files.h. */
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "agent/swarm-build/files/operation.h"
+#include "common/fs.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/thread_work.h"
+
+#define FDS_MAX         3
+#define REMOVE_ATTEMPTS 20
+#define REMOVE_PAUSE_NS 50000000
+
+struct files {
+    struct loop *loop;
+    char *program;
+    int socket;       /* to the current server; -1 if there is none */
+    size_t processes; /* that have not ended */
+    size_t workspaces;
+    bool is_closing;
+    struct defer finish;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+/* ---------------------------------------------------------------- the server */
+
+static void on_finish(struct defer *d)
+{
+    struct files *f = CONTAINER_OF(d, struct files, finish);
+    if (!f->is_closing || f->processes > 0 || f->workspaces > 0)
+        return;
+    if (f->closed != NULL)
+        f->closed(f->closed_arg);
+    free(f->program);
+    free(f);
+}
+
+static void on_process_closed(uv_handle_t *process)
+{
+    struct files *f = process->data;
+    free(process);
+    f->processes--;
+    defer_call(&f->finish);
+}
+
+static void on_process_exit(uv_process_t *process, int64_t status, int signal)
+{
+    if (status != 0 || signal != 0)
+        log_warn("swarm-image ended with code %d, signal %d -> started again when needed",
+                 (int)status, signal);
+    uv_close((uv_handle_t *)process, on_process_closed);
+}
+
+static int start_server(struct files *f, struct err *e)
+{
+    int pair[2];
+    closep(&f->socket);
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
+        return err_errno(e, errno, "socketpair");
+    uv_stdio_container_t stdio[] = {{.flags = UV_IGNORE},
+                                    {.flags = UV_IGNORE},
+                                    {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
+                                    {.flags = UV_INHERIT_FD, .data.fd = pair[1]}};
+    const uv_process_options_t options = {.exit_cb = on_process_exit,
+                                          .file = f->program,
+                                          .args = (char *[]){f->program, "build", NULL},
+                                          .stdio = stdio,
+                                          .stdio_count = ARRAY_SIZE(stdio)};
+    uv_process_t *process = xcalloc(1, sizeof(*process));
+    int rv = uv_spawn(loop_uv(f->loop), process, &options);
+    process->data = f;
+    f->processes++;
+    close(pair[1]);
+    f->socket = pair[0];
+    if (rv == 0)
+        return 0;
+    closep(&f->socket);
+    uv_close((uv_handle_t *)process, on_process_closed);
+    return err_set(e, ERR_IO, "start %s: %s", f->program, uv_strerror(rv));
+}
+
+struct files *files_new(struct loop *loop, const char *swarm_image_path)
+{
+    struct files *f = xcalloc(1, sizeof(*f));
+    f->loop = loop;
+    f->program = xstrdup(swarm_image_path);
+    f->socket = -1;
+    defer_init(&f->finish, loop, on_finish);
+    (void)start_server(f, NULL); /* the first operation tries again, and reports the error */
+    return f;
+}
+
+void files_close(struct files *f, void (*closed)(void *arg), void *arg)
+{
+    f->is_closing = true;
+    f->closed = closed;
+    f->closed_arg = arg;
+    closep(&f->socket);
+    defer_call(&f->finish);
+}
+
+static bool send_request(int socket, const char *name, const int *fds, size_t n)
+{
+    union {
+        char bytes[CMSG_SPACE(FDS_MAX * sizeof(int))];
+        struct cmsghdr align;
+    } control = {{0}};
+    assert(n <= FDS_MAX);
+    struct iovec iov = {.iov_base = (void *)name, .iov_len = strlen(name)};
+    struct msghdr msg = {.msg_iov = &iov,
+                         .msg_iovlen = 1,
+                         .msg_control = control.bytes,
+                         .msg_controllen = CMSG_SPACE(n * sizeof(int))};
+    struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
+    c->cmsg_level = SOL_SOCKET;
+    c->cmsg_type = SCM_RIGHTS;
+    c->cmsg_len = CMSG_LEN(n * sizeof(int));
+    memcpy(CMSG_DATA(c), fds, n * sizeof(int));
+    return sendmsg(socket, &msg, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
+}
+
+int files_server_send(struct files *f, const char *name, const int *fds, size_t n, struct err *e)
+{
+    assert(!f->is_closing);
+    if (f->socket >= 0 && send_request(f->socket, name, fds, n))
+        return 0;
+    if (f->socket >= 0 && errno == EAGAIN)
+        return err_set(e, ERR_LIMIT,
+                       "too many file operations at once; run fewer builds at a time");
+    if (start_server(f, e) < 0)
+        return e->code;
+    return send_request(f->socket, name, fds, n) ? 0 : err_errno(e, errno, "send to swarm-image");
+}
+
+/* ---------------------------------------------------------------- a workspace */
+
+int files_workspace_open(struct files_workspace **ret, struct files *f,
+                         const struct files_workspace_options *options, struct err *e)
+{
+    int rv = fs_mkdirs(options->dir, 0700, e);
+    if (rv < 0)
+        return rv;
+    struct files_workspace *w = xcalloc(1, sizeof(*w));
+    w->files = f;
+    w->loop = f->loop;
+    w->dir = xstrdup(options->dir);
+    w->job = json_pack("{s:s, s:O*, s:O*}", "store", options->store, "proxies", options->proxies,
+                       "limits", options->limits);
+    list_init(&w->ops);
+    f->workspaces++;
+    *ret = w;
+    return 0;
+}
+
+/* The sandboxed child of a killed operation may write for another moment. */
+static void remove_in_thread(void *arg)
+{
+    const struct files_workspace *w = arg;
+    struct err e = {0};
+    for (int i = 0; i < REMOVE_ATTEMPTS; i++) {
+        if (fs_remove_tree(AT_FDCWD, w->dir, &e) == 0)
+            return;
+        nanosleep(&(struct timespec){.tv_nsec = REMOVE_PAUSE_NS}, NULL);
+    }
+    log_warn("build: %s was not deleted: %s", w->dir, e.msg);
+}
+
+static void on_removed(void *arg)
+{
+    struct files_workspace *w = arg;
+    w->files->workspaces--;
+    defer_call(&w->files->finish);
+    if (w->closed != NULL)
+        w->closed(w->closed_arg);
+    json_decref(w->job);
+    free(w->dir);
+    free(w);
+}
+
+void files_workspace_advance(struct files_workspace *w)
+{
+    if (w->is_closing && list_empty(&w->ops))
+        thread_work_start(w->loop, remove_in_thread, on_removed, w);
+}
+
+void files_workspace_close(struct files_workspace *w, void (*closed)(void *arg), void *arg)
+{
+    assert(!w->is_closing);
+    w->is_closing = true;
+    w->closed = closed;
+    w->closed_arg = arg;
+    files_op_cancel_all(w);
+    files_workspace_advance(w);
+}

@@ -1,0 +1,128 @@
+/* context.c - see context.h; and .dockerignore. */
+#include "agent/swarm-image/build/context.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/swarm-image/build/confined.h"
+#include "agent/swarm-image/build/operations.h"
+#include "agent/swarm-image/commands/verbs.h"
+#include "agent/swarm-image/files/pack.h"
+#include "agent/swarm-image/job/out.h"
+#include "agent/swarm-image/layers/blobs.h"
+#include "agent/swarm-image/layers/inflate.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/base64.h"
+#include "common/text/dockerignore.h"
+
+#define HEAD_BYTES           512
+#define DOCKERFILE_BYTES_MAX (16u << 20)
+#define CONTEXT              "/context"
+
+/* A tar's header has NULs. Text has none, unless it is UTF-16, which has a byte order mark. */
+static bool is_archive(const char *head, size_t n)
+{
+    if (n >= 2 && (memcmp(head, "\xff\xfe", 2) == 0 || memcmp(head, "\xfe\xff", 2) == 0))
+        return false;
+    return n == 0 || inflate_is_compressed(head, n) || memchr(head, '\0', n) != NULL;
+}
+
+static int receive_dockerfile(const struct job *job, struct err *e)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    if (fs_read_fd(STDIN_FILENO, DOCKERFILE_BYTES_MAX, &text, e) < 0)
+        return err_wrap(e, "the context is not a tar archive; read it as a Dockerfile");
+    CLEANUP(closep) int fd = blob_tmp(job, "context/Dockerfile", e);
+    return fd < 0 ? fd : fs_write_all(fd, text.data, text.len, e);
+}
+
+json_t *context_receive(const struct job *job, struct err *e)
+{
+    CLEANUP(freep) char *dir = xasprintf("%s/context", job->tmp);
+    char head[HEAD_BYTES];
+    ssize_t n = pread(STDIN_FILENO, head, sizeof(head), 0);
+    if (n < 0 && errno == ESPIPE)
+        n = recv(STDIN_FILENO, head, sizeof(head), MSG_PEEK);
+    if (n < 0) {
+        err_errno(e, errno, "read the context");
+        return NULL;
+    }
+    bool is_tar = is_archive(head, (size_t)n);
+    if (fs_mkdirs(dir, 0755, e) < 0 ||
+        (is_tar ? load_unpack_stdin(job, dir, e) : receive_dockerfile(job, e)) < 0)
+        return NULL;
+    return json_pack("{s:s, s:s*}", "path", dir, "name", is_tar ? NULL : "Dockerfile");
+}
+
+int operation_context(struct job *job, struct err *e)
+{
+    json_t *result = context_receive(job, e);
+    if (result == NULL)
+        return e->code;
+    out_line("result", result);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- .dockerignore */
+
+static int prune_children(const struct dockerignore *ignore, int dir, const char *prefix,
+                          struct err *e);
+
+static int prune(const struct dockerignore *ignore, int dir, const char *name, const char *path,
+                 struct err *e)
+{
+    bool is_excluded = dockerignore_excludes(ignore, path);
+    CLEANUP(closep) int below = -1;
+    if ((!is_excluded || dockerignore_may_include_below(ignore, path)) &&
+        pack_open_dir(dir, name, &below, e) < 0)
+        return e->code;
+    if (below < 0)
+        return is_excluded ? fs_remove_tree(dir, name, e) : 0;
+    CLEANUP(freep) char *prefix = xasprintf("%s/", path);
+    if (prune_children(ignore, below, prefix, e) < 0)
+        return e->code;
+    if (is_excluded && unlinkat(dir, name, AT_REMOVEDIR) < 0 && errno != ENOTEMPTY)
+        return err_errno(e, errno, "remove %s", path);
+    return 0;
+}
+
+/* Each level holds a descriptor, so the sandbox's limit of them bounds the depth. */
+static int prune_children(const struct dockerignore *ignore, int dir, const char *prefix,
+                          struct err *e)
+{
+    char **names = NULL;
+    int rv = pack_names(dir, -1, &names, e);
+    for (char **name = names; rv == 0 && *name != NULL; name++) {
+        CLEANUP(freep) char *path = xasprintf("%s%s", prefix, *name);
+        rv = prune(ignore, dir, *name, path, e);
+    }
+    strv_free(names);
+    return rv;
+}
+
+static int prune_in_child(void *details, struct confined_result *ret, struct err *e)
+{
+    size_t n = 0;
+    CLEANUP(freep) char *text = (char *)base64_decode(operation_text(details, "patterns"), &n);
+    CLEANUP(dockerignore_freep) struct dockerignore *ignore = NULL;
+    (void)ret;
+    if (dockerignore_parse(&ignore, text != NULL ? text : "", n, e) < 0)
+        return err_wrap(e, ".dockerignore");
+    CLEANUP(closep) int root = open(CONTEXT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return root < 0 ? err_errno(e, errno, "open the context") : prune_children(ignore, root, "", e);
+}
+
+int operation_ignore(struct job *job, struct err *e)
+{
+    CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_INSIDE};
+    confined_bind(&c, CONTEXT, operation_text(job->details, "context"), CONFINED_WRITE);
+    if (confined_run(&c, prune_in_child, job->details, e) < 0)
+        return e->code;
+    out_line("result", json_object());
+    return 0;
+}

@@ -1,0 +1,18 @@
+/* staging.h - a build's new layer, until it is moved into the store.
+ *
+ *     <tmp>/layer/{diff/,layer.json}    as layer.h describes them
+ *     <tmp>/blob                        the plain tar, whose digest is also the diff id
+ *
+ * Nothing here is synced. operation_publish() syncs once for all layers, and then renames them. */
+#ifndef AGENT_SWARM_IMAGE_STAGING_H
+#define AGENT_SWARM_IMAGE_STAGING_H
+
+#include "agent/swarm-image/job/job.h"
+
+/* Creates the empty diff/ and returns its path, the caller's to free; NULL on failure. */
+char *staging_directory(const struct job *job, struct err *e);
+
+/* Makes a layer of diff/, an upper directory on the job's BASE, and answers with LAYERS. */
+int staging_finish(const struct job *job, struct err *e);
+
+#endif
