@@ -60,7 +60,7 @@ static const struct {
     {"network", "Manage networks (alias `net`)", "net"},
     {"secret", "Manage secrets: sensitive data that containers receive as files", NULL},
     {"config", "Manage configs: configuration that containers receive as files", NULL},
-    {"image", "Manage images on this node", NULL},
+    {"image", "Manage images", NULL},
     {"builder", "Manage builds on this node", NULL},
     {"container", "Manage containers on this node", NULL},
     {"volume", "Manage volumes and the nodes that hold their data", NULL},
