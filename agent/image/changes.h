@@ -10,7 +10,7 @@
 
 /* Applies `text` to `run`, the "config" member of an image config. It has lines as a Dockerfile
  * has: instructions, which a final backslash continues, comments and blank lines. Variables have
- * the values that Env has before their instruction (words.h). */
+ * the values that Env has before their instruction (dockerfile/words.h). */
 int image_change_apply(json_t *run, const char *text, struct err *e);
 
 #endif

@@ -37,6 +37,9 @@ struct plan_options {
     const json_t *contexts;
     struct platform build_platform;  /* this host's */
     struct platform target_platform; /* --platform; all zero if it was not given */
+    /* The classic builder's rules: ENV wins over a later ARG, a stage does not inherit the ARGs of
+     * its base, and there are no build checks. */
+    bool is_classic;
 };
 
 /* ---------------------------------------------------------------- where files come from */
@@ -174,6 +177,7 @@ struct plan_stage {
     unsigned line, number; /* of FROM */
     const char *text;      /* "FROM alpine:3 AS build" */
     struct plan_origin base;
+    struct plan_result base_result; /* if the base is a context: its files as one layer */
     struct platform platform;
     size_t *needs; /* the stages that it reads, its base included; each once */
     size_t needs_len;
@@ -198,6 +202,7 @@ struct plan {
     /* The rest is set once plan_advance() has returned 0. */
     struct plan_stage *stages; /* in the file's order; the last one is the target */
     size_t stages_len;
+    char **global_args;   /* to show: the ARG instructions before FROM, which are steps 1, 2, ... */
     unsigned steps_total; /* FROM counts, triggers do not */
     struct plan_warning *warnings;
     size_t warnings_len;

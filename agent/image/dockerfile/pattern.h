@@ -2,8 +2,8 @@
  *
  * `*` is any text, `?` one character, and a backslash makes the next character plain. Unlike in a
  * shell, brackets are plain. The time is that of the value's length times the pattern's. */
-#ifndef AGENT_IMAGE_PATTERN_H
-#define AGENT_IMAGE_PATTERN_H
+#ifndef AGENT_IMAGE_DOCKERFILE_PATTERN_H
+#define AGENT_IMAGE_DOCKERFILE_PATTERN_H
 
 #include <stddef.h>
 

@@ -1,5 +1,5 @@
 /* pattern.c - see pattern.h. */
-#include "agent/image/pattern.h"
+#include "agent/image/dockerfile/pattern.h"
 
 #include <stdbool.h>
 #include <stdint.h>

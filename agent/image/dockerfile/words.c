@@ -1,33 +1,37 @@
 /* words.c - see words.h. */
-#include "agent/image/words.h"
+#include "agent/image/dockerfile/words.h"
 
 #include <ctype.h>
 #include <stdbool.h>
 #include <string.h>
 
-#include "agent/image/pattern.h"
+#include "agent/image/dockerfile/pattern.h"
 #include "common/buf.h"
 #include "common/mem.h"
 
-#define NESTING_MAX     16
-#define MATCH_STEPS_MAX ((size_t)4 << 20)
+#define NESTING_MAX        16
+#define MATCH_STEPS_MAX    ((size_t)4 << 20)
+#define DOCUMENT_BYTES_MAX (16u << 20)
+#define SPECIAL_PARAMETERS "@*#?-$!" /* a shell's: they are variables that are never set */
 
 struct expansion {
     const char *at;
-    const json_t *env;
+    struct words *words;
+    size_t bytes_max;
     unsigned depth;
+    bool keeps_quotes;
     bool keeps_escapes; /* in a pattern and, as with Docker, in its replacement */
     struct err *e;
 };
 
 static int expand_until(struct expansion *x, char end, struct buf *out);
 
-char *words_next(const char **text)
+char *words_next(const char **text, char escape)
 {
     const char *start = *text + strspn(*text, " \t\r\n"), *at = start;
     char quote = '\0';
     for (; *at != '\0' && (quote != '\0' || strchr(" \t\r\n", *at) == NULL); at++) {
-        if (*at == '\\' && at[1] != '\0' && quote != '\'')
+        if (*at == escape && at[1] != '\0' && quote != '\'')
             at++;
         else if (*at == quote)
             quote = '\0';
@@ -38,19 +42,57 @@ char *words_next(const char **text)
     return at > start ? xstrndup(start, (size_t)(at - start)) : NULL;
 }
 
-char *words_expand(const char *text, const json_t *env, struct err *e)
+static char *expand_all(struct expansion *x)
 {
-    struct expansion x = {.at = text, .env = env, .e = e};
+    const char *text = x->at;
     CLEANUP(buf_done) struct buf out = {0};
-    if (expand_until(&x, '\0', &out) == 0)
+    if (expand_until(x, '\0', &out) == 0)
         return xstrdup(buf_str(&out));
-    (void)err_wrap(e, "failed to process \"%.60s\"", text); /* NULL stands for the code */
+    (void)err_wrap(x->e, "failed to process \"%.60s\"", text); /* NULL stands for the code */
     return NULL;
+}
+
+char *words_expand(struct words *w, const char *text, struct err *e)
+{
+    struct expansion x = {.at = text, .words = w, .bytes_max = WORDS_BYTES_MAX, .e = e};
+    return expand_all(&x);
+}
+
+char *words_expand_document(struct words *w, const char *text, struct err *e)
+{
+    struct expansion x = {
+        .at = text, .words = w, .bytes_max = DOCUMENT_BYTES_MAX, .keeps_quotes = true, .e = e};
+    return expand_all(&x);
+}
+
+int words_charge(struct words *w, size_t work, struct err *e)
+{
+    w->work += work;
+    if (w->work <= WORDS_WORK_MAX)
+        return 0;
+    return err_set(e, ERR_LIMIT,
+                   "with its variables expanded the Dockerfile is larger than %u MiB; move large "
+                   "values into files",
+                   WORDS_WORK_MAX >> 20);
+}
+
+json_t *words_variables(const json_t *env)
+{
+    json_t *variables = json_object();
+    for (size_t i = 0; i < json_array_size(env); i++) {
+        const char *pair = json_string_value(json_array_get(env, i));
+        size_t n = pair != NULL ? strcspn(pair, "=") : 0;
+        if (n > 0)
+            json_object_setn_new(variables, pair, n, json_string(pair + n + (pair[n] == '=')));
+    }
+    return variables;
 }
 
 static char *take_name(struct expansion *x)
 {
     const char *start = x->at;
+    if (*start != '\0' && strchr(SPECIAL_PARAMETERS, *start) != NULL)
+        return xstrndup(x->at++, 1);
     bool is_number = isdigit((unsigned char)*start) != 0;
     while (isdigit((unsigned char)*x->at) ||
            (!is_number && (isalpha((unsigned char)*x->at) || *x->at == '_')))
@@ -58,16 +100,10 @@ static char *take_name(struct expansion *x)
     return xstrndup(start, (size_t)(x->at - start));
 }
 
-/* NULL: it is not set. The last one counts. */
-static const char *value_of(const json_t *env, const char *name)
+/* NULL: it is not set. */
+static const char *value_of(const struct expansion *x, const char *name)
 {
-    size_t n = strlen(name);
-    for (size_t i = json_array_size(env); i > 0; i--) {
-        const char *pair = json_string_value(json_array_get(env, i - 1));
-        if (pair != NULL && strncmp(pair, name, n) == 0 && pair[n] == '=')
-            return pair + n + 1;
-    }
-    return NULL;
+    return json_string_value(json_object_get(x->words->variables, name));
 }
 
 /* What follows "${NAME" if that is #, % or /. */
@@ -87,14 +123,14 @@ static int expand_pattern(struct expansion *x, const char *name, struct buf *out
     if (rv == 0 && modifier == '/')
         rv = expand_until(x, '}', &replacement);
     x->keeps_escapes = kept_escapes;
-    const char *value = value_of(x->env, name);
+    const char *value = value_of(x, name);
     value = value != NULL ? value : "";
     if (rv < 0)
         return rv;
     if ((strlen(value) + 1) * pattern.len > MATCH_STEPS_MAX)
         return err_set(x->e, ERR_LIMIT, "%.60s and its pattern are too long to be matched", name);
-    pattern_apply(out, value, edit, buf_str(&pattern), buf_str(&replacement), WORDS_BYTES_MAX);
-    return 0;
+    pattern_apply(out, value, edit, buf_str(&pattern), buf_str(&replacement), x->bytes_max);
+    return words_charge(x->words, (strlen(value) + 1) * (pattern.len + 1), x->e);
 }
 
 /* What follows "${NAME", unless that is the closing brace. */
@@ -102,7 +138,7 @@ static int expand_modified(struct expansion *x, const char *name, struct buf *ou
 {
     if (*x->at != '\0' && strchr("#%/", *x->at) != NULL)
         return expand_pattern(x, name, out);
-    const char *value = value_of(x->env, name);
+    const char *value = value_of(x, name);
     bool has_colon = *x->at == ':';
     x->at += has_colon;
     char modifier = *x->at;
@@ -137,14 +173,18 @@ static int expand_variable(struct expansion *x, struct buf *out)
     if (has_braces && *x->at != '}')
         return expand_modified(x, name, out);
     x->at += has_braces;
-    const char *value = name[0] != '\0' ? value_of(x->env, name) : "$";
+    const char *value = name[0] != '\0' ? value_of(x, name) : "$";
+    if (value == NULL && x->words->unset != NULL && strchr(SPECIAL_PARAMETERS, name[0]) == NULL)
+        json_object_set_new(x->words->unset, name, json_null());
     buf_adds(out, value != NULL ? value : "");
     return 0;
 }
 
-/* What follows a backslash. */
+/* What follows the escape character. */
 static void take_escaped(struct expansion *x, struct buf *out)
 {
+    if (*x->at == '\0')
+        return;
     if (x->keeps_escapes)
         buf_adds(out, "\\");
     buf_add(out, x->at++, 1);
@@ -157,19 +197,22 @@ static int expand_until(struct expansion *x, char end, struct buf *out)
     if (++x->depth > NESTING_MAX)
         return err_set(x->e, ERR_LIMIT, "more than %d levels of nesting", NESTING_MAX);
     while (rv == 0 && *x->at != end && *x->at != '\0') {
-        char c = *x->at++;
+        char c = *x->at++, escape = x->words->escape;
+        size_t len_before = out->len;
         bool is_special = end != '\'';
         if (is_special && c == '$')
             rv = expand_variable(x, out);
-        else if (is_special && c == '\\' && *x->at != '\0' &&
-                 (end != '"' || strchr("\"$\\", *x->at) != NULL))
+        else if (is_special && c == escape &&
+                 (end != '"' || *x->at == '"' || *x->at == '$' || *x->at == escape))
             take_escaped(x, out);
-        else if (is_special && end != '"' && (c == '"' || c == '\''))
+        else if (is_special && !x->keeps_quotes && end != '"' && (c == '"' || c == '\''))
             rv = expand_until(x, c, out);
         else
             buf_add(out, &c, 1);
-        if (rv == 0 && out->len > WORDS_BYTES_MAX)
-            rv = err_set(x->e, ERR_LIMIT, "it expands to more than %u bytes", WORDS_BYTES_MAX);
+        if (rv == 0 && out->len > x->bytes_max)
+            rv = err_set(x->e, ERR_LIMIT, "it expands to more than %zu bytes", x->bytes_max);
+        if (rv == 0)
+            rv = words_charge(x->words, out->len - len_before, x->e);
     }
     if (rv == 0 && *x->at != end)
         rv = err_set(x->e, ERR_INVALID, "the closing %c is missing", end);
