@@ -372,12 +372,19 @@ static void advance(struct timer *t)
 
 /* ---- requests ---- */
 
+/* A node that is to keep a copy often fetches the same image for a task already. */
+static bool serves(const struct acquisition *a, const char *reference, const char *auth)
+{
+    const char *at = strchr(a->reference, '@');
+    return (at != NULL && strcmp(at + 1, reference) == 0) ||
+           (strcmp(a->reference, reference) == 0 && strcmp(a->auth, auth) == 0);
+}
+
 static struct acquisition *find_or_begin(struct peers *p, const struct peers_get_args *args)
 {
     const char *auth = args->auth != NULL ? args->auth : "";
     LIST_FOR_EACH(a, &p->acquisitions, struct acquisition, link)
-        if (!a->is_ending && strcmp(a->reference, args->reference) == 0 &&
-            strcmp(a->auth, auth) == 0)
+        if (!a->is_ending && serves(a, args->reference, auth))
             return a;
     struct acquisition *a = xcalloc(1, sizeof(*a));
     a->peers = p;
