@@ -94,6 +94,7 @@ static int add_options(struct build_request *b, const struct opts *o, struct err
                  {"platform", "platform"},
                  {"network", "networkmode"},
                  {"add-host", "extrahosts"},
+                 {"allow", "allow"},
                  {"cpu-period", "cpuperiod"},
                  {"cpu-quota", "cpuquota"},
                  {"cpu-shares", "cpushares"},
@@ -169,6 +170,8 @@ int build_image(struct app *a, const struct opts *o, struct err *e)
 
 static const struct flag build_own[] = {
     {"add-host", 0, FLAG_LIST, "list", "Add an /etc/hosts entry during the build: NAME:IP", NULL},
+    {"allow", 0, FLAG_LIST, "list",
+     "Allow RUN more rights: network.host, security.insecure or device", NULL},
     {"build-arg", 0, FLAG_LIST, "list", "Set a build argument: NAME=VALUE (do not use for secrets)",
      NULL},
     {"build-context", 0, FLAG_LIST, "list",

@@ -24,6 +24,7 @@ void build_request_init(struct build_request *b, struct app *a)
                                 .named_contexts = json_object(),
                                 .secrets = json_object()};
     query_init(&b->query, "/build", NULL);
+    query_add(&b->query, "dialect", "buildkit");
 }
 
 void build_request_done(struct build_request *b)

@@ -1,0 +1,413 @@
+/* classic.c - see classic.h.
+ *
+ *     RECEIVING ─► IGNORING ─► BUILDING ─► (freed)
+ *     the body     what .dockerignore excludes is deleted
+ *
+ * The status is decided when there is something to say. So a request or a Dockerfile that cannot be
+ * read gets an HTTP error, and a step that fails gets a last line with errorDetail. */
+#include "agent/swarm-build/classic/classic.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "agent/swarm-build/classic/credentials.h"
+#include "agent/swarm-build/classic/query.h"
+#include "agent/swarm-build/classic/transcript.h"
+#include "agent/swarm-build/dockerfile/plan.h"
+#include "agent/swarm-build/files/files.h"
+#include "common/http/http_server.h"
+#include "common/mem.h"
+#include "common/text/dockerignore.h"
+
+#define IMAGE_CONTEXT "docker-image://"
+
+struct classic_build {
+    struct engine *engine;
+    struct http_request *request;
+    struct classic_query query;
+    struct classic_credentials credentials;
+    struct transcript transcript;
+    const char *remote; /* the context's URL; NULL: it is the body */
+    json_t *named;      /* name -> image, URL, or a directory of the tar and later its path */
+    bool ignores_cache_from;
+
+    enum { RECEIVING, IGNORING, BUILDING } state;
+    struct files_workspace *workspace;
+    struct files_op *op; /* in flight */
+    struct build *build;
+    char *context_dir;
+    struct buf dockerfile;
+    struct err error; /* the first; with it the request ends as soon as nothing is in flight */
+    bool has_body_ended, has_replied, is_client_gone;
+};
+
+static int read_request(struct classic_build *b, struct err *e);
+static void advance(struct classic_build *b);
+static void on_write(void *arg, const void *p, size_t n);
+static void on_body(struct http_request *r, void *arg, const uint8_t *p, size_t n);
+static void on_body_end(struct http_request *r, void *arg);
+static void on_client_drained(struct http_request *r, void *arg);
+static void on_abort(struct http_request *r, void *arg);
+static void on_unpacker_drained(void *arg);
+static void on_files_done(void *arg, int rv, const struct err *e,
+                          const struct files_result *result);
+
+void classic_serve_build(struct engine *en, struct http_request *r)
+{
+    static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_client_drained};
+    static const struct http_body_ops body = {.on_data = on_body, .on_end = on_body_end};
+    struct classic_build *b = xcalloc(1, sizeof(*b));
+    b->engine = en;
+    b->request = r;
+    transcript_init(&b->transcript, on_write, b);
+    if (read_request(b, &b->error) == 0 && b->remote == NULL)
+        b->workspace = engine_workspace(en, &b->error);
+    if (b->error.code != 0) {
+        advance(b);
+        return;
+    }
+    if (b->workspace != NULL)
+        b->op = files_unpack_context(b->workspace, on_unpacker_drained, on_files_done, b);
+    http_body_stream(r, &body, b);
+    http_watch(r, &watch, b);
+}
+
+/* ---------------------------------------------------------------- the request */
+
+static enum build_source_kind kind_of(const char *source)
+{
+    if (strncmp(source, IMAGE_CONTEXT, strlen(IMAGE_CONTEXT)) == 0)
+        return BUILD_SOURCE_IMAGE;
+    return files_remote_kind(source, true) != FILES_NOT_REMOTE ? BUILD_SOURCE_URL
+                                                               : BUILD_SOURCE_DIRECTORY;
+}
+
+static int read_named_contexts(struct classic_build *b, struct err *e)
+{
+    const char *name;
+    json_t *value;
+    if (classic_query_json(&b->request->query, "buildcontexts", JSON_OBJECT, &b->named, e) < 0)
+        return e->code;
+    json_object_foreach(b->named, name, value) {
+        const char *source = json_is_string(value) ? json_string_value(value) : "";
+        if (kind_of(source) == BUILD_SOURCE_DIRECTORY &&
+            (b->remote != NULL || source[0] == '\0' || strchr(source, '/') != NULL ||
+             strcmp(source, ".") == 0 || strcmp(source, "..") == 0))
+            return err_set(e, ERR_INVALID,
+                           "context %.60s must be docker-image://IMAGE, an HTTP or Git URL, or a "
+                           "directory at the top of the request's tar",
+                           name);
+    }
+    return 0;
+}
+
+static int read_request(struct classic_build *b, struct err *e)
+{
+    const struct http_fields *query = &b->request->query;
+    const char *remote = http_param_get(query, "remote");
+    const char *version = http_param_get(query, "version");
+    CLEANUP(json_decrefp) json_t *cache_from = NULL;
+    CLEANUP(json_decrefp) json_t *outputs = NULL;
+    b->remote = remote != NULL && remote[0] != '\0' ? remote : NULL;
+    if (version != NULL && version[0] != '\0' && strcmp(version, "1") != 0)
+        return err_set(e, ERR_INVALID, "the builder's version must be 1 or 2");
+    if (classic_query_read(&b->query, query, e) < 0 || read_named_contexts(b, e) < 0 ||
+        classic_query_json(query, "cachefrom", JSON_ARRAY, &cache_from, e) < 0 ||
+        classic_query_json(query, "outputs", JSON_ARRAY, &outputs, e) < 0)
+        return e->code;
+    if (b->remote != NULL && kind_of(b->remote) != BUILD_SOURCE_URL)
+        return err_set(e, ERR_INVALID, "remote must be an HTTP, HTTPS or Git URL");
+    if (json_array_size(outputs) > 0)
+        return err_set(e, ERR_INVALID, "outputs needs BuildKit's API: use docker buildx build");
+    b->ignores_cache_from = json_array_size(cache_from) > 0;
+    b->transcript.is_quiet = http_param_bool(query, "q", false);
+    b->transcript.colors_stderr = b->query.build.is_classic;
+    return classic_credentials_read(&b->credentials, &b->request->headers, e);
+}
+
+/* ---------------------------------------------------------------- the context */
+
+/* Moves the directory `name` out of the main context, to beside it. Returns its path, or NULL. */
+static char *take_directory(const struct classic_build *b, const char *name, struct err *e)
+{
+    CLEANUP(freep) char *from = xasprintf("%s/%s", b->context_dir, name);
+    CLEANUP(freep) char *to = xasprintf("%s.named.%s", b->context_dir, name);
+    struct stat st;
+    if (rename(from, to) < 0 && errno != ENOENT) { /* two contexts may share a directory */
+        err_errno(e, errno, "move the directory %.100s", name);
+        return NULL;
+    }
+    if (lstat(to, &st) == 0 && S_ISDIR(st.st_mode))
+        return STEAL(to);
+    err_set(e, ERR_INVALID, "the request's tar has no directory %.100s", name);
+    return NULL;
+}
+
+static int take_named_directories(struct classic_build *b, struct err *e)
+{
+    const char *name;
+    json_t *source;
+    json_object_foreach(b->named, name, source) {
+        if (kind_of(json_string_value(source)) != BUILD_SOURCE_DIRECTORY)
+            continue;
+        CLEANUP(freep) char *path = take_directory(b, json_string_value(source), e);
+        if (path == NULL)
+            return err_wrap(e, "context %.60s", name);
+        json_string_set_nocheck(source, path);
+    }
+    return 0;
+}
+
+static int read_dockerfile(struct classic_build *b, struct err *e)
+{
+    const char *name = b->query.build.dockerfile_name;
+    name = name != NULL ? name : "Dockerfile";
+    int rv = files_read(b->context_dir, name, PLAN_TEXT_BYTES_MAX, &b->dockerfile, e);
+    if (rv == ERR_NOT_FOUND && strcmp(name, "Dockerfile") == 0)
+        rv = files_read(b->context_dir, "dockerfile", PLAN_TEXT_BYTES_MAX, &b->dockerfile, e);
+    if (rv == ERR_NOT_FOUND)
+        return err_set(e, ERR_INVALID, "Cannot locate specified Dockerfile: %s", name);
+    return rv;
+}
+
+/* A client sends the Dockerfile and .dockerignore even if they are excluded, so they are read
+ * first. Starts no operation if there are no patterns. */
+static int prepare_context(struct classic_build *b, struct err *e)
+{
+    CLEANUP(buf_done) struct buf patterns = {0};
+    struct err why = {0};
+    if (take_named_directories(b, &why) < 0 || read_dockerfile(b, &why) < 0)
+        return err_set(e, why.code, "%s", why.msg);
+    int rv = files_read(b->context_dir, ".dockerignore", DOCKERIGNORE_BYTES_MAX, &patterns, &why);
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return err_set(e, rv, "%s", why.msg);
+    if (patterns.len > 0)
+        b->op = files_apply_ignore(b->workspace, b->context_dir, &patterns, on_files_done, b);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the build */
+
+static void classic_free(struct classic_build *b)
+{
+    if (b->build != NULL)
+        build_free(b->build);
+    if (b->workspace != NULL)
+        files_workspace_close(b->workspace, NULL, NULL);
+    classic_query_done(&b->query);
+    classic_credentials_done(&b->credentials);
+    transcript_done(&b->transcript);
+    json_decref(b->named);
+    free(b->context_dir);
+    buf_done(&b->dockerfile);
+    free(b);
+}
+
+/* Clients take a base image that cannot be pulled for a failed build, not for a bad request. */
+static void finish(struct classic_build *b, const struct build_result *result)
+{
+    const struct err *e = &result->error;
+    bool has_begun = b->has_replied || b->transcript.has_steps ||
+                     (b->state == BUILDING && e->code == ERR_NOT_FOUND);
+    http_watch(b->request, NULL, NULL);
+    if (b->is_client_gone) {
+        http_drop(b->request);
+    } else if (e->code != 0 && !has_begun) {
+        http_reply_error(b->request, e->code == ERR_LIMIT ? 400 : err_http_status(e->code), e->msg);
+    } else {
+        transcript_result(&b->transcript, result, b->query.tags);
+        http_reply_end(b->request);
+    }
+    classic_free(b);
+}
+
+static void on_secret(void *arg, struct build_query *q, const char *id)
+{
+    classic_answer_secret(&((struct classic_build *)arg)->credentials, q, id);
+}
+
+static void on_credentials(void *arg, struct build_query *q, const char *registry)
+{
+    classic_answer_login(&((struct classic_build *)arg)->credentials, q, registry);
+}
+
+static void on_step(void *arg, const struct build_step *step)
+{
+    static const struct build_warning cache_from = {
+        .rule = "", .message = "--cache-from is ignored: this host's own build cache is used"};
+    struct classic_build *b = arg;
+    if (b->ignores_cache_from && !b->transcript.has_steps && step->kind != BUILD_STEP_INTERNAL)
+        transcript_warning(&b->transcript, &cache_from);
+    transcript_step(&b->transcript, step);
+}
+
+static void on_output(void *arg, unsigned step_id, int fd, const void *p, size_t n)
+{
+    transcript_output(&((struct classic_build *)arg)->transcript, step_id, fd, p, n);
+}
+
+static void on_progress(void *arg, unsigned step_id, const json_t *line)
+{
+    (void)step_id;
+    transcript_progress(&((struct classic_build *)arg)->transcript, line);
+}
+
+static void on_warning(void *arg, const struct build_warning *w)
+{
+    transcript_warning(&((struct classic_build *)arg)->transcript, w);
+}
+
+static void on_built(void *arg, const struct build_result *result)
+{
+    finish(arg, result);
+}
+
+static void start_build(struct classic_build *b)
+{
+    static const struct build_ops ops = {.secret = on_secret,
+                                         .credentials = on_credentials,
+                                         .step = on_step,
+                                         .output = on_output,
+                                         .progress = on_progress,
+                                         .warning = on_warning,
+                                         .done = on_built};
+    CLEANUP(freep)
+    struct build_source *named = xcalloc(json_object_size(b->named) + 1, sizeof(*named));
+    struct build_options options = b->query.build;
+    const char *name;
+    json_t *value;
+    json_object_foreach(b->named, name, value) {
+        const char *source = json_string_value(value);
+        enum build_source_kind kind = kind_of(source);
+        named[options.n_named_contexts++] = (struct build_source){
+            name, kind, source + (kind == BUILD_SOURCE_IMAGE ? strlen(IMAGE_CONTEXT) : 0)};
+    }
+    options.named_contexts = named;
+    if (b->remote != NULL) {
+        options.context = (struct build_source){NULL, BUILD_SOURCE_URL, b->remote};
+    } else {
+        options.context = (struct build_source){NULL, BUILD_SOURCE_DIRECTORY, b->context_dir};
+        options.dockerfile = buf_str(&b->dockerfile);
+        options.dockerfile_len = b->dockerfile.len;
+    }
+    b->build = engine_build(b->engine, &options, &ops, b);
+}
+
+/* Takes the next step once nothing is in flight. It may free `b`. */
+static void advance(struct classic_build *b)
+{
+    if (b->op != NULL || b->state == BUILDING)
+        return;
+    if (b->error.code == 0 && b->state == RECEIVING) {
+        if (!b->has_body_ended)
+            return;
+        b->state = IGNORING;
+        if (b->remote == NULL && prepare_context(b, &b->error) == 0 && b->op != NULL)
+            return;
+    }
+    if (b->error.code != 0) {
+        finish(b, &(struct build_result){.error = b->error});
+        return;
+    }
+    b->state = BUILDING;
+    start_build(b);
+}
+
+/* ---------------------------------------------------------------- events */
+
+static void fail(struct classic_build *b, const struct err *e)
+{
+    bool is_first = b->error.code == 0;
+    if (is_first)
+        b->error = *e;
+    if (is_first && b->op != NULL)
+        files_cancel(b->op);
+    if (is_first && b->build != NULL)
+        build_cancel(b->build);
+    advance(b);
+}
+
+static void on_files_done(void *arg, int rv, const struct err *e, const struct files_result *result)
+{
+    struct classic_build *b = arg;
+    b->op = NULL;
+    if (rv < 0) {
+        fail(b, e);
+        return;
+    }
+    if (b->state == RECEIVING) {
+        b->context_dir = xstrdup(result->path);
+        if (result->name != NULL && result->name[0] != '\0') /* the body was a Dockerfile */
+            b->query.build.dockerfile_name = NULL;
+        if (!b->has_body_ended)
+            http_body_resume(b->request);
+    }
+    advance(b);
+}
+
+static void on_write(void *arg, const void *p, size_t n)
+{
+    struct classic_build *b = arg;
+    if (b->is_client_gone)
+        return;
+    if (!b->has_replied)
+        http_reply_begin(b->request, 200, "application/json");
+    b->has_replied = true;
+    if (!http_reply_chunk(b->request, p, n) && b->build != NULL)
+        build_pause_output(b->build, true);
+}
+
+static void on_body(struct http_request *r, void *arg, const uint8_t *p, size_t n)
+{
+    struct classic_build *b = arg;
+    struct err e;
+    if (b->error.code != 0)
+        return;
+    if (classic_credentials_feed(&b->credentials, &p, &n, &e) < 0)
+        fail(b, &e);
+    else if (b->op != NULL && n > 0 && files_feed(b->op, p, n) > FILES_FEED_HIGH)
+        http_body_pause(r);
+}
+
+static void on_body_end(struct http_request *r, void *arg)
+{
+    struct classic_build *b = arg;
+    struct err e;
+    (void)r;
+    b->has_body_ended = true;
+    if (b->credentials.body_bytes_left > 0) {
+        err_set(&e, ERR_INVALID, "the body is shorter than X-Build-Secrets-Length");
+        fail(b, &e);
+        return;
+    }
+    if (b->op != NULL && b->error.code == 0)
+        files_feed_end(b->op);
+    advance(b);
+}
+
+static void on_unpacker_drained(void *arg)
+{
+    struct classic_build *b = arg;
+    if (!b->has_body_ended)
+        http_body_resume(b->request);
+}
+
+static void on_client_drained(struct http_request *r, void *arg)
+{
+    struct classic_build *b = arg;
+    (void)r;
+    if (b->build != NULL)
+        build_pause_output(b->build, false);
+}
+
+static void on_abort(struct http_request *r, void *arg)
+{
+    struct classic_build *b = arg;
+    struct err e;
+    (void)r;
+    b->is_client_gone = true;
+    err_set(&e, ERR_CANCELED, "the client has gone");
+    fail(b, &e);
+}
