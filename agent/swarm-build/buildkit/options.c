@@ -1,0 +1,518 @@
+/* options.c - see options.h. */
+#include "agent/swarm-build/buildkit/options.h"
+
+#include "agent/image/digest.h"
+#include "common/buf.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+#include "common/utf8.h"
+#include "proto/message.h"
+
+#define IMAGE_SCHEME  "docker-image://"
+#define UPLOAD_ORIGIN "http://buildkit-session"
+#define OP_FIELDS_MAX 64
+#define USE_BUILDKIT  "use a BuildKit container for it: docker buildx create --use"
+
+void solve_options_init(struct solve_options *o)
+{
+    *o = (struct solve_options){.session = "",
+                                .dir_sessions = json_object(),
+                                .warnings = json_array(),
+                                .args = json_object(),
+                                .labels = json_object(),
+                                .host_config = json_object(),
+                                .texts = json_array()};
+}
+
+void solve_options_done(struct solve_options *o)
+{
+    json_decref(o->dir_sessions);
+    json_decref(o->warnings);
+    json_decref(o->args);
+    json_decref(o->labels);
+    json_decref(o->host_config);
+    json_decref(o->texts);
+    strv_free(o->tags);
+    strv_free(o->no_cache_stages);
+    free(o->named_contexts);
+}
+
+void solve_options_warn(struct solve_options *o, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    CLEANUP(freep) char *text = xvasprintf(fmt, ap);
+    va_end(ap);
+    CLEANUP(freep) char *valid = utf8_mend(text);
+    json_array_append_new(o->warnings, json_string(valid));
+}
+
+Bk__Pair **solve_pairs(json_t *object)
+{
+    size_t n = json_object_size(object), i = 0;
+    Bk__Pair **v = xcalloc(n + 1, sizeof(Bk__Pair *) + sizeof(Bk__Pair));
+    Bk__Pair *pairs = (void *)(v + n);
+    const char *key;
+    json_t *value;
+    json_object_foreach(object, key, value) {
+        bk__pair__init(v[i] = &pairs[i]);
+        pairs[i].key = (char *)key;
+        pairs[i++].value = (char *)json_string_value(value);
+    }
+    return v;
+}
+
+/* What follows `prefix`; NULL if `text` does not start with it. */
+static const char *after(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+static bool has_any_prefix(const char *text, const char *const *prefixes)
+{
+    while (*prefixes != NULL && after(text, *prefixes) == NULL)
+        prefixes++;
+    return *prefixes != NULL;
+}
+
+static const char *value_of(Bk__Pair *const *pairs, size_t n, const char *key)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(pairs[i]->key, key) == 0)
+            return pairs[i]->value;
+    return NULL;
+}
+
+static char **split_at_commas(const char *text)
+{
+    size_t n = 1;
+    for (const char *p = text; *p != '\0'; p++)
+        n += *p == ',';
+    char **v = xcalloc(n + 1, sizeof(*v));
+    for (n = 0; *text != '\0'; text += *text == ',') {
+        size_t len = strcspn(text, ",");
+        if (len > 0)
+            v[n++] = xstrndup(text, len);
+        text += len;
+    }
+    return v;
+}
+
+static void strv_freep(char ***v)
+{
+    strv_free(*v);
+}
+
+/* ---------------------------------------------------------------- results as contexts */
+
+static ProtobufCBinaryData pack_op(const Bk__Op *op, struct buf *to)
+{
+    to->len = bk__op__pack(op, buf_reserve(to, bk__op__get_packed_size(op)));
+    return (ProtobufCBinaryData){to->len, to->data};
+}
+
+Bk__Definition *solve_result_definition(const char *image_id)
+{
+    CLEANUP(buf_done) struct buf first_bytes = {0}, last_bytes = {0};
+    ProtobufCBinaryData ops[2];
+
+    CLEANUP(freep) char *identifier = xasprintf(IMAGE_SCHEME "%s", image_id);
+    Bk__SourceOp source = BK__SOURCE_OP__INIT;
+    source.identifier = identifier;
+    Bk__Op first = BK__OP__INIT;
+    first.source = &source;
+    ops[0] = pack_op(&first, &first_bytes);
+
+    struct digest digest = digest_of(ops[0].data, ops[0].len);
+    struct digest_text text = digest_text(&digest);
+    Bk__OpInput input = BK__OP_INPUT__INIT;
+    input.digest = text.s;
+    Bk__Op last = BK__OP__INIT;
+    last.n_inputs = 1;
+    last.inputs = (Bk__OpInput *[]){&input};
+    ops[1] = pack_op(&last, &last_bytes);
+
+    Bk__Empty nothing = BK__EMPTY__INIT;
+    Bk__OpMetadata metadata = BK__OP_METADATA__INIT;
+    metadata.digest = text.s;
+    metadata.value = &nothing;
+    Bk__Definition d = BK__DEFINITION__INIT;
+    d.n_ops = ARRAY_SIZE(ops);
+    d.ops = ops;
+    d.n_metadata = 1;
+    d.metadata = (Bk__OpMetadata *[]){&metadata};
+    return message_copy(&d.base);
+}
+
+/* Accepts what solve_result_definition() makes. */
+static int image_of_input(struct solve_options *o, const Bk__GatewaySolveRequest *g,
+                          const char *name, const char **ret, struct err *e)
+{
+    for (size_t i = 0; i < g->n_frontend_inputs; i++) {
+        const Bk__Definition *d = g->frontend_inputs[i]->definition;
+        if (strcmp(g->frontend_inputs[i]->name, name) != 0 || d == NULL || d->n_ops != 2)
+            continue;
+        Bk__Op *op = message_unpack_within(&bk__op__descriptor, OP_FIELDS_MAX, d->ops[0].len,
+                                           d->ops[0].data, NULL);
+        const char *image =
+            op != NULL && op->source != NULL ? after(op->source->identifier, IMAGE_SCHEME) : NULL;
+        json_t *text = image != NULL ? json_string(image) : NULL;
+        bk__op__free_unpacked(op, NULL);
+        if (text == NULL)
+            break;
+        json_array_append_new(o->texts, text);
+        *ret = json_string_value(text);
+        if (**ret == '\0')
+            return err_set(e, ERR_UNIMPLEMENTED,
+                           "the target %s makes no image; add an output of type=image to it", name);
+        return 0;
+    }
+    return err_set(e, ERR_UNIMPLEMENTED, "a context given as LLB is not supported; " USE_BUILDKIT);
+}
+
+/* ---------------------------------------------------------------- the front end's options */
+
+static int read_named_context(struct solve_options *o, const Bk__GatewaySolveRequest *g,
+                              const char *name, const char *value, struct err *e)
+{
+    struct build_source source = {name, BUILD_SOURCE_URL, value};
+    if (after(value, "local:") != NULL) {
+        source = (struct build_source){name, BUILD_SOURCE_CLIENT, after(value, "local:")};
+    } else if (after(value, IMAGE_SCHEME) != NULL) {
+        source = (struct build_source){name, BUILD_SOURCE_IMAGE, after(value, IMAGE_SCHEME)};
+    } else if (after(value, "input:") != NULL) {
+        source.kind = BUILD_SOURCE_IMAGE;
+        if (image_of_input(o, g, after(value, "input:"), &source.value, e) < 0)
+            return e->code;
+    } else if (after(value, "oci-layout://") != NULL) {
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "oci-layout:// is not supported; load the image with `docker load` and name "
+                       "it with " IMAGE_SCHEME);
+    }
+    size_t n = o->build.n_named_contexts++;
+    o->named_contexts = xreallocarray(o->named_contexts, n + 1, sizeof(source));
+    o->named_contexts[n] = source;
+    o->build.named_contexts = o->named_contexts;
+    return 0;
+}
+
+/* "name=address,..." */
+static void read_hosts(struct solve_options *o, const char *value)
+{
+    CLEANUP(strv_freep) char **hosts = split_at_commas(value);
+    for (char **host = hosts; *host != NULL; host++)
+        if (strchr(*host, '=') != NULL)
+            *strchr(*host, '=') = ':';
+    json_object_set_new(o->host_config, "ExtraHosts", json_strings(hosts));
+}
+
+/* "name=soft:hard,..." */
+static int read_ulimits(struct solve_options *o, const char *value, struct err *e)
+{
+    CLEANUP(strv_freep) char **entries = split_at_commas(value);
+    json_t *limits = json_array();
+    json_object_set_new(o->host_config, "Ulimits", limits);
+    for (char **entry = entries; *entry != NULL; entry++) {
+        char *rest = *entry, *name = strsep(&rest, "="), *soft_text = strsep(&rest, ":");
+        int64_t soft, hard;
+        if (soft_text == NULL)
+            return err_set(e, ERR_INVALID, "expected NAME=SOFT[:HARD], not \"%s\"", name);
+        if (units_parse_int(soft_text, -1, INT64_MAX, &soft, e) < 0 ||
+            units_parse_int(rest != NULL ? rest : soft_text, -1, INT64_MAX, &hard, e) < 0)
+            return e->code;
+        json_array_append_new(limits, json_pack("{sssIsI}", "Name", name, "Soft", (json_int_t)soft,
+                                                "Hard", (json_int_t)hard));
+    }
+    return 0;
+}
+
+/* 1 if `key` is one of these. */
+static int read_host_config(struct solve_options *o, const char *key, const char *value,
+                            struct err *e)
+{
+    /* clang-format off */
+    static const struct { const char *key, *field; bool is_number; } fields[] = {
+        {"force-network-mode", "NetworkMode",  false},
+        {"cgroup-parent",      "CgroupParent", false},
+        {"cpusetcpus",         "CpusetCpus",   false},
+        {"cpusetmems",         "CpusetMems",   false},
+        {"shm-size",           "ShmSize",      true},
+        {"memory",             "Memory",       true},
+        {"memswap",            "MemorySwap",   true},
+        {"cpushares",          "CpuShares",    true},
+        {"cpuperiod",          "CpuPeriod",    true},
+        {"cpuquota",           "CpuQuota",     true},
+    };
+    /* clang-format on */
+    for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
+        int64_t number = 0;
+        if (strcmp(key, fields[i].key) != 0)
+            continue;
+        if (fields[i].is_number && units_parse_int(value, -1, INT64_MAX, &number, e) < 0)
+            return e->code;
+        json_object_set_new(o->host_config, fields[i].field,
+                            fields[i].is_number ? json_integer(number) : json_string(value));
+        return 1;
+    }
+    return 0;
+}
+
+static void warn_of_attr(struct solve_options *o, const char *key, const char *value)
+{
+    /* Read elsewhere, or notes that ask for nothing. */
+    static const char *const silent[] = {
+        "context",    "dockerfilekey",  "source",          "cmdline",
+        "vcs:",       "frontend.caps",  "cache-from",      "cache-imports",
+        "sharedkey:", "multi-platform", "input-metadata:", NULL};
+    const char *attestation = after(key, "attest:");
+    if (attestation == NULL && !has_any_prefix(key, silent))
+        solve_options_warn(o, "the build option %s has no effect on this daemon", key);
+    /* buildx asks for inline-only provenance by itself, where a daemon can store it. */
+    if (attestation != NULL && strstr(value, "disabled=true") == NULL &&
+        strstr(value, "inline-only=true") == NULL)
+        solve_options_warn(o, "no %s attestation is attached: this daemon does not make them",
+                           attestation);
+}
+
+static int read_attr(struct solve_options *o, const Bk__GatewaySolveRequest *g, const char *key,
+                     const char *value, struct err *e)
+{
+    struct build_options *b = &o->build;
+    if (!utf8_is_whole(key) || !utf8_is_whole(value))
+        return err_set(e, ERR_INVALID, "it is not valid UTF-8");
+    if (after(key, "build-arg:") != NULL) {
+        json_object_set_new(o->args, after(key, "build-arg:"), json_string(value));
+    } else if (after(key, "label:") != NULL) {
+        json_object_set_new(o->labels, after(key, "label:"), json_string(value));
+    } else if (after(key, "local-sessionid:") != NULL) {
+        json_object_set_new(o->dir_sessions, after(key, "local-sessionid:"), json_string(value));
+    } else if (after(key, "context:") != NULL) {
+        return read_named_context(o, g, after(key, "context:"), value, e);
+    } else if (strcmp(key, "filename") == 0) {
+        b->dockerfile_name = value[0] != '\0' ? value : b->dockerfile_name;
+    } else if (strcmp(key, "target") == 0) {
+        b->target = value[0] != '\0' ? value : NULL;
+    } else if (strcmp(key, "hostname") == 0) {
+        b->hostname = value;
+    } else if (strcmp(key, "image-resolve-mode") == 0) {
+        b->pull = strcmp(value, "pull") == 0;
+    } else if (strcmp(key, "no-cache") == 0) {
+        b->no_cache = value[0] == '\0';
+        strv_free(o->no_cache_stages);
+        b->no_cache_stages = o->no_cache_stages = split_at_commas(value);
+    } else if (strcmp(key, "platform") == 0) {
+        if (strchr(value, ',') != NULL)
+            return err_set(e, ERR_UNIMPLEMENTED,
+                           "this daemon builds for one platform at a time; build each by itself, "
+                           "or " USE_BUILDKIT);
+        b->platform = value[0] != '\0' ? value : NULL;
+    } else if (strcmp(key, "requestid") == 0) {
+        o->is_check = strcmp(value, "frontend.lint") == 0;
+        if (!o->is_check)
+            return err_set(e, ERR_UNIMPLEMENTED,
+                           "of --call, only \"check\" is supported, not %s; " USE_BUILDKIT, value);
+    } else if (strcmp(key, "add-hosts") == 0) {
+        read_hosts(o, value);
+    } else if (strcmp(key, "ulimit") == 0) {
+        return read_ulimits(o, value, e);
+    } else {
+        int rv = read_host_config(o, key, value, e);
+        if (rv == 0)
+            warn_of_attr(o, key, value);
+        return rv;
+    }
+    return 0;
+}
+
+static int read_context(struct solve_options *o, const Bk__GatewaySolveRequest *g, struct err *e)
+{
+    for (size_t i = 0; i < g->n_frontend_inputs; i++)
+        if (strcmp(g->frontend_inputs[i]->name, "context") == 0 ||
+            strcmp(g->frontend_inputs[i]->name, "dockerfile") == 0)
+            return err_set(e, ERR_UNIMPLEMENTED,
+                           "a context given as LLB, such as that of a remote bake file, is not "
+                           "supported; clone the repository, or " USE_BUILDKIT);
+    const char *url = value_of(g->frontend_attrs, g->n_frontend_attrs, "context");
+    const char *dir = value_of(g->frontend_attrs, g->n_frontend_attrs, "contextkey");
+    o->dockerfile_dir = value_of(g->frontend_attrs, g->n_frontend_attrs, "dockerfilekey");
+    if (url != NULL && url[0] != '\0') {
+        o->build.context = (struct build_source){NULL, BUILD_SOURCE_URL, url};
+        o->upload_path = after(url, UPLOAD_ORIGIN "/") != NULL ? after(url, UPLOAD_ORIGIN) : NULL;
+        return 0;
+    }
+    o->build.context = (struct build_source){NULL, BUILD_SOURCE_CLIENT, dir ? dir : "context"};
+    if (o->dockerfile_dir == NULL)
+        o->dockerfile_dir = "dockerfile";
+    return 0;
+}
+
+/* The argument BUILDKIT_SYNTAX makes buildx ask for an image as the front end. */
+static bool is_dockerfile_frontend(const Bk__GatewaySolveRequest *g)
+{
+    static const char *const images[] = {"docker/dockerfile", "docker.io/docker/dockerfile", NULL};
+    const char *source = value_of(g->frontend_attrs, g->n_frontend_attrs, "source");
+    if (strcmp(g->frontend, "gateway.v0") == 0)
+        return source != NULL && has_any_prefix(source, images);
+    return strcmp(g->frontend, "dockerfile.v0") == 0;
+}
+
+static int read_frontend(struct solve_options *o, const Bk__GatewaySolveRequest *g, struct err *e)
+{
+    if (g->frontend[0] == '\0' || (g->definition != NULL && g->definition->n_ops > 0))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "this daemon builds only Dockerfiles, not raw LLB; " USE_BUILDKIT);
+    if (!is_dockerfile_frontend(g)) {
+        const char *source = value_of(g->frontend_attrs, g->n_frontend_attrs, "source");
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "this daemon builds only Dockerfiles, not with the front end %s; " USE_BUILDKIT,
+            source != NULL ? source : g->frontend);
+    }
+    o->build.dockerfile_name = "Dockerfile";
+    o->build.args = o->args;
+    o->build.labels = o->labels;
+    o->build.host_config = o->host_config;
+    for (size_t i = 0; i < g->n_frontend_attrs; i++)
+        if (read_attr(o, g, g->frontend_attrs[i]->key, g->frontend_attrs[i]->value, e) < 0)
+            return err_wrap(e, "option %s", g->frontend_attrs[i]->key);
+    return read_context(o, g, e);
+}
+
+/* ---------------------------------------------------------------- exporters */
+
+static const char *attr_of(const Bk__Plugin *p, const char *key)
+{
+    return value_of(p->attrs, p->n_attrs, key);
+}
+
+/* A key without a value is true. */
+static int read_flag(const Bk__Plugin *p, const char *key, bool *ret, struct err *e)
+{
+    const char *value = attr_of(p, key);
+    if (value != NULL && units_parse_bool(value[0] != '\0' ? value : "true", ret, e) < 0)
+        return err_wrap(e, "%s", key);
+    return 0;
+}
+
+static void warn_of_exporter_attrs(struct solve_options *o, const Bk__Plugin *p)
+{
+    /* Read elsewhere or by the client, or what happens anyway. */
+    static const char *const silent[] = {
+        "name", "push", "tar", "dest", "mode", "context", "unpack", "store", "prefer-image-digest",
+        NULL};
+    for (size_t i = 0; i < p->n_attrs; i++)
+        if (!has_any_prefix(p->attrs[i]->key, silent))
+            solve_options_warn(o, "the output option %s has no effect on this daemon",
+                               p->attrs[i]->key);
+}
+
+/* All image outputs of a build share one list of names. */
+static int read_names(struct solve_options *o, const Bk__Plugin *p, const char **names,
+                      struct err *e)
+{
+    const char *these = attr_of(p, "name");
+    if (these == NULL || these[0] == '\0')
+        return 0;
+    if (*names != NULL && strcmp(*names, these) != 0)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "outputs with different names are not supported; build once for each");
+    if (*names == NULL)
+        o->build.tags = o->tags = split_at_commas(these);
+    *names = these;
+    return 0;
+}
+
+static int read_exporter(struct solve_options *o, const Bk__Plugin *p, size_t position,
+                         const char **names, struct err *e)
+{
+    bool push = false, by_digest = false, is_tar = true;
+    if (read_flag(p, "push", &push, e) < 0 || read_flag(p, "push-by-digest", &by_digest, e) < 0 ||
+        read_flag(p, "tar", &is_tar, e) < 0)
+        return e->code;
+    if (by_digest || !is_tar)
+        return err_set(e, ERR_UNIMPLEMENTED, "%s is not supported; " USE_BUILDKIT,
+                       by_digest ? "push-by-digest" : "tar=false");
+    warn_of_exporter_attrs(o, p);
+
+    if (strcmp(p->type, "moby") == 0 || strcmp(p->type, "image") == 0) {
+        o->build.skips_image = false;
+        o->build.push |= push;
+        return read_names(o, p, names, e);
+    }
+    struct solve_output *output = &o->outputs[o->n_outputs++];
+    output->exporter = position;
+    if (strcmp(p->type, "docker") == 0 || strcmp(p->type, "oci") == 0) {
+        output->what = BUILD_EXPORT_IMAGE;
+        return read_names(o, p, names, e);
+    }
+    output->what = strcmp(p->type, "tar") == 0 ? BUILD_EXPORT_TAR : BUILD_EXPORT_DIRECTORY;
+    if (strcmp(p->type, "tar") != 0 && strcmp(p->type, "local") != 0)
+        return err_set(e, ERR_INVALID, "unknown type; use image, local, tar, docker or oci");
+    return 0;
+}
+
+int solve_options_read_exporters(struct solve_options *o, Bk__Plugin *const *exporters, size_t n,
+                                 struct err *e)
+{
+    if (n > SOLVE_EXPORTERS_MAX)
+        return err_set(e, ERR_LIMIT, "a build can have at most %d outputs", SOLVE_EXPORTERS_MAX);
+    /* A target without any output may be another's context, and is handed over as an image. */
+    o->build.skips_image = n > 0;
+    const char *names = NULL;
+    for (size_t i = 0; i < n; i++)
+        if (read_exporter(o, exporters[i], i, &names, e) < 0)
+            return err_wrap(e, "output type=%s", exporters[i]->type);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the whole request */
+
+static void read_permissions(struct solve_options *o, const Bk__SolveRequest *r)
+{
+    for (size_t i = 0; i < r->n_entitlements; i++) {
+        o->build.allows_host_network |= strcmp(r->entitlements[i], "network.host") == 0;
+        o->build.allows_insecure |= strcmp(r->entitlements[i], "security.insecure") == 0;
+        o->build.allows_devices |= after(r->entitlements[i], "device") != NULL;
+    }
+}
+
+int solve_options_read(struct solve_options *o, const Bk__SolveRequest *r,
+                       const Bk__GatewaySolveRequest *gateway, struct err *e)
+{
+    Bk__GatewaySolveRequest direct = BK__GATEWAY_SOLVE_REQUEST__INIT;
+    direct.definition = r->definition;
+    direct.frontend = r->frontend;
+    direct.n_frontend_attrs = r->n_frontend_attrs;
+    direct.frontend_attrs = r->frontend_attrs;
+    direct.n_frontend_inputs = r->n_frontend_inputs;
+    direct.frontend_inputs = r->frontend_inputs;
+    if (read_frontend(o, gateway != NULL ? gateway : &direct, e) < 0)
+        return e->code;
+    if (r->source_policy.len > 0)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "this daemon cannot enforce a source policy; " USE_BUILDKIT);
+    /* buildx refuses a strict policy by itself, and offers one for every context it cannot see. */
+    if (r->source_policy_session[0] != '\0' && o->build.context.kind == BUILD_SOURCE_CLIENT)
+        solve_options_warn(o, "the build policy (Dockerfile.rego) is not enforced by this daemon");
+    o->session = r->session;
+    read_permissions(o, r);
+    if (r->cache != NULL && r->cache->n_imports > 0)
+        solve_options_warn(o, SOLVE_CACHE_FROM_WARNING);
+    if (r->cache != NULL && r->cache->n_exports > 0)
+        solve_options_warn(o, "--cache-to and BUILDKIT_INLINE_CACHE have no effect: this daemon "
+                              "does not export its cache");
+
+    Bk__Plugin only = BK__PLUGIN__INIT;
+    only.type = r->exporter;
+    only.n_attrs = r->n_exporter_attrs;
+    only.attrs = r->exporter_attrs;
+    int rv = r->n_exporters == 0 && r->exporter[0] != '\0'
+                 ? solve_options_read_exporters(o, (Bk__Plugin *[]){&only}, 1, e)
+                 : solve_options_read_exporters(o, r->exporters, r->n_exporters, e);
+    if (o->is_check) {
+        o->build.only_plans = true;
+        o->n_outputs = 0;
+    }
+    return rv;
+}
