@@ -12,6 +12,11 @@ COMPOSE = {2: BIN.parent / "compose2" / "bin" / "docker-compose", 5: BIN / "dock
 PROJECTS = Path(__file__).parent / "compose"
 PATIENCE_S = 120
 PAGE = "from the image"
+# conda-forge's buildx calls itself v0.0.0, which Compose rejects as too old.
+BUILDX = f"""#!/bin/sh
+[ "$1" = docker-cli-plugin-metadata ] || exec {BIN}/docker-buildx "$@"
+{BIN}/docker-buildx "$1" | sed s/v0.0.0+unknown/v0.34.0/
+"""
 DISK = next(d for d in ("/dev/" + name for name in sorted(os.listdir("/sys/block"))) if os.path.exists(d))
 
 
@@ -30,15 +35,23 @@ def fetch(lab, host, address):
 
 
 class Program:
-    """A client program. Calling it returns its standard output, and fails unless it exits with `status`."""
+    """A client program, without a network. Calling it returns its standard output, and fails unless it exits with
+    `status`. buildx is installed as a plugin in `home`."""
 
     def __init__(self, path, lab, home, host="h1", **env):
         self.path, self.home = path, home
         self.env = {"DOCKER_HOST": "unix://" + lab.socket(host), "HOME": str(home), "PATH": f"{BIN}:/usr/bin:/bin",
-                    "DOCKER_BUILDKIT": "0", **env}
+                    **env}
+        self.buildx = home / ".docker" / "cli-plugins" / "docker-buildx"
+        self.buildx.parent.mkdir(parents=True, exist_ok=True)
+        self.buildx.write_text(BUILDX)
+        self.buildx.chmod(0o755)
+
+    def command(self, args):
+        return ["unshare", "--net", self.path, *map(str, args)]
 
     def run(self, *args, status=0, stdin=""):
-        done = subprocess.run([self.path, *map(str, args)], env=self.env, cwd=self.home, text=True, input=stdin,
+        done = subprocess.run(self.command(args), env=self.env, cwd=self.home, text=True, input=stdin,
                               capture_output=True, timeout=PATIENCE_S, check=False)
         assert done.returncode == status, f"{args} exited with {done.returncode}:\n{done.stdout}{done.stderr}"
         return done
@@ -47,7 +60,7 @@ class Program:
         return self.run(*args, **options).stdout.strip()
 
     def popen(self, *args):
-        return subprocess.Popen([self.path, *args], env=self.env, cwd=self.home, text=True, stdin=subprocess.DEVNULL,
+        return subprocess.Popen(self.command(args), env=self.env, cwd=self.home, text=True, stdin=subprocess.DEVNULL,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def rows(self, *args):

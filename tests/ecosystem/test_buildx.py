@@ -1,0 +1,244 @@
+"""Builds through BuildKit's API, as typed: docker 29 with buildx, both Composes, and docker 20.10."""
+import base64
+import io
+import json
+import os
+import signal
+import subprocess
+import tarfile
+
+import pytest
+
+from lib.wait import wait_until
+from programs import BIN, COMPOSE, PATIENCE_S, Program
+
+LOGIN = "ci:hush"
+CLIENTS = {"buildx": BIN / "docker", "docker20": "/usr/bin/docker"}
+
+
+@pytest.fixture(scope="module")
+def private(lab):
+    """An image in a registry that wants a login. The host has the same image as `base`."""
+    lab.run("registry", "start", "--auth", LOGIN)
+    lab.up(1)
+    lab.exec("h1", "sh", "-c", f"echo nameserver {lab.ip('registry')} >>/etc/resolv.conf")
+    image = lab.image("box:v1")
+    api = lab.docker_py("h1")
+    api.pull(image, auth_config=dict(zip(("username", "password"), LOGIN.split(":"))))
+    api.tag(image, "base")
+    return lab.image("private:v1", "/private=yes")
+
+
+@pytest.fixture
+def docker(request, lab, private, tmp_path):
+    """Its home has the context `app`."""
+    (tmp_path / "app").mkdir()
+    return Program(CLIENTS[getattr(request, "param", "buildx")], lab, tmp_path)
+
+
+both_clients = pytest.mark.parametrize("docker", CLIENTS, indirect=True)
+
+
+def write(docker, files):
+    for name, text in files.items():
+        (docker.home / name).parent.mkdir(parents=True, exist_ok=True)
+        (docker.home / name).write_text(text)
+
+
+def build(docker, *args, **options):
+    """The progress that the client shows."""
+    return docker.run("build", "--progress=plain", *args, **options).stderr
+
+
+def shell(docker, image, script):
+    return docker("run", "--rm", "--network", "none", image, "sh", "-c", script).split()
+
+
+def image_id(lab, name):
+    return lab.docker_py("h1").inspect_image(name)["Id"]
+
+
+@both_clients
+def test_only_what_is_needed_and_has_changed_is_sent(lab, docker):
+    write(docker, {"app/Dockerfile": "FROM base\nARG WORD\nCOPY src link /app/\nRUN echo $WORD | tee /app/word\n",
+                   "app/.dockerignore": "\ufeff**/*.log\r\n**/geheim-ä\r\n", "app/unused": "x" * 5_000_000,
+                   "app/src/big": "x" * 2_000_000, "app/src/a.log": "", "app/src/geheim-ä": "", "app/src/old": "",
+                   "app/far/target": "followed"})
+    (docker.home / "app/link").symlink_to("far/target")
+    args = "-t", "app", "--build-arg", "WORD=hello", "--label", "by=me", "--iidfile", "id", "app"
+    progress = build(docker, *args)
+    assert "transferring context: 2.0" in progress and " hello\n" in progress, progress
+    assert shell(docker, "app", "cd /app; ls; cat word link") == ["big", "link", "old", "word", "hello", "followed"]
+    first = image_id(lab, "app")
+    assert (docker.home / "id").read_text() == first
+    assert lab.docker_py("h1").inspect_image("app")["Config"]["Labels"] == {"by": "me"}
+
+    assert docker("build", "-q", *args) == first
+    (docker.home / "app/src/old").rename(docker.home / "app/src/new")
+    progress = build(docker, *args)
+    assert "MB" not in progress, progress
+    assert shell(docker, "app", "ls /app") == ["big", "link", "new", "word"]
+
+
+@both_clients
+def test_a_dockerfile_or_a_context_comes_from_elsewhere(docker):
+    write(docker, {"app/a": "", "app/b": "", "app/.dockerignore": "a\nb", "other/[1].df": "FROM base\nCOPY ? /got/",
+                   "other/[1].df.dockerignore": "b"})
+    build(docker, "-t", "named", "-f", "other/[1].df", "app")
+    assert shell(docker, "named", "ls /got") == ["a"]
+    assert " piped\n" in build(docker, "--no-cache", "-", stdin="FROM base\nRUN echo piped\n")
+
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        for name, text in {"Dockerfile": b"FROM base\nCOPY packed /\n", "packed": b"x" * 3_000_000}.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(text)
+            tar.addfile(entry, io.BytesIO(text))
+    build(docker, "-t", "packed", "-", stdin=archive.getvalue().decode())
+    assert shell(docker, "packed", "wc -c </packed") == ["3000000"]
+    assert "failed to read dockerfile" in build(docker, "app", status=1)
+
+
+@both_clients
+def test_secrets_and_logins_come_from_the_client(lab, docker, private):
+    write(docker, {"token": "s3cret", "app/Dockerfile": f"FROM {private}\nRUN --mount=type=secret,id=token,required "
+                                                        "--mount=type=secret,id=absent wc -c /run/secrets/* >/size\n"})
+    args = "--pull", "--no-cache", "-t", "logged-in", "--secret", "id=token,src=token", "app"
+    assert "private" in build(docker, *args, status=1).splitlines()[-1]
+    login = {private.split("/")[0]: {"auth": base64.b64encode(LOGIN.encode()).decode()}}
+    write(docker, {".docker/config.json": json.dumps({"auths": login})})
+    build(docker, *args)
+    assert shell(docker, "logged-in", "cat /size /private; grep -rs s3cret /run || true") == ["6", "/run/secrets/token", "yes"]
+    assert "token" in build(docker, "--no-cache", "app", status=1).splitlines()[-1]
+
+
+def test_a_push_reports_the_digest_that_the_registry_has(lab, docker, private):
+    registry = private.split("/")[0]
+    login = {registry: {"auth": base64.b64encode(LOGIN.encode()).decode()}}
+    write(docker, {".docker/config.json": json.dumps({"auths": login}), "app/Dockerfile": "FROM base\nRUN touch /new"})
+    build(docker, "--push", "-t", f"{registry}/pushed:1", "--metadata-file", "meta.json", "app")
+    meta = json.loads((docker.home / "meta.json").read_text())
+    assert meta["containerimage.config.digest"] == image_id(lab, f"{registry}/pushed:1")
+    docker("pull", f"{registry}/pushed@{meta['containerimage.digest']}")
+
+
+def test_a_step_talks_to_the_clients_ssh_agent(docker):
+    # The request for the agent's keys, and the head of its answer (the SSH agent protocol).
+    probe = docker.home / "app/probe.c"
+    probe.write_text(r"""
+        #include <stdio.h>
+        #include <stdlib.h>
+        #include <string.h>
+        #include <sys/socket.h>
+        #include <sys/un.h>
+        int main(void) {
+            struct sockaddr_un to = {AF_UNIX};
+            char answer[9];
+            int s = socket(AF_UNIX, SOCK_STREAM, 0);
+            strcpy(to.sun_path, getenv("SSH_AUTH_SOCK"));
+            if (connect(s, (void *)&to, sizeof(to)) || send(s, "\0\0\0\1\13", 5, 0) != 5 ||
+                recv(s, answer, 9, MSG_WAITALL) != 9)
+                return 1;
+            printf("answer %d with %d key\n", answer[4], answer[8]);
+        }""")
+    subprocess.run(["cc", "-static", "-o", probe.with_suffix(""), probe], check=True)
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", docker.home / "key"], check=True)
+    write(docker, {"app/Dockerfile": "FROM base\nRUN --mount=type=ssh,required --mount=target=/app /app/probe\n"})
+    assert "answer 12 with 1 key" in build(docker, "--ssh", "default=key", "app")
+    assert "default" in build(docker, "--no-cache", "app", status=1).splitlines()[-1]
+
+
+@both_clients
+def test_files_go_to_the_client_instead_of_an_image(lab, docker):
+    write(docker, {"app/Dockerfile": "FROM base AS b\nRUN mkdir -p /o/d && seq 200000 >/o/d/n && ln -s d/n /o/d-n\n"
+                                     "FROM scratch\nCOPY --from=b /o /\n"})
+    images = lab.docker_py("h1").images(quiet=True)
+    build(docker, "-o", "out", "app")
+    assert (docker.home / "out/d-n").read_text().split()[-1] == "200000"
+    assert os.readlink(docker.home / "out/d-n") == "d/n"
+    build(docker, "-o", "type=tar,dest=out.tar", "app")
+    with tarfile.open(docker.home / "out.tar") as tar:
+        assert sorted(os.path.normpath(n) for n in tar.getnames() if n != ".") == ["d", "d-n", "d/n"]
+    assert sorted(lab.docker_py("h1").images(quiet=True)) == sorted(images)
+
+
+def test_an_image_archive_goes_to_the_client(docker):
+    write(docker, {"app/Dockerfile": "FROM base\nRUN echo archived >/file\n"})
+    build(docker, "-t", "archived", "-o", "type=docker,dest=d.tar", "-o", "type=oci,dest=o.tar", "app")
+    with tarfile.open(docker.home / "o.tar") as tar:
+        assert {"oci-layout", "index.json"} <= set(tar.getnames())
+    assert docker("images", "-q", "archived") == ""
+    docker("load", "-i", "d.tar")
+    assert shell(docker, "archived", "cat /file") == ["archived"]
+
+
+def test_the_options_of_pipelines_work_or_warn(docker):
+    write(docker, {"extra/file": "named", "app/Dockerfile": "FROM alias\nCOPY --from=extra file /\n"
+                                                            "RUN cat /file; echo; grep gw /etc/hosts; ulimit -n\n"})
+    args = ["--load", "--provenance=false", "--platform", "local", "--build-context", "extra=extra", "--build-context",
+            "alias=docker-image://base", "--add-host", "gw:host-gateway", "--ulimit", "nofile=77", "app"]
+    progress = build(docker, *args)
+    assert all(line in progress for line in (" named\n", "\tgw\n", " 77\n")) and "WARN" not in progress, progress
+    progress = build(docker, "--cache-from", "old", "--cache-to", "type=inline", *args)
+    assert "--cache-from has no effect" in progress and "BUILDKIT_INLINE_CACHE have no effect" in progress
+
+
+def test_errors_and_findings_point_into_the_dockerfile(docker):
+    write(docker, {"app/Dockerfile": "FROM base as Big\nRUN echo last words; \\\n    exit 3\n"})
+    progress = build(docker, "app", status=1)
+    assert "   2 | >>> RUN echo last words; \\\n   3 | >>>     exit 3\n" in progress, progress
+    assert " last words\n" in progress and "StageNameCasing" in progress and "3" in progress.splitlines()[-1]
+    report = docker("build", "--check", "app", status=1)
+    assert "WARNING: StageNameCasing" in report and "   1 | >>> FROM base as Big" in report
+    assert "not with the front end acme/lang" in build(docker, "--build-arg", "BUILDKIT_SYNTAX=acme/lang", "app",
+                                                       status=1)
+
+
+@both_clients
+def test_an_interrupt_ends_the_step(lab, docker):
+    def is_running():
+        return lab.exec("h1", "pgrep", "-fx", "sleep 4242", check=False).returncode == 0
+    write(docker, {"app/Dockerfile": 'FROM base\nRUN ["sleep", "4242"]\n'})
+    with subprocess.Popen(docker.command(["build", "-t", "interrupted", "app"]), env=docker.env, cwd=docker.home,
+                          stdin=subprocess.DEVNULL, start_new_session=True) as client:
+        try:
+            wait_until(is_running, PATIENCE_S, "the step runs")
+        finally:
+            os.killpg(client.pid, signal.SIGINT)  # as a terminal does
+        assert client.wait(PATIENCE_S) != 0
+    wait_until(lambda: not is_running(), PATIENCE_S, "the step has ended")
+    assert docker("images", "-q", "interrupted") == ""
+
+
+@pytest.mark.parametrize("major, has_buildx", [(2, False), (2, True), (5, True)])
+def test_compose_builds_services_that_share_a_context_and_a_base(lab, docker, major, has_buildx):
+    run = {"network_mode": "none", "stop_signal": "SIGKILL", "command": "sleep 1000"}
+    services = {"one": {"build": {"context": "app", "args": {"FILE": "1"}}, **run},
+                "two": {"build": {"context": "app", "args": {"FILE": "2"}}, **run},
+                "top": {"build": {"context": "app", "dockerfile_inline": "FROM below\nRUN echo top >>/got",
+                                  "additional_contexts": {"below": "service:one"}}, **run}}
+    write(docker, {"compose.yaml": json.dumps({"name": "shop", "services": services}), "app/1": f"first{major}\n",
+                   "app/2": "second\n", "app/Dockerfile": "FROM base\nARG FILE\nCOPY $FILE /got\n"})
+    compose = Program(COMPOSE[major], lab, docker.home)
+    if not has_buildx:
+        compose.buildx.unlink()
+    try:
+        compose("up", "--detach", "--build")
+        assert compose("exec", "-T", "two", "cat", "/got") == "second"
+        assert compose("exec", "-T", "top", "cat", "/got").split() == [f"first{major}", "top"]
+        containers = compose("ps", "-q")
+        compose("up", "--detach", "--build")
+        assert compose("ps", "-q") == containers
+    finally:
+        compose("down", "--rmi", "local")
+
+
+def test_the_builder_and_its_cache_are_listed_and_pruned(docker):
+    write(docker, {"app/Dockerfile": "FROM base\nRUN echo to be pruned >/file\n"})
+    build(docker, "app")
+    assert "running" in docker("buildx", "ls") and "linux/" in docker("buildx", "inspect")
+    assert "echo to be pruned" in docker("buildx", "du", "--verbose")
+    docker("buildx", "prune", "--force", "--all", "--filter", "until=24h")
+    assert "CACHED" in build(docker, "app")
+    docker("builder", "prune", "--force", "--all")
+    assert "echo to be pruned" not in docker("buildx", "du", "--verbose")
