@@ -1,9 +1,155 @@
-/* main.c - swarm-build, the builder that swarmd starts for Dockerfile builds. */
+/* main.c - swarm-build: builds images for swarmd, which starts it on demand and stops it when it is
+ * idle. It takes no arguments; agent/builder/protocol.h has its descriptors. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <uv.h>
 
-int main(void)
+#include "agent/builder/protocol.h"
+#include "agent/swarm-build/buildkit/buildkit.h"
+#include "agent/swarm-build/classic/classic.h"
+#include "agent/swarm-build/engine/engine.h"
+#include "agent/swarm-build/engine/service.h"
+#include "common/fs.h"
+#include "common/http/http_server.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "common/net/stream.h"
+
+#define SETTINGS_BYTES_MAX (4u << 20)
+
+struct program {
+    uv_loop_t uv;
+    uv_poll_t connections;
+    struct loop *loop;
+    struct engine *engine;
+    struct buildkit *buildkit;
+    struct http_server *server;
+};
+
+/* swarmd has gone. What is on disk survives a crash, so this is the only way out; it takes the
+ * children along. */
+static void quit(void)
 {
-    (void)fputs("swarm-build is started by swarmd: use `swarm build`\n", stderr);
-    return EXIT_FAILURE;
+    (void)kill(-getpid(), SIGKILL);
+    _exit(EXIT_FAILURE);
+}
+
+/* swarmd has checked the route and the caller's role. */
+static void on_head(struct http_request *r, void *arg)
+{
+    struct program *p = arg;
+    const char *path = r->path, *version = http_param_get(&r->query, "version");
+    const char *id = http_param_get(&r->query, "id");
+    unsigned minor;
+    (void)api_version_split(r->path, &minor, &path, NULL);
+    if (strcmp(path, "/grpc") == 0) {
+        buildkit_serve_grpc(p->buildkit, r);
+    } else if (strcmp(path, "/session") == 0) {
+        buildkit_serve_session(p->buildkit, r);
+    } else if (strcmp(path, "/build/cancel") == 0 && (id == NULL || id[0] == '\0')) {
+        http_reply_error(r, 400, "build ID not provided");
+    } else if (strcmp(path, "/build/cancel") == 0) {
+        buildkit_cancel(p->buildkit, id);
+        http_reply(r, 200, NULL, NULL, 0);
+    } else if (version != NULL && strcmp(version, "2") == 0) {
+        buildkit_serve_build(p->buildkit, r);
+    } else {
+        classic_serve_build(p->engine, r);
+    }
+}
+
+static void on_connection(uv_poll_t *poll, int status, int events)
+{
+    struct program *p = poll->data;
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
+    char byte;
+    struct msghdr m = {.msg_iov = &(struct iovec){&byte, 1},
+                       .msg_iovlen = 1,
+                       .msg_control = control,
+                       .msg_controllen = sizeof(control)};
+    (void)status, (void)events;
+    ssize_t n = recvmsg(BUILDER_CONNECTIONS_FD, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+        return;
+    if (n <= 0)
+        quit();
+    const struct cmsghdr *c = CMSG_FIRSTHDR(&m);
+    struct stream *s = NULL;
+    if (c != NULL && c->cmsg_len == CMSG_LEN(sizeof(int))) { /* else we are out of descriptors */
+        int fd;
+        memcpy(&fd, CMSG_DATA(c), sizeof(fd));
+        s = stream_from_fd(p->loop, fd, NULL, NULL, NULL);
+    }
+    engine_add_connection(p->engine, s);
+    if (s != NULL)
+        http_server_add(p->server, s);
+}
+
+/* NULL: it was not started by swarmd. */
+static json_t *read_settings(void)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    enum log_level level;
+    if (fcntl(BUILDER_CHANNEL_FD, F_SETFD, FD_CLOEXEC) < 0 ||
+        fcntl(BUILDER_CONNECTIONS_FD, F_SETFD, FD_CLOEXEC) < 0 ||
+        fs_read_fd(BUILDER_SETTINGS_FD, SETTINGS_BYTES_MAX, &text, NULL) < 0)
+        return NULL;
+    close(BUILDER_SETTINGS_FD);
+    json_t *settings = json_parse(buf_str(&text), text.len, NULL);
+    const char *word = json_string_value(json_object_get(settings, "log_level"));
+    if (word != NULL && log_level_parse(word, &level))
+        log_set_level(level);
+    log_set_json(json_is_true(json_object_get(settings, "log_json")));
+    log_detect_journal();
+    return settings;
+}
+
+static int open_parts(struct program *p, json_t *settings, struct err *e)
+{
+    static const struct http_server_ops ops = {.on_head = on_head};
+    CLEANUP(freep)
+    char *run_dir =
+        xasprintf("%s/" BUILDER_DIR, json_string_value(json_object_get(settings, "exec_root")));
+    p->engine = engine_new(p->loop, settings,
+                           stream_from_fd(p->loop, BUILDER_CHANNEL_FD, NULL, NULL, NULL), quit, e);
+    if (p->engine == NULL || fs_remove_tree(AT_FDCWD, run_dir, e) < 0 ||
+        fs_mkdirs(run_dir, 0700, e) < 0)
+        return e->code;
+    p->buildkit = buildkit_new(p->loop, p->engine, run_dir);
+    p->server = http_server_new(p->loop, &(struct http_server_options){0}, &ops, p);
+    p->connections.data = p;
+    if (uv_poll_init(&p->uv, &p->connections, BUILDER_CONNECTIONS_FD) < 0 ||
+        uv_poll_start(&p->connections, UV_READABLE, on_connection) < 0)
+        return err_set(e, ERR_IO, "cannot wait for connections");
+    return 0;
+}
+
+int main(int argc, char **argv)
+{
+    struct program p = {0};
+    struct err e;
+    json_wipe_freed();
+    json_t *settings = argc == 1 ? read_settings() : NULL;
+    if (settings == NULL) {
+        fprintf(stderr, "%s is started by swarmd. To build an image, run `swarm build`.\n",
+                argv[0]);
+        return 2;
+    }
+    signal(SIGPIPE, SIG_IGN);
+    umask(0022);
+    uv_loop_init(&p.uv);
+    p.loop = loop_uv_new(&p.uv);
+    if (open_parts(&p, settings, &e) < 0) {
+        log_error("swarm-build cannot start: %s", e.msg);
+        quit();
+    }
+    uv_run(&p.uv, UV_RUN_DEFAULT);
+    quit();
 }

@@ -326,7 +326,10 @@ void cache_dir_release(struct cache *c, struct cache_record *r)
 void cache_dir_forget(struct cache *c, const struct digest *key, int64_t before_ns)
 {
     LIST_FOR_EACH(r, &c->records, struct cache_record, link)
-        if (is_dir_of(r, key) && r->n_users == 0 && r->created_ns < before_ns)
+        if (is_dir_of(r, key) && r->n_users > 0)
+            return;
+    LIST_FOR_EACH(r, &c->records, struct cache_record, link)
+        if (is_dir_of(r, key) && r->created_ns < before_ns)
             cache_remove(c, r);
 }
 

@@ -73,7 +73,7 @@ struct cache_record *cache_dir_acquire(struct cache *c, enum cache_type type,
                                        const char *description, struct err *e);
 void cache_dir_set_ready(struct cache *c, struct cache_record *r);
 void cache_dir_release(struct cache *c, struct cache_record *r);
-/* Removes the unused directories of `key` that were created before `before_ns`. */
+/* Removes the directories of `key` that were created before `before_ns`, unless one is in use. */
 void cache_dir_forget(struct cache *c, const struct digest *key, int64_t before_ns);
 
 /* These paths are the caller's to free. */

@@ -1,0 +1,146 @@
+/* bases.c - the images that a Dockerfile names: found in the store or pulled, all at once. */
+#include <fcntl.h>
+
+#include "agent/image/records.h"
+#include "agent/swarm-build/engine/state.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+void credentials_ask(struct operation *op, const char *reference)
+{
+    CLEANUP(reference_done) struct reference ref = {0};
+    bool is_valid = reference_parse(&ref, reference, NULL) == 0;
+    operation_ask(op, is_valid ? op->build->ops->credentials : NULL, ref.domain);
+}
+
+/* As in Docker, a credential helper that fails does not keep public images from being pulled. */
+const char *credentials_of(struct operation *op)
+{
+    return op->error.code == 0 && op->answer.len > 0 ? buf_str(&op->answer) : NULL;
+}
+
+static void resolve(struct base *base, const struct plan_image *image, bool pull)
+{
+    const struct platform_text platform = platform_text(&image->platform);
+    operation_call(&base->op, BUILDER_RESOLVE,
+                   json_pack("{s:s s:s* s:b s:s*}", "reference", image->reference, "platform",
+                             image->is_platform_given ? platform.s : NULL, "pull", pull, "auth",
+                             pull ? credentials_of(&base->op) : NULL));
+}
+
+static int take_layers(struct build *b, struct base *base, struct err *e)
+{
+    size_t i;
+    json_t *item;
+    json_array_foreach(json_object_get(base->op.reply, "layers"), i, item) {
+        struct image_layer layer;
+        if (image_layer_from_json(&layer, item, e) < 0)
+            return e->code;
+        struct snapshot *below = base->top;
+        base->top = snapshot_find(b->engine->snapshots, below, &layer);
+        snapshot_unref(below);
+        if (base->top == NULL)
+            return err_set(e, ERR_NOT_FOUND,
+                           "its layer %zu is missing: remove the image, and build again", i + 1);
+    }
+    return 0;
+}
+
+static int take_image(struct build *b, size_t index, struct err *e)
+{
+    struct base *base = b->bases[index];
+    const char *id = "";
+    struct digest digest;
+    if (json_get_string(base->op.reply, "id", &id, e) < 0 || !digest_parse(id, &digest))
+        return err_set(e, ERR_CORRUPT, "swarmd sent no image id");
+    CLEANUP(freep) char *path = xasprintf("%s/blobs/sha256/%s", b->engine->store, digest.hex);
+    if (take_layers(b, base, e) < 0 ||
+        fs_read_file(AT_FDCWD, path, IMAGE_CONFIG_BYTES_MAX, &base->config, e) < 0)
+        return e->code;
+    CLEANUP(json_decrefp)
+    json_t *config = image_config_json(base->config.data, base->config.len, e);
+    if (config == NULL)
+        return e->code;
+    plan_image_set(b->plan, index, config);
+    return 0;
+}
+
+static void begin(struct build *b, struct base *base, const struct plan_image *image)
+{
+    CLEANUP(reference_done) struct reference ref = {0};
+    bool has_tag =
+        reference_parse(&ref, image->reference, NULL) == 0 && ref.digest == NULL && ref.tag != NULL;
+    CLEANUP(freep) char *name = has_tag ? reference_tagged(&ref) : xstrdup(image->reference);
+    base->progress.step.line = base->progress.step.end_line = image->line;
+    progress_begin(b, &base->progress, BUILD_STEP_INTERNAL,
+                   xasprintf("[internal] load metadata for %s", name));
+    base->op.step_id = base->progress.step.id;
+}
+
+static void finish(struct build *b, size_t index)
+{
+    struct base *base = b->bases[index];
+    struct err *e = &base->op.error;
+    if (e->code == 0 && take_image(b, index, e) == 0) {
+        base->state = BASE_READY;
+        progress_end(b, &base->progress, BUILD_STEP_DONE, NULL);
+        return;
+    }
+    err_wrap(e, "image %s", b->plan->images[index].reference);
+    build_fail(b, &base->progress, e);
+}
+
+static void advance(struct build *b, size_t index)
+{
+    struct base *base = b->bases[index];
+    const struct plan_image *image = &b->plan->images[index];
+    bool is_id = strncmp(image->reference, "sha256:", 7) == 0;
+    while (base->state != BASE_READY && !base->op.is_busy && !build_has_failed(b)) {
+        if (base->state == BASE_NEW) {
+            begin(b, base, image);
+            base->state = BASE_SEARCHING;
+            if (b->options.pull && !is_id)
+                base->op.error.code = ERR_NOT_FOUND;
+            else
+                resolve(base, image, false);
+        } else if (base->state == BASE_SEARCHING && base->op.error.code == ERR_NOT_FOUND &&
+                   !is_id) {
+            base->state = BASE_ASKING;
+            credentials_ask(&base->op, image->reference);
+        } else if (base->state == BASE_ASKING) {
+            base->state = BASE_PULLING;
+            resolve(base, image, true);
+        } else {
+            finish(b, index);
+        }
+    }
+}
+
+bool bases_advance(struct build *b)
+{
+    bool are_ready = true;
+    b->bases = xreallocarray(b->bases, b->plan->images_len + 1, sizeof(struct base *));
+    for (; b->n_bases < b->plan->images_len; b->n_bases++) {
+        b->bases[b->n_bases] = xcalloc(1, sizeof(struct base));
+        operation_init(&b->bases[b->n_bases]->op, b->engine, b);
+    }
+    for (size_t i = 0; i < b->n_bases; i++) {
+        advance(b, i);
+        are_ready &= b->bases[i]->state == BASE_READY;
+    }
+    return are_ready;
+}
+
+void bases_free(struct build *b)
+{
+    for (size_t i = 0; i < b->n_bases; i++) {
+        struct base *base = b->bases[i];
+        operation_done(&base->op);
+        progress_done(&base->progress);
+        snapshot_unref(base->top);
+        buf_done(&base->config);
+        free(base);
+    }
+    free(b->bases);
+}

@@ -1,0 +1,204 @@
+/* build.c - the life of one build: its phases, its failure, its end. */
+#include <assert.h>
+
+#include "agent/swarm-build/engine/state.h"
+#include "common/mem.h"
+
+#define INSTRUCTION_CHARS_SHOWN 200
+
+struct build *engine_build(struct engine *en, const struct build_options *options,
+                           const struct build_ops *ops, void *arg)
+{
+    struct build *b = xcalloc(1, sizeof(*b));
+    *b = (struct build){.engine = en,
+                        .ops = ops,
+                        .arg = arg,
+                        .began_ns = loop_wall_ns(en->loop),
+                        .has_dockerfile = options->dockerfile != NULL};
+    build_options_copy(&b->options, options);
+    if (b->has_dockerfile)
+        buf_add(&b->dockerfile, options->dockerfile, options->dockerfile_len);
+    list_init(&b->progress);
+    list_init(&b->sources);
+    operation_init(&b->op, en, b);
+    list_add_tail(&en->builds, &b->link);
+    if (++en->n_builds > ENGINE_BUILDS_MAX)
+        err_set(&b->result.error, ERR_LIMIT, "%d builds are in progress: try again later",
+                ENGINE_BUILDS_MAX);
+    engine_wake(en);
+    return b;
+}
+
+bool build_has_failed(const struct build *b)
+{
+    return b->result.error.code != 0;
+}
+
+void build_fail(struct build *b, struct progress *p, const struct err *why)
+{
+    const struct build_step *step = p != NULL ? &p->step : NULL;
+    struct err *e = &b->result.error;
+    assert(why->code < 0);
+    engine_wake(b->engine);
+    if (build_has_failed(b))
+        return;
+    *e = *why;
+    if (step == NULL)
+        return;
+    if (step->instruction != NULL)
+        err_wrap(e, "%.*s%s", INSTRUCTION_CHARS_SHOWN, step->instruction,
+                 strlen(step->instruction) > INSTRUCTION_CHARS_SHOWN ? "..." : "");
+    if (step->line != 0)
+        err_wrap(e, "%s:%u", b->plan->file_name, step->line);
+    b->result.line = step->line;
+    b->result.end_line = step->end_line;
+    progress_fail(b, p, why->msg);
+}
+
+void build_pause_output(struct build *b, bool paused)
+{
+    b->is_paused = paused;
+    engine_wake(b->engine);
+}
+
+void build_cancel(struct build *b)
+{
+    struct err e;
+    err_set(&e, ERR_CANCELED, "the build was canceled");
+    if (b->phase != BUILD_ENDED)
+        build_fail(b, NULL, &e);
+}
+
+void build_free(struct build *b)
+{
+    static const struct build_ops nobody = {0};
+    build_cancel(b);
+    b->ops = &nobody;
+    b->is_freed = true;
+    engine_wake(b->engine);
+}
+
+/* ---- the phases ---- */
+
+static bool open_build(struct build *b)
+{
+    struct err e;
+    if (b->workspace == NULL) {
+        if (build_options_check(&b->options, &e) < 0 ||
+            (b->dir = cache_make_tmp(b->engine->cache, &e)) == NULL ||
+            (b->workspace = engine_workspace_at(b->engine, b->dir, &e)) == NULL) {
+            build_fail(b, NULL, &e);
+            return false;
+        }
+        sources_open(b);
+    }
+    return sources_read_dockerfile(b);
+}
+
+static bool make_plan(struct build *b)
+{
+    struct err e;
+    int rv = b->plan == NULL && build_options_plan(b, &e) < 0 ? e.code : PLAN_NEEDS_IMAGES;
+    while (rv == PLAN_NEEDS_IMAGES && bases_advance(b))
+        rv = plan_advance(b->plan, &e);
+    if (rv < 0 && !build_has_failed(b)) {
+        build_fail(b, NULL, &e);
+        b->result.line = b->result.end_line = b->plan != NULL ? b->plan->error_line : 0;
+    }
+    if (rv != 0)
+        return false;
+    progress_report_plan(b);
+    if (!b->options.only_plans)
+        sources_want_contexts(b);
+    return true;
+}
+
+static void report_end(struct build *b)
+{
+    struct build_result *r = &b->result;
+    r->last_output = buf_str(&b->last_output);
+    r->dockerfile = buf_str(&b->dockerfile);
+    r->dockerfile_len = b->dockerfile.len;
+    r->image_id = build_has_failed(b) ? "" : b->id_text.s;
+    r->config = build_has_failed(b) ? "" : buf_str(&b->config);
+    r->manifest_digest = b->manifest_digest.s[0] != '\0' ? b->manifest_digest.s : r->image_id;
+    r->manifest_type = "application/vnd.oci.image.manifest.v1+json";
+    b->phase = BUILD_ENDED;
+    operation_done(&b->op);
+    if (b->ops->done != NULL)
+        b->ops->done(b->arg, r);
+}
+
+/* True: none is busy any more. */
+static bool cancel_operations(struct build *b)
+{
+    LIST_FOR_EACH(op, &b->engine->operations, struct operation, link)
+        if (op->build == b)
+            operation_cancel(op);
+    return b->n_busy == 0;
+}
+
+/* The steps that were completed stay in the cache. */
+static void end_failed(struct build *b)
+{
+    struct progress *p;
+    if (!cancel_operations(b))
+        return;
+    while ((p = LIST_FIRST(&b->progress, struct progress, link)) != NULL)
+        progress_fail(b, p, "context canceled"); /* the words that BuildKit's clients know */
+    stages_abort(b);
+    if (b->workspace == NULL || result_store(b))
+        report_end(b);
+}
+
+static void destroy(struct build *b)
+{
+    struct engine *en = b->engine;
+    stages_free(b);
+    bases_free(b);
+    sources_free(b);
+    operation_done(&b->op);
+    progress_done(&b->export_progress);
+    snapshot_unref(b->top);
+    if (!digest_is_none(&b->id))
+        snapshots_release_blob(en->snapshots, &b->id);
+    if (b->workspace != NULL)
+        files_workspace_close(b->workspace, NULL, NULL);
+    while (b->n_exports > 0)
+        free(b->exports[--b->n_exports]);
+    free(b->exports);
+    plan_free(b->plan);
+    build_options_done(&b->options);
+    buf_done(&b->dockerfile);
+    buf_done(&b->config);
+    buf_done(&b->last_output);
+    list_remove(&b->link);
+    free(b->dir);
+    free(b);
+    en->n_builds--;
+    en->must_release = en->must_collect = true;
+}
+
+void build_advance(struct build *b)
+{
+    static bool (*const phases[])(struct build * b) = {
+        [BUILD_OPENING] = open_build,       [BUILD_PLANNING] = make_plan,
+        [BUILD_EXECUTING] = stages_advance, [BUILD_SQUASHING] = result_squash,
+        [BUILD_STORING] = result_store,     [BUILD_RECORDING] = result_record,
+        [BUILD_PUSHING] = result_push};
+    sources_advance(b);
+    while (b->phase != BUILD_ENDED && !build_has_failed(b) && phases[b->phase](b) &&
+           !build_has_failed(b)) {
+        b->round = 0;
+        if (b->phase == BUILD_PUSHING || (b->phase == BUILD_PLANNING && b->options.only_plans))
+            report_end(b);
+        else
+            b->phase++;
+    }
+    if (b->phase != BUILD_ENDED && build_has_failed(b))
+        end_failed(b);
+    if (b->phase == BUILD_ENDED && !b->is_freed)
+        export_advance(b);
+    if (b->phase == BUILD_ENDED && b->is_freed && cancel_operations(b))
+        destroy(b);
+}

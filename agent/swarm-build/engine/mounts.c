@@ -1,0 +1,290 @@
+/* mounts.c - see mounts.h. */
+#include "agent/swarm-build/engine/mounts.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/base64.h"
+
+/* ---- cache directories ---- */
+
+static struct digest cache_key(const struct step *s, const struct plan_mount *m)
+{
+    CLEANUP(freep)
+    char *text = xasprintf("mount %u:%u %o %s %s %s", m->uid, m->gid, m->mode,
+                           snapshot_chain(origin_snapshot(s->build, &m->from)).hex,
+                           m->from.kind != PLAN_SCRATCH ? m->source : "", m->id);
+    return digest_of(text, strlen(text));
+}
+
+static enum cache_sharing sharing_of(const struct plan_mount *m)
+{
+    return m->sharing == PLAN_LOCKED    ? CACHE_LOCKED
+           : m->sharing == PLAN_PRIVATE ? CACHE_PRIVATE
+                                        : CACHE_SHARED;
+}
+
+bool mounts_are_available(const struct step *s)
+{
+    for (size_t i = 0; i < s->plan->run.mounts_len; i++) {
+        const struct plan_mount *m = &s->plan->run.mounts[i];
+        if (m->type != PLAN_MOUNT_CACHE)
+            continue;
+        const struct digest key = cache_key(s, m);
+        if (!cache_dir_is_available(s->build->engine->cache, &key, sharing_of(m)))
+            return false;
+    }
+    return true;
+}
+
+/* As with BuildKit, --no-cache also empties cache mounts. */
+static int acquire(struct mounts *m, size_t index, struct err *e)
+{
+    const struct step *s = m->step;
+    const struct plan_mount *plan = &s->plan->run.mounts[index];
+    struct cache *cache = s->build->engine->cache;
+    const struct digest key = cache_key(s, plan);
+    for (size_t i = 0; i < index; i++) {
+        if (m->v[i].record != NULL && digest_equal(&m->v[i].record->key, &key)) {
+            m->v[index].record = m->v[i].record;
+            return 0;
+        }
+    }
+    if (step_ignores_cache(s))
+        cache_dir_forget(cache, &key, s->build->began_ns);
+    CLEANUP(freep)
+    char *description = xasprintf("cached mount %s with id %s", plan->target, plan->id);
+    m->v[index].record =
+        cache_dir_acquire(cache, CACHE_MOUNT, &key, sharing_of(plan), description, e);
+    m->v[index].owns_record = m->v[index].record != NULL;
+    return m->v[index].owns_record ? 0 : e->code;
+}
+
+int mounts_open(struct mounts *m, struct step *s, struct err *e)
+{
+    const struct plan_run *run = &s->plan->run;
+    *m = (struct mounts){
+        .step = s, .v = xcalloc(run->mounts_len + 1, sizeof(*m->v)), .env = json_array()};
+    operation_init(&m->op, s->build->engine, s->build);
+    for (size_t i = 0; i < run->mounts_len; i++)
+        if (run->mounts[i].type == PLAN_MOUNT_CACHE && acquire(m, i, e) < 0)
+            return e->code;
+    return 0;
+}
+
+void mounts_done(struct mounts *m)
+{
+    for (size_t i = 0; i < m->step->plan->run.mounts_len; i++) {
+        if (m->v[i].owns_record)
+            cache_dir_release(m->step->build->engine->cache, m->v[i].record);
+        json_decref(m->v[i].request);
+    }
+    operation_done(&m->op);
+    json_decref(m->env);
+    free(m->v);
+}
+
+/* ---- preparing one mount: first `ask`, then, with its outcome, `take` ---- */
+
+static bool needs_copy(const struct plan_mount *plan, const struct mount *m)
+{
+    return plan->type == PLAN_MOUNT_BIND ? !plan->is_read_only
+                                         : plan->type == PLAN_MOUNT_CACHE && !m->record->is_ready &&
+                                               plan->from.kind != PLAN_SCRATCH;
+}
+
+/* False: not now. */
+static bool ask(struct mounts *m, const struct plan_mount *plan)
+{
+    struct build *b = m->step->build;
+    operation_done(&m->op);
+    if (plan->type == PLAN_MOUNT_SECRET) {
+        operation_ask(&m->op, b->ops->secret, plan->id);
+    } else if (plan->type == PLAN_MOUNT_SSH) {
+        operation_ask(&m->op, b->ops->ssh, plan->id);
+    } else if (needs_copy(plan, &m->v[m->next])) {
+        if (!operation_enter(&m->op))
+            return false;
+        CLEANUP(origin_tree_done) struct files_tree tree = origin_tree(b, &plan->from);
+        operation_files(&m->op, files_export(b->workspace, &tree, plan->source, FILES_DIRECTORY,
+                                             operation_on_files, &m->op));
+    }
+    return true;
+}
+
+static json_t *request_for(const struct plan_mount *plan, const char *type, const char *source)
+{
+    return json_pack("{s:s s:s s:s* s:b}", "type", type, "target", plan->target, "source", source,
+                     "read_only", plan->is_read_only);
+}
+
+static int take_cache(struct mounts *m, const struct plan_mount *plan, struct err *e)
+{
+    struct cache *cache = m->step->build->engine->cache;
+    struct mount *mount = &m->v[m->next];
+    CLEANUP(freep) char *path = cache_dir_path(cache, mount->record);
+    mount->request = request_for(plan, "directory", path);
+    if (mount->record->is_ready)
+        return 0;
+    if (m->op.path != NULL ? rename(m->op.path, path) < 0
+                           : mkdir(path, 0700) < 0 || chown(path, plan->uid, plan->gid) < 0 ||
+                                 chmod(path, plan->mode) < 0)
+        return err_errno(e, errno, "create the cache directory");
+    cache_dir_set_ready(cache, mount->record);
+    return 0;
+}
+
+static int take_secret(struct mounts *m, const struct plan_mount *plan, struct err *e)
+{
+    struct buf *secret = &m->op.answer;
+    if (plan->env != NULL &&
+        (strlen(buf_str(secret)) != secret->len ||
+         json_array_append_new(m->env, json_sprintf("%s=%s", plan->env, buf_str(secret))) < 0))
+        return err_set(e, ERR_INVALID, "secret %s is not text: mount it as a file", plan->id);
+    if (plan->target == NULL)
+        return 0;
+    CLEANUP(buf_wipe) struct buf encoded = {0};
+    base64_format((char *)buf_reserve(&encoded, BASE64_SIZE(secret->len)), buf_str(secret),
+                  secret->len);
+    m->v[m->next].request =
+        json_pack("{s:s s:s s:s s:I s:I s:I}", "type", "file", "target", plan->target, "data",
+                  (char *)encoded.data, "uid", (json_int_t)plan->uid, "gid", (json_int_t)plan->gid,
+                  "mode", (json_int_t)plan->mode);
+    return 0;
+}
+
+static bool has_variable(char *const *env, const json_t *added, const char *prefix)
+{
+    for (; *env != NULL; env++)
+        if (strncmp(*env, prefix, strlen(prefix)) == 0)
+            return true;
+    for (size_t i = 0; i < json_array_size(added); i++)
+        if (strncmp(json_string_value(json_array_get(added, i)), prefix, strlen(prefix)) == 0)
+            return true;
+    return false;
+}
+
+static void take_agent(struct mounts *m, const struct plan_mount *plan)
+{
+    m->v[m->next].request = request_for(plan, "socket", buf_str(&m->op.answer));
+    if (!has_variable(m->step->plan->run.env, m->env, "SSH_AUTH_SOCK="))
+        json_array_append_new(m->env, json_sprintf("SSH_AUTH_SOCK=%s", plan->target));
+}
+
+/* On disk, for files in memory cannot be executed. */
+static int take_script(struct mounts *m, const struct plan_mount *plan, struct err *e)
+{
+    const struct step *s = m->step;
+    CLEANUP(freep)
+    char *path = xasprintf("%s/script-%u-%zu", s->build->dir, s->progress.step.id, m->next);
+    CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0 || fchmod(fd, plan->mode) < 0)
+        return err_errno(e, errno, "create %s", path);
+    m->v[m->next].request = request_for(plan, "directory", path);
+    return fs_write_all(fd, plan->text, strlen(plan->text), e);
+}
+
+static int explain_failure(const struct mounts *m, const struct plan_mount *plan, struct err *e)
+{
+    bool is_secret = plan->type == PLAN_MOUNT_SECRET;
+    *e = m->op.error;
+    if (!is_secret && plan->type != PLAN_MOUNT_SSH)
+        return err_wrap(e, "mount %s", plan->target);
+    if (e->code != ERR_NOT_FOUND)
+        return err_wrap(e, "%s %s", is_secret ? "secret" : "SSH agent", plan->id);
+    if (!plan->is_required)
+        return 0;
+    return is_secret ? err_set(e, ERR_NOT_FOUND,
+                               "secret %s: not found; pass it with --secret id=%s,src=FILE",
+                               plan->id, plan->id)
+                     : err_set(e, ERR_NOT_FOUND, "SSH agent %s: not found; pass it with --ssh %s",
+                               plan->id, plan->id);
+}
+
+static int take(struct mounts *m, const struct plan_mount *plan, struct err *e)
+{
+    if (m->op.error.code != 0)
+        return explain_failure(m, plan, e);
+    switch (plan->type) {
+    case PLAN_MOUNT_BIND:
+        if (m->op.path != NULL)
+            m->v[m->next].request = request_for(plan, "directory", m->op.path);
+        return 0;
+    case PLAN_MOUNT_CACHE:
+        return take_cache(m, plan, e);
+    case PLAN_MOUNT_TMPFS:
+        m->v[m->next].request = json_pack("{s:s s:s s:I}", "type", "tmpfs", "target", plan->target,
+                                          "size", (json_int_t)plan->size_bytes);
+        return 0;
+    case PLAN_MOUNT_SECRET:
+        return take_secret(m, plan, e);
+    case PLAN_MOUNT_SSH:
+        take_agent(m, plan);
+        return 0;
+    case PLAN_MOUNT_SCRIPT:
+        return take_script(m, plan, e);
+    }
+    abort();
+}
+
+int mounts_prepare(struct mounts *m, struct err *e)
+{
+    const struct plan_run *run = &m->step->plan->run;
+    for (; m->next < run->mounts_len; m->next++) {
+        m->has_asked = m->has_asked || ask(m, &run->mounts[m->next]);
+        if (!m->has_asked || m->op.is_busy)
+            return 0;
+        m->has_asked = false;
+        if (take(m, &run->mounts[m->next], e) < 0)
+            return e->code;
+    }
+    return 1;
+}
+
+/* ---- the request ---- */
+
+/* A context is mounted as an image of one layer, so that its links cannot lead out of it. */
+static json_t *layers_of(const struct build *b, const struct files_tree *tree, struct err *e)
+{
+    if (tree->context != NULL)
+        return json_pack("[s]", tree->context);
+    if (tree->layers[0] != NULL)
+        return json_strings(tree->layers);
+    CLEANUP(freep) char *empty = xasprintf("%s/empty", b->dir);
+    return fs_mkdirs(empty, 0755, e) == 0 ? json_pack("[s]", empty) : NULL;
+}
+
+json_t *mounts_root(const struct mounts *m, struct err *e)
+{
+    CLEANUP(origin_tree_done)
+    struct files_tree tree = {.layers = snapshot_dirs(m->step->stage->top)};
+    return layers_of(m->step->build, &tree, e);
+}
+
+json_t *mounts_request(const struct mounts *m, struct err *e)
+{
+    const struct plan_run *run = &m->step->plan->run;
+    CLEANUP(json_decrefp) json_t *all = json_array();
+    for (size_t i = 0; i < run->mounts_len; i++) {
+        const struct plan_mount *plan = &run->mounts[i];
+        if (m->v[i].request != NULL)
+            json_array_append(all, m->v[i].request);
+        if (m->v[i].request != NULL || plan->type != PLAN_MOUNT_BIND)
+            continue;
+        CLEANUP(origin_tree_done) struct files_tree tree = origin_tree(m->step->build, &plan->from);
+        json_t *layers = layers_of(m->step->build, &tree, e);
+        if (layers == NULL)
+            return NULL;
+        json_array_append_new(all, json_pack("{s:s s:s s:o s:s* s:b}", "type", "layers", "target",
+                                             plan->target, "layers", layers, "subpath",
+                                             plan->source[1] != '\0' ? plan->source + 1 : NULL,
+                                             "read_only", true));
+    }
+    return STEAL(all);
+}

@@ -1,0 +1,66 @@
+/* operation.h - something that the engine waits for: a file operation, a call to swarmd, a question
+ * to the front end, or other work.
+ *
+ * An operation is embedded in its owner. When it ends, its outcome is stored in it and the engine
+ * is woken; the owner finds it no longer busy, and goes on. So there are no callback chains, and a
+ * build is canceled by canceling its operations and waiting until none is busy. */
+#ifndef AGENT_SWARM_BUILD_ENGINE_OPERATION_H
+#define AGENT_SWARM_BUILD_ENGINE_OPERATION_H
+
+#include "agent/builder/protocol.h"
+#include "agent/swarm-build/cache/snapshots.h"
+#include "agent/swarm-build/engine/engine.h"
+
+struct operation {
+    struct engine *engine;
+    struct build *build; /* NULL: the engine's own */
+    unsigned step_id;    /* for progress */
+    struct list link;    /* in the engine's, while it is busy */
+    bool is_busy, is_canceled;
+    bool has_entered; /* snapshots_enter() */
+    void (*cancel)(struct operation *op);
+    struct files_op *files;
+    uint64_t call;
+    struct build_query *query;
+    struct snapshot *base; /* borrowed */
+
+    /* The outcome, until the next begin. */
+    struct err error; /* code 0: success */
+    char *path, *name;
+    struct digest digest;
+    uint64_t matches;
+    struct snapshot *snapshot; /* of operation_on_layer(): `base`, or one more layer */
+    json_t *reply, *aux;       /* of a call; the last "aux" of its progress */
+    struct buf answer;
+};
+
+void operation_init(struct operation *op, struct engine *en, struct build *b);
+void operation_done(struct operation *op); /* it must not be busy */
+
+/* `cancel` may be NULL; it may end the operation at once. */
+void operation_begin(struct operation *op, void (*cancel)(struct operation *op));
+void operation_end(struct operation *op, const struct err *failure);
+void operation_cancel(struct operation *op);
+
+/* Before taking the paths of snapshots. False: not now. True: an operation must begin, and the
+ * paths are good until it ends, or until its container has started. */
+bool operation_enter(struct operation *op);
+
+/* operation_files(op, files_x(..., operation_on_files, op)) */
+void operation_files(struct operation *op, struct files_op *files);
+void operation_on_files(void *op, int rv, const struct err *e, const struct files_result *result);
+/* The same for a layer on top of `op->base`. */
+void operation_on_layer(void *op, int rv, const struct err *e, const struct files_result *result);
+
+/* Takes `request`, which is NULL if a text in it was not UTF-8. */
+void operation_call(struct operation *op, enum builder_method method, json_t *request);
+void operation_on_note(struct engine *en, enum builder_method method, const json_t *note);
+
+/* Begins a question, which the caller passes to the front end. */
+struct build_query *operation_query(struct operation *op);
+/* Asks for a secret, an agent or credentials; `ask` is that member of build_ops. */
+void operation_ask(struct operation *op,
+                   void (*ask)(void *arg, struct build_query *q, const char *what),
+                   const char *what);
+
+#endif

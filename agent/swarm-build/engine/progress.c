@@ -1,0 +1,79 @@
+/* progress.c - the events that a front end receives about steps. */
+#include <assert.h>
+
+#include "agent/swarm-build/engine/state.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+static void report(const struct build *b, struct progress *p, enum build_step_state state)
+{
+    p->step.state = state;
+    if (b->ops->step != NULL)
+        b->ops->step(b->arg, &p->step);
+}
+
+void progress_begin(struct build *b, struct progress *p, enum build_step_kind kind, char *name)
+{
+    assert(!p->is_open);
+    progress_done(p);
+    p->is_open = true;
+    p->step.id = ++b->n_steps;
+    p->step.kind = kind;
+    p->step.name = name;
+    p->step.layer = p->step.error = "";
+    list_add_tail(&b->progress, &p->link);
+    report(b, p, BUILD_STEP_STARTED);
+}
+
+static void close_step(const struct build *b, struct progress *p, enum build_step_state state)
+{
+    if (!p->is_open)
+        return;
+    p->is_open = false;
+    list_remove(&p->link);
+    report(b, p, state);
+}
+
+void progress_end(struct build *b, struct progress *p, enum build_step_state state,
+                  const struct snapshot *top)
+{
+    const struct digest_text chain =
+        top != NULL ? digest_text(&top->layer.chain) : (struct digest_text){0};
+    p->step.layer = chain.s;
+    close_step(b, p, state);
+    p->step.layer = "";
+}
+
+void progress_fail(struct build *b, struct progress *p, const char *error)
+{
+    p->step.error = error;
+    close_step(b, p, BUILD_STEP_FAILED);
+    p->step.error = "";
+}
+
+void progress_done(struct progress *p)
+{
+    assert(!p->is_open);
+    free((char *)STEAL(p->step.name));
+}
+
+void progress_report_plan(struct build *b)
+{
+    const struct plan *plan = b->plan;
+    for (size_t i = 0; i < plan->warnings_len && b->ops->warning != NULL; i++) {
+        const struct plan_warning *w = &plan->warnings[i];
+        b->ops->warning(b->arg, &(struct build_warning){.rule = w->rule != NULL ? w->rule : "",
+                                                        .message = w->message,
+                                                        .url = "",
+                                                        .line = w->line,
+                                                        .end_line = w->line});
+    }
+    for (unsigned i = 0; !b->options.only_plans && i < strv_len(plan->global_args); i++) {
+        struct progress p = {.step = {.instruction = plan->global_args[i],
+                                      .number = i + 1,
+                                      .count = plan->steps_total}};
+        progress_begin(b, &p, BUILD_STEP_METADATA, xstrdup(plan->global_args[i]));
+        progress_end(b, &p, BUILD_STEP_DONE, NULL);
+        progress_done(&p);
+    }
+}

@@ -1,0 +1,22 @@
+/* service.h - the engine as main.c sees it: its life, and the channel to swarmd. */
+#ifndef AGENT_SWARM_BUILD_ENGINE_SERVICE_H
+#define AGENT_SWARM_BUILD_ENGINE_SERVICE_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+
+struct engine;
+struct loop;
+struct stream;
+
+/* `settings` and `channel` are those of agent/builder/protocol.h; it takes both. `disconnected` is
+ * called when the channel closes, and must end the process: the engine has no other end. */
+struct engine *engine_new(struct loop *loop, json_t *settings, struct stream *channel,
+                          void (*disconnected)(void), struct err *e);
+
+/* Counts a client's connection until it closes; `s` is NULL if it was lost on the way. Without any,
+ * an engine that has no work asks swarmd to stop it. */
+void engine_add_connection(struct engine *en, struct stream *s);
+
+#endif

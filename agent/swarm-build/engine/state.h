@@ -1,0 +1,222 @@
+/* state.h - the inside of an engine and of a build, shared by the files of this folder alone.
+ *
+ * Whatever happens only wakes the engine. From the loop it then advances every build, and each part
+ * of a build does what it can and returns. */
+#ifndef AGENT_SWARM_BUILD_ENGINE_STATE_H
+#define AGENT_SWARM_BUILD_ENGINE_STATE_H
+
+#include "agent/swarm-build/cache/cache.h"
+#include "agent/swarm-build/dockerfile/plan.h"
+#include "agent/swarm-build/engine/operation.h"
+#include "common/loop.h"
+
+#define ENGINE_BUILDS_MAX 256
+
+struct engine {
+    struct loop *loop;
+    json_t *settings;
+    char *store;
+    struct rpc *channel;
+    void (*disconnected)(void);
+    struct files *files;
+    struct snapshots *snapshots;
+    struct cache *cache;
+
+    struct list builds, operations;
+    size_t n_builds;
+    struct map executing; /* by key: the step that others with that key wait for */
+    size_t n_executing, executing_max;
+    struct defer wake;
+
+    /* upkeep.c */
+    struct list upkeep; /* one at a time */
+    bool must_release, must_collect;
+    uint64_t next_collect_ms;
+
+    size_t n_connections, n_dirs;
+    int64_t n_received;
+    struct timer idle;
+};
+
+/* A step as the front end sees it. */
+struct progress {
+    struct list link; /* in its build's, from STARTED until its end */
+    struct build_step step;
+    bool is_open;
+};
+
+/* A context, or a URL of ADD. */
+struct source {
+    struct list link;
+    enum { SOURCE_NEW, SOURCE_ASKING, SOURCE_FETCHING, SOURCE_FILTERING, SOURCE_READY } state;
+    const char *name; /* of a named context */
+    enum build_source_kind kind;
+    const char *value;
+    const struct plan_copy *added_by; /* NULL: it is a context */
+    unsigned line;
+    bool is_wanted;
+    size_t n_asked;
+    char *authorization, *ssh_agent;
+    char *path, *file_name, *digests;
+    struct operation op;
+    struct progress progress;
+};
+
+/* One of plan.images. */
+struct base {
+    enum { BASE_NEW, BASE_SEARCHING, BASE_ASKING, BASE_PULLING, BASE_READY } state;
+    struct buf config;
+    struct snapshot *top;
+    struct operation op;
+    struct progress progress;
+};
+
+/* One of plan.stages. */
+struct stage {
+    struct build *build;
+    struct plan_stage *plan;
+    bool has_begun, is_done;
+    size_t next;           /* of its steps */
+    unsigned shown, count; /* "2/5" */
+    struct snapshot *top;
+    struct step *step; /* the one that is under way */
+    struct context_copy *context_copy;
+};
+
+/* In the order of a build that succeeds. One that fails goes on with BUILD_STORING. */
+enum build_phase {
+    BUILD_OPENING,
+    BUILD_PLANNING,
+    BUILD_EXECUTING,
+    BUILD_SQUASHING,
+    BUILD_STORING,
+    BUILD_RECORDING,
+    BUILD_PUSHING,
+    BUILD_ENDED,
+};
+
+struct build {
+    struct list link;
+    struct engine *engine;
+    struct build_options options; /* a deep copy */
+    const struct build_ops *ops;  /* after build_free(), none of them is set */
+    void *arg;
+    int64_t began_ns;
+
+    enum build_phase phase;
+    unsigned round; /* within the phase */
+    size_t n_busy;  /* operations */
+    bool is_freed, is_paused;
+    char *dir;
+    struct files_workspace *workspace;
+    struct list progress;
+    unsigned n_steps;
+
+    struct buf dockerfile;
+    bool has_dockerfile;
+    struct plan *plan;
+    struct list sources;
+    struct base **bases;
+    size_t n_bases;
+    struct stage *stages;
+    size_t n_stages;
+
+    /* result.c */
+    struct operation op;
+    struct progress export_progress;
+    struct snapshot *top;
+    uint64_t cache_version;
+    struct buf config, last_output;
+    struct digest id; /* its blob is held */
+    struct digest_text id_text, manifest_digest;
+    size_t n_pushed;
+    struct build_result result;
+
+    /* export.c */
+    enum build_export export_kind;
+    build_export_cb export_cb; /* NULL: none is wanted */
+    void *export_arg;
+    struct image_export *image_export;
+    char **exports; /* their paths */
+    size_t n_exports;
+};
+
+/* engine.c */
+void engine_wake(struct engine *en);
+const char *engine_setting(const struct engine *en, const char *key);
+bool engine_allows(const struct engine *en, const char *entitlement);
+void engine_note(struct engine *en, enum builder_method method, json_t *note); /* takes it */
+struct files_workspace *engine_workspace_at(struct engine *en, const char *dir, struct err *e);
+
+/* upkeep.c: listing, pruning and bounding the cache. `request` is borrowed. */
+void upkeep_add(struct engine *en, enum builder_method method, const json_t *request,
+                engine_records_cb cb, void *arg);
+void upkeep_collect(struct engine *en);
+void upkeep_advance(struct engine *en);
+
+/* build.c */
+void build_advance(struct build *b); /* may free it */
+/* The first failure stands. `p` is the step to blame, or NULL. */
+void build_fail(struct build *b, struct progress *p, const struct err *why);
+bool build_has_failed(const struct build *b);
+
+/* options.c */
+void build_options_copy(struct build_options *to, const struct build_options *from);
+void build_options_done(struct build_options *o);
+int build_options_check(const struct build_options *o, struct err *e);
+/* Of the Dockerfile in `b`. */
+int build_options_plan(struct build *b, struct err *e);
+
+/* progress.c. Before the begin, the caller may set the members of `step` that describe an
+ * instruction. It takes `name`. */
+void progress_begin(struct build *b, struct progress *p, enum build_step_kind kind, char *name);
+void progress_end(struct build *b, struct progress *p, enum build_step_state state,
+                  const struct snapshot *top);
+void progress_fail(struct build *b, struct progress *p, const char *error);
+void progress_done(struct progress *p);
+/* Those of the plan, and the ARG instructions before its first stage. */
+void progress_report_plan(struct build *b);
+
+/* sources.c */
+void sources_open(struct build *b);
+void sources_advance(struct build *b);
+void sources_free(struct build *b);
+/* Both have it fetched if need be, and are NULL until it is there. */
+const struct source *source_of_context(struct build *b, const char *name);
+const struct source *source_of_url(struct build *b, const struct plan_step *step, const char *url);
+/* False: not yet, or the build has failed. */
+bool sources_read_dockerfile(struct build *b);
+void sources_want_contexts(struct build *b);
+
+/* bases.c. True: every image that the plan names so far is set. */
+bool bases_advance(struct build *b);
+void bases_free(struct build *b);
+/* The first asks the front end; the second returns its answer for a request, or NULL. */
+void credentials_ask(struct operation *op, const char *reference);
+const char *credentials_of(struct operation *op);
+
+/* stages.c. True: all are done. */
+bool stages_advance(struct build *b);
+void stages_abort(struct build *b); /* once no operation is busy */
+void stages_free(struct build *b);
+
+bool origin_is_ready(struct build *b, const struct plan_origin *o);
+struct snapshot *origin_snapshot(const struct build *b, const struct plan_origin *o);
+/* Between operation_enter() and the operation's begin; for origin_tree_done(). */
+struct files_tree origin_tree(struct build *b, const struct plan_origin *o);
+void origin_tree_done(struct files_tree *t);
+
+/* result.c. Each is true once its phase is over. */
+bool result_squash(struct build *b);
+bool result_store(struct build *b);
+bool result_record(struct build *b);
+bool result_push(struct build *b);
+void result_write_config(struct build *b); /* begins `b->op` */
+char *result_tag(const char *written);     /* normalised; the caller's */
+/* Its layers, lowest first: each as `describe` returns it. */
+json_t *result_layers(const struct build *b, json_t *(*describe)(const struct image_layer *l));
+
+/* export.c */
+void export_advance(struct build *b);
+
+#endif

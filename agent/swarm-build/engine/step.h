@@ -1,0 +1,52 @@
+/* step.h - one RUN, COPY, ADD or WORKDIR: from the cache, or executed.
+ *
+ *     NEW ─► FETCHING ─► HASHING ─► KEYED ─► EXECUTING ─► DONE
+ *      └── its quick key is cached ───┴── its key is ──────┘
+ *
+ * The key is the digest of the files below the step, its text, and the content of the files that it
+ * reads. The quick key names those files by their layers instead, if they have some. */
+#ifndef AGENT_SWARM_BUILD_ENGINE_STEP_H
+#define AGENT_SWARM_BUILD_ENGINE_STEP_H
+
+#include "agent/swarm-build/engine/state.h"
+
+struct step {
+    struct stage *stage;
+    struct build *build;
+    struct plan_step *plan;
+    enum { STEP_NEW, STEP_FETCHING, STEP_HASHING, STEP_KEYED, STEP_EXECUTING, STEP_DONE } state;
+    struct digest key, quick_key;
+    struct operation op;
+    struct progress progress;
+    struct run *run;
+};
+
+/* step.c. When it is done, the stage has its layer and the plan its result. */
+struct step *step_new(struct stage *stage, struct plan_step *plan);
+bool step_advance(struct step *s);
+void step_free(struct step *s);
+bool step_ignores_cache(const struct step *s);
+struct files_base step_base(struct step *s); /* after operation_enter(); strv_free() its layers */
+
+/* stages.c */
+void stage_begin_progress(struct stage *stage, struct progress *p, const struct plan_step *step);
+
+/* inputs.c: the files that a step reads */
+bool inputs_have_origins(struct step *s);
+bool inputs_are_fetched(struct step *s);
+/* Adds what identifies them without reading them, and returns whether that is all of them. */
+bool inputs_describe(const struct step *s, struct buf *text);
+/* Likewise for those that the checksum leaves out; returns whether there are others. */
+bool inputs_describe_unhashed(const struct step *s, struct buf *text);
+/* These begin `s->op`, after operation_enter(). */
+void inputs_checksum(struct step *s);
+void inputs_copy(struct step *s);
+
+/* run.c */
+/* Takes its cache mounts. False: some are locked, or the build has failed. */
+bool run_begin(struct step *s);
+/* True: `s->op` has made its layer. */
+bool run_advance(struct step *s);
+void run_free(struct step *s);
+
+#endif
