@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "agent/builder/builder.h"
 #include "agent/executor/reclaim.h"
 #include "agent/image/reclaim.h"
 #include "agent/image/swarm/exchange.h"
@@ -175,6 +176,34 @@ static void ask_leader(struct disk_collector *d)
     d->o.call_leader(d->o.arg, METHOD__IMAGES_NEEDED, packed, n, ASK_MS, on_needed, d);
 }
 
+static void on_cache_pruned(void *arg, const json_t *records, const struct err *e)
+{
+    struct disk_collector *d = arg;
+    assert(d->phase == ASKING);
+    if (records == NULL)
+        log_warn("disk: the build cache was not pruned: %s", e->msg);
+    d->removed += json_array_size(records);
+    if (d->closed != NULL) {
+        d->phase = IDLE;
+        timer_start(&d->timer, 0);
+    } else if (json_array_size(records) > 0) {
+        log_info("disk: little space is free -> %zu records of the build cache removed",
+                 json_array_size(records));
+        settle(d);
+    } else {
+        ask_leader(d);
+    }
+}
+
+/* If inodes are short and bytes are not, one record goes at a time. */
+static void prune_build_cache(struct disk_collector *d)
+{
+    uint64_t wanted = d->o.status->space.free_bytes + missing_bytes(d) + 1;
+    CLEANUP(json_decrefp) json_t *request = json_pack("{s:I}", "min_free", (json_int_t)wanted);
+    d->phase = ASKING;
+    builder_prune(d->o.builder, request, on_cache_pruned, d);
+}
+
 /* How much a failed pull needs is not known: each attempt gets twice the room of the last. */
 static void decide_goal(struct disk_collector *d)
 {
@@ -215,7 +244,7 @@ static void advance(struct timer *t)
     } else {
         decide_goal(d);
         if (s->is_low || s->space.free_bytes < d->goal_bytes)
-            ask_leader(d);
+            prune_build_cache(d);
         else
             end_round(d);
     }

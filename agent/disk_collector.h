@@ -5,8 +5,9 @@
  *       │      do services need?)          ▼                           ▼
  *       └──────────────────────────── the round ends: the disk is full, or not
  *
- * Without the leader's answer a node of a swarm removes no image. What may go is decided in
- * image/reclaim.h and executor/reclaim.h. Lives as long as swarmd's API. */
+ * The build cache goes before any image. Without the leader's answer a node of a swarm removes no
+ * image. What may go is decided in image/reclaim.h and executor/reclaim.h. Lives as long as
+ * swarmd's API. */
 #ifndef AGENT_DISK_COLLECTOR_H
 #define AGENT_DISK_COLLECTOR_H
 
@@ -14,6 +15,7 @@
 #include "agent/standalone/leader_calls.h"
 #include "common/disk/disk_space.h"
 
+struct builder;
 struct disk_collector;
 
 /* All borrowed. */
@@ -21,6 +23,7 @@ struct disk_collector_options {
     const char *path;
     struct disk_limits limits;
     struct image_store *images;
+    struct builder *builder;
     struct runner *runner;
     struct disk_status *status; /* kept up to date */
     leader_call *call_leader;

@@ -22,6 +22,7 @@ void agent_open_disk_collector(struct agent *g)
     const struct disk_collector_options o = {.path = g->options->data_root,
                                              .limits = g->options->disk_limits,
                                              .images = g->images,
+                                             .builder = g->builder,
                                              .runner = g->runner,
                                              .status = &g->disk,
                                              .call_leader = agent_call_for_container,

@@ -16,7 +16,7 @@ set(SWARM_ZSH_DIR share/zsh/site-functions CACHE STRING "zsh's completions, belo
 
 # swarmd looks for the other four beside its own file.
 install(PROGRAMS "${SWARM_BIN}/swarm" DESTINATION bin)
-foreach(program swarmd swarm-manager swarm-image swarm-probe swarm-shim)
+foreach(program swarmd swarm-manager swarm-image swarm-build swarm-probe swarm-shim)
   install(PROGRAMS "${SWARM_BIN}/${program}" DESTINATION sbin)
 endforeach()
 install(PROGRAMS as-docker DESTINATION lib/swarmd)

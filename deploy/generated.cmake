@@ -40,7 +40,7 @@ endfunction()
 
 generate("" swarm man-pages "${work}/share/man/man1")
 generate(share/man/man8/swarmd.8 swarmd --man-page)
-foreach(program swarm-manager swarm-probe swarm-shim) # swarm-image(1) is the CLI's `swarm image`
+foreach(program swarm-manager swarm-probe swarm-shim) # swarm-image(1) and swarm-build(1) are the CLI's commands
   file(WRITE "${work}/share/man/man8/${program}.8" ".so man8/swarmd.8\n")
 endforeach()
 generate(share/bash-completion/completions/swarm swarm completion bash)

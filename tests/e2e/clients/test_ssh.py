@@ -24,7 +24,7 @@ for dir in /usr /var/lib/dpkg /var/log; do
     mount -t overlay -o "lowerdir=$dir,upperdir=$1/own$dir/upper,workdir=$1/own$dir/work" overlay $dir
 done
 install -m 755 "$2/swarm" /usr/bin/
-install -m 755 "$2/swarmd" "$2/swarm-manager" "$2/swarm-image" "$2/swarm-probe" "$2/swarm-shim" /usr/sbin/
+install -m 755 "$2/swarmd" "$2/swarm-manager" "$2/swarm-image" "$2/swarm-build" "$2/swarm-probe" "$2/swarm-shim" /usr/sbin/
 """
 SSHD = """
 ssh-keygen -q -t ed25519 -N '' -f "$1/host_key"

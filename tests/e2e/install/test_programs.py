@@ -17,7 +17,7 @@ def readelf(program, *flags):
                           check=True).stdout
 
 
-@pytest.mark.parametrize("program", ["swarm", "swarmd", "swarm-manager", "swarm-image", "swarm-probe", "swarm-shim"])
+@pytest.mark.parametrize("program", ["swarm", "swarmd", "swarm-manager", "swarm-image", "swarm-build", "swarm-probe", "swarm-shim"])
 def test_a_program_is_hardened(program):
     segments = readelf(program, "-l")
     assert "DYN (Position-Independent Executable file)" in readelf(program, "-h")

@@ -9,7 +9,7 @@ from qemu.packages import add_packages
 
 GUEST = pathlib.Path(__file__).resolve().parents[1] / "guest"
 BUILD = pathlib.Path(os.environ.get("LAB_BIN", ROOT / "build/bin")).resolve().parent
-PROGRAMS = ("swarm", "swarmd", "swarm-manager", "swarm-image", "swarm-probe", "swarm-shim")
+PROGRAMS = ("swarm", "swarmd", "swarm-manager", "swarm-image", "swarm-build", "swarm-probe", "swarm-shim")
 # unit tests that need a kernel, to be run by another one
 TESTS = ("agent_runtime_*_test", "agent_network_*_test")
 # Just enough to reach a root file system on a virtio disk.
