@@ -178,9 +178,12 @@ static int receive(struct copy *c, const char *name, struct filter filter, struc
                        "wildcards or whole directories",
                        FILTER_BYTES_MAX >> 10);
 
+    /* Targets that share a directory need different parts of it, so each keeps its own copy. */
+    const struct build_options *o = &client->options->build;
     CLEANUP(freep) char *key = NULL;
     if (filter.is_kept && s->shared_key[0] != '\0')
-        key = xasprintf("%s\n%s\n%s", client->caller, s->shared_key, name);
+        key = xasprintf("%s\n%s\n%s\n%s\n%s", client->caller, s->shared_key, name,
+                        o->dockerfile_name, o->target != NULL ? o->target : "");
     engine_dir_release(c->dir);
     c->dir = engine_dir_acquire(client->bk->engine, key, e);
     if (c->dir == NULL)

@@ -232,7 +232,10 @@ static int read_host_config(struct solve_options *o, const char *key, const char
                             struct err *e)
 {
     /* clang-format off */
-    static const struct { const char *key, *field; bool is_number; } fields[] = {
+    static const struct {
+        const char *key, *field;
+        bool is_number;
+    } fields[] = {
         {"force-network-mode", "NetworkMode",  false},
         {"cgroup-parent",      "CgroupParent", false},
         {"cpusetcpus",         "CpusetCpus",   false},
