@@ -95,7 +95,7 @@ struct files_remote {
     const char *checksum;      /* "sha256:<hex>" of a download, or a commit's prefix; or NULL */
     bool keep_git_dir;         /* ADD --keep-git-dir */
     const char *authorization; /* value of that header for the URL's own host, or NULL */
-    const char *ssh_agent;     /* path of an agent's socket for git over SSH, or NULL */
+    const char *ssh_agent;     /* for git over SSH: a socket that any user may open, or NULL */
 };
 
 /* Sets `path`, a new directory; `digest`, which identifies the content; and for a download that is

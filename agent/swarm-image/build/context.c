@@ -21,7 +21,7 @@
 #include "common/text/dockerignore.h"
 
 #define HEAD_BYTES           512
-#define DOCKERFILE_BYTES_MAX (16u << 20)
+#define PLAIN_TEXT_BYTES_MAX (16u << 20)
 #define CONTEXT              "/context"
 
 /* A tar's header has NULs. Text has none, unless it is UTF-16, which has a byte order mark. */
@@ -35,7 +35,7 @@ static bool is_archive(const char *head, size_t n)
 static int receive_dockerfile(const struct job *job, struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
-    if (fs_read_fd(STDIN_FILENO, DOCKERFILE_BYTES_MAX, &text, e) < 0)
+    if (fs_read_fd(STDIN_FILENO, PLAIN_TEXT_BYTES_MAX, &text, e) < 0)
         return err_wrap(e, "the context is not a tar archive; read it as a Dockerfile");
     CLEANUP(closep) int fd = blob_tmp(job, "context/Dockerfile", e);
     return fd < 0 ? fd : fs_write_all(fd, text.data, text.len, e);

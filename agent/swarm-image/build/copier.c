@@ -260,8 +260,8 @@ static int enter(void *arg, const struct source_file *f, struct err *e)
         return S_ISDIR(f->st.st_mode) ? enter_destination(c, e) : copy_matched_file(c, f, e);
     }
     const struct target_dir *d = &c->dirs[c->depth - 1];
-    CLEANUP(freep) char *path = path_resolve(d->path, f->name);
-    const struct target t = {d->fd, f->name, path};
+    CLEANUP(freep) char *path = path_resolve(d->path, basename(f->path));
+    const struct target t = {d->fd, basename(f->path), path};
     return S_ISDIR(f->st.st_mode) ? enter_dir(c, f, t, e) : copy_file(c, f, t, e);
 }
 

@@ -28,6 +28,7 @@ struct walk {
     bool is_context;
     const struct dockerignore *excludes;
     const struct dockerignore *unwanted; /* with --parents: all but the rest of the path */
+    const char *wanted;                  /* that rest */
     struct source_file common;           /* what all its files have in common */
 };
 
@@ -102,6 +103,24 @@ static bool may_select_below(const struct dockerignore *d, const char *path)
 
 static int visit(const struct walk *w, struct frame *f, struct err *e);
 
+/* With --parents, a link that the source names on the way, such as /lib, counts as its directory.
+ */
+static int visit_child(const struct walk *w, struct frame *f, struct err *e)
+{
+    struct source_file *file = &f->file;
+    size_t n = strlen(file->path);
+    if (!S_ISLNK(file->st.st_mode) || w->wanted == NULL || strncmp(w->wanted, file->path, n) != 0 ||
+        w->wanted[n] != '/')
+        return visit(w, f, e);
+    CLEANUP(freep) char *path = path_resolve(file->match, file->path);
+    CLEANUP(closep) int dir = fs_open_in_root(w->root, path, O_RDONLY | O_DIRECTORY, 0, NULL);
+    if (dir < 0 || fstat(dir, &file->st) < 0)
+        return 0;
+    file->dir = dir;
+    file->name = ".";
+    return visit(w, f, e);
+}
+
 static int visit_children(const struct walk *w, struct frame *f, struct err *e)
 {
     char **names = NULL;
@@ -119,7 +138,7 @@ static int visit_children(const struct walk *w, struct frame *f, struct err *e)
         child.file.dir = dir;
         child.file.name = *name;
         if (fstatat(dir, *name, &child.file.st, AT_SYMLINK_NOFOLLOW) == 0)
-            rv = visit(w, &child, e);
+            rv = visit_child(w, &child, e);
         else if (errno != ENOENT) /* overlayfs lists the whiteouts of an unmerged directory */
             rv = err_errno(e, errno, "stat %s", path);
     }
@@ -263,8 +282,10 @@ static int visit_with_parents(struct walk *w, const char *written, struct err *e
     if (rest[1] != '\0' && dockerignore_new(&unwanted, (char *[]){"*", wanted, NULL}, e) < 0)
         return e->code;
     w->unwanted = unwanted;
+    w->wanted = rest + 1;
     int rv = visit_pattern(w, base, e);
     w->unwanted = NULL;
+    w->wanted = NULL;
     return rv;
 }
 

@@ -19,7 +19,7 @@ struct source_file {
     const char *match; /* the path that matched, as it was written: "/src/app" */
     const char *path;  /* from there on: "lib/a.c"; "" for the match itself */
     int dir;
-    const char *name;    /* in `dir` */
+    const char *name;    /* in `dir`; "." if it is that itself */
     struct stat st;      /* of a context's file, with root as its owner */
     bool is_only_parent; /* a directory that is not selected, but has something that is */
     bool is_tree_root;

@@ -139,11 +139,10 @@ int staging_finish(const struct job *job, struct err *e)
     }
     const struct digest chain = digest_chain(&parent, &blob.digest);
     CLEANUP(json_decrefp)
-    json_t *meta =
-        json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:b}", "diff_id", digest_text(&blob.digest).s,
-                  "parent", parent_text, "blob", digest_text(&blob.digest).s, "blob_size",
-                  (json_int_t)blob.size, "size", (json_int_t)u.bytes, "entries",
-                  (json_int_t)(u.entries + u.opaque.len), "opaque_root", false);
+    json_t *meta = json_pack(
+        "{s:s, s:s, s:s, s:I, s:I, s:I, s:b}", "diff_id", digest_text(&blob.digest).s, "parent",
+        parent_text, "blob", digest_text(&blob.digest).s, "blob_size", (json_int_t)blob.size,
+        "size", (json_int_t)u.bytes, "entries", (json_int_t)u.entries, "opaque_root", false);
     if (write_meta(job, meta, e) < 0)
         return e->code;
     out_line("result", json_pack("{s:[o]}", "layers", describe(STEAL(meta), &chain, diff)));

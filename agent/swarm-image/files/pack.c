@@ -42,6 +42,8 @@ struct pack *pack_new(int fd)
 
 static int tar_failed(const struct pack *p, struct err *e)
 {
+    if (archive_errno(p->tar) == ENOSPC)
+        return err_errno(e, ENOSPC, "write the archive");
     return err_set(e, ERR_IO, "write the archive: %s", archive_error_string(p->tar));
 }
 

@@ -1,4 +1,7 @@
 /* Tests of contexts, their checksums, and cancelling. */
+#include <sched.h>
+#include <sys/mount.h>
+
 #include "tests/unit/agent/swarm-build/files/rig.h"
 
 static int send_file(const char *path, size_t piece)
@@ -31,7 +34,7 @@ static bool changes_checksum(struct files_source source, const char *script)
 START_TEST(a_context_is_a_tar_or_a_dockerfile)
 {
     rig_start("mkdir d; echo FROM x >d/f; tar -cf ../plain d; tar -cjf ../packed d;"
-              "head -c 60 ../packed >../cut");
+              "head -c 60 ../packed >../cut; gzip </dev/null >../empty");
     SUCCEEDS(send_file("plain", 3));
     then_prints(rig.path, NAMES, "d d/f");
     SUCCEEDS(send_file("packed", 100));
@@ -40,6 +43,7 @@ START_TEST(a_context_is_a_tar_or_a_dockerfile)
     SUCCEEDS(send_file("ctx/d/f", 1));
     then_prints(rig.path, "cat Dockerfile", "FROM x");
     ck_assert_str_eq(rig.name, "Dockerfile");
+    SUCCEEDS(send_file("empty", 100));
     FAILS(send_file("cut", 100), ERR_INVALID, "read the archive");
     rig_stop();
 }
@@ -135,8 +139,35 @@ START_TEST(an_operation_ends_when_it_or_its_workspace_is_cancelled)
 }
 END_TEST
 
+START_TEST(a_server_that_has_died_is_started_again)
+{
+    CLEANUP(buf_done) struct buf children = {0};
+    rig_start("touch a");
+    CLEANUP(freep) char *path = xasprintf("/proc/self/task/%d/children", getpid());
+    SUCCEEDS(fs_read_file(AT_FDCWD, path, 100, &children, &rig.e));
+    pid_t server = (pid_t)strtol(buf_str(&children), NULL, 10);
+    ck_assert(server > 0 && kill(server, SIGKILL) == 0);
+    ck_assert_int_eq(waitid(P_PID, (id_t)server, &(siginfo_t){0}, WEXITED | WNOWAIT), 0);
+    SUCCEEDS(copy("a", "/"));
+    rig_stop();
+}
+END_TEST
+
+START_TEST(a_full_disk_fails_the_step_and_says_so)
+{
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
+    ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+    rig_start("head -c 3000000 /dev/zero >big");
+    ck_assert_int_eq(mount("tmpfs", "work", "tmpfs", 0, "size=4m"), 0);
+    FAILS(copy("big", "/"), ERR_IO, "No space left on device");
+    ck_assert_int_eq(umount2("work", MNT_DETACH), 0);
+    rig_stop();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarm-build/files/context", a_context_is_a_tar_or_a_dockerfile,
           a_dockerfile_is_read_only_from_inside_the_context, dockerignore_deletes_what_it_excludes,
           a_checksum_covers_what_would_be_copied_and_nothing_else,
           a_checksum_of_layers_sees_through_them, the_digest_cache_does_not_hide_a_change,
-          an_operation_ends_when_it_or_its_workspace_is_cancelled)
+          an_operation_ends_when_it_or_its_workspace_is_cancelled,
+          a_server_that_has_died_is_started_again, a_full_disk_fails_the_step_and_says_so)

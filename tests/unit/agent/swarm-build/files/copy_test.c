@@ -119,6 +119,9 @@ START_TEST(parents_keeps_the_path_from_the_pivot_on)
     SUCCEEDS(copy_with(in_context("x/*/p.json"), "/1/", parents));
     SUCCEEDS(copy_with(in_context("./x/./**/*.json"), "/2/", parents));
     SUCCEEDS(copy_with(in_context("x/b"), "/3", parents));
+    shell("ln -s /x/a ctx/y/link");
+    SUCCEEDS(copy_with(in_context("y/link/p.json"), "/4", parents));
+    then_image("/4", NAMES, "y y/link y/link/p.json");
     then_image("/1", NAMES, "x x/a x/a/p.json");
     then_image("/2", NAMES, "a a/deep a/deep/q.json a/p.json");
     then_image("/3", NAMES, "x x/b x/b/other");

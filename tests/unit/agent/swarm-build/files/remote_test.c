@@ -3,9 +3,6 @@
 
 #include "tests/unit/agent/swarm-build/files/rig.h"
 
-#ifndef SOURCE_ROOT
-#define SOURCE_ROOT "."
-#endif
 #define SHA256_OF_HELLO "sha256:5891b5b522d5df086d0ff0b110fbd9d21bb4fc7163af34d08286a2e846f6be03"
 
 /* app.git: the tag v1 has sub/f "one"; main has "two", and lib.git as a submodule. */
@@ -29,11 +26,11 @@ static void server_start(void)
     int in[2], out[2];
     char port[16] = "";
     ck_assert(pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0);
+    CLEANUP(freep) char *script = beside_test("source_server.py");
     server.pid = fork();
     if (server.pid == 0) {
         if (dup2(in[0], STDIN_FILENO) >= 0 && dup2(out[1], STDOUT_FILENO) >= 0 && chdir("ctx") == 0)
-            execl("/usr/bin/python3", "/usr/bin/python3",
-                  SOURCE_ROOT "/tests/unit/agent/swarm-build/files/source_server.py", (char *)NULL);
+            execl("/usr/bin/python3", "/usr/bin/python3", script, (char *)NULL);
         _exit(127);
     }
     close(in[0]);
@@ -136,6 +133,23 @@ START_TEST(a_kept_git_directory_has_the_tag_and_no_login)
 }
 END_TEST
 
+START_TEST(downloads_and_git_use_the_proxy)
+{
+    const char *const urls[] = {"http://origin.invalid/first",
+                                "http://origin.invalid/smart/app.git"};
+    rig_start(REPOSITORIES);
+    server_start();
+    json_object_set_new(rig.proxies, "http", json_sprintf("127.0.0.1:%d", server.port));
+    json_object_set_new(rig.proxies, "no_proxy", json_string("other.invalid"));
+    for (size_t i = 0; i < ARRAY_SIZE(urls); i++) {
+        SUCCEEDS(
+            finish(files_fetch(rig.w, &(struct files_remote){.url = urls[i]}, on_result, NULL)));
+        then_prints(rig.path, "ls", i == 0 ? "first" : "lib out sub");
+    }
+    stop();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarm-build/files/remote", a_download_is_named_by_its_url_and_checked,
           a_url_as_a_context_is_a_tarball_or_a_dockerfile, a_repository_is_checked_out_at_a_ref,
-          a_kept_git_directory_has_the_tag_and_no_login)
+          a_kept_git_directory_has_the_tag_and_no_login, downloads_and_git_use_the_proxy)

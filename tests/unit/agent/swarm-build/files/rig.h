@@ -22,6 +22,7 @@ static struct {
     struct loop *loop;
     struct files *files;
     struct files_workspace *w;
+    json_t *proxies; /* a test may fill it at any time */
     /* the image, lowest layer first; and its directories, topmost first */
     struct files_layer layers[RIG_LAYERS_MAX];
     char *dirs[RIG_LAYERS_MAX + 1];
@@ -70,19 +71,24 @@ static inline int finish(struct files_op *op)
     ck_assert_msg((rv) == (wanted_code) && strstr(rig.e.msg, words) != NULL, "%d: %s", rig.e.code, \
                   rig.e.msg)
 
-/* `script` runs in the context. `limits` is JSON, or NULL. */
-static inline void rig_start_with(const char *script, const char *limits)
+static inline char *beside_test(const char *name)
 {
     char self[PATH_MAX] = "";
     ck_assert_int_gt(readlink("/proc/self/exe", self, sizeof(self) - 1), 0);
     *strrchr(self, '/') = '\0';
+    return xasprintf("%s/%s", self, name);
+}
+
+/* `script` runs in the context. `limits` is JSON, or NULL. */
+static inline void rig_start_with(const char *script, const char *limits)
+{
     (void)signal(SIGPIPE, SIG_IGN);
     umask(022);
     CLEANUP(freep)
     char *all =
         xasprintf("set -e; mkdir -p store/layers store/blobs/sha256 ctx; cd ctx; %s", script);
     rig.dir = scratch_new(all);
-    rig.program = xasprintf("%s/../bin/swarm-image", self);
+    rig.program = beside_test("../bin/swarm-image");
     rig.context = xasprintf("%s/ctx", rig.dir);
     uv_loop_init(&rig.uv);
     rig.loop = loop_uv_new(&rig.uv);
@@ -90,7 +96,9 @@ static inline void rig_start_with(const char *script, const char *limits)
     CLEANUP(freep) char *store = xasprintf("%s/store", rig.dir);
     CLEANUP(freep) char *work = xasprintf("%s/work", rig.dir);
     CLEANUP(json_decrefp) json_t *overrides = limits != NULL ? json_loads(limits, 0, NULL) : NULL;
-    const struct files_workspace_options o = {.store = store, .dir = work, .limits = overrides};
+    rig.proxies = json_object();
+    const struct files_workspace_options o = {
+        .proxies = rig.proxies, .store = store, .dir = work, .limits = overrides};
     SUCCEEDS(files_workspace_open(&rig.w, rig.files, &o, &rig.e));
 }
 
@@ -117,6 +125,7 @@ static inline void rig_stop(void)
     ck_assert_int_eq(uv_loop_close(&rig.uv), 0);
     while (rig.len > 0)
         free(rig.dirs[--rig.len]);
+    json_decref(rig.proxies);
     free(rig.program);
     free(rig.context);
     scratch_freep(&rig.dir);

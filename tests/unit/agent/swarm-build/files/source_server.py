@@ -1,6 +1,7 @@
 """Serves the working directory on loopback for remote_test.c, and prints its port.
 
 /smart/ is git's smart protocol, /private/ needs the login user:secret, /moved/ redirects.
+It is also a proxy for origin.invalid, which has the same files.
 It ends when its standard input does.
 """
 import base64
@@ -18,6 +19,7 @@ class Handler(http.server.SimpleHTTPRequestHandler):
         pass
 
     def do_GET(self) -> None:
+        self.path = self.path.removeprefix("http://origin.invalid")
         if self.path.startswith("/private/"):
             if self.headers["Authorization"] != LOGIN:
                 self.send_error(401)
