@@ -5,7 +5,6 @@
 #include "common/log.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "proto/node/image_key.h"
 
 void image_store_watch(struct image_store *s, void (*on_change)(void *arg), void *arg)
 {
@@ -65,31 +64,4 @@ enum image_release image_release_copy(struct image_store *s, const char *id)
     image_store_save(s, NULL, NULL);
     image_store_collect_soon(s);
     return IMAGE_RELEASE_REMOVED;
-}
-
-/* Until the leader says more, a copy is shown under the name that its task has for it. */
-static void name_copy(struct image *image, const char *reference)
-{
-    CLEANUP(reference_done) struct reference r = {0};
-    if (reference == NULL || image->swarm_tags_len > 0 || image_is_whole_id(reference) ||
-        reference_parse(&r, reference, NULL) < 0)
-        return;
-    reference_default_tag(&r);
-    CLEANUP(freep) char *tagged = r.tag != NULL ? reference_tagged(&r) : NULL;
-    if (tagged != NULL)
-        records_add_swarm_tag(image, tagged, 0);
-}
-
-struct image *image_store_commit_copy(struct image_store *s, const json_t *announced,
-                                      const char *reference, struct err *e)
-{
-    const char *id = json_string_value(json_object_get(announced, "id"));
-    const struct image *before = id != NULL ? records_by_id(&s->records, id) : NULL;
-    bool is_copy = before == NULL || before->hidden || before->is_copy;
-    struct image *image = image_store_commit(s, announced, e);
-    if (image != NULL && is_copy) {
-        image->is_copy = true;
-        name_copy(image, reference);
-    }
-    return image;
 }
