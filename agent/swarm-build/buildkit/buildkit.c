@@ -1,8 +1,6 @@
 /* buildkit.c - takes over the connections of /grpc and /session, and keeps the sessions. */
 #include "agent/swarm-build/buildkit/buildkit_internal.h"
 
-#include <assert.h>
-
 #include "agent/swarm-build/buildkit/control.h"
 #include "agent/swarm-build/engine/engine.h"
 #include "agent/swarm-build/grpc/grpc.h"
@@ -18,13 +16,6 @@ struct buildkit *buildkit_new(struct loop *loop, struct engine *engine, const ch
     list_init(&bk->session_waiters);
     list_init(&bk->http_builds);
     return bk;
-}
-
-void buildkit_free(struct buildkit *bk)
-{
-    assert(list_empty(&bk->sessions));
-    free(bk->run_dir);
-    free(bk);
 }
 
 const char *buildkit_caller(const struct http_request *r)

@@ -11,7 +11,6 @@ struct loop;
 
 /* Borrows `loop` and `engine`. `run_dir` is a short path that only root can enter, for sockets. */
 struct buildkit *buildkit_new(struct loop *loop, struct engine *engine, const char *run_dir);
-void buildkit_free(struct buildkit *bk); /* once it has no connection */
 
 void buildkit_serve_grpc(struct buildkit *bk, struct http_request *r);    /* POST /grpc */
 void buildkit_serve_session(struct buildkit *bk, struct http_request *r); /* POST /session */
