@@ -1,6 +1,7 @@
 /* sources.c - see sources.h. */
 #include "manager/images/sources.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "common/log.h"
@@ -68,6 +69,7 @@ static void revoke_grant(struct sources *s, struct demand *d)
 
 static void skip_holder(struct sources *s, struct demand *d)
 {
+    assert(d->holder != NULL);
     if (d->n_skipped < DEMAND_SKIPPED_MAX)
         d->skipped[d->n_skipped++] = d->holder->id;
     move(s, d, DEMAND_WAITING);

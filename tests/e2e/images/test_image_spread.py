@@ -69,8 +69,8 @@ def layer_of(image):
     return image.manifest["layers"][0]["digest"]
 
 
-def deploy(lab, name, reference, host=None):
-    spec = service_spec(name, reference, command=["sleep", "1000"], StopGracePeriod=0)
+def deploy(lab, name, reference, host=None, **container):
+    spec = service_spec(name, reference, command=["sleep", "1000"], StopGracePeriod=0, **container)
     spec["Mode"] = {"Global": {}}
     spec["TaskTemplate"].update(RestartPolicy={"Condition": "none"},
                                 Placement={"Constraints": [f"node.hostname=={host}"] if host else []})
@@ -136,6 +136,18 @@ def test_tasks_start_while_the_registry_is_down_and_a_node_without_a_grant_gets_
     identity = next(pathlib.Path(lab.dir, "h2").rglob("node.key")).parent
     assert "the leader has not authorized" in lab.exec(
         "h2", "/usr/bin/python3", "-c", ASK_WITHOUT_TICKET, identity, lab.ip("h1")).stdout
+
+
+def test_a_tag_loaded_on_one_node_is_followed_by_tasks_and_image_mounts_on_another(lab, registry):
+    for version in b"1", b"2":
+        image = busybox((entry("version"), version))
+        assert lab.api("h1").post("/v1.47/images/load", image.docker_archive("loaded:1"),
+                                  headers={"Content-Type": "application/x-tar"}).status == 200
+        await_holders(lab, image, 1)
+        name = f"loaded{version.decode()}"
+        deploy(lab, name, "loaded:1", "h2", Mounts=[{"Type": "image", "Source": "loaded:1", "Target": "/mounted"}])
+        container = statuses(lab, name, "running", 1)[0]["ContainerStatus"]["ContainerID"]
+        assert lab.swarm("h2", "exec", container, "cat", "/version", "/mounted/version").stdout == 2 * version.decode()
 
 
 def test_a_refusal_reaches_every_task_and_holds_for_a_tag_that_another_node_has(lab, registry):
