@@ -20,6 +20,9 @@ struct errand {
     char *auth;     /* credentials it was started with; "" if none */
     json_t *replay; /* array of the last progress line of each id */
     json_t *result;
+    /* of a fetch: image_store_commit_copy() */
+    struct image *(*commit_copy)(struct image_store *s, const json_t *announced,
+                                 const char *reference, struct err *e);
     struct err failed; /* an announced image that could not be recorded */
     bool is_new;       /* the tag points elsewhere than before */
 };

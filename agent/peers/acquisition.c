@@ -315,6 +315,7 @@ static void finish(struct acquisition *a)
     struct peers_request *r; /* a callback may cancel another */
     while ((r = LIST_FIRST(&a->requests, struct peers_request, link)) != NULL) {
         list_remove(&r->link);
+        assert(a->requests.next != &r->link);
         r->acquisition = NULL;
         r->done(r->arg, a->error.code, a->error.code < 0 ? &a->error : NULL, a->result);
         free(r);

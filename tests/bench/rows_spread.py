@@ -41,6 +41,17 @@ def _registry_sent(swarm: Swarm) -> int:
     return int(table.split("eth0:")[1].split()[8])
 
 
+def _deploy(swarm: Swarm, spec: dict[str, object]) -> None:
+    def settled() -> list[dict[str, str]]:
+        found = [task["Status"] for task in swarm.client("h1").ok("GET", "/tasks")]
+        failed = [status for status in found if status.get("Err")]
+        return failed or (found if [status["State"] for status in found] == ["running"] * HOSTS else [])
+
+    swarm.client("h1").ok("POST", "/services/create", spec)
+    error = wait_for(settled, 900, f"{swarm.kind}: a task on every host", 0.25)[0].get("Err")
+    assert not error, f"{swarm.kind}: {error}"
+
+
 def _measure(kind: str, tars: list[bytes]) -> tuple[float, float]:
     """What the registry sends, in compressed images; and the seconds until all tasks run."""
     swarm = Swarm(kind, HOSTS)
@@ -56,12 +67,8 @@ def _measure(kind: str, tars: list[bytes]) -> tuple[float, float]:
         spec = {**service_spec("app", 0), "Mode": {"Global": {}}}
         spec["TaskTemplate"]["ContainerSpec"].update(Image=f"{address}/app:1@{digest}", Command=["/sleep", "1000000"])
 
-        def deploy() -> None:
-            swarm.client("h1").ok("POST", "/services/create", spec)
-            swarm.await_running("app", HOSTS, 900, 0.25)
-
         before = _registry_sent(swarm)
-        seconds = elapsed(deploy)
+        seconds = elapsed(lambda: _deploy(swarm, spec))
         return (_registry_sent(swarm) - before) / sum(layer["size"] for layer in manifest["layers"]), seconds
     finally:
         swarm.hosts.down()

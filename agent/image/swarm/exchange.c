@@ -26,6 +26,7 @@ struct image_request *image_fetch(struct image_store *s, const char *reference, 
     struct errand *errand = errand_begin(s, FETCH, spec != NULL ? spec : json_object(), e);
     if (errand == NULL)
         return NULL;
+    errand->commit_copy = image_store_commit_copy;
     errand->key = reference != NULL ? xstrdup(reference) : NULL;
     if (reference != NULL && reference_parse(&errand->ref, reference, NULL) == 0)
         reference_default_tag(&errand->ref);
