@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import tarfile
+from unittest import mock
 
 from daemons import KINDS, Swarm, elapsed, peer_rows, service_spec
 from machine import wait_for
@@ -54,7 +55,8 @@ def _deploy(swarm: Swarm, spec: dict[str, object]) -> None:
 
 def _measure(kind: str, tars: list[bytes]) -> tuple[float, float]:
     """What the registry sends, in compressed images; and the seconds until all tasks run."""
-    swarm = Swarm(kind, HOSTS)
+    with mock.patch.dict(os.environ, DOCKER_SERVICE_PREFER_OFFLINE_IMAGE="0"):
+        swarm = Swarm(kind, HOSTS)
     try:
         swarm.hosts.run("registry", "start")
         swarm.hosts.run("up", HOSTS, timeout_s=600)
