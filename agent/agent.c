@@ -45,6 +45,7 @@
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/transfer/transfers.h"
+#include "agent/trust/trust.h"
 #include "agent/volume/volume.h"
 #include "common/disk/checksum.h"
 #include "common/fs.h"
@@ -352,6 +353,7 @@ static int open_parts(struct agent *g, struct err *e)
         return err_wrap(e, "images");
     runner_set_images(g->runner, g->images);
     agent_open_peers(g);
+    agent_open_trust(g);
     g->standalones = standalones_new(g->runner, agent_call_for_container, g);
     standalones_set_address_pools(g->standalones, o->address_pools);
     struct executor *executor =
@@ -427,7 +429,11 @@ static int open_node(struct agent *g, struct err *e)
                                .default_advertise_addr = o->default_advertise_addr,
                                .log_level = o->log_level,
                                .log_json = strcmp(o->log_format, "json") == 0};
-    return node_open(&g->node, g->loop, &opt, &agent_node_ops, g, e);
+    if (node_open(&g->node, g->loop, &opt, &agent_node_ops, g, e) < 0)
+        return e->code;
+    if (node_has_no_swarm(g->node)) /* swarmd may have stopped just as it left */
+        agent_drop_trust_policy(g);
+    return 0;
 }
 
 static gid_t api_group(const char *name)
@@ -609,6 +615,7 @@ static void close_tasks(struct agent *g)
     step_begin(g, close_runtime);
     CLOSE(g, tasks, tasks_close);
     CLOSE(g, peers, peers_close);
+    CLOSE(g, trust, trust_close);
     CLOSE(g, images, image_store_close);
     CLOSE(g, resolver, resolver_close); /* the overlay answers what it waits for */
     step_go(g);

@@ -12,6 +12,7 @@
 #include "common/linux/startup_trim.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
+#include "proto/trust.pb-c.h"
 #include "proto/volume.pb-c.h"
 
 struct runner_event;
@@ -41,6 +42,7 @@ struct secrets;
 struct shutdown;
 struct tasks;
 struct transfers;
+struct trust;
 struct volumes;
 
 struct agent {
@@ -62,6 +64,7 @@ struct agent {
     struct runner *runner;
     struct standalones *standalones; /* the runner frees it */
     struct image_store *images;
+    struct trust *trust;
     struct peers *peers;
     struct reporter *reporter;
     struct tasks *tasks;
@@ -142,6 +145,11 @@ bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, boo
 /* peer_links.c */
 void agent_open_peers(struct agent *g);
 void agent_on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q);
+
+/* trust_links.c */
+void agent_open_trust(struct agent *g);
+void agent_drop_trust_policy(struct agent *g);
+void agent_fetch_signatures(struct agent *g, const SignaturesFetch *q);
 
 /* volume_links.c */
 void agent_open_transfers(struct agent *g);

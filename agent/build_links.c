@@ -7,9 +7,11 @@
 #include "agent/builder/settings.h"
 #include "agent/container/runner_parts.h"
 #include "agent/options/options.h"
+#include "agent/trust/trust.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 
 static int read_container(void *arg, json_t *body, Standalone **ret, struct err *e)
 {
@@ -26,8 +28,14 @@ static int read_container(void *arg, json_t *body, Standalone **ret, struct err 
 static bool check_image(void *arg, const char *image_id, const char *reference, const char *auth,
                         void (*cb)(void *cb_arg, int rv, const struct err *e), void *cb_arg)
 {
-    (void)arg, (void)image_id, (void)reference, (void)auth, (void)cb, (void)cb_arg;
-    return false;
+    const struct agent *g = arg;
+    if (!trust_has_policy(g->trust))
+        return false;
+    CLEANUP(freep) char *header = auth != NULL ? base64_encode_url(auth) : NULL;
+    trust_check(g->trust, &(struct trust_subject){image_id, reference, header}, cb, cb_arg);
+    if (header != NULL)
+        mem_wipe(header, strlen(header));
+    return true;
 }
 
 static void image_event(void *arg, const char *action, const char *reference)

@@ -65,4 +65,6 @@ void agent_on_image_note(void *arg, const ProtobufCMessage *m)
         on_orders(g, (const ImageOrders *)m);
     if (m->descriptor == &image_grant__descriptor)
         peers_on_grant(g->peers, (const ImageGrant *)m);
+    if (m->descriptor == &signatures_fetch__descriptor)
+        agent_fetch_signatures(g, (const SignaturesFetch *)m);
 }

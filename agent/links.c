@@ -31,6 +31,7 @@
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/transfer/transfers.h"
+#include "agent/trust/trust.h"
 #include "common/id.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -100,6 +101,7 @@ static void on_left(void *arg)
     session_stop(g->session, false);
     session_forget(g->session);
     secrets_clear(g->secrets);
+    agent_drop_trust_policy(g);
     transfers_on_left(g->transfers);
     peers_on_left(g->peers);
     image_keeping_on_left(g->image_keeping);
@@ -229,6 +231,8 @@ static void on_detached(void *arg)
 static void on_node_changed(void *arg, const NodeChanged *change)
 {
     struct agent *g = arg;
+    if (!change->removed)
+        trust_set_policy(g->trust, change->trust_policy);
     if (g->node != NULL)
         node_on_changed(g->node, change);
 }

@@ -13,6 +13,7 @@
 #include "manager/leader/host_checks.h"
 #include "manager/leader/host_ports.h"
 #include "manager/leader/leader.h"
+#include "manager/leader/signature_fetches.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/parts.h"
 #include "manager/raft/raft_node.h"
@@ -151,6 +152,21 @@ static const char *remove_volume(void *arg, struct id request, struct id node, c
     struct manager *m = arg;
     return m->leader != NULL ? volumes_remove(leader_volumes(m->leader), request, node, name)
                              : NULL;
+}
+
+static void *fetch_signatures(void *arg, const SignaturesFetch *question, signature_fetches_cb *cb,
+                              void *cb_arg)
+{
+    struct manager *m = arg;
+    return m->leader != NULL ? signature_fetches_start(leader_signature_fetches(m->leader),
+                                                       m->start.node_id, question, cb, cb_arg)
+                             : NULL;
+}
+
+static void cancel_fetch(void *arg, void *handle)
+{
+    (void)arg;
+    signature_fetches_cancel(handle);
 }
 
 /* ---------------------------------------------------------------- why here, why not there */
@@ -337,6 +353,8 @@ const struct api_ops manager_api_ops = {
     .volume_reports = volume_reports,
     .remove_volume = remove_volume,
     .image_index = image_index,
+    .fetch_signatures = fetch_signatures,
+    .cancel_fetch = cancel_fetch,
     .verify = verify,
     .verify_stop = verify_stop,
     .probe = probe,

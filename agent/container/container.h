@@ -15,6 +15,7 @@
 #include "agent/container/runner_parts.h"
 #include "agent/container/spec/launch.h"
 #include "agent/container/spec/record.h"
+#include "agent/container/verify.h"
 #include "agent/network/network.h"
 #include "common/list.h"
 #include "common/loop.h"
@@ -25,6 +26,7 @@ struct overlay_interface;
 /* In the order of a run. lifecycle.c has the picture and the legal moves. */
 enum life_state {
     LIFE_PULLING,
+    LIFE_VERIFYING,
     LIFE_PREPARING,
     LIFE_MOUNTING,
     LIFE_CREATING,
@@ -176,6 +178,7 @@ struct container {
     bool removes_after_end; /* a task's, by `docker rm`: once the task has learned how it ended */
     struct draft draft;
     struct pull pull;
+    struct verify verify;
     struct container_volumes volumes;
     struct container_endpoints net;
     struct health health;

@@ -19,6 +19,7 @@
 #define SHUTDOWN_GRACE_NS (INT64_C(600) * 1000000000) /* for `--stop-timeout -1` */
 
 static void enter_pulling(struct container *c);
+static void enter_verifying(struct container *c);
 static void enter_preparing(struct container *c);
 static void enter_mounting(struct container *c);
 static void enter_creating(struct container *c);
@@ -43,6 +44,7 @@ static void enter_gone(struct container *c);
  *  STOPPED ◄──────────────── UNMOUNTING ◄─────────────── DISCONNECTING ◄─────────────────┘
  *     └─► EVICTING ─► REMOVING ─► GONE
  *
+ * VERIFYING, against the image policy, lies between PULLING and PREPARING.
  * A removal does not wait for the end of a run, and one that fails leads back to STOPPED. Adoption
  * takes a new container straight to CREATED or RUNNING. */
 static const struct step {
@@ -51,7 +53,8 @@ static const struct step {
     uint32_t next;
 } steps[] = {
     /* clang-format off */
-    [LIFE_PULLING]       = {"pulling",       enter_pulling,        TO(PREPARING) | FAILS},
+    [LIFE_PULLING]       = {"pulling",       enter_pulling,        TO(VERIFYING) | FAILS},
+    [LIFE_VERIFYING]     = {"verifying",     enter_verifying,      TO(PREPARING) | FAILS},
     [LIFE_PREPARING]     = {"preparing",     enter_preparing,      TO(MOUNTING) | FAILS},
     [LIFE_MOUNTING]      = {"mounting",      enter_mounting,       TO(CREATING) | FAILS},
     [LIFE_CREATING]      = {"creating",      enter_creating,       TO(CONNECTING) | TO(KILLING) | FAILS},
@@ -105,6 +108,8 @@ static bool is_prepared(struct container *c)
     struct err e = {0};
     int rv = c->ops->prepare(c, &e);
     c->draft.image = NULL;
+    if (rv == 0)
+        rv = container_confirm_verified(c, &e);
     if (rv < 0)
         note_failure(c, rv, &e);
     return rv == 0;
@@ -313,6 +318,11 @@ static void enter_pulling(struct container *c)
 {
     if (c->pull.source.reference != NULL)
         container_pull(c, begin_step(c, on_step));
+}
+
+static void enter_verifying(struct container *c)
+{
+    container_verify(c, begin_step(c, on_step));
 }
 
 static void enter_preparing(struct container *c)

@@ -252,6 +252,16 @@ void runner_set_peers(struct runner *r, struct peers *peers)
     r->peers = peers;
 }
 
+void runner_set_trust(struct runner *r, struct trust *trust)
+{
+    r->trust = trust;
+}
+
+struct trust *runner_trust(const struct runner *r)
+{
+    return r->trust;
+}
+
 void runner_set_images(struct runner *r, struct image_store *images)
 {
     r->images = images;

@@ -22,6 +22,7 @@ struct peers;
 struct resolver;
 struct runner;
 struct runtime;
+struct trust;
 struct volumes;
 
 /* A pull has failed with `why`. True if that was for lack of disk space: `cb` comes later, once,
@@ -52,6 +53,9 @@ struct runner_options {
 struct runner *runner_new(struct loop *loop, const struct runner_options *opt);
 /* The image store is made after the runner, for it asks runner_image_in_use(). */
 void runner_set_images(struct runner *r, struct image_store *images);
+/* What checks images against the swarm's policy, likewise. */
+void runner_set_trust(struct runner *r, struct trust *trust);
+struct trust *runner_trust(const struct runner *r);
 /* They get the images of tasks. */
 void runner_set_peers(struct runner *r, struct peers *peers);
 /* The size of /dev/shm for containers made from now on whose spec sets none. */

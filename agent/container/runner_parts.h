@@ -53,6 +53,7 @@ struct runner {
     struct resolver *resolver;
     struct volumes *volumes;
     struct image_store *images;
+    struct trust *trust; /* NULL in tests without an image policy */
     struct peers *peers;
     struct reach *reach; /* to sources of bind mounts */
     char *data_root, *bridge;

@@ -7,7 +7,19 @@
 #include "common/list.h"
 #include "common/loop.h"
 
-enum errand_kind { PULL, FETCH, SERVE, LOAD, IMPORT, DISTRIBUTION, LOOKUP, SAVE, PUSH, LOGIN };
+enum errand_kind {
+    PULL,
+    FETCH,
+    SERVE,
+    LOAD,
+    IMPORT,
+    DISTRIBUTION,
+    LOOKUP,
+    SAVE,
+    PUSH,
+    LOGIN,
+    SIGNATURES
+};
 
 struct errand {
     enum errand_kind kind;

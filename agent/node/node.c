@@ -495,6 +495,11 @@ void node_on_changed(struct node *n, const NodeChanged *c)
 
 /* ---------------------------------------------------------------- looking */
 
+bool node_has_no_swarm(const struct node *n)
+{
+    return n->state == NODE_INACTIVE && n->id.key_pem == NULL;
+}
+
 enum node_state node_state(const struct node *n)
 {
     return n->state;

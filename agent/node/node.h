@@ -88,6 +88,8 @@ bool node_is_starting(const struct node *n);
 void node_set_log_level(struct node *n, const char *level);
 
 enum node_state node_state(const struct node *n);
+/* It belongs to no swarm. Unlike the state, this is known as soon as node_open() returns. */
+bool node_has_no_swarm(const struct node *n);
 
 struct node_init_request {
     const char *listen_addr;    /* "" = 0.0.0.0:2377 */

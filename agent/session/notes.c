@@ -5,6 +5,7 @@
 #include "proto/image.pb-c.h"
 #include "proto/message.h"
 #include "proto/peers.pb-c.h"
+#include "proto/trust.pb-c.h"
 #include "proto/volume.pb-c.h"
 #include "proto/volume_record.pb-c.h"
 
@@ -122,6 +123,7 @@ static const struct note_kind {
     {METHOD__VOLUME_REMOVE, &volume_removal__descriptor, on_volume_note},
     {METHOD__IMAGE_GRANT, &image_grant__descriptor, on_image_note},
     {METHOD__IMAGE_ORDERS, &image_orders__descriptor, on_image_note},
+    {METHOD__SIGNATURES_FETCH, &signatures_fetch__descriptor, on_image_note},
     {METHOD__FILES, &files__descriptor, on_files},
 };
 

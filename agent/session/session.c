@@ -416,6 +416,7 @@ static void tell_node(struct session *s, const SessionReply *r)
     c.certificate_life_ns = r->certificate_life_ns;
     c.roots = r->roots;
     c.is_pending = r->is_pending;
+    c.trust_policy = r->trust_policy;
     if (s->phase == ATTACHED && s->ops->on_node_changed != NULL)
         s->ops->on_node_changed(s->arg, &c);
 }

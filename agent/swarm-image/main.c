@@ -1,7 +1,7 @@
 /* main.c - swarm-image: brings images into the store and out of it, at arm's length from swarmd.
  *
  *     swarm-image pull | load | import | distribution | lookup | save | push | login
- *     swarm-image fetch | serve
+ *     swarm-image fetch | serve | signatures
  *     swarm-image stat | get | put | export | diff | commit
  *     swarm-image build              a server for swarm-build: see build/server.c
  *
@@ -22,14 +22,23 @@ static const struct {
     const char *name;
     int (*run)(struct job *job, struct err *e);
 } verbs[] = {
-    {"pull", verb_pull},     {"load", verb_load},
-    {"import", verb_import}, {"distribution", verb_distribution},
-    {"save", verb_save},     {"push", verb_push},
-    {"login", verb_login},   {"stat", verb_stat},
-    {"get", verb_get},       {"put", verb_put},
-    {"export", verb_export}, {"diff", verb_diff},
-    {"commit", verb_commit}, {"lookup", verb_lookup},
-    {"fetch", verb_fetch},   {"serve", verb_serve},
+    {"pull", verb_pull},
+    {"load", verb_load},
+    {"import", verb_import},
+    {"distribution", verb_distribution},
+    {"save", verb_save},
+    {"push", verb_push},
+    {"login", verb_login},
+    {"stat", verb_stat},
+    {"get", verb_get},
+    {"put", verb_put},
+    {"export", verb_export},
+    {"diff", verb_diff},
+    {"commit", verb_commit},
+    {"lookup", verb_lookup},
+    {"signatures", verb_signatures},
+    {"fetch", verb_fetch},
+    {"serve", verb_serve},
 };
 
 int main(int argc, char **argv)

@@ -15,6 +15,7 @@
 #include "cli/base/retry.h"
 #include "cli/base/tunnel.h"
 #include "common/api/api_version.h"
+#include "common/api/trust_api.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -574,6 +575,7 @@ static const struct {
     const char *part;
     int code;
 } codes_by_words[] = {
+    {TRUST_REFUSAL, ERR_IMAGE_POLICY},
     {"update out of sequence", ERR_CONFLICT},
     {"does not have a leader", ERR_NOT_LEADER},
     {"could not connect to the manager", ERR_UNAVAILABLE}, /* of a join */

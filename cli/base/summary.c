@@ -56,6 +56,8 @@ const char *summary_outcome(int exit_code)
         return "invalid";
     case EXIT_CONFLICT:
         return "conflict";
+    case EXIT_IMAGE:
+        return "no image";
     case EXIT_PLACEMENT:
         return "no place";
     case EXIT_ROLLED_BACK:

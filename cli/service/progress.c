@@ -7,6 +7,7 @@
 #include "cli/service/host_ids.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
+#include "common/api/trust_api.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -110,9 +111,9 @@ static bool is_newer(const json_t *a, const json_t *b)
 
 static bool is_image_error(const char *why)
 {
-    static const char *const parts[] = {"No such image",   "manifest unknown",
-                                        "manifest for",    "pull access denied",
-                                        "image not found", "repository does not exist"};
+    static const char *const parts[] = {
+        "No such image",   "manifest unknown",          "manifest for", "pull access denied",
+        "image not found", "repository does not exist", TRUST_REFUSAL};
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
         if (strcasestr(why, parts[i]) != NULL)
             return true;

@@ -404,7 +404,7 @@ static const struct flag services_own[] = {
 };
 static const struct flag *const config_flags[] = {file_flags, config_own, NULL};
 static const struct flag *const deploy_flags[] = {file_flags, target_flags, login_flag, pipeline_flags, NULL};
-static const struct flag *const plan_flags[] = {file_flags, target_flags, plan_own, json_flag, NULL};
+static const struct flag *const plan_flags[] = {file_flags, target_flags, login_flag, plan_own, json_flag, NULL};
 static const struct flag *const apply_flags[] = {login_flag, pipeline_flags, NULL};
 static const struct flag *const life_flags[] = {pipeline_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, json_flag, NULL};

@@ -7,6 +7,7 @@
 #include "cli/compose/builds.h"
 #include "cli/compose/compose.h"
 #include "cli/compose/wanted.h"
+#include "cli/image/registry.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "cli/stack/stack.h"
@@ -251,6 +252,21 @@ static int plan_as_docker(struct target *t, struct pipeline *p, struct err *e)
     return 0;
 }
 
+/* By service. The managers need them to look for the signatures of private images. */
+static json_t *logins_for_plan(const struct target *t, const struct pipeline *p)
+{
+    if (!opts_has_flag(p->o, "with-registry-auth") || !opts_switch(p->o, "with-registry-auth"))
+        return NULL;
+    json_t *logins = json_object(), *service;
+    size_t i;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
+        CLEANUP(freep) char *auth = registry_auth(p->a, spec_text(service, "Spec." STACK_IMAGE));
+        if (auth != NULL)
+            json_object_set_new(logins, spec_text(service, "Spec.Name"), json_string(auth));
+    }
+    return logins;
+}
+
 int target_look(struct target *t, struct pipeline *p, struct err *e)
 {
     size_t i;
@@ -269,8 +285,8 @@ int target_look(struct target *t, struct pipeline *p, struct err *e)
     if (p->history == NULL)
         return plan_as_docker(t, p, e);
     CLEANUP(json_decrefp)
-    json_t *body =
-        json_pack("{sO sb sb}", "Wanted", t->wanted, "Prune", t->prunes, "RunJobs", t->runs_jobs);
+    json_t *body = json_pack("{sO sb sb so*}", "Wanted", t->wanted, "Prune", t->prunes, "RunJobs",
+                             t->runs_jobs, "RegistryAuth", logins_for_plan(t, p));
     struct query q;
     query_init(&q, "/swarm.v1/stacks/%s/plan", p->stack);
     return pipeline_call(p, "POST", &q, body, NULL, &t->changes, e);

@@ -210,6 +210,18 @@ static void look_at_roots(struct dispatcher *d)
         dispatcher_tell(d);
 }
 
+/* Without delay: a container that is started after `swarm trust set` returns must meet it. */
+static void look_at_trust_policy(struct dispatcher *d)
+{
+    const Cluster *c = store_cluster(d->store);
+    bool has_policy = c != NULL && c->trust_policy.len > 0;
+    uint64_t hash = has_policy ? hash_bytes(c->trust_policy.data, c->trust_policy.len, 0) : 0;
+    if (hash == d->trust_policy_hash)
+        return;
+    d->trust_policy_hash = hash;
+    dispatcher_tell_next_turn(d, NEWS_NODE);
+}
+
 /* What the operator sets takes effect at once; the default's steps, with the next heartbeats. */
 static void look_at_period(struct dispatcher *d)
 {
@@ -234,6 +246,7 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
     if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER) {
         look_at_certificate_life(d);
         look_at_roots(d);
+        look_at_trust_policy(d);
         look_at_period(d);
         period_on_change(&d->period);
     }
@@ -344,6 +357,7 @@ struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,
     look_at_period(d);
     look_at_certificate_life(d);
     look_at_roots(d);
+    look_at_trust_policy(d);
     d->watcher.on_event = on_store_event;
     d->watcher.on_commit = on_store_commit;
     store_watch(store, &d->watcher);

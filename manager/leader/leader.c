@@ -19,6 +19,8 @@
 #include "manager/leader/needed_images.h"
 #include "manager/leader/rebuild.h"
 #include "manager/leader/rotator.h"
+#include "manager/leader/signature_fetches.h"
+#include "manager/leader/trust_query.h"
 #include "manager/leader/volume_access.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/membership/managers.h"
@@ -49,6 +51,7 @@ struct leader {
     struct volumes *volumes;
     struct catalog *catalog;
     struct sources *sources;
+    struct signature_fetches *signature_fetches;
     struct host_checks *host_checks;
     struct join_probe *join_probe;
 };
@@ -204,6 +207,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
     l->catalog = catalog_new(loop, store, send_note, l);
     l->sources = sources_new(loop, store, catalog_index(l->catalog), send_note, l);
+    l->signature_fetches = signature_fetches_new(store, send_note, l);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
@@ -220,6 +224,7 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    signature_fetches_free(l->signature_fetches);
     sources_free(STEAL(l->sources));
     catalog_free(STEAL(l->catalog));
     volumes_free(STEAL(l->volumes));
@@ -267,6 +272,17 @@ static void answer_image_query(const struct leader *l, struct rpc *conn, struct 
         wire_rpc.reply(conn, call_id, reply.data, reply.len);
 }
 
+static void answer_trust_query(const struct leader *l, struct rpc *conn, uint64_t call_id,
+                               const uint8_t *p, size_t n)
+{
+    CLEANUP(buf_done) struct buf reply = {0};
+    struct err e = {0};
+    if (trust_query_answer(l->store, p, n, &reply, &e) < 0)
+        wire_rpc.fail(conn, call_id, e.code, e.msg);
+    else
+        wire_rpc.reply(conn, call_id, reply.data, reply.len);
+}
+
 static void answer_image_source(struct leader *l, struct rpc *conn, struct id node,
                                 uint64_t call_id, const uint8_t *p, size_t n)
 {
@@ -307,6 +323,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         answer_needed_images(l, conn, call_id, p, n);
     else if (method == METHOD__IMAGE_RESOLVE && dispatcher_has_session(l->dispatcher, conn, node))
         answer_image_query(l, conn, node, call_id, p, n);
+    else if (method == METHOD__TRUST_QUERY && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_trust_query(l, conn, call_id, p, n);
     else if (method == METHOD__IMAGE_SOURCE && dispatcher_has_session(l->dispatcher, conn, node))
         answer_image_source(l, conn, node, call_id, p, n);
     else if (method == METHOD__DATA_PATH && dispatcher_has_session(l->dispatcher, conn, node))
@@ -336,6 +354,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         endpoints_on_probed(l->endpoints, node, p, n);
     else if (method == METHOD__HOST_CHECKED)
         host_checks_on_answer(l->host_checks, node, p, n);
+    else if (method == METHOD__SIGNATURES_FETCHED)
+        signature_fetches_on_answer(l->signature_fetches, node, p, n);
     else if (method == METHOD__GATE_ANSWER)
         trials_on_answer(l->trials, node, p, n);
     else
@@ -382,6 +402,11 @@ struct endpoints *leader_endpoints(struct leader *l)
 const struct host_ports *leader_host_ports(const struct leader *l)
 {
     return l->host_ports;
+}
+
+struct signature_fetches *leader_signature_fetches(struct leader *l)
+{
+    return l->signature_fetches;
 }
 
 struct host_checks *leader_host_checks(struct leader *l)

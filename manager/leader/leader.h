@@ -46,6 +46,7 @@ struct scheduler *leader_scheduler(struct leader *l);
 const struct dispatcher *leader_dispatcher(const struct leader *l);
 struct endpoints *leader_endpoints(struct leader *l);
 const struct host_ports *leader_host_ports(const struct leader *l);
+struct signature_fetches *leader_signature_fetches(struct leader *l);
 struct host_checks *leader_host_checks(struct leader *l);
 struct allocator *leader_allocator(struct leader *l);
 struct volumes *leader_volumes(struct leader *l);

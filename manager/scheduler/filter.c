@@ -9,6 +9,7 @@
 #include "manager/store/store.h"
 #include "proto/logs/log_config.h"
 #include "proto/spec/mount.h"
+#include "proto/trust/policy.h"
 
 static bool is_on_encrypted(const struct store *store, const struct spec_version *spec)
 {
@@ -23,7 +24,10 @@ static bool is_on_encrypted(const struct store *store, const struct spec_version
 void wish_init(struct wish *w, const struct store *store, const struct service *svc,
                const struct spec_version *spec)
 {
+    const Cluster *cluster = store_cluster(store);
     *w = (struct wish){.spec = spec,
+                       .needs_trust =
+                           cluster != NULL && trust_policy_is_enforced(cluster->trust_policy),
                        .needs_esp = is_on_encrypted(store, spec),
                        .foreign_mount = mount_first_foreign(spec->spec->container),
                        .image_mount = mount_first_image(spec->spec->container)};
@@ -205,6 +209,18 @@ static void explain_log_driver(const struct node_view *v, const struct wish *w, 
              w->spec->spec->log_driver->name);
 }
 
+static bool can_enforce(const struct node_view *v, const struct wish *w)
+{
+    const NodeDescription *d = v->node->o->description;
+    return !w->needs_trust || (d != NULL && d->enforces_trust_policy);
+}
+
+static void explain_trust(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v, (void)w;
+    buf_adds(out, "cannot enforce the image policy: upgrade its swarmd");
+}
+
 static const Mount *mount_without_plugin(const struct node_view *v, const struct wish *w)
 {
     const ContainerSpec *c = w->spec->spec->container;
@@ -341,6 +357,9 @@ static const struct filter {
     [FILTER_PLUGINS]      = {has_plugins, explain_plugins, "plugins",
                              "missing plugin on 1 node",
                              "missing plugin on %u nodes"},
+    [FILTER_TRUST]        = {can_enforce, explain_trust, "image policy",
+                             "1 node is too old to enforce the image policy",
+                             "%u nodes are too old to enforce the image policy"},
     [FILTER_HOST_PORTS]   = {has_ports, explain_ports, "host ports",
                              "host-mode port already in use on 1 node",
                              "host-mode port already in use on %u nodes"},
@@ -365,7 +384,7 @@ enum filter_id filter_fixed_refusal(const struct node_view *v, const struct wish
 {
     static const enum filter_id fixed[] = {FILTER_READY,      FILTER_DISK,   FILTER_PLATFORM,
                                            FILTER_ENCRYPTION, FILTER_MOUNTS, FILTER_PLUGINS,
-                                           FILTER_LOG_DRIVER};
+                                           FILTER_LOG_DRIVER, FILTER_TRUST};
     _Static_assert(ARRAY_SIZE(fixed) + 5 == FILTERS,
                    "a new filter is listed here or in eligible.c");
     for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)
@@ -386,8 +405,8 @@ char *filter_fixed_demands(const struct wish *w)
     bool has_node_local = false;
     for (size_t i = 0; i < t->n_networks; i++)
         has_node_local = has_node_local || t->networks[i]->node_local != NULL;
-    buf_addf(&out, "%d%d%d%d", w->needs_esp, w->foreign_mount != NULL, w->image_mount != NULL,
-             has_node_local);
+    buf_addf(&out, "%d%d%d%d%d", w->needs_trust, w->needs_esp, w->foreign_mount != NULL,
+             w->image_mount != NULL, has_node_local);
     for (size_t i = 0; t->placement != NULL && i < t->placement->n_platforms; i++) {
         add_demand(&out, "os", t->placement->platforms[i]->os);
         add_demand(&out, "arch", t->placement->platforms[i]->architecture);

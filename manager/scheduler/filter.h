@@ -27,6 +27,7 @@ struct wish {
     size_t n_constraints;
     bool is_unreadable;         /* a constraint cannot be parsed: no node meets it */
     bool needs_esp;             /* it is on an encrypted network */
+    bool needs_trust;           /* the swarm enforces an image policy */
     const Mount *foreign_mount; /* one that no node makes; NULL: it has none */
     const Mount *image_mount;   /* likewise, one that version 0.1 does not make */
     struct volume_nodes volume_nodes;
@@ -48,6 +49,7 @@ enum filter_id {
     FILTER_MOUNTS,
     FILTER_PLUGINS,
     FILTER_LOG_DRIVER,
+    FILTER_TRUST,
     FILTER_HOST_PORTS,
     FILTER_MAX_REPLICAS,
     FILTER_VOLUMES,

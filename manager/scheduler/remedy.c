@@ -201,6 +201,7 @@ static void go_through(struct way *w)
     mend_memory(w, r != NULL ? r->memory_bytes : 0);
     mend_generic(w, r);
     mend_mounts(w);
+    mend_by_hand(w, FILTER_TRUST, KERNEL, "upgrade swarmd on");
     mend_constraints(w);
     mend_by_hand(w, FILTER_PLATFORM, PLATFORM, "use an image that also supports");
     mend_by_hand(w, FILTER_ENCRYPTION, KERNEL, "load the kernel module esp4 on");

@@ -13,7 +13,9 @@
 #include "agent/api/images/images.h"
 #include "agent/api/images/platforms.h"
 #include "agent/api/request/reply.h"
+#include "agent/container/runner.h"
 #include "agent/image/image.h"
+#include "agent/trust/trust.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -102,11 +104,22 @@ static void tell_transfer(const struct transfer *t, const json_t *result)
         tell_image(t->api, t->action, id);
 }
 
+static void prefetch_signatures(const struct transfer *t, const json_t *result)
+{
+    const struct trust_subject pulled = {json_string_value(json_object_get(result, "id")),
+                                         t->reference,
+                                         http_header_get(&t->r->headers, "X-Registry-Auth")};
+    if (strcmp(t->action, "pull") == 0 && pulled.image_id != NULL && t->api->runner != NULL)
+        trust_prefetch(runner_trust(t->api->runner), &pulled);
+}
+
 static void on_done(void *arg, int rv, const struct err *e, const json_t *result)
 {
     struct transfer *t = arg;
-    if (rv == 0 && !t->api->closing)
+    if (rv == 0 && !t->api->closing) {
         tell_transfer(t, result);
+        prefetch_signatures(t, result);
+    }
     if (t->gone) {
         http_drop(t->r);
     } else if (rv < 0) {

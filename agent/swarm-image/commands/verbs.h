@@ -34,6 +34,10 @@ int verb_distribution(struct job *job, struct err *e);
  * answer to HEAD. It tries once, and for a few seconds. */
 int verb_lookup(struct job *job, struct err *e);
 
+/* {"result":{"image"}}: a packed SignedImage (proto/trust.proto) for job->ref, in base64. With the
+ * detail "digest_only" it has neither ids nor signatures. */
+int verb_signatures(struct job *job, struct err *e);
+
 /* ---- with another node, on descriptor 0: peer/wire.h ---- */
 
 /* Receives the manifest or index details.digest, and ends as verb_pull(). If that is an image id,

@@ -15,6 +15,8 @@
 #define TAGS_MAX      100000
 #define TAG_PAGES_MAX 2000
 
+#define REFERRER_PAGES_MAX 16
+
 /* Asks once, and waits. `ret` is the event that ended it. */
 static int fetch(struct fetcher *f, const struct fetch_request *r, int file,
                  struct fetch_event *ret, struct err *e)
@@ -188,6 +190,37 @@ int document_get_tags(struct fetcher *f, const struct job *job, json_t *tags, st
             return err_set(e, ERR_LIMIT, "the list of tags has more than %d pages", TAG_PAGES_MAX);
         if (download_once(f, job, r, &page, &done, e) < 0 || add_tags(&page, tags, e) < 0)
             return e->code;
+    }
+    return 0;
+}
+
+int document_get_tagged(struct fetcher *f, const struct job *job, const char *tag,
+                        struct document *ret, struct err *e)
+{
+    struct fetch_request r = {
+        .id = UINT32_MAX, .kind = FETCH_MANIFEST, .bytes_max = MANIFEST_BYTES_MAX};
+    (void)snprintf(r.name, sizeof(r.name), "%s", tag);
+    return download(f, job, &r, ret, NULL, e);
+}
+
+int document_get_referrers(struct fetcher *f, const struct job *job, const char *digest,
+                           json_t *referrers, struct err *e)
+{
+    struct fetch_request r = {
+        .id = UINT32_MAX, .kind = FETCH_REFERRERS, .bytes_max = MANIFEST_BYTES_MAX};
+    struct fetch_event done = {.has_next_page = true};
+    (void)snprintf(r.name, sizeof(r.name), "%s", digest);
+    for (size_t pages = 0; done.has_next_page; pages++) {
+        CLEANUP(document_done) struct document page = {0};
+        if (pages == REFERRER_PAGES_MAX)
+            return err_set(e, ERR_LIMIT, "the list of referrers has more than %d pages",
+                           REFERRER_PAGES_MAX);
+        if (download_once(f, job, r, &page, &done, e) < 0)
+            return e->code;
+        CLEANUP(json_decrefp)
+        json_t *index = json_parse(buf_str(&page.bytes), page.bytes.len, NULL);
+        if (json_array_extend(referrers, json_object_get(index, "manifests")) < 0)
+            return err_set(e, ERR_CORRUPT, "the registry's list of referrers is malformed");
     }
     return 0;
 }

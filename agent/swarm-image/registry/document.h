@@ -28,6 +28,12 @@ int document_get_manifest(struct fetcher *f, const struct job *job, struct docum
                           struct manifest *ret, struct err *e);
 /* Adds the tags of job->ref's repository as keys to the object `tags`, in the registry's order. */
 int document_get_tags(struct fetcher *f, const struct job *job, json_t *tags, struct err *e);
+/* Gets the manifest under another tag of the repository, without parsing it. */
+int document_get_tagged(struct fetcher *f, const struct job *job, const char *tag,
+                        struct document *ret, struct err *e);
+/* Appends the descriptors that the referrers API lists for `digest` to the array `referrers`. */
+int document_get_referrers(struct fetcher *f, const struct job *job, const char *digest,
+                           json_t *referrers, struct err *e);
 /* The entry of `index` for the job's platform, or an error with Docker's words. */
 const struct descriptor *document_choose(const struct job *job, const struct manifest *index,
                                          struct err *e);

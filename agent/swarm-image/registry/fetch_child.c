@@ -118,7 +118,7 @@ static void on_served(struct session *s, struct transfer *t)
         turn_to_get(s, t);
         return;
     }
-    if (t->request.kind == FETCH_TAGS)
+    if (t->request.kind == FETCH_TAGS || t->request.kind == FETCH_REFERRERS)
         memcpy(s->next_page, t->next_page, sizeof(s->next_page));
     /* Who has the manifest is asked first for all the rest. */
     if (!s->was_served || (t->request.kind == FETCH_MANIFEST && t->request.first_endpoint > 0)) {

@@ -18,7 +18,8 @@
 enum fetch_kind {
     FETCH_MANIFEST,
     FETCH_BLOB,
-    FETCH_TAGS, /* the next page of the repository's tags */
+    FETCH_TAGS,      /* the next page of the repository's tags */
+    FETCH_REFERRERS, /* the next page of the manifests whose subject is the digest `name` */
     PUSH_BLOB,
     PUSH_MANIFEST,
     ASK_FOR_ENTRY, /* a login writes its identity token, if it gets one, into the file */

@@ -128,12 +128,16 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
 
 void transfer_aim(struct transfer *t, const struct auth *auth, const char *page)
 {
-    static const char *const routes[] = {
-        [FETCH_MANIFEST] = "manifests/", [FETCH_BLOB] = "blobs/", [FETCH_TAGS] = "tags/list"};
+    static const char *const routes[] = {[FETCH_MANIFEST] = "manifests/",
+                                         [FETCH_BLOB] = "blobs/",
+                                         [FETCH_TAGS] = "tags/list",
+                                         [FETCH_REFERRERS] = "referrers/"};
     const struct fetch_request *r = &t->request;
+    bool is_list = r->kind == FETCH_TAGS || r->kind == FETCH_REFERRERS;
     CLEANUP(freep)
-    char *url = xasprintf("%s/v2/%s/%s%s", auth->endpoint->base, auth->job->ref.path,
-                          routes[r->kind], r->kind == FETCH_TAGS ? page : r->name);
+    char *url =
+        xasprintf("%s/v2/%s/%s%s%s", auth->endpoint->base, auth->job->ref.path, routes[r->kind],
+                  r->kind == FETCH_TAGS ? "" : r->name, is_list ? page : "");
     http_call_aim(&t->call, auth->job, auth->endpoint, r->url[0] != '\0' ? r->url : url);
 }
 

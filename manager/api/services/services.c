@@ -21,6 +21,7 @@
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/spec/userns_spec.h"
+#include "manager/api/trust/admission.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/rollout.h"
@@ -274,7 +275,8 @@ void services_create(struct request *q)
     if (!take_registry_auth(q, &auth))
         return;
     ServiceSpec *spec = take_spec(q, NULL);
-    if (spec == NULL || !services_check_role(q, spec, NULL) || !check_ports(q, spec, NULL))
+    if (spec == NULL || !services_check_role(q, spec, NULL) || !check_ports(q, spec, NULL) ||
+        !admission_admit(q, spec, NULL, auth))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_name_free(c, OBJECT_KIND__OBJECT_SERVICE, q->id, spec->name);
@@ -419,6 +421,8 @@ void services_update(struct request *q)
         return;
     if (is_rollback && q->role != ROLE_ADMIN && !goes_back_to_proven(svc->o))
         userns_spec_mark_role(q->api->store, svc, false, spec->task);
+    if (!admission_admit(q, spec, svc, auth))
+        return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
     change_require_spec(c, svc->id, spec);

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/services/services.h"
+#include "manager/api/trust/admission.h"
 #include "manager/store/rules/rollout.h"
 
 /* Edits the copy `o`; false after answering. */
@@ -57,6 +58,13 @@ static bool abort_it(struct request *q, const struct service *svc, Service *o)
     ServiceSpec *proven = services_former_spec(q, svc, rollout_proven_spec(svc->o));
     if (proven == NULL || !services_check_role(q, proven, svc))
         return false;
+    /* A copy is checked: pinning the spec would replace the tasks that still run it. */
+    ServiceSpec *checked = service_spec_copy(proven);
+    if (!admission_admit(q, checked, svc, NULL)) {
+        object_free(proven);
+        return false;
+    }
+    object_free(checked);
     CLEANUP(freep) char *who = caller_name(q);
     CLEANUP(freep) char *message = xasprintf("update aborted by %s", who);
     const struct rollout_failure f = {

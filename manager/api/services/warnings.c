@@ -15,6 +15,7 @@
 #include "manager/api/spec/labels.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/spec/userns_spec.h"
+#include "manager/api/trust/admission.h"
 #include "manager/store/images/image_index.h"
 #include "proto/dns_name.h"
 #include "proto/port.h"
@@ -175,6 +176,8 @@ static char *rebuilt_image_warning(const struct request *q, const Service *o)
 void warnings_write(const struct request *q, const struct service *svc, struct json_writer *w)
 {
     struct warnings all = {0};
+    for (size_t i = 0; i < json_array_size(admission_warnings(q)); i++)
+        add(&all, xstrdup(json_string_value(json_array_get(admission_warnings(q), i))));
     if (svc != NULL) {
         const ServiceSpec *spec = svc->o->spec;
         for (size_t i = 0; i < spec->n_ports; i++)

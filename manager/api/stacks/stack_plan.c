@@ -9,7 +9,8 @@
  *
  * Actions: none, create, update (no task is touched, or only their number), restart, run (a job),
  * replace (other data), remove, keep (not wanted, and stays). Specs are read, refused, compared and
- * placed by the code that would do so if they were sent. */
+ * placed by the code that would do so if they were sent. The image policy is part of that; the
+ * body's "RegistryAuth" has, by service, the logins for it. */
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
@@ -24,6 +25,7 @@
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/stacks/stack.h"
+#include "manager/api/trust/admission.h"
 #include "manager/store/check.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/versions.h"
@@ -41,10 +43,11 @@ static const struct kind {
 #define FILE_KINDS 2
 
 struct plan {
-    const struct request *q;
+    struct request *q;
     const struct store *store;
-    const json_t *wanted;
+    const json_t *wanted, *logins;
     bool prunes, runs_jobs;
+    bool must_wait;  /* for the verdict on an image */
     json_t *changes; /* "secret/NAME" -> change, in the order in which they are made */
     /* Services whose tasks come or go, and the change of each. The specs are ours. */
     struct foreseen *moves;
@@ -322,6 +325,23 @@ static const char *compare(const struct plan *p, const json_t *service, const Se
     return spec_is_job(new) ? "run" : restarts || need != NULL ? "restart" : "update";
 }
 
+static int admit(struct plan *p, ServiceSpec *new, const struct service *old, struct err *e)
+{
+    const char *login = json_string_value(json_object_get(p->logins, new->name));
+    int rv = admission_check(p->q, new, old, login, e);
+    p->must_wait |= rv == ADMISSION_WAIT;
+    return rv;
+}
+
+/* Its spec is unchanged, but its tasks are replaced because of a service that it needs. */
+static int admit_forced(struct plan *p, const ServiceSpec *new, const struct service *old,
+                        struct err *e)
+{
+    CLEANUP(message_freep) ServiceSpec *forced = service_spec_copy(new);
+    forced->task->force_update++;
+    return admit(p, forced, old, e);
+}
+
 static int plan_service(struct plan *p, const json_t *service, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *j = shape_normalise(json_get(service, "Spec"), service_shape);
@@ -332,12 +352,16 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
     if (change_named(p, "service", name) != NULL)
         return err_set(e, ERR_INVALID, "each service needs a unique name");
     if (read_spec(p, j, svc, &new, e) < 0 || check_service(p, old, new, e) < 0 ||
-        check_ports(p, new, e) < 0) {
+        check_ports(p, new, e) < 0 || admit(p, new, svc, e) < 0) {
         object_free(new);
         return err_wrap(e, "service %s", name);
     }
     json_t *change = add_change(p, "service", name, "create");
     const char *action = old != NULL ? compare(p, service, old, new, change) : "create";
+    if (json_get(change, "Force") != NULL && admit_forced(p, new, svc, e) < 0) {
+        object_free(new);
+        return err_wrap(e, "service %s", name);
+    }
     const char *from = old != NULL ? old->task->container->image : NULL;
     set_text(change, "Action", action);
     set_seal(p, change, j);
@@ -476,12 +500,17 @@ void stacks_plan(struct request *q)
     struct plan p = {.q = q,
                      .store = a->store,
                      .wanted = json_get(body, "Wanted"),
+                     .logins = json_get(body, "RegistryAuth"),
                      .prunes = json_is_true(json_get(body, "Prune")),
                      .runs_jobs = json_is_true(json_get(body, "RunJobs")),
                      .changes = json_object(),
                      .changes_of_moves = json_array()};
     if (make(&p, &e) < 0) {
         reply_error(q, &e);
+        return;
+    }
+    if (p.must_wait) {
+        admission_postpone(q);
         return;
     }
     if (a->ops->foresee != NULL &&

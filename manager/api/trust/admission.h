@@ -13,7 +13,7 @@
 #include "manager/api/request/request.h"
 #include "proto/trust.pb-c.h"
 
-#define ADMISSION_WAIT 1 /* no verdict yet: call request_postpone() */
+#define ADMISSION_WAIT 1 /* no verdict yet: call admission_postpone() */
 
 /* An image that has passed the rules for registries and signatures. All borrowed for the call. */
 struct admission_image {
@@ -30,8 +30,8 @@ typedef int admission_rule(struct request *q, const TrustPolicy *policy,
 
 /* Checks the container's image and the image mounts of `spec`, which is to replace `old` (NULL: the
  * service is new), and pins each to the digest that was checked. A spec that replaces no task is
- * admitted as it is. `registry_auth` may be NULL. Returns 0, ADMISSION_WAIT, or ERR_DENIED. In warn
- * mode a violation is added to the request's warnings instead. */
+ * admitted as it is. Without `registry_auth` the login of `old` serves. Returns 0, ADMISSION_WAIT,
+ * or ERR_DENIED. In warn mode a violation is added to the request's warnings instead. */
 int admission_check(struct request *q, ServiceSpec *spec, const struct service *old,
                     const char *registry_auth, struct err *e);
 
@@ -43,6 +43,15 @@ bool admission_admit(struct request *q, ServiceSpec *spec, const struct service 
  * admission_check(). *ret_pinned is the caller's; NULL if the policy needs no digest. */
 int admission_check_image(struct request *q, const TrustPolicy *policy, const char *reference,
                           const char *registry_auth, char **ret_pinned, struct err *e);
+
+/* Ends this run of the handler after ADMISSION_WAIT. It runs again unless the client has gone. */
+void admission_postpone(struct request *q);
+
+/* The references of a container's images, its own first; NULL at the end. `*it` starts at 0. */
+char **admission_image_field(const ContainerSpec *c, size_t *it);
+/* The login of `c` if `reference` is in the registry of its own image, else "". */
+const char *admission_login(const ContainerSpec *c, const char *reference,
+                            const char *registry_auth);
 
 /* The warnings so far, an array of strings; borrowed, and NULL if there are none. */
 const json_t *admission_warnings(const struct request *q);

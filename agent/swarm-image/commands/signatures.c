@@ -1,0 +1,208 @@
+/* signatures.c - `swarm-image signatures`: an image's digest, the ids that it covers, and the
+ * signatures that cosign has stored beside it (proto/trust/cosign.h). Every document is checked
+ * against its digest here; the signatures are verified by whoever has the policy. */
+#include "agent/swarm-image/commands/verbs.h"
+#include "agent/swarm-image/job/out.h"
+#include "agent/swarm-image/registry/document.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/base64.h"
+#include "proto/message.h"
+#include "proto/trust/cosign.h"
+#include "proto/trust/repository.h"
+#include "proto/trust/signed_image.h"
+
+/* A client or a task waits for the answer. */
+#define STALL_MS 10000
+#define ATTEMPTS 2
+
+#define INDEX_DEPTH_MAX  2
+#define BUNDLE_BYTES_MAX (256 << 10) /* a larger one holds an attestation */
+
+struct search {
+    const struct job *job;
+    struct fetcher fetcher;
+    char *repository;
+    SignedImage *image;
+    size_t n_manifests;
+    struct err problem; /* the first one; it is reported if no signature is found */
+};
+
+static void search_done(struct search *s)
+{
+    fetcher_stop(&s->fetcher);
+    free(s->repository);
+    message_freep(&s->image);
+}
+
+/* One damaged signature must not hide the others. */
+static void note_problem(struct search *s, const struct err *e)
+{
+    if (s->problem.code == 0)
+        s->problem = *e;
+}
+
+static json_t *parse(const struct document *d)
+{
+    return d->bytes.len > 0 ? json_parse((const char *)d->bytes.data, d->bytes.len, NULL) : NULL;
+}
+
+static int get_described(struct search *s, enum fetch_kind kind, const json_t *descriptor,
+                         struct document *ret, struct err *e)
+{
+    const char *digest = json_string_value(json_object_get(descriptor, "digest"));
+    struct descriptor wanted = {.size = json_integer_value(json_object_get(descriptor, "size"))};
+    if (digest == NULL || !digest_parse(digest, &wanted.digest) || wanted.size < 0)
+        return err_set(e, ERR_CORRUPT, "a signature's descriptor is malformed");
+    return document_get(&s->fetcher, s->job, kind, &wanted, ret, e);
+}
+
+/* The newest are at the end of a list, and are the ones to keep. */
+static size_t first_to_read(const json_t *list)
+{
+    size_t n = json_array_size(list);
+    return n > SIGNED_IMAGE_SIGNATURES_MAX ? n - SIGNED_IMAGE_SIGNATURES_MAX : 0;
+}
+
+/* NULL if the tag does not exist, and after a problem. */
+static json_t *get_tagged(struct search *s, const char *suffix)
+{
+    CLEANUP(document_done) struct document d = {0};
+    CLEANUP(freep) char *tag = xasprintf("sha256-%s%s", strchr(s->image->digest, ':') + 1, suffix);
+    struct err e = {0};
+    if (document_get_tagged(&s->fetcher, s->job, tag, &d, &e) == 0)
+        return parse(&d);
+    if (e.code != ERR_NOT_FOUND)
+        note_problem(s, &e);
+    return NULL;
+}
+
+/* ---- the .sig tag ---- */
+
+static void find_simple_signatures(struct search *s)
+{
+    CLEANUP(json_decrefp) json_t *manifest = get_tagged(s, ".sig");
+    const json_t *layers = json_object_get(manifest, "layers");
+    for (size_t i = first_to_read(layers); i < json_array_size(layers); i++) {
+        const json_t *layer = json_array_get(layers, i);
+        const char *signature = cosign_layer_signature(layer);
+        CLEANUP(document_done) struct document payload = {0};
+        struct err e = {0};
+        if (signature != NULL && (get_described(s, FETCH_BLOB, layer, &payload, &e) < 0 ||
+                                  cosign_add_simple(s->image, payload.bytes.data, payload.bytes.len,
+                                                    signature, s->repository, &e) < 0))
+            note_problem(s, &e);
+    }
+}
+
+/* ---- bundles ---- */
+
+static int read_referrer(struct search *s, const json_t *referrer, struct err *e)
+{
+    CLEANUP(document_done) struct document d = {0};
+    if (get_described(s, FETCH_MANIFEST, referrer, &d, e) < 0)
+        return e->code == ERR_NOT_FOUND ? 0 : e->code; /* deleted, and still listed */
+    CLEANUP(json_decrefp) json_t *manifest = parse(&d);
+    const json_t *layer = json_array_get(json_object_get(manifest, "layers"), 0);
+    if (!cosign_may_be_signature(manifest) || !cosign_layer_is_bundle(layer) ||
+        json_integer_value(json_object_get(layer, "size")) > BUNDLE_BYTES_MAX)
+        return 0;
+    if (get_described(s, FETCH_BLOB, layer, &d, e) < 0)
+        return e->code;
+    return cosign_add_bundle(s->image, d.bytes.data, d.bytes.len, s->repository, e);
+}
+
+/* OCI distribution-spec, "Listing Referrers". Registries without that API fail in many ways. */
+static json_t *list_referrers(struct search *s)
+{
+    json_t *referrers = json_array();
+    struct err e = {0};
+    if (document_get_referrers(&s->fetcher, s->job, s->image->digest, referrers, &e) < 0 &&
+        (e.code == ERR_UNAVAILABLE || e.code == ERR_TIMEOUT || e.code == ERR_LIMIT))
+        note_problem(s, &e);
+    if (json_array_size(referrers) == 0) {
+        CLEANUP(json_decrefp) json_t *index = get_tagged(s, "");
+        json_array_extend(referrers, json_object_get(index, "manifests"));
+    }
+    return referrers;
+}
+
+static void find_bundles(struct search *s)
+{
+    CLEANUP(json_decrefp) json_t *referrers = list_referrers(s), *candidates = json_array();
+    size_t limit = s->image->n_signatures + SIGNED_IMAGE_SIGNATURES_MAX;
+    for (size_t i = 0; i < json_array_size(referrers); i++)
+        if (cosign_may_be_signature(json_array_get(referrers, i)))
+            json_array_append(candidates, json_array_get(referrers, i));
+    for (size_t i = first_to_read(candidates);
+         i < json_array_size(candidates) && s->image->n_signatures < limit; i++) {
+        struct err e = {0};
+        if (read_referrer(s, json_array_get(candidates, i), &e) < 0)
+            note_problem(s, &e);
+    }
+}
+
+/* ---- the ids ---- */
+
+static int add_ids(struct search *s, const struct manifest *m, int depth, struct err *e)
+{
+    if (m->kind == MANIFEST_IMAGE) {
+        signed_image_add_id(s->image, digest_text(&m->config.digest).s);
+        return 0;
+    }
+    for (size_t i = 0; i < m->len && depth < INDEX_DEPTH_MAX; i++) {
+        const char *os = m->entries[i].platform.os;
+        if ((os[0] != '\0' && strcmp(os, "linux") != 0) || s->n_manifests++ >= SIGNED_IMAGE_IDS_MAX)
+            continue;
+        CLEANUP(document_done) struct document d = {0};
+        CLEANUP(manifest_done) struct manifest inner = {0};
+        int rv = document_get(&s->fetcher, s->job, FETCH_MANIFEST, &m->entries[i], &d, e);
+        if (rv < 0 && rv != ERR_NOT_FOUND) /* a copy of an index may lack platforms */
+            return rv;
+        if (rv == 0 && manifest_parse(&inner, NULL, d.bytes.data, d.bytes.len, e) == 0 &&
+            add_ids(s, &inner, depth + 1, e) < 0)
+            return e->code;
+    }
+    return 0;
+}
+
+static int search(struct search *s, bool digest_only, struct err *e)
+{
+    CLEANUP(document_done) struct document d = {0};
+    CLEANUP(manifest_done) struct manifest m = {0};
+    if (document_get_manifest(&s->fetcher, s->job, &d, &m, e) < 0)
+        return e->code;
+    s->image = signed_image_new(digest_text(&d.digest).s);
+    if (digest_only)
+        return 0;
+    find_simple_signatures(s);
+    find_bundles(s);
+    if (s->image->n_signatures == 0 && s->problem.code != 0)
+        return err_set(e, s->problem.code, "read its signatures: %s", s->problem.msg);
+    return add_ids(s, &m, 0, e);
+}
+
+int verb_signatures(struct job *job, struct err *e)
+{
+    if (job->ref.path == NULL || (job->ref.tag == NULL && job->ref.digest == NULL))
+        return err_set(e, ERR_INVALID, "the job has no reference with a tag or a digest");
+    job->limits.attempts = ATTEMPTS;
+    job->limits.download_attempts = 0;
+    job->limits.outage_ms = 0;
+    if (job->limits.stall_ms > STALL_MS)
+        job->limits.stall_ms = STALL_MS;
+    CLEANUP(freep) char *name = reference_name(&job->ref);
+    CLEANUP(search_done)
+    struct search s = {.job = job, .fetcher = {.fd = -1}, .repository = repository_of(name)};
+    if (s.repository == NULL)
+        return err_set(e, ERR_INVALID, "%s is no repository", name);
+    int rv = fetcher_start(&s.fetcher, job, e);
+    job_wipe_secrets(job);
+    if (rv < 0 || search(&s, json_is_true(json_object_get(job->details, "digest_only")), e) < 0)
+        return e->code;
+    CLEANUP(buf_done) struct buf packed = {0};
+    message_pack(&s.image->base, &packed);
+    CLEANUP(freep) char *encoded = base64_encode(packed.data, packed.len);
+    out_line("result", json_pack("{s:s}", "image", encoded));
+    return 0;
+}

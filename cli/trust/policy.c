@@ -1,0 +1,188 @@
+/* policy.c - see policy.h. */
+#include "cli/trust/policy.h"
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/format.h"
+#include "cli/base/query.h"
+#include "cli/image/registry.h"
+#include "cli/spec/spec.h"
+#include "cli/trust/policy_file.h"
+#include "common/api/trust_api.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/yaml.h"
+
+#define CHECK_PATH TRUST_PATH "/check"
+
+static int explain_missing_route(int rv, struct err *e)
+{
+    if (rv == ERR_NOT_FOUND)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "this daemon has no image policy: it is Docker's, or not all managers of "
+                       "its swarm are upgraded");
+    return rv;
+}
+
+int policy_get(struct app *a, json_t **ret, struct err *e)
+{
+    return explain_missing_route(app_get(a, TRUST_PATH, ret, e), e);
+}
+
+int policy_put(struct app *a, const json_t *policy, const json_t *read, struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    CLEANUP(json_decrefp) json_t *body = json_pack("{sO}", "Policy", policy);
+    query_init(&q, TRUST_PATH, NULL);
+    if (read != NULL) {
+        CLEANUP(freep)
+        char *version = xasprintf("%lld", json_integer_value(json_get(read, "Version")));
+        query_add(&q, "version", version);
+    }
+    return explain_missing_route(client_json(a->client, "POST", query_path(&q), body, NULL, e), e);
+}
+
+static void warn_of_outdated_nodes(const struct app *a, const json_t *answer)
+{
+    const json_t *nodes = json_get(answer, "OutdatedNodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        app_warn(a,
+                 "node %s is too old to check images: in enforce mode it gets no new tasks, and "
+                 "its standalone containers are not checked; upgrade its swarmd",
+                 json_string_value(json_array_get(nodes, i)));
+}
+
+void policy_warn_of_failures(struct app *a)
+{
+    CLEANUP(json_decrefp) json_t *body = json_object();
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    struct err e = {0};
+    size_t i;
+    json_t *result;
+    if (client_json(a->client, "POST", CHECK_PATH, body, &answer, &e) < 0)
+        app_warn(a, "the policy is changed, but the services could not be checked: %s", e.msg);
+    json_array_foreach(json_get(answer, "Results"), i, result)
+        if (!json_is_true(json_get(result, "Admitted")))
+            app_warn(a, "service %s fails the policy with %s: %s", spec_text(result, "Service"),
+                     spec_text(result, "Image"), spec_text(result, "Reason"));
+    warn_of_outdated_nodes(a, answer);
+}
+
+/* The manager says where in the document, but does not know the file. */
+static int blame_file(int rv, const char *path, struct err *e)
+{
+    if (rv != ERR_PRECONDITION)
+        return rv;
+    e->code = ERR_INVALID;
+    return err_wrap(e, "%s", strcmp(path, "-") == 0 ? "standard input" : path);
+}
+
+int policy_set(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *policy = NULL;
+    const char *mode = opts_text(o, "mode");
+    if (mode != NULL && strcmp(mode, "warn") != 0 && strcmp(mode, "enforce") != 0)
+        return err_set(e, ERR_INVALID, "--mode must be enforce or warn");
+    if (policy_file_read(o->args[0], &policy, e) < 0)
+        return e->code;
+    if (mode != NULL)
+        json_object_set_new(policy, "mode", json_string(mode));
+    if (blame_file(policy_put(a, policy, NULL, e), o->args[0], e) < 0)
+        return e->code;
+    (void)fprintf(a->out, "The image policy is set, in %s mode.\n",
+                  strcmp(spec_text(policy, "mode"), "warn") == 0 ? "warn" : "enforce");
+    (void)fflush(a->out);
+    policy_warn_of_failures(a);
+    return 0;
+}
+
+int policy_show(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    if (policy_get(a, &answer, e) < 0)
+        return e->code;
+    const json_t *policy = json_get(answer, "Policy");
+    if (policy == NULL)
+        return err_set(e, ERR_NOT_FOUND, "the swarm has no image policy: every image may run");
+    if (format_is_set(o)) {
+        CLEANUP(json_decrefp) json_t *one = json_pack("[O]", policy);
+        return format_objects(a, o, one, e);
+    }
+    CLEANUP(buf_done) struct buf text = {0};
+    yaml_write(&text, policy);
+    app_print_escaped(a->out, buf_str(&text));
+    return 0;
+}
+
+int policy_rm(struct app *a, const struct opts *o, struct err *e)
+{
+    (void)o;
+    if (explain_missing_route(client_json(a->client, "DELETE", TRUST_PATH, NULL, NULL, e), e) < 0)
+        return e->code;
+    (void)fputs("The image policy is removed: every image may run.\n", a->out);
+    return 0;
+}
+
+/* ---- check ---- */
+
+static json_t *images_to_check(struct app *a, const struct opts *o)
+{
+    json_t *images = json_array();
+    for (int i = 0; i < o->n_args; i++) {
+        CLEANUP(freep) char *auth = registry_auth(a, o->args[i]);
+        json_array_append_new(images,
+                              json_pack("{ss ss*}", "Image", o->args[i], "RegistryAuth", auth));
+    }
+    return images;
+}
+
+static json_t *row_of(const json_t *result)
+{
+    static const char *const fields[] = {"Service", "Image", "Reason"};
+    json_t *row = json_object();
+    for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
+        row_set(row, fields[i], spec_text(result, fields[i]));
+    row_set(row, "Result", json_is_true(json_get(result, "Admitted")) ? "admitted" : "refused");
+    return row;
+}
+
+static int print_results(struct app *a, const struct opts *o, const json_t *results, struct err *e)
+{
+    static const struct column columns[] = {{"Service", "SERVICE", true},
+                                            {"Image", "IMAGE", true},
+                                            {"Result", "RESULT", true},
+                                            {"Reason", "REASON", true},
+                                            {0}};
+    CLEANUP(json_decrefp) json_t *rows = json_array();
+    bool is_about_images = o->n_args > 0, has_refusal = false;
+    for (size_t i = 0; i < json_array_size(results); i++) {
+        bool is_refused = !json_is_true(json_get(json_array_get(results, i), "Admitted"));
+        has_refusal |= is_refused;
+        if (is_refused || is_about_images || opts_switch(o, "all"))
+            json_array_append_new(rows, row_of(json_array_get(results, i)));
+    }
+    if (json_array_size(rows) == 0 && !format_is_set(o))
+        (void)fputs("No service fails the policy.\n", a->out);
+    else if (format_rows(a, o, false, is_about_images ? columns + 1 : columns, rows, e) < 0)
+        return e->code;
+    return has_refusal ? EXIT_IMAGE : 0;
+}
+
+int policy_check(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *body = json_object();
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    const char *path = opts_text(o, "file");
+    json_t *policy = NULL;
+    if (path != NULL && policy_file_read(path, &policy, e) < 0)
+        return e->code;
+    if (policy != NULL)
+        json_object_set_new(body, "Policy", policy);
+    if (o->n_args > 0)
+        json_object_set_new(body, "Images", images_to_check(a, o));
+    int rv = explain_missing_route(client_json(a->client, "POST", CHECK_PATH, body, &answer, e), e);
+    if (rv < 0)
+        return path != NULL && o->n_args == 0 ? blame_file(rv, path, e) : rv;
+    warn_of_outdated_nodes(a, answer);
+    return print_results(a, o, json_get(answer, "Results"), e);
+}

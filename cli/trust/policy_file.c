@@ -1,0 +1,115 @@
+/* policy_file.c - see policy_file.h. */
+#include "cli/trust/policy_file.h"
+
+#include <unistd.h>
+
+#include "cli/flags/user_text.h"
+#include "common/api/trust_api.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/yaml.h"
+#include "common/utf8.h"
+
+#define POLICY_FILE_BYTES_MAX (4 * TRUST_POLICY_BYTES_MAX) /* with comments, or in UTF-16 */
+#define KEY_FILE_BYTES_MAX    (64u << 10)
+
+static int check_is_public(const char *text, struct err *e)
+{
+    if (strstr(text, "PRIVATE KEY-----") != NULL)
+        return err_set(e, ERR_INVALID, "this is a private key: use the public one (cosign.pub)");
+    return 0;
+}
+
+int policy_file_read_key(const char *path, json_t **ret, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    if (user_text_read(path, KEY_FILE_BYTES_MAX, &text, e) < 0)
+        return e->code;
+    if (check_is_public(buf_str(&text), e) < 0)
+        return err_wrap(e, "%s", path);
+    if (!utf8_is_whole(buf_str(&text)))
+        return err_set(e, ERR_INVALID, "%s is not a public key in PEM", path);
+    *ret = json_string(buf_str(&text));
+    return 0;
+}
+
+/* Scalars stay strings: a key may be named 2024. */
+static json_t *json_of(const struct yaml *y)
+{
+    if (y->kind == YAML_NULL)
+        return json_null();
+    if (y->kind == YAML_SCALAR)
+        return json_string(y->text);
+    json_t *j = y->kind == YAML_LIST ? json_array() : json_object();
+    for (size_t i = 0; i < y->n; i++) {
+        if (y->kind == YAML_LIST)
+            json_array_append_new(j, json_of(y->items[i]));
+        else
+            json_object_set_new(j, y->keys[i]->text, json_of(y->items[i]));
+    }
+    return j;
+}
+
+/* JSON is read as YAML too, which reports a key that occurs twice. Only its escapes of surrogate
+ * pairs are no YAML. */
+static int parse(const char *path, struct buf *text, json_t **ret, struct err *e)
+{
+    CLEANUP(yaml_freep) struct yaml *root = NULL;
+    if (yaml_parse(path, buf_str(text), text->len, &root, e) < 0) {
+        *ret = json_loadb(buf_str(text), text->len, JSON_REJECT_DUPLICATES, NULL);
+        return json_is_object(*ret) ? 0 : e->code;
+    }
+    if (root->kind == YAML_NULL || (root->kind == YAML_MAP && root->n == 0))
+        return err_set(e, ERR_INVALID,
+                       "%s is empty; to allow every image, remove the policy with `trust rm`",
+                       path);
+    if (root->kind != YAML_MAP)
+        return err_set(e, ERR_INVALID, "%s: expected a mapping with keys such as \"rules\"", path);
+    *ret = json_of(root);
+    return 0;
+}
+
+static int inline_key_file(const char *policy_path, json_t *key, struct err *e)
+{
+    const json_t *file = json_object_get(key, "file");
+    const char *pem = json_string_value(json_object_get(key, "public_key"));
+    if (file == NULL)
+        return pem != NULL ? check_is_public(pem, e) : 0;
+    const char *name = json_string_value(file), *slash = strrchr(policy_path, '/');
+    if (name == NULL || json_object_get(key, "public_key") != NULL)
+        return err_set(e, ERR_INVALID, "a key has either a public_key or the name of a file");
+    int dir_chars = name[0] != '/' && slash != NULL ? (int)(slash - policy_path) + 1 : 0;
+    CLEANUP(freep) char *path = xasprintf("%.*s%s", dir_chars, policy_path, name);
+    json_t *text = NULL;
+    if (policy_file_read_key(path, &text, e) < 0)
+        return e->code;
+    json_object_set_new(key, "public_key", text);
+    json_object_del(key, "file");
+    return 0;
+}
+
+static int read_text(const char *path, struct buf *ret, struct err *e)
+{
+    if (strcmp(path, "-") != 0)
+        return user_text_read(path, POLICY_FILE_BYTES_MAX, ret, e);
+    CLEANUP(buf_done) struct buf bytes = {0};
+    if (fs_read_fd(STDIN_FILENO, POLICY_FILE_BYTES_MAX, &bytes, e) < 0)
+        return err_wrap(e, "standard input");
+    return user_text_decode(&bytes, "standard input", ret, e);
+}
+
+int policy_file_read(const char *path, json_t **ret, struct err *e)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    CLEANUP(json_decrefp) json_t *policy = NULL;
+    const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
+    if (read_text(path, &text, e) < 0 || parse(name, &text, &policy, e) < 0)
+        return e->code;
+    const json_t *keys = json_object_get(policy, "keys");
+    for (size_t i = 0; i < json_array_size(keys); i++)
+        if (inline_key_file(path, json_array_get(keys, i), e) < 0)
+            return err_wrap(e, "%s: keys[%zu]", name, i);
+    *ret = STEAL(policy);
+    return 0;
+}

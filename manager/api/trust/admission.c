@@ -1,0 +1,152 @@
+/* admission.c - see admission.h. */
+#include "manager/api/trust/admission.h"
+
+#include "common/api/trust_api.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/request/subject.h"
+#include "manager/api/trust/lookups.h"
+#include "manager/api/trust/verification.h"
+#include "manager/store/objects/shared.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/login.h"
+#include "proto/trust/policy.h"
+#include "proto/trust/repository.h"
+
+/* ---- one image ---- */
+
+static char *pin(const char *reference, const char *digest)
+{
+    return strchr(reference, '@') != NULL ? xstrdup(reference)
+                                          : xasprintf("%s@%s", reference, digest);
+}
+
+int admission_check_image(struct request *q, const TrustPolicy *policy, const char *reference,
+                          const char *registry_auth, char **ret_pinned, struct err *e)
+{
+    registry_auth = registry_auth != NULL ? registry_auth : "";
+    struct image_verdict *v = lookups_verdict(q, policy, reference, registry_auth);
+    if (!v->is_verified) {
+        int rv = verification_run(q, policy, reference, registry_auth, &v->digest, e);
+        if (rv == ADMISSION_WAIT)
+            return rv;
+        v->is_verified = true;
+        v->refusal = rv < 0 ? xstrdup(e->msg) : NULL;
+    }
+    if (v->refusal != NULL)
+        return err_set(e, ERR_DENIED, "%s", v->refusal);
+    *ret_pinned = v->digest != NULL ? pin(reference, v->digest) : NULL;
+    return 0;
+}
+
+/* ---- a spec ---- */
+
+char **admission_image_field(const ContainerSpec *c, size_t *it)
+{
+    if ((*it)++ == 0)
+        return (char **)&c->image;
+    for (; *it - 2 < c->n_mounts; ++*it)
+        if (c->mounts[*it - 2]->type == MOUNT__TYPE__IMAGE)
+            return &c->mounts[*it - 2]->source;
+    return NULL;
+}
+
+const char *admission_login(const ContainerSpec *c, const char *reference,
+                            const char *registry_auth)
+{
+    return registry_auth != NULL && repository_same_registry(c->image, reference) ? registry_auth
+                                                                                  : "";
+}
+
+/* The client's JSON is what the API returns, so it gets the digests too. */
+static void pin_json(ServiceSpec *spec)
+{
+    const ContainerSpec *c = spec->task->container;
+    CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
+    json_t *container = json_get(json_get(j, "TaskTemplate"), "ContainerSpec");
+    if (container == NULL)
+        return;
+    json_object_set_new(container, "Image", json_string(c->image));
+    for (size_t i = 0; i < c->n_mounts; i++)
+        if (c->mounts[i]->type == MOUNT__TYPE__IMAGE)
+            json_object_set_new(json_array_get(json_get(container, "Mounts"), i), "Source",
+                                json_string(c->mounts[i]->source));
+    CLEANUP(freep) char *text = json_dumps(j, JSON_COMPACT);
+    field_set(&spec->json, text);
+}
+
+static bool replaces_tasks(const ServiceSpec *spec, const struct service *old)
+{
+    return old == NULL || spec_is_job(spec) || !task_spec_equal(old->o->spec->task, spec->task);
+}
+
+static int check_images(struct request *q, const TrustPolicy *policy, ServiceSpec *spec,
+                        const char *registry_auth, bool only_warns, struct err *e)
+{
+    const ContainerSpec *c = spec->task->container;
+    bool must_wait = false, has_pinned = false;
+    char **image;
+    for (size_t it = 0; (image = admission_image_field(c, &it)) != NULL;) {
+        CLEANUP(freep) char *pinned = NULL;
+        int rv = admission_check_image(q, policy, *image, admission_login(c, *image, registry_auth),
+                                       &pinned, e);
+        must_wait |= rv == ADMISSION_WAIT;
+        if (rv < 0 && !only_warns)
+            return err_wrap(e, TRUST_REFUSAL " %s", *image);
+        if (rv < 0)
+            lookups_warn(q, xasprintf(TRUST_WARNING " %s: %s", *image, e->msg));
+        if (pinned != NULL && !only_warns && strcmp(pinned, *image) != 0) {
+            field_set(image, pinned);
+            has_pinned = true;
+        }
+    }
+    if (has_pinned)
+        pin_json(spec);
+    return must_wait ? ADMISSION_WAIT : 0;
+}
+
+int admission_check(struct request *q, ServiceSpec *spec, const struct service *old,
+                    const char *registry_auth, struct err *e)
+{
+    CLEANUP(message_freep)
+    TrustPolicy *policy = trust_policy_unpack(store_cluster(q->api->store)->trust_policy);
+    if (policy == NULL || !replaces_tasks(spec, old))
+        return 0;
+    if (registry_auth == NULL && old != NULL)
+        registry_auth = login_for(old->o, spec->task);
+    return check_images(q, policy, spec, registry_auth, policy->mode == TRUST_POLICY__MODE__WARN,
+                        e);
+}
+
+void admission_postpone(struct request *q)
+{
+    struct err e;
+    if (http_request_stream(q->http) != NULL) {
+        request_postpone(q);
+        return;
+    }
+    err_set(&e, ERR_CANCELED, "the client has gone");
+    reply_error(q, &e);
+}
+
+bool admission_admit(struct request *q, ServiceSpec *spec, const struct service *old,
+                     const char *registry_auth)
+{
+    struct err e = {0};
+    int rv = admission_check(q, spec, old, registry_auth, &e);
+    if (rv == 0)
+        return true;
+    if (rv < 0)
+        subject_set(q, spec->name, old != NULL ? old->o->id : (ProtobufCBinaryData){0});
+    object_free(spec);
+    if (rv < 0)
+        reply_error(q, &e);
+    else
+        admission_postpone(q);
+    return false;
+}
+
+const json_t *admission_warnings(const struct request *q)
+{
+    return lookups_warnings(q);
+}

@@ -1,0 +1,20 @@
+/* verification.h - applies the policy's rules for registries and signatures to one reference. */
+#ifndef MANAGER_API_TRUST_VERIFICATION_H
+#define MANAGER_API_TRUST_VERIFICATION_H
+
+#include "manager/api/trust/admission.h"
+
+/* Returns 0, ADMISSION_WAIT, or an error that says why the image is refused. After 0, *ret_digest
+ * is the caller's: the digest to pin it to, or NULL if the policy needs none. Signatures that were
+ * fetched and are valid are stored, unless `policy` is only being tried (it has no version). */
+int verification_run(struct request *q, const TrustPolicy *policy, const char *reference,
+                     const char *registry_auth, char **ret_digest, struct err *e);
+
+struct image_match;
+
+/* Is `reference` an image that the swarm knows by its id, because no registry has it by that name?
+ */
+bool verification_find_held(const struct request *q, const char *reference,
+                            struct image_match *ret);
+
+#endif

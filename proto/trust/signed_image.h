@@ -1,0 +1,37 @@
+/* signed_image.h - an image's signatures: verifying them against a rule, and keeping those that
+ * are valid. Pure: the time is an argument. */
+#ifndef PROTO_TRUST_SIGNED_IMAGE_H
+#define PROTO_TRUST_SIGNED_IMAGE_H
+
+#include <stdbool.h>
+
+#include "common/err.h"
+#include "proto/trust.pb-c.h"
+
+#define SIGNED_IMAGE_SIGNATURES_MAX 64 /* that are fetched in each format, or kept */
+#define SIGNED_IMAGE_IDS_MAX        64
+
+/* Without ids and signatures. Free it with message_freep(). */
+SignedImage *signed_image_new(const char *digest);
+
+bool signed_image_has_id(const SignedImage *image, const char *image_id);
+void signed_image_add_id(SignedImage *image, const char *image_id);
+
+/* Adds what `from`, of the same digest, has more. Beyond the limit the oldest signatures go. False:
+ * nothing was new. */
+bool signed_image_merge(SignedImage *into, const SignedImage *from);
+
+struct signature_demand {
+    const TrustPolicy *policy;
+    const TrustRule *rule;
+    const char *repository;
+    int64_t now_ns;
+};
+
+/* 0 if a valid key of the rule has signed image->digest for the repository. Then *ret_valid, unless
+ * NULL, is a copy with only such signatures. Otherwise ERR_DENIED, with the reason of the signature
+ * that came closest. */
+int signed_image_verify(const SignedImage *image, const struct signature_demand *demand,
+                        SignedImage **ret_valid, struct err *e);
+
+#endif
