@@ -101,6 +101,18 @@ START_TEST(a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver)
 }
 END_TEST
 
+START_TEST(a_node_that_is_not_upgraded_takes_no_task_under_an_image_policy)
+{
+    NodeDescription description = NODE_DESCRIPTION__INIT;
+    Node node = {.description = &description};
+    const struct node_view view = {.node = &(struct node){.o = &node}};
+    ck_assert(!filter_refuses(FILTER_TRUST, &view, &(struct wish){0}));
+    ck_assert(filter_refuses(FILTER_TRUST, &view, &(struct wish){.needs_trust = true}));
+    description.enforces_trust_policy = true;
+    ck_assert(!filter_refuses(FILTER_TRUST, &view, &(struct wish){.needs_trust = true}));
+}
+END_TEST
+
 START_TEST(a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network)
 {
     NodeDescription description = NODE_DESCRIPTION__INIT;
@@ -120,6 +132,7 @@ END_TEST
 UNIT_MAIN("manager/scheduler/filter",
           a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network,
           a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver,
+          a_node_that_is_not_upgraded_takes_no_task_under_an_image_policy,
           refusals_are_told_in_dockers_words_most_frequent_first,
           a_refusal_can_be_explained_in_figures,
           a_node_without_esp_takes_nothing_that_is_on_an_encrypted_network)
