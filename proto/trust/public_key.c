@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "common/text/hex.h"
+#include "proto/trust/ed25519ph.h"
 
 #define PEM_BEGIN      "-----BEGIN PUBLIC KEY-----"
 #define PEM_END        "-----END PUBLIC KEY-----"
@@ -135,13 +136,26 @@ static bool verifies_with(EVP_PKEY *key, const char *hash, const void *message, 
     return is_valid;
 }
 
+static bool verifies_prehashed(const EVP_PKEY *key, const void *message, size_t n,
+                               ProtobufCBinaryData signature)
+{
+    uint8_t raw[ED25519_KEY_BYTES];
+    size_t len = sizeof(raw);
+    bool is_valid = signature.len == ED25519_SIGNATURE_BYTES &&
+                    EVP_PKEY_get_raw_public_key(key, raw, &len) == 1 && len == sizeof(raw) &&
+                    ed25519ph_verifies(raw, message, n, signature.data);
+    ERR_clear_error();
+    return is_valid;
+}
+
 bool public_key_verifies(EVP_PKEY *key, const void *message, size_t n,
                          ProtobufCBinaryData signature)
 {
     if (signature.len == 0 || n == 0)
         return false;
-    if (EVP_PKEY_is_a(key, "ED25519"))
-        return verifies_with(key, NULL, message, n, signature);
+    if (EVP_PKEY_is_a(key, "ED25519")) /* cosign 2 signs the message, cosign 3 its hash */
+        return verifies_with(key, NULL, message, n, signature) ||
+               verifies_prehashed(key, message, n, signature);
     if (verifies_with(key, "SHA256", message, n, signature))
         return true;
     /* For the larger curves cosign uses SHA-256 or the curve's own hash, by version and format. */

@@ -76,7 +76,7 @@ def test_a_damaged_signature_hides_no_other_and_is_the_error_if_it_is_alone(regi
     registry.route(f"/v2/web/manifests/{DIGEST.replace(':', '-')}.sig", hr.ok((FIXTURES / "sig-manifest.json").read_bytes(), OCI_MANIFEST))
     payload = (FIXTURES / "payload.json").read_bytes()
     registry.route(f"/v2/web/blobs/{digest(payload)}", hr.ok(payload.replace(b"shop", b"evil")))
-    assert "verification failed" in search(registry, tmp_path / "alone").error["message"]
+    assert "verification failed" in search(registry, tmp_path / "alone").error
     bundle = referrer(registry, "ecdsa")
     registry.route(REFERRERS, page(bundle))
     image = found(search(registry, tmp_path / "with another"))
