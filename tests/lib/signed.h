@@ -1,10 +1,11 @@
-/* signed.h - policies, and the signatures in tests/unit/proto/trust/fixtures. The test needs
- * SOURCE_ROOT (tests/CMakeLists.txt). */
+/* signed.h - policies, and the signatures in tests/unit/proto/trust/fixtures, which the build links
+ * beside the test programs. */
 #ifndef TESTS_LIB_SIGNED_H
 #define TESTS_LIB_SIGNED_H
 
 #include <check.h>
 #include <fcntl.h>
+#include <libgen.h>
 
 #include "common/fs.h"
 #include "common/json.h"
@@ -22,7 +23,8 @@
 /* The caller's. */
 static inline char *fixture(const char *name)
 {
-    CLEANUP(freep) char *path = xasprintf(SOURCE_ROOT "/tests/unit/proto/trust/fixtures/%s", name);
+    CLEANUP(freep) char *program = realpath("/proc/self/exe", NULL);
+    CLEANUP(freep) char *path = xasprintf("%s/signatures/%s", dirname(program), name);
     struct buf text = {0};
     struct err e;
     ck_assert_msg(fs_read_file(AT_FDCWD, path, 1 << 20, &text, &e) == 0, "%s", e.msg);
