@@ -37,7 +37,7 @@ static const struct {
     {EXIT_ERROR, "An error."},
     {EXIT_USAGE, "The command line is invalid."},
     {EXIT_CONFLICT, "A conflict with an existing object or a concurrent change."},
-    {EXIT_IMAGE, "The image cannot be pulled."},
+    {EXIT_IMAGE, "The image cannot be pulled, or the image policy refuses it."},
     {EXIT_PLACEMENT, "No node can run a task."},
     {EXIT_ROLLED_BACK, "The update was rolled back."},
     {EXIT_DEGRADED, "The update is paused."},
