@@ -112,8 +112,8 @@ static bool ask(struct mounts *m, const struct plan_mount *plan)
         if (!operation_enter(&m->op))
             return false;
         CLEANUP(origin_tree_done) struct files_tree tree = origin_tree(b, &plan->from);
-        operation_files(&m->op, files_export(b->workspace, &tree, plan->source, FILES_DIRECTORY,
-                                             operation_on_files, &m->op));
+        operation_files(&m->op, files_export_tree(b->workspace, &tree, plan->source,
+                                                  FILES_DIRECTORY, operation_on_files, &m->op));
     }
     return true;
 }

@@ -36,11 +36,12 @@ bool result_squash(struct build *b)
         return false;
     if (b->round == 0) {
         CLEANUP(origin_tree_done) struct files_tree tree = {.layers = snapshot_dirs(b->top)};
-        operation_files(&b->op, files_export(b->workspace, &tree, "/", FILES_DIRECTORY,
-                                             operation_on_files, &b->op));
+        operation_files(&b->op, files_export_tree(b->workspace, &tree, "/", FILES_DIRECTORY,
+                                                  operation_on_files, &b->op));
     } else if (b->round == 1) {
         const struct files_upper upper = {.dir = b->op.path, .mount_points = (char *[]){NULL}};
-        operation_files(&b->op, files_commit(b->workspace, &upper, operation_on_layer, &b->op));
+        operation_files(&b->op,
+                        files_commit_upper(b->workspace, &upper, operation_on_layer, &b->op));
     } else {
         snapshot_unref(b->top);
         b->top = STEAL(b->op.snapshot);

@@ -167,7 +167,8 @@ static void commit(struct step *s)
         .dir = json_string_value(json_object_get(end, "upper")),
         .id_base = (uint32_t)json_integer_value(json_object_get(end, "id_base")),
         .mount_points = (char *const *)points};
-    operation_files(&s->op, files_commit(s->build->workspace, &upper, operation_on_layer, &s->op));
+    operation_files(&s->op,
+                    files_commit_upper(s->build->workspace, &upper, operation_on_layer, &s->op));
     strv_free((char **)upper.base.layers);
 }
 

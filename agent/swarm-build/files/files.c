@@ -183,8 +183,8 @@ struct files_op *files_mkdir(struct files_workspace *w, const struct files_base 
     return files_op_start(w, "mkdir", details, NULL, done, arg);
 }
 
-struct files_op *files_commit(struct files_workspace *w, const struct files_upper *upper,
-                              files_cb done, void *arg)
+struct files_op *files_commit_upper(struct files_workspace *w, const struct files_upper *upper,
+                                    files_cb done, void *arg)
 {
     json_t *details = json_pack("{s:o, s:s, s:I, s:o}", "base", base_json(&upper->base), "dir",
                                 upper->dir, "id_base", (json_int_t)upper->id_base, "mount_points",
@@ -201,8 +201,9 @@ struct files_op *files_publish(struct files_workspace *w, const struct files_lay
     return files_op_start(w, "publish", json_pack("{s:o}", "layers", array), NULL, done, arg);
 }
 
-struct files_op *files_export(struct files_workspace *w, const struct files_tree *tree,
-                              const char *path, enum files_format format, files_cb done, void *arg)
+struct files_op *files_export_tree(struct files_workspace *w, const struct files_tree *tree,
+                                   const char *path, enum files_format format, files_cb done,
+                                   void *arg)
 {
     const struct files_source source = {.tree = *tree, .path = path, .is_literal = true};
     json_t *details = merge(json_pack("{s:b}", "tar", format == FILES_TAR),

@@ -187,8 +187,8 @@ struct files_upper {
     char *const *mount_points;
 };
 
-struct files_op *files_commit(struct files_workspace *w, const struct files_upper *upper,
-                              files_cb done, void *arg);
+struct files_op *files_commit_upper(struct files_workspace *w, const struct files_upper *upper,
+                                    files_cb done, void *arg);
 
 /* Moves staged layers and their blobs into the store, durably; layers that are there already are
  * passed through. No operation or container may be using their old `dir`. Sets `layers`, in the
@@ -203,7 +203,8 @@ enum files_format { FILES_DIRECTORY, FILES_TAR };
 
 /* Copies `path` of `tree` ("/" for all of it), and sets `path` to the copy: for --output, or as the
  * source of a mount. As FILES_DIRECTORY, the copy of a file is a file. */
-struct files_op *files_export(struct files_workspace *w, const struct files_tree *tree,
-                              const char *path, enum files_format format, files_cb done, void *arg);
+struct files_op *files_export_tree(struct files_workspace *w, const struct files_tree *tree,
+                                   const char *path, enum files_format format, files_cb done,
+                                   void *arg);
 
 #endif

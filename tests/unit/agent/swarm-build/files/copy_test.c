@@ -1,4 +1,4 @@
-/* Tests of COPY, ADD and WORKDIR: files_copy(), files_mkdir() and files_export(). */
+/* Tests of COPY, ADD and WORKDIR: files_copy(), files_mkdir() and files_export_tree(). */
 #include <sys/xattr.h>
 
 #include "tests/unit/agent/swarm-build/files/rig.h"
@@ -210,11 +210,11 @@ START_TEST(an_image_is_exported_as_a_tar)
     SUCCEEDS(copy("d", "/d"));
     SUCCEEDS(copy("link", "/g"));
     const struct files_tree image = {.layers = rig.dirs};
-    SUCCEEDS(finish(files_export(rig.w, &image, "/", FILES_TAR, on_result, NULL)));
+    SUCCEEDS(finish(files_export_tree(rig.w, &image, "/", FILES_TAR, on_result, NULL)));
     CLEANUP(freep) char *list = xasprintf("tar -tf %s", rig.path);
     then_prints(".", list, "d/ d/f g");
     SUCCEEDS(finish(
-        files_export(rig.w, &(struct files_tree){0}, "/", FILES_DIRECTORY, on_result, NULL)));
+        files_export_tree(rig.w, &(struct files_tree){0}, "/", FILES_DIRECTORY, on_result, NULL)));
     then_prints(rig.path, NAMES "; echo end", "end");
     rig_stop();
 }

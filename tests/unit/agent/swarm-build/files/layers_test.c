@@ -1,4 +1,4 @@
-/* Tests of a build's layers: files_commit() and files_publish(). */
+/* Tests of a build's layers: files_commit_upper() and files_publish(). */
 #include <sys/xattr.h>
 
 #include "tests/unit/agent/swarm-build/files/rig.h"
@@ -31,7 +31,7 @@ static int commit(struct files_upper upper)
     upper.base.layers = top().layers;
     upper.base.chain = top().chain;
     upper.dir = dir;
-    return finish(files_commit(rig.w, &upper, on_result, NULL));
+    return finish(files_commit_upper(rig.w, &upper, on_result, NULL));
 }
 
 START_TEST(a_layer_equals_what_its_blob_unpacks_to)
