@@ -323,10 +323,15 @@ static int send_upload(int sock, int from, struct err *e)
     }
 }
 
+/* Larger build secrets start the body: proxies take only short headers. */
+#define SECRETS_HEADER_BYTES_MAX 4096
+
 static int send_request(int fd, const struct request *r, struct err *e)
 {
     struct buf b = {0};
     CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
+    size_t secrets_bytes = r->build_secrets != NULL ? strlen(r->build_secrets) : 0;
+    assert(secrets_bytes == 0 || body == NULL);
     const char *version = strncmp(r->path, "/v1.", 4) == 0 ? "" : "/v" API_VERSION_DEFAULT;
     buf_addf(&b, "%s %s%s HTTP/1.1\r\n", r->method, version, r->path);
     buf_adds(&b, "Host: docker\r\nUser-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
@@ -334,8 +339,13 @@ static int send_request(int fd, const struct request *r, struct err *e)
         buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);
     if (r->registry_config != NULL)
         buf_addf(&b, "X-Registry-Config: %s\r\n", r->registry_config);
-    if (r->build_secrets != NULL)
+    if (secrets_bytes > SECRETS_HEADER_BYTES_MAX) {
+        buf_addf(&b, "X-Build-Secrets-Length: %zu\r\n", secrets_bytes);
+        body = r->upload ? xasprintf("%zx\r\n%s\r\n", secrets_bytes, r->build_secrets)
+                         : xstrdup(r->build_secrets);
+    } else if (secrets_bytes > 0) {
         buf_addf(&b, "X-Build-Secrets: %s\r\n", r->build_secrets);
+    }
     if (r->name != NULL || r->key != NULL)
         buf_addf(&b, "%s: %s\r\n", r->name != NULL ? API_NAME_HEADER : API_KEY_HEADER,
                  r->name != NULL ? r->name : r->key);

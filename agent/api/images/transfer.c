@@ -16,6 +16,7 @@
 #include "agent/container/runner.h"
 #include "agent/image/image.h"
 #include "agent/trust/trust.h"
+#include "common/api/registry_address.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -368,20 +369,6 @@ static void lookup_begin(struct api *a, struct lookup *l, const struct err *e)
     }
 }
 
-/* "https://index.docker.io/v1/" -> "docker.io", "http://host:5000/" -> "host:5000". The caller's.
- */
-static char *registry_of(const char *address)
-{
-    static const char *const hub[] = {"", "index.docker.io", "registry-1.docker.io"};
-    const char *scheme = strstr(address, "://");
-    const char *host = scheme != NULL ? scheme + 3 : address;
-    CLEANUP(freep) char *name = xstrndup(host, strcspn(host, "/"));
-    for (size_t i = 0; i < ARRAY_SIZE(hub); i++)
-        if (strcmp(name, hub[i]) == 0)
-            return xstrdup("docker.io");
-    return STEAL(name);
-}
-
 void api_auth(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
@@ -392,7 +379,7 @@ void api_auth(struct api *a, struct http_request *r, const char *name)
         return;
     struct lookup *l = lookup_new(r);
     if (json_get_string(body, "serveraddress", &address, &e) == 0) {
-        CLEANUP(freep) char *registry = registry_of(address);
+        CLEANUP(freep) char *registry = registry_of_address(address);
         CLEANUP(freep) char *auth = json_text(body);
         l->request = image_login(a->images, registry, auth, on_answer, l, &e);
         mem_wipe(auth, strlen(auth));

@@ -330,7 +330,7 @@ START_TEST(an_error_names_the_line_and_what_to_do)
         {"FROM a\nRUN cat <<EOF\nhello\n EOF", ":2: unterminated here-document"},
         {"FROM a\nRUN --mount=type=cache,traget=/a x", "(did you mean target?)"},
         {"FROM a\nRUN --mount=type=bind,target=/a,uid=1 x", "uid is not an option of type=bind"},
-        {"FROM a\nENV A=${B:?set B}", ":2: failed to process \"${B:?set B}\": B: set B"},
+        {"FROM a\nWORKDIR ${B:?set B}", ":2: failed to process \"${B:?set B}\": B: set B"},
         {"FROM a\nEXPOSE 70000", "invalid port"},
         {"FROM a\nSTOPSIGNAL NONE", "invalid signal"},
         {"FROM a\nSHELL bash", "JSON form"},
