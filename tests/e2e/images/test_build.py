@@ -1,7 +1,11 @@
-"""docker build and swarm build: the classic builder's API over Debian's buildah."""
+"""docker build and swarm build over the classic builder's API."""
+import base64
+import hashlib
+import io
 import json
 import os
 import subprocess
+import tarfile
 
 import pytest
 
@@ -48,13 +52,13 @@ def test_stages_on_an_image_of_a_registry_become_an_image_that_runs(docker, cont
     said = docker("build", "-t", "made", "-t", "made:2", "--build-arg", "BASE=" + docker.image,
                   "--build-arg", "WORD=it", "--label", "a=b", path).split("\n")
     image = json.loads(docker("image", "inspect", "made:2"))[0]
-    assert "said-it" in said and "Step 3/6 : RUN rm /gone" in said
+    assert "said-it" in said and "Step 8/11 : RUN rm /gone" in said
     assert said[-3:] == ["Successfully built " + image["Id"][7:19], "Successfully tagged made:latest", "Successfully tagged made:2"]
     assert image["Config"]["Labels"] == {"a": "b"} and image["Config"]["Healthcheck"]["Test"] == ["CMD-SHELL", "true"]
     assert docker("run", "--rm", "made").split() == ["Dockerfile", "hello"]
     assert docker("run", "--rm", "made", "test", "!", "-e", "/gone") == ""
     base = json.loads(docker("image", "inspect", docker.image))[0]
-    assert image["RootFS"]["Layers"][:-1] == base["RootFS"]["Layers"]
+    assert image["RootFS"]["Layers"][:-2] == base["RootFS"]["Layers"]
 
 
 def test_our_cli_builds_on_images_that_only_this_host_has(docker, context):
@@ -73,9 +77,11 @@ def test_a_build_that_fails_says_why_and_leaves_no_image(docker, context):
     docker("pull", docker.image)
     before = docker("images", "-aq")
     done = docker.attempt("build", "-t", "no", context(Dockerfile=f"FROM {docker.image}\nRUN echo why; exit 3\n"))
-    assert done.returncode != 0 and b"\nwhy\n" in done.stdout and b"exit status 3" in done.stderr, done
-    assert "base image" in docker.refusal("build", context(Dockerfile=f"FROM {docker.image}-not\n"))
-    assert "--memory is not supported" in docker.refusal("build", "--memory", "1g", context())
+    assert done.returncode == 3 and b"\nwhy\n" in done.stdout and b"Dockerfile:2: RUN echo why" in done.stderr, done
+    assert "\nwhy" in docker.refusal("build", "-q", context())
+    assert "Dockerfile:1: " in docker.refusal("build", context(Dockerfile=f"FROM {docker.image}-not\n"))
+    assert "Dockerfile:2: unknown instruction: RUM (did you mean RUN?)" in docker.refusal(
+        "build", context(Dockerfile=f"FROM {docker.image}\nRUM true\n"))
     os.remove(context() + "/Dockerfile")
     os.symlink("/etc/passwd", context() + "/Dockerfile")
     assert "Cannot locate specified Dockerfile" in docker.lab.swarm("h1", "build", context(), check=False).stderr
@@ -94,9 +100,41 @@ def test_a_build_ends_with_its_client(docker, context):
     wait_until(lambda: not sleeps(), 20, "the end of its RUN")
 
 
-def test_without_buildah_the_package_is_named(docker, context):
-    docker.lab.exec("h1", "mount", "--bind", "/dev/null", "/usr/bin/buildah")
-    try:
-        assert "apt-get install buildah" in docker.refusal("build", context(Dockerfile="FROM scratch\n"))
-    finally:
-        docker.lab.exec("h1", "umount", "/usr/bin/buildah")
+def test_our_cli_sends_secrets_and_named_contexts_that_stay_out_of_the_image(docker, context):
+    large = "0123456789" * 30000  # more than a header holds
+    path = context(small="word", large=large, **{".dockerignore": "small\nlarge\nother"}, Dockerfile="""
+        FROM system
+        COPY . /main
+        COPY --from=other . /other
+        RUN --mount=type=secret,id=s,env=S --mount=type=secret,id=l \\
+            echo $S $(cat /run/secrets/l 2>/dev/null | md5sum) >/seen
+        """)
+    os.mkdir(path + "/other")
+    context(**{"other/file": "x"})
+
+    def build(*secrets):
+        return docker.lab.swarm("h1", "build", "-q", "--no-cache", "--build-context", f"other={path}/other",
+                                "--build-context", f"system=docker-image://{docker.image}",
+                                *(f"--secret=id={name[0]},src={path}/{name}" for name in secrets), path).stdout.strip()
+    assert docker("run", "--rm", build("small"), "cat", "/seen").startswith("word ")
+    built = build("small", "large")
+    assert docker("run", "--rm", built, "sh", "-c", "cat /seen; find /main /other /run -type f | sort").split() == [
+        "word", hashlib.md5(large.encode()).hexdigest(), "-", "/main/.dockerignore", "/main/Dockerfile", "/other/file"]
+    assert "word" not in docker("history", "--no-trunc", built)
+    assert base64.b64encode(b"word").decode() not in docker.lab.log_tails(1000)
+
+
+def test_the_sdk_builds_from_a_tar_or_a_url_and_sees_the_cache(docker, context):
+    def lines(**source):
+        return list(docker.lab.docker_py("h1").build(decode=True, **source))
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w:gz") as tar:
+        tar.add(context(dockerfile=f"\ufeffFROM {docker.image}\r\nRUN echo sdk \\\r\n  >/sdk\r\n"), ".")
+    first = lines(fileobj=io.BytesIO(archive.getvalue()), custom_context=True, encoding="gzip")
+    assert first[-2]["aux"]["ID"][7:19] == first[-1]["stream"].split()[-1], first
+
+    with open(context() + "/context.tar.gz", "wb") as f:
+        f.write(archive.getvalue())
+    docker.lab.exec("h1", "busybox", "httpd", "-p", "127.0.0.1:8099", "-h", context())  # ends with the host
+    again = lines(path="http://127.0.0.1:8099/context.tar.gz")
+    assert {"stream": " ---> Using cache\n"} in again and again[-2:] == first[-2:], again
