@@ -146,6 +146,10 @@ bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, boo
 void agent_open_peers(struct agent *g);
 void agent_on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q);
 
+/* scan_links.c */
+void agent_on_scan_order(struct agent *g, const ScanOrder *order);
+struct peers *agent_peers(void *arg); /* NULL while swarmd stops */
+
 /* trust_links.c */
 void agent_open_trust(struct agent *g);
 void agent_drop_trust_policy(struct agent *g);

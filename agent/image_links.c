@@ -67,4 +67,6 @@ void agent_on_image_note(void *arg, const ProtobufCMessage *m)
         peers_on_grant(g->peers, (const ImageGrant *)m);
     if (m->descriptor == &signatures_fetch__descriptor)
         agent_fetch_signatures(g, (const SignaturesFetch *)m);
+    if (m->descriptor == &scan_order__descriptor)
+        agent_on_scan_order(g, (const ScanOrder *)m);
 }

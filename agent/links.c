@@ -549,6 +549,7 @@ static void agent_restore(void *arg, const struct node_restore_request *q, node_
 
 const struct api_ops agent_api_ops = {
     .node_info = api_node_info,
+    .peers = agent_peers,
     .manager_socket = api_manager_socket,
     .managers = api_managers,
     .has_session = api_has_session,

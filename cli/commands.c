@@ -28,7 +28,7 @@ extern const struct command backup_commands[], restore_commands[], recover_comma
 extern const struct command rebalance_commands[], doctor_commands[];
 extern const struct command volume_commands[], login_commands[], prune_commands[];
 extern const struct command disk_usage_commands[], inspect_commands[];
-extern const struct command trust_commands[];
+extern const struct command trust_commands[], scan_commands[], advisory_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
 
@@ -48,7 +48,7 @@ static const struct command *const tables[] = {
     stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
     restore_commands,    recover_commands,   volume_commands,      login_commands,
     disk_usage_commands, prune_commands,     inspect_commands,     trust_commands,
-    help_commands};
+    scan_commands,       advisory_commands,  help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -66,6 +66,7 @@ static const struct {
     {"builder", "Manage builds on this node", NULL},
     {"container", "Manage containers on this node", NULL},
     {"volume", "Manage volumes and the nodes that hold their data", NULL},
+    {"advisory", "Manage the vulnerability advisories for image scans", NULL},
     {"trust", "Manage the image policy: allowed registries, signatures and keys", NULL},
     {"client-cert", "Manage client certificates for remote API access over TLS", NULL},
     {"backup", "Manage backups of the swarm's state; `backup FILE` writes one", NULL},

@@ -17,6 +17,7 @@
 #include "manager/logbroker/logbroker.h"
 #include "manager/parts.h"
 #include "manager/raft/raft_node.h"
+#include "manager/scans/scans.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/volumes/volumes.h"
 #include "proto/port.h"
@@ -139,6 +140,13 @@ static const struct volume_reports *volume_reports(void *arg)
 {
     struct manager *m = arg;
     return m->leader != NULL ? volumes_reports(leader_volumes(m->leader)) : NULL;
+}
+
+static int ask_scans(void *arg, const struct scan_question *q, struct scan_status *ret,
+                     struct err *e)
+{
+    struct manager *m = arg;
+    return m->leader != NULL ? scans_ask(leader_scans(m->leader), q, ret, e) : SCAN_WAIT;
 }
 
 static const struct image_index *image_index(void *arg)
@@ -353,6 +361,7 @@ const struct api_ops manager_api_ops = {
     .volume_reports = volume_reports,
     .remove_volume = remove_volume,
     .image_index = image_index,
+    .ask_scans = ask_scans,
     .fetch_signatures = fetch_signatures,
     .cancel_fetch = cancel_fetch,
     .verify = verify,

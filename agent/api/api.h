@@ -31,6 +31,7 @@ struct findings;
 struct image_store;
 struct loop;
 struct node_restore_request;
+struct peers;
 struct stream;
 struct transfers;
 struct volumes;
@@ -63,6 +64,7 @@ struct api_ops {
     const struct findings *(*firewall_findings)(void *arg);
     /* For backups of volumes. Both the function and its result may be NULL. */
     struct transfers *(*transfers)(void *arg);
+    struct peers *(*peers)(void *arg); /* for the image of an SBOM; likewise */
     /* As agent_check_host() and session_call(). Both may be NULL. */
     void (*check_host)(void *arg, void (*cb)(void *cb_arg, const HostChecked *result),
                        void *cb_arg);

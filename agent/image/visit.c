@@ -15,6 +15,7 @@ static const struct {
     [IMAGE_STAT] = {"stat", ARCHIVE_OUT}, [IMAGE_GET] = {"get", ARCHIVE_OUT},
     [IMAGE_PUT] = {"put", ARCHIVE_IN},    [IMAGE_EXPORT] = {"export", ARCHIVE_OUT},
     [IMAGE_DIFF] = {"diff", ARCHIVE_OUT}, [IMAGE_COMMIT] = {"commit", ARCHIVE_NONE},
+    [IMAGE_SCAN] = {"scan", ARCHIVE_OUT}, [IMAGE_SBOM] = {"sbom", ARCHIVE_OUT},
 };
 
 struct image_visit {

@@ -1,12 +1,21 @@
-/* visit.h - swarm-image at a container's files: cp, export, diff, commit.
- * What the verbs want in `details` and what they answer is told in
+/* visit.h - swarm-image at a container's files: cp, export, diff, commit; and at an image's: scan,
+ * sbom. What the verbs want in `details` and what they answer is told in
  * agent/swarm-image/commands/verbs.h. */
 #ifndef AGENT_IMAGE_VISIT_H
 #define AGENT_IMAGE_VISIT_H
 
 #include "agent/image/image.h"
 
-enum image_verb { IMAGE_STAT, IMAGE_GET, IMAGE_PUT, IMAGE_EXPORT, IMAGE_DIFF, IMAGE_COMMIT };
+enum image_verb {
+    IMAGE_STAT,
+    IMAGE_GET,
+    IMAGE_PUT,
+    IMAGE_EXPORT,
+    IMAGE_DIFF,
+    IMAGE_COMMIT,
+    IMAGE_SCAN,
+    IMAGE_SBOM
+};
 
 #define IMAGE_VISIT_FIRST_FD 4 /* fds[i] is descriptor 4 + i to swarm-image */
 
@@ -22,7 +31,7 @@ struct image_visit_args {
 };
 
 struct image_visit_ops {
-    image_bytes_cb bytes;       /* STAT, GET, EXPORT, DIFF: the answer, piece by piece */
+    image_bytes_cb bytes;       /* but for PUT and COMMIT: the answer, piece by piece */
     void (*drained)(void *arg); /* PUT: as for image_feed() */
     void (*line)(void *arg, const char *key,
                  const json_t *value); /* others of agent/swarm-image/job/out.h */

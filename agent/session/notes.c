@@ -122,6 +122,7 @@ static const struct note_kind {
     {METHOD__VOLUME_GRANT, &volume_access__descriptor, on_volume_note},
     {METHOD__VOLUME_REMOVE, &volume_removal__descriptor, on_volume_note},
     {METHOD__IMAGE_GRANT, &image_grant__descriptor, on_image_note},
+    {METHOD__SCAN_ORDER, &scan_order__descriptor, on_image_note},
     {METHOD__IMAGE_ORDERS, &image_orders__descriptor, on_image_note},
     {METHOD__SIGNATURES_FETCH, &signatures_fetch__descriptor, on_image_note},
     {METHOD__FILES, &files__descriptor, on_files},

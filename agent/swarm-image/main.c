@@ -3,6 +3,7 @@
  *     swarm-image pull | load | import | distribution | lookup | save | push | login
  *     swarm-image fetch | serve | signatures
  *     swarm-image stat | get | put | export | diff | commit
+ *     swarm-image scan | sbom
  *     swarm-image build              a server for swarm-build: see build/server.c
  *
  * Started by swarmd for one job and gone after it. The job is read from descriptor 3 (job.h), an
@@ -39,6 +40,8 @@ static const struct {
     {"signatures", verb_signatures},
     {"fetch", verb_fetch},
     {"serve", verb_serve},
+    {"scan", verb_scan},
+    {"sbom", verb_sbom},
 };
 
 int main(int argc, char **argv)

@@ -10,6 +10,7 @@
 #include "cli/base/outage.h"
 #include "common/api/api_version.h"
 #include "common/api/routes.h"
+#include "common/api/trust_api.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
 
@@ -104,6 +105,26 @@ static int64_t begin_retrying(const struct app *a, const struct err *why)
     return a->deadline_ms != 0 && a->deadline_ms < until_ms ? a->deadline_ms : until_ms;
 }
 
+/* As client_call_once(), but it asks again for as long as the image policy waits for a scan. */
+static int call_until_scanned(struct app *a, const struct request *r, struct response *ret,
+                              struct err *e)
+{
+    for (bool is_first = true;; is_first = false) {
+        struct err why = {0};
+        int rv = client_call_once(a->client, r, ret, e);
+        if (rv < 0 || ret->status != 503 || response_error(ret, &why) == 0 ||
+            strstr(why.msg, TRUST_SCANNING) == NULL)
+            return rv;
+        response_done(ret);
+        if (a->deadline_ms != 0 && app_monotonic_ms() >= a->deadline_ms)
+            return err_set(e, ERR_TIMEOUT, "the timeout has passed, and " TRUST_SCANNING);
+        if (is_first)
+            (void)fputs("waiting: " TRUST_SCANNING "\n", a->err);
+        if (!client_pause(a->client, PAUSE_MS))
+            return err_set(e, ERR_CANCELED, "interrupted");
+    }
+}
+
 int retry_call(struct app *a, const struct request *r, struct response *ret, struct err *e)
 {
     if (!retry_is_for(r)) {
@@ -120,7 +141,7 @@ int retry_call(struct app *a, const struct request *r, struct response *ret, str
     keyed.silence_ms = SILENCE_MS_MAX;
     for (int64_t until_ms = 0;;) {
         struct err failure = {0}, why = {0};
-        int rv = client_call_once(a->client, &keyed, ret, &failure);
+        int rv = call_until_scanned(a, &keyed, ret, &failure);
         if (!is_unanswered(rv, ret, &failure, &why) ||
             (until_ms == 0 && (!client_has_sent(a->client) || was_not_taken(&why))))
             return rv < 0 ? err_set(e, rv, "%s", failure.msg) : 0;

@@ -8,6 +8,9 @@
 #define TRUST_REFUSAL "the image policy refuses"
 #define TRUST_WARNING "the image policy would refuse" /* the same in warn mode */
 
+/* With status 503, to a request with an Idempotency-Key that has waited long. The scan goes on. */
+#define TRUST_SCANNING "an image is still being scanned for the image policy"
+
 #define TRUST_POLICY_BYTES_MAX  (256u << 10) /* as JSON */
 #define TRUST_PAYLOAD_BYTES_MAX (16u << 10)  /* of what one signature covers */
 

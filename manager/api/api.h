@@ -30,6 +30,8 @@ struct buf;
 struct image_index;
 struct loop;
 struct recovery_ops;
+struct scan_question;
+struct scan_status;
 struct store;
 struct stream;
 struct stream_ops;
@@ -135,6 +137,9 @@ struct api_ops {
 
     /* Which images the nodes have; NULL unless this manager leads. May be NULL. */
     const struct image_index *(*image_index)(void *arg);
+    /* As scans_ask(); SCAN_WAIT unless this manager leads. May be NULL (then that answers 501). */
+    int (*ask_scans)(void *arg, const struct scan_question *q, struct scan_status *ret,
+                     struct err *e);
 
     /* As signature_fetches_start() and signature_fetches_cancel() of manager/leader. May be NULL.
      */

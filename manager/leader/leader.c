@@ -26,6 +26,7 @@
 #include "manager/membership/managers.h"
 #include "manager/netkeys/netkeys.h"
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/scans/scans.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
 #include "manager/trial/trial.h"
@@ -51,6 +52,7 @@ struct leader {
     struct volumes *volumes;
     struct catalog *catalog;
     struct sources *sources;
+    struct scans *scans;
     struct signature_fetches *signature_fetches;
     struct host_checks *host_checks;
     struct join_probe *join_probe;
@@ -92,6 +94,8 @@ static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *
         volumes_on_session(l->volumes, node);
     if (l->catalog != NULL)
         catalog_on_session(l->catalog, node);
+    if (l->scans != NULL)
+        scans_on_session(l->scans, node);
     if (l->sources != NULL)
         sources_on_session(l->sources, node, up);
     if (!up)
@@ -205,6 +209,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
+    l->scans = scans_new(loop, store, send_note, l);
     l->catalog = catalog_new(loop, store, send_note, l);
     l->sources = sources_new(loop, store, catalog_index(l->catalog), send_note, l);
     l->signature_fetches = signature_fetches_new(store, send_note, l);
@@ -225,6 +230,7 @@ void leader_free(struct leader *l)
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
     signature_fetches_free(l->signature_fetches);
+    scans_free(STEAL(l->scans));
     sources_free(STEAL(l->sources));
     catalog_free(STEAL(l->catalog));
     volumes_free(STEAL(l->volumes));
@@ -354,6 +360,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         endpoints_on_probed(l->endpoints, node, p, n);
     else if (method == METHOD__HOST_CHECKED)
         host_checks_on_answer(l->host_checks, node, p, n);
+    else if (method == METHOD__SCAN_ANSWER)
+        scans_on_answer(l->scans, node, p, n);
     else if (method == METHOD__SIGNATURES_FETCHED)
         signature_fetches_on_answer(l->signature_fetches, node, p, n);
     else if (method == METHOD__GATE_ANSWER)
@@ -407,6 +415,11 @@ const struct host_ports *leader_host_ports(const struct leader *l)
 struct signature_fetches *leader_signature_fetches(struct leader *l)
 {
     return l->signature_fetches;
+}
+
+struct scans *leader_scans(struct leader *l)
+{
+    return l->scans;
 }
 
 struct host_checks *leader_host_checks(struct leader *l)

@@ -1,105 +1,16 @@
 /* policy_json.c - see policy_json.h. */
 #include "proto/trust/policy_json.h"
 
-#include "common/buf.h"
 #include "common/clock.h"
 #include "common/mem.h"
-#include "common/text/near_miss.h"
 #include "proto/message.h"
+#include "proto/trust/policy_values.h"
 #include "proto/trust/public_key.h"
 #include "proto/trust/repository.h"
+#include "proto/trust/scan_rules.h"
 
 #define KEY_NAME_CHARS_MAX 64
 #define KEY_NAME_CHARS     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
-
-typedef int text_reader(const char *text, char **ret, struct err *e);
-
-/* ---- values ---- */
-
-static int unknown_member(const char *name, const char *const *known, struct err *e)
-{
-    CLEANUP(buf_done) struct buf all = {0};
-    for (const char *const *k = known; *k != NULL; k++) {
-        if (near_miss_distance(name, *k) <= NEAR_MISS_DISTANCE_MAX)
-            return err_set(e, ERR_INVALID, "unknown key \"%.80s\": did you mean \"%s\"?", name, *k);
-        buf_addf(&all, "%s%s", k > known ? ", " : "", *k);
-    }
-    return err_set(e, ERR_INVALID, "unknown key \"%.80s\": the keys here are %s", name,
-                   buf_str(&all));
-}
-
-static int check_members(const json_t *object, const char *const *known, struct err *e)
-{
-    const char *name;
-    json_t *value;
-    if (!json_is_object(object))
-        return err_set(e, ERR_INVALID, "expected a mapping with keys such as \"%s\"", known[0]);
-    json_object_foreach((json_t *)object, name, value) {
-        const char *const *k = known;
-        while (*k != NULL && strcmp(*k, name) != 0)
-            k++;
-        if (*k == NULL)
-            return unknown_member(name, known, e);
-        if (json_is_null(value))
-            return err_set(e, ERR_INVALID, "%s has no value: give it one, or remove it", name);
-    }
-    return 0;
-}
-
-/* *ret is left alone if the member is absent, here and in read_switch(). */
-static int read_text(const json_t *object, const char *name, const char **ret, struct err *e)
-{
-    const json_t *value = json_object_get(object, name);
-    if (value != NULL && !json_is_string(value))
-        return err_set(e, ERR_INVALID, "%s: expected a string", name);
-    if (value != NULL)
-        *ret = json_string_value(value);
-    return 0;
-}
-
-/* The CLI sends the scalars of a YAML file as strings. */
-static int read_switch(const json_t *object, const char *name, bool *ret, struct err *e)
-{
-    const json_t *value = json_object_get(object, name);
-    const char *text = json_is_string(value) ? json_string_value(value) : "";
-    if (json_is_true(value) || strcasecmp(text, "true") == 0)
-        *ret = true;
-    else if (json_is_false(value) || strcasecmp(text, "false") == 0)
-        *ret = false;
-    else if (value != NULL)
-        return err_set(e, ERR_INVALID, "%s: expected true or false", name);
-    return 0;
-}
-
-static int check_list(const json_t *list, const char *name, size_t max, struct err *e)
-{
-    if (list != NULL && !json_is_array(list))
-        return err_set(e, ERR_INVALID, "%s: expected a list", name);
-    if (json_array_size(list) > max)
-        return err_set(e, ERR_INVALID, "%s: the limit is %zu entries", name, max);
-    return 0;
-}
-
-/* A list of strings, or one string. What was read before an error is in *ret, too. */
-static int read_texts(const json_t *object, const char *name, text_reader *reader, char ***ret,
-                      size_t *ret_n, struct err *e)
-{
-    json_t *value = json_object_get(object, name);
-    CLEANUP(json_decrefp)
-    json_t *list = json_is_string(value) ? json_pack("[O]", value) : json_incref(value);
-    if (check_list(list, name, TRUST_PATTERNS_MAX, e) < 0)
-        return e->code;
-    *ret = xcalloc(json_array_size(list) + 1, sizeof(**ret));
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *text = json_string_value(json_array_get(list, i));
-        if (text == NULL)
-            return err_set(e, ERR_INVALID, "%s[%zu]: expected a string", name, i);
-        if (reader(text, &(*ret)[i], e) < 0)
-            return err_wrap(e, "%s", name);
-        ++*ret_n;
-    }
-    return 0;
-}
 
 /* ---- keys ---- */
 
@@ -115,33 +26,22 @@ static int read_key_name(const char *text, char **ret, struct err *e)
     return 0;
 }
 
-static int read_expiry(const char *text, int64_t *ret_ns, struct err *e)
-{
-    bool is_date = strlen(text) == strlen("2030-01-31");
-    CLEANUP(freep) char *moment = xasprintf("%s%s", text, is_date ? "T00:00:00Z" : "");
-    if (!time_parse_rfc3339(moment, ret_ns) || *ret_ns <= 0)
-        return err_set(e, ERR_INVALID,
-                       "expires: \"%.80s\" is neither a date (2030-01-31) nor a time "
-                       "(2030-01-31T12:00:00Z)",
-                       text);
-    return 0;
-}
-
 static int read_key(const json_t *j, TrustKey *key, struct err *e)
 {
     static const char *const known[] = {"name", "public_key", "expires", "revoked", NULL};
     const char *name = NULL, *pem = NULL, *expires = NULL;
     bool revoked = false;
-    if (check_members(j, known, e) < 0 || read_text(j, "name", &name, e) < 0 ||
-        read_text(j, "public_key", &pem, e) < 0 || read_text(j, "expires", &expires, e) < 0 ||
-        read_switch(j, "revoked", &revoked, e) < 0)
+    if (policy_check_members(j, known, e) < 0 || policy_read_text(j, "name", &name, e) < 0 ||
+        policy_read_text(j, "public_key", &pem, e) < 0 ||
+        policy_read_text(j, "expires", &expires, e) < 0 ||
+        policy_read_switch(j, "revoked", &revoked, e) < 0)
         return e->code;
     if (name == NULL || pem == NULL)
         return err_set(e, ERR_INVALID, "a key needs a name and a public_key");
     key->revoked = revoked;
     if (read_key_name(name, &key->name, e) < 0 || public_key_from_pem(pem, &key->public_key, e) < 0)
         return e->code;
-    return expires != NULL ? read_expiry(expires, &key->expires_at_ns, e) : 0;
+    return expires != NULL ? policy_read_expiry(expires, &key->expires_at_ns, e) : 0;
 }
 
 /* With two entries, revoking one would leave the key valid. */
@@ -158,7 +58,7 @@ static int check_last_key_is_new(const TrustPolicy *p, struct err *e)
 
 static int read_keys(const json_t *list, TrustPolicy *p, struct err *e)
 {
-    if (check_list(list, "keys", TRUST_KEYS_MAX, e) < 0)
+    if (policy_check_list(list, "keys", TRUST_KEYS_MAX, e) < 0)
         return e->code;
     p->keys = xcalloc(json_array_size(list) + 1, sizeof(*p->keys));
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -185,13 +85,13 @@ static int read_rule(const json_t *j, const TrustPolicy *p, TrustRule *r, struct
     static const char *const known[] = {"repositories", "keys", "signed_as", "allow_unsigned",
                                         NULL};
     bool allows_unsigned = false;
-    if (check_members(j, known, e) < 0 ||
-        read_texts(j, "repositories", repository_pattern_read, &r->repositories, &r->n_repositories,
-                   e) < 0 ||
-        read_texts(j, "keys", read_key_name, &r->keys, &r->n_keys, e) < 0 ||
-        read_texts(j, "signed_as", repository_pattern_read, &r->signed_as, &r->n_signed_as, e) <
-            0 ||
-        read_switch(j, "allow_unsigned", &allows_unsigned, e) < 0)
+    if (policy_check_members(j, known, e) < 0 ||
+        policy_read_texts(j, "repositories", repository_pattern_read, &r->repositories,
+                          &r->n_repositories, e) < 0 ||
+        policy_read_texts(j, "keys", read_key_name, &r->keys, &r->n_keys, e) < 0 ||
+        policy_read_texts(j, "signed_as", repository_pattern_read, &r->signed_as, &r->n_signed_as,
+                          e) < 0 ||
+        policy_read_switch(j, "allow_unsigned", &allows_unsigned, e) < 0)
         return e->code;
     if (r->n_repositories == 0)
         return err_set(e, ERR_INVALID, "a rule needs repositories; \"*\" means all");
@@ -222,7 +122,7 @@ static int check_last_rule_is_reached(const TrustPolicy *p, struct err *e)
 static int read_rules(const json_t *list, TrustPolicy *p, struct err *e)
 {
     size_t n_patterns = 0;
-    if (check_list(list, "rules", TRUST_PATTERNS_MAX, e) < 0)
+    if (policy_check_list(list, "rules", TRUST_PATTERNS_MAX, e) < 0)
         return e->code;
     p->rules = xcalloc(json_array_size(list) + 1, sizeof(*p->rules));
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -244,32 +144,28 @@ static int read_rules(const json_t *list, TrustPolicy *p, struct err *e)
 
 int trust_policy_read(const json_t *document, TrustPolicy **ret, struct err *e)
 {
-    static const char *const known[] = {"mode", "registries", "keys", "rules", NULL};
+    static const char *const known[] = {"mode", "registries", "keys", "rules", "scan", NULL};
     const char *mode = "enforce";
     CLEANUP(message_freep) TrustPolicy *p = xmalloc(sizeof(*p));
     trust_policy__init(p);
-    if (check_members(document, known, e) < 0 || read_text(document, "mode", &mode, e) < 0)
+    if (policy_check_members(document, known, e) < 0 ||
+        policy_read_text(document, "mode", &mode, e) < 0)
         return e->code;
     if (strcmp(mode, "warn") == 0)
         p->mode = TRUST_POLICY__MODE__WARN;
     else if (strcmp(mode, "enforce") != 0)
         return err_set(e, ERR_INVALID, "mode: \"%.80s\" is neither enforce nor warn", mode);
     p->limits_registries = json_object_get(document, "registries") != NULL;
-    if (read_texts(document, "registries", repository_registry_read, &p->registries,
-                   &p->n_registries, e) < 0 ||
+    if (policy_read_texts(document, "registries", repository_registry_read, &p->registries,
+                          &p->n_registries, e) < 0 ||
         read_keys(json_object_get(document, "keys"), p, e) < 0 ||
         read_rules(json_object_get(document, "rules"), p, e) < 0)
         return e->code;
+    const json_t *scan = json_object_get(document, "scan");
+    if (scan != NULL && scan_rules_read(scan, &p->scan, e) < 0)
+        return err_wrap(e, "scan");
     *ret = STEAL(p);
     return 0;
-}
-
-static json_t *texts_json(char *const *texts, size_t n)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < n; i++)
-        json_array_append_new(list, json_string(texts[i]));
-    return list;
 }
 
 static json_t *key_json(const TrustKey *key)
@@ -286,13 +182,14 @@ static json_t *key_json(const TrustKey *key)
 
 static json_t *rule_json(const TrustRule *r)
 {
-    json_t *j = json_pack("{so}", "repositories", texts_json(r->repositories, r->n_repositories));
+    json_t *j =
+        json_pack("{so}", "repositories", policy_texts_json(r->repositories, r->n_repositories));
     if (r->n_keys > 0)
-        json_object_set_new(j, "keys", texts_json(r->keys, r->n_keys));
+        json_object_set_new(j, "keys", policy_texts_json(r->keys, r->n_keys));
     else
         json_object_set_new(j, "allow_unsigned", json_true());
     if (r->n_signed_as > 0)
-        json_object_set_new(j, "signed_as", texts_json(r->signed_as, r->n_signed_as));
+        json_object_set_new(j, "signed_as", policy_texts_json(r->signed_as, r->n_signed_as));
     return j;
 }
 
@@ -301,12 +198,14 @@ json_t *trust_policy_json(const TrustPolicy *p)
     json_t *j = json_pack("{ss}", "mode", p->mode == TRUST_POLICY__MODE__WARN ? "warn" : "enforce");
     json_t *keys = json_array(), *rules = json_array();
     if (p->limits_registries)
-        json_object_set_new(j, "registries", texts_json(p->registries, p->n_registries));
+        json_object_set_new(j, "registries", policy_texts_json(p->registries, p->n_registries));
     for (size_t i = 0; i < p->n_keys; i++)
         json_array_append_new(keys, key_json(p->keys[i]));
     for (size_t i = 0; i < p->n_rules; i++)
         json_array_append_new(rules, rule_json(p->rules[i]));
     json_object_set_new(j, "keys", keys);
     json_object_set_new(j, "rules", rules);
+    if (p->scan != NULL)
+        json_object_set_new(j, "scan", scan_rules_json(p->scan));
     return j;
 }

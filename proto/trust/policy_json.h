@@ -9,9 +9,9 @@
 
 #include "common/err.h"
 #include "proto/trust.pb-c.h"
+#include "proto/trust/policy_values.h"
 
-#define TRUST_KEYS_MAX     256
-#define TRUST_PATTERNS_MAX 1024 /* in each list, and in all rules together */
+#define TRUST_KEYS_MAX 256
 
 /* ERR_INVALID names the place: "rules[1].keys: ...". *ret has no version; free it with
  * message_freep(). */

@@ -33,6 +33,10 @@ api_handler api_build, api_build_prune;
 
 api_handler api_image_present_layers;
 
+/* ---- sbom.c ---- */
+
+api_handler api_image_sbom;
+
 /* ---- save.c ---- */
 
 api_handler api_image_save;

@@ -48,6 +48,7 @@ struct api {
     size_t n_readers;
     size_t n_watchers;     /* of what containers use (stats.c) */
     size_t n_visits;       /* to containers' files (visitor.h) */
+    size_t n_sboms;        /* being made (sbom.c) */
     size_t n_tops;         /* processes of ps that run (top.c) */
     uint64_t system_ns;    /* the processors' time, shared by these, */
     uint64_t system_at_ms; /* and when it was read */

@@ -56,6 +56,11 @@ void confined_overlay(struct confined *c, const char *target, const json_t *laye
     m->upper = upper != NULL ? xstrdup(upper) : NULL;
 }
 
+void confined_tmpfs(struct confined *c, const char *target, const char *options)
+{
+    add_mount(c, target)->tmpfs_options = options;
+}
+
 void confined_done(struct confined *c)
 {
     for (size_t i = 0; i < c->mounts_len; i++) {
@@ -151,7 +156,19 @@ static int mount_overlay(const struct job *job, const struct confined_mount *m, 
     return 0;
 }
 
-static int enter(const struct confined *c, struct err *e)
+static int mount_one(const struct job *job, const struct confined_mount *m, const char *at,
+                     struct err *e)
+{
+    if (m->tmpfs_options == NULL)
+        return m->source != NULL ? mount_bind(m, at, e) : mount_overlay(job, m, at, e);
+    if (make_mount_point(at, true, e) < 0)
+        return e->code;
+    return mount("tmpfs", at, "tmpfs", INERT, m->tmpfs_options) < 0
+               ? err_errno(e, errno, "mount %s", at)
+               : 0;
+}
+
+int confined_enter(const struct confined *c, struct err *e)
 {
     CLEANUP(freep) char *root = xasprintf("%s/root", c->job->tmp);
     if (fs_mkdirs(root, 0700, e) < 0)
@@ -162,7 +179,7 @@ static int enter(const struct confined *c, struct err *e)
     for (size_t i = 0; i < c->mounts_len; i++) {
         const struct confined_mount *m = &c->mounts[i];
         CLEANUP(freep) char *at = xasprintf("%s%s", root, m->target);
-        if ((m->source != NULL ? mount_bind(m, at, e) : mount_overlay(c->job, m, at, e)) < 0)
+        if (mount_one(c->job, m, at, e) < 0)
             return e->code;
     }
     if (mount(NULL, root, NULL, MS_BIND | MS_REMOUNT | MS_RDONLY | INERT, NULL) < 0 ||
@@ -175,7 +192,7 @@ static int enter(const struct confined *c, struct err *e)
 static int on_enter(void *arg)
 {
     const struct child *child = arg;
-    return enter(child->c, &child->report->e);
+    return confined_enter(child->c, &child->report->e);
 }
 
 static int on_run(void *arg)

@@ -17,9 +17,10 @@ enum confined_access { CONFINED_READ, CONFINED_WRITE, CONFINED_EXECUTE, CONFINED
 
 struct confined_mount {
     char *target;
-    char *source;         /* a path to bind; NULL for an overlay */
-    const json_t *layers; /* of an overlay, topmost first; NULL or empty: none */
-    char *upper;          /* of an overlay, which is read-only without one */
+    char *source;              /* a path to bind; NULL for an overlay */
+    const json_t *layers;      /* of an overlay, topmost first; NULL or empty: none */
+    char *upper;               /* of an overlay, which is read-only without one */
+    const char *tmpfs_options; /* not NULL: it is a tmpfs instead */
     enum confined_access access;
 };
 
@@ -45,6 +46,11 @@ void confined_bind(struct confined *c, const char *target, const char *source,
                    enum confined_access access);
 void confined_overlay(struct confined *c, const char *target, const json_t *layers,
                       const char *upper);
+/* Borrows `options`. */
+void confined_tmpfs(struct confined *c, const char *target, const char *options);
+
+/* For a caller that starts the child itself: this is its `enter` (sandbox.h). */
+int confined_enter(const struct confined *c, struct err *e);
 
 /* Returns when the child has ended, with what `run` returned. Sets c->result. */
 int confined_run(struct confined *c, confined_fn run, void *arg, struct err *e);

@@ -65,6 +65,15 @@ int verb_diff(struct job *job, struct err *e);
  * when the container is needed no more, then {"image":...} and {"result":{"id"}}. */
 int verb_commit(struct job *job, struct err *e);
 
+/* ---- with the scanners. job->details has "image": {"id","platform","layers","visible"}, whose
+ * last two are the directories of all its layers and of those that show, topmost first ---- */
+
+/* Carries out "order", a ScanOrder in base64, with the directory "advisories". Descriptor 0 gets a
+ * packed ScanAnswer. Only an order of the kind SCAN needs the image. */
+int verb_scan(struct job *job, struct err *e);
+/* Descriptor 0 gets syft's document in "format", which calls the image "name". */
+int verb_sbom(struct job *job, struct err *e);
+
 /* ---- for swarm-build ---- */
 
 /* Reads no job: it serves requests until descriptor 3 ends, and returns the exit code. */

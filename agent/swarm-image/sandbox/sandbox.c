@@ -49,12 +49,17 @@ static int limit(int what, uint64_t value, struct err *e)
                                                         : 0;
 }
 
+static bool uses_whole_libraries(enum sandbox kind)
+{
+    return kind == SANDBOX_FETCH || kind == SANDBOX_PROGRAM || kind == SANDBOX_SCANNER;
+}
+
 static int set_limits(enum sandbox kind, uint64_t file_bytes_max, struct err *e)
 {
     if (limit(RLIMIT_CORE, 0, e) < 0 || limit(RLIMIT_NOFILE, CHILD_FILES, e) < 0 ||
         limit(RLIMIT_FSIZE, file_bytes_max, e) < 0)
         return e->code;
-    if (kind != SANDBOX_FETCH && kind != SANDBOX_PROGRAM && !SANITIZED) /* git maps its packs */
+    if (!uses_whole_libraries(kind) && !SANITIZED) /* git maps its packs, and Go reserves much */
         return limit(RLIMIT_AS, CHILD_MEMORY_BYTES, e);
     return 0;
 }
@@ -163,11 +168,22 @@ static int add_calls(scmp_filter_ctx ctx, uint32_t action, const int *calls, siz
     return 0;
 }
 
+/* Threads only, so that a limit on one process's memory is a limit on all. A filter cannot read the
+ * flags of clone3(); on ENOSYS the C library uses clone(). */
+static int forbid_processes(scmp_filter_ctx ctx)
+{
+    static const int calls[] = {NR(fork), NR(vfork), NR(clone3)};
+    if (add_calls(ctx, SCMP_ACT_ERRNO(ENOSYS), calls, ARRAY_SIZE(calls)) < 0)
+        return -1;
+    const struct scmp_arg_cmp no_thread = {0, SCMP_CMP_MASKED_EQ, CLONE_THREAD, 0};
+    return seccomp_rule_add_array(ctx, SCMP_ACT_ERRNO(EPERM), NR(clone), 1, &no_thread);
+}
+
 static int filter_calls(enum sandbox kind, struct err *e)
 {
     if (SANITIZED)
         return 0;
-    bool allow_list = kind != SANDBOX_FETCH && kind != SANDBOX_PROGRAM;
+    bool allow_list = !uses_whole_libraries(kind);
     scmp_filter_ctx ctx = seccomp_init(allow_list ? SCMP_ACT_KILL_PROCESS : SCMP_ACT_ALLOW);
     if (ctx == NULL)
         return err_set(e, ERR_IO, "seccomp_init");
@@ -178,6 +194,8 @@ static int filter_calls(enum sandbox kind, struct err *e)
         rv = add_calls(ctx, SCMP_ACT_ERRNO(EPERM), calls_refused, ARRAY_SIZE(calls_refused));
     if (rv == 0 && kind == SANDBOX_FETCH)
         rv = add_calls(ctx, SCMP_ACT_ERRNO(EPERM), calls_not_fetch, ARRAY_SIZE(calls_not_fetch));
+    if (rv == 0 && kind == SANDBOX_SCANNER)
+        rv = forbid_processes(ctx);
     if (rv == 0 && kind == SANDBOX_INSIDE)
         rv = add_calls(ctx, SCMP_ACT_ALLOW, calls_inside, ARRAY_SIZE(calls_inside));
     if (rv == 0 && (kind == SANDBOX_UNTAR || kind == SANDBOX_INSIDE))
@@ -188,12 +206,24 @@ static int filter_calls(enum sandbox kind, struct err *e)
     return rv < 0 ? err_set(e, ERR_IO, "load the system call filter: %s", strerror(-rv)) : 0;
 }
 
-static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max, struct err *e)
+/* The capability is ambient, so that the program which is executed has it. */
+static int become_reader(struct err *e)
 {
-    if ((kind == SANDBOX_INFLATE || kind == SANDBOX_UNTAR) && enter_root(root, e) < 0)
+    const uint32_t kept = (uint32_t)CAPABILITY(CAP_DAC_READ_SEARCH);
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {{kept, kept, kept}};
+    if (prctl(PR_SET_KEEPCAPS, 1) < 0)
+        return err_errno(e, errno, "prctl");
+    if (capabilities_bound(kept, e) < 0 || become_nobody(e) < 0)
         return e->code;
-    if (set_limits(kind, file_bytes_max, e) < 0)
-        return e->code;
+    if (syscall(SYS_capset, &header, sets) < 0 ||
+        prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, CAP_DAC_READ_SEARCH, 0, 0) < 0)
+        return err_errno(e, errno, "keep the right to read");
+    return 0;
+}
+
+static int drop_rights(enum sandbox kind, struct err *e)
+{
     /* First, for it needs a capability. No bounding set matters where nothing can be executed. */
     if (kind != SANDBOX_INSIDE && capabilities_bound(0, e) < 0)
         return e->code;
@@ -202,7 +232,16 @@ static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max,
         umask(0); /* modes are the archive's */
     else if (become_nobody(e) < 0)
         return e->code;
-    if (capabilities_keep(makes_files ? FILE_CAPABILITIES : 0, e) < 0)
+    return capabilities_keep(makes_files ? FILE_CAPABILITIES : 0, e);
+}
+
+static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max, struct err *e)
+{
+    if ((kind == SANDBOX_INFLATE || kind == SANDBOX_UNTAR) && enter_root(root, e) < 0)
+        return e->code;
+    if (set_limits(kind, file_bytes_max, e) < 0)
+        return e->code;
+    if ((kind == SANDBOX_SCANNER ? become_reader(e) : drop_rights(kind, e)) < 0)
         return e->code;
     /* after the change of credentials, which clears it */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || prctl(PR_SET_DUMPABLE, 0) < 0 ||
@@ -295,6 +334,13 @@ pid_t sandbox_spawn_program(const int *fds, size_t n, uint64_t file_bytes_max,
                             struct err *e)
 {
     return spawn(SANDBOX_PROGRAM, NULL, fds, n, file_bytes_max, enter, run, arg, e);
+}
+
+pid_t sandbox_spawn_scanner(const int *fds, size_t n, uint64_t file_bytes_max,
+                            int (*enter)(void *arg), int (*run)(void *arg), void *arg,
+                            struct err *e)
+{
+    return spawn(SANDBOX_SCANNER, NULL, fds, n, file_bytes_max, enter, run, arg, e);
 }
 
 void sandbox_load_host_files(void)

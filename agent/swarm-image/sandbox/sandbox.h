@@ -15,6 +15,8 @@
  *                      (inside.h).
  *     SANDBOX_PROGRAM  runs git. Unprivileged user, no capabilities, the host's network, a root
  *                      that its caller puts together; may not mount or trace.
+ *     SANDBOX_SCANNER  runs syft or osv-scanner. The same, without network or further processes.
+ *                      It has DAC_READ_SEARCH, or an image could hide packages behind mode 0700.
  *
  * A child dies with its keeper. If any step of the confinement fails, the child ends before it has
  * read a byte. */
@@ -27,7 +29,14 @@
 
 #include "common/err.h"
 
-enum sandbox { SANDBOX_FETCH, SANDBOX_INFLATE, SANDBOX_UNTAR, SANDBOX_INSIDE, SANDBOX_PROGRAM };
+enum sandbox {
+    SANDBOX_FETCH,
+    SANDBOX_INFLATE,
+    SANDBOX_UNTAR,
+    SANDBOX_INSIDE,
+    SANDBOX_PROGRAM,
+    SANDBOX_SCANNER
+};
 
 #define SANDBOX_UID 65534 /* nobody */
 
@@ -48,6 +57,10 @@ pid_t sandbox_spawn_inside(const int *fds, size_t n, uint64_t file_bytes_max,
                            struct err *e);
 /* The same for SANDBOX_PROGRAM. Whatever the child starts ends with it. */
 pid_t sandbox_spawn_program(const int *fds, size_t n, uint64_t file_bytes_max,
+                            int (*enter)(void *arg), int (*run)(void *arg), void *arg,
+                            struct err *e);
+/* The same for SANDBOX_SCANNER. */
+pid_t sandbox_spawn_scanner(const int *fds, size_t n, uint64_t file_bytes_max,
                             int (*enter)(void *arg), int (*run)(void *arg), void *arg,
                             struct err *e);
 

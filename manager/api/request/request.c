@@ -93,6 +93,7 @@ static void begin(struct api *a, struct http_request *http, uint64_t deadline_ms
     q->id = id_of(a, http);
     q->forwarded = http_header_get(&http->headers, HEADER_FORWARD) != NULL;
     q->tried = http_header_get(&http->headers, HEADER_TRIED) != NULL;
+    q->began_ms = loop_now_ms(a->loop);
     q->deadline_ms = deadline_ms;
     timer_init(&q->retry, a->loop, on_retry);
     list_add_tail(&a->requests, &q->link);
@@ -112,6 +113,8 @@ static void free_request(struct request *q)
     list_remove(&q->link);
     if (q->admission != NULL)
         q->free_admission(q->admission);
+    if (q->scan_listing != NULL)
+        q->free_scan_listing(q->scan_listing);
     free(q->no_way);
     free(q->word);
     free(q);

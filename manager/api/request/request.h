@@ -36,6 +36,7 @@
 struct admission;
 struct request;
 struct json_cache;
+struct scan_listing;
 
 /* Ends its request as described above. */
 typedef void request_handler(struct request *q);
@@ -83,7 +84,7 @@ struct request {
     bool forwarded;     /* by a follower, which waits for the next leader if that is not us */
     struct id dialed;   /* whom we took for the leader when we asked him */
     char *no_way;       /* why the leader could not be asked a moment ago; NULL: it could */
-    uint64_t deadline_ms;
+    uint64_t began_ms, deadline_ms;
     uint64_t wait_until_ms; /* of request_wait(); 0: it has not waited */
     struct timer retry;
     void (*done)(struct request *q);
@@ -94,6 +95,10 @@ struct request {
     /* What admission has found out so far, kept while the handler runs again. */
     struct admission *admission;
     void (*free_admission)(struct admission *a);
+    bool waits_for_scan;
+    /* Likewise, the answer of GET /swarm.v1/scans/services so far. */
+    struct scan_listing *scan_listing;
+    void (*free_scan_listing)(struct scan_listing *l);
     struct list link;
 };
 

@@ -1,17 +1,25 @@
 /* admission.c - see admission.h. */
 #include "manager/api/trust/admission.h"
 
+#include <assert.h>
+
+#include "common/api/api_version.h"
 #include "common/api/trust_api.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/request/scan_ask.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/trust/lookups.h"
 #include "manager/api/trust/verification.h"
 #include "manager/store/objects/shared.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/login.h"
+#include "proto/image_scan/scan_report.h"
 #include "proto/trust/policy.h"
 #include "proto/trust/repository.h"
+#include "proto/trust/scan_verdict.h"
+
+#define SCAN_PATIENCE_MS 30000 /* the CLI takes 45 s of silence for a lost response */
 
 /* ---- one image ---- */
 
@@ -19,6 +27,27 @@ static char *pin(const char *reference, const char *digest)
 {
     return strchr(reference, '@') != NULL ? xstrdup(reference)
                                           : xasprintf("%s@%s", reference, digest);
+}
+
+/* An image that cannot be scanned is refused. */
+static int check_scan(struct request *q, const ScanRules *rules, const char *pinned,
+                      const char *registry_auth, struct err *e)
+{
+    const struct scan_question question = {
+        .kind = SCAN_ASK_IMAGE, .image = pinned, .registry_auth = registry_auth};
+    struct scan_status status;
+    ScanRecord record;
+    int rv = request_ask_scans(q, question, &status, e);
+    q->waits_for_scan |= rv == SCAN_WAIT;
+    if (rv == SCAN_WAIT || (rv == 0 && !lookups_may_verify(q)))
+        return ADMISSION_WAIT;
+    CLEANUP(scan_report_freep)
+    ScanReport *report = rv == 0 ? request_scan_report(q, pinned, &record, e) : NULL;
+    if (report == NULL)
+        return err_wrap(e, "it must be scanned, which failed");
+    CLEANUP(freep) char *repository = repository_of(pinned);
+    return scan_verdict(rules, report, repository != NULL ? repository : "",
+                        loop_wall_ns(q->api->loop), e);
 }
 
 int admission_check_image(struct request *q, const TrustPolicy *policy, const char *reference,
@@ -31,6 +60,15 @@ int admission_check_image(struct request *q, const TrustPolicy *policy, const ch
         if (rv == ADMISSION_WAIT)
             return rv;
         v->is_verified = true;
+        v->refusal = rv < 0 ? xstrdup(e->msg) : NULL;
+    }
+    if (v->refusal == NULL && !v->is_final && policy->scan != NULL) {
+        assert(v->digest != NULL);
+        CLEANUP(freep) char *pinned = pin(reference, v->digest);
+        int rv = check_scan(q, policy->scan, pinned, registry_auth, e);
+        if (rv == ADMISSION_WAIT)
+            return rv;
+        v->is_final = true;
         v->refusal = rv < 0 ? xstrdup(e->msg) : NULL;
     }
     if (v->refusal != NULL)
@@ -121,11 +159,17 @@ int admission_check(struct request *q, ServiceSpec *spec, const struct service *
 void admission_postpone(struct request *q)
 {
     struct err e;
-    if (http_request_stream(q->http) != NULL) {
+    bool can_repeat =
+        q->route->is_retried && http_header_get(&q->http->headers, API_KEY_HEADER) != NULL;
+    if (http_request_stream(q->http) == NULL) {
+        err_set(&e, ERR_CANCELED, "the client has gone");
+    } else if (q->waits_for_scan && can_repeat &&
+               loop_now_ms(q->api->loop) - q->began_ms >= SCAN_PATIENCE_MS) {
+        err_set(&e, ERR_UNAVAILABLE, TRUST_SCANNING ": send the request again");
+    } else {
         request_postpone(q);
         return;
     }
-    err_set(&e, ERR_CANCELED, "the client has gone");
     reply_error(q, &e);
 }
 

@@ -15,19 +15,6 @@
 
 #define ADMISSION_WAIT 1 /* no verdict yet: call admission_postpone() */
 
-/* An image that has passed the rules for registries and signatures. All borrowed for the call. */
-struct admission_image {
-    const char *reference;     /* pinned: "registry.example.com/shop/web:2@sha256:..." */
-    const char *repository;    /* normalised: "docker.io/library/nginx" */
-    const char *digest;        /* of its manifest or index */
-    const char *registry_auth; /* as X-Registry-Auth; "": none */
-};
-
-/* A further rule of the policy. Returns 0, ADMISSION_WAIT (it is asked again every 100 ms, and must
- * bound the wait itself), or an error that says why the image is refused, without naming it. */
-typedef int admission_rule(struct request *q, const TrustPolicy *policy,
-                           const struct admission_image *image, struct err *e);
-
 /* Checks the container's image and the image mounts of `spec`, which is to replace `old` (NULL: the
  * service is new), and pins each to the digest that was checked. A spec that replaces no task is
  * admitted as it is. Without `registry_auth` the login of `old` serves. Returns 0, ADMISSION_WAIT,

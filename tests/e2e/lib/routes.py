@@ -139,6 +139,11 @@ GOOD = {
     "POST /swarm.v1/trust": Good(204, "version=", {"Policy": {"mode": "warn", "keys": [], "rules": []}}),
     "DELETE /swarm.v1/trust": Good(204),
     "POST /swarm.v1/trust/check": Good(body={"Policy": {"registries": ["local"]}, "Images": [{"Image": IMAGE, "RegistryAuth": ""}]}),
+    "POST /swarm.v1/scans": Good(400, body={"Image": "box@sha256:" + "0" * 64, "Rescan": False}),  # no scanners are installed
+    "GET /swarm.v1/scans/services": Good(query="vulnerability=CVE-2099-0001"),
+    "GET /swarm.v1/sbom": Good(400, f"image={IMAGE}&format=spdx-json"),
+    "GET /swarm.v1/advisories": Good(),
+    "POST /swarm.v1/advisories/update": Good(400, body={"URL": "http://127.0.0.1:1", "Ecosystems": ["none"]}),
     "POST /swarm.v1/trust/signatures": Good(400, body={"Payload": "e30=", "Signature": "eA=="}),
     "POST /swarm.v1/client-certs/create": Good(201, body={"Name": "new", "Role": "read", "Request": "<csr>", "Expiry": 10**13}),
     "DELETE /swarm.v1/client-certs/*": Good(204),

@@ -1,0 +1,23 @@
+/* scan.h - what the commands of this folder share. */
+#ifndef CLI_SCAN_SCAN_H
+#define CLI_SCAN_SCAN_H
+
+#include <jansson.h>
+
+#include "cli/base/app.h"
+
+#define SCANS_PATH "/swarm.v1/scans"
+
+/* Prints a report of POST SCANS_PATH for people. */
+void scan_print_report(struct app *a, const json_t *report);
+/* Says on stderr which packages of a report, or of a row's Scan, were not checked. */
+void scan_warn_unmatched(struct app *a, const char *subject, const json_t *report);
+
+/* "a, b" of an array of strings. The caller's. */
+char *scan_join(const json_t *texts);
+
+/* The rows of GET SCANS_PATH/services by name, the caller's. Prints its warnings. `vulnerability`
+ * may be NULL. */
+int scan_get_services(struct app *a, const char *vulnerability, json_t **ret, struct err *e);
+
+#endif

@@ -1,0 +1,27 @@
+/* scan_ask.c - see scan_ask.h. */
+#include "manager/api/request/scan_ask.h"
+
+#include "manager/store/scans/scan_record.h"
+#include "proto/image_scan/scan_report.h"
+
+int request_ask_scans(const struct request *q, struct scan_question question,
+                      struct scan_status *ret, struct err *e)
+{
+    const struct api *a = q->api;
+    if (a->ops->ask_scans == NULL)
+        return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot scan images");
+    question.since_ms = q->began_ms;
+    question.request = q->id;
+    return a->ops->ask_scans(a->arg, &question, ret, e);
+}
+
+ScanReport *request_scan_report(const struct request *q, const char *image, ScanRecord *ret_record,
+                                struct err *e)
+{
+    const char *digest = scan_digest_of(image);
+    if (digest != NULL && scan_record_find(q->api->store, digest, ret_record))
+        return scan_report_open(ret_record->report, e);
+    err_set(e, ERR_NOT_FOUND, "%s",
+            digest != NULL ? "it has not been scanned" : "it is not pinned to a digest");
+    return NULL;
+}

@@ -1,0 +1,244 @@
+/* scans.c - see scans.h. */
+#include "manager/scans/scans.h"
+
+#include "manager/scans/queue.h"
+#include "manager/scans/retention.h"
+#include "manager/store/scans/scan_record.h"
+
+#define DOWNLOAD_KEPT_MS 5000 /* for the request that has asked for it */
+#define RETENTION_CHECKS 10   /* results are removed at every so many checks */
+
+struct scans {
+    struct loop *loop;
+    struct store *store;
+    struct scan_orders orders;
+    struct survey *survey;  /* the last that has ended; NULL: none */
+    struct survey *running; /* NULL: none */
+    struct scan_queue queue;
+    struct scan_retention retention;
+    struct timer check;
+    unsigned checks;
+
+    struct survey *download; /* NULL: none */
+    struct id download_request;
+    uint64_t download_kept_until_ms;
+};
+
+/* ---------------------------------------------------------------- noticing new advisories */
+
+static void queue_outdated(struct scans *s)
+{
+    const struct scan_manager *scanner = survey_scanner(s->survey, s->store, NULL);
+    for (const struct resource *r = store_next_resource(s->store, NULL); r != NULL;
+         r = store_next_resource(s->store, r)) {
+        ScanRecord record;
+        if (!scan_record_read(r, &record) || !survey_outdates(scanner, &record) ||
+            scan_digest_of(r->o->name) == NULL)
+            continue;
+        const struct scan_work *w = scan_queue_find(&s->queue, r->o->name, NULL, NULL);
+        if (w == NULL || w->state == SCAN_STORED ||
+            (w->state == SCAN_FAILED && w->fingerprint != scanner->state->fingerprint))
+            (void)scan_queue_add(&s->queue, r->o->name, NULL, NULL);
+    }
+    scan_queue_advance(&s->queue);
+}
+
+static void on_surveyed(void *arg)
+{
+    struct scans *s = arg;
+    survey_free(s->survey);
+    s->survey = STEAL(s->running);
+    queue_outdated(s);
+}
+
+static void start_survey(struct scans *s)
+{
+    const ScanOrder state = SCAN_ORDER__INIT;
+    if (s->running == NULL)
+        s->running = survey_start(&s->orders, s->store, &state, on_surveyed, s);
+}
+
+static void on_check(struct timer *t)
+{
+    struct scans *s = CONTAINER_OF(t, struct scans, check);
+    size_t bytes;
+    bool has_results = scan_results_count(s->store, &bytes) > 0;
+    if (scan_queue_expire(&s->queue) || has_results)
+        timer_start(&s->check, SCANS_CHECK_MS);
+    if (has_results)
+        start_survey(s);
+    if (has_results && s->checks++ % RETENTION_CHECKS == 0)
+        scan_retention_start(&s->retention);
+}
+
+/* ---------------------------------------------------------------- questions */
+
+static int failure_of(const struct scan_work *w, struct err *e)
+{
+    return err_set(e, w->code, "%s", w->error);
+}
+
+static int begin_scan(struct scans *s, const struct scan_question *q, const char *digest,
+                      struct err *e)
+{
+    size_t bytes;
+    if (!store_has_level(s->store, STORE_LEVEL_TRUST))
+        return err_set(e, ERR_PRECONDITION,
+                       "not all managers can store scan results: upgrade them first");
+    if (survey_scanner(s->survey, s->store, e) == NULL)
+        return e->code;
+    if (s->queue.n_scans >= SCANS_WAITING_MAX)
+        return SCAN_WAIT;
+    if (scan_results_count(s->store, &bytes) >= SCAN_RESULTS_MAX ||
+        bytes >= SCAN_RESULTS_BYTES_MAX) {
+        scan_retention_start(&s->retention);
+        return err_set(
+            e, ERR_LIMIT,
+            "the swarm keeps at most %d scan results and %u MiB of them: remove services "
+            "and stacks that are not needed, and try again in ten minutes",
+            SCAN_RESULTS_MAX, SCAN_RESULTS_BYTES_MAX >> 20);
+    }
+    (void)scan_queue_add(&s->queue, digest, q->image, q->registry_auth);
+    scan_queue_advance(&s->queue);
+    if (!timer_running(&s->check))
+        timer_start(&s->check, SCANS_CHECK_MS);
+    return SCAN_WAIT;
+}
+
+/* A match that was ordered after the question is new enough, whatever the last survey says. */
+static int ask_match(struct scans *s, const struct scan_question *q, const char *digest,
+                     struct err *e)
+{
+    struct scan_work *w = scan_queue_find(&s->queue, digest, NULL, NULL);
+    if (w != NULL && scan_work_has_ended(w) && w->ordered_ms >= q->since_ms)
+        return w->state == SCAN_FAILED ? failure_of(w, e) : 0;
+    if (w == NULL || scan_work_has_ended(w))
+        w = scan_queue_add(&s->queue, digest, NULL, NULL);
+    scan_queue_prefer(&s->queue, w);
+    scan_queue_advance(&s->queue);
+    return SCAN_WAIT;
+}
+
+static int ask_image(struct scans *s, const struct scan_question *q, struct err *e)
+{
+    ScanRecord record;
+    const char *digest = scan_digest_of(q->image);
+    if (digest == NULL)
+        return err_set(e, ERR_INVALID, "the image is not pinned to a digest");
+    const struct scan_work *w = scan_queue_find(&s->queue, digest, q->image, q->registry_auth);
+    bool has_just_ended = w != NULL && scan_work_has_ended(w) && w->ended_ms >= q->since_ms;
+    if (scan_record_find(s->store, digest, &record) &&
+        (!q->rescan || (has_just_ended && w->state == SCAN_STORED))) {
+        bool is_outdated = survey_outdates(survey_scanner(s->survey, s->store, NULL), &record);
+        bool is_newer = has_just_ended && w->state == SCAN_STORED && w->ordered_ms >= q->since_ms;
+        return is_outdated && !is_newer ? ask_match(s, q, digest, e) : 0;
+    }
+    if (w != NULL && !scan_work_has_ended(w))
+        return SCAN_WAIT;
+    return has_just_ended && w->state == SCAN_FAILED ? failure_of(w, e)
+                                                     : begin_scan(s, q, digest, e);
+}
+
+static const char *match_error(struct scans *s, const struct scan_manager *scanner)
+{
+    LIST_FOR_EACH(w, &s->queue.ended, struct scan_work, link) {
+        ScanRecord record;
+        if (w->image == NULL && w->state == SCAN_FAILED &&
+            scan_record_find(s->store, w->digest, &record) && survey_outdates(scanner, &record))
+            return w->error;
+    }
+    return NULL;
+}
+
+static void describe(struct scans *s, const struct survey *survey, struct scan_status *ret)
+{
+    const struct scan_manager *scanner = survey_scanner(survey, s->store, NULL);
+    *ret = (struct scan_status){survey->managers, survey->n_managers, scanner,
+                                match_error(s, scanner)};
+}
+
+static void on_downloaded(void *arg)
+{
+    struct scans *s = arg;
+    s->download_kept_until_ms = loop_now_ms(s->loop) + DOWNLOAD_KEPT_MS;
+    start_survey(s);
+}
+
+/* One at a time: other requests wait their turn. */
+static int ask_download(struct scans *s, const struct scan_question *q, struct scan_status *ret)
+{
+    if (s->download != NULL && s->download->pending > 0)
+        return SCAN_WAIT;
+    if (s->download != NULL && id_equal(s->download_request, q->request)) {
+        s->download_request = (struct id){0};
+        s->download_kept_until_ms = 0;
+        describe(s, s->download, ret);
+        return 0;
+    }
+    if (loop_now_ms(s->loop) >= s->download_kept_until_ms) {
+        survey_free(s->download);
+        s->download = survey_start(&s->orders, s->store, q->download, on_downloaded, s);
+        s->download_request = q->request;
+    }
+    return SCAN_WAIT;
+}
+
+int scans_ask(struct scans *s, const struct scan_question *q, struct scan_status *ret,
+              struct err *e)
+{
+    if (q->kind == SCAN_ASK_DOWNLOAD)
+        return ask_download(s, q, ret);
+    if (s->survey == NULL || s->survey->began_ms < q->since_ms) {
+        start_survey(s);
+        return SCAN_WAIT;
+    }
+    int rv = 0;
+    if (q->kind == SCAN_ASK_IMAGE)
+        rv = ask_image(s, q, e);
+    else if (q->kind == SCAN_ASK_ALL && s->queue.n_matches > 0)
+        rv = SCAN_WAIT;
+    if (rv == 0)
+        describe(s, s->survey, ret);
+    return rv;
+}
+
+/* ---------------------------------------------------------------- the module */
+
+struct scans *scans_new(struct loop *loop, struct store *store, scans_send *send, void *arg)
+{
+    size_t bytes;
+    struct scans *s = xcalloc(1, sizeof(*s));
+    s->loop = loop;
+    s->store = store;
+    scan_orders_init(&s->orders, loop, send, arg);
+    scan_queue_init(&s->queue, store, &s->orders, &s->survey);
+    scan_retention_init(&s->retention, loop, store);
+    timer_init(&s->check, loop, on_check);
+    if (scan_results_count(store, &bytes) > 0)
+        timer_start(&s->check, SCANS_CHECK_MS);
+    return s;
+}
+
+void scans_free(struct scans *s)
+{
+    if (s == NULL)
+        return;
+    timer_stop(&s->check);
+    scan_orders_done(&s->orders);
+    scan_queue_done(&s->queue);
+    scan_retention_done(&s->retention);
+    survey_free(s->survey);
+    survey_free(s->running);
+    survey_free(s->download);
+    free(s);
+}
+
+void scans_on_answer(struct scans *s, struct id node, const uint8_t *p, size_t n)
+{
+    scan_orders_on_answer(&s->orders, node, p, n);
+}
+
+void scans_on_session(struct scans *s, struct id node)
+{
+    scan_orders_on_session(&s->orders, node);
+}

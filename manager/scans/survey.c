@@ -1,0 +1,109 @@
+/* survey.c - see survey.h. */
+#include "manager/scans/survey.h"
+
+#include <assert.h>
+
+#include "common/loop.h"
+#include "manager/store/objects/change_object.h"
+#include "manager/store/store.h"
+#include "proto/message.h"
+
+static struct scan_manager *find(const struct survey *s, struct id node)
+{
+    for (size_t i = 0; i < s->n_managers; i++)
+        if (id_equal(s->managers[i].node, node))
+            return &s->managers[i];
+    return NULL;
+}
+
+static void on_answer(void *arg, struct id node, const ScanAnswer *answer)
+{
+    struct survey *s = arg;
+    struct scan_manager *m = find(s, node);
+    if (answer->code < 0)
+        m->error = xstrdup(answer->error);
+    else
+        m->state = message_copy(&answer->state->base);
+    if (--s->pending == 0)
+        s->done(s->arg);
+}
+
+struct survey *survey_start(struct scan_orders *orders, const struct store *store,
+                            const ScanOrder *order, void (*done)(void *arg), void *arg)
+{
+    struct survey *s = xmalloc(sizeof(*s));
+    *s = (struct survey){.began_ms = loop_now_ms(orders->loop), .done = done, .arg = arg};
+    for (const struct node *n = store_next_manager(store, NULL); n != NULL;
+         n = store_next_manager(store, n)) {
+        if (n->o->spec->role != NODE_SPEC__ROLE__MANAGER)
+            continue;
+        s->managers = xreallocarray(s->managers, s->n_managers + 1, sizeof(*s->managers));
+        s->managers[s->n_managers++] = (struct scan_manager){.node = n->id};
+        s->pending++;
+        scan_orders_send(orders, n->id, order, on_answer, s);
+    }
+    assert(s->pending > 0); /* the last manager cannot be demoted */
+    return s;
+}
+
+static void forget(struct scan_manager *m)
+{
+    if (m->state != NULL)
+        scanner_state__free_unpacked(STEAL(m->state), NULL);
+    free(STEAL(m->error));
+}
+
+void survey_free(struct survey *s)
+{
+    if (s == NULL)
+        return;
+    for (size_t i = 0; i < s->n_managers; i++)
+        forget(&s->managers[i]);
+    free(s->managers);
+    free(s);
+}
+
+const struct scan_manager *survey_scanner(const struct survey *s, const struct store *store,
+                                          struct err *e)
+{
+    const struct scan_manager *best = NULL, *example = &s->managers[0];
+    for (size_t i = 0; i < s->n_managers; i++) {
+        const struct scan_manager *m = &s->managers[i];
+        if (m->state == NULL)
+            continue;
+        if (m->state->missing[0] != '\0')
+            example = m;
+        else if (best == NULL || m->state->changed_at_ns > best->state->changed_at_ns)
+            best = m;
+    }
+    if (best == NULL)
+        err_set(e, example->state != NULL ? ERR_PRECONDITION : ERR_UNAVAILABLE,
+                "no manager can scan images: %s: %s", survey_hostname(store, example->node),
+                example->state != NULL ? example->state->missing : example->error);
+    return best;
+}
+
+void survey_drop(struct survey *s, struct id node, const char *why)
+{
+    struct scan_manager *m = find(s, node);
+    if (m == NULL)
+        return;
+    forget(m);
+    m->error = xstrdup(why);
+}
+
+/* One host's files count whatever their times, so that a clock which was wrong does no harm. */
+bool survey_outdates(const struct scan_manager *scanner, const ScanRecord *record)
+{
+    if (scanner == NULL || scanner->state->n_files == 0 ||
+        scanner->state->fingerprint == record->fingerprint)
+        return false;
+    return id_equal(scanner->node, field_id(record->node)) ||
+           scanner->state->changed_at_ns > record->advisories_at_ns;
+}
+
+const char *survey_hostname(const struct store *store, struct id node)
+{
+    const struct node *n = store_node(store, node);
+    return n != NULL && n->o->description != NULL ? n->o->description->hostname : "a manager";
+}

@@ -1,0 +1,106 @@
+"""Images with package databases, and advisories about their packages. All names and ids are made up."""
+import io
+import json
+import zipfile
+from pathlib import Path
+from typing import Any
+
+from lib.routes import Image, tar
+from image_tools import directory  # lib.routes has put its folder on the path
+
+CRITICAL = "CVSS:3.1/AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:H/A:H"  # 9.8
+MEDIUM = "CVSS:3.1/AV:N/AC:L/PR:N/UI:R/S:C/C:L/I:L/A:N"  # 6.1
+HIGH_V4 = "CVSS:4.0/AV:N/AC:L/AT:N/PR:N/UI:N/VC:H/VI:N/VA:N/SC:N/SI:N/SA:N"  # 8.7
+
+Json = dict[str, Any]
+
+
+def advisory(name: str, ecosystem: str, package: str, *events: str, cvss: str = "", **members: Any) -> Json:
+    """`events` are versions: introduced, fixed, introduced, ..."""
+    steps = [{("introduced", "fixed")[i % 2]: version} for i, version in enumerate(events)]
+    affected = {"package": {"ecosystem": ecosystem, "name": package}, "ranges": [{"type": "ECOSYSTEM", "events": steps}]}
+    if "urgency" in members:
+        affected["ecosystem_specific"] = {"urgency": members.pop("urgency")}
+    if cvss:
+        members.setdefault("severity", []).append({"type": f"CVSS_V{cvss[5]}", "score": cvss})
+    return {"id": name, "modified": "2024-01-01T00:00:00Z", "affected": [affected], **members}
+
+
+ADVISORIES = [
+    advisory("DEBIAN-CVE-2099-0001", "Debian:12", "frob", "0", "1:1.2-4", cvss=CRITICAL, upstream=["CVE-2099-0001"]),
+    advisory("DEBIAN-CVE-2099-0002", "Debian:12", "frob", "0", "1:1.2-4", cvss=MEDIUM, upstream=["CVE-2099-0002"]),
+    advisory("DSA-9999-1", "Debian:12", "frob", "0", "1:1.2-4", upstream=["CVE-2099-0001", "CVE-2099-0002"]),
+    advisory("DEBIAN-CVE-2099-0003", "Debian:12", "quux", "0", cvss=CRITICAL, upstream=["CVE-2099-0003"],
+             urgency="unimportant"),
+    advisory("DEBIAN-CVE-2099-0004", "Debian:11", "frob", "0", cvss=CRITICAL),  # another release
+    advisory("DEBIAN-CVE-2099-0005", "Debian:12", "frob", "0", "1:1.2-3", cvss=CRITICAL),  # fixed already
+    advisory("UBUNTU-CVE-2099-0001", "Ubuntu:22.04:LTS", "frob", "0", "1:1.2-3ubuntu1", cvss=CRITICAL,
+             upstream=["CVE-2099-0001"], severity=[{"type": "Ubuntu", "score": "medium"}]),
+    advisory("UBUNTU-CVE-2099-0006", "Ubuntu:20.04:LTS", "frob", "0", cvss=CRITICAL),
+    advisory("ALPINE-CVE-2099-0001", "Alpine:v3.18", "frob", "0", "1.2-r4", cvss=CRITICAL, upstream=["CVE-2099-0001"]),
+    advisory("ALPINE-CVE-2099-0007", "Alpine:v3.17", "frob", "0", cvss=CRITICAL),
+    advisory("GHSA-test-0000-0001", "npm", "@shop/cart", "0", "1.9.1", "2.0.0", "2.0.4", "3.0.0", "3.0.1", cvss=HIGH_V4),
+    advisory("PYSEC-2099-1", "PyPI", "left-over", "0", "2.0.1", aliases=["GHSA-test-0000-0002"]),
+    advisory("GHSA-test-0000-0002", "PyPI", "left-over", "0", "2.0.1", aliases=["PYSEC-2099-1"],
+             database_specific={"severity": "MODERATE"}),
+    advisory("GHSA-test-0000-0003", "Maven", "org.shop:till", "0", "1.1", cvss=MEDIUM),
+]
+
+
+def archives(advisories: list[Json]) -> dict[str, bytes]:
+    """The all.zip of each ecosystem."""
+    files: dict[str, io.BytesIO] = {}
+    for one in advisories:
+        ecosystem = one["affected"][0]["package"]["ecosystem"].split(":")[0]
+        with zipfile.ZipFile(files.setdefault(ecosystem, io.BytesIO()), "a") as archive:
+            archive.writestr(one["id"] + ".json", json.dumps(one))
+    return {ecosystem: file.getvalue() for ecosystem, file in files.items()}
+
+
+def write_archives(folder: Path, advisories: list[Json]) -> None:
+    for ecosystem, data in archives(advisories).items():
+        (folder / ecosystem).mkdir(parents=True, exist_ok=True)
+        (folder / ecosystem / "all.zip").write_bytes(data)
+
+
+def os_release(name: str, version: str) -> tuple[str, str]:
+    return "etc/os-release", f'ID={name}\nVERSION_ID="{version}"\nNAME="{name}"\n'
+
+
+def jar() -> bytes:
+    data = io.BytesIO()
+    with zipfile.ZipFile(data, "w") as archive:
+        archive.writestr(zipfile.ZipInfo("META-INF/MANIFEST.MF"), "Manifest-Version: 1.0\n")
+        archive.writestr(zipfile.ZipInfo("META-INF/maven/org.shop/till/pom.properties"),
+                         "groupId=org.shop\nartifactId=till\nversion=1.0\n")
+    return data.getvalue()
+
+
+DPKG = ("var/lib/dpkg/status", "".join(
+    f"Package: {name}\nStatus: install ok installed\nArchitecture: amd64\n{more}\nDescription: test\n\n"
+    for name, more in (("libfrob1", "Source: frob (1:1.2-3)\nVersion: 1:1.2-3+b1"),
+                       ("frob-tools", "Source: frob\nVersion: 1:1.2-3"), ("quux", "Version: 2.0-1"))))
+APK = ("lib/apk/db/installed", "P:libfrob\nV:1.2-r3\nA:x86_64\nL:MIT\no:frob\nT:test\n\n")
+SITE = "root/.local/lib/python3.11/site-packages"
+
+
+def debian(*more_layers: bytes) -> Image:
+    """Its Python package lies in a directory that only root may enter."""
+    return Image(
+        tar(os_release("debian", "12"), DPKG, ("usr/share/doc/quux/copyright", "Files: *\nLicense: AGPL-3\n"),
+            ("var/cache/big.deb", "x" * 30000), ("etc/motd", "y" * 2000),
+            ("app/node_modules/gone/package.json", '{"name": "gone", "version": "1.0.0"}')),
+        tar(("var/cache/.wh.big.deb", ""), ("etc/motd", "hello"), ("app/node_modules/.wh.gone", ""),
+            ("app/node_modules/@shop/cart/package.json",
+             '{"name": "@shop/cart", "version": "2.0.0", "license": "(MIT OR AGPL-3.0-only)"}'),
+            ("app/till-1.0.jar", jar()), directory("root", mode=0o700),
+            (f"{SITE}/Left_Over-2.0.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: Left_Over\nVersion: 2.0.0\n")),
+        *more_layers)
+
+
+def ubuntu(*more_layers: bytes) -> Image:
+    return Image(tar(os_release("ubuntu", "22.04"), DPKG), *more_layers)
+
+
+def alpine(*more_layers: bytes) -> Image:
+    return Image(tar(os_release("alpine", "3.18.4"), APK), *more_layers)

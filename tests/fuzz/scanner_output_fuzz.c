@@ -1,0 +1,44 @@
+/* scanner_output_fuzz.c - the output of syft and of osv-scanner, and the licenses in it. */
+#include <assert.h>
+
+#include "agent/swarm-image/scan/findings.h"
+#include "agent/swarm-image/scan/inventory.h"
+#include "common/mem.h"
+#include "proto/image_scan/license.h"
+#include "proto/image_scan/scan_report.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
+
+static bool is_copyleft(void *arg, const char *id)
+{
+    (void)arg;
+    return license_matches("AGPL-*", id);
+}
+
+static void read_with(scanner_reader *reader, const uint8_t *p, size_t n)
+{
+    struct err e = {0};
+    CLEANUP(scan_report_freep) ScanReport *r = xmalloc(sizeof(*r));
+    FILE *in = fmemopen((void *)p, n, "r");
+    scan_report__init(r);
+    int rv = reader(in, "Debian:12", r, &e);
+    (void)fclose(in);
+    if (rv < 0)
+        return;
+    for (size_t i = 0; i < r->n_packages; i++)
+        for (size_t k = 0; k < r->packages[i]->n_licenses; k++)
+            (void)license_is_denied(r->packages[i]->licenses[k], is_copyleft, NULL);
+    CLEANUP(freep) uint8_t *packed = xmalloc(scan_report__get_packed_size(r) + 1);
+    CLEANUP(scan_report_freep)
+    ScanReport *again = scan_report_unpack(packed, scan_report__pack(r, packed), &e);
+    assert(again != NULL);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
+{
+    if (n > 0) {
+        read_with(inventory_read_cyclonedx, p, n);
+        read_with(findings_read_osv, p, n);
+    }
+    return 0;
+}
