@@ -108,7 +108,7 @@ def test_secrets_and_logins_come_from_the_client(lab, docker, private):
     login = {private.split("/")[0]: {"auth": base64.b64encode(LOGIN.encode()).decode()}}
     write(docker, {".docker/config.json": json.dumps({"auths": login})})
     build(docker, *args)
-    assert shell(docker, "logged-in", "cat /size /private; grep -rs s3cret /run || true") == ["6", "/run/secrets/token", "yes"]
+    assert shell(docker, "logged-in", "cat /size /private /run/*/* || true") == ["6", "/run/secrets/token", "yes"]
     assert "token" in build(docker, "--no-cache", "app", status=1).splitlines()[-1]
 
 

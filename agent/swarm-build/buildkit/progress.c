@@ -149,13 +149,13 @@ static void emit_vertex(struct progress *p, unsigned id, const char *name,
     emit(p, &m);
 }
 
-unsigned progress_begin(struct progress *p, const char *name)
+unsigned progress_begin_vertex(struct progress *p, const char *name)
 {
     emit_vertex(p, p->next_own, name, BUILD_STEP_STARTED, NULL);
     return p->next_own++;
 }
 
-void progress_end(struct progress *p, unsigned vertex, const char *error)
+void progress_end_vertex(struct progress *p, unsigned vertex, const char *error)
 {
     assert(vertex >= OWN_VERTEX_FIRST);
     emit_vertex(p, vertex, "", error != NULL ? BUILD_STEP_FAILED : BUILD_STEP_DONE, error);

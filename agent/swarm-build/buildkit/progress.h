@@ -1,7 +1,8 @@
 /* progress.h - a build's progress as BuildKit's clients read it: a series of Progress messages.
  *
- * A vertex is named by the ID of the engine's step, or by one from progress_begin(). Messages wait
- * until there is a sink. Output beyond PROGRESS_WAITING_BYTES_MAX is dropped meanwhile. */
+ * A vertex is named by the ID of the engine's step, or by one from progress_begin_vertex().
+ * Messages wait until there is a sink. Output beyond PROGRESS_WAITING_BYTES_MAX is dropped
+ * meanwhile. */
 #ifndef AGENT_SWARM_BUILD_BUILDKIT_PROGRESS_H
 #define AGENT_SWARM_BUILD_BUILDKIT_PROGRESS_H
 
@@ -29,8 +30,8 @@ void progress_drained(struct progress *p);
 void progress_set_build(struct progress *p, struct build *b);
 
 /* Starts a vertex of the front end's own. `error` is NULL on success. */
-unsigned progress_begin(struct progress *p, const char *name);
-void progress_end(struct progress *p, unsigned vertex, const char *error);
+unsigned progress_begin_vertex(struct progress *p, const char *name);
+void progress_end_vertex(struct progress *p, unsigned vertex, const char *error);
 
 /* A line below a vertex, identified by `text`, with a count of bytes. `total` 0: unknown. */
 void progress_count(struct progress *p, unsigned vertex, const char *text, int64_t bytes,

@@ -222,8 +222,8 @@ static void describe_check(struct solve *s)
 static void end_vertex(struct solve *s)
 {
     if (s->vertex != 0)
-        progress_end(s->progress, s->vertex,
-                     s->result.error.code != 0 ? s->result.error.msg : NULL);
+        progress_end_vertex(s->progress, s->vertex,
+                            s->result.error.code != 0 ? s->result.error.msg : NULL);
     s->vertex = 0;
 }
 
@@ -248,7 +248,7 @@ static int load_dockerfile(struct solve *s, struct err *e)
 {
     CLEANUP(freep)
     char *name = xasprintf("[internal] load build definition from %s", dockerfile_name(s));
-    s->first_vertex = s->vertex = progress_begin(s->progress, name);
+    s->first_vertex = s->vertex = progress_begin_vertex(s->progress, name);
     for (size_t i = 0; i < json_array_size(s->options->warnings); i++) {
         const char *text = json_string_value(json_array_get(s->options->warnings, i));
         on_warning(s, &(struct build_warning){.rule = "", .message = text, .url = ""});
@@ -286,7 +286,7 @@ static void start_export(struct solve *s, enum build_export what)
     static const char *const names[] = {[BUILD_EXPORT_DIRECTORY] = "exporting to client directory",
                                         [BUILD_EXPORT_TAR] = "exporting to client tarball",
                                         [BUILD_EXPORT_IMAGE] = "exporting to image archive"};
-    s->vertex = progress_begin(s->progress, names[what]);
+    s->vertex = progress_begin_vertex(s->progress, names[what]);
     build_export(s->build, what, on_done, s);
 }
 
@@ -305,7 +305,7 @@ static int advance(struct solve *s, struct err *e)
         end_vertex(s);
         s->state = LOADING_UPLOAD;
         if (o->upload_path != NULL) {
-            s->vertex = progress_begin(s->progress, "[internal] load remote build context");
+            s->vertex = progress_begin_vertex(s->progress, "[internal] load remote build context");
             return client_load_upload(&s->client, s->vertex, on_done, s, e);
         }
         /* fall through */

@@ -396,7 +396,7 @@ void grpc_call_advance(struct grpc_call *call)
         end(call, call->failure_code, call->failure);
     if (!call->is_released && call->owes_drain && queued_bytes(call) <= QUEUED_BYTES_HIGH / 4) {
         call->owes_drain = false;
-        if (call->ops->on_drain != NULL)
+        if (call->ops != NULL && call->ops->on_drain != NULL)
             call->ops->on_drain(call->arg);
     }
     make_room(call);
