@@ -26,8 +26,8 @@ static void then_findings(const char *name, const char *ecosystem, const char *e
 START_TEST(a_bulletin_does_not_merge_its_cves_and_the_distribution_rates_first)
 {
     then_findings("osv-scanner-2.2-debian", "Debian:12",
-                  "frob CVE-2099-0001 critical 98 <1:1.2-4> DEBIAN-CVE-2099-0001 DSA-9999-1\n"
-                  "frob CVE-2099-0002 medium 61 <1:1.2-4> DEBIAN-CVE-2099-0002 DSA-9999-1\n"
+                  "frob CVE-2099-0001 critical 98 <1:1.2-4> DSA-9999-1 DEBIAN-CVE-2099-0001\n"
+                  "frob CVE-2099-0002 medium 61 <1:1.2-4> DSA-9999-1 DEBIAN-CVE-2099-0002\n"
                   "quux CVE-2099-0003 low 98 <> DEBIAN-CVE-2099-0003\n");
 }
 END_TEST
