@@ -156,9 +156,10 @@ END_TEST
 
 START_TEST(add_unpacks_archives_by_their_content)
 {
-    rig_start("mkdir -p t/d; echo 1 >t/d/f; ln t/d/f t/d/g; tar -C t --owner 9 -czf no-suffix .;"
-              "tar -C t -cJf x.tar.xz d; echo text | gzip >text.tar.gz; : >empty.tar;"
-              "head -c 50000 /dev/urandom >t/big; tar -C t -cf - big | head -c 9000 >cut.tar");
+    rig_start(
+        "mkdir -p t/d; echo 1 >t/d/f; ln t/d/f t/d/g; tar -C t --owner 9 -czf no-suffix .;"
+        "tar -C t -cJf x.tar.xz d; echo text | gzip >text.tar.gz; : >empty.tar;"
+        "head -c 50000 /dev/urandom >t/big; tar -C t -cf cut.tar big; truncate -s 9000 cut.tar");
     const char *const names[] = {"no-suffix", "text.tar.gz", "empty.tar", "x.tar.xz", "cut.tar"};
     struct files_source s[ARRAY_SIZE(names)];
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
