@@ -9,11 +9,11 @@
 
 #include "agent/swarm-image/build/confined.h"
 #include "agent/swarm-image/build/operations.h"
-#include "agent/swarm-image/commands/verbs.h"
 #include "agent/swarm-image/files/pack.h"
 #include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/layers/inflate.h"
+#include "agent/swarm-image/layers/unpack.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -54,7 +54,7 @@ json_t *context_receive(const struct job *job, struct err *e)
     }
     bool is_tar = is_archive(head, (size_t)n);
     if (fs_mkdirs(dir, 0755, e) < 0 ||
-        (is_tar ? load_unpack_stdin(job, dir, e) : receive_dockerfile(job, e)) < 0)
+        (is_tar ? unpack_stdin(job, dir, e) : receive_dockerfile(job, e)) < 0)
         return NULL;
     return json_pack("{s:s, s:s*}", "path", dir, "name", is_tar ? NULL : "Dockerfile");
 }

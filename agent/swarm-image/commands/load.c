@@ -30,29 +30,6 @@ struct load {
     size_t images;
 };
 
-int load_unpack_stdin(const struct job *job, const char *dir, struct err *e)
-{
-    CLEANUP(freep) char *empty = xasprintf("%s/empty", job->tmp);
-    struct unpack u;
-    if (fs_mkdirs(dir, 0700, e) < 0 || fs_mkdirs(empty, 0755, e) < 0)
-        return e->code;
-    int rv = unpack_start(&u, STDIN_FILENO, dir, empty, &job->limits, false, e);
-    if (rv < 0)
-        return rv;
-    while ((rv = unpack_step(&u, e)) == 0) {
-        struct pollfd fds[UNPACK_POLL_MAX];
-        size_t n = unpack_poll(&u, fds);
-        if (poll(fds, n, 1000) < 0 && errno != EINTR) {
-            rv = err_errno(e, errno, "poll");
-            break;
-        }
-    }
-    unpack_done(&u);
-    if (rv == ERR_CORRUPT)
-        e->code = ERR_INVALID; /* it is the client's, not our disk's */
-    return rv < 0 ? err_wrap(e, "read the archive") : 0;
-}
-
 /* Opens a regular file of the archive. Symlinks stay in the archive: `docker save` once used them
  * for a layer that occurs twice. */
 static int open_member(const struct load *l, const char *path, struct err *e)
@@ -338,7 +315,7 @@ int verb_load(struct job *job, struct err *e)
     struct buf text = {0};
     struct err missing;
     CLEANUP(freep) char *dir = xasprintf("%s/archive", job->tmp);
-    if (load_unpack_stdin(job, dir, e) < 0)
+    if (unpack_stdin(job, dir, e) < 0)
         return e->code;
     l.root = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (l.root < 0)

@@ -79,7 +79,4 @@ int verb_sbom(struct job *job, struct err *e);
 /* Reads no job: it serves requests until descriptor 3 ends, and returns the exit code. */
 int verb_build(void);
 
-/* Unpacks descriptor 0, a tar that may be compressed, into the new directory `dir`. */
-int load_unpack_stdin(const struct job *job, const char *dir, struct err *e);
-
 #endif

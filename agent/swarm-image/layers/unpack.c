@@ -14,6 +14,7 @@
 #include "agent/swarm-image/layers/inflate.h"
 #include "agent/swarm-image/sandbox/sandbox.h"
 #include "common/disk/disk_space.h"
+#include "common/fs.h"
 #include "common/mem.h"
 
 #define BLOCK_BYTES     (256 * 1024)
@@ -311,4 +312,27 @@ void unpack_done(struct unpack *u)
     hasher_free(u->hasher);
     buf_done(&u->notes);
     *u = (struct unpack){0};
+}
+
+int unpack_stdin(const struct job *job, const char *dir, struct err *e)
+{
+    CLEANUP(freep) char *empty = xasprintf("%s/empty", job->tmp);
+    struct unpack u;
+    if (fs_mkdirs(dir, 0700, e) < 0 || fs_mkdirs(empty, 0755, e) < 0)
+        return e->code;
+    int rv = unpack_start(&u, STDIN_FILENO, dir, empty, &job->limits, false, e);
+    if (rv < 0)
+        return rv;
+    while ((rv = unpack_step(&u, e)) == 0) {
+        struct pollfd fds[UNPACK_POLL_MAX];
+        size_t n = unpack_poll(&u, fds);
+        if (poll(fds, n, 1000) < 0 && errno != EINTR) {
+            rv = err_errno(e, errno, "poll");
+            break;
+        }
+    }
+    unpack_done(&u);
+    if (rv == ERR_CORRUPT)
+        e->code = ERR_INVALID; /* it is the client's, not our disk's */
+    return rv < 0 ? err_wrap(e, "read the archive") : 0;
 }

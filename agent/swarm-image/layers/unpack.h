@@ -15,7 +15,7 @@
 
 #include "agent/image/digest.h"
 #include "agent/swarm-image/files/untar.h"
-#include "agent/swarm-image/job/limits.h"
+#include "agent/swarm-image/job/job.h"
 #include "common/buf.h"
 #include "common/err.h"
 
@@ -53,5 +53,8 @@ size_t unpack_poll(const struct unpack *u, struct pollfd fds[UNPACK_POLL_MAX]);
 
 /* Kills what still runs, frees what is held. Works on a zeroed struct. */
 void unpack_done(struct unpack *u);
+
+/* Unpacks descriptor 0, a tar that may be compressed, into the new directory `dir`. Blocks. */
+int unpack_stdin(const struct job *job, const char *dir, struct err *e);
 
 #endif
