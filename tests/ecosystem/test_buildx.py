@@ -62,8 +62,8 @@ def image_id(lab, name):
 def test_only_what_is_needed_and_has_changed_is_sent(lab, docker):
     write(docker, {"app/Dockerfile": "FROM base\nARG WORD\nCOPY src link /app/\nRUN echo $WORD | tee /app/word\n",
                    "app/.dockerignore": "\ufeff**/*.log\r\n**/geheim-ä\r\n", "app/unused": "x" * 5_000_000,
-                   "app/src/big": "x" * 2_000_000, "app/src/a.log": "", "app/src/geheim-ä": "", "app/src/old": "",
-                   "app/far/target": "followed"})
+                   "app/src/big": "x" * 2_000_000, "app/src/a.log": "", "app/src/geheim-ä": "",
+                   "app/src/old": str(docker.path), "app/far/target": "followed"})  # no client finds another's cache
     (docker.home / "app/link").symlink_to("far/target")
     args = "-t", "app", "--build-arg", "WORD=hello", "--label", "by=me", "--iidfile", "id", "app"
     progress = build(docker, *args)
