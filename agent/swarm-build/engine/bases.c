@@ -73,8 +73,8 @@ static void begin(struct build *b, struct base *base, const struct plan_image *i
         reference_parse(&ref, image->reference, NULL) == 0 && ref.digest == NULL && ref.tag != NULL;
     CLEANUP(freep) char *name = has_tag ? reference_tagged(&ref) : xstrdup(image->reference);
     base->progress.step.line = base->progress.step.end_line = image->line;
-    progress_begin(b, &base->progress, BUILD_STEP_INTERNAL,
-                   xasprintf("[internal] load metadata for %s", name));
+    step_report_begin(b, &base->progress, BUILD_STEP_INTERNAL,
+                      xasprintf("[internal] load metadata for %s", name));
     base->op.step_id = base->progress.step.id;
 }
 
@@ -84,7 +84,7 @@ static void finish(struct build *b, size_t index)
     struct err *e = &base->op.error;
     if (e->code == 0 && take_image(b, index, e) == 0) {
         base->state = BASE_READY;
-        progress_end(b, &base->progress, BUILD_STEP_DONE, NULL);
+        step_report_end(b, &base->progress, BUILD_STEP_DONE, NULL);
         return;
     }
     err_wrap(e, "image %s", b->plan->images[index].reference);
@@ -137,7 +137,7 @@ void bases_free(struct build *b)
     for (size_t i = 0; i < b->n_bases; i++) {
         struct base *base = b->bases[i];
         operation_done(&base->op);
-        progress_done(&base->progress);
+        step_report_done(&base->progress);
         snapshot_unref(base->top);
         buf_done(&base->config);
         free(base);

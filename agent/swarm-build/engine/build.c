@@ -52,7 +52,7 @@ void build_fail(struct build *b, struct progress *p, const struct err *why)
         err_wrap(e, "%s:%u", b->plan->file_name, step->line);
     b->result.line = step->line;
     b->result.end_line = step->end_line;
-    progress_fail(b, p, why->msg);
+    step_report_fail(b, p, why->msg);
 }
 
 void build_pause_output(struct build *b, bool paused)
@@ -107,7 +107,7 @@ static bool make_plan(struct build *b)
     }
     if (rv != 0)
         return false;
-    progress_report_plan(b);
+    report_plan(b);
     if (!b->options.only_plans)
         sources_want_contexts(b);
     return true;
@@ -145,7 +145,7 @@ static void end_failed(struct build *b)
     if (!cancel_operations(b))
         return;
     while ((p = LIST_FIRST(&b->progress, struct progress, link)) != NULL)
-        progress_fail(b, p, "context canceled"); /* the words that BuildKit's clients know */
+        step_report_fail(b, p, "context canceled"); /* the words that BuildKit's clients know */
     stages_abort(b);
     if (b->workspace == NULL || result_store(b))
         report_end(b);
@@ -156,9 +156,9 @@ static void destroy(struct build *b)
     struct engine *en = b->engine;
     stages_free(b);
     bases_free(b);
-    sources_free(b);
+    sources_close(b);
     operation_done(&b->op);
-    progress_done(&b->export_progress);
+    step_report_done(&b->export_progress);
     snapshot_unref(b->top);
     if (!digest_is_none(&b->id))
         snapshots_release_blob(en->snapshots, &b->id);

@@ -233,7 +233,7 @@ static int take(struct mounts *m, const struct plan_mount *plan, struct err *e)
     abort();
 }
 
-int mounts_prepare(struct mounts *m, struct err *e)
+int mounts_advance(struct mounts *m, struct err *e)
 {
     const struct plan_run *run = &m->step->plan->run;
     for (; m->next < run->mounts_len; m->next++) {

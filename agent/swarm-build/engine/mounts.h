@@ -23,7 +23,7 @@ struct mounts {
 bool mounts_are_available(const struct step *s);
 int mounts_open(struct mounts *m, struct step *s, struct err *e);
 /* Returns 1 when all are prepared, 0 if it has to wait, or an error. */
-int mounts_prepare(struct mounts *m, struct err *e);
+int mounts_advance(struct mounts *m, struct err *e);
 /* These two after operation_enter(): "mounts" and "layers" of BUILDER_RUN. NULL on failure. */
 json_t *mounts_request(const struct mounts *m, struct err *e);
 json_t *mounts_root(const struct mounts *m, struct err *e);

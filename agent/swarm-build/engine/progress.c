@@ -12,10 +12,10 @@ static void report(const struct build *b, struct progress *p, enum build_step_st
         b->ops->step(b->arg, &p->step);
 }
 
-void progress_begin(struct build *b, struct progress *p, enum build_step_kind kind, char *name)
+void step_report_begin(struct build *b, struct progress *p, enum build_step_kind kind, char *name)
 {
     assert(!p->is_open);
-    progress_done(p);
+    step_report_done(p);
     p->is_open = true;
     p->step.id = ++b->n_steps;
     p->step.kind = kind;
@@ -34,8 +34,8 @@ static void close_step(const struct build *b, struct progress *p, enum build_ste
     report(b, p, state);
 }
 
-void progress_end(struct build *b, struct progress *p, enum build_step_state state,
-                  const struct snapshot *top)
+void step_report_end(struct build *b, struct progress *p, enum build_step_state state,
+                     const struct snapshot *top)
 {
     const struct digest_text chain =
         top != NULL ? digest_text(&top->layer.chain) : (struct digest_text){0};
@@ -44,20 +44,20 @@ void progress_end(struct build *b, struct progress *p, enum build_step_state sta
     p->step.layer = "";
 }
 
-void progress_fail(struct build *b, struct progress *p, const char *error)
+void step_report_fail(struct build *b, struct progress *p, const char *error)
 {
     p->step.error = error;
     close_step(b, p, BUILD_STEP_FAILED);
     p->step.error = "";
 }
 
-void progress_done(struct progress *p)
+void step_report_done(struct progress *p)
 {
     assert(!p->is_open);
     free((char *)STEAL(p->step.name));
 }
 
-void progress_report_plan(struct build *b)
+void report_plan(struct build *b)
 {
     const struct plan *plan = b->plan;
     for (size_t i = 0; i < plan->warnings_len && b->ops->warning != NULL; i++) {
@@ -72,8 +72,8 @@ void progress_report_plan(struct build *b)
         struct progress p = {.step = {.instruction = plan->global_args[i],
                                       .number = i + 1,
                                       .count = plan->steps_total}};
-        progress_begin(b, &p, BUILD_STEP_METADATA, xstrdup(plan->global_args[i]));
-        progress_end(b, &p, BUILD_STEP_DONE, NULL);
-        progress_done(&p);
+        step_report_begin(b, &p, BUILD_STEP_METADATA, xstrdup(plan->global_args[i]));
+        step_report_end(b, &p, BUILD_STEP_DONE, NULL);
+        step_report_done(&p);
     }
 }

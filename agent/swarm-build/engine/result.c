@@ -79,7 +79,8 @@ bool result_store(struct build *b)
     struct engine *en = b->engine;
     struct err e;
     if (!b->export_progress.is_open && !build_has_failed(b) && !b->options.skips_image)
-        progress_begin(b, &b->export_progress, BUILD_STEP_INTERNAL, xstrdup("exporting to image"));
+        step_report_begin(b, &b->export_progress, BUILD_STEP_INTERNAL,
+                          xstrdup("exporting to image"));
     if (b->cache_version == 0)
         b->cache_version = en->cache->version;
     bool is_saved = cache_flush(en->cache, b->cache_version);
@@ -176,7 +177,7 @@ bool result_record(struct build *b)
     } else {
         if (!has_succeeded(b))
             return false;
-        progress_end(b, &b->export_progress, BUILD_STEP_DONE, b->top);
+        step_report_end(b, &b->export_progress, BUILD_STEP_DONE, b->top);
         return true;
     }
     b->round++;
@@ -202,8 +203,8 @@ bool result_push(struct build *b)
         if (b->op.is_busy || build_has_failed(b))
             return false;
         if (b->round == NEW) {
-            progress_begin(b, &b->export_progress, BUILD_STEP_INTERNAL,
-                           xasprintf("pushing %s", tag));
+            step_report_begin(b, &b->export_progress, BUILD_STEP_INTERNAL,
+                              xasprintf("pushing %s", tag));
             b->op.step_id = b->export_progress.step.id;
             credentials_ask(&b->op, tag);
         } else if (b->round == ASKING) {
@@ -212,7 +213,7 @@ bool result_push(struct build *b)
                 json_pack("{s:s s:s*}", "reference", tag, "auth", credentials_of(&b->op)));
         } else if (has_succeeded(b)) {
             take_digest(b);
-            progress_end(b, &b->export_progress, BUILD_STEP_DONE, b->top);
+            step_report_end(b, &b->export_progress, BUILD_STEP_DONE, b->top);
             b->n_pushed++;
         }
         b->round = (b->round + 1) % (PUSHING + 1);

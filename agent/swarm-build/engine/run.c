@@ -194,7 +194,7 @@ static int advance(struct step *s, struct err *e)
 {
     struct run *r = s->run;
     if (r->state == RUN_PREPARING) {
-        int rv = mounts_prepare(&r->mounts, e);
+        int rv = mounts_advance(&r->mounts, e);
         if (rv <= 0 || build_has_failed(s->build) || !operation_enter(&r->container))
             return rv < 0 ? rv : 0;
         r->state = RUN_RUNNING;

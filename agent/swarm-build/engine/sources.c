@@ -25,13 +25,13 @@ void sources_open(struct build *b)
         add_source(b, &b->options.named_contexts[i]);
 }
 
-void sources_free(struct build *b)
+void sources_close(struct build *b)
 {
     LIST_FOR_EACH(s, &b->sources, struct source, link) {
         if (s->authorization != NULL)
             mem_wipe(s->authorization, strlen(s->authorization));
         operation_done(&s->op);
-        progress_done(&s->progress);
+        step_report_done(&s->progress);
         free(s->authorization);
         free(s->ssh_agent);
         free(s->path);
@@ -233,13 +233,13 @@ static void begin(struct build *b, struct source *s)
     s->progress.step.line = s->progress.step.end_line = s->line;
     if (s->kind == BUILD_SOURCE_URL) {
         CLEANUP(freep) char *host = host_of(s->value);
-        progress_begin(b, &s->progress, BUILD_STEP_INTERNAL,
-                       xasprintf("[internal] load %s from %s",
-                                 is_git(s) ? "git source" : "remote file", host));
+        step_report_begin(b, &s->progress, BUILD_STEP_INTERNAL,
+                          xasprintf("[internal] load %s from %s",
+                                    is_git(s) ? "git source" : "remote file", host));
     } else if (s->kind == BUILD_SOURCE_CLIENT) {
-        progress_begin(b, &s->progress, BUILD_STEP_INTERNAL,
-                       s->name != NULL ? xasprintf("[context %s] load from client", s->name)
-                                       : xstrdup("[internal] load build context"));
+        step_report_begin(b, &s->progress, BUILD_STEP_INTERNAL,
+                          s->name != NULL ? xasprintf("[context %s] load from client", s->name)
+                                          : xstrdup("[internal] load build context"));
     }
 }
 
@@ -280,7 +280,7 @@ static void advance(struct build *b, struct source *s)
                 build_fail(b, &s->progress, &e);
         } else {
             s->state = SOURCE_READY;
-            progress_end(b, &s->progress, BUILD_STEP_DONE, NULL);
+            step_report_end(b, &s->progress, BUILD_STEP_DONE, NULL);
         }
     }
 }

@@ -60,19 +60,19 @@ void stage_begin_progress(struct stage *stage, struct progress *p, const struct 
                                   .line = step->line,
                                   .end_line = step->last_line};
     if (stage->shown == 0)
-        progress_begin(b, p, BUILD_STEP_FROM, name_of(stage, step->text));
+        step_report_begin(b, p, BUILD_STEP_FROM, name_of(stage, step->text));
     else if (step->kind == PLAN_STEP_CONFIG)
-        progress_begin(b, p, BUILD_STEP_METADATA, xstrdup(step->text));
+        step_report_begin(b, p, BUILD_STEP_METADATA, xstrdup(step->text));
     else
-        progress_begin(b, p, BUILD_STEP_LAYER, name_of(stage, step->text));
+        step_report_begin(b, p, BUILD_STEP_LAYER, name_of(stage, step->text));
 }
 
 static void report_at_once(struct stage *stage, const struct plan_step *step)
 {
     struct progress p = {0};
     stage_begin_progress(stage, &p, step);
-    progress_end(stage->build, &p, BUILD_STEP_DONE, stage->top);
-    progress_done(&p);
+    step_report_end(stage->build, &p, BUILD_STEP_DONE, stage->top);
+    step_report_done(&p);
 }
 
 /* ---- one stage ---- */

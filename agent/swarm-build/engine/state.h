@@ -169,18 +169,18 @@ int build_options_plan(struct build *b, struct err *e);
 
 /* progress.c. Before the begin, the caller may set the members of `step` that describe an
  * instruction. It takes `name`. */
-void progress_begin(struct build *b, struct progress *p, enum build_step_kind kind, char *name);
-void progress_end(struct build *b, struct progress *p, enum build_step_state state,
-                  const struct snapshot *top);
-void progress_fail(struct build *b, struct progress *p, const char *error);
-void progress_done(struct progress *p);
+void step_report_begin(struct build *b, struct progress *p, enum build_step_kind kind, char *name);
+void step_report_end(struct build *b, struct progress *p, enum build_step_state state,
+                     const struct snapshot *top);
+void step_report_fail(struct build *b, struct progress *p, const char *error);
+void step_report_done(struct progress *p);
 /* Those of the plan, and the ARG instructions before its first stage. */
-void progress_report_plan(struct build *b);
+void report_plan(struct build *b);
 
 /* sources.c */
 void sources_open(struct build *b);
 void sources_advance(struct build *b);
-void sources_free(struct build *b);
+void sources_close(struct build *b);
 /* Both have it fetched if need be, and are NULL until it is there. */
 const struct source *source_of_context(struct build *b, const char *name);
 const struct source *source_of_url(struct build *b, const struct plan_step *step, const char *url);

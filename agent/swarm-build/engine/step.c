@@ -30,7 +30,7 @@ void step_free(struct step *s)
     stop_executing(s);
     run_free(s);
     operation_done(&s->op);
-    progress_done(&s->progress);
+    step_report_done(&s->progress);
     free(s);
 }
 
@@ -74,7 +74,7 @@ static void finish(struct step *s, struct cache_record *r, struct snapshot *top,
     s->stage->top = top;
     stop_executing(s);
     s->state = STEP_DONE;
-    progress_end(s->build, &s->progress, how, top);
+    step_report_end(s->build, &s->progress, how, top);
 }
 
 static bool take_from_cache(struct step *s, const struct digest *key)

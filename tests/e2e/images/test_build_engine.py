@@ -214,7 +214,7 @@ def test_a_crash_leaves_no_container_mount_or_held_layer(host, victim):
             wait_until(lambda: not host.has_process("swarm-build"), 30, "swarm-build follows")
             host.lab.daemon("h1", "start")
         else:
-            host.lab.exec("h1", "pkill", "-KILL", "-x", "swarm-build")
+            host.lab.exec("h1", "kill", "-KILL", host.lab.exec("h1", "pgrep", "-x", "swarm-build").stdout.strip())
         host.wait_until_clean()
     assert host.lab.exec("h1", "cat", "/proc/1/mounts").stdout == mounts
     host.empty()
