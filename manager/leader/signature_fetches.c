@@ -49,8 +49,8 @@ static void finish(struct signature_fetch *fetch, const SignaturesFetched *answe
 
 void signature_fetches_free(struct signature_fetches *f)
 {
-    while (!list_empty(&f->fetches))
-        finish(LIST_FIRST(&f->fetches, struct signature_fetch, link), NULL);
+    LIST_FOR_EACH(fetch, &f->fetches, struct signature_fetch, link)
+        finish(fetch, NULL);
     free(f);
 }
 

@@ -21,7 +21,7 @@ struct store;
 /* As dispatcher_note(). */
 typedef int signature_fetches_send(void *arg, struct id node, uint16_t method, const void *p,
                                    size_t n);
-/* `answer` is borrowed; NULL: leadership was lost. */
+/* `answer` is borrowed; NULL: leadership was lost. It must cancel no other fetch. */
 typedef void signature_fetches_cb(void *arg, const SignaturesFetched *answer);
 
 struct signature_fetches *signature_fetches_new(const struct store *store,

@@ -6,10 +6,10 @@
 #include "manager/store/store.h"
 #include "proto/message.h"
 
-#define QUERY_FIELDS_MAX 16
-#define IMAGES_MAX       16 /* an image can be in several indexes */
-#define IMAGE_ID_CHARS   (7 + 64)
-#define ANSWER_BYTES_MAX (3u << 20) /* less than a frame */
+#define QUERY_FIELDS_MAX  16
+#define ANSWER_IMAGES_MAX 16 /* an image can be in several indexes */
+#define IMAGE_ID_CHARS    (7 + 64)
+#define ANSWER_BYTES_MAX  (3u << 20) /* less than a frame */
 
 int trust_query_answer(const struct store *s, const uint8_t *p, size_t n, struct buf *ret,
                        struct err *e)
@@ -21,8 +21,8 @@ int trust_query_answer(const struct store *s, const uint8_t *p, size_t n, struct
         return err_set(e, ERR_INVALID, "the query names no image id");
     if (store_cluster(s) == NULL)
         return err_set(e, ERR_UNAVAILABLE, "the swarm is still being created");
-    SignedImage *images[IMAGES_MAX];
-    size_t n_images = signatures_of_image(s, query->image_id, images, IMAGES_MAX);
+    SignedImage *images[ANSWER_IMAGES_MAX];
+    size_t n_images = signatures_of_image(s, query->image_id, images, ANSWER_IMAGES_MAX);
     TrustAnswer answer = TRUST_ANSWER__INIT;
     answer.policy = store_cluster(s)->trust_policy;
     answer.images = images;

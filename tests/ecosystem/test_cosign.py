@@ -51,7 +51,8 @@ class Swarm:
 
     def curl(self, path: str, *options: str) -> str:
         url = f"http://{self.registry}/v2/{path}"
-        return str(self.lab.exec("registry", "curl", "-sSf", "--noproxy", "*", "-H", "Accept: " + TYPES, *options, url).stdout)
+        done = self.lab.exec("registry", "curl", "-sSf", "--noproxy", "*", "-H", "Accept: " + TYPES, *options, url)
+        return str(done.stdout)
 
     def put_manifest(self, path: str, text: str) -> None:
         kind = json.loads(text)["mediaType"]
@@ -64,8 +65,8 @@ class Swarm:
 
     def create(self, name: str, image: str, *options: str, status: int = 0) -> str:
         """Runs a service on the worker, and returns the errors."""
-        return str(self.cli.run("service", "create", "-q", "--name", name, "--constraint", "node.role==worker", *options, image,
-                                status=status).stderr)
+        command = ("service", "create", "-q", "--name", name, "--constraint", "node.role==worker", *options, image)
+        return str(self.cli.run(*command, status=status).stderr)
 
     def image_of(self, service: str) -> str:
         return str(self.cli("service", "inspect", "-f", "{{.Spec.TaskTemplate.ContainerSpec.Image}}", service))
@@ -76,6 +77,10 @@ class Swarm:
 
 def digest_of(text: str) -> str:
     return "sha256:" + hashlib.sha256(text.encode()).hexdigest()
+
+
+def sig_tag(repository: str, digest: str) -> str:
+    return f"{repository}/manifests/{digest.replace(':', '-')}.sig"
 
 
 @pytest.fixture(scope="module")
@@ -116,23 +121,27 @@ def test_a_policy_is_tried_and_warns_before_it_is_enforced(swarm, images):
 def test_an_unsigned_altered_or_swapped_image_changes_nothing(enforced, images):
     swarm, before = enforced, enforced.state()
     unsigned, signed_digest = images["unsigned"][0], images["sig"][1]
-    signature = swarm.curl(f"shop/web/manifests/{signed_digest.replace(':', '-')}.sig")
+    signature = swarm.curl(sig_tag("shop/web", signed_digest))
     swapped, swapped_digest = swarm.push("shop/web:swapped", "swapped")
-    swarm.put_manifest(f"shop/web/manifests/{swapped_digest.replace(':', '-')}.sig", signature)
+    swarm.put_manifest(sig_tag("shop/web", swapped_digest), signature)
     copied, _ = swarm.push("shop/copy:1", "sig")
-    swarm.curl(f"shop/copy/blobs/uploads/?from=shop/web&mount={json.loads(signature)['layers'][0]['digest']}", "-X", "POST")
-    swarm.curl(f"shop/copy/blobs/uploads/?from=shop/web&mount={json.loads(signature)['config']['digest']}", "-X", "POST")
-    swarm.put_manifest(f"shop/copy/manifests/{signed_digest.replace(':', '-')}.sig", signature)
+    for blob in (json.loads(signature)["config"], *json.loads(signature)["layers"]):
+        swarm.curl(f"shop/copy/blobs/uploads/?from=shop/web&mount={blob['digest']}", "-X", "POST")
+    swarm.put_manifest(sig_tag("shop/copy", signed_digest), signature)
     altered, altered_digest = swarm.push("shop/web:altered", "altered")
-    swarm.put_manifest(f"shop/web/manifests/{altered_digest.replace(':', '-')}.sig", signature.replace('signature":"ME', 'signature":"MF'))
-    for image, reason in ((unsigned, "it is not signed"), (swapped, "is for another image"), (copied, "is for another repository"),
-                          (altered, "the signature was altered"), ("localhost:1/web", "is not in an allowed registry")):
+    swarm.put_manifest(sig_tag("shop/web", altered_digest), signature.replace('signature":"ME', 'signature":"MF'))
+    reasons = {unsigned: "it is not signed", swapped: "is for another image", copied: "is for another repository",
+               altered: "the signature was altered", "localhost:1/web": "is not in an allowed registry"}
+    for image, reason in reasons.items():
         assert reason in swarm.create("bad", image, "--no-resolve-image", status=REFUSED)
-    assert "it is not signed" in swarm.create("bad", images["sig"][0], "--mount", f"type=image,src={unsigned},dst=/m", status=REFUSED)
+    mount = f"--mount=type=image,src={unsigned},dst=/m"
+    assert "it is not signed" in swarm.create("bad", images["sig"][0], mount, status=REFUSED)
     assert "the image policy refuses" in swarm.docker.run("service", "create", "-d", unsigned, status=1).stderr
     swarm.cli("service", "update", "--force", "old", status=REFUSED)
-    (swarm.home / "stack.yml").write_text(json.dumps({"services": {"a": {"image": images["sig"][0]}, "z": {"image": unsigned}}}))
-    assert "service shop_z: the image policy refuses" in swarm.cli.run("stack", "deploy", "-c", "stack.yml", "shop", status=REFUSED).stderr
+    stack = {"services": {"a": {"image": images["sig"][0]}, "z": {"image": unsigned}}}
+    (swarm.home / "stack.yml").write_text(json.dumps(stack))
+    deployed = swarm.cli.run("stack", "deploy", "-c", "stack.yml", "shop", status=REFUSED)
+    assert "service shop_z: the image policy refuses" in deployed.stderr
     assert swarm.state() == before
 
 
@@ -140,7 +149,8 @@ def test_a_signed_image_is_pinned_and_the_way_back_to_an_unsigned_one_is_closed(
     swarm = enforced
     swarm.cli("service", "update", "-q", "--label-add", "a=b", "--replicas", "1", "old")
     for tag in ("sig", "bundle"):
-        swarm.cli("service", "update", "-q", "--no-resolve-image", "--update-monitor", "1ms", "--image", images[tag][0], "old")
+        swarm.cli("service", "update", "-q", "--no-resolve-image", "--update-monitor=1ms", "--image", images[tag][0],
+                  "old")
         assert swarm.image_of("old") == "@".join(images[tag])
         if tag == "sig":
             swarm.cli("service", "rollback", "old", status=REFUSED)
@@ -151,8 +161,9 @@ def test_the_signature_of_an_index_covers_its_platforms(enforced):
     swarm.push("shop/multi:one", "one platform")
     manifest = swarm.curl("shop/multi/manifests/one")
     platform = {"os": "linux", "architecture": swarm.cli("version", "-f", "{{.Server.Arch}}")}
-    entry = {"mediaType": json.loads(manifest)["mediaType"], "digest": digest_of(manifest), "size": len(manifest), "platform": platform}
-    swarm.put_manifest("shop/multi/manifests/1", json.dumps({"schemaVersion": 2, "mediaType": OCI + "index.v1+json", "manifests": [entry]}))
+    entry = {"mediaType": json.loads(manifest)["mediaType"], "digest": digest_of(manifest), "size": len(manifest)}
+    index = {"schemaVersion": 2, "mediaType": OCI + "index.v1+json", "manifests": [{**entry, "platform": platform}]}
+    swarm.put_manifest("shop/multi/manifests/1", json.dumps(index))
     image = f"{swarm.registry}/shop/multi:1"
     swarm.sign(image, "-a", f"repository={swarm.registry}/shop/multi")
     assert swarm.worker("run", "--rm", image, "cat", "/www/index.html") == "one platform"
@@ -184,7 +195,8 @@ def test_an_image_in_no_registry_is_signed_with_sign_blob(enforced, images):
     assert "swarm trust payload" in swarm.create("app", "shop_app:1", status=REFUSED)
     (swarm.home / "payload.json").write_text(swarm.cli.run("trust", "payload", "shop_app:1").stdout)
     for key, status in (("next", REFUSED), ("release", 0)):
-        swarm.cosign("sign-blob", "--key", swarm.home / f"{key}.key", *OFFLINE, "--bundle", swarm.home / "app.json", swarm.home / "payload.json")
+        swarm.cosign("sign-blob", "--key", swarm.home / f"{key}.key", *OFFLINE, "--bundle", swarm.home / "app.json",
+                     swarm.home / "payload.json")
         swarm.cli("trust", "attach", "payload.json", "app.json", status=status)
     swarm.create("app", "shop_app:1")
     swarm.cli("service", "rm", "app")

@@ -387,6 +387,23 @@ void request_postpone(struct request *q)
     look_again(q, RETRY_MS);
 }
 
+void request_postpone_or_end(struct request *q)
+{
+    struct err e;
+    bool can_repeat =
+        q->route->is_retried && http_header_get(&q->http->headers, API_KEY_HEADER) != NULL;
+    if (http_request_stream(q->http) == NULL) {
+        err_set(&e, ERR_CANCELED, "the client has gone");
+    } else if (q->waits_for_scan && can_repeat &&
+               loop_now_ms(q->api->loop) - q->began_ms >= SCAN_PATIENCE_MS) {
+        err_set(&e, ERR_UNAVAILABLE, TRUST_SCANNING ": send the request again");
+    } else {
+        request_postpone(q);
+        return;
+    }
+    reply_error(q, &e);
+}
+
 /* ---------------------------------------------------------------- reading */
 
 const char *request_param(const struct request *q, const char *name)

@@ -146,6 +146,8 @@ bool request_wait(struct request *q);
 bool request_rest(struct request *q, uint64_t ms);
 /* Begins anew in a moment, however often: for what is sure to end, as a proposal is. */
 void request_postpone(struct request *q);
+/* The same for what may take long, such as ADMISSION_WAIT: it ends if the client has gone. */
+void request_postpone_or_end(struct request *q);
 
 /* ---- api.c's */
 

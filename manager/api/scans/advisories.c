@@ -48,7 +48,7 @@ static void answer(struct request *q, struct scan_question question)
     if (rv < 0)
         reply_error(q, &e);
     else if (rv > 0)
-        admission_postpone(q);
+        request_postpone_or_end(q);
     if (rv != 0)
         return;
     jw_begin(&w, '[');

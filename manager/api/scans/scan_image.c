@@ -107,7 +107,7 @@ void scans_image(struct request *q)
     if (rv < 0)
         reply_error(q, &e);
     else if (rv > 0)
-        admission_postpone(q);
+        request_postpone_or_end(q);
     else
         reply_json(q, 200, &w);
 }

@@ -152,7 +152,7 @@ void scans_services(struct request *q)
         if (rv < 0)
             reply_error(q, &e);
         else if (rv > 0)
-            admission_postpone(q);
+            request_postpone_or_end(q);
         if (rv != 0)
             return;
         q->scan_listing = begin_listing(q, &status);

@@ -510,7 +510,7 @@ void stacks_plan(struct request *q)
         return;
     }
     if (p.must_wait) {
-        admission_postpone(q);
+        request_postpone_or_end(q);
         return;
     }
     if (a->ops->foresee != NULL &&

@@ -156,23 +156,6 @@ int admission_check(struct request *q, ServiceSpec *spec, const struct service *
                         e);
 }
 
-void admission_postpone(struct request *q)
-{
-    struct err e;
-    bool can_repeat =
-        q->route->is_retried && http_header_get(&q->http->headers, API_KEY_HEADER) != NULL;
-    if (http_request_stream(q->http) == NULL) {
-        err_set(&e, ERR_CANCELED, "the client has gone");
-    } else if (q->waits_for_scan && can_repeat &&
-               loop_now_ms(q->api->loop) - q->began_ms >= SCAN_PATIENCE_MS) {
-        err_set(&e, ERR_UNAVAILABLE, TRUST_SCANNING ": send the request again");
-    } else {
-        request_postpone(q);
-        return;
-    }
-    reply_error(q, &e);
-}
-
 bool admission_admit(struct request *q, ServiceSpec *spec, const struct service *old,
                      const char *registry_auth)
 {
@@ -186,7 +169,7 @@ bool admission_admit(struct request *q, ServiceSpec *spec, const struct service 
     if (rv < 0)
         reply_error(q, &e);
     else
-        admission_postpone(q);
+        request_postpone_or_end(q);
     return false;
 }
 

@@ -13,7 +13,7 @@
 #include "manager/api/request/request.h"
 #include "proto/trust.pb-c.h"
 
-#define ADMISSION_WAIT 1 /* no verdict yet: call admission_postpone() */
+#define ADMISSION_WAIT 1 /* no verdict yet: call request_postpone_or_end() */
 
 /* Checks the container's image and the image mounts of `spec`, which is to replace `old` (NULL: the
  * service is new), and pins each to the digest that was checked. A spec that replaces no task is
@@ -30,9 +30,6 @@ bool admission_admit(struct request *q, ServiceSpec *spec, const struct service 
  * admission_check(). *ret_pinned is the caller's; NULL if the policy needs no digest. */
 int admission_check_image(struct request *q, const TrustPolicy *policy, const char *reference,
                           const char *registry_auth, char **ret_pinned, struct err *e);
-
-/* Ends this run of the handler after ADMISSION_WAIT. It runs again unless the client has gone. */
-void admission_postpone(struct request *q);
 
 /* The references of a container's images, its own first; NULL at the end. `*it` starts at 0. */
 char **admission_image_field(const ContainerSpec *c, size_t *it);

@@ -110,7 +110,7 @@ void trust_attach(struct request *q)
         return;
     }
     if (rv == ADMISSION_WAIT) {
-        admission_postpone(q);
+        request_postpone_or_end(q);
         return;
     }
     Change *c = change_new(loop_wall_ns(q->api->loop));

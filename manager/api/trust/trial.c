@@ -11,7 +11,7 @@
 #include "proto/trust/policy.h"
 #include "proto/trust/policy_json.h"
 
-#define IMAGES_MAX 256
+#define TRIED_IMAGES_MAX 256
 
 struct trial {
     struct request *q;
@@ -59,8 +59,8 @@ static void try_services(struct trial *t)
 
 static int try_images(struct trial *t, const json_t *images, struct err *e)
 {
-    if (json_array_size(images) > IMAGES_MAX)
-        return err_set(e, ERR_INVALID, "Images: the limit is %d", IMAGES_MAX);
+    if (json_array_size(images) > TRIED_IMAGES_MAX)
+        return err_set(e, ERR_INVALID, "Images: the limit is %d", TRIED_IMAGES_MAX);
     for (size_t i = 0; i < json_array_size(images); i++) {
         const char *reference = NULL, *auth = NULL;
         if (json_get_string(json_array_get(images, i), "Image", &reference, e) < 0 ||
@@ -125,7 +125,7 @@ void trust_try(struct request *q)
     if (run(&t, body, &e) < 0) {
         reply_error(q, &e);
     } else if (t.must_wait) {
-        admission_postpone(q);
+        request_postpone_or_end(q);
     } else {
         CLEANUP(json_decrefp)
         json_t *answer = json_pack("{sO so}", "Results", t.results, "OutdatedNodes",

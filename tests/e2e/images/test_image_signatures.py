@@ -45,12 +45,13 @@ def referrer(registry, name, artifact_type=BUNDLE):
                            "layers": [{"mediaType": BUNDLE, "digest": digest(bundle), "size": len(bundle)}]}).encode()
     registry.route(f"/v2/web/blobs/{digest(bundle)}", hr.ok(bundle))
     registry.route(f"/v2/web/manifests/{digest(manifest)}", hr.ok(manifest, OCI_MANIFEST))
-    return ({"mediaType": OCI_MANIFEST, "artifactType": artifact_type, "digest": digest(manifest), "size": len(manifest)},
-            base64.b64decode(json.loads(bundle)["dsseEnvelope"]["signatures"][0]["sig"]))
+    descriptor = {"artifactType": artifact_type, "digest": digest(manifest), "size": len(manifest)}
+    return (descriptor, base64.b64decode(json.loads(bundle)["dsseEnvelope"]["signatures"][0]["sig"]))
 
 
 def page(*referrers, **headers):
-    return hr.ok(json.dumps({"schemaVersion": 2, "manifests": [r[0] for r in referrers]}).encode(), OCI_INDEX, **headers)
+    index = {"schemaVersion": 2, "manifests": [r[0] for r in referrers]}
+    return hr.ok(json.dumps(index).encode(), OCI_INDEX, **headers)
 
 
 def test_the_referrers_api_is_read_page_by_page_and_only_signatures_are_taken(registry, tmp_path):
@@ -73,7 +74,8 @@ def test_the_fallback_tag_serves_however_the_api_fails(registry, tmp_path, statu
 
 
 def test_a_damaged_signature_hides_no_other_and_is_the_error_if_it_is_alone(registry, tmp_path):
-    registry.route(f"/v2/web/manifests/{DIGEST.replace(':', '-')}.sig", hr.ok((FIXTURES / "sig-manifest.json").read_bytes(), OCI_MANIFEST))
+    manifest = (FIXTURES / "sig-manifest.json").read_bytes()
+    registry.route(f"/v2/web/manifests/{DIGEST.replace(':', '-')}.sig", hr.ok(manifest, OCI_MANIFEST))
     payload = (FIXTURES / "payload.json").read_bytes()
     registry.route(f"/v2/web/blobs/{digest(payload)}", hr.ok(payload.replace(b"shop", b"evil")))
     assert "verification failed" in search(registry, tmp_path / "alone").error
