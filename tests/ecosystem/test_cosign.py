@@ -212,15 +212,15 @@ def test_keys_are_rotated_and_revoked_and_hold_without_registry_and_manager(enfo
     assert "which is revoked" in swarm.cli("trust", "check", by_old_key, status=REFUSED)
     assert "was revoked" in swarm.cli.run("trust", "set", "policy.yml", status=2).stderr
     swarm.cli("trust", "check", by_new_key)
-    swarm.worker("pull", by_old_key)
 
     lab.run("registry", "stop")
     swarm.create("offline", "@".join(images["bundle"]), "--no-resolve-image")
+    swarm.worker("commit", swarm.worker("create", by_new_key), "shop_unsigned")
     lab.cut("h1")
     lab.daemon("h2", "restart")
     swarm.worker("run", "--rm", "@".join(images["bundle"]), "true")
-    assert "the image policy refuses" in swarm.worker.run("run", "--rm", by_old_key, "true", status=125).stderr
-    swarm.worker("leave", "--force")
-    swarm.worker("run", "--rm", by_old_key, "true")
+    assert "the image policy refuses" in swarm.worker.run("run", "--rm", "shop_unsigned", "true", status=125).stderr
     lab.heal("h1")
+    swarm.worker("leave", "--force")
+    swarm.worker("run", "--rm", "shop_unsigned", "true")
     swarm.cli("node", "rm", "--force", "h2")

@@ -9,6 +9,7 @@
 
 #include "common/api/api_version.h"
 #include "common/api/json_shape.h"
+#include "common/api/trust_api.h"
 #include "common/http/http_proxy.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -28,6 +29,8 @@
 #define NO_LEADER                                                                                  \
     "The swarm does not have a leader. It's possible that too few managers are online. Make sure " \
     "more than half of the managers are online."
+
+#define SCAN_PATIENCE_MS 30000 /* the CLI takes 45 s of silence for a lost response */
 
 /* ---------------------------------------------------------------- the head */
 

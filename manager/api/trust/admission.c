@@ -3,7 +3,6 @@
 
 #include <assert.h>
 
-#include "common/api/api_version.h"
 #include "common/api/trust_api.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -18,8 +17,6 @@
 #include "proto/trust/policy.h"
 #include "proto/trust/repository.h"
 #include "proto/trust/scan_verdict.h"
-
-#define SCAN_PATIENCE_MS 30000 /* the CLI takes 45 s of silence for a lost response */
 
 /* ---- one image ---- */
 
