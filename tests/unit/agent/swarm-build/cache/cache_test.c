@@ -1,0 +1,256 @@
+/* Tests of the build cache: its index, its directories, pruning, and the holds on layers. */
+#include "agent/swarm-build/cache/cache.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "agent/image/holds.h"
+#include "agent/swarm-build/cache/prune.h"
+#include "agent/swarm-build/cache/snapshots.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+static struct {
+    char root[64];
+    uv_loop_t uv;
+    struct loop *loop;
+    struct snapshots *snapshots;
+    struct cache *cache;
+} rig;
+
+static void ignore(void *arg)
+{
+    (void)arg;
+}
+
+static void settle(void)
+{
+    while (cache_is_busy(rig.cache) || !cache_flush(rig.cache, rig.cache->version))
+        uv_run(&rig.uv, UV_RUN_ONCE);
+}
+
+static void open_cache(void)
+{
+    ck_assert_int_eq(snapshots_open(&rig.snapshots, "image", ignore, NULL, NULL), 0);
+    rig.cache = cache_open(rig.loop, rig.root, rig.snapshots, ignore, NULL);
+    settle();
+}
+
+static void close_cache(void)
+{
+    settle();
+    cache_free(rig.cache);
+    snapshots_free(rig.snapshots);
+}
+
+static void start(void)
+{
+    snprintf(rig.root, sizeof(rig.root), "/tmp/build-cache-test-XXXXXX");
+    ck_assert(mkdtemp(rig.root) != NULL && chdir(rig.root) == 0);
+    uv_loop_init(&rig.uv);
+    rig.loop = loop_uv_new(&rig.uv);
+    open_cache();
+}
+
+static void stop(void)
+{
+    close_cache();
+    loop_free(rig.loop);
+    ck_assert_int_eq(uv_loop_close(&rig.uv), 0);
+    ck_assert_int_eq(fs_remove_tree(AT_FDCWD, rig.root, NULL), 0);
+}
+
+static struct digest key_of(const char *name)
+{
+    return digest_of(name, strlen(name));
+}
+
+static void given_file(const char *dir, const char *name)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/%s", dir, name);
+    ck_assert_int_eq(fs_mkdirs(dir, 0700, NULL), 0);
+    ck_assert_int_eq(fs_write_file(AT_FDCWD, path, "{", 1, 0600, NULL), 0);
+}
+
+/* A layer of 100 bytes, in the store. Its key and its digests are all key_of(name). */
+static struct image_layer given_step(const char *name, int64_t used_ns)
+{
+    const struct digest key = key_of(name);
+    const struct image_layer layer = {.chain = key, .diff_id = key, .blob = key, .size = 100};
+    CLEANUP(freep) char *dir = xasprintf("image/layers/%s", key.hex);
+    given_file(dir, "layer.json");
+    given_file("image/blobs/sha256", key.hex);
+    cache_touch(rig.cache, cache_add_step(rig.cache, &key, name, &layer), used_ns);
+    return layer;
+}
+
+static struct cache_record *given_mount(enum cache_sharing sharing)
+{
+    const struct digest key = key_of("mount");
+    struct cache_record *r = cache_dir_acquire(rig.cache, CACHE_MOUNT, &key, sharing, "m", NULL);
+    CLEANUP(freep) char *path = cache_dir_path(rig.cache, r);
+    given_file(path, "file");
+    cache_dir_set_ready(rig.cache, r);
+    return r;
+}
+
+/* The image store has the layer "shared", and the disk has 1000 bytes free. */
+static void then_prunes(const char *rule, const char *expected)
+{
+    CLEANUP(json_decrefp) json_t *rules = json_pack("[o]", json_parse(rule, strlen(rule), NULL));
+    CLEANUP(json_decrefp) json_t *shared = json_pack("{s:b}", key_of("shared").hex, true);
+    CLEANUP(json_decrefp) json_t *removed = cache_prune(rig.cache, rules, shared, 1000);
+    CLEANUP(buf_done) struct buf names = {0};
+    for (size_t i = 0; i < json_array_size(removed); i++)
+        buf_addf(&names, "%s%s", i > 0 ? " " : "",
+                 json_string_value(json_object_get(json_array_get(removed, i), "Description")));
+    ck_assert_str_eq(buf_str(&names), expected);
+}
+
+static void add_held(void *arg, const char *digest)
+{
+    json_object_set_new(arg, digest, json_true());
+}
+
+static bool is_held(const char *name)
+{
+    const struct digest key = key_of(name);
+    CLEANUP(json_decrefp) json_t *held = json_object();
+    CLEANUP(closep) int lock = -1;
+    ck_assert(image_holds_read("image", &lock, add_held, held));
+    return json_object_get(held, digest_text(&key).s) != NULL;
+}
+
+START_TEST(the_least_recently_used_go_until_the_rule_is_met)
+{
+    start();
+    given_step("shared", 1);
+    const struct image_layer used = given_step("used", 2);
+    struct snapshot *s = snapshot_find(rig.snapshots, NULL, &used);
+    given_step("c", 5);
+    given_step("a", 3);
+    given_step("b", 4);
+    given_step("new", loop_wall_ns(rig.loop));
+
+    then_prunes("{\"max_used\":500}", "");
+    then_prunes("{\"max_used\":499}", "a");
+    then_prunes("{\"min_free\":1000}", "");
+    then_prunes("{\"min_free\":9999,\"reserved\":300}", "b");
+    then_prunes("{\"unused_for_ns\":3600000000000}", "c");
+    then_prunes("{\"all\":true,\"filters\":[\"shared,description~=^sh\"]}", "shared");
+    then_prunes("{\"all\":true}", "new");
+    snapshot_unref(s);
+    then_prunes("{}", "used");
+    stop();
+}
+END_TEST
+
+START_TEST(filters_select_records_or_are_refused)
+{
+    static const struct {
+        const char *filter;
+        int outcome;
+    } cases[] = {{"type==regular", 1},         {"type!=regular", 0},
+                 {"inuse,private", 1},         {"inuse==false", 0},
+                 {"type==regular,shared", 0},  {"description==\"a,\\\"b\"", 1},
+                 {"colour==red", ERR_INVALID}, {"id~=(", ERR_INVALID},
+                 {"id=x", ERR_INVALID},        {"id==\"open\\", ERR_INVALID}};
+    CLEANUP(json_decrefp)
+    json_t *view = cache_record_view(&(struct cache_record){.description = "a,\"b"}, true, false);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(json_decrefp) json_t *filters = json_pack("[s]", cases[i].filter);
+        ck_assert_msg(cache_record_matches(view, filters, NULL) == cases[i].outcome, "%s",
+                      cases[i].filter);
+    }
+}
+END_TEST
+
+START_TEST(a_directory_is_shared_locked_or_doubled)
+{
+    const struct digest key = key_of("mount");
+    start();
+    struct cache_record *first = given_mount(CACHE_SHARED);
+    ck_assert(cache_dir_is_available(rig.cache, &key, CACHE_SHARED));
+    ck_assert(!cache_dir_is_available(rig.cache, &key, CACHE_LOCKED));
+    struct cache_record *second = given_mount(CACHE_PRIVATE);
+    ck_assert_ptr_ne(second, first);
+    cache_dir_release(rig.cache, first);
+    ck_assert_ptr_eq(given_mount(CACHE_LOCKED), first);
+    ck_assert(!cache_dir_is_available(rig.cache, &key, CACHE_SHARED));
+    then_prunes("{}", "");
+    cache_dir_release(rig.cache, first);
+    cache_dir_release(rig.cache, second);
+    then_prunes("{}", "m m");
+    settle();
+    ck_assert_int_eq(rmdir("build/cache"), 0);
+    stop();
+}
+END_TEST
+
+START_TEST(the_index_outlives_the_process_and_a_damaged_one_is_an_empty_cache)
+{
+    const struct digest key = key_of("a"), quick = key_of("quick");
+    start();
+    given_step("a", 1);
+    cache_set_quick_key(rig.cache, cache_find_step(rig.cache, &key), &quick);
+    cache_dir_release(rig.cache, given_mount(CACHE_SHARED));
+    given_file("build/tmp/left", "over");
+    close_cache();
+
+    open_cache();
+    ck_assert_str_eq(cache_find_step(rig.cache, &quick)->layer.chain.hex, key.hex);
+    ck_assert_uint_eq(rig.cache->n_records, 2);
+    ck_assert_int_eq(rmdir("build/tmp"), 0);
+    close_cache();
+
+    given_file("image/holds", "cache");
+    open_cache();
+    ck_assert_uint_eq(rig.cache->n_records, 0);
+    ck_assert_int_eq(rmdir("build/cache"), 0);
+    stop();
+}
+END_TEST
+
+START_TEST(a_layer_is_held_by_the_index_or_by_a_living_build)
+{
+    const struct digest blob = key_of("blob");
+    CLEANUP(closep) int lock = -1;
+    start();
+    const struct image_layer layer = given_step("a", 1);
+    settle();
+    ck_assert(is_held("a"));
+    then_prunes("{}", "a");
+    settle();
+    ck_assert(!is_held("a"));
+
+    struct snapshot *s = snapshot_find(rig.snapshots, NULL, &layer);
+    snapshots_trim_holds(rig.snapshots);
+    ck_assert(is_held("a"));
+    snapshot_unref(s);
+    snapshots_trim_holds(rig.snapshots);
+    ck_assert(!is_held("a"));
+
+    snapshots_lock_store(rig.snapshots);
+    ck_assert(!image_holds_read("image", &lock, add_held, NULL));
+    snapshots_unlock_store(rig.snapshots);
+
+    snapshots_hold_blob(rig.snapshots, &blob);
+    ck_assert(is_held("blob"));
+    close_cache();
+    ck_assert(!is_held("blob"));
+    open_cache();
+    ck_assert_int_eq(fs_remove_tree(AT_FDCWD, "image/blobs", NULL), 0);
+    ck_assert_ptr_null(snapshot_find(rig.snapshots, NULL, &layer));
+    stop();
+}
+END_TEST
+
+UNIT_MAIN("agent/swarm-build/cache/cache", the_least_recently_used_go_until_the_rule_is_met,
+          filters_select_records_or_are_refused, a_directory_is_shared_locked_or_doubled,
+          the_index_outlives_the_process_and_a_damaged_one_is_an_empty_cache,
+          a_layer_is_held_by_the_index_or_by_a_living_build)
