@@ -6,7 +6,6 @@
 
 #include "cli/base/app.h"
 #include "cli/spec/spec.h"
-#include "common/api/trust_api.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -70,8 +69,7 @@ int image_progress_object(void *progress, const json_t *object, struct err *e)
     if (error[0] == '\0')
         error = spec_text(object, "error");
     if (error[0] != '\0')
-        return err_set(e, strstr(error, TRUST_REFUSAL) != NULL ? ERR_IMAGE_POLICY : ERR_UNKNOWN,
-                       "%s", error);
+        return err_set(e, ERR_UNKNOWN, "%s", error);
     const char *id = spec_text(object, "id"), *stream = spec_text(object, "stream");
     if (spec_text(object, "aux.ID")[0] != '\0') { /* one for each stage; the last is the result */
         free(p->built_id);

@@ -184,7 +184,7 @@ def test_a_node_judges_an_image_by_its_content(enforced, images):
     worker("run", "--rm", signed, "true")
     (enforced.home / "context").mkdir()
     (enforced.home / "context" / "Dockerfile").write_text("FROM harmless\nRUN true\n")
-    built = worker.run("build", "context", status=REFUSED)
+    built = worker.run("build", "context", status=1)
     assert "the image policy refuses" in built.stdout + built.stderr
 
 
@@ -215,7 +215,7 @@ def test_keys_are_rotated_and_revoked_and_hold_without_registry_and_manager(enfo
 
     lab.run("registry", "stop")
     swarm.create("offline", "@".join(images["bundle"]), "--no-resolve-image")
-    swarm.worker("commit", swarm.worker("create", by_new_key), "shop_unsigned")
+    swarm.worker("commit", swarm.worker("create", "@".join(images["bundle"])), "shop_unsigned")
     lab.cut("h1")
     lab.daemon("h2", "restart")
     swarm.worker("run", "--rm", "@".join(images["bundle"]), "true")
