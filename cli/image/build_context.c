@@ -135,15 +135,22 @@ static char *default_dockerfile(const char *dir)
     return name != NULL ? xasprintf("%s/%s", dir, name) : NULL;
 }
 
-/* Sets c->dockerfile if the file is in the context; else reads it into `text`. */
-static int locate_dockerfile(struct build_context *c, const char *path, struct buf *text,
-                             struct err *e)
+/* Sets c->dockerfile if the file is in the context; else reads it into `text`. Only a file that the
+ * user has named may be outside: a link in a context must not send any file of this machine. */
+static int locate_dockerfile(struct build_context *c, const char *path, bool is_named,
+                             struct buf *text, struct err *e)
 {
     CLEANUP(freep) char *real = realpath(path, NULL);
     if (real == NULL)
         return err_errno(e, errno, "%s", path);
     size_t n = strlen(c->dir);
-    if (strncmp(real, c->dir, n) != 0 || real[n] != '/')
+    bool is_outside = strncmp(real, c->dir, n) != 0 || real[n] != '/';
+    if (is_outside && !is_named && n > 1)
+        return err_set(e, ERR_INVALID,
+                       "Cannot locate specified Dockerfile: %s is a link out of the context; name "
+                       "it with --file to use it",
+                       path);
+    if (is_outside)
         return fs_read_file(AT_FDCWD, real, DOCKERFILE_BYTES_MAX, text, e);
     c->dockerfile = xstrdup(real + n + 1);
     return 0;
@@ -168,8 +175,8 @@ int build_context_list(struct build_context *c, const char *dir, const char *pat
     char *file = text != NULL ? NULL : path != NULL ? xstrdup(path) : default_dockerfile(c->dir);
     if (file == NULL && text == NULL)
         c->dockerfile = xstrdup("");
-    if (file != NULL &&
-        (locate_dockerfile(c, file, &outside, e) < 0 || read_patterns(file, "", &ignore, e) < 0))
+    if (file != NULL && (locate_dockerfile(c, file, path != NULL, &outside, e) < 0 ||
+                         read_patterns(file, "", &ignore, e) < 0))
         return e->code;
     bool adds_patterns = c->dockerfile == NULL || ignore != NULL;
     if (dir != NULL &&

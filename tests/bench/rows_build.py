@@ -9,6 +9,7 @@ from machine import BUILD, rounds
 from table import Row, Series
 
 ROUNDS = rounds(5)
+DOCKER = "/usr/bin/docker"  # Debian's, which needs no buildx for BuildKit
 DOCKERFILE = f"""FROM {IMAGE}
 WORKDIR /app
 COPY manifest .
@@ -23,9 +24,9 @@ CMD ["/bin/sleep", "1"]
 """
 # The name in the table: the daemon, the client, and DOCKER_BUILDKIT.
 BUILDERS = {"ours": ("ours", os.path.join(BUILD, "bin", "swarm"), "0"),
-            "ours by gRPC": ("ours", "docker", "1"),
-            "Docker classic": ("docker", "docker", "0"),
-            "Docker BuildKit": ("docker", "docker", "1")}
+            "ours with docker": ("ours", DOCKER, "1"),
+            "Docker classic": ("docker", DOCKER, "0"),
+            "Docker BuildKit": ("docker", DOCKER, "1")}
 
 
 def _write_context(root: pathlib.Path, salt: str) -> None:
@@ -68,7 +69,7 @@ def build() -> list[Row]:
     finally:
         at_once(lambda host: host.hosts.down(), hosts)
     pairs = [("swarm build", "ours", "Docker classic"), ("swarm build", "ours", "Docker BuildKit"),
-             ("docker build with BuildKit", "ours by gRPC", "Docker BuildKit")]
+             ("docker build with BuildKit", "ours with docker", "Docker BuildKit")]
     return [Row(f"{client} of 10 steps, {state}", "s", Series(samples[ours]), Series(samples[peer]), peer,
                 target if ours == "ours" else "")
             for state, samples, target in (("cold", cold, "0.3 ×"), ("unchanged", unchanged, "0.5 ×"))

@@ -21,7 +21,8 @@
 #include "common/mem.h"
 #include "common/text/dockerignore.h"
 
-#define IMAGE_CONTEXT "docker-image://"
+#define IMAGE_CONTEXT    "docker-image://"
+#define ADDED_DOCKERFILE ".dockerfile."
 
 struct classic_build {
     struct engine *engine;
@@ -169,6 +170,10 @@ static int read_dockerfile(struct classic_build *b, struct err *e)
         rv = files_read(b->context_dir, "dockerfile", PLAN_TEXT_BYTES_MAX, &b->dockerfile, e);
     if (rv == ERR_NOT_FOUND)
         return err_set(e, ERR_INVALID, "Cannot locate specified Dockerfile: %s", name);
+    /* Clients make up such a name for a file from outside the context; it would confuse in errors.
+     */
+    if (strncmp(name, ADDED_DOCKERFILE, strlen(ADDED_DOCKERFILE)) == 0)
+        b->query.build.dockerfile_name = NULL;
     return rv;
 }
 

@@ -54,8 +54,10 @@ struct plan_origin {
 
 /* An image that FROM, COPY --from or RUN --mount names. Its index never changes. */
 struct plan_image {
-    const char
-        *reference; /* valid, in the familiar form, with a tag or a digest: "alpine:latest" */
+    /* In the familiar form, with a tag or a digest: "alpine:latest". Or an image ID, or a name that
+     * may be the start of one. */
+    const char *reference;
+    const char *hint; /* for a failed pull: " (did you mean stage builder?)", or "" */
     struct platform platform;
     bool is_platform_given; /* by --platform, of the build or of FROM; else it is the host's */
     unsigned line;          /* of its first use */

@@ -127,7 +127,8 @@ static char *image_reference(const char *name, struct err *e)
         (void)err_wrap(e, "\"%.100s\" is neither a stage nor an image", name); /* NULL says so */
         return NULL;
     }
-    reference_default_tag(&ref);
+    if (name[strspn(name, "0123456789abcdef")] != '\0') /* else it may be the start of an ID */
+        reference_default_tag(&ref);
     return reference_familiar(&ref);
 }
 
@@ -153,6 +154,11 @@ static int find_image(struct planner *p, const char *name, const struct platform
     if (plan->images_len == PLAN_IMAGES_MAX)
         return err_set(e, ERR_LIMIT, "more than %d images", PLAN_IMAGES_MAX);
     image.reference = planner_keep(p, STEAL(reference));
+    struct suggestion near = {.word = name};
+    for (size_t i = 0; i < p->stages_len; i++)
+        if (p->stages[i].name != NULL && strcmp(p->stages[i].name, name) != 0)
+            suggestion_offer(&near, "stage ", p->stages[i].name);
+    image.hint = planner_keep(p, xstrdup(near.text));
     plan->images = xreallocarray(plan->images, plan->images_len + 1, sizeof(image));
     plan->images[plan->images_len++] = image;
     return 0;

@@ -87,7 +87,7 @@ static void finish(struct build *b, size_t index)
         step_report_end(b, &base->progress, BUILD_STEP_DONE, NULL);
         return;
     }
-    err_wrap(e, "image %s", b->plan->images[index].reference);
+    err_wrap(e, "image %s%s", b->plan->images[index].reference, b->plan->images[index].hint);
     build_fail(b, &base->progress, e);
 }
 

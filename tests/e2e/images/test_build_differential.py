@@ -15,6 +15,7 @@ import pytest
 
 from lib.lab import Lab
 
+DOCKER = "/usr/bin/docker"  # Debian's, which needs no buildx for BuildKit
 DOCKERFILES = pathlib.Path(__file__).parent / "dockerfiles"
 NAMES = sorted(path.stem for path in DOCKERFILES.glob("*-*.Dockerfile"))
 CONFIG_KEYS = ("User ExposedPorts Env Entrypoint Cmd Volumes WorkingDir Labels StopSignal Healthcheck OnBuild Shell").split()
@@ -99,7 +100,7 @@ class Builder:
         self.docker("build", "-t", "base:1", "-f", str(DOCKERFILES / "base.Dockerfile"), str(context))
 
     def docker(self, *args: str, buildkit: bool = False) -> bytes:
-        done = subprocess.run(["docker", "-H", "unix://" + self.lab.socket("h1"), *args], capture_output=True, check=False,
+        done = subprocess.run([DOCKER, "-H", "unix://" + self.lab.socket("h1"), *args], capture_output=True, check=False,
                               env={**os.environ, "DOCKER_BUILDKIT": str(int(buildkit))}, timeout=120)
         assert done.returncode == 0, done.stdout.decode(errors="replace") + done.stderr.decode()
         return done.stdout
@@ -119,8 +120,8 @@ class Builder:
 
 
 @pytest.fixture(scope="module")
-def builders(lab: Lab) -> Iterator[list[Builder]]:
-    context = pathlib.Path(lab.dir, "shared", "context")
+def builders(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Builder]]:
+    context = tmp_path_factory.mktemp("build") / "context"
     write_context(context)
     (context.parent / "token").write_text("not for the image")
     peer = Lab(LAB_SWARMD="/usr/sbin/dockerd",

@@ -124,7 +124,7 @@ START_TEST(run_gets_the_command_that_docker_gives_it)
           .text = "\xff\xfe"
                   "F\0R\0O\0M\0 \0a\0\r\0\n\0",
           .len = 18);
-    ck_assert_str_eq(wide->images[0].reference, "a:latest");
+    ck_assert_str_eq(wide->images[0].reference, "a");
 }
 END_TEST
 
@@ -148,6 +148,10 @@ START_TEST(only_what_the_target_needs_is_planned)
     ck_assert_uint_eq(test->images_len, 1);
     ck_assert_str_eq(test->stages[1].name, "test");
     ck_assert_int_eq(test->stages[1].base.kind, PLAN_STAGE);
+
+    GIVEN(typo, .text = "FROM a AS builder\nFROM bulider");
+    ck_assert_str_eq(typo->images[0].reference, "bulider:latest");
+    ck_assert_str_eq(typo->images[0].hint, " (did you mean stage builder?)");
 }
 END_TEST
 
