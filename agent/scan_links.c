@@ -13,6 +13,7 @@
 struct scan_run {
     struct agent *agent;
     ScanOrder *order;
+    char *login; /* for the registry, as JSON; NULL: none */
     struct buf answer;
 };
 
@@ -32,6 +33,9 @@ static void on_done(void *arg, int rv, const struct err *e, const json_t *result
         (void)session_note(g->session, METHOD__SCAN_ANSWER, r->answer.data,
                            r->answer.len); /* likewise */
     }
+    if (r->login != NULL)
+        mem_wipe(r->login, strlen(r->login));
+    free(r->login);
     message_wipe_free(r->order);
     buf_done(&r->answer);
     free(r);
@@ -63,6 +67,45 @@ static void on_pulled(void *arg, int rv, const struct err *why, const json_t *re
         on_done(r, err_wrap(&e, "get the image"), &e, NULL);
 }
 
+/* The first that can run here or on a worker; attestations are listed as the platform unknown. */
+static char *first_platform(const json_t *distribution)
+{
+    size_t i;
+    const json_t *p;
+    json_array_foreach(json_get(distribution, "Platforms"), i, p) {
+        const char *os = "", *architecture = "", *variant = "";
+        if (json_get_string(p, "os", &os, NULL) == 0 && strcmp(os, "linux") == 0 &&
+            json_get_string(p, "architecture", &architecture, NULL) == 0 &&
+            json_get_string(p, "variant", &variant, NULL) == 0)
+            return xasprintf("linux/%s%s%s", architecture, variant[0] != '\0' ? "/" : "", variant);
+    }
+    return NULL;
+}
+
+static void on_platforms(void *arg, int rv, const struct err *why, const json_t *result)
+{
+    struct scan_run *r = arg;
+    struct err e = rv < 0 ? *why : (struct err){ERR_NOT_FOUND, "it has no variant for Linux"};
+    CLEANUP(freep) char *platform = r->agent->closing ? NULL : first_platform(result);
+    const struct image_pull_args args = {
+        .reference = r->order->image, .platform = platform, .auth = r->login};
+    if (platform == NULL || image_pull(r->agent->images, &args, NULL, on_pulled, r, &e) == NULL)
+        on_pulled(r, e.code, &e, NULL);
+}
+
+/* An image that is only for the workers' architecture must be scanned too. */
+static void on_pulled_for_host(void *arg, int rv, const struct err *why, const json_t *result)
+{
+    struct scan_run *r = arg;
+    struct err e = {0};
+    if (rv != ERR_NOT_FOUND || strstr(why->msg, "no matching manifest") == NULL ||
+        r->agent->closing)
+        on_pulled(r, rv, why, result);
+    else if (image_distribution(r->agent->images, r->order->image, r->login, on_platforms, r, &e) ==
+             NULL)
+        on_pulled(r, e.code, &e, NULL);
+}
+
 void agent_on_scan_order(struct agent *g, const ScanOrder *order)
 {
     struct scan_run *r = xmalloc(sizeof(*r));
@@ -73,11 +116,9 @@ void agent_on_scan_order(struct agent *g, const ScanOrder *order)
         start_job(r, image);
         return;
     }
-    CLEANUP(freep) char *login = base64_header_text(order->registry_auth);
-    (void)peers_get(g->peers, &(struct peers_get_args){.reference = order->image, .auth = login},
-                    on_pulled, r);
-    if (login != NULL)
-        mem_wipe(login, strlen(login));
+    r->login = base64_header_text(order->registry_auth);
+    (void)peers_get(g->peers, &(struct peers_get_args){.reference = order->image, .auth = r->login},
+                    on_pulled_for_host, r);
 }
 
 struct peers *agent_peers(void *arg)

@@ -15,7 +15,7 @@ from lib.registry import push
 from lib.wait import wait_until
 from programs import BIN, PATIENCE_S
 from scan_samples import Image, tar
-from image_tools import entry  # scan_samples has put its folder on the path
+from image_tools import OCI_INDEX, digest, entry  # scan_samples has put its folder on the path
 
 PORT = 8099
 # Stands in for syft, and reports what it is allowed to do as the name of a package.
@@ -128,6 +128,20 @@ def test_packages_of_distributions_match_by_source_and_release(lab: Lab, images:
     assert findings(scan(lab, images["alpine"])) == {("CVE-2099-0001", "critical", "frob", "1.2-r4")}
 
 
+def test_an_image_without_the_managers_platform_is_scanned_too(lab: Lab, images: dict[str, str]) -> None:
+    foreign = Image(tar(samples.os_release("alpine", "3.18.4"), samples.APK), architecture="s390x")
+    manifest = foreign.manifest_bytes()
+    index = {"schemaVersion": 2, "mediaType": OCI_INDEX, "manifests": [{
+        "mediaType": foreign.manifest["mediaType"], "digest": digest(manifest), "size": len(manifest),
+        "platform": {"os": "linux", "architecture": "s390x"}}]}
+    reference = push(lab, foreign, "foreign")
+    lab.exec("registry", "curl", "-sSf", "-X", "PUT", "-H", f"Content-Type: {OCI_INDEX}", "--data-binary", json.dumps(index),
+             lab.run("registry", "url").stdout.strip() + "/v2/foreign/manifests/v1")
+    report = scan(lab, reference)
+    assert (report["Platform"], report["Counts"]["critical"]) == ("linux/s390x", 1)
+    assert report["Digest"] == digest(json.dumps(index).encode())
+
+
 def test_the_table_and_the_exit_code(lab: Lab, images: dict[str, str]) -> None:
     done = lab.swarm("h3", "image", "scan", "--fail-on", "high", "--ignore-unfixed", images["debian"], check=False)
     lines = [" ".join(line.split()) for line in done.stdout.splitlines()]
@@ -168,6 +182,8 @@ def test_the_policy_refuses_by_severity_and_license(lab: Lab, images: dict[str, 
     refused = create(lab, "shop", images["debian"])
     assert refused.returncode == 5 and "the license AGPL-3.0-only of quux 2.0-1 is denied" in refused.stderr
     assert "@shop/cart" not in refused.stderr  # which may be used under MIT
+    stack = json.dumps({"services": {"good": {"image": images["empty"]}, "bad": {"image": images["debian"]}}})
+    assert lab.swarm("h1", "stack", "deploy", "-c", "-", "shop", stdin=stack, check=False).returncode == 5
     assert "shop" not in lab.swarm("h1", "service", "ls").stdout
 
 
