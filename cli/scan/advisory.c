@@ -42,10 +42,11 @@ static json_t *manager_row(const json_t *manager)
             : spec_get(manager, "Missing") != NULL     ? "no scanners"
             : json_is_true(spec_get(manager, "Scans")) ? "scans"
                                                        : "standby");
-    row_set(row, "Updated", "never");
+    bool is_known = spec_get(manager, "Error") == NULL;
+    row_set(row, "Updated", is_known ? "never" : "N/A");
     if (oldest_ns != INT64_MAX)
         row_set_age(row, "Updated", oldest_ns / 1000000000);
-    row_set_total(row, "Size", bytes);
+    row_set_total(row, "Size", is_known ? bytes : -1);
     row_set(row, "Ecosystems", ecosystems);
     row_set(row, "Directory", spec_text(manager, "Directory"));
     return row;

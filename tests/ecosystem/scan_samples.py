@@ -43,6 +43,7 @@ ADVISORIES = [
     advisory("PYSEC-2099-1", "PyPI", "left-over", "0", "2.0.1", aliases=["GHSA-test-0000-0002"]),
     advisory("GHSA-test-0000-0002", "PyPI", "left-over", "0", "2.0.1", aliases=["PYSEC-2099-1"],
              database_specific={"severity": "MODERATE"}),
+    advisory("GO-2099-0001", "Go", "stdlib", "1.0.0", "1.999.0"),
     advisory("GHSA-test-0000-0003", "Maven", "org.shop:till", "0", "1.1", cvss=MEDIUM),
 ]
 

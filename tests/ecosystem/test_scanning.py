@@ -15,7 +15,7 @@ from lib.registry import push
 from lib.wait import wait_until
 from programs import BIN, PATIENCE_S
 from scan_samples import Image, tar
-from image_tools import OCI_INDEX, digest, entry  # scan_samples has put its folder on the path
+from image_tools import OCI_INDEX, OCI_TAR, digest, entry  # scan_samples has put its folder on the path
 
 PORT = 8099
 # Stands in for syft, and reports what it is allowed to do as the name of a package.
@@ -107,7 +107,7 @@ def test_advisories_come_from_a_url_when_asked(lab: Lab, images: dict[str, str])
     samples.write_archives(mirror, samples.ADVISORIES)
     lab.exec("registry", "sh", "-c", f"busybox httpd -p {PORT} -h {mirror} >/dev/null 2>&1")
     rows = lab.swarm("h1", "advisory", "update", "--url", url, "--format", "{{.Hostname}} {{.Ecosystems}}").stdout
-    assert rows.splitlines() == [f"h{n} Alpine, Debian, Maven, npm, PyPI, Ubuntu" for n in (1, 2, 3)]
+    assert rows.splitlines() == [f"h{n} Alpine, Debian, Go, Maven, npm, PyPI, Ubuntu" for n in (1, 2, 3)]
 
     samples.write_archives(mirror, samples.ADVISORIES[-3:] + [samples.ADVISORIES[4]])
     (mirror / "Ubuntu" / "all.zip").write_text("<html>Sign in to this network</html>")
@@ -128,8 +128,9 @@ def test_packages_of_distributions_match_by_source_and_release(lab: Lab, images:
     assert findings(scan(lab, images["alpine"])) == {("CVE-2099-0001", "critical", "frob", "1.2-r4")}
 
 
-def test_an_image_without_the_managers_platform_is_scanned_too(lab: Lab, images: dict[str, str]) -> None:
-    foreign = Image(tar(samples.os_release("alpine", "3.18.4"), samples.APK), architecture="s390x")
+def test_a_go_program_in_an_image_without_the_managers_platform(lab: Lab, images: dict[str, str]) -> None:
+    program = Path(str(shutil.which("docker-registry"))).read_bytes()
+    foreign = Image(tar((entry("app", mode=0o755), program)), pack=bytes, layer_type=OCI_TAR, architecture="s390x")
     manifest = foreign.manifest_bytes()
     index = {"schemaVersion": 2, "mediaType": OCI_INDEX, "manifests": [{
         "mediaType": foreign.manifest["mediaType"], "digest": digest(manifest), "size": len(manifest),
@@ -138,7 +139,7 @@ def test_an_image_without_the_managers_platform_is_scanned_too(lab: Lab, images:
     lab.exec("registry", "curl", "-sSf", "-X", "PUT", "-H", f"Content-Type: {OCI_INDEX}", "--data-binary", json.dumps(index),
              lab.run("registry", "url").stdout.strip() + "/v2/foreign/manifests/v1")
     report = scan(lab, reference)
-    assert (report["Platform"], report["Counts"]["critical"]) == ("linux/s390x", 1)
+    assert (report["Platform"], findings(report)) == ("linux/s390x", {("GO-2099-0001", "unknown", "stdlib", "1.999.0")})
     assert report["Digest"] == digest(json.dumps(index).encode())
 
 
