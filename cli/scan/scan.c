@@ -220,6 +220,7 @@ static int print_sbom(struct app *a, const char *image, const char *format, stru
     query_init(&q, "/swarm.v1/sbom", NULL);
     query_add(&q, "image", reference);
     query_add(&q, "format", format);
+    query_add(&q, "pull", "1");
     const struct request r = {.method = "GET", .path = query_path(&q), .registry_auth = auth};
     return client_stream(a->client, &r, write_out, a->out, NULL, e);
 }

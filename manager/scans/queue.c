@@ -169,7 +169,8 @@ static void order_matches(struct scan_queue *q, const struct scan_manager *scann
         ScanRecord record;
         const struct resource *r =
             store_resource_named(q->store, RESOURCE__KIND__IMAGE_SCAN, w->digest);
-        if (!scan_record_read(r, &record) || !survey_outdates(scanner, &record)) {
+        if (scanner == NULL || !scan_record_read(r, &record) ||
+            !survey_outdates(scanner, &record)) {
             move(w, SCAN_STORED); /* it was removed or scanned again, or its manager was lost */
             continue;
         }

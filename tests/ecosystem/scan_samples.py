@@ -18,7 +18,8 @@ Json = dict[str, Any]
 def advisory(name: str, ecosystem: str, package: str, *events: str, cvss: str = "", **members: Any) -> Json:
     """`events` are versions: introduced, fixed, introduced, ..."""
     steps = [{("introduced", "fixed")[i % 2]: version} for i, version in enumerate(events)]
-    affected = {"package": {"ecosystem": ecosystem, "name": package}, "ranges": [{"type": "ECOSYSTEM", "events": steps}]}
+    affected = {"package": {"ecosystem": ecosystem, "name": package},
+                "ranges": [{"type": "ECOSYSTEM", "events": steps}]}
     if "urgency" in members:
         affected["ecosystem_specific"] = {"urgency": members.pop("urgency")}
     if cvss:
@@ -39,7 +40,8 @@ ADVISORIES = [
     advisory("UBUNTU-CVE-2099-0006", "Ubuntu:20.04:LTS", "frob", "0", cvss=CRITICAL),
     advisory("ALPINE-CVE-2099-0001", "Alpine:v3.18", "frob", "0", "1.2-r4", cvss=CRITICAL, upstream=["CVE-2099-0001"]),
     advisory("ALPINE-CVE-2099-0007", "Alpine:v3.17", "frob", "0", cvss=CRITICAL),
-    advisory("GHSA-test-0000-0001", "npm", "@shop/cart", "0", "1.9.1", "2.0.0", "2.0.4", "3.0.0", "3.0.1", cvss=HIGH_V4),
+    advisory("GHSA-test-0000-0001", "npm", "@shop/cart", "0", "1.9.1", "2.0.0", "2.0.4", "3.0.0", "3.0.1",
+             cvss=HIGH_V4),
     advisory("PYSEC-2099-1", "PyPI", "left-over", "0", "2.0.1", aliases=["GHSA-test-0000-0002"]),
     advisory("GHSA-test-0000-0002", "PyPI", "left-over", "0", "2.0.1", aliases=["PYSEC-2099-1"],
              database_specific={"severity": "MODERATE"}),

@@ -54,7 +54,8 @@ def findings(report: dict[str, Any]) -> set[tuple[str, ...]]:
 
 
 def affected(lab: Lab, vulnerability: str, host: str = "h1") -> list[str]:
-    return str(lab.swarm(host, "advisory", "affected", vulnerability, "--format", "{{.Name}} {{.Status}}").stdout).splitlines()
+    done = lab.swarm(host, "advisory", "affected", vulnerability, "--format", "{{.Name}} {{.Status}}")
+    return str(done.stdout).splitlines()
 
 
 def create(lab: Lab, name: str, image: str) -> Any:
@@ -121,7 +122,8 @@ def test_packages_of_distributions_match_by_source_and_release(lab: Lab, images:
     assert findings(report) == {
         ("CVE-2099-0001", "critical", "frob", "1:1.2-4"), ("CVE-2099-0002", "medium", "frob", "1:1.2-4"),
         ("CVE-2099-0003", "low", "quux", ""), ("GHSA-test-0000-0001", "high", "@shop/cart", "2.0.4"),
-        ("GHSA-test-0000-0002", "medium", "left-over", "2.0.1"), ("GHSA-test-0000-0003", "medium", "org.shop:till", "1.1")}
+        ("GHSA-test-0000-0002", "medium", "left-over", "2.0.1"),
+        ("GHSA-test-0000-0003", "medium", "org.shop:till", "1.1")}
     assert sorted(report["Findings"][0]["InstalledAs"]) == ["frob-tools", "libfrob1"]
     assert "gone" not in [p["Name"] for p in report["Packages"]]
     assert findings(scan(lab, images["ubuntu"])) == {("CVE-2099-0001", "medium", "frob", "1:1.2-3ubuntu1")}
@@ -136,8 +138,8 @@ def test_a_go_program_in_an_image_without_the_managers_platform(lab: Lab, images
         "mediaType": foreign.manifest["mediaType"], "digest": digest(manifest), "size": len(manifest),
         "platform": {"os": "linux", "architecture": "s390x"}}]}
     reference = push(lab, foreign, "foreign")
-    lab.exec("registry", "curl", "-sSf", "-X", "PUT", "-H", f"Content-Type: {OCI_INDEX}", "--data-binary", json.dumps(index),
-             lab.run("registry", "url").stdout.strip() + "/v2/foreign/manifests/v1")
+    lab.exec("registry", "curl", "-sSf", "-X", "PUT", "-H", f"Content-Type: {OCI_INDEX}", "--data-binary",
+             json.dumps(index), lab.run("registry", "url").stdout.strip() + "/v2/foreign/manifests/v1")
     report = scan(lab, reference)
     assert (report["Platform"], findings(report)) == ("linux/s390x", {("GO-2099-0001", "unknown", "stdlib", "1.999.0")})
     assert report["Digest"] == digest(json.dumps(index).encode())
@@ -162,7 +164,8 @@ def test_the_inventory_as_spdx_and_cyclonedx(lab: Lab, images: dict[str, str]) -
 
 def test_which_services_have_a_vulnerability(lab: Lab, images: dict[str, str]) -> None:
     unscanned = push(lab, samples.alpine(shell_layer(), tar(("new", ""))), "unscanned")
-    for name, image in (("web", images["debian"]), ("db", images["ubuntu"]), ("idle", images["empty"]), ("new", unscanned)):
+    for name, image in (("web", images["debian"]), ("db", images["ubuntu"]), ("idle", images["empty"]),
+                        ("new", unscanned)):
         assert create(lab, name, image).returncode == 0
     wait_until(lambda: affected(lab, "cve-2099-0001") == ["db affected", "web affected", "new not scanned"], PATIENCE_S)
     assert affected(lab, "DSA-9999-1") == ["web affected", "web affected", "new not scanned"]
@@ -177,7 +180,8 @@ def test_the_policy_refuses_by_severity_and_license(lab: Lab, images: dict[str, 
     set_policy(lab, exception.format("2020-01-31"))
     refused = create(lab, "fresh", fresh)  # it is scanned now
     assert refused.returncode == 5, refused.stderr
-    assert "CVE-2099-0001 (critical) in libfrob 1.2-r3, fixed in 1.2-r4, and its exception expired on 2020-01-31" in refused.stderr
+    assert "CVE-2099-0001 (critical) in libfrob 1.2-r3, fixed in 1.2-r4" in refused.stderr
+    assert "its exception expired on 2020-01-31" in refused.stderr
     set_policy(lab, exception.format("2199-01-31") + "  deny_licenses: [AGPL-*]\n")
     assert create(lab, "fresh", fresh).returncode == 0
     refused = create(lab, "shop", images["debian"])

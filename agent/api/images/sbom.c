@@ -1,6 +1,5 @@
-/* sbom.c - GET /swarm.v1/sbom: the inventory of an image as syft writes it. This node fetches the
- * image if it lacks it. syft writes nothing before it has finished, so failures are plain errors.
- */
+/* sbom.c - GET /swarm.v1/sbom: the inventory of an image as syft writes it. syft writes nothing
+ * before it has finished, so its failures are plain errors. */
 #include "agent/api/images/images.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/scan/scan_job.h"
@@ -120,7 +119,8 @@ void api_image_sbom(struct api *a, struct http_request *r, const char *name)
     static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_drained};
     struct err e = {0};
     const char *image = http_param_get(&r->query, "image");
-    struct peers *peers = a->ops->peers != NULL ? a->ops->peers(a->ops_arg) : NULL;
+    bool may_pull = a->ops->peers != NULL && http_param_bool(&r->query, "pull", false);
+    struct peers *peers = may_pull ? a->ops->peers(a->ops_arg) : NULL;
     (void)name;
     if (check_request(a, image, http_param_get(&r->query, "format"), &e) < 0) {
         api_reply_err(r, &e);

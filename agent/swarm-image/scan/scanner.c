@@ -27,7 +27,7 @@
     "mode=1777,size=1g,nr_inodes=200k" /* syft unpacks nested Java archives there                  \
                                         */
 
-#define SECONDS_MAX      900
+#define RUN_S_MAX        900
 #define MEMORY_BYTES_MAX (UINT64_C(8) << 30) /* and at most 3/4 of the host's */
 #define FILE_BYTES_MAX   (UINT64_C(1) << 30)
 #define COPY_BYTES_MAX   (256u << 20)
@@ -230,7 +230,7 @@ static void watch(struct run *r, pid_t scanner, int complaints)
     CLEANUP(closep) int ended = (int)syscall(SYS_pidfd_open, scanner, 0);
     CLEANUP(closep) int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
     struct pollfd fds[] = {{complaints, POLLIN, 0}, {ended, POLLIN, 0}, {timer, POLLIN, 0}};
-    const struct itimerspec limit = {.it_value.tv_sec = SECONDS_MAX};
+    const struct itimerspec limit = {.it_value.tv_sec = RUN_S_MAX};
     bool is_watching = ended >= 0 && timerfd_settime(timer, 0, &limit, NULL) == 0;
     while (is_watching && (poll(fds, ARRAY_SIZE(fds), -1) >= 0 || errno == EINTR)) {
         char block[STDERR_KEPT];
@@ -279,8 +279,7 @@ static int explain(struct run *r, const char *reader_message, struct err *e)
     CLEANUP(freep) char *said = report_text(head);
     CLEANUP(freep) char *why = report_text(reader_message);
     if (r->has_timed_out)
-        return err_set(e, ERR_TIMEOUT, "%s did not finish within %d minutes", name,
-                       SECONDS_MAX / 60);
+        return err_set(e, ERR_TIMEOUT, "%s did not finish within %d minutes", name, RUN_S_MAX / 60);
     if (has_failed &&
         (strstr(complaints, "out of memory") || strstr(complaints, "cannot allocate")))
         return err_set(e, ERR_LIMIT,

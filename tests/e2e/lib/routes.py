@@ -139,7 +139,7 @@ GOOD = {
     "POST /swarm.v1/trust": Good(204, "version=", {"Policy": {"mode": "warn", "keys": [], "rules": []}}),
     "DELETE /swarm.v1/trust": Good(204),
     "POST /swarm.v1/trust/check": Good(body={"Policy": {"registries": ["local"]}, "Images": [{"Image": IMAGE, "RegistryAuth": ""}]}),
-    "POST /swarm.v1/scans": Good(400, body={"Image": "box@sha256:" + "0" * 64, "Rescan": False}),  # no scanners are installed
+    "POST /swarm.v1/scans": Good(400, body={"Image": "sha256:" + "0" * 64, "Rescan": False}),  # no scanners are installed
     "GET /swarm.v1/scans/services": Good(query="vulnerability=CVE-2099-0001"),
     "GET /swarm.v1/sbom": Good(400, f"image={IMAGE}&format=spdx-json"),
     "GET /swarm.v1/advisories": Good(),
