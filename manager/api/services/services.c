@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/encode/json_cache.h"
+#include "manager/api/images/forced_update.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
@@ -421,6 +422,8 @@ void services_update(struct request *q)
         return;
     if (is_rollback && q->role != ROLE_ADMIN && !goes_back_to_proven(svc->o))
         userns_spec_mark_role(q->api->store, svc, false, spec->task);
+    if (!is_rollback)
+        forced_update_follow_tag(q, svc->o->spec, spec);
     if (!admission_admit(q, spec, svc, auth))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));

@@ -16,7 +16,6 @@
 #include "manager/api/spec/ports.h"
 #include "manager/api/spec/userns_spec.h"
 #include "manager/api/trust/admission.h"
-#include "manager/store/images/image_index.h"
 #include "proto/dns_name.h"
 #include "proto/port.h"
 #include "proto/spec/mount.h"
@@ -151,28 +150,6 @@ static void add_log(struct warnings *all, const TaskSpec *t)
     add_lines(all, lines);
 }
 
-/* With Docker, `update --force` picks up a rebuilt image, because nothing pins it. */
-static char *rebuilt_image_warning(const struct request *q, const Service *o)
-{
-    const struct api *a = q->api;
-    const struct image_index *ix = a->ops->image_index != NULL ? a->ops->image_index(a->arg) : NULL;
-    const TaskSpec *now = o->spec->task, *before = o->previous_spec ? o->previous_spec->task : NULL;
-    if (ix == NULL || before == NULL || now->force_update <= before->force_update ||
-        now->container == NULL || before->container == NULL ||
-        strcmp(now->container->image, before->container->image) != 0)
-        return NULL;
-    const char *image = now->container->image;
-    CLEANUP(freep) char *tag = xstrndup(image, strcspn(image, "@"));
-    struct image_match pinned, tagged;
-    if (!image_index_resolve(ix, image, NULL, &pinned) || pinned.origin == IMAGE_FROM_REGISTRY ||
-        !image_index_resolve(ix, tag, pinned.image->architecture, &tagged) ||
-        strcmp(image, tag) == 0 || strcmp(pinned.image->id, tagged.image->id) == 0)
-        return NULL;
-    return xasprintf("the tasks restart with the pinned image %.19s, but %s names another image "
-                     "now; to deploy that, update the service with --image %s",
-                     pinned.image->id, tag, tag);
-}
-
 void warnings_write(const struct request *q, const struct service *svc, struct json_writer *w)
 {
     struct warnings all = {0};
@@ -193,7 +170,6 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         add_without_effect(&all, spec);
         add_log(&all, spec->task);
         add(&all, userns_spec_warning(spec));
-        add(&all, rebuilt_image_warning(q, svc->o));
     }
     if (all.n > 0)
         jw_key_strings(w, "Warnings", all.lines, all.n);

@@ -59,8 +59,8 @@ def test_an_image_of_a_worker_runs_on_all_hosts_outlives_that_worker_and_is_coll
     assert lab.swarm("h1", "image", "ls", "-q", "--swarm", "-f", "node=h4", WEB).stdout == first[7:19] + "\n"
 
     second = load(lab, "h4", WEB, 2)
-    assert f"--image {WEB}" in lab.swarm("h1", "service", "update", "-d", "--force", "--replicas", "0", "web").stderr
-    assert lab.swarm("h1", "service", "update", "-d", "--image", WEB, "web").stderr == ""
+    wait_until(lambda: holders(lab, second) == {"h4"}, 30, "the new image is reported")
+    assert lab.docker("h1", "service", "update", "-d", "--force", "--replicas", "0", "web").stderr == ""
     assert spec_image(lab, "web") == f"{WEB}@{second}"
     wait_until(lambda: len(holders(lab, second, "Kept")) == 2, 60, "it is copied although no task runs it")
     for host in holders(lab, second):

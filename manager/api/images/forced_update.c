@@ -1,0 +1,31 @@
+/* forced_update.c - see forced_update.h. */
+#include "manager/api/images/forced_update.h"
+
+#include <string.h>
+
+#include "common/api/image_reference.h"
+#include "common/mem.h"
+#include "manager/store/images/image_index.h"
+
+void forced_update_follow_tag(const struct request *q, const ServiceSpec *before, ServiceSpec *spec)
+{
+    const struct api *a = q->api;
+    ContainerSpec *container = spec->task->container;
+    if (spec->task->force_update <= before->task->force_update || container == NULL ||
+        before->task->container == NULL ||
+        strcmp(container->image, before->task->container->image) != 0 ||
+        request_param(q, "turn") != NULL || a->ops->image_index == NULL)
+        return;
+    const struct image_index *ix = a->ops->image_index(a->arg);
+    CLEANUP(reference_done) struct reference r = {0};
+    CLEANUP(freep) char *tag = xstrndup(container->image, strcspn(container->image, "@"));
+    struct image_match pinned, tagged;
+    if (ix == NULL || reference_parse(&r, container->image, NULL) < 0 || r.tag == NULL ||
+        r.digest == NULL || !image_index_resolve(ix, container->image, NULL, &pinned) ||
+        strcmp(pinned.image->id, r.digest) != 0 ||
+        !image_index_resolve(ix, tag, pinned.image->architecture, &tagged) ||
+        strcmp(pinned.image->id, tagged.image->id) == 0)
+        return;
+    free(container->image);
+    container->image = xasprintf("%s@%s", tag, tagged.digest);
+}
