@@ -32,7 +32,7 @@ const struct option_line option_lines[] = {
     {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "",
      "IP:PORT on which to serve /metrics, without authentication"},
     {"volume-port", 0, "volume-port", NUMBER, AT(volume_port_text), "7946",
-     "TCP port from which other nodes copy this node's volumes"},
+     "TCP port from which other nodes copy this node's volumes and images"},
     {"cgroup-parent", 0, "cgroup-parent", TEXT, AT(cgroup_parent), "/swarm",
      "Parent cgroup of the containers"},
     {"cdi-spec-dir", 0, "cdi-spec-dirs", LIST, AT(cdi_spec_dirs), NULL,

@@ -6,6 +6,7 @@
 #include "common/api/image_reference.h"
 #include "common/mem.h"
 #include "manager/store/images/image_index.h"
+#include "proto/message.h"
 
 void forced_update_follow_tag(const struct request *q, const ServiceSpec *before, ServiceSpec *spec)
 {
@@ -26,6 +27,6 @@ void forced_update_follow_tag(const struct request *q, const ServiceSpec *before
         !image_index_resolve(ix, tag, pinned.image->architecture, &tagged) ||
         strcmp(pinned.image->id, tagged.image->id) == 0)
         return;
-    free(container->image);
-    container->image = xasprintf("%s@%s", tag, tagged.digest);
+    CLEANUP(freep) char *image = xasprintf("%s@%s", tag, tagged.digest);
+    field_set(&container->image, image);
 }

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from lib.clients import certificate, command
-from lib.lab import ROOT
+from lib.lab import ROOT, Lab
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
 from image_tools import Image, digest, entry, gz, symlink, tar  # noqa: E402
@@ -53,6 +53,13 @@ def write(folder, files):
         path = pathlib.Path(folder, name)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(content if isinstance(content, bytes) else content.encode())
+
+
+@pytest.fixture(scope="module")
+def lab():
+    made = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify")
+    yield made
+    made.down()
 
 
 @pytest.fixture(scope="module")
