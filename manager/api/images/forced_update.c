@@ -5,6 +5,7 @@
 
 #include "common/api/image_reference.h"
 #include "common/mem.h"
+#include "manager/api/spec/spec_images.h"
 #include "manager/store/images/image_index.h"
 #include "proto/message.h"
 
@@ -29,4 +30,5 @@ void forced_update_follow_tag(const struct request *q, const ServiceSpec *before
         return;
     CLEANUP(freep) char *image = xasprintf("%s@%s", tag, tagged.digest);
     field_set(&container->image, image);
+    spec_write_images_to_json(spec);
 }

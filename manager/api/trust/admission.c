@@ -1,6 +1,7 @@
 /* admission.c - see admission.h. */
 #include "manager/api/trust/admission.h"
 
+#include "manager/api/spec/spec_images.h"
 #include <assert.h>
 
 #include "common/api/trust_api.h"
@@ -93,23 +94,6 @@ const char *admission_login(const ContainerSpec *c, const char *reference,
                                                                                   : "";
 }
 
-/* The client's JSON is what the API returns, so it gets the digests too. */
-static void pin_json(ServiceSpec *spec)
-{
-    const ContainerSpec *c = spec->task->container;
-    CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
-    json_t *container = json_get(json_get(j, "TaskTemplate"), "ContainerSpec");
-    if (container == NULL)
-        return;
-    json_object_set_new(container, "Image", json_string(c->image));
-    for (size_t i = 0; i < c->n_mounts; i++)
-        if (c->mounts[i]->type == MOUNT__TYPE__IMAGE)
-            json_object_set_new(json_array_get(json_get(container, "Mounts"), i), "Source",
-                                json_string(c->mounts[i]->source));
-    CLEANUP(freep) char *text = json_dumps(j, JSON_COMPACT);
-    field_set(&spec->json, text);
-}
-
 static bool replaces_tasks(const ServiceSpec *spec, const struct service *old)
 {
     return old == NULL || spec_is_job(spec) || !task_spec_equal(old->o->spec->task, spec->task);
@@ -136,7 +120,7 @@ static int check_images(struct request *q, const TrustPolicy *policy, ServiceSpe
         }
     }
     if (has_pinned)
-        pin_json(spec);
+        spec_write_images_to_json(spec);
     return must_wait ? ADMISSION_WAIT : 0;
 }
 

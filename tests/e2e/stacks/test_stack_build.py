@@ -105,7 +105,8 @@ def test_a_deploy_builds_and_updates_only_what_changed(swarm, source):
 
     write(source, {"web/notes": "ignored, so no change"})
     events = [json.loads(line) for line in deploy("--json").stdout.splitlines()]
-    assert [event["Name"] for event in events if event["Event"] == "building"] == ["registry.invalid/tools:1", "shop-web"]
+    built = [event["Name"] for event in events if event.get("Doing") == "building"]
+    assert built == ["registry.invalid/tools:1", "shop-web"]
     assert tasks() == first
 
     write(source, {"web/page": "two"})
@@ -146,7 +147,7 @@ def test_a_build_gets_secrets_and_limits_from_flags(swarm, source):
                        "3m", source + "/c").stdout
     assert "from a file 77 " in said and " 3072 " in said
     refused = swarm.swarm("h1", "build", "--secret", "id=key,env=UNSET", source + "/c", check=False)
-    assert refused.returncode == 2 and "UNSET is not set" in refused.stderr
+    assert refused.returncode == 125 and "UNSET is not set" in refused.stderr
 
 
 def test_a_laptop_sends_only_the_layers_that_the_node_lacks(swarm):
