@@ -1,7 +1,6 @@
 /* admission.c - see admission.h. */
 #include "manager/api/trust/admission.h"
 
-#include "manager/api/spec/spec_images.h"
 #include <assert.h>
 
 #include "common/api/trust_api.h"
@@ -9,6 +8,7 @@
 #include "common/mem.h"
 #include "manager/api/request/scan_ask.h"
 #include "manager/api/request/subject.h"
+#include "manager/api/spec/spec_images.h"
 #include "manager/api/trust/lookups.h"
 #include "manager/api/trust/verification.h"
 #include "manager/store/objects/shared.h"
