@@ -234,6 +234,23 @@ def test_a_prune_frees_what_no_image_needs(host):
     assert len(host.read(built, "/a")) == 36
 
 
+def test_a_base_image_that_is_removed_during_a_build_stays_until_its_end(host):
+    base = host.build(f"FROM $BOX\nRUN {RANDOM} >/base")
+    word = host.read(base, "/base")
+    wait_until(lambda: host.api.post("/build/prune?all=1").status == 200 and not host.cache(), 30, "an empty cache")
+    steps = f"FROM {base.id}\nRUN --mount=type=cache,id=gate,target=/c until [ -e /c/open ]; do usleep 10000; done"
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        building = pool.submit(host.build, steps)
+        gate = wait_until(lambda: glob.glob(f"{host.data}/build/cache/*/files"), 60, "the step's cache mount")[0]
+        try:
+            host.docker("rmi", base.id)
+            host.api.post("/build/prune?all=1")
+            host.docker.once("true")  # its removal starts a collection
+        finally:
+            os.mkdir(f"{gate}/open")
+        assert host.read(building.result(), "/base") == word
+
+
 def test_daemon_json_bounds_the_cache_and_an_idle_builder_exits(host):
     host.empty()
     config = {"builder": {"gc": {"enabled": True, "defaultKeepStorage": "300KB"}}}

@@ -105,3 +105,13 @@ def test_a_rollback_needs_no_registry(lab, registry):
     registry.routes.clear()
     lab.swarm("h1", "service", "rollback", "app")
     assert [t["Spec"]["ContainerSpec"]["Image"] for t in tasks_of(lab, "h1", "app")] == [f"{registry.host}/app:8"]
+
+
+def test_a_full_disk_costs_the_build_cache(lab, registry):
+    steps = f"FROM {registry.host}/app:8\nRUN head -c 500000 /dev/zero >/cached\nRUN false"
+    failed = lab.run("docker", "h2", "build", "-", stdin=steps, check=False)
+    assert "RUN false" in failed.stderr
+    assert len(lab.api("h2").get("/system/df").json["BuildCache"]) == 1
+    fill(lab)
+    wait_until(lambda: not lab.api("h2").get("/system/df").json["BuildCache"], 30, "an empty build cache")
+    wait_until(lambda: "records of the build cache removed" in lab.run("logs", "h2").stdout, 30, "the collector's line")
