@@ -112,6 +112,8 @@ static int inherit(struct progress *at, struct err *e)
     at->planned->platform = s->platform;
     at->planned->image = image_document_new(image, &s->platform);
     at->run = json_object_get(at->planned->image, "config");
+    if (image == NULL && !p->is_classic)
+        json_object_set_new(at->run, "WorkingDir", json_string("/"));
     bool inherits_args = base != NULL && !p->is_classic;
     s->variables = inherits_args ? json_copy(base->variables)
                                  : words_variables(json_object_get(at->run, "Env"));

@@ -9,6 +9,6 @@ RUN --mount=type=secret,id=token,target=/root/token --mount=from=wheels,source=/
 USER app
 WORKDIR /home/app/site
 COPY --chown=app src/lib config ./
-RUN id >who && touch "$HOME/.profile"
+RUN { id -u; id -G; } >who && touch "$HOME/.profile"
 ENV PYTHONUNBUFFERED=1
 CMD ["python", "-m", "app"]
