@@ -95,6 +95,9 @@ int policy_read_expiry(const char *text, int64_t *ret_ns, struct err *e)
 {
     bool is_date = strlen(text) == strlen("2030-01-31");
     CLEANUP(freep) char *moment = xasprintf("%s%s", text, is_date ? "T00:00:00Z" : "");
+    char *space = strchr(moment, ' '); /* YAML and RFC 3339 allow one for the T */
+    if (space != NULL)
+        *space = 'T';
     if (!time_parse_rfc3339(moment, ret_ns) || *ret_ns <= 0)
         return err_set(e, ERR_INVALID,
                        "expires: \"%.80s\" is neither a date (2030-01-31) nor a time "

@@ -45,7 +45,7 @@ START_TEST(what_is_shown_reads_as_the_same_policy)
     CLEANUP(message_freep)
     TrustPolicy *p = given_policy(
         "{'mode': 'warn', 'registries': [], 'keys': [{'name': 'rsa', 'revoked': 'true', 'expires': "
-        "'2030-01-31T13:00:00+01:00'}], 'rules': [{'repositories': ['nginx', 'local'], "
+        "'2030-01-31 13:00:00+01:00'}], 'rules': [{'repositories': ['nginx', 'local'], "
         "'allow_unsigned': true}, {'repositories': '*', 'keys': 'rsa', 'signed_as': 'team/*'}]}");
     CLEANUP(json_decrefp) json_t *shown = trust_policy_json(p);
     CLEANUP(message_freep) TrustPolicy *again = NULL;
