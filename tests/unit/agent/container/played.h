@@ -11,8 +11,10 @@
 #include "agent/image/image.h"
 #include "agent/image/reclaim.h"
 #include "agent/network/network.h"
+#include "agent/peers/peers.h"
 #include "agent/runtime/access.h"
 #include "agent/runtime/runtime.h"
+#include "agent/trust/trust.h"
 #include "tests/lib/unit.h"
 
 #define CONTAINER "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -289,13 +291,30 @@ char **image_layer_dirs(const struct image_store *s, const struct image *image)
     return NULL;
 }
 
-struct image_request *image_pull(struct image_store *s, const struct image_pull_args *args,
-                                 image_progress_cb progress, image_result_cb done, void *arg,
-                                 struct err *e)
+struct peers_request *peers_get(struct peers *p, const struct peers_get_args *args,
+                                image_result_cb done, void *arg)
 {
-    (void)s, (void)args, (void)progress, (void)done, (void)arg;
-    err_set(e, ERR_NOT_FOUND, "nothing can be pulled here");
+    struct err e;
+    (void)p, (void)args;
+    done(arg, err_set(&e, ERR_NOT_FOUND, "nothing can be pulled here"), &e, NULL);
     return NULL;
+}
+
+void peers_cancel(struct peers_request *r)
+{
+    (void)r;
+}
+
+bool trust_has_policy(const struct trust *t)
+{
+    (void)t;
+    return false;
+}
+
+void trust_check(struct trust *t, const struct trust_subject *subject, trust_cb *cb, void *arg)
+{
+    (void)t, (void)subject, (void)cb, (void)arg;
+    ck_abort_msg("without a policy no image is checked");
 }
 
 bool image_needs_lookup(struct image_store *s, const char *reference)
