@@ -9,7 +9,7 @@
 #include "common/mem.h"
 #include "tests/unit/agent/container/played.h"
 
-#define UP      "pulling preparing mounting creating (create) "
+#define UP      "pulling verifying preparing mounting creating (create) "
 #define CREATED UP "<create> connecting (attach) (name) created "
 #define RUNNING CREATED "starting (start) <start> running "
 #define DOWN    "disconnecting (detach) unmounting stopped "
@@ -233,7 +233,7 @@ START_TEST(it_waits_for_its_owner_and_fails_with_it)
     prepared = CONTAINER_WAIT;
     given(STANDALONE);
     container_create(container, NULL);
-    then_traced("pulling preparing ");
+    then_traced("pulling verifying preparing ");
     prepared = ERR_TIMEOUT;
     container_advance(container);
     then_traced(DOWN);
