@@ -288,7 +288,7 @@ struct builder *builder_new(struct loop *loop, const struct builder_options *o)
     return b;
 }
 
-static int send_descriptor(int socket, int fd)
+static bool send_descriptor(int socket, int fd)
 {
     _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(fd))] = {0};
     struct msghdr m = {.msg_iov = &(struct iovec){"c", 1},
@@ -299,7 +299,22 @@ static int send_descriptor(int socket, int fd)
     *c = (struct cmsghdr){
         .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS, .cmsg_len = CMSG_LEN(sizeof(fd))};
     memcpy(CMSG_DATA(c), &fd, sizeof(fd));
-    return sendmsg(socket, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+    return sendmsg(socket, &m, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+}
+
+/* After a failed send. The process may have died a moment ago. */
+static bool send_to_successor(struct builder *b, int fd, struct err *e)
+{
+    if (errno == EPIPE) {
+        stop(b->current);
+        if (start(b, e) < 0)
+            return false;
+        if (send_descriptor(b->current->connections_fd, fd))
+            return true;
+    }
+    err_set(e, ERR_UNAVAILABLE, "swarm-build does not accept the request (%s): try again",
+            strerror(errno));
+    return false;
 }
 
 struct stream *builder_connect(struct builder *b, struct err *e)
@@ -308,17 +323,11 @@ struct stream *builder_connect(struct builder *b, struct err *e)
     CLEANUP(closep) int theirs = -1;
     if (start(b, e) < 0 || open_pair(&ours, &theirs, e) < 0)
         return NULL;
-    int rv = send_descriptor(b->current->connections_fd, theirs);
-    if (rv == -EPIPE) { /* it has just died */
-        stop(b->current);
-        rv = start(b, e) < 0 ? rv : send_descriptor(b->current->connections_fd, theirs);
-    }
-    if (rv < 0) {
+    if (!send_descriptor(b->current->connections_fd, theirs) && !send_to_successor(b, theirs, e)) {
         close(ours);
-        err_set(e, ERR_UNAVAILABLE, "swarm-build does not accept the request (%s): try again",
-                strerror(-rv));
         return NULL;
     }
+    assert(b->current != NULL);
     b->current->n_sent++;
     return stream_from_fd(b->loop, ours, NULL, NULL, NULL);
 }

@@ -49,18 +49,19 @@ int snapshots_open(struct snapshots **ret, const char *store, void (*changed)(vo
     CLEANUP(freep) char *path = xasprintf("%s/" IMAGE_HOLDS_DIR, store);
     if (fs_mkdirs(path, 0700, e) < 0)
         return e->code;
-    CLEANUP(closep) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    CLEANUP(closep)
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int file = openat(dir, IMAGE_HOLDS_ACTIVE, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    if (dir < 0 || file < 0 || lock(file, LOCK_EX) < 0 || ftruncate(file, 0) < 0)
+    if (dir < 0 || file < 0 || lock(file, LOCK_EX) < 0 || ftruncate(file, 0) < 0) {
+        closep(&dir);
+        closep(&file);
         return err_errno(e, errno, "open %s/" IMAGE_HOLDS_ACTIVE, path);
+    }
     struct snapshots *set = *ret = xcalloc(1, sizeof(*set));
     *set = (struct snapshots){.store = xstrdup(store),
                               .holds_dir = dir,
                               .holds_file = file,
                               .changed = changed,
                               .arg = arg};
-    dir = file = -1; /* handed on */
     map_init(&set->by_chain, 0);
     map_init(&set->blobs, 0);
     list_init(&set->staged);
@@ -265,10 +266,10 @@ static void publish_next(struct snapshots *set);
 static void on_published(void *arg, int rv, const struct err *e, const struct files_result *result)
 {
     struct snapshots *set = arg;
-    struct snapshot *s;
+    size_t i = 0;
     if (rv < 0)
         set->failure = *e;
-    for (size_t i = 0; (s = LIST_FIRST(&set->publishing, struct snapshot, link)) != NULL; i++) {
+    LIST_FOR_EACH(s, &set->publishing, struct snapshot, link) {
         list_remove(&s->link);
         s->staged_in = NULL;
         s->is_lost = rv < 0;
@@ -277,7 +278,7 @@ static void on_published(void *arg, int rv, const struct err *e, const struct fi
         } else {
             free(s->dir);
             s->dir = xstrdup(result->layers[i].dir);
-            s->layer = result->layers[i].layer;
+            s->layer = result->layers[i++].layer;
             hold_layer(set, &s->layer);
         }
         snapshot_unref(s);

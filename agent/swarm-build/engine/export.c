@@ -120,17 +120,17 @@ static void save(struct build *b)
     b->op.path = xasprintf("%s/image-%zu.tar", b->dir, b->n_exports);
     CLEANUP(closep) int archive = open(b->op.path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     CLEANUP(closep) int job = memfd_create("job", MFD_CLOEXEC);
-    CLEANUP(closep) int report = memfd_create("report", MFD_CLOEXEC);
+    int report = memfd_create("report", MFD_CLOEXEC);
     if (archive < 0 || job < 0 || report < 0)
         err_errno(&e, errno, "create %s", b->op.path);
     if (e.code != 0 || write_job(b, job, &e) < 0) {
+        closep(&report);
         operation_end(&b->op, &e);
         return;
     }
     struct image_export *x = b->image_export = xcalloc(1, sizeof(*x));
     x->build = b;
     x->report = report;
-    report = -1; /* handed on */
     spawn(x, archive, job);
 }
 

@@ -48,9 +48,9 @@ bool operation_enter(struct operation *op);
 
 /* operation_files(op, files_x(..., operation_on_files, op)) */
 void operation_files(struct operation *op, struct files_op *files);
-void operation_on_files(void *op, int rv, const struct err *e, const struct files_result *result);
+void operation_on_files(void *arg, int rv, const struct err *e, const struct files_result *result);
 /* The same for a layer on top of `op->base`. */
-void operation_on_layer(void *op, int rv, const struct err *e, const struct files_result *result);
+void operation_on_layer(void *arg, int rv, const struct err *e, const struct files_result *result);
 
 /* Takes `request`, which is NULL if a text in it was not UTF-8. */
 void operation_call(struct operation *op, enum builder_method method, json_t *request);

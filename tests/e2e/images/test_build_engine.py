@@ -60,7 +60,8 @@ class Host:
         target, context = self.request(f"{steps}\nRUN {FOREVER}", None, {})
         client = socket.socket(socket.AF_UNIX)
         client.connect(self.lab.socket("h1"))
-        client.sendall(f"POST {target} HTTP/1.1\r\nHost: h\r\nContent-Length: {len(context)}\r\n\r\n".encode() + context)
+        head = f"POST {target} HTTP/1.1\r\nHost: h\r\nContent-Length: {len(context)}\r\n\r\n"
+        client.sendall(head.encode() + context)
         wait_until(lambda: self.has_process(FOREVER), 60, "the step runs")
         return client
 
@@ -106,7 +107,8 @@ RANDOM = "cat /proc/sys/kernel/random/uuid"
 
 
 def test_an_unchanged_build_gives_the_same_image_also_after_a_restart(host):
-    steps = f"FROM $BOX\nRUN {RANDOM} >/first\nWORKDIR /w\nCOPY a .\nRUN {RANDOM} >/second && rm /gone\nRUN true\nENV A=b"
+    steps = (f"FROM $BOX\nRUN {RANDOM} >/first\nWORKDIR /w\nCOPY a .\n"
+             f"RUN {RANDOM} >/second && rm /gone\nRUN true\nENV A=b")
     first = host.build(steps, {"a": "1", "unused": "1"})
     assert host.build(steps, {"a": "1", "unused": "2"}).id == first.id
     changed = host.build(steps, {"a": "2"})
@@ -120,7 +122,8 @@ def test_an_unchanged_build_gives_the_same_image_also_after_a_restart(host):
 
 
 def test_independent_stages_run_at_once_and_unused_ones_never(host):
-    meet = "RUN --mount=type=cache,id=meet,target=/c touch /c/{0}; until [ -e /c/{1} ]; do usleep 10000; done; echo {0} >/{0}"
+    meet = ("RUN --mount=type=cache,id=meet,target=/c "
+            "touch /c/{0}; until [ -e /c/{1} ]; do usleep 10000; done; echo {0} >/{0}")
     built = host.build("\n".join(["FROM $BOX AS a", meet.format("a", "b"), "FROM $BOX AS b", meet.format("b", "a"),
                                   "FROM $BOX AS unused", "RUN false", "FROM a", "COPY --from=b /b /b"]))
     assert host.read(built, "/b") == "b"
@@ -128,7 +131,8 @@ def test_independent_stages_run_at_once_and_unused_ones_never(host):
 
 def test_concurrent_builds_execute_a_common_step_once_and_take_turns_at_a_locked_cache(host):
     steps = (f"FROM $BOX\nRUN {RANDOM} >/common\n"
-             "RUN --mount=type=cache,target=/c,sharing=locked mkdir /c/mine && usleep 50000 && rmdir /c/mine && echo {} >/own")
+             "RUN --mount=type=cache,target=/c,sharing=locked "
+             "mkdir /c/mine && usleep 50000 && rmdir /c/mine && echo {} >/own")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         images = list(pool.map(lambda n: host.build(steps.format(n)), range(4)))
     layers = [host.api.get(f"/images/{built.id}/json").json["RootFS"]["Layers"] for built in images]
@@ -171,7 +175,8 @@ RUN touch mine && [ $(id -u):$(id -g):$PWD = 1234:56:/home/u ]
 RUN stat -c %u:%g mine | grep -x 1234:56
 """, extrahosts="db:10.1.2.3", shmsize=2 << 20, ulimits=json.dumps([{"Name": "nofile", "Soft": 123, "Hard": 123}]))
     assert host.read(built, "/facts") == host.docker.once(facts)
-    assert "security-insecure" in host.attempt("FROM $BOX\nRUN --security=insecure true", allow="security.insecure").error
+    privileged = host.attempt("FROM $BOX\nRUN --security=insecure true", allow="security.insecure")
+    assert "security-insecure" in privileged.error
     assert "--allow network.host" in host.attempt("FROM $BOX\nRUN --network=host true").error
 
 
@@ -254,7 +259,7 @@ def test_a_base_image_that_is_removed_during_a_build_stays_until_its_end(host):
 def test_daemon_json_bounds_the_cache_and_an_idle_builder_exits(host):
     host.empty()
     config = {"builder": {"gc": {"enabled": True, "defaultKeepStorage": "300KB"}}}
-    host.lab.exec("h1", "sh", "-c", "jq -s add /etc/swarm/daemon.json - >/tmp/new && mv /tmp/new /etc/swarm/daemon.json",
+    host.lab.exec("h1", "sh", "-c", "cd /etc/swarm && jq -s add daemon.json - >new && mv new daemon.json",
                   stdin=json.dumps(config))
     host.lab.daemon("h1", "restart")
     host.attempt("FROM $BOX\n" + "".join(f"RUN head -c 100000 /dev/urandom >/{n}\n" for n in "abc") + "RUN false")
