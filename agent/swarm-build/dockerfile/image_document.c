@@ -7,7 +7,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define HISTORY_COMMENT "swarm.dockerfile.v0"
+#define HISTORY_COMMENT "swarm-build"
 
 /* What is not listed describes the container that the base was committed from, or is a trigger. */
 static const char *const image_members[] = {"architecture", "variant",     "os",

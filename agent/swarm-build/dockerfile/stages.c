@@ -2,6 +2,7 @@
  *
  * A stage reads only earlier stages, so one pass from the target backwards finds them all. The pass
  * is repeated when configs have come, because an image's ONBUILD triggers may name more. */
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
@@ -48,11 +49,11 @@ static struct stage *find_stage(const struct planner *p, const char *name, size_
 
 static int choose_target(struct planner *p, struct err *e)
 {
-    struct stage *target =
-        p->target != NULL ? find_stage(p, p->target, p->stages_len) : &p->stages[p->stages_len - 1];
-    if (target != NULL) {
-        target->is_needed = true;
-        p->target_index = (size_t)(target - p->stages);
+    assert(p->stages != NULL);
+    const struct stage *named = p->target != NULL ? find_stage(p, p->target, p->stages_len) : NULL;
+    if (p->target == NULL || named != NULL) {
+        p->target_index = named != NULL ? (size_t)(named - p->stages) : p->stages_len - 1;
+        p->stages[p->target_index].is_needed = true;
         return 0;
     }
     struct suggestion near = {.word = p->target};

@@ -18,12 +18,13 @@ from lib.lab import Lab
 DOCKER = "/usr/bin/docker"  # Debian's, which needs no buildx for BuildKit
 DOCKERFILES = pathlib.Path(__file__).parent / "dockerfiles"
 NAMES = sorted(path.stem for path in DOCKERFILES.glob("*-*.Dockerfile"))
-CONFIG_KEYS = ("User ExposedPorts Env Entrypoint Cmd Volumes WorkingDir Labels StopSignal Healthcheck OnBuild Shell").split()
+CONFIG_KEYS = ["User", "ExposedPorts", "Env", "Entrypoint", "Cmd", "Volumes", "WorkingDir", "Labels", "StopSignal",
+               "Healthcheck", "OnBuild", "Shell"]
 FILES = {"package.json": "{}", "package-lock.json": "[]", "src/main.js": "main", "src/lib/util.js": "util",
-         "src/lib/data.json": "1", "config/app.conf": "conf", "docs/guide.md": "guide", "docs/draft.md": "draft",
+         "src/lib/data.json": "1", "config/app.conf": "conf", "manual/guide.md": "guide", "manual/draft.md": "draft",
          "my notes.txt": "notes", "entrypoint.sh": "#!/bin/sh", "node_modules/old/index.js": "old", ".env": "A=1",
          "src/lib/debug.log": "log",
-         ".dockerignore": "node_modules\n.*\n**/*.log\ndocs\n!docs/guide.md\n*.tar*\n!rootfs.tar\n!release.*\n"}
+         ".dockerignore": "node_modules\n.*\n**/*.log\nmanual\n!manual/guide.md\n*.tar*\n!rootfs.tar\n!release.*\n"}
 
 
 def write_archive(path: pathlib.Path, members: dict[str, bytes | str | None]) -> None:
@@ -69,8 +70,8 @@ def apply_layer(files: dict[str, tuple[object, ...]], layer: tarfile.TarFile) ->
             continue
         data = layer.extractfile(member) if member.isfile() or member.islnk() else None
         content = data.read() if data else member.linkname.encode()
-        files[path] = (tarfile.REGTYPE if member.islnk() else member.type, oct(member.mode & 0o7777), member.uid, member.gid,
-                       content if len(content) < 200 else hashlib.sha256(content).hexdigest())
+        files[path] = (tarfile.REGTYPE if member.islnk() else member.type, oct(member.mode & 0o7777), member.uid,
+                       member.gid, content if len(content) < 200 else hashlib.sha256(content).hexdigest())
 
 
 def contents(saved: bytes) -> dict[str, Any]:
@@ -100,8 +101,8 @@ class Builder:
         self.docker("build", "-t", "base:1", "-f", str(DOCKERFILES / "base.Dockerfile"), str(context))
 
     def docker(self, *args: str, buildkit: bool = False) -> bytes:
-        done = subprocess.run([DOCKER, "-H", "unix://" + self.lab.socket("h1"), *args], capture_output=True, check=False,
-                              env={**os.environ, "DOCKER_BUILDKIT": str(int(buildkit))}, timeout=120)
+        done = subprocess.run([DOCKER, "-H", "unix://" + self.lab.socket("h1"), *args], capture_output=True,
+                              env={**os.environ, "DOCKER_BUILDKIT": str(int(buildkit))}, timeout=120, check=False)
         assert done.returncode == 0, done.stdout.decode(errors="replace") + done.stderr.decode()
         return done.stdout
 

@@ -1,6 +1,6 @@
 # A private package index's token is used, and stays out of the image.
 FROM base:1 AS wheels
-COPY docs/*.md missing*.txt /wheels/
+COPY manual/*.md missing*.txt /wheels/
 
 FROM base:1
 ARG LANG=en_GB.UTF-8

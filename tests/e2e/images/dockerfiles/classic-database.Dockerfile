@@ -5,7 +5,7 @@ ARG LANG=ignored
 LABEL "com.example.title"="A database" description="Spans \
 two lines" vendor=${LANG}
 ADD release.tar.gz /opt/
-ADD config/app.conf docs /etc/db/
+ADD config/app.conf manual /etc/db/
 COPY ["my notes.txt", "/usr/share/doc/my notes"]
 COPY entrypoint.sh current /usr/local/bin/
 SHELL ["/bin/sh", "-euc"]

@@ -21,7 +21,7 @@ START_TEST(patterns_match_as_with_docker)
     } cases[] = {
         {"a", "a/b/c", "ab"},
         {"/a/./b/", "a/b", "x/a/b"},
-        {"*.md", "README.md", "docs/a.md"},
+        {"*.md", "README.md", "notes/a.md"},
         {"*/temp*", "x/temporary/y", "temp"},
         {"temp?", "temp\u00e9", "temp"},
         {"**/*.go", "a.go", "a.gox"},
