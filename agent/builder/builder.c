@@ -327,7 +327,6 @@ struct stream *builder_connect(struct builder *b, struct err *e)
         close(ours);
         return NULL;
     }
-    assert(b->current != NULL);
     b->current->n_sent++;
     return stream_from_fd(b->loop, ours, NULL, NULL, NULL);
 }
@@ -364,6 +363,7 @@ static void ask_for_records(struct builder *b, enum builder_method method, const
     } else if (start(b, &e) < 0) {
         cb(arg, NULL, &e);
     } else {
+        assert(b->current != NULL);
         b->current->n_sent++;
         rpc_call(b->current->channel, method, request, strlen(request), 0, on_records,
                  xmemdup(&(struct records_request){cb, arg}, sizeof(struct records_request)));
