@@ -5,12 +5,12 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <openssl/x509.h>
+#include <sodium.h>
 
 #include "common/buf.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "common/text/hex.h"
-#include "proto/trust/ed25519ph.h"
 
 #define PEM_BEGIN      "-----BEGIN PUBLIC KEY-----"
 #define PEM_END        "-----END PUBLIC KEY-----"
@@ -136,14 +136,19 @@ static bool verifies_with(EVP_PKEY *key, const char *hash, const void *message, 
     return is_valid;
 }
 
+/* Ed25519ph (RFC 8032), which OpenSSL has only from 3.2 on. libsodium is initialised here, so that
+ * a process that meets no such signature never touches it. */
 static bool verifies_prehashed(const EVP_PKEY *key, const void *message, size_t n,
                                ProtobufCBinaryData signature)
 {
-    uint8_t raw[ED25519_KEY_BYTES];
+    crypto_sign_ed25519ph_state state;
+    uint8_t raw[crypto_sign_ed25519_PUBLICKEYBYTES];
     size_t len = sizeof(raw);
-    bool is_valid = signature.len == ED25519_SIGNATURE_BYTES &&
+    bool is_valid = signature.len == crypto_sign_ed25519_BYTES &&
                     EVP_PKEY_get_raw_public_key(key, raw, &len) == 1 && len == sizeof(raw) &&
-                    ed25519ph_verifies(raw, message, n, signature.data);
+                    sodium_init() >= 0 && crypto_sign_ed25519ph_init(&state) == 0 &&
+                    crypto_sign_ed25519ph_update(&state, message, n) == 0 &&
+                    crypto_sign_ed25519ph_final_verify(&state, signature.data, raw) == 0;
     ERR_clear_error();
     return is_valid;
 }

@@ -91,7 +91,7 @@ def test_it_is_installed_upgraded_and_removed_and_never_hides_a_real_docker(host
         return sh("cat /run/asked; : >/run/asked").stdout.split()
 
     depends = {d.split()[0] for d in sh(f"dpkg-deb --field {deb} Depends").stdout.split(",")}
-    assert {"libcurl4", "libseccomp2", "libyaml-0-2", "passwd"} <= depends and "libraft2" not in depends
+    assert {"libcurl4", "libseccomp2", "libsodium23", "libyaml-0-2", "passwd"} <= depends and "libraft2" not in depends
 
     assert "/usr/bin/docker belongs to another installation" in dpkg("--install " + deb).stderr  # docker.io's
     assert names() == list(NAMES) and asked() == ["restart"]
