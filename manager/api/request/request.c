@@ -30,7 +30,8 @@
     "The swarm does not have a leader. It's possible that too few managers are online. Make sure " \
     "more than half of the managers are online."
 
-#define SCAN_PATIENCE_MS 30000 /* the CLI takes 45 s of silence for a lost response */
+#define RENEWALS_PER_LEASE 5
+#define SCAN_PATIENCE_MS   30000 /* the CLI takes 45 s of silence for a lost response */
 
 /* ---------------------------------------------------------------- the head */
 
@@ -390,6 +391,25 @@ void request_postpone(struct request *q)
     look_again(q, RETRY_MS);
 }
 
+/* The client cannot renew its deploy lock (?turn=ID) while it waits for this answer, so the leader
+ * does. A renewal that fails is made again by the next run. False: the lock is gone. */
+static bool keep_deploy_lock(struct request *q)
+{
+    const struct resource *lock = store_resource(q->api->store, request_id_param(q, "turn"));
+    int64_t now_ns = loop_wall_ns(q->api->loop);
+    if (lock == NULL || lock->o->kind != RESOURCE__KIND__STACK_TURN)
+        return request_param(q, "turn") == NULL;
+    CLEANUP(json_decrefp) json_t *about = json_parse(lock->o->json, strlen(lock->o->json), NULL);
+    int64_t lease_ms = json_integer_value(json_get(about, "LeaseMs"));
+    if (llabs(now_ns - lock->o->updated_at_ns) / 1000000 < lease_ms / RENEWALS_PER_LEASE)
+        return true;
+    Change *c = change_new(now_ns);
+    change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, lock->id, lock->o->version);
+    change_put_resource(c, message_copy(&lock->o->base));
+    store_update(q->api->store, c, NULL, NULL);
+    return true;
+}
+
 void request_postpone_or_end(struct request *q)
 {
     struct err e;
@@ -397,6 +417,9 @@ void request_postpone_or_end(struct request *q)
         q->route->is_retried && http_header_get(&q->http->headers, API_KEY_HEADER) != NULL;
     if (http_request_stream(q->http) == NULL) {
         err_set(&e, ERR_CANCELED, "the client has gone");
+    } else if (!keep_deploy_lock(q)) {
+        err_set(&e, ERR_NOT_FOUND, "deploy lock %s not found: another deploy has taken it",
+                id_text(request_id_param(q, "turn")).s);
     } else if (q->waits_for_scan && can_repeat &&
                loop_now_ms(q->api->loop) - q->began_ms >= SCAN_PATIENCE_MS) {
         err_set(&e, ERR_UNAVAILABLE, TRUST_SCANNING ": send the request again");

@@ -9,7 +9,8 @@
  * The turn that holds the stack bears the stack's name, which the store gives to one alone; those
  * that wait are STACK@ID, and the oldest is next. One that was not renewed within its lease goes
  * when another wants the stack. Clocks decide only when that is: that two never
- * change the stack at once is ensured by ?turn=ID (request.c). */
+ * change the stack at once is ensured by ?turn=ID (request.c), which also renews a turn while its
+ * request waits for the image policy. */
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/json/shape.h"
