@@ -10,6 +10,7 @@
 #define ATTEMPTS_MAX    3
 #define BATCH_MAX       64
 #define BATCH_BYTES_MAX (512u << 10)
+#define RECONNECT_MS    15000
 #define ENDED_MS        600000 /* also the time after which a failed match is tried again */
 
 static void key_of(struct buf *key, const char *digest, const char *image,
@@ -194,9 +195,9 @@ void scan_queue_advance(struct scan_queue *q)
         return;
     const struct scan_manager *scanner = survey_scanner(*q->survey, q->store, &e);
     LIST_FOR_EACH(w, &q->scans, struct scan_work, link) {
-        if (scanner == NULL)
+        if (scanner == NULL && !scan_queue_expects_manager(q))
             fail(w, e.code, e.msg);
-        else if (q->n_running < RUNNING_MAX)
+        else if (scanner != NULL && q->n_running < RUNNING_MAX)
             order_scan(q, w, scanner);
     }
     if (list_empty(&q->batch))
@@ -302,6 +303,20 @@ void scan_queue_prefer(struct scan_queue *q, struct scan_work *match)
         return;
     list_remove(&match->link);
     list_insert_before(q->matches.next, &match->link);
+}
+
+void scan_queue_expect_managers(struct scan_queue *q)
+{
+    q->reconnect_until_ms = loop_now_ms(q->loop) + RECONNECT_MS;
+}
+
+bool scan_queue_expects_manager(const struct scan_queue *q)
+{
+    const struct survey *s = *q->survey;
+    for (size_t i = 0; i < s->n_managers; i++)
+        if (s->managers[i].state == NULL)
+            return s->began_ms < q->reconnect_until_ms;
+    return false;
 }
 
 bool scan_queue_expire(struct scan_queue *q)

@@ -49,6 +49,7 @@ struct scan_queue {
     struct list answered, proposed, ended;
     size_t n_scans, n_matches; /* that have not ended */
     size_t n_running;
+    uint64_t reconnect_until_ms; /* of scan_queue_expect_managers() */
     struct pass pass;
 };
 
@@ -66,6 +67,11 @@ struct scan_work *scan_queue_add(struct scan_queue *q, const char *digest, const
 /* A request waits for this match: it goes into the next batch. */
 void scan_queue_prefer(struct scan_queue *q, struct scan_work *match);
 void scan_queue_advance(struct scan_queue *q);
+
+/* After an election or a manager's lost session: for a while, scans that no manager can do stay
+ * queued, if one was not reached. */
+void scan_queue_expect_managers(struct scan_queue *q);
+bool scan_queue_expects_manager(const struct scan_queue *q);
 
 /* Forgets what has ended long ago. False: nothing is left. */
 bool scan_queue_expire(struct scan_queue *q);

@@ -6,6 +6,7 @@
 #include "manager/store/scans/scan_record.h"
 
 #define DOWNLOAD_KEPT_MS 5000 /* for the request that has asked for it */
+#define RESURVEY_MS      500  /* while a scan waits for a manager to reconnect */
 #define RETENTION_CHECKS 10   /* results are removed at every so many checks */
 
 struct scans {
@@ -65,7 +66,7 @@ static void on_check(struct timer *t)
     bool has_results = scan_results_count(s->store, &bytes) > 0;
     if (scan_queue_expire(&s->queue) || has_results)
         timer_start(&s->check, SCANS_CHECK_MS);
-    if (has_results)
+    if (has_results || s->queue.n_scans > 0)
         start_survey(s);
     if (has_results && s->checks++ % RETENTION_CHECKS == 0)
         scan_retention_start(&s->retention);
@@ -85,7 +86,7 @@ static int begin_scan(struct scans *s, const struct scan_question *q, const char
     if (!store_has_level(s->store, STORE_LEVEL_TRUST))
         return err_set(e, ERR_PRECONDITION,
                        "not all managers can store scan results: upgrade them first");
-    if (survey_scanner(s->survey, s->store, e) == NULL)
+    if (survey_scanner(s->survey, s->store, e) == NULL && !scan_queue_expects_manager(&s->queue))
         return e->code;
     if (s->queue.n_scans >= SCANS_WAITING_MAX)
         return SCAN_WAIT;
@@ -197,6 +198,9 @@ int scans_ask(struct scans *s, const struct scan_question *q, struct scan_status
         rv = ask_image(s, q, e);
     else if (q->kind == SCAN_ASK_ALL && s->queue.n_matches > 0)
         rv = SCAN_WAIT;
+    if (rv == SCAN_WAIT && survey_scanner(s->survey, s->store, NULL) == NULL &&
+        loop_now_ms(s->loop) - s->survey->began_ms >= RESURVEY_MS)
+        start_survey(s);
     if (rv == 0)
         describe(s, s->survey, ret);
     return rv;
@@ -212,6 +216,7 @@ struct scans *scans_new(struct loop *loop, struct store *store, scans_send *send
     s->store = store;
     scan_orders_init(&s->orders, loop, send, arg);
     scan_queue_init(&s->queue, store, &s->orders, &s->survey);
+    scan_queue_expect_managers(&s->queue);
     scan_retention_init(&s->retention, loop, store);
     timer_init(&s->check, loop, on_check);
     if (scan_results_count(store, &bytes) > 0)
@@ -240,5 +245,8 @@ void scans_on_answer(struct scans *s, struct id node, const uint8_t *p, size_t n
 
 void scans_on_session(struct scans *s, struct id node)
 {
+    const struct node *n = store_node(s->store, node);
+    if (n != NULL && n->o->spec->role == NODE_SPEC__ROLE__MANAGER)
+        scan_queue_expect_managers(&s->queue);
     scan_orders_on_session(&s->orders, node);
 }

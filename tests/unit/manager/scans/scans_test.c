@@ -187,8 +187,30 @@ START_TEST(another_manager_takes_over_but_older_advisories_replace_no_result)
     then_stored("a2b1");
     hosts[0].lacks_syft = true;
     ck_assert_int_eq(when_scanned('a'), 0);
+    ck_assert_int_eq(when_scanned('c'), SCAN_WAIT); /* m2 may be back soon */
+    given_wait(g, 20000);
+    when_hosts_answer();
     ck_assert_int_eq(when_scanned('c'), ERR_PRECONDITION);
     ck_assert_str_eq(e.msg, "no manager can scan images: m1: no syft");
+    end();
+}
+END_TEST
+
+START_TEST(a_scan_waits_for_the_only_scanner_to_reconnect)
+{
+    begin();
+    struct scan_question q = {.image = image('a'), .registry_auth = ""};
+    hosts[0].lacks_syft = true;
+    hosts[1].is_down = true; /* it has not found the new leader yet */
+    for (int step = 0; step < 30; step++) {
+        hosts[1].dies_in_scan = step < 20; /* and its swarmd restarts during the scan */
+        hosts[1].is_down &= step != 10 && step != 20;
+        int rv = scans_ask(scans, &q, &status, &e);
+        ck_assert_msg(rv == SCAN_WAIT || (rv == 0 && step > 20), "step %d: %s", step, e.msg);
+        when_hosts_answer();
+        given_wait(g, 200);
+    }
+    then_stored("a2");
     end();
 }
 END_TEST
@@ -277,6 +299,7 @@ END_TEST
 
 UNIT_MAIN("manager/scans/scans", an_image_is_scanned_once_where_the_advisories_are_newest,
           another_manager_takes_over_but_older_advisories_replace_no_result,
+          a_scan_waits_for_the_only_scanner_to_reconnect,
           a_new_leader_notices_new_advisories_and_matches_all_at_once,
           a_match_that_fails_is_reported_and_holds_up_no_other,
           only_the_node_that_got_an_order_can_answer_it,
