@@ -170,6 +170,8 @@ struct advisory_facts advisory_facts(const json_t *advisory, const ScanPackage *
     struct advisory_facts f = {0};
     struct span best = {.fixed = ""};
     read_ratings(&f, advisory);
+    if (strncmp(report_member(advisory, "id"), "MAL-", 4) == 0) /* malware, which has no rating */
+        f.database = SCAN_SEVERITY__SEVERITY_CRITICAL;
     json_array_foreach(json_object_get(advisory, "affected"), i, entry) {
         if (!is_about(entry, package))
             continue;

@@ -41,6 +41,19 @@ START_TEST(advisories_without_a_cve_or_a_cvss_3_vector_are_rated_too)
 }
 END_TEST
 
+START_TEST(a_malicious_package_is_critical)
+{
+    static const char output[] =
+        "{\"results\":[{\"packages\":[{\"package\":{\"name\":\"p\",\"version\":\"1.0\"},"
+        "\"vulnerabilities\":[{\"id\":\"MAL-2099-1\"},{\"id\":\"PYSEC-2099-1\"}]}]}]}";
+    CLEANUP(scan_report_freep)
+    ScanReport *r = report_of(findings_read_osv, "PyPI", output, strlen(output));
+    ck_assert(r != NULL && r->n_findings == 2);
+    ck_assert_str_eq(scan_severity_name(r->findings[0]->severity), "critical");
+    ck_assert_str_eq(scan_severity_name(r->findings[1]->severity), "unknown");
+}
+END_TEST
+
 START_TEST(output_that_is_cut_anywhere_is_refused)
 {
     CLEANUP(freep) char *output = sample("osv-scanner-2.2-npm");
@@ -90,5 +103,5 @@ END_TEST
 UNIT_MAIN("agent/swarm-image/scan/findings",
           a_bulletin_does_not_merge_its_cves_and_the_distribution_rates_first,
           advisories_without_a_cve_or_a_cvss_3_vector_are_rated_too,
-          output_that_is_cut_anywhere_is_refused, the_fix_is_that_of_the_installed_branch,
-          cvss_3_scores_are_those_of_the_specification)
+          a_malicious_package_is_critical, output_that_is_cut_anywhere_is_refused,
+          the_fix_is_that_of_the_installed_branch, cvss_3_scores_are_those_of_the_specification)
