@@ -20,17 +20,31 @@
 #define PROBE_MS_MIN   1000
 #define LOOK_MS_MIN    10000 /* the last look, at the deadline, shall get its answer too */
 
-bool retry_is_for(const struct request *r)
+static const struct route *route_of(const struct request *r)
 {
     CLEANUP(freep) char *path = xstrndup(r->path, strcspn(r->path, "?"));
-    const struct route *route = route_find(r->method, path, NULL);
+    return route_find(r->method, path, NULL);
+}
+
+bool retry_is_for(const struct request *r)
+{
+    const struct route *route = route_of(r);
     return route != NULL && route->is_retried;
+}
+
+/* A stack's plan is a POST, and may wait for a scan. */
+static bool only_reads(const struct request *r)
+{
+    if (strcmp(r->method, "GET") == 0)
+        return true;
+    const struct route *route = route_of(r);
+    return route != NULL && route->manager == MANAGER_READ;
 }
 
 int retry_silence_ms(const struct request *r, int64_t deadline_ms, int64_t now_ms)
 {
     int64_t left_ms = deadline_ms - now_ms;
-    if (r->silence_ms != 0 || deadline_ms == 0 || strcmp(r->method, "GET") != 0)
+    if (r->silence_ms != 0 || deadline_ms == 0 || !only_reads(r))
         return r->silence_ms;
     return left_ms < LOOK_MS_MIN ? LOOK_MS_MIN : left_ms < INT_MAX ? (int)left_ms : INT_MAX;
 }

@@ -289,7 +289,13 @@ int target_look(struct target *t, struct pipeline *p, struct err *e)
                              t->runs_jobs, "RegistryAuth", logins_for_plan(t, p));
     struct query q;
     query_init(&q, "/swarm.v1/stacks/%s/plan", p->stack);
-    return pipeline_call(p, "POST", &q, body, NULL, &t->changes, e);
+    int rv = pipeline_call(p, "POST", &q, body, NULL, &t->changes, e);
+    if (rv == ERR_UNAVAILABLE && p->deadline_ms >= 0 && app_monotonic_ms() >= p->deadline_ms)
+        return err_set(e, ERR_TIMEOUT,
+                       "stack %s: --timeout expired before the plan was ready, and nothing was "
+                       "changed; the image policy may be waiting for a scan",
+                       p->stack);
+    return rv;
 }
 
 void target_name_version(json_t *file, const char *id)

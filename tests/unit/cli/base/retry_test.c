@@ -66,7 +66,10 @@ END_TEST
 
 START_TEST(who_has_a_deadline_does_not_wait_for_ever_for_a_look)
 {
-    const struct request look = {.method = "GET"}, stop = {.method = "POST"};
+    const struct request look = {.method = "GET"},
+                         stop = {.method = "POST", .path = "/containers/c/stop"};
+    const struct request plan = {.method = "POST", .path = "/swarm.v1/stacks/shop/plan?turn=x"};
+    ck_assert_int_eq(retry_silence_ms(&plan, 25000, 5000), 20000);
     ck_assert_int_eq(retry_silence_ms(&look, 0, 5000), 0);
     ck_assert_int_eq(retry_silence_ms(&stop, 25000, 5000), 0);
     ck_assert_int_eq(retry_silence_ms(&look, INT64_MAX, 5000), INT32_MAX);
