@@ -18,7 +18,7 @@
 struct held {
     struct image_held shown;
     struct swarm_tags tags;
-    uint64_t release_at_ms; /* 0: it is needed, or has not been reviewed */
+    uint64_t grace_ends_ms; /* 0: it is needed, or has not been reviewed */
     bool is_released;
     struct {
         struct id node;
@@ -404,23 +404,44 @@ static bool tell_holders_of_copies(struct copies *c, const struct held *h, bool 
     return found;
 }
 
+/* Is it a user's own on a node that is neither failing nor drained? */
+static bool has_original(const struct copies *c, const struct held *h)
+{
+    const struct list *named = image_table_named(c->ix, h->shown.id);
+    LIST_FOR_EACH(l, named, struct image_link, link) {
+        if (l->entry->image->is_copy || strcmp(l->entry->image->id, h->shown.id) != 0)
+            continue;
+        LIST_FOR_EACH(holding, &l->entry->holdings, struct image_holding, link) {
+            const struct image_node *n = holding->node;
+            store_add_visits(c->ix->store, 1);
+            if (n->has_session && counts(c, n) &&
+                store_node(c->ix->store, n->id)->o->state == NODE__STATE__READY)
+                return true;
+        }
+    }
+    return false;
+}
+
 static void review_unneeded(struct copies *c, struct held *h)
 {
     uint64_t now_ms = loop_now_ms(c->loop);
-    if (h->release_at_ms == 0)
-        h->release_at_ms = now_ms + COPIES_GRACE_MS;
-    bool is_over = now_ms >= h->release_at_ms;
-    bool has_copies = tell_holders_of_copies(c, h, is_over && !h->is_released);
-    if (!is_over && (has_copies || !list_empty(&h->shown.keepers))) {
-        list_add_tail(&c->unsettled, &h->unsettled);
-    } else if (!has_copies) {
+    if (h->grace_ends_ms == 0)
+        h->grace_ends_ms = now_ms + COPIES_GRACE_MS;
+    if (now_ms >= h->grace_ends_ms)
+        drop_keepers(c, h);
+    bool may_go = now_ms >= h->grace_ends_ms - COPIES_GRACE_MS + COPIES_LAST_GRACE_MS ||
+                  (now_ms >= h->grace_ends_ms && has_original(c, h));
+    bool has_copies = tell_holders_of_copies(c, h, may_go != h->is_released);
+    if (!has_copies && list_empty(&h->shown.keepers)) {
         held_free(c, h);
-    } else if (!h->is_released) {
+        return;
+    }
+    if (may_go && !h->is_released)
         log_info("image %.19s: no service or revision needs it -> removing its copies",
                  h->shown.id);
-        drop_keepers(c, h);
-        h->is_released = true;
-    }
+    h->is_released = may_go;
+    if (!may_go)
+        list_add_tail(&c->unsettled, &h->unsettled);
 }
 
 bool copies_step(struct copies *c)
@@ -442,7 +463,7 @@ bool copies_step(struct copies *c)
     }
     (void)tell_holders_of_copies(c, h, h->is_released);
     h->is_released = false;
-    h->release_at_ms = 0;
+    h->grace_ends_ms = 0;
     keep(c, h);
     return true;
 }

@@ -2,6 +2,9 @@
  *
  *     needed ──► kept on COPIES_WANTED nodes ──► not needed for COPIES_GRACE_MS ──► released
  *
+ * If only copies are left, they are released after COPIES_LAST_GRACE_MS. In between they are not
+ * kept, so prune and a full disk may remove them.
+ *
  * Holders are preferred as keepers, first those that keep it already: so a new leader changes
  * nothing. A drained node does not count, but keeps the image until others have it.
  *
@@ -15,8 +18,9 @@
 struct image_needs;
 struct loop;
 
-#define COPIES_WANTED   2
-#define COPIES_GRACE_MS 5000 /* a service that is removed and created again finds its image */
+#define COPIES_WANTED        2
+#define COPIES_GRACE_MS      5000 /* a service that is removed and created again finds its image */
+#define COPIES_LAST_GRACE_MS 3600000
 #define COPIES_AVOID_MS                                                                            \
     30000 /* a node that failed to fetch an image, or deleted it, is left alone */
 

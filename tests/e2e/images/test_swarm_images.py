@@ -78,5 +78,13 @@ def test_an_image_of_a_worker_runs_on_all_hosts_outlives_that_worker_and_is_coll
     owner = min(holders(lab, second))
     lab.docker(owner, "tag", second, "mine:1")
     lab.swarm("h1", "service", "rm", "web")
-    wait_until(lambda: (holders(lab, first), holders(lab, second)) == (set(), {owner}), 60, "the copies are collected")
+    wait_until(lambda: (holders(lab, first, "Kept"), holders(lab, second)) == (set(), {owner}), 60,
+               "the copies of an image that a user has are collected")
+    assert holders(lab, first) == set(HOSTS[:3])
+
+    def pruned():
+        for host in HOSTS[:3]:
+            lab.docker(host, "image", "prune", "-af")
+        return not holders(lab, first)
+    wait_until(pruned, 60, "the last copies can be pruned")
     assert not any(i["Id"] == first for h in HOSTS[:3] for i in lab.api(h).get("/v1.47/images/json").json)

@@ -88,6 +88,59 @@ START_TEST(a_lost_copy_is_replaced_and_the_tag_outlives_its_builder)
 }
 END_TEST
 
+START_TEST(the_last_copies_outlast_the_removal_of_their_service_by_an_hour)
+{
+    struct image_match m;
+    struct host *h = given_deployed(4);
+    lose(&h[1]);
+    remove_service("web");
+    run_for(COPIES_LAST_GRACE_MS - 10000);
+    then_on(1, 2, 0);
+    ck_assert(image_index_resolve(catalog_index(t.catalog), "web:1", NULL, &m));
+    deploy(spec_of("web", "web:1", 1));
+    then_on(1, 2, 2);
+    remove_service("web");
+    run_for(COPIES_LAST_GRACE_MS - 10000);
+    then_on(1, 2, 0);
+    run_for(20000);
+    then_on(1, 0, 0);
+    ck_assert_uint_eq(loop_next_due_ms(t.g->loop), UINT64_MAX);
+    hosts_done();
+}
+END_TEST
+
+START_TEST(a_builder_that_is_silent_or_drained_is_not_relied_on)
+{
+    struct host *h = given_deployed(2);
+    detach(&h[1]);
+    remove_service("web");
+    run_for(60000);
+    ck_assert_ptr_nonnull(h[0].images[1]);
+    given_availability(t.g, "h1", NODE_SPEC__AVAILABILITY__DRAIN);
+    attach(&h[1]);
+    run_for(60000);
+    then_on(1, 2, 0);
+    given_availability(t.g, "h1", NODE_SPEC__AVAILABILITY__ACTIVE);
+    run_for(1000);
+    then_on(1, 1, 0);
+    hosts_done();
+}
+END_TEST
+
+START_TEST(a_leader_that_hears_of_one_copy_only_loses_none)
+{
+    struct host *h = given_deployed(3), *copy = host_with_copy(1);
+    new_leader();
+    attach(copy);
+    run_for(CATALOG_COMPLETE_MS + 2 * COPIES_LAST_GRACE_MS);
+    then_on(1, 1, 1);
+    attach(&h[1]);
+    run_for(1000);
+    then_on(1, 2, 2);
+    hosts_done();
+}
+END_TEST
+
 START_TEST(a_deleted_copy_is_made_again_on_another_node)
 {
     given_deployed(3);
@@ -304,6 +357,9 @@ END_TEST
 
 UNIT_MAIN("manager/images/catalog", a_needed_image_gets_a_second_copy_which_goes_with_the_service,
           a_lost_copy_is_replaced_and_the_tag_outlives_its_builder,
+          the_last_copies_outlast_the_removal_of_their_service_by_an_hour,
+          a_builder_that_is_silent_or_drained_is_not_relied_on,
+          a_leader_that_hears_of_one_copy_only_loses_none,
           a_deleted_copy_is_made_again_on_another_node,
           a_drained_node_keeps_the_image_until_two_others_have_it,
           a_node_that_cannot_fetch_is_tried_again_later,
