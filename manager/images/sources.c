@@ -121,7 +121,9 @@ static bool is_image_of(const struct task *t, const char *reference)
     return c != NULL && strcmp(c->image, reference) == 0;
 }
 
-static bool may_have(const struct sources *s, const struct node *node, const ImageSourceRequest *q)
+/* A copy to keep may have joined the request of a task that has ended since: that is name@id. */
+static bool may_have(const struct sources *s, const struct node *node, const ImageSourceRequest *q,
+                     const struct wanted_image *wanted)
 {
     struct id id;
     const struct task *t =
@@ -130,7 +132,7 @@ static bool may_have(const struct sources *s, const struct node *node, const Ima
         is_image_of(t, q->reference))
         return true;
     return node->o->spec->role == NODE_SPEC__ROLE__MANAGER ||
-           image_index_is_ordered(s->index, node->id, q->reference);
+           (wanted->digest != NULL && image_index_is_ordered(s->index, node->id, wanted->digest));
 }
 
 /* ---- a node's request ---- */
@@ -252,7 +254,7 @@ static int serve(struct sources *s, const struct node *node, const ImageSourceRe
     }
     if (!wanted_image_parse(&wanted, q->reference))
         return err_set(e, ERR_INVALID, "invalid image reference");
-    if (!may_have(s, node, q))
+    if (!may_have(s, node, q, &wanted))
         return err_set(e, ERR_DENIED, "image %s is not assigned to this node", wanted.name);
     CLEANUP(freep) char *key = xasprintf("%s %s", wanted.name, architecture_of(node));
     const struct demand_node *asker = demands_node(&s->demands, node->id);

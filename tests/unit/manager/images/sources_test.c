@@ -416,6 +416,21 @@ START_TEST(a_node_gets_no_image_that_is_not_assigned_to_it)
 }
 END_TEST
 
+START_TEST(a_copy_to_keep_is_served_under_the_name_of_a_task_that_has_ended)
+{
+    given_swarm("web:1@" ID);
+    given_holder(5, ID, "docker.io/library/web:1", NULL);
+    given_report(t.g, t.tasks[0], TASK_STATE__FAILED);
+    ck_assert_int_eq(ask(0), ERR_DENIED);
+    struct image_node *n = image_table_add_node(&t.index, t.nodes[0]);
+    struct image_keeper order = {.node = n, .is_fetching = true};
+    map_sets(&n->orders, ID, &order);
+    ck_assert_int_eq(holder_for(0), 5);
+    (void)map_dels(&n->orders, ID);
+    done();
+}
+END_TEST
+
 START_TEST(a_digest_counts_only_in_its_own_repository)
 {
     given_swarm("registry.lan/public@" DIGEST);
@@ -455,5 +470,6 @@ UNIT_MAIN("manager/images/sources", one_node_pulls_and_the_others_fetch_from_eve
           the_registry_decides_what_a_tag_means_unless_it_is_down,
           a_tag_in_no_registry_is_resolved_to_an_id_and_never_pulled,
           a_node_gets_no_image_that_is_not_assigned_to_it,
+          a_copy_to_keep_is_served_under_the_name_of_a_task_that_has_ended,
           a_digest_counts_only_in_its_own_repository,
           a_removed_node_loses_its_transfer_and_gets_no_other)
