@@ -45,6 +45,8 @@ static bool is_better(const struct image_match *a, const struct image_match *b)
 {
     if (b->image == NULL || a->origin != b->origin)
         return b->image == NULL || a->origin > b->origin;
+    if (a->is_confirmed != b->is_confirmed)
+        return a->is_confirmed;
     if (a->tagged_at_ns != b->tagged_at_ns)
         return a->tagged_at_ns > b->tagged_at_ns;
     return strcmp(a->image->id, b->image->id) < 0;
@@ -72,7 +74,11 @@ static void offer_user_tag(struct search *q, const struct image_entry *entry)
                             .origin = IMAGE_FROM_REGISTRY};
     const struct image_node *asker = image_table_node(q->ix, q->asker);
     if (pulled != NULL) { /* thousands may hold it: the last one speaks for them */
-        m.tagged_at_ns = LIST_ENTRY(entry->holdings.next, struct image_holding, link)->tagged_at_ns;
+        const struct image_holding *last =
+            LIST_ENTRY(entry->holdings.next, struct image_holding, link);
+        m.tagged_at_ns = last->tagged_at_ns;
+        m.is_confirmed =
+            last->link.next != &entry->holdings || is_manager(q->ix->store, last->node->id);
         offer(q, &m,
               asker != NULL && map_get(&asker->holdings, &entry->key, sizeof(entry->key)) != NULL);
         return;

@@ -15,8 +15,8 @@
 
 struct image_index;
 
-/* Where a name comes from. Of several images with one tag the later in this list wins, then the one
- * that was tagged last. */
+/* Where a name comes from. Of several images with one tag the later in this list wins, then one
+ * that is confirmed, then the one that was tagged last. */
 enum image_origin {
     IMAGE_FROM_WORKER,   /* built, loaded or tagged on a worker, or on a node that is gone */
     IMAGE_FROM_REGISTRY, /* pulled or pushed under this name */
@@ -27,6 +27,7 @@ struct image_match {
     const NodeImage *image; /* as one of its holders has it */
     const char *digest;     /* to pin and fetch it by: a registry's, or else image->id */
     enum image_origin origin;
+    bool is_confirmed; /* a manager or two nodes say that they have pulled it under the tag */
     int64_t tagged_at_ns;
     /* The registry is asked first, and this serves if it has nothing or is down. False for an image
      * id, and for a name without a registry that is IMAGE_FROM_MANAGER. */

@@ -116,9 +116,28 @@ START_TEST(only_a_manager_whose_images_are_known_gets_an_answer)
 }
 END_TEST
 
+START_TEST(one_worker_cannot_overrule_what_a_manager_or_two_nodes_have_pulled)
+{
+    struct image_match m;
+    struct host *h = given_hosts(5);
+    const struct image_index *ix = catalog_index(t.catalog);
+    const struct {
+        int host, pulls, wins;
+    } steps[] = {{1, 1, 1}, {2, 2, 2}, {0, 3, 3}, {3, 4, 3}, {4, 4, 4}, {1, 5, 4}};
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        pull(&h[steps[i].host], steps[i].pulls, "docker.io/library/web");
+        run_for(1000);
+        ck_assert(image_index_resolve(ix, "web:1", NULL, &m));
+        ck_assert_int_eq(number_of(m.image->id), steps[i].wins);
+    }
+    hosts_done();
+}
+END_TEST
+
 UNIT_MAIN("manager/images/pin", the_asker_wins_then_a_manager_then_a_registry_then_the_newest,
           a_name_with_a_registry_is_looked_up_there_unless_it_is_pinned_to_an_id,
           a_tag_that_each_architecture_has_for_itself_is_not_pinned,
           an_image_that_fits_no_node_is_pinned_without_a_platform,
           nothing_is_pinned_while_an_old_agent_is_up,
+          one_worker_cannot_overrule_what_a_manager_or_two_nodes_have_pulled,
           only_a_manager_whose_images_are_known_gets_an_answer)
