@@ -201,12 +201,12 @@ bool records_tag(struct records *r, struct image *image, const char *tagged, int
 {
     struct image *had = records_by_tag(r, tagged);
     image->is_copy = false;
+    image->tagged_ns = now_ns; /* the swarm deploys what got the tag last, on whichever node */
     if (had == image)
         return false;
     for (; had != NULL; had = records_by_tag(r, tagged)) /* records on disk may have it twice */
         names_remove(had->tags, tagged);
     names_add(&image->tags, tagged);
-    image->tagged_ns = now_ns;
     return true;
 }
 

@@ -169,8 +169,11 @@ int image_record_built(struct image_store *s, const json_t *built, char *const *
     for (size_t i = 0; i < json_array_size(tags); i++)
         has_changed |= records_tag(&s->records, image, json_string_value(json_array_get(tags, i)),
                                    loop_wall_ns(s->loop));
-    if (!has_changed && !s->saving && s->save_err.code == 0)
+    if (!has_changed && !s->saving && s->save_err.code == 0) {
+        if (json_array_size(tags) > 0)
+            image_store_save(s, NULL, NULL); /* only the tag's time is new: nobody waits for that */
         return 1;
+    }
     image_store_save(s, done, arg);
     return 0;
 }

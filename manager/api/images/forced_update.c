@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "common/api/image_reference.h"
 #include "common/mem.h"
 #include "manager/api/spec/spec_images.h"
 #include "manager/store/images/image_index.h"
@@ -19,15 +18,10 @@ void forced_update_follow_tag(const struct request *q, const ServiceSpec *before
         request_param(q, "turn") != NULL || a->ops->image_index == NULL)
         return;
     const struct image_index *ix = a->ops->image_index(a->arg);
-    CLEANUP(reference_done) struct reference r = {0};
-    CLEANUP(freep) char *tag = xstrndup(container->image, strcspn(container->image, "@"));
-    struct image_match pinned, tagged;
-    if (ix == NULL || reference_parse(&r, container->image, NULL) < 0 || r.tag == NULL ||
-        r.digest == NULL || !image_index_resolve(ix, container->image, NULL, &pinned) ||
-        strcmp(pinned.image->id, r.digest) != 0 ||
-        !image_index_resolve(ix, tag, pinned.image->architecture, &tagged) ||
-        strcmp(pinned.image->id, tagged.image->id) == 0)
+    struct image_match tagged;
+    if (ix == NULL || !image_index_find_rebuilt(ix, container->image, &tagged))
         return;
+    CLEANUP(freep) char *tag = xstrndup(container->image, strcspn(container->image, "@"));
     CLEANUP(freep) char *image = xasprintf("%s@%s", tag, tagged.digest);
     field_set(&container->image, image);
     spec_write_images_to_json(spec);

@@ -151,6 +151,39 @@ bool image_table_resolve_on(const struct image_index *ix, const char *reference,
     return resolve(ix, reference, NULL, node, ret);
 }
 
+/* When the swarm last saw `tag` given to the image; 0: unknown. */
+static int64_t swarm_tagged_at_ns(const struct image_index *ix, const char *id, const char *tag)
+{
+    const struct list *named = image_table_named(ix, id);
+    int64_t at_ns = 0;
+    LIST_FOR_EACH(l, named, struct image_link, link) {
+        const NodeImage *image = l->entry->image;
+        store_add_visits(ix->store, 1);
+        for (size_t i = 0; i < image->n_swarm_tags; i++)
+            if (strcmp(image->swarm_tags[i]->name, tag) == 0 &&
+                image->swarm_tags[i]->tagged_at_ns > at_ns)
+                at_ns = image->swarm_tags[i]->tagged_at_ns;
+    }
+    return at_ns;
+}
+
+bool image_index_find_rebuilt(const struct image_index *ix, const char *reference,
+                              struct image_match *ret)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    struct image_match pinned;
+    if (reference_parse(&r, reference, NULL) < 0 || r.tag == NULL || r.digest == NULL)
+        return false;
+    CLEANUP(freep) char *tag = reference_tagged(&r);
+    if (!image_index_resolve(ix, reference, NULL, &pinned)) /* it may be a registry's digest */
+        return ix->is_complete && image_index_resolve(ix, tag, NULL, ret) &&
+               !ret->asks_registry_first;
+    return strcmp(pinned.image->id, r.digest) == 0 &&
+           image_index_resolve(ix, tag, pinned.image->architecture, ret) &&
+           strcmp(ret->image->id, r.digest) != 0 &&
+           ret->tagged_at_ns > swarm_tagged_at_ns(ix, r.digest, tag);
+}
+
 void image_index_each_holder(const struct image_index *ix, const char *digest,
                              const char *architecture,
                              bool (*each)(void *arg, struct id node, const NodeImage *image),

@@ -39,6 +39,11 @@ struct image_match {
 bool image_index_resolve(const struct image_index *ix, const char *reference,
                          const char *architecture, struct image_match *ret);
 
+/* For name:tag@id: another image that has got the tag since. If no node has the pinned image, only
+ * one that wins over a registry's. */
+bool image_index_find_rebuilt(const struct image_index *ix, const char *reference,
+                              struct image_match *ret);
+
 /* Calls `each` for the nodes with a session that have the image `digest` (an id or a registry's
  * digest) for `architecture`, until it returns false. Those that got it last come first. */
 void image_index_each_holder(const struct image_index *ix, const char *digest,

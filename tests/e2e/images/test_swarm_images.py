@@ -1,4 +1,7 @@
 """Images held by the swarm: loaded on one host, run on all, kept on two, and collected."""
+import io
+import tarfile
+
 import pytest
 
 from lib.furnished import busybox
@@ -44,6 +47,38 @@ def test_a_spec_from_the_bare_api_runs_everywhere_and_is_not_rewritten(lab):
     assert lab.api("h1").get("/v1.47/distribution/plain:1/json").json["Descriptor"]["digest"] == image
     wait_until(lambda: holders(lab, image, "Copy") == set(HOSTS[1:]), 30, "the copies are reported")
     lab.swarm("h1", "service", "rm", "plain")
+
+
+def build(lab, host, tag, version):
+    context = io.BytesIO()
+    dockerfile = f"FROM base:1\nCOPY Dockerfile /{version}\n".encode()
+    with tarfile.open(fileobj=context, mode="w") as archive:
+        member = tarfile.TarInfo("Dockerfile")
+        member.size = len(dockerfile)
+        archive.addfile(member, io.BytesIO(dockerfile))
+    answer = lab.api(host).post(f"/v1.47/build?t={tag}", context.getvalue(),
+                                headers={"Content-Type": "application/x-tar"})
+    assert "Successfully tagged" in answer.text, answer.text
+    return lab.api(host).get(f"/v1.47/images/{tag}/json").json["Id"]
+
+
+def test_a_forced_update_deploys_the_last_build_also_if_that_came_from_the_cache(lab):
+    tag = "127.0.0.1:1/loop:1"
+    for host in "h2", "h3":
+        load(lab, host, "base:1", 1)
+    first = build(lab, "h2", tag, "a")
+    wait_until(lambda: holders(lab, first), 30, "the image is reported")
+    lab.swarm("h1", "service", "create", "-d", "--name", "loop", "--replicas", "0", tag, *SERVES)
+
+    def deploys(image):
+        lab.swarm("h1", "service", "update", "-d", "--force", "loop")
+        return spec_image(lab, "loop") == f"{tag}@{image}"
+
+    second = build(lab, "h3", tag, "b")
+    wait_until(lambda: deploys(second), 30, "the other node's build is deployed")
+    assert build(lab, "h2", tag, "a") == first
+    wait_until(lambda: deploys(first), 10, "the first build is deployed again")
+    lab.swarm("h1", "service", "rm", "loop")
 
 
 def test_an_image_of_a_worker_runs_on_all_hosts_outlives_that_worker_and_is_collected(lab):

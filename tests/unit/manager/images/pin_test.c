@@ -134,10 +134,50 @@ START_TEST(one_worker_cannot_overrule_what_a_manager_or_two_nodes_have_pulled)
 }
 END_TEST
 
+/* 0: none. */
+static int rebuilt(int pinned)
+{
+    struct image_match m;
+    CLEANUP(freep) char *reference = xasprintf("web:1@%s", id_of(pinned).s);
+    return image_index_find_rebuilt(catalog_index(t.catalog), reference, &m) ? number_of(m.digest)
+                                                                             : 0;
+}
+
+START_TEST(a_forced_update_does_not_return_to_an_older_build_when_the_builder_is_lost)
+{
+    struct host *h = given_hosts(3);
+    edit_node(&h[1], as_manager);
+    build(&h[0], 1, WEB);
+    build(&h[1], 2, WEB);
+    given_service_of(t.g, spec_of("web", "web:1", 2));
+    run_for(1000);
+    lose(&h[1]);
+    ck_assert_int_eq(rebuilt(2), 0);
+    build(&h[0], 3, WEB);
+    ck_assert_int_eq(rebuilt(2), 3);
+    hosts_done();
+}
+END_TEST
+
+START_TEST(a_forced_update_replaces_a_deleted_image_only_by_that_of_a_manager)
+{
+    struct host *h = given_hosts(2);
+    build(&h[1], 2, WEB);
+    ck_assert_int_eq(rebuilt(1), 0);
+    build(&h[0], 3, WEB);
+    ck_assert_int_eq(rebuilt(1), 3);
+    pull(&h[1], 4, "docker.io/library/web");
+    ck_assert_int_eq(rebuilt(104), 0);
+    hosts_done();
+}
+END_TEST
+
 UNIT_MAIN("manager/images/pin", the_asker_wins_then_a_manager_then_a_registry_then_the_newest,
           a_name_with_a_registry_is_looked_up_there_unless_it_is_pinned_to_an_id,
           a_tag_that_each_architecture_has_for_itself_is_not_pinned,
           an_image_that_fits_no_node_is_pinned_without_a_platform,
           nothing_is_pinned_while_an_old_agent_is_up,
           one_worker_cannot_overrule_what_a_manager_or_two_nodes_have_pulled,
+          a_forced_update_does_not_return_to_an_older_build_when_the_builder_is_lost,
+          a_forced_update_replaces_a_deleted_image_only_by_that_of_a_manager,
           only_a_manager_whose_images_are_known_gets_an_answer)
