@@ -12,19 +12,6 @@ static const Platform *platform_of(const struct node *n)
     return n != NULL && n->o->description != NULL ? n->o->description->platform : NULL;
 }
 
-static bool is_up(const struct node *n)
-{
-    return n->o->state == NODE__STATE__READY || n->o->state == NODE__STATE__SUSPECT;
-}
-
-static bool has_old_node(const struct store *s)
-{
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
-        if (is_up(n) && n->o->description != NULL && !n->o->description->shares_images)
-            return true;
-    return false;
-}
-
 /* As the scheduler compares them. */
 static bool has_node_for(const struct store *s, const NodeImage *image)
 {
@@ -71,7 +58,7 @@ int image_pin_answer(const struct image_index *ix, struct id node, const uint8_t
     NodeImage image = NODE_IMAGE__INIT;
     struct image_match m;
     if (image_table_resolve_on(ix, q->reference, node, &m) && m.origin != IMAGE_FROM_REGISTRY &&
-        !has_other_architecture(ix, q->reference, m.image) && !has_old_node(ix->store)) {
+        !has_other_architecture(ix, q->reference, m.image) && !image_table_has_old_node(ix)) {
         image.id = m.image->id;
         if (has_node_for(ix->store, m.image)) { /* else it is meant to run in emulation */
             image.os = m.image->os;

@@ -151,6 +151,20 @@ bool image_table_resolve_on(const struct image_index *ix, const char *reference,
     return resolve(ix, reference, NULL, node, ret);
 }
 
+static bool is_up(const struct node *n)
+{
+    return n->o->state == NODE__STATE__READY || n->o->state == NODE__STATE__SUSPECT;
+}
+
+bool image_table_has_old_node(const struct image_index *ix)
+{
+    const struct store *s = ix->store;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (is_up(n) && n->o->description != NULL && !n->o->description->shares_images)
+            return true;
+    return false;
+}
+
 /* When the swarm last saw `tag` given to the image; 0: unknown. */
 static int64_t swarm_tagged_at_ns(const struct image_index *ix, const char *id, const char *tag)
 {
@@ -177,7 +191,7 @@ bool image_index_find_rebuilt(const struct image_index *ix, const char *referenc
     CLEANUP(freep) char *tag = reference_tagged(&r);
     if (!image_index_resolve(ix, reference, NULL, &pinned)) /* it may be a registry's digest */
         return ix->is_complete && image_index_resolve(ix, tag, NULL, ret) &&
-               !ret->asks_registry_first;
+               !ret->asks_registry_first && !image_table_has_old_node(ix);
     return strcmp(pinned.image->id, r.digest) == 0 &&
            image_index_resolve(ix, tag, pinned.image->architecture, ret) &&
            strcmp(ret->image->id, r.digest) != 0 &&

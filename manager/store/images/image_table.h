@@ -122,4 +122,7 @@ bool image_table_resolve_on(const struct image_index *ix, const char *reference,
  */
 bool image_table_runs_on(const char *architecture, const char *machine);
 
+/* Is a node up that neither reports nor fetches images? Nothing is pinned to an id then. */
+bool image_table_has_old_node(const struct image_index *ix);
+
 #endif

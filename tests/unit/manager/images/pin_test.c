@@ -172,6 +172,18 @@ START_TEST(a_forced_update_replaces_a_deleted_image_only_by_that_of_a_manager)
 }
 END_TEST
 
+START_TEST(a_forced_update_keeps_a_digest_that_only_an_old_agent_may_have)
+{
+    struct host *h = given_hosts(2);
+    build(h, 1, WEB);
+    describe_host(&h[1], "x86_64", false);
+    ck_assert_int_eq(rebuilt(102), 0);
+    lose(&h[1]);
+    ck_assert_int_eq(rebuilt(102), 1);
+    hosts_done();
+}
+END_TEST
+
 UNIT_MAIN("manager/images/pin", the_asker_wins_then_a_manager_then_a_registry_then_the_newest,
           a_name_with_a_registry_is_looked_up_there_unless_it_is_pinned_to_an_id,
           a_tag_that_each_architecture_has_for_itself_is_not_pinned,
@@ -180,4 +192,5 @@ UNIT_MAIN("manager/images/pin", the_asker_wins_then_a_manager_then_a_registry_th
           one_worker_cannot_overrule_what_a_manager_or_two_nodes_have_pulled,
           a_forced_update_does_not_return_to_an_older_build_when_the_builder_is_lost,
           a_forced_update_replaces_a_deleted_image_only_by_that_of_a_manager,
+          a_forced_update_keeps_a_digest_that_only_an_old_agent_may_have,
           only_a_manager_whose_images_are_known_gets_an_answer)
