@@ -87,6 +87,8 @@ static void begin(struct stage *stage)
     for (size_t i = 0; i < plan->steps_len; i++)
         stage->count += plan->steps[i].kind != PLAN_STEP_CONFIG;
     stage->top = snapshot_ref(origin_snapshot(stage->build, &plan->base));
+    if (plan->base.kind == PLAN_STAGE)
+        stage->runs = stage->build->stages[plan->base.index].runs;
     if (plan->base.kind != PLAN_CONTEXT) {
         report_at_once(stage, &from);
         return;

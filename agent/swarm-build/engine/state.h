@@ -79,7 +79,8 @@ struct stage {
     size_t next;           /* of its steps */
     unsigned shown, count; /* "2/5" */
     struct snapshot *top;
-    struct step *step; /* the one that is under way */
+    struct digest runs; /* identifies each RUN so far, and when it ran; or none */
+    struct step *step;  /* the one that is under way */
     struct context_copy *context_copy;
 };
 

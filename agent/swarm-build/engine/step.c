@@ -54,10 +54,18 @@ bool step_ignores_cache(const struct step *s)
 /* Takes `inputs`. */
 static struct digest make_key(const struct step *s, const char *kind, struct buf *inputs)
 {
-    buf_addf(inputs, "\n%s %s %s", kind, snapshot_chain(s->stage->top).hex, s->plan->cache_text);
+    buf_addf(inputs, "\n%s %s %s %s", kind, snapshot_chain(s->stage->top).hex, s->stage->runs.hex,
+             s->plan->cache_text);
     struct digest key = digest_of(inputs->data, inputs->len);
     buf_done(inputs);
     return key;
+}
+
+/* A RUN's layer does not show all that it did: it may have written to a cache mount. */
+static void add_run(struct stage *stage, const struct cache_record *r)
+{
+    CLEANUP(freep) char *text = xasprintf("%s %lld", r->key.hex, (long long)r->created_ns);
+    stage->runs = digest_of(text, strlen(text));
 }
 
 /* Takes `top`. */
@@ -70,6 +78,8 @@ static void finish(struct step *s, struct cache_record *r, struct snapshot *top,
     cache_touch(cache, r, s->build->began_ns);
     s->plan->result = (struct plan_result){
         .has_layer = r->has_layer, .diff_id = r->layer.diff_id, .created_ns = r->created_ns};
+    if (s->plan->kind == PLAN_STEP_RUN)
+        add_run(s->stage, r);
     snapshot_unref(s->stage->top);
     s->stage->top = top;
     stop_executing(s);

@@ -3,8 +3,9 @@
  *     NEW ─► FETCHING ─► HASHING ─► KEYED ─► EXECUTING ─► DONE
  *      └── its quick key is cached ───┴── its key is ──────┘
  *
- * The key is the digest of the files below the step, its text, and the content of the files that it
- * reads. The quick key names those files by their layers instead, if they have some. */
+ * The key is the digest of the files below the step, the RUNs before it, its text, and the content
+ * of the files that it reads. The quick key names those files by their layers instead, if they have
+ * some. */
 #ifndef AGENT_SWARM_BUILD_ENGINE_STEP_H
 #define AGENT_SWARM_BUILD_ENGINE_STEP_H
 

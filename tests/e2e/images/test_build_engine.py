@@ -121,6 +121,18 @@ def test_an_unchanged_build_gives_the_same_image_also_after_a_restart(host):
     assert host.read(host.build(steps, {"a": "1"}, nocache=1), "/first") != host.read(again, "/first")
 
 
+def test_a_run_that_adds_no_layer_still_invalidates_the_steps_after_it(host):
+    steps = """FROM $BOX AS compiled
+RUN --mount=target=/src --mount=type=cache,target=/out cp /src/main /out/program
+FROM compiled
+RUN --mount=type=cache,target=/out cp /out/program /program
+"""
+    for text in ("first", "second"):
+        assert host.read(host.build(steps, {"main": text}), "/program") == text
+    edited = [host.build(f"FROM $BOX\nRUN echo {n}\nRUN {RANDOM} >/fetched") for n in range(2)]
+    assert host.read(edited[0], "/fetched") != host.read(edited[1], "/fetched")
+
+
 def test_independent_stages_run_at_once_and_unused_ones_never(host):
     meet = ("RUN --mount=type=cache,id=meet,target=/c "
             "touch /c/{0}; until [ -e /c/{1} ]; do usleep 10000; done; echo {0} >/{0}")
