@@ -23,6 +23,7 @@
 #define REQUESTS_MAX     32          /* in flight; so few never fill a socket's buffer */
 #define GROWTH_BYTES_MAX (64u << 20) /* of a file that is written to while it is sent */
 #define SPARE_BYTES      (64u << 20) /* that stay free on the disk */
+#define RESENT_BYTES_MAX (1 << 20)
 #define NS_PER_S         1000000000
 
 struct entry {
@@ -171,6 +172,13 @@ static bool has_xattrs(int at, const struct entry *f)
     return true;
 }
 
+/* Nix, npm and other tools give all files one fixed time, in whole seconds, so the time does not
+ * show that "1.2.3" has become "1.2.4". Sending a small file again costs little. */
+static bool may_hide_a_change(const struct entry *f)
+{
+    return time_of(f).tv_nsec == 0 && f->stat->size > 0 && f->stat->size <= RESENT_BYTES_MAX;
+}
+
 static bool is_unchanged(int at, const struct entry *f, const struct stat *st)
 {
     if (S_ISDIR(f->mode))
@@ -185,7 +193,7 @@ static bool is_unchanged(int at, const struct entry *f, const struct stat *st)
         st->st_mtim.tv_nsec != t.tv_nsec)
         return false;
     if (S_ISREG(f->mode))
-        return st->st_size == f->stat->size && has_xattrs(at, f);
+        return st->st_size == f->stat->size && !may_hide_a_change(f) && has_xattrs(at, f);
     return st->st_rdev == device_of(f);
 }
 

@@ -54,6 +54,16 @@ START_TEST(a_second_sync_touches_only_what_has_changed)
 }
 END_TEST
 
+START_TEST(a_change_that_keeps_the_size_and_a_fixed_time_arrives)
+{
+    CLEANUP(scratch_freep)
+    char *dir = scratch_new("mkdir from to && echo 1.2.3 >from/v && touch -d @1 from/v");
+    sync_from_to();
+    shell("echo 1.2.4 >from/v && touch -d @1 from/v");
+    sync_from_to();
+}
+END_TEST
+
 /* ---------------------------------------------------------------- a scripted sender */
 
 /* A STAT if it has a path; else DATA, "" for a file's end; else the end of the list. */
@@ -153,6 +163,7 @@ START_TEST(a_faulty_transfer_is_an_error_and_the_next_one_repairs_it)
 END_TEST
 
 UNIT_MAIN("agent/swarm-build/buildkit/sync", a_tree_arrives_with_modes_links_and_times,
-          a_second_sync_touches_only_what_has_changed, mixed_data_and_hard_links_arrive,
+          a_second_sync_touches_only_what_has_changed,
+          a_change_that_keeps_the_size_and_a_fixed_time_arrives, mixed_data_and_hard_links_arrive,
           a_list_that_leads_outside_is_refused_before_anything_is_written,
           a_faulty_transfer_is_an_error_and_the_next_one_repairs_it)
