@@ -197,6 +197,29 @@ static struct plan_origin need_stage(struct planner *p, struct stage *s)
     return (struct plan_origin){.kind = PLAN_STAGE, .index = (size_t)(s - p->stages)};
 }
 
+/* Origins are needed before any stage has its variables, so only the global arguments count. A
+ * stage that is being planned must not have given them another value. */
+static const char *expand_origin(struct planner *p, const struct stage *s, const char *written,
+                                 struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *variables = json_copy(p->globals);
+    struct words words = {.variables = variables, .escape = p->words.escape};
+    const char *name = planner_keep(p, words_expand(&words, written, e));
+    if (s->variables != NULL)
+        json_object_update(variables, s->variables);
+    CLEANUP(freep) char *in_stage = name != NULL ? words_expand(&words, written, e) : NULL;
+    size_t work = words.work + LOOKUP_WORK * json_object_size(variables);
+    if (in_stage == NULL || words_charge(&p->words, work, e) < 0)
+        return NULL;
+    if (name[0] != '\0' && strcmp(name, in_stage) == 0)
+        return name;
+    err_set(e, ERR_INVALID,
+            "a stage's variables are not expanded in from=%.60s: give the ARG its value before the "
+            "first FROM",
+            written);
+    return NULL;
+}
+
 int stages_find_origin(struct planner *p, const struct stage *s, const char *name,
                        struct plan_origin *ret, struct err *e)
 {
@@ -204,11 +227,8 @@ int stages_find_origin(struct planner *p, const struct stage *s, const char *nam
     uint64_t number = 0;
     if (words_charge(&p->words, LOOKUP_WORK + p->stages_len + p->plan.images_len, e) < 0)
         return e->code;
-    if (strchr(name, '$') != NULL)
-        return err_set(e, ERR_INVALID,
-                       "variables are not expanded in from=%.60s: add a stage \"FROM %.60s AS "
-                       "NAME\" and use its name",
-                       name, name);
+    if (strchr(name, '$') != NULL && (name = expand_origin(p, s, name, e)) == NULL)
+        return e->code;
     struct stage *other = find_stage(p, name, earlier);
     if (units_parse_uint(name, UINT32_MAX, &number, NULL) == 0) {
         if (number >= earlier)

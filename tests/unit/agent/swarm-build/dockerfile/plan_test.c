@@ -328,6 +328,7 @@ START_TEST(an_error_names_the_line_and_what_to_do)
         {"FROM a\nCOPY --from=0 a b", ":2: invalid stage index 0"},
         {"FROM a AS x\nCOPY --from=y a b\nFROM x AS y", ":2: cannot read from stage \"y\""},
         {"FROM a\nCOPY --from=$X a b", "variables are not expanded"},
+        {"ARG X=b\nFROM a\nARG X=c\nCOPY --from=$X a b", "variables are not expanded"},
         {"FROM a\nCOPY http://h/a b", "use ADD"},
         {"FROM a\nCOPY --chmod=999 a b", "--chmod must be like 644"},
         {"FROM a\nADD --checksum=sha256:" HEX " a b", "needs one source, a URL"},
@@ -380,10 +381,19 @@ START_TEST(a_short_file_cannot_demand_unbounded_memory)
 }
 END_TEST
 
+START_TEST(a_global_argument_can_name_the_source_of_a_copy)
+{
+    GIVEN(p, .text = "ARG V=1\nFROM a\nCOPY --from=tool:${V} a b", .args = "{\"V\":\"2\"}");
+    ck_assert_int_eq(last_step(p)->copy.from.kind, PLAN_IMAGE);
+    ck_assert_str_eq(p->images[last_step(p)->copy.from.index].reference, "tool:2");
+}
+END_TEST
+
 UNIT_MAIN("agent/swarm-build/dockerfile/plan", run_gets_the_command_that_docker_gives_it,
           only_what_the_target_needs_is_planned, arguments_have_scopes,
           the_cache_text_changes_with_what_a_step_sees_but_not_with_proxies,
           platforms_and_named_contexts_replace_bases, triggers_run_once_and_may_need_more_stages,
           copy_and_add_are_expanded, mounts_get_their_defaults_and_parents_come_first,
           the_config_has_settings_layers_and_history, an_error_names_the_line_and_what_to_do,
-          checks_can_be_skipped, a_short_file_cannot_demand_unbounded_memory)
+          checks_can_be_skipped, a_short_file_cannot_demand_unbounded_memory,
+          a_global_argument_can_name_the_source_of_a_copy)
