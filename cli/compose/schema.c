@@ -80,14 +80,13 @@ static const struct key build_keys[] = {
     KEY("args", PAIRS), KEY("labels", PAIRS), KEY("additional_contexts", PAIRS), KEY("tags", TEXTS),
     KEY("network", TEXT), KEY("extra_hosts", HOSTS), KEY("platforms", TEXTS), KEY("cache_from", TEXTS),
     KEY("no_cache", BOOL), KEY("pull", BOOL), KEY("shm_size", SIZE),
+    KEY("entitlements", TEXTS), KEY("privileged", BOOL),
     WITH("secrets", LIST,  .inside = build_secret, .short_form = forms_reference, .finish = forms_finish_reference, .identity = forms_source),
     WITH("ulimits", NAMED, .inside = ulimit, .short_form = forms_ulimit, .finish = forms_finish_ulimit, .replaces = true),
     IGNORED("cache_to", "the cache stays on the node that builds"),
     IGNORED("isolation", "it applies only to Windows"),
     IGNORED("provenance", "builds write no attestations"),
     IGNORED("sbom", "builds write no attestations; see `swarm image scan`"),
-    IGNORED("privileged", "RUN instructions get the default confinement"),
-    IGNORED("entitlements", "RUN instructions get the default confinement"),
     REFUSED("ssh", "build with `docker compose build`, and deploy without --build"),
     {0}};
 static const struct key build = WITH("build", OBJECT, .inside = build_keys, .short_form = forms_build);

@@ -39,12 +39,15 @@ static int add_options(struct build_request *b, const json_t *build, struct err 
                  {"platforms", "platform"},
                  {"no_cache", "nocache"},
                  {"pull", "pull"},
+                 {"entitlements", "allow"},
                  {"shm_size", "shmsize"}};
     CLEANUP(json_decrefp) json_t *ulimits = json_array();
     const char *name;
     json_t *value;
     for (size_t i = 0; i < ARRAY_SIZE(plain); i++)
         add_parameter(&b->query, plain[i].parameter, json_get(build, plain[i].key));
+    if (json_is_true(json_get(build, "privileged")))
+        query_add(&b->query, "allow", "security.insecure");
     build_request_add_json(b, "cachefrom", json_get(build, "cache_from"));
     json_object_foreach(json_get(build, "ulimits"), name, value)
         json_array_append_new(ulimits,

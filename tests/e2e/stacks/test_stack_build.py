@@ -30,7 +30,10 @@ services:
   tools:
     <<: *box
     image: registry.invalid/tools:1
-    build: {dockerfile_inline: "FROM base\\nRUN echo tool >/tool\\n", context: shared}
+    build:
+      dockerfile_inline: "FROM base\\nRUN --network=host echo tool >/tool\\n"
+      context: shared
+      entitlements: [network.host]
 secrets:
   token: {environment: TOKEN}
 """
