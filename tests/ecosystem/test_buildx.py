@@ -3,6 +3,7 @@ import base64
 import io
 import json
 import os
+import pathlib
 import signal
 import subprocess
 import tarfile
@@ -231,6 +232,49 @@ def test_compose_builds_services_that_share_a_context_and_a_base(lab, docker, ma
         assert compose("ps", "-q") == containers
     finally:
         compose("down", "--rmi", "local")
+
+
+@pytest.fixture(scope="module")
+def served(lab, private):
+    """A folder with a repository and an archive, which the host serves to itself by HTTP and SSH."""
+    folder = pathlib.Path(lab.dir, "h1", "served")
+    (folder / "work/web").mkdir(parents=True)
+    (folder / "work/web/Dockerfile").write_text("FROM base\nCOPY . /got\n")
+    (folder / "work/Dockerfile").write_text("FROM base\nCOPY . /got\n")
+    (folder / "work/Dockerfile.rego").write_text("package docker\n")
+    subprocess.run(["sh", "-ec", """
+        git -C work init -qb main; git -C work add .; git -C work -c user.name=a -c user.email=a@b commit -qm first
+        git clone -q --bare work shop.git; git -C shop.git update-server-info; tar czf web.tgz -C work/web .
+        for name in host key; do ssh-keygen -qt ed25519 -N '' -f $name; done"""], cwd=folder, check=True)
+    lab.exec("h1", "busybox", "httpd", "-p", "127.0.0.1:8099", "-h", folder)  # both end with the host
+    lab.exec("h1", "mkdir", "-p", "/run/sshd")
+    lab.exec("h1", "/usr/sbin/sshd", "-f", "/dev/null", "-h", folder / "host", "-oListenAddress=127.0.0.1:2222",
+             f"-oAuthorizedKeysFile={folder}/key.pub", "-oStrictModes=no", "-oPidFile=none")
+    wait_until(lambda: ":2222" in lab.exec("h1", "ss", "-Hltn").stdout, PATIENCE_S, "sshd listens")
+    return folder
+
+
+def test_the_context_is_a_repository_or_the_url_of_an_archive(docker, served):
+    server = "http://127.0.0.1:8099/"
+    for source in ("shop.git#main:web", "shop.git?branch=main&subdir=web", "web.tgz"):
+        assert "WARN" not in build(docker, "-t", "remote", server + source)
+        assert shell(docker, "remote", "ls -A /got") == ["Dockerfile"]
+    progress = build(docker, "-t", "remote", "--build-arg", "BUILDKIT_CONTEXT_KEEP_GIT_DIR=1", server + "shop.git")
+    assert "(Dockerfile.rego) is not enforced" in progress
+    assert shell(docker, "remote", "ls -A /got") == [".git", "Dockerfile", "Dockerfile.rego", "web"]
+    assert "download or clone them" in build(docker, "-f", server + "work/Dockerfile", "app", status=1)
+    assert "download or clone them" in docker.run("buildx", "bake", server + "shop.git", status=1).stderr
+
+
+def test_an_ssh_server_must_have_the_key_that_the_node_knows(lab, docker, served):
+    def expect(name):
+        lab.exec("h1", "tee", "/etc/ssh/ssh_known_hosts", stdin="[127.0.0.1]:2222 " + (served / name).read_text())
+    args = "--ssh", f"default={served}/key", f"ssh://root@127.0.0.1:2222{served}/shop.git#main:web"
+    build(docker, *args)
+    expect("key.pub")
+    assert "Host key verification failed" in build(docker, *args, status=1)
+    expect("host.pub")
+    build(docker, *args)
 
 
 def test_the_builder_and_its_cache_are_listed_and_pruned(docker):

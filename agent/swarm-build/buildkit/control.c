@@ -87,6 +87,22 @@ static void ping(void *arg, struct grpc_call *call, const void *request)
         {"exporter.image.attestations", true},
         {"cache.gha", true},
         {"cache.s3", true},
+        /* For buildx's look into a remote context; see control_build.c. */
+        {"statfile", false},
+        {"constraints", true},
+        {"file.base", true},
+        {"platform", true},
+        {"meta.description", true},
+        {"source.http", true},
+        {"source.git", true},
+        {"source.git.checksum", true},
+        {"source.git.fullurl", true},
+        {"source.git.httpauth", true},
+        {"source.git.keepgitdir", true},
+        {"source.git.knownsshhosts", true},
+        {"source.git.mountsshsock", true},
+        {"source.git.skipsubmodules", true},
+        {"source.git.subdir", true},
     };
     Bk__Capability all[ARRAY_SIZE(table)], *gateway[ARRAY_SIZE(table)], *llb[ARRAY_SIZE(table)];
     Bk__Pong pong = BK__PONG__INIT;
@@ -156,6 +172,7 @@ static const struct grpc_method methods[] = {
     {CONTROL "Prune",       &bk__prune_request__descriptor,         control_prune},
     {GATEWAY "Ping",        &bk__empty__descriptor,                 ping},
     {GATEWAY "Solve",       &bk__gateway_solve_request__descriptor, control_gateway_solve},
+    {GATEWAY "StatFile",    &bk__stat_file_request__descriptor,     control_gateway_stat_file},
     {GATEWAY "Return",      &bk__return_request__descriptor,        control_gateway_return},
     /* A result is complete when Solve returns it. */
     {GATEWAY "Evaluate",    &bk__empty__descriptor,                 acknowledge},

@@ -3,7 +3,12 @@
  *     Control.Solve      the session and the outputs; answered last
  *     Control.Status     the progress
  *     LLBBridge.Solve    the Dockerfile's options, unless Control.Solve has them; runs the build
- *     LLBBridge.Return   the client is done with the result, or gives up with an error */
+ *     LLBBridge.Return   the client is done with the result, or gives up with an error
+ *
+ * Before a build from a URL, buildx opens another in which it looks for a policy file there:
+ *
+ *     LLBBridge.Solve     the URL as LLB; answered at once, and nothing is fetched
+ *     LLBBridge.StatFile  no policy is found. The engine warns if the context has one */
 #include "agent/swarm-build/buildkit/buildkit_internal.h"
 #include "agent/swarm-build/buildkit/control.h"
 #include "agent/swarm-build/buildkit/options.h"
@@ -17,6 +22,9 @@
 
 #define BUILD_ID_METADATA "buildkit-controlapi-buildid"
 #define SOURCE_TYPE_URL   "github.com/moby/buildkit/errdefs.Source+json"
+#define NO_REMOTE_FILES                                                                            \
+    "this daemon does not hand out the files of a URL, such as a bake file or the Dockerfile of "  \
+    "--file; download or clone them first"
 
 struct control_build {
     struct list link;
@@ -32,7 +40,7 @@ struct control_build {
     struct solve *solve;
     struct solve_result refusal;
     const struct solve_result *result; /* NULL until it is known */
-    bool has_had_status, is_over;
+    bool has_had_status, has_remote_source, is_over;
 };
 
 static void forget(struct control_build *b)
@@ -115,6 +123,11 @@ static void answer_solve(struct control_build *b, struct grpc_call *call)
     }
     if (b->result != NULL && b->result->error.code != 0) {
         answer_error(call, b->result);
+        return;
+    }
+    if (b->result == NULL && b->has_remote_source &&
+        (b->request->n_exporters > 0 || b->request->exporter[0] != '\0')) {
+        grpc_finish(call, GRPC_UNIMPLEMENTED, NO_REMOTE_FILES, NULL);
         return;
     }
     json_t *response = b->result != NULL ? b->result->response : NULL;
@@ -286,12 +299,47 @@ static void on_gateway_end(void *arg, enum grpc_code code, const char *message)
     abandon(b, GRPC_CANCELED, message);
 }
 
+static void answer_remote_source(struct control_build *b, struct grpc_call *call)
+{
+    Bk__Ref ref = BK__REF__INIT;
+    ref.id = b->ref;
+    Bk__Result result = BK__RESULT__INIT;
+    result.ref = &ref;
+    Bk__GatewaySolveResponse reply = BK__GATEWAY_SOLVE_RESPONSE__INIT;
+    reply.result = &result;
+    b->has_remote_source = true;
+    grpc_reply(call, &reply.base);
+}
+
+/* buildx recognises a missing file by the words "not found". */
+void control_gateway_stat_file(void *arg, struct grpc_call *call, const void *request)
+{
+    const char *extension = strrchr(((const Bk__StatFileRequest *)request)->path, '.');
+    if (extension != NULL && strcmp(extension, ".rego") == 0) {
+        grpc_finish(call, GRPC_NOT_FOUND, "not found: this daemon enforces no build policy", NULL);
+        return;
+    }
+    struct control_build *b = meet(arg, call, grpc_metadata(call, BUILD_ID_METADATA));
+    if (b == NULL)
+        return;
+    /* bake takes any error of this call for a missing file, so the whole build fails too. */
+    if (b->solve == NULL && b->result == NULL) {
+        err_set(&b->refusal.error, ERR_UNIMPLEMENTED, NO_REMOTE_FILES);
+        b->result = &b->refusal;
+    }
+    grpc_finish(call, GRPC_UNIMPLEMENTED, NO_REMOTE_FILES, NULL);
+}
+
 void control_gateway_solve(void *arg, struct grpc_call *call, const void *request)
 {
     static const struct grpc_call_ops ops = {.on_end = on_gateway_end};
     struct control_build *b = meet(arg, call, grpc_metadata(call, BUILD_ID_METADATA));
     if (b == NULL)
         return;
+    if (solve_is_remote_source(request)) {
+        answer_remote_source(b, call);
+        return;
+    }
     if (b->gateway_request != NULL || b->is_over) {
         refuse_repetition(call);
         return;

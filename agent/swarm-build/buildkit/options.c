@@ -145,20 +145,36 @@ Bk__Definition *solve_result_definition(const char *image_id)
     return message_copy(&d.base);
 }
 
+/* The identifier of the source that `d` starts with, if at most `steps_max` operations follow it;
+ * else NULL. The caller's. */
+static char *first_source(const Bk__Definition *d, size_t steps_max)
+{
+    if (d == NULL || d->n_ops < 2 || d->n_ops > 2 + steps_max)
+        return NULL;
+    Bk__Op *op = message_unpack_within(&bk__op__descriptor, OP_FIELDS_MAX, d->ops[0].len,
+                                       d->ops[0].data, NULL);
+    char *identifier = op != NULL && op->source != NULL ? xstrdup(op->source->identifier) : NULL;
+    bk__op__free_unpacked(op, NULL);
+    return identifier;
+}
+
+bool solve_is_remote_source(const Bk__GatewaySolveRequest *g)
+{
+    static const char *const schemes[] = {"git://", "http://", "https://", NULL};
+    CLEANUP(freep) char *source = g->frontend[0] == '\0' ? first_source(g->definition, 1) : NULL;
+    return source != NULL && has_any_prefix(source, schemes);
+}
+
 /* Accepts what solve_result_definition() makes. */
 static int image_of_input(struct solve_options *o, const Bk__GatewaySolveRequest *g,
                           const char *name, const char **ret, struct err *e)
 {
     for (size_t i = 0; i < g->n_frontend_inputs; i++) {
-        const Bk__Definition *d = g->frontend_inputs[i]->definition;
-        if (strcmp(g->frontend_inputs[i]->name, name) != 0 || d == NULL || d->n_ops != 2)
+        if (strcmp(g->frontend_inputs[i]->name, name) != 0)
             continue;
-        Bk__Op *op = message_unpack_within(&bk__op__descriptor, OP_FIELDS_MAX, d->ops[0].len,
-                                           d->ops[0].data, NULL);
-        const char *image =
-            op != NULL && op->source != NULL ? after(op->source->identifier, IMAGE_SCHEME) : NULL;
+        CLEANUP(freep) char *source = first_source(g->frontend_inputs[i]->definition, 0);
+        const char *image = source != NULL ? after(source, IMAGE_SCHEME) : NULL;
         json_t *text = image != NULL ? json_string(image) : NULL;
-        bk__op__free_unpacked(op, NULL);
         if (text == NULL)
             break;
         json_array_append_new(o->texts, text);

@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "common/text/path.h"
+#include "common/text/units.h"
 
 #define DOCKERIGNORE_BYTES_MAX (4u << 20)
 
@@ -85,6 +86,20 @@ static int apply_ignore(struct build *b, struct source *s, struct err *e)
         operation_files(
             &s->op, files_apply_ignore(b->workspace, s->path, &text, operation_on_files, &s->op));
     return rv == ERR_NOT_FOUND ? 0 : rv;
+}
+
+/* buildx was told that a remote context has no policy (buildkit/control_build.c). */
+static void warn_of_policy(struct build *b, const struct source *s)
+{
+    CLEANUP(freep) char *name = xasprintf("%s.rego", dockerfile_name(b, s));
+    CLEANUP(buf_done) struct buf text = {0};
+    struct err e;
+    const struct build_warning warning = {
+        .rule = "",
+        .message = "the build policy (Dockerfile.rego) is not enforced by this daemon",
+        .url = ""};
+    if (b->ops->warning != NULL && files_read(s->path, name, 1, &text, &e) != ERR_NOT_FOUND)
+        b->ops->warning(b->arg, &warning);
 }
 
 /* ---- what the plan reads of a context ---- */
@@ -213,13 +228,22 @@ static bool ask_for_secret(struct build *b, struct source *s)
     return true;
 }
 
+static bool keeps_git_dir(const struct build *b, const struct source *s)
+{
+    const char *arg = json_string_value(json_get(b->options.args, "BUILDKIT_CONTEXT_KEEP_GIT_DIR"));
+    bool keeps = false;
+    if (s->added_by != NULL)
+        return s->added_by->keeps_git_dir;
+    return is_main(s) && arg != NULL && units_parse_bool(arg, &keeps, NULL) == 0 && keeps;
+}
+
 static void fetch(struct build *b, struct source *s)
 {
     const struct plan_copy *add = s->added_by;
     const struct files_remote remote = {.url = s->value,
                                         .is_context = add == NULL,
                                         .checksum = add != NULL ? add->checksum : NULL,
-                                        .keep_git_dir = add != NULL && add->keeps_git_dir,
+                                        .keep_git_dir = keeps_git_dir(b, s),
                                         .authorization = s->authorization,
                                         .ssh_agent = s->ssh_agent};
     operation_files(&s->op, files_fetch(b->workspace, &remote, operation_on_files, &s->op));
@@ -254,7 +278,10 @@ static int take_files(struct build *b, struct source *s, struct err *e)
     }
     if (read_dockerfile(b, s, e) < 0)
         return e->code;
-    return s->kind == BUILD_SOURCE_URL && is_main(s) ? apply_ignore(b, s, e) : 0;
+    if (s->kind != BUILD_SOURCE_URL || !is_main(s))
+        return 0;
+    warn_of_policy(b, s);
+    return apply_ignore(b, s, e);
 }
 
 static void advance(struct build *b, struct source *s)
