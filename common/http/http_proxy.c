@@ -144,6 +144,7 @@ struct proxy {
     struct http_spare *spare; /* where the connection goes afterwards; NULL: it ends */
     void (*lost)(struct http_request *r, void *arg, enum http_lost how);
     void *lost_arg;
+    const char *upstream_name; /* NULL: the manager */
 };
 
 /* What belongs to one connection and is written anew for the other; framing is the client's. */
@@ -296,7 +297,8 @@ static void on_up_end(struct http_client *c, void *arg, int rv, const struct err
         http_watch(x->r, NULL, NULL);
         x->lost(x->r, x->lost_arg, x->refused ? HTTP_LOST_REFUSED : HTTP_LOST_CUT);
     } else {
-        CLEANUP(freep) char *msg = xasprintf("no answer from the manager: %s", e->msg);
+        const char *name = x->upstream_name != NULL ? x->upstream_name : "the manager";
+        CLEANUP(freep) char *msg = xasprintf("no answer from %s: %s", name, e->msg);
         http_reply_error(x->r, 503, msg);
     }
     if (rv == 0 && x->spare != NULL)
@@ -348,6 +350,13 @@ void http_proxy(struct http_request *r, struct stream *upstream,
     struct proxy *x = xcalloc(1, sizeof(*x));
     x->lost = lost;
     x->lost_arg = arg;
+    pass_on(x, r, upstream);
+}
+
+void http_proxy_named(struct http_request *r, struct stream *upstream, const char *name)
+{
+    struct proxy *x = xcalloc(1, sizeof(*x));
+    x->upstream_name = name;
     pass_on(x, r, upstream);
 }
 

@@ -36,6 +36,9 @@ enum http_lost {
 void http_proxy(struct http_request *r, struct stream *upstream,
                 void (*lost)(struct http_request *r, void *arg, enum http_lost how), void *arg);
 
+/* The same for an upstream that is no manager. The 503 calls it `name`, which is borrowed. */
+void http_proxy_named(struct http_request *r, struct stream *upstream, const char *name);
+
 /* A connection that a GET has left, kept for HTTP_SPARE_MS for the next: to make one costs more
  * than a short answer does. Its members are private. */
 struct http_spare {

@@ -17,7 +17,7 @@ void api_build(struct api *a, struct http_request *r, const char *name)
     if (upstream == NULL)
         api_reply_err(r, &e);
     else
-        http_proxy(r, upstream, NULL, NULL);
+        http_proxy_named(r, upstream, "swarm-build (see swarmd's log, and build again)");
 }
 
 /* ---- prune ---- */
