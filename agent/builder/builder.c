@@ -42,6 +42,8 @@ struct builder_process {
     struct defer check_end;
 };
 
+static void delete_leftovers(struct builder *b);
+
 /* ---- the end of a process ---- */
 
 static void on_check_end(struct defer *d)
@@ -50,6 +52,8 @@ static void on_check_end(struct defer *d)
     struct builder *b = p->builder;
     if (!p->is_handle_closed || p->channel != NULL || !list_empty(&p->calls))
         return;
+    if (p->n_sent > 0) /* else it has tried that itself */
+        delete_leftovers(b);
     free(p);
     image_gc(b->o.images);
     if (--b->n_processes == 0 && b->closed != NULL)
@@ -266,6 +270,20 @@ static int start(struct builder *b, struct err *e)
     return 0;
 }
 
+static bool has_tmp(const struct builder *b)
+{
+    CLEANUP(freep) char *tmp = xasprintf("%s/" BUILDER_TMP_DIR, b->o.data_root);
+    return access(tmp, F_OK) == 0;
+}
+
+/* swarm-build deletes the files of interrupted builds when it starts. */
+static void delete_leftovers(struct builder *b)
+{
+    struct err e;
+    if (b->closed == NULL && has_tmp(b) && start(b, &e) < 0)
+        log_warn("%s -> the files of interrupted builds stay until the next build", e.msg);
+}
+
 /* ---- the interface ---- */
 
 static void on_finish_close(struct defer *d)
@@ -285,6 +303,7 @@ struct builder *builder_new(struct loop *loop, const struct builder_options *o)
     b->o = *o;
     b->o.program = xstrdup(o->program);
     defer_init(&b->finish_close, loop, on_finish_close);
+    delete_leftovers(b);
     return b;
 }
 
@@ -347,10 +366,9 @@ static void on_records(void *arg, int rv, const uint8_t *p, size_t n, const stru
 /* A cache, or what a crash has left. */
 static bool has_files(const struct builder *b)
 {
-    CLEANUP(freep) char *tmp = xasprintf("%s/" BUILDER_TMP_DIR, b->o.data_root);
     CLEANUP(freep)
     char *index = xasprintf("%s/image/" IMAGE_HOLDS_DIR "/" IMAGE_HOLDS_CACHE, b->o.data_root);
-    return access(index, F_OK) == 0 || access(tmp, F_OK) == 0;
+    return access(index, F_OK) == 0 || has_tmp(b);
 }
 
 static void ask_for_records(struct builder *b, enum builder_method method, const char *request,

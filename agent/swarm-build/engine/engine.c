@@ -60,7 +60,9 @@ static void on_wake(struct defer *d)
 static void on_idle(struct timer *t)
 {
     struct engine *en = CONTAINER_OF(t, struct engine, idle);
-    if (en->must_collect) {
+    if (files_has_workspaces(en->files)) { /* a large one takes long to delete */
+        timer_start(t, IDLE_MS);
+    } else if (en->must_collect) {
         upkeep_collect(en);
     } else if (en->cache->is_touched || en->cache->saved_version != en->cache->version) {
         cache_save(en->cache);

@@ -28,6 +28,8 @@ struct loop;
 
 /* Starts swarm-image, and starts it again if it dies. Borrows `loop`, which is libuv's. */
 struct files *files_new(struct loop *loop, const char *swarm_image_path);
+/* Those that are closed count until they are deleted. */
+bool files_has_workspaces(const struct files *f);
 /* Every workspace must have been closed. */
 void files_close(struct files *f, void (*closed)(void *arg), void *arg);
 

@@ -96,6 +96,11 @@ struct files *files_new(struct loop *loop, const char *swarm_image_path)
     return f;
 }
 
+bool files_has_workspaces(const struct files *f)
+{
+    return f->workspaces > 0;
+}
+
 void files_close(struct files *f, void (*closed)(void *arg), void *arg)
 {
     f->is_closing = true;
