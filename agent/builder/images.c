@@ -44,9 +44,8 @@ static void cancel_request(struct builder_call *c)
 
 /* ---- base images ---- */
 
-static void on_checked(void *arg, int rv, const struct err *e)
+static void end_checked(struct builder_call *c, int rv, const struct err *e)
 {
-    struct builder_call *c = arg;
     struct err why = rv < 0 ? *e : (struct err){0};
     const struct image *image =
         rv == 0 ? image_resolve(c->options->images, text_of(c, "id"), &why) : NULL;
@@ -60,13 +59,36 @@ static void on_checked(void *arg, int rv, const struct err *e)
     end_with(c, json_pack("{s:s s:o}", "id", image->id, "layers", layers));
 }
 
+/* A check may wait long for a registry and cannot be canceled, so it can outlive its call. */
+struct check {
+    struct builder_call *call; /* NULL: it has ended */
+};
+
+static void on_checked(void *arg, int rv, const struct err *e)
+{
+    CLEANUP(freep) struct check *k = arg;
+    if (k->call != NULL)
+        end_checked(k->call, rv, e);
+}
+
+static void abandon_check(struct builder_call *c)
+{
+    struct check *k = c->work;
+    k->call = NULL;
+    builder_call_end(c, &(struct err){ERR_CANCELED, "canceled"});
+}
+
 static void check(struct builder_call *c, const char *image_id)
 {
     const struct builder_options *o = c->options;
     json_object_set_new(c->request, "id", json_string(image_id));
+    c->work = xmemdup(&(struct check){c}, sizeof(struct check));
+    c->cancel = abandon_check;
     if (!o->ops->check_image(o->arg, image_id, text_of(c, "reference"), text_of(c, "auth"),
-                             on_checked, c))
-        on_checked(c, 0, NULL);
+                             on_checked, c->work))
+        on_checked(c->work, 0, NULL);
+    else if (c->is_canceled) /* as its pull ended */
+        abandon_check(c);
 }
 
 static void on_pulled(void *arg, int rv, const struct err *e, const json_t *result)
