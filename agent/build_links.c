@@ -51,12 +51,12 @@ static json_t *settings(void *arg)
     const struct options *o = g->options;
     struct err checked_at_start;
     CLEANUP(freep) char *swarm_image = agent_program("swarm-image");
-    return json_pack("{s:s s:s s:s s:s s:{s:s s:s s:s} s:o s:s s:b s:o}", "host_gateway",
-                     g->runner->node.gateway, "data_root", o->data_root, "exec_root", o->exec_root,
-                     "swarm_image", swarm_image, "proxies", "http", o->http_proxy, "https",
-                     o->https_proxy, "no_proxy", o->no_proxy, "limits", agent_image_limits(o),
-                     "log_level", o->log_level, "log_json", strcmp(o->log_format, "json") == 0,
-                     "builder", builder_settings_read(o->builder, &checked_at_start));
+    return json_pack("{s:s s:s s:s s:{s:s s:s s:s} s:o s:s s:b s:o}", "host_gateway",
+                     g->runner->node.gateway, "data_root", o->data_root, "swarm_image", swarm_image,
+                     "proxies", "http", o->http_proxy, "https", o->https_proxy, "no_proxy",
+                     o->no_proxy, "limits", agent_image_limits(o), "log_level", o->log_level,
+                     "log_json", strcmp(o->log_format, "json") == 0, "builder",
+                     builder_settings_read(o->builder, &checked_at_start));
 }
 
 void agent_open_builder(struct agent *g)

@@ -5,7 +5,7 @@
  *
  *     3  the channel: common/net/rpc.h, each payload a JSON object
  *     4  a unix socket on which swarmd sends one byte and one descriptor for each HTTP connection
- *     5  a file with {"data_root","exec_root","swarm_image","proxies","limits","log_level",
+ *     5  a file with {"data_root","swarm_image","proxies","limits","log_level",
  *        "log_json","host_gateway"} and what builder_settings_read() returns as "builder"
  *
  * It exits when the channel closes. A call of swarm-build's is named by its id in the notes that
@@ -19,8 +19,10 @@
 
 #define BUILDER_FRAME_BYTES_MAX (64u << 20)
 #define BUILDER_CALLS_MAX       8192
-#define BUILDER_DIR             "build"            /* below the data root and the exec root */
-#define BUILDER_TMP_DIR         BUILDER_DIR "/tmp" /* below the data root; removed when it is idle */
+#define BUILDER_DIR             "build"            /* below the data root */
+#define BUILDER_TMP_DIR         BUILDER_DIR "/tmp" /* removed when it is idle */
+/* Not below the exec root: before Linux 6.3 a tmpfs cannot be id-mapped into a container. */
+#define BUILDER_SSH_DIR BUILDER_DIR "/ssh"
 
 enum builder_method {
     /* Calls to swarmd. */

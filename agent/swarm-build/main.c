@@ -116,7 +116,7 @@ static int open_parts(struct program *p, json_t *settings, struct err *e)
     static const struct http_server_ops ops = {.on_head = on_head};
     CLEANUP(freep)
     char *run_dir =
-        xasprintf("%s/" BUILDER_DIR, json_string_value(json_object_get(settings, "exec_root")));
+        xasprintf("%s/" BUILDER_SSH_DIR, json_string_value(json_object_get(settings, "data_root")));
     p->engine = engine_new(p->loop, settings,
                            stream_from_fd(p->loop, BUILDER_CHANNEL_FD, NULL, NULL, NULL), quit, e);
     if (p->engine == NULL || fs_remove_tree(AT_FDCWD, run_dir, e) < 0 ||

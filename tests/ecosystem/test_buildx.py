@@ -147,6 +147,11 @@ def test_a_step_talks_to_the_clients_ssh_agent(docker):
     write(docker, {"app/Dockerfile": "FROM base\nRUN --mount=type=ssh,required --mount=target=/app /app/probe\n"})
     assert "answer 12 with 1 key" in build(docker, "--ssh", "default=key", "app")
     assert "default" in build(docker, "--no-cache", "app", status=1).splitlines()[-1]
+    write(docker, {"app/Dockerfile": "FROM base\nUSER 7\nRUN --mount=type=ssh,uid=7,gid=8,mode=0640 "
+                                     "--mount=target=/app stat -c %u:%g:%a $SSH_AUTH_SOCK && /app/probe\n"
+                                     "RUN --mount=type=ssh --mount=target=/app ! /app/probe\n"})
+    progress = build(docker, "--ssh", "default=key", "app")
+    assert " 7:8:640\n" in progress and "answer 12 with 1 key" in progress, progress
 
 
 @both_clients

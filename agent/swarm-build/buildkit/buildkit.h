@@ -9,7 +9,7 @@ struct engine;
 struct http_request;
 struct loop;
 
-/* Borrows `loop` and `engine`. `run_dir` is a short path that only root can enter, for sockets. */
+/* Borrows `loop` and `engine`. `run_dir` is a directory that only root can enter, for sockets. */
 struct buildkit *buildkit_new(struct loop *loop, struct engine *engine, const char *run_dir);
 
 void buildkit_serve_grpc(struct buildkit *bk, struct http_request *r);    /* POST /grpc */

@@ -170,11 +170,16 @@ static bool has_variable(char *const *env, const json_t *added, const char *pref
     return false;
 }
 
-static void take_agent(struct mounts *m, const struct plan_mount *plan)
+/* Each mount has a socket of its own. */
+static int take_agent(struct mounts *m, const struct plan_mount *plan, struct err *e)
 {
-    m->v[m->next].request = request_for(plan, "socket", buf_str(&m->op.answer));
+    const char *path = buf_str(&m->op.answer);
+    if (chown(path, plan->uid, plan->gid) < 0 || chmod(path, plan->mode) < 0)
+        return err_errno(e, errno, "SSH agent %s: set the owner and mode of its socket", plan->id);
+    m->v[m->next].request = request_for(plan, "socket", path);
     if (!has_variable(m->step->plan->run.env, m->env, "SSH_AUTH_SOCK="))
         json_array_append_new(m->env, json_sprintf("SSH_AUTH_SOCK=%s", plan->target));
+    return 0;
 }
 
 /* On disk, for files in memory cannot be executed. */
@@ -225,8 +230,7 @@ static int take(struct mounts *m, const struct plan_mount *plan, struct err *e)
     case PLAN_MOUNT_SECRET:
         return take_secret(m, plan, e);
     case PLAN_MOUNT_SSH:
-        take_agent(m, plan);
-        return 0;
+        return take_agent(m, plan, e);
     case PLAN_MOUNT_SCRIPT:
         return take_script(m, plan, e);
     }
