@@ -83,6 +83,8 @@ void cache_remove(struct cache *c, struct cache_record *r)
 
 /* ---- the index ---- */
 
+/* Contexts are never synced. After a power cut a file may have its size and time but not its
+ * content, and no client would send it again. So they last only until the next boot. */
 static void read_index(struct cache *c)
 {
     CLEANUP(buf_done) struct buf text = {0};
@@ -97,12 +99,16 @@ static void read_index(struct cache *c)
         c->version++;
         return;
     }
+    const char *boot_id = json_string_value(json_object_get(index, "boot_id"));
+    bool is_same_boot = boot_id != NULL && boot_id[0] != '\0' && strcmp(boot_id, c->boot_id) == 0;
     size_t i;
     json_t *item;
     json_array_foreach(json_object_get(index, "records"), i, item) {
         struct cache_record *r = cache_record_parse(item);
         if (r != NULL)
             add_record(c, r);
+        if (r != NULL && r->type == CACHE_CONTEXT && !is_same_boot)
+            cache_remove(c, r);
     }
 }
 
@@ -118,8 +124,8 @@ static void sweep(struct cache *c, const char *path, const json_t *kept)
     closedir(dir);
 }
 
-struct cache *cache_open(struct loop *loop, const char *data_root, struct snapshots *snapshots,
-                         void (*changed)(void *arg), void *arg)
+struct cache *cache_open(struct loop *loop, const char *data_root, const char *boot_id,
+                         struct snapshots *snapshots, void (*changed)(void *arg), void *arg)
 {
     CLEANUP(freep) char *holds = xasprintf("%s/image/" IMAGE_HOLDS_DIR, data_root);
     CLEANUP(json_decrefp) json_t *kept = json_object();
@@ -129,6 +135,7 @@ struct cache *cache_open(struct loop *loop, const char *data_root, struct snapsh
                         .index_path = xasprintf("%s/" IMAGE_HOLDS_CACHE, holds),
                         .dirs_path = xasprintf("%s/" BUILDER_DIR "/cache", data_root),
                         .tmp_path = xasprintf("%s/" BUILDER_TMP_DIR, data_root),
+                        .boot_id = xstrdup(boot_id),
                         .changed = changed,
                         .arg = arg};
     list_init(&c->records);
@@ -156,6 +163,7 @@ void cache_free(struct cache *c)
     free(c->index_path);
     free(c->dirs_path);
     free(c->tmp_path);
+    free(c->boot_id);
     free(c);
 }
 
@@ -179,7 +187,8 @@ static void write_index(void *arg)
     struct err e;
     if (json_array_size(w->records) > 0) {
         CLEANUP(json_decrefp)
-        json_t *index = json_pack("{s:i s:O}", "version", INDEX_VERSION, "records", w->records);
+        json_t *index = json_pack("{s:i s:s s:O}", "version", INDEX_VERSION, "boot_id",
+                                  w->cache->boot_id, "records", w->records);
         CLEANUP(freep) char *text = json_text(index);
         if (checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, text, strlen(text), &e) == 0)
             return;

@@ -17,7 +17,7 @@ struct snapshots;
 struct cache {
     struct loop *loop;
     struct snapshots *snapshots;
-    char *index_path, *dirs_path, *tmp_path;
+    char *index_path, *dirs_path, *tmp_path, *boot_id;
     struct list records;
     size_t n_records;
     struct map steps; /* by key, and by quick key */
@@ -33,9 +33,9 @@ struct cache {
 };
 
 /* Reads the index, and begins to delete what a crash has left. A damaged index is an empty cache.
- */
-struct cache *cache_open(struct loop *loop, const char *data_root, struct snapshots *snapshots,
-                         void (*changed)(void *arg), void *arg);
+ * `boot_id` is the kernel's, or empty if it is unknown. */
+struct cache *cache_open(struct loop *loop, const char *data_root, const char *boot_id,
+                         struct snapshots *snapshots, void (*changed)(void *arg), void *arg);
 void cache_free(struct cache *c); /* it must not be busy */
 bool cache_is_busy(const struct cache *c);
 

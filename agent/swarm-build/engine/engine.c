@@ -2,17 +2,20 @@
 #include "agent/swarm-build/engine/engine.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <uv.h>
 
 #include "agent/swarm-build/engine/service.h"
 #include "agent/swarm-build/engine/state.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/net/rpc.h"
 #include "common/net/stream.h"
 
+#define BOOT_ID_BYTES_MAX 64
 #define IDLE_MS           5000
 #define EXECUTING_PER_CPU 4 /* many steps wait for the network */
 
@@ -165,7 +168,12 @@ struct engine *engine_new(struct loop *loop, json_t *settings, struct stream *ch
     defer_init(&en->wake, loop, on_wake);
     timer_init(&en->idle, loop, on_idle);
     en->files = files_new(loop, engine_setting(en, "swarm_image"));
-    en->cache = cache_open(loop, engine_setting(en, "data_root"), en->snapshots, wake, en);
+    CLEANUP(buf_done) struct buf boot_id = {0};
+    /* Without it no context is kept. */
+    (void)fs_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", BOOT_ID_BYTES_MAX, &boot_id,
+                       NULL);
+    en->cache = cache_open(loop, engine_setting(en, "data_root"), buf_str(&boot_id), en->snapshots,
+                           wake, en);
     en->channel = rpc_new(channel, &limits, &ops, en);
     engine_wake(en);
     return STEAL(en);

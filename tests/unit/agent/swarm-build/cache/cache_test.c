@@ -21,6 +21,7 @@ static struct {
     struct loop *loop;
     struct snapshots *snapshots;
     struct cache *cache;
+    const char *boot_id;
 } rig;
 
 static void ignore(void *arg)
@@ -37,7 +38,7 @@ static void settle(void)
 static void open_cache(void)
 {
     ck_assert_int_eq(snapshots_open(&rig.snapshots, "image", ignore, NULL, NULL), 0);
-    rig.cache = cache_open(rig.loop, rig.root, rig.snapshots, ignore, NULL);
+    rig.cache = cache_open(rig.loop, rig.root, rig.boot_id, rig.snapshots, ignore, NULL);
     settle();
 }
 
@@ -52,6 +53,7 @@ static void start(void)
 {
     snprintf(rig.root, sizeof(rig.root), "/tmp/build-cache-test-XXXXXX");
     ck_assert(mkdtemp(rig.root) != NULL && chdir(rig.root) == 0);
+    rig.boot_id = "first";
     uv_loop_init(&rig.uv);
     rig.loop = loop_uv_new(&rig.uv);
     open_cache();
@@ -250,7 +252,31 @@ START_TEST(a_layer_is_held_by_the_index_or_by_a_living_build)
 }
 END_TEST
 
+START_TEST(a_context_is_kept_only_until_the_next_boot)
+{
+    const struct digest key = key_of("context");
+    start();
+    cache_dir_release(rig.cache, given_mount(CACHE_SHARED));
+    struct cache_record *r =
+        cache_dir_acquire(rig.cache, CACHE_CONTEXT, &key, CACHE_LOCKED, "c", NULL);
+    CLEANUP(freep) char *path = cache_dir_path(rig.cache, r);
+    given_file(path, "file");
+    cache_dir_set_ready(rig.cache, r);
+    cache_dir_release(rig.cache, r);
+    close_cache();
+    open_cache();
+    ck_assert_uint_eq(rig.cache->n_records, 2);
+    close_cache();
+    rig.boot_id = "second";
+    open_cache();
+    ck_assert_uint_eq(rig.cache->n_records, 1);
+    ck_assert_int_lt(access(path, F_OK), 0);
+    stop();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarm-build/cache/cache", the_least_recently_used_go_until_the_rule_is_met,
           filters_select_records_or_are_refused, a_directory_is_shared_locked_or_doubled,
           the_index_outlives_the_process_and_a_damaged_one_is_an_empty_cache,
-          a_layer_is_held_by_the_index_or_by_a_living_build)
+          a_layer_is_held_by_the_index_or_by_a_living_build,
+          a_context_is_kept_only_until_the_next_boot)
