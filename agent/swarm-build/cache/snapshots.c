@@ -246,6 +246,14 @@ struct digest snapshot_chain(const struct snapshot *s)
     return s != NULL ? s->layer.chain : (struct digest){0};
 }
 
+int snapshot_check(const struct snapshot *s, struct err *e)
+{
+    for (; s != NULL; s = s->parent)
+        if (s->is_lost)
+            return err_set(e, ERR_IO, "cannot store the layers: %s", s->set->failure.msg);
+    return 0;
+}
+
 char **snapshot_dirs(const struct snapshot *s)
 {
     char **dirs = xcalloc(s != NULL ? s->depth + 1 : 1, sizeof(*dirs));
@@ -335,13 +343,10 @@ int snapshots_publish(struct snapshots *set, const struct snapshot *s,
                       const struct files_workspace *w, struct err *e)
 {
     bool is_staged = has_workspace(&set->staged, w) || has_workspace(&set->publishing, w);
-    bool is_lost = false;
-    for (; s != NULL; s = s->parent) {
-        is_staged |= s->staged_in != NULL;
-        is_lost |= s->is_lost;
-    }
+    for (const struct snapshot *layer = s; layer != NULL; layer = layer->parent)
+        is_staged |= layer->staged_in != NULL;
     if (!is_staged)
-        return is_lost ? err_set(e, ERR_IO, "cannot store the layers: %s", set->failure.msg) : 1;
+        return snapshot_check(s, e) < 0 ? e->code : 1;
     set->must_publish = true;
     publish_next(set);
     return 0;

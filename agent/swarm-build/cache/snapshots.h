@@ -41,6 +41,8 @@ struct snapshot *snapshot_add_staged(struct snapshots *set, struct snapshot *par
 struct snapshot *snapshot_ref(struct snapshot *s); /* NULL is fine for all of these */
 void snapshot_unref(struct snapshot *s);
 struct digest snapshot_chain(const struct snapshot *s);
+/* An error if one of its layers is lost: its files may then be deleted at any moment. */
+int snapshot_check(const struct snapshot *s, struct err *e);
 /* For overlayfs, topmost first; the caller's, for strv_free(). */
 char **snapshot_dirs(const struct snapshot *s);
 

@@ -126,6 +126,16 @@ static void advance(struct stage *stage)
     }
 }
 
+/* A lost layer goes with the workspace of the build that made it. A step that has read it meanwhile
+ * may have seen only some of its files, so no result is accepted any more. */
+static void fail_if_layers_are_lost(struct build *b)
+{
+    struct err e;
+    for (size_t i = 0; i < b->n_stages; i++)
+        if (snapshot_check(b->stages[i].top, &e) < 0)
+            build_fail(b, NULL, &e);
+}
+
 /* A stage reads only earlier ones, so one pass does all that can be done. */
 bool stages_advance(struct build *b)
 {
@@ -136,6 +146,7 @@ bool stages_advance(struct build *b)
         for (size_t i = 0; i < b->n_stages; i++)
             b->stages[i] = (struct stage){.build = b, .plan = &b->plan->stages[i]};
     }
+    fail_if_layers_are_lost(b);
     for (size_t i = 0; i < b->n_stages && (are_done || !b->options.is_classic); i++) {
         advance(&b->stages[i]);
         are_done &= b->stages[i].is_done;
