@@ -172,14 +172,16 @@ static void make_directory(struct step *s)
     strv_free((char **)base.layers);
 }
 
-/* If another build is executing the same step, this one waits and then finds it in the cache. */
+/* If another build is executing the same step, this one waits and then finds it in the cache;
+ * but not for a build whose client has stopped reading. */
 static bool execute(struct step *s)
 {
     struct engine *en = s->build->engine;
     const struct step *twin = map_gets(&en->executing, s->key.hex);
     if (take_from_cache(s, &s->key))
         return true;
-    if ((twin != NULL && !step_ignores_cache(s)) || en->n_executing >= en->executing_max ||
+    bool waits_for_twin = twin != NULL && !twin->build->is_paused && !step_ignores_cache(s);
+    if (waits_for_twin || en->n_executing >= en->executing_max ||
         !(s->plan->kind == PLAN_STEP_RUN ? run_begin(s) : operation_enter(&s->op)))
         return false;
     s->state = STEP_EXECUTING;
