@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -135,6 +136,7 @@ int main(int argc, char **argv)
 {
     struct program p = {0};
     struct err e;
+    prctl(PR_SET_DUMPABLE, 0); /* no core file: secrets and logins are in our memory */
     json_wipe_freed();
     json_t *settings = argc == 1 ? read_settings() : NULL;
     if (settings == NULL) {

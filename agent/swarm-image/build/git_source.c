@@ -1,7 +1,7 @@
 /* git_source.c - checks out a repository for an ADD or as a context, by running git in a sandbox.
  *
  * git sees the host's programs and /etc, read-only, and one directory of its own as /tmp. Logins
- * are in a configuration file there, not in its arguments or environment. */
+ * are in a configuration file in memory, not on disk or in its arguments or environment. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -20,7 +20,9 @@
 #include "common/text/base64.h"
 #include "common/text/path.h"
 
-#define HOME             "/tmp"
+#define WORK             "/tmp"
+#define HOME             "/home"
+#define HOME_OPTIONS     "size=4m,mode=1777"
 #define SSH_AGENT        "/ssh-agent"
 #define SEARCH_PATH      "/usr/local/bin:/usr/bin:/bin"
 #define HEX_DIGITS       "0123456789abcdef"
@@ -225,7 +227,7 @@ static int check_out(struct checkout *c, struct confined_result *ret, struct err
     const char *ref = operation_text(c->job->details, "ref"), *revision;
     CLEANUP(buf_done) struct buf head = {0};
     CLEANUP(buf_done) struct buf fetch_head = {0};
-    if (mkdir(HOME "/repository", 0755) < 0 || chdir(HOME "/repository") < 0 ||
+    if (mkdir(WORK "/repository", 0755) < 0 || chdir(WORK "/repository") < 0 ||
         setenv("PATH", SEARCH_PATH, 1) < 0)
         return err_errno(e, errno, "create the repository");
     if (configure(c, e) < 0 || run_git(c, GIT("init", "-q", "--template="), e) < 0 ||
@@ -272,14 +274,15 @@ static void add_host_files(struct confined *c)
     }
 }
 
-static int run_checkout(struct job *job, const char *home, struct digest *ret, struct err *e)
+static int run_checkout(struct job *job, const char *work, struct digest *ret, struct err *e)
 {
     CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_PROGRAM};
     const char *agent = operation_text(job->details, "ssh_agent");
-    if (mkdir(home, 0700) < 0 || chown(home, SANDBOX_UID, SANDBOX_UID) < 0)
-        return err_errno(e, errno, "create %s", home);
+    if (mkdir(work, 0700) < 0 || chown(work, SANDBOX_UID, SANDBOX_UID) < 0)
+        return err_errno(e, errno, "create %s", work);
     add_host_files(&c);
-    confined_bind(&c, HOME, home, CONFINED_WRITE);
+    confined_bind(&c, WORK, work, CONFINED_WRITE);
+    confined_tmpfs(&c, HOME, HOME_OPTIONS);
     if (agent[0] != '\0')
         confined_bind(&c, SSH_AGENT, agent, CONFINED_WRITE);
     if (confined_run(&c, check_out_in_child, job, e) < 0)
@@ -289,10 +292,10 @@ static int run_checkout(struct job *job, const char *home, struct digest *ret, s
 }
 
 /* Copying gives the files to root, and resolves the subdirectory inside the repository. */
-static char *take_files(const struct job *job, const char *home, struct err *e)
+static char *take_files(const struct job *job, const char *work, struct err *e)
 {
     const char *subdir = operation_text(job->details, "subdir");
-    CLEANUP(freep) char *repository = xasprintf("%s/repository", home);
+    CLEANUP(freep) char *repository = xasprintf("%s/repository", work);
     CLEANUP(json_decrefp)
     json_t *selection = json_pack("{s:[{s:{s:s}, s:s, s:b}]}", "sources", "tree", "context",
                                   repository, "path", subdir, "literal", true);
@@ -315,11 +318,11 @@ int operation_clone(struct job *job, struct err *e)
 {
     const json_t *d = job->details;
     bool keeps_git_dir = json_is_true(json_object_get(d, "keep_git_dir"));
-    CLEANUP(freep) char *home = xasprintf("%s/home", job->tmp);
+    CLEANUP(freep) char *work = xasprintf("%s/checkout", job->tmp);
     CLEANUP(freep) char *path = NULL;
     struct digest commit = {0};
-    if (run_checkout(job, home, &commit, e) < 0 || (path = take_files(job, home, e)) == NULL ||
-        fs_remove_tree(AT_FDCWD, home, e) < 0)
+    if (run_checkout(job, work, &commit, e) < 0 || (path = take_files(job, work, e)) == NULL ||
+        fs_remove_tree(AT_FDCWD, work, e) < 0)
         return err_wrap(e, "clone %s", http_url_text(operation_text(d, "url")).s);
     CLEANUP(freep)
     char *identity =
