@@ -1,20 +1,39 @@
 """The engine of swarm-build: its cache, mounts and confinement, and what a cancel or a crash leaves."""
 import base64
 import concurrent.futures
+import contextlib
 import glob
+import http.client
 import io
 import json
 import os
 import socket
+import subprocess
 import tarfile
+import threading
 import urllib.parse
 
 import pytest
 
+from lib.furnished import busybox, registry_in
 from lib.standalone import Docker
 from lib.wait import wait_until
 
+from image_tools import digest
+
 FOREVER = "sleep 86399"
+GATE = "--mount=type=cache,id=held,target=/c mkdir /c/closed; while [ -e /c/closed ]; do usleep 10000; done"
+SILENT_SERVER = """
+import socket
+socket.setdefaulttimeout(60)
+server = socket.create_server(("127.0.0.1", 0))
+print(server.getsockname()[1], flush=True)
+client, _ = server.accept()
+print("connected", flush=True)
+while client.recv(4096):
+    pass
+print("closed")
+"""
 
 
 def tar_of(files):
@@ -25,6 +44,11 @@ def tar_of(files):
             entry.size = len(text.encode())
             archive.addfile(entry, io.BytesIO(text.encode()))
     return out.getvalue()
+
+
+def header_of(secrets):
+    encoded = {name: base64.b64encode(text.encode()).decode() for name, text in (secrets or {}).items()}
+    return base64.urlsafe_b64encode(json.dumps(encoded).encode()).decode()
 
 
 class Built:
@@ -46,22 +70,27 @@ class Host:
         return "/build?" + urllib.parse.urlencode({"dialect": "buildkit", **query}), context
 
     def attempt(self, steps, files=None, secrets=None, **query):
-        encoded = {name: base64.b64encode(text.encode()).decode() for name, text in (secrets or {}).items()}
-        headers = {"X-Build-Secrets": base64.urlsafe_b64encode(json.dumps(encoded).encode()).decode()}
-        return Built(self.api.post(*self.request(steps, files, query), headers))
+        return Built(self.api.post(*self.request(steps, files, query), {"X-Build-Secrets": header_of(secrets)}))
 
     def build(self, steps, files=None, secrets=None, **query):
         built = self.attempt(steps, files, secrets, **query)
         assert built.id is not None, built.output + built.error
         return built
 
-    def begin_endless(self, steps):
-        """A build whose last step has begun and never ends; closing the socket cancels it."""
-        target, context = self.request(f"{steps}\nRUN {FOREVER}", None, {})
+    def begin(self, steps, sent=None, secrets=None):
+        """A client that sends the first `sent` bytes of its context and reads nothing; closing it cancels the build."""
+        target, context = self.request(steps, None, {})
         client = socket.socket(socket.AF_UNIX)
+        client.settimeout(60)
         client.connect(self.lab.socket("h1"))
-        head = f"POST {target} HTTP/1.1\r\nHost: h\r\nContent-Length: {len(context)}\r\n\r\n"
-        client.sendall(head.encode() + context)
+        head = (f"POST {target} HTTP/1.1\r\nHost: h\r\nX-Build-Secrets: {header_of(secrets)}\r\n"
+                f"Content-Length: {len(context)}\r\n\r\n")
+        client.sendall(head.encode() + context[:sent])
+        return client
+
+    def begin_endless(self, steps):
+        """A build whose last step has begun and never ends."""
+        client = self.begin(f"{steps}\nRUN {FOREVER}")
         wait_until(lambda: self.has_process(FOREVER), 60, "the step runs")
         return client
 
@@ -72,8 +101,8 @@ class Host:
         return self.docker("run", "--rm", "--network", "none", built.id, "cat", path)
 
     def top_layer(self, built):
-        digest = self.api.get(f"/images/{built.id}/json").json["RootFS"]["Layers"][-1]
-        with tarfile.open(f"{self.data}/image/blobs/sha256/{digest[7:]}") as layer:
+        diff_id = self.api.get(f"/images/{built.id}/json").json["RootFS"]["Layers"][-1]
+        with tarfile.open(f"{self.data}/image/blobs/sha256/{diff_id[7:]}") as layer:
             return sorted(name.strip("./") for name in layer.getnames() if name.strip("./"))
 
     def cache(self):
@@ -89,9 +118,32 @@ class Host:
         wait_until(lambda: self.api.post("/build/prune?all=1").status == 200 and not self.cache(), 30, "an empty cache")
         wait_until(lambda: len(self.layers()) == kept, 30, "the layers are collected")
 
+    def files_with(self, text):
+        """Of the data root, the exec root and the daemon's log."""
+        return self.lab.exec("h1", "grep", "-rlsD", "skip", text, self.data, "/run/swarm",
+                             f"{self.lab.dir}/h1/daemon.log", check=False).stdout
+
+    def workspaces(self):
+        return glob.glob(f"{self.data}/build/tmp/*")
+
+    def kill_builder(self):
+        self.lab.exec("h1", "kill", "-KILL", self.lab.exec("h1", "pgrep", "-nx", "swarm-build").stdout.strip())
+
+    @contextlib.contextmanager
+    def held(self, steps, **options):
+        """Builds `steps` in the background. Yields the future once a RUN waits at GATE, and then lets it pass."""
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            building = pool.submit(self.attempt, steps, **options)
+            gate = wait_until(lambda: glob.glob(f"{self.data}/build/cache/*/files/closed"), 60, "the step waits")[0]
+            try:
+                yield building
+            finally:
+                os.rmdir(gate)
+
     def wait_until_clean(self):
         wait_until(lambda: not self.has_process(FOREVER), 30, "the step is killed")
         wait_until(lambda: not os.listdir(f"{self.data}/containers"), 30, "its container is removed")
+        wait_until(lambda: not self.workspaces(), 30, "its files are deleted")
 
 
 @pytest.fixture(scope="module")
@@ -169,9 +221,31 @@ END
     built = host.build(steps, {"src/f": "one\n"}, secrets)
     assert host.read(built, "/seen") == "one tool 15 1" and host.top_layer(built) == ["seen"]
     assert host.read(host.build(steps, {"src/f": "two\n"}, secrets), "/seen") == "two tool 15 2"
-    assert host.lab.exec("h1", "grep", "-rlsD", "skip", secrets["key"], host.data, check=False).stdout == ""
+    assert host.files_with(secrets["key"]) == ""
     missing = host.attempt("FROM $BOX\nRUN --mount=type=secret,id=key,required true")
     assert "secret key: not found" in missing.error
+
+
+def test_a_secret_is_in_no_file_of_the_host_while_its_step_runs(host):
+    steps = f"FROM $BOX\nRUN --mount=type=secret,id=key,env=KEY,target=/key,required {GATE}"
+    with host.held(steps, secrets={"key": "a-word-in-memory"}) as building:
+        assert host.files_with("a-word-in-memory") == ""
+    assert building.result().id is not None
+
+
+def test_links_in_the_source_of_a_mount_or_a_copy_stay_inside_their_stage(host):
+    outside = f"{host.lab.dir}/h1/outside"
+    os.mkdir(outside)
+    os.mkdir(f"{outside}/of-the-host")
+    links = f"FROM $BOX AS links\nRUN ln -s {outside} /absolute && ln -s {'../' * 20}{outside} /relative"
+    uses = ["RUN --mount=from=links,source=/{},target=/m ls /m", "RUN --mount=from=links,source=/{},target=/m,rw ls /m",
+            "RUN --mount=type=cache,from=links,source=/{},target=/m ls /m", "COPY --from=links /{} /m\nRUN ls /m"]
+    steps = [use.format(name) for use in uses for name in ("absolute", "relative")]
+    for step in steps:
+        dangling = host.attempt(f"{links}\nFROM $BOX\n{step}")
+        assert dangling.id is None and "of-the-host" not in dangling.output, step
+    output = host.build("\n".join([f"{links} && mkdir -p {outside}/of-the-stage", "FROM $BOX", *steps])).output
+    assert output.count("of-the-stage\n") == len(steps) + 1 and "of-the-host" not in output
 
 
 def test_a_step_is_a_confined_container_with_the_builds_network_and_limits(host):
@@ -218,20 +292,57 @@ def test_a_canceled_build_leaves_no_container_or_file(host):
         assert host.api.post("/build/prune?all=1").status == 200
         assert [record["InUse"] for record in host.cache()] == [True]
     host.wait_until_clean()
-    wait_until(lambda: not glob.glob(f"{host.data}/build/tmp/*"), 30, "its files are deleted")
     assert host.docker("images", "-aq") == images
 
 
-@pytest.mark.parametrize("victim", ["swarm-build", "swarmd"])
+def test_a_client_may_go_while_it_sends_its_context(host):
+    with host.begin("FROM $BOX", sent=2000):
+        wait_until(host.workspaces, 30, "the context is being unpacked")
+    host.wait_until_clean()
+
+
+@pytest.mark.parametrize("steps", ["FROM {}/base", "FROM scratch\nADD http://{}/file /",
+                                   "FROM scratch\nADD http://{}/a.git /"], ids=["pull", "download", "clone"])
+def test_a_client_may_go_while_a_server_is_silent_and_no_login_is_on_disk(host, steps):
+    token = "a-token-for-the-server"
+    secrets = {"GIT_AUTH_HEADER": token, "HTTP_AUTH_HEADER_127.0.0.1": token}
+    with host.lab.popen("exec", "h1", "/usr/bin/python3", "-c", SILENT_SERVER, stdout=subprocess.PIPE) as server:
+        with host.begin(steps.format(f"127.0.0.1:{int(server.stdout.readline())}"), secrets=secrets):
+            assert server.stdout.readline() == "connected\n"
+            assert host.files_with(token) == ""
+        assert server.stdout.readline() == "closed\n"
+        host.wait_until_clean()
+
+
+def test_a_client_that_stops_reading_holds_up_no_other(host):
+    steps = "FROM $BOX\nRUN --mount=type=cache,id=first,target=/c if mkdir /c/taken; then yes; fi"
+    with host.begin(steps):
+        wait_until(lambda: glob.glob(f"{host.data}/build/cache/*/files/taken"), 60, "the step writes")
+        host.build(steps)
+    host.wait_until_clean()
+
+
+def test_a_builder_that_dies_before_it_answers_is_named(host):
+    with host.begin("FROM $BOX", sent=2000) as client:
+        wait_until(host.workspaces, 30, "the context is being unpacked")
+        host.kill_builder()
+        answer = http.client.HTTPResponse(client)
+        answer.begin()
+        assert answer.status == 503 and b"no answer from swarm-build" in answer.read()
+    host.wait_until_clean()
+
+
+@pytest.mark.parametrize("victim", ["swarm-build", "kill9", "stop"])
 def test_a_crash_leaves_no_container_mount_or_held_layer(host, victim):
     mounts = host.lab.exec("h1", "cat", "/proc/1/mounts").stdout
     with host.begin_endless(f"FROM $BOX\nRUN --mount=type=cache,target=/c echo {victim} | tee /c/x >/x"):
-        if victim == "swarmd":
-            host.lab.daemon("h1", "kill9")
+        if victim != "swarm-build":
+            host.lab.daemon("h1", victim)
+            assert victim == "kill9" or not host.has_process(FOREVER)
             wait_until(lambda: not host.has_process("swarm-build"), 30, "swarm-build follows")
             host.lab.daemon("h1", "start")
         else:
-            host.lab.exec("h1", "kill", "-KILL", host.lab.exec("h1", "pgrep", "-x", "swarm-build").stdout.strip())
+            host.kill_builder()
         host.wait_until_clean()
     assert host.lab.exec("h1", "cat", "/proc/1/mounts").stdout == mounts
     host.empty()
@@ -268,6 +379,19 @@ def test_a_base_image_that_is_removed_during_a_build_stays_until_its_end(host):
         assert host.read(building.result(), "/base") == word
 
 
+def test_a_build_fails_if_a_stage_that_it_copies_from_cannot_be_stored(host):
+    layers = f"{host.data}/image/layers"
+    steps = f"FROM $BOX AS maker\nRUN {RANDOM} >/a\nRUN {GATE}\nFROM scratch\nCOPY --from=maker /a /a"
+    with host.held(steps) as building:
+        host.lab.exec("h1", "mount", "--bind", layers, layers)  # no rename crosses a mount
+        try:
+            assert "cannot store the layers" in host.attempt(f"FROM $BOX\nRUN {RANDOM} >/unstored").error
+        finally:
+            host.lab.exec("h1", "umount", "--lazy", layers)
+    assert "cannot store the layers" in building.result().error
+    host.wait_until_clean()
+
+
 def test_daemon_json_bounds_the_cache_and_an_idle_builder_exits(host):
     host.empty()
     config = {"builder": {"gc": {"enabled": True, "defaultKeepStorage": "300KB"}}}
@@ -277,3 +401,26 @@ def test_daemon_json_bounds_the_cache_and_an_idle_builder_exits(host):
     host.attempt("FROM $BOX\n" + "".join(f"RUN head -c 100000 /dev/urandom >/{n}\n" for n in "abc") + "RUN false")
     wait_until(lambda: not host.has_process("swarm-build"), 60, "swarm-build exits", 0.5)
     assert [record["Description"] for record in host.cache()] == ["RUN head -c 100000 /dev/urandom >/a"]
+
+
+def test_a_client_may_go_while_the_signatures_of_its_base_image_do_not_come(host):
+    lab, image, answer = host.lab, busybox(), threading.Event()
+    referrers = f"/v2/base/referrers/{digest(image.manifest_bytes())}"
+    with contextlib.closing(registry_in(lab, "h1")) as registry:
+        registry.serve("base", "1", image)
+        registry.route(referrers, lambda _: answer.wait())
+        host.docker("pull", f"{registry.host}/base:1")
+        lab.form_cluster(managers=("h1",))
+        key = f"{lab.dir}/h1/key.pub"
+        lab.exec("h1", "sh", "-c", f"openssl ecparam -name prime256v1 -genkey | openssl ec -pubout >{key}")
+        policy = {"registries": [registry.host], "keys": [{"name": "k", "file": key}],
+                  "rules": [{"repositories": [f"{registry.host}/*"], "keys": ["k"]}]}
+        lab.swarm("h1", "trust", "set", "-", stdin=json.dumps(policy))
+        wait_until(lambda: host.docker.attempt("run", "--rm", host.image, "true").returncode != 0, 30, "a refusal")
+        try:
+            with host.begin(f"FROM {registry.host}/base:1"):
+                wait_until(lambda: registry.asked(referrers), 30, "the signatures are looked up")
+            host.wait_until_clean()
+            assert host.has_process("swarm-image signatures.*"), "the build has waited for the lookup to time out"
+        finally:
+            answer.set()

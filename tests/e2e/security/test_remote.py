@@ -112,6 +112,25 @@ def test_ci_deploys_updates_and_rolls_back_and_is_not_root(swarm):
                           check=False).stdout
 
 
+def test_only_an_admin_builds_and_each_attempt_is_audited(swarm):
+    ci = certificate(swarm, "no-builder", "deploy")
+    os.mkdir(context := f"{swarm.dir}/h3/context")
+    with open(f"{context}/Dockerfile", "w", encoding="ascii") as f:
+        f.write("FROM scratch\nCOPY Dockerfile /\n")
+    build = "DOCKER_BUILDKIT=1", "/usr/bin/docker", "build", "--build-arg", f"A={HUSH}", context
+    afar(swarm, swarm.admin, "env", *build)
+    for path in ("build", "build/cancel", "grpc", "session"):
+        assert "requires the role admin" in afar(
+            swarm, ci, "curl", "-s", "--noproxy", "*", "--cacert", f"{ci}/ca.pem", "--cert", f"{ci}/cert.pem", "--key",
+            f"{ci}/key.pem", "-XPOST", "-HConnection: Upgrade", "-HUpgrade: h2c", f"https://{swarm.ip('h2')}:2376/{path}").stdout
+
+    def actions(who):
+        return {(e["Action"], e["Result"]) for e in audit(swarm, f"who={who}") if "build" in e["Action"]}
+    assert actions("boss") == {("build.session", "ok"), ("image.build", "ok")}
+    assert actions("no-builder") == {(a, "refused") for a in ("image.build", "build.cancel", "build.control", "build.session")}
+    assert HUSH not in json.dumps(audit(swarm))
+
+
 def test_ci_does_so_with_debians_docker_too(swarm):
     """The story above has the newest one of this machine."""
     ci = certificate(swarm, "old", "deploy")
