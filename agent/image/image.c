@@ -302,6 +302,7 @@ struct image *image_store_commit(struct image_store *s, const json_t *announced,
         return NULL;
     strv_free(STEAL(image->tags)); /* records_tag() gives them, and takes them from who has them */
     image = records_add(&s->records, image);
+    strv_free(STEAL(image->former_digests));
     image->used_ms = loop_now_ms(s->loop);
     image->is_fresh = true;
     image->is_copy = false;

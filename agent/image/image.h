@@ -58,6 +58,9 @@ struct image {
     char *manifest;    /* "sha256:..." of its manifest, or "" (loaded, imported) */
     char *manifest_type;
     bool hidden; /* deleted, but a container still needs its layers */
+    /* Removed from `digests`. They no longer name the image, but tell the image policy where it
+     * came from. Forgotten when the image is pulled, loaded or built again. */
+    char **former_digests;
 
     /* What the swarm has to do with it: held.h. */
     bool is_copy; /* the swarm brought it here, and may remove it */

@@ -214,13 +214,19 @@ bool records_add_digest(struct image *image, const char *name_at_digest)
 {
     if (names_have(image->digests, name_at_digest))
         return false;
+    names_remove(image->former_digests, name_at_digest);
     names_add(&image->digests, name_at_digest);
     return true;
 }
 
 bool records_untag(struct image *image, const char *name)
 {
-    return names_remove(image->tags, name) || names_remove(image->digests, name);
+    if (!names_remove(image->digests, name))
+        return names_remove(image->tags, name);
+    if (strv_len(image->former_digests) >= NODE_IMAGE_NAMES_MAX)
+        names_remove(image->former_digests, image->former_digests[0]);
+    names_add(&image->former_digests, name);
+    return true;
 }
 
 void records_add_swarm_tag(struct image *image, const char *tagged, int64_t tagged_ns)
@@ -304,13 +310,15 @@ json_t *records_json(const struct records *r)
         json_t *layers = json_array();
         for (size_t k = 0; k < image->layers_len; k++)
             json_array_append_new(layers, image_layer_json(&image->layers[k]));
-        json_array_append_new(images, json_pack("{s:s, s:s, s:s, s:I, s:b, s:o, s:o, s:o, s:o*}",
-                                                "id", image->id, "manifest", image->manifest,
-                                                "manifest_type", image->manifest_type, "tagged_ns",
-                                                (json_int_t)image->tagged_ns, "hidden",
-                                                image->hidden, "tags", json_strings(image->tags),
-                                                "digests", json_strings(image->digests), "layers",
-                                                layers, "swarm", swarm_json(image)));
+        json_t *former =
+            strv_len(image->former_digests) > 0 ? json_strings(image->former_digests) : NULL;
+        json_array_append_new(
+            images,
+            json_pack("{s:s, s:s, s:s, s:I, s:b, s:o, s:o, s:o, s:o*, s:o*}", "id", image->id,
+                      "manifest", image->manifest, "manifest_type", image->manifest_type,
+                      "tagged_ns", (json_int_t)image->tagged_ns, "hidden", image->hidden, "tags",
+                      json_strings(image->tags), "digests", json_strings(image->digests), "layers",
+                      layers, "swarm", swarm_json(image), "former_digests", former));
     }
     size_t k;
     json_t *damaged;
@@ -402,7 +410,9 @@ int image_from_json(struct image **ret, const json_t *j, records_config_fn load_
         json_get_int64(j, "tagged_ns", &image->tagged_ns, e) < 0 ||
         json_get_bool(j, "hidden", &image->hidden, e) < 0 ||
         json_get_strings(j, "tags", &image->tags, e) < 0 ||
-        json_get_strings(j, "digests", &image->digests, e) < 0 || read_layers(image, j, e) < 0)
+        json_get_strings(j, "digests", &image->digests, e) < 0 ||
+        json_get_strings(j, "former_digests", &image->former_digests, e) < 0 ||
+        read_layers(image, j, e) < 0)
         rv = ERR_INVALID;
     else if (!digest_parse(id, &check))
         rv = err_set(e, ERR_INVALID, "id is not a valid digest");
@@ -458,6 +468,7 @@ void image_free(struct image *image)
     free(image->layers);
     strv_free(image->tags);
     strv_free(image->digests);
+    strv_free(image->former_digests);
     records_clear_swarm_tags(image);
     image_config_free(image->config);
     free(image);

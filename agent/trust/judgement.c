@@ -13,6 +13,7 @@
 /* The repositories that an image is judged as belonging to. */
 struct identities {
     json_t *repositories; /* a set; never empty */
+    const char **origins; /* the image's digest names, present and former; NULL-terminated */
     char *named;          /* the repository of the reference; NULL: it is an id */
     bool is_local;
 };
@@ -20,6 +21,7 @@ struct identities {
 static void identities_done(struct identities *ids)
 {
     json_decref(ids->repositories);
+    free(ids->origins);
     free(ids->named);
 }
 
@@ -36,12 +38,21 @@ static bool is_id_prefix(const char *reference, const struct image *image)
     return strncmp(reference, strchr(image->id, ':') + 1, strlen(reference)) == 0;
 }
 
+static const char **origins_of(const struct image *image)
+{
+    size_t present = strv_len(image->digests), n = present + strv_len(image->former_digests);
+    const char **origins = xcalloc(n + 1, sizeof(*origins));
+    for (size_t i = 0; i < n; i++)
+        origins[i] = i < present ? image->digests[i] : image->former_digests[i - present];
+    return origins;
+}
+
 static struct identities identities_of(const struct judgement *j)
 {
     const struct image *image = j->image;
-    struct identities ids = {.repositories = json_object()};
+    struct identities ids = {.repositories = json_object(), .origins = origins_of(image)};
     ids.named = is_id_prefix(j->reference, image) ? NULL : repository_of(j->reference);
-    for (char **d = image->digests; d != NULL && *d != NULL; d++)
+    for (const char **d = ids.origins; *d != NULL; d++)
         if (trust_is_registry_name(*d, image->id))
             add_repository(ids.repositories, *d);
     ids.is_local = json_object_size(ids.repositories) == 0;
@@ -108,7 +119,7 @@ char **judgement_places(const struct judgement *j)
     size_t n = 0;
     if (is_pinned && is_place(j, &ids, j->reference))
         places[n++] = xstrdup(j->reference);
-    for (char **d = j->image->digests; n < PLACES_MAX && d != NULL && *d != NULL; d++)
+    for (const char **d = ids.origins; n < PLACES_MAX && *d != NULL; d++)
         if (is_place(j, &ids, *d) &&
             (n == 0 || !is_pinned || strcmp(strchr(*d, '@'), strchr(j->reference, '@')) != 0))
             places[n++] = xstrdup(*d);

@@ -35,21 +35,27 @@ static bool is_name(const char *text)
     return is_printable(text, 2 * (size_t)REFERENCE_CHARS_MAX) && strchr(text, '/') != NULL;
 }
 
+static bool are_digest_names(char *const *names, size_t n)
+{
+    bool ok = n <= NODE_IMAGE_NAMES_MAX;
+    for (size_t i = 0; ok && i < n; i++) {
+        const char *at = strchr(names[i], '@');
+        ok = is_name(names[i]) && at != NULL && image_is_whole_id(at + 1);
+    }
+    return ok;
+}
+
 bool node_image_is_valid(const NodeImage *image)
 {
     bool ok = image_is_whole_id(image->id) && node_image_is_word(image->os) &&
               node_image_is_word(image->architecture) && node_image_is_word(image->variant) &&
-              image->n_tags <= NODE_IMAGE_NAMES_MAX && image->n_digests <= NODE_IMAGE_NAMES_MAX &&
-              image->n_swarm_tags <= IMAGE_SWARM_TAGS_MAX;
+              image->n_tags <= NODE_IMAGE_NAMES_MAX && image->n_swarm_tags <= IMAGE_SWARM_TAGS_MAX;
     for (size_t i = 0; ok && i < image->n_tags; i++)
         ok = is_name(image->tags[i]);
     for (size_t i = 0; ok && i < image->n_swarm_tags; i++)
         ok = is_name(image->swarm_tags[i]->name);
-    for (size_t i = 0; ok && i < image->n_digests; i++) {
-        const char *at = strchr(image->digests[i], '@');
-        ok = is_name(image->digests[i]) && at != NULL && image_is_whole_id(at + 1);
-    }
-    return ok;
+    return ok && are_digest_names(image->digests, image->n_digests) &&
+           are_digest_names(image->former_digests, image->n_former_digests);
 }
 
 bool node_image_is_word(const char *text)

@@ -187,6 +187,12 @@ def test_a_node_judges_an_image_by_its_content(enforced, images):
     built = worker.run("build", "context", status=1)
     assert "the image policy refuses" in built.stdout + built.stderr
 
+    assert "@sha256:" in worker("rmi", unsigned)
+    worker("tag", "harmless", "renamed")  # once the leader knows this tag, it knows of the removal
+    assert "it came from" in refusal("renamed")
+    wait_until(lambda: "renamed" in enforced.cli("image", "ls"), PATIENCE_S, "the leader knows the tag")
+    assert "under another name" in enforced.create("renamed", "renamed", status=REFUSED)
+
 
 def test_an_image_in_no_registry_is_signed_with_sign_blob(enforced, images):
     swarm = enforced

@@ -61,6 +61,7 @@ static uint64_t describe(const struct image *image, struct description *ret)
     m->created_at_ns = image->config->created_ns;
     m->n_tags = take_names(image->tags, &m->tags);
     m->n_digests = take_names(image->digests, &m->digests);
+    m->n_former_digests = take_names(image->former_digests, &m->former_digests);
     m->is_copy = image->is_copy;
     m->is_kept = image->is_kept;
     m->swarm_tags = ret->tag_pointers;

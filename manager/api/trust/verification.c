@@ -171,8 +171,9 @@ static int check_in_registry(struct verification *v, bool is_also_held, struct e
 static int check_origins(const struct verification *v, const NodeImage *image, struct err *e)
 {
     int result = 0; /* of an image without any */
-    for (size_t i = 0; i < image->n_digests; i++) {
-        const char *origin = image->digests[i];
+    for (size_t i = 0; i < image->n_digests + image->n_former_digests; i++) {
+        const char *origin =
+            i < image->n_digests ? image->digests[i] : image->former_digests[i - image->n_digests];
         bool shares_login = repository_same_registry(origin, v->reference);
         CLEANUP(verification_done)
         struct verification of_origin = {.q = v->q,

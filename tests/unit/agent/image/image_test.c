@@ -10,6 +10,7 @@
 
 #include "common/buf.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
@@ -347,6 +348,24 @@ static void restart_store(void)
         uv_run(&t.uv, UV_RUN_NOWAIT);
 }
 
+START_TEST(a_renamed_image_remembers_its_origin_until_it_arrives_again)
+{
+    setup();
+    given_pulled("x:1");
+    ck_assert_int_eq(image_tag(t.store, "x:1", "y:2", on_saved, NULL, NULL), 0);
+    run_until(2);
+    then_removed("x:1", false, "{\"Untagged\":\"x@sha256:" INDEX "\"}");
+    restart_store();
+    const struct image *image = image_resolve(t.store, "y:2", NULL);
+    ck_assert_ptr_null(image_resolve(t.store, "x@sha256:" INDEX, NULL));
+    ck_assert_uint_eq(strv_len(image->former_digests), 1);
+    ck_assert_str_eq(image->former_digests[0], "docker.io/library/x@sha256:" INDEX);
+    given_pulled("z:1");
+    ck_assert_uint_eq(strv_len(image->former_digests), 0);
+    teardown();
+}
+END_TEST
+
 START_TEST(an_image_whose_config_is_damaged_keeps_its_layers_until_it_is_pulled_again)
 {
     setup();
@@ -470,6 +489,7 @@ UNIT_MAIN("agent/image/image", a_pulled_image_has_its_names_and_survives_a_resta
           a_load_takes_its_archive_in_pieces,
           a_login_goes_to_the_registry_that_was_named_or_nowhere,
           the_last_name_takes_the_image_and_its_files_away,
+          a_renamed_image_remembers_its_origin_until_it_arrives_again,
           an_image_whose_config_is_damaged_keeps_its_layers_until_it_is_pulled_again,
           an_image_in_use_is_not_removed, a_stopped_containers_layers_outlive_its_forced_image,
           lists_and_inspections_have_dockers_shape, a_list_by_name_shows_no_other_names)
