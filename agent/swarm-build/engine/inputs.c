@@ -144,7 +144,8 @@ void inputs_copy(struct step *s)
                               .destination = plan->destination,
                               .chown = plan->chown,
                               .chmod = plan->chmod,
-                              .link = plan->is_link};
+                              .link = plan->is_link,
+                              .replaces = s->build->options.is_classic};
     operation_files(&s->op, files_copy(s->build->workspace, &copy, operation_on_layer, &s->op));
     selection_done(&copy.selection);
     strv_free((char **)copy.base.layers);

@@ -168,9 +168,10 @@ struct files_op *files_checksum(struct files_workspace *w, const struct files_se
 struct files_op *files_copy(struct files_workspace *w, const struct files_copy *copy, files_cb done,
                             void *arg)
 {
-    json_t *details = json_pack("{s:o, s:s, s:o, s:o, s:b}", "base", base_json(&copy->base),
-                                "destination", copy->destination, "chown", option_json(copy->chown),
-                                "chmod", option_json(copy->chmod), "link", copy->link);
+    json_t *details =
+        json_pack("{s:o, s:s, s:o, s:o, s:b, s:b}", "base", base_json(&copy->base), "destination",
+                  copy->destination, "chown", option_json(copy->chown), "chmod",
+                  option_json(copy->chmod), "link", copy->link, "replaces", copy->replaces);
     return files_op_start(w, "copy", merge(details, selection_json(&copy->selection)), NULL, done,
                           arg);
 }

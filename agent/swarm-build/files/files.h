@@ -168,6 +168,7 @@ struct files_copy {
     const char *chown; /* "user[:group]", names or numbers; NULL or "": unchanged */
     const char *chmod; /* octal or symbolic; NULL or "": unchanged */
     bool link;         /* --link */
+    bool replaces;     /* below a copied directory, files and directories replace each other */
 };
 
 struct files_op *files_copy(struct files_workspace *w, const struct files_copy *copy, files_cb done,

@@ -126,6 +126,8 @@ static int enter_dir(struct copier *c, const struct source_file *f, struct targe
     bool gets_attributes = fd >= 0 && (is_new || !f->is_only_parent);
     if (fd < 0) /* a link to a directory, as /lib is in many images, stays a link */
         fd = fs_open_in_root(c->root, t.path, O_RDONLY | O_DIRECTORY, 0, NULL);
+    if (fd < 0 && c->options->replaces && unlinkat(t.dir, t.name, 0) == 0)
+        return enter_dir(c, f, t, e);
     if (fd < 0)
         return err_set(e, ERR_INVALID,
                        "cannot copy a directory to %s, which is a file; remove that first", t.path);
@@ -189,8 +191,12 @@ static int copy_file(struct copier *c, const struct source_file *f, struct targe
     if (unlinkat(t.dir, t.name, 0) < 0 && errno != ENOENT) {
         if (errno != EISDIR)
             return err_errno(e, errno, "replace %s", t.path);
-        return err_set(e, ERR_INVALID,
-                       "cannot copy a file to %s, which is a directory; remove that first", t.path);
+        if (!c->options->replaces || c->depth == 0)
+            return err_set(e, ERR_INVALID,
+                           "cannot copy a file to %s, which is a directory; remove that first",
+                           t.path);
+        if (fs_remove_tree(t.dir, t.name, e) < 0)
+            return err_wrap(e, "replace %s", t.path);
     }
     if (S_ISREG(f->st.st_mode)) {
         const uint64_t inode[] = {f->st.st_dev, f->st.st_ino};

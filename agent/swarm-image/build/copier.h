@@ -3,7 +3,7 @@
  * Of a directory the contents are copied, not the directory. A file goes into the destination if
  * that is a directory or ends in "/", and else takes its name. Missing directories are created.
  * Links in the destination are followed inside the tree. A file replaces a file and directories
- * are merged, but neither replaces the other. */
+ * are merged, but neither replaces the other unless `replaces` is set. */
 #ifndef AGENT_SWARM_IMAGE_COPIER_H
 #define AGENT_SWARM_IMAGE_COPIER_H
 
@@ -22,6 +22,7 @@ struct copier_options {
     gid_t gid;
     const char *mode; /* a valid one for file_mode.h; NULL: unchanged */
     bool keeps_top;   /* a destination directory gets the attributes of its source */
+    bool replaces;    /* below a copied directory, files and directories replace each other */
     struct limits limits;
 };
 

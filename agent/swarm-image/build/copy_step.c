@@ -74,6 +74,7 @@ static int write_in_child(void *arg, struct confined_result *ret, struct err *e)
     struct copier_options o = {.root = TARGET,
                                .destination = operation_text(details, "destination"),
                                .mode = json_string_value(json_object_get(details, "chmod")),
+                               .replaces = json_is_true(json_object_get(details, "replaces")),
                                .limits = s->job->limits};
     (void)ret;
     if (s->selection == NULL && is_directory(TARGET, o.destination))

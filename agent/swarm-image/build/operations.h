@@ -24,7 +24,7 @@ int operation_download(struct job *job, struct err *e);
 int operation_clone(struct job *job, struct err *e);
 /* SELECTION -> "digest", "matches". */
 int operation_checksum(struct job *job, struct err *e);
-/* BASE, SELECTION, "destination", "chown", "chmod", "link" -> LAYERS. */
+/* BASE, SELECTION, "destination", "chown", "chmod", "link", "replaces" -> LAYERS. */
 int operation_copy(struct job *job, struct err *e);
 /* BASE, "destination", "chown" -> LAYERS. */
 int operation_mkdir(struct job *job, struct err *e);

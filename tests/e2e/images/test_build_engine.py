@@ -185,6 +185,14 @@ RUN --mount=type=cache,target=/out cp /out/program /program
     assert host.read(edited[0], "/fetched") != host.read(edited[1], "/fetched")
 
 
+def test_by_the_classic_rules_files_and_directories_replace_each_other(host):
+    steps = "FROM $BOX\nRUN mkdir -p /x/a/old && touch /x/a/old/f /x/b\nCOPY new /x"
+    files = {"new/a": "file", "new/b/c": "below"}
+    assert "remove that first" in host.attempt(steps, files).error
+    built = host.build(steps, files, dialect="classic")
+    assert (host.read(built, "/x/a"), host.read(built, "/x/b/c")) == ("file", "below")
+
+
 def test_independent_stages_run_at_once_and_unused_ones_never(host):
     meet = ("RUN --mount=type=cache,id=meet,target=/c "
             "touch /c/{0}; until [ -e /c/{1} ]; do usleep 10000; done; echo {0} >/{0}")
