@@ -174,7 +174,8 @@ struct files_copy {
 struct files_op *files_copy(struct files_workspace *w, const struct files_copy *copy, files_cb done,
                             void *arg);
 
-/* WORKDIR: creates the missing directories of `path`, owned by `owner` (as `chown` above). */
+/* WORKDIR: creates the missing directories of `path`, owned by `owner` (as `chown` above), or by
+ * root if there is no such user. */
 struct files_op *files_mkdir(struct files_workspace *w, const struct files_base *base,
                              const char *path, const char *owner, files_cb done, void *arg);
 

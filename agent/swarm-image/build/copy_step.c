@@ -78,8 +78,10 @@ static int write_in_child(void *arg, struct confined_result *ret, struct err *e)
                                .limits = s->job->limits};
     (void)ret;
     if (s->selection == NULL && is_directory(TARGET, o.destination))
-        return 0; /* its owner need not exist yet */
-    if (owner[0] != '\0' && find_owner(s->is_linked ? BASE : TARGET, owner, &o, e) < 0)
+        return 0;
+    /* The USER of a WORKDIR need not exist yet. Its directory then belongs to root. */
+    if (owner[0] != '\0' && find_owner(s->is_linked ? BASE : TARGET, owner, &o, e) < 0 &&
+        s->selection != NULL)
         return e->code;
     return copier_run(&o, s->selection, e);
 }

@@ -193,6 +193,11 @@ def test_by_the_classic_rules_files_and_directories_replace_each_other(host):
     assert (host.read(built, "/x/a"), host.read(built, "/x/b/c")) == ("file", "below")
 
 
+def test_the_user_of_a_workdir_may_be_added_later(host):
+    steps = "FROM $BOX\nUSER late\nWORKDIR /w\nCOPY passwd /etc/\nRUN echo user $(id -u) owner $(stat -c %u .)"
+    assert "user 77 owner 0" in host.build(steps, {"passwd": "late:x:77:77::/:/bin/sh\n"}).output
+
+
 def test_independent_stages_run_at_once_and_unused_ones_never(host):
     meet = ("RUN --mount=type=cache,id=meet,target=/c "
             "touch /c/{0}; until [ -e /c/{1} ]; do usleep 10000; done; echo {0} >/{0}")
