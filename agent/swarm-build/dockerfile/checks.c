@@ -71,7 +71,7 @@ int checks_begin(struct planner *p, struct err *e)
     bool skips = false, is_error = false;
     p->plan.error_line = syntax != NULL ? 0 : p->file.syntax_line;
     syntax = syntax != NULL ? syntax : p->file.syntax;
-    if (syntax != NULL && syntax[0] != '\0' && !is_our_syntax(syntax))
+    if (syntax != NULL && syntax[0] != '\0' && !p->is_classic && !is_our_syntax(syntax))
         return err_set(e, ERR_UNIMPLEMENTED,
                        "the front end %.150s is not supported: this builder reads Dockerfiles "
                        "itself. Use docker/dockerfile:1, or build with BuildKit and load the image",

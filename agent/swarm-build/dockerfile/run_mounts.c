@@ -26,6 +26,7 @@ enum option {
     OPTION_GID,
     OPTION_SIZE,
     OPTION_ENV,
+    OPTION_RELABEL, /* buildah's z and Z; containers have no SELinux labels */
     OPTIONS,
 };
 
@@ -57,6 +58,8 @@ static const struct known_option {
     {"uid",         OPTION_UID,        OF(CACHE) | OF(SECRET) | OF(SSH), false},
     {"gid",         OPTION_GID,        OF(CACHE) | OF(SECRET) | OF(SSH), false},
     {"size",        OPTION_SIZE,       OF(TMPFS),                        false},
+    {"tmpfs-size",  OPTION_SIZE,       OF(TMPFS),                        false},
+    {"z",           OPTION_RELABEL,    OF(BIND) | OF(CACHE),             true},
     {"env",         OPTION_ENV,        OF(SECRET),                       false},
 };
 /* clang-format on */

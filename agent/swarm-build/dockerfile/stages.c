@@ -28,12 +28,13 @@ static int read_name(struct planner *p, struct stage *s, struct err *e)
     char *name = planner_keep(p, xstrdup(written));
     for (char *c = name; *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
-    if (!islower((unsigned char)name[0]) ||
+    if (name[strspn(name, "0123456789")] == '\0' ||
         name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.")] != '\0')
-        return err_set(e, ERR_INVALID,
-                       "invalid name for build stage: \"%.60s\": start with a letter, and use only "
-                       "letters, digits, - _ and .",
-                       written);
+        return err_set(
+            e, ERR_INVALID,
+            "invalid name for build stage: \"%.60s\": use only letters, digits, - _ and ., "
+            "and not digits alone",
+            written);
     s->name = name;
     return 0;
 }

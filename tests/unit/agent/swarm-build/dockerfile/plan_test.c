@@ -389,6 +389,16 @@ START_TEST(a_global_argument_can_name_the_source_of_a_copy)
 }
 END_TEST
 
+START_TEST(what_buildah_accepted_is_planned)
+{
+    GIVEN(p, .is_classic = true,
+          .text = "# syntax=example.com/other:1\nFROM a AS _b\nFROM _b AS 2nd\nFROM 2nd\n"
+                  "RUN --mount=target=/s,Z --mount=type=tmpfs,dst=/t/u,tmpfs-size=1m x");
+    ck_assert_uint_eq(p->stages_len, 3);
+    ck_assert_int_eq(last_step(p)->run.mounts[1].size_bytes, 1 << 20);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarm-build/dockerfile/plan", run_gets_the_command_that_docker_gives_it,
           only_what_the_target_needs_is_planned, arguments_have_scopes,
           the_cache_text_changes_with_what_a_step_sees_but_not_with_proxies,
@@ -396,4 +406,4 @@ UNIT_MAIN("agent/swarm-build/dockerfile/plan", run_gets_the_command_that_docker_
           copy_and_add_are_expanded, mounts_get_their_defaults_and_parents_come_first,
           the_config_has_settings_layers_and_history, an_error_names_the_line_and_what_to_do,
           checks_can_be_skipped, a_short_file_cannot_demand_unbounded_memory,
-          a_global_argument_can_name_the_source_of_a_copy)
+          a_global_argument_can_name_the_source_of_a_copy, what_buildah_accepted_is_planned)
