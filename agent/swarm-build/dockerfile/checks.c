@@ -300,6 +300,8 @@ void checks_of_variables(struct planner *p, const json_t *declared)
         }
         const char *hint = json_object_get(p->globals, name) != NULL
                                ? " (repeat its ARG in this stage)"
+                           : json_object_get(p->words.variables, name) != NULL
+                               ? " (it has its value from the next instruction on)"
                                : near.text;
         checks_warn(p, is_from ? "UndefinedArgInFrom" : "UndefinedVar", "$%s is not defined%s",
                     name, hint);

@@ -364,6 +364,8 @@ START_TEST(checks_can_be_skipped)
     GIVEN(q, .text = "FROM a as b\nCMD c\nENV TOKEN x\n");
     ck_assert_uint_eq(q->warnings_len, 4);
     ck_assert_str_eq(q->warnings[3].rule, "SecretsUsedInArgOrEnv");
+    GIVEN(early, .text = "FROM a\nENV APP=/a BIN=$APP/bin\n");
+    ck_assert_ptr_nonnull(strstr(early->warnings[0].message, "from the next instruction on"));
 }
 END_TEST
 
