@@ -16,6 +16,7 @@
 
 #define IMAGE_CONTEXT "docker-image://"
 #define LOOKUP_WORK   64 /* besides the comparisons */
+#define ID_CHARS_MIN  12 /* fewer may be a word, such as db; the classic builder takes any */
 
 /* ---------------------------------------------------------------- splitting */
 
@@ -119,7 +120,7 @@ int stages_split(struct planner *p, struct err *e)
 /* ---------------------------------------------------------------- what a name refers to */
 
 /* An image ID is passed on as it is. NULL: `e` says why. */
-static char *image_reference(const char *name, struct err *e)
+static char *image_reference(const struct planner *p, const char *name, struct err *e)
 {
     CLEANUP(reference_done) struct reference ref = {0};
     struct digest id;
@@ -129,7 +130,9 @@ static char *image_reference(const char *name, struct err *e)
         (void)err_wrap(e, "\"%.100s\" is neither a stage nor an image", name); /* NULL says so */
         return NULL;
     }
-    if (name[strspn(name, "0123456789abcdef")] != '\0') /* else it may be the start of an ID */
+    size_t digits = strspn(name, "0123456789abcdef");
+    bool may_be_id = name[digits] == '\0' && (p->is_classic || digits >= ID_CHARS_MIN);
+    if (!may_be_id)
         reference_default_tag(&ref);
     return reference_familiar(&ref);
 }
@@ -139,7 +142,7 @@ static int find_image(struct planner *p, const char *name, const struct platform
                       struct plan_origin *ret, struct err *e)
 {
     struct plan *plan = &p->plan;
-    CLEANUP(freep) char *reference = image_reference(name, e);
+    CLEANUP(freep) char *reference = image_reference(p, name, e);
     if (reference == NULL)
         return e->code;
     struct plan_image image = {.platform = platform != NULL ? *platform : p->target_platform,

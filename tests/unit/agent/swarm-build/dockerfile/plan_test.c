@@ -124,7 +124,7 @@ START_TEST(run_gets_the_command_that_docker_gives_it)
           .text = "\xff\xfe"
                   "F\0R\0O\0M\0 \0a\0\r\0\n\0",
           .len = 18);
-    ck_assert_str_eq(wide->images[0].reference, "a");
+    ck_assert_str_eq(wide->images[0].reference, "a:latest");
 }
 END_TEST
 
@@ -401,6 +401,16 @@ START_TEST(what_buildah_accepted_is_planned)
 }
 END_TEST
 
+START_TEST(a_short_name_of_hex_digits_is_no_image_id)
+{
+    GIVEN(p, .text = "FROM 0123456789ab\nCOPY --from=fe a b");
+    ck_assert_str_eq(p->images[0].reference, "0123456789ab");
+    ck_assert_str_eq(p->images[1].reference, "fe:latest");
+    GIVEN(classic, .text = "FROM fe", .is_classic = true);
+    ck_assert_str_eq(classic->images[0].reference, "fe");
+}
+END_TEST
+
 UNIT_MAIN("agent/swarm-build/dockerfile/plan", run_gets_the_command_that_docker_gives_it,
           only_what_the_target_needs_is_planned, arguments_have_scopes,
           the_cache_text_changes_with_what_a_step_sees_but_not_with_proxies,
@@ -408,4 +418,5 @@ UNIT_MAIN("agent/swarm-build/dockerfile/plan", run_gets_the_command_that_docker_
           copy_and_add_are_expanded, mounts_get_their_defaults_and_parents_come_first,
           the_config_has_settings_layers_and_history, an_error_names_the_line_and_what_to_do,
           checks_can_be_skipped, a_short_file_cannot_demand_unbounded_memory,
-          a_global_argument_can_name_the_source_of_a_copy, what_buildah_accepted_is_planned)
+          a_global_argument_can_name_the_source_of_a_copy, what_buildah_accepted_is_planned,
+          a_short_name_of_hex_digits_is_no_image_id)
