@@ -116,12 +116,12 @@ static void keep_spare(struct http_spare *sp, struct http_client *c)
         return;
     }
     sp->stream = http_client_release(c, &ops, sp);
-    timer_start(&sp->unused, HTTP_SPARE_MS);
+    timer_start(&sp->unused, sp->keep_ms);
 }
 
 void http_spare_init(struct http_spare *sp, struct loop *loop)
 {
-    *sp = (struct http_spare){.loop = loop};
+    *sp = (struct http_spare){.keep_ms = HTTP_SPARE_MS, .loop = loop};
     timer_init(&sp->unused, loop, on_spare_unused);
 }
 
@@ -360,14 +360,28 @@ void http_proxy_named(struct http_request *r, struct stream *upstream, const cha
     pass_on(x, r, upstream);
 }
 
-void http_proxy_unix(struct http_request *r, const char *path, struct http_spare *sp)
+static bool may_share_connection(const struct http_request *r)
+{
+    return strcmp(r->method, "GET") == 0 && !r->has_body && !http_wants_upgrade(r);
+}
+
+struct stream *http_spare_take(struct http_spare *sp, const struct http_request *r)
+{
+    if (!may_share_connection(r))
+        return NULL;
+    timer_stop(&sp->unused);
+    return STEAL(sp->stream);
+}
+
+void http_proxy_keep(struct http_request *r, struct stream *upstream, struct http_spare *sp)
 {
     struct proxy *x = xcalloc(1, sizeof(*x));
-    struct stream *s = NULL;
-    if (strcmp(r->method, "GET") == 0 && !r->has_body && !http_wants_upgrade(r)) {
-        x->spare = sp;
-        s = STEAL(sp->stream);
-        timer_stop(&sp->unused);
-    }
-    pass_on(x, r, s != NULL ? s : stream_connect_unix(sp->loop, path, NULL, NULL, NULL));
+    x->spare = may_share_connection(r) ? sp : NULL;
+    pass_on(x, r, upstream);
+}
+
+void http_proxy_unix(struct http_request *r, const char *path, struct http_spare *sp)
+{
+    struct stream *s = http_spare_take(sp, r);
+    http_proxy_keep(r, s != NULL ? s : stream_connect_unix(sp->loop, path, NULL, NULL, NULL), sp);
 }

@@ -39,9 +39,10 @@ void http_proxy(struct http_request *r, struct stream *upstream,
 /* The same for an upstream that is no manager. The 503 calls it `name`, which is borrowed. */
 void http_proxy_named(struct http_request *r, struct stream *upstream, const char *name);
 
-/* A connection that a GET has left, kept for HTTP_SPARE_MS for the next: to make one costs more
- * than a short answer does. Its members are private. */
+/* A connection that a GET has left, kept for the next: to make one costs more than a short answer
+ * does. Its members are private, except the first. */
 struct http_spare {
+    unsigned keep_ms; /* HTTP_SPARE_MS, unless it is changed */
     struct loop *loop;
     struct stream *stream;
     struct timer unused;
@@ -52,8 +53,12 @@ void http_spare_init(struct http_spare *sp, struct loop *loop);
 /* It keeps nothing any more. Its memory must outlive the requests that were passed on with it. */
 void http_spare_close(struct http_spare *sp);
 
-/* As http_proxy(), to the unix socket at `path`, the same for every call with `sp`. Only a GET
- * without a body uses the spare: a connection that has just died leaves no doubt about it. */
+/* The kept connection, for http_proxy_keep(); NULL if there is none for `r`. Only a GET without a
+ * body gets it: a connection that has just died leaves no doubt about that. */
+struct stream *http_spare_take(struct http_spare *sp, const struct http_request *r);
+/* As http_proxy(), and `sp` keeps the connection afterwards if it can. */
+void http_proxy_keep(struct http_request *r, struct stream *upstream, struct http_spare *sp);
+/* Both, for the unix socket at `path`, the same for every call with `sp`. */
 void http_proxy_unix(struct http_request *r, const char *path, struct http_spare *sp);
 
 #endif
