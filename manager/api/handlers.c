@@ -9,6 +9,7 @@
 #include "manager/api/images/swarm_images.h"
 #include "manager/api/networks/networks.h"
 #include "manager/api/nodes/nodes.h"
+#include "manager/api/overview/overview.h"
 #include "manager/api/scans/scan_routes.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/services/logs.h"

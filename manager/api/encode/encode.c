@@ -32,7 +32,7 @@ static void key_json(struct json_writer *w, const char *key, json_t *take)
     json_decref(take);
 }
 
-static void encode_ports(struct json_writer *w, const char *key, PortConfig *const *v, size_t n)
+void encode_ports(struct json_writer *w, const char *key, PortConfig *const *v, size_t n)
 {
     static const char *const modes[] = {"ingress", "host"};
     if (n == 0)

@@ -16,6 +16,8 @@ void encode_task_spec(struct json_writer *w, const TaskSpec *spec);
 void encode_generic(struct json_writer *w, const Resources *r);
 /* The same for a task, with the names that its status `message` reports. */
 void encode_task_generic(struct json_writer *w, const Resources *reserved, const char *message);
+/* Nothing if there are none. */
+void encode_ports(struct json_writer *w, const char *key, PortConfig *const *v, size_t n);
 void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data);
 
 /* A service from '{' up to, without, its last '}': what comes behind depends on its tasks. `s`: for

@@ -2,6 +2,7 @@
 #include "manager/api/events/events.h"
 #include "common/clock.h"
 #include "manager/api/events/leadership_events.h"
+#include "manager/api/events/task_events.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/volumes/volume_record.h"
 #include "proto/filters.h"
@@ -35,6 +36,8 @@ struct events {
     struct leadership_events leadership;
     struct map removing; /* ids of services whose removal was told, while their tasks end */
     struct list streams;
+    struct task_events tasks;
+    size_t n_task_readers;
 };
 
 struct event_stream {
@@ -44,6 +47,7 @@ struct event_stream {
     int64_t until_ns; /* 0: for ever */
     struct timer end;
     bool is_full;
+    bool reads_tasks; /* Docker has no such events, so they must be asked for by type */
     struct list link;
 };
 
@@ -67,6 +71,7 @@ static bool is_wanted(const struct event *ev, const struct filters *f)
 static void free_stream(struct event_stream *st)
 {
     timer_stop(&st->end);
+    st->events->n_task_readers -= st->reads_tasks;
     list_remove(&st->link);
     filters_done(&st->filters);
     free(st);
@@ -82,7 +87,7 @@ static void end_stream(struct event_stream *st)
 /* False: the stream is gone. */
 static bool send_event(struct event_stream *st, const struct event *ev)
 {
-    if (!is_wanted(ev, &st->filters))
+    if (!is_wanted(ev, &st->filters) || (!st->reads_tasks && strcmp(ev->type, "task") == 0))
         return true;
     if (st->is_full) {
         struct http_request *http = st->http;
@@ -127,6 +132,8 @@ static void begin_stream(struct request *q, struct filters *take, int64_t since_
     struct event_stream *st = xcalloc(1, sizeof(*st));
     st->events = ev;
     st->filters = *take;
+    st->reads_tasks = filters_has(take, "type") && filters_match(take, "type", "task");
+    ev->n_task_readers += st->reads_tasks;
     st->until_ns = until_ns;
     st->http = request_release(q);
     timer_init(&st->end, a->loop, on_until);
@@ -203,8 +210,8 @@ static int64_t moment_of(const struct events *ev, const struct store_event *e)
     return r != NULL ? r->o->updated_at_ns : loop_wall_ns(ev->api->loop);
 }
 
-/* Takes `what`, which has no line yet, and `attributes`, an object that is still open. */
-static void keep(struct events *ev, struct event what, struct json_writer *attributes)
+/* Takes `attributes`, an object that is still open. */
+static char *line_of(struct event what, struct json_writer *attributes)
 {
     struct json_writer w = {0};
     int64_t at_ns = what.at_ns;
@@ -222,11 +229,16 @@ static void keep(struct events *ev, struct event what, struct json_writer *attri
     jw_key_int(&w, "timeNano", at_ns);
     jw_end(&w, '}');
     buf_add(&w.out, "\n", 1);
+    return jw_text(&w);
+}
 
+/* Takes `what`, which has no line yet, and `attributes` as line_of(). */
+static void keep(struct events *ev, struct event what, struct json_writer *attributes)
+{
     struct event *slot = &ev->kept[ev->next];
     done_event(slot);
     *slot = what;
-    slot->line = jw_text(&w);
+    slot->line = line_of(what, attributes);
     ev->next = (ev->next + 1) % KEPT;
     if (ev->count < KEPT)
         ev->count++;
@@ -246,6 +258,26 @@ static void keep_change(struct events *ev, const struct store_event *e, const ch
                         .id = xstrdup(id_text(e->id).s),
                         .name = xstrdup(e->name)},
          &w);
+}
+
+/* Not kept: they would push the others out. */
+static void on_tasks_changed(struct task_events *tasks, struct id service)
+{
+    struct events *ev = CONTAINER_OF(tasks, struct events, tasks);
+    const struct service *svc = store_service(ev->api->store, service);
+    if (svc == NULL || service_is_attachment(svc))
+        return;
+    struct json_writer w = {0};
+    struct event what = {.at_ns = loop_wall_ns(ev->api->loop),
+                         .type = "task",
+                         .action = "update",
+                         .id = xstrdup(id_text(service).s),
+                         .name = xstrdup(svc->o->spec->name)};
+    jw_begin(&w, '{');
+    jw_key_string(&w, "name", what.name);
+    what.line = line_of(what, &w);
+    tell(ev, &what);
+    done_event(&what);
 }
 
 static void on_leadership(void *arg, const struct node *n, const char *what, const char *old,
@@ -333,6 +365,8 @@ static const char *action_of(const struct store_event *e)
 static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct events *ev = CONTAINER_OF(w, struct events, watcher);
+    if (e->kind == OBJECT_KIND__OBJECT_TASK && ev->n_task_readers > 0)
+        task_events_note(&ev->tasks, e->service_id);
     const char *type = type_of(e);
     const char *action = type != NULL ? action_of(e) : NULL;
     if (action != NULL && !is_told_already(ev, e))
@@ -364,6 +398,7 @@ struct events *events_new(struct api *a)
     ev->watcher.on_event = on_event;
     ev->watcher.on_reset = on_reset;
     map_init(&ev->removing, 0);
+    task_events_init(&ev->tasks, a->loop, on_tasks_changed);
     event_memory_init(&ev->memory);
     event_memory_reset(&ev->memory, a->store);
     leadership_events_init(&ev->leadership, a, on_leadership, ev);
@@ -393,6 +428,7 @@ void events_free(struct events *ev)
     for (size_t i = 0; i < KEPT; i++)
         done_event(&ev->kept[i]);
     map_done(&ev->removing, NULL);
+    task_events_done(&ev->tasks);
     event_memory_done(&ev->memory);
     free(ev);
 }

@@ -186,6 +186,8 @@ GOOD = {
     "GET /swarm.v1/stacks/*": [Good(), Good(query="revision=1")],
     "DELETE /swarm.v1/stacks/*": Good(204),
     "GET /swarm.v1/stacks/*/logs": Good(query=LOGS),
+    "GET /swarm.v1/overview/nodes": Good(),
+    "GET /swarm.v1/overview/services": Good(),
     "POST /swarm.v1/stacks/*/plan": Good(body={"Wanted": wanted(Digest="eA==", Size=1), "Prune": True, "RunJobs": True}),
     "POST /swarm.v1/stacks/*/turns": Good(query="id=", body={"OnConflict": "supersede", "LeaseMs": 1000, "Message": "mine"}),
     "POST /swarm.v1/stacks/*/turn": Good(query="id=<turn>"),
