@@ -113,6 +113,7 @@ function(folder name dir)
   target_link_libraries(${name} PUBLIC ${F_LINK})
 endfunction()
 
+add_subdirectory(web)
 add_subdirectory(common)
 add_subdirectory(proto)
 add_subdirectory(manager)

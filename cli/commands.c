@@ -29,6 +29,7 @@ extern const struct command rebalance_commands[], doctor_commands[];
 extern const struct command volume_commands[], login_commands[], prune_commands[];
 extern const struct command disk_usage_commands[], inspect_commands[];
 extern const struct command trust_commands[], scan_commands[], advisory_commands[];
+extern const struct command ui_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
 
@@ -48,7 +49,7 @@ static const struct command *const tables[] = {
     stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
     restore_commands,    recover_commands,   volume_commands,      login_commands,
     disk_usage_commands, prune_commands,     inspect_commands,     trust_commands,
-    scan_commands,       advisory_commands,  help_commands};
+    scan_commands,       advisory_commands,  ui_commands,          help_commands};
 
 static const struct {
     const char *noun, *help;

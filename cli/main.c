@@ -6,6 +6,8 @@
 
 #include "cli/base/app.h"
 #include "cli/commands.h"
+#include "cli/console/stack_command.h"
+#include "common/api/stack_command.h"
 #include "common/linux/standard_fds.h"
 
 int main(int argc, char **argv)
@@ -18,6 +20,8 @@ int main(int argc, char **argv)
                       .err = stderr,
                       .out_is_tty = isatty(STDOUT_FILENO),
                       .err_is_tty = isatty(STDERR_FILENO)};
+    if (argc == 3 && strcmp(argv[1], STACK_COMMAND_ARGUMENT) == 0)
+        _exit(stack_command_main(&app, argv[2], command_main));
     int rv = command_main(&app, argc, argv);
     /* A full disk behind `> file` must not look like success. */
     errno = 0;

@@ -23,7 +23,8 @@ install(PROGRAMS as-docker DESTINATION lib/swarmd)
 
 # The manual and all that it links to, in the layout of the source tree.
 get_filename_component(top .. ABSOLUTE)
-file(GLOB_RECURSE pages CONFIGURE_DEPENDS RELATIVE "${top}" "${top}/docs/*.md" "${top}/docs/*.svg")
+file(GLOB_RECURSE pages CONFIGURE_DEPENDS RELATIVE "${top}" "${top}/docs/*.md" "${top}/docs/*.svg"
+     "${top}/docs/*.png")
 list(APPEND pages README.md deploy/stacks/voting/README.md)
 foreach(example Jenkinsfile deploy.sh github-actions.yml gitlab-ci.yml pre-receive)
   list(APPEND pages deploy/ci/${example})
@@ -45,6 +46,7 @@ function(install_licence name)
 endfunction()
 install_licence(libraft ${RAFT_COPYRIGHT} "${SWARM_BIN}/../libraft/copyright"
                 /usr/share/doc/libraft-dev/copyright)
+install_licence(console "${SWARM_BIN}/../web/licenses")
 install_licence(musl /usr/share/doc/musl/copyright)
 install_licence(msgpack-c /usr/share/doc/libmsgpack-dev/copyright /usr/share/doc/libmsgpack-c-dev/copyright)
 

@@ -49,6 +49,7 @@ struct app {
     json_t *summary;       /* summary.h; NULL: none is printed */
     bool is_rerun;         /* it has found its change made: rerun.h */
     bool has_warned_of_config;
+    bool reads_uploads; /* its directory exists on no node: cli/console/stack_command.h */
 };
 
 /* GET path -> JSON. */

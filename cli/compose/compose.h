@@ -22,6 +22,7 @@ struct compose {
     /* May be changed before the first file is added. */
     bool keep_variables; /* they are not filled in: the model can be shown, but not deployed */
     bool builds_images;  /* `build` is read, for builds.h, instead of ignored */
+    bool is_upload;      /* `dir` means nothing on the nodes: relative bind mounts are refused */
     int (*read_file)(const char *path, size_t bytes_max, struct buf *ret, struct err *e);
 
     json_t *model;

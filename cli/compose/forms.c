@@ -208,6 +208,11 @@ int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
         return ERR_INVALID;
     if (strcmp(type, "bind") != 0 || (source[0] == '$' && r->compose->keep_variables))
         return 0;
+    if (r->compose->is_upload && source[0] != '/')
+        return err_set(e, ERR_INVALID,
+                       "%s: an uploaded file is in no directory of the nodes: write an absolute "
+                       "path, or use a config",
+                       source);
     if (reading_path(r, source, &path, e) < 0)
         return ERR_INVALID;
     spec_set(mount, "source", json_string(path));

@@ -121,6 +121,7 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
     compose_init(c, dir, environ);
     c->keep_variables =
         opts_has_flag(o, "skip-interpolation") && opts_switch(o, "skip-interpolation");
+    c->is_upload = a->reads_uploads;
     c->builds_images = opts_has_flag(o, "build") && opts_switch(o, "build");
     if (first == NULL)
         return err_set(e, ERR_INVALID, "no compose file: name one with -c FILE, or -c - for stdin");

@@ -1,0 +1,17 @@
+# The library console_files: the console's bundle as a C array. The lock file pins each package by its
+# digest, and none may run a script.
+find_program(NODE NAMES node nodejs NO_CMAKE_FIND_ROOT_PATH)
+find_program(NPM npm NO_CMAKE_FIND_ROOT_PATH)
+if(NOT NODE OR NOT NPM)
+  message(FATAL_ERROR "The web console is built with Node.js 18 or later and npm: run deploy/install-deps --build")
+endif()
+
+set(D ${CMAKE_CURRENT_SOURCE_DIR})
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${D}/src/* ${D}/static/*)
+add_custom_command(
+  OUTPUT console_files.c licenses
+  COMMAND ${CMAKE_COMMAND} -DNPM=${NPM} -P ${D}/install-packages.cmake
+  COMMAND ${NODE} ${D}/build.mjs ${CMAKE_CURRENT_BINARY_DIR}
+  DEPENDS ${sources} build.mjs install-packages.cmake package-lock.json tsconfig.json
+  COMMENT "Bundling the web console")
+add_library(console_files STATIC ${CMAKE_CURRENT_BINARY_DIR}/console_files.c)
