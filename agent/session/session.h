@@ -92,6 +92,8 @@ struct session_ops {
     void (*on_volume_note)(void *arg, const ProtobufCMessage *m);
     /* A note about images, such as ImageOrders; `m->descriptor` says which. */
     void (*on_image_note)(void *arg, const ProtobufCMessage *m);
+    /* Answer with session_note(OIDC_KEYS_FETCHED). */
+    void (*on_oidc_keys_fetch)(void *arg, const OidcKeysFetch *q);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
     void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked

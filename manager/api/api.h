@@ -28,6 +28,7 @@ struct SignaturesFetched;
 struct api;
 struct buf;
 struct image_index;
+struct json_t;
 struct loop;
 struct recovery_ops;
 struct scan_question;
@@ -147,6 +148,11 @@ struct api_ops {
                               void (*cb)(void *cb_arg, const struct SignaturesFetched *answer),
                               void *cb_arg);
     void (*cancel_fetch)(void *arg, void *handle);
+
+    /* As oidc_keys_get() of manager/leader; OIDC_KEYS_WAIT unless this manager leads. May be NULL.
+     */
+    int (*oidc_keys)(void *arg, const OidcRule *rule, const char *key_id, struct json_t **ret,
+                     struct err *e);
 
     /* Compares what nodes have of a network in their kernels (none: of all) with what they should
      * have; asked on the leader only. The handle is for verify_stop(), until on_end(). NULL:

@@ -35,6 +35,8 @@
 #define STORE_LEVEL_REWIND      9 /* times in the future are moved back: future_times.h */
 #define STORE_LEVEL_VOLUMES     9 /* which node holds a local volume: volume_record.h */
 #define STORE_LEVEL_NODE_LOCAL  9 /* swarm-scoped networks of local drivers: Resource.node_local */
+#define STORE_LEVEL_AUDIT       9 /* the audit trail: audit/trail.h */
+#define STORE_LEVEL_OIDC        9 /* Cluster.oidc_rules */
 #define STORE_LEVEL_TRUST       9 /* Cluster.trust_policy, and the signatures of images */
 #define STORE_LEVEL_SCALE       9 /* statuses as columns; a large service is deleted in pieces */
 
