@@ -295,6 +295,7 @@ static void *logs_open(void *arg, const struct logs_query *query, const struct l
                            .follow = query->follow,
                            .want_stdout = query->with_stdout,
                            .want_stderr = query->with_stderr,
+                           .health_checks = query->health_checks,
                            .since_ns = query->since_ns,
                            .until_ns = query->until_ns,
                            .tail = query->tail};

@@ -115,15 +115,11 @@ static void on_gathered(struct timer *t)
 
 /* ---------------------------------------------------------------- reading */
 
-static void on_record(void *arg, const struct log_record *r)
+static void gather(struct source *s, struct id task_id, const struct log_record *r)
 {
-    struct task_log *t = arg;
-    struct source *s = t->source;
-    if (s == NULL)
-        return;
-    LogLine *line = xmalloc(sizeof(*line));
+    LogLine *line = xmalloc(sizeof(*line) + ID_BYTES);
     log_line__init(line);
-    line->task_id = (ProtobufCBinaryData){ID_BYTES, t->task_id.b};
+    line->task_id = (ProtobufCBinaryData){ID_BYTES, memcpy(line + 1, task_id.b, ID_BYTES)};
     line->at_ns = r->time_ns;
     line->is_stderr = r->stream == LOG_STDERR;
     line->data = (ProtobufCBinaryData){r->len, xmemdup(r->text, r->len)};
@@ -132,6 +128,15 @@ static void on_record(void *arg, const struct log_record *r)
     s->lines = xreallocarray(s->lines, s->n_lines + 1, sizeof(*s->lines));
     s->lines[s->n_lines++] = line;
     s->bytes += r->len + strlen(line->details) + LINE_BYTES_AROUND;
+}
+
+static void on_record(void *arg, const struct log_record *r)
+{
+    struct task_log *t = arg;
+    struct source *s = t->source;
+    if (s == NULL)
+        return;
+    gather(s, t->task_id, r);
     if (s->bytes >= LOG_SERVER_BATCH_BYTES) {
         if (s->credit > 0)
             flush(s);
@@ -213,6 +218,25 @@ static void add_log(struct source *s, const LogsStart *q, struct id task_id)
     t->reader = log_reader_new(server->loop, &opt, on_record, on_end, t);
 }
 
+static void add_health_checks(struct source *s, struct id task_id)
+{
+    const struct task_container *owner = task_container_find(s->server->runner, task_id);
+    if (owner == NULL) {
+        send_data(s, false, "the task has no container on this node");
+        return;
+    }
+    const struct health *h = &owner->container->health;
+    for (const struct health_result *r = h->log; r < h->log + h->n_log; r++) {
+        CLEANUP(freep) char *details = xasprintf("exit_code=%d", r->exit_code);
+        gather(s, task_id,
+               &(struct log_record){.time_ns = r->ended_ns,
+                                    .stream = LOG_STDOUT,
+                                    .text = r->output,
+                                    .len = strlen(r->output),
+                                    .details = details});
+    }
+}
+
 /* ---------------------------------------------------------------- sources */
 
 static struct source *find(struct log_server *s, uint64_t number)
@@ -278,7 +302,11 @@ void log_server_start(struct log_server *server, const LogsStart *q)
     }
     for (size_t i = 0; i < q->n_task_ids; i++) {
         struct id id;
-        if (id_from_bytes(q->task_ids[i].data, q->task_ids[i].len, &id))
+        if (!id_from_bytes(q->task_ids[i].data, q->task_ids[i].len, &id))
+            continue;
+        if (q->health_checks)
+            add_health_checks(s, id);
+        else
             add_log(s, q, id);
     }
     if (s->n_reading == 0)

@@ -48,9 +48,10 @@ struct logs_query {
     bool follow; /* goes on with new lines and new tasks until closed */
     bool with_stdout;
     bool with_stderr;
-    int64_t since_ns; /* 0: from the beginning */
-    int64_t until_ns; /* 0: to the end */
-    int64_t tail;     /* the newest so many lines of each task; -1: all */
+    bool health_checks; /* their results instead of the two streams: LogsStart in node.proto */
+    int64_t since_ns;   /* 0: from the beginning */
+    int64_t until_ns;   /* 0: to the end */
+    int64_t tail;       /* the newest so many lines of each task; -1: all */
 };
 
 /* What a subscription tells. All come from the loop, none after logs_close(). */

@@ -72,6 +72,7 @@ struct log_query {
     size_t n_tasks;
     bool follow;
     bool want_stdout, want_stderr;
+    bool health_checks; /* their results instead of the two streams: LogsStart in node.proto */
     int64_t since_ns, until_ns; /* 0: no bound */
     int64_t tail;               /* of each task its last so many lines; -1: all */
 };

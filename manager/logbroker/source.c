@@ -143,6 +143,7 @@ bool source_start(struct source *s)
     m.follow = q->follow;
     m.stdout = q->want_stdout;
     m.stderr = q->want_stderr;
+    m.health_checks = q->health_checks;
     m.since_ns = s->has_line ? after(s->last_ns) : q->since_ns;
     m.until_ns = q->until_ns;
     m.tail = s->has_line ? -1 : q->tail;

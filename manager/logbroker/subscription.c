@@ -72,7 +72,7 @@ void subscription_rescan(struct log_subscription *s)
 
 static int check_query(const struct store *store, const struct log_query *q, struct err *e)
 {
-    if (!q->want_stdout && !q->want_stderr)
+    if (!q->want_stdout && !q->want_stderr && !q->health_checks)
         return err_set(e, ERR_INVALID, "you must choose at least one stream");
     if (q->n_services + q->n_tasks == 0)
         return err_set(e, ERR_INVALID, "no service and no task to read the logs of");

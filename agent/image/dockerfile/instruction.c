@@ -10,6 +10,7 @@
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/near_miss.h"
 
 #define FLAG_VALUES_MAX 1024
 

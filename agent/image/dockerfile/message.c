@@ -3,24 +3,11 @@
 
 #include <ctype.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/text/near_miss.h"
 #include "common/utf8.h"
-
-void suggestion_offer(struct suggestion *s, const char *prefix, const char *known)
-{
-    size_t distance = near_miss_distance(s->word, known);
-    if (distance > NEAR_MISS_DISTANCE_MAX || distance >= strnlen(known, NEAR_MISS_DISTANCE_MAX + 1))
-        return;
-    if (s->text[0] != '\0' && distance >= s->distance)
-        return;
-    s->distance = distance;
-    snprintf(s->text, sizeof(s->text), " (did you mean %.8s%.64s?)", prefix, known);
-}
 
 char *message_printable(const char *text, size_t bytes_max)
 {

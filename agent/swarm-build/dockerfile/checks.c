@@ -9,6 +9,7 @@
 #include "agent/swarm-build/dockerfile/planner.h"
 #include "common/api/image_reference.h"
 #include "common/mem.h"
+#include "common/text/near_miss.h"
 #include "common/text/units.h"
 
 #define WARNINGS_MAX      200

@@ -6,6 +6,7 @@
 #include "agent/image/dockerfile/message.h"
 #include "agent/swarm-build/dockerfile/planner.h"
 #include "common/mem.h"
+#include "common/text/near_miss.h"
 #include "common/text/path.h"
 #include "common/text/units.h"
 

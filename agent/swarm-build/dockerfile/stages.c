@@ -12,6 +12,7 @@
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/near_miss.h"
 #include "common/text/units.h"
 
 #define IMAGE_CONTEXT "docker-image://"

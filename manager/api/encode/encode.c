@@ -195,6 +195,8 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
         jw_key_string(w, "UsernsReason", userns_status_reason(t->message));
     if (renewal_is_pending(t))
         jw_key_bool(w, "Renewing", true);
+    if (t->attempt > 0)
+        jw_key_uint(w, "Restarts", t->attempt);
     if (task_has_container(t)) {
         char container_id[CONTAINER_ID_TEXT_BYTES];
         jw_key_object(w, "ContainerStatus");

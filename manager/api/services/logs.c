@@ -8,6 +8,9 @@
  *
  * What we have to say ourselves (whose logs are missing) is a line of stderr, for docker gives up
  * at a frame of stream 3. With `remarksApart=1` it goes there, and a TTY's lines are frames, too.
+ *
+ * /swarm.v1/tasks/{id}/health reads the results of a task's health check through the same broker,
+ * so the store holds none of them, and answers with one JSON object.
  */
 #include "manager/api/services/logs.h"
 
@@ -15,27 +18,38 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/json.h"
 #include "common/mem.h"
+#include "common/utf8.h"
 #include "manager/api/request/request.h"
 #include "manager/api/stacks/stack.h"
 #include "manager/store/rules/job.h"
 
 enum { FRAME_STDOUT = 1, FRAME_STDERR = 2, FRAME_SYSTEM_ERROR = 3 };
 
+/* What an agent sends at most. More is dropped. */
+#define CHECKS_MAX             5
+#define CHECK_OUTPUT_BYTES_MAX 4096
+
 struct log_stream {
     struct api *api;
     struct http_request *http;
     void *handle; /* the broker's */
     bool is_raw, with_details, with_timestamps, has_remarks_apart, is_paused;
+    json_t *health; /* the answer that is being gathered; NULL: lines are streamed */
     struct list link;
 };
 
 static void end_stream(struct log_stream *ls)
 {
     struct http_request *http = ls->http;
+    CLEANUP(json_decrefp) json_t *health = ls->health;
+    CLEANUP(freep) char *text = health != NULL ? json_text(health) : NULL;
     ls->api->ops->logs_close(ls->api->arg, ls->handle);
     list_remove(&ls->link);
     free(ls);
+    if (text != NULL)
+        (void)http_reply_chunk(http, text, strlen(text)); /* nothing follows that could wait */
     http_reply_end(http);
 }
 
@@ -142,6 +156,36 @@ static void on_end(void *sink_arg)
 static const struct logs_sink sink = {
     .on_line = on_line, .on_source_error = on_source_error, .on_end = on_end};
 
+/* ---------------------------------------------------------------- health checks */
+
+static void on_check(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
+                     const char *details, const void *p, size_t n)
+{
+    static const char key[] = "exit_code=";
+    const struct log_stream *ls = sink_arg;
+    json_t *log = json_get(ls->health, "Log");
+    (void)task, (void)node, (void)is_stderr;
+    if (json_array_size(log) == CHECKS_MAX || strncmp(details, key, strlen(key)) != 0)
+        return;
+    CLEANUP(freep)
+    char *cut = xstrndup(n > 0 ? p : "", n < CHECK_OUTPUT_BYTES_MAX ? n : CHECK_OUTPUT_BYTES_MAX);
+    CLEANUP(freep) char *output = utf8_mend(cut);
+    json_array_append_new(log, json_pack("{ss sI ss}", "End", time_rfc3339(at_ns).s, "ExitCode",
+                                         (json_int_t)strtoll(details + strlen(key), NULL, 10),
+                                         "Output", output));
+}
+
+static void on_checks_error(void *sink_arg, struct id task, struct id node, const char *why)
+{
+    const struct log_stream *ls = sink_arg;
+    CLEANUP(freep) char *whole = utf8_mend(why);
+    (void)task, (void)node;
+    json_object_set_new(ls->health, "Error", json_string(whole));
+}
+
+static const struct logs_sink health_sink = {
+    .on_line = on_check, .on_source_error = on_checks_error, .on_end = on_end};
+
 /* ---------------------------------------------------------------- the client */
 
 static void on_drain(struct http_request *http, void *arg)
@@ -193,7 +237,7 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
 {
     struct api *a = q->api;
     struct err e = {0};
-    if (read_query(q, lq, &e) < 0) {
+    if (!lq->health_checks && read_query(q, lq, &e) < 0) {
         reply_error(q, &e);
         return;
     }
@@ -209,12 +253,13 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
         !ls->has_remarks_apart && spec != NULL && spec->container != NULL && spec->container->tty;
     ls->with_details = request_flag(q, "details");
     ls->with_timestamps = request_flag(q, "timestamps");
-    const char *type = content_type(q, ls->is_raw);
+    ls->health = lq->health_checks ? json_pack("{s[]}", "Log") : NULL;
+    const char *type = lq->health_checks ? "application/json" : content_type(q, ls->is_raw);
     ls->http = request_release(q);
     list_add_tail(&a->log_streams, &ls->link);
     http_watch(ls->http, &watch, ls);
     http_reply_begin(ls->http, 200, type);
-    ls->handle = a->ops->logs_open(a->arg, lq, &sink, ls);
+    ls->handle = a->ops->logs_open(a->arg, lq, lq->health_checks ? &health_sink : &sink, ls);
 }
 
 void services_logs(struct request *q)
@@ -244,12 +289,24 @@ void stacks_logs(struct request *q)
     reply_error(q, &e);
 }
 
-void tasks_logs(struct request *q)
+static void begin_task_stream(struct request *q, struct logs_query lq)
 {
     const struct task *t = NULL;
     struct err e = {0};
-    if (store_find_task(q->api->store, q->word, &t, &e) < 0)
+    if (store_find_task(q->api->store, q->word, &t, &e) < 0) {
         reply_error(q, &e);
-    else
-        begin_stream(q, t->spec->spec, &(struct logs_query){.task_id = t->id});
+        return;
+    }
+    lq.task_id = t->id;
+    begin_stream(q, t->spec->spec, &lq);
+}
+
+void tasks_logs(struct request *q)
+{
+    begin_task_stream(q, (struct logs_query){0});
+}
+
+void tasks_health(struct request *q)
+{
+    begin_task_stream(q, (struct logs_query){.health_checks = true});
 }

@@ -8,6 +8,6 @@
 void logs_end_all(struct api *a);
 
 /* The logs of a stack are those of all its services, always in frames. */
-request_handler services_logs, tasks_logs, stacks_logs;
+request_handler services_logs, tasks_logs, stacks_logs, tasks_health;
 
 #endif

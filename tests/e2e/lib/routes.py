@@ -172,6 +172,7 @@ GOOD = {
     "POST /swarm.v1/services/*/move": Good(400, "slot=1&from=h1&to=h1", name="idle"),  # it has no task
     "GET /tasks": Good(query=FILTERS),
     "GET /tasks/*/logs": Good(query=LOGS),
+    "GET /swarm.v1/tasks/*/health": Good(),
     "GET /secrets": Good(query=FILTERS),
     "POST /secrets/create": Good(201, body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}}),
     "POST /secrets/*/update": Good(query="version=<version>", body={"Name": "sec", "Labels": LABELS}),
