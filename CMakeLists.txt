@@ -98,6 +98,7 @@ pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_search_module(MSGPACK REQUIRED msgpack-c msgpack) # only its packer, which is all in headers
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 find_library(HTTP_PARSER http_parser REQUIRED)
+find_library(WSLAY wslay REQUIRED)
 include(cmake/raft.cmake)
 
 # folder(NAME DIR [LINK libs...]): a static library of the .c files in and below DIR, without main.c

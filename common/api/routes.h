@@ -25,6 +25,8 @@ enum route_manager {
     MANAGER_READ,  /* the leader, after a barrier */
     MANAGER_LIST,  /* the leader; for clients that poll, one barrier serves for 100 ms */
     MANAGER_WRITE, /* the leader, once per request id or Idempotency-Key */
+    /* As MANAGER_READ, for a client that sends a stream: a PUT's body, or a hijacked connection. */
+    MANAGER_STREAM,
 };
 
 struct route {

@@ -103,6 +103,10 @@ bool stream_is_full(const struct stream *s);        /* above the high mark */
 void stream_pause_read(struct stream *s);
 void stream_resume_read(struct stream *s);
 
+/* From now on the peer may stop reading for any time: tcp_user_timeout_ms no longer applies. A peer
+ * that has vanished is found by keepalive probes instead. No effect on what is not TCP. */
+void stream_allow_pauses(struct stream *s);
+
 /* From now on the stream reads within `b` (read_budget.h), which it borrows until on_closed(). */
 void stream_set_read_budget(struct stream *s, struct read_budget *b);
 

@@ -46,6 +46,17 @@ static void tune_tcp(struct stream *s)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, &on, sizeof(on));
 }
 
+void stream_allow_pauses(struct stream *s)
+{
+    const int off = 0, interval_s = 5, probes = 3;
+    uv_os_fd_t fd;
+    if (!s->is_tcp || !s->handle_live || uv_fileno(&s->uv.handle, &fd) != 0)
+        return;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &off, sizeof(off));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
+}
+
 static bool tcp_peer(const struct stream *s, struct ip *ret_ip, uint16_t *ret_port)
 {
     struct sockaddr_storage sa;
