@@ -137,9 +137,9 @@ static const struct route *find(struct http_request *r, char **ret_name)
 
 /* Below admin only the swarm's networks are made and removed, never one of this host. */
 static bool is_for_the_swarm_alone(const struct http_request *r, const struct route *route,
-                                   enum role role)
+                                   const struct caller *caller)
 {
-    return role != ROLE_ADMIN && strcmp(r->method, "GET") != 0 &&
+    return !caller_is_root(caller) && strcmp(r->method, "GET") != 0 &&
            strncmp(route->pattern, "/networks", 9) == 0;
 }
 
@@ -147,14 +147,14 @@ static void on_head(struct http_request *r, void *arg)
 {
     struct api *a = arg;
     CLEANUP(freep) char *name = NULL;
-    enum role role;
-    const struct route *route = api_admit(a, r, &role) ? find(r, &name) : NULL;
+    struct caller caller;
+    const struct route *route = api_admit(a, r, &caller) ? find(r, &name) : NULL;
     if (route == NULL)
         return;
     api_version_limit_for_managers(r->target); /* it is what is forwarded; handlers read the path */
     if (route->swarmd == SWARMD_FORWARD && api_manager_is_starting(a))
         return; /* on_request() waits for it */
-    if (route->swarmd == SWARMD_FORWARD || is_for_the_swarm_alone(r, route, role))
+    if (route->swarmd == SWARMD_FORWARD || is_for_the_swarm_alone(r, route, &caller))
         api_proxy(a, r);
     else if (route->swarmd != SWARMD_BODY)
         route_handler(route)(a, r, name);

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "agent/api/access/admit.h"
 #include "agent/api/access/audit.h"
 #include "agent/api/containers/containers.h"
 #include "agent/api/events/events.h"

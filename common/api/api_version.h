@@ -17,7 +17,7 @@
  * each other. What a client sends by this name is dropped. */
 #define API_CALLER_HEADER "X-Swarm-Caller"
 
-/* The digest of the key, in hex, of a client that came with a certificate of the swarm; likewise.
+/* In hex, the digest of a client's token, or of the key in its certificate of the swarm; likewise.
  */
 #define API_CLIENT_HEADER "X-Swarm-Client"
 

@@ -5,9 +5,15 @@
 
 #include "common/mem.h"
 
+/* The column `role` of routes.def: the role, and above it enum route_access. */
+#define ACCESS_UNIT 16
+#define SCOPED      (ROUTE_SCOPED * ACCESS_UNIT)
+#define BY_STACK    (ROUTE_BY_STACK * ACCESS_UNIT)
+#define ANONYMOUS   (ROUTE_ANONYMOUS * ACCESS_UNIT)
+
 const struct route routes[] = {
 #define ROUTE_ROW(method, pattern, role, audit, retry, swarmd, in_swarmd, manager, in_manager)     \
-    {method, pattern, role, audit, retry, swarmd, manager},
+    {method, pattern, (role) % ACCESS_UNIT, audit, retry, swarmd, manager, (role) / ACCESS_UNIT},
 #include "common/api/routes.def"
 };
 const size_t n_routes = ARRAY_SIZE(routes);
@@ -101,4 +107,15 @@ int route_check_role(const struct route *route, enum role role, struct err *e)
         return err_set(e, ERR_DENIED, "the role %s may not %s %s: that requires the role %s",
                        role_name(role), route->method, route->pattern, role_name(route->role));
     return 0;
+}
+
+int route_check_scope(const struct route *route, const char *name, const struct scope *scope,
+                      struct err *e)
+{
+    if (scope_is_limited(scope) && route->access == ROUTE_UNSCOPED)
+        return err_set(e, ERR_DENIED,
+                       "a token that is limited to stacks may not %s %s: that requires access to "
+                       "the whole swarm",
+                       route->method, route->pattern);
+    return route->access == ROUTE_BY_STACK ? scope_check_stack(scope, name, e) : 0;
 }

@@ -8,6 +8,7 @@
 #include <stddef.h>
 
 #include "common/api/role.h"
+#include "common/api/scope.h"
 #include "common/err.h"
 
 /* What swarmd does with a request. */
@@ -29,6 +30,14 @@ enum route_manager {
     MANAGER_STREAM,
 };
 
+/* Who may call it besides callers that have its role for the whole swarm. */
+enum route_access {
+    ROUTE_UNSCOPED,
+    ROUTE_SCOPED,    /* also callers with a scope; the handler applies it */
+    ROUTE_BY_STACK,  /* the same, if the wildcard is a stack in their scope */
+    ROUTE_ANONYMOUS, /* anybody */
+};
+
 struct route {
     const char *method;
     const char *pattern;
@@ -37,6 +46,7 @@ struct route {
     bool is_retried;          /* by the CLI, with an Idempotency-Key */
     enum route_swarmd swarmd;
     enum route_manager manager;
+    enum route_access access;
 };
 
 /* In the order of routes.def, so `route - routes` indexes a program's array of handlers. */
@@ -55,5 +65,8 @@ const struct route *route_find_in_swarmd(const char *method, const char *path, c
 /* Whether a client with `role` may call `route` over TLS: 0, or ERR_DENIED. A request without a
  * route (NULL) is denied to every role. */
 int route_check_role(const struct route *route, enum role role, struct err *e);
+/* The same for a caller's scope. `name` is what the wildcard matched. */
+int route_check_scope(const struct route *route, const char *name, const struct scope *scope,
+                      struct err *e);
 
 #endif

@@ -46,6 +46,7 @@ struct request {
     const struct http_body_ops *body_ops;
     void *body_arg;
     bool body_done, body_paused;
+    bool postponed; /* by http_postpone() */
     bool requested; /* on_request() has been called */
 
     const struct http_watch *watch;

@@ -264,6 +264,33 @@ static void end_connection(struct conn *c)
 
 static void on_end(struct conn *c);
 
+static void tell_head(struct conn *c)
+{
+    struct request *q = c->req;
+    if (c->server->ops->on_head != NULL)
+        c->server->ops->on_head(&q->pub, c->server->arg);
+    if (q->body_done && !q->postponed && c->stream != NULL)
+        on_end(c);
+}
+
+void http_postpone(struct http_request *r)
+{
+    struct request *q = REQUEST_OF(r);
+    assert(!q->owned);
+    q->postponed = true;
+}
+
+void http_server_retry_postponed(struct http_server *srv)
+{
+    LIST_FOR_EACH(c, &srv->conns, struct conn, link) {
+        if (c->stream == NULL || c->finishing || c->req == NULL || !c->req->postponed)
+            continue;
+        c->req->postponed = false;
+        tell_head(c);
+        defer_call(&c->kick);
+    }
+}
+
 static void on_head(struct conn *c)
 {
     struct err e = {0};
@@ -288,10 +315,7 @@ static void on_head(struct conn *c)
         assert(event == HTTP_EVENT_END);
         q->body_done = true;
     }
-    if (c->server->ops->on_head != NULL)
-        c->server->ops->on_head(&q->pub, c->server->arg);
-    if (q->body_done && c->stream != NULL)
-        on_end(c);
+    tell_head(c);
 }
 
 static void on_body(struct conn *c)
@@ -357,7 +381,8 @@ static bool must_read_first(const struct conn *c)
 static bool parse_some(struct conn *c)
 {
     struct request *q = c->req;
-    if (c->at == c->in.len || (q != NULL && (q->body_done || q->body_paused)) || must_read_first(c))
+    if (c->at == c->in.len || (q != NULL && (q->body_done || q->body_paused || q->postponed)) ||
+        must_read_first(c))
         return false;
     if (!c->parse.begun && q == NULL)
         timer_start(&c->timer, c->server->opt.head_timeout_ms);
@@ -394,7 +419,8 @@ static void maybe_continue(struct conn *c)
 {
     static const char leave[] = "HTTP/1.1 100 Continue\r\n\r\n";
     struct request *q = c->req;
-    if (q == NULL || !q->expects_100 || q->body_done || q->body_paused || q->reply != REPLY_NONE)
+    if (q == NULL || !q->expects_100 || q->body_done || q->body_paused || q->postponed ||
+        q->reply != REPLY_NONE)
         return;
     q->expects_100 = false;
     (void)stream_write(c->stream, leave, sizeof(leave) - 1);

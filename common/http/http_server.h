@@ -98,6 +98,11 @@ void http_server_close(struct http_server *srv, void (*closed)(void *arg), void 
 
 /* ---- From on_head() ---- */
 
+/* Puts off the decision: nothing more of the request is read, and it is still the server's.
+ * http_server_retry_postponed() calls on_head() for it again, unless its client has gone. */
+void http_postpone(struct http_request *r);
+void http_server_retry_postponed(struct http_server *srv);
+
 void http_body_limit(struct http_request *r, size_t max_bytes);
 
 struct http_body_ops {

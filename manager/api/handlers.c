@@ -19,6 +19,7 @@
 #include "manager/api/swarm/clients.h"
 #include "manager/api/swarm/recovery.h"
 #include "manager/api/swarm/swarm.h"
+#include "manager/api/swarm/tokens.h"
 #include "manager/api/trust/trust.h"
 #include "manager/api/volumes/volumes.h"
 

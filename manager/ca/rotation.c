@@ -141,6 +141,8 @@ static void revoke_clients(Cluster *c)
 {
     while (c->n_clients > 0)
         object_free(c->clients[--c->n_clients]);
+    while (c->n_tokens > 0)
+        object_free(c->tokens[--c->n_tokens]);
 }
 
 void rotation_advance(Cluster *c, struct loop *loop)

@@ -33,6 +33,7 @@
 #define STORE_LEVEL_DEFAULTS    8 /* ContainerSpec.docker_defaults and by_deploy_role */
 #define STORE_LEVEL_WITHDRAWN   8 /* services keep the addresses of ended tasks: withdrawn.h */
 #define STORE_LEVEL_REWIND      9 /* times in the future are moved back: future_times.h */
+#define STORE_LEVEL_TOKENS      9 /* Cluster.tokens */
 #define STORE_LEVEL_VOLUMES     9 /* which node holds a local volume: volume_record.h */
 #define STORE_LEVEL_NODE_LOCAL  9 /* swarm-scoped networks of local drivers: Resource.node_local */
 #define STORE_LEVEL_AUDIT       9 /* the audit trail: audit/trail.h */

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/api/bearer.h"
 #include "common/clock.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
@@ -10,7 +11,7 @@
 void caller_of_certificate(struct caller *c, X509 *certificate, struct x509_facts *ret_facts)
 {
     uint8_t digest[X509_DIGEST_BYTES];
-    *c = (struct caller){.has_certificate = true};
+    *c = (struct caller){.kind = CALLER_CERTIFICATE};
     *ret_facts = (struct x509_facts){0}; /* what cannot be read has ended long ago */
     if (x509_key_digest(certificate, digest, NULL) < 0 ||
         x509_facts(certificate, ret_facts, NULL) < 0)
@@ -56,6 +57,7 @@ int caller_judge(struct caller *c, const struct x509_facts *f, const json_t *cli
         (void)time_parse_rfc3339(text_of(client, "ExpiresAt"), &end_ns); /* else it has ended */
         if (check_end(c, end_ns, now_ns, e) < 0)
             return ERR_DENIED;
+        c->expires_ns = end_ns;
         c->role = role_named(text_of(client, "Role"));
         if (c->role != ROLE_NONE)
             return 0;
@@ -77,6 +79,56 @@ int caller_judge_foreign(struct caller *c, const struct x509_facts *f, int64_t n
                            "its own CA (--tlscacert)");
     if (check_end(c, f->not_after_ns, now_ns, e) < 0)
         return ERR_DENIED;
+    c->expires_ns = f->not_after_ns;
     c->role = ROLE_ADMIN;
+    return 0;
+}
+
+const char *caller_kind_name(enum caller_kind kind)
+{
+    static const char *const names[] = {[CALLER_SOCKET] = "socket",
+                                        [CALLER_PLAIN_TCP] = "tcp",
+                                        [CALLER_CERTIFICATE] = "certificate",
+                                        [CALLER_TOKEN] = "token",
+                                        [CALLER_ANONYMOUS] = "anonymous"};
+    return names[kind];
+}
+
+void caller_of_token(struct caller *c, const char *token)
+{
+    struct caller next = {.kind = CALLER_ANONYMOUS, .who = "anonymous"};
+    uint8_t digest[BEARER_DIGEST_BYTES];
+    memcpy(next.from, c->from, sizeof(next.from));
+    if (token != NULL) {
+        bearer_digest(token, digest);
+        CLEANUP(freep) char *key = hex_text(digest, sizeof(digest));
+        snprintf(next.key, sizeof(next.key), "%s", key);
+    }
+    *c = next;
+}
+
+int caller_judge_token(struct caller *c, const json_t *tokens, int64_t now_ns, struct err *e)
+{
+    c->role = ROLE_NONE;
+    if (c->key[0] == '\0')
+        return err_set(e, ERR_UNAUTHENTICATED,
+                       "this request has neither a token nor a client certificate: an admin "
+                       "creates one with `swarm token create` or `swarm client-cert create`");
+    if (tokens == NULL)
+        return err_set(e, ERR_UNAVAILABLE,
+                       "this node has no contact with the swarm's leader, so it cannot check "
+                       "whether your token was revoked: try again, or use another manager");
+    const json_t *token = json_object_get(tokens, c->key);
+    if (token == NULL)
+        return err_set(e, ERR_UNAUTHENTICATED,
+                       "this token was revoked, has expired, or is not of this swarm: an admin "
+                       "creates a new one with `swarm token create`");
+    c->kind = CALLER_TOKEN;
+    snprintf(c->who, sizeof(c->who), "%s", text_of(token, "Name"));
+    c->scope = scope_of_text(text_of(token, "Scope"));
+    if (!time_parse_rfc3339(text_of(token, "ExpiresAt"), &c->expires_ns) || now_ns > c->expires_ns)
+        return err_set(e, ERR_UNAUTHENTICATED, "token %s expired at %s: create a new one", c->who,
+                       text_of(token, "ExpiresAt"));
+    c->role = role_named(text_of(token, "Role"));
     return 0;
 }

@@ -4,11 +4,14 @@
 #include <assert.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 
 #include "agent/api/proxy/manager_ask.h"
 #include "agent/api/request/context.h"
 #include "common/api/api_version.h"
+#include "common/api/bearer.h"
 #include "common/fs.h"
 #include "common/ip.h"
 #include "common/json.h"
@@ -21,9 +24,14 @@
 #define AGAIN_MS      250   /* after a question without answer, and where no manager is */
 #define RENEW_MS      60000 /* our certificate: addresses come and go */
 #define STRANGER_MS   10000 /* for who was never let in, to ask and hear why */
+#define ANONYMOUS_MS  60000 /* the same for the console's files and the OIDC exchange */
 #define STREAMS_MAX   1024  /* of one listener: the unix socket's clients must find room */
 #define WAITING_MAX   256   /* of them before a handshake: see api_listen_tls() */
 #define OF_ONE_MAX    128 /* of a key that is no admin's: each may hold one of the leader's 1024 */
+#define ANONYMOUS_MAX 256 /* connections without valid credentials; the oldest makes room */
+#define CHECK_PAUSE_MS                                                                             \
+    100 /* between questions about unknown credentials, which anybody can send                     \
+         */
 #define PEM_BYTES_MAX (1u << 20)
 #define NOBODY        "no manager of a swarm here, or it has not reached its leader" /* 64 at most */
 
@@ -41,9 +49,12 @@ struct remote {
     struct tls_ctx *nobody;  /* shown while we have no certificate: trusts nobody */
     char *root_pem;          /* that `tls` is of; NULL: it is `nobody` */
     uint64_t renew_at_ms;
-    json_t *clients; /* NULL: not known */
+    char *chain_pem;          /* that `tls` shows */
+    bool has_own_certificate; /* `chain_pem` and `key_pem` are the operator's */
+    bool takes_tokens;        /* `tls` admits clients without a certificate */
+    json_t *clients, *tokens; /* NULL: not known */
     uint64_t version;
-    struct timer again, distrust;
+    struct timer again, distrust, check;
     bool is_checking; /* check_newcomers() */
 };
 
@@ -54,24 +65,21 @@ struct visitor {
     struct caller caller;
     struct x509_facts facts;
     uint64_t came_ms;
-    enum { VISITOR_NEW, VISITOR_ASKED_FOR, VISITOR_SERVED } state;
+    /* Of credentials that were not on our list: whether the leader has been asked since. */
+    enum { CHECK_NONE, CHECK_WANTED, CHECK_ASKED, CHECK_DONE } check;
+    bool is_served;
+    bool takes_tokens;
     bool was_let_in;
 };
 
 static int judge(const struct remote *t, struct visitor *v, struct err *e)
 {
     int64_t now_ns = loop_wall_ns(t->api->loop);
-    int rv = t->is_foreign ? caller_judge_foreign(&v->caller, &v->facts, now_ns, e)
-                           : caller_judge(&v->caller, &v->facts, t->clients, now_ns, e);
+    int rv = v->caller.kind != CALLER_CERTIFICATE
+                 ? caller_judge_token(&v->caller, t->tokens, now_ns, e)
+             : t->is_foreign ? caller_judge_foreign(&v->caller, &v->facts, now_ns, e)
+                             : caller_judge(&v->caller, &v->facts, t->clients, now_ns, e);
     v->was_let_in |= rv == 0;
-    return rv;
-}
-
-int remote_caller(struct remote *t, struct stream *s, struct caller *ret, struct err *e)
-{
-    struct visitor *v = stream_tag(s);
-    int rv = judge(t, v, e);
-    *ret = v->caller;
     return rv;
 }
 
@@ -89,30 +97,34 @@ static void show(struct remote *t, struct tls_ctx *tls, const char *root_pem)
 }
 
 static int server_tls(struct tls_ctx **ret, const char *chain, const char *key, const char *roots,
-                      struct err *e)
+                      enum tls_verify verify, struct err *e)
 {
     const struct tls_options opt = {.server = true,
                                     .chain_pem = chain,
                                     .key_pem = key,
                                     .roots_pem = roots,
-                                    .verify = TLS_VERIFY_REQUIRE,
+                                    .verify = verify,
                                     .also_1_2 = true /* docker-py before 7 speaks no other */};
     return tls_ctx_new(ret, &opt, e);
 }
 
-/* Takes `clients`, and puts out who is not among them. */
-static void set_clients(struct remote *t, json_t *clients, uint64_t version)
+/* Takes `clients` and `tokens`, and puts out who is not among them. */
+static void set_clients(struct remote *t, json_t *clients, json_t *tokens, uint64_t version)
 {
     struct err e;
     json_decref(t->clients);
+    json_decref(t->tokens);
     t->clients = clients;
+    t->tokens = tokens;
     t->version = version;
     LIST_FOR_EACH(v, &t->visitors, struct visitor, link) {
-        if (v->state != VISITOR_SERVED || judge(t, v, &e) == 0)
+        if (!v->is_served || v->check == CHECK_WANTED || v->check == CHECK_ASKED ||
+            judge(t, v, &e) == 0)
             continue;
         if (v->was_let_in)
             log_info("API: %s at %s: %s -> disconnected", v->caller.who, v->caller.from, e.msg);
-        if (v->was_let_in || loop_now_ms(t->api->loop) - v->came_ms > STRANGER_MS)
+        if (v->was_let_in ||
+            loop_now_ms(t->api->loop) - v->came_ms > (v->takes_tokens ? ANONYMOUS_MS : STRANGER_MS))
             stream_close(v->stream);
     }
 }
@@ -121,23 +133,27 @@ static void on_distrust(struct timer *timer)
 {
     struct remote *t = CONTAINER_OF(timer, struct remote, distrust);
     log_warn("API: no contact with a leader for %d s -> client certificates are refused until it "
-             "is back",
+             "is back, and so are tokens",
              REMOTE_TRUST_MS / 1000);
-    set_clients(t, NULL, 0);
+    set_clients(t, NULL, NULL, 0);
 }
 
-static void take_certificate(struct remote *t, const char *pem, const char *root)
+static void take_certificate(struct remote *t, const char *pem, const char *root, bool takes_tokens)
 {
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *tls = NULL;
     struct err e;
-    t->renew_at_ms = loop_now_ms(t->api->loop) + RENEW_MS;
-    if (server_tls(&tls, pem, t->key_pem, root, &e) < 0) {
+    if (server_tls(&tls, pem, t->key_pem, root,
+                   takes_tokens ? TLS_VERIFY_REQUEST : TLS_VERIFY_REQUIRE, &e) < 0) {
         log_warn("API: the certificate from the leader: %s -> not used", e.msg);
         return;
     }
     if (t->root_pem == NULL)
         log_info("API: the swarm has issued this host's certificate -> remote clients can connect "
                  "over TLS");
+    char *chain = xstrdup(pem); /* it may be the one that we have */
+    free(t->chain_pem);
+    t->chain_pem = chain;
+    t->takes_tokens = takes_tokens;
     show(t, tls, root);
 }
 
@@ -151,14 +167,26 @@ static bool take_answer(struct remote *t, const json_t *answer)
     if (root == NULL || !json_is_array(clients))
         return false;
     bool is_same_swarm = t->root_pem != NULL && strcmp(root, t->root_pem) == 0;
-    if (pem != NULL)
-        take_certificate(t, pem, root);
-    else if (!is_same_swarm)
+    bool is_overtaken = is_same_swarm && version < t->version; /* by our other question's answer */
+    bool takes_tokens =
+        is_overtaken ? t->takes_tokens : json_is_true(json_object_get(answer, "TokensInUse"));
+    if (pem != NULL) {
+        t->renew_at_ms = loop_now_ms(t->api->loop) + RENEW_MS;
+        take_certificate(t, t->has_own_certificate ? t->chain_pem : pem, root, takes_tokens);
+    } else if (!is_same_swarm) {
         t->renew_at_ms = 0;
-    if (is_same_swarm && version < t->version)
-        return false; /* overtaken by the answer to our other question */
+    } else if (takes_tokens != t->takes_tokens) {
+        take_certificate(t, t->chain_pem, root, takes_tokens);
+    }
+    /* They are left out if we had them, and by a leader that knows no tokens. */
+    json_t *tokens = json_object_get(answer, "Tokens");
+    if (tokens == NULL && version == t->version)
+        tokens = t->tokens;
+    if (is_overtaken || (tokens == NULL && takes_tokens))
+        return false;
     timer_start(&t->distrust, REMOTE_TRUST_MS);
-    set_clients(t, json_incref(clients), version);
+    set_clients(t, json_incref(clients), tokens != NULL ? json_incref(tokens) : json_object(),
+                version);
     return true;
 }
 
@@ -203,7 +231,7 @@ static void on_again(struct timer *timer)
     if (info.state != NODE_ACTIVE || !info.is_manager) {
         if (t->root_pem != NULL || t->clients != NULL) {
             show(t, t->nobody, NULL);
-            set_clients(t, NULL, 0);
+            set_clients(t, NULL, NULL, 0);
         }
         t->renew_at_ms = 0;
         timer_stop(&t->distrust);
@@ -214,7 +242,8 @@ static void on_again(struct timer *timer)
         buf_addf(&target, API_ACCESS_PATH "?request=%s", t->request);
         add_names(t, info.node_addr, &target);
     } else {
-        buf_addf(&target, API_ACCESS_PATH "?after=%" PRIu64, t->version);
+        buf_addf(&target, API_ACCESS_PATH "?after=%" PRIu64 "&known=%" PRIu64, t->version,
+                 t->version);
     }
     manager_ask_within(a, buf_str(&target), ASK_MS, on_news, t);
     buf_done(&target);
@@ -224,40 +253,49 @@ static void on_again(struct timer *timer)
 
 static void serve(struct remote *t, struct visitor *v)
 {
-    v->state = VISITOR_SERVED;
+    v->is_served = true;
     http_server_add(t->api->server, v->stream);
 }
-
-static void check_newcomers(struct remote *t);
 
 static void on_checked(void *arg, const json_t *answer)
 {
     struct remote *t = arg;
-    t->is_checking = false;
     if (t->api->closing)
         return;
     (void)take_answer(t, answer); /* without one they are told what we know */
     LIST_FOR_EACH(v, &t->visitors, struct visitor, link)
-        if (v->state == VISITOR_ASKED_FOR) {
+        if (v->check == CHECK_ASKED) {
+            v->check = CHECK_DONE;
             v->came_ms = loop_now_ms(t->api->loop);
-            serve(t, v);
+            if (!v->is_served)
+                serve(t, v);
         }
-    check_newcomers(t);
+    http_server_retry_postponed(t->api->server);
+    timer_start(&t->check, CHECK_PAUSE_MS);
 }
 
-/* A certificate that we do not know may be a moment old: its holder waits for a list that is newer
- * than his connection. One question at a time, however many come. */
+/* A certificate or token that we do not know may be a moment old: its holder waits for a list that
+ * is newer than the connection or the request. One question at a time, however many come. */
 static void check_newcomers(struct remote *t)
 {
     if (t->is_checking)
         return;
     LIST_FOR_EACH(v, &t->visitors, struct visitor, link)
-        if (v->state == VISITOR_NEW) {
-            v->state = VISITOR_ASKED_FOR;
+        if (v->check == CHECK_WANTED) {
+            v->check = CHECK_ASKED;
             t->is_checking = true;
         }
-    if (t->is_checking)
-        manager_ask_within(t->api, API_ACCESS_PATH, ASK_MS, on_checked, t);
+    if (!t->is_checking)
+        return;
+    CLEANUP(freep) char *target = xasprintf(API_ACCESS_PATH "?known=%" PRIu64, t->version);
+    manager_ask_within(t->api, target, ASK_MS, on_checked, t);
+}
+
+static void on_check_pause_over(struct timer *timer)
+{
+    struct remote *t = CONTAINER_OF(timer, struct remote, check);
+    t->is_checking = false;
+    check_newcomers(t);
 }
 
 static void on_gone(void *tag)
@@ -271,11 +309,27 @@ static void on_gone(void *tag)
 static bool has_too_many(struct remote *t, const struct caller *c)
 {
     size_t n = 0;
-    if (c->role == ROLE_ADMIN)
+    if (caller_is_root(c))
         return false;
     LIST_FOR_EACH(v, &t->visitors, struct visitor, link)
-        n += v->caller.role != ROLE_ADMIN && strcmp(v->caller.key, c->key) == 0;
+        n += &v->caller != c && !caller_is_root(&v->caller) && strcmp(v->caller.key, c->key) == 0;
     return n >= OF_ONE_MAX;
+}
+
+static void make_room_for_anonymous(struct remote *t)
+{
+    struct visitor *oldest = NULL;
+    size_t n = 0;
+    LIST_FOR_EACH(v, &t->visitors, struct visitor, link)
+        if (v->takes_tokens && !v->was_let_in && n++ == 0)
+            oldest = v;
+    if (n < ANONYMOUS_MAX)
+        return;
+    throttle_log(&t->crowded, loop_now_ms(t->api->loop), LOG_WARN,
+                 "API: %d connections have shown no valid token -> closed the oldest, of %s",
+                 ANONYMOUS_MAX, oldest->caller.from);
+    list_remove(&oldest->link);
+    stream_close(oldest->stream);
 }
 
 static void on_accept(struct listener *ln, void *arg, struct stream *s)
@@ -285,11 +339,17 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
     (void)ln;
     v->stream = s;
     v->came_ms = loop_now_ms(t->api->loop);
-    caller_of_certificate(&v->caller, stream_peer_certificate(s), &v->facts);
+    v->takes_tokens = stream_peer_certificate(s) == NULL;
+    if (v->takes_tokens) {
+        caller_of_token(&v->caller, NULL);
+        make_room_for_anonymous(t);
+    } else {
+        caller_of_certificate(&v->caller, stream_peer_certificate(s), &v->facts);
+    }
     snprintf(v->caller.from, sizeof(v->caller.from), "%s", stream_peer_address(s));
     stream_set_ops(s, NULL, NULL);
     bool is_known = judge(t, v, NULL) == 0;
-    if (has_too_many(t, &v->caller)) {
+    if (!v->takes_tokens && has_too_many(t, &v->caller)) {
         throttle_log(&t->crowded, v->came_ms, LOG_WARN,
                      "API: %s at %s: already has %d connections -> closed", v->caller.who,
                      v->caller.from, OF_ONE_MAX);
@@ -299,10 +359,79 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
     }
     list_add_tail(&t->visitors, &v->link);
     stream_set_tag(s, v, on_gone);
-    if (is_known || t->is_foreign || strcmp(v->facts.unit, X509_UNIT_CLIENT) != 0)
+    if (is_known || t->is_foreign || strcmp(v->facts.unit, X509_UNIT_CLIENT) != 0) {
         serve(t, v);
-    else
+        return;
+    }
+    v->check = CHECK_WANTED;
+    check_newcomers(t);
+}
+
+/* ---- requests ---- */
+
+const struct caller *remote_caller(const struct stream *s)
+{
+    const struct visitor *v = stream_tag(s);
+    return v != NULL ? &v->caller : NULL;
+}
+
+bool remote_takes_tokens(const struct stream *s)
+{
+    const struct visitor *v = stream_tag(s);
+    return v != NULL && v->takes_tokens;
+}
+
+int remote_authenticate(struct remote *t, struct http_request *r, struct err *e)
+{
+    struct visitor *v = stream_tag(http_request_stream(r));
+    if (!v->takes_tokens)
+        return caller_is_local(&v->caller) ? 0 : judge(t, v, e);
+    CLEANUP(bearer_freep) char *token = bearer_of_headers(&r->headers);
+    caller_of_token(&v->caller, token);
+    v->was_let_in = false;
+    v->came_ms = loop_now_ms(t->api->loop);
+    int rv = judge(t, v, e);
+    if (v->caller.kind == CALLER_ANONYMOUS && token != NULL && bearer_is_valid(token) &&
+        v->check != CHECK_DONE) {
+        if (v->check == CHECK_NONE)
+            v->check = CHECK_WANTED;
+        http_postpone(r);
         check_newcomers(t);
+        return REMOTE_POSTPONED;
+    }
+    v->check = CHECK_NONE;
+    if (rv < 0 || !has_too_many(t, &v->caller))
+        return rv;
+    v->caller.role = ROLE_NONE;
+    return err_set(e, ERR_LIMIT, "token %s already has %d connections to this node: close some",
+                   v->caller.who, OF_ONE_MAX);
+}
+
+void remote_add_as(struct api *a, struct stream *s, const struct caller *caller)
+{
+    struct visitor *v = xmalloc(sizeof(*v));
+    *v = (struct visitor){.stream = s, .caller = *caller, .is_served = true, .was_let_in = true};
+    v->facts.not_after_ns = caller->expires_ns;
+    if (caller->key[0] != '\0')
+        snprintf(v->facts.unit, sizeof(v->facts.unit), X509_UNIT_CLIENT);
+    list_init(&v->link);
+    if (!caller_is_local(caller))
+        list_add_tail(&a->remote->visitors, &v->link);
+    stream_set_tag(s, v, on_gone);
+    http_server_add(a->server, s);
+}
+
+bool remote_has_name(const struct remote *t, const char *name)
+{
+    BIO *pem = t->chain_pem != NULL ? BIO_new_mem_buf(t->chain_pem, -1) : NULL;
+    X509 *leaf = pem != NULL ? PEM_read_bio_X509(pem, NULL, NULL, NULL) : NULL;
+    /* To OpenSSL, a name that begins with a dot stands for all names below it. */
+    bool has_it =
+        leaf != NULL && name[0] != '.' &&
+        (X509_check_ip_asc(leaf, name, 0) == 1 || X509_check_host(leaf, name, 0, 0, NULL) == 1);
+    X509_free(leaf);
+    BIO_free(pem);
+    return has_it;
 }
 
 /* ---- beginning and end ---- */
@@ -313,7 +442,8 @@ static int use_files(struct remote *t, const struct api_tls *o, struct err *e)
     bool ok = fs_read_file(AT_FDCWD, o->ca_path, PEM_BYTES_MAX, &ca, e) == 0 &&
               fs_read_file(AT_FDCWD, o->certificate_path, PEM_BYTES_MAX, &chain, e) == 0 &&
               fs_read_file(AT_FDCWD, o->key_path, PEM_BYTES_MAX, &key, e) == 0 &&
-              server_tls(&t->tls, buf_str(&chain), buf_str(&key), buf_str(&ca), e) == 0;
+              server_tls(&t->tls, buf_str(&chain), buf_str(&key), buf_str(&ca), TLS_VERIFY_REQUIRE,
+                         e) == 0;
     buf_done(&ca);
     buf_done(&chain);
     buf_wipe(&key);
@@ -328,7 +458,7 @@ static int use_swarm(struct remote *t, struct err *e)
     int64_t now_ns = loop_wall_ns(t->api->loop), year_ns = INT64_C(365) * 86400 * 1000000000;
     if (x509_key_new(&t->key_pem, e) < 0 || x509_csr_new(t->key_pem, &csr, &csr_len, e) < 0 ||
         x509_root_new(t->key_pem, NOBODY, now_ns - year_ns, now_ns + 20 * year_ns, &pem, e) < 0 ||
-        server_tls(&t->nobody, pem, t->key_pem, NULL, e) < 0)
+        server_tls(&t->nobody, pem, t->key_pem, NULL, TLS_VERIFY_REQUIRE, e) < 0)
         return err_wrap(e, "a key for the API");
     t->request = hex_text(csr, csr_len);
     show(t, t->nobody, NULL);
@@ -345,6 +475,7 @@ static int remote_start(struct api *a, const struct api_tls *o, struct err *e)
     list_init(&t->visitors);
     timer_init(&t->again, a->loop, on_again);
     timer_init(&t->distrust, a->loop, on_distrust);
+    timer_init(&t->check, a->loop, on_check_pause_over);
     return t->is_foreign ? use_files(t, o, e) : use_swarm(t, e);
 }
 
@@ -390,9 +521,10 @@ void remote_close(struct remote *t)
         return;
     timer_stop(&t->again);
     timer_stop(&t->distrust);
+    timer_stop(&t->check);
     t->n_listeners = 0;
     LIST_FOR_EACH(v, &t->visitors, struct visitor, link)
-        if (v->state != VISITOR_SERVED)
+        if (!v->is_served)
             stream_close(v->stream);
 }
 
@@ -408,6 +540,8 @@ void remote_free(struct remote *t)
     tls_ctx_unref(t->nobody);
     x509_wipe_free(t->key_pem);
     json_decref(t->clients);
+    json_decref(t->tokens);
+    free(t->chain_pem);
     free(t->request);
     free(t->root_pem);
     free(t);

@@ -4,6 +4,7 @@
 #include "agent/api/proxy/proxy.h"
 #include "agent/api/request/context.h"
 #include "common/api/api_version.h"
+#include "common/api/scope.h"
 #include "common/http/http_client.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -96,8 +97,20 @@ static void on_too_late(struct timer *t)
     give_up(q);
 }
 
-static void ask(struct api *a, const char *method, const char *target, const char *caller,
-                unsigned timeout_ms, bool is_quiet, manager_ask_cb cb, void *arg)
+/* `client` has the headers of the request that is passed on; NULL: we ask for ourselves. */
+static void name_caller(struct http_fields *headers, const struct http_fields *client)
+{
+    static const char *const names[] = {API_CALLER_HEADER, API_CLIENT_HEADER, API_IDENTITY_HEADER,
+                                        API_SCOPE_HEADER};
+    http_header_set(headers, API_CALLER_HEADER, "swarmd");
+    for (size_t i = 0; client != NULL && i < ARRAY_SIZE(names); i++)
+        if (http_header_get(client, names[i]) != NULL)
+            http_header_set(headers, names[i], http_header_get(client, names[i]));
+}
+
+static void ask(struct api *a, const char *method, const char *target,
+                const struct http_fields *client, unsigned timeout_ms, bool is_quiet,
+                manager_ask_cb cb, void *arg)
 {
     struct ask *q = xcalloc(1, sizeof(*q));
     const char *socket = a->closing ? NULL : a->ops->manager_socket(a->ops_arg);
@@ -115,7 +128,7 @@ static void ask(struct api *a, const char *method, const char *target, const cha
     }
     list_add_tail(&a->asks, &q->link);
     struct http_fields headers = {0};
-    http_fields_add(&headers, API_CALLER_HEADER, caller);
+    name_caller(&headers, client);
     q->client = http_client_new(stream_connect_unix(a->loop, socket, NULL, NULL, NULL));
     struct http_client_request get = {.method = method, .target = target, .headers = &headers};
     http_client_request(q->client, &get, &client_ops, q);
@@ -125,20 +138,19 @@ static void ask(struct api *a, const char *method, const char *target, const cha
 
 void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
 {
-    ask(a, "GET", target, "swarmd", API_MERGE_MS, false, cb, arg);
+    ask(a, "GET", target, NULL, API_MERGE_MS, false, cb, arg);
 }
 
 void manager_ask_within(struct api *a, const char *target, unsigned timeout_ms, manager_ask_cb cb,
                         void *arg)
 {
-    ask(a, "GET", target, "swarmd", timeout_ms, true, cb, arg);
+    ask(a, "GET", target, NULL, timeout_ms, true, cb, arg);
 }
 
 void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, void *arg)
 {
     api_set_caller(r);
-    const char *caller = http_header_get(&r->headers, API_CALLER_HEADER); /* NULL: it has gone */
-    ask(a, r->method, r->target, caller != NULL ? caller : "swarmd", API_MERGE_MS, false, cb, arg);
+    ask(a, r->method, r->target, &r->headers, API_MERGE_MS, false, cb, arg);
 }
 
 void manager_ask_cancel_all(struct api *a)

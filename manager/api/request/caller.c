@@ -29,19 +29,66 @@ static const ClientCertificate *client_of(const struct request *q)
                : NULL;
 }
 
+const AccessToken *caller_token_with_digest(const Cluster *c,
+                                            const uint8_t digest[BEARER_DIGEST_BYTES])
+{
+    for (size_t i = 0; i < c->n_tokens; i++) {
+        const ProtobufCBinaryData *d = &c->tokens[i]->digest;
+        if (d->len == BEARER_DIGEST_BYTES && memcmp(d->data, digest, d->len) == 0)
+            return c->tokens[i];
+    }
+    return NULL;
+}
+
+const AccessToken *caller_token(const struct request *q)
+{
+    const char *text = http_header_get(&q->http->headers, API_CLIENT_HEADER);
+    uint8_t digest[BEARER_DIGEST_BYTES] = {0};
+    size_t n;
+    return hex_parse(text, digest, sizeof(digest), &n)
+               ? caller_token_with_digest(store_cluster(q->api->store), digest)
+               : NULL;
+}
+
 char *caller_name(const struct request *q)
 {
     const ClientCertificate *client = client_of(q);
     const char *caller = http_header_get(&q->http->headers, API_CALLER_HEADER);
+    const AccessToken *token = caller_token(q);
     if (client != NULL)
         return xstrdup(client->name);
+    if (token != NULL)
+        return xstrdup(token->name);
     return caller != NULL ? xstrndup(caller, strcspn(caller, " ")) : xstrdup("somebody");
+}
+
+static bool admit_token(struct request *q, const AccessToken *token)
+{
+    struct err e;
+    q->scope = scope_of_text(token->scope);
+    q->role = role_named(token->role);
+    if (q->role == ROLE_ADMIN && scope_is_limited(&q->scope))
+        q->role = ROLE_DEPLOY;
+    if (loop_wall_ns(q->api->loop) > token->not_after_ns)
+        err_set(&e, ERR_UNAUTHENTICATED, "token %s has expired: create a new one", token->name);
+    else if (route_check_scope(q->route, q->word, &q->scope, &e) == 0)
+        return true;
+    reply_error(q, &e);
+    return false;
 }
 
 bool caller_admit(struct request *q)
 {
     const ClientCertificate *client = client_of(q);
+    const AccessToken *token = caller_token(q);
+    const char *identity = http_header_get(&q->http->headers, API_IDENTITY_HEADER);
     struct err e;
+    if (q->route->access == ROUTE_ANONYMOUS) {
+        q->role = ROLE_NONE;
+        return true;
+    }
+    if (token != NULL)
+        return admit_token(q, token);
     if (http_header_get(&q->http->headers, API_CLIENT_HEADER) == NULL)
         q->role = ROLE_ADMIN;
     else if (client != NULL && loop_wall_ns(q->api->loop) <= client->not_after_ns)
@@ -50,7 +97,10 @@ bool caller_admit(struct request *q)
         q->role = ROLE_NONE;
     if (q->role != ROLE_NONE)
         return true;
-    err_set(&e, ERR_DENIED, "this client certificate was revoked or has expired");
+    if (identity != NULL && strncmp(identity, "token:", 6) == 0)
+        err_set(&e, ERR_UNAUTHENTICATED, "this token was revoked: create a new one");
+    else
+        err_set(&e, ERR_DENIED, "this client certificate was revoked or has expired");
     reply_error(q, &e);
     return false;
 }

@@ -7,6 +7,7 @@
 
 #include "common/api/api_version.h"
 #include "common/mem.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/subject.h"
 
@@ -30,6 +31,17 @@ static void add_text(struct buf *parts, const char *text)
     add_bytes(parts, text, text != NULL ? strlen(text) : 0);
 }
 
+/* Each attempt of a CI job exchanges a new token, and must still be the same caller. */
+static void add_caller(struct buf *parts, const struct request *q)
+{
+    const AccessToken *token = caller_token(q);
+    bool is_from_oidc = token != NULL && token->oidc_rule[0] != '\0';
+    if (is_from_oidc)
+        add_text(parts, token->scope);
+    add_text(parts, is_from_oidc ? token->oidc_rule : header(q, API_IDENTITY_HEADER));
+    add_text(parts, is_from_oidc ? token->oidc_subject : header(q, API_CLIENT_HEADER));
+}
+
 static struct id id_for(const struct request *q, const char *key, bool is_name)
 {
     const Cluster *c = store_cluster(q->api->store);
@@ -38,8 +50,7 @@ static struct id id_for(const struct request *q, const char *key, bool is_name)
     uint8_t mac[EVP_MAX_MD_SIZE];
     struct id id;
     add_text(&parts, "request id");
-    add_text(&parts, header(q, API_IDENTITY_HEADER));
-    add_text(&parts, header(q, API_CLIENT_HEADER));
+    add_caller(&parts, q);
     add_text(&parts, key);
     if (!is_name) {
         add_text(&parts, q->route->method);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/api/api_version.h"
+#include "common/api/bearer.h"
 #include "common/api/json_shape.h"
 #include "common/api/trust_api.h"
 #include "common/http/http_proxy.h"
@@ -95,6 +96,7 @@ static void begin(struct api *a, struct http_request *http, uint64_t deadline_ms
     assert(q->route != NULL);
     q->handle = a->handler_of(q->route);
     q->id = id_of(a, http);
+    q->scope = scope_of_headers(&http->headers);
     q->forwarded = http_header_get(&http->headers, HEADER_FORWARD) != NULL;
     q->tried = http_header_get(&http->headers, HEADER_TRIED) != NULL;
     q->began_ms = loop_now_ms(a->loop);
@@ -119,6 +121,7 @@ static void free_request(struct request *q)
         q->free_admission(q->admission);
     if (q->scan_listing != NULL)
         q->free_scan_listing(q->scan_listing);
+    bearer_freep(&q->new_token);
     free(q->no_way);
     free(q->word);
     free(q);

@@ -76,7 +76,11 @@ struct request {
     unsigned minor; /* of the API version the client speaks */
     char *word;     /* what stood for the route's '*'; "" if it has none */
     struct id id;
-    enum role role; /* of who asks; not known in a MANAGER_LOCAL */
+    /* Of who asks; not known in a MANAGER_LOCAL. ROLE_ADMIN is root on every host, so an admin with
+     * a scope has ROLE_DEPLOY here; swarmd has checked its real role against the route. */
+    enum role role;
+    struct scope scope; /* likewise, but always known: see scoped.h */
+    char *new_token;    /* the text of the token that it creates; NULL: none yet */
     uint64_t barrier_asked_ms;
     bool waits_for_barrier, in_flight;
     bool tried;         /* it was proposed, here or elsewhere, and the verdict was lost */

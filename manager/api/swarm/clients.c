@@ -8,6 +8,7 @@
 #include "common/text/hex.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
+#include "manager/api/swarm/tokens.h"
 #include "proto/spec/spec_json.h"
 
 #define HOUR_NS        (INT64_C(3600) * 1000000000)
@@ -98,11 +99,16 @@ struct wish {
     struct csr csr;
 };
 
-static bool is_name(const char *s)
+int clients_check_name(const char *kind, const char *s, struct err *e)
 {
     static const char fit[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.@-";
     size_t n = strlen(s);
-    return n > 0 && n <= NAME_CHARS_MAX && strspn(s, fit) == n && strchr("_.@-", s[0]) == NULL;
+    if (n > 0 && n <= NAME_CHARS_MAX && strspn(s, fit) == n && strchr("_.@-", s[0]) == NULL)
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "\"%.70s\" is not a valid %s name: begin with a letter or digit, and use at "
+                   "most %d letters, digits and _.@-",
+                   s, kind, NAME_CHARS_MAX);
 }
 
 static int read_wish(const json_t *j, struct wish *w, struct err *e)
@@ -111,13 +117,9 @@ static int read_wish(const json_t *j, struct wish *w, struct err *e)
     w->life_ns = YEAR_NS;
     if (json_get_string(j, "Name", &name, e) < 0 || json_get_string(j, "Role", &role, e) < 0 ||
         json_get_string(j, "Request", &csr, e) < 0 ||
-        json_get_int64(j, "Expiry", &w->life_ns, e) < 0)
+        json_get_int64(j, "Expiry", &w->life_ns, e) < 0 ||
+        clients_check_name("client", name, e) < 0)
         return e->code;
-    if (!is_name(name))
-        return err_set(e, ERR_INVALID,
-                       "\"%.70s\" is not a valid client name: begin with a letter or digit, and "
-                       "use at most %d letters, digits and _.@-",
-                       name, NAME_CHARS_MAX);
     memcpy(w->name, name, strlen(name) + 1);
     w->role = role_named(role);
     if (w->role == ROLE_NONE)
@@ -187,8 +189,7 @@ static int check_room(const Cluster *c, const struct wish *w, struct err *e)
     return 0;
 }
 
-/* Takes `next`, which is the present cluster with another list. */
-static void propose_list(struct request *q, Cluster *next, void (*done)(struct request *q))
+void clients_propose(struct request *q, Cluster *next, void (*done)(struct request *q))
 {
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_CLUSTER, field_id(next->id), next->version);
@@ -224,7 +225,7 @@ void clients_create(struct request *q)
     Cluster *next = cluster_copy(c);
     next->clients = xreallocarray(next->clients, next->n_clients + 1, sizeof(*next->clients));
     next->clients[next->n_clients++] = client;
-    propose_list(q, next, on_created);
+    clients_propose(q, next, on_created);
 }
 
 /* ---------------------------------------------------------------- revoking */
@@ -251,7 +252,7 @@ void clients_revoke(struct request *q)
     next->n_clients--;
     memmove(&next->clients[i], &next->clients[i + 1],
             (next->n_clients - i) * sizeof(*next->clients));
-    propose_list(q, next, on_revoked);
+    clients_propose(q, next, on_revoked);
 }
 
 /* ---------------------------------------------------------------- telling swarmd */
@@ -293,7 +294,7 @@ static int encode_server(struct json_writer *w, const struct request *q, struct 
 void clients_watch(struct request *q)
 {
     const Cluster *c = store_cluster(q->api->store);
-    const char *after = request_param(q, "after");
+    const char *after = request_param(q, "after"), *known = request_param(q, "known");
     struct json_writer w = {0};
     struct err e = {0};
     if (after != NULL && strtoull(after, NULL, 10) == c->version &&
@@ -309,6 +310,11 @@ void clients_watch(struct request *q)
     encode_root(&w, c);
     jw_key(&w, "Clients");
     encode_clients(&w, c);
+    jw_key_bool(&w, "TokensInUse", tokens_are_in_use(c));
+    if (known == NULL || strtoull(known, NULL, 10) != c->version) {
+        jw_key(&w, "Tokens");
+        tokens_encode_for_swarmd(&w, c);
+    }
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }

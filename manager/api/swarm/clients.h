@@ -15,13 +15,19 @@
 /* From now on those who wait in clients_watch() are woken by a change; until store_unwatch(). */
 void clients_follow(struct api *a);
 
+/* ERR_INVALID if it is no name for a `kind`: "client" or "token". */
+int clients_check_name(const char *kind, const char *s, struct err *e);
+/* Takes `next`, the present cluster with other clients or tokens. The handler runs again if the
+ * cluster has changed meanwhile. */
+void clients_propose(struct request *q, Cluster *next, void (*done)(struct request *q));
+
 /* Handlers. */
 request_handler clients_create;
 request_handler clients_list;
 request_handler clients_revoke;
 /* For swarmd: the list and the root. With `after`, a version, it answers when there is another one,
  * or after API_ACCESS_WAIT_MS; with `request` and `name`s, at once, and with a server's
- * certificate. */
+ * certificate. The tokens are left out if `known` is the present version. */
 request_handler clients_watch;
 
 #endif

@@ -14,7 +14,7 @@ from image_tools import Image, tar  # noqa: E402
 
 
 with open(os.path.join(ROOT, "common", "api", "routes.def"), encoding="utf-8") as table:
-    _ROWS = re.findall(r'^ROUTE\("(\w+)", "(\S+)", ".*",\s+ROLE_(\w+),', table.read(), re.MULTILINE)
+    _ROWS = re.findall(r'^ROUTE\("(\w+)", "(\S+)", ".*",\s+ROLE_(\w+)', table.read(), re.MULTILINE)
 ROUTES = sorted(f"{method} {pattern}" for method, pattern, _ in _ROWS)
 PUBLIC_ROUTES = sorted(f"{method} {pattern}" for method, pattern, role in _ROWS if role != "NONE")
 
@@ -147,6 +147,9 @@ GOOD = {
     "POST /swarm.v1/trust/signatures": Good(400, body={"Payload": "e30=", "Signature": "eA=="}),
     "POST /swarm.v1/client-certs/create": Good(201, body={"Name": "new", "Role": "read", "Request": "<csr>", "Expiry": 10**13}),
     "DELETE /swarm.v1/client-certs/*": Good(204),
+    "POST /swarm.v1/tokens/create": Good(201, body={"Name": "new", "Role": "read", "Stacks": ["shop"],
+                                                    "External": ["network:over"], "Expiry": 10**13}),
+    "DELETE /swarm.v1/tokens/*": Good(404, name="nobody"),
     "GET /nodes": Good(query=FILTERS),
     "POST /nodes/*/update": Good(query="version=<version>",
                                  body={"Name": "first", "Labels": LABELS, "Role": "manager", "Availability": "active"}),

@@ -14,7 +14,7 @@ static struct err e;
 static struct x509_facts given(const char *unit, const char *key)
 {
     struct x509_facts f = {.not_after_ns = END_NS};
-    c = (struct caller){.who = "ci", .role = ROLE_ADMIN, .has_certificate = true};
+    c = (struct caller){.who = "ci", .role = ROLE_ADMIN, .kind = CALLER_CERTIFICATE};
     snprintf(c.key, sizeof(c.key), "%s", key);
     snprintf(f.unit, sizeof(f.unit), "%s", unit);
     return f;

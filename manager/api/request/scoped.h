@@ -1,0 +1,32 @@
+/* scoped.h - which objects of the store a caller with a scope (common/api/scope.h) may see.
+ *
+ * An object belongs to the stack in its label, and a task to its service's. What a caller may not
+ * see does not exist for it: it is in no list, and its name or id gives the same error as one that
+ * was never used. Without a scope, all of these cost nothing and hide nothing. */
+#ifndef MANAGER_API_REQUEST_SCOPED_H
+#define MANAGER_API_REQUEST_SCOPED_H
+
+#include "common/api/scope.h"
+#include "manager/store/store.h"
+
+struct request;
+
+bool scoped_sees_service(const struct scope *scope, const struct service *svc);
+bool scoped_sees_task(const struct scope *scope, const struct store *s, const struct task *t);
+/* A network, secret or config of its stacks. */
+bool scoped_owns_resource(const struct scope *scope, const Resource *o);
+/* One of these, an external one of its scope, or the ingress network. */
+bool scoped_sees_resource(const struct scope *scope, const Resource *o);
+
+/* As store_find_service() and its siblings, among what the caller of `q` may see. */
+int scoped_find_service(const struct request *q, const char *word, const struct service **ret,
+                        struct err *e);
+int scoped_find_task(const struct request *q, const char *word, const struct task **ret,
+                     struct err *e);
+int scoped_find_resource(const struct request *q, Resource__Kind kind, const char *word,
+                         const struct resource **ret, struct err *e);
+
+/* "network", "secret" or "config". */
+const char *scoped_kind_name(Resource__Kind kind);
+
+#endif
