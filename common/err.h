@@ -38,7 +38,7 @@ enum err_code {
     ERR_EOF = -18,             /* the other side closed                                500 */
     ERR_SWARM_STATE = -19,     /* this node is not (or already) part of a swarm        503 */
     ERR_UNKNOWN = -20,         /* the API's "code = Unknown": Docker answers 500       500 */
-    ERR_IMAGE_POLICY = -21,    /* ERR_DENIED by the image policy, as a client sees it  403 */
+    ERR_IMAGE_POLICY = -21,    /* ERR_DENIED by an image or admission policy, in a client 403 */
 };
 
 struct err {

@@ -27,7 +27,7 @@ struct endorsement {
     int64_t at_ns;
 };
 
-/* Appends to `ret` the endorsement of `successor` by the node that owns the key. */
+/* Appends to `ret` the endorsement of `successor` by the node that owns the keys (node_keys.h). */
 int endorsement_sign(const char *key_pem, struct id successor, int64_t at_ns, struct buf *ret,
                      struct err *e);
 

@@ -15,6 +15,7 @@
 #include "common/buf.h"
 #include "common/crypto/endorsement.h"
 #include "common/crypto/libctx.h"
+#include "common/crypto/node_keys.h"
 #include "common/crypto/x509_internal.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -38,6 +39,11 @@ static void req_freep(X509_REQ **p)
 static void pubkey_freep(X509_PUBKEY **p)
 {
     X509_PUBKEY_free(*p);
+}
+
+static void extensions_freep(STACK_OF(X509_EXTENSION) * *p)
+{
+    sk_X509_EXTENSION_pop_free(*p, X509_EXTENSION_free);
 }
 
 static char *bio_text(BIO *b)
@@ -175,6 +181,46 @@ static bool set_request_key(X509_REQ *req, const EVP_PKEY *key)
     return public != NULL && copy_public_key(X509_REQ_get_X509_PUBKEY(req), public);
 }
 
+static int key_digest(const X509_PUBKEY *key, uint8_t ret[32], struct err *e)
+{
+    uint8_t *der = NULL;
+    int n = i2d_X509_PUBKEY(key, &der);
+    bool ok = n > 0 && EVP_Digest(der, (size_t)n, ret, NULL, EVP_sha256(), NULL) == 1;
+    OPENSSL_free(der);
+    return ok ? 0 : x509_error(e, ERR_INTERNAL, "digest of a key");
+}
+
+/* The node that a key acts for: its own id, or with a delegation (else NULL) the signer's. */
+static int node_of_key(const X509_PUBKEY *key, X509_EXTENSION *delegation, struct id *ret,
+                       struct err *e)
+{
+    uint8_t digest[X509_DIGEST_BYTES];
+    struct id id;
+    int rv = key_digest(key, digest, e);
+    if (rv < 0)
+        return rv;
+    memcpy(id.b, digest, ID_BYTES);
+    if (delegation != NULL && !delegation_verify(delegation, id, &id))
+        return err_set(e, ERR_INVALID, "the delegation is not valid for this key");
+    *ret = id;
+    return 0;
+}
+
+static bool add_delegation(X509_REQ *req, const char *keys_pem)
+{
+    struct id key;
+    if (node_keys_identity(keys_pem) == keys_pem)
+        return true;
+    if (node_of_key(X509_REQ_get_X509_PUBKEY(req), NULL, &key, NULL) < 0)
+        return false;
+    CLEANUP(extensions_freep) STACK_OF(X509_EXTENSION) *all = NULL;
+    X509_EXTENSION *x = delegation_new(keys_pem, key, NULL);
+    bool ok =
+        x != NULL && X509v3_add_ext(&all, x, -1) != NULL && X509_REQ_add_extensions(req, all) == 1;
+    X509_EXTENSION_free(x);
+    return ok;
+}
+
 int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct err *e)
 {
     CLEANUP(pkey_freep) EVP_PKEY *key = x509_load_key(key_pem, e);
@@ -184,8 +230,8 @@ int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct
     uint8_t *der = NULL;
     int len;
     if (req == NULL || X509_REQ_set_version(req, X509_REQ_VERSION_1) != 1 ||
-        !set_request_key(req, key) || X509_REQ_sign(req, key, EVP_sha256()) <= 0 ||
-        (len = i2d_X509_REQ(req, &der)) <= 0)
+        !set_request_key(req, key) || !add_delegation(req, key_pem) ||
+        X509_REQ_sign(req, key, EVP_sha256()) <= 0 || (len = i2d_X509_REQ(req, &der)) <= 0)
         return x509_error(e, ERR_INTERNAL, "create a certificate request");
     *ret_der = xmemdup(der, (size_t)len);
     *ret_len = (size_t)len;
@@ -266,15 +312,6 @@ static EVP_PKEY *request_key(X509_REQ *req, struct err *e)
     return key;
 }
 
-static int key_digest(const X509_PUBKEY *key, uint8_t ret[32], struct err *e)
-{
-    uint8_t *der = NULL;
-    int n = i2d_X509_PUBKEY(key, &der);
-    bool ok = n > 0 && EVP_Digest(der, (size_t)n, ret, NULL, EVP_sha256(), NULL) == 1;
-    OPENSSL_free(der);
-    return ok ? 0 : x509_error(e, ERR_INTERNAL, "digest of a key");
-}
-
 int x509_csr_digest(const uint8_t *csr_der, size_t csr_len, uint8_t ret[32], struct err *e)
 {
     CLEANUP(req_freep) X509_REQ *req = load_request(csr_der, csr_len);
@@ -287,11 +324,13 @@ int x509_csr_digest(const uint8_t *csr_der, size_t csr_len, uint8_t ret[32], str
 
 int x509_csr_id(const uint8_t *csr_der, size_t csr_len, struct id *ret, struct err *e)
 {
-    uint8_t digest[32];
-    int rv = x509_csr_digest(csr_der, csr_len, digest, e);
-    if (rv == 0)
-        memcpy(ret->b, digest, ID_BYTES);
-    return rv;
+    CLEANUP(req_freep) X509_REQ *req = load_request(csr_der, csr_len);
+    if (req == NULL)
+        return x509_error(e, ERR_INVALID, "certificate request");
+    if (request_key(req, e) == NULL)
+        return ERR_INVALID;
+    CLEANUP(extensions_freep) STACK_OF(X509_EXTENSION) *asked = X509_REQ_get_extensions(req);
+    return node_of_key(X509_REQ_get_X509_PUBKEY(req), delegation_find(asked), ret, e);
 }
 
 bool x509_is_server_name(const char *name)
@@ -325,11 +364,12 @@ static const char *const key_uses[] = {[X509_FOR_NODE] = "serverAuth,clientAuth"
                                        [X509_FOR_CLIENT] = "clientAuth",
                                        [X509_FOR_SERVER] = "serverAuth"};
 
-static int check_key_id(const X509_PUBKEY *key, struct id id, struct err *e)
+static int check_key_id(const X509_PUBKEY *key, X509_EXTENSION *delegation, struct id id,
+                        struct err *e)
 {
-    uint8_t digest[X509_DIGEST_BYTES];
-    int rv = key_digest(key, digest, e);
-    if (rv == 0 && memcmp(digest, id.b, ID_BYTES) != 0)
+    struct id node;
+    int rv = node_of_key(key, delegation, &node, e);
+    if (rv == 0 && !id_equal(node, id))
         return err_set(e, ERR_INVALID, "certificate request: the key is not that of node %s",
                        id_text(id).s);
     return rv;
@@ -342,8 +382,10 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
     if (req == NULL)
         return x509_error(e, ERR_INVALID, "certificate request");
     const X509_PUBKEY *key = X509_REQ_get_X509_PUBKEY(req);
+    CLEANUP(extensions_freep) STACK_OF(X509_EXTENSION) *asked = X509_REQ_get_extensions(req);
+    X509_EXTENSION *delegation = grant->key_id != NULL ? delegation_find(asked) : NULL;
     if (request_key(req, e) == NULL ||
-        (grant->key_id != NULL && check_key_id(key, *grant->key_id, e) < 0))
+        (grant->key_id != NULL && check_key_id(key, delegation, *grant->key_id, e) < 0))
         return ERR_INVALID;
     CLEANUP(x509_freep) X509 *root = x509_load(root_pem, e);
     CLEANUP(pkey_freep) EVP_PKEY *root_key = x509_load_key(root_key_pem, e);
@@ -368,6 +410,7 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
               x509_add_extension(c, root, NID_authority_key_identifier, "keyid") &&
               (grant->endorsement_len == 0 ||
                endorsement_attach(c, grant->endorsement, grant->endorsement_len)) &&
+              (delegation == NULL || X509_add_ext(c, delegation, -1) == 1) &&
               X509_sign(c, root_key, EVP_sha256()) > 0;
     return ok ? x509_to_pem(c, ret_pem, e) : x509_error(e, ERR_INTERNAL, "issue a certificate");
 }
@@ -416,17 +459,16 @@ int x509_key_digest(X509 *c, uint8_t ret[X509_DIGEST_BYTES], struct err *e)
 int x509_node_id(X509 *c, struct id *ret, struct err *e)
 {
     char name[X509_NAME_BYTES], unit[X509_NAME_BYTES];
-    struct id id;
-    uint8_t digest[32];
+    struct id id, node;
     get_name(X509_get_subject_name(c), NID_commonName, name);
     get_name(X509_get_subject_name(c), NID_organizationalUnitName, unit);
     /* A client chooses its name, and may choose the id that its key would make. */
     if (!id_parse(name, &id) || strcmp(unit, X509_UNIT_CLIENT) == 0 ||
         strcmp(unit, X509_UNIT_API) == 0)
         return err_set(e, ERR_UNAUTHENTICATED, "the certificate names no node");
-    if (key_digest(X509_get_X509_PUBKEY(c), digest, e) < 0)
-        return ERR_UNAUTHENTICATED;
-    if (memcmp(digest, id.b, ID_BYTES) != 0)
+    if (node_of_key(X509_get_X509_PUBKEY(c), delegation_find(X509_get0_extensions(c)), &node,
+                    NULL) < 0 ||
+        !id_equal(node, id))
         return err_set(e, ERR_UNAUTHENTICATED,
                        "the certificate names node %s, but its key is not that node's", name);
     *ret = id;

@@ -40,12 +40,14 @@
 int x509_key_new(char **ret_pem, struct err *e);
 void x509_wipe_free(char *pem); /* NULL is fine */
 
-/* A request (PKCS 10) for the key; only the key in it counts, names are the CA's to give. */
+/* A request (PKCS 10) for the key; only the key in it counts, names are the CA's to give. Of
+ * several keys (node_keys.h) it is for the first, and carries the last one's delegation. */
 int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct err *e);
 
 /* SHA-256 of the key in a request that is whole and signed by that key: the key's name. */
 int x509_csr_digest(const uint8_t *csr_der, size_t csr_len, uint8_t ret[32], struct err *e);
-/* The id of the node whose key that is: the first half of the digest. */
+/* The id of the node whose key that is: the first half of the digest or, with a delegation, of the
+ * digest of the key that has signed it. */
 int x509_csr_id(const uint8_t *csr_der, size_t csr_len, struct id *ret, struct err *e);
 
 /* A self-signed root named `common_name`. */

@@ -4,20 +4,29 @@
 #include <openssl/err.h>
 #include <string.h>
 
+#include "common/crypto/node_keys.h"
 #include "common/crypto/x509_internal.h"
 #include "common/mem.h"
 
 #define BEGIN "-----BEGIN CERTIFICATE-----"
 #define END   "-----END CERTIFICATE-----"
 
-int x509_key_is_intact(const char *key_pem, struct err *e)
+static bool is_intact_key(const char *key_pem)
 {
     CLEANUP(pkey_freep) EVP_PKEY *key = x509_load_key(key_pem, NULL);
     EVP_PKEY_CTX *c = key != NULL ? EVP_PKEY_CTX_new_from_pkey(NULL, key, NULL) : NULL;
     bool is_intact = c != NULL && EVP_PKEY_pairwise_check(c) == 1;
     EVP_PKEY_CTX_free(c);
     ERR_clear_error();
-    return is_intact ? 0 : err_set(e, ERR_CORRUPT, "the private key is damaged");
+    return is_intact;
+}
+
+int x509_key_is_intact(const char *key_pem, struct err *e)
+{
+    const char *identity = node_keys_identity(key_pem);
+    if (is_intact_key(key_pem) && (identity == key_pem || is_intact_key(identity)))
+        return 0;
+    return err_set(e, ERR_CORRUPT, "the private key is damaged");
 }
 
 static bool is_signed_by_any(X509 *c, const char *pem)

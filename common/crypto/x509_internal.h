@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "common/id.h"
 
 static inline void pkey_freep(EVP_PKEY **p)
 {
@@ -35,5 +36,15 @@ int x509_key_to_pem(EVP_PKEY *key, char **ret_pem, struct err *e);
 
 /* `value` as in openssl.cnf. */
 bool x509_add_extension(X509 *c, X509 *issuer, int nid, const char *value);
+
+/* A delegation (node_keys.h) is an endorsement with a label and an extension of its own. `key` is
+ * the first half of the digest of the key that it is for. */
+
+/* The caller's; NULL: `e` says why. */
+X509_EXTENSION *delegation_new(const char *identity_key_pem, struct id key, struct err *e);
+/* Borrowed from `extensions`, which may be NULL. NULL: there is none. */
+X509_EXTENSION *delegation_find(const STACK_OF(X509_EXTENSION) * extensions);
+/* False unless it is a valid delegation to `key`. */
+bool delegation_verify(X509_EXTENSION *x, struct id key, struct id *ret_node);
 
 #endif
