@@ -78,6 +78,7 @@ struct node {
 
     struct timer renewal;
     bool renewing;
+    char *next_key_pem;          /* key_pem with the new key that the renewal offers; or NULL */
     int64_t certificate_life_ns; /* of new ones, as the leader says; 0: not heard yet */
     bool certificate_unsaved;    /* the disk has the one before, and its roots */
     RootsWanted *roots;          /* as the leader said last; NULL: not heard yet */

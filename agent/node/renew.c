@@ -1,18 +1,22 @@
 /* renew.c - a certificate is renewed when between half and four fifths of its life are over: at a
- * random moment, so that a thousand nodes that joined together do not come together. The key stays;
- * the request goes over the session, to the leader, who also says how long new ones live: when that
- * becomes shorter (`swarm update --cert-expiry`), ours is renewed soon. Who was off until its
- * certificate had ended renews before there is a session, when that asks for it. What fails is
- * tried again after a twentieth of what is left, at least RETRY_MS_MIN later. */
+ * random moment, so that a thousand nodes that joined together do not come together. The node
+ * offers its key and a new one, and the leader signs one of them (RootCa.changes_keys). The request
+ * goes over the session, to the leader, who also says how long new ones live: when that becomes
+ * shorter (`swarm update --cert-expiry`), ours is renewed soon. Who was off until its certificate
+ * had ended renews before there is a session, when that asks for it. What fails is tried again
+ * after a twentieth of what is left, at least RETRY_MS_MIN later. */
 #include <assert.h>
 
 #include "agent/node/node_internal.h"
 #include "agent/node/renew.h"
 #include "agent/node/supervisor/manager_process.h"
+#include "common/buf.h"
 #include "common/clock.h"
+#include "common/crypto/node_keys.h"
 #include "common/crypto/x509.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/message.h"
 
 #define MS_NS           UINT64_C(1000000)
 #define RETRY_MS_MIN    5000
@@ -55,8 +59,12 @@ static int take(struct node *n, const RenewReply *r, struct err *e)
     CLEANUP(freep)
     char *pem = xstrndup((const char *)r->certificate_pem.data, r->certificate_pem.len);
     CLEANUP(freep) char *root = xstrndup((const char *)r->root_pem.data, r->root_pem.len);
+    bool has_new_key = n->next_key_pem != NULL && x509_check_pair(pem, n->next_key_pem, NULL) == 0;
+    if (has_new_key &&
+        n->made.key_pem != NULL) /* a new cluster is being made with a copy of ours */
+        return err_set(e, ERR_UNAVAILABLE, "the key cannot be replaced during a recovery");
     if (x509_facts_pem(pem, &f, e) < 0 || x509_facts_pem(root, &(struct x509_facts){0}, e) < 0 ||
-        x509_check_pair(pem, n->id.key_pem, e) < 0)
+        (!has_new_key && x509_check_pair(pem, n->id.key_pem, e) < 0))
         return err_wrap(e, "the leader's response");
     if (strcmp(f.common_name, n->node_text) != 0)
         return err_set(e, ERR_CORRUPT, "the leader issued a certificate for node %s",
@@ -65,7 +73,12 @@ static int take(struct node *n, const RenewReply *r, struct err *e)
     free(n->id.root_pem);
     n->id.certificate_pem = STEAL(pem);
     n->id.root_pem = STEAL(root);
-    log_info("certificate renewed, valid until %s", time_rfc3339(f.not_after_ns).s);
+    if (has_new_key) {
+        x509_wipe_free(n->id.key_pem);
+        n->id.key_pem = STEAL(n->next_key_pem);
+    }
+    log_info("certificate renewed%s, valid until %s", has_new_key ? " with a new key" : "",
+             time_rfc3339(f.not_after_ns).s);
     n->certificate_unsaved = identity_save_certificate(&n->id, n->dir, e) < 0;
     if (n->certificate_unsaved)
         log_error("%s -> in use anyway; a restart will use the old one", e->msg);
@@ -86,6 +99,7 @@ static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const st
         rv = take(n, r, &why);
     if (r != NULL)
         renew_reply__free_unpacked(r, NULL);
+    x509_wipe_free(STEAL(n->next_key_pem));
     if (rv < 0) {
         log_warn("certificate not renewed: %s -> trying again later", why.msg);
         retry_later(n, rv);
@@ -97,24 +111,34 @@ static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const st
     roots_on_renewed(n);
 }
 
+static int make_request(struct node *n, struct buf *ret, struct err *e)
+{
+    RenewRequest q = RENEW_REQUEST__INIT;
+    CLEANUP(freep) uint8_t *csr = NULL;
+    CLEANUP(freep) uint8_t *next_csr = NULL;
+    x509_wipe_free(STEAL(n->next_key_pem));
+    if (x509_csr_new(n->id.key_pem, &csr, &q.csr_der.len, e) < 0 ||
+        node_keys_extend(n->id.key_pem, &n->next_key_pem, e) < 0 ||
+        x509_csr_new(n->next_key_pem, &next_csr, &q.next_csr_der.len, e) < 0)
+        return e->code;
+    q.csr_der.data = csr;
+    q.next_csr_der.data = next_csr;
+    message_pack(&q.base, ret);
+    return 0;
+}
+
 static void on_timer(struct timer *t)
 {
     struct node *n = CONTAINER_OF(t, struct node, renewal);
     struct err e = {0};
-    RenewRequest q = RENEW_REQUEST__INIT;
-    CLEANUP(freep) uint8_t *csr = NULL;
-    size_t csr_len = 0;
-    if (x509_csr_new(n->id.key_pem, &csr, &csr_len, &e) < 0) {
+    CLEANUP(buf_done) struct buf request = {0};
+    if (make_request(n, &request, &e) < 0) {
         log_warn("certificate not renewed: %s", e.msg);
         retry_later(n, e.code);
         return;
     }
-    q.csr_der = (ProtobufCBinaryData){csr_len, csr};
-    size_t len = renew_request__get_packed_size(&q);
-    CLEANUP(freep) uint8_t *p = xmalloc(len);
-    renew_request__pack(&q, p);
     n->renewing = true;
-    n->ops->call(n->arg, METHOD__RENEW, p, len, CALL_TIMEOUT_MS, on_renewed, n);
+    n->ops->call(n->arg, METHOD__RENEW, request.data, request.len, CALL_TIMEOUT_MS, on_renewed, n);
 }
 
 void renew_init(struct node *n)
@@ -166,5 +190,6 @@ void node_on_must_renew(struct node *n)
 void renew_stop(struct node *n)
 {
     timer_stop(&n->renewal);
+    x509_wipe_free(STEAL(n->next_key_pem));
     roots_stop(n);
 }

@@ -7,9 +7,9 @@
  * no manager's id, tell a manager by the unit (OU).
  *
  * Every manager knows the root key, and so does whoever was one. What that key signs is not enough
- * to be somebody: a node's id is made from its own key, and a certificate counts only for the key
- * that its name is made from (x509_node_id()). Who keeps the root key after a removal can still
- * pass for a manager before a host that joins (agent/node/join.h); that ends with a new root
+ * to be somebody: a node's id is made from its identity key, and a certificate counts only for that
+ * key, or for one that it has signed (x509_node_id()). Who keeps the root key after a removal can
+ * still pass for a manager before a host that joins (agent/node/join.h); that ends with a new root
  * (rotation.h).
  *
  * An ended certificate is good for one thing: to get a new one. Times are compared with
@@ -64,8 +64,8 @@ int ca_check_token(const Cluster *cluster, const char *token, NodeSpec__Role *re
 /* How long a certificate lives that is issued now: as the swarm's spec says, or 90 days. */
 int64_t ca_life_ns(const Cluster *cluster);
 
-/* A certificate for the key in the request, which must be the key that `node_id` is made from
- * (ERR_INVALID). `serial` must never repeat for this cluster. `role` is the node's at this moment.
+/* A certificate for the key in the request, which must act for `node_id` (x509_csr_id(); else
+ * ERR_INVALID). `serial` must never repeat for this cluster. `role` is the node's at this moment.
  * ca_bridge() follows it in the text. */
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e);

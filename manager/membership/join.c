@@ -57,6 +57,8 @@ struct pending {
     struct id node;
     uint8_t *csr;
     size_t csr_len;
+    uint8_t *next_csr; /* of a renewal: for a new key; NULL from an older node */
+    size_t next_csr_len;
 };
 
 static void on_sign(struct defer *d);
@@ -79,6 +81,7 @@ static void pending_free(struct pending *p)
 {
     list_remove(&p->link);
     free(p->csr);
+    free(p->next_csr);
     free(p);
 }
 
@@ -182,11 +185,24 @@ static int answer(struct joins *j, const struct pending *call, struct err *e)
         call->token_role != NODE_SPEC__ROLE__MANAGER) /* the answer would hold the data keys */
         return err_set(e, ERR_DENIED, "node %s is a manager: a worker's token is not enough",
                        id_text(call->node).s);
+    /* A copy of the node's disk has its first key, and must not get a certificate of a later root.
+     */
+    if (!call->is_renewal && cluster->ca->changes_keys && node->o->root_step != 0)
+        return err_set(e, ERR_DENIED, "node %s has already joined, and its key was replaced",
+                       id_text(call->node).s);
+    bool is_for_next = call->is_renewal && cluster->ca->changes_keys;
+    if (is_for_next && call->next_csr == NULL)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "this swarm replaces the keys of its nodes, which node %s is too old for: "
+                       "upgrade its swarmd",
+                       id_text(call->node).s);
     CLEANUP(freep) char *pem = NULL;
     uint64_t serial;
     loop_random(j->loop, &serial, sizeof(serial));
-    int rv = ca_issue(cluster, call->node, node->o->spec->role, call->csr, call->csr_len,
-                      serial >> 1 | 1, loop_wall_ns(j->loop), &pem, e);
+    int rv =
+        ca_issue(cluster, call->node, node->o->spec->role, is_for_next ? call->next_csr : call->csr,
+                 is_for_next ? call->next_csr_len : call->csr_len, serial >> 1 | 1,
+                 loop_wall_ns(j->loop), &pem, e);
     if (rv == 0 && call->is_renewal)
         reply_renewed(j, call, pem);
     else if (rv == 0)
@@ -403,6 +419,8 @@ void joins_on_renew(struct joins *j, struct rpc *conn, struct id node, uint64_t 
     }
     struct pending *call = pending_new(j, conn, call_id, node, q->csr_der);
     call->is_renewal = true;
+    call->next_csr = xmemdup(q->next_csr_der.data, q->next_csr_der.len);
+    call->next_csr_len = q->next_csr_der.len;
     sign_soon(j, call);
     renew_request__free_unpacked(q, NULL);
 }

@@ -39,6 +39,7 @@
 #define STORE_LEVEL_AUDIT       9 /* the audit trail: audit/trail.h */
 #define STORE_LEVEL_OIDC        9 /* Cluster.oidc_rules */
 #define STORE_LEVEL_TRUST       9 /* Cluster.trust_policy, and the signatures of images */
+#define STORE_LEVEL_ADMISSION   9 /* Cluster.admission_policies, and RootCa.changes_keys */
 #define STORE_LEVEL_SCALE       9 /* statuses as columns; a large service is deleted in pieces */
 
 /* See change_remove_service(). */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/node/identity/vault.h"
+#include "common/crypto/node_keys.h"
 #include "common/crypto/x509.h"
 #include "common/crypto/x509_intact.h"
 #include "common/disk/checksum.h"
@@ -232,8 +233,20 @@ static int read_keys(int dirfd, struct identity *id, struct err *e)
     return 0;
 }
 
+/* A renewal writes the new key before its certificate, so either key may be the one that counts. */
+static int select_key(char **keys_pem, const char *certificate_pem, struct err *e)
+{
+    char *selected = NULL;
+    int rv = node_keys_select(*keys_pem, certificate_pem, &selected, e);
+    if (rv == 0) {
+        x509_wipe_free(*keys_pem);
+        *keys_pem = selected;
+    }
+    return rv;
+}
+
 /* The certificate must be of this node, this cluster and this key. */
-static int check(const struct identity *id, struct err *e)
+static int check(struct identity *id, struct err *e)
 {
     struct x509_facts f;
     if (x509_certificates_are_intact(id->root_pem, NULL, e) < 0)
@@ -242,7 +255,7 @@ static int check(const struct identity *id, struct err *e)
         return corrupt(e, key_file);
     if (x509_certificates_are_intact(id->certificate_pem, id->root_pem, e) < 0 ||
         x509_facts_pem(id->certificate_pem, &f, e) < 0 ||
-        (!id->is_locked && x509_check_pair(id->certificate_pem, id->key_pem, e) < 0))
+        (!id->is_locked && select_key(&id->key_pem, id->certificate_pem, e) < 0))
         return corrupt(e, certificate_file);
     if (strcmp(f.common_name, id_text(id->node_id).s) != 0 ||
         strcmp(f.organization, id_text(id->cluster_id).s) != 0)
@@ -298,9 +311,8 @@ int identity_unlock(struct identity *id, const char *dir, const uint8_t key[UNLO
     if (rv == 0 && keys->material == NULL)
         rv = err_set(e, ERR_CORRUPT, "it holds no data keys");
     if (rv == 0)
-        rv = x509_check_pair(id->certificate_pem, keys->key_pem, e);
+        rv = node_keys_select(keys->key_pem, id->certificate_pem, &id->key_pem, e);
     if (rv == 0) {
-        id->key_pem = xstrdup(keys->key_pem);
         id->material = STEAL(keys->material);
         id->is_locked = false;
     }
@@ -393,8 +405,12 @@ int identity_save(const struct identity *id, const char *dir, struct err *e)
     return 0;
 }
 
-int identity_save_certificate(const struct identity *id, const char *dir, struct err *e)
+int identity_save_certificate(struct identity *id, const char *dir, struct err *e)
 {
+    if (node_keys_identity(id->key_pem) != id->key_pem) {
+        int rv = identity_save(id, dir, e);
+        return rv < 0 ? rv : select_key(&id->key_pem, id->certificate_pem, e);
+    }
     CLEANUP(closep) int dirfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dirfd < 0)
         return err_errno(e, errno, "open %s", dir);

@@ -1,6 +1,6 @@
 /* identity.h - who this host is in its swarm, as it lies on disk.
  *
- *     <dir>/node.key            private key, 0600
+ *     <dir>/node.key            private keys (common/crypto/node_keys.h), 0600
  *     <dir>/node.crt  root.crt  certificate and the root we trust; two of each in a rotation
  *     <dir>/identity.json       ids, role, addresses, who let us in
  *     <dir>/manager.bin         ManagerMaterial with the data keys, 0600; managers only
@@ -9,8 +9,8 @@
  *
  * identity.json is written last: without it the others mean nothing, so that a crash in the middle
  * of joining leaves a host that is in no swarm. A worker's manager.bin is removed after it. At a
- * renewal only node.crt and root.crt change, for the same key: any mixture of old and new ones is
- * good.
+ * renewal node.crt and root.crt change, and a new key is written first, together with the old one:
+ * any mixture of old and new files is good.
  *
  * locked.bin is written before the keys in clear are removed, and removed after they are written.
  * Where a crash has left both, a manager's locked.bin counts, and a worker's node.key.
@@ -61,8 +61,8 @@ bool identity_has_lock(const struct identity *id);
 uint64_t identity_lock_changes(const struct identity *id); /* ManagerLock.changes; 0: it has none */
 /* The whole of it, atomically as a whole. `dir` must exist. Not while it is_locked. */
 int identity_save(const struct identity *id, const char *dir, struct err *e);
-/* After a renewal. */
-int identity_save_certificate(const struct identity *id, const char *dir, struct err *e);
+/* After a renewal. Once that is on disk, `id` drops the keys of earlier certificates. */
+int identity_save_certificate(struct identity *id, const char *dir, struct err *e);
 /* No swarm any more: identity.json goes first. Wipes nothing that a file system may keep; the key
  * is worthless once the node was removed. */
 int identity_remove(const char *dir, struct err *e);

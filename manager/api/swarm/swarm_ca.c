@@ -5,8 +5,10 @@
 
 #include "common/api/api_version.h"
 #include "common/json.h"
+#include "common/log.h"
 #include "common/mem.h"
 #include "manager/api/request/request.h"
+#include "manager/store/rules/roots.h"
 
 static uint64_t force_rotate_of(const Cluster *c)
 {
@@ -14,6 +16,15 @@ static uint64_t force_rotate_of(const Cluster *c)
     uint64_t n = 0;
     (void)json_get_uint64(json_get(spec, "CAConfig"), "ForceRotate", &n, NULL); /* 0 otherwise */
     return n;
+}
+
+/* Only together with a new root, which then never signs a key that was on a disk before. */
+static void change_keys_if_possible(const struct store *s, RootCa *ca)
+{
+    if (store_has_level(s, STORE_LEVEL_ADMISSION) && roots_node_without_key_change(s) == NULL)
+        ca->changes_keys = true;
+    if (!ca->changes_keys)
+        log_warn("root: not all nodes are upgraded -> they keep their keys in this rotation");
 }
 
 /* `pem` and `key`: "" if they are not given. */
@@ -39,7 +50,12 @@ static int rotate(struct request *q, Cluster *c, const char *pem, const char *ke
     if (a->ops->rotate_root == NULL)
         return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot sign certificates");
     bool is_brought = pem[0] != '\0';
-    return a->ops->rotate_root(a->arg, c, is_brought ? pem : NULL, is_brought ? key : NULL, e);
+    uint64_t step = c->ca != NULL ? c->ca->step : 0;
+    if (a->ops->rotate_root(a->arg, c, is_brought ? pem : NULL, is_brought ? key : NULL, e) < 0)
+        return e->code;
+    if (roots_phase(c->ca) == ROOTS_BRINGING && c->ca->step != step)
+        change_keys_if_possible(a->store, c->ca);
+    return 0;
 }
 
 int swarm_ca_apply(struct request *q, json_t *spec, Cluster *c, struct err *e)

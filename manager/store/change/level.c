@@ -69,11 +69,21 @@ static bool is_about_trust(const Operation *op)
     return op->op_case == OPERATION__OP_PUT_CLUSTER && op->put_cluster->trust_policy.len > 0;
 }
 
+/* An older manager would admit every spec, and refuse the certificates of new keys. */
+static bool is_about_admission(const Operation *op)
+{
+    const Cluster *c = op->op_case == OPERATION__OP_PUT_CLUSTER ? op->put_cluster : NULL;
+    return c != NULL && (c->admission_policies.len > 0 || (c->ca != NULL && c->ca->changes_keys));
+}
+
 uint32_t change_level(const Change *c)
 {
     for (size_t i = 0; i < c->n_operations; i++)
         if (is_about_trust(c->operations[i]))
             return STORE_LEVEL_TRUST;
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (is_about_admission(c->operations[i]))
+            return STORE_LEVEL_ADMISSION;
     for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_REPORT_TASKS)
             return STORE_LEVEL_SCALE;
