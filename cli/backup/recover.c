@@ -38,7 +38,8 @@ static int look(struct app *a, json_t **ret, struct err *e)
 
 /* ---- the report ---- */
 
-static void add_managers(struct buf *out, const json_t *report, const struct quorum *q)
+static void add_managers(const struct app *a, struct buf *out, const json_t *report,
+                         const struct quorum *q)
 {
     const json_t *rows = json_get(report, "Managers");
     CLEANUP(buf_done) struct buf table = {0};
@@ -59,7 +60,7 @@ static void add_managers(struct buf *out, const json_t *report, const struct quo
                 json_integer_value(json_get(row, "Index")), changed, changed[0] != '\0' ? "Z" : "-",
                 row == q->furthest && q->with_leader == NULL ? "answers, newest log" : "answers");
     }
-    CLEANUP(freep) char *aligned = format_align(buf_str(&table));
+    CLEANUP(freep) char *aligned = format_table(a, buf_str(&table));
     buf_addf(out, "%s\n", aligned);
 }
 
@@ -111,7 +112,7 @@ static void print_text(struct app *a, const json_t *report, const struct quorum 
                        enum outcome outcome)
 {
     CLEANUP(buf_done) struct buf text = {0};
-    add_managers(&text, report, q);
+    add_managers(a, &text, report, q);
     if (outcome != HAS_QUORUM)
         add_loss(&text, q);
     else if (q->with_leader == q->self)

@@ -7,6 +7,8 @@
 #include "cli/base/app.h"
 #include "cli/flags/opt.h"
 #include "cli/spec/spec.h"
+#include "cli/terminal/table.h"
+#include "cli/terminal/terminal.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/template/template.h"
@@ -46,7 +48,7 @@ void row_set(json_t *row, const char *field, const char *text)
 
 /* ---- alignment ---- */
 
-/* Characters, not bytes; good enough for names, which have no wide ones. */
+/* Characters, not terminal columns: what a program reads stays as docker prints it. */
 static size_t text_width(const char *s, size_t n)
 {
     size_t width = 0;
@@ -102,6 +104,12 @@ char *format_align_wide(const char *text, size_t cell_min)
         p += n + (p[n] != '\0');
     }
     return buf_steal_str(&out);
+}
+
+char *format_table(const struct app *a, const char *text)
+{
+    size_t columns = terminal_columns(a->out);
+    return columns > 0 ? table_fit(text, columns) : format_align(text);
 }
 
 /* ---- rows ---- */
@@ -189,8 +197,23 @@ static int parse_row_template(struct template **ret, const char *text, struct er
     return template_parse(ret, source, lookups, e);
 }
 
-static int print_template(struct app *a, const char *text, bool table, const struct column *columns,
-                          const json_t *rows, struct err *e)
+enum layout {
+    LAYOUT_LINES,
+    LAYOUT_WHOLE_TABLE, /* as wide as its cells */
+    LAYOUT_FITTED_TABLE,
+};
+
+static char *lay_out(const struct app *a, enum layout layout, const char *text)
+{
+    if (layout == LAYOUT_LINES)
+        return xstrdup(text);
+    if (layout == LAYOUT_FITTED_TABLE)
+        return format_table(a, text);
+    return terminal_columns(a->out) > 0 ? table_fit(text, SIZE_MAX) : format_align(text);
+}
+
+static int print_template(struct app *a, const char *text, enum layout layout,
+                          const struct column *columns, const json_t *rows, struct err *e)
 {
     CLEANUP(template_freep) struct template *t = NULL;
     CLEANUP(json_decrefp) json_t *headers = header_row(columns);
@@ -198,7 +221,7 @@ static int print_template(struct app *a, const char *text, bool table, const str
     size_t i;
     json_t *row;
     int rv = parse_row_template(&t, text, e);
-    if (rv == 0 && table)
+    if (rv == 0 && layout != LAYOUT_LINES)
         rv = add_row(&out, t, headers, e);
     json_array_foreach((json_t *)rows, i, row) {
         CLEANUP(json_decrefp) json_t *clean = escaped_row(row);
@@ -206,8 +229,8 @@ static int print_template(struct app *a, const char *text, bool table, const str
             rv = add_row(&out, t, clean, e);
     }
     if (rv == 0) {
-        CLEANUP(freep) char *aligned = table ? format_align(buf_str(&out)) : NULL;
-        (void)fputs(table ? aligned : buf_str(&out), a->out);
+        CLEANUP(freep) char *whole = lay_out(a, layout, buf_str(&out));
+        (void)fputs(whole, a->out);
     }
     buf_done(&out);
     return rv;
@@ -259,15 +282,18 @@ int format_rows(struct app *a, const struct opts *o, bool quiet, const struct co
     bool plain_table = format == NULL || format[0] == '\0' || strcmp(format, "table") == 0;
     if (quiet && plain_table) {
         CLEANUP(freep) char *first = xasprintf("{{.%s}}", columns[0].field);
-        return print_template(a, first, false, columns, rows, e);
+        return print_template(a, first, LAYOUT_LINES, columns, rows, e);
     }
     if (plain_table) {
         CLEANUP(freep) char *text = default_template(columns);
-        return print_template(a, text, true, columns, rows, e);
+        bool is_whole = opts_has_flag(o, "no-trunc") && opts_switch(o, "no-trunc");
+        return print_template(a, text, is_whole ? LAYOUT_WHOLE_TABLE : LAYOUT_FITTED_TABLE, columns,
+                              rows, e);
     }
     if (strncmp(format, "table ", 6) == 0)
-        return print_template(a, format + 6 + strspn(format + 6, " "), true, columns, rows, e);
-    return print_template(a, format, false, columns, rows, e);
+        return print_template(a, format + 6 + strspn(format + 6, " "), LAYOUT_WHOLE_TABLE, columns,
+                              rows, e);
+    return print_template(a, format, LAYOUT_LINES, columns, rows, e);
 }
 
 int format_by_spec_name(const void *pa, const void *pb)

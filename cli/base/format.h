@@ -1,6 +1,6 @@
 /* format.h - prints lists and objects the way --format asks for.
  *
- *     (nothing), table        columns under headers
+ *     (nothing), table        columns under headers, fitted to a terminal unless --no-trunc
  *     table TEMPLATE          the template's columns under their headers
  *     TEMPLATE                once per row
  *     json, --json            one JSON document per line
@@ -54,6 +54,9 @@ int format_objects(struct app *a, const struct opts *o, const json_t *objects, s
  * 3 spaces between. Pure; the caller frees. */
 char *format_align(const char *text);
 char *format_align_wide(const char *text, size_t cell_min);
+/* For a->out, with the headers in the first line: fitted to a terminal (cli/terminal/table.h), and
+ * else as format_align(). The caller frees. */
+char *format_table(const struct app *a, const char *text);
 
 /* {"a": "1", "b": "2"} as lists show labels: "a=1,b=2". The caller frees. */
 char *format_pairs(const json_t *object);

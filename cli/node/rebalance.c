@@ -193,7 +193,7 @@ static void list_moves(const struct run *r, const json_t *moves)
         if (opts_switch(r->o, "json"))
             tell_move(r, "planned", move, spec_text(move, "Reason"));
     }
-    CLEANUP(freep) char *aligned = format_align(buf_str(&table));
+    CLEANUP(freep) char *aligned = format_table(r->a, buf_str(&table));
     if (json_array_size(moves) > 0 && !opts_switch(r->o, "json"))
         (void)fputs(aligned, r->a->out);
     buf_done(&table);

@@ -27,7 +27,7 @@ static void add_row(struct buf *table, const char *const *cells)
 
 static void print_table(struct app *a, struct buf *table)
 {
-    CLEANUP(freep) char *text = format_align(buf_str(table));
+    CLEANUP(freep) char *text = format_table(a, buf_str(table));
     (void)fprintf(a->out, "%s\n", text);
 }
 
@@ -105,7 +105,7 @@ static void print_waste(struct app *a, const json_t *waste)
         if (i < WASTED_SHOWN)
             add_row(&table, (const char *[]){size, layer, how, spec_text(f, "Path"), NULL});
     }
-    CLEANUP(freep) char *text = format_align(buf_str(&table));
+    CLEANUP(freep) char *text = format_table(a, buf_str(&table));
     (void)fputs(text, a->out);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/base/app.h"
+#include "cli/terminal/terminal.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -32,24 +33,14 @@ static void add_slot_line(const struct progress *p, const struct progress_slot *
         buf_addf(out, " %s", why);
 }
 
-/* At most so many bytes of `s` as `columns` characters take. */
-static size_t bytes_of_columns(const char *s, size_t columns)
-{
-    size_t n = 0;
-    for (; s[n] != '\0'; n++)
-        if (((unsigned char)s[n] & 0xc0) != 0x80 && columns-- == 0)
-            break;
-    return n;
-}
-
 /* A row of the picture: cleared first, cut where the terminal ends. */
 static void add_row(struct buf *picture, struct buf *line, size_t columns)
 {
     const char *text = buf_str(line);
-    size_t n = bytes_of_columns(text, columns - 1);
+    size_t n = terminal_fitting_bytes(text, columns - 1);
     bool cut = text[n] != '\0';
     if (cut)
-        n = bytes_of_columns(text, columns - 2);
+        n = terminal_fitting_bytes(text, columns - 2);
     buf_addf(picture, "\r\x1b[2K%.*s%s\n", (int)n, text, cut ? "…" : "");
 }
 
