@@ -16,6 +16,7 @@
 #include "cli/context/context.h"
 #include "cli/grammar.h"
 #include "cli/manual.h"
+#include "cli/typos.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/utf8.h"
@@ -389,8 +390,8 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
 static int unknown_command(const struct app *a, const char *noun, const char *verb)
 {
     struct err e = {0};
-    (void)err_set(&e, ERR_INVALID, "unknown command: %s%s%s", noun, noun[0] != '\0' ? " " : "",
-                  verb);
+    (void)err_set(&e, ERR_INVALID, "unknown command: %s%s%s%s", noun, noun[0] != '\0' ? " " : "",
+                  verb, typos_suggest_command(a, noun, verb).text);
     app_report(a, &e);
     (void)fprintf(a->err, "See '%s%s%s --help'.\n", a->prog, noun[0] != '\0' ? " " : "", noun);
     return EXIT_USAGE;
@@ -470,6 +471,8 @@ int command_main(struct app *a, int argc, char **argv)
     CLEANUP(freep) char *host = xstrdup(a->host); /* outlives the options it came from */
     a->host = host;
     a->global = &o;
+    a->suggest = typos_suggest_name;
+    a->known_names = json_object();
     int rv;
     if (opts_switch(&o, "version")) {
         (void)fprintf(a->out, "%s version %s\n", a->prog, SWARM_VERSION);
@@ -482,6 +485,8 @@ int command_main(struct app *a, int argc, char **argv)
     }
     a->host = NULL;
     a->global = NULL;
+    a->suggest = NULL;
+    json_decref(STEAL(a->known_names));
     opts_done(&o);
     return rv;
 }

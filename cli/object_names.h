@@ -1,4 +1,5 @@
-/* object_names.h - the names of a daemon's services, nodes, images and so on, for completion. */
+/* object_names.h - the names of a daemon's services, nodes, images and so on, for completion and
+ * for suggestions. */
 #ifndef CLI_OBJECT_NAMES_H
 #define CLI_OBJECT_NAMES_H
 

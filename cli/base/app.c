@@ -80,10 +80,31 @@ const char *app_swarm(const struct app *a)
     return strcmp(a->prog, "docker") == 0 ? "docker swarm" : "swarm";
 }
 
+bool app_gives_advice(const struct app *a)
+{
+    return a->err_is_tty || strcmp(a->prog, "docker") != 0;
+}
+
+/* The API has Docker's "rpc error: code = NotFound desc = ", which tells a person nothing. */
+static char *without_rpc_prefix(const char *message)
+{
+    static const char head[] = "rpc error: code = ", tail[] = " desc = ";
+    const char *from = strstr(message, head), *to = from != NULL ? strstr(from, tail) : NULL;
+    if (to == NULL)
+        return xstrdup(message);
+    CLEANUP(freep) char *rest = without_rpc_prefix(to + strlen(tail));
+    return xasprintf("%.*s%s", (int)(from - message), message, rest);
+}
+
 void app_report(const struct app *a, const struct err *e)
 {
+    CLEANUP(freep) char *text = app_gives_advice(a) ? without_rpc_prefix(e->msg) : xstrdup(e->msg);
+    struct suggestion near = {0};
+    if (a->suggest != NULL && app_gives_advice(a))
+        near = a->suggest(a, text);
     (void)fprintf(a->err, "%s: ", a->prog);
-    app_print_escaped(a->err, e->msg);
+    app_print_escaped(a->err, text);
+    app_print_escaped(a->err, near.text);
     (void)fputc('\n', a->err);
     for (size_t i = 0; i < ARRAY_SIZE(hints); i++) {
         if (strstr(e->msg, hints[i].part) == NULL)

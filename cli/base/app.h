@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "common/err.h"
+#include "common/text/near_miss.h"
 
 struct client;
 struct opts;
@@ -50,6 +51,9 @@ struct app {
     bool is_rerun;         /* it has found its change made: rerun.h */
     bool has_warned_of_config;
     bool reads_uploads; /* its directory exists on no node: cli/console/stack_command.h */
+    /* Adds to app_report() what a name in the message may have meant (cli/typos.h); may be NULL. */
+    struct suggestion (*suggest)(const struct app *a, const char *message);
+    json_t *known_names; /* what `suggest` has listed, by kind */
 };
 
 /* GET path -> JSON. */
@@ -66,6 +70,10 @@ int app_remove(struct app *a, const char *fmt, const char *name, bool force, str
 
 /* The id of the node that answers, the caller's. */
 int app_self_id(struct app *a, char **ret, struct err *e);
+
+/* False under the name `docker` unless stderr is a terminal: a script that was written for docker
+ * gets no advice, and causes no requests for it. */
+bool app_gives_advice(const struct app *a);
 
 /* Says what went wrong, and the next step where we know one. */
 void app_report(const struct app *a, const struct err *e);

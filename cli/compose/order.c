@@ -32,7 +32,8 @@ static int add_need(const struct wanted *w, const char *name, const json_t *how,
     const char *condition = spec_text(how, "condition");
     bool is_required = !json_is_false(json_get(how, "required"));
     if (spec == NULL && is_required && has_condition(how))
-        return err_set(e, ERR_INVALID, "there is no service \"%s\"", name);
+        return err_set(e, ERR_INVALID, "there is no service \"%s\"%s", name,
+                       spec_suggest_member(w->services, name).text);
     if (spec == NULL)
         return is_required;
     if (strcmp(condition, "service_completed_successfully") == 0 &&
@@ -59,7 +60,8 @@ static int add_needs(const struct wanted *w, const struct compose *c, const char
         if (rv == 0)
             continue;
         CLEANUP(freep)
-        char *note = xasprintf("not waiting for \"%s\": it is not defined in these files", other);
+        char *note = xasprintf("not waiting for \"%s\": it is not defined in these files%s", other,
+                               spec_suggest_member(w->services, other).text);
         compose_note(c, name, "depends_on", note);
     }
     return 0;

@@ -349,7 +349,7 @@ static int read_keys(struct reading *r, const struct key *table, const struct ya
             return ERR_INVALID;
         remember_place(r);
         if (k == NULL)
-            reading_note(r, "refused: unknown key (custom keys must begin with x-)");
+            reading_note(r, "refused: unknown key%s", schema_hint(table, name).text);
         else if (k->words != NULL && k->shape != SHAPE_CHOICE)
             reading_note(r, "%s", k->words);
         if (k == NULL || k->shape == SHAPE_REFUSED)

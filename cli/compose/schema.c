@@ -2,9 +2,11 @@
  * Compose Specification that a file made for `docker compose` is likely to have. */
 #include "cli/compose/schema.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/compose/forms.h"
+#include "common/mem.h"
 
 /* clang-format off */
 #define KEY(key, of)        {.name = key, .shape = SHAPE_##of}
@@ -174,4 +176,29 @@ const struct key *schema_find(const struct key *table, const char *name)
     while (table->name != NULL && strcmp(table->name, name) != 0)
         table++;
     return table->name != NULL ? table : NULL;
+}
+
+/* `replicas` belongs into `deploy`: it is spelled right, and lacks its indentation. */
+static void offer_inner_keys(struct suggestion *s, const char *path, const struct key *table)
+{
+    for (const struct key *k = table; k->name != NULL; k++) {
+        if (k->shape != SHAPE_OBJECT)
+            continue;
+        CLEANUP(freep) char *inner = xasprintf("%s%s.", path, k->name);
+        if (schema_find(k->inside, s->word) != NULL)
+            suggestion_offer(s, inner, s->word);
+        offer_inner_keys(s, inner, k->inside);
+    }
+}
+
+struct suggestion schema_hint(const struct key *table, const char *name)
+{
+    struct suggestion s = {.word = name};
+    for (const struct key *k = table; k->name != NULL; k++)
+        suggestion_offer_longer(&s, "", k->name);
+    if (s.text[0] == '\0' || s.distance > 1)
+        offer_inner_keys(&s, "", table);
+    if (s.text[0] == '\0')
+        (void)snprintf(s.text, sizeof(s.text), " (custom keys must begin with x-)");
+    return s;
 }

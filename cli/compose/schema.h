@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "common/text/near_miss.h"
 
 struct reading;
 
@@ -55,5 +56,9 @@ struct key {
 extern const struct key schema_file; /* the whole of one */
 
 const struct key *schema_find(const struct key *table, const char *name); /* NULL: none */
+
+/* For a key that `table` lacks: the one that it may have meant, here or further inside, or else how
+ * to write a custom key. */
+struct suggestion schema_hint(const struct key *table, const char *name);
 
 #endif

@@ -61,8 +61,8 @@ json_t *convert_declared(const struct convert *v, const char *section, const cha
 {
     json_t *entry = json_object_get(json_get(v->compose->model, section), key);
     if (entry == NULL)
-        (void)err_set(e, ERR_INVALID, "\"%s\" is not declared: add it to the top-level `%s`", key,
-                      section);
+        (void)err_set(e, ERR_INVALID, "\"%s\" is not declared: add it to the top-level `%s`%s", key,
+                      section, spec_suggest_member(json_get(v->compose->model, section), key).text);
     return entry;
 }
 

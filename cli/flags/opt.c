@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "common/text/near_miss.h"
 #include "common/text/units.h"
 
 struct opt_value {
@@ -40,6 +41,22 @@ static int add_value(struct opts *o, const struct flag *f, const char *text, str
     return 0;
 }
 
+/* For the first `n` bytes of `name`. `service update` has --env-add where `create` has --env. */
+static struct suggestion suggest_flag(const struct flag *const *tables, const char *name, size_t n)
+{
+    CLEANUP(freep) char *word = xstrndup(name, n);
+    const char *dash = strrchr(word, '-');
+    struct suggestion s = {.word = word};
+    if (dash != NULL && strcmp(dash, "-add") == 0 &&
+        find_long(tables, word, (size_t)(dash - word)) != NULL)
+        word[dash - word] = '\0';
+    for (; *tables != NULL; tables++)
+        for (const struct flag *f = *tables; f->name != NULL; f++)
+            suggestion_offer_longer(&s, "--", f->name);
+    s.word = NULL;
+    return s;
+}
+
 /* "--name", "--name=value" or "--name value". *i moves past a value of its own. */
 static int parse_long(struct opts *o, int argc, char **argv, int *i, struct err *e)
 {
@@ -48,7 +65,8 @@ static int parse_long(struct opts *o, int argc, char **argv, int *i, struct err 
     size_t n = equals != NULL ? (size_t)(equals - name) : strlen(name);
     const struct flag *f = find_long(o->tables, name, n);
     if (f == NULL)
-        return err_set(e, ERR_INVALID, "unknown flag: --%.*s", (int)n, name);
+        return err_set(e, ERR_INVALID, "unknown flag: --%.*s%s", (int)n, name,
+                       suggest_flag(o->tables, name, n).text);
     if (equals != NULL)
         return add_value(o, f, equals + 1, e);
     if (f->kind == FLAG_SWITCH)
@@ -63,8 +81,10 @@ static int parse_shorts(struct opts *o, int argc, char **argv, int *i, struct er
 {
     for (const char *p = argv[*i] + 1; *p != '\0'; p++) {
         const struct flag *f = find_short(o->tables, *p);
+        const char *name = argv[*i] + 1; /* it may be a long flag with one dash */
         if (f == NULL)
-            return err_set(e, ERR_INVALID, "unknown shorthand flag: '%c' in %s", *p, argv[*i]);
+            return err_set(e, ERR_INVALID, "unknown shorthand flag: '%c' in %s%s", *p, argv[*i],
+                           suggest_flag(o->tables, name, strcspn(name, "=")).text);
         if (p[1] == '=')
             return add_value(o, f, p + 2, e);
         if (f->kind != FLAG_SWITCH) {

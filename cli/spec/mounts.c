@@ -132,8 +132,11 @@ static int take_field(void *arg, const char *key, const char *value, struct err 
 {
     struct mount *m = arg;
     const struct mount_field *f = find_field(key);
+    struct suggestion near = {.word = key};
+    for (size_t i = 0; f == NULL && i < ARRAY_SIZE(mount_fields); i++)
+        suggestion_offer_longer(&near, "", mount_fields[i].key);
     if (f == NULL)
-        return err_set(e, ERR_INVALID, "unknown field \"%s\"", key);
+        return err_set(e, ERR_INVALID, "unknown field \"%s\"%s", key, near.text);
     if (value == NULL && f->kind != V_TRUE)
         return err_set(e, ERR_INVALID, "\"%s\" has no value", key);
     if (f->type != NULL)

@@ -117,3 +117,13 @@ bool spec_is_url(const char *context)
 {
     return strstr(context, "://") != NULL || strncmp(context, "git@", strlen("git@")) == 0;
 }
+
+struct suggestion spec_suggest_member(const json_t *object, const char *name)
+{
+    struct suggestion s = {.word = name};
+    const char *known;
+    json_t *unused;
+    json_object_foreach((json_t *)object, known, unused)
+        suggestion_offer_longer(&s, "", known);
+    return s;
+}

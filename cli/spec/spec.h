@@ -10,6 +10,7 @@
 
 #include "cli/flags/opt.h"
 #include "common/err.h"
+#include "common/text/near_miss.h"
 
 /* "TaskTemplate.ContainerSpec.Image": objects on the way are made. `value` is taken. */
 void spec_set(json_t *root, const char *path, json_t *value);
@@ -23,6 +24,9 @@ void spec_remove(json_t *root, const char *path);
 bool spec_says(const json_t *root, const char *path, const char *word);
 /* "K=V" becomes the member K; of "K" alone the value is "". ERR_INVALID if K is empty. */
 int spec_set_pair(json_t *object, const char *text, struct err *e);
+
+/* The member of `object` that `name`, which is none, may have meant. */
+struct suggestion spec_suggest_member(const json_t *object, const char *name);
 
 /* What a flag's name needs the API for: names of networks, secrets and configs to ids. */
 struct spec_names {

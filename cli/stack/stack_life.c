@@ -78,7 +78,8 @@ int stack_find_service(const struct pipeline *p, const json_t *services, const c
     CLEANUP(freep) char *name = xasprintf("%s_%s", p->stack, word);
     json_t *found = json_object_get(services, name);
     if (found == NULL && (found = json_object_get(services, word)) == NULL)
-        return err_set(e, ERR_NOT_FOUND, "stack %s has no service %s", p->stack, word);
+        return err_set(e, ERR_NOT_FOUND, "stack %s has no service %s%s", p->stack, word,
+                       spec_suggest_member(services, name).text);
     *ret = found;
     return 0;
 }

@@ -46,7 +46,7 @@ static void take_if_closer(struct suggestion *s, size_t distance, const char *pr
     if (s->text[0] != '\0' && distance >= s->distance)
         return;
     s->distance = distance;
-    snprintf(s->text, sizeof(s->text), " (did you mean %.24s%.128s?)", prefix, known);
+    snprintf(s->text, sizeof(s->text), " (did you mean %.40s%.112s?)", prefix, known);
 }
 
 void suggestion_offer(struct suggestion *s, const char *prefix, const char *known)
