@@ -29,6 +29,7 @@
 #include "agent/image/image.h"
 #include "agent/image/swarm/inventory.h"
 #include "agent/image/swarm/keeper.h"
+#include "agent/lsm_watch.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/network/neighbour_limits.h"
 #include "agent/network/network.h"
@@ -180,6 +181,7 @@ static int describe_host(struct agent *g, struct err *e)
         .cdi_spec_dirs = o->cdi_spec_dirs,
         .defaults_to_nvidia = defaults_to_nvidia(o),
         .engine = &g->engine,
+        .security = &g->security,
         .disk = &g->disk,
         .insecure_registries = o->insecure_registries,
         .registry_mirrors = o->registry_mirrors,
@@ -225,11 +227,19 @@ static int open_runtime(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
     CLEANUP(freep) char *shim = agent_program("swarm-shim");
+    const struct lsm_watch_options lsm = {.wants_selinux = o->selinux_enabled,
+                                          .host = &g->lsm,
+                                          .modules = &g->security,
+                                          .description = &g->description,
+                                          .changed = agent_on_description,
+                                          .arg = g};
+    g->lsm_watch = lsm_watch_new(g->loop, &lsm);
     struct runtime_options opt = {.data_root = o->data_root,
                                   .exec_root = o->exec_root,
                                   .cgroup_parent = o->cgroup_parent,
                                   .shim_path = shim,
                                   .cdi_dirs = o->cdi_spec_dirs,
+                                  .lsm = &g->lsm,
                                   .userns = launch_userns_mode(o->userns_mode)};
     return runtime_new(&g->runtime, g->loop, &opt, e);
 }
@@ -543,7 +553,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     runner_rebind_api_socket(g->runner);
     runner_sweep(g->runner);
     agent_open_disk_collector(g);
-    g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_plugins, g);
+    g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_description, g);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks adopted", g->hostname,
              tasks_count(g->tasks));
     g->is_serving = true;
@@ -603,6 +613,7 @@ static void close_runtime(struct agent *g)
 {
     step_begin(g, close_last);
     CLOSE(g, runtime, runtime_close);
+    CLOSE(g, lsm_watch, lsm_watch_close);
     CLOSE(g, network, network_close);
     CLOSE(g, overlay, overlay_close);
     CLOSE(g, firewall, firewall_close);

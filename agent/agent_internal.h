@@ -7,6 +7,7 @@
 
 #include "agent/api/api.h"
 #include "agent/node/node.h"
+#include "agent/runtime/security/lsm_labels.h"
 #include "agent/session/session.h"
 #include "common/disk/disk_space.h"
 #include "common/linux/startup_trim.h"
@@ -26,6 +27,7 @@ struct image_keeping;
 struct image_store;
 struct listeners;
 struct log_server;
+struct lsm_watch;
 struct netns_lock;
 struct network;
 struct options;
@@ -53,6 +55,7 @@ struct agent {
     struct startup_trim trim;
 
     /* In the order in which they are opened; NULL: not open (yet, or any more). */
+    struct lsm_watch *lsm_watch;
     struct runtime *runtime;
     struct network *network;
     struct overlay *overlay;
@@ -90,6 +93,8 @@ struct agent {
     Platform platform;
     Resources resources;
     EngineDescription engine;
+    SecurityModules security;
+    struct lsm_host lsm;
     KeyValue *labels, **label_ptrs;
     char *label_texts; /* the keys; values point into the options */
 
@@ -128,7 +133,7 @@ extern const struct resolver_ops agent_resolver_ops;
 /* An answer to the leader; without a session nobody waits for it any more. */
 void agent_send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m);
 void agent_on_listeners(void *arg);
-void agent_on_plugins(void *arg);
+void agent_on_description(void *arg);
 int agent_send_logs(void *arg, const void *p, size_t n);
 void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
                               uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);

@@ -390,7 +390,7 @@ static void on_esp_life(void *arg, uint32_t life)
         session_renew(g->session);
 }
 
-void agent_on_plugins(void *arg)
+void agent_on_description(void *arg)
 {
     struct agent *g = arg;
     if (g->session != NULL)

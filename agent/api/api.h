@@ -97,6 +97,7 @@ struct api_host {
     char *const *cdi_spec_dirs;      /* NULL or NULL-terminated */
     const Resources *resources;      /* for its generic ones; may be NULL */
     const EngineDescription *engine; /* for its volume plugins, which change; may be NULL */
+    const SecurityModules *security; /* changes; may be NULL */
     const struct disk_status *disk;  /* changes; may be NULL */
     bool debug;
     const char *log_driver;        /* the default one; NULL: json-file */

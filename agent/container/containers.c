@@ -94,6 +94,9 @@ static struct container_view view(struct container *c, const struct container_in
                                .mount_sources = container_mount_sources(c),
                                .id_base = info->id_base,
                                .host_ids_reason = info->host_ids_reason,
+                               .apparmor = info->apparmor,
+                               .process_label = info->process_label,
+                               .mount_label = info->mount_label,
                                .upper_path = info->upper_path != NULL ? info->upper_path : ""};
     fill_spec(&v, c);
     if (c->ops->describe != NULL)

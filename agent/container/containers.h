@@ -99,6 +99,7 @@ struct container_view {
     uint32_t id_base;            /* the host's id of its root; 0 = the host's own ids */
     const char *host_ids_reason; /* why it has those, or NULL */
     const char *upper_path;      /* what it wrote over its image */
+    const char *apparmor, *process_label, *mount_label; /* of its last run; NULL: none */
 };
 
 /* Every container, newest first. */

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "agent/runtime/cdi/cdi_inject.h"
 #include "agent/runtime/instance.h"
@@ -174,12 +175,34 @@ void create_use_host_ids(struct instance *c, char *reason)
     c->record.host_ids_reason = reason;
 }
 
+int create_choose_labels(const struct runtime *rt, const struct container_spec *spec,
+                         struct lsm_labels *ret, struct err *e)
+{
+    const struct lsm_host none = {0}, *host = rt->options.lsm != NULL ? rt->options.lsm : &none;
+    struct lsm_neighbours neighbours = {0};
+    const char *joined_id =
+        spec->joins[JOIN_IPC].id != NULL ? spec->joins[JOIN_IPC].id : spec->joins[JOIN_PIDS].id;
+    if (host->process_label != NULL) {
+        size_t it = 0;
+        neighbours.all = xcalloc(rt->containers.len + 1, sizeof(*neighbours.all));
+        for (const struct instance *c; (c = map_next(&rt->containers, &it, NULL, NULL)) != NULL;) {
+            neighbours.all[neighbours.count++] = &c->record.labels;
+            if (joined_id != NULL && strcmp(c->record.id, joined_id) == 0)
+                neighbours.joined = &c->record.labels;
+        }
+    }
+    int rv = lsm_labels_choose(ret, host, spec, &neighbours, e);
+    free(neighbours.all);
+    return rv;
+}
+
 void runtime_create(struct runtime *rt, const struct container_spec *spec, runtime_cb cb, void *arg)
 {
     struct request *r = request_new(rt, cb, arg);
     struct err e;
     uint32_t base = 0;
     CLEANUP(freep) char *reason = NULL;
+    CLEANUP(lsm_labels_done) struct lsm_labels labels = {0};
     int rv = spec_check(spec, &e);
     struct instance *c = rv == 0 ? map_gets(&rt->containers, spec->id) : NULL;
     if (c != NULL && c->phase == PHASE_EXITED && c->record.run > 0 && spec->lasting) {
@@ -188,6 +211,8 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     }
     if (c != NULL)
         rv = err_set(&e, ERR_EXISTS, "container %s already exists", spec->id);
+    if (rv == 0)
+        rv = create_choose_labels(rt, spec, &labels, &e);
     if (rv == 0)
         rv = create_take_ids(rt, spec, &base, &reason, &e);
     if (rv < 0) {
@@ -204,6 +229,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
                                                   .host_ids_reason = reason,
                                                   .has_log = spec->log != LOG_NONE,
                                                   .log_file = log_file,
+                                                  .labels = labels,
                                                   .run = spec->lasting ? 1 : 0};
     k->container = instance_new(rt, &record);
     k->container->phase = PHASE_MAKING;

@@ -100,6 +100,10 @@ int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint3
 /* A new container turns out to need the host's ids: releases its own, and takes `reason`. */
 void create_use_host_ids(struct instance *c, char *reason);
 
+/* The AppArmor profile and the SELinux labels of a container's next run. */
+int create_choose_labels(const struct runtime *rt, const struct container_spec *spec,
+                         struct lsm_labels *ret, struct err *e);
+
 /* runtime_create() for a lasting container that is EXITED. */
 void remake_begin(struct instance *c, const struct container_spec *spec, struct request *r);
 

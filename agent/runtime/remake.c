@@ -184,7 +184,11 @@ void remake_begin(struct instance *c, const struct container_spec *spec, struct 
                      spec->id);
     else if (c->shim != NULL && (pidfd = fcntl(shim_client_pidfd(c->shim), F_DUPFD_CLOEXEC, 3)) < 0)
         rv = err_errno(&e, errno, "open a handle to the previous swarm-shim");
+    struct lsm_labels labels = {0};
+    if (rv == 0)
+        rv = create_choose_labels(c->rt, spec, &labels, &e);
     if (rv < 0) {
+        closep(&pidfd);
         request_finish_soon(r, rv, &e);
         return;
     }
@@ -196,6 +200,7 @@ void remake_begin(struct instance *c, const struct container_spec *spec, struct 
     k->record.log_file = c->record.log_file != NULL ? xstrdup(c->record.log_file) : NULL;
     if (c->record.host_ids_reason != NULL)
         k->record.host_ids_reason = xstrdup(c->record.host_ids_reason);
+    k->record.labels = labels;
     k->record.has_log = spec->log != LOG_NONE;
     k->record.run++;
     instance_detach(c);

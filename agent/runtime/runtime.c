@@ -73,6 +73,7 @@ struct instance *instance_new(struct runtime *rt, const struct container_state_r
     c->record.note = record->note != NULL ? xstrdup(record->note) : NULL;
     if (record->host_ids_reason != NULL)
         c->record.host_ids_reason = xstrdup(record->host_ids_reason);
+    c->record.labels = lsm_labels_copy(&record->labels);
     c->run_dir = setup_run_dir(&rt->env, record->id);
     c->data_dir = setup_data_dir(&rt->env, record->id);
     c->cgroup_path = cgroup_parent_path(rt->env.cgroup_parent, NULL, record->id);
@@ -141,6 +142,9 @@ void instance_info(const struct instance *c, struct container_info *ret)
         .log_path = c->log_path,
         .upper_path = c->upper_path,
         .cgroup_path = c->cgroup_path,
+        .apparmor = c->record.labels.apparmor,
+        .process_label = c->record.labels.process,
+        .mount_label = c->record.labels.mount,
     };
 }
 

@@ -32,6 +32,7 @@
 
 struct buf;
 struct loop;
+struct lsm_host;
 struct runtime;
 
 struct runtime_options {
@@ -44,7 +45,8 @@ struct runtime_options {
     /* The daemon's userns-mode. DEFAULT: auto (userns.h). PRIVATE: a container that needs the
      * host's ids is refused. HOST: only one that asks for private ids gets them. */
     enum container_userns userns;
-    bool files_on_top;   /* swap files as kernels before 6.5 must: swap.c */
+    const struct lsm_host *lsm; /* borrowed for good, and read on the loop; NULL = no module */
+    bool files_on_top;          /* swap files as kernels before 6.5 must: swap.c */
     bool layers_by_path; /* mount layers by path even where descriptors work: older kernels' way */
 };
 
@@ -65,6 +67,7 @@ struct container_info {
     const char *host_ids_reason;       /* why it has those; NULL = it has not, or it is unknown */
     const char *log_path, *upper_path; /* log_path NULL: none is kept */
     const char *cgroup_path;
+    const char *apparmor, *process_label, *mount_label; /* of its last run; NULL = none */
 };
 
 typedef void (*runtime_cb)(void *arg, int rv, const struct err *e);

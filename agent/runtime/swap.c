@@ -40,6 +40,7 @@ struct swap {
     size_t n;
     pid_t pid;
     uint32_t id_base;
+    char *label; /* SELinux's; NULL = none */
     int fds[CONTAINER_MOUNTS_MAX];
     struct outcome *out;
     int rv;
@@ -181,7 +182,7 @@ static void run(struct job *j)
         k->rv = err_set(&k->e, ERR_UNAVAILABLE, "the container's main process is exiting");
         return;
     }
-    k->rv = memory_files_make(&spec, k->id_base, private_dir, k->fds, &k->e);
+    k->rv = memory_files_make(&spec, k->id_base, k->label, private_dir, k->fds, &k->e);
     if (k->rv == 0)
         k->rv = enter_and_swap(k, &k->e);
     for (size_t i = 0; i < k->n; i++)
@@ -194,6 +195,7 @@ static void on_run(struct job *j, const char *id)
 {
     CLEANUP(freep) struct swap *k = CONTAINER_OF(j, struct swap, job);
     (void)id;
+    free(k->label);
     request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
 }
 
@@ -219,5 +221,7 @@ void runtime_swap_files(struct runtime *rt, const char *id, const struct contain
     struct swap *k = xcalloc(1, sizeof(*k));
     *k = (struct swap){
         .request = r, .files = files, .n = n, .pid = info.pid, .id_base = info.id_base};
+    if (info.mount_label != NULL)
+        k->label = xstrdup(info.mount_label);
     job_queue(rt, id, &k->job, run, on_run);
 }

@@ -14,6 +14,7 @@
 #include "agent/shim/protocol/report.h"
 #include "agent/shim/setup/confine.h"
 #include "agent/shim/setup/hooks.h"
+#include "agent/shim/setup/lsm.h"
 #include "agent/shim/setup/mounts.h"
 #include "agent/shim/setup/pid1.h"
 #include "agent/shim/setup/terminal.h"
@@ -126,6 +127,17 @@ static void build_tree(const struct child *c, struct mounts *m)
     }
 }
 
+/* Our PID 1 never calls exec, and the host's /proc is gone when it starts. */
+static int open_init_label(const struct child *c)
+{
+    if ((c->plan->flags & PLAN_INIT) == 0 || !lsm_has_label(c->plan))
+        return -1;
+    int fd = lsm_open_self(c->plan);
+    if (fd < 0)
+        report_fail(c->sync, "open the security label of init", NULL);
+    return fd;
+}
+
 _Noreturn void child_run(const struct child *c)
 {
     struct mounts m;
@@ -133,6 +145,7 @@ _Noreturn void child_run(const struct child *c)
     int master = -1;
 
     report_wait(c->sync); /* the shim has written the id maps */
+    int init_label = open_init_label(c);
     if (setsid() < 0)
         report_fail(c->sync, "setsid", NULL);
     enter_cgroups(c);
@@ -154,11 +167,11 @@ _Noreturn void child_run(const struct child *c)
 
     report_send(c->sync, REPORT_READY, 0, master);
     intercept_load(c->plan, c->sync); /* while swarmd sets up the network */
-    confine_prepare(c->plan->process.caps, c->sync);
+    confine_prepare(c->plan->process.caps, c->sync, init_label);
     report_wait(c->sync); /* the network is up: go */
 
     confine_process(c->plan, c->plan, c->plan->process.caps, c->sync);
     if ((flags & PLAN_INIT) != 0)
-        pid1_split(c->sync); /* returns in the child of our PID 1 */
+        pid1_split(c->plan, init_label, c->sync); /* returns in the child of our PID 1 */
     confine_exec(c->plan, NULL, c->sync);
 }

@@ -88,22 +88,9 @@ static _Noreturn void run_process(const struct job *j)
         report_fail(j->sync, "enter the container", NULL);
     if ((j->plan->flags & PLAN_TTY) != 0)
         take_terminal(j, who->process.uid);
-    confine_prepare(caps_of(j), j->sync);
+    confine_prepare(caps_of(j), j->sync, -1);
     confine_process(who, container, caps_of(j), j->sync);
     confine_exec(j->plan, container, j->sync);
-}
-
-/* Closes all above 2 but these. */
-static void keep_only(const int *fds, size_t n, int sync)
-{
-    for (unsigned from = 3, next = 0; next != ~0u; from = next + 1) {
-        next = ~0u;
-        for (size_t i = 0; i < n; i++)
-            if (fds[i] >= (int)from && (unsigned)fds[i] < next)
-                next = (unsigned)fds[i];
-        if (next > from && sys_close_range(from, next - 1, 0) < 0)
-            report_fail(sync, "close descriptors", NULL);
-    }
 }
 
 /* Enters all but the pid namespace, which only a child can: nobody in the container sees this one.
@@ -113,7 +100,7 @@ static void join(const struct job *j)
 {
     const struct shim *s = j->shim;
     const int needed[] = {j->sync, s->pidfd, j->stdio[0], j->stdio[1], j->stdio[2]};
-    keep_only(needed, sizeof(needed) / sizeof(needed[0]), j->sync);
+    confine_keep_only(needed, sizeof(needed) / sizeof(needed[0]), j->sync);
     /* By pidfd: whoever has this pid later is not meant. One call joins all of them, the user
      * namespace first. */
     if (syscall(SYS_setns, s->pidfd, s->ns_flags) < 0)

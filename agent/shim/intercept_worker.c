@@ -17,6 +17,7 @@
 
 #include "agent/shim/libc/sys.h"
 #include "agent/shim/libc/text.h"
+#include "agent/shim/setup/lsm.h"
 #include "agent/shim/shim.h"
 
 #define PATH_BYTES   4096
@@ -33,6 +34,8 @@ struct caller {
     size_t group_count;
     uint64_t caps;
     char uid_map[MAP_BYTES];
+    const struct plan *plan;
+    int label_fd; /* lsm_open_self(); -1 = the container has no label */
 };
 
 static int open_numbered(int at, const char *prefix, int64_t number)
@@ -136,6 +139,12 @@ static bool keep_capabilities(uint32_t caps)
     return syscall(SYS_capset, &head, data) == 0;
 }
 
+/* The last step before the call, so that the container's AppArmor or SELinux rules decide it. */
+static bool take_label(const struct caller *c)
+{
+    return c->label_fd < 0 || lsm_confine_self(c->plan, c->label_fd);
+}
+
 static bool become_caller(const struct caller *c)
 {
     uint32_t caps = 1U << CAP_MKNOD;
@@ -182,7 +191,7 @@ static int make_node(struct caller *c)
     /* The caller's CAP_DAC_OVERRIDE counts only for files of its own user namespace. */
     if (!is_mapped(c->uid_map, st.st_uid) && !keep_capabilities(1U << CAP_MKNOD))
         return errno;
-    return syscall(SYS_mknodat, dir, name, c->mode, c->device) < 0 ? errno : 0;
+    return !take_label(c) || syscall(SYS_mknodat, dir, name, c->mode, c->device) < 0 ? errno : 0;
 }
 
 /* The shim is in the host's network namespace. A caller that has left it needs no help. */
@@ -198,7 +207,7 @@ static int make_socket(const struct seccomp_notif *request, ino_t userns, struct
     /* The socket's owner, as the host's firewall and routing rules see it. */
     syscall(SYS_setfsgid, c->gid);
     syscall(SYS_setfsuid, c->uid);
-    if (!keep_capabilities(1U << CAP_NET_RAW))
+    if (!keep_capabilities(1U << CAP_NET_RAW) || !take_label(c))
         return errno;
     int type = (int)request->data.args[1];
     int fd = socket((int)request->data.args[0], type, (int)request->data.args[2]);
@@ -213,12 +222,14 @@ static int make_socket(const struct seccomp_notif *request, ino_t userns, struct
 
 int intercept_worker_run(const struct shim *s, int listener, const struct seccomp_notif *request)
 {
-    struct caller c = {.root = -1, .dir = -1};
+    struct caller c = {.root = -1, .dir = -1, .plan = s->plan, .label_fd = -1};
     for (size_t i = 0; i < PLAN_TASKS_MAX; i++)
         if (s->task_fds[i] >= 0 && write(s->task_fds[i], "0", 1) != 1)
             return errno;
     /* It may wait for long, and must not hold the shim's pipes and connections meanwhile. */
     if (dup2(listener, STDIN_FILENO) < 0 || sys_close_range(STDERR_FILENO + 1, ~0U, 0) < 0)
+        return errno;
+    if (lsm_has_label(s->plan) && (c.label_fd = lsm_open_self(s->plan)) < 0)
         return errno;
     if (request->data.nr == SYS_socket)
         return make_socket(request, s->intercept.userns, &c);

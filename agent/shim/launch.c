@@ -15,6 +15,7 @@
 #include "agent/shim/control.h"
 #include "agent/shim/libc/sys.h"
 #include "agent/shim/libc/text.h"
+#include "agent/shim/setup/lsm.h"
 
 #define TERMINAL_BYTES_MAX 131072 /* more than the kernel keeps between the ends of one */
 
@@ -157,6 +158,10 @@ bool launch_create(struct shim *s, const char **ret_what)
     struct pipes p = {-1, -1, -1};
     int sync[2];
     keep_what_lasts(s);
+    *ret_what = plan_at(s->plan, s->plan->apparmor) != NULL ? "apply the AppArmor profile"
+                                                            : "apply the SELinux label";
+    if (!lsm_confine_next_exec(s->plan))
+        return false;
     *ret_what = "create pipes";
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sync) < 0 || !make_pipes(s, &p))
         return false;

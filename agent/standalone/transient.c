@@ -73,6 +73,7 @@ void transient_configure(struct transient *t, struct launch *l)
     l->spec.note = TRANSIENT_NOTE;
     l->spec.lasting = false;
     l->spec.upper_is_layer = true;
+    l->spec.selinux.is_off = true; /* its mounts are the build cache, which has the host's labels */
     l->spec.layers = t->layers;
     free(l->mounts);
     l->spec.mounts = l->mounts = STEAL(t->mounts);

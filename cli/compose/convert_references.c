@@ -94,7 +94,12 @@ static int add_mounts(struct convert *v, const json_t *mounts, json_t *container
     json_array_foreach(mounts, i, mount) {
         json_t *made = json_object();
         json_array_append_new(spec_array(container, "Mounts"), made);
-        if (json_get(mount, "bind") != NULL)
+        const json_t *bind = json_get(mount, "bind");
+        const char *relabel = spec_text(mount, bind != NULL ? "bind.selinux" : "volume.selinux");
+        if (relabel[0] == 'Z' ||
+            (relabel[0] == 'z' && bind != NULL)) /* a volume is shared anyway */
+            spec_set(made, "Relabel", json_string(relabel[0] == 'z' ? "shared" : "private"));
+        if (bind != NULL && (relabel[0] == '\0' || json_object_size(bind) > 1))
             (void)spec_object(made, "BindOptions");
         if (json_get(mount, "tmpfs") != NULL)
             (void)spec_object(made, "TmpfsOptions");

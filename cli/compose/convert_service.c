@@ -8,6 +8,7 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
 #include "cli/compose/wanted.h"
+#include "cli/spec/security_opt.h"
 #include "cli/spec/spec.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"
@@ -189,6 +190,21 @@ static int set_health(const json_t *service, json_t *container, struct err *e)
     return 0;
 }
 
+static int set_security(struct convert *v, const json_t *service, json_t *container, struct err *e)
+{
+    size_t i;
+    json_t *option;
+    json_array_foreach(json_get(service, "security_opt"), i, option) {
+        const char *text = json_string_value(option), *path = security_opt_file(text);
+        CLEANUP(buf_done) struct buf file = {0};
+        if ((path != NULL && compose_read_text(v->compose, path, &file, e) < 0) ||
+            compose_charge(&v->room_bytes, file.len, e) < 0 ||
+            security_opt_set(json_get(container, "Privileges"), text, &file, e) < 0)
+            return ERR_INVALID;
+    }
+    return 0;
+}
+
 static int set_mode(const json_t *service, json_t *spec, struct err *e)
 {
     const char *mode = spec_text(service, "deploy.mode");
@@ -245,8 +261,7 @@ int convert_service(struct convert *v, const char *name, const json_t *service, 
     spec_set(spec, "TaskTemplate",
              json_pack("{s{so so s{sb}} s{} s{} si}", "ContainerSpec", "Image", image_of(image),
                        "Labels", convert_labels(v, json_get(service, "labels")), "Privileges",
-                       "NoNewPrivileges", json_get(service, "security_opt") != NULL, "Resources",
-                       "Placement", "ForceUpdate", 0));
+                       "NoNewPrivileges", false, "Resources", "Placement", "ForceUpdate", 0));
     spec_set(spec, "EndpointSpec", json_object());
     for (size_t i = 0; i < ARRAY_SIZE(frames); i++)
         if (spec_get(service, frames[i].from) != NULL)
@@ -268,10 +283,11 @@ int convert_service(struct convert *v, const char *name, const json_t *service, 
     add_list(of_port, json_get(service, "ports"), spec, "EndpointSpec.Ports");
     compose_sort(spec_get(spec, "EndpointSpec.Ports"), "PublishedPort");
 
-    const char *wrong = set_health(service, container, e) < 0 ? "healthcheck"
-                        : set_mode(service, spec, e) < 0      ? "deploy"
-                        : set_restart(service, task, e) < 0   ? "restart"
-                                                              : NULL;
+    const char *wrong = set_health(service, container, e) < 0        ? "healthcheck"
+                        : set_security(v, service, container, e) < 0 ? "security_opt"
+                        : set_mode(service, spec, e) < 0             ? "deploy"
+                        : set_restart(service, task, e) < 0          ? "restart"
+                                                                     : NULL;
     if (wrong != NULL)
         return compose_blame(v->compose, "services", name, wrong, e);
     return convert_references(v, name, service, spec, e);

@@ -8,6 +8,7 @@
 #include "cli/compose/reading.h"
 #include "cli/flags/fields.h"
 #include "cli/spec/ports.h"
+#include "cli/spec/security_opt.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -108,14 +109,18 @@ static void mount_option(struct reading *r, json_t *mount, const char *option)
         spec_set(mount, "read_only", json_boolean(option[1] == 'o'));
     else if (strcmp(option, "nocopy") == 0)
         spec_set(mount, "volume.nocopy", json_true());
+    else if (strcmp(option, "z") == 0 || strcmp(option, "Z") == 0)
+        spec_set(mount,
+                 strcmp(spec_text(mount, "type"), "bind") == 0 ? "bind.selinux" : "volume.selinux",
+                 json_string(option));
     else if (strcmp(mode, "private") == 0 || strcmp(mode, "shared") == 0 ||
              strcmp(mode, "slave") == 0)
         spec_set(mount, "bind.propagation", json_string(option));
     else
-        reading_note(
-            r,
-            "the option \"%s\" is ignored: only ro, rw, nocopy and propagation modes are supported",
-            option);
+        reading_note(r,
+                     "the option \"%s\" is ignored: only ro, rw, z, Z, nocopy and propagation "
+                     "modes are supported",
+                     option);
 }
 
 int forms_mount(struct reading *r, const char *text, json_t *items, struct err *e)
@@ -278,26 +283,30 @@ static void check_userns_mode(struct reading *r, json_t *service)
     spec_remove(service, "userns_mode");
 }
 
-/* Leaves ["no-new-privileges"] or nothing. Docker deploys none of these options. */
-static void check_security_opt(struct reading *r, json_t *service)
+/* Docker deploys a file whatever this key says, so an option that no service has is no error. The
+ * path of a seccomp profile becomes absolute; convert_service.c reads the file. */
+static int check_security_opt(struct reading *r, json_t *service, struct err *e)
 {
-    static const char key[] = "no-new-privileges";
-    bool forbids = false;
+    CLEANUP(json_decrefp) json_t *kept = json_array(), *trial = json_object();
     size_t i;
     json_t *option;
     json_array_foreach(json_get(service, "security_opt"), i, option) {
-        const char *text = json_string_value(option);
-        size_t n = strcspn(text, ":=");
-        if (n == strlen(key) && strncmp(text, key, n) == 0)
-            forbids = text[n] == '\0' || strcasecmp(text + n + 1, "true") == 0;
+        const char *text = json_string_value(option), *file = security_opt_file(text);
+        CLEANUP(freep) char *path = NULL;
+        struct err why = {0};
+        if (file != NULL && reading_path(r, file, &path, e) < 0)
+            return err_wrap(e, "security_opt");
+        if (path != NULL)
+            json_array_append_new(kept, json_sprintf("seccomp=%s", path));
+        else if (security_opt_set(trial, text, NULL, &why) == 0)
+            json_array_append(kept, option);
         else
-            reading_note(
-                r, "security_opt \"%.100s\" is ignored, as by docker: only %s applies to a service",
-                text, key);
+            reading_note(r, "security_opt \"%.100s\" is ignored: %s", text, why.msg);
     }
     spec_remove(service, "security_opt");
-    if (forbids)
-        json_object_set_new(service, "security_opt", json_pack("[s]", key));
+    if (json_array_size(kept) > 0)
+        json_object_set(service, "security_opt", kept);
+    return 0;
 }
 
 int forms_finish_service(struct reading *r, json_t *service, struct err *e)
@@ -309,7 +318,8 @@ int forms_finish_service(struct reading *r, json_t *service, struct err *e)
     if (r->compose->keep_variables)
         return 0;
     check_userns_mode(r, service);
-    check_security_opt(r, service);
+    if (check_security_opt(r, service, e) < 0)
+        return ERR_INVALID;
     json_array_foreach(json_get(service, "env_file"), i, value)
         if (add_env_file(r, json_string_value(value), environment, e) < 0)
             return ERR_INVALID;

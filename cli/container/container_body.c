@@ -72,7 +72,7 @@ const struct flag container_body_flags[] = {
     {"read-only", 0, FLAG_SWITCH, NULL, "Mount the root file system read-only", NULL},
     {"rm", 0, FLAG_SWITCH, NULL, "Remove the container and its anonymous volumes when it exits", NULL},
     {"runtime", 0, FLAG_TEXT, "string", "Container runtime", NULL},
-    {"security-opt", 0, FLAG_LIST, "list", "Security options: no-new-privileges, seccomp=FILE|unconfined, ...", NULL},
+    {"security-opt", 0, FLAG_LIST, "list", "Security options: apparmor=PROFILE, label=PART:VALUE, seccomp=FILE, no-new-privileges, ...", NULL},
     {"shm-size", 0, FLAG_TEXT, "bytes", "Size of /dev/shm", NULL},
     {"stop-signal", 0, FLAG_TEXT, "string", "Signal that stops the container", NULL},
     {"stop-timeout", 0, FLAG_TEXT, "int", "Seconds between the stop signal and SIGKILL (-1 = never kill)", NULL},

@@ -6,14 +6,13 @@
 
 #include "cli/flags/user_text.h"
 #include "cli/spec/mounts.h"
+#include "cli/spec/security_opt.h"
 #include "cli/spec/spec.h"
 #include "cli/spec/spec_items.h"
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
-
-#define PROFILE_BYTES_MAX ((size_t)1 << 20)
 
 static size_t index_of(const json_t *items, const json_t *item, const struct item_kind *kind)
 {
@@ -105,13 +104,12 @@ int container_add_host(json_t *body, const char *text, struct err *e)
 static int add_profile(json_t *body, const char *path, struct err *e)
 {
     CLEANUP(buf_done) struct buf b = {0};
-    int rv = user_text_read(path, PROFILE_BYTES_MAX, &b, e);
+    int rv = user_text_read(path, SECURITY_OPT_FILE_BYTES_MAX, &b, e);
     if (rv < 0)
         return rv;
-    CLEANUP(json_decrefp) json_t *profile = json_parse(buf_str(&b), b.len, e);
-    if (!json_is_object(profile))
-        return err_set(e, ERR_INVALID, "the seccomp profile %s is not a JSON object", path);
-    CLEANUP(freep) char *compact = json_dumps(profile, JSON_COMPACT);
+    CLEANUP(freep) char *compact = NULL;
+    if (security_opt_compact(path, &b, &compact, e) < 0)
+        return ERR_INVALID;
     put(body, "HostConfig.SecurityOpt", &item_word, json_sprintf("seccomp=%s", compact));
     return 0;
 }
@@ -122,8 +120,7 @@ int container_add_security(json_t *body, const char *text, struct err *e)
     const char *value = text + n + (text[n] != '\0');
     if ((n == 0 || value[0] == '\0') && strcmp(text, "no-new-privileges") != 0)
         return err_set(e, ERR_INVALID, "\"%s\" is neither KEY=VALUE nor no-new-privileges", text);
-    if (n == 7 && strncmp(text, "seccomp", n) == 0 && strcmp(value, "unconfined") != 0 &&
-        strcmp(value, "builtin") != 0)
+    if (security_opt_file(text) != NULL)
         return add_profile(body, value, e);
     if (strcmp(text, "systempaths=unconfined") == 0) {
         spec_set(body, "HostConfig.MaskedPaths", json_array());

@@ -65,6 +65,11 @@ static const struct sheet_line middle[] = {
     {" Init:\t\t",                  C "Init",                          SHEET_VALUE,        NULL},
     {" User: ",                     C "User",                          SHEET_TEXT,         NULL},
     {" Privileged: ",               C "Privileged",                    SHEET_TEXT,         NULL},
+    {" AppArmor mode: ",            C "Privileges.AppArmor.Mode",      SHEET_TEXT,         NULL},
+    {" AppArmor profile: ",         C "Privileges.AppArmor.Profile",   SHEET_TEXT,         NULL},
+    {" SELinux type: ",             C "Privileges.SELinuxContext.Type", SHEET_TEXT,        NULL},
+    {" SELinux level: ",            C "Privileges.SELinuxContext.Level", SHEET_TEXT,       NULL},
+    {" Seccomp mode: ",             C "Privileges.Seccomp.Mode",       SHEET_TEXT,         NULL},
     {" User namespace: ",           C "UsernsMode",                    SHEET_TEXT,         NULL},
 };
 static const struct sheet_line capabilities[] = {

@@ -30,6 +30,7 @@ static const struct mount_field {
     {"readonly",               "ReadOnly",                          V_TRUE,  NULL},
     {"ro",                     "ReadOnly",                          V_TRUE,  NULL},
     {"consistency",            "Consistency",                       V_TEXT,  NULL},
+    {"relabel",                "Relabel",                           V_TEXT,  NULL},
     {"bind-propagation",       "BindOptions.Propagation",           V_TEXT,  "bind"},
     {"bind-nonrecursive",      "BindOptions.NonRecursive",          V_TRUE,  "bind"},
     {"bind-recursive",         "BindOptions",                       V_RECURSIVE, "bind"},

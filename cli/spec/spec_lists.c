@@ -9,6 +9,7 @@
 
 #include "cli/spec/mounts.h"
 #include "cli/spec/ports.h"
+#include "cli/spec/security_opt.h"
 #include "cli/spec/spec.h"
 #include "cli/spec/spec_items.h"
 #include "cli/spec/spec_values.h"
@@ -73,6 +74,7 @@ const struct flag spec_update_flags[] = {
     BOTH("publish", "port", "Add or replace a published port", "Remove a published port by its target"),
     {"rollback", 0, FLAG_SWITCH, NULL, "Roll back to the previous specification", NULL},
     BOTH("secret", "secret", "Add or replace a secret", "Remove a secret"),
+    {"security-opt-rm", 0, FLAG_LIST, "list", "Reset a security option: apparmor, label, seccomp or no-new-privileges", NULL},
     BOTH("sysctl", "list", "Add or replace a kernel parameter", "Remove a kernel parameter"),
     BOTH("ulimit", "ulimit", "Add or replace a ulimit", "Remove a ulimit by name"),
     {0},
@@ -251,5 +253,7 @@ static int apply_lists(json_t *spec, const struct opts *o, const struct spec_nam
 int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *names, struct err *e)
 {
     int rv = spec_apply_values(spec, o, e);
+    if (rv == 0)
+        rv = security_opt_apply(spec, o, e);
     return rv == 0 ? apply_lists(spec, o, names, e) : rv;
 }

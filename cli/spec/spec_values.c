@@ -57,6 +57,7 @@ const struct flag spec_flags[] = {
     {"rollback-monitor", 0, FLAG_TEXT, "duration", "Time to monitor each rolled-back task for failure (default 5s)", NULL},
     {"rollback-order", 0, FLAG_TEXT, "string", "Order: start-first or stop-first (default stop-first)", NULL},
     {"rollback-parallelism", 0, FLAG_TEXT, "uint", "Tasks rolled back at once (0 = all; default 1)", NULL},
+    {"security-opt", 0, FLAG_LIST, "list", "Security options: apparmor=PROFILE, label=PART:VALUE, seccomp=FILE, no-new-privileges (not in Docker)", NULL},
     {"stop-grace-period", 0, FLAG_TEXT, "duration", "Time between the stop signal and SIGKILL (default 10s)", NULL},
     {"stop-signal", 0, FLAG_TEXT, "string", "Signal that stops the container", NULL},
     {"tty", 't', FLAG_SWITCH, NULL, "Allocate a terminal (TTY)", NULL},

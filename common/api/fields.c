@@ -7,16 +7,17 @@
 #include "common/api/json_shape_table.h"
 
 #define WINDOWS_ONLY "it is a setting for Windows"
-#define NO_SELINUX   "the containers run without SELinux labels"
-#define NO_KMEM      "kernel memory counts towards Memory"
-#define IF_KERNEL    "discarded with a warning where the kernel lacks it"
-#define IF_V1        "discarded with a warning on cgroups v2, as in Docker"
-#define NOT_UPDATED  "an update cannot change it; create the container again"
-#define OF_ITS_TYPE  "on another type of mount: refused for a container, a warning for a service"
-#define OWN_RAFT     "the managers choose their Raft settings themselves"
-#define FOR_BUILDS   "only image builds read it"
-#define FOR_CLIENTS  "only clients read it"
-#define REPORTED     "the daemon reports it; a request cannot set it"
+#define IF_SELINUX                                                                                 \
+    "the tasks run only on nodes with SELinux labels, unless the type is an unconfined one"
+#define NO_KMEM     "kernel memory counts towards Memory"
+#define IF_KERNEL   "discarded with a warning where the kernel lacks it"
+#define IF_V1       "discarded with a warning on cgroups v2, as in Docker"
+#define NOT_UPDATED "an update cannot change it; create the container again"
+#define OF_ITS_TYPE "on another type of mount: refused for a container, a warning for a service"
+#define OWN_RAFT    "the managers choose their Raft settings themselves"
+#define FOR_BUILDS  "only image builds read it"
+#define FOR_CLIENTS "only clients read it"
+#define REPORTED    "the daemon reports it; a request cannot set it"
 
 // clang-format off
 const struct shape driver_shape[] = {
@@ -63,6 +64,7 @@ static const struct shape mount[] = {
     TEXT("Target"),
     BOOL("ReadOnly"),
     TEXT("Consistency", STORED("it is a setting for macOS")),
+    TEXT("Relabel", WORKS("not in Docker; `shared`, `private` or `none`, for nodes with SELinux labels")),
     OBJECT("BindOptions", bind_options, WORKS(OF_ITS_TYPE)),
     OBJECT("VolumeOptions", volume_options, WORKS(OF_ITS_TYPE)),
     OBJECT("TmpfsOptions", tmpfs_options, WORKS(OF_ITS_TYPE)),
@@ -131,7 +133,7 @@ const struct shape host_config_shape[] = {
     WORDS("CapAdd", ALWAYS),
     WORDS("CapDrop", ALWAYS),
     TEXTS("GroupAdd", ALWAYS),
-    TEXTS("SecurityOpt", ALWAYS, WORKS("AppArmor profiles and SELinux labels are refused")),
+    TEXTS("SecurityOpt", ALWAYS, WORKS("a container does not start with an AppArmor profile or an SELinux label that the host cannot apply")),
     LABELS("Sysctls"),
     TEXTS("MaskedPaths", ALWAYS),
     TEXTS("ReadonlyPaths", ALWAYS),
@@ -346,17 +348,18 @@ static const struct shape credential[] = {
     {0}};
 static const struct shape selinux[] = {
     BOOL("Disable", ALWAYS),
-    TEXT("User", ALWAYS, IGNORED(NO_SELINUX)),
-    TEXT("Role", ALWAYS, IGNORED(NO_SELINUX)),
-    TEXT("Type", ALWAYS, IGNORED(NO_SELINUX)),
-    TEXT("Level", ALWAYS, IGNORED(NO_SELINUX)),
+    TEXT("User", ALWAYS, WORKS(IF_SELINUX)),
+    TEXT("Role", ALWAYS, WORKS(IF_SELINUX)),
+    TEXT("Type", ALWAYS, WORKS(IF_SELINUX)),
+    TEXT("Level", ALWAYS, WORKS(IF_SELINUX)),
     {0}};
 static const struct shape seccomp[] = {
     TEXT("Mode"),
     BASE64("Profile", WORKS("causes a warning unless `Mode` is `custom`")),
     {0}};
 static const struct shape apparmor[] = {
-    TEXT("Mode", IGNORED("the containers run without an AppArmor profile"), EXCEPT("disabled")),
+    TEXT("Mode", WORKS("`default`, `disabled`, or `custom`, which is not in Docker")),
+    TEXT("Profile", WORKS("not in Docker; the name of a profile, for `Mode` `custom`")),
     {0}};
 static const struct shape privileges[] = {
     OBJECT("CredentialSpec", credential, ALWAYS, IGNORED(WINDOWS_ONLY)),

@@ -8,6 +8,7 @@
 #include "manager/store/rules/rollout.h"
 #include "manager/store/store.h"
 #include "proto/logs/log_config.h"
+#include "proto/spec/lsm.h"
 #include "proto/spec/mount.h"
 #include "proto/trust/policy.h"
 
@@ -29,6 +30,8 @@ void wish_init(struct wish *w, const struct store *store, const struct service *
                        .needs_trust =
                            cluster != NULL && trust_policy_is_enforced(cluster->trust_policy),
                        .needs_esp = is_on_encrypted(store, spec),
+                       .needs_selinux = lsm_requires_selinux(spec->spec->container),
+                       .apparmor = lsm_required_profile(spec->spec->container),
                        .foreign_mount = mount_first_foreign(spec->spec->container),
                        .image_mount = mount_first_image(spec->spec->container)};
     const Placement *p = spec->spec->placement;
@@ -221,6 +224,33 @@ static void explain_trust(const struct node_view *v, const struct wish *w, struc
     buf_adds(out, "cannot enforce the image policy: upgrade its swarmd");
 }
 
+static bool has_profile(const struct node_view *v, const struct wish *w)
+{
+    return w->apparmor == NULL || lsm_node_may_have_profile(v->node->o->description, w->apparmor);
+}
+
+static void explain_profile(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    const NodeDescription *d = v->node->o->description;
+    if (d != NULL && d->security != NULL && !d->security->selinux)
+        buf_addf(out, "the AppArmor profile %s is not loaded", w->apparmor);
+    else
+        buf_addf(out,
+                 "cannot apply the AppArmor profile %s: AppArmor is off, or its swarmd is too old",
+                 w->apparmor);
+}
+
+static bool has_selinux(const struct node_view *v, const struct wish *w)
+{
+    return !w->needs_selinux || lsm_node_has_selinux(v->node->o->description);
+}
+
+static void explain_selinux(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v, (void)w;
+    buf_adds(out, "does not give containers SELinux labels");
+}
+
 static const Mount *mount_without_plugin(const struct node_view *v, const struct wish *w)
 {
     const ContainerSpec *c = w->spec->spec->container;
@@ -360,6 +390,12 @@ static const struct filter {
     [FILTER_TRUST]        = {can_enforce, explain_trust, "image policy",
                              "1 node is too old to enforce the image policy",
                              "%u nodes are too old to enforce the image policy"},
+    [FILTER_APPARMOR]     = {has_profile, explain_profile, "AppArmor",
+                             "missing AppArmor profile on 1 node",
+                             "missing AppArmor profile on %u nodes"},
+    [FILTER_SELINUX]      = {has_selinux, explain_selinux, "SELinux",
+                             "SELinux labels not enabled on 1 node",
+                             "SELinux labels not enabled on %u nodes"},
     [FILTER_HOST_PORTS]   = {has_ports, explain_ports, "host ports",
                              "host-mode port already in use on 1 node",
                              "host-mode port already in use on %u nodes"},
@@ -382,9 +418,9 @@ enum filter_id filter_first_refusal(const struct node_view *v, const struct wish
 
 enum filter_id filter_fixed_refusal(const struct node_view *v, const struct wish *w)
 {
-    static const enum filter_id fixed[] = {FILTER_READY,      FILTER_DISK,   FILTER_PLATFORM,
-                                           FILTER_ENCRYPTION, FILTER_MOUNTS, FILTER_PLUGINS,
-                                           FILTER_LOG_DRIVER, FILTER_TRUST};
+    static const enum filter_id fixed[] = {
+        FILTER_READY,   FILTER_DISK,       FILTER_PLATFORM, FILTER_ENCRYPTION, FILTER_MOUNTS,
+        FILTER_PLUGINS, FILTER_LOG_DRIVER, FILTER_TRUST,    FILTER_APPARMOR,   FILTER_SELINUX};
     _Static_assert(ARRAY_SIZE(fixed) + 5 == FILTERS,
                    "a new filter is listed here or in eligible.c");
     for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)
@@ -414,6 +450,10 @@ char *filter_fixed_demands(const struct wish *w)
     for (size_t i = 0; t->container != NULL && i < t->container->n_mounts; i++)
         if (t->container->mounts[i]->driver != NULL)
             add_demand(&out, "volume", t->container->mounts[i]->driver);
+    if (w->apparmor != NULL)
+        add_demand(&out, "apparmor", w->apparmor);
+    if (w->needs_selinux)
+        add_demand(&out, "selinux", "");
     if (t->log_driver != NULL)
         add_demand(&out, "log", t->log_driver->name);
     return buf_steal_str(&out);

@@ -28,6 +28,8 @@ struct wish {
     bool is_unreadable;         /* a constraint cannot be parsed: no node meets it */
     bool needs_esp;             /* it is on an encrypted network */
     bool needs_trust;           /* the swarm enforces an image policy */
+    bool needs_selinux;         /* it chooses an SELinux label */
+    const char *apparmor;       /* the profile that the node must have; NULL: none */
     const Mount *foreign_mount; /* one that no node makes; NULL: it has none */
     const Mount *image_mount;   /* likewise, one that version 0.1 does not make */
     struct volume_nodes volume_nodes;
@@ -50,6 +52,8 @@ enum filter_id {
     FILTER_PLUGINS,
     FILTER_LOG_DRIVER,
     FILTER_TRUST,
+    FILTER_APPARMOR,
+    FILTER_SELINUX,
     FILTER_HOST_PORTS,
     FILTER_MAX_REPLICAS,
     FILTER_VOLUMES,

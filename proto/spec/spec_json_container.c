@@ -184,6 +184,20 @@ static int check_mount(const Mount *o, struct err *e)
     return o->subpath[0] != '\0' ? check_subpath(o, e) : 0;
 }
 
+static int read_relabel(const json_t *j, Mount *o, struct err *e)
+{
+    static const char *const words[] = {"none", "shared", "private", NULL};
+    int relabel = MOUNT__RELABEL__UNSET;
+    if (spec_word(j, "Relabel", words, "invalid Relabel", &relabel, e) < 0)
+        return e->code;
+    o->relabel = (Mount__Relabel)relabel;
+    if (relabel == MOUNT__RELABEL__UNSET || o->type == MOUNT__TYPE__BIND ||
+        o->type == MOUNT__TYPE__VOLUME)
+        return 0;
+    return err_set(e, ERR_INVALID, "mount %.200s: only a bind mount or a volume can be relabeled",
+                   o->target);
+}
+
 static int read_mount(const json_t *j, Mount *o, struct err *e)
 {
     int type = MOUNT__TYPE__VOLUME;
@@ -193,7 +207,8 @@ static int read_mount(const json_t *j, Mount *o, struct err *e)
     o->type = (Mount__Type)type;
     if (spec_text(j, "Source", &o->source, e) < 0 || spec_text(j, "Target", &o->target, e) < 0 ||
         json_get_bool(j, "ReadOnly", &read_only, e) < 0 || read_bind_options(j, o, e) < 0 ||
-        read_volume_options(j, o, e) < 0 || read_tmpfs_options(j, o, e) < 0)
+        read_volume_options(j, o, e) < 0 || read_tmpfs_options(j, o, e) < 0 ||
+        read_relabel(j, o, e) < 0)
         return e->code;
     o->read_only = read_only;
     if (check_mount(o, e) < 0)

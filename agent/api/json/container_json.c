@@ -516,6 +516,11 @@ static void add_etc_paths(json_t *j, const struct container_view *v)
                                        shares ? v->standalone->network_of : v->id, files[i][1]));
 }
 
+static const char *or_empty(const char *text)
+{
+    return text != NULL ? text : "";
+}
+
 json_t *container_inspect_json(const struct container_view *v)
 {
     CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
@@ -529,9 +534,10 @@ json_t *container_inspect_json(const struct container_view *v)
                   json_strings(path[0] != '\0' ? v->args + 1 : NULL), "State", state_json(v),
                   "Image", v->image_id, "LogPath", v->log_path != NULL ? v->log_path : "", "Name",
                   slashed, "RestartCount", 0, "Driver", "overlay2", "Platform", "linux",
-                  "MountLabel", "", "ExecIDs", "HostConfig", host_config_json(v), "Mounts",
-                  mounts_json(v, asked), "Config", config_json(v), "NetworkSettings",
-                  network_settings_json(v), "ProcessLabel", "", "AppArmorProfile", "",
+                  "MountLabel", or_empty(v->mount_label), "ExecIDs", "HostConfig",
+                  host_config_json(v), "Mounts", mounts_json(v, asked), "Config", config_json(v),
+                  "NetworkSettings", network_settings_json(v), "ProcessLabel",
+                  or_empty(v->process_label), "AppArmorProfile", or_empty(v->apparmor),
                   "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
     add_etc_paths(j, v);
     if (v->standalone != NULL) {

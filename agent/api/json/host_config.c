@@ -176,13 +176,31 @@ static void add_limits(json_t *j, const TaskSpec *t)
 
 /* ---- walls ---- */
 
+static void add_label_options(json_t *j, const SELinuxOptions *o)
+{
+    const char *const parts[][2] = {{"user", o->user},
+                                    {"role", o->role},
+                                    {"type", o->type},
+                                    {"level", o->level},
+                                    {"filetype", o->file_type}};
+    if (o->disable)
+        json_array_append_new(j, json_string("label=disable"));
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+        if (parts[i][1][0] != '\0')
+            json_array_append_new(j, json_sprintf("label=%s:%s", parts[i][0], parts[i][1]));
+}
+
 static json_t *security_json(const ContainerSpec *c)
 {
     json_t *j = json_array();
     if (defaults_no_new_privileges(c))
         json_array_append_new(j, json_string("no-new-privileges"));
-    if (strcmp(c->seccomp, "unconfined") == 0)
-        json_array_append_new(j, json_string("seccomp=unconfined"));
+    if (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0)
+        json_array_append_new(j, json_sprintf("seccomp=%s", c->seccomp));
+    if (c->apparmor[0] != '\0')
+        json_array_append_new(j, json_sprintf("apparmor=%s", c->apparmor));
+    if (c->selinux != NULL)
+        add_label_options(j, c->selinux);
     return j;
 }
 

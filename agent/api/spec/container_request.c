@@ -12,6 +12,7 @@
 #include "common/json.h"
 #include "proto/logs/log_config.h"
 #include "proto/message.h"
+#include "proto/spec/lsm.h"
 #include "proto/spec/spec_json.h"
 
 #define SECOND_NS          INT64_C(1000000000)
@@ -194,8 +195,12 @@ static int read_security_option(const char *option, ContainerSpec *c, struct err
     CLEANUP(freep) char *key = xstrndup(option, n);
     const char *value = option + n + (option[n] != '\0');
     if (strcmp(option, "disable") == 0) /* Docker's short form of label=disable */
-        return 0;
+        return lsm_set_label(c, option, e);
     bool is_off = strcmp(value, "unconfined") == 0 || strcmp(value, "disable") == 0;
+    if (strcmp(key, "label") == 0)
+        return lsm_set_label(c, is_off ? "disable" : value, e);
+    if (strcmp(key, "apparmor") == 0)
+        return value[0] == '\0' ? 0 : lsm_set_apparmor(c, is_off ? LSM_UNCONFINED : value, e);
     if (strcmp(key, "no-new-privileges") == 0)
         read_new_privileges(value, c);
     else if (strcmp(key, "writable-cgroups") == 0)
@@ -204,11 +209,8 @@ static int read_security_option(const char *option, ContainerSpec *c, struct err
         field_set(&c->seccomp, strcmp(value, "builtin") == 0 ? "" : value);
     else if (strcmp(key, "systempaths") == 0 && is_off)
         c->unmask_paths = true;
-    else if (strcmp(key, "apparmor") != 0 && strcmp(key, "label") != 0)
+    else
         return err_set(e, ERR_INVALID, "invalid --security-opt: \"%.200s\"", option);
-    else if (!is_off)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "--security-opt %s: neither AppArmor nor SELinux is supported", key);
     return 0;
 }
 

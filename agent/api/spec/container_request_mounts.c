@@ -58,9 +58,11 @@ static bool read_bind_option(const char *option, Mount *m)
 {
     static const char *const propagations[] = {"rprivate", "private", "rshared", "shared",
                                                "rslave",   "slave",   NULL};
-    static const char *const idle[] = {"rw", "z", "Z", "consistent", "cached", "delegated", NULL};
+    static const char *const idle[] = {"rw", "consistent", "cached", "delegated", NULL};
     if (strcmp(option, "ro") == 0)
         m->read_only = true;
+    else if (strcmp(option, "z") == 0 || strcmp(option, "Z") == 0)
+        m->relabel = option[0] == 'z' ? MOUNT__RELABEL__SHARED : MOUNT__RELABEL__PRIVATE;
     else if (strcmp(option, "nocopy") == 0 && m->type == MOUNT__TYPE__VOLUME)
         m->no_copy = true;
     else if (is_among(option, propagations) && m->type == MOUNT__TYPE__BIND)

@@ -182,9 +182,14 @@ static void add_runtime(json_t *j, const struct info_input *in)
                               json_string(engine->volume_plugins[i]));
     json_object_update(j, more);
     json_decref(more);
+    json_t *options = json_object_get(j, "SecurityOptions");
+    const SecurityModules *modules = in->host->security;
+    if (modules != NULL && modules->selinux) /* in Docker's order */
+        json_array_insert_new(options, 1, json_string("name=selinux"));
+    if (modules != NULL && modules->apparmor)
+        json_array_insert_new(options, 0, json_string("name=apparmor"));
     if (in->host->no_new_privileges)
-        json_array_append_new(json_object_get(j, "SecurityOptions"),
-                              json_string("name=no-new-privileges"));
+        json_array_append_new(options, json_string("name=no-new-privileges"));
 }
 
 static void add_address_pools(json_t *j, char *const *texts)

@@ -12,6 +12,7 @@
 #include "common/linux/docker_paths.h"
 #include "common/mem.h"
 #include "proto/network/network_address.h"
+#include "proto/spec/lsm.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/userns.h"
 
@@ -43,6 +44,14 @@ static char **join_lists(char *const *a, size_t n, char *const *b, size_t m)
     return v;
 }
 
+static enum container_relabel relabel_of(const Mount *m)
+{
+    if (m->relabel != MOUNT__RELABEL__UNSET)
+        return m->relabel == MOUNT__RELABEL__PRIVATE ? RELABEL_PRIVATE : RELABEL_SHARED;
+    bool is_local = m->driver[0] == '\0' || strcmp(m->driver, "local") == 0;
+    return m->type == MOUNT__TYPE__VOLUME && is_local ? RELABEL_VOLUME : RELABEL_NONE;
+}
+
 static int make_mount(struct container_mount *to, const Mount *m, const char *source, struct err *e)
 {
     static const enum container_mount_type types[] = {[MOUNT__TYPE__BIND] = MOUNT_BIND,
@@ -59,6 +68,7 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
                                        m->type == MOUNT__TYPE__BIND && m->read_only_non_recursive,
                                    .non_recursive = m->non_recursive,
                                    .no_exec = m->no_exec,
+                                   .relabel = relabel_of(m),
                                    .tmpfs_bytes = (uint64_t)m->tmpfs_size_bytes,
                                    .tmpfs_mode = m->tmpfs_mode,
                                    .tmpfs_options = m->tmpfs_options,
@@ -219,6 +229,26 @@ static const char *or_null(const char *text)
     return text[0] != '\0' ? text : NULL;
 }
 
+/* The tasks of a service share their SELinux level, or each would take a :Z mount from the others.
+ */
+static void make_labels(struct launch *l, const struct record *r)
+{
+    const ContainerSpec *c = r->spec->spec->container;
+    const SELinuxOptions *o = c->selinux;
+    l->spec.apparmor = c->docker_defaults ? or_null(c->apparmor) : LSM_UNCONFINED;
+    if (o != NULL)
+        l->spec.selinux = (struct container_selinux){.is_required = lsm_requires_selinux(c),
+                                                     .is_disabled = o->disable,
+                                                     .user = or_null(o->user),
+                                                     .role = or_null(o->role),
+                                                     .type = or_null(o->type),
+                                                     .level = or_null(o->level),
+                                                     .file_type = or_null(o->file_type)};
+    l->spec.selinux.is_off = !c->docker_defaults;
+    if (!id_is_none(r->service_id))
+        l->spec.selinux.group = l->label_group = xstrdup(id_text(r->service_id).s);
+}
+
 static int32_t grace_ms(const ContainerSpec *c)
 {
     int64_t ns = resolve_grace_ns(c), ms = ns / 1000000;
@@ -274,6 +304,7 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
     make_rlimits(l, c);
     make_sysctls(l, c);
     make_security(&l->spec, c);
+    make_labels(l, r);
     l->spec.host_ids_reason = l->host_ids_reason = userns_spec_reason(r->spec->spec);
     make_devices(l, c);
     make_resources(l, r->spec->spec->reservations);
@@ -309,6 +340,7 @@ void launch_done(struct launch *l)
     free(l->log_attrs);
     free(l->log_description);
     free(l->host_ids_reason);
+    free(l->label_group);
     *l = (struct launch){0};
 }
 

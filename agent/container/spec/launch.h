@@ -26,7 +26,7 @@ struct launch {
     struct cgroup_disk_limit *disks; /* these two: launch_standalone.h */
     struct cgroup_device *device_rules;
     char *log_file, *log_attrs, *log_description; /* launch_log.h */
-    char *resolv_conf, *host_ids_reason;
+    char *resolv_conf, *host_ids_reason, *label_group;
 };
 
 /* Borrows record, layers, note, id and `files` (NULL: none) until launch_done(). `mount_sources`:

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "agent/network/bridge/host.h"
-#include "agent/network/firewall/command.h"
 #include "agent/network/firewall/diagnose.h"
 #include "agent/network/firewall/forward_chain.h"
 #include "agent/network/firewall/iptables_parse.h"
@@ -23,6 +22,7 @@
 #include "agent/network/overlay/ingress/ingress_table.h"
 #include "agent/network/ports/dnat.h"
 #include "common/fs.h"
+#include "common/linux/command.h"
 #include "common/log.h"
 #include "common/mem.h"
 

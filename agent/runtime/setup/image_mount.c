@@ -18,6 +18,7 @@ static int mount_whole(const struct container_mount *m, const struct rootfs_over
                                            .private_dir = how->private_dir,
                                            .userns_fd = how->userns_fd,
                                            .by_path = how->by_path,
+                                           .label = how->label,
                                            .used = true};
     return rootfs_mount_overlay(&overlay, ret_fd, e);
 }

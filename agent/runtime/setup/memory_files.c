@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "agent/runtime/security/selinux.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/shim/libc/sys.h"
 #include "common/fs.h"
@@ -73,7 +74,8 @@ static int seal(int mount_fd, struct err *e)
 }
 
 /* The tmpfs with all files in it, read-only. */
-static int make_fs(const struct container_spec *spec, uint32_t id_base, int *ret_fd, struct err *e)
+static int make_fs(const struct container_spec *spec, uint32_t id_base, const char *label,
+                   int *ret_fd, struct err *e)
 {
     char size[32];
     snprintf(size, sizeof(size), "%" PRIu64, bytes_of(spec));
@@ -85,6 +87,7 @@ static int make_fs(const struct container_spec *spec, uint32_t id_base, int *ret
     if (sys_fsconfig(fs, FSCONFIG_SET_STRING, "source", MEMORY_FILES_SOURCE, 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", size, 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0700", 0) < 0 ||
+        selinux_set_mount_label(fs, label) < 0 ||
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return err_errno(e, errno, "create a tmpfs for files");
     CLEANUP(closep) int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, HARDENED);
@@ -116,8 +119,8 @@ static int clone_all(const struct container_spec *spec, int dir, int *fds, struc
     return 0;
 }
 
-int memory_files_make(const struct container_spec *spec, uint32_t id_base, const char *private_dir,
-                      int ret_fds[CONTAINER_MOUNTS_MAX], struct err *e)
+int memory_files_make(const struct container_spec *spec, uint32_t id_base, const char *label,
+                      const char *private_dir, int ret_fds[CONTAINER_MOUNTS_MAX], struct err *e)
 {
     CLEANUP(closep) int fs = -1;
     CLEANUP(freep) char *at = xasprintf("%s/files", private_dir);
@@ -125,7 +128,7 @@ int memory_files_make(const struct container_spec *spec, uint32_t id_base, const
         ret_fds[i] = -1;
     if (bytes_of(spec) == 0)
         return 0;
-    int rv = make_fs(spec, id_base, &fs, e);
+    int rv = make_fs(spec, id_base, label, &fs, e);
     if (rv < 0)
         return rv;
     (void)sys_umount2(at, SYS_MNT_DETACH); /* a swarmd that was killed here has left both */

@@ -17,7 +17,7 @@
 /* A detached mount for each MOUNT_FILE among the mounts of `spec`, at its place in `ret_fds`, and
  * -1 for the others; they are the caller's. On failure there are none. `private_dir` as in
  * rootfs_overlay: the tmpfs is attached below it for a moment. */
-int memory_files_make(const struct container_spec *spec, uint32_t id_base, const char *private_dir,
-                      int ret_fds[CONTAINER_MOUNTS_MAX], struct err *e);
+int memory_files_make(const struct container_spec *spec, uint32_t id_base, const char *label,
+                      const char *private_dir, int ret_fds[CONTAINER_MOUNTS_MAX], struct err *e);
 
 #endif

@@ -15,6 +15,7 @@
 #include "agent/runtime/setup/shared_shm.h"
 #include "agent/runtime/setup/userns.h"
 #include "agent/shim/libc/sys.h"
+#include "common/fs.h"
 #include "common/linux/tmpfs_option.h"
 #include "common/mem.h"
 
@@ -70,7 +71,7 @@ static int put_shm(struct plan_writer *w, const struct plan_mounts *pm, struct e
     uint64_t bytes = spec->shm_bytes != 0 ? spec->shm_bytes : SHM_DEFAULT;
     if (spec->joins[JOIN_IPC].id != NULL || spec->shareable_ipc) {
         int fd;
-        int rv = spec->shareable_ipc ? shared_shm_make(bytes, pm->id_base, &fd, e)
+        int rv = spec->shareable_ipc ? shared_shm_make(bytes, pm->id_base, pm->label, &fd, e)
                                      : shared_shm_clone(w->fds[w->head.join_ipc_fd], &fd, e);
         if (rv == 0)
             put_fd(w, at, SYSTEM, fd);
@@ -87,7 +88,7 @@ static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct e
     static const char *const pts[] = {"newinstance", "ptmxmode=0666", "mode=0620", "gid=5", NULL};
     const struct container_spec *spec = pm->spec;
     int dev;
-    int rv = rootfs_make_dev(spec, pm->id_base, &dev, e);
+    int rv = rootfs_make_dev(spec, pm->id_base, pm->label, &dev, e);
     if (rv < 0)
         return rv;
     put_fd(w, "/dev", SYSTEM | PLAN_MOUNT_DEV, dev);
@@ -240,18 +241,32 @@ void plan_order_mounts(const struct container_spec *spec, const struct container
 static int put_memory_files(struct plan_writer *w, const struct plan_mounts *pm, int *ret_files,
                             struct err *e)
 {
-    int rv = memory_files_make(pm->spec, pm->id_base, pm->private_dir, ret_files, e);
+    int rv = memory_files_make(pm->spec, pm->id_base, pm->label, pm->private_dir, ret_files, e);
     for (size_t i = 0; rv == 0 && i < pm->spec->mount_count; i++)
         ret_files[i] = plan_put_fd(w, ret_files[i]);
     return rv;
 }
 
+/* Only an overlay can show a layer under another label, and that needs two. */
+static int mount_image(const struct plan_mounts *pm, const struct container_mount *m, int *ret_fd,
+                       bool *ret_is_dir, struct err *e)
+{
+    const struct rootfs_overlay how = {.private_dir = pm->private_dir,
+                                       .userns_fd = pm->userns_fd,
+                                       .by_path = pm->env->layers_by_path,
+                                       .label = pm->label};
+    if (pm->label == NULL || m->layers[0] == NULL || m->layers[1] != NULL)
+        return image_mount_make(m, &how, ret_fd, ret_is_dir, e);
+    CLEANUP(freep) char *empty = xasprintf("%s/empty", pm->data_dir);
+    struct container_mount padded = *m;
+    padded.layers = (char *[]){m->layers[0], empty, NULL};
+    int rv = fs_mkdirs(empty, 0755, e);
+    return rv < 0 ? rv : image_mount_make(&padded, &how, ret_fd, ret_is_dir, e);
+}
+
 static int put_asked(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
 {
     const struct container_mount *order[CONTAINER_MOUNTS_MAX];
-    const struct rootfs_overlay images = {.private_dir = pm->private_dir,
-                                          .userns_fd = pm->userns_fd,
-                                          .by_path = pm->env->layers_by_path};
     int files[CONTAINER_MOUNTS_MAX];
     int made = put_memory_files(w, pm, files, e);
     if (made < 0)
@@ -271,7 +286,7 @@ static int put_asked(struct plan_writer *w, const struct plan_mounts *pm, struct
             file->fd = files[m - pm->spec->mounts];
             continue;
         }
-        int rv = m->type == MOUNT_IMAGE ? image_mount_make(m, &images, &fd, &is_dir, e)
+        int rv = m->type == MOUNT_IMAGE ? mount_image(pm, m, &fd, &is_dir, e)
                                         : userns_clone_bind(pm->spec, m, pm->userns_fd,
                                                             pm->is_restart, &fd, &is_dir, e);
         if (rv < 0)

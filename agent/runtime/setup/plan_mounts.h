@@ -11,7 +11,8 @@ struct plan_mounts {
     const char *data_dir;    /* has hosts, hostname and resolv.conf */
     const char *private_dir; /* rootfs_overlay.private_dir */
     const char *cgroup_path;
-    int userns_fd; /* -1 = the host's ids */
+    int userns_fd;     /* -1 = the host's ids */
+    const char *label; /* SELinux's, of the file systems that are made for it; NULL = none */
     uint32_t id_base;
     bool is_restart; /* a later run of a lasting container */
 };

@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 
+#include "agent/runtime/security/selinux.h"
 #include "agent/runtime/setup/host_devices.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/shim/libc/sys.h"
@@ -70,6 +71,8 @@ static int finish_overlay(int fs, const struct rootfs_overlay *o, int *ret_fd, s
         return fs_error(fs, errno, "overlay: turn the index off", e);
     if (o->is_layer && !set_layer_options(fs))
         return fs_error(fs, errno, "overlay: set the options for a build step", e);
+    if (selinux_set_mount_label(fs, o->label) < 0)
+        return fs_error(fs, errno, "overlay: set the SELinux label", e);
     if (sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return fs_error(fs, errno, "overlay: create", e);
     *ret_fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, 0);
@@ -174,6 +177,8 @@ static int path_options(const struct rootfs_overlay *o, const struct held_layers
                  o->lasting ? ",index=off" : "");
     if (o->is_layer)
         buf_adds(options, ",redirect_dir=off,metacopy=off,index=off,volatile");
+    if (o->label != NULL)
+        buf_addf(options, ",context=\"%s\"", o->label);
     if (options->len > MOUNT_OPTIONS_MAX)
         return err_set(
             e, ERR_LIMIT,
@@ -447,11 +452,13 @@ static int copy_host_devices(int dir, const char *below, unsigned depth, struct 
     return rv;
 }
 
-int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *ret_fd, struct err *e)
+int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, const char *label,
+                    int *ret_fd, struct err *e)
 {
     CLEANUP(closep) int fs = sys_fsopen("tmpfs", FSOPEN_CLOEXEC);
     if (fs < 0 || sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", "65536k", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0755", 0) < 0 ||
+        selinux_set_mount_label(fs, label) < 0 ||
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return err_errno(e, errno, "create a tmpfs for /dev");
     CLEANUP(closep)

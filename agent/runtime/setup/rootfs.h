@@ -27,6 +27,7 @@ struct rootfs_overlay {
     bool lasting;              /* `upper` will be mounted again */
     bool is_layer;             /* container_spec.upper_is_layer */
     bool used;                 /* it was before: its owner and mode are the container's affair */
+    const char *label;         /* SELinux's, of all its files; NULL = those of the layers */
     /* Closing a layer's mount waits for an RCU grace period. If set, such descriptors (int) are
      * appended here instead, for the caller to close when nobody waits for it. */
     struct buf *close_later;
@@ -42,8 +43,8 @@ int rootfs_detach_left(const char *private_dir, struct err *e);
 /* A tmpfs for /dev with the usual nodes, links and mount points in it, and the spec's devices of
  * the host, which keep their owners; all else belongs to `id_base`. A privileged container gets
  * every device that the host has now, as the host has it. */
-int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *ret_fd,
-                    struct err *e);
+int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, const char *label,
+                    int *ret_fd, struct err *e);
 
 /* Adds a node to that /dev, in place of one of its name. `uid` and `gid` are the container's
  * user's. */

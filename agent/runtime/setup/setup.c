@@ -21,6 +21,7 @@
 #include "agent/runtime/setup/log_place.h"
 #include "agent/runtime/setup/plan_hooks.h"
 #include "agent/runtime/setup/plan_joins.h"
+#include "agent/runtime/setup/plan_labels.h"
 #include "agent/runtime/setup/plan_mounts.h"
 #include "agent/runtime/setup/plan_writer.h"
 #include "agent/runtime/setup/rootfs.h"
@@ -409,6 +410,7 @@ static int mount_root(struct making *k, int *ret_fd, struct err *e)
         .lasting = k->spec->lasting,
         .is_layer = k->spec->upper_is_layer,
         .used = k->files.record->run > 1,
+        .label = k->files.record->labels.mount,
         .close_later = &k->close_later,
     };
     return rootfs_mount_overlay(&overlay, ret_fd, e);
@@ -428,9 +430,12 @@ static int make_plan(struct making *k, struct err *e)
                                    .cgroup_path = k->cgroup_path,
                                    .userns_fd = k->userns_fd,
                                    .is_restart = k->files.record->run > 1,
+                                   .label = k->files.record->labels.mount,
                                    .id_base = k->id_base};
-    int root;
-    int rv = mount_root(k, &root, e);
+    int root = -1;
+    int rv = plan_put_labels(&k->w, k->spec, &k->files.record->labels, etc, e);
+    if (rv == 0)
+        rv = mount_root(k, &root, e);
     if (rv < 0)
         return rv;
     p->root_fd = plan_put_fd(&k->w, root);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <uv.h>
 
+#include "agent/runtime/security/selinux.h"
 #include "agent/shim/libc/sys.h"
 #include "common/linux/mount_attr.h"
 #include "common/mem.h"
@@ -14,7 +15,7 @@ struct cloning {
     int result; /* the descriptor, or minus errno */
 };
 
-int shared_shm_make(uint64_t bytes, uint32_t owner, int *ret_fd, struct err *e)
+int shared_shm_make(uint64_t bytes, uint32_t owner, const char *label, int *ret_fd, struct err *e)
 {
     CLEANUP(freep) char *size = xasprintf("%" PRIu64, bytes);
     CLEANUP(freep) char *id = xasprintf("%" PRIu32, owner);
@@ -23,6 +24,7 @@ int shared_shm_make(uint64_t bytes, uint32_t owner, int *ret_fd, struct err *e)
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "1777", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "uid", id, 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "gid", id, 0) < 0 ||
+        selinux_set_mount_label(fs, label) < 0 ||
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return err_errno(e, errno, "create a tmpfs for /dev/shm");
     *ret_fd =

@@ -46,11 +46,13 @@ int state_write(const char *data_dir, const struct container_state_record *r, st
 {
     CLEANUP(freep) char *path = xasprintf("%s/" STATE_FILE, data_dir);
     CLEANUP(json_decrefp)
-    json_t *j =
-        json_pack("{s:i, s:s, s:s*, s:I, s:I, s:b, s:I, s:s*, s:s*}", "version", 2, "id", r->id,
-                  "note", r->note, "created_ns", (json_int_t)r->created_ns, "id_base",
-                  (json_int_t)r->id_base, "log", r->has_log, "run", (json_int_t)r->run, "log_file",
-                  r->log_file, "host_ids_reason", r->host_ids_reason);
+    json_t *j = json_pack(
+        "{s:i, s:s, s:s*, s:I, s:I, s:b, s:I, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*}", "version", 2,
+        "id", r->id, "note", r->note, "created_ns", (json_int_t)r->created_ns, "id_base",
+        (json_int_t)r->id_base, "log", r->has_log, "run", (json_int_t)r->run, "log_file",
+        r->log_file, "host_ids_reason", r->host_ids_reason, "apparmor", r->labels.apparmor,
+        "process_label", r->labels.process, "mount_label", r->labels.mount, "label_group",
+        r->labels.group);
     if (j == NULL)
         return err_set(e, ERR_INVALID, "the container's metadata is not UTF-8");
     CLEANUP(freep) char *text = json_text(j);
@@ -68,6 +70,12 @@ int state_write(const char *data_dir, const struct container_state_record *r, st
     CLEANUP(buf_done) struct buf checked = {0};
     checksum_add(CHECKSUM_JSON, text, len, &checked);
     return fs_write_all(fd, checked.data, checked.len, e) < 0 ? err_wrap(e, "%s", path) : 0;
+}
+
+static char *optional_text(const json_t *j, const char *key)
+{
+    const char *text = json_string_value(json_object_get(j, key));
+    return text != NULL ? xstrdup(text) : NULL;
 }
 
 int state_read(const char *data_dir, struct container_state_record *ret, struct err *e)
@@ -105,6 +113,10 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
                                         .has_log = has_log,
                                         .log_file = log_file != NULL ? xstrdup(log_file) : NULL,
                                         .run = run};
+    ret->labels = (struct lsm_labels){.apparmor = optional_text(j, "apparmor"),
+                                      .process = optional_text(j, "process_label"),
+                                      .mount = optional_text(j, "mount_label"),
+                                      .group = optional_text(j, "label_group")};
     return 0;
 }
 
@@ -123,6 +135,7 @@ void state_record_done(struct container_state_record *r)
     free(r->note);
     free(r->log_file);
     free(r->host_ids_reason);
+    lsm_labels_done(&r->labels);
     *r = (struct container_state_record){0};
 }
 

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/runtime/security/lsm_labels.h"
 #include "agent/shim/protocol/protocol.h"
 #include "common/err.h"
 
@@ -19,8 +20,9 @@ struct container_state_record {
     uint32_t id_base;      /* 0 = the host's ids */
     char *host_ids_reason; /* why; NULL if it has its own, and in records of format 1 */
     bool has_log;
-    char *log_file; /* log_place.h; NULL in records of format 1 */
-    uint64_t run;   /* from 1 for a lasting container, else 0 */
+    char *log_file;           /* log_place.h; NULL in records of format 1 */
+    uint64_t run;             /* from 1 for a lasting container, else 0 */
+    struct lsm_labels labels; /* of this run; none in records of format 1 */
 };
 
 /* ERR_LIMIT for a note that state_read() would refuse. A lasting container's replaces the one

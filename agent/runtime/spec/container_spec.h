@@ -34,6 +34,14 @@ enum container_propagation {
     PROPAGATION_SLAVE_IF_UNMAPPED, /* else private: later mounts would not be id-mapped */
 };
 
+/* What happens to a source's SELinux labels before it is mounted, if the container has any. */
+enum container_relabel {
+    RELABEL_NONE,
+    RELABEL_SHARED, /* every container may use it */
+    RELABEL_PRIVATE,
+    RELABEL_VOLUME, /* as shared, but nobody asked: a system directory is skipped, not refused */
+};
+
 struct container_mount {
     enum container_mount_type type;
     const char *source;  /* absolute host path; for binds and volumes */
@@ -43,6 +51,7 @@ struct container_mount {
     bool read_only, non_recursive, no_exec;
     bool no_suid, no_dev, writable_submounts; /* a bind's */
     enum container_propagation propagation;
+    enum container_relabel relabel;
     uint64_t tmpfs_bytes;       /* 0 = half of the memory, as the kernel has it */
     uint32_t tmpfs_mode;        /* 0 = 01777 */
     bool tmpfs_target_mode;     /* without a mode it takes that of the directory it covers */
@@ -103,6 +112,15 @@ struct container_paths {
     size_t count;
 };
 
+/* The parts of its SELinux labels that a container chooses; NULL = the host's. */
+struct container_selinux {
+    bool is_off;      /* it gets no label at all */
+    bool is_required; /* it must not run without labels */
+    bool is_disabled; /* its files are labeled, its processes are not */
+    const char *user, *role, *type, *level, *file_type;
+    const char *group; /* containers of one group share their level; NULL = the id */
+};
+
 struct container_spec {
     const char *id;   /* [0-9a-zA-Z_.-], at most CONTAINER_ID_MAX */
     const char *note; /* the caller's own text: given back by inspect, also after a restart */
@@ -147,7 +165,9 @@ struct container_spec {
     bool no_new_privs;
     enum container_seccomp seccomp;
     const char *seccomp_json; /* SECCOMP_CUSTOM: a profile in Docker's format */
-    bool unmask_paths;        /* security-opt systempaths=unconfined */
+    const char *apparmor;     /* a profile or "unconfined"; NULL = the host's default */
+    struct container_selinux selinux;
+    bool unmask_paths; /* security-opt systempaths=unconfined */
     bool writable_cgroups;
     struct container_paths masked, readonly;
     enum container_userns userns;

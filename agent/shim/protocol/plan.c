@@ -135,6 +135,8 @@ static const char *check_rest(struct plan *p)
         return "plan: bad descriptor";
     if (!text_ok(p, p->log_name) || !text_ok(p, p->log_attrs))
         return "plan: bad log";
+    if (!text_ok(p, p->apparmor) || !text_ok(p, p->process_label) || !text_ok(p, p->mount_label))
+        return "plan: bad security label";
     if (!join_ok(p, PLAN_JOIN_USER, p->join_user_fd) ||
         !join_ok(p, PLAN_JOIN_NET, p->join_net_fd) ||
         !join_ok(p, PLAN_JOIN_PIDS, p->join_pids_fd) || !join_ok(p, PLAN_JOIN_IPC, p->join_ipc_fd))

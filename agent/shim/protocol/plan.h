@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 #define PLAN_MAGIC        0x6e6c7073u /* "spln" */
-#define PLAN_VERSION      5u
+#define PLAN_VERSION      6u
 #define PLAN_VERSION_EXEC 1u
 #define PLAN_BYTES_MAX    (4u << 20)
 #define PLAN_FDS_MAX      250 /* the kernel takes 253 descriptors in one message */
@@ -137,6 +137,8 @@ struct plan {
     struct plan_ref hooks; /* array of struct plan_hook: setup/hooks.h */
     struct plan_ref hook_state; /* text: a JSON object that lacks the pid and the closing brace */
     int32_t join_net_fd, join_pids_fd, join_ipc_fd, join_pad; /* as join_user_fd */
+    struct plan_ref apparmor;                   /* text: a loaded profile; absent = unconfined */
+    struct plan_ref process_label, mount_label; /* text: SELinux contexts; may be absent */
 };
 
 _Static_assert(offsetof(struct plan, hostname) == 96 && offsetof(struct plan, log_numbered) == 260,

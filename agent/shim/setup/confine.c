@@ -125,12 +125,21 @@ void confine_unblock_signals(void)
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-void confine_prepare(uint64_t wanted_caps, int sync)
+void confine_keep_only(const int *fds, size_t n, int sync)
 {
-    if (sys_close_range(3, (unsigned)sync - 1, 0) < 0 && sync > 3)
-        report_fail(sync, "close descriptors", NULL);
-    if (sys_close_range((unsigned)sync + 1, ~0u, 0) < 0)
-        report_fail(sync, "close descriptors", NULL);
+    for (unsigned from = 3, next = 0; next != ~0u; from = next + 1) {
+        next = ~0u;
+        for (size_t i = 0; i < n; i++)
+            if (fds[i] >= (int)from && (unsigned)fds[i] < next)
+                next = (unsigned)fds[i];
+        if (next > from && sys_close_range(from, next - 1, 0) < 0)
+            report_fail(sync, "close descriptors", NULL);
+    }
+}
+
+void confine_prepare(uint64_t wanted_caps, int sync, int kept)
+{
+    confine_keep_only((const int[]){sync, kept}, 2, sync);
     umask(022);
     drop_bounding(held_caps(wanted_caps, sync), sync);
 }

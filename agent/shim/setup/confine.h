@@ -19,10 +19,13 @@ void confine_join(const struct plan *limits, uint64_t caps, int sync);
 /* What the shim blocked is none of the next program's business. It ignores none. */
 void confine_unblock_signals(void);
 
+/* Closes all descriptors above 2 but these. */
+void confine_keep_only(const int *fds, size_t n, int sync);
+
 /* The part of confine_process() that need not wait for the start, and must come before it: `caps`
- * becomes the bounding set, and nothing but `sync` (close-on-exec) stays open above descriptor 2.
- */
-void confine_prepare(uint64_t caps, int sync);
+ * becomes the bounding set, and nothing but `sync` and `kept` (close-on-exec; -1 = none) stays open
+ * above descriptor 2. */
+void confine_prepare(uint64_t caps, int sync, int kept);
 
 /* Capabilities, groups, ids, no_new_privs and the system call filter, in the only order that works.
  * Ids come from `who`, what else limits it from `limits`: an exec can choose its user, never those.

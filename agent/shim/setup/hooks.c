@@ -11,6 +11,7 @@
 #include "agent/shim/libc/text.h"
 #include "agent/shim/protocol/report.h"
 #include "agent/shim/setup/confine.h"
+#include "agent/shim/setup/lsm.h"
 
 #define OUTPUT_TAIL_BYTES 300
 #define TIMEOUT_S_MAX     86400
@@ -41,7 +42,7 @@ _Noreturn static void become(const struct plan *plan, const struct plan_hook *h,
     confine_unblock_signals();
     umask(022);
     if (dup2(in, 0) == 0 && dup2(out, 1) == 1 && dup2(out, 2) == 2 && chdir("/") == 0 &&
-        sys_close_range(3, ~0U, 0) == 0)
+        sys_close_range(3, ~0U, 0) == 0 && lsm_release_next_exec(plan))
         execve(plan_text(plan, h->path), plan_list(plan, h->args), env != NULL ? env : default_env);
     _exit(126);
 }

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "agent/shim/libc/sys.h"
@@ -60,6 +61,27 @@ static int set_option(int fs, const char *option)
     return sys_fsconfig(fs, FSCONFIG_SET_STRING, key, eq + 1, 0);
 }
 
+static void set_label(const struct mounts *m, int fs)
+{
+    const char *label = plan_text(m->plan, m->plan->mount_label);
+    if (label != NULL && sys_fsconfig(fs, FSCONFIG_SET_STRING, "context", label, 0) < 0)
+        report_fail(m->sync, "set the SELinux label", label);
+}
+
+/* This file system came with the IPC namespace, so it takes no option any more. If the policy
+ * refuses the label, only message queues are unusable. */
+static void label_queues(const struct mounts *m, int mount_fd)
+{
+    const char *label = plan_text(m->plan, m->plan->mount_label);
+    if (label == NULL || (m->plan->clone_flags & CLONE_NEWIPC) == 0)
+        return;
+    int dir = openat(mount_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return;
+    (void)fsetxattr(dir, "security.selinux", label, strlen(label) + 1, 0);
+    close(dir);
+}
+
 static int make_fs(const struct mounts *m, const struct plan_mount *pm)
 {
     const char *type = plan_text(m->plan, pm->fstype);
@@ -69,11 +91,15 @@ static int make_fs(const struct mounts *m, const struct plan_mount *pm)
     for (char **o = plan_list(m->plan, pm->options); o != NULL && *o != NULL; o++)
         if (set_option(fs, *o) < 0)
             report_fail(m->sync, "set mount option", *o);
+    if (strcmp(type, "tmpfs") == 0 || strcmp(type, "devpts") == 0)
+        set_label(m, fs);
     if (sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         report_fail(m->sync, "create file system", type);
     int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, pm->attrs);
     if (fd < 0)
         report_fail(m->sync, "mount file system", type);
+    if (strcmp(type, "mqueue") == 0)
+        label_queues(m, fd);
     close(fs);
     return fd;
 }
@@ -333,6 +359,8 @@ static int open_null(const struct mounts *m)
 static int make_empty_dir(const struct mounts *m)
 {
     int fs = sys_fsopen("tmpfs", FSOPEN_CLOEXEC);
+    if (fs >= 0)
+        set_label(m, fs);
     if (fs < 0 || sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", "0", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0555", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)

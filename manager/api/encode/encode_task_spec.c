@@ -6,6 +6,7 @@
 #include "manager/api/encode/encode.h"
 #include "manager/store/change/change.h"
 #include "proto/spec/generic.h"
+#include "proto/spec/lsm.h"
 #include "proto/spec/mount.h"
 
 static void encode_driver(struct json_writer *w, const char *key, const char *name,
@@ -65,6 +66,9 @@ static void encode_mounts(struct json_writer *w, const ContainerSpec *c)
         jw_opt_string(w, "Source", m->source);
         jw_opt_string(w, "Target", m->target);
         jw_opt_true(w, "ReadOnly", m->read_only);
+        if (m->relabel != MOUNT__RELABEL__UNSET)
+            jw_key_string(w, "Relabel",
+                          m->relabel == MOUNT__RELABEL__SHARED ? "shared" : "private");
         encode_mount_options(w, m);
         jw_end(w, '}');
     }
@@ -133,11 +137,33 @@ static void encode_ulimits(struct json_writer *w, const ContainerSpec *c)
     jw_end(w, ']');
 }
 
+static void encode_modules(struct json_writer *w, const ContainerSpec *c)
+{
+    if (c->apparmor[0] != '\0') {
+        bool is_custom = strcmp(c->apparmor, LSM_UNCONFINED) != 0;
+        jw_key_object(w, "AppArmor");
+        jw_key_string(w, "Mode", is_custom ? "custom" : "disabled");
+        jw_opt_string(w, "Profile", is_custom ? c->apparmor : "");
+        jw_end(w, '}');
+    }
+    if (c->selinux != NULL) {
+        jw_key_object(w, "SELinuxContext");
+        jw_key_bool(w, "Disable", c->selinux->disable);
+        jw_key_string(w, "User", c->selinux->user);
+        jw_key_string(w, "Role", c->selinux->role);
+        jw_key_string(w, "Type", c->selinux->type);
+        jw_key_string(w, "Level", c->selinux->level);
+        jw_end(w, '}');
+    }
+}
+
 static void encode_privileges(struct json_writer *w, const ContainerSpec *c)
 {
-    if (!c->allow_new_privileges && !c->no_new_privileges && c->seccomp[0] == '\0')
+    if (!c->allow_new_privileges && !c->no_new_privileges && c->seccomp[0] == '\0' &&
+        c->apparmor[0] == '\0' && c->selinux == NULL)
         return;
     jw_key_object(w, "Privileges");
+    encode_modules(w, c);
     if (c->allow_new_privileges || c->no_new_privileges)
         jw_key_bool(w, "NoNewPrivileges", c->no_new_privileges);
     if (c->seccomp[0] != '\0') {

@@ -18,6 +18,7 @@
 #include "manager/api/services/warnings.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/task_defaults.h"
@@ -198,12 +199,16 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     ServiceSpec *spec = NULL;
     struct err e = {0};
     spec_trim(j, q->minor);
-    if (old == NULL)
+    if (old == NULL) {
         name_new_service(q, j);
-    else if (request_param(q, "turn") == NULL) /* our stack deploy sends all that the file says */
-        userns_spec_keep_mode(old->o->spec, j);
+    } else if (request_param(q, "turn") == NULL) {
+        /* Our stack deploy sends all that the file says. */
+        userns_spec_keep_mode(old_spec, j);
+        lsm_spec_keep(old_spec, j, q->minor);
+    }
     if (attachments_resolve(s, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
         attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0 ||
+        lsm_spec_check_level(s, old_spec, spec->task->container, &e) < 0 ||
         (old == NULL && rejections_check_new(spec, &e) < 0)) {
         object_free(spec);
         refuse_spec(q, &e);

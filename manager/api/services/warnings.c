@@ -13,6 +13,7 @@
 #include "manager/api/services/rejections.h"
 #include "manager/api/services/volume_warnings.h"
 #include "manager/api/spec/labels.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/spec/userns_spec.h"
 #include "manager/api/trust/admission.h"
@@ -139,6 +140,12 @@ static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
     const json_t *seccomp = json_get(p, "Seccomp");
     if (json_string_length(json_get(seccomp, "Profile")) > 0 && !has_mode(seccomp, "custom"))
         add(all, xstrdup("Seccomp.Profile has no effect: set Seccomp.Mode to \"custom\""));
+    const json_t *apparmor = json_get(p, "AppArmor");
+    if (json_string_length(json_get(apparmor, "Profile")) > 0 && !has_mode(apparmor, "custom"))
+        add(all, xstrdup("AppArmor.Profile has no effect: set AppArmor.Mode to \"custom\""));
+    if (json_string_length(json_get(apparmor, "Mode")) > 0 && !has_mode(apparmor, "custom") &&
+        !has_mode(apparmor, "default") && !has_mode(apparmor, "disabled"))
+        add(all, xstrdup("AppArmor.Mode has no effect: it is not default, disabled or custom"));
     CLEANUP(json_decrefp) json_t *lines = json_array();
     field_effect_warn(j, service_shape, lines);
     add_lines(all, lines);
@@ -170,6 +177,7 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         add_without_effect(&all, spec);
         add_log(&all, spec->task);
         add(&all, userns_spec_warning(spec));
+        add(&all, lsm_spec_warning(q->api->store, c));
     }
     if (all.n > 0)
         jw_key_strings(w, "Warnings", all.lines, all.n);

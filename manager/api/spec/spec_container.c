@@ -6,6 +6,7 @@
 #include "common/id.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/store/change/change.h"
 
@@ -176,7 +177,8 @@ int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e)
         spec_texts(j, "CapabilityDrop", &o->n_cap_drop, &o->cap_drop, e) < 0 ||
         spec_values(j, "Sysctls", &o->n_sysctls, &o->sysctls, e) < 0 ||
         spec_read_ulimits(j, o, e) < 0 || spec_read_user_namespace(j, o, e) < 0 ||
-        read_privileges(j, o, e) < 0 || read_new_privileges(j, o, e) < 0)
+        read_privileges(j, o, e) < 0 || lsm_spec_read(json_get(j, "Privileges"), o, e) < 0 ||
+        read_new_privileges(j, o, e) < 0)
         return e->code;
     o->has_stop_grace_period = json_get(j, "StopGracePeriod") != NULL;
     if (o->image[0] == '\0')

@@ -2,6 +2,7 @@
 #include "manager/api/spec/task_defaults.h"
 
 #include "common/json.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/swarm_spec.h"
 #include "manager/store/change/change.h"
@@ -13,8 +14,11 @@ static void use_earlier_defaults(ContainerSpec *c)
 {
     c->docker_defaults = false;
     c->no_new_privileges = false;
+    field_set(&c->apparmor, "");
+    object_free(STEAL(c->selinux));
     for (size_t i = 0; i < c->n_mounts; i++) {
         Mount *m = c->mounts[i];
+        m->relabel = MOUNT__RELABEL__UNSET;
         while (m->n_tmpfs_options > 0)
             free(m->tmpfs_options[--m->n_tmpfs_options]);
         free(STEAL(m->tmpfs_options));
@@ -31,7 +35,8 @@ static bool asked_for_no_new_privileges(const ServiceSpec *spec)
 
 static bool keeps_earlier_defaults(const ServiceSpec *old, const TaskSpec *task)
 {
-    if (old == NULL || old->task->container->docker_defaults)
+    if (old == NULL || old->task->container->docker_defaults ||
+        lsm_spec_is_required(task->container))
         return false;
     if (!task->container->no_new_privileges && asked_for_no_new_privileges(old))
         return false;
@@ -64,6 +69,7 @@ static void apply_log_driver(const Cluster *c, const TaskSpec *old, TaskSpec *ta
 
 void task_defaults_apply(const struct store *s, const ServiceSpec *old, TaskSpec *task)
 {
+    lsm_spec_inherit(old, task->container);
     if (store_has_level(s, STORE_LEVEL_DEFAULTS) && !keeps_earlier_defaults(old, task))
         task->container->docker_defaults = true;
     else

@@ -123,8 +123,8 @@ def test_what_has_no_effect_is_echoed_with_a_warning(lab, swarm):  # pylint: dis
     api = lab.api("h1")
     kept = {"AppArmor": {"Mode": "disabled"}, "CredentialSpec": {"File": "a.json"}, "SELinuxContext": {"Type": "t"}}
     made = api.post("/services/create", service_spec("echo", "none:v1", replicas=0, Privileges=kept))
-    assert [w.split(" has no effect")[0].split("Privileges.")[1] for w in made.json["Warnings"]] == [
-        "CredentialSpec", "SELinuxContext.Type"]
+    no_effect, pending = made.json["Warnings"]
+    assert "Privileges.CredentialSpec has no effect" in no_effect and "no node gives containers SELinux labels" in pending
     told = api.get("/services/echo").json["Spec"]["TaskTemplate"]["ContainerSpec"]["Privileges"]
     assert all(members.items() <= told[key].items() for key, members in kept.items())
     assert api.delete("/services/echo").status == 200

@@ -192,6 +192,32 @@ def test_unlike_docker_we_try_again_if_only_the_version_has_moved(daemon):
     daemon.run(*deploy, code=3)
 
 
+def test_unlike_docker_we_send_security_options_and_relabeling(daemon, tmp_path):
+    (tmp_path / "calls.json").write_bytes(b'\xef\xbb\xbf{\r\n "defaultAction": "SCMP_ACT_ALLOW"\r\n}\r\n')
+    (tmp_path / "app.yml").write_text("""
+        services:
+          web:
+            image: app
+            security_opt: ["apparmor:unconfined", "apparmor=web", "label:level:s0:c1,c2", "label=type:web_t",
+                           "seccomp:calls.json", no-new-privileges, "label:nested"]
+            volumes: ["/a:/a:ro,z", "/b:/b:Z", "/c:/c"]
+        """)
+    daemon.empty()
+    sent = daemon.sent(SWARM, "deploy", "-c", tmp_path / "app.yml", "app")
+    [container] = [body["TaskTemplate"]["ContainerSpec"] for _, _, body in sent if "TaskTemplate" in body]
+    assert container["Privileges"] == {
+        "AppArmor": {"Mode": "custom", "Profile": "web"}, "SELinuxContext": {"Level": "s0:c1,c2", "Type": "web_t"},
+        "Seccomp": {"Mode": "custom", "Profile": base64.b64encode(b'{"defaultAction":"SCMP_ACT_ALLOW"}').decode()},
+        "NoNewPrivileges": True}
+    assert [mount.get("Relabel") for mount in container["Mounts"]] == ["shared", "private", None]
+    daemon.empty()
+    assert daemon.sent(SWARM, "deploy", "-c", "-", "app", stdin=daemon.run(SWARM, "config", "-c", tmp_path / "app.yml")) == sent
+    (tmp_path / "calls.json").unlink()
+    daemon.seen.clear()
+    daemon.run(SWARM, "deploy", "-c", tmp_path / "app.yml", "app", code=2)
+    assert daemon.seen == []
+
+
 def test_an_empty_name_removes_nothing(daemon):
     daemon.empty()
     daemon.run(SWARM, "rm", "", code=2)

@@ -110,12 +110,31 @@ def test_a_stack_file_forbids_new_privileges_with_security_opt(docker, tmp_path)
           strict:
             image: {docker.image}
             command: {command}
-            security_opt: ["no-new-privileges:true", "label:disable"]
+            security_opt: ["no-new-privileges:true", "label:disable", "apparmor:unconfined"]
         """)
     done = docker.lab.swarm("h1", "stack", "deploy", "--detach", "--resolve-image", "never",
                             "-c", tmp_path / "stack.yml", "s")
-    assert 'security_opt "label:disable" is ignored' in done.stderr
+    assert "security_opt" not in done.stderr and "pending" not in done.stderr
     assert wait_until(lambda: docker("service", "logs", "--raw", "s_strict"), 20) == "NoNewPrivs:\t1"
+
+
+def test_a_task_waits_for_a_node_with_its_apparmor_profile(docker, tmp_path):
+    def swarm(*words):
+        done = docker.lab.swarm("h1", "service", *words)
+        return done.stdout + done.stderr
+
+    (tmp_path / "calls.json").write_text(json.dumps(
+        {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}))
+    assert "no node has the AppArmor profile web" in swarm(
+        "create", "-d", "--no-resolve-image", "--name", "armed", "--security-opt", "apparmor=web", "--security-opt",
+        f"seccomp={tmp_path}/calls.json", docker.image, "sh", "-c", "mkdir /d 2>&- || echo denied; exec sleep 1000")
+    docker("service", "update", "-d", "--label-add", "a=b", "armed")  # this client knows neither profile
+    wait_until(lambda: "missing AppArmor profile on 1 node" in swarm("ps", "--no-trunc", "armed"), 20)
+    assert "cannot apply the AppArmor profile web" in swarm("explain", "armed")
+    swarm("update", "-d", "--security-opt-rm", "apparmor", "armed")
+    assert wait_until(lambda: docker("service", "logs", "--raw", "armed"), 20) == "denied"
+    for option, words in (("apparmor=web", "AppArmor is off"), ("label=type:web_t", "selinux-enabled"), ("label=x", "invalid")):
+        assert words in docker.refusal("run", "--rm", "--security-opt", option, docker.image, "true")
 
 
 def test_mknod_makes_nodes_and_the_cgroup_decides_which_open(docker):

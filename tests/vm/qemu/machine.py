@@ -37,10 +37,10 @@ class Machine:
     script leaves behind has to let go of the script's output."""
 
     def __init__(self, kernel, root, folder, switch, name="vm1", address="10.90.0.1",
-                 memory_mib=768):
+                 memory_mib=768, kernel_options=""):
         self.kernel, self.root, self.switch = kernel, pathlib.Path(root), switch
         self.folder, self.name, self.address = pathlib.Path(folder), name, address
-        self.memory_mib = memory_mib
+        self.memory_mib, self.kernel_options = memory_mib, kernel_options
         self.console = self.folder / f"{name}.console"
         self.log = self.folder / f"{name}.log"
         self._own_disk = self.folder / f"{name}.disk"
@@ -64,7 +64,7 @@ class Machine:
             "-m", str(self.memory_mib), "-kernel", str(self.kernel.image),
             "-initrd", str(self.root.with_suffix(".initrd")),
             "-append", f"console={self._serial_port} quiet panic=-1 mitigations=off random.trust_cpu=on "
-                       f"vm_name={self.name} vm_address={self.address}",
+                       f"vm_name={self.name} vm_address={self.address} {self.kernel_options}",
             "-chardev", f"file,id=console,path={self.console},append=on", "-serial", "chardev:console",
             "-device", "virtio-serial-pci",
             "-chardev", f"socket,id=run,path={port},server=on,wait=off",

@@ -8,7 +8,7 @@ services:
     links: [always]
     privileged: true
     network_mode: host
-    security_opt: ["seccomp:unconfined"]
+    security_opt: ["systempaths=unconfined"]
     shm_size: 1g
     tmpfs: [/run]
   always: {image: app, restart: unless-stopped}

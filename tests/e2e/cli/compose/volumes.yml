@@ -8,7 +8,7 @@ services:
       - described:/described:ro,nocopy
       - outside:/outside
       - /etc/../var/:/absolute:ro,rshared
-      - ./data/../x/:/relative:rw,z
+      - ./data/../x/:/relative:rw
       - ..:/above
       - ~/notes:/home
   long:

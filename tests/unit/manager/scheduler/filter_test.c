@@ -129,7 +129,28 @@ START_TEST(a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network)
 }
 END_TEST
 
-UNIT_MAIN("manager/scheduler/filter",
+START_TEST(a_profile_or_a_label_needs_a_node_that_has_it)
+{
+    SecurityModules modules = {.apparmor_profiles = "web2\nweb\n"};
+    NodeDescription description = NODE_DESCRIPTION__INIT;
+    Node node = {.description = &description};
+    const struct node_view view = {.node = &(struct node){.o = &node}};
+    const struct wish web = {.apparmor = "web"}, we = {.apparmor = "we"};
+    const struct wish labeled = {.needs_selinux = true};
+    ck_assert(!filter_refuses(FILTER_APPARMOR, &view, &labeled));
+    ck_assert(filter_refuses(FILTER_APPARMOR, &view, &web));
+    description.security = &modules;
+    ck_assert(!filter_refuses(FILTER_APPARMOR, &view, &web));
+    ck_assert(filter_refuses(FILTER_APPARMOR, &view, &we));
+    ck_assert(filter_refuses(FILTER_SELINUX, &view, &labeled));
+    modules.apparmor_has_more = true;
+    modules.selinux = true;
+    ck_assert(!filter_refuses(FILTER_APPARMOR, &view, &we));
+    ck_assert(!filter_refuses(FILTER_SELINUX, &view, &labeled));
+}
+END_TEST
+
+UNIT_MAIN("manager/scheduler/filter", a_profile_or_a_label_needs_a_node_that_has_it,
           a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network,
           a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver,
           a_node_that_is_not_upgraded_takes_no_task_under_an_image_policy,

@@ -5,9 +5,11 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/userns_spec.h"
 #include "manager/store/objects/shared.h"
+#include "proto/spec/lsm.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 
@@ -93,7 +95,57 @@ START_TEST(the_role_is_recorded_only_once_all_managers_keep_it)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/task_defaults", a_new_service_has_dockers_defaults,
+#define LABELED(type) "\"Privileges\":{\"SELinuxContext\":{\"Type\":\"" type "\"}}"
+#define ARMED(mode)   "\"Privileges\":{\"AppArmor\":{\"Mode\":\"" mode "\",\"Profile\":\"web\"}}"
+
+START_TEST(an_older_service_keeps_its_tasks_unless_it_newly_asks_for_confinement)
+{
+    ck_assert(keeps_its_tasks(LABELED("a_t"), LABELED("a_t"), 5));
+    ck_assert(keeps_its_tasks(TMPFS, TMPFS "," ARMED("disabled"), 1));
+    ck_assert(!keeps_its_tasks(LABELED("a_t"), LABELED("b_t"), 1));
+    ck_assert(!keeps_its_tasks(TMPFS, TMPFS "," ARMED("custom"), 1));
+}
+END_TEST
+
+START_TEST(a_label_that_version_0_1_stored_needs_no_selinux_until_it_changes)
+{
+    ServiceSpec *specs[4] = {stored(7, NULL, LABELED("a_t"), 1)};
+    specs[1] = stored(STORE_LEVEL_DEFAULTS, specs[0], LABELED("a_t") ",\"User\":\"1\"", 1);
+    specs[2] = stored(STORE_LEVEL_DEFAULTS, specs[1], LABELED("a_t") ",\"User\":\"2\"", 1);
+    specs[3] = stored(STORE_LEVEL_DEFAULTS, specs[2], LABELED("b_t"), 1);
+    ck_assert_str_eq(specs[2]->task->container->selinux->type, "a_t");
+    for (size_t i = 0; i < ARRAY_SIZE(specs); i++) {
+        ck_assert(lsm_requires_selinux(specs[i]->task->container) == (i == 3));
+        object_free(specs[i]);
+    }
+}
+END_TEST
+
+START_TEST(an_update_by_dockers_client_keeps_the_profile_and_the_relabeling)
+{
+    ServiceSpec *old = stored(STORE_LEVEL_DEFAULTS, NULL,
+                              ARMED("custom") ",\"Mounts\":[{\"Type\":\"bind\",\"Source\":\"/"
+                                              "a\",\"Target\":\"/a\",\"Relabel\":\"private\"}]",
+                              1);
+    for (unsigned minor = 43; minor <= 44; minor++) {
+        CLEANUP(json_decrefp) json_t *whole = json_parse(old->json, strlen(old->json), NULL);
+        CLEANUP(json_decrefp) json_t *sent = json_deep_copy(whole);
+        json_t *c = json_get(json_get(sent, "TaskTemplate"), "ContainerSpec");
+        json_object_del(json_array_get(json_get(c, "Mounts"), 0), "Relabel");
+        json_object_del(json_get(json_get(c, "Privileges"), "AppArmor"), "Profile");
+        spec_trim(sent, minor);
+        lsm_spec_keep(old, sent, minor);
+        ck_assert(json_equal(sent, whole));
+    }
+    object_free(old);
+}
+END_TEST
+
+UNIT_MAIN("manager/api/task_defaults",
+          an_older_service_keeps_its_tasks_unless_it_newly_asks_for_confinement,
+          a_label_that_version_0_1_stored_needs_no_selinux_until_it_changes,
+          an_update_by_dockers_client_keeps_the_profile_and_the_relabeling,
+          a_new_service_has_dockers_defaults,
           until_all_managers_are_upgraded_the_container_is_stored_as_version_0_1_did,
           an_older_service_keeps_its_defaults_until_its_task_spec_changes,
           the_role_is_recorded_only_once_all_managers_keep_it)

@@ -1,5 +1,5 @@
 /* command.c - see command.h. */
-#include "agent/network/firewall/command.h"
+#include "common/linux/command.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
-/* command_test.c - tests agent/network/firewall/command.c */
-#include "agent/network/firewall/command.h"
+/* command_test.c - tests common/linux/command.c */
+#include "common/linux/command.h"
 
 #include <sys/eventfd.h>
 
@@ -50,5 +50,5 @@ START_TEST(a_program_that_does_not_end_is_killed)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/firewall/command", input_goes_in_and_output_comes_back,
+UNIT_MAIN("common/linux/command", input_goes_in_and_output_comes_back,
           a_failure_has_the_first_line_of_the_message, a_program_that_does_not_end_is_killed)

@@ -1,6 +1,6 @@
-/* command.h - runs one of the host's firewall programs and waits for it. Blocks. */
-#ifndef AGENT_NETWORK_FIREWALL_COMMAND_H
-#define AGENT_NETWORK_FIREWALL_COMMAND_H
+/* command.h - runs one of the host's programs and waits for it. Blocks. */
+#ifndef COMMON_LINUX_COMMAND_H
+#define COMMON_LINUX_COMMAND_H
 
 #include "common/buf.h"
 #include "common/err.h"

@@ -1,0 +1,153 @@
+/* lsm_spec.c - see lsm_spec.h. */
+#include "manager/api/spec/lsm_spec.h"
+
+#include <string.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/store/objects/objects.h"
+#include "manager/store/store.h"
+#include "proto/spec/lsm.h"
+
+#define MINOR_WITH_PROFILES 44
+
+static const struct {
+    const char *member, *option;
+} label_parts[] = {{"User", "user"}, {"Role", "role"}, {"Type", "type"}, {"Level", "level"}};
+
+static const char *text_of(const json_t *j, const char *key)
+{
+    const char *text = json_string_value(json_get(j, key));
+    return text != NULL ? text : "";
+}
+
+/* As in Docker, an unknown mode is the default; warnings.c says so. */
+static int read_apparmor(const json_t *j, ContainerSpec *c, struct err *e)
+{
+    const char *mode = text_of(j, "Mode"), *profile = text_of(j, "Profile");
+    if (strcmp(mode, "disabled") == 0)
+        return lsm_set_apparmor(c, LSM_UNCONFINED, e);
+    if (strcmp(mode, "custom") != 0)
+        return 0;
+    if (profile[0] == '\0')
+        return err_set(e, ERR_INVALID, "AppArmor mode \"custom\" needs the name of a Profile");
+    return lsm_set_apparmor(c, profile, e);
+}
+
+static int read_selinux(const json_t *j, ContainerSpec *c, struct err *e)
+{
+    int rv = json_is_true(json_get(j, "Disable")) ? lsm_set_label(c, "disable", e) : 0;
+    for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(label_parts); i++) {
+        const char *value = text_of(j, label_parts[i].member);
+        if (value[0] == '\0')
+            continue;
+        CLEANUP(freep) char *option = xasprintf("%s:%s", label_parts[i].option, value);
+        rv = lsm_set_label(c, option, e);
+    }
+    return rv;
+}
+
+int lsm_spec_read(const json_t *privileges, ContainerSpec *c, struct err *e)
+{
+    int rv = read_apparmor(json_get(privileges, "AppArmor"), c, e);
+    return rv < 0 ? rv : read_selinux(json_get(privileges, "SELinuxContext"), c, e);
+}
+
+static json_t *container_of(const json_t *spec)
+{
+    return json_get(json_get(spec, "TaskTemplate"), "ContainerSpec");
+}
+
+static void keep_relabel(const Mount *old, const json_t *mounts)
+{
+    for (size_t i = 0; old->relabel != MOUNT__RELABEL__UNSET && i < json_array_size(mounts); i++) {
+        json_t *m = json_array_get(mounts, i);
+        if (strcmp(text_of(m, "Target"), old->target) == 0 &&
+            strcmp(text_of(m, "Source"), old->source) == 0)
+            json_fill(m, "Relabel",
+                      json_string(old->relabel == MOUNT__RELABEL__SHARED ? "shared" : "private"));
+    }
+}
+
+static void keep_modes(const ServiceSpec *old, json_t *container)
+{
+    static const char *const members[] = {"AppArmor", "Seccomp"};
+    CLEANUP(json_decrefp) json_t *before = json_parse(old->json, strlen(old->json), NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(members); i++) {
+        json_t *value = json_get(json_get(container_of(before), "Privileges"), members[i]);
+        if (value != NULL)
+            json_object_set(json_inside(container, "Privileges"), members[i], value);
+    }
+}
+
+void lsm_spec_keep(const ServiceSpec *old, json_t *j, unsigned minor)
+{
+    const ContainerSpec *c = old->task->container;
+    json_t *container = container_of(j);
+    if (!json_is_object(container))
+        return;
+    for (size_t i = 0; i < c->n_mounts; i++)
+        keep_relabel(c->mounts[i], json_get(container, "Mounts"));
+    if (minor < MINOR_WITH_PROFILES && (c->apparmor[0] != '\0' || c->seccomp[0] != '\0'))
+        keep_modes(old, container);
+    json_t *apparmor = json_get(json_get(container, "Privileges"), "AppArmor");
+    if (c->apparmor[0] != '\0' && strcmp(text_of(apparmor, "Mode"), "custom") == 0)
+        json_fill(apparmor, "Profile", json_string(c->apparmor));
+}
+
+void lsm_spec_inherit(const ServiceSpec *old, ContainerSpec *c)
+{
+    SELinuxOptions *o = c->selinux;
+    if (old == NULL || o == NULL)
+        return;
+    const ContainerSpec *before = old->task->container;
+    if (before->docker_defaults && (before->selinux == NULL || !before->selinux->is_optional))
+        return;
+    CLEANUP(json_decrefp) json_t *j = json_parse(old->json, strlen(old->json), NULL);
+    const json_t *context = json_get(json_get(container_of(j), "Privileges"), "SELinuxContext");
+    const char *const now[] = {o->user, o->role, o->type, o->level};
+    o->is_optional = o->disable == json_is_true(json_get(context, "Disable"));
+    for (size_t i = 0; i < ARRAY_SIZE(label_parts); i++)
+        if (strcmp(text_of(context, label_parts[i].member), now[i]) != 0)
+            o->is_optional = false;
+}
+
+bool lsm_spec_is_required(const ContainerSpec *c)
+{
+    return lsm_required_profile(c) != NULL || lsm_requires_selinux(c);
+}
+
+int lsm_spec_check_level(const struct store *s, const ServiceSpec *old, ContainerSpec *c,
+                         struct err *e)
+{
+    if (store_has_level(s, STORE_LEVEL_DEFAULTS))
+        return 0;
+    lsm_spec_inherit(old, c);
+    if (!lsm_spec_is_required(c))
+        return 0;
+    return err_set(e, ERR_UNIMPLEMENTED,
+                   "not every manager of this swarm supports AppArmor profiles and SELinux labels "
+                   "yet: upgrade all managers (the leader's log lists the outdated ones)");
+}
+
+char *lsm_spec_warning(const struct store *s, const ContainerSpec *c)
+{
+    const char *profile = lsm_required_profile(c);
+    bool lacks_profile = profile != NULL, lacks_selinux = lsm_requires_selinux(c);
+    if (lacks_profile && lacks_selinux)
+        return xstrdup("no node runs both AppArmor and SELinux, so the tasks stay pending: remove "
+                       "the profile or the label");
+    for (const struct node *n = store_next_node(s, NULL);
+         n != NULL && (lacks_profile || lacks_selinux); n = store_next_node(s, n)) {
+        lacks_profile = lacks_profile && !lsm_node_may_have_profile(n->o->description, profile);
+        lacks_selinux = lacks_selinux && !lsm_node_has_selinux(n->o->description);
+    }
+    if (lacks_profile)
+        return xasprintf("no node has the AppArmor profile %s, so the tasks stay pending: load it "
+                         "with apparmor_parser -r FILE, or remove the option",
+                         profile);
+    if (lacks_selinux)
+        return xstrdup("no node gives containers SELinux labels, so the tasks stay pending: set "
+                       "selinux-enabled in a node's daemon.json, or remove the option");
+    return NULL;
+}

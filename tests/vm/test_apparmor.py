@@ -1,0 +1,111 @@
+"""AppArmor on stock kernels: the default profile, a service's own, and where its tasks may run."""
+import json
+
+import pytest
+
+from conftest import KERNELS, OLD_KERNEL
+from lib.wait import wait_until
+from qemu.node import IMAGE, Node, archive
+
+LABEL = "cat /proc/self/attr/current"
+DEFAULT = "swarm-default (enforce)"
+PARSER = "/bin/apparmor_parser"
+OWN_PROFILE = b"""
+profile web flags=(attach_disconnected,mediate_deleted) {
+  file, network, signal, ptrace, capability,
+  deny capability mknod,
+  deny /tmp/forbidden w,
+}
+"""
+STACK = f"""
+services:
+  web:
+    image: {IMAGE}
+    command: [sh, -c, "{LABEL}; touch /tmp/forbidden 2>&- || echo denied; exec sleep 9999"]
+    security_opt: ["apparmor:web", no-new-privileges]
+    healthcheck: {{test: "grep -q ^web /proc/self/attr/current", interval: 3s, timeout: 60s}}
+"""
+
+
+@pytest.fixture(scope="module", params=[KERNELS[0], OLD_KERNEL, KERNELS[2]], ids=["6.1", "5.10", "6.12"])
+def node(request, machines):
+    made = Node(machines(request.param, packages=("apparmor",)))
+    made.machine.boot()
+    made.machine.check("mount -t securityfs securityfs /sys/kernel/security")
+    made.start()
+    made.load(archive())
+    yield made
+    made.machine.power_cut()
+
+
+def run(node, options, script):
+    return node.swarm(f"run --rm --network none {options} {IMAGE} sh -c '{script}'").splitlines()
+
+
+def allowed(*commands):
+    """A script that prints yes or no for each command."""
+    return "; ".join(f"({command}) >/dev/null 2>&1 && echo yes || echo no" for command in commands)
+
+
+def has_default(node):
+    return "name=apparmor" in node.swarm("info --format '{{.SecurityOptions}}'")
+
+
+def load_own_profile(node):
+    node.machine.put("/tmp/web", OWN_PROFILE)
+    node.machine.check("apparmor_parser -rK /tmp/web", 120)
+
+
+def test_the_default_profile_denies_what_capabilities_would_allow(node):
+    mighty = "--cap-add SYS_ADMIN --security-opt systempaths=unconfined"
+    script = f"{LABEL}; " + allowed("mount -t tmpfs none /tmp", "echo h >/proc/sysrq-trigger", "echo 60 >/proc/sys/vm/swappiness",
+                                    "ls /sys/firmware/acpi", "echo 999 >/proc/sys/kernel/shmmni", "unshare -U true")
+    assert run(node, mighty, script) == [DEFAULT, "no", "no", "no", "no", "yes", "yes"]
+    assert run(node, f"{mighty} --security-opt apparmor=unconfined", script) == ["unconfined"] + 6 * ["yes"]
+    assert run(node, "--privileged", LABEL) == ["unconfined"]
+    assert run(node, "--security-opt apparmor=docker-default --security-opt no-new-privileges -u 7", LABEL) == [DEFAULT]
+
+
+def test_init_exec_signals_and_sockets_work_under_it(node):
+    node.swarm(f"run -d --name box --init {IMAGE} sh -c 'trap \"exit 7\" TERM; syslogd -O /tmp/log; sleep 9999 & wait'")
+    script = f"{LABEL} /proc/1/attr/current; " + allowed(
+        "kill -CONT 1", "sleep 99 & ls /proc/$!/fd/ && kill $!", "mknod /tmp/null c 1 3", "ping -c 1 127.0.0.1",
+        "timeout 30 sh -c \"until logger hello; grep hello /tmp/log; do sleep 1; done\"")
+    assert node.swarm(f"exec --privileged box sh -c '{script}'").splitlines() == 2 * [DEFAULT] + 5 * ["yes"]
+    assert node.swarm(f"exec -t -u 7 box {LABEL}").strip() == DEFAULT
+    node.swarm("stop -t 60 box")
+    assert node.swarm("inspect -f '{{.AppArmorProfile}} {{.State.ExitCode}}' box") == "swarm-default 7"
+
+
+def test_a_build_step_has_it(node):
+    node.machine.put("/tmp/app/Dockerfile", f"FROM {IMAGE}\nRUN {LABEL}\n".encode())
+    assert DEFAULT in node.swarm("build /tmp/app", 300)
+
+
+def test_a_task_waits_until_its_profile_is_loaded(node):
+    assert "profile web is not loaded" in node.machine.run(f"swarm run --rm --security-opt apparmor=web {IMAGE} true", 120).out
+    node.init()
+    node.swarm("update --dispatcher-heartbeat 5m")
+    node.machine.put("/tmp/stack.yml", STACK.encode())
+    assert "no node has the AppArmor profile web" in node.swarm("stack deploy -d --resolve-image never -c /tmp/stack.yml s")
+    wait_until(lambda: "missing AppArmor profile on 1 node" in json.dumps(node.tasks("s_web")), 120, "the task is pending")
+    assert "the AppArmor profile web is not loaded" in node.swarm("service explain s_web")
+    load_own_profile(node)
+    wait_until(lambda: node.running("s_web"), 180, "the task is healthy")
+    assert node.logs("s_web").splitlines() == ["web (enforce)", "denied"]
+    node.swarm("service rm s_web")
+
+
+def test_the_shim_makes_no_device_that_the_profile_denies(node):
+    load_own_profile(node)
+    assert run(node, "--security-opt apparmor=web", allowed("touch /tmp/file", "mknod /tmp/null c 1 3")) == ["yes", "no"]
+
+
+def test_the_default_profile_comes_back_once_there_is_a_parser(node):
+    assert has_default(node)
+    node.machine.check(f"mv {PARSER} {PARSER}.away && printf swarm-default >/sys/kernel/security/apparmor/.remove")
+    wait_until(lambda: not has_default(node), 120, "swarmd misses its profile")
+    assert run(node, "", LABEL) == ["unconfined"]
+    node.machine.check(f"mv {PARSER}.away {PARSER} && echo 'profile other {{}}' | apparmor_parser -rK", 120)
+    wait_until(lambda: has_default(node), 120, "swarmd loads its profile")
+    assert run(node, "", LABEL) == [DEFAULT]
