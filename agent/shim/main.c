@@ -95,11 +95,7 @@ static void on_plan(struct shim *s, int conn, struct control_message *m)
 
 static void on_signal_request(struct shim *s, int conn, const struct shim_request *r)
 {
-    int error = 0;
-    if (s->pidfd < 0)
-        error = ESRCH;
-    else if (sys_pidfd_send_signal(s->pidfd, r->a) < 0)
-        error = errno;
+    int error = s->pidfd < 0 ? ESRCH : terminate_signal(s, r->a);
     control_done(s, conn, r->tag, error, error != 0 ? "signal" : "");
 }
 

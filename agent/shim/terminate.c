@@ -1,15 +1,27 @@
 /* terminate.c - see terminate.h. */
 #include "agent/shim/terminate.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <signal.h>
 
 #include "agent/shim/libc/sys.h"
 
+int terminate_signal(const struct shim *s, int signo)
+{
+    int error = sys_pidfd_send_signal(s->pidfd, signo) < 0 ? errno : 0;
+    if (error != EACCES || signo != SIGKILL)
+        return error;
+    int all = openat(s->cgroup_fd, "cgroup.kill", O_WRONLY | O_CLOEXEC);
+    bool is_killed = all >= 0 && write(all, "1", 1) == 1;
+    shim_close(&all);
+    return is_killed ? 0 : error;
+}
+
 static void send_signal(const struct shim *s, int signo)
 {
     if (s->pidfd >= 0)
-        (void)sys_pidfd_send_signal(s->pidfd, signo); /* it may have ended just now */
+        (void)terminate_signal(s, signo); /* it may have ended just now */
 }
 
 void terminate_begin(struct shim *s)

@@ -7,6 +7,10 @@
 
 #include "agent/shim/shim.h"
 
+/* Signals the container's first process, which must exist. Returns 0 or an errno. Since Linux 5.14
+ * SIGKILL also ends a container whose AppArmor profile accepts no signals. */
+int terminate_signal(const struct shim *s, int signo);
+
 /* A second SIGTERM changes nothing. */
 void terminate_begin(struct shim *s);
 

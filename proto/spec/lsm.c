@@ -91,12 +91,6 @@ bool lsm_requires_selinux(const ContainerSpec *c)
            !is_unconfined(c->selinux);
 }
 
-bool lsm_is_relaxed(const ContainerSpec *c)
-{
-    return strcmp(c->apparmor, LSM_UNCONFINED) == 0 ||
-           (c->selinux != NULL && is_unconfined(c->selinux));
-}
-
 bool lsm_list_has(const char *profiles, const char *name)
 {
     size_t n = strlen(name);

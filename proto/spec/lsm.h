@@ -24,8 +24,6 @@ int lsm_set_label(ContainerSpec *c, const char *option, struct err *e);
 const char *lsm_required_profile(const ContainerSpec *c);
 /* Whether `c` must not run without SELinux: it chooses a label that confines it. */
 bool lsm_requires_selinux(const ContainerSpec *c);
-/* Whether it turns off a module, or chooses an SELinux type that is known to allow everything. */
-bool lsm_is_relaxed(const ContainerSpec *c);
 
 /* Whether `profiles`, in the form of SecurityModules.apparmor_profiles, has that name. */
 bool lsm_list_has(const char *profiles, const char *name);

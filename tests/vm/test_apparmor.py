@@ -101,6 +101,15 @@ def test_the_shim_makes_no_device_that_the_profile_denies(node):
     assert run(node, "--security-opt apparmor=web", allowed("touch /tmp/file", "mknod /tmp/null c 1 3")) == ["yes", "no"]
 
 
+def test_a_container_whose_profile_accepts_no_signal_is_killed(node):
+    if node.machine.check("uname -r").startswith("5.10."):
+        pytest.skip("no cgroup.kill")
+    node.machine.check("echo 'profile deaf flags=(attach_disconnected) { file, deny signal, }' | apparmor_parser -rK", 120)
+    node.swarm(f"run -d --name deaf --network none --security-opt apparmor=deaf {IMAGE} sleep 9999")
+    node.swarm("stop -t 1 deaf")
+    assert node.swarm("inspect -f '{{.State.ExitCode}}' deaf") == "137"
+
+
 def test_the_default_profile_comes_back_once_there_is_a_parser(node):
     assert has_default(node)
     node.machine.check(f"mv {PARSER} {PARSER}.away && printf swarm-default >/sys/kernel/security/apparmor/.remove")

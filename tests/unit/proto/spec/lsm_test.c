@@ -25,16 +25,15 @@ START_TEST(only_what_confines_needs_a_module)
 {
     static const char *const anywhere[] = {"unconfined", "docker-default", "swarm-default"};
     CLEANUP(message_freep) ContainerSpec *c = SPEC_HEAP(ContainerSpec, container_spec);
-    ck_assert(!lsm_requires_selinux(c) && !lsm_is_relaxed(c));
+    ck_assert(!lsm_requires_selinux(c));
     for (size_t i = 0; i < ARRAY_SIZE(anywhere); i++) {
         ck_assert_int_eq(lsm_set_apparmor(c, anywhere[i], NULL), 0);
         ck_assert_ptr_null(lsm_required_profile(c));
-        ck_assert(lsm_is_relaxed(c) == (i == 0));
     }
     ck_assert_int_eq(lsm_set_apparmor(c, "web", NULL), 0);
     ck_assert_str_eq(lsm_required_profile(c), "web");
     ck_assert_int_eq(lsm_set_label(c, "type:spc_t", NULL), 0);
-    ck_assert(!lsm_requires_selinux(c) && lsm_is_relaxed(c));
+    ck_assert(!lsm_requires_selinux(c));
     ck_assert_int_eq(lsm_set_label(c, "type:web_t", NULL), 0);
     ck_assert(lsm_requires_selinux(c));
     ck_assert_int_eq(lsm_set_label(c, "disable", NULL), 0);
