@@ -135,11 +135,13 @@ static const struct route *find(struct http_request *r, char **ret_name)
     return route;
 }
 
-/* Below admin only the swarm's networks are made and removed, never one of this host. */
+/* Below admin only the swarm's networks are made and removed, never one of this host. A caller with
+ * a scope does not see the host's networks or containers on a network either. */
 static bool is_for_the_swarm_alone(const struct http_request *r, const struct route *route,
                                    const struct caller *caller)
 {
-    return !caller_is_root(caller) && strcmp(r->method, "GET") != 0 &&
+    return !caller_is_root(caller) &&
+           (strcmp(r->method, "GET") != 0 || scope_is_limited(&caller->scope)) &&
            strncmp(route->pattern, "/networks", 9) == 0;
 }
 

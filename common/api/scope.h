@@ -17,7 +17,8 @@
 
 struct http_fields;
 
-#define SCOPE_BYTES 1024
+#define SCOPE_BYTES       1024
+#define SCOPE_STACK_LABEL "com.docker.stack.namespace"
 
 /* A scoped caller's scope. swarmd sets it on every request, and drops a client's own. */
 #define API_SCOPE_HEADER "X-Swarm-Scope"

@@ -8,11 +8,14 @@
 #include "agent/api/exec/execs.h"
 #include "agent/api/json/container_json.h"
 #include "agent/api/request/reply.h"
+#include "common/api/scope.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/spec/stack_label.h"
 
 struct listing {
     struct container_filter filter;
+    struct scope scope;
     json_t *list;
     size_t limit; /* 0: none */
     int64_t now_ns;
@@ -23,7 +26,8 @@ struct listing {
 static void list_one(void *arg, const struct container_view *v)
 {
     struct listing *l = arg;
-    if (!container_filter_matches(&l->filter, v) ||
+    if (!scope_has_stack(&l->scope, stack_of_labels(v->labels, v->n_labels)) ||
+        !container_filter_matches(&l->filter, v) ||
         (l->limit != 0 && json_array_size(l->list) >= l->limit))
         return;
     json_t *j = container_summary_json(v, l->now_ns);
@@ -39,12 +43,17 @@ static void list_one(void *arg, const struct container_view *v)
 }
 
 /* When the container was made that `before` or `since` names. */
-static int read_neighbour(struct api *a, const char *neighbour, int64_t *ret, struct err *e)
+static int read_neighbour(const struct listing *l, const char *neighbour, int64_t *ret,
+                          struct err *e)
 {
     struct container_view v;
     if (neighbour == NULL)
         return 0;
-    int rv = a->ops->find_container(a->ops_arg, neighbour, &v, e);
+    if (scope_is_limited(&l->scope))
+        return err_set(
+            e, ERR_DENIED,
+            "a token that is limited to stacks may not use the filters before and since");
+    int rv = l->api->ops->find_container(l->api->ops_arg, neighbour, &v, e);
     if (rv == 0)
         *ret = v.created_ns;
     return rv;
@@ -64,10 +73,11 @@ void api_container_list(struct api *a, struct http_request *r, const char *name)
         .limit = n > 0 ? (size_t)n : 0,
         .now_ns = loop_wall_ns(a->loop),
         .api = a,
+        .scope = scope_of_headers(&r->headers),
         .wants_sizes = http_param_bool(&r->query, "size", false)};
     if (container_filter_check(&l.filter, &e) < 0 ||
-        read_neighbour(a, filters_first(&filters, "before"), &l.filter.before_ns, &e) < 0 ||
-        read_neighbour(a, filters_first(&filters, "since"), &l.filter.since_ns, &e) < 0) {
+        read_neighbour(&l, filters_first(&filters, "before"), &l.filter.before_ns, &e) < 0 ||
+        read_neighbour(&l, filters_first(&filters, "since"), &l.filter.since_ns, &e) < 0) {
         name_patterns_done(&l.filter.names);
         api_reply_err(r, &e);
         return;

@@ -13,6 +13,7 @@
 #include "agent/api/events/event.h"
 #include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
+#include "common/api/scope.h"
 #include "common/http/http_client.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -30,6 +31,7 @@ struct reader {
     struct api *api;
     struct http_request *r;
     struct event_query query;
+    struct scope scope;
     struct timer until;
     bool is_over;                /* `until` has passed: only the manager's past is waited for */
     struct http_client *manager; /* NULL: none, or it has ended */
@@ -112,11 +114,21 @@ static void send_lines(struct reader *rd, const char *p, size_t n)
 
 /* ---- this host's ---- */
 
+/* Of a host's events, only those of containers say which stack they belong to. */
+static bool is_visible(const struct scope *scope, const json_t *event)
+{
+    const json_t *attributes = json_object_get(json_object_get(event, "Actor"), "Attributes");
+    bool is_container = strcmp(json_string_value(json_object_get(event, "Type")), "container") == 0;
+    const json_t *stack = is_container ? json_object_get(attributes, SCOPE_STACK_LABEL) : NULL;
+    return scope_has_stack(scope, json_string_value(stack));
+}
+
 /* A reader that does not keep up loses events of this host: they are told, not stored, and one
  * slow reader must not fill the memory. */
 static void offer(struct reader *rd, const json_t *event)
 {
-    if (rd->full || rd->is_over || !event_matches(&rd->query, event))
+    if (rd->full || rd->is_over || !event_matches(&rd->query, event) ||
+        !is_visible(&rd->scope, event))
         return;
     CLEANUP(freep) char *text = json_text(event);
     send_lines(rd, text, strlen(text));
@@ -196,6 +208,8 @@ static void follow_manager(struct reader *rd, const char *target)
         return;
     struct http_fields headers = {0};
     http_fields_add(&headers, API_CALLER_HEADER, "swarmd");
+    if (scope_is_limited(&rd->scope))
+        http_fields_add(&headers, API_SCOPE_HEADER, rd->scope.text);
     rd->manager = http_client_new(stream_connect_unix(rd->api->loop, socket, NULL, NULL, NULL));
     struct http_client_request get = {.method = "GET", .target = target, .headers = &headers};
     http_client_request(rd->manager, &get, &ops, rd);
@@ -240,6 +254,7 @@ void api_events(struct api *a, struct http_request *r, const char *name)
     rd->api = a;
     rd->r = r;
     rd->query = q;
+    rd->scope = scope_of_headers(&r->headers);
     rd->stream.stop = on_api_stops;
     timer_init(&rd->until, a->loop, on_until);
     list_add_tail(&a->streams, &rd->stream.link);

@@ -12,6 +12,7 @@
 #include "common/net/stream.h"
 
 #define ANSWER_BYTES_MAX (4u << 20)
+#define CLIENT_WAIT_MS   10000 /* outlasts an election */
 
 struct ask {
     struct list link;
@@ -151,6 +152,13 @@ void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, v
 {
     api_set_caller(r);
     ask(a, r->method, r->target, &r->headers, API_MERGE_MS, false, cb, arg);
+}
+
+void manager_ask_for(struct api *a, struct http_request *r, const char *target, manager_ask_cb cb,
+                     void *arg)
+{
+    api_set_caller(r);
+    ask(a, "GET", target, &r->headers, CLIENT_WAIT_MS, true, cb, arg);
 }
 
 void manager_ask_cancel_all(struct api *a)

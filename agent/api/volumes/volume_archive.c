@@ -3,10 +3,13 @@
  *
  * What fails before the first byte of a backup is a plain error; later the connection is closed in
  * the middle of the answer, which every client reports. */
+#include "agent/api/proxy/manager_ask.h"
 #include "agent/api/request/reply.h"
 #include "agent/api/volumes/volumes.h"
 #include "agent/transfer/channel.h"
 #include "agent/transfer/transfers.h"
+#include "common/api/scope.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -14,6 +17,7 @@
 
 struct exchange {
     struct api_stream stream;
+    struct api *api;
     struct http_request *r;
     struct archive *archive;
     char *volume;
@@ -28,8 +32,10 @@ static void add_users_header(struct http_request *r, const TransferResult *accep
         for (const char *c = accepted->users[i]; *c != '\0'; c++) /* from another node */
             buf_add(&users, *c > ' ' && *c <= '~' ? c : "?", 1);
     }
+    const struct scope scope = scope_of_headers(&r->headers); /* some may be of other stacks */
     if (users.len > 0)
-        http_reply_header(r, USERS_HEADER, buf_str(&users));
+        http_reply_header(r, USERS_HEADER,
+                          scope_is_limited(&scope) ? "running containers" : buf_str(&users));
 }
 
 static void on_accepted(void *arg, const TransferResult *accepted)
@@ -127,29 +133,73 @@ static void on_body_end(struct http_request *r, void *arg)
         archive_end(x->archive);
 }
 
-static void begin(struct api *a, struct http_request *r, const char *name, bool is_restore)
+static void open_archive(struct exchange *x)
 {
     static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_client_drained};
-    static const struct http_body_ops body_ops = {.on_data = on_body, .on_end = on_body_end};
+    struct api *a = x->api;
     struct transfers *transfers = a->ops->transfers != NULL ? a->ops->transfers(a->ops_arg) : NULL;
-    if (transfers == NULL) {
-        http_reply_error(r, 503, "swarmd is stopping");
+    struct err e;
+    if (transfers == NULL || a->closing) {
+        on_closed(x, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), &e);
         return;
     }
-    const char *node = http_param_get(&r->query, "node");
-    const struct archive_request q = {.volume = name,
+    const char *node = http_param_get(&x->r->query, "node");
+    const struct archive_request q = {.volume = x->volume,
                                       .node = node != NULL && node[0] != '\0' ? node : NULL,
-                                      .is_restore = is_restore,
-                                      .replaces = http_param_bool(&r->query, "force", false)};
-    struct exchange *x = xcalloc(1, sizeof(*x));
-    *x = (struct exchange){
-        .stream.stop = on_api_stops, .r = r, .volume = xstrdup(name), .is_restore = is_restore};
+                                      .is_restore = x->is_restore,
+                                      .replaces = http_param_bool(&x->r->query, "force", false)};
     x->archive = archive_open(transfers, &q, &archive_ops, x);
     list_add_tail(&a->streams, &x->stream.link);
-    http_watch(r, &watch, x);
+    http_watch(x->r, &watch, x);
+}
+
+/* The leader lists only the caller's volumes. Anything but a directory may be a path of a host. */
+static void on_copies(void *arg, const json_t *answer)
+{
+    struct exchange *x = arg;
+    json_t *copies = json_get(answer, "Volumes"), *copy;
+    bool is_allowed = json_array_size(copies) > 0;
+    struct err e;
+    size_t i;
+    json_array_foreach(copies, i, copy) {
+        const char *kind = json_string_value(json_get(copy, "Kind"));
+        is_allowed = is_allowed && kind != NULL && strcmp(kind, "directory") == 0;
+    }
+    if (is_allowed) {
+        open_archive(x);
+        return;
+    }
+    err_set(&e, ERR_DENIED,
+            "volume %.200s: a token that is limited to stacks may back up and restore only their "
+            "existing local volumes: see `swarm volume ls --swarm`",
+            x->volume);
+    on_closed(x, e.code, &e);
+}
+
+static void begin(struct api *a, struct http_request *r, const char *name, bool is_restore)
+{
+    static const struct http_body_ops body_ops = {.on_data = on_body, .on_end = on_body_end};
+    static const char name_chars[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    const struct scope scope = scope_of_headers(&r->headers);
+    struct exchange *x = xcalloc(1, sizeof(*x));
+    *x = (struct exchange){.stream.stop = on_api_stops,
+                           .api = a,
+                           .r = r,
+                           .volume = xstrdup(name),
+                           .is_restore = is_restore};
+    list_init(&x->stream.link);
     if (is_restore) {
         http_body_stream(r, &body_ops, x);
         http_body_pause(r);
+    }
+    if (!scope_is_limited(&scope)) {
+        open_archive(x);
+    } else if (name[strspn(name, name_chars)] != '\0') {
+        on_copies(x, NULL);
+    } else {
+        CLEANUP(freep) char *target = xasprintf("/swarm.v1/volumes/%s", name);
+        manager_ask_for(a, r, target, on_copies, x);
     }
 }
 

@@ -7,13 +7,16 @@
 
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
+#include "manager/api/request/scoped.h"
 #include "manager/store/rules/attachment.h"
+#include "proto/spec/stack_label.h"
 
 /* Words of Docker's; static texts. */
 struct remembered {
     const char *availability, *role; /* of a node */
     const char *update_state;        /* of a service; "" while there was no update */
     uint64_t revision;
+    char stack[]; /* of a service, network, secret or config */
 };
 
 void event_memory_init(struct event_memory *m)
@@ -36,25 +39,31 @@ static uint64_t revision_of(const Service *o)
     return o->n_revisions > 0 ? o->revisions[o->n_revisions - 1]->number : 0;
 }
 
-static struct remembered *remembered_new(struct event_memory *m, struct id id)
+static struct remembered *remembered_new(struct event_memory *m, struct id id, const char *stack)
 {
-    struct remembered *r = xcalloc(1, sizeof(*r));
+    struct remembered *r = xcalloc(1, sizeof(*r) + strlen(stack) + 1);
+    memcpy(r->stack, stack, strlen(stack) + 1);
     free(map_set(&m->by_id, id.b, sizeof(id.b), r));
     return r;
 }
 
 static void note_node(struct event_memory *m, const struct node *n)
 {
-    struct remembered *r = remembered_new(m, n->id);
+    struct remembered *r = remembered_new(m, n->id, "");
     r->availability = node_availability_name(n->o->spec->availability);
     r->role = node_role_name(n->o->spec->role);
 }
 
 static void note_service(struct event_memory *m, const struct service *svc)
 {
-    struct remembered *r = remembered_new(m, svc->id);
+    struct remembered *r = remembered_new(m, svc->id, scoped_stack_of(svc->o->spec));
     r->update_state = update_state_of(svc->o);
     r->revision = revision_of(svc->o);
+}
+
+static const char *stack_of_resource(const struct resource *r)
+{
+    return r != NULL ? stack_of_labels(r->o->labels, r->o->n_labels) : "";
 }
 
 void event_memory_reset(struct event_memory *m, const struct store *s)
@@ -67,6 +76,20 @@ void event_memory_reset(struct event_memory *m, const struct store *s)
          svc = store_next_service(s, svc))
         if (!service_is_attachment(svc)) /* it has no events: none would say that it is gone */
             note_service(m, svc);
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r))
+        if (stack_of_resource(r)[0] != '\0')
+            (void)remembered_new(m, r->id, stack_of_resource(r));
+}
+
+const char *event_memory_stack(const struct event_memory *m, const struct store *s, struct id id)
+{
+    const struct service *svc = store_service(s, id);
+    const struct resource *r = store_resource(s, id);
+    const struct remembered *was = map_get(&m->by_id, id.b, sizeof(id.b));
+    if (svc != NULL)
+        return scoped_stack_of(svc->o->spec);
+    return r != NULL || was == NULL ? stack_of_resource(r) : was->stack;
 }
 
 void event_memory_note(struct event_memory *m, const struct store *s, const struct store_event *e)
@@ -74,10 +97,13 @@ void event_memory_note(struct event_memory *m, const struct store *s, const stru
     const struct node *n = e->kind == OBJECT_KIND__OBJECT_NODE ? store_node(s, e->id) : NULL;
     const struct service *svc =
         e->kind == OBJECT_KIND__OBJECT_SERVICE ? store_service(s, e->id) : NULL;
+    const char *stack = stack_of_resource(store_resource(s, e->id));
     if (n != NULL)
         note_node(m, n);
     else if (svc != NULL)
         note_service(m, svc);
+    else if (stack[0] != '\0')
+        (void)remembered_new(m, e->id, stack);
     else
         free(map_del(&m->by_id, e->id.b, sizeof(e->id.b)));
 }

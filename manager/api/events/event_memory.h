@@ -1,8 +1,8 @@
 /* event_memory.h - what nodes and services were before a change, so that their events can say
  * "availability.old" beside "availability.new".
  *
- * The store tells what changed, not from what. Of each node and service a few bytes are kept; they
- * follow the store's events. */
+ * The store tells what changed, not from what. Of each node, service and object of a stack a few
+ * bytes are kept; they follow the store's events. */
 #ifndef MANAGER_API_EVENT_MEMORY_H
 #define MANAGER_API_EVENT_MEMORY_H
 
@@ -19,6 +19,9 @@ void event_memory_done(struct event_memory *m);
 
 /* All is different: learns what there is now. */
 void event_memory_reset(struct event_memory *m, const struct store *s);
+
+/* The stack of an object, also of one that has just been removed; "": none. Borrowed. */
+const char *event_memory_stack(const struct event_memory *m, const struct store *s, struct id id);
 
 /* Writes the attributes of `e` into the open object, `name` first, as Docker calls them. */
 void event_memory_attributes(const struct event_memory *m, struct json_writer *w,

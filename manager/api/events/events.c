@@ -17,6 +17,8 @@
 #include "manager/api/encode/encode.h"
 #include "manager/api/events/event_memory.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
+#include "manager/api/request/scoped_names.h"
 
 #define KEPT 256
 
@@ -24,7 +26,8 @@ struct event {
     int64_t at_ns;
     const char *type, *action;
     char *id, *name;
-    char *line; /* JSON and '\n' */
+    char *stack; /* NULL or "": none */
+    char *line;  /* JSON and '\n' */
 };
 
 struct events {
@@ -44,6 +47,7 @@ struct event_stream {
     struct events *events;
     struct http_request *http;
     struct filters filters;
+    struct scope scope;
     int64_t until_ns; /* 0: for ever */
     struct timer end;
     bool is_full;
@@ -68,6 +72,14 @@ static bool is_wanted(const struct event *ev, const struct filters *f)
     return true;
 }
 
+static bool is_visible(const struct event_stream *st, const struct event *ev)
+{
+    if (strcmp(ev->type, "volume") == 0)
+        return scoped_owns_volume(&st->scope, st->events->api->store, ev->name);
+    return scope_has_stack(&st->scope, ev->stack) || strcmp(ev->type, "node") == 0 ||
+           scope_has_external(&st->scope, ev->type, ev->name);
+}
+
 static void free_stream(struct event_stream *st)
 {
     timer_stop(&st->end);
@@ -87,7 +99,8 @@ static void end_stream(struct event_stream *st)
 /* False: the stream is gone. */
 static bool send_event(struct event_stream *st, const struct event *ev)
 {
-    if (!is_wanted(ev, &st->filters) || (!st->reads_tasks && strcmp(ev->type, "task") == 0))
+    if (!is_wanted(ev, &st->filters) || !is_visible(st, ev) ||
+        (!st->reads_tasks && strcmp(ev->type, "task") == 0))
         return true;
     if (st->is_full) {
         struct http_request *http = st->http;
@@ -132,6 +145,7 @@ static void begin_stream(struct request *q, struct filters *take, int64_t since_
     struct event_stream *st = xcalloc(1, sizeof(*st));
     st->events = ev;
     st->filters = *take;
+    st->scope = q->scope;
     st->reads_tasks = filters_has(take, "type") && filters_match(take, "type", "task");
     ev->n_task_readers += st->reads_tasks;
     st->until_ns = until_ns;
@@ -144,7 +158,8 @@ static void begin_stream(struct request *q, struct filters *take, int64_t since_
     for (size_t i = 0; (since_ns > 0 || until_ns > 0) && i < ev->count; i++) {
         const struct event *old = kept_event(ev, i);
         bool is_inside = old->at_ns >= since_ns && (until_ns == 0 || old->at_ns <= until_ns);
-        if (is_inside && is_wanted(old, &st->filters)) /* at most 256 lines: no need to stop */
+        /* At most 256 lines: no need to stop. */
+        if (is_inside && is_wanted(old, &st->filters) && is_visible(st, old))
             st->is_full = !http_reply_chunk(st->http, old->line, strlen(old->line));
     }
     if (until_ns != 0 && until_ns <= now_ns)
@@ -186,6 +201,7 @@ static void done_event(struct event *ev)
 {
     free(ev->id);
     free(ev->name);
+    free(ev->stack);
     free(ev->line);
 }
 
@@ -256,6 +272,7 @@ static void keep_change(struct events *ev, const struct store_event *e, const ch
                         .type = type,
                         .action = action,
                         .id = xstrdup(id_text(e->id).s),
+                        .stack = xstrdup(event_memory_stack(&ev->memory, ev->api->store, e->id)),
                         .name = xstrdup(e->name)},
          &w);
 }
@@ -272,6 +289,7 @@ static void on_tasks_changed(struct task_events *tasks, struct id service)
                          .type = "task",
                          .action = "update",
                          .id = xstrdup(id_text(service).s),
+                         .stack = xstrdup(scoped_stack_of(svc->o->spec)),
                          .name = xstrdup(svc->o->spec->name)};
     jw_begin(&w, '{');
     jw_key_string(&w, "name", what.name);

@@ -3,7 +3,9 @@
 
 #include "common/api/image_reference.h"
 #include "common/mem.h"
+#include "manager/api/request/scoped.h"
 #include "manager/store/images/image_table.h"
+#include "manager/store/images/spec_images.h"
 
 #define REPORTS_WAIT_MS 1500 /* a new leader gives agents so long to report */
 
@@ -11,6 +13,7 @@
 struct ids {
     char (*v)[IMAGE_ID_CHARS + 1];
     size_t len;
+    json_t *visible; /* a set of ids; NULL: all are */
 };
 
 /* Sets of familiar names. */
@@ -135,6 +138,7 @@ static void add_image(struct request *q, const void *wanted, struct id at, struc
 static void free_ids(void *wanted)
 {
     struct ids *ids = wanted;
+    json_decref(ids->visible);
     free(ids->v);
     free(ids);
 }
@@ -142,9 +146,41 @@ static void free_ids(void *wanted)
 static void list_id(struct listing *l, struct ids *ids, const char *id)
 {
     struct id at = {0};
+    if (ids->visible != NULL && json_object_get(ids->visible, id) == NULL)
+        return;
     memcpy(at.b, &ids->len, sizeof(ids->len));
     memcpy(ids->v[ids->len++], id, sizeof(*ids->v));
     listing_add(l, at);
+}
+
+struct used_images {
+    const struct image_index *index;
+    json_t *ids;
+};
+
+static void add_used(void *arg, const char *reference)
+{
+    const struct used_images *used = arg;
+    const char *pinned = strchr(reference, '@');
+    struct image_match m;
+    if (image_index_resolve(used->index, reference, NULL, &m))
+        json_object_set_new(used->ids, m.image->id, json_true());
+    else if (pinned != NULL) /* it may be the id of one that is lost */
+        json_object_set_new(used->ids, pinned + 1, json_true());
+}
+
+/* A caller with a scope sees the images of its services. */
+static json_t *visible_images(const struct request *q)
+{
+    const struct store *s = q->api->store;
+    if (!scope_is_limited(&q->scope))
+        return NULL;
+    struct used_images used = {index_of(q), json_object()};
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        if (scoped_sees_service(&q->scope, svc))
+            spec_images_of_service(svc, add_used, &used);
+    return used.ids;
 }
 
 void swarm_images_list(struct request *q)
@@ -162,6 +198,7 @@ void swarm_images_list(struct request *q)
     const struct image_entry *entry;
     struct ids *ids = xcalloc(1, sizeof(*ids));
     ids->v = xcalloc(ix->entries.len + ix->held.len + 1, sizeof(*ids->v));
+    ids->visible = visible_images(q);
     struct listing *l = listing_new(q, &kind, ids);
     for (size_t it = 0; (held = map_next(&ix->held, &it, NULL, NULL)) != NULL;)
         if (!only_missing || image_held_is_short(held))

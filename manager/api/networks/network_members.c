@@ -6,6 +6,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/attachment.h"
@@ -115,14 +116,14 @@ static void add_service(struct json_writer *w, const struct store *s, const stru
     jw_end(w, '}');
 }
 
-void network_members_services(struct json_writer *w, const struct store *s,
-                              const struct resource *r)
+void network_members_services(struct json_writer *w, const struct scope *scope,
+                              const struct store *s, const struct resource *r)
 {
     size_t count = 0;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
         if (service_is_deleted(svc) || service_is_attachment(svc) ||
-            !attachments_have(svc->o->spec, r->id))
+            !attachments_have(svc->o->spec, r->id) || !scoped_sees_service(scope, svc))
             continue;
         if (count++ == 0)
             jw_key_object(w, "Services");

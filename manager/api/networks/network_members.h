@@ -2,6 +2,7 @@
 #ifndef MANAGER_API_NETWORK_MEMBERS_H
 #define MANAGER_API_NETWORK_MEMBERS_H
 
+#include "common/api/scope.h"
 #include "manager/api/json/json_write.h"
 #include "manager/store/store.h"
 
@@ -11,8 +12,9 @@
 void network_members_peers(struct json_writer *w, const struct store *s, const struct resource *r);
 /* Status: how many addresses of each subnet are in use. Always written. */
 void network_members_status(struct json_writer *w, const struct store *s, const struct resource *r);
-/* Services, of `?verbose=true`: each with its address, its ports and its tasks that run. */
-void network_members_services(struct json_writer *w, const struct store *s,
-                              const struct resource *r);
+/* Services, of `?verbose=true`: each in the scope, with its address, its ports and its tasks that
+ * run. */
+void network_members_services(struct json_writer *w, const struct scope *scope,
+                              const struct store *s, const struct resource *r);
 
 #endif

@@ -9,6 +9,7 @@
 #include "manager/api/request/request.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/network_spec.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
 
@@ -28,7 +29,11 @@ static int allocate(struct request *q, Network *n, bool wants_ipv6, struct err *
     const struct api_ops *ops = q->api->ops;
     if (ops->allocate_network == NULL)
         return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot create networks");
-    return ops->allocate_network(q->api->arg, n, wants_ipv6, e);
+    int rv = ops->allocate_network(q->api->arg, n, wants_ipv6, e);
+    if (rv == ERR_EXISTS && scope_is_limited(&q->scope)) /* the message names the other network */
+        return err_set(e, rv,
+                       "the subnet or VNI is already in use: choose another, or leave it out");
+    return rv;
 }
 
 /* Such a network reaches the hosts' LAN, or changes their interfaces. */
@@ -76,7 +81,7 @@ static Resource *take_network(struct request *q)
     bool wants_ipv6 = false;
     struct err e = {0};
     if (network_spec_read(j, &o, &wants_ipv6, &e) < 0 || check_role(q, o, &e) < 0 ||
-        check_new(q->api->store, o, &e) < 0 ||
+        scoped_check_resource(q, o, &e) < 0 || check_new(q->api->store, o, &e) < 0 ||
         (o->network != NULL && allocate(q, o->network, wants_ipv6, &e) < 0)) {
         object_free(o);
         refuse(q, &e);

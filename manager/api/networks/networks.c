@@ -12,8 +12,10 @@
 #include "manager/api/encode/encode.h"
 #include "manager/api/networks/network_members.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/network_spec.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "proto/filters.h"
 #include "proto/network/network_address.h"
 
@@ -118,7 +120,7 @@ static void show_open(struct request *q, const struct resource *r, struct json_w
 static void add_network(struct request *q, const void *wanted, struct id id, struct json_writer *w)
 {
     const struct resource *r = store_resource(q->api->store, id);
-    if (r == NULL || !is_wanted(wanted, r))
+    if (r == NULL || !is_wanted(wanted, r) || !scoped_sees_resource(&q->scope, r->o))
         return;
     show_open(q, r, w);
     jw_end(w, '}');
@@ -173,7 +175,7 @@ static const struct resource *networks_asked_for(struct request *q)
     const struct resource *r = NULL;
     const char *scope = request_param(q, "scope");
     struct err e = {0};
-    int rv = store_find_resource(q->api->store, RESOURCE__KIND__NETWORK, q->word, &r, &e);
+    int rv = scoped_find_resource(q, RESOURCE__KIND__NETWORK, q->word, &r, &e);
     bool is_elsewhere = scope != NULL && scope[0] != '\0' && strcmp(scope, "swarm") != 0;
     if (rv == 0 && network_spec_settings(r->o) != NULL && !is_elsewhere)
         return r;
@@ -212,7 +214,7 @@ void networks_inspect(struct request *q)
     if (is_overlay && request_flag(q, "status")) /* swarmd asks, from API 1.52 on */
         network_members_status(&w, q->api->store, r);
     if (is_overlay && request_flag(q, "verbose"))
-        network_members_services(&w, q->api->store, r);
+        network_members_services(&w, &q->scope, q->api->store, r);
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }
@@ -266,13 +268,17 @@ void networks_delete(struct request *q)
 {
     if (repeat_is_answered(q, on_deleted))
         return;
+    struct err e;
     if (attachments_is_predefined(q->word)) {
-        struct err e;
         err_set(&e, ERR_DENIED, "%s is a pre-defined network and cannot be removed", q->word);
         reply_error(q, &e);
         return;
     }
     const struct resource *r = networks_asked_for(q);
+    if (r != NULL && (scoped_check_owner(q, r->o, &e) < 0 || scoped_check_users(q, r->o, &e) < 0)) {
+        reply_error(q, &e);
+        return;
+    }
     if (r == NULL || (is_about_to_be_free(q->api->store, r->id) && request_wait(q)))
         return;
     propose(q, change_removing(q, r->id), on_deleted);

@@ -3,6 +3,7 @@
 
 #include "manager/api/encode/encode.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/service_counter.h"
 #include "proto/spec/stack_label.h"
@@ -14,8 +15,8 @@
 
 static bool is_shown(const struct request *q, const struct service *svc)
 {
-    (void)q;
-    return !service_is_deleted(svc) && !service_is_attachment(svc);
+    return !service_is_deleted(svc) && !service_is_attachment(svc) &&
+           scoped_sees_service(&q->scope, svc);
 }
 
 static void add_task_counts(struct json_writer *w, const struct request *q, const struct node *n)

@@ -9,12 +9,19 @@
 #include "manager/store/rules/attachment.h"
 #include "proto/spec/stack_label.h"
 
+const char *scoped_stack_of(const ServiceSpec *spec)
+{
+    const char *stack = stack_of_labels(spec->labels, spec->n_labels);
+    for (size_t i = 0; stack[0] == '\0' && i < spec->n_labels; i++)
+        if (strcmp(spec->labels[i]->key, SCOPED_RUN_LABEL) == 0)
+            stack = spec->labels[i]->value;
+    return stack;
+}
+
 bool scoped_sees_service(const struct scope *scope, const struct service *svc)
 {
-    const ServiceSpec *spec = svc->o->spec;
     return !scope_is_limited(scope) ||
-           (!service_is_attachment(svc) &&
-            scope_has_stack(scope, stack_of_labels(spec->labels, spec->n_labels)));
+           (!service_is_attachment(svc) && scope_has_stack(scope, scoped_stack_of(svc->o->spec)));
 }
 
 bool scoped_sees_task(const struct scope *scope, const struct store *s, const struct task *t)

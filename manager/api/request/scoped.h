@@ -11,6 +11,12 @@
 
 struct request;
 
+#define SCOPED_RUN_LABEL                                                                           \
+    "stack.run" /* in place of SCOPE_STACK_LABEL, on the job of `stack run`                        \
+                 */
+
+const char *scoped_stack_of(const ServiceSpec *spec); /* "": none */
+
 bool scoped_sees_service(const struct scope *scope, const struct service *svc);
 bool scoped_sees_task(const struct scope *scope, const struct store *s, const struct task *t);
 /* A network, secret or config of its stacks. */

@@ -3,6 +3,7 @@
 #include "common/json.h"
 #include "manager/api/request/scan_ask.h"
 
+#include "manager/api/request/scoped.h"
 #include "manager/api/scans/scan_json.h"
 #include "manager/api/scans/scan_routes.h"
 #include "manager/api/trust/verification.h"
@@ -37,7 +38,7 @@ static int login_of_service(const struct request *q, const char *name, const cha
                             const char **ret, struct err *e)
 {
     const struct service *svc;
-    if (store_find_service(q->api->store, name, &svc, e) < 0)
+    if (scoped_find_service(q, name, &svc, e) < 0)
         return e->code;
     for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
         if (v->spec->container != NULL && strcmp(v->spec->container->image, image) == 0 &&

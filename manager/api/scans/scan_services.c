@@ -5,6 +5,7 @@
  * each image, and goes on to the next service. */
 #include "common/map.h"
 #include "manager/api/request/scan_ask.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/scans/scan_json.h"
 #include "manager/api/scans/scan_routes.h"
 #include "manager/api/trust/admission.h"
@@ -114,7 +115,9 @@ static bool write_slice(const struct request *q, struct scan_listing *l)
             l->is_in_service = false;
             json_object_clear(l->tasks);
         }
-        if (count_tasks(l, s, svc))
+        if (!scoped_sees_service(&q->scope, svc))
+            l->is_in_service = false;
+        else if (count_tasks(l, s, svc))
             write_rows(q, l, svc);
     }
     return true;

@@ -9,7 +9,9 @@
 #include "manager/api/encode/encode.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/secrets/resources.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/store/check.h"
 #include "manager/store/versions.h"
@@ -60,7 +62,7 @@ static void list(struct request *q, const struct noun *noun)
     jw_begin(&w, '[');
     for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
          r = store_next_resource(s, r))
-        if (is_wanted(r, noun, &f))
+        if (is_wanted(r, noun, &f) && scoped_sees_resource(&q->scope, r->o))
             encode_resource(&w, r);
     jw_end(&w, ']');
     filters_done(&f);
@@ -71,7 +73,17 @@ static const struct resource *find(struct request *q, const struct noun *noun)
 {
     const struct resource *r = NULL;
     struct err e = {0};
-    if (store_find_resource(q->api->store, noun->kind, q->word, &r, &e) == 0)
+    if (scoped_find_resource(q, noun->kind, q->word, &r, &e) == 0)
+        return r;
+    reply_error(q, &e);
+    return NULL;
+}
+
+static const struct resource *find_to_change(struct request *q, const struct noun *noun)
+{
+    const struct resource *r = find(q, noun);
+    struct err e;
+    if (r == NULL || scoped_check_owner(q, r->o, &e) == 0)
         return r;
     reply_error(q, &e);
     return NULL;
@@ -182,7 +194,11 @@ static Resource *take_resource(struct request *q, const struct noun *noun)
     struct err e = {0};
     if (body != NULL && resources_read(body, noun->kind, &o, &e) < 0)
         reply_verdict(q, e.code, e.msg);
-    return o;
+    if (o == NULL || scoped_check_resource(q, o, &e) == 0)
+        return o;
+    free_resource(o);
+    reply_error(q, &e);
+    return NULL;
 }
 
 static void on_created(struct request *q)
@@ -236,7 +252,7 @@ static void update(struct request *q, const struct noun *noun)
     uint64_t version;
     if (!request_version(q, noun->word, &version))
         return;
-    const struct resource *r = find(q, noun);
+    const struct resource *r = find_to_change(q, noun);
     Resource *new = r != NULL ? take_resource(q, noun) : NULL;
     if (new == NULL)
         return;
@@ -267,11 +283,11 @@ static void delete (struct request *q, const struct noun *noun)
 {
     if (repeat_is_answered(q, on_deleted))
         return;
-    const struct resource *r = find(q, noun);
+    const struct resource *r = find_to_change(q, noun);
     if (r == NULL)
         return;
     struct err e = {0};
-    if (check_file_unused(q->api->store, r->id, &e) < 0) {
+    if (scoped_check_users(q, r->o, &e) < 0 || check_file_unused(q->api->store, r->id, &e) < 0) {
         reply_verdict(q, e.code, e.msg);
         return;
     }

@@ -18,9 +18,11 @@
 #include "manager/api/json/shape.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/versions.h"
@@ -104,10 +106,10 @@ static Resource *take_wanted(struct request *q)
         return NULL;
     CLEANUP(json_decrefp) json_t *body = shape_normalise(sent, resource_shape);
     const struct resource *present = present_one(q, body);
-    if (present != NULL)
+    if (present != NULL && scoped_owns_resource(&q->scope, present->o))
         inherit(body, present->o);
     if (resources_read(body, kind_asked(q), &o, &e) == 0 &&
-        resources_check_size(o->kind, o->data.len, &e) == 0)
+        resources_check_size(o->kind, o->data.len, &e) == 0 && scoped_check_resource(q, o, &e) == 0)
         return o;
     message_wipe_free(o);
     reply_error(q, &e);
@@ -253,11 +255,13 @@ static bool has_latecomer(const struct target *t)
     return false;
 }
 
-static void write_services(struct json_writer *w, const struct target *t)
+static void write_services(struct json_writer *w, const struct scope *scope, const struct target *t)
 {
     jw_key(w, "Services");
     jw_begin(w, '[');
     for (const struct service *svc = next_user(t, NULL); svc != NULL; svc = next_user(t, svc)) {
+        if (!scoped_sees_service(scope, svc))
+            continue;
         bool does_roll = rolls(t, svc->o);
         jw_begin(w, '{');
         jw_key_string(w, "ID", id_text(svc->id).s);
@@ -306,7 +310,7 @@ static void answer(struct request *q, bool is_changed)
     jw_begin(&w, '{');
     jw_key_string(&w, "ID", id_text(r->id).s);
     jw_key_bool(&w, "Changed", is_changed || id_equal(r->id, q->id));
-    write_services(&w, &t);
+    write_services(&w, &q->scope, &t);
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }
@@ -363,7 +367,9 @@ static void set(struct request *q)
     Change *c = change_new(loop_wall_ns(q->api->loop));
     subject_set(q, t.name, (ProtobufCBinaryData){0});
     /* Before data are compared: a refusal says nothing about them. */
-    int rv = q->role != ROLE_ADMIN ? confine_check_file(t.store, t.kind, t.name, &e) : 0;
+    int rv = scoped_check_users(q, wanted, &e);
+    if (rv == 0 && q->role != ROLE_ADMIN)
+        rv = confine_check_file(t.store, t.kind, t.name, &e);
     if (rv == 0) {
         t.id = put_version(q, c, wanted);
         rv = put_services(q, c, &t, &e);

@@ -20,6 +20,7 @@
 #include "common/text/units.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/services/services.h"
 #include "manager/store/objects/shared.h"
 #include "manager/store/rules/explained.h"
@@ -245,11 +246,11 @@ static int read_question(const struct request *q, struct explain_question *x, st
             return e->code;
         x->node = node->id;
     }
-    int rv = store_find_service(s, q->word, &x->svc, e);
+    int rv = scoped_find_service(q, q->word, &x->svc, e);
     if (rv != ERR_NOT_FOUND || dot == NULL || dot == q->word)
         return rv;
     CLEANUP(freep) char *name = xstrndup(q->word, (size_t)(dot - q->word));
-    rv = store_find_service(s, name, &x->svc, e);
+    rv = scoped_find_service(q, name, &x->svc, e);
     return rv < 0 ? rv : find_task(s, dot + 1, x, e);
 }
 

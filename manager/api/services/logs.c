@@ -22,6 +22,7 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/stacks/stack.h"
 #include "manager/store/rules/job.h"
 
@@ -266,7 +267,7 @@ void services_logs(struct request *q)
 {
     const struct service *svc = NULL;
     struct err e = {0};
-    if (store_find_service(q->api->store, q->word, &svc, &e) < 0)
+    if (scoped_find_service(q, q->word, &svc, &e) < 0)
         reply_error(q, &e);
     else
         begin_stream(q, svc->o->spec->task, &(struct logs_query){.service_id = svc->id});
@@ -293,7 +294,7 @@ static void begin_task_stream(struct request *q, struct logs_query lq)
 {
     const struct task *t = NULL;
     struct err e = {0};
-    if (store_find_task(q->api->store, q->word, &t, &e) < 0) {
+    if (scoped_find_task(q, q->word, &t, &e) < 0) {
         reply_error(q, &e);
         return;
     }

@@ -19,6 +19,7 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "manager/api/request/caller.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/services/services.h"
 #include "manager/store/rules/attachment.h"
@@ -73,13 +74,13 @@ static void add_plan(struct json_writer *w, const struct store *s, const struct 
 }
 
 /* Puts the services of the list into `named`, by id. */
-static int find_named(const struct store *s, const char *list, struct map *named, struct err *e)
+static int find_named(const struct request *q, const char *list, struct map *named, struct err *e)
 {
     while (list != NULL && *list != '\0') {
         const struct service *svc;
         size_t n = strcspn(list, ",");
         CLEANUP(freep) char *name = xstrndup(list, n);
-        if (store_find_service(s, name, &svc, e) < 0)
+        if (scoped_find_service(q, name, &svc, e) < 0)
             return e->code;
         (void)map_set(named, svc->id.b, ID_BYTES, named);
         list += n + (list[n] == ',');
@@ -98,12 +99,12 @@ static int read_question(const struct request *q, const struct service **service
         return err_set(e, ERR_INVALID, "from must be the \"Next\" value of an earlier response");
     struct map named;
     map_init(&named, 0);
-    int rv = find_named(s, request_param(q, "services"), &named, e);
+    int rv = find_named(q, request_param(q, "services"), &named, e);
     *ret = (struct rebalance_question){.services = services, .are_named = named.len > 0};
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
         if (!service_is_deleted(svc) && !service_is_attachment(svc) &&
-            id_compare(svc->id, first) >= 0 &&
+            scoped_sees_service(&q->scope, svc) && id_compare(svc->id, first) >= 0 &&
             (!ret->are_named || map_get(&named, svc->id.b, ID_BYTES) != NULL))
             services[ret->n++] = svc;
     map_done(&named, NULL);

@@ -10,6 +10,7 @@
 #include "manager/api/json/shape.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/services/history.h"
 #include "manager/api/services/rejections.h"
@@ -20,6 +21,7 @@
 #include "manager/api/spec/confine.h"
 #include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/ports.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/spec/userns_spec.h"
@@ -55,7 +57,7 @@ static void add_service(struct request *q, const void *wanted, struct id id, str
 {
     const struct wanted *what = wanted;
     const struct service *svc = store_service(q->api->store, id);
-    if (svc == NULL || !is_wanted(svc, &what->f))
+    if (svc == NULL || !scoped_sees_service(&q->scope, svc) || !is_wanted(svc, &what->f))
         return;
     jw_raw(w, json_cache_service(q->api->cache, svc));
     if (what->counter != NULL)
@@ -90,7 +92,7 @@ void services_list(struct request *q)
     const struct store *s = q->api->store;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
-        if (is_wanted(svc, &w->f))
+        if (scoped_sees_service(&q->scope, svc) && is_wanted(svc, &w->f))
             listing_add(l, svc->id);
     listing_send(l);
 }
@@ -99,7 +101,7 @@ const struct service *services_find(struct request *q)
 {
     const struct service *svc = NULL;
     struct err e = {0};
-    if (store_find_service(q->api->store, q->word, &svc, &e) == 0)
+    if (scoped_find_service(q, q->word, &svc, &e) == 0)
         return svc;
     reply_error(q, &e);
     return NULL;
@@ -121,20 +123,21 @@ void services_inspect(struct request *q)
 
 /* ---------------------------------------------------------------- what a spec refers to */
 
-static int check_files(const struct store *s, Resource__Kind kind, FileReference *const *v,
+static int check_files(const struct request *q, Resource__Kind kind, FileReference *const *v,
                        size_t n, struct err *e)
 {
     for (size_t i = 0; i < n; i++) {
-        const struct resource *r = store_resource(s, field_id(v[i]->id));
-        if (r == NULL || r->o->kind != kind)
+        const struct resource *r = store_resource(q->api->store, field_id(v[i]->id));
+        if (r == NULL || r->o->kind != kind || !scoped_sees_resource(&q->scope, r->o))
             return err_set(e, ERR_INVALID, "%s not found: %s",
                            kind == RESOURCE__KIND__SECRET ? "secret" : "config", v[i]->name);
     }
     return 0;
 }
 
-static int check_spec(const struct store *s, const ServiceSpec *spec, struct err *e)
+static int check_spec(const struct request *q, const ServiceSpec *spec, struct err *e)
 {
+    const struct store *s = q->api->store;
     const ContainerSpec *c = spec->task->container;
     if (spec_is_job(spec) && !store_has_level(s, STORE_LEVEL_JOBS))
         return err_set(e, ERR_UNIMPLEMENTED,
@@ -145,8 +148,8 @@ static int check_spec(const struct store *s, const ServiceSpec *spec, struct err
                        "not every manager of this swarm supports generic resources and mounts of "
                        "the types image, npipe and cluster yet: upgrade all managers (the leader's "
                        "log lists the outdated ones)");
-    int rv = check_files(s, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
-    return rv < 0 ? rv : check_files(s, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
+    int rv = check_files(q, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
+    return rv < 0 ? rv : check_files(q, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
 }
 
 static bool is_name_taken(void *arg, const char *name)
@@ -206,8 +209,8 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
         userns_spec_keep_mode(old_spec, j);
         lsm_spec_keep(old_spec, j, q->minor);
     }
-    if (attachments_resolve(s, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
-        attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0 ||
+    if (attachments_resolve(q, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
+        attachments_complete(s, spec, &e) < 0 || check_spec(q, spec, &e) < 0 ||
         lsm_spec_check_level(s, old_spec, spec->task->container, &e) < 0 ||
         (old == NULL && rejections_check_new(spec, &e) < 0)) {
         object_free(spec);
@@ -225,7 +228,8 @@ bool services_check_role(struct request *q, ServiceSpec *spec, const struct serv
 {
     struct err e = {0};
     if (q->role == ROLE_ADMIN ||
-        ((spec == NULL || confine_check(spec, &e) == 0) &&
+        ((spec == NULL ||
+          (confine_check(spec, &e) == 0 && scoped_check_spec(q, spec, NULL, &e) == 0)) &&
          (old == NULL || confine_check_service(q->api->store, old, &e) == 0)))
         return true;
     if (old != NULL)
@@ -308,7 +312,7 @@ static void on_updated(struct request *q)
 {
     const struct service *svc = NULL; /* it may be gone by now */
     struct json_writer w = {0};
-    (void)store_find_service(q->api->store, q->word, &svc, NULL);
+    (void)scoped_find_service(q, q->word, &svc, NULL);
     jw_begin(&w, '{');
     warnings_write(q, svc, &w);
     jw_end(&w, '}');
@@ -366,8 +370,7 @@ ServiceSpec *services_former_spec(struct request *q, const struct service *svc,
         return NULL;
     }
     ServiceSpec *spec = service_spec_copy(former);
-    if (attachments_complete(q->api->store, spec, &e) == 0 &&
-        check_spec(q->api->store, spec, &e) == 0)
+    if (attachments_complete(q->api->store, spec, &e) == 0 && check_spec(q, spec, &e) == 0)
         return spec;
     object_free(spec);
     refuse_spec(q, &e);

@@ -7,6 +7,7 @@
 #include "manager/api/encode/encode.h"
 #include "manager/api/encode/json_cache.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/services/services.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/volumes/volumes.h"
@@ -28,6 +29,7 @@ struct named {
 /* What `filters` asks for, with its names looked up once. */
 struct wanted {
     const struct store *store;
+    struct scope scope;
     struct filters f;
     unsigned desired; /* 1 << TaskState, 0: any */
     bool up_to_date;  /* made from the present spec of its service */
@@ -58,13 +60,13 @@ static void add_named(struct named *named, struct id id)
 }
 
 /* Docker refuses a filter that names a service or a node that is not there. */
-static int read_named(struct wanted *w, struct err *e)
+static int read_named(const struct request *q, struct wanted *w, struct err *e)
 {
     const struct service *svc;
     const struct node *n;
     const char *v;
     for (size_t i = 0; (v = filters_next(&w->f, "service", &i)) != NULL;) {
-        if (store_find_service(w->store, v, &svc, e) < 0)
+        if (scoped_find_service(q, v, &svc, e) < 0)
             return e->code;
         add_named(&w->services, svc->id);
     }
@@ -81,8 +83,9 @@ static int read_wanted(struct request *q, struct wanted *w, struct err *e)
     static const char *const known[] = {
         "id", "name", "service", "node", "label", "desired-state", "runtime", "_up-to-date", NULL};
     w->store = q->api->store;
+    w->scope = q->scope;
     if (filters_parse(request_param(q, "filters"), known, &w->f, e) < 0 ||
-        read_desired(&w->f, &w->desired, e) < 0 || read_named(w, e) < 0)
+        read_desired(&w->f, &w->desired, e) < 0 || read_named(q, w, e) < 0)
         return e->code;
     const char *v = filters_first(&w->f, "_up-to-date");
     w->up_to_date = v != NULL && strcmp(v, "true") == 0;
@@ -101,7 +104,7 @@ static bool has_name(const struct wanted *w, const struct task *t)
 static bool is_wanted(const struct wanted *w, const struct task *t)
 {
     const struct service *svc = store_task_service(w->store, t);
-    if (task_is_attachment(t))
+    if (task_is_attachment(t) || !scoped_sees_service(&w->scope, svc))
         return false;
     if (w->desired != 0 && (w->desired & 1u << t->desired) == 0)
         return false;
@@ -197,7 +200,8 @@ static void free_wanted(void *wanted)
 static bool has_wanted_labels(void *wanted, const struct service *svc)
 {
     const struct wanted *w = wanted;
-    return filters_match_labels(&w->f, "label", svc->o->spec->labels, svc->o->spec->n_labels);
+    return scoped_sees_service(&w->scope, svc) &&
+           filters_match_labels(&w->f, "label", svc->o->spec->labels, svc->o->spec->n_labels);
 }
 
 static void gather_task(void *wanted, const struct task *t)
@@ -245,12 +249,13 @@ void tasks_list(struct request *q)
 }
 
 /* By the name that its container has, which ends with its id. */
-static const struct task *find_named(const struct store *s, const char *word)
+static const struct task *find_named(const struct request *q, const char *word)
 {
+    const struct store *s = q->api->store;
     const char *dot = strrchr(word, '.');
     struct id id;
     const struct task *t = dot != NULL && id_parse(dot + 1, &id) ? store_task(s, id) : NULL;
-    if (t == NULL || task_is_attachment(t))
+    if (t == NULL || task_is_attachment(t) || !scoped_sees_task(&q->scope, s, t))
         return NULL;
     CLEANUP(freep) char *name = encode_task_name(s, t);
     return strcmp(name, word) == 0 ? t : NULL;
@@ -258,9 +263,9 @@ static const struct task *find_named(const struct store *s, const char *word)
 
 void tasks_inspect(struct request *q)
 {
-    const struct task *t = find_named(q->api->store, q->word);
+    const struct task *t = find_named(q, q->word);
     struct err e = {0};
-    if (t == NULL && store_find_task(q->api->store, q->word, &t, &e) < 0) {
+    if (t == NULL && scoped_find_task(q, q->word, &t, &e) < 0) {
         reply_error(q, &e);
         return;
     }

@@ -5,6 +5,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/spec/network_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/store/change/change.h"
@@ -46,13 +47,13 @@ static int not_found(const char *target, struct err *e)
     return err_set(e, ERR_UNKNOWN, "network %s not found", target);
 }
 
-static int resolve_one(const struct store *s, json_t *attachment, struct err *e)
+static int resolve_one(const struct request *q, json_t *attachment, struct err *e)
 {
     const struct resource *r = NULL;
     const char *target = json_string_value(json_get(attachment, "Target"));
     if (target == NULL || target[0] == '\0' || attachments_is_predefined(target))
         return 0; /* what is wrong with it, spec_read() says */
-    int rv = store_find_resource(s, RESOURCE__KIND__NETWORK, target, &r, e);
+    int rv = scoped_find_resource(q, RESOURCE__KIND__NETWORK, target, &r, e);
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? not_found(target, e) : rv;
     if (r->o->network != NULL && r->o->network->ingress)
@@ -63,7 +64,7 @@ static int resolve_one(const struct store *s, json_t *attachment, struct err *e)
     return 0;
 }
 
-int attachments_resolve(const struct store *s, json_t *spec, struct err *e)
+int attachments_resolve(const struct request *q, json_t *spec, struct err *e)
 {
     const json_t *lists[] = {json_get(json_get(spec, "TaskTemplate"), "Networks"),
                              json_get(spec, "Networks")}; /* the second: older clients */
@@ -73,7 +74,7 @@ int attachments_resolve(const struct store *s, json_t *spec, struct err *e)
         if (json_array_size(lists[i]) > TASK_NETWORKS_MAX)
             continue; /* spec_read() says so */
         json_array_foreach(lists[i], k, attachment) {
-            int rv = resolve_one(s, attachment, e);
+            int rv = resolve_one(q, attachment, e);
             if (rv < 0)
                 return rv;
         }

@@ -13,13 +13,15 @@
 
 #include "manager/store/store.h"
 
+struct request;
+
 /* "host", "none" and "bridge" are each node's own, and are their own ids. */
 bool attachments_is_predefined(const char *network);
 
 /* Names of networks in a service's spec, as a client sent it, become ids in place: Docker shows
  * them so, and its CLI looks for ids (`service update --network-rm`). ERR_UNKNOWN "network X not
- * found", as Docker has it; ERR_INVALID. */
-int attachments_resolve(const struct store *s, json_t *spec, struct err *e);
+ * found", as Docker has it, also for one outside the caller's scope; ERR_INVALID. */
+int attachments_resolve(const struct request *q, json_t *spec, struct err *e);
 
 /* What no client writes down: tasks of a service that publishes ports in ingress mode are on the
  * ingress network, too (if there is one). The ports themselves are not in the TaskSpec, so that

@@ -10,7 +10,9 @@
 #include "common/text/near_miss.h"
 #include "manager/api/json/json_write.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/spec/spec.h"
+#include "manager/store/check.h"
 #include "manager/store/rules/constraint.h"
 #include "proto/port.h"
 #include "proto/task_state.h"
@@ -209,14 +211,32 @@ static const PortConfig *published_otherwise(const struct service *svc, const Po
     return NULL;
 }
 
-/* In swarmkit's words. */
-static int check_services(const struct store *s, const PortConfig *p, const struct service *own,
+int ports_check_hidden_user(const struct request *q, const PortConfig *p,
+                            const struct service *user, struct err *e)
+{
+    if (user == NULL || scoped_sees_service(&q->scope, user))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "port '%u' is already in use outside this token's scope: choose another "
+                   "published port",
+                   p->published_port);
+}
+
+/* In swarmkit's words. Two ingress ports are left to the store, unless it would name a hidden
+ * service. */
+static int check_services(const struct request *q, const PortConfig *p, const struct service *own,
                           struct err *e)
 {
+    const struct store *s = q->api->store;
+    if (scope_is_limited(&q->scope) && p->mode == PORT_CONFIG__MODE__INGRESS &&
+        ports_check_hidden_user(q, p, check_port_user(s, p, (struct id){0}), e) < 0)
+        return e->code;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
         const PortConfig *o =
             svc != own && !service_is_deleted(svc) ? published_otherwise(svc, p) : NULL;
+        if (o != NULL && ports_check_hidden_user(q, p, svc, e) < 0)
+            return e->code;
         if (o != NULL)
             return err_set(e, ERR_INVALID,
                            "port '%u' is already in use by service '%s' (%s) as %s port",
@@ -246,8 +266,7 @@ int ports_check_free(const struct request *q, const ServiceSpec *spec, const str
         const PortConfig *p = spec->ports[i];
         if (p->published_port == 0 || is_in(p, old != NULL ? old->o->spec : NULL))
             continue;
-        if (check_data_path(q->api->store, p, e) < 0 ||
-            check_services(q->api->store, p, old, e) < 0)
+        if (check_data_path(q->api->store, p, e) < 0 || check_services(q, p, old, e) < 0)
             return e->code;
         bool refuses = true;
         CLEANUP(freep)

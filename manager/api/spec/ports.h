@@ -36,4 +36,9 @@ char *ports_warning(const struct request *q, const PortConfig *p);
  * nothing that we know of. */
 char *ports_trouble(const struct request *q, const struct task *t);
 
+/* ERR_INVALID, without its name, if `user` has the port and is outside the caller's scope. `user`
+ * may be NULL. */
+int ports_check_hidden_user(const struct request *q, const PortConfig *p,
+                            const struct service *user, struct err *e);
+
 #endif

@@ -12,8 +12,10 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "manager/api/json/shape.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "manager/api/stacks/stack.h"
 #include "manager/store/versions.h"
 
@@ -54,9 +56,11 @@ int stack_file_check_retire(const struct request *q, const struct resource *pres
                        "give it another `name` in the compose file, or declare it as external",
                        present->o->name, q->word);
     /* The label proves nothing, for the role may set it. */
-    return q->role == ROLE_ADMIN
-               ? 0
-               : confine_check_file(q->api->store, present->o->kind, present->o->name, e);
+    if (q->role == ROLE_ADMIN ||
+        confine_check_file(q->api->store, present->o->kind, present->o->name, e) == 0)
+        return 0;
+    (void)scoped_check_users(q, present->o, e); /* replaces a message that names a hidden service */
+    return e->code;
 }
 
 /* ---------------------------------------------------------------- the routes */
@@ -69,7 +73,9 @@ static Resource__Kind kind_asked(const struct request *q)
 
 static const struct resource *present_one(const struct request *q)
 {
-    return store_resource_named(q->api->store, kind_asked(q), request_param(q, "name"));
+    const struct resource *r =
+        store_resource_named(q->api->store, kind_asked(q), request_param(q, "name"));
+    return r != NULL && scoped_sees_resource(&q->scope, r->o) ? r : NULL;
 }
 
 static int check_query(const struct request *q, struct err *e)
@@ -122,7 +128,7 @@ void stacks_file_put(struct request *q)
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     if (check_query(q, &e) == 0 && resources_read(body, kind_asked(q), &o, &e) == 0 &&
-        choose(q, body, o, c, &e) == 0) {
+        scoped_check_resource(q, o, &e) == 0 && choose(q, body, o, c, &e) == 0) {
         const struct resource *present = present_one(q);
         if (present != NULL && !id_equal(present->id, field_id(o->id)) &&
             stack_file_check_retire(q, present, &e) == 0)

@@ -18,10 +18,13 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "manager/api/json/shape.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/confine.h"
 #include "manager/api/spec/network_spec.h"
+#include "manager/api/spec/ports.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/stacks/stack.h"
@@ -228,7 +231,7 @@ static int resolve_networks(const struct plan *p, const json_t *list, bool *all_
         if (change != NULL && json_get(change, "ID") == NULL) {
             json_object_set_new(attachment, "Target", json_sprintf("%025zu", ++n_new));
         } else if (!attachments_is_predefined(target)) {
-            if (store_find_resource(p->store, RESOURCE__KIND__NETWORK, target, &r, e) < 0)
+            if (scoped_find_resource(p->q, RESOURCE__KIND__NETWORK, target, &r, e) < 0)
                 return e->code;
             set_text(attachment, "Target", id_text(r->id).s);
         }
@@ -285,6 +288,8 @@ static int check_ports(const struct plan *p, const ServiceSpec *spec, struct err
         if (port->mode != PORT_CONFIG__MODE__INGRESS || port->published_port == 0)
             continue;
         const struct service *user = check_port_user(p->store, port, (struct id){0});
+        if (ports_check_hidden_user(p->q, port, user, e) < 0)
+            return e->code;
         const ServiceSpec *its = user != NULL ? user->o->spec : NULL;
         if (its != NULL && strcmp(stack_of(its->labels, its->n_labels), p->q->word) != 0)
             return err_set(e, ERR_EXISTS, "port '%u' is already in use by service '%s'",
@@ -352,7 +357,8 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
     if (change_named(p, "service", name) != NULL)
         return err_set(e, ERR_INVALID, "each service needs a unique name");
     if (read_spec(p, j, svc, &new, e) < 0 || check_service(p, old, new, e) < 0 ||
-        check_ports(p, new, e) < 0 || admit(p, new, svc, e) < 0) {
+        scoped_check_spec(p->q, new, p->wanted, e) < 0 || check_ports(p, new, e) < 0 ||
+        admit(p, new, svc, e) < 0) {
         object_free(new);
         return err_wrap(e, "service %s", name);
     }
@@ -430,7 +436,9 @@ static const char *user_of(const struct plan *p, struct id id)
             return NULL;
         }
         if (spec != NULL && (attachments_have(spec, id) || versions_is_in(spec->task, id)))
-            return spec->name;
+            return scope_has_stack(&p->q->scope, scoped_stack_of(spec))
+                       ? spec->name
+                       : "a service outside this token's scope";
     }
 }
 
@@ -475,7 +483,8 @@ static int make(struct plan *p, struct err *e)
 {
     size_t i;
     json_t *service;
-    if (stack_check_wanted(p->wanted, e) < 0 || plan_resources(p, e) < 0)
+    if (stack_check_wanted(p->wanted, e) < 0 || scoped_check_wanted(p->q, p->wanted, e) < 0 ||
+        plan_resources(p, e) < 0)
         return e->code;
     json_array_foreach(json_get(p->wanted, "Services"), i, service)
         if (plan_service(p, service, e) < 0)

@@ -22,6 +22,7 @@
 #include "common/utf8.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/scoped_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/stacks/stack.h"
 
@@ -201,6 +202,8 @@ static int check_role(const struct request *q, const json_t *wanted, struct err 
     json_t *v;
     if (q->role == ROLE_ADMIN)
         return 0;
+    if (scoped_check_wanted(q, wanted, e) < 0)
+        return e->code;
     json_array_foreach(json_get(wanted, "Services"), i, v) {
         CLEANUP(json_decrefp) json_t *j = shape_normalise(json_get(v, "Spec"), service_shape);
         const struct service *old = store_service_named(q->api->store, stack_text(j, "Name"));
@@ -208,6 +211,8 @@ static int check_role(const struct request *q, const json_t *wanted, struct err 
         int rv = spec_read_replacing(j, old != NULL ? old->o->spec : NULL, &spec, e);
         if (rv == 0)
             rv = confine_check(spec, e);
+        if (rv == 0)
+            rv = scoped_check_spec(q, spec, wanted, e);
         object_free(spec);
         if (rv < 0)
             return rv;

@@ -5,6 +5,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/trust/admission.h"
 #include "manager/api/trust/trust.h"
 #include "manager/store/rules/attachment.h"
@@ -47,7 +48,8 @@ static void try_services(struct trial *t)
     const struct store *s = t->q->api->store;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
-        if (service_is_deleted(svc) || service_is_attachment(svc))
+        if (service_is_deleted(svc) || service_is_attachment(svc) ||
+            !scoped_sees_service(&t->q->scope, svc))
             continue;
         const ContainerSpec *c = svc->o->spec->task->container;
         char **image;

@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/explained.h"
 #include "manager/store/rules/job.h"
@@ -69,6 +70,8 @@ static void steer(struct request *q, int (*decide)(struct steering *st, struct e
             ? find_node(&st, "from", &st.from, &e)
             : err_set(&e, ERR_PRECONDITION,
                       "volumes can be moved and released only after all managers are upgraded");
+    if (rv == 0)
+        rv = volumes_check_scope(q, &e);
     if (rv == 0)
         rv = find_node(&st, "to", &st.to, &e);
     if (rv == 0)
@@ -159,6 +162,11 @@ static int start_move(struct steering *st, struct err *e)
                              .reports = volumes_reported(st->q),
                              .sets_aside = request_flag(st->q, "force")};
     volume_group_add(&g, st->name, st->from);
+    for (size_t i = 0; i < g.n_users; i++)
+        if (!scoped_sees_service(&st->q->scope, g.users[i]))
+            return err_set(e, ERR_DENIED,
+                           "it moves together with a volume that is in use outside this token's "
+                           "scope: ask an admin");
     CLEANUP(freep) char *refusal = volume_group_source_refusal(&g, (struct id){0});
     if (refusal == NULL)
         refusal = volume_group_target_refusal(&g, target);

@@ -7,6 +7,8 @@
 
 #include "common/mem.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
+#include "manager/api/request/scoped_names.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/volumes/volume_wait.h"
 
@@ -45,15 +47,16 @@ static const char *kind_of(const NodeVolume *v)
 }
 
 /* Slots that are bound to the copy, running or not, and other containers that run with it. */
-static void add_users(struct json_writer *w, const struct store *s, const struct row *row,
+static void add_users(struct json_writer *w, const struct request *q, const struct row *row,
                       const VolumeRecord *r)
 {
+    const struct store *s = q->api->store;
     jw_key_array(w, "Users");
     for (size_t i = 0; r != NULL && i < r->n_claims; i++) {
         const VolumeClaim *claim = r->claims[i];
         const struct service *svc =
             volume_claim_binds_to(claim, row->node) ? volume_claim_user(s, row->name, claim) : NULL;
-        if (svc == NULL)
+        if (svc == NULL || !scoped_sees_service(&q->scope, svc))
             continue;
         CLEANUP(freep)
         char *slot = xasprintf("%s.%" PRIu64, claim->service,
@@ -63,6 +66,8 @@ static void add_users(struct json_writer *w, const struct store *s, const struct
     for (size_t i = 0; row->reported != NULL && i < row->reported->n_users; i++) {
         const char *container = row->reported->users[i];
         const struct task *t = volume_user_task(s, container);
+        if (t != NULL ? !scoped_sees_task(&q->scope, s, t) : scope_is_limited(&q->scope))
+            continue;
         const char *service = t != NULL ? store_task_service(s, t)->o->spec->name : NULL;
         const VolumeClaim *claim = t != NULL ? volume_claim_of(r, service, t->slot) : NULL;
         if (claim != NULL && volume_claim_binds_to(claim, row->node))
@@ -115,7 +120,7 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     jw_key_string(w, "Kind", kind_of(row->reported));
     jw_key_string(w, "State", state_of(row, copy));
     jw_key_int(w, "Size", row->reported != NULL ? row->reported->bytes : -1);
-    add_users(w, s, row, r);
+    add_users(w, q, row, r);
     if (volume_move_from(r, row->node) != NULL)
         add_move(w, q, row, copy->move);
     jw_opt_string(w, "LastMoveError", copy != NULL ? copy->error : "");
@@ -124,7 +129,21 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
 
 static bool is_asked_for(const struct request *q, const char *name)
 {
-    return q->word[0] == '\0' || strcmp(q->word, name) == 0;
+    return (q->word[0] == '\0' || strcmp(q->word, name) == 0) &&
+           scoped_owns_volume(&q->scope, q->api->store, name);
+}
+
+int volumes_check_scope(const struct request *q, struct err *e)
+{
+    if (!scoped_owns_volume(&q->scope, q->api->store, q->word))
+        return err_set(e, ERR_DENIED,
+                       "volume %s is outside this token's scope: a stack's volumes are named "
+                       "STACK_NAME",
+                       q->word);
+    if (scoped_volume_has_other_users(&q->scope, q->api->store, q->word))
+        return err_set(e, ERR_DENIED,
+                       "volume %s is in use outside this token's scope: ask an admin", q->word);
+    return 0;
 }
 
 static size_t add_reported(struct json_writer *w, const struct request *q)
@@ -283,7 +302,7 @@ void volumes_delete(struct request *q)
 {
     const struct node *n = NULL;
     struct err e = {0};
-    if (check_delete(q, &n, &e) < 0) {
+    if (volumes_check_scope(q, &e) < 0 || check_delete(q, &n, &e) < 0) {
         reply_error(q, &e);
         return;
     }

@@ -17,4 +17,7 @@ request_handler volumes_delete;
 request_handler volumes_move;
 request_handler volumes_release;
 
+/* May the caller move, release or remove the volume in the request's path? */
+int volumes_check_scope(const struct request *q, struct err *e);
+
 #endif
