@@ -161,7 +161,8 @@ struct node {
     uint32_t replicas_wanted; /* its tasks that have a slot, and desired <= COMPLETE */
 
     /* the store's own */
-    struct order tasks; /* by age */
+    struct order tasks;                     /* by age */
+    uint64_t audit_changes, audit_refusals; /* audit_cursor_of() */
     struct shared *shared;
 };
 
