@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/base/address.h"
+#include "cli/base/api_token.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
@@ -25,6 +26,7 @@ extern const struct command container_commands[], image_commands[], network_comm
     node_commands[], secret_commands[], service_commands[], swarm_commands[], system_commands[],
     task_commands[];
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
+extern const struct command token_commands[];
 extern const struct command backup_commands[], restore_commands[], recover_commands[];
 extern const struct command rebalance_commands[], doctor_commands[];
 extern const struct command volume_commands[], login_commands[], prune_commands[];
@@ -44,13 +46,14 @@ static const struct command help_commands[] = {
 };
 
 static const struct command *const tables[] = {
-    swarm_commands,      node_commands,      service_commands,     task_commands,
-    network_commands,    secret_commands,    image_commands,       container_commands,
-    standalone_commands, system_commands,    client_cert_commands, audit_commands,
-    stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
-    restore_commands,    recover_commands,   volume_commands,      login_commands,
-    disk_usage_commands, prune_commands,     inspect_commands,     trust_commands,
-    scan_commands,       advisory_commands,  ui_commands,          help_commands};
+    swarm_commands,      node_commands,       service_commands,     task_commands,
+    network_commands,    secret_commands,     image_commands,       container_commands,
+    standalone_commands, system_commands,     client_cert_commands, token_commands,
+    audit_commands,      stack_commands,      rebalance_commands,   doctor_commands,
+    backup_commands,     restore_commands,    recover_commands,     volume_commands,
+    login_commands,      disk_usage_commands, prune_commands,       inspect_commands,
+    trust_commands,      scan_commands,       advisory_commands,    ui_commands,
+    help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -70,6 +73,7 @@ static const struct {
     {"volume", "Manage volumes and the nodes that hold their data", NULL},
     {"advisory", "Manage the vulnerability advisories for image scans", NULL},
     {"trust", "Manage the image policy: allowed registries, signatures and keys", NULL},
+    {"token", "Manage API tokens, which have a role and may be limited to stacks", NULL},
     {"client-cert", "Manage client certificates for remote API access over TLS", NULL},
     {"backup", "Manage backups of the swarm's state; `backup FILE` writes one", NULL},
     {"system", "Inspect the daemon, and free disk space", NULL},
@@ -200,8 +204,8 @@ static const char *word_help(const struct app *a, const char *word)
 
 const struct flag *const *grammar_global_flags(void)
 {
-    static const struct flag *const flags[] = {global_flags, context_flags, config_file_flags,
-                                               tunnel_flags, NULL};
+    static const struct flag *const flags[] = {global_flags, context_flags,   config_file_flags,
+                                               tunnel_flags, api_token_flags, NULL};
     return flags;
 }
 

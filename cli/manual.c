@@ -26,6 +26,7 @@ static const struct entry environment[] = {
     {"DOCKER_CONFIG", "The directory of config.json if --config is not given (~/.docker)."},
     {"DOCKER_AUTH_CONFIG",
      "Registry logins in the format of config.json, used where that has none."},
+    {"SWARM_TOKEN_FILE", "The default of --token-file."},
     {"SWARM_REQUEST_ID", "The default of --request-id."},
 };
 

@@ -136,12 +136,14 @@ int api_listen_tcp(struct api *a, const char *host, uint16_t port, struct err *e
 
 /* Whose certificates count on TLS. */
 struct api_tls {
-    const char *ca_path, *certificate_path, *key_path; /* all NULL: the swarm's */
+    const char *ca_path;                     /* NULL: the swarm's clients and tokens */
+    const char *certificate_path, *key_path; /* NULL: from the swarm's CA */
     char *const *names; /* for the swarm's: ours beside this host's own; borrowed, or NULL */
 };
 
-/* Serves on TCP with TLS, to those who have a certificate, by their roles (access/remote.h). May
- * be called several times, with the same `tls`, but not again after a failure. */
+/* Serves on TCP with TLS, to those who have a certificate or a token, by their roles
+ * (access/remote.h). May be called several times, with the same `tls`, but not again after a
+ * failure. */
 int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct api_tls *tls,
                    struct err *e);
 

@@ -67,10 +67,11 @@ static int check_tls(const struct options *o, struct err *e)
 {
     int files = (o->tlscacert != NULL) + (o->tlscert != NULL) + (o->tlskey != NULL);
     size_t names = strv_len(o->tls_names);
-    if (files != 0 && files != 3)
-        return err_set(e, ERR_INVALID,
-                       "--tlscacert, --tlscert and --tlskey must be given together: all three for "
-                       "your own CA, or none for the swarm's");
+    if (files != 0 && (o->tlscert == NULL || o->tlskey == NULL))
+        return err_set(
+            e, ERR_INVALID,
+            "--tlscacert, --tlscert and --tlskey must be given together: all three for "
+            "your own CA, none for the swarm's, or the last two for your own server certificate");
     if (names > 0 && files > 0)
         return err_set(
             e, ERR_INVALID,

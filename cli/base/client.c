@@ -15,8 +15,10 @@
 #include "cli/base/retry.h"
 #include "cli/base/tunnel.h"
 #include "common/api/api_version.h"
+#include "common/api/bearer.h"
 #include "common/api/trust_api.h"
 #include "common/fs.h"
+#include "common/http/http_message.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/tls/tls.h"
@@ -29,6 +31,7 @@
 struct client {
     struct address address;
     struct tls_ctx *tls; /* NULL: plain */
+    char *token;         /* NULL: none */
     int fd;              /* the kept connection, -1 if none */
     int interrupt_fd;    /* -1 if none */
     char *warning;       /* of the last answer, NULL */
@@ -92,12 +95,37 @@ void client_take_tls(struct client *c, struct tls_ctx *tls)
     c->tls = tls;
 }
 
+bool client_has_tls(const struct client *c)
+{
+    return c->tls != NULL;
+}
+
+void client_set_token(struct client *c, const char *token)
+{
+    assert(c->tls != NULL);
+    bearer_freep(&c->token);
+    c->token = xstrdup(token);
+}
+
+/* On TLS, swarmd serves a client without a certificate only under a name of its own. */
+void client_set_headers(const struct client *c, struct http_fields *headers)
+{
+    const struct address *a = &c->address;
+    CLEANUP(freep)
+    char *host = xasprintf(strchr(a->host, ':') ? "[%s]:%s" : "%s:%s", a->host, a->port);
+    CLEANUP(bearer_freep) char *bearer = c->token != NULL ? xasprintf("Bearer %s", c->token) : NULL;
+    http_header_set(headers, "Host", c->tls != NULL ? host : "docker");
+    if (bearer != NULL)
+        http_header_set(headers, "Authorization", bearer);
+}
+
 struct client *client_twin(const struct client *c)
 {
     struct client *twin = xcalloc(1, sizeof(*twin));
     twin->fd = twin->interrupt_fd = -1;
     twin->address = c->address;
     twin->tls = c->tls != NULL ? tls_ctx_ref(c->tls) : NULL;
+    twin->token = c->token != NULL ? xstrdup(c->token) : NULL;
     return twin;
 }
 
@@ -107,6 +135,7 @@ void client_free(struct client *c)
         return;
     closep(&c->fd);
     tls_ctx_unref(c->tls);
+    bearer_freep(&c->token);
     free(c->warning);
     free(c);
 }
@@ -326,7 +355,7 @@ static int send_upload(int sock, int from, struct err *e)
 /* Larger build secrets start the body: proxies take only short headers. */
 #define SECRETS_HEADER_BYTES_MAX 4096
 
-static int send_request(int fd, const struct request *r, struct err *e)
+static int send_request(const struct client *c, int fd, const struct request *r, struct err *e)
 {
     struct buf b = {0};
     CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
@@ -334,7 +363,10 @@ static int send_request(int fd, const struct request *r, struct err *e)
     assert(secrets_bytes == 0 || body == NULL);
     const char *version = strncmp(r->path, "/v1.", 4) == 0 ? "" : "/v" API_VERSION_DEFAULT;
     buf_addf(&b, "%s %s%s HTTP/1.1\r\n", r->method, version, r->path);
-    buf_adds(&b, "Host: docker\r\nUser-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
+    CLEANUP(http_fields_done) struct http_fields own = {0};
+    client_set_headers(c, &own);
+    http_fields_write(&own, &b);
+    buf_adds(&b, "User-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
     if (r->registry_auth != NULL)
         buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);
     if (r->registry_config != NULL)
@@ -389,7 +421,7 @@ static int exchange(const struct client *c, int fd, const struct request *r, str
 {
     struct err send_error = {0};
     rd->silence_ms = r->silence_ms;
-    int sent = send_request(fd, r, &send_error);
+    int sent = send_request(c, fd, r, &send_error);
     if (sent < 0 && r->upload)
         (void)shutdown(fd, SHUT_WR); /* so that the server stops waiting for the rest */
     int rv = read_response(c, fd, rd, e);

@@ -19,6 +19,7 @@
 
 struct app;
 struct client;
+struct http_fields;
 struct opts;
 struct tls_ctx;
 
@@ -53,7 +54,12 @@ int client_new(struct client **ret, const char *host, struct err *e);
 int client_use_tls(struct client *c, const struct opts *global, struct err *e);
 /* The same with these certificates, whatever the flags say. */
 void client_take_tls(struct client *c, struct tls_ctx *tls);
-/* Another one to the same server, with the same certificate. */
+bool client_has_tls(const struct client *c);
+/* Sends this API token with every request, which needs TLS. Copies it. */
+void client_set_token(struct client *c, const char *token);
+/* Sets Host and Authorization, for a request on a connection from client_dial(). */
+void client_set_headers(const struct client *c, struct http_fields *headers);
+/* Another one to the same server, with the same credentials. */
 struct client *client_twin(const struct client *c);
 void client_free(struct client *c);
 const char *client_host(const struct client *c);

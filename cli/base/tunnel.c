@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/base/api_token.h"
 #include "cli/base/config_file.h"
 #include "common/fs.h"
 #include "common/http/http_message.h"
@@ -79,7 +80,7 @@ int tunnel_papers(const struct opts *o, struct tls_ctx **ret, struct err *e)
     /* Threads may still be at work when the program ends. */
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* what fails shows below */
     if ((verifies(o) && read_pem(o, "tlscacert", "ca.pem", true, &ca, e) < 0) ||
-        read_pem(o, "tlscert", "cert.pem", false, &chain, e) < 0 ||
+        (api_token_file(o) == NULL && read_pem(o, "tlscert", "cert.pem", false, &chain, e) < 0) ||
         read_pem(o, "tlskey", "key.pem", chain.len > 0, &key, e) < 0)
         return e->code;
     const struct tls_options opt = {.verify = verifies(o) ? TLS_VERIFY_REQUIRE : TLS_VERIFY_NONE,
@@ -148,9 +149,10 @@ static bool feed(struct tunnel *t)
 static void tell_refusal(struct tunnel *t, const struct err *e)
 {
     CLEANUP(freep)
-    char *why = xasprintf("%s: the server requires an unexpired client certificate from its CA "
-                          "(swarm client-cert create)",
-                          e->msg);
+    char *why =
+        xasprintf("%s: the server requires an unexpired client certificate from its CA "
+                  "(swarm client-cert create); it accepts tokens only while the swarm has one",
+                  e->msg);
     CLEANUP(freep) char *body = http_error_body(why);
     buf_addf(&t->to_app,
              "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: %zu\r\n\r\n%s",

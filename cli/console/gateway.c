@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/base/client.h"
+#include "common/api/bearer.h"
 #include "common/console/console.h"
 #include "common/http/http_proxy.h"
 #include "common/http/http_server.h"
@@ -61,11 +62,11 @@ static void on_dialed(struct work *w)
 /* What the browser said about us means nothing to swarmd. */
 static void rewrite_headers(const struct gateway *g, struct http_request *r)
 {
-    static const char *const ours[] = {"Authorization", "Cookie", "Origin", "Referer",
-                                       "Sec-Fetch-Site"};
+    static const char *const ours[] = {"Cookie", "Origin", "Referer", "Sec-Fetch-Site"};
     for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
         (void)http_header_del(&r->headers, ours[i]);
-    (void)g;
+    bearer_remove(&r->headers);
+    client_set_headers(g->client, &r->headers);
 }
 
 static void on_request(struct http_request *r, void *arg)
@@ -92,15 +93,9 @@ static bool is_loopback(void *arg, const char *name)
            strcmp(name, "::1") == 0;
 }
 
-static char *bearer_of(const struct http_request *r)
-{
-    const char *value = http_header_get(&r->headers, "Authorization");
-    return value != NULL && strncmp(value, "Bearer ", 7) == 0 ? xstrdup(value + 7) : NULL;
-}
-
 static bool has_token(const struct gateway *g, const struct http_request *r)
 {
-    CLEANUP(freep) char *given = bearer_of(r);
+    CLEANUP(freep) char *given = bearer_of_headers(&r->headers);
     return given != NULL && strlen(given) == strlen(g->token) &&
            CRYPTO_memcmp(given, g->token, strlen(g->token)) == 0;
 }

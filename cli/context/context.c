@@ -7,6 +7,7 @@
 #include <openssl/sha.h>
 #include <string.h>
 
+#include "cli/base/api_token.h"
 #include "cli/base/client.h"
 #include "cli/base/config_file.h"
 #include "cli/spec/spec.h"
@@ -72,10 +73,11 @@ static int use_tls(const struct app *a, const char *name, const json_t *endpoint
     if (verifies && ca.len == 0 &&
         fs_read_file(AT_FDCWD, ca_bundle_path(), CA_BUNDLE_BYTES_MAX, &ca, e) < 0)
         return e->code;
-    const struct tls_options options = {.verify = verifies ? TLS_VERIFY_REQUIRE : TLS_VERIFY_NONE,
-                                        .roots_pem = verifies ? buf_str(&ca) : NULL,
-                                        .chain_pem = chain.len > 0 ? buf_str(&chain) : NULL,
-                                        .key_pem = buf_str(&key)};
+    const struct tls_options options = {
+        .verify = verifies ? TLS_VERIFY_REQUIRE : TLS_VERIFY_NONE,
+        .roots_pem = verifies ? buf_str(&ca) : NULL,
+        .chain_pem = chain.len > 0 && api_token_file(a->global) == NULL ? buf_str(&chain) : NULL,
+        .key_pem = buf_str(&key)};
     struct tls_ctx *tls = NULL;
     if (tls_ctx_new(&tls, &options, e) < 0)
         return e->code;
@@ -101,7 +103,7 @@ int context_open_named(const struct app *a, const char *name, struct client **re
     return use_tls(a, name, endpoint, *ret, e);
 }
 
-int context_open_client(struct app *a, struct client **ret, struct err *e)
+static int open_chosen(struct app *a, struct client **ret, struct err *e)
 {
     if (is_given(opts_text(a->global, "context")) && opts_is_set(a->global, "host"))
         return err_set(e, ERR_INVALID,
@@ -111,4 +113,10 @@ int context_open_client(struct app *a, struct client **ret, struct err *e)
         return context_open_named(a, name, ret, e) < 0 ? err_wrap(e, "context \"%s\"", name) : 0;
     int rv = client_new(ret, a->host, e);
     return rv < 0 ? rv : client_use_tls(*ret, a->global, e);
+}
+
+int context_open_client(struct app *a, struct client **ret, struct err *e)
+{
+    int rv = open_chosen(a, ret, e);
+    return rv < 0 ? rv : api_token_use(a, *ret, e);
 }

@@ -450,7 +450,23 @@ static int use_files(struct remote *t, const struct api_tls *o, struct err *e)
     return ok ? 0 : err_wrap(e, "--tlscacert, --tlscert, --tlskey");
 }
 
-static int use_swarm(struct remote *t, struct err *e)
+/* Clients are still the swarm's. The certificate is checked now, and shown once we know them. */
+static int use_own_certificate(struct remote *t, const struct api_tls *o, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf chain = {0}, key = {0};
+    CLEANUP(tls_ctx_unrefp) struct tls_ctx *tls = NULL;
+    if (fs_read_file(AT_FDCWD, o->certificate_path, PEM_BYTES_MAX, &chain, e) < 0 ||
+        fs_read_file(AT_FDCWD, o->key_path, PEM_BYTES_MAX, &key, e) < 0 ||
+        server_tls(&tls, buf_str(&chain), buf_str(&key), NULL, TLS_VERIFY_REQUIRE, e) < 0)
+        return err_wrap(e, "--tlscert, --tlskey");
+    x509_wipe_free(t->key_pem);
+    t->key_pem = buf_steal_str(&key);
+    t->chain_pem = buf_steal_str(&chain);
+    t->has_own_certificate = true;
+    return 0;
+}
+
+static int use_swarm(struct remote *t, const struct api_tls *o, struct err *e)
 {
     CLEANUP(freep) char *pem = NULL;
     CLEANUP(freep) uint8_t *csr = NULL;
@@ -463,7 +479,7 @@ static int use_swarm(struct remote *t, struct err *e)
     t->request = hex_text(csr, csr_len);
     show(t, t->nobody, NULL);
     timer_start(&t->again, 0);
-    return 0;
+    return o->certificate_path != NULL ? use_own_certificate(t, o, e) : 0;
 }
 
 static int remote_start(struct api *a, const struct api_tls *o, struct err *e)
@@ -476,7 +492,7 @@ static int remote_start(struct api *a, const struct api_tls *o, struct err *e)
     timer_init(&t->again, a->loop, on_again);
     timer_init(&t->distrust, a->loop, on_distrust);
     timer_init(&t->check, a->loop, on_check_pause_over);
-    return t->is_foreign ? use_files(t, o, e) : use_swarm(t, e);
+    return t->is_foreign ? use_files(t, o, e) : use_swarm(t, o, e);
 }
 
 /* On `fd`, unless that is -1. */

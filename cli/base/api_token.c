@@ -1,0 +1,116 @@
+/* api_token.c - see api_token.h. */
+#include "cli/base/api_token.h"
+
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/config_file.h"
+#include "cli/flags/user_text.h"
+#include "common/api/bearer.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define FILE_BYTES_MAX 4096
+#define SCHEME         "Bearer "
+#define WHITE_SPACE    " \t\r\n"
+
+const struct flag api_token_flags[] = {
+    {"token-file", 0, FLAG_TEXT, "file", "File with an API token (default $SWARM_TOKEN_FILE)",
+     NULL},
+    {0},
+};
+
+static bool has_flag(const struct opts *global)
+{
+    return global != NULL && opts_has_flag(global, "token-file") &&
+           opts_is_set(global, "token-file");
+}
+
+const char *api_token_file(const struct opts *global)
+{
+    const char *path = getenv("SWARM_TOKEN_FILE");
+    if (has_flag(global))
+        return opts_text(global, "token-file");
+    return path != NULL && path[0] != '\0' ? path : NULL;
+}
+
+/* NULL if the header is missing, or is meant for something else, such as a proxy. */
+static const char *stored_token(const json_t *config)
+{
+    const char *value =
+        json_string_value(json_get(json_get(config, "HttpHeaders"), "Authorization"));
+    bool is_ours = value != NULL && strncmp(value, SCHEME, strlen(SCHEME)) == 0 &&
+                   bearer_is_valid(value + strlen(SCHEME));
+    return is_ours ? value + strlen(SCHEME) : NULL;
+}
+
+static int use_file(const char *path, struct client *c, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    CLEANUP(bearer_freep) char *token = NULL;
+    if (strncmp(path, BEARER_PREFIX, strlen(BEARER_PREFIX)) == 0)
+        return err_set(e, ERR_INVALID,
+                       "--token-file and $SWARM_TOKEN_FILE take the name of a file, not the token: "
+                       "put it into a file, or use `swarm token login`");
+    if (user_text_read(path, FILE_BYTES_MAX, &text, e) < 0)
+        return err_wrap(e, "read the token");
+    if (api_token_parse(&text, path, &token, e) < 0)
+        return e->code;
+    client_set_token(c, token);
+    return 0;
+}
+
+int api_token_use(struct app *a, struct client *c, struct err *e)
+{
+    const char *path = api_token_file(a->global);
+    if (!client_has_tls(c) && has_flag(a->global))
+        return err_set(e, ERR_INVALID,
+                       "a token is sent only over TLS: add -H tcp://MANAGER:2376 --tlsverify");
+    if (!client_has_tls(c))
+        return 0;
+    if (path != NULL)
+        return use_file(path, c, e);
+    CLEANUP(json_decrefp) json_t *config = config_file_read(a);
+    if (stored_token(config) != NULL)
+        client_set_token(c, stored_token(config));
+    return 0;
+}
+
+int api_token_parse(struct buf *text, const char *source, char **ret, struct err *e)
+{
+    const char *start = buf_str(text);
+    start += strspn(start, WHITE_SPACE);
+    size_t n = strcspn(start, WHITE_SPACE);
+    CLEANUP(bearer_freep) char *token = xstrndup(start, n);
+    if (!bearer_is_valid(token) || start[n + strspn(start + n, WHITE_SPACE)] != '\0')
+        return err_set(e, ERR_PRECONDITION,
+                       "%s %s: it must be the one line that `swarm token create` has printed, "
+                       "which begins with " BEARER_PREFIX,
+                       source, n == 0 ? "is empty" : "is not an API token");
+    *ret = STEAL(token);
+    return 0;
+}
+
+static void put_token(json_t *config, void *arg)
+{
+    const char *const *token = arg;
+    json_t *headers = json_get(config, "HttpHeaders"), *value;
+    const char *name;
+    void *next;
+    if (*token == NULL && stored_token(config) == NULL)
+        return;
+    json_object_foreach_safe(headers, next, name, value)
+    {
+        if (strcasecmp(name, "Authorization") == 0)
+            json_object_del(headers, name);
+    }
+    if (*token != NULL)
+        json_object_set_new(json_inside(config, "HttpHeaders"), "Authorization",
+                            json_sprintf(SCHEME "%s", *token));
+}
+
+int api_token_store(const struct app *a, const char *token, struct err *e)
+{
+    return config_file_update(a, put_token, &token, e);
+}
