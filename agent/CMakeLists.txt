@@ -28,7 +28,7 @@ folder(agent_task ${D}/task LINK proto common)
 folder(agent_session ${D}/session LINK proto common)
 folder(agent_node ${D}/node LINK proto common)
 folder(agent_api ${D}/api LINK agent_builder agent_peers agent_standalone agent_session agent_node agent_transfer common_console
-                               proto common)
+                               proto common ${WSLAY})
 folder(agent ${D} LINK agent_firewall agent_api agent_node agent_session agent_task agent_executor proto common)
 add_executable(swarmd main.c)
 target_link_libraries(swarmd PRIVATE agent)

@@ -155,6 +155,11 @@ void agent_on_image_request(void *arg, struct channel *c, struct id from, const 
 void agent_on_scan_order(struct agent *g, const ScanOrder *order);
 struct peers *agent_peers(void *arg); /* NULL while swarmd stops */
 
+/* task_links.c */
+void agent_on_task_stream(void *arg, struct stream *s);
+void agent_on_stats_request(void *arg, const StatsRequest *q);
+void agent_send_stats(void *arg, const StatsReport *report);
+
 /* trust_links.c */
 void agent_open_trust(struct agent *g);
 void agent_drop_trust_policy(struct agent *g);

@@ -237,6 +237,12 @@ static bool check_hosts(void *arg, host_checks_cb *cb, void *cb_arg)
     return m->leader != NULL && host_checks_run(leader_host_checks(m->leader), cb, cb_arg);
 }
 
+static int send_note(void *arg, struct id node, uint16_t method, const void *p, size_t n)
+{
+    struct manager *m = arg;
+    return m->leader != NULL ? leader_send_note(m->leader, node, method, p, n) : ERR_UNAVAILABLE;
+}
+
 /* ---------------------------------------------------------------- logs */
 
 /* One log request of the API, on the broker's subscription. */
@@ -370,6 +376,7 @@ const struct api_ops manager_api_ops = {
     .probe = probe,
     .probe_stop = probe_stop,
     .check_hosts = check_hosts,
+    .send_note = send_note,
     .logs_open = logs_open,
     .logs_pause = logs_pause,
     .logs_resume = logs_resume,

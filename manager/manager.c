@@ -153,7 +153,9 @@ static void on_gate_note(void *arg, struct rpc *conn, struct id node, uint16_t m
                          const uint8_t *p, size_t n)
 {
     struct manager *m = arg;
-    if (m->leader != NULL)
+    if (m->leader != NULL && method == METHOD__STATS_REPORT)
+        api_on_stats_report(m->api, node, p, n);
+    else if (m->leader != NULL)
         leader_on_note(m->leader, conn, node, method, p, n);
 }
 
@@ -180,12 +182,19 @@ static void on_gate_api(void *arg, struct stream *s, struct id node)
     api_add(m->api, s);
 }
 
+static void on_gate_task(void *arg, struct stream *s, struct id node)
+{
+    struct manager *m = arg;
+    api_add_task_stream(m->api, s, node);
+}
+
 static const struct gate_ops gate_ops = {.intercept = recovery_intercept,
                                          .on_call = on_gate_call,
                                          .on_note = on_gate_note,
                                          .on_closed = on_gate_closed,
                                          .on_raft = on_gate_raft,
-                                         .on_api = on_gate_api};
+                                         .on_api = on_gate_api,
+                                         .on_task = on_gate_task};
 
 /* ---------------------------------------------------------------- leadership */
 

@@ -14,6 +14,7 @@
 #include "agent/api/proxy/manager_ask.h"
 #include "agent/api/proxy/proxy.h"
 #include "agent/api/request/reply.h"
+#include "agent/api/tasks/task_server.h"
 #include "common/api/api_version.h"
 #include "common/api/routes.h"
 #include "common/log.h"
@@ -214,6 +215,7 @@ void api_close(struct api *a, void (*closed)(void *arg), void *arg)
     http_spare_close(&a->to_manager);
     remote_close(a->remote);
     api_execs_close(a);
+    task_server_close(a);
     manager_ask_cancel_all(a);
     metrics_close(a->metrics);
     http_server_close(a->server, on_part_closed, a);

@@ -58,6 +58,8 @@ struct api_ops {
                  void *cb_arg);
     /* The host's numbers of its processes, one a line. */
     int (*container_pids)(void *arg, const char *id, struct buf *ret, struct err *e);
+    /* To the leader, which has asked for it: tasks/sampler.h. */
+    void (*send_stats)(void *arg, const StatsReport *report);
     /* Of a network of the swarm, where containers of this host are on it; else 0. */
     unsigned (*network_mtu)(void *arg, struct id network);
     /* What the host's firewall blocks. Both the function and its result may be NULL. */

@@ -69,6 +69,15 @@ static int on_host_check(const struct session_ops *ops, void *arg, const Protobu
     return 0;
 }
 
+static int on_stats_request(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                            struct err *e)
+{
+    (void)e;
+    if (ops->on_stats_request != NULL)
+        ops->on_stats_request(arg, (const StatsRequest *)m);
+    return 0;
+}
+
 static int on_gate_ask(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
                        struct err *e)
 {
@@ -117,6 +126,7 @@ static const struct note_kind {
     {METHOD__NETWORK_VERIFY, &network_verify__descriptor, on_network_verify},
     {METHOD__NETWORK_PROBE, &network_probe__descriptor, on_network_probe},
     {METHOD__HOST_CHECK, &host_check__descriptor, on_host_check},
+    {METHOD__STATS_REQUEST, &stats_request__descriptor, on_stats_request},
     {METHOD__GATE_ASK, &gate_ask__descriptor, on_gate_ask},
     {METHOD__VOLUME_ORDERS, &volume_orders__descriptor, on_volume_note},
     {METHOD__VOLUME_GRANT, &volume_access__descriptor, on_volume_note},

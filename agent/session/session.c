@@ -12,6 +12,7 @@
 #include "agent/session/parts.h"
 #include "agent/session/retry.h"
 #include "agent/session/send.h"
+#include "agent/session/task_streams.h"
 #include "common/clock.h"
 #include "common/ip.h"
 #include "common/log.h"
@@ -77,7 +78,8 @@ struct session {
     struct parts parts;  /* of a full set whose rest is to come */
 
     struct calls calls; /* of the owner, on the present line */
-    size_t n_conns;     /* alive, those that are closing included */
+    struct task_streams task_streams;
+    size_t n_conns; /* alive, those that are closing included */
     bool closing;
     void (*closed)(void *arg);
     void *closed_arg;
@@ -255,7 +257,9 @@ static void on_note(struct rpc *conn, void *arg, uint16_t method, const uint8_t 
         message_wipe_free(m); /* data keys, passwords of registries */
         return;
     }
-    if (notes_hand_on(s->ops, s->arg, method, p, n, &e) < 0)
+    if (method == METHOD__TASK_CONNECT)
+        task_streams_connect(&s->task_streams, own_manager_route(&s->own, s->addr), s->papers.tls);
+    else if (notes_hand_on(s->ops, s->arg, method, p, n, &e) < 0)
         lose(s, e.msg);
 }
 
@@ -314,6 +318,7 @@ static void hang_up(struct session *s, bool flush)
     timer_stop(&s->timer);
     parts_done(&s->parts);
     calls_refuse(&s->calls);
+    task_streams_done(&s->task_streams);
     if (conn != NULL)
         rpc_close(conn, flush);
     if (was_attached && s->ops->on_detached != NULL)
@@ -553,6 +558,7 @@ struct session *session_new(struct loop *loop, const char *dir, const struct ses
     retry_reset(&s->retry);
     s->period_ms = PERIOD_MS_DEFAULT;
     calls_init(&s->calls, loop);
+    task_streams_init(&s->task_streams, loop, ops->on_task_stream, arg);
     managers_init(&s->managers, dir);
     papers_init(&s->papers, loop, &s->managers, s->addr);
     timer_init(&s->timer, loop, on_timer);

@@ -39,6 +39,7 @@
 #include "common/net/rpc.h"
 #include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
+#include "proto/stats.pb-c.h"
 
 struct assignment_sums;
 struct loop;
@@ -88,6 +89,10 @@ struct session_ops {
     void (*on_network_probe)(void *arg, const NetworkProbe *q);
     /* Is the host healthy? Answer with session_note(HOST_CHECKED). */
     void (*on_host_check)(void *arg, const HostCheck *q);
+    /* An open connection, which it takes, on which the leader sends a request about a task. */
+    void (*on_task_stream)(void *arg, struct stream *s);
+    /* What do the tasks use? Answer with session_note(STATS_REPORT). */
+    void (*on_stats_request)(void *arg, const StatsRequest *q);
     /* VolumeOrders, VolumeAccess or VolumeRemoval. */
     void (*on_volume_note)(void *arg, const ProtobufCMessage *m);
     /* A note about images, such as ImageOrders; `m->descriptor` says which. */

@@ -46,8 +46,10 @@ static void on_end_drain(struct stream *s, void *arg)
 static void on_end_eof(struct stream *s, void *arg)
 {
     struct end *from = arg;
-    (void)s;
-    if (from->other->stream != NULL)
+    /* Behind TCP the upstream cannot tell a client that has gone from one that still reads. */
+    if (from == &from->splice->down && stream_peer_has_closed(s))
+        stream_close(s);
+    else if (from->other->stream != NULL)
         stream_shutdown_write(from->other->stream);
 }
 
@@ -339,6 +341,8 @@ static void pass_on(struct proxy *x, struct http_request *r, struct stream *upst
         .upgrade = http_wants_upgrade(r) ? http_header_get(&r->headers, "Upgrade") : NULL};
     if (!q->requested)
         http_body_stream(r, &body_ops, x); /* also without a body: on_request() is not wanted */
+    if (q->body_paused)                    /* by a handler that first had to find the upstream */
+        http_body_resume(r);
     http_watch(r, &watch, x);
     http_client_request(x->client, &up, &client_ops, x);
     http_fields_done(&headers);

@@ -1,8 +1,10 @@
 /* tls_hint.h - lets a server turn a client away before either has paid for a handshake.
  *
- * The client offers one more ALPN name, the hint, which no server ever chooses. A server that
+ * The client offers one more ALPN name, the hint, which servers do not choose. A server that
  * refuses this hint answers the ClientHello with an alert; any other ignores it. Neither the hint
- * nor the alert is authenticated, so a refusal may only change the order of a client's attempts. */
+ * nor the alert is authenticated, so a refusal may only change the order of a client's attempts.
+ *
+ * A name that a server does prefer (common/api/task_api.h) can be offered in the same way. */
 #ifndef COMMON_TLS_HINT_H
 #define COMMON_TLS_HINT_H
 

@@ -13,7 +13,9 @@
 #include "manager/api/handlers.h"
 #include "manager/api/request/request.h"
 #include "manager/api/services/logs.h"
+#include "manager/api/stats/rounds.h"
 #include "manager/api/swarm/clients.h"
+#include "manager/api/tasks/node_streams.h"
 
 #define MAX_CONNECTIONS 1024
 
@@ -37,7 +39,8 @@ static void on_head(struct http_request *http, void *arg)
             "only managers may use this API, and the calling node is no longer a manager");
         return;
     }
-    request_at_head(http, d->from_gate);
+    if (request_at_head(http, d->from_gate))
+        request_begin(d->api, http);
 }
 
 static void on_request(struct http_request *http, void *arg)
@@ -71,6 +74,8 @@ struct api *api_new(struct loop *loop, struct store *store, const struct api_ops
     listings_init(&a->listings, loop);
     a->cache = json_cache_new(store);
     a->events = events_new(a);
+    a->node_streams = node_streams_new(a);
+    a->stats_rounds = stats_rounds_new(a);
     clients_follow(a);
     a->doors[0] = door_new(a, false);
     a->doors[1] = door_new(a, true);
@@ -99,6 +104,16 @@ void api_add(struct api *a, struct stream *s)
         http_server_add(a->doors[1]->server, s);
 }
 
+void api_add_task_stream(struct api *a, struct stream *s, struct id node)
+{
+    node_streams_add(a->node_streams, s, node);
+}
+
+void api_on_stats_report(struct api *a, struct id node, const uint8_t *p, size_t n)
+{
+    stats_rounds_on_report(a->stats_rounds, node, p, n);
+}
+
 static bool is_refused(void *arg, struct stream *s)
 {
     const struct api *a = arg;
@@ -116,6 +131,7 @@ void api_on_leadership(struct api *a, bool is_leader)
     events_on_leadership(a->events, is_leader);
     if (!is_leader) {
         logs_end_all(a);
+        stats_rounds_end_all(a->stats_rounds);
         request_advance_waiting(a);
     }
 }
@@ -138,6 +154,8 @@ void api_close(struct api *a, void (*closed)(void *arg), void *arg)
         listener_close(a->listener, on_part_closed, a);
     logs_end_all(a);
     events_end_all(a->events);
+    stats_rounds_end_all(a->stats_rounds);
+    node_streams_close(a->node_streams);
     request_advance_waiting(a);
     for (size_t i = 0; i < ARRAY_SIZE(a->doors); i++)
         http_server_close(a->doors[i]->server, on_part_closed, a);
@@ -151,6 +169,8 @@ void api_free(struct api *a)
     listings_done(&a->listings);
     store_unwatch(a->store, &a->clients_watcher);
     events_free(a->events);
+    node_streams_free(a->node_streams);
+    stats_rounds_free(a->stats_rounds);
     json_cache_free(a->cache);
     for (size_t i = 0; i < ARRAY_SIZE(a->doors); i++)
         free(a->doors[i]);

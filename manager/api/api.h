@@ -169,6 +169,9 @@ struct api_ops {
     /* As host_checks_run(); asked on the leader only. May be NULL (then that answers 501). */
     bool (*check_hosts)(void *arg, void (*cb)(void *cb_arg, const char *json), void *cb_arg);
 
+    /* As dispatcher_note(); ERR_UNAVAILABLE unless this manager leads. May be NULL. */
+    int (*send_note)(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+
     /* Adds this manager's numbers, in Prometheus's text format. May be NULL. */
     void (*metrics)(void *arg, struct buf *out);
 
@@ -195,6 +198,11 @@ int api_listen(struct api *a, const char *unix_path, struct err *e);
  * Takes the open stream. What comes this way is not forwarded again: who does not lead says so, and
  * the other one waits for who does. */
 void api_add(struct api *a, struct stream *s);
+
+/* What a node sends back after send_note(): the connection for a TASK_CONNECT, which is taken, and
+ * a STATS_REPORT. */
+void api_add_task_stream(struct api *a, struct stream *s, struct id node);
+void api_on_stats_report(struct api *a, struct id node, const uint8_t *p, size_t n);
 
 /* Leadership was gained or lost. Lost: log and event streams end, so that clients come again and
  * reach the new leader. */

@@ -15,11 +15,13 @@
 #include "manager/api/services/logs.h"
 #include "manager/api/services/services.h"
 #include "manager/api/stacks/stack.h"
+#include "manager/api/stats/stats.h"
 #include "manager/api/swarm/autolock.h"
 #include "manager/api/swarm/clients.h"
 #include "manager/api/swarm/recovery.h"
 #include "manager/api/swarm/swarm.h"
 #include "manager/api/swarm/tokens.h"
+#include "manager/api/tasks/forward.h"
 #include "manager/api/trust/trust.h"
 #include "manager/api/volumes/volumes.h"
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/api/task_api.h"
 #include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/log.h"
@@ -23,7 +24,9 @@
 
 #define USER_TIMEOUT_MS 5000
 
-static const char *const protocols[] = {"swarm-rpc", "swarm-raft", "swarm-api", "swarm-join", NULL};
+/* In the order of preference: a node offers the first beside the second. */
+static const char *const protocols[] = {TASK_API_ALPN, "swarm-rpc",  "swarm-raft",
+                                        "swarm-api",   "swarm-join", NULL};
 
 struct gate {
     struct loop *loop;
@@ -71,6 +74,11 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
             connections_drop(&g->connections, s, e.msg);
         else
             g->ops->on_api(g->arg, s, node->id);
+    } else if (strcmp(alpn, TASK_API_ALPN) == 0) {
+        if (ca_identify(g->store, c, loop_wall_ns(g->loop), &node, &e) < 0)
+            connections_drop(&g->connections, s, e.msg);
+        else
+            g->ops->on_task(g->arg, s, node->id);
     } else if (strcmp(alpn, "swarm-rpc") != 0) {
         connections_drop(&g->connections, s, "offers no supported protocol (no ALPN)");
     } else if (ca_identify_of_any_age(g->store, c, &node, &e) == 0) {

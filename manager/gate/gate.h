@@ -6,6 +6,7 @@
  *     swarm-rpc    a node of the swarm            -> on_call, on_note
  *     swarm-raft   a manager                      -> on_raft
  *     swarm-api    a manager                      -> on_api
+ *     swarm-task   a node that was asked for it   -> on_task
  *
  * The TLS handshake checks the chain; who the certificate is and whether it still counts is read
  * from the store, here for each connection and again for each call. A node that is refused gets its
@@ -78,8 +79,9 @@ struct gate_ops {
                     size_t n);
     /* The connection, of whichever kind, is gone; `conn` is not valid any more. */
     void (*on_closed)(void *arg, struct rpc *conn, struct id node);
-    void (*on_raft)(void *arg, struct stream *s);                /* takes; open and paused */
-    void (*on_api)(void *arg, struct stream *s, struct id node); /* takes; open and paused */
+    void (*on_raft)(void *arg, struct stream *s);                 /* takes; open and paused */
+    void (*on_api)(void *arg, struct stream *s, struct id node);  /* takes; open and paused */
+    void (*on_task)(void *arg, struct stream *s, struct id node); /* likewise */
 };
 
 /* Borrows loop (libuv's), store, ops. */

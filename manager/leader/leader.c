@@ -382,6 +382,11 @@ void leader_tell(struct leader *l)
     dispatcher_tell(l->dispatcher);
 }
 
+int leader_send_note(struct leader *l, struct id node, uint16_t method, const void *p, size_t n)
+{
+    return send_note(l, node, method, p, n);
+}
+
 void leader_hold(struct leader *l, struct id node, uint64_t hold_ms)
 {
     dispatcher_hold(l->dispatcher, node, hold_ms);

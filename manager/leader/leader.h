@@ -39,6 +39,9 @@ void leader_on_closed(struct leader *l, struct rpc *conn, struct id node);
 /* Every node hears again what it is told at a change: what its manager is to keep is new. */
 void leader_tell(struct leader *l);
 
+/* dispatcher_note() */
+int leader_send_note(struct leader *l, struct id node, uint16_t method, const void *p, size_t n);
+
 /* dispatcher_hold() */
 void leader_hold(struct leader *l, struct id node, uint64_t hold_ms);
 

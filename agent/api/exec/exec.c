@@ -54,19 +54,25 @@ static void tell_command(const struct exec *x, const char *action)
 
 /* ---- POST /containers/{name}/exec ---- */
 
+/* ERR_EXISTS, for Docker's 409. */
+static int check_running(const struct container_view *v, struct err *e)
+{
+    if (v->state != CONTAINER_RUNNING)
+        return err_set(e, ERR_EXISTS, "container %s is not running", v->id);
+    if (v->paused)
+        return err_set(e, ERR_EXISTS, "Container %s is paused, unpause the container before exec",
+                       v->id);
+    return 0;
+}
+
 /* False: answered. */
 static bool find_running(struct api *a, struct http_request *r, const char *name,
                          struct container_view *ret)
 {
     struct err e;
-    if (a->ops->find_container(a->ops_arg, name, ret, &e) < 0)
-        api_reply_err(r, &e);
-    else if (ret->state != CONTAINER_RUNNING)
-        reply_text(r, 409, "container ", ret->id, " is not running");
-    else if (ret->paused)
-        reply_text(r, 409, "Container ", ret->id, " is paused, unpause the container before exec");
-    else
+    if (a->ops->find_container(a->ops_arg, name, ret, &e) == 0 && check_running(ret, &e) == 0)
         return true;
+    api_reply_err(r, &e);
     return false;
 }
 
@@ -95,10 +101,31 @@ static bool make_room(struct api *a, size_t bytes)
     return a->n_execs < EXECS_MAX && bytes <= EXECS_BYTES_MAX;
 }
 
+int exec_add(struct api *a, const struct container_view *v, const json_t *body, struct exec **ret,
+             struct err *e)
+{
+    struct exec *x;
+    if (check_running(v, e) < 0 || exec_new(&x, body, v, e) < 0)
+        return e->code;
+    if (!make_room(a, x->bytes)) {
+        exec_free(x);
+        return err_set(e, ERR_LIMIT,
+                       "this host has reached its exec limit (512 commands, or 32 MiB of "
+                       "arguments and environment): stop some commands");
+    }
+    x->api = a;
+    set_id(x);
+    list_add_tail(&a->execs, &x->link);
+    a->n_execs++;
+    tell_command(x, "exec_create");
+    *ret = x;
+    return 0;
+}
+
 void api_exec_create(struct api *a, struct http_request *r, const char *name)
 {
     struct container_view v;
-    struct exec *x;
+    struct exec *x = NULL;
     struct err e;
     if (r->body.len > EXEC_BYTES_MAX) {
         http_reply_error(r, 413,
@@ -107,25 +134,12 @@ void api_exec_create(struct api *a, struct http_request *r, const char *name)
         return;
     }
     CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_exec_shape);
-    if (body == NULL || !find_running(a, r, name, &v))
+    if (body == NULL)
         return;
-    if (exec_new(&x, body, &v, &e) < 0) {
+    if (a->ops->find_container(a->ops_arg, name, &v, &e) < 0 || exec_add(a, &v, body, &x, &e) < 0)
         api_reply_err(r, &e);
-        return;
-    }
-    if (!make_room(a, x->bytes)) {
-        exec_free(x);
-        http_reply_error(r, 429,
-                         "this host has reached its exec limit (512 commands, or 32 MiB of "
-                         "arguments and environment): stop some commands");
-        return;
-    }
-    x->api = a;
-    set_id(x);
-    list_add_tail(&a->execs, &x->link);
-    a->n_execs++;
-    tell_command(x, "exec_create");
-    api_reply_json(r, 201, json_pack("{s:s}", "Id", x->id));
+    else
+        api_reply_json(r, 201, json_pack("{s:s}", "Id", x->id));
 }
 
 /* ---- POST /exec/{id}/start ---- */
@@ -160,7 +174,9 @@ static void on_begun(void *arg, pid_t pid, int terminal)
     struct exec *x = arg;
     x->pid = pid;
     x->state = EXEC_RUNNING;
-    if (x->attach != NULL && terminal >= 0)
+    if (x->owner != NULL)
+        x->owner->on_begun(x->owner_arg, terminal);
+    else if (x->attach != NULL && terminal >= 0)
         attach_terminal(x->attach, terminal);
     else
         closep(&terminal); /* the api has closed meanwhile: it hangs up */
@@ -182,6 +198,10 @@ static void on_ended(void *arg, int rv, const struct runtime_exec_result *result
         CLEANUP(freep) char *why = exec_failure_text(x, e);
         CLEANUP(freep) char *line = xasprintf("%s\r\n", why);
         attach_say(x->attach, line);
+    }
+    if (x->owner != NULL) {
+        CLEANUP(freep) char *why = rv < 0 && !has_run ? exec_failure_text(x, e) : NULL;
+        STEAL(x->owner)->on_ended(x->owner_arg, why);
     }
     answer_start(x, rv < 0 ? e : NULL);
     if (x->attach != NULL)
@@ -241,6 +261,14 @@ static void run(struct exec *x)
         attach_pipes(x->attach, ours[0], ours[1], ours[2]);
     if (rv < 0)
         on_ended(x, rv, NULL, &e);
+}
+
+void exec_start_for(struct exec *x, const struct exec_owner *owner, void *arg)
+{
+    x->owner = owner;
+    x->owner_arg = arg;
+    tell_command(x, "exec_start");
+    run(x);
 }
 
 static void on_attach_gone(void *arg)

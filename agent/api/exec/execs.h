@@ -29,6 +29,13 @@ struct http_request;
 
 enum exec_state { EXEC_NEW, EXEC_STARTING, EXEC_RUNNING, EXEC_ENDED };
 
+/* Who has an exec's TTY in place of an attach. */
+struct exec_owner {
+    void (*on_begun)(void *arg, int tty); /* takes the descriptor */
+    /* `failure`: why it did not run, or NULL. The exec must not be used afterwards. */
+    void (*on_ended)(void *arg, const char *failure);
+};
+
 struct exec {
     struct list link; /* api.execs, the oldest first */
     struct api *api;  /* NULL: it has closed, and only the process's end is waited for */
@@ -45,7 +52,9 @@ struct exec {
     enum exec_state state;
     pid_t pid; /* 0 = never ran */
     int exit_code;
-    struct attach *attach;  /* its client; NULL = none */
+    struct attach *attach;          /* its client; NULL = none */
+    const struct exec_owner *owner; /* NULL = none */
+    void *owner_arg;
     struct http_request *r; /* a detached start that waits for its answer */
 };
 

@@ -33,6 +33,8 @@ struct api {
 
     struct http_fields headers; /* on every response */
     struct http_server *server;
+    struct http_server *task_server; /* NULL until the leader asks (tasks/task_server.h) */
+    struct sampler *sampler;         /* likewise (tasks/sampler.h) */
     struct http_spare to_manager;
     struct metrics *metrics;
     struct listener *listeners[API_LISTENERS];

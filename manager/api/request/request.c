@@ -43,7 +43,7 @@ static struct id id_of(const struct api *a, const struct http_request *http)
     return s != NULL && id_parse(s, &id) ? id : id_new(a->loop);
 }
 
-void request_at_head(struct http_request *http, bool from_gate)
+bool request_at_head(struct http_request *http, bool from_gate)
 {
     const char *rest;
     unsigned minor;
@@ -56,15 +56,21 @@ void request_at_head(struct http_request *http, bool from_gate)
     }
     if (api_version_split(http->path, &minor, &rest, &e) < 0) {
         http_reply_error(http, 400, e.msg);
-        return;
+        return false;
     }
     const struct route *route = route_find(http->method, rest, NULL);
     if (route == NULL || route->manager == MANAGER_NONE) {
         http_reply_error(http, 404, "page not found");
-        return;
+        return false;
     }
     if (strncmp(route->pattern, "/services/", 10) == 0)
         http_body_limit(http, SPEC_BODY_BYTES);
+    if (route->manager != MANAGER_STREAM || strcmp(http->method, "PUT") != 0)
+        return false;
+    static const struct http_body_ops unread; /* until http_proxy() takes the body */
+    http_body_stream(http, &unread, NULL);
+    http_body_pause(http);
+    return true;
 }
 
 /* ---------------------------------------------------------------- the life of a request */
@@ -165,7 +171,7 @@ static bool needs_barrier(const struct request *q)
 {
     if (q->route->manager == MANAGER_LIST)
         return loop_now_ms(q->api->loop) >= q->api->lists_until_ms;
-    return q->route->manager == MANAGER_READ;
+    return q->route->manager == MANAGER_READ || q->route->manager == MANAGER_STREAM;
 }
 
 static void give_up(struct request *q)
@@ -207,6 +213,8 @@ static void on_upstream_open(struct stream *s, void *arg)
     CLEANUP(freep) char *note = xasprintf("%s %" PRIu64, id_text(q->dialed).s, q->deadline_ms);
     http_header_set(&q->http->headers, HEADER_ID, id_text(q->id).s);
     http_header_set(&q->http->headers, HEADER_FORWARD, note);
+    if (q->route->manager == MANAGER_STREAM)
+        stream_allow_pauses(s);
     struct api *a = q->api;
     http_proxy(request_release(q), s, on_leader_lost, a);
 }

@@ -54,6 +54,8 @@ struct api {
     struct events *events;
     struct store_watcher clients_watcher;
     struct list log_streams;
+    struct node_streams *node_streams;
+    struct stats_rounds *stats_rounds;
     struct listings listings;
     struct json_cache *cache; /* JSON kept per generation */
 
@@ -157,8 +159,9 @@ void request_postpone_or_end(struct request *q);
 
 /* Makes a request of what http_server gathered, and starts it. */
 void request_begin(struct api *a, struct http_request *http);
-/* From on_head(): answers what can be refused by its head. */
-void request_at_head(struct http_request *http, bool from_gate);
+/* From on_head(): answers what can be refused by its head. True: the body is not gathered, and the
+ * request is to begin now. */
+bool request_at_head(struct http_request *http, bool from_gate);
 /* The lead has moved, or the API closes: those who wait for a leader go to him now. When it closes
  * and there is none they are told so. */
 void request_advance_waiting(struct api *a);

@@ -20,6 +20,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/net/stream.h"
 #include "common/utf8.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
@@ -257,6 +258,8 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
     ls->health = lq->health_checks ? json_pack("{s[]}", "Log") : NULL;
     const char *type = lq->health_checks ? "application/json" : content_type(q, ls->is_raw);
     ls->http = request_release(q);
+    if (http_request_stream(ls->http) != NULL) /* a follower's client may be a pager */
+        stream_allow_pauses(http_request_stream(ls->http));
     list_add_tail(&a->log_streams, &ls->link);
     http_watch(ls->http, &watch, ls);
     http_reply_begin(ls->http, 200, type);

@@ -84,6 +84,21 @@ static bool has_host_ids_by_spec(const struct task *t)
             strncmp(reason, USERNS_REASON_SYSCTL, strlen(USERNS_REASON_SYSCTL)) == 0);
 }
 
+const char *confine_task_way_to_host(const struct task *t)
+{
+    const ContainerSpec *c = t->spec->spec->container;
+    const char *way = way_to_host(t->spec->spec);
+    if (way != NULL)
+        return way;
+    if (has_host_ids_by_spec(t))
+        return "the host's user ids";
+    /* Only the status of a running task says which ids its node has chosen. */
+    if (task_state(t) != TASK_STATE__RUNNING && !c->by_deploy_role &&
+        (c->n_mounts > 0 || c->n_sysctls > 0))
+        return "a volume or a sysctl that may give it the host's user ids";
+    return NULL;
+}
+
 int confine_check_service(const struct store *s, const struct service *svc, struct err *e)
 {
     const Service *o = svc->o;

@@ -8,6 +8,7 @@
 
 struct service;
 struct store;
+struct task;
 
 /* ERR_DENIED, and by what, if tasks of this spec reach into their host. A field of ContainerSpec
  * that opens a way there must be named in confine.c. */
@@ -20,6 +21,9 @@ int confine_check_service(const struct store *s, const struct service *svc, stru
  * one: an admin's next deploy looks the name up, and hands whatever has it then to a container that
  * is root on its host. */
 int confine_check_file(const struct store *s, Resource__Kind kind, const char *name, struct err *e);
+
+/* By what a task reaches into its host, in words; NULL if it does not. */
+const char *confine_task_way_to_host(const struct task *t);
 
 /* `next` is `old` after an update that brought no registry login. The one it has inherited is taken
  * away if the image is now somewhere else: that registry would be told the password. */

@@ -1,0 +1,131 @@
+/* forward.c - see forward.h. */
+#include "manager/api/tasks/forward.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "common/api/task_api.h"
+#include "common/json.h"
+#include "manager/api/request/subject.h"
+#include "manager/api/spec/confine.h"
+#include "manager/api/tasks/node_streams.h"
+#include "manager/api/tasks/task_name.h"
+
+void task_forward_show(struct request *q)
+{
+    const struct store *s = q->api->store;
+    const struct task *t = NULL;
+    struct json_writer w = {0};
+    struct err e;
+    if (task_name_find(q, q->word, &t, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    const struct node *n = store_node(s, t->node_id);
+    CLEANUP(freep) char *name = task_name_of(s, t);
+    jw_begin(&w, '{');
+    jw_key_string(&w, "ID", id_text(t->id).s);
+    jw_key_string(&w, "Name", name);
+    jw_key_string(&w, "ServiceID", id_text(t->spec->service_id).s);
+    jw_key_string(&w, "NodeID", id_is_none(t->node_id) ? "" : id_text(t->node_id).s);
+    jw_key_string(&w, "Hostname", task_node_hostname(n));
+    jw_key_string(&w, "State", task_state_name(task_state(t)));
+    if (task_node_check(n, &e) < 0)
+        jw_key_string(&w, "Error", e.msg);
+    jw_end(&w, '}');
+    reply_json(q, 200, &w);
+}
+
+/* A worker must never see a client's credentials, which a WebSocket has among its subprotocols. */
+static void rewrite_headers(struct http_request *r, const struct task *t)
+{
+    static const char *const kept[] = {"Content-Type",      "Content-Length",
+                                       "Connection",        "Upgrade",
+                                       "Sec-WebSocket-Key", "Sec-WebSocket-Version"};
+    struct http_fields headers = {0};
+    for (size_t i = 0; i < r->headers.n; i++)
+        for (size_t k = 0; k < ARRAY_SIZE(kept); k++)
+            if (strcasecmp(r->headers.v[i].name, kept[k]) == 0)
+                http_fields_add(&headers, kept[k], r->headers.v[i].value);
+    if (http_header_has_token(&r->headers, "Sec-WebSocket-Protocol", TASK_API_TERMINAL_PROTOCOL))
+        http_fields_add(&headers, "Sec-WebSocket-Protocol", TASK_API_TERMINAL_PROTOCOL);
+    http_fields_add(&headers, TASK_API_HEADER, id_text(t->id).s);
+    http_fields_done(&r->headers);
+    r->headers = headers;
+    /* The response is a worker's, and the console is served from the same origin. */
+    http_reply_header(r, "Content-Security-Policy", "sandbox");
+}
+
+/* `privilege`: what the request asks for that reaches beyond the container; NULL: nothing. */
+static int check_scope(const struct request *q, const struct task *t, const char *privilege,
+                       struct err *e)
+{
+    if (!scope_is_limited(&q->scope))
+        return 0;
+    const char *way = confine_task_way_to_host(t);
+    if (way != NULL)
+        return err_set(e, ERR_DENIED,
+                       "it has %s, and a caller with a scope may not enter a task with access to "
+                       "its host: ask an admin of the whole swarm",
+                       way);
+    if (privilege != NULL)
+        return err_set(e, ERR_DENIED, "a caller with a scope may not use %s", privilege);
+    return 0;
+}
+
+static void forward(struct request *q, const char *privilege)
+{
+    struct api *a = q->api;
+    const struct task *t = NULL;
+    struct err e;
+    if (task_name_find(q, q->word, &t, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    const struct node *n = store_node(a->store, t->node_id);
+    CLEANUP(freep) char *name = task_name_of(a->store, t);
+    struct id id = t->id;
+    subject_set(q, name, (ProtobufCBinaryData){ID_BYTES, id.b});
+    if (check_scope(q, t, privilege, &e) < 0 || task_node_check(n, &e) < 0) {
+        err_wrap(&e, "task %s", name);
+        reply_error(q, &e);
+        return;
+    }
+    rewrite_headers(q->http, t);
+    node_streams_forward(a->node_streams, n, request_release(q));
+}
+
+void task_forward(struct request *q)
+{
+    forward(q, NULL);
+}
+
+void task_forward_exec(struct request *q)
+{
+    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    if (body != NULL)
+        forward(q, json_is_true(json_get(body, "Privileged")) ? "a privileged command" : NULL);
+}
+
+/* ps runs on the host, and its options can select other processes. */
+void task_forward_top(struct request *q)
+{
+    const char *options = request_param(q, "ps_args");
+    forward(q, options != NULL && options[0] != '\0' ? "options for ps" : NULL);
+}
+
+/* Any page can open a WebSocket to any host, and the browser presents its client certificate. */
+void task_forward_terminal(struct request *q)
+{
+    const char *origin = http_header_get(&q->http->headers, "Origin");
+    const char *host = http_header_get(&q->http->headers, "Host");
+    const char *authority = origin != NULL ? strstr(origin, "://") : NULL;
+    struct err e;
+    if (origin == NULL ||
+        (authority != NULL && host != NULL && strcasecmp(authority + strlen("://"), host) == 0)) {
+        forward(q, NULL);
+        return;
+    }
+    err_set(&e, ERR_DENIED, "a page of another origin may not open a terminal");
+    reply_error(q, &e);
+}

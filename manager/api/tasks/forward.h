@@ -1,0 +1,11 @@
+/* forward.h - the routes /swarm.v1/tasks/{name}/...: the leader decides which task is meant and
+ * whether the caller may enter it, and the task's node does the rest (agent/api/tasks). */
+#ifndef MANAGER_API_TASKS_FORWARD_H
+#define MANAGER_API_TASKS_FORWARD_H
+
+#include "manager/api/request/request.h"
+
+request_handler task_forward_show, task_forward, task_forward_exec, task_forward_top,
+    task_forward_terminal;
+
+#endif

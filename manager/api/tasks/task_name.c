@@ -1,0 +1,157 @@
+/* task_name.c - see task_name.h. */
+#include "manager/api/tasks/task_name.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/api/task_api.h"
+#include "common/text/units.h"
+#include "manager/api/request/scoped.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/task_walk.h"
+
+/* How well a task can stand for its service, worst first. */
+enum fitness { NOT_STARTED, ENDED, UNREACHABLE, STARTED, HEALTHY };
+
+struct choice {
+    const struct store *store;
+    const struct service *service;
+    const char *id_prefix; /* "": any */
+    const struct task *best;
+    enum fitness fitness;
+};
+
+static enum fitness fitness_of(const struct store *s, const struct task *t)
+{
+    if (task_state(t) > TASK_STATE__RUNNING)
+        return task_has_container(t) ? ENDED : NOT_STARTED;
+    if (task_state(t) < TASK_STATE__STARTING)
+        return NOT_STARTED;
+    const struct node *n = store_node(s, t->node_id);
+    if (task_node_check(n, NULL) < 0 || n->o->state != NODE__STATE__READY)
+        return UNREACHABLE;
+    return task_runs_well(t) && !task_is_leaving(t) ? HEALTHY : STARTED;
+}
+
+/* Of equally fit tasks the first stays, except that the newest of those that ended is wanted. */
+static void consider(struct choice *c, const struct task *t)
+{
+    if (!id_equal(t->spec->service_id, c->service->id) ||
+        (c->id_prefix[0] != '\0' &&
+         strncmp(id_text(t->id).s, c->id_prefix, strlen(c->id_prefix)) != 0))
+        return;
+    enum fitness fitness = fitness_of(c->store, t);
+    if (fitness > c->fitness ||
+        (fitness == ENDED && c->fitness == ENDED && t->created_at_ns > c->best->created_at_ns)) {
+        c->best = t;
+        c->fitness = fitness;
+    }
+}
+
+static void consider_service(struct choice *c)
+{
+    const struct task *t = store_service_tasks(c->store, c->service);
+    for (unsigned n = 0; t != NULL && c->fitness != HEALTHY && n < TASK_WALK_VISITS; n++) {
+        consider(c, t);
+        t = store_next_of_service(c->store, t);
+    }
+}
+
+/* `place` is a slot as task_slot_shown() has it, or a node. */
+static bool consider_place(struct choice *c, const char *place)
+{
+    const ServiceSpec *spec = c->service->o->spec;
+    const struct node *n = NULL;
+    uint64_t slot;
+    if (!spec_is_global(spec) && units_parse_uint(place, UINT32_MAX, &slot, NULL) == 0) {
+        for (const struct task *t =
+                 store_slot_tasks(c->store, c->service, spec_is_job(spec) ? slot + 1 : slot);
+             t != NULL; t = store_next_of_slot(c->store, t))
+            consider(c, t);
+        return true;
+    }
+    if (store_find_node(c->store, place, &n, NULL) < 0 ||
+        (strlen(place) < TASK_API_ID_CHARS_MIN && strcmp(place, task_node_hostname(n)) != 0))
+        return false;
+    for (const struct task *t = store_node_tasks(c->store, n); t != NULL;
+         t = store_next_of_node(c->store, t))
+        consider(c, t);
+    return true;
+}
+
+/* "2", "2.3kx7", or a hostname, which may have dots of its own. */
+static void consider_suffix(struct choice *c, const char *suffix)
+{
+    const char *dot = strrchr(suffix, '.');
+    if (consider_place(c, suffix) || dot == NULL)
+        return;
+    CLEANUP(freep) char *place = xstrndup(suffix, (size_t)(dot - suffix));
+    c->id_prefix = dot + 1;
+    (void)consider_place(c, place); /* if it is none, nothing is chosen */
+}
+
+static int find_by_id(const struct request *q, const char *name, struct choice *ret, struct err *e)
+{
+    int rv = ERR_NOT_FOUND;
+    if (strlen(name) >= TASK_API_ID_CHARS_MIN) {
+        rv = scoped_find_service(q, name, &ret->service, NULL);
+        if (rv == ERR_NOT_FOUND)
+            rv = scoped_find_task(q, name, &ret->best, NULL);
+    }
+    if (rv == ERR_INVALID)
+        return err_set(e, rv, "several IDs begin with %s: give more of it", name);
+    return rv < 0 ? err_set(e, rv, "service or task %s not found", name) : 0;
+}
+
+int task_name_find(const struct request *q, const char *name, const struct task **ret,
+                   struct err *e)
+{
+    struct choice c = {.store = q->api->store, .id_prefix = ""};
+    const char *dot = strchr(name, '.');
+    CLEANUP(freep) char *service = xstrndup(name, strcspn(name, "."));
+    c.service = store_service_named(c.store, service);
+    if (c.service == NULL || service_is_attachment(c.service) ||
+        !scoped_sees_service(&q->scope, c.service)) {
+        int rv = find_by_id(q, name, &c, e);
+        if (rv < 0)
+            return rv;
+    }
+    if (c.best == NULL && dot != NULL)
+        consider_suffix(&c, dot + 1);
+    else if (c.best == NULL)
+        consider_service(&c);
+    if (c.best == NULL)
+        return err_set(e, ERR_EXISTS,
+                       "no task of %s has started: `swarm service ps %s` lists the service's tasks",
+                       name, c.service->o->spec->name);
+    *ret = c.best;
+    return 0;
+}
+
+char *task_name_of(const struct store *s, const struct task *t)
+{
+    const char *service = store_task_service(s, t)->o->spec->name;
+    return t->slot != 0 ? xasprintf("%s.%" PRIu64, service, task_slot_shown(t))
+                        : xasprintf("%s.%s", service, id_text(t->node_id).s);
+}
+
+const char *task_node_hostname(const struct node *n)
+{
+    return n != NULL && n->o->description != NULL ? n->o->description->hostname : "";
+}
+
+int task_node_check(const struct node *n, struct err *e)
+{
+    const char *hostname = task_node_hostname(n);
+    if (n == NULL)
+        return err_set(e, ERR_UNAVAILABLE, "it is on no node of the swarm");
+    if (n->o->state != NODE__STATE__READY && n->o->state != NODE__STATE__SUSPECT)
+        return err_set(e, ERR_UNAVAILABLE, "node %s is down", hostname);
+    if (n->o->description == NULL || !n->o->description->serves_tasks)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "node %s runs an earlier version of swarmd: upgrade it, or run the command "
+                       "on that node",
+                       hostname);
+    return 0;
+}
