@@ -81,6 +81,7 @@ static const struct absence {
     {"stack ",                    " has no history",          {"stack"}},
     {"no such task or service: ", "",                         {"service"}},
     {"No such container: ",       "",                         {"container", "service"}},
+    {"service or task \"",        "\" runs on",               {"container", "service"}},
     {"No such image: ",           "",                         {"image"}},
     {"image ",                    " is on no node",           {"image"}},
     {"get ",                      ": no such volume",         {"volume"}},

@@ -78,7 +78,8 @@ static const struct flag inspect_own[] = {
 };
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
-static const struct flag *const logs_flags[] = {logs_shared_flags, logs_container_flags, NULL};
+static const struct flag *const logs_flags[] = {logs_shared_flags, logs_container_flags,
+                                                logs_service_flags, NULL};
 
 static const struct flag *const exec_flags_all[] = {exec_flags, joined_flags, NULL};
 
@@ -86,8 +87,8 @@ const struct command container_commands[] = {
     /* clang-format off */
     {"container", "ls", "", 0, 0, false, ls_flags, container_ls, "List containers on this node"},
     {"container", "inspect", "CONTAINER [CONTAINER...]", 1, ARGS_ANY, false, inspect_flags, container_inspect, "Show the details of containers"},
-    {"container", "logs", "CONTAINER", 1, 1, false, logs_flags, logs_container, "Show the logs of a container"},
-    {"container", "exec", "CONTAINER|SERVICE|TASK COMMAND [ARG...]", 2, ARGS_ANY, true, exec_flags_all, exec_container, "Run a command in a container on this node"},
+    {"container", "logs", "CONTAINER|SERVICE|TASK", 1, 1, false, logs_flags, logs_container, "Show the logs of a container, a service, or a task on any node"},
+    {"container", "exec", "CONTAINER|SERVICE|TASK COMMAND [ARG...]", 2, ARGS_ANY, true, exec_flags_all, exec_container, "Run a command in a container, or in a service's task on any node"},
     {0},
     /* clang-format on */
 };

@@ -8,6 +8,7 @@
 #include "cli/base/client.h"
 #include "cli/base/query.h"
 #include "cli/container/joined.h"
+#include "cli/container/target.h"
 #include "cli/spec/spec.h"
 #include "cli/spec/spec_items.h"
 #include "common/json.h"
@@ -25,58 +26,6 @@ const struct flag exec_flags[] = {
     {"workdir", 'w', FLAG_TEXT, "string", "Working directory in the container", NULL},
     {0},
 };
-
-/* ---- which container ---- */
-
-/* "web" and "web.1" mean "/web.1.3kx7..". */
-static bool is_of(const char *container_name, const char *ref)
-{
-    size_t n = strlen(ref);
-    container_name += container_name[0] == '/';
-    return strncmp(container_name, ref, n) == 0 && container_name[n] == '.';
-}
-
-static int find_task(struct app *a, const char *ref, char **ret_id, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *containers = NULL;
-    const char *id = NULL, *name = NULL;
-    size_t i, n = 0;
-    json_t *c;
-    int rv = app_get(a, "/containers/json", &containers, e);
-    if (rv < 0)
-        return rv;
-    json_array_foreach(containers, i, c) {
-        const char *its = json_string_value(json_array_get(json_get(c, "Names"), 0));
-        if (its == NULL || !is_of(its, ref))
-            continue;
-        n++;
-        if (name == NULL || strverscmp(its, name) < 0) { /* the lowest slot */
-            name = its;
-            id = spec_text(c, "Id");
-        }
-    }
-    if (n == 0)
-        return err_set(e, ERR_NOT_FOUND,
-                       "no container, service or task \"%s\" runs on this node; `%s service ps %s` "
-                       "shows where its tasks run",
-                       ref, a->prog, ref);
-    if (n > 1 && a->err_is_tty)
-        (void)fprintf(a->err, "%zu containers of %s run on this node: using %s\n", n, ref,
-                      name + 1);
-    *ret_id = xstrdup(id);
-    return 0;
-}
-
-static int find_container(struct app *a, const char *ref, char **ret_id, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *container = NULL;
-    int rv = app_getf(a, "/containers/%s/json", ref, &container, e);
-    if (rv == ERR_NOT_FOUND)
-        return find_task(a, ref, ret_id, e);
-    if (rv == 0)
-        *ret_id = xstrdup(spec_text(container, "Id"));
-    return rv;
-}
 
 /* ---- what to run ---- */
 
@@ -100,6 +49,9 @@ static int read_env(const struct opts *o, json_t *ret, struct err *e)
 
 static int make_body(const struct opts *o, json_t **ret, struct err *e)
 {
+    char *const *command = o->args + (strcmp(o->args[1], "--") == 0 ? 2 : 1);
+    if (command[0] == NULL)
+        return err_set(e, ERR_INVALID, "a command must follow --");
     bool is_joined = !opts_switch(o, "detach");
     const char *user = opts_text(o, "user"), *dir = opts_text(o, "workdir");
     CLEANUP(json_decrefp) json_t *env = json_array();
@@ -107,11 +59,11 @@ static int make_body(const struct opts *o, json_t **ret, struct err *e)
     int rv = read_env(o, env, e);
     if (rv < 0)
         return rv;
-    *ret = json_pack(
-        "{s:o s:O s:b s:b s:b s:b s:b s:s s:s}", "Cmd", json_strings(o->args + 1), "Env", env,
-        "Tty", opts_switch(o, "tty"), "Privileged", opts_switch(o, "privileged"), "AttachStdin",
-        is_joined && opts_switch(o, "interactive"), "AttachStdout", is_joined, "AttachStderr",
-        is_joined, "User", user != NULL ? user : "", "WorkingDir", dir != NULL ? dir : "");
+    *ret = json_pack("{s:o s:O s:b s:b s:b s:b s:b s:s s:s}", "Cmd", json_strings(command), "Env",
+                     env, "Tty", opts_switch(o, "tty"), "Privileged", opts_switch(o, "privileged"),
+                     "AttachStdin", is_joined && opts_switch(o, "interactive"), "AttachStdout",
+                     is_joined, "AttachStderr", is_joined, "User", user != NULL ? user : "",
+                     "WorkingDir", dir != NULL ? dir : "");
     if (opts_switch(o, "tty") && joined_window(&rows, &cols))
         json_object_set_new(*ret, "ConsoleSize", json_pack("[i,i]", rows, cols));
     return 0;
@@ -119,11 +71,29 @@ static int make_body(const struct opts *o, json_t **ret, struct err *e)
 
 /* ---- running it ---- */
 
-static int read_exit_code(struct app *a, const char *exec, struct err *e)
+/* `verb` is "/start", "/resize", or NULL to inspect it. The caller frees the result. */
+static char *exec_path(const struct target *t, const char *exec, const char *verb)
 {
+    CLEANUP(query_done) struct query q;
+    if (t->is_task) {
+        target_query(&q, t, "exec");
+        buf_adds(&q.path, verb != NULL ? verb : "");
+        query_add(&q, "id", exec);
+    } else {
+        query_init(&q, "/exec/%s", exec);
+        buf_adds(&q.path, verb != NULL ? verb : "/json");
+    }
+    return xstrdup(query_path(&q));
+}
+
+static int read_exit_code(struct app *a, const struct target *t, const char *exec, struct err *e)
+{
+    CLEANUP(freep) char *path = exec_path(t, exec, NULL);
     CLEANUP(json_decrefp) json_t *said = NULL;
     int64_t code = -1;
-    int rv = app_getf(a, "/exec/%s/json", exec, &said, e);
+    int rv = app_get(a, path, &said, e);
+    if (rv < 0 && t->is_task)
+        return err_wrap(e, "the command's exit code is unknown");
     if (rv == 0)
         rv = json_get_int64(said, "ExitCode", &code, e);
     if (rv < 0)
@@ -135,13 +105,13 @@ static int read_exit_code(struct app *a, const char *exec, struct err *e)
                      "the connection closed before the command exited: it may still be running");
 }
 
-static int start(struct app *a, const struct opts *o, const char *exec, const char *detach_keys,
-                 struct err *e)
+static int start(struct app *a, const struct opts *o, const struct target *t, const char *exec,
+                 const char *detach_keys, struct err *e)
 {
     bool tty = opts_switch(o, "tty"), detach = opts_switch(o, "detach");
     CLEANUP(json_decrefp) json_t *body = json_pack("{s:b s:b}", "Detach", detach, "Tty", tty);
-    CLEANUP(freep) char *path = xasprintf("/exec/%s/start", exec);
-    CLEANUP(freep) char *sizes = xasprintf("/exec/%s/resize", exec);
+    CLEANUP(freep) char *path = exec_path(t, exec, "/start");
+    CLEANUP(freep) char *sizes = exec_path(t, exec, "/resize");
     CLEANUP(closep) int fd = -1;
     if (detach)
         return client_json(a->client, "POST", path, body, NULL, e);
@@ -155,12 +125,24 @@ static int start(struct app *a, const struct opts *o, const char *exec, const ch
         rv = joined_run(a, &j, e);
     if (rv == JOINED_LEFT)
         return 0;
-    return rv < 0 ? rv : read_exit_code(a, exec, e);
+    return rv < 0 ? rv : read_exit_code(a, t, exec, e);
+}
+
+static int find_target(struct app *a, const char *name, struct target *ret, struct err *e)
+{
+    int rv = target_find(a, name, ret, e);
+    if (rv != ERR_NOT_FOUND || strstr(e->msg, "; ") != NULL) /* the swarm could not be asked */
+        return rv;
+    return err_set(e, rv,
+                   "no container, service or task \"%s\" runs on this node; a manager also finds "
+                   "those on other nodes, and `%s service ls` lists the services",
+                   name, a->prog);
 }
 
 int exec_container(struct app *a, const struct opts *o, struct err *e)
 {
-    CLEANUP(freep) char *container = NULL, *detach_keys = NULL;
+    CLEANUP(freep) char *detach_keys = NULL;
+    CLEANUP(target_done) struct target target = {0};
     CLEANUP(json_decrefp) json_t *body = NULL, *made = NULL;
     struct query q;
     if (opts_switch(o, "tty") && opts_switch(o, "interactive") && !opts_switch(o, "detach") &&
@@ -170,13 +152,13 @@ int exec_container(struct app *a, const struct opts *o, struct err *e)
     if (rv == 0)
         rv = joined_detach_keys(a, o, &detach_keys, e);
     if (rv == 0)
-        rv = find_container(a, o->args[0], &container, e);
+        rv = find_target(a, o->args[0], &target, e);
     if (rv < 0)
         return rv;
     if (detach_keys != NULL)
         spec_set(body, "DetachKeys", json_string(detach_keys));
-    query_init(&q, "/containers/%s/exec", container);
+    target_query(&q, &target, "exec");
     rv = client_json(a->client, "POST", query_path(&q), body, &made, e);
     query_done(&q);
-    return rv < 0 ? rv : start(a, o, spec_text(made, "Id"), detach_keys, e);
+    return rv < 0 ? rv : start(a, o, &target, spec_text(made, "Id"), detach_keys, e);
 }

@@ -8,6 +8,7 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
+#include "cli/container/target.h"
 #include "cli/image/image.h"
 #include "cli/image/tar.h"
 #include "cli/spec/spec.h"
@@ -23,6 +24,7 @@
 /* One side of a copy. */
 struct side {
     char *container; /* NULL: here */
+    struct target target;
     char *path;
     char *dir, *name; /* its two parts; "." is the name of what a directory holds */
     bool is_there, is_dir;
@@ -31,6 +33,7 @@ struct side {
 static void side_done(struct side *s)
 {
     free(s->container);
+    target_done(&s->target);
     free(s->path);
     free(s->dir);
     free(s->name);
@@ -66,7 +69,7 @@ static struct side side_of(const char *arg)
 
 static void archive_query(struct query *q, const struct side *s, const char *path)
 {
-    query_init(q, "/containers/%s/archive", s->container);
+    target_query(q, &s->target, "archive");
     query_add(q, "path", path);
 }
 
@@ -157,6 +160,16 @@ static int upload(struct app *a, const struct opts *o, const struct side *to, co
     return client_stream(a->client, &r, write_piece, &(int){STDOUT_FILENO}, NULL, e);
 }
 
+/* A container keeps the name that was typed, which the daemon's errors repeat. */
+static int find_side(struct app *a, struct side *s, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *container = NULL;
+    if (app_getf(a, "/containers/%s/json", s->container, &container, e) < 0)
+        return target_find_task(a, s->container, &s->target, e);
+    s->target.name = xstrdup(s->container);
+    return 0;
+}
+
 int files_cp(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(side_done) struct side from = side_of(o->args[0]);
@@ -170,6 +183,8 @@ int files_cp(struct app *a, const struct opts *o, struct err *e)
                                               : "must specify at least one container source");
     if (from.path[0] == '\0' || to.path[0] == '\0')
         return err_set(e, ERR_INVALID, "a path cannot be empty");
+    if (find_side(a, from.container != NULL ? &from : &to, e) < 0)
+        return e->code;
     if (strcmp(o->args[0], "-") == 0)
         return upload(a, o, &to, to.path, STDIN_FILENO, e);
     if (look(a, &from, opts_switch(o, "follow-link"), e) < 0)

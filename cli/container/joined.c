@@ -95,7 +95,9 @@ static void tell_window(struct pump *p)
     (void)!read(p->windows, &info, sizeof(info)); /* if there was a change */
     if (!joined_window(&rows, &cols))
         return;
-    CLEANUP(freep) char *path = xasprintf("%s?h=%u&w=%u", p->j->sizes, rows, cols);
+    CLEANUP(freep)
+    char *path = xasprintf("%s%ch=%u&w=%u", p->j->sizes,
+                           strchr(p->j->sizes, '?') != NULL ? '&' : '?', rows, cols);
     (void)client_json(p->app->client, "POST", path, NULL, NULL,
                       NULL); /* a wrong size hurts nobody */
 }

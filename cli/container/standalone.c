@@ -14,9 +14,11 @@
 #include "cli/container/joined.h"
 #include "cli/container/run.h"
 #include "cli/container/stats.h"
+#include "cli/container/target.h"
 #include "cli/image/image.h"
 #include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
+#include "cli/top/top.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -297,19 +299,34 @@ static void add_cells(struct buf *table, const json_t *cells)
     buf_adds(table, "\n");
 }
 
-static int container_top(struct app *a, const struct opts *o, struct err *e)
+static int list_processes(struct app *a, const struct opts *o, const struct target *t, json_t **ret,
+                          struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *response = NULL;
-    CLEANUP(buf_done) struct buf ps_args = {0}, table = {0};
+    CLEANUP(buf_done) struct buf ps_args = {0};
     CLEANUP(query_done) struct query q;
-    query_init(&q, "/containers/%s/top", o->args[0]);
+    target_query(&q, t, "top");
     for (int i = 1; i < o->n_args; i++)
         buf_addf(&ps_args, "%s%s", i > 1 ? " " : "", o->args[i]);
     if (ps_args.len > 0)
         query_add(&q, "ps_args", buf_str(&ps_args));
-    int rv = app_get(a, query_path(&q), &response, e);
-    if (rv < 0)
-        return rv;
+    return app_get(a, query_path(&q), ret, e);
+}
+
+static int container_top(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *response = NULL;
+    CLEANUP(buf_done) struct buf table = {0};
+    CLEANUP(target_done) struct target task = {0};
+    if (o->n_args == 0)
+        return top_swarm(a, o, e);
+    for (const struct flag *f = top_swarm_flags; f->name != NULL; f++)
+        if (opts_is_set(o, f->name))
+            return err_set(e, ERR_INVALID, "--%s is for the whole swarm: omit it, or the name",
+                           f->name);
+    if (list_processes(a, o, &(struct target){.name = o->args[0]}, &response, e) < 0 &&
+        (target_find_task(a, o->args[0], &task, e) < 0 ||
+         list_processes(a, o, &task, &response, e) < 0))
+        return e->code;
     size_t i;
     json_t *process;
     add_cells(&table, json_get(response, "Titles"));
@@ -383,6 +400,8 @@ static const struct flag *const pruning_flags[] = {prune_flags, NULL};
 static const struct flag *const connect_flags[] = {endpoints_connect_flags, NULL};
 static const struct flag *const disconnect_flags[] = {disconnect_own, NULL};
 
+static const struct flag *const top_flags[] = {top_swarm_flags, NULL};
+
 #define SOME "CONTAINER [CONTAINER...]"
 
 const struct command standalone_commands[] = {
@@ -402,9 +421,9 @@ const struct command standalone_commands[] = {
     {"container", "rm", SOME, 1, ARGS_ANY, false, rm_flags, container_rm, "Remove containers"},
     {"container", "port", "CONTAINER [PORT[/PROTOCOL]]", 1, 2, false, NULL, container_port, "List a container's published ports"},
     {"container", "stats", "[CONTAINER...]", 0, ARGS_ANY, false, stats_flags, stats_show, "Show the resource usage of containers on this node, every second"},
-    {"container", "top", "CONTAINER [PS_OPTION...]", 1, ARGS_ANY, true, NULL, container_top, "List the processes of a container"},
+    {"container", "top", "[CONTAINER|SERVICE|TASK [PS_OPTION...]]", 0, ARGS_ANY, true, top_flags, container_top, "List the processes of a container or a task; without one, show the swarm's usage live"},
     {"container", "prune", "", 0, 0, false, pruning_flags, prune_containers, "Remove all stopped containers"},
-    {"container", "cp", "CONTAINER:PATH PATH|-  or  PATH|- CONTAINER:PATH", 2, 2, false, files_cp_flags, files_cp, "Copy files to or from a container; - is a tar archive on stdin or stdout"},
+    {"container", "cp", "CONTAINER:PATH PATH|-  or  PATH|- CONTAINER:PATH", 2, 2, false, files_cp_flags, files_cp, "Copy files to or from a container, or a service's task on any node; - is a tar archive on stdin or stdout"},
     {"container", "diff", "CONTAINER", 1, 1, false, NULL, files_diff, "Show which files a container has added, changed and deleted"},
     {"container", "export", "CONTAINER", 1, 1, false, files_export_flags, files_export, "Export a container's files, without its volumes, as a tar archive"},
     {"container", "commit", "CONTAINER [REPOSITORY[:TAG]]", 1, 2, false, files_commit_flags, files_commit, "Create an image from a container"},

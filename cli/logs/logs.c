@@ -10,6 +10,8 @@
 #include "cli/base/query.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
+#include "cli/task/task_lookup.h"
+#include "common/api/task_api.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -49,6 +51,7 @@ struct log_reader {
     struct buf lines[STREAMS]; /* a line of each stream that has not ended yet */
     json_t *names;             /* ids to names; NULL: a container's log, passed on as it is */
     bool as_json;              /* lines must come with timestamps and details */
+    bool has_gaps;             /* the leader has said that logs are missing */
     const int *interrupt_fd;   /* NULL: none */
 };
 
@@ -177,6 +180,7 @@ static void on_payload(void *arg, enum frame_stream stream, const char *p, size_
 {
     struct log_reader *r = arg;
     FILE *to = stream == FRAME_STDERR || stream == FRAME_SYSTEM_ERROR ? r->app->err : r->app->out;
+    r->has_gaps |= stream == FRAME_SYSTEM_ERROR;
     if (r->names == NULL) {
         (void)fwrite(p, 1, n, to);
         return;
@@ -285,25 +289,67 @@ int logs_service(struct app *a, const struct opts *o, struct err *e)
     return rv;
 }
 
-int logs_container(struct app *a, const struct opts *o, struct err *e)
+/* What `logs` reads. */
+enum log_source { OF_CONTAINER, OF_TASK, OF_SERVICE };
+
+static int read_source(struct app *a, const struct opts *o, enum log_source source, const char *id,
+                       struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *container = NULL;
-    struct log_reader r = {.app = a, .opts = o};
-    struct query q;
-    int rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e);
-    if (rv < 0)
-        return rv;
-    const char *id = json_string_value(json_get(container, "Id"));
-    query_init(&q, "/containers/%s/logs", id != NULL ? id : o->args[0]);
-    if (opts_switch(o, "details"))
+    static const char *const paths[] = {[OF_CONTAINER] = "/containers/%s/logs",
+                                        [OF_TASK] = "/tasks/%s/logs",
+                                        [OF_SERVICE] = "/services/%s/logs"};
+    CLEANUP(json_decrefp) json_t *names = source == OF_SERVICE ? json_object() : NULL;
+    CLEANUP(query_done) struct query q;
+    struct log_reader r = {.app = a, .opts = o, .names = names};
+    query_init(&q, paths[source], id);
+    if (source == OF_SERVICE || opts_switch(o, "details"))
         query_add(&q, "details", "1");
-    rv = add_shared(&q, o, e);
+    if (source == OF_TASK)
+        query_add(&q, "remarksApart", "1");
+    int rv = add_shared(&q, o, e);
     if (rv == 0)
         rv = add_moment(&q, o, "until", e);
     if (rv == 0)
         rv = read_logs(&r, query_path(&q), e);
-    query_done(&q);
-    return rv;
+    return rv == 0 && source == OF_TASK && r.has_gaps ? EXIT_ERROR : rv;
+}
+
+/* By its name, or by enough of its ID. The caller frees the ID. */
+static char *find_service(struct app *a, const char *name)
+{
+    CLEANUP(json_decrefp) json_t *service = NULL;
+    struct err ignored;
+    if (app_getf(a, "/services/%s?insertDefaults=false", name, &service, &ignored) < 0 ||
+        (strlen(name) < TASK_API_ID_CHARS_MIN &&
+         strcmp(spec_text(service, "Spec.Name"), name) != 0))
+        return NULL;
+    return xstrdup(spec_text(service, "ID"));
+}
+
+/* All tasks of a service, wherever they run; without a manager, this node's task. */
+static int read_swarm_source(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *task = NULL;
+    CLEANUP(freep)
+    char *service = strchr(o->args[0], '.') == NULL ? find_service(a, o->args[0]) : NULL;
+    if (service != NULL)
+        return read_source(a, o, OF_SERVICE, service, e);
+    int rv = task_lookup_in_swarm(a, o->args[0], &task, e);
+    if (rv == 0)
+        return read_source(a, o, OF_TASK, spec_text(task, "ID"), e);
+    CLEANUP(freep)
+    char *container = rv == ERR_NOT_FOUND ? task_lookup_on_node(a, o->args[0]) : NULL;
+    return container != NULL ? read_source(a, o, OF_CONTAINER, container, e) : rv;
+}
+
+int logs_container(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *container = NULL;
+    int rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e);
+    if (rv < 0)
+        return task_lookup_may_help(e) ? read_swarm_source(a, o, e) : rv;
+    const char *id = json_string_value(json_get(container, "Id"));
+    return read_source(a, o, OF_CONTAINER, id != NULL ? id : o->args[0], e);
 }
 
 int logs_stack(struct app *a, const struct opts *o, struct err *e)

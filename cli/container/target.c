@@ -1,0 +1,59 @@
+/* target.c - see target.h. */
+#include "cli/container/target.h"
+
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/query.h"
+#include "cli/spec/spec.h"
+#include "cli/task/task_lookup.h"
+#include "common/mem.h"
+
+void target_done(struct target *t)
+{
+    free(STEAL(t->name));
+}
+
+static int find_in_swarm(struct app *a, const char *name, struct target *ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *task = NULL;
+    int rv = task_lookup_in_swarm(a, name, &task, e);
+    if (rv < 0)
+        return rv;
+    const char *found = spec_text(task, "Name"), *error = spec_text(task, "Error");
+    if (error[0] != '\0')
+        return err_set(e, ERR_UNKNOWN, "task %s: %s", found, error);
+    if (a->err_is_tty && strcmp(name, found) != 0) {
+        CLEANUP(freep)
+        char *note = xasprintf("using %s on %s\n", found, spec_text(task, "Hostname"));
+        app_print_escaped(a->err, note);
+    }
+    *ret = (struct target){.name = xstrdup(spec_text(task, "ID")), .is_task = true};
+    return 0;
+}
+
+int target_find_task(struct app *a, const char *name, struct target *ret, struct err *e)
+{
+    if (!task_lookup_may_help(e))
+        return e->code;
+    char *container = e->code == ERR_NOT_FOUND ? task_lookup_on_node(a, name) : NULL;
+    if (container == NULL)
+        return find_in_swarm(a, name, ret, e);
+    *ret = (struct target){.name = container};
+    return 0;
+}
+
+int target_find(struct app *a, const char *name, struct target *ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *container = NULL;
+    if (app_getf(a, "/containers/%s/json", name, &container, e) < 0)
+        return target_find_task(a, name, ret, e);
+    *ret = (struct target){.name = xstrdup(spec_text(container, "Id"))};
+    return 0;
+}
+
+void target_query(struct query *q, const struct target *t, const char *route)
+{
+    query_init(q, t->is_task ? "/swarm.v1/tasks/%s/" : "/containers/%s/", t->name);
+    buf_adds(&q->path, route);
+}
