@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/service/host_ids.h"
+#include "cli/service/published.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
 #include "common/api/trust_api.h"
@@ -50,6 +51,7 @@ void progress_done(struct progress *p)
     free(p->update_began);
     free(p->failed_task);
     json_decref(p->told);
+    json_decref(p->published);
     json_decref(p->host_ids);
     free(p->last_text);
     *p = (struct progress){0};
@@ -189,8 +191,11 @@ static void add_slot(struct progress *p, char *name, const struct slot_view *v)
                                .why = !done && why[0] != '\0' ? xstrdup(why) : NULL,
                                .done = done};
     const json_t *late = given_up ? v->newest : v->erring != NULL ? v->erring : v->current;
-    if (!done && late != NULL && p->late_task == NULL)
+    if (!done && late != NULL && p->late_task == NULL) {
         p->late_task = xstrdup(spec_text(late, "ID"));
+        p->late_task_loops =
+            spec_says(late, "Status.State", "failed") && spec_number(late, "Status.Restarts") > 0;
+    }
     p->n_done += done;
     p->n_given_up += given_up;
 }
@@ -530,6 +535,8 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
         now_ms - p->converged_since_ms >= monitor_ms(service);
     if (!verified || update_is_running(service))
         return PROGRESS_WAIT;
+    json_decref(p->published);
+    p->published = published_find(service, tasks, nodes);
     if (!p->rolling_back || want_rollback || json_get(service, "UpdateStatus") != NULL)
         return PROGRESS_CONVERGED;
     set_message(

@@ -63,7 +63,10 @@ struct progress {
     char *failed_task;    /* the id of one that shows why it failed, or NULL */
     char *late_task;      /* of one that shows why a slot is not done, or NULL */
     json_t *host_ids;     /* host_ids_count() of the tasks at the last look, or NULL */
-    json_t *told;         /* what progress_events() has said last, by subject */
+    json_t *published;    /* published_find(), once all tasks have run; or NULL */
+    bool late_task_loops; /* it has failed, and had been restarted before */
+    bool has_shown_loop;
+    json_t *told; /* what progress_events() has said last, by subject */
     int64_t converged_since_ms, unplaced_since_ms; /* -1: it is not so */
     char *last_text;                               /* rendered last */
     size_t last_rows;                              /* drawn last, on a terminal */

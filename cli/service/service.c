@@ -181,7 +181,7 @@ const struct command service_commands[] = {
     /* clang-format off */
     {"service", "abort", "SERVICE", 1, 1, false, wait_flags, service_abort, "Abort an update and return to the version that served before it"},
     {"service", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, create_flags, service_create, "Create a service"},
-    {"service", "explain", "SERVICE[.SLOT]", 1, 1, false, explain_flags, service_explain, "Explain why a task is on its node or is pending, and what would make it fit"},
+    {"service", "explain", "SERVICE[.SLOT]", 1, 1, false, explain_flags, service_explain, "Explain why a task is on its node, is pending or fails, and what would make it fit"},
     {"service", "history", "SERVICE", 1, 1, false, report_flags, service_history, "List the changes to a service: who, when and the outcome"},
     {"service", "inspect", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, inspect_flags, service_inspect, "Show the details of services"},
     {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, logs_service, "Show the logs of a service's tasks"},

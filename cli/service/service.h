@@ -48,10 +48,14 @@ int service_wait_changed(struct app *a, const struct opts *o, const json_t *befo
                          int64_t made_version, bool want_rollback, json_t *rows, struct err *e);
 
 /* For who looks on by himself: says how it ended, as service_wait() would. Returns the exit code;
- * *ret_outcome is static, and `summary` gets "Message" and "FailedTask" where there are any. */
+ * *ret_outcome is static, and `summary` gets "Message", "FailedTask" and "Published" where there
+ * are any. */
 int service_conclude(struct app *a, const char *id, const char *name, bool quiet,
                      enum progress_verdict verdict, const struct progress *p, json_t *summary,
                      const char **ret_outcome);
+
+/* While a service is waited for: prints the output of a task that keeps failing, once. */
+void service_show_crash_loop(struct app *a, struct progress *p);
 
 /* With --format or --json: prints what service_wait() gathered. `rv`, which it was, is kept. */
 int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,

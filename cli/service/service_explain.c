@@ -1,4 +1,5 @@
-/* service_explain.c - service explain: why a task is where it is or waits, and what would help. */
+/* service_explain.c - service explain: why a task is where it is or waits, and what would help; why
+ * tasks fail. */
 #include <ctype.h>
 #include <string.h>
 
@@ -9,10 +10,14 @@
 #include "cli/service/host_ids.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
+#include "cli/task/task_failures.h"
+#include "cli/terminal/terminal.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+
+#define LISTED_TASKS_MAX 1000 /* those of a larger service are listed only if some do not run */
 
 /* "no: needs 2.00 CPUs, 0.50 are free; drained" */
 static char *one_more(const json_t *node)
@@ -61,6 +66,14 @@ static void print_line(struct app *a, char *line)
     free(line);
 }
 
+/* The same, but wrapped on a terminal. Not for commands, which people copy. */
+static void print_sentence(struct app *a, char *line)
+{
+    CLEANUP(freep) char *clean = app_escaped(line);
+    terminal_print_wrapped(a->out, "", "    ", clean);
+    free(line);
+}
+
 static const char *node_name(const json_t *answer, const char *id)
 {
     size_t i;
@@ -94,7 +107,7 @@ static void print_task(struct app *a, const char *indent, const json_t *answer, 
     buf_addf(&line, " for %s", ago != NULL ? ago : "some time");
     if (strcmp(spec_text(task, "State"), "running") != 0)
         buf_addf(&line, ": %s", spec_text(task, "Why"));
-    print_line(a, buf_steal_str(&line));
+    print_sentence(a, buf_steal_str(&line));
 }
 
 static void print_story(struct app *a, const json_t *answer)
@@ -108,7 +121,7 @@ static void print_story(struct app *a, const json_t *answer)
     if (json_get(answer, "Task") != NULL) {
         print_task(a, "", answer, json_get(answer, "Task"));
         if (spec_text(answer, "WhyHere")[0] != '\0')
-            print_line(a, xasprintf("why here: %s", spec_text(answer, "WhyHere")));
+            print_sentence(a, xasprintf("why here: %s", spec_text(answer, "WhyHere")));
         return;
     }
     (void)fprintf(a->out, "%s: %lld of %lld tasks are running\n", name, running, wanted);
@@ -144,7 +157,7 @@ static void print_remedy(struct app *a, const char *opening, const json_t *remed
         buf_addf(&line, "%s%s", i == 0 ? opening : ", and ", json_string_value(step));
     if (spec_text(remedy, "Hostname")[0] != '\0')
         buf_addf(&line, ": it fits on %s", spec_text(remedy, "Hostname"));
-    print_line(a, buf_steal_str(&line));
+    print_sentence(a, buf_steal_str(&line));
     json_array_foreach(json_get(remedy, "Commands"), i, step)
         print_line(a, xasprintf("    %s", json_string_value(step)));
 }
@@ -171,6 +184,36 @@ static int print_nodes(struct app *a, const struct opts *o, const json_t *answer
     return format_rows(a, o, false, columns, rows, e);
 }
 
+/* Of the service, or of the slot that was named. Empty if they cannot be listed. */
+static json_t *explained_tasks(struct app *a, const json_t *answer)
+{
+    const json_t *named = json_get(answer, "Task");
+    long long wanted = spec_number(answer, "Wanted"), slot = spec_number(named, "Slot");
+    CLEANUP(json_decrefp) json_t *all = NULL;
+    CLEANUP(query_done) struct query q;
+    json_t *tasks = json_array(), *task;
+    size_t i;
+    query_init(&q, "/tasks", NULL);
+    query_filter(&q, "service", spec_text(answer, "ID"));
+    if (wanted <= LISTED_TASKS_MAX || spec_number(answer, "Running") < wanted)
+        (void)app_get(a, query_path(&q), &all, NULL); /* the rest of the answer holds without */
+    json_array_foreach(all, i, task) {
+        bool is_named = spec_number(task, "Slot") == slot &&
+                        (slot != 0 || spec_says(task, "NodeID", spec_text(named, "NodeID")));
+        /* The answer already says why a task is pending. */
+        if ((named == NULL || is_named) && !spec_says(task, "Status.State", "pending"))
+            json_array_append(tasks, task);
+    }
+    return tasks;
+}
+
+static json_t *describe_failures(struct app *a, const json_t *answer)
+{
+    CLEANUP(json_decrefp) json_t *tasks = explained_tasks(a, answer), *names = json_object();
+    CLEANUP(json_decrefp) json_t *failures = task_failures_find(tasks, app_now_ns());
+    return task_failures_describe(a, names, failures);
+}
+
 int service_explain(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
@@ -184,6 +227,8 @@ int service_explain(struct app *a, const struct opts *o, struct err *e)
     query_done(&q);
     if (rv < 0)
         return rv;
+    if (opts_switch(o, "json") || !opts_is_set(o, "format"))
+        json_object_set_new(answer, "Failures", describe_failures(a, answer));
     if (opts_switch(o, "json")) { /* whole, for programs */
         CLEANUP(json_decrefp) json_t *one = json_pack("[O]", answer);
         return format_objects(a, o, one, e);
@@ -193,7 +238,8 @@ int service_explain(struct app *a, const struct opts *o, struct err *e)
     print_story(a, answer);
     const json_t *host_ids = json_get(answer, "HostUserIDs");
     for (i = 0; i < json_array_size(host_ids); i++)
-        print_line(a, host_ids_line(json_array_get(host_ids, i)));
+        print_sentence(a, host_ids_line(json_array_get(host_ids, i)));
+    task_failures_print(a->out, json_get(answer, "Failures"), app_now_ns());
     (void)fputc('\n', a->out);
     rv = print_nodes(a, o, answer, e);
     print_counts(a, answer);

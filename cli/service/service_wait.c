@@ -18,6 +18,7 @@
 #include "cli/logs/last_words.h"
 #include "cli/service/host_ids.h"
 #include "cli/service/progress.h"
+#include "cli/service/published.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "common/clock.h"
@@ -79,6 +80,16 @@ static struct progress_screen screen_of(const struct app *a)
     return (struct progress_screen){.columns = size.ws_col, .rows = size.ws_row};
 }
 
+void service_show_crash_loop(struct app *a, struct progress *p)
+{
+    if (p->late_task == NULL || !p->late_task_loops || p->has_shown_loop)
+        return;
+    CLEANUP(json_decrefp) json_t *words = last_words_fetch(a, p->late_task);
+    last_words_print(a, words);
+    p->has_shown_loop = true;
+    p->last_rows = 0; /* the next picture goes below these lines */
+}
+
 static void show(struct app *a, struct progress *p, bool quiet)
 {
     struct buf out = {0};
@@ -112,7 +123,7 @@ struct watch {
     const char *id, *name;
     int64_t replaced_version; /* as in struct progress */
     int64_t made_version;     /* for progress_follow(); 0: we have just made it */
-    bool want_rollback, quiet, tells_events;
+    bool want_rollback, quiet, tells_events, tells_addresses;
     bool renews;         /* as in struct progress */
     bool is_let_go;      /* Ctrl-C came before its turn */
     int64_t since_ms;    /* from when --timeout counts; 0: from now */
@@ -172,6 +183,8 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
         json_object_set(w->summary, "HostUserIDs", p->host_ids);
     if (verdict == PROGRESS_CONVERGED) {
         warn_of_killed(a, w, p);
+        if (json_array_size(p->published) > 0)
+            json_object_set(w->summary, "Published", p->published);
         if (!w->quiet)
             (void)fprintf(a->out, "verify: service %s converged\n", w->name);
         return EXIT_DONE;
@@ -243,6 +256,8 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
                            w->name, p->n_done, p->n_slots,
                            p->job ? "have completed" : "are running");
         }
+        if (!w->quiet)
+            service_show_crash_loop(a, p);
         (void)sleep_or_interrupt(interrupt_fd); /* look() notices the interrupt */
     }
 }
@@ -314,6 +329,8 @@ static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, j
         if (rv == 0)
             rv = look_on(a, w, e);
     }
+    if (!w->quiet && w->tells_addresses)
+        published_print(a->out, w->name, json_get(w->summary, "Published"));
     row_set(w->summary, "ID", w->id);
     row_set(w->summary, "Name", w->name);
     row_set(w->summary, "Outcome", w->outcome);
@@ -324,7 +341,8 @@ static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, j
 int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
                  int64_t made_version, json_t *rows, struct err *e)
 {
-    struct watch w = {.id = id, .name = name, .made_version = made_version};
+    struct watch w = {
+        .id = id, .name = name, .made_version = made_version, .tells_addresses = true};
     return wait_as_asked(a, o, &w, rows, e);
 }
 
@@ -335,7 +353,8 @@ int service_wait_changed(struct app *a, const struct opts *o, const json_t *befo
                       .name = spec_text(before, "Spec.Name"),
                       .replaced_version = json_integer_value(spec_get(before, "Version.Index")),
                       .made_version = made_version,
-                      .want_rollback = want_rollback};
+                      .want_rollback = want_rollback,
+                      .tells_addresses = true};
     return wait_as_asked(a, o, &w, rows, e);
 }
 

@@ -6,6 +6,7 @@
 #include "cli/image/registry.h"
 #include "cli/logs/last_words.h"
 #include "cli/service/progress.h"
+#include "cli/service/published.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "cli/stack/stack.h"
@@ -275,6 +276,8 @@ static void judge(struct roll *r, struct step *s, const json_t *service, const j
         verdict = judge_unrestarted(&s->progress, service);
     if (!is_quiet(r))
         show(r, s);
+    if (verdict == PROGRESS_WAIT && !is_quiet(r) && !r->p->json)
+        service_show_crash_loop(r->p->a, &s->progress);
     if (verdict == PROGRESS_WAIT || (verdict == PROGRESS_HELD && is_awaited(r, s)))
         return; /* the second: until somebody promotes it */
     const char *outcome;
@@ -384,6 +387,8 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
         const char *open = s->state == WAITING ? "skipped" : "goes on";
         json_object_set_new(spec_object(p->summary, "Services"), s->name,
                             json_string(s->state == ENDED ? s->outcome : open));
+        if (rv == 0 && !is_quiet(&r) && !p->json)
+            published_print(p->a->out, s->name, s->progress.published);
         progress_done(&s->progress);
         json_decref(s->template);
     }

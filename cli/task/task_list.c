@@ -9,6 +9,7 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/spec/spec.h"
+#include "cli/task/task_failures.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -171,11 +172,10 @@ static int compare_tasks(const void *pa, const void *pb)
                         : strcmp(spec_text(b->task, "CreatedAt"), spec_text(a->task, "CreatedAt"));
 }
 
-static json_t *task_rows(struct app *a, const struct opts *o, const json_t *tasks)
+static json_t *task_rows(struct app *a, const struct opts *o, json_t *names, const json_t *tasks)
 {
     size_t n = json_array_size(tasks);
     bool resolve = !opts_switch(o, "no-resolve");
-    CLEANUP(json_decrefp) json_t *names = json_object();
     CLEANUP(freep) struct named_task *list = xcalloc(n + 1, sizeof(*list));
     json_t *rows = json_array();
     for (size_t i = 0; i < n; i++) {
@@ -207,6 +207,20 @@ static int resolve_self(struct app *a, json_t *filters, struct err *e)
     return 0;
 }
 
+/* On stderr, so that programs read the table alone. */
+static void print_failures(struct app *a, json_t *names, const json_t *tasks)
+{
+    (void)fflush(a->out);
+    CLEANUP(json_decrefp) json_t *failures = task_failures_find(tasks, app_now_ns());
+    CLEANUP(json_decrefp) json_t *described = task_failures_describe(a, names, failures);
+    task_failures_print(a->err, described, app_now_ns());
+    size_t more = 0;
+    for (size_t i = TASK_FAILURES_SHOWN; i < json_array_size(failures); i++)
+        more += !spec_says(json_array_get(failures, i), "Task.Status.State", "starting");
+    if (more > 0)
+        (void)fprintf(a->err, "\nand %zu more: --no-trunc shows their errors\n", more);
+}
+
 int task_list_print(struct app *a, const struct opts *o, json_t *filters, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *tasks = NULL;
@@ -220,8 +234,11 @@ int task_list_print(struct app *a, const struct opts *o, json_t *filters, struct
     query_done(&q);
     if (rv < 0)
         return rv;
-    CLEANUP(json_decrefp) json_t *rows = task_rows(a, o, tasks);
-    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    CLEANUP(json_decrefp) json_t *names = json_object(), *rows = task_rows(a, o, names, tasks);
+    rv = format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    if (rv == 0 && !opts_switch(o, "quiet") && !format_is_set(o) && app_gives_advice(a))
+        print_failures(a, names, tasks);
+    return rv;
 }
 
 bool task_list_has_ended(const json_t *task)

@@ -13,7 +13,7 @@ struct app;
 extern const struct flag task_list_flags[]; /* --filter --no-resolve --no-trunc -q */
 
 /* GET /tasks with `filters`, in which node=self becomes an id, and prints them: by name, newest
- * first within each slot. */
+ * first within each slot. Below the default table it explains failures (task_failures.h). */
 int task_list_print(struct app *a, const struct opts *o, json_t *filters, struct err *e);
 
 /* Ids to names over the API, each asked once: `names` is a JSON object used as a cache. `kind` is

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "cli/compose/schema.h"
 #include "cli/compose/variables.h"
 #include "cli/compose/wanted.h"
 #include "cli/spec/spec.h"
@@ -37,6 +38,28 @@ static void then_is(const json_t *root, const char *path, const char *expected)
     CLEANUP(freep) char *text = json_dumps(spec_get(root, path), JSON_COMPACT | JSON_ENCODE_ANY);
     ck_assert_pstr_eq(text, expected);
 }
+
+START_TEST(a_mistyped_key_or_name_gets_a_suggestion)
+{
+    static const char *const keys[][2] = {
+        {"enviroment", " (did you mean environment?)"},
+        {"port", " (did you mean ports?)"},
+        {"replicas", " (did you mean deploy.replicas?)"},
+        {"constraints", " (did you mean deploy.placement.constraints?)"},
+        {"frobnicate", " (custom keys must begin with x-)"},
+    };
+    const struct key *service = schema_find(schema_file.inside, "services")->inside;
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        struct suggestion hint = schema_hint(service, keys[i][0]);
+        ck_assert_str_eq(hint.text, keys[i][1]);
+    }
+    then_refused("services:\n  w: {image: a, networks: [bakend]}\nnetworks: {backend: }\n",
+                 "(did you mean backend?)");
+    then_refused("services:\n  w: {image: a, depends_on: {dbb: {condition: service_healthy}}}\n  "
+                 "db: {image: a}\n",
+                 "(did you mean db?)");
+}
+END_TEST
 
 START_TEST(a_wrong_value_is_named_with_place_and_key)
 {
@@ -269,7 +292,8 @@ START_TEST(a_variable_whose_line_cannot_be_read_is_an_error_where_it_is_used)
 }
 END_TEST
 
-UNIT_MAIN("cli/compose/compose", lines_may_end_in_a_carriage_return_alone,
+UNIT_MAIN("cli/compose/compose", a_mistyped_key_or_name_gets_a_suggestion,
+          lines_may_end_in_a_carriage_return_alone,
           a_list_of_dependencies_is_never_a_reason_to_refuse, what_docker_overlooks_is_taken,
           a_variable_whose_line_cannot_be_read_is_an_error_where_it_is_used,
           what_no_order_can_meet_is_refused, a_wrong_value_is_named_with_place_and_key,
