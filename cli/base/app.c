@@ -71,6 +71,12 @@ static const struct {
      "connect to a manager: only managers have a certificate for the API"},
     {"has the wrong name",
      "use a name or address in that host's certificate, or start its swarmd with --tls-san NAME"},
+    {"is on no node, and its registry says: manifest",
+     "check the tag, or build or push the image; to deploy it anyway, use --no-resolve-image (for "
+     "a stack: --resolve-image never)"},
+    {"is on no node, and its registry says",
+     "check the name; for a private image, run `%s login REGISTRY` and add --with-registry-auth; "
+     "to deploy it anyway, use --no-resolve-image (for a stack: --resolve-image never)"},
     {"client version", "the daemon and this program support different API versions; use the `%s` "
                        "that came with the daemon"},
 };

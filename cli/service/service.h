@@ -61,10 +61,6 @@ void service_show_crash_loop(struct app *a, struct progress *p);
 int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,
                            struct err *e);
 
-/* Asks the registry, through the daemon, what `image` is now: writes image@digest and the platforms
- * into the spec. A registry that does not answer is a warning only, and gives false. */
-bool service_pin_image(struct app *a, json_t *spec, const char *image);
-
 /* Prints the "Warnings" of an answer. */
 void service_print_warnings(struct app *a, const json_t *answer);
 

@@ -1,4 +1,4 @@
-/* service_create.c - service create, and what it shares with update: images and names. */
+/* service_create.c - service create, and what it shares with update: names and warnings. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +10,7 @@
 #include "cli/flags/opt.h"
 #include "cli/image/registry.h"
 #include "cli/service/service.h"
+#include "cli/service/service_image.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -71,63 +72,6 @@ struct spec_names service_names(struct app *a)
         .network = network_id, .secret = secret_id, .config = config_id, .arg = a};
 }
 
-/* ---- registries ---- */
-
-static int pinned_image(struct app *a, const char *image, json_t **ret, struct err *e)
-{
-    struct query q;
-    CLEANUP(freep) char *auth = registry_auth(a, image);
-    struct response response = {0};
-    query_init(&q, "/distribution/%i/json", image);
-    struct request r = {.method = "GET", .path = query_path(&q), .registry_auth = auth};
-    int rv = client_call(a->client, &r, &response, e);
-    query_done(&q);
-    if (rv == 0 && response.status >= 400)
-        rv = response_error(&response, e);
-    *ret = rv == 0 ? json_parse((const char *)response.body.data, response.body.len, e) : NULL;
-    response_done(&response);
-    return rv == 0 && *ret == NULL ? ERR_CORRUPT : rv;
-}
-
-bool service_pin_image(struct app *a, json_t *spec, const char *image)
-{
-    struct err e = {0};
-    CLEANUP(json_decrefp) json_t *found = NULL;
-    const char *digest = NULL;
-    int rv = pinned_image(a, image, &found, &e);
-    if (rv == ERR_UNAVAILABLE || rv == ERR_CANCELED)
-        return false; /* nobody answers at all: the request that follows says so */
-    if (rv == 0)
-        digest = json_string_value(spec_get(found, "Descriptor.digest"));
-    if (digest == NULL) {
-        (void)fprintf(a->err,
-                      "image %s could not be accessed on a registry to record\n"
-                      "its digest. Each node will access %s independently,\n"
-                      "possibly leading to different nodes running different\n"
-                      "versions of the image.\n",
-                      image, image);
-        return false;
-    }
-    if (strchr(image, '@') == NULL)
-        spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_sprintf("%s@%s", image, digest));
-    json_t *platforms = json_array();
-    size_t i;
-    json_t *p;
-    json_array_foreach(json_get(found, "Platforms"), i, p) {
-        json_t *platform = json_object();
-        json_t *arch = json_get(p, "architecture"), *os = json_get(p, "os");
-        if (arch != NULL)
-            json_object_set(platform, "Architecture", arch);
-        if (os != NULL)
-            json_object_set(platform, "OS", os);
-        json_array_append_new(platforms, platform);
-    }
-    if (json_array_size(platforms) > 0)
-        spec_set(spec, "TaskTemplate.Placement.Platforms", json_incref(platforms));
-    json_decref(platforms);
-    return true;
-}
-
 void service_print_warnings(struct app *a, const json_t *answer)
 {
     size_t i;
@@ -185,8 +129,6 @@ static int build_spec(struct app *a, const struct opts *o, json_t *spec, struct 
         rv = spec_apply(spec, o, &names, e);
     if (rv == 0)
         complete_job(spec);
-    if (rv == 0 && !opts_switch(o, "no-resolve-image"))
-        service_pin_image(a, spec, image);
     return rv;
 }
 
@@ -209,6 +151,11 @@ int service_create(struct app *a, const struct opts *o, struct err *e)
         rerun_ask(a, o, "service create", rerun_command_line(o), &rerun, e) < 0 ||
         (rerun.version == 0 && build_spec(a, o, spec, e) < 0))
         return e->code;
+    int refused = rerun.version == 0 && !opts_switch(o, "no-resolve-image")
+                      ? service_resolve_image(a, o, spec, NULL, e)
+                      : 0;
+    if (refused != 0)
+        return service_refuse_image(a, refused, e);
     CLEANUP(freep) char *auth = registry_auth_for_nodes(a, o, o->args[0]);
     struct request r = {
         .method = "POST", .path = "/services/create", .body = spec, .registry_auth = auth};

@@ -10,6 +10,7 @@
 #include "cli/flags/opt.h"
 #include "cli/image/registry.h"
 #include "cli/service/service.h"
+#include "cli/service/service_image.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -87,15 +88,18 @@ static int apply_args(json_t *spec, const struct opts *o, struct err *e)
     return 0;
 }
 
-static void apply_image(struct app *a, json_t *spec, const struct opts *o)
+/* 0, or the exit code of a refusal that has been reported. */
+static int apply_image(struct app *a, json_t *spec, const struct opts *o, struct err *e)
 {
     if (!opts_is_set(o, "image"))
-        return;
+        return 0;
+    CLEANUP(freep) char *running = xstrdup(spec_text(spec, "TaskTemplate.ContainerSpec.Image"));
     CLEANUP(freep) char *image = spec_image_with_tag(opts_text(o, "image"));
     spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_string(image));
     spec_remove(spec, "TaskTemplate.Placement.Platforms");
-    if (!opts_switch(o, "no-resolve-image"))
-        service_pin_image(a, spec, image);
+    int refused =
+        opts_switch(o, "no-resolve-image") ? 0 : service_resolve_image(a, o, spec, running, e);
+    return refused != 0 ? service_refuse_image(a, refused, e) : 0;
 }
 
 static int apply_flags(struct app *a, json_t *spec, const struct opts *o, struct err *e)
@@ -104,9 +108,10 @@ static int apply_flags(struct app *a, json_t *spec, const struct opts *o, struct
     int rv = spec_apply(spec, o, &names, e);
     if (rv == 0)
         rv = apply_args(spec, o, e);
-    if (rv < 0)
+    if (rv == 0)
+        rv = apply_image(a, spec, o, e);
+    if (rv != 0)
         return rv;
-    apply_image(a, spec, o);
     if (opts_switch(o, "force")) {
         json_int_t n = json_integer_value(spec_get(spec, "TaskTemplate.ForceUpdate"));
         spec_set(spec, "TaskTemplate.ForceUpdate", json_integer(n + 1));
@@ -155,7 +160,7 @@ int service_update(struct app *a, const struct opts *o, struct err *e)
     u.auth = auth;
     if (rv == 0)
         rv = send_update(a, &u, e);
-    return rv < 0 ? rv : finish(a, o, o->args[0], &u, e);
+    return rv != 0 ? rv : finish(a, o, o->args[0], &u, e);
 }
 
 int service_rollback(struct app *a, const struct opts *o, struct err *e)

@@ -5,7 +5,7 @@
 #include "cli/base/app.h"
 #include "cli/compose/wanted.h"
 #include "cli/image/build_request.h"
-#include "cli/service/service.h"
+#include "cli/service/service_image.h"
 #include "cli/spec/spec.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"

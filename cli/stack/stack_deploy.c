@@ -224,6 +224,8 @@ int target_reach(struct target *t, struct pipeline *p, const char *action, struc
     bool detaches = opts_switch(p->o, "detach");
     size_t i;
     json_t *service;
+    if (target_check_images(t, p, e) < 0)
+        return e->code;
     if (p->history != NULL && (p->json || !opts_switch(p->o, "quiet")))
         target_show(t, p, false);
     if ((!detaches && target_check_placement(t, p, e) < 0) || record_found(t, p, e) < 0 ||

@@ -109,6 +109,8 @@ static int save(struct target *t, const struct pipeline *p, const char *path, st
     json_t *plan =
         json_pack("{ss ss sb sO sO s{} s{}}", "Format", FORMAT, "Stack", p->stack, "Prune",
                   t->prunes, "Changes", t->changes, "Wanted", t->wanted, "Secrets", "Configs");
+    if (t->missing != NULL)
+        json_object_set(plan, "MissingImages", t->missing);
     save_files(t, &stack_secrets, json_get(plan, "Secrets"));
     save_files(t, &stack_configs, json_get(plan, "Configs"));
     CLEANUP(freep) char *text = json_dumps(plan, JSON_INDENT(1));
@@ -124,6 +126,7 @@ static int plan(struct pipeline *p, struct err *e)
     if (target_read(&t, p, e) < 0 || pipeline_need_managers(p, e) < 0 ||
         target_build(&t, p, e) < 0 || target_look(&t, p, e) < 0)
         return e->code;
+    target_warn_of_images(&t, p);
     target_show(&t, p, true);
     if ((output != NULL && save(&t, p, output, e) < 0) || target_check_placement(&t, p, e) < 0)
         return e->code;
@@ -233,6 +236,10 @@ static int apply(struct pipeline *p, struct err *e)
     int rv = stack_rerun_check(p, &t, "apply", json_incref(saved), e);
     if (rv == 0) /* also before the turn: nobody is superseded for the sake of a stale plan */
         rv = check_unmoved(&t, p, saved, e);
+    if (rv == 0) {
+        target_look_for_images(&t, p, json_get(saved, "MissingImages"));
+        rv = target_check_images(&t, p, e);
+    }
     if (rv == 0)
         rv = stack_rerun_take_turn(p, &t, e);
     if (rv != 0)

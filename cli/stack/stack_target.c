@@ -8,7 +8,7 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/wanted.h"
 #include "cli/image/registry.h"
-#include "cli/service/service.h"
+#include "cli/service/service_image.h"
 #include "cli/spec/spec.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"
@@ -19,7 +19,7 @@ static const struct stack_kind *const file_kinds[] = {&stack_secrets, &stack_con
 
 void target_done(struct target *t)
 {
-    json_t *all[] = {t->wanted, t->data, t->paths, t->builds, t->services, t->changes};
+    json_t *all[] = {t->wanted, t->data, t->paths, t->builds, t->services, t->changes, t->missing};
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         json_decref(all[i]);
 }
@@ -187,13 +187,65 @@ static const char *image_label(const json_t *spec)
     return image != NULL ? image : "";
 }
 
-/* An image that is not looked up again stays the one that runs, with its digest. */
-static void resolve_image(struct app *a, const char *when, json_t *spec, const json_t *running)
+static void look_for_image(struct target *t, struct pipeline *p, json_t *spec,
+                           const json_t *running)
 {
+    struct err e = {0};
+    int exit_code = service_resolve_image(
+        p->a, p->o, spec, running != NULL ? spec_text(running, STACK_IMAGE) : NULL, &e);
+    if (exit_code == 0)
+        return;
+    if (t->missing == NULL)
+        t->missing = json_object();
+    json_object_set_new(t->missing, spec_text(spec, "Name"),
+                        json_pack("{si ss}", "ExitCode", exit_code, "Message", e.msg));
+}
+
+void target_look_for_images(struct target *t, struct pipeline *p, const json_t *names)
+{
+    size_t i;
+    json_t *service;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
+        const char *name = spec_text(service, "Spec.Name");
+        if (json_object_get(names, name) == NULL)
+            continue;
+        CLEANUP(json_decrefp) json_t *spec = json_deep_copy(json_get(service, "Spec"));
+        look_for_image(t, p, spec, json_get(json_object_get(t->services, name), "Spec"));
+    }
+}
+
+void target_warn_of_images(const struct target *t, struct pipeline *p)
+{
+    const char *name;
+    json_t *why;
+    json_object_foreach(t->missing, name, why)
+        app_warn(p->a, "service %s: %s", name, spec_text(why, "Message"));
+}
+
+int target_check_images(const struct target *t, struct pipeline *p, struct err *e)
+{
+    const char *name;
+    json_t *why;
+    size_t left = json_object_size(t->missing);
+    json_object_foreach(t->missing, name, why) {
+        if (--left > 0) {
+            app_warn(p->a, "service %s: %s", name, spec_text(why, "Message"));
+            continue;
+        }
+        (void)err_set(e, ERR_UNKNOWN, "nothing was changed: service %s: %s", name,
+                      spec_text(why, "Message"));
+        return pipeline_end_with(p, (int)spec_number(why, "ExitCode"), "no image");
+    }
+    return 0;
+}
+
+/* An image that is not looked up again stays the one that runs, with its digest. */
+static void resolve_image(struct target *t, struct pipeline *p, json_t *spec, const json_t *running)
+{
+    const char *when = t->resolve_image;
     bool same = running != NULL && strcmp(image_label(running), image_label(spec)) == 0;
-    CLEANUP(freep) char *image = xstrdup(spec_text(spec, STACK_IMAGE));
     if (strcmp(when, "always") == 0 || (!same && strcmp(when, "changed") == 0))
-        service_pin_image(a, spec, image);
+        look_for_image(t, p, spec, running);
     else if (same)
         spec_set(spec, STACK_IMAGE, json_string(spec_text(running, STACK_IMAGE)));
 }
@@ -279,8 +331,7 @@ int target_look(struct target *t, struct pipeline *p, struct err *e)
         if (pipeline_renew(p, e) < 0)
             return e->code;
         if (t->resolve_image != NULL && !target_builds_image(t, json_get(service, "Spec")))
-            resolve_image(p->a, t->resolve_image, json_get(service, "Spec"),
-                          json_get(there, "Spec"));
+            resolve_image(t, p, json_get(service, "Spec"), json_get(there, "Spec"));
     }
     if (p->history == NULL)
         return plan_as_docker(t, p, e);

@@ -26,6 +26,7 @@ struct target {
 
     json_t *services; /* of the stack, as they were found: name -> object */
     json_t *changes;
+    json_t *missing; /* services whose image no node could run: name -> {"ExitCode", "Message"} */
 };
 
 void target_done(struct target *t);
@@ -44,6 +45,13 @@ void target_name_version(json_t *file, const char *id);
 json_t *target_change(const struct target *t, const char *kind, const char *name);
 /* "1 create, 2 restart"; "" if nothing changes. The caller's. */
 char *target_count(const struct target *t);
+/* After target_look(): asks again for the images of the services that are keys of `names`, without
+ * pinning them. */
+void target_look_for_images(struct target *t, struct pipeline *p, const json_t *names);
+/* A plan may come before the push, so it only warns of missing images. */
+void target_warn_of_images(const struct target *t, struct pipeline *p);
+/* ERR_UNKNOWN, with the pipeline's exit code set, if an image is missing. */
+int target_check_images(const struct target *t, struct pipeline *p, struct err *e);
 /* ERR_UNKNOWN, with the pipeline's exit code set, if tasks would find no node. */
 int target_check_placement(const struct target *t, struct pipeline *p, struct err *e);
 

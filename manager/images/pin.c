@@ -42,6 +42,26 @@ static bool has_other_architecture(const struct image_index *ix, const char *ref
     return false;
 }
 
+/* A node that is down, runs version 0.1 or has yet to report may have any image. */
+static bool is_on_no_node(const struct image_index *ix, const char *reference)
+{
+    const struct store *s = ix->store;
+    CLEANUP(freep) char *name = image_table_name(reference);
+    if (name == NULL || !list_empty(image_table_named(ix, name)) || !list_empty(&ix->undescribed))
+        return false;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        const struct image_node *reported = image_table_node(ix, n->id);
+        if (reported == NULL || !reported->has_session)
+            return false;
+    }
+    return true;
+}
+
+static bool has_one_node(const struct store *s)
+{
+    return store_next_node(s, store_next_node(s, NULL)) == NULL;
+}
+
 int image_pin_answer(const struct image_index *ix, struct id node, const uint8_t *p, size_t n,
                      struct buf *ret, struct err *e)
 {
@@ -68,6 +88,8 @@ int image_pin_answer(const struct image_index *ix, struct id node, const uint8_t
         answer.image = &image;
         answer.asks_registry_first = m.asks_registry_first;
     }
+    answer.is_on_no_node = is_on_no_node(ix, q->reference);
+    answer.is_only_node = has_one_node(ix->store);
     size_t len = image_answer__get_packed_size(&answer);
     CLEANUP(freep) uint8_t *packed = xmalloc(len + 1);
     image_answer__pack(&answer, packed);

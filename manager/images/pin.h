@@ -2,6 +2,7 @@
  *
  * Not if that would keep it from a node on which the bare tag runs: while a node is up whose swarmd
  * cannot fetch from others, or if nodes of another architecture have their own image of that tag.
+ * The answer also says whether it is certain that no node has the image.
  */
 #ifndef MANAGER_IMAGES_PIN_H
 #define MANAGER_IMAGES_PIN_H

@@ -5,10 +5,13 @@
  *       │                                                  └ fails ─┐
  *       └─ an image ────────────────────────────────────────────────┴► its id as the digest
  *
- * Only a manager asks the leader. */
+ * Only a manager asks the leader. If the registry refuses, it asks once more, and marks the error
+ * as "Missing" if no node has the image or could pull it with the same login. */
 #include "agent/api/images/images.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/image.h"
+#include "common/api/image_reference.h"
+#include "common/ip.h"
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/node/image_key.h"
@@ -16,7 +19,7 @@
 #define LEADER_WAIT_MS  5000 /* for an election, as requests to the manager do */
 #define LEADER_RETRY_MS 50
 
-enum step { ASK_LEADER, LOOK_UP, ASK_REGISTRY };
+enum step { ASK_LEADER, LOOK_UP, ASK_REGISTRY, CONFIRM_MISSING };
 
 struct resolution {
     struct api_stream stream;
@@ -26,16 +29,18 @@ struct resolution {
     enum step step;
     struct timer timer;
     uint64_t leader_until_ms;
-    ImageAnswer *held;             /* LOOK_UP: the swarm's image */
+    ImageAnswer *held;             /* the leader's first answer; LOOK_UP: it has an image */
     struct image_request *request; /* NULL: none runs */
+    struct err refusal;            /* CONFIRM_MISSING: the registry's */
 };
 
+/* With both `e` and `answer`, that is the body of the error. */
 static void finish(struct resolution *q, const struct err *e, json_t *answer)
 {
     struct api *a = q->api;
     list_remove(&q->stream.link);
     if (answer != NULL)
-        api_reply_json(q->r, 200, answer);
+        api_reply_json(q->r, e != NULL ? err_http_status(e->code) : 200, answer);
     else
         api_reply_err(q->r, e);
     if (q->held != NULL)
@@ -71,6 +76,40 @@ static void go_on(struct resolution *q, enum step step, uint64_t delay_ms)
     timer_start(&q->timer, delay_ms);
 }
 
+static bool is_loopback(const char *domain)
+{
+    char host[HOST_BYTES];
+    uint16_t port;
+    struct ip ip;
+    if (host_port_parse(domain, 1, host, &port, NULL) < 0)
+        return false;
+    return strcmp(host, "localhost") == 0 ||
+           (ip_parse(host, &ip) && (ip_is_loopback(ip) || ip_is_unspecified(ip)));
+}
+
+/* Would every node get this answer? Each may have its own registry on loopback, and a registry may
+ * deny access by address; but a denial is how Docker Hub says that a repository does not exist. */
+static bool holds_for_all_nodes(const char *reference, const struct err *refusal)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference_parse(&r, reference, NULL) < 0 || is_loopback(r.domain))
+        return false;
+    return strstr(refusal->msg, "pull access denied") == NULL || strcmp(r.domain, "docker.io") == 0;
+}
+
+static void on_confirmed(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
+{
+    struct resolution *q = arg;
+    ImageAnswer *answer = rv == 0 ? message_unpack(&image_answer__descriptor, n, p) : NULL;
+    bool is_missing = answer != NULL && answer->is_on_no_node &&
+                      (answer->is_only_node || holds_for_all_nodes(q->reference, &q->refusal));
+    (void)e;
+    if (answer != NULL)
+        image_answer__free_unpacked(answer, NULL);
+    finish(q, &q->refusal,
+           is_missing ? json_pack("{s:s, s:b}", "message", q->refusal.msg, "Missing", true) : NULL);
+}
+
 static void on_leader(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
 {
     struct resolution *q = arg;
@@ -92,12 +131,17 @@ static void on_leader(void *arg, int rv, const uint8_t *p, size_t n, const struc
 static void on_registry(void *arg, int rv, const struct err *e, const json_t *result)
 {
     struct resolution *q = arg;
-    if (q->step == ASK_REGISTRY || rv == ERR_CANCELED)
-        finish(q, e, rv == 0 ? json_deep_copy(result) : NULL);
-    else if (rv < 0)
+    bool is_refused = rv == ERR_NOT_FOUND || rv == ERR_UNAUTHENTICATED;
+    if (q->step == ASK_REGISTRY && is_refused && q->held != NULL) {
+        q->refusal = *e;
+        go_on(q, CONFIRM_MISSING, 0);
+    } else if (q->step == ASK_REGISTRY || rv == ERR_CANCELED) {
+        finish(q, rv == 0 ? NULL : e, rv == 0 ? json_deep_copy(result) : NULL);
+    } else if (rv < 0) {
         answer_held(q);
-    else
+    } else {
         go_on(q, ASK_REGISTRY, 0);
+    }
 }
 
 static void ask_leader(struct resolution *q)
@@ -108,7 +152,7 @@ static void ask_leader(struct resolution *q)
     CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
     image_query__pack(&m, packed);
     q->api->ops->call_leader(q->api->ops_arg, METHOD__IMAGE_RESOLVE, packed, n, LEADER_WAIT_MS,
-                             on_leader, q);
+                             q->step == ASK_LEADER ? on_leader : on_confirmed, q);
 }
 
 static void advance(struct timer *t)
@@ -119,7 +163,7 @@ static void advance(struct timer *t)
     if (q->api->closing) {
         (void)err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping");
         finish(q, &e, NULL);
-    } else if (q->step == ASK_LEADER) {
+    } else if (q->step == ASK_LEADER || q->step == CONFIRM_MISSING) {
         ask_leader(q);
     } else {
         q->request = q->step == LOOK_UP

@@ -12,6 +12,7 @@
 #include "agent/swarm-image/peer/wire.h"
 #include "agent/swarm-image/registry/document.h"
 #include "common/mem.h"
+#include "common/text/near_miss.h"
 
 #define INDEX_DEPTH_MAX 4
 /* Whoever creates a service waits for `distribution`, and can go on without its answer. */
@@ -272,10 +273,27 @@ static int single_platform(struct pull *p, json_t *platforms, struct err *e)
     return 0;
 }
 
+/* Adds to the error of a tag that the repository lacks one that it has, if that is close. */
+static int suggest_tag(struct pull *p, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *tags = json_object();
+    struct suggestion near = {.word = p->job->ref.tag};
+    struct err missing = *e, ignored = {0};
+    const char *tag;
+    json_t *unused;
+    if (p->job->ref.digest != NULL || strstr(e->msg, "manifest for ") == NULL ||
+        document_get_first_tags(&p->fetcher, p->job, tags, &ignored) < 0 ||
+        json_object_get(tags, near.word) != NULL)
+        return e->code;
+    json_object_foreach(tags, tag, unused)
+        suggestion_offer(&near, "the tag ", tag);
+    return err_set(e, missing.code, "%s%s", missing.msg, near.text);
+}
+
 static int describe(struct pull *p, struct err *e)
 {
     if (document_get_manifest(&p->fetcher, p->job, &p->top, &p->top_manifest, e) < 0)
-        return e->code;
+        return suggest_tag(p, e);
     CLEANUP(json_decrefp) json_t *platforms = json_array();
     if (p->top_manifest.kind == MANIFEST_IMAGE && single_platform(p, platforms, e) < 0)
         return e->code;

@@ -179,6 +179,15 @@ static int add_tags(const struct document *page, json_t *tags, struct err *e)
     return 0;
 }
 
+int document_get_first_tags(struct fetcher *f, const struct job *job, json_t *tags, struct err *e)
+{
+    const struct fetch_request r = {
+        .id = UINT32_MAX, .kind = FETCH_TAGS, .bytes_max = MANIFEST_BYTES_MAX};
+    struct fetch_event done = {0};
+    CLEANUP(document_done) struct document page = {0};
+    return download_once(f, job, r, &page, &done, e) < 0 ? e->code : add_tags(&page, tags, e);
+}
+
 int document_get_tags(struct fetcher *f, const struct job *job, json_t *tags, struct err *e)
 {
     const struct fetch_request r = {

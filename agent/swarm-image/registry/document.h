@@ -28,6 +28,8 @@ int document_get_manifest(struct fetcher *f, const struct job *job, struct docum
                           struct manifest *ret, struct err *e);
 /* Adds the tags of job->ref's repository as keys to the object `tags`, in the registry's order. */
 int document_get_tags(struct fetcher *f, const struct job *job, json_t *tags, struct err *e);
+/* The same for the first page of the list alone. */
+int document_get_first_tags(struct fetcher *f, const struct job *job, json_t *tags, struct err *e);
 /* Gets the manifest under another tag of the repository, without parsing it. */
 int document_get_tagged(struct fetcher *f, const struct job *job, const char *tag,
                         struct document *ret, struct err *e);

@@ -100,6 +100,29 @@ START_TEST(nothing_is_pinned_while_an_old_agent_is_up)
 }
 END_TEST
 
+static bool is_on_no_node(const struct host *h, const char *reference)
+{
+    CLEANUP(buf_done) struct buf packed = {0};
+    ck_assert_int_eq(ask(h, reference, &packed), 0);
+    ImageAnswer *a = image_answer__unpack(NULL, packed.len, (const uint8_t *)packed.data);
+    bool answer = a->is_on_no_node;
+    image_answer__free_unpacked(a, NULL);
+    return answer;
+}
+
+START_TEST(an_image_is_on_no_node_only_if_every_node_says_so)
+{
+    struct host *h = given_hosts(2);
+    ck_assert(is_on_no_node(h, "web:1"));
+    pull(&h[1], 1, "docker.io/library/web");
+    ck_assert(!is_on_no_node(h, "web:1"));
+    ck_assert(is_on_no_node(h, "web:2"));
+    lose(&h[1]);
+    ck_assert(!is_on_no_node(h, "web:2"));
+    hosts_done();
+}
+END_TEST
+
 START_TEST(only_a_manager_whose_images_are_known_gets_an_answer)
 {
     struct buf unused = {0};
@@ -189,6 +212,7 @@ UNIT_MAIN("manager/images/pin", the_asker_wins_then_a_manager_then_a_registry_th
           a_tag_that_each_architecture_has_for_itself_is_not_pinned,
           an_image_that_fits_no_node_is_pinned_without_a_platform,
           nothing_is_pinned_while_an_old_agent_is_up,
+          an_image_is_on_no_node_only_if_every_node_says_so,
           one_worker_cannot_overrule_what_a_manager_or_two_nodes_have_pulled,
           a_forced_update_does_not_return_to_an_older_build_when_the_builder_is_lost,
           a_forced_update_replaces_a_deleted_image_only_by_that_of_a_manager,

@@ -1,0 +1,29 @@
+/* service_image.h - pins a service's image to a digest, or refuses one that no node could run.
+ *
+ * An image is refused only if that is certain: the daemon has marked it as missing (no node has it,
+ * and the registry would tell every node the same), and the nodes have no better login than the one
+ * that was tried. Anything else is deployed with Docker's warning. */
+#ifndef CLI_SERVICE_IMAGE_H
+#define CLI_SERVICE_IMAGE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "cli/flags/opt.h"
+#include "common/err.h"
+
+struct app;
+
+/* Asks the registry, through the daemon, what `image` is now: writes image@digest and the platforms
+ * into the spec. A registry that does not answer is a warning only, and gives false. */
+bool service_pin_image(struct app *a, json_t *spec, const char *image);
+
+/* The same for the spec's own image, but returns an exit code, with `e` set, if it is missing; else
+ * 0. `running_image` is that of the service which the spec updates, or NULL for a new one. */
+int service_resolve_image(struct app *a, const struct opts *o, json_t *spec,
+                          const char *running_image, struct err *e);
+
+/* Reports the refusal of a `service` command, and returns `exit_code`. */
+int service_refuse_image(struct app *a, int exit_code, const struct err *e);
+
+#endif

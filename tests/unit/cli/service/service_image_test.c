@@ -1,0 +1,89 @@
+/* service_image_test.c - an image is refused only if the nodes could not pull it either. */
+#include "cli/service/service_image.h"
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "tests/lib/unit.h"
+#include "tests/unit/cli/login/config_dir.h"
+#include "tests/unit/cli/server.h"
+
+#define ANSWER(status, body) "HTTP/1.1 " #status " X\r\nConnection: close\r\n\r\n" body
+#define NO_TAG               ANSWER(404, "{\"message\":\"manifest for x not found\",\"Missing\":true}")
+#define UNSURE               ANSWER(404, "{\"message\":\"manifest for x not found\"}")
+#define DENIED               ANSWER(401, "{\"message\":\"unauthorized\",\"Missing\":true}")
+#define FOUND                ANSWER(200, "{\"Descriptor\":{\"digest\":\"sha256:1\"}}")
+
+#define PUBLIC  "b.example/x:2"
+#define PRIVATE "a.example/x:2" /* there is a login for it */
+
+struct deploy {
+    const char *answers[3];
+    const char *image, *running, *prog, *spec;
+    char *flag;
+    int exit_code;
+};
+
+static int when_resolved(const struct deploy *d)
+{
+    static const struct flag flags[] = {{"detach", 0, FLAG_SWITCH, NULL, "", NULL},
+                                        {"with-registry-auth", 0, FLAG_SWITCH, NULL, "", NULL},
+                                        {0}};
+    const struct flag *const tables[] = {flags, NULL};
+    CLEANUP(freep) char *text = with_double_quotes(d->spec != NULL ? d->spec : "{}");
+    CLEANUP(json_decrefp) json_t *spec = json_parse(text, strlen(text), NULL);
+    CLEANUP(opts_done) struct opts o;
+    struct app a = {.prog = d->prog != NULL ? d->prog : "swarm", .err = tmpfile()};
+    struct err e = {0};
+    pid_t pid = given_server(d->answers);
+    ck_assert_int_eq(opts_parse(&o, tables, false, d->flag != NULL, (char *[]){d->flag}, NULL), 0);
+    ck_assert_int_eq(client_new(&a.client, host, NULL), 0);
+    spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_string(d->image));
+    int exit_code = service_resolve_image(&a, &o, spec, d->running, &e);
+    client_free(a.client);
+    ck_assert_int_eq(fclose(a.err), 0);
+    then_server_is_done(pid);
+    return exit_code;
+}
+
+START_TEST(each_deploy_is_refused_or_not)
+{
+    static const char rolls_back[] = "{'UpdateConfig':{'FailureAction':'rollback'}}";
+    static const struct deploy deploys[] = {
+        {{NO_TAG}, PUBLIC, .exit_code = EXIT_IMAGE},
+        {{UNSURE}, PUBLIC, .exit_code = 0},
+        {{NO_TAG}, PUBLIC, .running = "b.example/x:22", .exit_code = EXIT_IMAGE},
+        {{NO_TAG}, PUBLIC, .running = PUBLIC "@sha256:1"},
+        {{NO_TAG}, PUBLIC, .spec = "{'Mode':{'Replicated':{'Replicas':0}}}"},
+        {{NO_TAG}, PUBLIC, .flag = "--detach", .exit_code = EXIT_IMAGE},
+        {{NO_TAG}, PUBLIC, .flag = "--detach", .prog = "docker"},
+
+        {{NO_TAG}, PUBLIC, .spec = rolls_back, .exit_code = EXIT_IMAGE},
+        {{NO_TAG}, PUBLIC, .spec = rolls_back, .running = "old", .exit_code = EXIT_ROLLED_BACK},
+        {{NO_TAG},
+         PUBLIC,
+         .spec = "{'Mode':{'GlobalJob':{}},'TaskTemplate':{'RestartPolicy':{'Condition':'none'}}}",
+         .exit_code = EXIT_JOB_FAILED},
+
+        {{DENIED}, PUBLIC, .exit_code = EXIT_IMAGE},
+        {{DENIED}, PUBLIC, .running = "old"}, /* its stored login may work */
+        {{DENIED},
+         PRIVATE,
+         .running = "old",
+         .flag = "--with-registry-auth",
+         .exit_code = EXIT_IMAGE},
+        {{DENIED, FOUND}, PRIVATE, .exit_code = 0}, /* our login is bad, and none is needed */
+        {{DENIED, DENIED}, PRIVATE, .exit_code = EXIT_IMAGE},
+    };
+    given_config_dir();
+    given_config("{'auths':{'a.example':{'auth':'bWU6c2VjcmV0'}}}");
+    for (size_t i = 0; i < ARRAY_SIZE(deploys); i++) {
+        int exit_code = when_resolved(&deploys[i]);
+        ck_assert_msg(exit_code == deploys[i].exit_code, "%zu: %d", i, exit_code);
+    }
+    remove_config_dir();
+}
+END_TEST
+
+UNIT_MAIN("cli/service_image", each_deploy_is_refused_or_not)
