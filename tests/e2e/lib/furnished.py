@@ -22,7 +22,8 @@ STACK = "/swarm.v1/stacks/" + USUAL["stacks"]
 # kind: its list, and the member by which one is removed
 LISTS = {"containers": ("/containers/json?all=1", "Id"), "services": ("/services", "ID"), "secrets": ("/secrets", "ID"),
          "configs": ("/configs", "ID"), "networks": ("/networks", "Id"), "volumes": ("/volumes", "Name"),
-         "images": ("/images/json", "Id"), "swarm.v1/client-certs": ("/swarm.v1/client-certs", "Name")}
+         "images": ("/images/json", "Id"), "swarm.v1/client-certs": ("/swarm.v1/client-certs", "Name"),
+         "swarm.v1/tokens": ("/swarm.v1/tokens", "Name")}
 
 
 def busybox(*entries, **config):

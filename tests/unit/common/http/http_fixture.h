@@ -16,7 +16,7 @@ static struct http_fields base_headers;
 static struct {
     struct http_request *waiting; /* of /wait, /stream, until the test ends it */
     size_t n_heads, n_requests, n_aborts, n_drains, body_bytes, n_body_ends;
-    bool pause_body;
+    bool pause_body, postpones;
     struct heard hijacked;
 } seen;
 
@@ -60,7 +60,9 @@ static inline void on_test_head(struct http_request *r, void *arg)
 {
     (void)arg;
     seen.n_heads++;
-    if (strcmp(r->path, "/small") == 0)
+    if (seen.postpones)
+        http_postpone(r);
+    else if (strcmp(r->path, "/small") == 0)
         http_body_limit(r, 10);
     else if (strcmp(r->path, "/forbidden") == 0)
         http_reply_error(r, 403, "not you");

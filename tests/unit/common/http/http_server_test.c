@@ -33,6 +33,33 @@ START_TEST(a_request_is_taken_apart_and_answered)
 }
 END_TEST
 
+START_TEST(a_postponed_request_goes_on_where_its_head_ended)
+{
+    given_server(NULL);
+    seen.postpones = true;
+    say("POST /load HTTP/1.1\r\nHost: docker\r\nContent-Length: 4\r\n\r\nbody" GET("/next"));
+    run_until(seen.n_heads == 1);
+    http_server_retry_postponed(server);
+    ck_assert_uint_eq(seen.n_heads, 2);
+    ck_assert_uint_eq(seen.n_requests + seen.body_bytes, 0);
+    seen.postpones = false;
+    http_server_retry_postponed(server);
+    run_until(answer_has(&client, "got 4") && answer_has(&client, "GET /next"));
+    server_done();
+}
+END_TEST
+
+START_TEST(a_postponed_request_ends_with_the_server)
+{
+    given_server(NULL);
+    seen.postpones = true;
+    say(GET("/a"));
+    run_until(seen.n_heads == 1);
+    server_done();
+    ck_assert_uint_eq(seen.n_requests, 0);
+}
+END_TEST
+
 START_TEST(a_request_in_single_bytes_is_the_same_request)
 {
     static const char text[] = "POST /a HTTP/1.1\r\nHost: docker\r\nTransfer-Encoding: chunked\r\n"
@@ -433,6 +460,8 @@ UNIT_MAIN("common/http_server", a_request_is_taken_apart_and_answered,
           a_streamed_body_cut_short_is_an_abort, a_body_over_its_limit_is_refused,
           a_body_of_exactly_its_limit_is_taken,
           doubtful_and_broken_requests_are_refused_and_the_connection_closed,
-          a_head_without_end_is_cut_off, a_target_without_end_is_cut_off,
-          a_slow_head_is_given_up_however_alive_it_looks, a_body_that_stalls_is_given_up,
-          an_idle_connection_is_closed_without_words, a_handler_may_take_longer_than_any_client)
+          a_postponed_request_goes_on_where_its_head_ended,
+          a_postponed_request_ends_with_the_server, a_head_without_end_is_cut_off,
+          a_target_without_end_is_cut_off, a_slow_head_is_given_up_however_alive_it_looks,
+          a_body_that_stalls_is_given_up, an_idle_connection_is_closed_without_words,
+          a_handler_may_take_longer_than_any_client)

@@ -71,6 +71,24 @@ START_TEST(ones_own_ca_makes_admins_but_not_of_the_swarms_clients)
 }
 END_TEST
 
+START_TEST(a_token_has_its_role_and_scope_until_it_expires)
+{
+    caller_of_token(&c, "text");
+    CLEANUP(json_decrefp)
+    json_t *tokens = json_pack("{s{ssssssss}}", c.key, "Name", "ci", "Role", "admin", "Scope",
+                               "shop", "ExpiresAt", "1970-01-01T00:00:01Z");
+    ck_assert_int_eq(caller_judge_token(&c, tokens, END_NS, &e), 0);
+    ck_assert(c.role == ROLE_ADMIN && !caller_is_root(&c) && scope_has_stack(&c.scope, "shop"));
+    ck_assert_int_eq(caller_judge_token(&c, tokens, END_NS + 1, &e), ERR_UNAUTHENTICATED);
+    ck_assert_int_eq(c.role, ROLE_NONE);
+    ck_assert_int_eq(caller_judge_token(&c, NULL, 0, &e), ERR_UNAVAILABLE);
+    caller_of_token(&c, "other");
+    ck_assert_int_eq(caller_judge_token(&c, tokens, 0, &e), ERR_UNAUTHENTICATED);
+    ck_assert_int_eq(c.kind, CALLER_ANONYMOUS);
+}
+END_TEST
+
 UNIT_MAIN("agent/api/caller", the_list_gives_a_key_its_role_until_its_end,
           without_a_recent_list_nobody_counts, a_node_is_no_client_under_any_ca,
-          ones_own_ca_makes_admins_but_not_of_the_swarms_clients)
+          ones_own_ca_makes_admins_but_not_of_the_swarms_clients,
+          a_token_has_its_role_and_scope_until_it_expires)

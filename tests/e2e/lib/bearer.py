@@ -1,0 +1,49 @@
+"""A client of a lab host's TLS port, on that host's loopback, with a token and no certificate."""
+import concurrent.futures
+import ctypes
+import http.client
+import json
+import socket
+import ssl
+
+from lib.api import Answer
+from lib.lab import Lab
+
+CLONE_NEWNET = 0x40000000
+PORT = 2376
+
+
+class Port:
+    def __init__(self, lab: Lab, host: str, ca_pem: str) -> None:
+        self._tls = ssl.create_default_context(cadata=ca_pem)
+        self._inside = concurrent.futures.ThreadPoolExecutor(1, initializer=self._enter, initargs=(lab.init_pid(host),))
+
+    @staticmethod
+    def _enter(pid: int) -> None:
+        with open(f"/proc/{pid}/ns/net", "rb") as namespace:
+            assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
+
+    def close(self) -> None:
+        self._inside.shutdown()
+
+    def send(self, token: str | None, method: str, target: str, *headers: str, body: bytes = b"",
+             host: str = "localhost") -> ssl.SSLSocket:
+        plain = self._inside.submit(socket.create_connection, ("127.0.0.1", PORT), 60).result()
+        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client = self._tls.wrap_socket(plain, server_hostname="localhost")
+        lines = [f"{method} {target} HTTP/1.1", f"Host: {host}", *([f"Authorization: Bearer {token}"] if token else []), *headers]
+        client.sendall("\r\n".join([*lines, "", ""]).encode() + body)
+        return client
+
+    def ask(self, token: str | None, method: str, target: str, body: object = None, *headers: str,
+            host: str = "localhost") -> Answer:
+        data = b"" if body is None else json.dumps(body).encode()
+        with self.send(token, method, target, "Content-Type: application/json", f"Content-Length: {len(data)}", *headers,
+                       body=data, host=host) as client, http.client.HTTPResponse(client, method=method) as response:
+            response.begin()
+            return Answer(response.status, response.headers, response.read())
+
+    def admission(self, token: str | None, method: str, target: str) -> int:
+        """401 or 403 if the request is refused. Its body is announced and never sent, so nothing is carried out."""
+        with self.send(token, method, target, "Content-Length: 2", "Expect: 100-continue") as client:
+            return int(client.recv(len("HTTP/1.1 100")).split()[1])

@@ -1,0 +1,388 @@
+"""Tokens and their scopes. h1 leads and has the tasks; clients call h2, a follower, unless they say otherwise.
+
+An admin has deployed the stacks bank and shop. Both are on the network edge, which belongs to neither.
+"""
+import copy
+import dataclasses
+import json
+import os
+import ssl
+import subprocess
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from lib.access_rows import ROWS, Row
+from lib.api import Answer
+from lib.bearer import Port
+from lib.lab import Lab
+from lib.routes import ROUTES
+from lib.services import quote, running, tasks_of
+from lib.wait import wait_until
+
+LABEL = "com.docker.stack.namespace"
+STACK = """version: "3.8"
+services:
+  web:
+    image: {image}
+    command: ["/bin/sh", "-c", "echo version {version}; exec sleep 1000"]
+    stop_grace_period: 0s
+    secrets: [key]
+    configs: [conf]
+    volumes: ["data:/data"]
+    networks: [default, edge]
+    ports: ["{port}:80"]
+    deploy:
+      placement: {{constraints: ["node.hostname==h1"]}}
+      update_config: {{monitor: 100ms}}
+      rollback_config: {{monitor: 100ms}}
+secrets:
+  key: {{file: ./key}}
+configs:
+  conf: {{file: ./key}}
+volumes:
+  data:
+networks:
+  edge: {{external: true}}
+"""
+NAMES = {"service": "{}_web", "secret": "{}_key", "config": "{}_conf", "network": "{}_default", "volume": "{}_data"}
+QUERIES = {"GET /events": "since=1&until={now}", "GET /containers/json": "all=1", "GET /swarm.v1/stats": "by=service"}
+OBJECT_QUERY = "version=1&stdout=1&node=h1&to=h2&path=/tmp"
+
+
+@dataclasses.dataclass
+class Swarm:
+    lab: Lab
+    ports: dict[str, Port]
+    images: dict[str, str]
+    tokens: dict[tuple[str, bool], str] = dataclasses.field(default_factory=dict)  # by role, and whether limited to shop
+
+    def token(self, name: str, role: str, **more: object) -> str:
+        answer = self.lab.api("h1").post("/swarm.v1/tokens/create", {"Name": name, "Role": role, **more})
+        assert answer.status == 201, answer
+        return str(answer.json["Token"])
+
+    def get(self, target: str) -> Any:
+        return self.lab.api("h1").get(target).json
+
+    def as_shop(self, method: str, target: str, body: object = None, *headers: str) -> Answer:
+        """At h1, which has the containers."""
+        return self.ports["h1"].ask(self.tokens["admin", True], method, target, body, *headers)
+
+    def name(self, kind: str, stack: str) -> str:
+        return str(tasks_of(self.lab, "h1", f"{stack}_web")[0]["ID"]) if kind == "task" else NAMES[kind].format(stack)
+
+    def id_of(self, kind: str, stack: str) -> str:
+        found = self.get(f"/{kind}s/{self.name(kind, stack)}")
+        return str(found.get("ID") or found["Id"])
+
+    def stack_file(self, stack: str, port: int, version: str = "1", key: str = "one") -> str:
+        os.makedirs(folder := f"{self.lab.dir}/h2/{stack}", exist_ok=True)
+        for name, text in (("key", key), ("stack.yml", STACK.format(
+                image=self.images.get(stack, self.images["shop"]), version=version, port=port))):
+            with open(f"{folder}/{name}", "w", encoding="ascii") as f:
+                f.write(text)
+        return f"{folder}/stack.yml"
+
+    def command(self, config: str, program: str, *args: str) -> tuple[str, ...]:
+        os.makedirs(folder := f"{self.lab.dir}/h2/config-{config}", exist_ok=True)
+        return ("exec", "h2", "env", "-uSWARM_HOST", "DOCKER_HOST=tcp://localhost:2376", "DOCKER_TLS_VERIFY=1",
+                f"DOCKER_CERT_PATH={self.lab.dir}/h2/ca", f"DOCKER_CONFIG={folder}",
+                "/run/lab-bin/swarm" if program == "swarm" else program, *args)
+
+
+@pytest.fixture(scope="module")
+def swarm() -> Iterator[Swarm]:
+    lab = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify")
+    ports: dict[str, Port] = {}
+    try:
+        lab.run("registry", "start")
+        lab.up(2)
+        lab.form_cluster(managers=("h1", "h2"))
+        ca = lab.swarm("h1", "ca").stdout
+        os.mkdir(f"{lab.dir}/h2/ca")
+        with open(f"{lab.dir}/h2/ca/ca.pem", "w", encoding="ascii") as f:
+            f.write(ca)
+        ports.update({host: Port(lab, host, ca) for host in ("h1", "h2")})
+        made = Swarm(lab, ports, {stack: lab.image(f"{stack}:1", f"/name={stack}") for stack in ("bank", "shop")})
+        lab.swarm("h1", "network", "create", "--driver", "overlay", "edge")
+        for port, stack in enumerate(made.images, 8081):
+            lab.swarm("h2", "stack", "deploy", "--detach", "-c", made.stack_file(stack, port), stack)
+        wait_until(lambda: handshake_error(ports["h2"]) == "TLSV13_ALERT_CERTIFICATE_REQUIRED", 30, "no token, no handshake")
+        for role in ("read", "deploy", "admin"):
+            made.tokens[role, False] = made.token(role, role)
+            made.tokens[role, True] = made.token(f"shop-{role}", role, Stacks=["shop"], External=["network:edge"])
+        wait_until(lambda: not any(handshake_error(port) for port in ports.values()), 30, "the ports take tokens")
+        wait_until(lambda: all(running(lab, "h1", f"{stack}_web") == 1 for stack in made.images), 60, "both stacks run")
+        yield made
+    finally:
+        for one in ports.values():
+            one.close()
+        lab.down()
+
+
+def handshake_error(port: Port) -> str:
+    try:
+        port.ask(None, "GET", "/_ping")
+    except ssl.SSLError as error:
+        return error.reason
+    return ""
+
+
+def rows(*kinds: str) -> list[Row]:
+    return [row for row in ROWS if row.scoped in kinds]
+
+
+def traces_of_bank(swarm: Swarm, text: str) -> list[str]:
+    ids = [swarm.id_of(kind, "bank") for kind in ("service", "task", "secret", "config", "network")]
+    return [word for word in ("bank", *ids) if word in text]
+
+
+def test_every_route_has_a_row() -> None:
+    assert sorted(row.route for row in ROWS) == ROUTES, "say in lib/access_rows.py who may call a new route"
+
+
+def test_every_route_admits_the_roles_and_scopes_of_its_row(swarm: Swarm) -> None:
+    wrong = []
+    for row in ROWS:
+        own = row.path({"stack": "shop", "volume": "shop_data"}.get(row.scoped, "nothing"))
+        cases = [(None, "no token", own, row.admits("anyone"))]
+        for (role, is_scoped), token in swarm.tokens.items():
+            who = f"{role} of {'shop' if is_scoped else 'all'}"
+            cases.append((token, who, own, row.admits(role) and not (is_scoped and row.scoped == "closed")))
+            if row.scoped == "stack":
+                cases.append((token, who, row.path("bank"), row.admits(role) and not is_scoped))
+        for sent, who, path, is_admitted in cases:
+            status = swarm.ports["h2"].admission(sent, row.method, path)
+            if (status in (401, 403)) if is_admitted else (status != (403 if sent else 401)):
+                wrong.append(f"{row.method} {path}, {who}: {status}")
+    assert not wrong
+
+
+def test_lists_have_nothing_of_another_stack(swarm: Swarm) -> None:
+    assert swarm.lab.api("h1").post("/swarm.v1/trust", {"Policy": {"mode": "warn", "keys": [], "rules": []}}).status == 204
+    for row in rows("list", "audit", "common"):
+        if row.scoped == "common" and (row.method != "GET" or "**" in row.pattern):
+            continue
+        target = row.path("h1") + "?" + QUERIES.get(row.route, "").format(now=f"{time.time():.6f}")
+        body: object = {} if row.method == "POST" else None
+        if row.scoped != "common":
+            wait_until(lambda r=row, t=target, b=body: all(
+                stack in swarm.ports["h1"].ask(swarm.tokens["admin", False], r.method, t, b).text for stack in swarm.images),
+                30, f"{row.route} shows both stacks to an admin")
+        answer = swarm.as_shop(row.method, target, body, "X-Swarm-Scope: bank")
+        assert row.scoped == "common" or "shop" in answer.text, (row.route, answer)
+        assert not traces_of_bank(swarm, answer.text), (row.route, answer)
+    assert swarm.lab.api("h1").delete("/swarm.v1/trust").status == 204
+
+    for target in ("/networks/edge?verbose=1", "/networks/ingress?verbose=1", "/tasks?filters=" + quote({"node": ["h1"]})):
+        answer = swarm.as_shop("GET", target)
+        assert "shop_web" in answer.text or "shop_key" in answer.text, answer
+        assert not traces_of_bank(swarm, answer.text), (target, answer)
+    for noun in ("services", "tasks", "secrets", "configs", "networks", "containers/json"):
+        assert swarm.as_shop("GET", f"/{noun}?filters=" + quote({"label": [f"{LABEL}=bank"]})).json == []
+    assert swarm.as_shop("GET", "/tasks?filters=" + quote({"service": ["bank_web"]})).status == 404
+    assert swarm.as_shop("GET", "/swarm.v1/rebalance?services=bank_web").status == 404
+    nodes = swarm.as_shop("GET", "/swarm.v1/overview/nodes").json
+    assert sum(node["Tasks"]["Running"] for node in nodes) == 1
+
+
+def test_another_stacks_object_is_answered_like_one_that_does_not_exist(swarm: Swarm) -> None:
+    def said(row: Row, name: str) -> tuple[int, str]:
+        answer = swarm.as_shop(row.method, f"{row.path(name)}?{OBJECT_QUERY}", {} if row.method == "POST" else None)
+        return answer.status, answer.text.replace(name, "NAME")
+
+    before = [swarm.get(f"/{kind}s/{swarm.name(kind, 'bank')}") for kind in ("service", "secret", "config")]
+    for kind in ("service", "task", "secret", "config", "network", "volume"):
+        names = [swarm.name(kind, "bank")]
+        if kind != "volume":
+            names += [whole := swarm.id_of(kind, "bank"), whole[:12]]
+        if kind == "task":
+            names += ["bank_web", "bank_web.1", f"bank_web.1.{names[0]}"]
+        for row in rows(kind):
+            for name in names:
+                missing = name.replace("bank", "none") if "bank" in name else name[:-1] + ("0" if name[-1] != "0" else "1")
+                status, text = said(row, name)
+                assert status in (403, 404) and (status, text) == said(row, missing), (row.route, name)
+        own = swarm.name(kind, "shop") if kind == "volume" else swarm.id_of(kind, "shop")[:12]
+        assert swarm.as_shop("GET", f"/swarm.v1/volumes/{own}" if kind == "volume" else f"/{kind}s/{own}").status == 200
+    assert before == [swarm.get(f"/{kind}s/{swarm.name(kind, 'bank')}") for kind in ("service", "secret", "config")]
+
+
+def spec(swarm: Swarm, name: str = "shop_new", task: dict[str, object] | None = None, **container: object) -> dict[str, Any]:
+    return {"Name": name, "Labels": {LABEL: "shop"}, "Mode": {"Replicated": {"Replicas": 0}},
+            "TaskTemplate": {"ContainerSpec": {"Image": swarm.images["shop"], **container}, **(task or {})}}
+
+
+def forbidden_specs(swarm: Swarm) -> Iterator[tuple[str, dict[str, Any]]]:
+    """With a part of the refusal, as a pattern of alternatives."""
+    def volume(source: str, **more: object) -> dict[str, Any]:
+        return spec(swarm, Mounts=[{"Type": "volume", "Source": source, "Target": "/v", **more}])
+
+    file = {"Name": "f", "UID": "0", "GID": "0", "Mode": 0o444}
+    for kind in ("Secret", "Config"):
+        reference = {"File": file, f"{kind}ID": swarm.id_of(kind.lower(), "bank"), f"{kind}Name": "shop_key"}
+        yield "not found|not in this token's scope", spec(swarm, **{kind + "s": [reference]})  # type: ignore[arg-type]
+    for network in ("bank_default", swarm.id_of("network", "bank")):
+        yield "not found|not in this token's scope", spec(swarm, task={"Networks": [{"Target": network}]})
+    for source in ("bank_data", "data", '{{index .Service.Labels "a"}}'):
+        yield "not in this token's scope", volume(source)
+    yield "outside this token's scope", volume("shop_data", VolumeOptions={"Labels": {LABEL: "bank"}})
+    yield "outside this token's scope", spec(swarm, Labels={LABEL: "bank"})
+    yield "outside this token's scope", {**spec(swarm), "Labels": {LABEL: "bank"}}
+    yield "outside this token's scope", {**spec(swarm), "Labels": {LABEL: "shop", "stack.run": "bank"}}
+    yield "belongs to no stack", {**spec(swarm), "Labels": {}}
+    yield "bind mount", spec(swarm, Mounts=[{"Type": "bind", "Source": "/tmp", "Target": "/h"}])
+    yield "host's network", spec(swarm, task={"Networks": [{"Target": "host"}]})
+
+
+def test_a_spec_can_refer_to_nothing_of_another_stack(swarm: Swarm) -> None:
+    stack = "/swarm.v1/stacks/shop"
+    turn = swarm.as_shop("POST", f"{stack}/turns", {"OnConflict": "wait", "LeaseMs": 600000}).json["ID"]
+    assert swarm.as_shop("POST", "/services/create", spec(swarm, "shop_idle")).status == 201
+    version = swarm.get("/services/shop_idle")["Version"]["Index"]
+    try:
+        for words, bad in forbidden_specs(swarm):
+            wanted = {"Wanted": {"Services": [{"Spec": bad}], "Networks": {}, "Secrets": {}, "Configs": {}}}
+            for target, body in (("/services/create", bad), (f"{stack}/plan", wanted), (f"{stack}/revisions?turn={turn}", wanted),
+                                 (f"/services/shop_idle/update?version={version}", {**bad, "Name": "shop_idle"})):
+                answer = swarm.as_shop("POST", target, copy.deepcopy(body))
+                assert answer.status >= 400 and any(part in answer.text for part in words.split("|")), (target, bad, answer)
+        taken = swarm.as_shop("POST", "/services/create", {
+            **spec(swarm), "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8081}]}})
+        assert "port '8081' is already in use" in taken.text and not traces_of_bank(swarm, taken.text)
+    finally:
+        assert swarm.as_shop("DELETE", f"{stack}/turn?id={turn}&outcome=done").status == 204
+        assert swarm.as_shop("DELETE", "/services/shop_idle").status == 200
+
+
+def test_what_it_creates_is_of_its_stack_by_label_and_name(swarm: Swarm) -> None:
+    def body(row: Row, name: str, stack: str) -> dict[str, object]:
+        more = spec(swarm) if "services" in row.pattern else {"Driver": "overlay"} if "networks" in row.pattern else {"Data": "eA=="}
+        return {**more, "Name": name, "Labels": {LABEL: stack}}
+
+    for row in [*rows("new"), Row("POST", "/swarm.v1/stacks/shop/files?kind=secret&name=*", "deploy", "new")]:
+        said = set()
+        for name in ("bank_web", "bank_key", "bank_conf", "bank_default", "bank_free"):
+            assert swarm.as_shop("POST", row.path(name), body(row, name, "bank")).status == 403
+            answer = swarm.as_shop("POST", row.path(name), body(row, name, "shop"))
+            assert answer.status == 403, (row.route, answer)
+            said.add(answer.text.replace(name, "NAME"))
+        assert len(said) == 1, said
+
+    for kind in ("secret", "config"):
+        own = swarm.get(path := f"/{kind}s/{swarm.name(kind, 'shop')}")
+        for labels in ({}, {LABEL: "bank"}):
+            assert swarm.as_shop("POST", f"{path}/update?version={own['Version']['Index']}",
+                                 {**own["Spec"], "Labels": labels}).status == 403
+    assert "external to this token's stacks" in swarm.as_shop("DELETE", "/networks/edge").text
+    subnet = swarm.get("/networks/bank_default")["IPAM"]["Config"][0]["Subnet"]
+    overlap = swarm.as_shop("POST", "/networks/create", {
+        "Name": "shop_new", "Driver": "overlay", "Labels": {LABEL: "shop"}, "IPAM": {"Config": [{"Subnet": subnet}]}})
+    assert overlap.status == 409 and not traces_of_bank(swarm, overlap.text)
+
+
+def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> None:
+    swarm.lab.run(*swarm.command("admin", "swarm", "token", "login"), stdin=swarm.tokens["admin", True])
+    assert swarm.lab.run(*swarm.command("admin", "swarm", "exec", "shop_web", "/bin/sh", "-c",
+                                        "echo kept >/data/note; cat /name")).stdout.strip() == "shop"
+    assert b"kept\n" in swarm.as_shop("GET", "/swarm.v1/volumes/shop_data/archive").body
+
+
+@pytest.mark.parametrize("program", ["swarm", "/usr/bin/docker"])
+def test_a_scoped_token_deploys_rolls_back_and_removes_its_stack(swarm: Swarm, program: str) -> None:
+    stack = "pr-" + os.path.basename(program)
+
+    def run(*args: str, by: str = program, **more: Any) -> str:
+        return str(swarm.lab.run(*swarm.command(stack, by, *args), **more).stdout)
+
+    def await_version(version: str) -> None:
+        def runs() -> bool:
+            tasks = tasks_of(swarm.lab, "h1", f"{stack}_web")
+            return [(t["Status"]["State"], f"version {version}" in json.dumps(t)) for t in tasks] == [("running", True)]
+        wait_until(runs, 60, f"version {version} runs")
+
+    token = swarm.lab.swarm("h1", "token", "create", stack, "--role", "deploy", "--stack", "pr-*", "--external", "network:edge")
+    assert "stored in" in run("token", "login", by="swarm", stdin="\ufeff" + token.stdout.replace("\n", "\r\n"))
+    assert run("whoami", "--format", "{{.Name}} {{.Role}} {{.Stacks}}", by="swarm") == f"{stack} deploy pr-*\n"
+    for version in ("1", "2"):
+        key = version if program == "swarm" else "docker cannot rotate it"
+        run("stack", "deploy", "-c", swarm.stack_file(stack, 8090, version, key), stack)
+        await_version(version)
+    wait_until(lambda: "version 2" in run("service", "logs", f"{stack}_web"), 30, "its logs")
+    if program == "swarm":
+        run("stack", "rollback", stack)
+        assert "1" in run("stack", "run", stack, "web", "cat", "/run/secrets/key")
+    else:
+        run("service", "rollback", "-d", f"{stack}_web")
+    await_version("1")
+    assert run("stack", "ls", "--format", "{{.Name}}") == f"{stack}\n"
+    run("stack", "rm", stack)
+    wait_until(lambda: stack not in json.dumps([swarm.get(f"/{noun}") for noun in ("services", "secrets", "configs", "networks")]),
+               30, "all of it is gone")
+    events = swarm.ports["h2"].ask(token.stdout.strip(), "GET", f"/events?since=1&until={time.time():.6f}").text
+    removed = {event["Type"] for event in map(json.loads, events.splitlines()) if event["Action"] == "remove"}
+    assert {"service", "secret", "config"} <= removed and "shop" not in events
+
+
+def test_revocation_and_expiry_end_open_streams(swarm: Swarm) -> None:
+    port = swarm.ports["h2"]
+    gone = swarm.token("gone", "admin", Stacks=["shop"])
+    with open(path := f"{swarm.lab.dir}/h2/gone", "w", encoding="ascii") as f:
+        f.write(gone)
+    shell = swarm.lab.popen(*swarm.command("none", "swarm", "--token-file", path, "exec", "-i", "shop_web", "/bin/sh", "-c",
+                                           "echo here; exec cat"), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    try:
+        with port.send(gone, "GET", "/services/shop_web/logs?stdout=1&follow=1") as logs, \
+                port.send(swarm.token("brief", "read", Expiry=10**9), "GET", "/events") as events:
+            assert b" 200 " in logs.recv(100) and shell.stdout.readline() == "here\n"
+            swarm.lab.swarm("h1", "token", "revoke", "gone")
+            assert port.ask(gone, "DELETE", "/services/shop_web").status == 401
+            shell.wait(30)
+            for stream in (logs, events):
+                while stream.recv(4096):  # times out if it stays open
+                    pass
+    finally:
+        shell.kill()
+        shell.communicate()
+    assert "expired" in swarm.lab.swarm("h2", "token", "ls").stdout
+    assert not swarm.lab.exec("h2", "grep", "-rl", gone, f"{swarm.lab.dir}/h2/data/audit", f"{swarm.lab.dir}/h2/daemon.log",
+                              check=False).stdout
+
+
+def test_a_token_is_accepted_at_once_and_only_under_the_servers_names(swarm: Swarm) -> None:
+    port = swarm.ports["h2"]
+    token = swarm.token("fresh", "read")
+    assert port.ask(token, "GET", "/swarm.v1/whoami").json["Name"] == "fresh"
+    assert port.ask(None, "GET", "/_ping", None, f"Sec-WebSocket-Protocol: swarm.terminal, bearer.{token}").status == 200
+    for wrong in (token[:-1] + ("0" if token[-1] != "0" else "1"), token[:-1], "x"):
+        answer = port.ask(wrong, "GET", "/_ping")
+        assert (answer.status, answer.headers["WWW-Authenticate"]) == (401, 'Bearer realm="swarm"')
+    assert port.ask(token, "GET", "/_ping", host="other.example").status == 403
+
+
+def test_swarm_ui_acts_with_the_token_of_the_cli(swarm: Swarm) -> None:
+    swarm.lab.run(*swarm.command("ui", "swarm", "token", "login"), stdin=swarm.tokens["read", True])
+    script = ('"$@" | { read -r url; curl -s --noproxy "*" -H "Authorization: Bearer ${url#*token=}" "${url%#*}swarm.v1/whoami"; '
+              'kill "$(cat "$0")"; }')
+    _, host, *ui = swarm.command("ui", "swarm", "ui", "--no-browser", "--port", "0")
+    pid = f"{swarm.lab.dir}/h2/ui.pid"
+    said = swarm.lab.exec(host, "sh", "-c", script, pid, "sh", "-c", 'echo $$ >"$0"; exec "$@"', pid, *ui).stdout
+    assert (json.loads(said)["Name"], json.loads(said)["Stacks"]) == ("shop-read", ["shop"])
+
+
+def test_a_server_certificate_of_ones_own_serves_the_swarms_tokens(swarm: Swarm) -> None:
+    own = f"{swarm.lab.dir}/h2/own"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=own",
+                    "-addext", "subjectAltName=DNS:localhost", "-keyout", f"{own}.key", "-out", f"{own}.pem"],
+                   check=True, capture_output=True)
+    swarm.lab.exec("h2", "sh", "-c", "cat >/etc/swarm/daemon.json", stdin=json.dumps({"tlscert": f"{own}.pem", "tlskey": f"{own}.key"}))
+    swarm.lab.daemon("h2", "stop")
+    swarm.lab.daemon("h2", "start")
+    swarm.ports["h2"].close()
+    with open(f"{own}.pem", encoding="ascii") as f:
+        port = swarm.ports["h2"] = Port(swarm.lab, "h2", f.read())
+    wait_until(lambda: port.ask(swarm.tokens["read", True], "GET", "/services/shop_web").status == 200, 30, "h2 shows it")
+    assert port.ask(None, "GET", "/services").status == 401
