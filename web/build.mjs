@@ -15,6 +15,7 @@ const CONTENT_TYPES = {
     ".html": "text/html; charset=utf-8",
     ".js": "text/javascript; charset=utf-8",
     ".svg": "image/svg+xml",
+    ".woff2": "font/woff2",
 };
 
 const web = dirname(fileURLToPath(import.meta.url));
@@ -50,6 +51,7 @@ const bundle = await build({
     bundle: true,
     splitting: true,
     minify: true,
+    loader: { ".woff2": "file" },
     format: "esm",
     target: "es2022",
     logLevel: "warning",

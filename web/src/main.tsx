@@ -1,4 +1,5 @@
 import { render } from "preact";
+import { App } from "./app/app";
 import "./main.css";
 
-render(<h1>Swarm</h1>, document.getElementById("app") as HTMLElement);
+render(<App />, document.getElementById("app") as HTMLElement);

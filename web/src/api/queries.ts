@@ -1,0 +1,40 @@
+// The queries that several pages share.
+import { byName } from "../model/format";
+import { type ListHead, listHead } from "../model/streams";
+import { chunksOf, get, path, request } from "./client";
+import type { Query } from "./resource";
+import type { Caller, Network, NodeRow, Quorum, Service, ServiceRow, Task } from "./types";
+
+export const TASKS_MAX = 2000;
+
+export const callerQuery: Query<Caller> = { key: "/swarm.v1/whoami", pollMs: 60_000 };
+
+export const quorumQuery: Query<Quorum> = { key: "/swarm.v1/quorum", topics: ["node"], pollMs: 5000 };
+
+export const nodesQuery: Query<NodeRow[]> = {
+    key: "nodes",
+    load: async (signal) => (await get<NodeRow[]>("/swarm.v1/overview/nodes", signal)).sort((a, b) => byName(a.Hostname, b.Hostname)),
+    topics: ["node", "task", "service"],
+};
+
+export const servicesQuery: Query<ServiceRow[]> = {
+    key: "services",
+    load: async (signal) => (await get<ServiceRow[]>("/swarm.v1/overview/services", signal)).sort((a, b) => byName(a.Name, b.Name)),
+    topics: ["node", "task", "service"],
+};
+
+export const networksQuery: Query<Network[]> = { key: path`/networks?filters=${'{"scope":["swarm"]}'}`, topics: ["network"] };
+
+export function serviceQuery(id: string): Query<Service> {
+    return { key: path`/services/${id}`, topics: ["service", `task:${id}`] };
+}
+
+/** At most TASKS_MAX tasks that pass Docker's `filters`. */
+export function tasksQuery(filters: Record<string, string[]>): Query<ListHead<Task>> {
+    const key = path`/tasks?filters=${JSON.stringify(filters)}`;
+    return {
+        key,
+        load: async (signal) => listHead(chunksOf(await request("GET", key, { signal })), TASKS_MAX),
+        topics: filters.service?.flatMap((id) => [`task:${id}`, `service:${id}`]) ?? ["task", "service"],
+    };
+}

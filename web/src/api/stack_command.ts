@@ -1,0 +1,46 @@
+// Runs `swarm stack` commands on the manager, which reads compose files exactly as the CLI does.
+import { jsonLines } from "../model/streams";
+import { ApiError, chunksOf, path, request } from "./client";
+
+export interface StackCommand {
+    Command: "plan" | "apply" | "rollback" | "restart" | "stop" | "start" | "rm";
+    /** In base64, by relative path. */
+    Files?: Record<string, string>;
+    Prune?: boolean;
+    Plan?: unknown;
+    Revision?: number;
+    Message?: string;
+    Auths?: Record<string, { auth: string }>;
+}
+
+export interface PlannedChange {
+    Kind: string;
+    Name: string;
+    Action: string;
+    Reasons?: string[];
+    Image?: { From?: string; To?: string };
+    Placement?: { Nodes?: Record<string, number>; Unplaced?: number; Why?: string };
+}
+
+export type StackEvent =
+    | { Event: "message"; Text: string }
+    | { Event: "plan"; Changes: PlannedChange[] }
+    | { Event: "waiting"; For: string }
+    | { Event: "change"; Doing: string; Kind: string; Name: string }
+    | { Event: "revision"; Revision?: number }
+    | { Event: "update"; Name?: string; Message: string }
+    | { Event: "task"; Name?: string; Slot: string; State: string; Error?: string }
+    | { Event: "service"; Name: string; Outcome: string; ExitCode: number; Message?: string }
+    | { Event: "log"; Name?: string; Line: string }
+    | { Event: "summary"; Outcome: string; ExitCode: number; Message?: string }
+    | { Event: "exit"; ExitCode: number; Plan?: unknown };
+
+/** Its last event is `exit`. The command continues on the manager if `signal` ends the request. */
+export async function* runStackCommand(stack: string, command: StackCommand, signal: AbortSignal): AsyncGenerator<StackEvent> {
+    const response = await request("POST", path`/swarm.v1/stacks/${stack}/command`, { body: command, signal });
+    for await (const event of jsonLines<StackEvent>(chunksOf(response))) {
+        yield event;
+        if (event.Event === "exit") return;
+    }
+    throw new ApiError(0, "the connection ended before the command did: see the stack's revisions for its outcome");
+}

@@ -1,0 +1,164 @@
+// The parts of the API's responses that several pages use. docs/reference/api.md describes them.
+
+export const STACK_LABEL = "com.docker.stack.namespace";
+
+export type Role = "read" | "deploy" | "admin";
+export type Labels = Record<string, string>;
+
+export interface Caller {
+    Name: string;
+    Kind: string;
+    Role: Role;
+    Stacks: string[] | null;
+    ExpiresAt?: string | null;
+}
+
+export interface ManagerStatus {
+    Leader?: boolean;
+    Reachability: string;
+    Addr: string;
+}
+
+export interface NodeRow {
+    ID: string;
+    Hostname: string;
+    NanoCPUs?: number;
+    MemoryBytes?: number;
+    Role: string;
+    Availability: string;
+    State: string;
+    Message?: string;
+    Addr: string;
+    ManagerStatus?: ManagerStatus;
+    Tasks: { Running: number; Starting: number; Unhealthy: number };
+}
+
+export interface SwarmNode {
+    ID: string;
+    Version: { Index: number };
+    CreatedAt: string;
+    Spec: { Labels?: Labels; Role: string; Availability: string };
+    Description: {
+        Hostname?: string;
+        Platform?: { Architecture?: string; OS?: string };
+        Resources?: { NanoCPUs?: number; MemoryBytes?: number };
+        Engine?: { EngineVersion?: string; Labels?: Labels };
+    };
+    Status: { State: string; Message?: string; Addr?: string };
+    ManagerStatus?: ManagerStatus;
+}
+
+export interface Port {
+    Protocol: string;
+    TargetPort: number;
+    PublishedPort?: number;
+    PublishMode: string;
+}
+
+export interface ServiceRow {
+    ID: string;
+    Name: string;
+    Stack?: string;
+    Image: string;
+    Mode: string;
+    UpdatedAt: string;
+    UpdateState?: string;
+    Ports?: Port[];
+    PendingTasks: number;
+    ServiceStatus: { RunningTasks: number; DesiredTasks: number; CompletedTasks: number };
+}
+
+interface Resources {
+    NanoCPUs?: number;
+    MemoryBytes?: number;
+}
+
+export interface TaskSpec {
+    ContainerSpec?: {
+        Image: string;
+        Command?: string[];
+        Args?: string[];
+        Env?: string[];
+        User?: string;
+        Mounts?: { Type: string; Source?: string; Target: string; ReadOnly?: boolean }[];
+        Secrets?: { SecretID: string; SecretName: string }[];
+        Configs?: { ConfigID: string; ConfigName: string }[];
+    };
+    Resources?: { Limits?: Resources; Reservations?: Resources };
+    Placement?: { Constraints?: string[]; Platforms?: { Architecture?: string; OS?: string }[] };
+    Networks?: { Target: string }[];
+    ForceUpdate?: number;
+}
+
+export interface ServiceSpec {
+    Name: string;
+    Labels?: Labels;
+    TaskTemplate: TaskSpec;
+    Mode: { Replicated?: { Replicas: number } };
+}
+
+export interface Service {
+    ID: string;
+    Version: { Index: number };
+    CreatedAt: string;
+    UpdatedAt: string;
+    Spec: ServiceSpec;
+    PreviousSpec?: ServiceSpec;
+    Endpoint: { Ports?: Port[]; VirtualIPs?: { NetworkID: string; Addr: string }[] };
+    UpdateStatus?: {
+        State: string;
+        Message: string;
+        StartedAt?: string;
+        CompletedAt?: string;
+        FailedTask?: string;
+        RolledBackFor?: string;
+        AwaitsPromotion?: boolean;
+    };
+}
+
+export interface Task {
+    ID: string;
+    CreatedAt: string;
+    ServiceID: string;
+    NodeID?: string;
+    Slot?: number;
+    Spec: TaskSpec;
+    DesiredState: string;
+    Status: {
+        Timestamp: string;
+        State: string;
+        Message?: string;
+        Err?: string;
+        Restarts?: number;
+        ContainerStatus?: { ContainerID: string; ExitCode: number };
+    };
+    NetworksAttachments?: { Network: { ID: string; Spec: { Name: string } }; Addresses?: string[] }[];
+}
+
+export interface Quorum {
+    HasQuorum: boolean;
+    Voters: number;
+    Managers: { ID: string; Hostname: string; Addr: string; Self: boolean; Voter: boolean; Answers: boolean; Error: string }[];
+}
+
+export interface Network {
+    Id: string;
+    Name: string;
+    Driver: string;
+    Internal: boolean;
+    Attachable: boolean;
+    Ingress: boolean;
+    Labels?: Labels | null;
+    Options?: Labels | null;
+    IPAM: { Config?: { Subnet: string }[] | null };
+}
+
+export interface Image {
+    Id: string;
+    RepoTags: string[] | null;
+    RepoDigests: string[] | null;
+    Created: number;
+    Size: number;
+    Nodes: { ID: string; Hostname: string }[];
+    Held?: { Copies: number; CopiesWanted: number; Error?: string };
+}

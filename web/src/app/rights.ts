@@ -1,0 +1,28 @@
+// What the console offers to the caller. The server enforces the same; this only hides what it would refuse.
+import { createContext } from "preact";
+import { useContext } from "preact/hooks";
+import type { Caller } from "../api/types";
+
+export interface Rights {
+    /** The caller's scope; null is the whole swarm. */
+    stacks: string[] | null;
+    /** See what belongs to no stack: the quorum, images and the details of nodes. */
+    seeSwarm: boolean;
+    /** Change services, stacks, secrets and configs. */
+    deploy: boolean;
+    /** Open terminals, and see volumes and the audit trail. */
+    administer: boolean;
+    /** Change nodes and tokens, and check hosts. */
+    administerSwarm: boolean;
+}
+
+export function rightsOf({ Role: role, Stacks: stacks }: Pick<Caller, "Role" | "Stacks">): Rights {
+    const seeSwarm = stacks === null, administer = role === "admin";
+    return { stacks, seeSwarm, deploy: role !== "read", administer, administerSwarm: administer && seeSwarm };
+}
+
+export const RightsContext = createContext(rightsOf({ Role: "read", Stacks: [] }));
+
+export function useRights(): Rights {
+    return useContext(RightsContext);
+}

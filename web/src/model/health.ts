@@ -1,0 +1,117 @@
+// The state of a node, service, stack or task, as a tone and a word.
+import type { NodeRow, Quorum, ServiceRow, Task } from "../api/types";
+import { capitalized, groupBy, sum } from "./format";
+
+/** From the most urgent to the least. Each has its own color and shape. */
+export const TONES = ["bad", "warn", "busy", "good", "idle"] as const;
+export type Tone = (typeof TONES)[number];
+
+export interface Health {
+    tone: Tone;
+    label: string;
+}
+
+export function urgency({ tone }: Health): number {
+    return TONES.indexOf(tone);
+}
+
+export function needsAttention({ tone }: Health): boolean {
+    return tone === "bad" || tone === "warn";
+}
+
+export function nodeHealth(node: Pick<NodeRow, "State" | "Availability" | "Message" | "ManagerStatus">): Health {
+    if (node.State !== "ready") return { tone: node.Availability === "drain" ? "warn" : "bad", label: capitalized(node.State) };
+    if (node.ManagerStatus?.Reachability === "unreachable") return { tone: "warn", label: "Unreachable" };
+    if (node.Availability === "drain") return { tone: "idle", label: "Drained" };
+    if (node.Availability === "pause") return { tone: "idle", label: "Paused" };
+    return { tone: node.Message ? "warn" : "good", label: "Ready" };
+}
+
+export function nodeRole(node: Pick<NodeRow, "Role" | "ManagerStatus">): string {
+    return node.ManagerStatus?.Leader ? "Leader" : capitalized(node.Role);
+}
+
+const UPDATE_STATES = new Map<string | undefined, Health>([
+    ["updating", { tone: "busy", label: "Updating" }],
+    ["paused", { tone: "warn", label: "Update paused" }],
+    ["rollback_started", { tone: "busy", label: "Rolling back" }],
+    ["rollback_paused", { tone: "bad", label: "Rollback paused" }],
+]);
+
+/** Undefined unless an update is under way or paused. */
+export function updateHealth(state: string | undefined): Health | undefined {
+    return UPDATE_STATES.get(state);
+}
+
+export function isJob(service: ServiceRow): boolean {
+    return service.Mode.endsWith("-job");
+}
+
+export function serviceHealth(service: ServiceRow): Health {
+    const { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed } = service.ServiceStatus;
+    if (isJob(service)) {
+        if (service.PendingTasks > 0) return { tone: "warn", label: "Pending" };
+        return running > 0 ? { tone: "busy", label: "Running" } : { tone: "idle", label: completed > 0 ? "Completed" : "Not running" };
+    }
+    const update = updateHealth(service.UpdateState);
+    if (update !== undefined) return update;
+    if (desired === 0) return { tone: "idle", label: "Stopped" };
+    if (running >= desired) return { tone: "good", label: "Running" };
+    if (service.PendingTasks > 0) return { tone: running === 0 ? "bad" : "warn", label: "Pending" };
+    return running === 0 ? { tone: "bad", label: "Down" } : { tone: "warn", label: "Degraded" };
+}
+
+export interface Stack {
+    name: string;
+    services: ServiceRow[];
+    health: Health;
+    running: number;
+    desired: number;
+}
+
+export function stackOf(name: string, services: ServiceRow[]): Stack {
+    const worst = services.map(serviceHealth).sort((a, b) => urgency(a) - urgency(b))[0] ?? { tone: "idle", label: "No services" };
+    const lasting = services.filter((service) => !isJob(service));
+    const running = sum(lasting, (service) => service.ServiceStatus.RunningTasks);
+    const health: Health = worst.label === "Down" && running > 0 ? { tone: "bad", label: "Degraded" } : worst;
+    return { name, services, health, running, desired: sum(lasting, (service) => service.ServiceStatus.DesiredTasks) };
+}
+
+export function stacksOf(services: ServiceRow[]): Stack[] {
+    const groups = groupBy(services, (service) => service.Stack ?? "");
+    groups.delete("");
+    return [...groups].map(([name, members]) => stackOf(name, members));
+}
+
+/** Any text can be in a service's stack label, but only these names have revisions and commands. */
+export function isStackName(name: string): boolean {
+    return /^[A-Za-z0-9][\w.-]{0,62}$/.test(name);
+}
+
+const ENDED_STATES = new Set(["complete", "shutdown", "failed", "rejected", "orphaned", "remove"]);
+
+export function hasEnded(task: Task): boolean {
+    return ENDED_STATES.has(task.Status.State);
+}
+
+/** Whether it runs or is meant to. */
+export function isCurrent(task: Task): boolean {
+    return !hasEnded(task) && task.DesiredState !== "shutdown" && task.DesiredState !== "remove";
+}
+
+export function taskHealth(task: Task): Health {
+    const { State: state, Err: error } = task.Status;
+    const label = capitalized(state);
+    if (hasEnded(task)) return { tone: state === "failed" || state === "rejected" ? "bad" : "idle", label };
+    if (!isCurrent(task)) return { tone: "idle", label: "Stopping" };
+    if (error) return { tone: "warn", label };
+    return { tone: state === "running" ? "good" : "busy", label };
+}
+
+/** `spare` is how many more managers may fail. */
+export function quorumHealth(quorum: Quorum): Health & { answering: number; spare: number } {
+    const answering = quorum.Managers.filter((manager) => manager.Voter && manager.Answers).length;
+    const spare = Math.max(0, answering - Math.floor(quorum.Voters / 2) - 1);
+    if (!quorum.HasQuorum) return { tone: "bad", label: "No quorum", answering, spare };
+    return answering < quorum.Voters ? { tone: "warn", label: "Degraded", answering, spare } : { tone: "good", label: "Healthy", answering, spare };
+}

@@ -1,0 +1,134 @@
+// Paste a compose file, see the plan, apply it.
+import { useRef, useState } from "preact/hooks";
+import type { StackCommand } from "../api/stack_command";
+import { useRights } from "../app/rights";
+import { href } from "../app/router";
+import { toBase64 } from "../model/base64";
+import { bytes, plural } from "../model/format";
+import { PlanTable, RunProgress, useStackRun } from "../panels/stack_run";
+import { Field, textOf } from "../ui/dialog";
+import { Card, Page } from "../ui/page";
+import { Empty } from "../ui/states";
+import { showToast } from "../ui/toasts";
+
+const UPLOAD_BYTES_MAX = 2_900_000; // in base64 they must fit a request's 4 MiB
+const DOCKER_HUB = "https://index.docker.io/v1/";
+const EXAMPLE = `services:
+  web:
+    image: nginx
+    ports: ["8080:80"]
+    deploy:
+      replicas: 3`;
+
+type Input = Pick<StackCommand, "Files" | "Auths" | "Prune" | "Message">;
+
+interface Upload {
+    path: string;
+    data: Uint8Array;
+}
+
+function readInput(form: FormData, uploads: Upload[]): Input {
+    const files = new Map(uploads.map(({ path, data }) => [path.trim().replace(/^\.\//, ""), toBase64(data)]));
+    const variables = textOf(form, "variables"), user = textOf(form, "user");
+    if (variables !== "") files.set(".env", toBase64(`${variables}\n`));
+    files.set("compose.yml", toBase64(String(form.get("compose"))));
+    const registry = textOf(form, "registry").replace(/^(docker\.io)?$/, DOCKER_HUB);
+    return {
+        Files: Object.fromEntries(files),
+        Auths: user === "" ? undefined : { [registry]: { auth: toBase64(`${user}:${form.get("password")}`) } },
+        Prune: form.has("prune"),
+        Message: textOf(form, "message"),
+    };
+}
+
+function Uploads({ uploads, onChange }: { uploads: Upload[]; onChange: (uploads: Upload[]) => void }) {
+    async function add(input: HTMLInputElement) {
+        const files = [...input.files ?? []];
+        const size = [...files.map((file) => file.size), ...uploads.map(({ data }) => data.length)].reduce((a, b) => a + b, 0);
+        if (size > UPLOAD_BYTES_MAX) showToast("bad", `The files have ${bytes(size)}, and the limit is ${bytes(UPLOAD_BYTES_MAX)}. Deploy this stack with the CLI.`);
+        else onChange([...uploads, ...await Promise.all(files.map(async (file) => ({ path: file.name, data: new Uint8Array(await file.arrayBuffer()) })))]);
+        input.value = "";
+    }
+    return (
+        <>
+            <Field label="Other files" hint="Those of env_file, secrets and configs. Give each the path that the compose file uses.">
+                <input type="file" multiple onChange={(event) => add(event.currentTarget)} />
+            </Field>
+            {uploads.map((upload, i) => (
+                <div key={upload.data} class="upload">
+                    <input aria-label={`Path of file ${i + 1}`} value={upload.path} required
+                        onInput={(event) => onChange(uploads.map((other) => (other === upload ? { ...upload, path: event.currentTarget.value } : other)))} />
+                    <button type="button" aria-label={`Remove file ${i + 1}`} onClick={() => onChange(uploads.filter((other) => other !== upload))}>Remove</button>
+                </div>
+            ))}
+        </>
+    );
+}
+
+function StackName({ stack }: { stack?: string }) {
+    const { stacks } = useRights();
+    return (
+        <Field label="Stack" hint={stacks === null ? "A new name, or that of a stack to update." : `Your token covers ${stacks.join(", ")}.`}>
+            <input name="stack" required pattern="[A-Za-z0-9][\w.\-]{0,62}" title="Up to 63 letters, digits, dots, hyphens and underscores"
+                autocapitalize="off" spellcheck={false} defaultValue={stack ?? stacks?.find((name) => !name.endsWith("*"))} />
+        </Field>
+    );
+}
+
+export function DeployPage({ stack }: { stack?: string }) {
+    const { run, start, clear } = useStackRun();
+    const [uploads, setUploads] = useState<Upload[]>([]);
+    const planned = useRef({ stack: "", input: {} as Input });
+    const isApplying = run?.command === "apply" && run.end === undefined;
+    const plan = run?.end?.plan;
+    const changed = run?.changes?.filter((change) => change.Action !== "none" && change.Action !== "keep").length ?? 0;
+
+    function makePlan(form: FormData) {
+        planned.current = { stack: textOf(form, "stack"), input: readInput(form, uploads) };
+        void start(planned.current.stack, { Command: "plan", ...planned.current.input });
+    }
+
+    /** A plan is only good for the input that it was made from. An error stays, while the user corrects it. */
+    function dropPlan() {
+        if (run?.command === "plan" && (run.end?.exitCode ?? 0) === 0) clear();
+    }
+
+    const actions = run?.command === "apply"
+        ? <a class="button" href={href("stacks", planned.current.stack)}>Open the stack</a>
+        : plan !== undefined && (
+            <button type="button" class="primary" onClick={() => start(planned.current.stack, { Command: "apply", ...planned.current.input, Plan: plan })}>
+                {changed > 0 ? `Apply ${plural(changed, "change")}` : "Apply"}
+            </button>
+        );
+    return (
+        <Page title="Deploy a stack" parents={[["Stacks", "stacks"]]} summary="Nothing changes until you apply the plan.">
+            <div class="split even">
+                <form class="card card-body" onInput={dropPlan} onSubmit={(event) => { event.preventDefault(); if (!isApplying) makePlan(new FormData(event.currentTarget)); }}>
+                    <StackName stack={stack} />
+                    <Field label="Compose file"><textarea name="compose" rows={16} required spellcheck={false} autocapitalize="off" wrap="off" placeholder={EXAMPLE} /></Field>
+                    <details>
+                        <summary>Variables and files</summary>
+                        <Field label="Variables" hint="As in a .env file: one NAME=value on each line."><textarea name="variables" rows={3} spellcheck={false} /></Field>
+                        <Uploads uploads={uploads} onChange={(next) => { setUploads(next); dropPlan(); }} />
+                    </details>
+                    <details>
+                        <summary>Registry login</summary>
+                        <Field label="Registry"><input name="registry" placeholder="docker.io" autocapitalize="off" /></Field>
+                        <Field label="User"><input name="user" autocomplete="off" autocapitalize="off" /></Field>
+                        <Field label="Password" hint="The swarm keeps the login for later pulls."><input name="password" type="password" autocomplete="new-password" /></Field>
+                    </details>
+                    <Field label="Note for the history"><input name="message" /></Field>
+                    <div class="spread">
+                        <label class="inline"><input type="checkbox" name="prune" />Remove what the file no longer has</label>
+                        <button type="submit" class={plan === undefined ? "primary" : undefined} aria-disabled={isApplying}>Plan</button>
+                    </div>
+                </form>
+                <Card title={run?.command === "apply" ? "Deployment" : "Plan"} actions={actions}>
+                    {run === undefined && <Empty icon="stacks" title="No plan yet">Paste a compose file and choose Plan, to see what would be created, changed and removed.</Empty>}
+                    {run && <RunProgress run={run} />}
+                    {run?.changes && <PlanTable changes={run.changes} />}
+                </Card>
+            </div>
+        </Page>
+    );
+}

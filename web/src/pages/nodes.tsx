@@ -1,0 +1,128 @@
+// The list of nodes, and the page of one.
+import { get, path, send } from "../api/client";
+import { nodesQuery } from "../api/queries";
+import { useResource } from "../api/resource";
+import type { NodeRow, SwarmNode } from "../api/types";
+import { useRights } from "../app/rights";
+import { href, navigate } from "../app/router";
+import { bytes, count, plural, sentence, visible } from "../model/format";
+import { needsAttention, nodeHealth, nodeRole, urgency } from "../model/health";
+import { taskSummary } from "../panels/node_grid";
+import { TaskCard } from "../panels/task_table";
+import { UsagePlots } from "../panels/usage";
+import { ActionButton, Field, FormButton, textOf } from "../ui/dialog";
+import { Card, Page } from "../ui/page";
+import { Await, Empty, Notice } from "../ui/states";
+import { Table } from "../ui/table";
+import { Facts, LabelTags, Status, Time } from "../ui/text";
+
+function NodeTable({ nodes }: { nodes: NodeRow[] }) {
+    return (
+        <Table noun="nodes" rows={nodes} rowKey={(n) => n.ID} searchText={(n) => `${n.Hostname} ${n.ID} ${n.Addr} ${n.Role} ${nodeRole(n)} ${nodeHealth(n).label}`}
+            empty={<Empty icon="nodes" title="No nodes">Add one with <code>swarm join</code>.</Empty>}
+            columns={[
+                { title: "Node", sortKey: (n) => n.Hostname, cell: (n) => <a class="name" href={href("nodes", n.ID)}>{visible(n.Hostname || n.ID)}</a> },
+                {
+                    title: "State", sortKey: (n) => urgency(nodeHealth(n)),
+                    cell: (n) => <><Status {...nodeHealth(n)} />{n.Message && <small class="detail">{visible(n.Message)}</small>}</>,
+                },
+                { title: "Role", sortKey: nodeRole, cell: nodeRole },
+                { title: "Address", sortKey: (n) => n.Addr, cell: (n) => n.Addr },
+                { title: "Tasks", sortKey: (n) => n.Tasks.Running, cell: taskSummary },
+                { title: "CPUs", kind: "number", sortKey: (n) => n.NanoCPUs ?? 0, cell: (n) => count((n.NanoCPUs ?? 0) / 1e9) },
+                { title: "Memory", kind: "number", sortKey: (n) => n.MemoryBytes ?? 0, cell: (n) => bytes(n.MemoryBytes ?? 0) },
+            ]} />
+    );
+}
+
+export function NodesPage() {
+    const nodes = useResource(nodesQuery);
+    return (
+        <Page title="Nodes" summary={<>The hosts of this swarm. To add one, run <code>swarm join-token worker</code> on a manager.</>}>
+            <Card><Await resource={nodes} what="the nodes">{(rows) => <NodeTable nodes={rows} />}</Await></Card>
+        </Page>
+    );
+}
+
+async function updateNode(id: string, change: Partial<SwarmNode["Spec"]>, report: string): Promise<string> {
+    const node = await get<SwarmNode>(path`/nodes/${id}`);
+    await send("POST", path`/nodes/${id}/update?version=${node.Version.Index}`, { ...node.Spec, ...change });
+    return report;
+}
+
+function parseLabels(text: string): Record<string, string> {
+    const lines = text.split("\n").map((line) => line.trim()).filter(Boolean);
+    return Object.fromEntries(lines.map((line) => line.split("=")).map(([key, ...value]) => [key, value.join("=")]));
+}
+
+function NodeActions({ node, name }: { node: SwarmNode; name: string }) {
+    const { ID: id, Spec: spec } = node;
+    const isManager = spec.Role === "manager", change = isManager ? "Demote" : "Promote";
+    const labels = Object.entries(spec.Labels ?? {}).map(([key, value]) => `${key}=${value}`).join("\n");
+    return (
+        <>
+            {spec.Availability !== "active" && <ActionButton label="Activate" look="primary" action={() => updateNode(id, { Availability: "active" }, `${name} takes tasks again.`)} />}
+            {spec.Availability === "active" && <ActionButton label="Pause" action={() => updateNode(id, { Availability: "pause" }, `${name} takes no new tasks.`)} />}
+            {spec.Availability !== "drain" && (
+                <FormButton label="Drain" title={`Drain ${name}?`} action={() => updateNode(id, { Availability: "drain" }, `${name} is being drained.`)}>
+                    <p>Its tasks move to other nodes, with their local volumes, and it takes no new ones.</p>
+                </FormButton>
+            )}
+            <FormButton label={change} title={`${change} ${name}?`} action={() => updateNode(id, { Role: isManager ? "worker" : "manager" }, `${name} changes its role.`)}>
+                <p>{isManager ? "It becomes a worker." : "It becomes a manager, and gets every secret of the swarm."} Keep an odd number of managers.</p>
+            </FormButton>
+            <FormButton label="Labels" confirm="Save" title={`Labels of ${name}`}
+                action={(form) => updateNode(id, { Labels: parseLabels(textOf(form, "labels")) }, "The labels are saved.")}>
+                <Field label="Labels" hint="One key=value on each line. Tasks whose constraints no longer hold are moved.">
+                    <textarea name="labels" rows={6} spellcheck={false} defaultValue={labels} />
+                </Field>
+            </FormButton>
+            {node.Status.State === "down" && !isManager && (
+                <FormButton label="Remove" look="danger" title={`Remove ${name}?`}
+                    action={async () => { await send("DELETE", path`/nodes/${id}`); navigate("nodes"); return `${name} is removed.`; }}>
+                    <p>To come back, the host must leave the swarm and join it again.</p>
+                </FormButton>
+            )}
+        </>
+    );
+}
+
+function NodeFacts({ node: { ID, CreatedAt, Spec, Description, Status } }: { node: SwarmNode }) {
+    const { Platform: platform, Resources: resources, Engine: engine } = Description;
+    return (
+        <Facts rows={[
+            ["Address", Status.Addr],
+            ["Resources", resources && `${plural((resources.NanoCPUs ?? 0) / 1e9, "CPU")}, ${bytes(resources.MemoryBytes ?? 0)}`],
+            ["Platform", platform && `${platform.OS}/${platform.Architecture}`],
+            ["Version", engine?.EngineVersion],
+            ["Joined", <Time at={CreatedAt} />],
+            ["ID", <code>{ID}</code>],
+            ["Labels", <LabelTags labels={Spec.Labels} />],
+            ["Engine labels", engine?.Labels && <LabelTags labels={engine.Labels} />],
+        ]} />
+    );
+}
+
+export function NodePage({ id }: { id: string }) {
+    const { administerSwarm } = useRights();
+    const resource = useResource<SwarmNode>({ key: path`/nodes/${id}`, topics: [`node:${id}`] });
+    const node = resource.data, name = node?.Description.Hostname || "Node";
+    const health = node && nodeHealth({ ...node.Status, Availability: node.Spec.Availability, ManagerStatus: node.ManagerStatus });
+    return (
+        <Page title={name} parents={[["Nodes", "nodes"]]} health={health} summary={node && nodeRole({ Role: node.Spec.Role, ManagerStatus: node.ManagerStatus })}
+            actions={node && administerSwarm && <NodeActions node={node} name={name} />}>
+            <Await resource={resource} what="the node">
+                {(node) => (
+                    <>
+                        {health && needsAttention(health) && node.Status.Message && (
+                            <Notice tone={health.tone}>{sentence(visible(node.Status.Message))} Run <code>swarm doctor</code> on that host.</Notice>
+                        )}
+                        {node.Status.State === "ready" && <UsagePlots of="node" id={node.ID} />}
+                        <TaskCard of="node" id={node.ID} />
+                        <Card title="Details"><NodeFacts node={node} /></Card>
+                    </>
+                )}
+            </Await>
+        </Page>
+    );
+}

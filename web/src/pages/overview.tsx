@@ -1,0 +1,123 @@
+// The first view. It reads a short row for each node and service, and in a large swarm no task.
+import type { ComponentChildren } from "preact";
+import { nodesQuery, quorumQuery, servicesQuery } from "../api/queries";
+import { useResource } from "../api/resource";
+import type { NodeRow, Quorum, ServiceRow } from "../api/types";
+import { useRights } from "../app/rights";
+import { href } from "../app/router";
+import { count, plural, sum, visible } from "../model/format";
+import { type Health, isJob, needsAttention, quorumHealth, serviceHealth, urgency } from "../model/health";
+import { DoctorCard } from "../panels/doctor";
+import { NodeGrid } from "../panels/node_grid";
+import { ServiceTable } from "../panels/service_table";
+import { Card, Page } from "../ui/page";
+import { Await } from "../ui/states";
+import { Status } from "../ui/text";
+
+const SERVICES_SHOWN = 8;
+
+interface Figure {
+    part: number;
+    whole: number;
+    note: Health;
+}
+
+function Tile({ title, figure }: { title: string; figure?: Figure }) {
+    return (
+        <li class="card tile">
+            <span class="muted">{title}</span>
+            <strong>{figure ? <>{count(figure.part)}<span> / {count(figure.whole)}</span></> : "–"}</strong>
+            <Status {...figure?.note ?? { tone: "idle", label: "Not known yet" }} />
+        </li>
+    );
+}
+
+function nodeFigure(nodes: NodeRow[]): Figure {
+    const missing = nodes.filter((node) => node.State !== "ready").length;
+    const note: Health = missing > 0 ? { tone: "bad", label: `${count(missing)} not ready` } : { tone: "good", label: "All ready" };
+    return { part: nodes.length - missing, whole: nodes.length, note };
+}
+
+function quorumFigure(quorum: Quorum): Figure {
+    const { tone, answering, spare } = quorumHealth(quorum);
+    const label = tone === "bad" ? "No quorum" : spare > 0 ? `Quorum, ${spare} may fail` : "Quorum, none may fail";
+    return { part: answering, whole: quorum.Voters, note: { tone, label } };
+}
+
+function serviceFigure(services: ServiceRow[]): Figure {
+    const states = services.map(serviceHealth);
+    const troubled = states.filter(needsAttention).length, busy = services.filter((s, i) => !isJob(s) && states[i].tone === "busy").length;
+    let note: Health = services.length > 0 ? { tone: "good", label: "All healthy" } : { tone: "idle", label: "None deployed" };
+    if (busy > 0) note = { tone: "busy", label: `${count(busy)} updating` };
+    if (troubled > 0) note = { tone: "warn", label: `${plural(troubled, "needs", "need")} attention` };
+    return { part: services.length - troubled, whole: services.length, note };
+}
+
+function taskFigure(services: ServiceRow[]): Figure {
+    const counts = services.filter((service) => !isJob(service)).map((service) => service.ServiceStatus);
+    const whole = sum(counts, (n) => n.DesiredTasks), part = sum(counts, (n) => Math.min(n.RunningTasks, n.DesiredTasks));
+    const pending = sum(services, (service) => service.PendingTasks);
+    let note: Health = whole > 0 ? { tone: "good", label: "All running" } : { tone: "idle", label: "None wanted" };
+    if (part < whole) note = { tone: "warn", label: pending > 0 ? `${count(pending)} pending` : `${count(whole - part)} not running` };
+    return { part, whole, note };
+}
+
+function Managers({ quorum, nodes }: { quorum: Quorum; nodes?: NodeRow[] }) {
+    const leader = quorum.HasQuorum ? nodes?.find((node) => node.ManagerStatus?.Leader)?.ID : undefined;
+    return (
+        <ul class="rows">
+            {quorum.Managers.map(({ ID, Hostname, Addr, Answers, Voter, Error }) => (
+                <li key={ID} class="spread" title={Error}>
+                    <span><a class="name" href={href("nodes", ID)}>{visible(Hostname || ID)}</a> <small class="muted">{Addr}</small></span>
+                    {Answers
+                        ? <Status tone={Voter ? "good" : "busy"} label={ID === leader ? "Leader" : Voter ? "Reachable" : "Joining"} />
+                        : <Status tone="bad" label="Unreachable" />}
+                </li>
+            ))}
+        </ul>
+    );
+}
+
+function mostUrgent(services: ServiceRow[]): ServiceRow[] {
+    return services.map((service) => ({ service, rank: urgency(serviceHealth(service)) }))
+        .sort((a, b) => a.rank - b.rank).slice(0, SERVICES_SHOWN).map(({ service }) => service);
+}
+
+function listLink(section: string, rows: unknown[] | undefined): ComponentChildren {
+    return rows !== undefined && rows.length > 0 && <a href={href(section)}>All {section} ({count(rows.length)})</a>;
+}
+
+export function OverviewPage() {
+    const { seeSwarm } = useRights();
+    const nodes = useResource(nodesQuery);
+    const services = useResource(servicesQuery);
+    const quorum = useResource(seeSwarm && quorumQuery);
+    return (
+        <Page title="Overview">
+            <ul class="tiles" aria-label="Summary" aria-busy={nodes.isLoading || services.isLoading}>
+                <Tile title="Nodes ready" figure={nodes.data && nodeFigure(nodes.data)} />
+                {seeSwarm && <Tile title="Managers" figure={quorum.data && quorumFigure(quorum.data)} />}
+                <Tile title="Services healthy" figure={services.data && serviceFigure(services.data)} />
+                <Tile title="Tasks running" figure={services.data && taskFigure(services.data)} />
+            </ul>
+            <div class={seeSwarm ? "split" : undefined}>
+                <div class="column">
+                    <Card title="Nodes" actions={listLink("nodes", nodes.data)}>
+                        <Await resource={nodes} what="the nodes">{(rows) => <NodeGrid nodes={rows} services={services.data} />}</Await>
+                    </Card>
+                    <Card title="Services" actions={listLink("services", services.data)}>
+                        <Await resource={services} what="the services">{(rows) => <ServiceTable services={mostUrgent(rows)} isBrief />}</Await>
+                    </Card>
+                </div>
+                {seeSwarm && (
+                    <div class="column">
+                        <Card title="Quorum">
+                            <Await resource={quorum} what="the quorum">{(data) => <Managers quorum={data} nodes={nodes.data} />}</Await>
+                        </Card>
+                        <DoctorCard nodes={nodes.data} />
+                    </div>
+                )}
+            </div>
+        </Page>
+    );
+}

@@ -1,0 +1,143 @@
+// The logs of a stack, a service or a task: followed, merged by time, and searchable.
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { type ApiError, chunksOf, request } from "../api/client";
+import { follow } from "../api/follow";
+import { tasksQuery } from "../api/queries";
+import { useResource } from "../api/resource";
+import { count, plural, sentence, shortId, visible } from "../model/format";
+import { LOG_LINES_MAX, LogBuffer, type LogLine, markMatches, searchPattern } from "../model/log";
+import { logFrames } from "../model/streams";
+import { saveFile } from "../ui/download";
+import { Icon } from "../ui/icon";
+import { Card } from "../ui/page";
+import { Empty, Loading, Notice } from "../ui/states";
+import { SearchBox } from "../ui/table";
+import { useNames } from "./names";
+
+const PAINT_MS = 150;
+const WINDOW_LINES = 500;
+const TAILS = [10, 200, 2000, LOG_LINES_MAX];
+const MANY_TASKS = 50;
+
+const clockTime = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit", second: "2-digit", fractionalSecondDigits: 3 });
+
+interface Log {
+    lines: LogLine[];
+    remarks: string[];
+    error?: ApiError;
+    isOpen: boolean;
+}
+
+function useLog(url: string, tail: number): Log {
+    const [log, setLog] = useState<Log>({ lines: [], remarks: [], isOpen: false });
+    useEffect(() => {
+        const buffer = new LogBuffer();
+        let timer: number | undefined;
+        function show(error?: ApiError) {
+            clearTimeout(timer);
+            timer = undefined;
+            buffer.settle();
+            setLog({ lines: [...buffer.lines], remarks: buffer.remarks, error, isOpen: true });
+        }
+        const stop = follow(async (signal) => {
+            const response = await request("GET", `${url}?stdout=1&stderr=1&follow=1&timestamps=1&details=1&remarksApart=1&tail=${tail}`, { signal });
+            buffer.expectReplay();
+            timer ??= setTimeout(show, PAINT_MS);
+            for await (const frames of logFrames(chunksOf(response))) {
+                buffer.add(frames);
+                timer ??= setTimeout(show, PAINT_MS);
+            }
+        }, show);
+        return () => {
+            stop();
+            clearTimeout(timer);
+        };
+    }, [url, tail]);
+    return log;
+}
+
+function Line({ line, source, pattern }: { line: LogLine; source?: string; pattern?: RegExp }) {
+    const spans = pattern ? markMatches(line.spans, pattern) : line.spans;
+    return (
+        <div class={line.isStderr ? "log-line stderr" : "log-line"}>
+            <time dateTime={line.time} title={line.time}>{clockTime.format(new Date(line.time))}</time>
+            {source && <span class="log-source" title={source}>{source}</span>}
+            <span class="log-text">
+                {spans.map((span) => ("isMatch" in span && span.isMatch
+                    ? <mark>{span.text}</mark>
+                    : <span class={span.color === undefined ? undefined : `ansi-${span.color}`}>{span.text}</span>))}
+            </span>
+        </div>
+    );
+}
+
+interface LogsProps {
+    /** The route, without parameters. */
+    url: string;
+    name: string;
+    /** Selects the tasks, to name them. Absent for the log of one task. */
+    taskFilters?: Record<string, string[]>;
+    taskCount?: number;
+}
+
+export function Logs({ url, name, taskFilters, taskCount = 1 }: LogsProps) {
+    const [tail, setTail] = useState(taskCount > MANY_TASKS ? TAILS[0] : TAILS[1]);
+    const [search, setSearch] = useState("");
+    const [windowLines, setWindowLines] = useState(WINDOW_LINES);
+    const [frozen, setFrozen] = useState<LogLine[]>(); // what is shown while the user reads further up
+    const log = useLog(url, tail);
+    const names = useNames();
+    const tasks = useResource(taskFilters !== undefined && tasksQuery(taskFilters)).data;
+    const taskNames = useMemo(() => new Map(tasks?.items.map((task) => [task.ID, names.task(task)])), [tasks, names]);
+    const sourceOf = (line: LogLine) => taskFilters && (taskNames.get(line.taskId) ?? `${names.service(line.serviceId)}.${shortId(line.taskId)}`);
+    const lines = frozen ?? log.lines;
+    const pattern = search === "" ? undefined : searchPattern(search);
+    const matching = pattern ? lines.filter((line) => line.text.search(pattern) >= 0 || (sourceOf(line)?.search(pattern) ?? -1) >= 0) : lines;
+    const shownLines = frozen ? windowLines : WINDOW_LINES;
+    const view = useRef<HTMLDivElement>(null);
+    const lastTop = useRef(0);
+
+    useLayoutEffect(() => {
+        if (frozen !== undefined || view.current === null) return;
+        view.current.scrollTop = view.current.scrollHeight;
+        lastTop.current = view.current.scrollTop;
+    });
+
+    function onScroll({ scrollTop, scrollHeight, clientHeight }: HTMLElement) {
+        if (scrollTop < lastTop.current && scrollHeight - scrollTop - clientHeight > 20) setFrozen(lines);
+        lastTop.current = scrollTop;
+    }
+
+    function save() {
+        const text = matching.map((line) => `${[line.time, sourceOf(line), line.text].filter((part) => part !== undefined).join(" ")}\n`);
+        saveFile(`${name}.log`, new Blob(text));
+    }
+
+    return (
+        <Card>
+            <div class="toolbar">
+                <SearchBox label="Search the logs" value={search} onChange={setSearch} />
+                <span class="muted">{pattern ? `${count(matching.length)} of ` : ""}{plural(lines.length, "line")}</span>
+                <label class="inline push">
+                    Lines per task
+                    <select value={tail} onChange={(event) => { setTail(Number(event.currentTarget.value)); setFrozen(undefined); }}>
+                        {TAILS.map((n) => <option value={n}>{count(n)}</option>)}
+                    </select>
+                </label>
+                <label class="inline"><input type="checkbox" checked={!frozen} onChange={() => setFrozen(frozen ? undefined : lines)} />Follow</label>
+                <button type="button" onClick={save}><Icon name="download" />Save</button>
+            </div>
+            {log.error && <Notice tone="warn" title="The logs are interrupted.">{sentence(visible(log.error.message))} This page keeps trying.</Notice>}
+            {log.remarks.map((remark) => <Notice key={remark} tone="warn">{sentence(remark)}</Notice>)}
+            <div ref={view} class="log" role="log" aria-live="off" aria-label={`Logs of ${name}`} tabIndex={0} onScroll={(event) => onScroll(event.currentTarget)}>
+                {!log.isOpen && <Loading what="the logs" />}
+                {log.isOpen && lines.length === 0 && <Empty icon="audit" title="No lines yet">New lines appear here as they are written.</Empty>}
+                {lines.length > 0 && matching.length === 0 && <Empty icon="search" title="No line matches">Change the search, or load more lines per task.</Empty>}
+                {matching.length > shownLines && (
+                    <button type="button" onClick={() => { setFrozen(lines); setWindowLines(shownLines + WINDOW_LINES); }}>Show earlier lines</button>
+                )}
+                {matching.slice(-shownLines).map((line) => <Line key={line.number} line={line} source={sourceOf(line)} pattern={pattern} />)}
+            </div>
+        </Card>
+    );
+}

@@ -1,0 +1,106 @@
+// A service's update as it rolls, and how the last one ended.
+import { path, send } from "../api/client";
+import { tasksQuery } from "../api/queries";
+import { useResource } from "../api/resource";
+import type { Service, Task } from "../api/types";
+import { useRights } from "../app/rights";
+import { href } from "../app/router";
+import { count, imageName, sentence, visible } from "../model/format";
+import { hasEnded, isCurrent, updateHealth } from "../model/health";
+import { ActionButton, FormButton } from "../ui/dialog";
+import { Card } from "../ui/page";
+import { Notice } from "../ui/states";
+import { Status, Time } from "../ui/text";
+import { changeService } from "./service_actions";
+
+const SEGMENTS_MAX = 60;
+const OUTCOME_SHOWN_MS = 3_600_000;
+
+type UpdateStatus = NonNullable<Service["UpdateStatus"]>;
+
+async function control({ ID: id }: Service, verb: string, report: string): Promise<string> {
+    await changeService(id, ({ Version: version }) => send("POST", path`/swarm.v1/services/${id}/${verb}?version=${version.Index}`));
+    return report;
+}
+
+/** With the version that the user saw, so that two people do not promote two steps. */
+async function promote({ ID: id, Version: version }: Service): Promise<string> {
+    await send("POST", path`/swarm.v1/services/${id}/promote?version=${version.Index}`);
+    return "The update is promoted.";
+}
+
+function Controls({ service, status }: { service: Service; status: UpdateStatus }) {
+    return (
+        <>
+            {status.AwaitsPromotion && <ActionButton label="Promote" look="primary" action={() => promote(service)} />}
+            {status.State.endsWith("paused")
+                ? <ActionButton label="Resume" action={() => control(service, "resume", "The update continues.")} />
+                : <ActionButton label="Pause" action={() => control(service, "pause", "The update is paused.")} />}
+            {!status.State.startsWith("rollback") && (
+                <FormButton label="Roll back" look="danger" title={`Roll back ${service.Spec.Name}?`} action={() => control(service, "abort", "The rollback has begun.")}>
+                    <p>The update ends, and the service returns to the last spec that was rolled out successfully.</p>
+                </FormButton>
+            )}
+        </>
+    );
+}
+
+function Progress({ all, updated }: { all: Task[]; updated: Task[] }) {
+    const isNew = new Set(updated.map((task) => task.ID));
+    const current = updated.filter(isCurrent);
+    const running = current.filter((task) => task.Status.State === "running").length;
+    const groups = [
+        { tone: "good", label: "new running", n: running },
+        { tone: "busy", label: "new starting", n: current.length - running },
+        { tone: "idle", label: "old", n: all.filter((task) => !isNew.has(task.ID) && !hasEnded(task)).length },
+    ] as const;
+    const isSegmented = groups.reduce((total, { n }) => total + n, 0) <= SEGMENTS_MAX;
+    return (
+        <>
+            <div class="segments" aria-hidden="true">
+                {groups.flatMap(({ tone, n }) => Array.from({ length: isSegmented ? n : Math.min(n, 1) }, () => (
+                    <span class={`tone-${tone}`} style={{ flexGrow: isSegmented ? 1 : n }} />
+                )))}
+            </div>
+            <div class="legend">{groups.map(({ tone, label, n }) => <span class={`key tone-${tone}`}>{count(n)} {label}</span>)}</div>
+        </>
+    );
+}
+
+function FailedTaskLink({ id }: { id?: string }) {
+    return id ? <> <a href={href("tasks", id)}>See the task that failed</a>.</> : null;
+}
+
+function Outcome({ status }: { status: UpdateStatus }) {
+    const { CompletedAt: at, State: state, RolledBackFor: reason } = status;
+    if (at === undefined || Date.now() - Date.parse(at) > OUTCOME_SHOWN_MS) return null;
+    return (
+        <Notice tone={reason ? "warn" : "good"}>
+            {state === "completed" ? "The update" : "The rollback"} completed <Time at={at} />.
+            {reason && ` ${sentence(visible(reason))}`}<FailedTaskLink id={status.FailedTask} />
+        </Notice>
+    );
+}
+
+export function Rollout({ service }: { service: Service }) {
+    const { deploy } = useRights();
+    const status = service.UpdateStatus, health = updateHealth(status?.State);
+    const all = useResource(health !== undefined && tasksQuery({ service: [service.ID] })).data;
+    const updated = useResource(all?.isCut === false && tasksQuery({ service: [service.ID], "_up-to-date": ["true"] })).data;
+    if (status === undefined) return null;
+    if (health === undefined) return <Outcome status={status} />;
+    const [from, to] = [service.PreviousSpec, service.Spec].map((spec) => imageName(spec?.TaskTemplate.ContainerSpec?.Image ?? ""));
+    return (
+        <Card title="Update" actions={deploy && <Controls service={service} status={status} />}>
+            <div class="card-body">
+                <div class="legend">
+                    <Status {...status.AwaitsPromotion ? { tone: "warn", label: "Awaits promotion" } : health} />
+                    {from !== "" && from !== to && <span><code>{visible(from)}</code> → <code>{visible(to)}</code></span>}
+                    {status.StartedAt && <span class="muted">began <Time at={status.StartedAt} /></span>}
+                </div>
+                {all && updated && <Progress all={all.items} updated={updated.items} />}
+                <p role="status">{sentence(visible(status.Message))}<FailedTaskLink id={status.FailedTask} /></p>
+            </div>
+        </Card>
+    );
+}

@@ -1,0 +1,48 @@
+// The table of services that the overview, the list of services and a stack share.
+import type { ComponentChildren } from "preact";
+import type { ServiceRow } from "../api/types";
+import { useRights } from "../app/rights";
+import { href } from "../app/router";
+import { count, imageName, visible } from "../model/format";
+import { isJob, serviceHealth, urgency } from "../model/health";
+import { Empty } from "../ui/states";
+import { Table } from "../ui/table";
+import { Ports, Ratio, Status, Time } from "../ui/text";
+
+export function NothingDeployed({ noun }: { noun: string }) {
+    return (
+        <Empty icon="services" title={`No ${noun} yet`}>
+            {useRights().deploy
+                ? <p><a href={href("deploy")}>Deploy a stack</a> from a compose file, or run <code>swarm stack deploy</code>.</p>
+                : "They appear here as soon as somebody deploys one."}
+        </Empty>
+    );
+}
+
+function Replicas({ service }: { service: ServiceRow }) {
+    const { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed } = service.ServiceStatus;
+    if (isJob(service)) return <>{count(running)} running, {count(completed)} completed</>;
+    return <Ratio part={running} whole={desired} tone={serviceHealth(service).tone} />;
+}
+
+interface Props {
+    services: ServiceRow[];
+    /** Fewer columns, and no filter. */
+    isBrief?: boolean;
+    tools?: ComponentChildren;
+}
+
+export function ServiceTable({ services, isBrief = false, tools }: Props) {
+    return (
+        <Table noun="services" rows={services} rowKey={(s) => s.ID} empty={<NothingDeployed noun="services" />} tools={tools}
+            searchText={isBrief ? undefined : (s) => `${s.Name} ${s.Stack ?? ""} ${imageName(s.Image)} ${s.Mode} ${serviceHealth(s).label}`}
+            columns={[
+                { title: "Service", sortKey: (s) => s.Name, cell: (s) => <a class="name" href={href("services", s.ID)}>{s.Name}</a> },
+                { title: "State", sortKey: (s) => urgency(serviceHealth(s)), cell: (s) => <Status {...serviceHealth(s)} /> },
+                { title: "Tasks", sortKey: (s) => s.ServiceStatus.DesiredTasks, cell: (s) => <Replicas service={s} /> },
+                !isBrief && { title: "Image", sortKey: (s) => s.Image, cell: (s) => <span title={s.Image}>{visible(imageName(s.Image))}</span> },
+                { title: "Ports", cell: (s) => <Ports ports={s.Ports} /> },
+                { title: "Changed", sortKey: (s) => s.UpdatedAt, cell: (s) => <Time at={s.UpdatedAt} /> },
+            ]} />
+    );
+}

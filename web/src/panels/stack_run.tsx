@@ -1,0 +1,115 @@
+// A stack command while it runs: its plan, its progress and its outcome.
+import { useEffect, useRef, useState } from "preact/hooks";
+import { asError } from "../api/client";
+import { invalidate } from "../api/resource";
+import { type PlannedChange, type StackCommand, type StackEvent, runStackCommand } from "../api/stack_command";
+import { capitalized, count, imageName, sentence, visible } from "../model/format";
+import type { Tone } from "../model/health";
+import { Notice } from "../ui/states";
+import { Table } from "../ui/table";
+import { Output } from "../ui/text";
+
+const LINES_KEPT = 300;
+
+export interface Run {
+    command: StackCommand["Command"];
+    changes?: PlannedChange[];
+    lines: string[];
+    /** The last event but one, which has the outcome in words. */
+    summary?: { Outcome: string; Message?: string };
+    /** Absent while it runs. */
+    end?: { exitCode: number; plan?: unknown };
+}
+
+function lineOf(event: StackEvent): string | undefined {
+    switch (event.Event) {
+    case "message": return event.Text;
+    case "waiting": return `Waiting for the deploy lock, held by ${event.For}`;
+    case "change": return `${event.Doing} ${event.Kind} ${event.Name}`;
+    case "revision": return `Revision ${event.Revision}`;
+    case "update": return `${event.Name}: ${event.Message}`;
+    case "task": return `${event.Name}, task ${event.Slot}: ${event.State}${event.Error ? ` (${event.Error})` : ""}`;
+    case "service": return event.Message ?? `${event.Name}: ${event.Outcome}`;
+    case "log": return `${event.Name}: ${event.Line}`;
+    default: return undefined;
+    }
+}
+
+function withEvent(run: Run, event: StackEvent): Run {
+    if (event.Event === "plan") return { ...run, changes: event.Changes };
+    if (event.Event === "summary") return { ...run, summary: event };
+    if (event.Event === "exit") return { ...run, end: { exitCode: event.ExitCode, plan: event.Plan } };
+    const line = lineOf(event);
+    return line === undefined ? run : { ...run, lines: [...run.lines, line].slice(-LINES_KEPT) };
+}
+
+export function useStackRun() {
+    const [run, setRun] = useState<Run>();
+    const connection = useRef<AbortController | undefined>(undefined);
+    useEffect(() => () => connection.current?.abort(), []);
+
+    function clear() {
+        connection.current?.abort();
+        setRun(undefined);
+    }
+
+    /** Resolves to whether the command succeeded. */
+    async function start(stack: string, command: StackCommand): Promise<boolean> {
+        clear();
+        const { signal } = (connection.current = new AbortController());
+        let state: Run = { command: command.Command, lines: [] };
+        setRun(state);
+        try {
+            for await (const event of runStackCommand(stack, command, signal)) if (!signal.aborted) setRun(state = withEvent(state, event));
+        } catch (thrown) {
+            if (!signal.aborted) setRun({ ...state, summary: { Outcome: "failed", Message: asError(thrown).message }, end: { exitCode: 1 } });
+        }
+        invalidate();
+        return state.end?.exitCode === 0;
+    }
+
+    return { run, start, clear };
+}
+
+const ACTION_TONES = new Map<string, Tone>([["create", "good"], ["remove", "bad"], ["restart", "warn"], ["replace", "warn"], ["none", "idle"], ["keep", "idle"]]);
+
+function detailsOf({ Image: image = {}, Reasons: reasons = [], Placement: placement = {} }: PlannedChange): string[] {
+    const nodes = Object.entries(placement.Nodes ?? {}).map(([host, n]) => `${count(n)} on ${host}`);
+    const images = [image.From, image.To].flatMap((reference) => reference ?? []);
+    const isRetagged = new Set(images.map(imageName)).size === images.length;
+    return [
+        ...image.From === image.To ? [] : [`image: ${images.map((reference) => (isRetagged ? imageName(reference) : reference)).join(" → ")}`],
+        ...reasons.filter((reason) => reason !== "image"),
+        ...nodes.length > 0 ? [`tasks: ${nodes.join(", ")}`] : [],
+        ...placement.Unplaced ? [`tasks: ${count(placement.Unplaced)} with ${placement.Why}`] : [],
+    ];
+}
+
+export function PlanTable({ changes }: { changes: PlannedChange[] }) {
+    return (
+        <Table noun="changes" rows={changes} rowKey={(change) => `${change.Kind} ${change.Name}`} empty={<Notice tone="idle">The plan is empty.</Notice>}
+            columns={[
+                { title: "Object", cell: (change) => <><strong>{visible(change.Name)}</strong><small class="detail">{change.Kind}</small></> },
+                { title: "Action", cell: ({ Action: action }) => <span class={`status tone-${ACTION_TONES.get(action) ?? "busy"}`}>{action === "none" ? "Same" : capitalized(action)}</span> },
+                { title: "Details", cell: (change) => detailsOf(change).map((detail) => <div>{visible(detail)}</div>) },
+            ]} />
+    );
+}
+
+export function RunProgress({ run: { command, lines, summary, end } }: { run: Run }) {
+    const outcome = summary ? `${sentence(summary.Outcome)} ` : "";
+    const message = summary?.Message === undefined ? "" : visible(summary.Message);
+    const rest = lines.filter((line) => line !== summary?.Message);
+    const isQuiet = command === "plan" && end?.exitCode === 0;
+    if (isQuiet && rest.length === 0) return null;
+    return (
+        <div class="card-body">
+            <div role="status" hidden={isQuiet}>
+                {end === undefined && <Notice tone="busy">{command === "plan" ? "Planning…" : "In progress. It continues if you leave this page."}</Notice>}
+                {end?.exitCode === 0 && <Notice tone="good" title={outcome || "Done."}>{message}</Notice>}
+                {end !== undefined && end.exitCode !== 0 && <Notice tone="bad" title={outcome || "Failed."}><span class="lines">{message}</span></Notice>}
+            </div>
+            {rest.length > 0 && <div class="newest-last"><Output label="Output" text={rest.join("\n")} /></div>}
+        </div>
+    );
+}

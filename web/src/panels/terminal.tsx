@@ -1,0 +1,147 @@
+// A terminal in a task: xterm.js on the task's WebSocket.
+import { FitAddon } from "@xterm/addon-fit";
+import { Terminal } from "@xterm/xterm";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { asError, get, path } from "../api/client";
+import { readToken } from "../api/token";
+import { designToken } from "../app/theme";
+import { sentence, visible } from "../model/format";
+import type { Health } from "../model/health";
+import { textOf } from "../ui/dialog";
+import { Card } from "../ui/page";
+import { Notice } from "../ui/states";
+import { styledDocument } from "../ui/styled_document";
+import { Status } from "../ui/text";
+
+const MESSAGE_BYTES_MAX = 65_536;
+
+interface Settings {
+    command: string;
+    user: string;
+}
+
+type Control = { Type: "start" } | { Type: "exit"; ExitCode: number } | { Type: "error"; Message: string };
+type State = Health & { problem?: string };
+
+function socketUrl(taskId: string, { command, user }: Settings, terminal: Terminal): string {
+    const query = new URLSearchParams({ h: String(terminal.rows), w: String(terminal.cols), ...user && { user } });
+    for (const word of command.match(/"[^"]*"|'[^']*'|\S+/g) ?? []) query.append("cmd", word.replace(/^(["'])(.*)\1$/, "$2"));
+    return `${location.origin.replace("http", "ws")}${path`/swarm.v1/tasks/${taskId}/terminal`}?${query}`;
+}
+
+/** A browser does not tell why a handshake failed. */
+async function whyClosed(taskId: string): Promise<string> {
+    const task = await get<{ Error?: string }>(path`/swarm.v1/tasks/${taskId}`).catch((thrown) => ({ Error: asError(thrown).message }));
+    return task.Error ?? "the connection was closed: connect again";
+}
+
+/** Returns the function that closes the connection. */
+function connect(terminal: Terminal, taskId: string, settings: Settings, setState: (state: State) => void): () => void {
+    const socket = new WebSocket(socketUrl(taskId, settings, terminal), ["swarm.terminal", `bearer.${readToken()}`]);
+    let hasEnded = false;
+    const send = (message: string | Uint8Array<ArrayBuffer>) => socket.readyState === WebSocket.OPEN && socket.send(message);
+    const sendSize = () => send(JSON.stringify({ Type: "resize", Rows: terminal.rows, Columns: terminal.cols }));
+
+    function sendBytes(data: Uint8Array<ArrayBuffer>) {
+        for (let at = 0; at < data.length; at += MESSAGE_BYTES_MAX) send(data.subarray(at, at + MESSAGE_BYTES_MAX));
+    }
+
+    function end(state: State) {
+        if (!hasEnded) setState(state);
+        hasEnded = true;
+    }
+
+    function onControl(message: Control) {
+        if (message.Type === "exit") end({ tone: "idle", label: `Exited with code ${message.ExitCode}` });
+        if (message.Type === "error") end({ tone: "bad", label: "Failed", problem: message.Message });
+        if (message.Type !== "start") return;
+        setState({ tone: "good", label: "Connected" });
+        sendSize();
+    }
+
+    function show(data: ArrayBuffer) {
+        try {
+            terminal.write(new Uint8Array(data));
+        } catch { // xterm.js holds at most 50 MB, and a WebSocket cannot be paused
+            end({ tone: "bad", label: "Disconnected", problem: "the command wrote faster than the browser can show: use swarm exec for it" });
+            socket.close();
+        }
+    }
+
+    socket.binaryType = "arraybuffer";
+    socket.onmessage = ({ data }) => (typeof data === "string" ? onControl(JSON.parse(data)) : show(data));
+    socket.onclose = async () => hasEnded || end({ tone: "bad", label: "Disconnected", problem: await whyClosed(taskId) });
+    terminal.onData((text) => sendBytes(new TextEncoder().encode(text)));
+    terminal.onBinary((text) => sendBytes(Uint8Array.from(text, (c) => c.charCodeAt(0))));
+    terminal.onResize(sendSize);
+    return () => {
+        hasEnded = true;
+        socket.onmessage = null;
+        socket.close();
+    };
+}
+
+function openTerminal(parent: HTMLElement, screenReaderMode: boolean): { terminal: Terminal; close: () => void } {
+    const styled = styledDocument();
+    const terminal = new Terminal({
+        documentOverride: styled.document,
+        fontFamily: designToken("--font-mono"),
+        fontSize: 13,
+        lineHeight: 1.2,
+        scrollback: 5000,
+        minimumContrastRatio: 4.5,
+        screenReaderMode,
+        linkHandler: { activate: () => undefined }, // a container's output opens nothing
+        theme: { background: designToken("--terminal"), foreground: designToken("--terminal-text") },
+    });
+    const fit = new FitAddon();
+    const observer = new ResizeObserver(() => fit.fit());
+    terminal.loadAddon(fit);
+    terminal.attachCustomKeyEventHandler((event) => !(event.key === "Tab" && event.shiftKey));
+    terminal.open(parent);
+    fit.fit();
+    terminal.focus();
+    observer.observe(parent);
+    return { terminal, close: () => { observer.disconnect(); terminal.dispose(); styled.dispose(); } };
+}
+
+export function TaskTerminal({ taskId }: { taskId: string }) {
+    const element = useRef<HTMLDivElement>(null);
+    const current = useRef<Terminal | undefined>(undefined);
+    const [settings, setSettings] = useState<Settings>({ command: "", user: "" });
+    const [state, setState] = useState<State>({ tone: "busy", label: "Connecting" });
+    useEffect(() => {
+        const { terminal, close } = openTerminal(element.current as HTMLElement, current.current?.options.screenReaderMode ?? false);
+        const disconnect = connect(terminal, taskId, settings, setState);
+        current.current = terminal;
+        return () => {
+            disconnect();
+            close();
+        };
+    }, [taskId, settings]);
+
+    function reconnect(form: FormData) {
+        setState({ tone: "busy", label: "Connecting" });
+        setSettings({ command: textOf(form, "command"), user: textOf(form, "user") });
+    }
+
+    return (
+        <Card>
+            <form class="toolbar" onSubmit={(event) => { event.preventDefault(); reconnect(new FormData(event.currentTarget)); }}>
+                <span role="status"><Status {...state} /></span>
+                <label class="inline push">Command<input name="command" placeholder="bash, or else sh" autocapitalize="off" spellcheck={false} /></label>
+                <label class="inline">User<input name="user" placeholder="the task's" size={10} autocapitalize="off" spellcheck={false} /></label>
+                <button type="submit">Connect again</button>
+            </form>
+            {state.problem && <Notice tone="bad">{sentence(visible(state.problem))}</Notice>}
+            <div class="terminal-frame"><div ref={element} /></div>
+            <div class="card-foot spread">
+                <small class="muted"><kbd>Shift Tab</kbd> moves the focus out. The command ends when you leave this page.</small>
+                <label class="inline">
+                    <input type="checkbox" onChange={(event) => { if (current.current) current.current.options.screenReaderMode = event.currentTarget.checked; }} />
+                    Screen reader mode
+                </label>
+            </div>
+        </Card>
+    );
+}
