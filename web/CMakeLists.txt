@@ -15,3 +15,7 @@ add_custom_command(
   DEPENDS ${sources} build.mjs install-packages.cmake package-lock.json tsconfig.json
   COMMENT "Bundling the web console")
 add_library(console_files STATIC ${CMAKE_CURRENT_BINARY_DIR}/console_files.c)
+
+enable_testing()
+add_test(NAME unit/web COMMAND ${NODE} ${D}/test.mjs ${CMAKE_CURRENT_BINARY_DIR})
+set_tests_properties(unit/web PROPERTIES LABELS unit TIMEOUT 120)

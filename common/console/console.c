@@ -11,7 +11,8 @@
 
 #define CONTENT_SECURITY_POLICY                                                                    \
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "                    \
-    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "            \
+    "font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "                   \
+    "frame-ancestors 'none'; "                                                                     \
     "require-trusted-types-for 'script'; trusted-types 'none'"
 
 /* "[::1]:80" is "::1". NULL if `host` is not a name with an optional port. */

@@ -27,7 +27,7 @@ static int pin(struct request *q, const char *image, const char *login, char **r
         *ret = xstrdup(image);
         return 0;
     }
-    int rv = verification_run(q, &policy, image, login, &digest, e);
+    int rv = verification_run(q, &policy, image, login, &digest, NULL, e);
     if (rv == 0)
         *ret = xasprintf("%s@%s", image, digest);
     return rv < 0 ? (e->code = ERR_NOT_FOUND) : rv;

@@ -54,10 +54,14 @@ int admission_check_image(struct request *q, const TrustPolicy *policy, const ch
     registry_auth = registry_auth != NULL ? registry_auth : "";
     struct image_verdict *v = lookups_verdict(q, policy, reference, registry_auth);
     if (!v->is_verified) {
-        int rv = verification_run(q, policy, reference, registry_auth, &v->digest, e);
+        const TrustRule *rule = NULL;
+        int rv = verification_run(q, policy, reference, registry_auth, &v->digest, &rule, e);
         if (rv == ADMISSION_WAIT)
             return rv;
         v->is_verified = true;
+        v->signed_by = rule != NULL ? json_array() : NULL;
+        for (size_t i = 0; rule != NULL && i < rule->n_keys; i++)
+            json_array_append_new(v->signed_by, json_string(rule->keys[i]));
         v->refusal = rv < 0 ? xstrdup(e->msg) : NULL;
     }
     if (v->refusal == NULL && !v->is_final && policy->scan != NULL) {

@@ -50,6 +50,7 @@ static void verdict_free(void *verdict)
     struct image_verdict *v = verdict;
     free(v->refusal);
     free(v->digest);
+    json_decref(v->signed_by);
     free(v);
 }
 

@@ -14,10 +14,11 @@ int lookups_fetch(struct request *q, const char *reference, const char *registry
 
 /* How far the check of one image has come. */
 struct image_verdict {
-    bool is_verified; /* the rules for registries and signatures were applied */
-    bool is_final;    /* and the further ones */
-    char *refusal;    /* why not; NULL: admitted so far */
-    char *digest;     /* NULL: the policy needs none */
+    bool is_verified;  /* the rules for registries and signatures were applied */
+    bool is_final;     /* and the further ones */
+    char *refusal;     /* why not; NULL: admitted so far */
+    char *digest;      /* NULL: the policy needs none */
+    json_t *signed_by; /* names of keys, one of which has signed it; NULL: none had to */
 };
 
 /* Zeroed when it is first asked for. Borrowed from the request. */

@@ -7,6 +7,7 @@
 #include "common/utf8.h"
 #include "manager/api/request/scoped.h"
 #include "manager/api/trust/admission.h"
+#include "manager/api/trust/lookups.h"
 #include "manager/api/trust/trust.h"
 #include "manager/store/rules/attachment.h"
 #include "proto/trust/policy.h"
@@ -38,9 +39,11 @@ static void try_image(struct trial *t, const char *service, const char *referenc
     if (t->must_wait)
         return;
     CLEANUP(freep) char *reason = rv < 0 ? utf8_mend(e.msg) : NULL;
-    json_array_append_new(t->results, json_pack("{ss* ss sb ss*}", "Service", service, "Image",
+    const char *login = registry_auth != NULL ? registry_auth : "";
+    json_t *signed_by = lookups_verdict(t->q, t->policy, reference, login)->signed_by;
+    json_array_append_new(t->results, json_pack("{ss* ss sb ss* sO*}", "Service", service, "Image",
                                                 pinned != NULL ? pinned : reference, "Admitted",
-                                                rv == 0, "Reason", reason));
+                                                rv == 0, "Reason", reason, "SignedBy", signed_by));
 }
 
 static void try_services(struct trial *t)

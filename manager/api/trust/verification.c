@@ -19,7 +19,8 @@ struct verification {
     const TrustPolicy *policy;
     const char *reference, *registry_auth;
     char *repository;
-    char *digest; /* the result */
+    char *digest;          /* the result */
+    const TrustRule *rule; /* whose signature the image has; NULL: it needs none */
 };
 
 static void verification_done(struct verification *v)
@@ -159,6 +160,7 @@ static int check_in_registry(struct verification *v, bool is_also_held, struct e
 {
     const TrustRule *rule = trust_policy_rule(v->policy, v->repository, false);
     const char *at = strchr(v->reference, '@');
+    v->rule = rule;
     if (trust_policy_check_registry(v->policy, v->repository, false, e) < 0)
         return e->code;
     if (at != NULL)
@@ -168,7 +170,7 @@ static int check_in_registry(struct verification *v, bool is_also_held, struct e
 
 /* ---- an image that the nodes hold ---- */
 
-static int check_origins(const struct verification *v, const NodeImage *image, struct err *e)
+static int check_origins(struct verification *v, const NodeImage *image, struct err *e)
 {
     int result = 0; /* of an image without any */
     for (size_t i = 0; i < image->n_digests + image->n_former_digests; i++) {
@@ -184,8 +186,10 @@ static int check_origins(const struct verification *v, const NodeImage *image, s
         if (of_origin.repository == NULL || !trust_is_registry_name(origin, image->id))
             continue;
         int rv = check_in_registry(&of_origin, false, e);
-        if (rv == 0)
+        if (rv == 0) {
+            v->rule = of_origin.rule;
             return 0;
+        }
         if (rv < 0)
             (void)err_wrap(e, "it is %s under another name", origin);
         if (result != ADMISSION_WAIT)
@@ -198,6 +202,7 @@ static int check_held(struct verification *v, const struct image_match *held, st
 {
     const TrustRule *rule = trust_policy_rule(v->policy, v->repository, true);
     int rv = trust_policy_check_registry(v->policy, v->repository, true, e);
+    v->rule = rule;
     if (rv == 0 && rule == NULL)
         rv = check_origins(v, held->image, e);
     if (rv == 0 && rule != NULL && (rv = verify_stored(v, rule, held->digest, e)) < 0) {
@@ -234,7 +239,8 @@ static int check(struct verification *v, struct err *e)
 }
 
 int verification_run(struct request *q, const TrustPolicy *policy, const char *reference,
-                     const char *registry_auth, char **ret_digest, struct err *e)
+                     const char *registry_auth, char **ret_digest, const TrustRule **ret_rule,
+                     struct err *e)
 {
     CLEANUP(verification_done)
     struct verification v = {.q = q,
@@ -245,5 +251,7 @@ int verification_run(struct request *q, const TrustPolicy *policy, const char *r
     int rv = trust_policy_restricts(policy) || policy->scan != NULL ? check(&v, e) : 0;
     if (rv == 0)
         *ret_digest = STEAL(v.digest);
+    if (rv == 0 && ret_rule != NULL)
+        *ret_rule = v.rule;
     return rv;
 }

@@ -6,9 +6,11 @@
 
 /* Returns 0, ADMISSION_WAIT, or an error that says why the image is refused. After 0, *ret_digest
  * is the caller's: the digest to pin it to, or NULL if the policy needs none. Signatures that were
- * fetched and are valid are stored, unless `policy` is only being tried (it has no version). */
+ * fetched and are valid are stored, unless `policy` is only being tried (it has no version).
+ * *ret_rule, if it is asked for, is the rule of `policy` whose signature the image has, or NULL. */
 int verification_run(struct request *q, const TrustPolicy *policy, const char *reference,
-                     const char *registry_auth, char **ret_digest, struct err *e);
+                     const char *registry_auth, char **ret_digest, const TrustRule **ret_rule,
+                     struct err *e);
 
 struct image_match;
 
