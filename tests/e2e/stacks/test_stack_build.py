@@ -135,7 +135,8 @@ def test_a_dockerfile_from_elsewhere_does_not_end_up_in_the_image(swarm, source,
     write(source, {"Dockerfile": dockerfile})
     path = {"outside": source + "/Dockerfile", "stdin": "-", "own ignore file": context + "/ci/app.Dockerfile"}[where]
     if where == "own ignore file":
-        write(context, {"ci/app.Dockerfile": dockerfile, "ci/app.Dockerfile.dockerignore": "\ufeffci\r\n.dockerignore\r\n",
+        write(context, {"ci/app.Dockerfile": dockerfile,
+                        "ci/app.Dockerfile.dockerignore": "\ufeffci\r\n.dockerignore\r\n",
                         ".dockerignore": "kept\n"})
     image = swarm.swarm("h1", "build", "-q", "-f", path, context, stdin=dockerfile).stdout.strip()
     listed = swarm.swarm("h1", "run", "--rm", "--network", "none", image, "sh", "-c",
@@ -187,6 +188,7 @@ def test_an_archive_cannot_name_a_file_of_the_machine(swarm, source):
     write(source, {"private": tar(("secret", "x"))})
     config = json.dumps({"rootfs": {"type": "layers", "diff_ids": [digest(tar(("secret", "x")))]}})
     manifest = json.dumps([{"Config": "config", "Layers": ["layer"]}])
-    write(source, {"archive": tar(("manifest.json", manifest), ("config", config), symlink("layer", source + "/private"))})
+    write(source, {"archive": tar(("manifest.json", manifest), ("config", config),
+                                  symlink("layer", source + "/private"))})
     done = swarm.swarm("h1", "push", "--swarm", "-i", source + "/archive", "stolen", check=False)
     assert done.returncode == 1 and "open layer: " in done.stderr, done.stderr

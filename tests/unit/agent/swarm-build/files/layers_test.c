@@ -139,8 +139,8 @@ START_TEST(a_layer_enters_the_store_only_when_it_is_published)
     CLEANUP(freep) char *expected = xasprintf("2 %s  -", l->diff_id.hex);
     then_prints("store", script, expected);
 
-    while (rig.len > 0) /* built again, the layers get their blobs back */
-        free(STEAL(rig.dirs[--rig.len]));
+    for (; rig.len > 0; rig.len--) /* built again, the layers get their blobs back */
+        free(STEAL(rig.dirs[rig.len - 1]));
     SUCCEEDS(copy("a", "/"));
     SUCCEEDS(publish());
     then_prints("store", "ls blobs/sha256", rig.layers[0].layer.blob.hex);
