@@ -11,6 +11,7 @@
 #include "agent/api/images/images.h"
 #include "agent/api/metrics/metrics.h"
 #include "agent/api/networks/networks.h"
+#include "agent/api/stacks/command.h"
 #include "agent/api/swarm/swarm.h"
 #include "agent/api/system/system.h"
 #include "agent/api/volumes/volumes.h"

@@ -59,7 +59,11 @@ static void set_caller_headers(struct http_fields *headers, const struct caller 
                        : c->kind == CALLER_CERTIFICATE ? "cert"
                                                        : caller_kind_name(c->kind);
     CLEANUP(freep) char *identity = xasprintf("%s:%s", kind, who);
+    CLEANUP(freep)
+    char *peer = c->kind == CALLER_SOCKET ? xasprintf("%s %s", c->who, c->from)
+                                          : xasprintf("addr=%s", c->from);
     bearer_remove(headers);
+    http_header_set(headers, API_CALLER_HEADER, peer);
     (void)http_header_del(headers, API_CLIENT_HEADER);
     (void)http_header_del(headers, API_SCOPE_HEADER);
     http_header_set(headers, API_IDENTITY_HEADER, identity);

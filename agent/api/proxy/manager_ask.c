@@ -150,14 +150,12 @@ void manager_ask_within(struct api *a, const char *target, unsigned timeout_ms, 
 
 void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, void *arg)
 {
-    api_set_caller(r);
     ask(a, r->method, r->target, &r->headers, API_MERGE_MS, false, cb, arg);
 }
 
 void manager_ask_for(struct api *a, struct http_request *r, const char *target, manager_ask_cb cb,
                      void *arg)
 {
-    api_set_caller(r);
     ask(a, "GET", target, &r->headers, CLIENT_WAIT_MS, true, cb, arg);
 }
 

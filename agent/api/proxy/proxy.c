@@ -2,7 +2,6 @@
 #include "agent/api/proxy/proxy.h"
 
 #include <stdio.h>
-#include <sys/socket.h>
 
 #include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
@@ -55,21 +54,6 @@ void api_no_manager(const struct node_info *info, struct err *ret)
 }
 
 /* Who asks: the kernel's word for a unix socket, the address for TCP. */
-void api_set_caller(struct http_request *r)
-{
-    (void)http_header_del(&r->headers, API_CALLER_HEADER);
-    struct stream *s = http_request_stream(r);
-    struct ucred peer;
-    CLEANUP(freep) char *caller = NULL;
-    if (s == NULL)
-        return;
-    if (stream_peer_cred(s, &peer, NULL) == 0)
-        caller = xasprintf("uid=%u gid=%u pid=%d", peer.uid, peer.gid, peer.pid);
-    else
-        caller = xasprintf("addr=%s", stream_peer_address(s));
-    http_header_set(&r->headers, API_CALLER_HEADER, caller);
-}
-
 /* Docker finds the route before it asks for a manager. Internal routes exist only with one. */
 static bool is_no_route(const struct http_request *r)
 {
@@ -95,7 +79,6 @@ void api_proxy(struct api *a, struct http_request *r)
         api_reply_err(r, &e);
         return;
     }
-    api_set_caller(r);
     http_proxy_unix(r, socket, &a->to_manager);
 }
 

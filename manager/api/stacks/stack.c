@@ -1,9 +1,8 @@
 /* stack.c - see stack.h: what its routes share. */
 #include "manager/api/stacks/stack.h"
 
-#include <ctype.h>
-
 #include "common/api/json_shape.h"
+#include "common/api/stack_name.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
@@ -15,19 +14,12 @@
 bool stack_admit(struct request *q)
 {
     struct err e = {0};
-    size_t n = 0;
-    while (isalnum((unsigned char)q->word[n]) || (q->word[n] != '\0' && strchr("._-", q->word[n])))
-        n++;
-    if (q->word[n] != '\0' || n > SPEC_NAME_CHARS_MAX || !isalnum((unsigned char)q->word[0]))
-        err_set(&e, ERR_INVALID,
-                "a stack name must have at most %d letters, digits and . _ -, and begin with a "
-                "letter or digit",
-                SPEC_NAME_CHARS_MAX);
-    else if (!store_has_level(q->api->store, STORE_LEVEL_STACKS))
-        err_set(&e, ERR_UNIMPLEMENTED,
-                "not every manager of this swarm supports stored stacks yet: upgrade all managers "
-                "(the leader's log lists the outdated ones)");
-    else
+    int rv = stack_name_check(q->word, &e);
+    if (rv == 0 && !store_has_level(q->api->store, STORE_LEVEL_STACKS))
+        rv = err_set(&e, ERR_UNIMPLEMENTED,
+                     "not every manager of this swarm supports stored stacks yet: upgrade all "
+                     "managers (the leader's log lists the outdated ones)");
+    if (rv == 0)
         return true;
     reply_error(q, &e);
     return false;

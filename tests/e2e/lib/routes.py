@@ -199,6 +199,7 @@ GOOD = {
     "GET /swarm.v1/stacks/*": [Good(), Good(query="revision=1")],
     "DELETE /swarm.v1/stacks/*": Good(204),
     "GET /swarm.v1/stacks/*/logs": Good(query=LOGS),
+    "POST /swarm.v1/stacks/*/command": Good(body={"Command": "plan", "Prune": True, "Files": {"compose.yml": "e30="}}),
     "GET /swarm.v1/overview/nodes": Good(),
     "GET /swarm.v1/overview/services": Good(),
     "POST /swarm.v1/stacks/*/plan": Good(body={"Wanted": wanted(Digest="eA==", Size=1), "Prune": True, "RunJobs": True}),

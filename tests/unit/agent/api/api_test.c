@@ -260,8 +260,7 @@ START_TEST(the_manager_hears_who_asks_from_us_alone)
     say("POST /v1.41/services/create?a=1 HTTP/1.1\r\nHost: x\r\nX-Swarm-Caller: uid=0 boss\r\n"
         "Content-Length: 2\r\n\r\n{}");
     CLEANUP(freep)
-    char *caller =
-        xasprintf("X-Swarm-Caller: uid=%u gid=%u pid=%d\r\n", getuid(), getgid(), (int)getpid());
+    char *caller = xasprintf("X-Swarm-Caller: uid=%u pid=%d\r\n", getuid(), (int)getpid());
     run_until(heard("{}"));
     ck_assert(heard("POST /v1.41/services/create?a=1\n") && heard(caller));
     ck_assert(!heard("boss"));
