@@ -1,0 +1,149 @@
+"""What the console stands on: the gateway of `swarm ui`, the overview, task events and stack commands."""
+import base64
+import gzip
+import http.client
+import json
+import re
+import subprocess
+from urllib.parse import quote
+
+import pytest
+
+from lib import wire
+from lib.api import Answer
+from lib.wait import wait_until
+
+STACK = """services:
+  web:
+    image: {image}
+    command: ["/bin/sleep", "1000"]
+    stop_grace_period: 0s
+    deploy: {{replicas: 2, update_config: {{parallelism: 0, monitor: 100ms}}, rollback_config: {{parallelism: 0}}}}
+    {more}
+"""
+
+
+@pytest.fixture(scope="module")
+def swarm(lab):
+    lab.run("registry", "start")
+    lab.up(1)
+    lab.form_cluster(managers=("h1",))
+    lab.box = lab.image("box:v1", "/www/index.html=x")
+    return lab
+
+
+class Browser:
+    def __init__(self, address):
+        self.host, self.token = re.fullmatch(r"http://(127\.0\.0\.1:\d+)/#token=(\w+)\n", address).groups()
+        self.bearer = {"Authorization": f"Bearer {self.token}"}
+
+    def get(self, path, headers=None):
+        connection = http.client.HTTPConnection(self.host, timeout=30)
+        try:
+            connection.request("GET", path, headers=headers or {})
+            response = connection.getresponse()
+            return Answer(response.status, response.headers, response.read())
+        finally:
+            connection.close()
+
+
+@pytest.fixture(scope="module")
+def browser(swarm):
+    with swarm.popen("swarm", "h1", "ui", "--port", "0", stdout=subprocess.PIPE) as ui:
+        try:
+            yield Browser(ui.stdout.readline())
+        finally:
+            ui.terminate()
+    assert ui.returncode == 0
+
+
+def test_the_page_needs_no_token_and_may_load_nothing_from_elsewhere(browser):
+    page = browser.get("/")
+    assert page.status == 200 and b"/console/main.js" in gzip.decompress(page.body)
+    assert "default-src 'none'" in page.headers["Content-Security-Policy"]
+    assert not re.search(r"unsafe|\*|https?:", page.headers["Content-Security-Policy"])
+    assert browser.get("/", {"If-None-Match": page.headers["ETag"]}).status == 304
+
+
+def test_the_api_needs_the_token_the_own_host_and_the_own_origin(browser):
+    assert browser.get("/nodes", browser.bearer).json[0]["Description"]["Hostname"] == "h1"
+    assert browser.get("/nodes", {**browser.bearer, "Origin": f"http://{browser.host}"}).status == 200
+    assert browser.get("/nodes").status == 401
+    assert browser.get("/nodes", {"Authorization": "Bearer " + "0" * len(browser.token)}).status == 401
+    assert browser.get("/nodes", {**browser.bearer, "Host": "other.example"}).status == 403
+    assert browser.get("/nodes", {**browser.bearer, "Origin": "http://127.0.0.1:1"}).status == 403
+
+
+def command(swarm, name, files=None, **body):
+    """The exit event, and all messages as one text."""
+    body["Files"] = {path: base64.b64encode(text.encode()).decode() for path, text in (files or {}).items()}
+    answer = swarm.api("h1", timeout_s=90).post("/swarm.v1/stacks/shop/command", {"Command": name, **body})
+    assert answer.status == 200, answer
+    events = [json.loads(line) for line in answer.text.splitlines()]
+    assert events[-1]["Event"] == "exit"
+    return events[-1], "\n".join(event["Text"] for event in events if event["Event"] == "message")
+
+
+def deploy(swarm, files):
+    planned, messages = command(swarm, "plan", files)
+    assert planned["ExitCode"] == 0, messages
+    applied, messages = command(swarm, "apply", files, Plan=planned["Plan"], Message="from a page")
+    assert applied["ExitCode"] == 0, messages
+
+
+def environment(swarm):
+    return swarm.api("h1").get("/services/shop_web").json["Spec"]["TaskTemplate"]["ContainerSpec"].get("Env")
+
+
+def test_uploaded_files_are_planned_applied_and_rolled_back(swarm):
+    compose = STACK.format(image=swarm.box, more="env_file: conf/web.env")
+    deploy(swarm, {"compose.yml": "\ufeff" + compose.replace("\n", "\r\n"), "conf/web.env": "VERSION=1"})
+    deploy(swarm, {"compose.yml": compose, "conf/web.env": "VERSION=2"})
+    assert environment(swarm) == ["VERSION=2"]
+    assert command(swarm, "rollback")[0]["ExitCode"] == 0
+    assert environment(swarm) == ["VERSION=1"]
+    history = swarm.swarm("h1", "stack", "history", "shop").stdout
+    assert "from a page" in history and "uid=0" in history
+
+    (service,) = swarm.api("h1").get("/swarm.v1/overview/services").json
+    assert (service["Name"], service["Stack"], service["ServiceStatus"]["RunningTasks"]) == ("shop_web", "shop", 2)
+    (node,) = swarm.api("h1").get("/swarm.v1/overview/nodes").json
+    assert node["Tasks"] == {"Running": 2, "Starting": 0, "Unhealthy": 0} and node["ManagerStatus"]["Leader"]
+    assert command(swarm, "rm")[0]["ExitCode"] == 0
+    wait_until(lambda: not swarm.api("h1").get("/swarm.v1/overview/services").json, 30, "the stack is gone")
+
+
+@pytest.mark.parametrize("more,words", [("env_file: /etc/os-release", "/etc/os-release"),
+                                        ("env_file: ../../../etc/os-release", "os-release"),
+                                        ('hostname: "${PATH:?is not set}"', "is not set"),
+                                        ("volumes: [./data:/data]", "write an absolute path")])
+def test_an_uploaded_file_finds_nothing_of_the_manager(swarm, more, words):
+    end, messages = command(swarm, "plan", {"compose.yml": STACK.format(image=swarm.box, more=more)})
+    assert end["ExitCode"] != 0 and "Plan" not in end and words in messages
+
+
+def test_mistakes_in_the_request_are_named(swarm):
+    for name, files, body, words in (("deploy", {}, {}, "Command must be"), ("plan", {"../a": ""}, {}, "relative path"),
+                                     ("apply", {}, {"Plan": {"Stack": "other"}}, "for stack shop")):
+        end, messages = command(swarm, name, files, **body)
+        assert end["ExitCode"] != 0 and words in messages
+
+
+def test_task_events_come_only_to_those_who_ask_for_them(swarm):
+    def listen(filters):
+        client = wire.connect(swarm.socket("h1"), "GET", "/events?filters=" + quote(json.dumps(filters)))
+        response = http.client.HTTPResponse(client)
+        response.begin()
+        return client, (json.loads(line) for line in response)
+
+    asking, asked_for = listen({"type": ["task"]})
+    other, of_service = listen({"scope": ["swarm"]})
+    with asking, other:
+        made = swarm.swarm("h1", "service", "create", "-d", "--name", "one", "--stop-grace-period=0s", swarm.box,
+                           "/bin/sleep", "1000").stdout.strip()
+        assert next(event for event in asked_for if event["Actor"]["ID"] == made)["Type"] == "task"
+        swarm.swarm("h1", "service", "rm", "one")
+        for event in of_service:
+            assert event["Type"] != "task"
+            if (event["Actor"]["ID"], event["Action"]) == (made, "remove"):
+                break
