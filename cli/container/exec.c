@@ -142,7 +142,7 @@ static int find_target(struct app *a, const char *name, struct target *ret, stru
 int exec_container(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(freep) char *detach_keys = NULL;
-    CLEANUP(target_done) struct target target = {0};
+    CLEANUP(container_target_done) struct target target = {0};
     CLEANUP(json_decrefp) json_t *body = NULL, *made = NULL;
     struct query q;
     if (opts_switch(o, "tty") && opts_switch(o, "interactive") && !opts_switch(o, "detach") &&

@@ -33,7 +33,7 @@ struct side {
 static void side_done(struct side *s)
 {
     free(s->container);
-    target_done(&s->target);
+    container_target_done(&s->target);
     free(s->path);
     free(s->dir);
     free(s->name);

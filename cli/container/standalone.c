@@ -316,7 +316,7 @@ static int container_top(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *response = NULL;
     CLEANUP(buf_done) struct buf table = {0};
-    CLEANUP(target_done) struct target task = {0};
+    CLEANUP(container_target_done) struct target task = {0};
     if (o->n_args == 0)
         return top_swarm(a, o, e);
     for (const struct flag *f = top_swarm_flags; f->name != NULL; f++)

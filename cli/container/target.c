@@ -9,7 +9,7 @@
 #include "cli/task/task_lookup.h"
 #include "common/mem.h"
 
-void target_done(struct target *t)
+void container_target_done(struct target *t)
 {
     free(STEAL(t->name));
 }

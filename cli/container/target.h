@@ -18,7 +18,7 @@ struct target {
     bool is_task; /* it is reached through the leader */
 };
 
-void target_done(struct target *t);
+void container_target_done(struct target *t);
 
 /* If `name` means nothing, the error is that of the search for a container. */
 int target_find(struct app *a, const char *name, struct target *ret, struct err *e);
