@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network/network_address.h"
+#include "proto/network/policy_labels.h"
 #include "proto/spec/stack_label.h"
 
 static void advance(struct container *c);
@@ -83,6 +84,11 @@ static bool mounts_api_socket(const struct container *c)
             docker_paths_is_api_socket(&c->runner->docker_paths, cs->mounts[i]->source))
             return true;
     return false;
+}
+
+static bool has_policy(const struct container *c)
+{
+    return policy_labels_exist(c->record.spec->service_labels, c->record.spec->n_service_labels);
 }
 
 static const char *host_resolv(const struct container *c)
@@ -198,6 +204,9 @@ static bool join_overlay(struct container *c)
                                               .dns_tcp_fd = -1,
                                               .ports = ports,
                                               .n_ports = c->record.spec->spec->n_host_ports,
+                                              .task = c->record.task_id,
+                                              .service = c->record.service_id,
+                                              .has_policy = has_policy(c),
                                               .needs_all_vips = mounts_api_socket(c)};
     c->net.on_overlay = true;
     overlay_attach(c->runner->overlay, &request, on_overlay, container_ref(c));
@@ -482,6 +491,8 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
                                               .dns_tcp_fd = dns_tcp_fd,
                                               .ports = ports,
                                               .n_ports = c->record.spec->spec->n_host_ports,
+                                              .task = c->record.task_id,
+                                              .service = c->record.service_id,
                                               .needs_all_vips = mounts_api_socket(c)};
     c->net.on_overlay = true;
     overlay_attach(c->runner->overlay, &request, on_overlay_again, a);

@@ -73,6 +73,13 @@ void nft_free(struct nft *n)
     free(n);
 }
 
+const char *nft_switch_table(struct nft *n, const char *table)
+{
+    const char *before = n->table;
+    n->table = table;
+    return before;
+}
+
 int nft_renew(struct nft *n, struct err *e)
 {
     int rv = netlink_renew(&n->socket, NETLINK_NETFILTER, "nfnetlink", e);

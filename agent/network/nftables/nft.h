@@ -29,6 +29,8 @@ int nft_open_table(struct nft **ret, const char *table, struct err *e);
 /* The same for `table bridge swarm`, whose hooks see the frames on bridges. */
 int nft_open_bridge(struct nft **ret, struct err *e);
 void nft_free(struct nft *n);
+/* From now on it reads and writes another table of its family. Returns the one before. */
+const char *nft_switch_table(struct nft *n, const char *table);
 
 /* Begins with making the table, if it is missing. */
 struct nft_tx *nft_tx_begin(struct nft *n);

@@ -154,6 +154,47 @@ int nft_read_chains(struct nft *n, void (*on_rule)(void *arg, const char *chain,
     return ask(n, &q, on_rule_of_chain, &c, "the rules", e);
 }
 
+struct counters {
+    uint64_t packets;
+    size_t count;
+};
+
+static int add_if_counter(const struct nlattr *expression, void *arg)
+{
+    struct counters *c = arg;
+    struct attrs t = attrs_of_nest(expression);
+    const struct nlattr *name = attrs_get(&t, NFTA_EXPR_NAME, MNL_TYPE_NUL_STRING);
+    if (name == NULL || strcmp(mnl_attr_get_str(name), "counter") != 0)
+        return MNL_CB_OK;
+    struct attrs data = attrs_of_nest(t.by_type[NFTA_EXPR_DATA]);
+    const struct nlattr *packets = attrs_get(&data, NFTA_COUNTER_PACKETS, MNL_TYPE_U64);
+    if (packets != NULL)
+        c->packets += be64toh(mnl_attr_get_u64(packets));
+    return MNL_CB_OK;
+}
+
+static int on_counted_rule(const struct nlmsghdr *nlh, void *arg)
+{
+    struct counters *c = arg;
+    struct attrs t = attrs_of(nlh, HEADER_BYTES);
+    if (t.by_type[NFTA_RULE_EXPRESSIONS] != NULL)
+        (void)mnl_attr_parse_nested(t.by_type[NFTA_RULE_EXPRESSIONS], add_if_counter, c);
+    return count_one(&c->count);
+}
+
+int nft_read_counter(struct nft *n, const char *chain, uint64_t *ret, struct err *e)
+{
+    union question q;
+    struct counters c = {0};
+    struct nlmsghdr *nlh = begin(n, &q, NFT_MSG_GETRULE, NLM_F_DUMP);
+    mnl_attr_put_strz(nlh, NFTA_RULE_TABLE, n->table);
+    mnl_attr_put_strz(nlh, NFTA_RULE_CHAIN, chain);
+    int rv = ask(n, &q, on_counted_rule, &c, "the counters", e);
+    if (rv == 0)
+        *ret = c.packets;
+    return rv;
+}
+
 struct forms {
     struct nft_set_form *v;
     size_t n;

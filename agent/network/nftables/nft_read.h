@@ -36,6 +36,9 @@ int nft_read_rules(struct nft *n, size_t *ret, struct err *e);
 int nft_read_chains(struct nft *n, void (*on_rule)(void *arg, const char *chain, uint64_t sum),
                     void *arg, struct err *e);
 
+/* The packets that the counters in a chain's rules have seen, together. */
+int nft_read_counter(struct nft *n, const char *chain, uint64_t *ret, struct err *e);
+
 /* The sets and maps of the table; the array is the caller's to free. */
 struct nft_set_form {
     char name[64];

@@ -17,6 +17,7 @@
 /* How often the kernel looks for entries that have ended. Its own default is a second, in every
  * container, for ever; a lookup passes over them anyway. */
 #define GC_INTERVAL_MS 600000
+#define GC_LIMITED_MS  30000 /* in a set with a size, they take the room of new ones until then */
 
 #define HOST_BYTE_ORDER 1   /* nftables' include/datatype.h: BYTEORDER_HOST_ENDIAN */
 #define ENTRY_BYTES_MAX 256 /* two long keys, a chain's name and the headers of all */
@@ -49,7 +50,10 @@ void nft_tx_set(struct nft_tx *tx, const struct nft_set *spec)
         nftnl_set_set_u32(s, NFTNL_SET_DATA_LEN, spec->value_bytes);
     }
     if ((flags & NFT_SET_TIMEOUT) != 0)
-        nftnl_set_set_u32(s, NFTNL_SET_GC_INTERVAL, GC_INTERVAL_MS);
+        nftnl_set_set_u32(s, NFTNL_SET_GC_INTERVAL,
+                          spec->size_max > 0 ? GC_LIMITED_MS : GC_INTERVAL_MS);
+    if (spec->size_max > 0)
+        nftnl_set_set_u32(s, NFTNL_SET_DESC_SIZE, spec->size_max);
     nftnl_set_set_u32(s, NFTNL_SET_FLAGS, flags);
     nftnl_set_set_u32(s, NFTNL_SET_ID, ++tx->set_id);
     nftnl_set_set_u32(s, NFTNL_SET_KEY_TYPE, spec->key_type);
@@ -71,6 +75,14 @@ void nft_tx_set_clear(struct nft_tx *tx, const char *name)
     struct nlmsghdr *nlh = nft_message_begin(tx, NFT_MSG_DELSETELEM, 0);
     mnl_attr_put_strz(nlh, NFTA_SET_ELEM_LIST_TABLE, tx->table);
     mnl_attr_put_strz(nlh, NFTA_SET_ELEM_LIST_SET, name);
+    nft_message_end(tx, nlh);
+}
+
+void nft_tx_set_delete(struct nft_tx *tx, const char *name)
+{
+    struct nlmsghdr *nlh = nft_message_begin(tx, NFT_MSG_DELSET, 0);
+    mnl_attr_put_strz(nlh, NFTA_SET_TABLE, tx->table);
+    mnl_attr_put_strz(nlh, NFTA_SET_NAME, name);
     nft_message_end(tx, nlh);
 }
 

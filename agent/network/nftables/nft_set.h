@@ -26,7 +26,6 @@ enum nft_type {
 #define NFT_CONCAT(a, b) ((uint32_t)(a) << 6 | (uint32_t)(b))
 #define NFT_TYPE_CHAIN   0xffffff00U /* as the value of a map */
 
-/* None has a size: the kernel would keep room for as many entries, used or not. */
 struct nft_set {
     const char *name;
     uint32_t key_type, key_bytes;
@@ -37,11 +36,15 @@ struct nft_set {
     /* NFT_SET_INTERVAL | NFT_SET_CONCAT: each part of the key may be a range. How many bytes each
      * has, ended by 0. */
     uint8_t part_bytes[8];
+    /* Only for one that strangers' packets fill: the kernel keeps room for as many entries, used or
+     * not. 0: no limit. */
+    uint32_t size_max;
 };
 
 /* Makes it, if it is not there. If it is and has another form, the transaction fails. */
 void nft_tx_set(struct nft_tx *tx, const struct nft_set *s);
 void nft_tx_set_clear(struct nft_tx *tx, const char *name);
+void nft_tx_set_delete(struct nft_tx *tx, const char *name); /* no rule may use it any more */
 
 struct nft_entry {
     const void *key;

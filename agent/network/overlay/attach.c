@@ -34,6 +34,7 @@ static bool is_internal(const Network *n)
 
 static void attachment_free(struct attachment *a)
 {
+    protection_done(&a->protection);
     timer_stop(&a->patience);
     for (size_t i = 0; i < a->container.n; i++) {
         map_done(&a->told[i], NULL);
@@ -105,6 +106,7 @@ static char *joiner_id(const char *container_id)
 struct attach_job {
     struct overlay_job job;
     struct attachment *attachment;
+    struct policy_update policy;
     struct overlay_interface *interfaces;
 };
 
@@ -114,7 +116,7 @@ static int run_attach(struct fabric *f, struct overlay_job *j, struct err *e)
     struct overlay_container *c = &a->attachment->container;
     return a->attachment->joins != NULL
                ? fabric_join(f, a->attachment->joins, c->places, a->interfaces, e)
-               : fabric_attach(f, c, a->interfaces, e);
+               : fabric_attach(f, c, &a->policy, a->interfaces, e);
 }
 
 /* To Docker's bridge driver, auxiliary addresses with these names are the containers' gateway, in
@@ -223,6 +225,7 @@ static void on_attached(struct overlay *o, struct overlay_job *job)
             leave_networks(a);
         fail(a, job->rv, &job->e);
     }
+    free(j->policy.callers);
     free(j->interfaces);
     free(j);
 }
@@ -236,6 +239,7 @@ static void begin_connecting(struct attachment *a)
     j->job.run = run_attach;
     j->job.done = on_attached;
     j->attachment = a;
+    j->policy = protection_begin(a);
     j->interfaces = xcalloc(a->container.n + 1, sizeof(*j->interfaces));
     overlay_submit(a->overlay, &j->job, "connecting a container");
 }
@@ -256,6 +260,7 @@ static bool is_ready(const struct attachment *a, const struct overlay_place *p)
     return n != NULL && table_is_whole(n->table) &&
            (n->is_local || !ip_is_none(a->overlay->local)) && p->address != 0 &&
            p->address < network_address_count(n->table->head.network) &&
+           protection_is_ready(a, n, p->address) &&
            (!n->table->head.network->encrypted || a->container.was_connected ||
             a->overlay->sealed.life == 0 || sealed_has_keys(a->overlay));
 }
@@ -471,6 +476,8 @@ static void detach(struct overlay *o, const char *container_id, overlay_done_cb 
     j->id = xstrdup(container_id);
     j->cb = cb;
     j->arg = arg;
+    if (a != NULL)
+        refused_before_detach(a);
     overlay_submit(o, &j->job, "disconnecting a container");
     if (a == NULL)
         return;

@@ -51,6 +51,11 @@ static void free_change(struct change_job *j)
     }
     for (size_t i = 0; i < j->change.n_tasks; i++)
         free(j->change.tasks[i].addresses);
+    for (size_t i = 0; i < j->change.n_policies; i++) {
+        free(j->change.policies[i].container_id);
+        free(j->change.policies[i].update.callers);
+    }
+    free(j->change.policies);
     forwards_done(&j->change.forwards);
     free(j->change.services);
     free(j->change.tasks);
@@ -301,6 +306,7 @@ void change_flush(struct known_network *n)
         else
             add_changed(j, n, c);
         add_forwards(j, n);
+        protection_add_updates(&j->change, n, c);
         if (c->has_new_head || c->is_all)
             add_head(j, n);
     }

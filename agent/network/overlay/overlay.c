@@ -275,6 +275,7 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
     if (n == NULL)
         n = network_new(o, table_new(id));
     sealed_take(o, m);
+    refused_before_change(n, m);
     int rv = table_take(n->table, m, &c, e);
     if (rv == 0 && !(m->full && m->more)) {
         n->is_unwanted = false;
@@ -367,6 +368,7 @@ void overlay_clear(struct overlay *o)
         stop_using(n);
     }
     sealed_clear(o);
+    tally_done(&o->refused.tally);
     table_files_set_node(o->files, (struct id){0});
     o->node = (struct id){0};
     o->local = (struct ip){0};
@@ -475,6 +477,7 @@ int overlay_open(struct overlay **ret, struct loop *loop, const struct overlay_o
         return rv;
     }
     sealed_init(o);
+    refused_init(o);
     o->node = table_files_node(o->files);
     for (size_t it = 0;
          ip_is_none(o->local) && (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
@@ -496,6 +499,7 @@ static void on_prober_closed(void *arg)
     map_done(&o->networks, network_free);
     map_done(&o->containers, NULL);
     sealed_done(o);
+    refused_done(o);
     free(o->sets);
     free(o->set_ptrs);
     free(o->bridge);
@@ -527,6 +531,7 @@ void overlay_close(struct overlay *o, void (*closed)(void *arg), void *arg)
     o->closed_arg = arg;
     timer_stop(&o->check);
     timer_stop(&o->settle);
+    timer_stop(&o->refused.timer);
     host_watch_close(STEAL(o->watch));
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (timer_running(&n->save)) {

@@ -27,6 +27,7 @@
 
 struct loop;
 struct overlay;
+struct tally;
 
 #define OVERLAY_TABLE_WAIT_MS 30000 /* a container waits so long for the table of its network */
 
@@ -44,6 +45,8 @@ struct overlay_ops {
     void (*on_verified)(void *arg, const NetworkVerified *v);
     /* What overlay_probe() has measured; borrowed for the call. */
     void (*on_probed)(void *arg, const NetworkProbed *p);
+    /* overlay_refused() has changed. May be NULL. */
+    void (*on_refused)(void *arg);
 };
 
 int overlay_open(struct overlay **ret, struct loop *loop, const struct overlay_options *options,
@@ -58,6 +61,10 @@ unsigned overlay_mtu(const struct overlay *o, struct id network);
 
 /* The id of the newest key of encrypted networks that this node has; 0: it has none. */
 uint32_t overlay_newest_key(const struct overlay *o);
+
+/* The connections that network policies have refused here (policy/tally.h); borrowed until the loop
+ * turns. */
+const struct tally *overlay_refused(const struct overlay *o);
 
 /* Who we are: our own tasks' rows are local. From the identity; known again after a restart. */
 void overlay_set_node(struct overlay *o, struct id node_id);
@@ -120,6 +127,8 @@ struct overlay_container {
     /* A bridge network in routed mode opens them at the container's own address. */
     const struct overlay_port *ports;
     size_t n_ports;
+    struct id task, service; /* none: it is a standalone container */
+    bool has_policy;         /* its service had a network policy when the task was assigned */
 };
 
 /* An interface that it got. */

@@ -1,10 +1,11 @@
-/* overlay_internal.h - what overlay.c, change.c, sealed.c, attach.c and lookup.c share: the overlay
+/* overlay_internal.h - what overlay.c, change.c, attach.c and their neighbours share: the overlay
  * networks as the loop sees them, and the jobs that it gives to the overlay thread. */
 #ifndef AGENT_NETWORK_OVERLAY_OVERLAY_INTERNAL_H
 #define AGENT_NETWORK_OVERLAY_OVERLAY_INTERNAL_H
 
 #include "agent/network/overlay/dataplane/fabric.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/policy/tally.h"
 #include "agent/network/overlay/table/names.h"
 #include "agent/network/overlay/table/table.h"
 #include "agent/network/overlay/vxlan/esp.h"
@@ -43,6 +44,15 @@ struct sealed {
     bool has_failed;  /* the kernel refused */
 };
 
+/* The connections that network policies refuse: refused.c. */
+struct refused {
+    struct tally tally;
+    bool is_watching; /* the timer runs, or a reading is on its way */
+    struct timer timer;
+    uint64_t rests_until_ms;
+    struct map departed; /* ServiceRow, by network and address: callers since the last reading */
+};
+
 struct overlay {
     struct loop *loop;
     const struct overlay_ops *ops;
@@ -56,6 +66,7 @@ struct overlay {
     struct map networks;   /* struct known_network, by id */
     struct map containers; /* struct attachment, by id */
     struct sealed sealed;
+    struct refused refused;
 
     uint64_t n_submitted, n_done; /* jobs; they end in the order in which they began */
     struct list lookups;          /* that wait for one */
@@ -102,11 +113,20 @@ struct known_network {
 
 enum attachment_state { ATTACHMENT_WAITING, ATTACHMENT_CONNECTING, ATTACHMENT_CONNECTED };
 
+/* A container's network policy, as the overlay thread was last told it: protection.c. */
+struct protection {
+    struct network_policy *policy; /* NULL: none */
+    uint64_t sum;                  /* of its labels */
+    char *service_name;
+    bool is_inherited; /* the kernel keeps an earlier swarmd's rules until the leader speaks */
+};
+
 /* A container on its networks. */
 struct attachment {
     struct overlay *overlay;
     struct overlay_container container; /* all ours; descriptors until they are handed on */
     enum attachment_state state;
+    struct protection protection;
     char *joins;        /* overlay_join(): whose it becomes; `container` has that place alone */
     uint32_t parted;    /* bits of places that overlay_part() has named while it was CONNECTING */
     bool uses_networks; /* overlay_network_use() */
@@ -180,6 +200,27 @@ void attach_cancel_all(struct overlay *o); /* the end */
 /* fabric_settle(), behind what waits already: a run of tasks that end shares one. */
 void attach_settle_soon(struct overlay *o);
 void attach_on_settle(struct timer *t);
+
+/* ---- protection.c ---- */
+
+/* Where policies are in use, a new container waits for its own row. Then the table has its policy,
+ * and no longer has an earlier owner of its address. */
+bool protection_is_ready(const struct attachment *a, const struct known_network *n,
+                         uint32_t address);
+/* For fabric_attach(); its `callers` are the caller's to free. */
+struct policy_update protection_begin(struct attachment *a);
+/* Adds what a change of the network means for the policies of its containers. */
+void protection_add_updates(struct fabric_change *to, const struct known_network *n,
+                            const struct table_change *c);
+void protection_done(struct protection *p);
+
+/* ---- refused.c ---- */
+
+void refused_init(struct overlay *o);
+void refused_done(struct overlay *o);
+void refused_watch(struct overlay *o); /* a container has a policy */
+void refused_before_change(const struct known_network *n, const Endpoints *m);
+void refused_before_detach(const struct attachment *a);
 
 /* ---- lookup.c ---- */
 

@@ -115,6 +115,11 @@ void balancer_free(struct balancer *b)
     free(b);
 }
 
+struct nft *balancer_socket(const struct balancer *b)
+{
+    return b->nft;
+}
+
 static int refuse_in_doubt(const struct balancer *b, struct err *e)
 {
     return b->trust != DOUBTFUL ? 0

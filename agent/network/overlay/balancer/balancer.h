@@ -28,6 +28,7 @@
 #include "common/ip.h"
 
 struct balancer;
+struct nft;
 
 /* `dns_port`: where the resolver's sockets of this namespace listen, on 127.0.0.11 (both TCP and
  * UDP): what is sent to its port 53 goes there; 0: there is none. Enters the namespace and comes
@@ -39,6 +40,9 @@ struct balancer;
 int balancer_open(struct balancer **ret, int netns_fd, int home_fd, uint16_t dns_port,
                   struct err *e);
 void balancer_free(struct balancer *b); /* NULL is fine; leaves the rules in force */
+/* Its nftables socket, for other tables of the namespace: balancer_check() need not look at what is
+ * committed through it. */
+struct nft *balancer_socket(const struct balancer *b);
 
 struct balancer_service {
     struct ip vip4, vip6;    /* vip6 may be none */

@@ -10,6 +10,7 @@
 #include "agent/network/nftables/nft.h"
 #include "agent/network/overlay/dataplane/bridges.h"
 #include "agent/network/overlay/dataplane/dns_sockets.h"
+#include "agent/network/overlay/dataplane/guest_policy.h"
 #include "agent/network/overlay/dataplane/publish.h"
 #include "agent/network/overlay/dataplane/sandbox.h"
 #include "agent/network/overlay/dataplane/survey.h"
@@ -90,6 +91,7 @@ static void guest_free(void *p)
         if (g->seats[i].wire != NULL)
             list_remove(&g->seats[i].link);
     }
+    enforcer_free(g->enforcer);
     balancer_free(g->balancer);
     closep(&g->netns_fd);
     free(g->seats);
@@ -122,6 +124,11 @@ void fabric_free(struct fabric *f)
 struct esp *fabric_esp(struct fabric *f)
 {
     return f->esp;
+}
+
+struct guest *fabric_guest(const struct fabric *f, const char *container_id)
+{
+    return map_gets(&f->guests, container_id);
 }
 
 static struct wire *find_wire(const struct fabric *f, struct id id)
@@ -287,6 +294,11 @@ int fabric_change(struct fabric *f, const struct fabric_change *c, struct err *e
     bool ends_keeping = w->only_adds && !c->only_adds;
     w->only_adds = w->only_adds && c->only_adds;
     wire_take(w, c, &news);
+    for (size_t i = 0; i < c->n_policies; i++) { /* before a new owner of an address is routed */
+        struct guest *g = fabric_guest(f, c->policies[i].container_id);
+        if (g != NULL)
+            note(&failure, guest_policy_update(g, &c->policies[i].update, &why), &why);
+    }
     if (c->network != NULL)
         note(&failure, raise_wire(f, w, &mended, &why), &why);
     if (news.n_replaced > 0)
@@ -417,8 +429,8 @@ static int recall(const struct guest *g, struct err *e)
     return n_old > 0 && !only_adds ? balancer_unset(g->balancer, vips, n_old, e) : 0;
 }
 
-int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_interface *ret,
-                  struct err *e)
+int fabric_attach(struct fabric *f, struct overlay_container *c, const struct policy_update *policy,
+                  struct overlay_interface *ret, struct err *e)
 {
     struct err ignored;
     int rv = fabric_detach(f, c->id, e); /* from before: it is made anew */
@@ -436,9 +448,13 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
         rv = err_errno(e, errno, "the container's network namespace");
     if (rv == 0)
         rv = open_balancer(f, g, c, e);
+    if (rv == 0)
+        rv = guest_policy_close(g, policy, e);
     for (size_t i = 0; rv == 0 && i < c->n; i++)
         rv = guest_take_seat(f, g, i, &c->places[i], &ret[i], e);
     g->is_adopting = false;
+    if (rv == 0)
+        rv = guest_policy_update(g, policy, e);
     if (rv == 0 && c->was_connected)
         rv = underlay_seat_sweep(g, f->home_fd, e);
     if (rv == 0)
@@ -546,8 +562,10 @@ int fabric_check(struct fabric *f, struct id network_id, struct err *e)
     if (mended > 0)
         log_warn("overlay: VNI %u: %zu kernel entries differed from the desired state -> repaired",
                  w->spec.vni, mended);
-    LIST_FOR_EACH(s, &w->seats, struct seat, link)
+    LIST_FOR_EACH(s, &w->seats, struct seat, link) {
+        note(&failure, guest_policy_check(s->guest, &why), &why);
         note(&failure, check_balancer(s->guest, &why), &why);
+    }
     note(&failure, publish_check(f->ingress, w, &why), &why);
     return tell(&failure, e);
 }

@@ -14,6 +14,7 @@
 
 #include "agent/network/overlay/ingress/ingress.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/policy/enforcer.h"
 #include "agent/network/overlay/table/forwards.h"
 #include "agent/network/overlay/vxlan/device.h"
 #include "common/id.h"
@@ -24,12 +25,14 @@
 
 struct esp;
 struct fabric;
+struct guest;
 struct listing;
 
 /* For the network namespace of the calling thread, which the overlay thread must be in, too. */
 int fabric_open(struct fabric **ret, const struct overlay_options *opt, struct err *e);
 void fabric_free(struct fabric *f); /* leaves all in the kernel */
 struct esp *fabric_esp(struct fabric *f);
+struct guest *fabric_guest(const struct fabric *f, const char *container_id); /* or NULL */
 
 /* Containers of this host send no VXLAN to this port of others, whether a network is here or not;
  * from the beginning none to GUARD_PORT. */
@@ -57,6 +60,11 @@ struct fabric_service {
     size_t n_here;
 };
 
+struct fabric_policy {
+    char *container_id;
+    struct policy_update update;
+};
+
 /* What of a network is another now; all of it when its first container comes. */
 struct fabric_change {
     struct id network_id;
@@ -71,7 +79,9 @@ struct fabric_change {
     size_t n_tasks;
     struct fabric_service *services;
     size_t n_services;
-    struct forwards forwards; /* always all of them */
+    struct forwards forwards;       /* always all of them */
+    struct fabric_policy *policies; /* of the containers that the change concerns */
+    size_t n_policies;
 };
 
 /* Nothing happens to a network that is not here and does not come with this. */
@@ -82,8 +92,8 @@ int fabric_remove(struct fabric *f, struct id network_id, struct err *e);
 /* Connects a container, and writes its interfaces but for what the loop knows. `c` gets the sockets
  * that it lacks, which are the caller's, also after a failure; that undoes all but what was there
  * before. */
-int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_interface *ret,
-                  struct err *e);
+int fabric_attach(struct fabric *f, struct overlay_container *c, const struct policy_update *policy,
+                  struct overlay_interface *ret, struct err *e);
 int fabric_detach(struct fabric *f, const char *container_id, struct err *e); /* unknown: 0 */
 /* One network more for a container that is attached, and one less (unknown: 0). Its other
  * interfaces and their flows are not touched. */

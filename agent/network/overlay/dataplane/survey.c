@@ -11,6 +11,7 @@
 #include "agent/network/overlay/balancer/vip_table.h"
 #include "agent/network/overlay/dataplane/wire.h"
 #include "agent/network/overlay/ingress/ingress_table.h"
+#include "agent/network/overlay/policy/policy_table.h"
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/mem.h"
 
@@ -236,6 +237,10 @@ static int add_container(struct listing *ret, const struct seat *s, int home_fd,
     }
     if (rv == 0)
         rv = add_table(&p, in.vips, "table inet " VIP_TABLE, e);
+    if (rv == 0) {
+        (void)nft_switch_table(in.vips, POLICY_TABLE);
+        rv = add_table(&p, in.vips, "table inet " POLICY_TABLE, e);
+    }
     return rv == 0 ? add_table(&p, in.ingress, "table inet " INGRESS_TABLE, e) : rv;
 }
 

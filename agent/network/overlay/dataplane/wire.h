@@ -45,6 +45,8 @@ struct guest {
     char *id;
     int netns_fd;
     struct balancer *balancer;
+    struct enforcer *enforcer; /* NULL: it has no network policy ... */
+    bool has_obsolete_policy;  /* ... but its table could not be removed */
     struct seat *seats;
     size_t n;
     bool was_connected; /* by an earlier swarmd ... */

@@ -59,6 +59,7 @@ struct rows {
     struct map names;                             /* struct row_bearers, by name in lower case */
     struct map task_hostnames, service_hostnames; /* hostname_index.h */
     struct map task_at, service_at, node_at; /* by address number; of a service: its virtual one */
+    size_t n_policies;                       /* services that have a network policy */
 };
 
 void rows_init(struct rows *r);

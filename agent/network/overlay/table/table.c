@@ -214,6 +214,18 @@ static bool is_new(const struct rows *before, const struct row_service *now)
            (old == NULL || old->row == NULL || old->row->vip != now->row->vip);
 }
 
+/* Network policies know a caller by its service's name, which never changes, and its stack. */
+static void touch_if_renamed(struct table_change *c, const struct row_service *s,
+                             const ServiceRow *other)
+{
+    if (s == NULL || other == NULL ||
+        (s->row != NULL && strcmp(s->row->stack, other->stack) == 0 &&
+         strcmp(s->row->run_stack, other->run_stack) == 0))
+        return;
+    LIST_FOR_EACH(t, &s->tasks, struct row_task, link)
+        numbers_push(&c->tasks, t->address);
+}
+
 /* Rows of `a` that `b` has not, or has otherwise. */
 static void touch_missing(struct table_change *c, const struct rows *a, const struct rows *b)
 {
@@ -234,6 +246,7 @@ static void touch_missing(struct table_change *c, const struct rows *a, const st
         const struct row_service *other = rows_service(b, s->id);
         if (other == NULL || other->hash != s->hash)
             touch_service(c, s);
+        touch_if_renamed(c, s, other != NULL ? other->row : NULL);
     }
 }
 
@@ -253,8 +266,12 @@ static void touch_named(struct table_change *c, const struct rows *r, const Endp
         touch_id(c, r, &(ProtobufCBinaryData){ID_BYTES, m->removed.data + i * ID_BYTES});
     for (size_t i = 0; i < m->n_tasks; i++)
         touch_id(c, r, &m->tasks[i]->id);
-    for (size_t i = 0; i < m->n_services; i++)
+    for (size_t i = 0; i < m->n_services; i++) {
+        struct id id = {0};
+        (void)id_from_bytes(m->services[i]->id.data, m->services[i]->id.len, &id);
         touch_id(c, r, &m->services[i]->id);
+        touch_if_renamed(c, rows_service(r, id), m->services[i]);
+    }
     for (size_t i = 0; i < m->n_nodes; i++)
         touch_id(c, r, &m->nodes[i]->id);
 }

@@ -46,7 +46,7 @@ uint64_t table_checksum(const struct table *t);
 
 /* Address numbers whose meaning may be another now, each once. */
 struct table_change {
-    struct numbers tasks;    /* there is another task or node, none, or it is on another host */
+    struct numbers tasks; /* there is another task or node, none, or it has another host or stack */
     struct numbers services; /* virtual: lead to other tasks, or nowhere */
     bool has_new_service;    /* among them is one that was not there before */
     bool has_new_head;       /* subnets, port and the like */

@@ -19,6 +19,7 @@
 #include "agent/network/overlay/gateway/gateway.h"
 #include "agent/network/overlay/ingress/ingress.h"
 #include "agent/network/overlay/ingress/way_back.h"
+#include "agent/network/overlay/policy/enforcer.h"
 #include "agent/network/overlay/vxlan/device.h"
 #include "agent/network/overlay/vxlan/esp.h"
 #include "agent/network/overlay/vxlan/guard.h"
@@ -415,6 +416,74 @@ int balancer_check(struct balancer *b, bool *ret_intact, struct err *e)
 {
     (void)b, (void)e;
     *ret_intact = !has_lost;
+    return 0;
+}
+
+/* ---- network policies ---- */
+
+static struct policy_connection refused_calls[4]; /* for the next reading of any container */
+static size_t n_refused_calls;
+static bool has_policy_table; /* in any container */
+
+struct nft *balancer_socket(const struct balancer *b)
+{
+    (void)b;
+    return NULL;
+}
+
+struct enforcer *enforcer_new(struct nft *n)
+{
+    (void)n;
+    return xmalloc(1);
+}
+
+void enforcer_free(struct enforcer *f)
+{
+    free(f);
+}
+
+/* "policy 80/tcp on eth1: 10.0.1.7=1; ": the address and the bits of its rules. */
+int enforcer_update(struct enforcer *f, const struct policy_update *u,
+                    const struct policy_entrances *in, struct err *e)
+{
+    (void)f;
+    has_policy_table = true;
+    buf_adds(&story, u->kind == POLICY_REPLACE ? "policy"
+                     : u->kind == POLICY_ADOPT ? "adopt"
+                                               : "callers");
+    for (size_t i = 0; i < u->rules.n; i++)
+        buf_addf(&story, " %s", network_ports_text(u->rules.ports[i]).s);
+    for (size_t i = 0; i < in->n_overlays && u->kind != POLICY_CALLERS; i++)
+        buf_addf(&story, " on %s", in->overlays[i]);
+    for (size_t i = 0; i < u->n_callers; i++)
+        buf_addf(&story, "%s %s=%u%s", i == 0 ? ":" : "", ip_text(u->callers[i].v4).s,
+                 u->callers[i].rules, u->callers[i].is_nameless ? "?" : "");
+    buf_adds(&story, "; ");
+    return refuse_if_told(e);
+}
+
+int enforcer_check(struct enforcer *f, const struct policy_entrances *in, bool *ret_repaired,
+                   struct err *e)
+{
+    (void)f, (void)in;
+    *ret_repaired = false;
+    return refuse_if_told(e);
+}
+
+void enforcer_read_refused(struct enforcer *f, struct policy_refused *ret)
+{
+    (void)f;
+    *ret =
+        (struct policy_refused){xmemdup(refused_calls, sizeof(refused_calls)), n_refused_calls, 0};
+    n_refused_calls = 0;
+}
+
+int policy_table_remove(struct nft *n, struct err *e)
+{
+    (void)n, (void)e;
+    if (has_policy_table)
+        buf_adds(&story, "no policy; ");
+    has_policy_table = false;
     return 0;
 }
 

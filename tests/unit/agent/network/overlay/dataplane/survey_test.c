@@ -97,7 +97,7 @@ static void begin(struct world *t)
                                   .n = 2,
                                   .dns_udp_fd = -1,
                                   .dns_tcp_fd = -1};
-    OK(fabric_attach(t->fabric, &c, interfaces, &e));
+    OK(fabric_attach(t->fabric, &c, &(struct policy_update){0}, interfaces, &e));
     close(c.dns_udp_fd);
     close(c.dns_tcp_fd);
     OK(fabric_sweep(t->fabric, &e));
