@@ -185,4 +185,10 @@ void agent_on_network_verify(void *arg, const NetworkVerify *q);
 /* Answers the leader, with the firewall's findings added. */
 void agent_on_network_verified(void *arg, const NetworkVerified *v);
 
+/* policy_links.c */
+struct buf;
+void agent_probe_network_policy(struct agent *g);
+void agent_report_refused(void *arg);
+void agent_write_refused(void *arg, struct buf *out);
+
 #endif

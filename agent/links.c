@@ -211,6 +211,7 @@ static void on_attached(void *arg, const SessionReply *reply)
     struct agent *g = arg;
     g->data_path_port = (uint16_t)reply->data_path_port;
     overlay_set_port(g->overlay, g->data_path_port);
+    agent_report_refused(g);
     tell_ports(g);
     shutdown_on_attached(g->shutdown, reply);
     transfers_on_session(g->transfers);
@@ -409,6 +410,7 @@ const struct overlay_ops agent_overlay_ops = {
     .on_esp_life = on_esp_life,
     .on_verified = agent_on_network_verified,
     .on_probed = on_network_probed,
+    .on_refused = agent_report_refused,
 };
 
 static void look_up(void *arg, const char *container_id, const char *name, int family,
@@ -568,6 +570,7 @@ const struct api_ops agent_api_ops = {
     .container_pids = container_pids,
     .send_stats = agent_send_stats,
     .network_mtu = network_mtu,
+    .write_refused = agent_write_refused,
     .firewall_findings = agent_firewall_findings,
     .transfers = agent_transfers,
     .check_host = agent_check_host,

@@ -13,6 +13,7 @@
 #include "manager/leader/host_checks.h"
 #include "manager/leader/host_ports.h"
 #include "manager/leader/leader.h"
+#include "manager/leader/policy_reports.h"
 #include "manager/leader/signature_fetches.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/parts.h"
@@ -231,6 +232,14 @@ static void probe_stop(void *arg, void *handle)
     endpoints_probe_stop(handle);
 }
 
+static void each_refusal(void *arg, void (*each)(void *each_arg, const PolicyRefusal *row),
+                         void *each_arg)
+{
+    struct manager *m = arg;
+    if (m->leader != NULL)
+        policy_reports_each(leader_policy_reports(m->leader), each, each_arg);
+}
+
 static bool check_hosts(void *arg, host_checks_cb *cb, void *cb_arg)
 {
     struct manager *m = arg;
@@ -375,6 +384,7 @@ const struct api_ops manager_api_ops = {
     .verify_stop = verify_stop,
     .probe = probe,
     .probe_stop = probe_stop,
+    .each_refusal = each_refusal,
     .check_hosts = check_hosts,
     .send_note = send_note,
     .logs_open = logs_open,

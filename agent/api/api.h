@@ -62,6 +62,8 @@ struct api_ops {
     void (*send_stats)(void *arg, const StatsReport *report);
     /* Of a network of the swarm, where containers of this host are on it; else 0. */
     unsigned (*network_mtu)(void *arg, struct id network);
+    /* Appends the metric of connections that network policies have refused. May be NULL. */
+    void (*write_refused)(void *arg, struct buf *out);
     /* What the host's firewall blocks. Both the function and its result may be NULL. */
     const struct findings *(*firewall_findings)(void *arg);
     /* For backups of volumes. Both the function and its result may be NULL. */

@@ -138,6 +138,7 @@ static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
 static const struct flag *const pruning_flags[] = {prune_flags, NULL};
+static const struct flag *const policy_flags[] = {network_policy_flags, format_flags, NULL};
 static const struct flag *const probe_flags[] = {probe_own, format_flags, NULL};
 static const struct flag *const verify_flags[] = {format_flags, NULL};
 
@@ -147,6 +148,7 @@ const struct command network_commands[] = {
     {"network", "extend", "NETWORK", 1, 1, false, extend_flags, network_extend, "Add a subnet to a network (not in docker)"},
     {"network", "inspect", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, inspect_flags, network_inspect, "Show the details of networks"},
     {"network", "ls", "", 0, 0, false, ls_flags, network_ls, "List networks and their address usage"},
+    {"network", "policy", "[NETWORK]", 0, 1, false, policy_flags, network_policy_list, "Show who may call each service, and the refused connections (not in docker)"},
     {"network", "probe", "[NETWORK]", 0, 1, false, probe_flags, network_probe, "Test the data path between nodes and locate faults; ESP, for encrypted networks, is not tested (not in docker)"},
     {"network", "prune", "", 0, 0, false, pruning_flags, prune_networks, "Remove unused networks"},
     {"network", "rm", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, rm_flags, network_rm, "Remove networks"},

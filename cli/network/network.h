@@ -14,6 +14,12 @@ extern const struct flag network_create_flags[], network_subnet_flags[];
 int network_create(struct app *a, const struct opts *o, struct err *e);
 int network_extend(struct app *a, const struct opts *o, struct err *e);
 
+/* ---- policy_list.c ---- */
+
+extern const struct flag network_policy_flags[];
+
+int network_policy_list(struct app *a, const struct opts *o, struct err *e);
+
 /* ---- network_verify.c, network_probe.c ---- */
 
 int network_verify(struct app *a, const struct opts *o, struct err *e);

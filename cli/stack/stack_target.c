@@ -6,6 +6,7 @@
 #include "cli/base/query.h"
 #include "cli/compose/builds.h"
 #include "cli/compose/compose.h"
+#include "cli/compose/policy_callers.h"
 #include "cli/compose/wanted.h"
 #include "cli/image/registry.h"
 #include "cli/service/service_image.h"
@@ -63,6 +64,7 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
     if ((c.builds_images && builds_take(&c, stack, &t->builds, e) < 0) ||
         wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0)
         return e->code;
+    policy_callers_check(services, stack, c.notes);
     stack_print_notes(p->a, &c);
     t->data = json_object();
     t->paths = json_object();

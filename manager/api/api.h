@@ -23,6 +23,7 @@
 #include "manager/store/rules/foreseen.h"
 #include "proto/node.pb-c.h"
 
+struct PolicyRefusal;
 struct SignaturesFetch;
 struct SignaturesFetched;
 struct api;
@@ -166,6 +167,9 @@ struct api_ops {
     void *(*probe)(void *arg, struct id network, bool all, const struct probe_sink *sink,
                    void *sink_arg);
     void (*probe_stop)(void *arg, void *handle);
+    /* As policy_reports_each() of manager/leader; asked on the leader only. May be NULL. */
+    void (*each_refusal)(void *arg, void (*each)(void *each_arg, const struct PolicyRefusal *row),
+                         void *each_arg);
     /* As host_checks_run(); asked on the leader only. May be NULL (then that answers 501). */
     bool (*check_hosts)(void *arg, void (*cb)(void *cb_arg, const char *json), void *cb_arg);
 

@@ -18,6 +18,7 @@
 #include "manager/store/withdrawn.h"
 #include "proto/network/endpoint_settings.h"
 #include "proto/network/network_address.h"
+#include "proto/network/policy_labels.h"
 #include "proto/task_state.h"
 
 /* A new leader tells agents that ended tasks are gone if that was so short a while ago: they may
@@ -120,8 +121,15 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     r.vip = vip_on(svc->o, t->network);
     CLEANUP(freep) uint32_t *withdrawn = withdrawn_on(svc->o, t->network, &r.n_withdrawn);
     r.withdrawn = withdrawn;
-    if (t == e->ingress)
+    const ServiceSpec *spec = svc->o->spec;
+    KeyValue *policy[NETWORK_POLICY_RULES_MAX + 1];
+    if (t == e->ingress) {
         r.ports = ports = published_ports(svc->o, &r.n_ports);
+    } else {
+        r.n_policy = policy_labels_select(spec->labels, spec->n_labels, policy);
+        r.policy = policy;
+        r.run_stack = (char *)policy_labels_run_stack(spec->labels, spec->n_labels);
+    }
     int share = rollout_traffic_percent(svc->o);
     if (share != ROLLOUT_EVENLY) {
         r.shared_spec = svc->spec->version;

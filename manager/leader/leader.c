@@ -17,6 +17,7 @@
 #include "manager/leader/host_ports.h"
 #include "manager/leader/join_probe.h"
 #include "manager/leader/needed_images.h"
+#include "manager/leader/policy_reports.h"
 #include "manager/leader/rebuild.h"
 #include "manager/leader/rotator.h"
 #include "manager/leader/signature_fetches.h"
@@ -55,6 +56,7 @@ struct leader {
     struct scans *scans;
     struct signature_fetches *signature_fetches;
     struct host_checks *host_checks;
+    struct policy_reports policy_reports;
     struct join_probe *join_probe;
 };
 
@@ -86,6 +88,7 @@ static RootsWanted *roots(void *arg)
 static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *has, size_t n_has)
 {
     struct leader *l = arg;
+    policy_reports_forget(&l->policy_reports, node);
     if (l->logbroker != NULL)
         logbroker_on_session(l->logbroker, node, up);
     if (l->endpoints != NULL)
@@ -240,6 +243,7 @@ void leader_free(struct leader *l)
     rotator_free(l->rotator);
     join_probe_free(l->join_probe);
     host_checks_free(l->host_checks);
+    policy_reports_done(&l->policy_reports);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
     logbroker_free(STEAL(l->logbroker));
@@ -358,6 +362,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         endpoints_on_verified(l->endpoints, node, p, n);
     else if (method == METHOD__NETWORK_PROBED)
         endpoints_on_probed(l->endpoints, node, p, n);
+    else if (method == METHOD__POLICY_REFUSALS && dispatcher_has_session(l->dispatcher, conn, node))
+        policy_reports_take(&l->policy_reports, node, p, n);
     else if (method == METHOD__HOST_CHECKED)
         host_checks_on_answer(l->host_checks, node, p, n);
     else if (method == METHOD__SCAN_ANSWER)
@@ -425,6 +431,11 @@ struct signature_fetches *leader_signature_fetches(struct leader *l)
 struct scans *leader_scans(struct leader *l)
 {
     return l->scans;
+}
+
+const struct policy_reports *leader_policy_reports(const struct leader *l)
+{
+    return &l->policy_reports;
 }
 
 struct host_checks *leader_host_checks(struct leader *l)

@@ -8,6 +8,7 @@
 #include "manager/store/rules/rollout.h"
 #include "manager/store/store.h"
 #include "proto/logs/log_config.h"
+#include "proto/network/policy_labels.h"
 #include "proto/spec/lsm.h"
 #include "proto/spec/mount.h"
 #include "proto/trust/policy.h"
@@ -34,6 +35,7 @@ void wish_init(struct wish *w, const struct store *store, const struct service *
                        .apparmor = lsm_required_profile(spec->spec->container),
                        .foreign_mount = mount_first_foreign(spec->spec->container),
                        .image_mount = mount_first_image(spec->spec->container)};
+    w->has_network_policy = policy_labels_exist(svc->o->spec->labels, svc->o->spec->n_labels);
     const Placement *p = spec->spec->placement;
     if (p == NULL)
         return;
@@ -251,6 +253,18 @@ static void explain_selinux(const struct node_view *v, const struct wish *w, str
     buf_adds(out, "does not give containers SELinux labels");
 }
 
+static bool can_filter(const struct node_view *v, const struct wish *w)
+{
+    const NodeDescription *d = v->node->o->description;
+    return !w->has_network_policy || (d != NULL && d->enforces_network_policy);
+}
+
+static void explain_filtering(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v, (void)w;
+    buf_adds(out, "cannot enforce a network policy: upgrade its swarmd, or see its log");
+}
+
 static const Mount *mount_without_plugin(const struct node_view *v, const struct wish *w)
 {
     const ContainerSpec *c = w->spec->spec->container;
@@ -396,6 +410,9 @@ static const struct filter {
     [FILTER_SELINUX]      = {has_selinux, explain_selinux, "SELinux",
                              "SELinux labels not enabled on 1 node",
                              "SELinux labels not enabled on %u nodes"},
+    [FILTER_NETWORK_POLICY] = {can_filter, explain_filtering, "network policy",
+                             "1 node cannot enforce a network policy",
+                             "%u nodes cannot enforce a network policy"},
     [FILTER_HOST_PORTS]   = {has_ports, explain_ports, "host ports",
                              "host-mode port already in use on 1 node",
                              "host-mode port already in use on %u nodes"},
@@ -418,9 +435,10 @@ enum filter_id filter_first_refusal(const struct node_view *v, const struct wish
 
 enum filter_id filter_fixed_refusal(const struct node_view *v, const struct wish *w)
 {
-    static const enum filter_id fixed[] = {
-        FILTER_READY,   FILTER_DISK,       FILTER_PLATFORM, FILTER_ENCRYPTION, FILTER_MOUNTS,
-        FILTER_PLUGINS, FILTER_LOG_DRIVER, FILTER_TRUST,    FILTER_APPARMOR,   FILTER_SELINUX};
+    static const enum filter_id fixed[] = {FILTER_READY,      FILTER_DISK,          FILTER_PLATFORM,
+                                           FILTER_ENCRYPTION, FILTER_MOUNTS,        FILTER_PLUGINS,
+                                           FILTER_LOG_DRIVER, FILTER_TRUST,         FILTER_APPARMOR,
+                                           FILTER_SELINUX,    FILTER_NETWORK_POLICY};
     _Static_assert(ARRAY_SIZE(fixed) + 5 == FILTERS,
                    "a new filter is listed here or in eligible.c");
     for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)
@@ -443,6 +461,7 @@ char *filter_fixed_demands(const struct wish *w)
         has_node_local = has_node_local || t->networks[i]->node_local != NULL;
     buf_addf(&out, "%d%d%d%d%d", w->needs_trust, w->needs_esp, w->foreign_mount != NULL,
              w->image_mount != NULL, has_node_local);
+    buf_addf(&out, "%d", w->has_network_policy);
     for (size_t i = 0; t->placement != NULL && i < t->placement->n_platforms; i++) {
         add_demand(&out, "os", t->placement->platforms[i]->os);
         add_demand(&out, "arch", t->placement->platforms[i]->architecture);

@@ -30,6 +30,7 @@ struct wish {
     bool needs_trust;           /* the swarm enforces an image policy */
     bool needs_selinux;         /* it chooses an SELinux label */
     const char *apparmor;       /* the profile that the node must have; NULL: none */
+    bool has_network_policy;    /* its service has, whichever spec this is */
     const Mount *foreign_mount; /* one that no node makes; NULL: it has none */
     const Mount *image_mount;   /* likewise, one that version 0.1 does not make */
     struct volume_nodes volume_nodes;
@@ -54,6 +55,7 @@ enum filter_id {
     FILTER_TRUST,
     FILTER_APPARMOR,
     FILTER_SELINUX,
+    FILTER_NETWORK_POLICY,
     FILTER_HOST_PORTS,
     FILTER_MAX_REPLICAS,
     FILTER_VOLUMES,

@@ -85,6 +85,8 @@ static void write_node(struct metrics *m, bool manager_answered)
                   http_server_connections(a->server));
     if (a->host.disk != NULL)
         write_disk(&m->text, a->host.disk);
+    if (a->ops->write_refused != NULL)
+        a->ops->write_refused(a->ops_arg, &m->text);
     request_counts_write(&m->requests, &m->text);
 }
 

@@ -8,6 +8,7 @@
 #include "manager/api/encode/json_cache.h"
 #include "manager/api/images/forced_update.h"
 #include "manager/api/json/shape.h"
+#include "manager/api/networks/policy_checks.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
@@ -148,6 +149,8 @@ static int check_spec(const struct request *q, const ServiceSpec *spec, struct e
                        "not every manager of this swarm supports generic resources and mounts of "
                        "the types image, npipe and cluster yet: upgrade all managers (the leader's "
                        "log lists the outdated ones)");
+    if (policy_checks_admit(s, spec, e) < 0)
+        return e->code;
     int rv = check_files(q, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
     return rv < 0 ? rv : check_files(q, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
 }

@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/json/json_write.h"
+#include "manager/api/networks/policy_checks.h"
 #include "manager/api/request/request.h"
 #include "manager/api/services/log_warnings.h"
 #include "manager/api/services/rejections.h"
@@ -169,6 +170,7 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         for (size_t i = 0; i < spec->n_labels; i++)
             add(&all, labels_warning(spec->labels[i]->key));
         add_ports(&all, spec);
+        add(&all, policy_checks_warning(q, spec));
         rejections_each(spec->task, add_rejection, &all);
         add_pending(&all, q->api->store, spec->task);
         const ContainerSpec *c = spec->task->container;

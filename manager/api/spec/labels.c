@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "common/text/near_miss.h"
 #include "common/text/units.h"
+#include "manager/api/spec/policy_spec.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/userns_spec.h"
@@ -266,7 +267,7 @@ int labels_read(ServiceSpec *o, struct err *e)
     for (size_t i = 0; i < o->n_labels; i++)
         if (read_label(o->labels[i], o, e) < 0)
             return err_wrap(e, "label %s", o->labels[i]->key);
-    return userns_spec_read_container_label(o, e);
+    return policy_spec_check(o, e) < 0 ? ERR_INVALID : userns_spec_read_container_label(o, e);
 }
 
 /* The key that `key` is probably a misspelling of, for the caller to free; or NULL. */

@@ -113,6 +113,37 @@ START_TEST(a_node_that_is_not_upgraded_takes_no_task_under_an_image_policy)
 }
 END_TEST
 
+START_TEST(a_task_with_a_network_policy_needs_a_node_that_enforces_it)
+{
+    struct given *g = given_new();
+    ServiceSpec *spec =
+        service_spec_copy(store_service(g->store, given_service(g, "db", 1))->o->spec);
+    NodeDescription description = NODE_DESCRIPTION__INIT;
+    Node node = {.description = &description};
+    const struct node_view view = {.node = &(struct node){.o = &node}};
+    struct wish before, w;
+    wish_init(&before, g->store, the_service(g, "db"), the_service(g, "db")->spec);
+    CLEANUP(freep) char *demands_before = filter_fixed_demands(&before);
+    ck_assert(!filter_refuses(FILTER_NETWORK_POLICY, &view, &before));
+    wish_done(&before);
+    spec->labels = xcalloc(1, sizeof(*spec->labels));
+    KeyValue *rule = spec->labels[spec->n_labels++] = xmalloc(sizeof(*rule));
+    key_value__init(rule);
+    rule->key = xstrdup("swarm.network.allow_from");
+    given_update_service(g, spec);
+
+    wish_init(&w, g->store, the_service(g, "db"), the_service(g, "db")->spec);
+
+    CLEANUP(freep) char *demands = filter_fixed_demands(&w);
+    ck_assert_str_ne(demands, demands_before);
+    ck_assert(filter_refuses(FILTER_NETWORK_POLICY, &view, &w));
+    description.enforces_network_policy = true;
+    ck_assert(!filter_refuses(FILTER_NETWORK_POLICY, &view, &w));
+    wish_done(&w);
+    given_free(g);
+}
+END_TEST
+
 START_TEST(a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network)
 {
     NodeDescription description = NODE_DESCRIPTION__INIT;
@@ -151,6 +182,7 @@ START_TEST(a_profile_or_a_label_needs_a_node_that_has_it)
 END_TEST
 
 UNIT_MAIN("manager/scheduler/filter", a_profile_or_a_label_needs_a_node_that_has_it,
+          a_task_with_a_network_policy_needs_a_node_that_enforces_it,
           a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network,
           a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver,
           a_node_that_is_not_upgraded_takes_no_task_under_an_image_policy,
