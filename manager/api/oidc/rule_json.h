@@ -1,0 +1,14 @@
+/* rule_json.h - an OIDC rule as the API reads and writes it. Pure. */
+#ifndef MANAGER_API_OIDC_RULE_JSON_H
+#define MANAGER_API_OIDC_RULE_JSON_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+#include "proto/oidc.pb-c.h"
+
+/* The caller's rule, without id and time; NULL and ERR_INVALID if it is malformed or too broad. */
+OidcRule *oidc_rule_from_json(json_t *body, struct err *e);
+json_t *oidc_rule_to_json(const OidcRule *rule);
+
+#endif
