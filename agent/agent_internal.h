@@ -151,6 +151,9 @@ bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, boo
 void agent_open_peers(struct agent *g);
 void agent_on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q);
 
+/* oidc_links.c */
+void agent_on_oidc_keys_fetch(void *arg, const OidcKeysFetch *q);
+
 /* scan_links.c */
 void agent_on_scan_order(struct agent *g, const ScanOrder *order);
 struct peers *agent_peers(void *arg); /* NULL while swarmd stops */

@@ -216,6 +216,8 @@ static void on_attached(void *arg, const SessionReply *reply)
     shutdown_on_attached(g->shutdown, reply);
     transfers_on_session(g->transfers);
     agent_images_on_session(g, true);
+    if (g->api != NULL)
+        api_on_session(g->api);
     reporter_online(g->reporter, send_statuses, g);
 }
 
@@ -365,6 +367,7 @@ const struct session_ops agent_session_ops = {
     .on_stats_request = agent_on_stats_request,
     .on_volume_note = agent_on_volume_note,
     .on_image_note = agent_on_image_note,
+    .on_oidc_keys_fetch = agent_on_oidc_keys_fetch,
     .data_addr = data_addr,
     .endpoints = endpoints,
     .on_files = on_files,

@@ -33,6 +33,7 @@ extern const struct command volume_commands[], login_commands[], prune_commands[
 extern const struct command disk_usage_commands[], inspect_commands[];
 extern const struct command trust_commands[], scan_commands[], advisory_commands[];
 extern const struct command ui_commands[];
+extern const struct command oidc_rule_commands[], token_exchange_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
 
@@ -46,14 +47,14 @@ static const struct command help_commands[] = {
 };
 
 static const struct command *const tables[] = {
-    swarm_commands,      node_commands,       service_commands,     task_commands,
-    network_commands,    secret_commands,     image_commands,       container_commands,
-    standalone_commands, system_commands,     client_cert_commands, token_commands,
-    audit_commands,      stack_commands,      rebalance_commands,   doctor_commands,
-    backup_commands,     restore_commands,    recover_commands,     volume_commands,
-    login_commands,      disk_usage_commands, prune_commands,       inspect_commands,
-    trust_commands,      scan_commands,       advisory_commands,    ui_commands,
-    help_commands};
+    swarm_commands,      node_commands,           service_commands,     task_commands,
+    network_commands,    secret_commands,         image_commands,       container_commands,
+    standalone_commands, system_commands,         client_cert_commands, token_commands,
+    audit_commands,      stack_commands,          rebalance_commands,   doctor_commands,
+    backup_commands,     restore_commands,        recover_commands,     volume_commands,
+    login_commands,      disk_usage_commands,     prune_commands,       inspect_commands,
+    trust_commands,      scan_commands,           advisory_commands,    ui_commands,
+    oidc_rule_commands,  token_exchange_commands, help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -75,6 +76,8 @@ static const struct {
     {"trust", "Manage the image policy: allowed registries, signatures and keys", NULL},
     {"token", "Manage API tokens, which have a role and may be limited to stacks", NULL},
     {"client-cert", "Manage client certificates for remote API access over TLS", NULL},
+    {"oidc-rule", "Manage which pipelines may exchange an OIDC ID token for a token", NULL},
+    {"audit", "Search and verify the audit trail; `audit` alone shows this node's log", NULL},
     {"backup", "Manage backups of the swarm's state; `backup FILE` writes one", NULL},
     {"system", "Inspect the daemon, and free disk space", NULL},
 };
@@ -342,7 +345,7 @@ static int run_connected(struct app *a, const struct command *c, const struct op
                          struct err *e)
 {
     if (is_in(help_commands, c) || c == find_exact("backup", "verify") ||
-        c == find_exact("", "logout"))
+        c == find_exact("", "logout") || (c == find_exact("audit", "verify") && o->n_args > 0))
         return c->run(a, o, e);
     int rv = context_open_client(a, &a->client, e);
     if (rv < 0)
@@ -452,6 +455,9 @@ static int dispatch(struct app *a, int argc, char **argv)
     if (strcmp(noun, "backup") == 0 &&
         (argc == 1 || (strcmp(argv[1], "--help") != 0 && find_command(noun, argv[1]) == NULL)))
         return run_command(a, find_exact(noun, "create"), argc - 1, argv + 1);
+    if (strcmp(noun, "audit") == 0 &&
+        (argc == 1 || (argv[1][0] == '-' && strcmp(argv[1], "--help") != 0)))
+        return run_command(a, find_exact(noun, "local"), argc - 1, argv + 1);
     if (argc == 1 || strcmp(argv[1], "--help") == 0) {
         print_noun_usage(a, argc == 1 ? a->err : a->out, noun);
         return argc == 1 ? EXIT_USAGE : EXIT_DONE;

@@ -13,6 +13,7 @@
 #include "manager/leader/host_checks.h"
 #include "manager/leader/host_ports.h"
 #include "manager/leader/leader.h"
+#include "manager/leader/oidc_keys.h"
 #include "manager/leader/policy_reports.h"
 #include "manager/leader/signature_fetches.h"
 #include "manager/logbroker/logbroker.h"
@@ -21,6 +22,7 @@
 #include "manager/scans/scans.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/volumes/volumes.h"
+#include "proto/oidc/key_set.h"
 #include "proto/port.h"
 
 #define DIAL_MS   1000 /* about as long as it takes until another leads */
@@ -170,6 +172,15 @@ static void *fetch_signatures(void *arg, const SignaturesFetch *question, signat
     return m->leader != NULL ? signature_fetches_start(leader_signature_fetches(m->leader),
                                                        m->start.node_id, question, cb, cb_arg)
                              : NULL;
+}
+
+static int oidc_keys(void *arg, const OidcRule *rule, const char *key_id, json_t **ret,
+                     struct err *e)
+{
+    struct manager *m = arg;
+    if (m->leader == NULL)
+        return OIDC_KEYS_WAIT;
+    return oidc_keys_get(leader_oidc_keys(m->leader), m->start.node_id, rule, key_id, ret, e);
 }
 
 static void cancel_fetch(void *arg, void *handle)
@@ -380,6 +391,7 @@ const struct api_ops manager_api_ops = {
     .ask_scans = ask_scans,
     .fetch_signatures = fetch_signatures,
     .cancel_fetch = cancel_fetch,
+    .oidc_keys = oidc_keys,
     .verify = verify,
     .verify_stop = verify_stop,
     .probe = probe,

@@ -162,6 +162,9 @@ void api_add(struct api *a, struct stream *s);
 /* Serves GET /metrics and nothing else, on plain TCP, to everybody who can reach it. Once. */
 int api_listen_metrics(struct api *a, const char *host, uint16_t port, struct err *e);
 
+/* A session with the leader has begun: audit lines that wait can be reported. */
+void api_on_session(struct api *a);
+
 /* Tells those who read GET /events. `attributes` are NULL-terminated pairs of key and value, or
  * NULL. */
 void api_event(struct api *a, const char *type, const char *action, const char *id,

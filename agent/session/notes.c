@@ -114,6 +114,15 @@ static int on_image_note(const struct session_ops *ops, void *arg, const Protobu
     return 0;
 }
 
+static int on_oidc_keys_fetch(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                              struct err *e)
+{
+    (void)e;
+    if (ops->on_oidc_keys_fetch != NULL)
+        ops->on_oidc_keys_fetch(arg, (const OidcKeysFetch *)m);
+    return 0;
+}
+
 static const struct note_kind {
     uint16_t method;
     const ProtobufCMessageDescriptor *type;
@@ -132,6 +141,7 @@ static const struct note_kind {
     {METHOD__VOLUME_GRANT, &volume_access__descriptor, on_volume_note},
     {METHOD__VOLUME_REMOVE, &volume_removal__descriptor, on_volume_note},
     {METHOD__IMAGE_GRANT, &image_grant__descriptor, on_image_note},
+    {METHOD__OIDC_KEYS_FETCH, &oidc_keys_fetch__descriptor, on_oidc_keys_fetch},
     {METHOD__SCAN_ORDER, &scan_order__descriptor, on_image_note},
     {METHOD__IMAGE_ORDERS, &image_orders__descriptor, on_image_note},
     {METHOD__SIGNATURES_FETCH, &signatures_fetch__descriptor, on_image_note},

@@ -3,7 +3,7 @@
  *     swarm-image pull | load | import | distribution | lookup | save | push | login
  *     swarm-image fetch | serve | signatures
  *     swarm-image stat | get | put | export | diff | commit
- *     swarm-image scan | sbom
+ *     swarm-image scan | sbom | oidc-keys
  *     swarm-image build              a server for swarm-build: see build/server.c
  *
  * Started by swarmd for one job and gone after it. The job is read from descriptor 3 (job.h), an
@@ -42,6 +42,7 @@ static const struct {
     {"serve", verb_serve},
     {"scan", verb_scan},
     {"sbom", verb_sbom},
+    {"oidc-keys", verb_oidc_keys},
 };
 
 int main(int argc, char **argv)

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/fs.h"
 #include "common/mem.h"
@@ -32,4 +33,13 @@ int user_text_read(const char *path, size_t max_bytes, struct buf *ret, struct e
     CLEANUP(buf_wipe) struct buf bytes = {0};
     int rv = fs_read_file(AT_FDCWD, path, max_bytes, &bytes, e);
     return rv < 0 ? rv : user_text_decode(&bytes, path, ret, e);
+}
+
+int user_text_read_input(const char *path, size_t max_bytes, struct buf *ret, struct err *e)
+{
+    if (strcmp(path, "-") != 0)
+        return user_text_read(path, max_bytes, ret, e);
+    CLEANUP(buf_wipe) struct buf bytes = {0};
+    int rv = fs_read_fd(STDIN_FILENO, max_bytes, &bytes, e);
+    return rv < 0 ? rv : user_text_decode(&bytes, "standard input", ret, e);
 }

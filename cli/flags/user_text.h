@@ -13,5 +13,7 @@ int user_text_decode(struct buf *bytes, const char *path, struct buf *ret, struc
 
 /* Reads a file of at most `max_bytes`, and decodes it. */
 int user_text_read(const char *path, size_t max_bytes, struct buf *ret, struct err *e);
+/* The same, where the path - means standard input. */
+int user_text_read_input(const char *path, size_t max_bytes, struct buf *ret, struct err *e);
 
 #endif

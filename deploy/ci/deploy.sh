@@ -6,13 +6,16 @@
 #   MANAGER           tcp://manager.example.com:2376
 #   STACK             shop
 #   IMAGE             registry.example.com/shop/web:COMMIT
-#   SWARM_CA, SWARM_CERT, SWARM_KEY    the paths of what `swarm client-cert create ci --role deploy` wrote
+#   SWARM_CA          the path of what `swarm ca` prints
+#   ID_TOKEN_FILE     the path of the job's OIDC ID token, or - for standard input; or else
+#   SWARM_CERT, SWARM_KEY    the paths of what `swarm client-cert create ci --role deploy` wrote
 #   REGISTRY_LOGIN    the path of a config.json as `docker login` writes it; without it, this user's own
 #   MESSAGE           for `swarm stack history`; without it, the image
 #
 # Secrets are named by their paths alone, so `sh -x` and `ps` show none.
 set -eu
-: "${MANAGER:?}" "${STACK:?}" "${IMAGE:?}" "${SWARM_CA:?}" "${SWARM_CERT:?}" "${SWARM_KEY:?}"
+: "${MANAGER:?}" "${STACK:?}" "${IMAGE:?}" "${SWARM_CA:?}"
+[ -n "${ID_TOKEN_FILE:-}" ] || : "${SWARM_CERT:?}" "${SWARM_KEY:?}"
 
 work=$(mktemp -d) # the plan has the services' environments: it is no artifact
 trap 'rm -rf "$work"' EXIT
@@ -24,9 +27,17 @@ fi
 
 # The role deploy may not build. A bare `swarm` asks this machine's own daemon, and this the swarm.
 manager() {
-    swarm -H "$MANAGER" --tlsverify --tlscacert "$SWARM_CA" --tlscert "$SWARM_CERT" --tlskey "$SWARM_KEY" "$@"
+    if [ -f "$work/token" ]; then
+        set -- --token-file "$work/token" "$@"
+    elif [ -z "${ID_TOKEN_FILE:-}" ]; then
+        set -- --tlscert "$SWARM_CERT" --tlskey "$SWARM_KEY" "$@"
+    fi
+    swarm -H "$MANAGER" --tlsverify --tlscacert "$SWARM_CA" "$@"
 }
 
+if [ -n "${ID_TOKEN_FILE:-}" ]; then # first, for an ID token can expire within minutes
+    manager token exchange --id-token-file "$ID_TOKEN_FILE" --output "$work/token"
+fi
 manager ping >/dev/null # a key that is refused costs no build
 
 echo "== build $IMAGE"

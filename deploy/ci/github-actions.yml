@@ -1,11 +1,15 @@
-# Copy to .github/workflows/deploy.yml, and deploy.sh to the repository's root. The secrets SWARM_CA,
-# SWARM_CERT, SWARM_KEY and REGISTRY_LOGIN of the environment "production" hold the files' contents.
+# Copy to .github/workflows/deploy.yml, and deploy.sh to the repository's root. The secrets SWARM_CA
+# and REGISTRY_LOGIN of the environment "production" hold the files' contents. The swarm needs this rule:
+#
+#   swarm oidc-rule create shop --issuer github --audience manager.example.com \
+#       --claim repository_id=ID --claim environment=production --role deploy --stack shop
 name: deploy
 on:
   push:
     branches: [main]
 permissions:
   contents: read
+  id-token: write
 concurrency:
   group: deploy-shop
   cancel-in-progress: false
@@ -21,14 +25,10 @@ jobs:
       - name: Write the credentials
         env:
           CA: ${{ secrets.SWARM_CA }}
-          CERT: ${{ secrets.SWARM_CERT }}
-          KEY: ${{ secrets.SWARM_KEY }}
           LOGIN: ${{ secrets.REGISTRY_LOGIN }}
         run: |
           umask 077
           printf '%s\n' "$CA" >"$RUNNER_TEMP/ca.pem"
-          printf '%s\n' "$CERT" >"$RUNNER_TEMP/cert.pem"
-          printf '%s\n' "$KEY" >"$RUNNER_TEMP/key.pem"
           printf '%s\n' "$LOGIN" >"$RUNNER_TEMP/login.json"
       - name: Build, push, plan, apply
         env:
@@ -37,7 +37,10 @@ jobs:
           IMAGE: registry.example.com/shop/web:${{ github.sha }}
           MESSAGE: ${{ github.server_url }}/${{ github.repository }}/actions/runs/${{ github.run_id }}
           SWARM_CA: ${{ runner.temp }}/ca.pem
-          SWARM_CERT: ${{ runner.temp }}/cert.pem
-          SWARM_KEY: ${{ runner.temp }}/key.pem
           REGISTRY_LOGIN: ${{ runner.temp }}/login.json
-        run: sh deploy.sh
+          AUDIENCE: manager.example.com
+          ID_TOKEN_FILE: "-"
+        run: |
+          printf 'Authorization: bearer %s' "$ACTIONS_ID_TOKEN_REQUEST_TOKEN" |
+            curl -fsS -H @- "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=$AUDIENCE" |
+            env -u ACTIONS_ID_TOKEN_REQUEST_TOKEN sh deploy.sh

@@ -5,10 +5,12 @@
 
 #include "common/api/routes.h"
 #include "common/mem.h"
+#include "manager/api/audit/audit_routes.h"
 #include "manager/api/events/events.h"
 #include "manager/api/images/swarm_images.h"
 #include "manager/api/networks/networks.h"
 #include "manager/api/nodes/nodes.h"
+#include "manager/api/oidc/oidc_routes.h"
 #include "manager/api/overview/overview.h"
 #include "manager/api/scans/scan_routes.h"
 #include "manager/api/secrets/resources.h"

@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/allocator/allocator.h"
+#include "manager/audit/intake.h"
 #include "manager/ca/ca.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/endpoints/endpoints.h"
@@ -17,6 +18,7 @@
 #include "manager/leader/host_ports.h"
 #include "manager/leader/join_probe.h"
 #include "manager/leader/needed_images.h"
+#include "manager/leader/oidc_keys.h"
 #include "manager/leader/policy_reports.h"
 #include "manager/leader/rebuild.h"
 #include "manager/leader/rotator.h"
@@ -58,6 +60,8 @@ struct leader {
     struct host_checks *host_checks;
     struct policy_reports policy_reports;
     struct join_probe *join_probe;
+    struct audit_intake *audit_intake;
+    struct oidc_keys *oidc_keys;
 };
 
 static ManagerMaterial *material(void *arg, struct id node)
@@ -194,6 +198,19 @@ static void on_volumes_report(void *arg)
 
 static const struct volumes_ops volumes_ops = {.send = send_note, .on_report = on_volumes_report};
 
+static void reply_on_wire(void *conn, uint64_t call_id, const void *p, size_t n)
+{
+    wire_rpc.reply(conn, call_id, p, n);
+}
+
+static void fail_on_wire(void *conn, uint64_t call_id, int code, const char *why)
+{
+    wire_rpc.fail(conn, call_id, code, why);
+}
+
+static const struct audit_intake_ops audit_intake_ops = {.reply = reply_on_wire,
+                                                         .fail = fail_on_wire};
+
 struct leader *leader_new(struct loop *loop, struct store *store, struct keys *keys)
 {
     struct leader *l = xcalloc(1, sizeof(*l));
@@ -216,6 +233,8 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->catalog = catalog_new(loop, store, send_note, l);
     l->sources = sources_new(loop, store, catalog_index(l->catalog), send_note, l);
     l->signature_fetches = signature_fetches_new(store, send_note, l);
+    l->audit_intake = audit_intake_new(loop, store, &audit_default_limits, &audit_intake_ops);
+    l->oidc_keys = oidc_keys_new(loop, store, send_note, l);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
@@ -232,6 +251,8 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    oidc_keys_free(l->oidc_keys);
+    audit_intake_free(l->audit_intake);
     signature_fetches_free(l->signature_fetches);
     scans_free(STEAL(l->scans));
     sources_free(STEAL(l->sources));
@@ -341,6 +362,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         join_probe_on_call(l->join_probe, conn, node, call_id);
     else if (method == METHOD__VOLUME_ACCESS && dispatcher_has_session(l->dispatcher, conn, node))
         answer_volume_access(l, conn, node, call_id, p, n);
+    else if (method == METHOD__AUDIT_REPORT && dispatcher_has_session(l->dispatcher, conn, node))
+        audit_intake_on_call(l->audit_intake, conn, node, call_id, p, n);
     else /* which refuses who has no session */
         dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
 }
@@ -370,6 +393,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         scans_on_answer(l->scans, node, p, n);
     else if (method == METHOD__SIGNATURES_FETCHED)
         signature_fetches_on_answer(l->signature_fetches, node, p, n);
+    else if (method == METHOD__OIDC_KEYS_FETCHED)
+        oidc_keys_on_answer(l->oidc_keys, node, p, n);
     else if (method == METHOD__GATE_ANSWER)
         trials_on_answer(l->trials, node, p, n);
     else
@@ -380,6 +405,7 @@ void leader_on_closed(struct leader *l, struct rpc *conn, struct id node)
 {
     allocator_on_closed(l->allocator, conn);
     join_probe_on_closed(l->join_probe, conn);
+    audit_intake_on_closed(l->audit_intake, conn, node);
     dispatcher_on_closed(l->dispatcher, conn, node);
 }
 
@@ -426,6 +452,11 @@ const struct host_ports *leader_host_ports(const struct leader *l)
 struct signature_fetches *leader_signature_fetches(struct leader *l)
 {
     return l->signature_fetches;
+}
+
+struct oidc_keys *leader_oidc_keys(struct leader *l)
+{
+    return l->oidc_keys;
 }
 
 struct scans *leader_scans(struct leader *l)

@@ -52,6 +52,7 @@ const struct dispatcher *leader_dispatcher(const struct leader *l);
 struct endpoints *leader_endpoints(struct leader *l);
 const struct host_ports *leader_host_ports(const struct leader *l);
 struct signature_fetches *leader_signature_fetches(struct leader *l);
+struct oidc_keys *leader_oidc_keys(struct leader *l);
 struct scans *leader_scans(struct leader *l);
 struct host_checks *leader_host_checks(struct leader *l);
 const struct policy_reports *leader_policy_reports(const struct leader *l);

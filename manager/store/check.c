@@ -1,6 +1,7 @@
 /* check.c - see check.h. Words are those Docker answers with. */
 #include "manager/store/check.h"
 
+#include "manager/store/audit/trail.h"
 #include "manager/store/change/change.h"
 #include "manager/store/change/valid.h"
 #include "manager/store/versions.h"
@@ -358,6 +359,9 @@ static int check_invariants(const struct store *s, const Change *c, struct err *
             rv = check_put_resource(s, c, i, e);
         else if (op->op_case == OPERATION__OP_PUT_CLUSTER)
             rv = check_put_cluster(s, op->put_cluster, e);
+        else if (op->op_case == OPERATION__OP_APPEND_AUDIT &&
+                 op->append_audit->after_seq != audit_trail_last_seq(store_audit_trail(s)))
+            rv = err_set(e, ERR_CONFLICT, "the audit trail has grown meanwhile");
         if (rv < 0)
             return rv;
     }

@@ -4,7 +4,7 @@
  * on any thread; frozen_unref() gives them back, on the store's thread. So counts need no atomics.
  *
  * A snapshot: header, cluster, nodes, services, older spec versions, resources, tasks (by service,
- * slot, age, in chunks of at most 4,096), verdicts (oldest first), end. */
+ * slot, age, in chunks of at most 4,096), verdicts (oldest first), audit trail, end. */
 #include <assert.h>
 
 #include "common/mem.h"
@@ -30,6 +30,8 @@ struct frozen {
     struct group *groups;        /* as `services`: by id */
     struct slab **slabs;
     struct verdict_row *verdicts;
+    struct audit_trail audit;
+    AuditCursor *cursors; /* as `nodes`, into which they point */
     size_t n_nodes, n_services, n_resources, n_specs, n_slabs, n_verdicts, n_tasks;
     uint32_t refs;
 };
@@ -37,8 +39,11 @@ struct frozen {
 static void freeze_objects(struct frozen *f, const struct store *s)
 {
     f->nodes = xcalloc(s->nodes.n + 1, sizeof(*f->nodes));
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+    f->cursors = xcalloc(s->nodes.n + 1, sizeof(*f->cursors));
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        f->cursors[f->n_nodes] = audit_cursor_of(n);
         f->nodes[f->n_nodes++] = shared_ref(n->shared);
+    }
 
     f->services = xcalloc(s->services.n + 1, sizeof(*f->services));
     f->groups = xcalloc(s->services.n + 1, sizeof(*f->groups));
@@ -74,6 +79,7 @@ struct frozen *store_freeze(struct store *s)
     f->texts = text_pool_ref(s->texts);
     f->cluster = s->cluster != NULL ? shared_ref(s->cluster) : NULL;
     freeze_objects(f, s);
+    f->audit = audit_trail_copy(&s->audit);
     f->n_tasks = s->tasks.count;
     f->n_slabs = s->tasks.n_slabs;
     f->slabs = xcalloc(f->n_slabs + 1, sizeof(*f->slabs));
@@ -106,6 +112,8 @@ void frozen_unref(struct frozen *f)
         text_unref(f->texts, f->verdicts[i].message);
     shared_unref(f->cluster);
     text_pool_unref(f->texts);
+    audit_trail_done(&f->audit);
+    free(f->cursors);
     free(f->nodes);
     free(f->services);
     free(f->groups);
@@ -314,6 +322,24 @@ static void put_verdicts(struct writer *w, const struct frozen *f)
     }
 }
 
+/* Both are empty below STORE_LEVEL_AUDIT, so an older manager meets neither. */
+static void put_audit(struct writer *w, const struct frozen *f)
+{
+    SnapshotChunk chunk = SNAPSHOT_CHUNK__INIT;
+    chunk.chunk_case = SNAPSHOT_CHUNK__CHUNK_AUDIT_BLOCK;
+    for (enum audit_chain chain = 0; chain < AUDIT_CHAINS; chain++)
+        for (size_t i = 0; i < f->audit.chains[chain].n; i++) {
+            chunk.audit_block = (AuditBlock *)audit_trail_block(&f->audit, chain, i);
+            put_chunk(w, &chunk);
+        }
+    chunk.chunk_case = SNAPSHOT_CHUNK__CHUNK_AUDIT_CURSOR;
+    for (size_t i = 0; i < f->n_nodes; i++) {
+        chunk.audit_cursor = &f->cursors[i];
+        if (f->cursors[i].changes != 0 || f->cursors[i].refusals != 0)
+            put_chunk(w, &chunk);
+    }
+}
+
 void frozen_write(const struct frozen *f, void (*write)(void *arg, const void *p, size_t n),
                   void *arg)
 {
@@ -322,6 +348,7 @@ void frozen_write(const struct frozen *f, void (*write)(void *arg, const void *p
     put_objects(&w, f);
     put_tasks(&w, f);
     put_verdicts(&w, f);
+    put_audit(&w, f);
     SnapshotEnd end = SNAPSHOT_END__INIT;
     end.objects = w.objects;
     SnapshotChunk chunk = SNAPSHOT_CHUNK__INIT;

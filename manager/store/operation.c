@@ -475,6 +475,9 @@ void operation_do(struct store *s, struct moment now, Operation *op)
     case OPERATION__OP_REWIND_TIMES:
         rewind_times(s, now);
         return;
+    case OPERATION__OP_APPEND_AUDIT:
+        audit_append_do(s, op->append_audit);
+        return;
     case OPERATION__OP_RELEASE_ADDRESS:
         withdrawn_release(s, op->release_address);
         return;

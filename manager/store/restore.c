@@ -135,6 +135,16 @@ static int load_verdict(struct store *s, const RememberedVerdict *r, struct err 
     return 0;
 }
 
+/* Its hashes are not checked: `swarm audit verify` shall find what is wrong with them. */
+static int load_audit_block(struct store *s, SnapshotChunk *chunk, struct err *e)
+{
+    const AuditBlock *b = chunk->audit_block;
+    if (!audit_block_is_valid(b) || b->previous_seq < audit_trail_end(&s->audit, b->chain).seq)
+        return corrupt(e, "bad block of the audit trail");
+    audit_trail_put(&s->audit, STEAL(chunk->audit_block));
+    return 0;
+}
+
 /* Takes objects out of the chunk. */
 static int load_chunk(struct store *s, SnapshotChunk *chunk, struct err *e)
 {
@@ -153,6 +163,10 @@ static int load_chunk(struct store *s, SnapshotChunk *chunk, struct err *e)
         return load_resource(s, chunk, e);
     case SNAPSHOT_CHUNK__CHUNK_VERDICT:
         return load_verdict(s, chunk->verdict, e);
+    case SNAPSHOT_CHUNK__CHUNK_AUDIT_BLOCK:
+        return load_audit_block(s, chunk, e);
+    case SNAPSHOT_CHUNK__CHUNK_AUDIT_CURSOR:
+        return audit_cursor_put(s, chunk->audit_cursor) ? 0 : corrupt(e, "bad audit cursor");
     case SNAPSHOT_CHUNK__CHUNK_HEADER:
     case SNAPSHOT_CHUNK__CHUNK_END:
     case SNAPSHOT_CHUNK__CHUNK__NOT_SET:

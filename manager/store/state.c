@@ -133,6 +133,7 @@ void state_remove_node(struct store *s, struct node *n)
         esp_numbers_replace(&s->esp_numbers, n->o->esp, 0);
         shared_unref(STEAL(n->shared));
         n->o = NULL;
+        n->audit_changes = n->audit_refusals = 0;
         state_index_manager(s, n);
     }
     if (n->tasks.count > 0)

@@ -7,6 +7,7 @@
 #define MANAGER_STORE_STATE_H
 
 #include "common/map.h"
+#include "manager/store/audit/trail.h"
 #include "manager/store/events.h"
 #include "manager/store/objects/esp_numbers.h"
 #include "manager/store/objects/remembered.h"
@@ -29,6 +30,7 @@ struct store {
     struct table resources; /* struct resource */
     struct tasks tasks;
     struct remembered remembered;
+    struct audit_trail audit;
 
     /* derived from it */
     struct text_pool *texts;

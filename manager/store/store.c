@@ -55,6 +55,7 @@ static void free_state(struct store *s)
     table_done(&s->resources);
     shared_unref(s->cluster);
     remembered_done(&s->remembered, s->texts);
+    audit_trail_done(&s->audit);
     text_pool_unref(s->texts);
 }
 

@@ -3,15 +3,19 @@
 
 #include <assert.h>
 
+#include "agent/api/access/audit_backlog.h"
+#include "agent/api/access/audit_reporter.h"
 #include "agent/api/access/caller.h"
 #include "agent/api/access/journal.h"
 #include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
 #include "common/api/routes.h"
+#include "common/audit/chain.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/net/throttle.h"
-#include "proto/filters.h"
+#include "proto/audit_line.h"
+#include "proto/spec/stack_label.h"
 
 #define FILE_BYTES        (4u << 20)
 #define FILES             4
@@ -22,23 +26,24 @@
 #define TAIL_DEFAULT      100
 #define TAIL_MAX          10000
 
-enum { CHANGES, REFUSALS, BOOKS };
+enum { CHANGES = AUDIT_LOG__AUDIT_CHANGES, REFUSALS = AUDIT_LOG__AUDIT_REFUSALS, BOOKS };
 
 struct book {
     struct journal journal;
     struct buf waiting;
     size_t n_waiting;
-    size_t lost;        /* lines, of which no line has told yet */
-    struct buf writing; /* this and the rest: the worker's while it works */
-    size_t n_writing;   /* and the lost ones that they tell of */
+    uint64_t waiting_number; /* of the last line that has one */
+    size_t lost;             /* lines, of which no line has told yet */
+    struct buf writing;      /* this and the rest: the worker's while it works */
+    size_t n_writing;        /* and the lost ones that they tell of */
+    uint64_t writing_number;
     struct err failure;
 };
 
 struct search {
     struct list link;
     struct http_request *r;
-    struct filters filters;
-    int64_t since_ns, until_ns;
+    struct audit_query query;
     size_t tail;
     char *answer; /* NULL: see `failure` */
     struct err failure;
@@ -48,6 +53,7 @@ struct audit {
     struct api *api;
     char *dir;
     struct book books[BOOKS];
+    struct audit_reporter *reporter;
     struct list searches; /* that wait */
     size_t n_searches;
     bool is_working;
@@ -68,6 +74,8 @@ struct audit *audit_new(struct api *a, const char *dir)
                                                     .file_bytes = FILE_BYTES,
                                                     .files = FILES,
                                                     .skips_sync = true};
+    log->reporter =
+        audit_reporter_new(a, &log->books[CHANGES].journal, &log->books[REFUSALS].journal);
     list_init(&log->searches);
     return log;
 }
@@ -77,31 +85,23 @@ void audit_free(struct audit *log)
     if (log == NULL)
         return;
     assert(!log->is_working);
+    audit_reporter_free(log->reporter);
     free(log->dir);
     free(log);
 }
 
-/* ---- in the worker ---- */
-
-static const char *text_of(const json_t *entry, const char *key)
+void api_on_session(struct api *a)
 {
-    const char *text = json_string_value(json_object_get(entry, key));
-    return text != NULL ? text : "";
+    if (a->audit != NULL)
+        audit_reporter_on_session(a->audit->reporter);
 }
+
+/* ---- in the worker ---- */
 
 static bool is_wanted(void *arg, const json_t *entry)
 {
     const struct search *s = arg;
-    const struct filters *f = &s->filters;
-    int64_t at_ns;
-    return time_parse_rfc3339(text_of(entry, "Time"), &at_ns) && at_ns >= s->since_ns &&
-           at_ns <= s->until_ns && filters_match(f, "who", text_of(entry, "Who")) &&
-           filters_match(f, "role", text_of(entry, "Role")) &&
-           filters_match(f, "result", text_of(entry, "Result")) &&
-           filters_match_prefix(f, "from", text_of(entry, "From")) &&
-           filters_match_prefix(f, "action", text_of(entry, "Action")) &&
-           (filters_match_prefix(f, "object", text_of(entry, "Object")) ||
-            filters_match_prefix(f, "object", text_of(entry, "ID")));
+    return audit_line_matches(entry, &s->query);
 }
 
 /* The newest of both books, the oldest first. Times are of one length, and sort as text. */
@@ -116,8 +116,10 @@ static void search(const struct audit *log, struct search *s)
         json_t *x = json_array_get(a, i), *y = json_array_get(b, k);
         if (x == NULL && y == NULL)
             break;
-        bool x_is_newer = strcmp(text_of(x, "Time"), text_of(y, "Time")) > 0;
+        bool x_is_newer = strcmp(audit_line_text(x, "Time"), audit_line_text(y, "Time")) > 0;
         json_array_insert(all, 0, x_is_newer ? x : y);
+        json_object_del(json_array_get(all, 0), "Node");
+        json_object_del(json_array_get(all, 0), "Number");
         ++*(x_is_newer ? &i : &k);
     }
     s->answer = json_text(all);
@@ -138,6 +140,29 @@ static void work(void *arg)
 
 static void on_worked(void *arg);
 
+/* In a swarm a line gets what audit_backlog.h needs. */
+static void add_waiting(struct audit *log, struct book *b, json_t *entry)
+{
+    struct node_info node;
+    log->api->ops->node_info(log->api->ops_arg, &node);
+    if (node.state != NODE_INACTIVE && node.state != NODE_PENDING) {
+        b->waiting_number = audit_reporter_next_number(log->reporter, (AuditLog)(b - log->books));
+        json_object_set_new(entry, "Node", json_string(node.node_id));
+        json_object_set_new(entry, "Number", json_integer((json_int_t)b->waiting_number));
+    }
+    CLEANUP(freep) char *text = json_text(entry);
+    buf_adds(&b->waiting, text);
+}
+
+static void add_lost(struct audit *log, struct book *b)
+{
+    CLEANUP(json_decrefp)
+    json_t *entry =
+        json_pack("{ss ss so}", "Time", time_rfc3339(loop_wall_ns(log->api->loop)).s, "Action",
+                  AUDIT_LOST_ACTION, "Object", json_sprintf("%zu lines", b->lost));
+    add_waiting(log, b, entry);
+}
+
 static void advance(struct audit *log)
 {
     if (log->is_working)
@@ -146,11 +171,11 @@ static void advance(struct audit *log)
         if (b->n_waiting == 0)
             continue;
         if (b->lost > 0)
-            buf_addf(&b->waiting,
-                     "{\"Time\":\"%s\",\"Action\":\"audit.lost\",\"Object\":\"%zu lines\"}\n",
-                     time_rfc3339(loop_wall_ns(log->api->loop)).s, b->lost);
+            add_lost(log, b);
         b->writing = b->waiting;
         b->n_writing = b->n_waiting + b->lost;
+        b->writing_number = b->waiting_number;
+        b->waiting_number = 0;
         b->waiting = (struct buf){0};
         b->n_waiting = b->lost = 0;
         log->is_working = true;
@@ -169,7 +194,7 @@ static void answer(struct audit *log, struct search *s)
         api_reply_err(s->r, &s->failure);
     list_remove(&s->link);
     log->n_searches--;
-    filters_done(&s->filters);
+    filters_done(&s->query.filters);
     free(s->answer);
     free(s);
 }
@@ -183,6 +208,8 @@ static void on_worked(void *arg)
                          "audit log: %s -> %zu lines are lost", b->failure.msg, b->n_writing);
             b->lost += b->n_writing;
         }
+        if (b->writing.len > 0 && b->writing_number != 0) /* after a failure some may be there */
+            audit_reporter_on_written(log->reporter, (AuditLog)(b - log->books), b->writing_number);
         b->failure.code = 0;
         buf_done(&b->writing);
     }
@@ -198,6 +225,7 @@ struct line {
     struct audit *log;
     json_t *entry;
     bool is_refused;
+    bool is_anonymous;
 };
 
 /* What a stranger has chosen: cut, and ASCII. Nothing is set for NULL and "". */
@@ -216,18 +244,20 @@ static void set_subject(json_t *entry, const struct http_outcome *o)
 {
     set_text(entry, "Object", http_header_get(o->headers, API_OBJECT_HEADER));
     set_text(entry, "ID", http_header_get(o->headers, API_OBJECT_ID_HEADER));
+    set_text(entry, "Stack", http_header_get(o->headers, AUDIT_STACK_HEADER));
+    set_text(entry, "Detail", http_header_get(o->headers, AUDIT_DETAIL_HEADER));
     if (o->status != 201 || o->body_len == 0 || o->body_len > ANSWER_BYTES_MAX)
         return;
     CLEANUP(json_decrefp) json_t *made = json_parse(o->body, o->body_len, NULL);
-    set_text(entry, "Object", text_of(made, "Name"));
-    set_text(entry, "ID", text_of(made, "Id"));
+    set_text(entry, "Object", audit_line_text(made, "Name"));
+    set_text(entry, "ID", audit_line_text(made, "Id"));
 }
 
 /* Who is cut off from the leader, or the leader from the others, may have been heard all the same.
  */
 static const char *result_of(int status, bool is_refused)
 {
-    if (is_refused || status == 403)
+    if (is_refused || status == 401 || status == 403)
         return "refused";
     if (status == 0 || status == 503)
         return "unknown";
@@ -239,7 +269,9 @@ static void on_outcome(void *arg, const struct http_outcome *o)
     CLEANUP(freep) struct line *l = arg;
     CLEANUP(json_decrefp) json_t *entry = l->entry;
     const char *result = result_of(o->status, l->is_refused);
-    bool is_change = strcmp(result, "ok") == 0 || strcmp(result, "unknown") == 0;
+    /* Anybody can hang up on a request that needs no credentials, or repeat one. */
+    bool is_change = l->is_anonymous ? o->status == 201
+                                     : strcmp(result, "ok") == 0 || strcmp(result, "unknown") == 0;
     struct book *b = &l->log->books[is_change ? CHANGES : REFUSALS];
     set_text(entry, "Time", time_rfc3339(loop_wall_ns(l->log->api->loop)).s);
     set_subject(entry, o);
@@ -248,12 +280,11 @@ static void on_outcome(void *arg, const struct http_outcome *o)
     /* Under a name that was used before any request is answered with 200, also a forbidden one. */
     if (http_header_get(o->headers, API_REPLAYED_HEADER) != NULL)
         json_object_set_new(entry, "Repeated", json_true());
-    CLEANUP(freep) char *text = json_text(entry);
     if (b->waiting.len > WAITING_BYTES_MAX) {
         b->lost++;
         return;
     }
-    buf_adds(&b->waiting, text);
+    add_waiting(l->log, b, entry);
     b->n_waiting++;
     advance(l->log);
 }
@@ -285,6 +316,22 @@ static void set_detail(json_t *entry, const struct http_fields *query)
     buf_done(&b);
 }
 
+/* Of a stack or a container. For the swarm's objects the leader says it in its answer. */
+static const char *stack_of_object(const struct api *a, const struct route *route,
+                                   const char *object)
+{
+    struct container_view v;
+    struct err e;
+    if (route == NULL || object[0] == '\0')
+        return "";
+    if (strncmp(route->pattern, "/swarm.v1/stacks/", 17) == 0)
+        return object;
+    if (strncmp(route->pattern, "/containers/", 12) != 0 ||
+        a->ops->find_container(a->ops_arg, object, &v, &e) < 0)
+        return "";
+    return stack_of_labels(v.labels, v.n_labels);
+}
+
 /* A route that the table has not heard of is a change unless its method says no. */
 static bool is_worth_a_line(const struct http_request *r, const struct route *route)
 {
@@ -298,14 +345,19 @@ void audit_follow(struct audit *log, struct http_request *r, const struct caller
     if (log == NULL || (!is_refused && !is_worth_a_line(r, route)))
         return;
     struct line *l = xcalloc(1, sizeof(*l));
-    *l = (struct line){log, json_pack("{sn}", "Time"), is_refused}; /* first, and filled in last */
+    *l = (struct line){.log = log,
+                       .entry = json_pack("{sn}", "Time"), /* first, and filled in last */
+                       .is_refused = is_refused,
+                       .is_anonymous = route != NULL && route->access == ROUTE_ANONYMOUS};
     CLEANUP(freep) char *request = xasprintf("%s %.300s", r->method, r->path);
     set_text(l->entry, "Who", caller->who);
+    set_text(l->entry, "Kind", caller_kind_name(caller->kind));
     set_text(l->entry, "Role", role_name(caller->role));
     set_text(l->entry, "From", caller->from);
     set_text(l->entry, "Action",
              route != NULL && route->audit_action != NULL ? route->audit_action : request);
     set_text(l->entry, "Object", object);
+    set_text(l->entry, "Stack", stack_of_object(log->api, route, object));
     set_detail(l->entry, &r->query);
     http_observe(r, on_outcome, l);
 }
@@ -327,17 +379,18 @@ static bool read_tail(struct http_request *r, size_t *ret)
 
 void api_audit(struct api *a, struct http_request *r, const char *name)
 {
-    static const char *const known[] = {"who", "role", "from", "action", "object", "result", NULL};
+    static const char *const known[] = {AUDIT_FILTERS, NULL};
     CLEANUP(freep) struct search *s = xcalloc(1, sizeof(*s));
     (void)name;
     s->r = r;
-    s->until_ns = INT64_MAX;
+    s->query.until_ns = INT64_MAX;
     if (a->audit == NULL) {
         http_reply_error(r, 501, "this daemon has no audit log");
     } else if (a->audit->n_searches == SEARCHES_MAX) {
         http_reply_error(r, 429, "too many audit log searches are in progress: try again");
-    } else if (api_time(r, "since", &s->since_ns) && api_time(r, "until", &s->until_ns) &&
-               read_tail(r, &s->tail) && api_filters(r, known, &s->filters)) {
+    } else if (api_time(r, "since", &s->query.since_ns) &&
+               api_time(r, "until", &s->query.until_ns) && read_tail(r, &s->tail) &&
+               api_filters(r, known, &s->query.filters)) {
         list_add_tail(&a->audit->searches, &STEAL(s)->link);
         a->audit->n_searches++;
         advance(a->audit);

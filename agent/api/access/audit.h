@@ -10,6 +10,8 @@
  * the disk does not keep up they are dropped, and a line says how many. No request waits for the
  * log, or fails for its sake.
  *
+ * In a swarm the lines also go to its audit trail: audit_reporter.h.
+ *
  * Lives as long as the api, which waits for its worker. */
 #ifndef AGENT_API_AUDIT_H
 #define AGENT_API_AUDIT_H

@@ -10,7 +10,7 @@
 #include "common/fs.h"
 #include "common/mem.h"
 
-#define READ_BYTES_MAX (64u << 20) /* no file of ours is */
+#define WINDOW_BYTES (32u << 10) /* read at a time; no line of ours is as long */
 
 static char *path_of(const struct journal *j, unsigned age)
 {
@@ -67,26 +67,69 @@ int journal_append(const struct journal *j, const void *lines, size_t n, struct 
     return 0;
 }
 
+/* 1: `visit` wants no more. A longer line than the window comes in pieces. */
+static int walk_file(int fd, journal_visit *visit, void *arg)
+{
+    CLEANUP(freep) char *window = xmalloc(WINDOW_BYTES + 1);
+    off_t end = lseek(fd, 0, SEEK_END);
+    while (end > 0) {
+        off_t begin = end > WINDOW_BYTES ? end - WINDOW_BYTES : 0;
+        size_t size = (size_t)(end - begin), n = size;
+        ssize_t got = pread(fd, window, size, begin);
+        if (got != (ssize_t)size)
+            return got < 0 ? -1 : 0; /* somebody has truncated it */
+        while (n > 0) {
+            const char *feed = memrchr(window, '\n', n - 1);
+            if (feed == NULL && begin > 0 && n < size)
+                break; /* its start is in the next window */
+            size_t at = feed != NULL ? (size_t)(feed - window) + 1 : 0;
+            size_t len = n - at - (window[n - 1] == '\n');
+            window[at + len] = '\0';
+            if (!visit(arg, window + at, len))
+                return 1;
+            n = at;
+        }
+        end = begin + (off_t)n;
+    }
+    return end < 0 ? -1 : 0;
+}
+
+int journal_walk(const struct journal *j, journal_visit *visit, void *arg, struct err *e)
+{
+    int rv = 0;
+    for (unsigned age = 0; age < j->files && rv == 0; age++) {
+        CLEANUP(freep) char *path = path_of(j, age);
+        CLEANUP(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0 && errno == ENOENT)
+            continue;
+        rv = fd >= 0 ? walk_file(fd, visit, arg) : -1;
+        if (rv < 0)
+            return err_errno(e, errno, "read %s", path);
+    }
+    return 0;
+}
+
+struct journal_finding {
+    bool (*is_wanted)(void *arg, const json_t *entry);
+    void *arg;
+    size_t left;
+    json_t *into;
+};
+
+static bool keep_if_wanted(void *arg, const char *line, size_t n)
+{
+    struct journal_finding *f = arg;
+    CLEANUP(json_decrefp) json_t *entry = json_loadb(line, n, 0, NULL);
+    if (json_is_object(entry) && f->is_wanted(f->arg, entry)) {
+        json_array_append(f->into, entry);
+        f->left--;
+    }
+    return f->left > 0;
+}
+
 int journal_search(const struct journal *j, bool (*is_wanted)(void *arg, const json_t *entry),
                    void *arg, size_t max, json_t *into, struct err *e)
 {
-    for (unsigned age = 0; age < j->files && max > 0; age++) {
-        CLEANUP(freep) char *path = path_of(j, age);
-        CLEANUP(buf_done) struct buf text = {0};
-        int rv = fs_read_file(AT_FDCWD, path, READ_BYTES_MAX, &text, e);
-        if (rv < 0 && rv != ERR_NOT_FOUND)
-            return rv;
-        for (size_t end = text.len; end > 0 && max > 0;) {
-            const uint8_t *before = memrchr(text.data, '\n', end - 1);
-            size_t begin = before != NULL ? (size_t)(before - text.data) + 1 : 0;
-            CLEANUP(json_decrefp)
-            json_t *entry = json_loadb((const char *)text.data + begin, end - begin, 0, NULL);
-            if (json_is_object(entry) && is_wanted(arg, entry)) {
-                json_array_append(into, entry);
-                max--;
-            }
-            end = begin;
-        }
-    }
-    return 0;
+    struct journal_finding f = {is_wanted, arg, max, into};
+    return max > 0 ? journal_walk(j, keep_if_wanted, &f, e) : 0;
 }

@@ -22,6 +22,12 @@ struct journal {
  * (0700) and the file (0600). */
 int journal_append(const struct journal *j, const void *lines, size_t n, struct err *e);
 
+/* Gets a line without its line feed, and with a NUL after it. False ends the walk. */
+typedef bool journal_visit(void *arg, const char *line, size_t n);
+/* Visits the lines, the newest first. This alone may run beside an append: then the newest line may
+ * be torn, and after a rotation a file's lines may come twice. */
+int journal_walk(const struct journal *j, journal_visit *visit, void *arg, struct err *e);
+
 /* Appends to the array `into` the newest `max` objects that are wanted, the newest first. */
 int journal_search(const struct journal *j, bool (*is_wanted)(void *arg, const json_t *entry),
                    void *arg, size_t max, json_t *into, struct err *e);

@@ -48,7 +48,7 @@ struct listing *listing_new(struct request *q, const struct listing_kind *kind, 
     l->q = q;
     l->kind = kind;
     l->wanted = wanted;
-    l->is_gathered = kind->gather == NULL;
+    l->is_gathered = kind->gather == NULL && kind->write == NULL;
     timer_init(&l->stall, q->api->loop, on_stall);
     return l;
 }
@@ -83,7 +83,8 @@ static void be_ready(struct listing *l)
 void listing_send(struct listing *l)
 {
     http_watch(l->q->http, &watch, l);
-    jw_begin(&l->w, '[');
+    if (l->kind->write == NULL)
+        jw_begin(&l->w, '[');
     be_ready(l);
 }
 
@@ -125,7 +126,9 @@ static unsigned render(struct listing *l, unsigned cost)
     const struct store *s = l->q->api->store;
     while (!is_rendered(l) && cost > 0) {
         uint64_t visits = store_visits(s);
-        if (l->next < l->n) {
+        if (l->kind->write != NULL) {
+            l->is_gathered = !l->kind->write(l->q, l->wanted, &l->w);
+        } else if (l->next < l->n) {
             l->kind->add(l->q, l->wanted, l->ids[l->next++], &l->w);
         } else {
             l->n = l->next = 0;
@@ -141,7 +144,8 @@ static unsigned render(struct listing *l, unsigned cost)
 static void finish(struct listing *l)
 {
     struct request *q = l->q;
-    jw_end(&l->w, ']');
+    if (l->kind->write == NULL)
+        jw_end(&l->w, ']');
     if (!l->begun) {
         reply_json(q, 200, &l->w);
         listing_free(l);

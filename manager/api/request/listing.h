@@ -43,6 +43,9 @@ struct listing_kind {
     /* May be NULL. Called whenever all ids are rendered, to listing_add() a further slice; false:
      * that was the last. */
     bool (*gather)(struct listing *l, void *wanted);
+    /* Instead of both, for a body that is no array of the store's objects: writes its next piece,
+     * which costs `cost`. False: that was the last. */
+    bool (*write)(struct request *q, void *wanted, struct json_writer *w);
     void (*free_wanted)(void *wanted);
 };
 

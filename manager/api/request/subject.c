@@ -2,7 +2,16 @@
 #include "manager/api/request/subject.h"
 
 #include "common/api/api_version.h"
+#include "common/audit/chain.h"
 #include "manager/api/request/request.h"
+#include "proto/spec/stack_label.h"
+
+static void set_stack(struct request *q, KeyValue *const *labels, size_t n)
+{
+    const char *stack = stack_of_labels(labels, n);
+    if (stack[0] != '\0' && http_header_is_valid(AUDIT_STACK_HEADER, stack))
+        http_reply_header(q->http, AUDIT_STACK_HEADER, stack);
+}
 
 void subject_set(struct request *q, const char *name, ProtobufCBinaryData id)
 {
@@ -10,6 +19,14 @@ void subject_set(struct request *q, const char *name, ProtobufCBinaryData id)
         http_reply_header(q->http, API_OBJECT_HEADER, name);
     if (id.len > 0)
         http_reply_header(q->http, API_OBJECT_ID_HEADER, id_text(field_id(id)).s);
+    const struct task *t = store_task(q->api->store, field_id(id));
+    const struct service *svc = t != NULL ? store_task_service(q->api->store, t)
+                                          : store_service(q->api->store, field_id(id));
+    const struct resource *r = store_resource(q->api->store, field_id(id));
+    if (svc != NULL)
+        set_stack(q, svc->o->spec->labels, svc->o->spec->n_labels);
+    else if (r != NULL)
+        set_stack(q, r->o->labels, r->o->n_labels);
 }
 
 static const char *name_in_store(const struct store *s, struct id id)
@@ -48,9 +65,11 @@ void subject_of_change(struct request *q, const Change *c)
         ProtobufCBinaryData id;
         switch (op->op_case) {
         case OPERATION__OP_PUT_SERVICE:
+            set_stack(q, op->put_service->spec->labels, op->put_service->spec->n_labels);
             subject_set(q, op->put_service->spec->name, op->put_service->id);
             return;
         case OPERATION__OP_PUT_RESOURCE:
+            set_stack(q, op->put_resource->labels, op->put_resource->n_labels);
             subject_set(q, op->put_resource->name, op->put_resource->id);
             return;
         case OPERATION__OP_PUT_NODE:

@@ -7,7 +7,8 @@
 
 struct request;
 
-/* Puts API_OBJECT_HEADER and API_OBJECT_ID_HEADER on the answer; `id` may be empty. */
+/* Puts API_OBJECT_HEADER and API_OBJECT_ID_HEADER on the answer, and AUDIT_STACK_HEADER if the
+ * store has the object in a stack. `id` may be empty. */
 void subject_set(struct request *q, const char *name, ProtobufCBinaryData id);
 /* The same for the first service, node or resource that `c` puts or removes, if any. */
 void subject_of_change(struct request *q, const Change *c);

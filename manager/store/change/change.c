@@ -232,6 +232,12 @@ void change_release_address(Change *c, struct id service, struct id network, uin
     draft_count_object(c, &r->base);
 }
 
+void change_append_audit(Change *c, AppendAudit *take)
+{
+    draft_add(c, OPERATION__OP_APPEND_AUDIT)->append_audit = take;
+    draft_count_object(c, &take->base);
+}
+
 void change_rewind_times(Change *c)
 {
     draft_add(c, OPERATION__OP_REWIND_TIMES)->rewind_times = true;

@@ -104,6 +104,8 @@ void change_put_service(Change *c, Service *take);
 void change_allocate_service(Change *c, const AllocateService *a);
 /* Frees an address that the service has kept (withdrawn.h). Skipped if it does not hold it. */
 void change_release_address(Change *c, struct id service, struct id network, uint32_t address);
+/* ERR_CONFLICT if the audit trail does not end where `take` begins. */
+void change_append_audit(Change *c, AppendAudit *take);
 /* Moves the times that lie after the change's own back to it: future_times.h. */
 void change_rewind_times(Change *c);
 void change_update_status(Change *c, struct id service, const UpdateStatus *status);

@@ -92,6 +92,13 @@ uint32_t change_level(const Change *c)
             c->operations[i]->put_cluster->n_tokens > 0)
             return STORE_LEVEL_TOKENS;
     for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_PUT_CLUSTER &&
+            c->operations[i]->put_cluster->n_oidc_rules > 0)
+            return STORE_LEVEL_OIDC;
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_APPEND_AUDIT)
+            return STORE_LEVEL_AUDIT;
+    for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
             c->operations[i]->put_resource->kind == RESOURCE__KIND__VOLUME)
             return STORE_LEVEL_VOLUMES;

@@ -162,6 +162,8 @@ bool operation_is_valid(const Operation *op)
                are_vips(op->allocate_service->vips, op->allocate_service->n_vips);
     case OPERATION__OP_REWIND_TIMES:
         return true;
+    case OPERATION__OP_APPEND_AUDIT:
+        return audit_append_is_valid(op->append_audit);
     case OPERATION__OP_RELEASE_ADDRESS:
         return id_field_is_valid(op->release_address->service_id) &&
                id_field_is_valid(op->release_address->network_id);

@@ -121,6 +121,12 @@ GOOD = {
     "GET /swarm.v1/request": Good(),
     "GET /system/df": Good(query="type="),
     "GET /swarm.v1/audit": Good(query="since=&until=&limit=&filters="),
+    "GET /swarm.v1/audit/trail": Good(query="since=&until=&limit=&before=&filters="),
+    "POST /swarm.v1/oidc/rules/create": Good(201, body={
+        "Name": "new", "Issuer": "https://127.0.0.1:1", "Audience": "swarm", "Claims": {"team": ["shop"]}, "Role": "read",
+        "Stacks": ["shop"], "Expiry": 10**12}),
+    "DELETE /swarm.v1/oidc/rules/*": Good(404, name="nobody"),
+    "POST /swarm.v1/oidc/token": Good(403, body={"IDToken": "none", "Rule": "new"}),
 
     "POST /swarm/init": Good(host="h2", body={**ADDRESSES, "ForceNewCluster": False, "AutoLockManagers": False, "Spec": SWARM,
                                               "DefaultAddrPool": ["10.20.0.0/16"], "SubnetSize": 24, "DataPathPort": 4789}),

@@ -88,8 +88,13 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
         every = lab.api("h4").get(f'/tasks?filters={{"service":["{service}"]}}').json
         return [t for t in every if t["DesiredState"] == "running"]
 
+    def audited(host, wanted):
+        return lab.swarm(host, "audit", "ls", "--filter", wanted, "--format", "{{.Host}}").stdout.split()
+
     path, passphrase = f"{lab.dir}/swarm.backup", write_passphrase(lab)
     lab.swarm("h1", "backup", "schedule", "--passphrase-file", passphrase)
+    wait_until(lambda: audited("h1", "action=backup.schedule"), 30)
+    anchor = lab.swarm("h1", "audit", "head").stdout
     with open(path, "wb") as out:
         assert lab.popen("swarm", "h1", "backup", "--scheduled-passphrase", "-", stdout=out).wait() == 0
     restore = ("restore", "--passphrase-file", passphrase, "--advertise-addr", lab.ip("h4"), path)
@@ -129,6 +134,10 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
                == {c for c, _ in containers("web")}, 10, "the adopted tasks report their containers")
     url = f"http://{lab.ip('h4')}:8080"
     wait_until(lambda: "hello" in lab.exec("h4", "busybox", "wget", "-qO-", url).stdout, 10, "the mesh")
+
+    # The trail is the backup's, and the nodes add what followed it.
+    wait_until(lambda: audited("h4", "action=container.kill") == ["h2"] and audited("h4", "object=later") == ["h1"], 30)
+    assert "continues the anchor" in lab.swarm("h4", "audit", "verify", "--anchor", "-", stdin=anchor).stdout
 
     lab.swarm("h4", "node", "promote", "h1")
     wait_until(lambda: nodes(lab, "h1")["h1"] == "Ready Reachable", 15, "the old manager follows the new one")

@@ -12,11 +12,15 @@ import types
 import pytest
 import yaml
 
+from lib.issuer import Issuer
 from lib.lab import ROOT, Lab
 from lib.wait import wait_until
 
 CI = ROOT + "/deploy/ci"
 FILES = {"SWARM_CA": "ca.pem", "SWARM_CERT": "cert.pem", "SWARM_KEY": "key.pem", "REGISTRY_LOGIN": "login.json"}
+# What an OIDC rule and the job's ID token have in common, as the files' comments suggest.
+OIDC = {"github-actions.yml": ("https://token.actions.githubusercontent.com", {"repository_id": "74", "environment": "production"}),
+        "gitlab-ci.yml": ("https://gitlab.com", {"project_id": "20", "ref_protected": "true"})}
 # Stands before the real one in a job's PATH.
 SPY = '#!/bin/sh\n{{ echo "$@"; env; }} >>{seen}\nexec /run/lab-bin/swarm "$@"\n'
 
@@ -51,7 +55,13 @@ def demo(lab, tmp_path_factory):
             process.terminate()
     assert process.returncode == 0, said
     home = f"{lab.dir}/h3/ci"
-    return types.SimpleNamespace(said=said, home=home, key=home + "/key", clone=home + "/shop", temporary=temporary)
+    issuer = Issuer(tmp_path_factory.mktemp("issuer"), "127.0.0.1")
+    for name, (url, claims) in OIDC.items():  # with static keys, so nobody calls these issuers
+        lab.swarm("h1", "oidc-rule", "create", name, "--issuer", url, "--audience", lab.ip("h1"), "--keys", "-",
+                  *(f"--claim={k}={v}" for k, v in claims.items()), "--role", "deploy", "--stack", "shop",
+                  stdin=issuer.keys.read_text())
+    return types.SimpleNamespace(said=said, home=home, key=home + "/key", clone=home + "/shop", temporary=temporary,
+                                 issuer=issuer)
 
 
 def git(where, *args):
@@ -93,17 +103,22 @@ def github(job):
     known = {"github.sha": job.commit, "github.server_url": "https://ci.test", "github.repository": "our/shop",
              "github.run_id": "7", "runner.temp": job.runner_temp,
              **{f"secrets.{name}": read(path).strip() for name, path in job.files.items()}}
+    write(job.runner_temp + "/id-token", json.dumps({"value": job.id_token}))
+    runner = {"RUNNER_TEMP": job.runner_temp, "ACTIONS_ID_TOKEN_REQUEST_TOKEN": "runner",
+              "ACTIONS_ID_TOKEN_REQUEST_URL": f"file://{job.runner_temp}/id-token?api-version=2.0"}
     for step in yaml.safe_load(job.text)["jobs"]["deploy"]["steps"]:
         if "run" in step:
             env = {name: re.sub(r"\$\{\{ (\S+) \}\}", lambda m: known[m[1]], value) for name, value in step["env"].items()}
-            yield "bash -e", step["run"], {"RUNNER_TEMP": job.runner_temp, **env}
+            yield "bash -e", step["run"], {**runner, **env}
 
 
 def gitlab(job):
     known = {"CI_COMMIT_SHA": job.commit, "CI_PIPELINE_URL": job.url}
     deploy = yaml.safe_load(job.text)["deploy"]
     env = {name: re.sub(r"\$(\w+)", lambda m: known[m[1]], value) for name, value in deploy["variables"].items()}
-    yield "bash -eo pipefail", "\n".join(deploy["script"]), {**known, **job.files, **env}
+    yield "bash -eo pipefail", "\n".join(deploy["script"]), {
+        **known, **env, **{name: job.files[name] for name in ("SWARM_CA", "REGISTRY_LOGIN")},
+        **{name: job.id_token for name in deploy["id_tokens"]}}
 
 
 def jenkins(job):
@@ -122,7 +137,7 @@ def shell(job):
 RUNNERS = {"github-actions.yml": github, "gitlab-ci.yml": gitlab, "Jenkinsfile": jenkins, "deploy.sh": shell}
 
 
-def run_job(lab, demo, name, key, conf, where):
+def run_job(lab, demo, name, key, conf, where, **other_claims):
     """Commits `conf` and runs the file's steps up to the first that fails; gives its exit code, the log, the commit."""
     write(demo.clone + "/shop.conf", conf + "\n", 0o644)
     git(demo.clone, "-c", "commit.gpgsign=false", "commit", "-qam", name)
@@ -134,6 +149,8 @@ def run_job(lab, demo, name, key, conf, where):
                                 url="https://ci.test/our/shop/actions/runs/7",
                                 files={variable: f"{key}/{file}" for variable, file in FILES.items()})
     job.text = read(f"{CI}/{name}").replace("manager.example.com", job.manager).replace("registry.example.com", job.registry)
+    url, claims = OIDC.get(name, ("", {}))
+    job.id_token = demo.issuer.token(iss=url, aud=job.manager, sub="shop", **{**claims, **other_claims})
     log = ""
     for program, script, env in RUNNERS[name](job):
         write(where / "step", script)
@@ -144,6 +161,7 @@ def run_job(lab, demo, name, key, conf, where):
         if done.returncode != 0:
             break
     assert_no_secret(key, log + read(where / "seen"))
+    assert not [secret for secret in (job.id_token, "SWMAPI-") if secret in log + read(where / "seen")]
     assert not list((where / "tmp").iterdir())
     assert not [path for path in (where / "runner").iterdir() if path.stat().st_mode & 0o077]
     return done.returncode, log, job
@@ -159,7 +177,14 @@ def test_a_ready_file_deploys_its_commit(lab, demo, name, tmp_path):
     assert job.url in lab.swarm("h1", "stack", "history", "shop", "--json").stdout.splitlines()[-1]
 
 
-@pytest.mark.parametrize("name", RUNNERS)
+@pytest.mark.parametrize("name", OIDC)
+def test_a_ready_file_fails_in_another_repository_before_it_builds(lab, demo, name, tmp_path):
+    code, log, _ = run_job(lab, demo, name, demo.key, f'GREETING="by a fork, {name}"', tmp_path,
+                           repository_id="75", project_id="21")
+    assert code != 0 and "no OIDC rule matches" in log and "== build" not in log, log
+
+
+@pytest.mark.parametrize("name", [name for name in RUNNERS if name not in OIDC])
 def test_a_ready_file_fails_with_a_revoked_key_before_it_builds(lab, demo, name, tmp_path):
     key, who = str(tmp_path / "key"), RUNNERS[name].__name__
     lab.swarm("h1", "client-cert", "create", who, "--role", "deploy", "--out", key)

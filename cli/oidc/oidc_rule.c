@@ -1,0 +1,219 @@
+/* oidc_rule.c - the commands `oidc-rule`: which pipelines may exchange their ID token, and for
+ * what. */
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/format.h"
+#include "cli/flags/user_text.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define RULES_PATH     "/swarm.v1/oidc/rules"
+#define FILE_BYTES_MAX (1u << 20)
+
+static const struct {
+    const char *name, *url;
+} issuers[] = {
+    {"github", "https://token.actions.githubusercontent.com"},
+    {"gitlab", "https://gitlab.com"},
+};
+
+/* ---- create */
+
+static const char *issuer_url(const char *given)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(issuers); i++)
+        if (strcmp(issuers[i].name, given) == 0)
+            return issuers[i].url;
+    return given;
+}
+
+static void append_to(json_t *object, const char *key, const char *text)
+{
+    json_fill(object, key, json_array());
+    json_array_append_new(json_object_get(object, key), json_string(text));
+}
+
+static int add_claims(json_t *body, const struct opts *o, struct err *e)
+{
+    json_t *claims = json_inside(body, "Claims");
+    size_t it = 0;
+    for (const char *v = NULL; (v = opts_next(o, "claim", &it)) != NULL;) {
+        const char *equals = strchr(v, '=');
+        if (equals == NULL)
+            return err_set(e, ERR_INVALID, "--claim %s: expected NAME=PATTERN", v);
+        CLEANUP(freep) char *name = xstrndup(v, (size_t)(equals - v));
+        append_to(claims, name, equals + 1);
+    }
+    return 0;
+}
+
+static int add_grant(json_t *body, const struct opts *o, struct err *e)
+{
+    int64_t life_ns = 0;
+    size_t it = 0;
+    for (const char *v = NULL; (v = opts_next(o, "stack", &it)) != NULL;)
+        append_to(body, "Stacks", v);
+    it = 0;
+    for (const char *v = NULL; (v = opts_next(o, "external", &it)) != NULL;)
+        append_to(body, "External", v);
+    if (!opts_is_set(o, "expiry"))
+        return 0;
+    if (units_parse_duration(opts_text(o, "expiry"), &life_ns, e) < 0)
+        return err_wrap(e, "--expiry");
+    json_object_set_new(body, "Expiry", json_integer(life_ns));
+    return 0;
+}
+
+static int add_keys(json_t *body, const char *path, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    if (user_text_read_input(path, FILE_BYTES_MAX, &text, e) < 0)
+        return err_wrap(e, "--keys");
+    const char *p = buf_str(&text);
+    CLEANUP(json_decrefp) json_t *keys = json_parse(p, text.len, NULL);
+    if (!json_is_object(keys))
+        return err_set(e, ERR_INVALID,
+                       "--keys: %s is not a JSON Web Key Set: save what the issuer's jwks_uri "
+                       "returns",
+                       path);
+    json_object_set(body, "Keys", keys);
+    return 0;
+}
+
+static int add_ca(json_t *body, const char *path, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    if (user_text_read_input(path, FILE_BYTES_MAX, &text, e) < 0)
+        return err_wrap(e, "--ca");
+    if (text.len == 0 || json_object_set_new(body, "CA", json_string(buf_str(&text))) < 0)
+        return err_set(e, ERR_INVALID, "--ca: %s holds no PEM certificate", path);
+    return 0;
+}
+
+static int create(struct app *a, const struct opts *o, struct err *e)
+{
+    static const char *const required[] = {"issuer", "audience", "claim", "role"};
+    for (size_t i = 0; i < ARRAY_SIZE(required); i++)
+        if (!opts_is_set(o, required[i]))
+            return err_set(e, ERR_INVALID, "--%s is required", required[i]);
+    CLEANUP(json_decrefp)
+    json_t *body =
+        json_pack("{ss ss ss ss}", "Name", o->args[0], "Issuer", issuer_url(opts_text(o, "issuer")),
+                  "Audience", opts_text(o, "audience"), "Role", opts_text(o, "role"));
+    if (add_claims(body, o, e) < 0 || add_grant(body, o, e) < 0 ||
+        (opts_is_set(o, "keys") && add_keys(body, opts_text(o, "keys"), e) < 0) ||
+        (opts_is_set(o, "ca") && add_ca(body, opts_text(o, "ca"), e) < 0) ||
+        client_json(a->client, "POST", RULES_PATH "/create", body, NULL, e) < 0)
+        return e->code;
+    app_print_line(a, o->args[0]);
+    return 0;
+}
+
+/* ---- ls, rm */
+
+static void add_joined(struct buf *out, const json_t *texts, const char *separator)
+{
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        const char *text = json_string_value(json_array_get(texts, i));
+        buf_addf(out, "%s%s", i > 0 ? separator : "", text != NULL ? text : "");
+    }
+}
+
+static void set_joined(json_t *row, const char *field, const json_t *texts, const char *if_none)
+{
+    CLEANUP(buf_done) struct buf b = {0};
+    add_joined(&b, texts, ",");
+    row_set(row, field, b.len > 0 ? buf_str(&b) : if_none);
+}
+
+static json_t *row_of(const json_t *rule)
+{
+    static const char *const copied[] = {"Name", "Issuer", "Audience", "Role", "CreatedAt"};
+    json_t *row = json_object();
+    for (size_t i = 0; i < ARRAY_SIZE(copied); i++)
+        row_set(row, copied[i], spec_text(rule, copied[i]));
+    CLEANUP(buf_done) struct buf claims = {0};
+    const char *name = NULL;
+    json_t *patterns = NULL;
+    json_object_foreach(json_object_get(rule, "Claims"), name, patterns) {
+        buf_addf(&claims, "%s%s=", claims.len > 0 ? " " : "", name);
+        add_joined(&claims, patterns, "|");
+    }
+    row_set(row, "Claims", buf_str(&claims));
+    set_joined(row, "Stacks", json_object_get(rule, "Stacks"), "(all)");
+    set_joined(row, "External", json_object_get(rule, "External"), "");
+    CLEANUP(freep) char *life = units_duration_text(json_integer_value(json_get(rule, "Expiry")));
+    row_set(row, "Expiry", life);
+    row_set(row, "Keys", json_object_get(rule, "Keys") != NULL ? "static" : "downloaded");
+    return row;
+}
+
+static int list(struct app *a, const struct opts *o, struct err *e)
+{
+    static const struct column columns[] = {{"Name", "NAME", true},
+                                            {"Issuer", "ISSUER", true},
+                                            {"Audience", "AUDIENCE", true},
+                                            {"Claims", "CLAIMS", true},
+                                            {"Role", "ROLE", true},
+                                            {"Stacks", "STACKS", true},
+                                            {"Expiry", "EXPIRY", true},
+                                            {"Keys", "KEYS", false},
+                                            {"External", "EXTERNAL", false},
+                                            {"CreatedAt", "CREATED", false},
+                                            {0}};
+    CLEANUP(json_decrefp) json_t *rules = NULL;
+    CLEANUP(json_decrefp) json_t *rows = json_array();
+    if (app_get(a, RULES_PATH, &rules, e) < 0)
+        return e->code;
+    for (size_t i = 0; i < json_array_size(rules); i++)
+        json_array_append_new(rows, row_of(json_array_get(rules, i)));
+    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+}
+
+static int remove_one(struct app *a, const struct opts *o, const char *name, struct err *e)
+{
+    (void)o;
+    return app_remove(a, RULES_PATH "/%s", name, false, e);
+}
+
+static int remove_all(struct app *a, const struct opts *o, struct err *e)
+{
+    (void)e;
+    return app_for_each_arg(a, o, remove_one);
+}
+
+static const struct flag create_own[] = {
+    {"issuer", 0, FLAG_TEXT, "url", "The issuer's URL, or github or gitlab for the public ones",
+     NULL},
+    {"audience", 0, FLAG_TEXT, "string", "The audience that the ID token must be issued for", NULL},
+    {"claim", 0, FLAG_LIST, "name=pattern",
+     "A claim that must match; * is any text. Patterns of one name are alternatives", NULL},
+    {"role", 0, FLAG_TEXT, "string", "Role of the tokens: read, deploy or admin", NULL},
+    {"stack", 0, FLAG_LIST, "list", "Limit the tokens to this stack; the name may end in *", NULL},
+    {"external", 0, FLAG_LIST, "kind:name",
+     "A network, secret, config or volume outside these stacks that the tokens may use", NULL},
+    {"expiry", 0, FLAG_TEXT, "duration", "Lifetime of the tokens (default 30m, at most 12h)", NULL},
+    {"keys", 0, FLAG_TEXT, "file", "The issuer's JSON Web Key Set, instead of downloading it",
+     NULL},
+    {"ca", 0, FLAG_TEXT, "file", "CA certificates to trust for that download", NULL},
+    {0},
+};
+static const struct flag list_own[] = {
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display names", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate output", NULL},
+    {0},
+};
+static const struct flag *const create_flags[] = {create_own, NULL};
+static const struct flag *const list_flags[] = {list_own, format_flags, NULL};
+
+const struct command oidc_rule_commands[] = {
+    {"oidc-rule", "create", "NAME", 1, 1, false, create_flags, create,
+     "Let matching pipelines exchange their ID token for an API token"},
+    {"oidc-rule", "ls", "", 0, 0, false, list_flags, list, "List OIDC rules"},
+    {"oidc-rule", "rm", "NAME [NAME...]", 1, ARGS_ANY, false, NULL, remove_all,
+     "Remove OIDC rules, and revoke their tokens"},
+    {0},
+};

@@ -1,0 +1,42 @@
+/* oidc_keys.h - a cache of the key sets of OIDC issuers. A manager's swarmd downloads them, and
+ * only when an exchange needs them; workers are never asked.
+ *
+ * A set is downloaded again when it is older than OIDC_KEYS_FRESH_MS or lacks a token's key, but
+ * never within OIDC_KEYS_PAUSE_MS of the last attempt. While the issuer does not answer, the old
+ * set serves up to OIDC_KEYS_KEPT_MS.
+ *
+ * Lives on the leader only. */
+#ifndef MANAGER_LEADER_OIDC_KEYS_H
+#define MANAGER_LEADER_OIDC_KEYS_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+#include "common/id.h"
+#include "proto/oidc.pb-c.h"
+
+struct loop;
+struct oidc_keys;
+struct store;
+
+#define OIDC_KEYS_FRESH_MS   UINT64_C(300000)
+#define OIDC_KEYS_KEPT_MS    UINT64_C(21600000)
+#define OIDC_KEYS_PAUSE_MS   UINT64_C(15000)
+#define OIDC_KEYS_TIMEOUT_MS UINT64_C(20000)
+
+/* As dispatcher_note(). */
+typedef int oidc_keys_send(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+
+struct oidc_keys *oidc_keys_new(struct loop *loop, const struct store *store, oidc_keys_send *send,
+                                void *arg);
+void oidc_keys_free(struct oidc_keys *k);
+
+/* 0 and a new reference to the reduced set of the rule's issuer, which may still lack `key_id`;
+ * OIDC_KEYS_WAIT: ask again; or ERR_UNAVAILABLE. The manager `own` is asked first. */
+int oidc_keys_get(struct oidc_keys *k, struct id own, const OidcRule *rule, const char *key_id,
+                  json_t **ret, struct err *e);
+
+/* OIDC_KEYS_FETCHED, as it came; junk is ignored. */
+void oidc_keys_on_answer(struct oidc_keys *k, struct id node, const uint8_t *p, size_t n);
+
+#endif
