@@ -5,7 +5,6 @@
 #include <grp.h>
 #include <sched.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -50,7 +49,7 @@ int command_sandbox_enter(int socket_fd, struct err *e)
     const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = COMMAND_SANDBOX_SOCKET};
     if (enter_empty_root(e) < 0 || drop_privileges(e) < 0)
         return e->code;
-    (void)clearenv();
+    environ[0] = NULL; /* clearenv() would leave no list to read */
     if (bind(socket_fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
         listen(socket_fd, BACKLOG) < 0)
         return err_errno(e, errno, "listen on " COMMAND_SANDBOX_SOCKET);
