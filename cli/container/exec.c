@@ -134,9 +134,9 @@ static int find_target(struct app *a, const char *name, struct target *ret, stru
     if (rv != ERR_NOT_FOUND || strstr(e->msg, "; ") != NULL) /* the swarm could not be asked */
         return rv;
     return err_set(e, rv,
-                   "no container, service or task \"%s\" runs on this node; a manager also finds "
-                   "those on other nodes, and `%s service ls` lists the services",
-                   name, a->prog);
+                   "no container, service or task \"%s\" runs on this node or, if it is a manager, "
+                   "on another; `%s service ps %s` shows where its tasks run",
+                   name, a->prog, name);
 }
 
 int exec_container(struct app *a, const struct opts *o, struct err *e)

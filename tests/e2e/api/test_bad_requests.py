@@ -296,7 +296,11 @@ def test_the_id_of_an_object_of_another_kind(sweep):
     for request in (r for r in REQUESTS if r.kind and r.kind not in ("distribution", "stacks")):  # any word may name these
         if request.route == "PUT /swarm.v1/volumes/*/archive":  # creates a volume of any name
             continue
+        takes_a_service = request.pattern.startswith("/swarm.v1/tasks/") and not request.pattern.endswith("/health")
         for kind, id_ in ids.items():
+            if kind == "services" and takes_a_service:
+                sweep.ask(request, "the id of a service without tasks", [409], name=id_)
+                continue
             for name in (id_, id_[:12]) if kind != request.kind else ():
                 sweep.ask(request, f"the id of one of {kind}", [404] if request.kind != "images" else [400, 404], name=name)
     sweep.end()
