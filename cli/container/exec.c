@@ -72,11 +72,11 @@ static int make_body(const struct opts *o, json_t **ret, struct err *e)
 /* ---- running it ---- */
 
 /* `verb` is "/start", "/resize", or NULL to inspect it. The caller frees the result. */
-static char *exec_path(const struct target *t, const char *exec, const char *verb)
+static char *exec_path(const struct container_target *t, const char *exec, const char *verb)
 {
     CLEANUP(query_done) struct query q;
     if (t->is_task) {
-        target_query(&q, t, "exec");
+        container_target_query(&q, t, "exec");
         buf_adds(&q.path, verb != NULL ? verb : "");
         query_add(&q, "id", exec);
     } else {
@@ -86,7 +86,8 @@ static char *exec_path(const struct target *t, const char *exec, const char *ver
     return xstrdup(query_path(&q));
 }
 
-static int read_exit_code(struct app *a, const struct target *t, const char *exec, struct err *e)
+static int read_exit_code(struct app *a, const struct container_target *t, const char *exec,
+                          struct err *e)
 {
     CLEANUP(freep) char *path = exec_path(t, exec, NULL);
     CLEANUP(json_decrefp) json_t *said = NULL;
@@ -105,8 +106,8 @@ static int read_exit_code(struct app *a, const struct target *t, const char *exe
                      "the connection closed before the command exited: it may still be running");
 }
 
-static int start(struct app *a, const struct opts *o, const struct target *t, const char *exec,
-                 const char *detach_keys, struct err *e)
+static int start(struct app *a, const struct opts *o, const struct container_target *t,
+                 const char *exec, const char *detach_keys, struct err *e)
 {
     bool tty = opts_switch(o, "tty"), detach = opts_switch(o, "detach");
     CLEANUP(json_decrefp) json_t *body = json_pack("{s:b s:b}", "Detach", detach, "Tty", tty);
@@ -128,9 +129,9 @@ static int start(struct app *a, const struct opts *o, const struct target *t, co
     return rv < 0 ? rv : read_exit_code(a, t, exec, e);
 }
 
-static int find_target(struct app *a, const char *name, struct target *ret, struct err *e)
+static int find_target(struct app *a, const char *name, struct container_target *ret, struct err *e)
 {
-    int rv = target_find(a, name, ret, e);
+    int rv = container_target_find(a, name, ret, e);
     if (rv != ERR_NOT_FOUND || strstr(e->msg, "; ") != NULL) /* the swarm could not be asked */
         return rv;
     return err_set(e, rv,
@@ -142,7 +143,7 @@ static int find_target(struct app *a, const char *name, struct target *ret, stru
 int exec_container(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(freep) char *detach_keys = NULL;
-    CLEANUP(container_target_done) struct target target = {0};
+    CLEANUP(container_target_done) struct container_target target = {0};
     CLEANUP(json_decrefp) json_t *body = NULL, *made = NULL;
     struct query q;
     if (opts_switch(o, "tty") && opts_switch(o, "interactive") && !opts_switch(o, "detach") &&
@@ -157,7 +158,7 @@ int exec_container(struct app *a, const struct opts *o, struct err *e)
         return rv;
     if (detach_keys != NULL)
         spec_set(body, "DetachKeys", json_string(detach_keys));
-    target_query(&q, &target, "exec");
+    container_target_query(&q, &target, "exec");
     rv = client_json(a->client, "POST", query_path(&q), body, &made, e);
     query_done(&q);
     return rv < 0 ? rv : start(a, o, &target, spec_text(made, "Id"), detach_keys, e);

@@ -24,7 +24,7 @@
 /* One side of a copy. */
 struct side {
     char *container; /* NULL: here */
-    struct target target;
+    struct container_target target;
     char *path;
     char *dir, *name; /* its two parts; "." is the name of what a directory holds */
     bool is_there, is_dir;
@@ -69,7 +69,7 @@ static struct side side_of(const char *arg)
 
 static void archive_query(struct query *q, const struct side *s, const char *path)
 {
-    target_query(q, &s->target, "archive");
+    container_target_query(q, &s->target, "archive");
     query_add(q, "path", path);
 }
 
@@ -165,7 +165,7 @@ static int find_side(struct app *a, struct side *s, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *container = NULL;
     if (app_getf(a, "/containers/%s/json", s->container, &container, e) < 0)
-        return target_find_task(a, s->container, &s->target, e);
+        return container_target_find_task(a, s->container, &s->target, e);
     s->target.name = xstrdup(s->container);
     return 0;
 }

@@ -299,12 +299,12 @@ static void add_cells(struct buf *table, const json_t *cells)
     buf_adds(table, "\n");
 }
 
-static int list_processes(struct app *a, const struct opts *o, const struct target *t, json_t **ret,
-                          struct err *e)
+static int list_processes(struct app *a, const struct opts *o, const struct container_target *t,
+                          json_t **ret, struct err *e)
 {
     CLEANUP(buf_done) struct buf ps_args = {0};
     CLEANUP(query_done) struct query q;
-    target_query(&q, t, "top");
+    container_target_query(&q, t, "top");
     for (int i = 1; i < o->n_args; i++)
         buf_addf(&ps_args, "%s%s", i > 1 ? " " : "", o->args[i]);
     if (ps_args.len > 0)
@@ -316,15 +316,15 @@ static int container_top(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *response = NULL;
     CLEANUP(buf_done) struct buf table = {0};
-    CLEANUP(container_target_done) struct target task = {0};
+    CLEANUP(container_target_done) struct container_target task = {0};
     if (o->n_args == 0)
         return top_swarm(a, o, e);
     for (const struct flag *f = top_swarm_flags; f->name != NULL; f++)
         if (opts_is_set(o, f->name))
             return err_set(e, ERR_INVALID, "--%s is for the whole swarm: omit it, or the name",
                            f->name);
-    if (list_processes(a, o, &(struct target){.name = o->args[0]}, &response, e) < 0 &&
-        (target_find_task(a, o->args[0], &task, e) < 0 ||
+    if (list_processes(a, o, &(struct container_target){.name = o->args[0]}, &response, e) < 0 &&
+        (container_target_find_task(a, o->args[0], &task, e) < 0 ||
          list_processes(a, o, &task, &response, e) < 0))
         return e->code;
     size_t i;

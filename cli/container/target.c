@@ -9,12 +9,13 @@
 #include "cli/task/task_lookup.h"
 #include "common/mem.h"
 
-void container_target_done(struct target *t)
+void container_target_done(struct container_target *t)
 {
     free(STEAL(t->name));
 }
 
-static int find_in_swarm(struct app *a, const char *name, struct target *ret, struct err *e)
+static int find_in_swarm(struct app *a, const char *name, struct container_target *ret,
+                         struct err *e)
 {
     CLEANUP(json_decrefp) json_t *task = NULL;
     int rv = task_lookup_in_swarm(a, name, &task, e);
@@ -28,31 +29,33 @@ static int find_in_swarm(struct app *a, const char *name, struct target *ret, st
         char *note = xasprintf("using %s on %s\n", found, spec_text(task, "Hostname"));
         app_print_escaped(a->err, note);
     }
-    *ret = (struct target){.name = xstrdup(spec_text(task, "ID")), .is_task = true};
+    *ret = (struct container_target){.name = xstrdup(spec_text(task, "ID")), .is_task = true};
     return 0;
 }
 
-int target_find_task(struct app *a, const char *name, struct target *ret, struct err *e)
+int container_target_find_task(struct app *a, const char *name, struct container_target *ret,
+                               struct err *e)
 {
     if (!task_lookup_may_help(e))
         return e->code;
     char *container = e->code == ERR_NOT_FOUND ? task_lookup_on_node(a, name) : NULL;
     if (container == NULL)
         return find_in_swarm(a, name, ret, e);
-    *ret = (struct target){.name = container};
+    *ret = (struct container_target){.name = container};
     return 0;
 }
 
-int target_find(struct app *a, const char *name, struct target *ret, struct err *e)
+int container_target_find(struct app *a, const char *name, struct container_target *ret,
+                          struct err *e)
 {
     CLEANUP(json_decrefp) json_t *container = NULL;
     if (app_getf(a, "/containers/%s/json", name, &container, e) < 0)
-        return target_find_task(a, name, ret, e);
-    *ret = (struct target){.name = xstrdup(spec_text(container, "Id"))};
+        return container_target_find_task(a, name, ret, e);
+    *ret = (struct container_target){.name = xstrdup(spec_text(container, "Id"))};
     return 0;
 }
 
-void target_query(struct query *q, const struct target *t, const char *route)
+void container_target_query(struct query *q, const struct container_target *t, const char *route)
 {
     query_init(q, t->is_task ? "/swarm.v1/tasks/%s/" : "/containers/%s/", t->name);
     buf_adds(&q->path, route);

@@ -13,19 +13,21 @@
 struct app;
 struct query;
 
-struct target {
+struct container_target {
     char *name;   /* of a container, or the ID of a task */
     bool is_task; /* it is reached through the leader */
 };
 
-void container_target_done(struct target *t);
+void container_target_done(struct container_target *t);
 
 /* If `name` means nothing, the error is that of the search for a container. */
-int target_find(struct app *a, const char *name, struct target *ret, struct err *e);
+int container_target_find(struct app *a, const char *name, struct container_target *ret,
+                          struct err *e);
 /* Steps 2 and 3, after a request for the container has failed with `e`. */
-int target_find_task(struct app *a, const char *name, struct target *ret, struct err *e);
+int container_target_find_task(struct app *a, const char *name, struct container_target *ret,
+                               struct err *e);
 
 /* Begins the path of a route that containers and tasks both have: "exec", "top" or "archive". */
-void target_query(struct query *q, const struct target *t, const char *route);
+void container_target_query(struct query *q, const struct container_target *t, const char *route);
 
 #endif
