@@ -5,6 +5,7 @@ import json
 import os
 import re
 import subprocess
+import urllib.request
 
 import pytest
 
@@ -61,6 +62,10 @@ def voting(lab):
     done = subprocess.run([ROOT + "/deploy/quickstart", "--voting", "--keep", "--no-install", "--no-build"], env=env,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=400, check=False)
     assert done.returncode == 0 and '{"Tea": 2, "Coffee": 3}' in done.stdout, done.stdout
+    console = re.search(r"the console: (http://127\.0\.0\.1:\d+)/#token=(\w+)\n$", done.stdout)
+    request = urllib.request.Request(console[1] + "/nodes", headers={"Authorization": "Bearer " + console[2]})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as nodes:
+        assert len(json.load(nodes)) == len(HOSTS)
     lab.up(4)
     return Voting(lab)
 
