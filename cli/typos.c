@@ -52,7 +52,8 @@ struct suggestion typos_suggest_command(const struct app *a, const char *noun, c
         suggestion_offer(&s, "", "help");
     for (size_t i = 0; i < ARRAY_SIZE(synonyms); i++) {
         size_t distance = near_miss_distance(word, synonyms[i].word);
-        bool is_closer = distance <= 1 && (s.text[0] == '\0' || distance < s.distance);
+        bool is_closer =
+            distance <= (strlen(word) > 3 ? 1 : 0) && (s.text[0] == '\0' || distance < s.distance);
         if (is_closer && grammar_verb(a, noun, synonyms[i].verb).command != NULL)
             return suggest_exactly("", synonyms[i].verb);
     }

@@ -77,6 +77,8 @@ static const struct {
     {"is on no node, and its registry says",
      "check the name; for a private image, run `%s login REGISTRY` and add --with-registry-auth; "
      "to deploy it anyway, use --no-resolve-image (for a stack: --resolve-image never)"},
+    {"is already in use by service",
+     "publish another port, or free this one: `%s service update --publish-rm`"},
     {"client version", "the daemon and this program support different API versions; use the `%s` "
                        "that came with the daemon"},
 };

@@ -18,6 +18,7 @@
 #include "cli/image/image.h"
 #include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
+#include "cli/terminal/terminal.h"
 #include "cli/top/top.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -332,7 +333,9 @@ static int container_top(struct app *a, const struct opts *o, struct err *e)
     add_cells(&table, json_get(response, "Titles"));
     json_array_foreach(json_get(response, "Processes"), i, process)
         add_cells(&table, process);
-    CLEANUP(freep) char *aligned = format_align_wide(buf_str(&table), TOP_CELL_MIN);
+    CLEANUP(freep)
+    char *aligned = terminal_columns(a->out) > 0 ? format_table(a, buf_str(&table))
+                                                 : format_align_wide(buf_str(&table), TOP_CELL_MIN);
     (void)fputs(aligned, a->out);
     return 0;
 }

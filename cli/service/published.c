@@ -145,14 +145,14 @@ static const char *scheme_of(const json_t *entry)
                                                       : "";
 }
 
-static void print_port(FILE *f, const char *service_name, const json_t *entry)
+static void print_port(FILE *f, const char *subject, const json_t *entry)
 {
     CLEANUP(buf_done) struct buf line = {0};
     const json_t *addresses = json_get(entry, "Addresses");
     long long more = spec_number(entry, "Count") - (long long)json_array_size(addresses);
     size_t i;
     json_t *address;
-    buf_addf(&line, "%s is published at", service_name);
+    buf_addf(&line, "%s is published at", subject);
     json_array_foreach((json_t *)addresses, i, address)
         buf_addf(&line, " %s%s", scheme_of(entry), json_string_value(address));
     if (more > 0)
@@ -166,8 +166,12 @@ static void print_port(FILE *f, const char *service_name, const json_t *entry)
 void published_print(FILE *f, const char *service_name, const json_t *published)
 {
     size_t n = json_array_size(published);
-    for (size_t i = 0; i < n && i < PUBLISHED_PORTS_SHOWN; i++)
-        print_port(f, service_name, json_array_get(published, i));
+    for (size_t i = 0; i < n && i < PUBLISHED_PORTS_SHOWN; i++) {
+        const json_t *entry = json_array_get(published, i);
+        CLEANUP(freep)
+        char *port = xasprintf("port %lld of %s", spec_number(entry, "TargetPort"), service_name);
+        print_port(f, n > 1 ? port : service_name, entry);
+    }
     if (n > PUBLISHED_PORTS_SHOWN)
         (void)fprintf(f, "and at %zu more ports\n", n - PUBLISHED_PORTS_SHOWN);
 }

@@ -2,6 +2,7 @@
 #include "cli/terminal/table.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <string.h>
 
 #include "cli/terminal/terminal.h"
@@ -12,6 +13,7 @@
 #define LOOSE_WIDTH_MIN    7
 #define TIGHT_GAP          2
 #define ID_CHARS           12
+#define READABLE_WIDTH     12
 #define CUT_WIDTH_MIN      8
 #define NAME_WIDTH_MIN     16
 #define SENTENCE_WIDTH     33 /* a cell of several words is a sentence from this width on */
@@ -158,19 +160,21 @@ static bool has_names(const struct table *t, size_t k)
     return false;
 }
 
-static size_t least_width(const struct table *t, size_t k)
+/* Half an ID or half a time is of no use. */
+static bool stays_whole(const struct table *t, size_t k)
 {
     const char *header = cell_at(t, 0, k), *space = strrchr(header, ' ');
-    if (strcmp(space != NULL ? space + 1 : header, "ID") == 0)
-        return t->columns[k].width;
-    return has_names(t, k)              ? NAME_WIDTH_MIN
-           : t->columns[k].has_sentence ? SENTENCE_WIDTH_MIN
-                                        : CUT_WIDTH_MIN;
+    return strcmp(space != NULL ? space + 1 : header, "ID") == 0 || strcmp(header, "TIME") == 0;
 }
+
+/* How narrow each kind of column may become. */
+struct least_widths {
+    size_t sentence, name, other;
+};
 
 /* Takes one column of the terminal at a time from the widest that can spare it. A sentence counts
  * as half as wide, because each wrap costs a line. */
-static void shrink(struct table *t, bool names)
+static void shrink(struct table *t, struct least_widths least)
 {
     while (!fits(t)) {
         struct table_column *widest = NULL;
@@ -178,8 +182,10 @@ static void shrink(struct table *t, bool names)
         for (size_t k = 0; k < t->n_columns; k++) {
             struct table_column *c = &t->columns[k];
             size_t weight = c->has_sentence ? c->width / 2 : c->width;
-            if (!c->is_hidden && has_names(t, k) == names && c->width > least_width(t, k) &&
-                weight > most) {
+            size_t limit = has_names(t, k)   ? least.name
+                           : c->has_sentence ? least.sentence
+                                             : least.other;
+            if (!c->is_hidden && !stays_whole(t, k) && c->width > limit && weight > most) {
                 widest = c;
                 most = weight;
             }
@@ -190,6 +196,24 @@ static void shrink(struct table *t, bool names)
     }
 }
 
+/* False if none is left. The last never is one: `top` is about its COMMAND. The others get their
+ * full width back. */
+static bool hide_minor_column(struct table *t)
+{
+    static const char *const minor[] = {"COMMAND", "CREATED", "DESIRED STATE", "BLOCK I/O"};
+    for (size_t i = 0; i < ARRAY_SIZE(minor); i++) {
+        for (size_t k = 1; k + 1 < t->n_columns; k++) {
+            if (t->columns[k].is_hidden || strcmp(cell_at(t, 0, k), minor[i]) != 0)
+                continue;
+            t->columns[k].is_hidden = true;
+            for (size_t other = 0; other < t->n_columns; other++)
+                measure_column(t, other);
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool choose_widths(struct table *t)
 {
     if (loosen(t))
@@ -197,9 +221,13 @@ static bool choose_widths(struct table *t)
     t->gap = TIGHT_GAP;
     hide_empty_columns(t);
     shorten_ids(t);
-    shorten_headers(t);
-    shrink(t, false);
-    shrink(t, true);
+    do {
+        shrink(t, (struct least_widths){SENTENCE_WIDTH, SIZE_MAX, SIZE_MAX});
+        shorten_headers(t);
+        shrink(t, (struct least_widths){SENTENCE_WIDTH_MIN, SIZE_MAX, READABLE_WIDTH});
+    } while (!fits(t) && hide_minor_column(t));
+    shrink(t, (struct least_widths){SENTENCE_WIDTH_MIN, SIZE_MAX, CUT_WIDTH_MIN});
+    shrink(t, (struct least_widths){SENTENCE_WIDTH_MIN, NAME_WIDTH_MIN, CUT_WIDTH_MIN});
     return fits(t);
 }
 

@@ -8,6 +8,7 @@
  *     4. IDs are cut to 12 characters, which every command accepts.
  *     5. Headers are cut to the width of their cells, but not below their first word.
  *     6. The widest columns shrink, names last. Sentences are wrapped, other cells cut with "…".
+ *        Before a cell gets narrower than 12, minor columns such as COMMAND are left out.
  *     7. No table: each row becomes a block with a line for each cell. */
 #ifndef CLI_TERMINAL_TABLE_H
 #define CLI_TERMINAL_TABLE_H

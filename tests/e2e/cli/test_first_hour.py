@@ -99,7 +99,7 @@ def test_a_crash_loop_is_shown_with_its_last_lines_as_text(swarm):
     assert (failure["Name"], failure["IsCrashLoop"], len(failure["Log"])) == ("crash.1", True, 10)
 
     for command in ("node ls", "service ls", "service ps crash", "service explain crash", "network ls", "ps -a",
-                    "image ls", "service history web"):
+                    "image ls", "service history web", "top web"):
         for columns in (50, 80):
             lines = on_terminal(swarm, columns, *command.split())
             assert max(map(width, lines)) <= columns, "\n".join(lines)
@@ -148,7 +148,9 @@ def test_an_image_that_may_run_is_not_refused(swarm):
     run(swarm, "service", "create", "--name", "idle", "--replicas", "0", missing)
     run(swarm, "stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "never", stdin=stack_file(missing))
 
+    swarm.swarm("h2", "pull", swarm.web)
     swarm.swarm("h2", "tag", swarm.web, missing + "-h2")
+    wait_until(lambda: "later-h2" in run(swarm, "image", "ls").stdout, PATIENCE_S)
     run(swarm, "service", "create", "-d", "--name", "local", missing + "-h2")
 
     port = 5099  # each node has its own registry, and the manager's lacks the image

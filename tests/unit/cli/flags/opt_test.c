@@ -83,7 +83,7 @@ START_TEST(mistakes_are_named)
     struct opts o;
     struct err e = {0};
     ck_assert_int_eq(parse(&o, false, &e, ARGV("--nam")), ERR_INVALID);
-    ck_assert_str_eq(e.msg, "unknown flag: --nam");
+    ck_assert_str_eq(e.msg, "unknown flag: --nam (did you mean --name?)");
     ck_assert_int_eq(parse(&o, false, &e, ARGV("-dx")), ERR_INVALID);
     ck_assert_str_eq(e.msg, "unknown shorthand flag: 'x' in -dx");
     ck_assert_int_eq(parse(&o, false, &e, ARGV("--name")), ERR_INVALID);

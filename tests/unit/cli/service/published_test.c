@@ -69,6 +69,16 @@ START_TEST(a_port_that_listens_on_one_network_is_not_named_on_others)
 }
 END_TEST
 
+START_TEST(of_several_ports_each_is_named)
+{
+    then_printed("{'Endpoint':{'Ports':[{'Protocol':'tcp','TargetPort':443,'PublishedPort':443},{'"
+                 "Protocol':'tcp','TargetPort':22,'PublishedPort':30000}]}}",
+                 RUNNING, parse("[" NODE(1, "ready", "active", "192.0.2.1") "]"),
+                 "port 443 of web is published at https://192.0.2.1:443\nport 22 of web is "
+                 "published at 192.0.2.1:30000\n");
+}
+END_TEST
+
 START_TEST(a_large_swarm_gets_one_line)
 {
     json_t *nodes = json_array();
@@ -82,4 +92,5 @@ END_TEST
 
 UNIT_MAIN("cli/published", the_routing_mesh_answers_on_each_ready_node_while_a_task_runs,
           a_host_port_answers_where_a_task_has_bound_it,
-          a_port_that_listens_on_one_network_is_not_named_on_others, a_large_swarm_gets_one_line)
+          a_port_that_listens_on_one_network_is_not_named_on_others, a_large_swarm_gets_one_line,
+          of_several_ports_each_is_named)

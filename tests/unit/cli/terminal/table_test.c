@@ -61,6 +61,17 @@ START_TEST(a_name_stays_whole_and_an_image_keeps_its_tag)
 }
 END_TEST
 
+START_TEST(minor_columns_go_before_the_others_become_unreadable)
+{
+    then_fitted("CONTAINER ID\tIMAGE\tCOMMAND\tCREATED\tSTATUS\tNAMES\n"
+                "abcdefghijkl\tbb:1\t\"httpd -f\"\t5 seconds ago\tUp 5 "
+                "seconds\tweb.1.abcdefghijklmnopqrstuvwxy\n",
+                70,
+                "CONTAINER ID  IMAGE  STATUS        NAMES\n"
+                "abcdefghijkl  bb:1   Up 5 seconds  web.1.abcdefghijklmnopqrstuvwxy\n");
+}
+END_TEST
+
 START_TEST(a_sentence_is_wrapped_not_cut)
 {
     then_fitted(REASONS, 40,
@@ -98,5 +109,5 @@ END_TEST
 UNIT_MAIN("cli/table", width_counts_terminal_columns,
           with_room_the_layout_is_dockers_and_wide_characters_line_up,
           ids_are_shortened_before_anything_is_lost, a_name_stays_whole_and_an_image_keeps_its_tag,
-          a_sentence_is_wrapped_not_cut, a_narrow_terminal_gets_a_block_for_each_row,
-          no_line_is_too_wide_at_any_width)
+          minor_columns_go_before_the_others_become_unreadable, a_sentence_is_wrapped_not_cut,
+          a_narrow_terminal_gets_a_block_for_each_row, no_line_is_too_wide_at_any_width)
