@@ -74,6 +74,7 @@ GET    /swarm.v1/stacks/*                      read    stack
 DELETE /swarm.v1/stacks/*                      deploy  stack
 GET    /swarm.v1/stacks/*/logs                 read    stack
 POST   /swarm.v1/stacks/*/plan                 deploy  stack
+POST   /swarm.v1/stacks/*/command              deploy  stack
 POST   /swarm.v1/stacks/*/turns                deploy  stack
 POST   /swarm.v1/stacks/*/turn                 deploy  stack
 DELETE /swarm.v1/stacks/*/turn                 deploy  stack
@@ -95,6 +96,7 @@ DELETE /configs/*                              deploy  config
 POST   /swarm.v1/configs/set                   deploy  new
 
 GET    /networks                               read    list
+GET    /swarm.v1/network-policies              read    list
 POST   /networks/create                        deploy  new
 GET    /networks/*                             read    network
 DELETE /networks/*                             deploy  network
