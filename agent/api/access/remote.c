@@ -50,6 +50,7 @@ struct remote {
     char *root_pem;          /* that `tls` is of; NULL: it is `nobody` */
     uint64_t renew_at_ms;
     char *chain_pem;          /* that `tls` shows */
+    X509 *leaf;               /* its first certificate */
     bool has_own_certificate; /* `chain_pem` and `key_pem` are the operator's */
     bool takes_tokens;        /* `tls` admits clients without a certificate */
     json_t *clients, *tokens; /* NULL: not known */
@@ -153,6 +154,10 @@ static void take_certificate(struct remote *t, const char *pem, const char *root
     char *chain = xstrdup(pem); /* it may be the one that we have */
     free(t->chain_pem);
     t->chain_pem = chain;
+    BIO *text = BIO_new_mem_buf(chain, -1);
+    X509_free(t->leaf);
+    t->leaf = PEM_read_bio_X509(text, NULL, NULL, NULL);
+    BIO_free(text);
     t->takes_tokens = takes_tokens;
     show(t, tls, root);
 }
@@ -423,15 +428,10 @@ void remote_add_as(struct api *a, struct stream *s, const struct caller *caller)
 
 bool remote_has_name(const struct remote *t, const char *name)
 {
-    BIO *pem = t->chain_pem != NULL ? BIO_new_mem_buf(t->chain_pem, -1) : NULL;
-    X509 *leaf = pem != NULL ? PEM_read_bio_X509(pem, NULL, NULL, NULL) : NULL;
     /* To OpenSSL, a name that begins with a dot stands for all names below it. */
-    bool has_it =
-        leaf != NULL && name[0] != '.' &&
-        (X509_check_ip_asc(leaf, name, 0) == 1 || X509_check_host(leaf, name, 0, 0, NULL) == 1);
-    X509_free(leaf);
-    BIO_free(pem);
-    return has_it;
+    return t->leaf != NULL && name[0] != '.' &&
+           (X509_check_ip_asc(t->leaf, name, 0) == 1 ||
+            X509_check_host(t->leaf, name, 0, 0, NULL) == 1);
 }
 
 /* ---- beginning and end ---- */
@@ -557,6 +557,7 @@ void remote_free(struct remote *t)
     x509_wipe_free(t->key_pem);
     json_decref(t->clients);
     json_decref(t->tokens);
+    X509_free(t->leaf);
     free(t->chain_pem);
     free(t->request);
     free(t->root_pem);

@@ -7,7 +7,6 @@ A row is: method, path, the least role, and what a token with a scope gets:
     list        only what is in its stacks
     stack       403, unless the * is one of its stacks
     new         its body is checked: the tests of specs and names cover it
-    audit       only the audit lines of its stacks
     service, task, secret, config, network, volume
                 the * is such an object; another stack's is answered like one that does not exist
 """
@@ -23,6 +22,9 @@ GET    /system/df                              admin   closed
 GET    /metrics                                read    closed
 GET    /plugins                                read    common
 GET    /swarm.v1/audit                         admin   closed
+GET    /swarm.v1/audit/trail                   admin   list
+GET    /swarm.v1/audit/head                    admin   closed
+GET    /swarm.v1/audit/export                  admin   closed
 GET    /swarm.v1/request                       deploy  common
 
 GET    /swarm                                  admin   closed
@@ -128,7 +130,7 @@ POST   /containers/prune                       admin   closed
 DELETE /containers/**                          admin   closed
 GET    /containers/*/json                      admin   closed
 GET    /containers/*/logs                      admin   closed
-GET    /containers/*/stats                     admin   closed
+GET    /containers/*/stats                     read    closed
 GET    /containers/*/top                       admin   closed
 GET    /containers/*/changes                   admin   closed
 GET    /containers/*/export                    admin   closed
@@ -189,6 +191,10 @@ GET    /swarm.v1/whoami                        read    common
 GET    /swarm.v1/tokens                        admin   closed
 POST   /swarm.v1/tokens/create                 admin   closed
 DELETE /swarm.v1/tokens/*                      admin   closed
+GET    /swarm.v1/oidc/rules                    admin   closed
+POST   /swarm.v1/oidc/rules/create             admin   closed
+DELETE /swarm.v1/oidc/rules/*                  admin   closed
+POST   /swarm.v1/oidc/token                    anyone  common
 GET    /swarm.v1/client-certs                  admin   closed
 POST   /swarm.v1/client-certs/create           admin   closed
 DELETE /swarm.v1/client-certs/*                admin   closed

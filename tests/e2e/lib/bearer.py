@@ -23,6 +23,11 @@ class Port:
         with open(f"/proc/{pid}/ns/net", "rb") as namespace:
             assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
 
+    @staticmethod
+    def _head(token: str | None, method: str, target: str, host: str, *headers: str) -> bytes:
+        lines = [f"{method} {target} HTTP/1.1", f"Host: {host}", *([f"Authorization: Bearer {token}"] if token else []), *headers]
+        return "\r\n".join([*lines, "", ""]).encode()
+
     def close(self) -> None:
         self._inside.shutdown()
 
@@ -31,8 +36,7 @@ class Port:
         plain = self._inside.submit(socket.create_connection, ("127.0.0.1", PORT), 60).result()
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         client = self._tls.wrap_socket(plain, server_hostname="localhost")
-        lines = [f"{method} {target} HTTP/1.1", f"Host: {host}", *([f"Authorization: Bearer {token}"] if token else []), *headers]
-        client.sendall("\r\n".join([*lines, "", ""]).encode() + body)
+        client.sendall(self._head(token, method, target, host, *headers) + body)
         return client
 
     def ask(self, token: str | None, method: str, target: str, body: object = None, *headers: str,
@@ -47,3 +51,18 @@ class Port:
         """401 or 403 if the request is refused. Its body is announced and never sent, so nothing is carried out."""
         with self.send(token, method, target, "Content-Length: 2", "Expect: 100-continue") as client:
             return int(client.recv(len("HTTP/1.1 100")).split()[1])
+
+    def statuses(self, requests: list[tuple[str, str, str]]) -> list[int]:
+        """Of requests (token, method, target) without a body, on one connection."""
+        with self.send(*requests[0]) as client:
+            found = []
+            for i, (token, method, target) in enumerate(requests):
+                if i > 0:
+                    client.sendall(self._head(token, method, target, "localhost"))
+                with http.client.HTTPResponse(client, method=method) as response:
+                    response.begin()
+                    found.append(response.status)
+                    if response.status < 400:  # it may have no end
+                        break
+                    response.read()
+            return found

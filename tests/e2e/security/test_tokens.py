@@ -2,7 +2,7 @@
 
 An admin has deployed the stacks bank and shop. Both are on the network edge, which belongs to neither.
 """
-import copy
+import concurrent.futures
 import dataclasses
 import json
 import os
@@ -48,7 +48,7 @@ networks:
   edge: {{external: true}}
 """
 NAMES = {"service": "{}_web", "secret": "{}_key", "config": "{}_conf", "network": "{}_default", "volume": "{}_data"}
-QUERIES = {"GET /events": "since=1&until={now}", "GET /containers/json": "all=1", "GET /swarm.v1/stats": "by=service"}
+QUERIES = {"GET /events": "since=1&until={now}", "GET /containers/json": "all=1"}
 OBJECT_QUERY = "version=1&stdout=1&node=h1&to=h2&path=/tmp"
 
 
@@ -145,25 +145,33 @@ def test_every_route_has_a_row() -> None:
 
 
 def test_every_route_admits_the_roles_and_scopes_of_its_row(swarm: Swarm) -> None:
-    wrong = []
+    port = swarm.ports["h2"]
+    admitted: list[tuple[str | None, str, str]] = []
+    refused, anonymous = [], []
     for row in ROWS:
         own = row.path({"stack": "shop", "volume": "shop_data"}.get(row.scoped, "nothing"))
-        cases = [(None, "no token", own, row.admits("anyone"))]
+        if row.admits("anyone"):
+            admitted.append((None, row.method, own))
+        else:
+            anonymous.append((None, row.method, own))
         for (role, is_scoped), token in swarm.tokens.items():
-            who = f"{role} of {'shop' if is_scoped else 'all'}"
-            cases.append((token, who, own, row.admits(role) and not (is_scoped and row.scoped == "closed")))
-            if row.scoped == "stack":
-                cases.append((token, who, row.path("bank"), row.admits(role) and not is_scoped))
-        for sent, who, path, is_admitted in cases:
-            status = swarm.ports["h2"].admission(sent, row.method, path)
-            if (status in (401, 403)) if is_admitted else (status != (403 if sent else 401)):
-                wrong.append(f"{row.method} {path}, {who}: {status}")
-    assert not wrong
+            for path in (own, row.path("bank")) if row.scoped == "stack" else (own,):
+                if row.admits(role) and not (is_scoped and (row.scoped == "closed" or path != own)):
+                    admitted.append((token, row.method, path))
+                else:
+                    refused.append((token, row.method, path))
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        statuses = [*pool.map(lambda request: port.admission(*request), [*admitted, *anonymous]), *port.statuses(refused)]
+    wanted = [*[None] * len(admitted), *[401] * len(anonymous), *[403] * len(refused)]
+    who = {token: f"{role} of {'shop' if is_scoped else 'all'}" for (role, is_scoped), token in swarm.tokens.items()}
+    assert not [f"{method} {path}, {who.get(sent or '', 'no token')}: {status}"
+                for (sent, method, path), status, refusal in zip([*admitted, *anonymous, *refused], statuses, wanted)
+                if (status if status in (401, 403) else None) != refusal]
 
 
 def test_lists_have_nothing_of_another_stack(swarm: Swarm) -> None:
     assert swarm.lab.api("h1").post("/swarm.v1/trust", {"Policy": {"mode": "warn", "keys": [], "rules": []}}).status == 204
-    for row in rows("list", "audit", "common"):
+    for row in rows("list", "common"):
         if row.scoped == "common" and (row.method != "GET" or "**" in row.pattern):
             continue
         target = row.path("h1") + "?" + QUERIES.get(row.route, "").format(now=f"{time.time():.6f}")
@@ -248,7 +256,7 @@ def test_a_spec_can_refer_to_nothing_of_another_stack(swarm: Swarm) -> None:
             wanted = {"Wanted": {"Services": [{"Spec": bad}], "Networks": {}, "Secrets": {}, "Configs": {}}}
             for target, body in (("/services/create", bad), (f"{stack}/plan", wanted), (f"{stack}/revisions?turn={turn}", wanted),
                                  (f"/services/shop_idle/update?version={version}", {**bad, "Name": "shop_idle"})):
-                answer = swarm.as_shop("POST", target, copy.deepcopy(body))
+                answer = swarm.as_shop("POST", target, body)
                 assert answer.status >= 400 and any(part in answer.text for part in words.split("|")), (target, bad, answer)
         taken = swarm.as_shop("POST", "/services/create", {
             **spec(swarm), "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8081}]}})

@@ -139,7 +139,7 @@ START_TEST(a_longer_stack_keeps_its_names_from_a_shorter_one)
     w->client_key = digest;
     ck_assert_int_eq(mount_volume("shop", "a", "shop_eu_data", ""), 403);
     ck_assert_int_eq(mount_volume("shop", "a", "shop_us_data", ""), 403);
-    ck_assert_int_eq(mount_volume("shop", "a", "shop_{{.Service.Labels.x}}", ""), 403);
+    ck_assert_int_eq(mount_volume("shop", "a", "shop_{{.Node.Hostname}}", ""), 403);
     ck_assert_int_eq(mount_volume("shop", "eu_web", "shop_data", ""), 409);
     ck_assert_int_eq(mount_volume("shop", "a", "shop_pg_data", ""), 201);
     ck_assert_int_eq(mount_volume("shop", "b", "{{.Service.Name}}_{{.Task.Slot}}", ""), 201);
