@@ -25,7 +25,7 @@ function subnets(network: Network): string[] {
 }
 
 function traits({ Ingress, Internal, Attachable, Options }: Network): string[] {
-    return [Ingress && "routing mesh", Internal && "internal", Attachable && "attachable", Options?.encrypted !== undefined && "encrypted"].filter((trait) => trait !== false);
+    return [Ingress && "routing mesh", Internal && "internal", Attachable && "attachable", Options?.encrypted !== undefined && "encrypted"].filter((trait) => typeof trait === "string");
 }
 
 function Picture({ network, members }: { network: Network; members: Member[] }) {

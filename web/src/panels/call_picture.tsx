@@ -1,7 +1,7 @@
 // Who may call whom, as a picture: callers on the left, the services that they may call on the right.
 import { useId, useState } from "preact/hooks";
 import { ANYONE, type Call, type CallGraph, type Endpoint } from "../model/calls";
-import { count, visible } from "../model/format";
+import { count, sum, visible } from "../model/format";
 
 const WIDTH = 880, BOX_WIDTH = 220, BOX_HEIGHT = 44, ROW_HEIGHT = 56, HUB_WIDTH = 104, HUB_HEIGHT = 30;
 const HUB_X = (WIDTH - HUB_WIDTH) / 2, RIGHT_X = WIDTH - BOX_WIDTH;
@@ -23,6 +23,13 @@ function layOut(endpoints: Endpoint[], height: number): Map<string, number> {
     return new Map(endpoints.map(({ key }, i) => [key, top + (i + 0.5) * ROW_HEIGHT]));
 }
 
+/** As near to `ideal` as it can be without lying on an arrow, which would seem to pass through it. */
+function placeHub(ideal: number, arrows: number[][], height: number): number {
+    const candidates = Array.from({ length: (height - HUB_HEIGHT) / 4 }, (_, i) => HUB_HEIGHT / 2 + 4 * i);
+    const isClear = (y: number) => arrows.every(([from, to]) => Math.abs((from + to) / 2 - y) > HUB_HEIGHT * 0.8 + Math.abs(from - to) / 5);
+    return candidates.filter(isClear).sort((a, b) => Math.abs(a - ideal) - Math.abs(b - ideal))[0] ?? ideal;
+}
+
 function Box({ endpoint: { label, note }, x, y, look, onPoint }: { endpoint: Endpoint; x: number; y: number; look: string; onPoint: () => void }) {
     return (
         <g class={`box ${look}`} transform={`translate(${x} ${y - BOX_HEIGHT / 2})`} onPointerEnter={onPoint}>
@@ -40,7 +47,8 @@ export function CallPicture({ graph: { callers, callees, calls }, label }: { gra
     const height = Math.max(callers.length, callees.length) * ROW_HEIGHT;
     const left = layOut(callers, height), right = layOut(callees, height);
     const open = calls.filter((call) => call.from === ANYONE);
-    const hubY = open.reduce((total, call) => total + (right.get(call.to) ?? 0), 0) / Math.max(open.length, 1);
+    const arrows = calls.filter((call) => call.from !== ANYONE).map((call) => [left.get(call.from) ?? 0, right.get(call.to) ?? 0]);
+    const hubY = placeHub(sum(open, (call) => right.get(call.to) ?? 0) / Math.max(open.length, 1), arrows, height);
     const members = callers.filter(({ key }) => right.has(key));
     const fromMatches = (from: string) => pointed.from === undefined || pointed.from === from || (from === ANYONE && right.has(pointed.from));
     const dim = (isRelated: boolean) => (isRelated ? "" : " dim");

@@ -67,7 +67,7 @@ export function DoctorCard({ nodes }: { nodes?: NodeRow[] }) {
                                 <span class="unseen">{Level}: </span>
                                 <strong>{capitalized(visible(Check))}</strong> <span class="muted">{someNames(nodes)}</span>
                                 <p>{sentence(visible(Message))}</p>
-                                {Remedy && <code>{visible(Remedy)}</code>}
+                                {Remedy && <code>{visible(Remedy).split(/(?<= )/).map((word) => <span>{word}</span>)}</code>}
                             </div>
                         </li>
                     ))}

@@ -1,7 +1,7 @@
 // A terminal in a task: xterm.js on the task's WebSocket.
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { asError, get, path } from "../api/client";
 import { readToken } from "../api/token";
 import { designToken } from "../app/theme";
@@ -10,8 +10,8 @@ import type { Health } from "../model/health";
 import { textOf } from "../ui/dialog";
 import { Card } from "../ui/page";
 import { Notice } from "../ui/states";
-import { styledDocument } from "../ui/styled_document";
 import { Status } from "../ui/text";
+import { adoptXtermStyles } from "../ui/xterm_styles";
 
 const MESSAGE_BYTES_MAX = 65_536;
 
@@ -82,9 +82,8 @@ function connect(terminal: Terminal, taskId: string, settings: Settings, setStat
 }
 
 function openTerminal(parent: HTMLElement, screenReaderMode: boolean): { terminal: Terminal; close: () => void } {
-    const styled = styledDocument();
+    const removeStyles = adoptXtermStyles();
     const terminal = new Terminal({
-        documentOverride: styled.document,
         fontFamily: designToken("--font-mono"),
         fontSize: 13,
         lineHeight: 1.2,
@@ -102,7 +101,7 @@ function openTerminal(parent: HTMLElement, screenReaderMode: boolean): { termina
     fit.fit();
     terminal.focus();
     observer.observe(parent);
-    return { terminal, close: () => { observer.disconnect(); terminal.dispose(); styled.dispose(); } };
+    return { terminal, close: () => { observer.disconnect(); terminal.dispose(); removeStyles(); } };
 }
 
 export function TaskTerminal({ taskId }: { taskId: string }) {
@@ -110,7 +109,7 @@ export function TaskTerminal({ taskId }: { taskId: string }) {
     const current = useRef<Terminal | undefined>(undefined);
     const [settings, setSettings] = useState<Settings>({ command: "", user: "" });
     const [state, setState] = useState<State>({ tone: "busy", label: "Connecting" });
-    useEffect(() => {
+    useLayoutEffect(() => {
         const { terminal, close } = openTerminal(element.current as HTMLElement, current.current?.options.screenReaderMode ?? false);
         const disconnect = connect(terminal, taskId, settings, setState);
         current.current = terminal;

@@ -38,7 +38,7 @@ function optionsOf({ series, format, floor, increments, onHover }: PlotProps, wi
         },
         axes: [
             { ...axis, size: 24, space: 80, grid: { show: false }, incrs: [15, 30, 60, 120, 300, 600, 1800, 3600], values: (_plot, ticks) => ticks.map(clock) },
-            { ...axis, size: 62, space: 32, grid: { stroke: designToken("--line"), width: 1 }, ...increments && { incrs: increments }, values: (_plot, ticks) => ticks.map(format) },
+            { ...axis, size: 72, space: 24, grid: { stroke: designToken("--line"), width: 1 }, ...increments && { incrs: increments }, values: (_plot, ticks) => ticks.map(format) },
         ],
         series: [{}, ...series.map((_, i) => {
             const color = designToken(`--series-${i + 1}`);
