@@ -6,11 +6,11 @@ import type { Caller } from "../api/types";
 export interface Rights {
     /** The caller's scope; null is the whole swarm. */
     stacks: string[] | null;
-    /** See what belongs to no stack: the quorum, images and the details of nodes. */
+    /** See what belongs to no stack: the quorum and the backups. */
     seeSwarm: boolean;
     /** Change services, stacks, secrets and configs. */
     deploy: boolean;
-    /** Open terminals, and see volumes and the audit trail. */
+    /** Open terminals, manage volumes, and see the audit trail. */
     administer: boolean;
     /** Change nodes and tokens, and check hosts. */
     administerSwarm: boolean;

@@ -45,7 +45,7 @@ export const SECTIONS: Section[] = [
         render: (id) => (id ? <NetworkPage id={id} /> : <NetworksPage />),
     },
     { id: "volumes", label: "Volumes", entry: { group: "Resources", icon: "volumes" }, needs: "administer", render: () => <VolumesPage /> },
-    { id: "images", label: "Images", entry: { group: "Resources", icon: "images" }, needs: "seeSwarm", render: () => <ImagesPage /> },
+    { id: "images", label: "Images", entry: { group: "Resources", icon: "images" }, render: () => <ImagesPage /> },
     { id: "secrets", label: "Secrets and configs", entry: { group: "Resources", icon: "secrets" }, render: () => <SecretsPage /> },
     { id: "audit", label: "Audit trail", entry: { group: "Access", icon: "audit" }, needs: "administer", render: () => <AuditPage /> },
     { id: "tokens", label: "Tokens", entry: { group: "Access", icon: "tokens" }, needs: "administerSwarm", render: () => <TokensPage /> },

@@ -113,7 +113,7 @@ export function TokensPage() {
                 <Await resource={rules} what="the OIDC rules">
                     {(rows) => (
                         <Table noun="rules" rows={rows} rowKey={(r) => r.Name}
-                            empty={<Empty icon="tokens" title="No rules">With a rule, a pipeline needs no stored token. See <code>swarm oidc --help</code>.</Empty>}
+                            empty={<Empty icon="tokens" title="No rules">With a rule, a pipeline needs no stored token. See <code>swarm oidc-rule --help</code>.</Empty>}
                             columns={[
                                 NAME, ROLE, SCOPE,
                                 { title: "Claims", cell: (r) => <><Tags items={Object.entries(r.Claims).map(([claim, values]) => `${claim}=${values.join("|")}`)} /><small class="detail">{visible(r.Issuer)}</small></> },

@@ -2,7 +2,6 @@
 import { path, send } from "../api/client";
 import { nodesQuery } from "../api/queries";
 import { useResource } from "../api/resource";
-import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { byName, bytes, capitalized, sentence, visible } from "../model/format";
 import type { Health } from "../model/health";
@@ -67,7 +66,6 @@ function VolumeActions({ volume: { Name: name, NodeID: nodeId, Node: node, NodeS
 }
 
 export function VolumesPage() {
-    const { administerSwarm } = useRights();
     const volumes = useResource<{ Volumes: Volume[]; Warnings: string[] }>({ key: "/swarm.v1/volumes", topics: ["volume", "node"], pollMs: 5000 });
     return (
         <Page title="Volumes" summary="A local volume is on one node, and the tasks that use it stay with it.">
@@ -84,7 +82,7 @@ export function VolumesPage() {
                                 { title: "Node", sortKey: (v) => v.Node, cell: (v) => <a href={href("nodes", v.NodeID)}>{visible(v.Node)}</a> },
                                 { title: "Used by", cell: (v) => <Tags items={v.Users} /> },
                                 { title: "Size", kind: "number", sortKey: (v) => v.Size, cell: (v) => (v.Size < 0 ? <None /> : bytes(v.Size)) },
-                                administerSwarm && { title: "Actions", kind: "actions", cell: (v) => <VolumeActions volume={v} /> },
+                                { title: "Actions", kind: "actions", cell: (v) => <VolumeActions volume={v} /> },
                             ]} />
                     )}
                 </Await>

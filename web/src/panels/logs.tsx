@@ -18,7 +18,10 @@ const PAINT_MS = 150;
 const WINDOW_LINES = 500;
 const TAILS = [10, 200, 2000, LOG_LINES_MAX];
 const MANY_TASKS = 50;
+const CATCH_UP_FACTOR = 50;
+const OVERLAP_S = 5;
 
+const day = new Intl.DateTimeFormat("en", { month: "short", day: "2-digit" });
 const clockTime = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit", second: "2-digit", fractionalSecondDigits: 3 });
 
 interface Log {
@@ -26,6 +29,18 @@ interface Log {
     remarks: string[];
     error?: ApiError;
     isOpen: boolean;
+}
+
+/** A later connection reads what was missed. It begins a little earlier, for the nodes' clocks differ. */
+function rangeOf({ lines }: LogBuffer, tail: number): string {
+    const last = lines.at(-1);
+    if (last === undefined) return `tail=${tail}`;
+    return `tail=${Math.min(tail * CATCH_UP_FACTOR, LOG_LINES_MAX)}&since=${Math.floor(Date.parse(last.time) / 1000) - OVERLAP_S}`;
+}
+
+function timeText(time: string): string {
+    const date = new Date(time);
+    return (date.toDateString() === new Date().toDateString() ? "" : `${day.format(date)} `) + clockTime.format(date);
 }
 
 function useLog(url: string, tail: number): Log {
@@ -40,7 +55,7 @@ function useLog(url: string, tail: number): Log {
             setLog({ lines: [...buffer.lines], remarks: buffer.remarks, error, isOpen: true });
         }
         const stop = follow(async (signal) => {
-            const response = await request("GET", `${url}?stdout=1&stderr=1&follow=1&timestamps=1&details=1&remarksApart=1&tail=${tail}`, { signal });
+            const response = await request("GET", `${url}?stdout=1&stderr=1&follow=1&timestamps=1&details=1&remarksApart=1&${rangeOf(buffer, tail)}`, { signal });
             buffer.expectReplay();
             timer ??= setTimeout(show, PAINT_MS);
             for await (const frames of logFrames(chunksOf(response))) {
@@ -60,7 +75,7 @@ function Line({ line, source, pattern }: { line: LogLine; source?: string; patte
     const spans = pattern ? markMatches(line.spans, pattern) : line.spans;
     return (
         <div class={line.isStderr ? "log-line stderr" : "log-line"}>
-            <time dateTime={line.time} title={line.time}>{clockTime.format(new Date(line.time))}</time>
+            <time dateTime={line.time} title={line.time}>{timeText(line.time)}</time>
             {source && <span class="log-source" title={source}>{source}</span>}
             <span class="log-text">
                 {spans.map((span) => ("isMatch" in span && span.isMatch
