@@ -66,6 +66,8 @@ export async function* chunksOf(response: Response): AsyncGenerator<Uint8Array> 
     if (reader === undefined) return;
     try {
         for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+    } catch {
+        throw new ApiError(0, "the connection was lost");
     } finally {
         reader.cancel().catch(() => undefined); // it has ended already
     }

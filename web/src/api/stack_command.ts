@@ -42,5 +42,5 @@ export async function* runStackCommand(stack: string, command: StackCommand, sig
         yield event;
         if (event.Event === "exit") return;
     }
-    throw new ApiError(0, "the connection ended before the command did: see the stack's revisions for its outcome");
+    throw new ApiError(0, "the connection ended before the command did");
 }

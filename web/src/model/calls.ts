@@ -58,7 +58,7 @@ function callersOf({ Kind: kind, Name: name }: Peer, members: Member[]): string[
 
 function outsider(key: string): Endpoint {
     const [kind, ...name] = key.split(":");
-    if (key === PUBLISHED) return { key, label: "Outside clients", note: "through published ports" };
+    if (key === PUBLISHED) return { key, label: "Outside clients", note: "published ports" };
     return { key, label: name.join(":") || "Other callers", note: kind === "other" ? "" : kind };
 }
 

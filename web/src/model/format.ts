@@ -15,6 +15,10 @@ export function plural(n: number, noun: string, many = `${noun}s`): string {
     return `${count(n)} ${n === 1 ? noun : many}`;
 }
 
+export function runningText(running: number, desired: number): string {
+    return running > desired ? `${plural(running, "task")} running, ${count(desired)} wanted` : `${count(running)} of ${plural(desired, "task")} running`;
+}
+
 export function bytes(n: number): string {
     let unit = 0;
     for (; n >= 1000 && unit < BYTE_UNITS.length - 1; unit++) n /= 1024;
@@ -40,6 +44,10 @@ export function relativeTime(time: string, nowMs: number): string {
 
 export function shortId(id: string): string {
     return id.replace(/^sha256:/, "").slice(0, 12);
+}
+
+export function withShortDigests(text: string): string {
+    return text.replace(/sha256:([0-9a-f]{12})[0-9a-f]{52}/g, "$1");
 }
 
 export function imageName(reference: string): string {

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { path, request } from "../api/client";
 import { useResource } from "../api/resource";
 import { useRights } from "../app/rights";
-import { capitalized, shortId, visible } from "../model/format";
+import { capitalized, shortId, visible, withShortDigests } from "../model/format";
 import type { Tone } from "../model/health";
 import { ActionButton, textOf } from "../ui/dialog";
 import { saveFile } from "../ui/download";
@@ -42,16 +42,16 @@ async function exportTrail(): Promise<void> {
 }
 
 function Lines({ lines }: { lines: Line[] }) {
-    const detail = (...parts: (string | undefined)[]) => <small class="detail">{visible(parts.filter(Boolean).join(" · "))}</small>;
+    const detail = (text?: string) => text && <small class="detail">{visible(text)}</small>;
     return (
         <Table noun="lines" rows={lines} rowKey={(line) => String(line.Seq)}
             empty={<Empty icon="audit" title="No lines match">Who and Stack must match exactly; Action and Object match a beginning.</Empty>}
             columns={[
                 { title: "Action", cell: (line) => <><strong>{visible(line.Action)}</strong>{detail(line.Detail)}</> },
-                { title: "Object", cell: (line) => visible(line.Object ?? shortId(line.ID ?? "")) || <None /> },
+                { title: "Object", cell: (line) => visible(withShortDigests(line.Object ?? shortId(line.ID ?? ""))) || <None /> },
                 { title: "Result", cell: (line) => <Status tone={RESULTS.get(line.Result) ?? "idle"} label={line.Result === "ok" ? "OK" : capitalized(line.Result ?? "unknown")} /> },
-                { title: "Who", cell: (line) => <>{visible(line.Who ?? "")}{detail(line.Role, line.From)}</> },
-                { title: "Host", cell: (line) => visible(line.Host ?? "") },
+                { title: "Who", cell: (line) => <>{visible(line.Who ?? "")}{detail(line.Role)}</> },
+                { title: "From", cell: (line) => <>{visible(line.From ?? "")}{detail(line.Host && `to ${line.Host}`)}</> },
                 { title: "Time", cell: (line) => <time dateTime={line.Time} title={line.Time}>{dateTime.format(new Date(line.Time))}</time> },
             ]} />
     );

@@ -44,7 +44,7 @@ interface Vulnerability {
 }
 
 function Severities({ scan: { Counts: counts, Reason: reason } }: { scan: Use["Scan"] }) {
-    if (counts === undefined) return <><None>Not scanned</None><small class="detail">{visible(reason ?? "")}</small></>;
+    if (counts === undefined) return <None>{capitalized(visible(reason ?? "not scanned"))}</None>;
     const found = [...SEVERITIES].filter(([severity]) => counts[severity] > 0);
     if (found.length === 0) return <Status tone="good" label="None known" />;
     return <span class="tags">{found.map(([severity, tone]) => <Status tone={tone} label={`${count(counts[severity])} ${severity}`} />)}</span>;

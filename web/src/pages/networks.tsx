@@ -3,11 +3,12 @@ import { useState } from "preact/hooks";
 import { path } from "../api/client";
 import { networksQuery, servicesQuery } from "../api/queries";
 import { type Query, useResource } from "../api/resource";
-import type { Network } from "../api/types";
+import { type Network, STACK_LABEL } from "../api/types";
 import { href } from "../app/router";
 import { type Member, type Peer, callGraph } from "../model/calls";
 import { byName, count, plural, visible } from "../model/format";
 import { CallPicture } from "../panels/call_picture";
+import { StackLink } from "../panels/names";
 import { Card, Page } from "../ui/page";
 import { Await, Empty, Notice } from "../ui/states";
 import { SearchBox, Table } from "../ui/table";
@@ -69,9 +70,9 @@ export function NetworksPage() {
                             empty={<Empty icon="networks" title="No networks">A stack creates its own when it is deployed.</Empty>}
                             columns={[
                                 { title: "Network", sortKey: (n) => n.Name, cell: (n) => <a class="name" href={href("networks", n.Id)}>{visible(n.Name)}</a> },
-                                { title: "Driver", sortKey: (n) => n.Driver, cell: (n) => n.Driver },
+                                { title: "Stack", sortKey: (n) => n.Labels?.[STACK_LABEL] ?? "", cell: (n) => <StackLink name={n.Labels?.[STACK_LABEL]} /> },
                                 { title: "Subnets", cell: (n) => <Tags items={subnets(n)} /> },
-                                { title: "Options", cell: (n) => traits(n).join(", ") || <None /> },
+                                { title: "Type", cell: (n) => [n.Driver, ...traits(n)].join(", ") },
                                 { title: "Services", kind: "number", sortKey: (n) => membersOf(n).length, cell: (n) => (services.data && !n.Ingress ? count(membersOf(n).length) : <None />) },
                                 { title: "With a policy", kind: "number", sortKey: guarded, cell: (n) => (services.data && !n.Ingress ? count(guarded(n)) : <None />) },
                             ]} />

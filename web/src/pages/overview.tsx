@@ -40,7 +40,7 @@ function nodeFigure(nodes: NodeRow[]): Figure {
 
 function quorumFigure(quorum: Quorum): Figure {
     const { tone, answering, spare } = quorumHealth(quorum);
-    const label = tone === "bad" ? "No quorum" : spare > 0 ? `Quorum, ${spare} may fail` : "Quorum, none may fail";
+    const label = tone === "bad" ? "No quorum" : spare > 0 ? `Quorum, ${spare} spare` : "Quorum, no spare";
     return { part: answering, whole: quorum.Voters, note: { tone, label } };
 }
 
@@ -58,7 +58,7 @@ function taskFigure(services: ServiceRow[]): Figure {
     const whole = sum(counts, (n) => n.DesiredTasks), part = sum(counts, (n) => Math.min(n.RunningTasks, n.DesiredTasks));
     const pending = sum(services, (service) => service.PendingTasks);
     let note: Health = whole > 0 ? { tone: "good", label: "All running" } : { tone: "idle", label: "None wanted" };
-    if (part < whole) note = { tone: "warn", label: pending > 0 ? `${count(pending)} pending` : `${count(whole - part)} not running` };
+    if (part < whole) note = { tone: "warn", label: pending >= whole - part ? `${count(pending)} pending` : `${count(whole - part)} not running` };
     return { part, whole, note };
 }
 

@@ -7,6 +7,7 @@ import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { textFromBase64, toBase64 } from "../model/base64";
 import { byName, capitalized, count, plural, visible } from "../model/format";
+import { StackLink } from "../panels/names";
 import { Dialog, Field, FormButton, textOf } from "../ui/dialog";
 import { Card, Page } from "../ui/page";
 import { Await, Empty } from "../ui/states";
@@ -127,7 +128,7 @@ function ItemCard({ kind, users }: { kind: Kind; users?: Map<string, Service[]> 
                         empty={<Empty icon="secrets" title={`No ${kind}s`}>Declare them under <code>{kind}s</code> in a stack file{deploy && ", or create one here"}.</Empty>}
                         columns={[
                             { title: "Name", sortKey: (item) => item.Spec.Name, cell: (item) => <strong>{visible(item.Spec.Name)}</strong> },
-                            { title: "Stack", sortKey: stackOf, cell: (item) => (stackOf(item) ? <a href={href("stacks", stackOf(item))}>{visible(stackOf(item))}</a> : <None />) },
+                            { title: "Stack", sortKey: stackOf, cell: (item) => <StackLink name={stackOf(item)} /> },
                             { title: "Used by", cell: (item) => <Users services={users?.get(item.ID)} /> },
                             { title: "Changed", sortKey: (item) => item.UpdatedAt, cell: (item) => <Time at={item.UpdatedAt} /> },
                             (deploy || kind === "config") && { title: "Actions", kind: "actions", cell: (item) => <ItemActions kind={kind} item={item} isUsed={users?.has(item.ID) ?? true} /> },

@@ -5,7 +5,7 @@ import { useResource } from "../api/resource";
 import { STACK_LABEL, type Service, type ServiceRow, type TaskSpec } from "../api/types";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
-import { bytes, count, imageName, plural, shortId, visible } from "../model/format";
+import { bytes, capitalized, count, imageName, plural, runningText, shortId, visible, withShortDigests } from "../model/format";
 import { isJob, needsAttention, serviceHealth } from "../model/health";
 import { Diagnosis } from "../panels/diagnosis";
 import { DiffView } from "../panels/diff_view";
@@ -32,7 +32,7 @@ export function ServicesPage() {
     const services = useResource(servicesQuery);
     return (
         <Page title="Services" summary="Everything that the swarm keeps running, in a stack or on its own.">
-            <Card><Await resource={services} what="the services">{(rows) => <ServiceTable services={rows} />}</Await></Card>
+            <Card><Await resource={services} what="the services">{(rows) => <ServiceTable services={rows} showsStacks />}</Await></Card>
         </Page>
     );
 }
@@ -48,8 +48,8 @@ function Revisions({ service }: { service: Service }) {
                             empty={<Empty icon="services" title="No revisions">The next change of this service is recorded here.</Empty>}
                             columns={[
                                 { title: "Revision", cell: (r) => <strong>{r.Revision}</strong> },
-                                { title: "Change", cell: (r) => visible(r.What) },
-                                { title: "Outcome", cell: (r) => visible(r.Outcome) || <None /> },
+                                { title: "Change", cell: (r) => visible(withShortDigests(r.What)).replaceAll(" -> ", " → ") },
+                                { title: "Outcome", cell: (r) => capitalized(visible(r.Outcome)) || <None /> },
                                 { title: "By", cell: (r) => visible(r.Who) },
                                 { title: "When", cell: (r) => <Time at={r.Time} /> },
                             ]} />
@@ -101,7 +101,7 @@ function Overview({ service, row }: { service: Service; row?: ServiceRow }) {
         <>
             <Rollout service={service} />
             <Diagnosis serviceId={service.ID} lacksTasks={row !== undefined && needsAttention(serviceHealth(row))} />
-            <UsagePlots of="service" id={service.ID} />
+            {row && row.ServiceStatus.RunningTasks > 0 && <UsagePlots of="service" id={service.ID} />}
             <TaskCard of="service" id={service.ID} name={service.Spec.Name} />
         </>
     );
@@ -109,7 +109,7 @@ function Overview({ service, row }: { service: Service; row?: ServiceRow }) {
 
 function summaryOf(row: ServiceRow): string {
     const { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed } = row.ServiceStatus;
-    const tasks = isJob(row) ? `${count(running)} running, ${count(completed)} completed` : `${count(running)} of ${plural(desired, "task")} running`;
+    const tasks = isJob(row) ? `${count(running)} running, ${count(completed)} completed` : runningText(running, desired);
     return `${tasks} · ${row.Mode} · ${visible(imageName(row.Image))}`;
 }
 

@@ -7,7 +7,7 @@ import type { StackCommand } from "../api/stack_command";
 import { STACK_LABEL } from "../api/types";
 import { useRights } from "../app/rights";
 import { href, navigate } from "../app/router";
-import { capitalized, count, plural, visible } from "../model/format";
+import { capitalized, count, plural, runningText, visible } from "../model/format";
 import { type Stack, isStackName, stackOf, stacksOf, urgency } from "../model/health";
 import { DiffView } from "../panels/diff_view";
 import { Logs } from "../panels/logs";
@@ -148,7 +148,7 @@ export function StackPage({ name, tab }: { name: string; tab?: string }) {
         : <>{isManaged && <UsagePlots of="stack" id={name} />}<Card title="Services"><ServiceTable services={services} /></Card></>);
     return (
         <Page title={name} parents={[["Stacks", "stacks"]]} health={stack?.health}
-            summary={stack && `${plural(stack.services.length, "service")} · ${count(stack.running)} of ${plural(stack.desired, "task")} running`}
+            summary={stack && `${plural(stack.services.length, "service")} · ${runningText(stack.running, stack.desired)}`}
             actions={stack && deploy && isManaged && <StackActions stack={stack} start={start} />}>
             {run && (
                 <Card title={run.command === "rm" ? "Removal" : capitalized(run.command)} actions={run.end && <button type="button" onClick={clear}>Close</button>}>

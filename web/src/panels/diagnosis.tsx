@@ -4,7 +4,7 @@ import { tasksQuery } from "../api/queries";
 import { useResource } from "../api/resource";
 import type { Task } from "../api/types";
 import { href } from "../app/router";
-import { byName, count, plural, sentence, visible } from "../model/format";
+import { byName, capitalized, count, plural, sentence, visible } from "../model/format";
 import { isCurrent } from "../model/health";
 import { colorSpans } from "../model/log";
 import { logFrames } from "../model/streams";
@@ -23,7 +23,7 @@ interface Explanation {
     NodesInAll: number;
     Takers: number;
     Nodes: { ID: string; Hostname: string; Refusals: { Filter: string; Figures: string }[] }[];
-    Remedies: { Hostname: string; Steps: string[]; Commands: string[] }[];
+    Remedies: { Steps: string[]; Commands: string[] }[];
 }
 
 interface HealthLog {
@@ -37,11 +37,11 @@ function Placement({ explanation: { Waiting, NodesInAll, Takers, Nodes, Remedies
         <>
             <div class="card-body">
                 {[...reasons].slice(0, 3).map((reason) => <Notice tone="warn">{sentence(visible(reason))}</Notice>)}
-                <p>{count(Takers)} of {plural(NodesInAll, "node")} would accept a task.</p>
-                {Remedies.slice(0, REMEDIES_SHOWN).map(({ Hostname, Steps, Commands }) => (
+                <p>{count(Takers)} of {plural(NodesInAll, "node")} would accept a task.{Remedies.length > 0 && " Any one of these would let it run:"}</p>
+                {Remedies.slice(0, REMEDIES_SHOWN).map(({ Steps, Commands }, i) => (
                     <div class="column tight">
-                        <p><strong>To run it{Hostname && ` on ${visible(Hostname)}`}:</strong> {visible(Steps.join("; "))}</p>
-                        {Commands.length > 0 && <Output label={`Commands for ${Hostname}`} text={Commands.join("\n")} />}
+                        <h3>{capitalized(visible(Steps.join(", and ")))}</h3>
+                        {Commands.length > 0 && <Output label={`Commands of remedy ${i + 1}`} text={Commands.join("\n")} />}
                     </div>
                 ))}
             </div>
@@ -103,7 +103,7 @@ export function FailureCard({ task, title }: { task: Task; title: string }) {
     return (
         <Card title={title}>
             <div class="card-body">
-                <Notice tone="warn" title={sentence(visible(error ?? "it failed"))}>
+                <Notice tone="warn" title={sentence(visible(error?.replace(/^task: /, "") ?? "it failed"))}>
                     <a href={href("tasks", task.ID)}>{names.task(task)}</a> on <NodeLink id={task.NodeID} names={names} />, <Time at={at} />
                     {restarts > 0 && `, after ${plural(restarts, "restart")}`}.
                 </Notice>

@@ -32,3 +32,7 @@ export function useNames(): Names {
 export function NodeLink({ id, names }: { id?: string; names: Names }) {
     return id ? <a href={href("nodes", id)}>{names.node(id)}</a> : <None />;
 }
+
+export function StackLink({ name }: { name?: string }) {
+    return name ? <a href={href("stacks", name)}>{visible(name)}</a> : <None />;
+}

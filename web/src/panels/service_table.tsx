@@ -1,5 +1,4 @@
 // The table of services that the overview, the list of services and a stack share.
-import type { ComponentChildren } from "preact";
 import type { ServiceRow } from "../api/types";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
@@ -8,6 +7,7 @@ import { isJob, serviceHealth, urgency } from "../model/health";
 import { Empty } from "../ui/states";
 import { Table } from "../ui/table";
 import { Ports, Ratio, Status, Time } from "../ui/text";
+import { StackLink } from "./names";
 
 export function NothingDeployed({ noun }: { noun: string }) {
     return (
@@ -29,15 +29,16 @@ interface Props {
     services: ServiceRow[];
     /** Fewer columns, and no filter. */
     isBrief?: boolean;
-    tools?: ComponentChildren;
+    showsStacks?: boolean;
 }
 
-export function ServiceTable({ services, isBrief = false, tools }: Props) {
+export function ServiceTable({ services, isBrief = false, showsStacks = false }: Props) {
     return (
-        <Table noun="services" rows={services} rowKey={(s) => s.ID} empty={<NothingDeployed noun="services" />} tools={tools}
+        <Table noun="services" rows={services} rowKey={(s) => s.ID} empty={<NothingDeployed noun="services" />}
             searchText={isBrief ? undefined : (s) => `${s.Name} ${s.Stack ?? ""} ${imageName(s.Image)} ${s.Mode} ${serviceHealth(s).label}`}
             columns={[
                 { title: "Service", sortKey: (s) => s.Name, cell: (s) => <a class="name" href={href("services", s.ID)}>{s.Name}</a> },
+                showsStacks && { title: "Stack", sortKey: (s) => s.Stack ?? "", cell: (s) => <StackLink name={s.Stack} /> },
                 { title: "State", sortKey: (s) => urgency(serviceHealth(s)), cell: (s) => <Status {...serviceHealth(s)} /> },
                 { title: "Tasks", sortKey: (s) => s.ServiceStatus.DesiredTasks, cell: (s) => <Replicas service={s} /> },
                 !isBrief && { title: "Image", sortKey: (s) => s.Image, cell: (s) => <span title={s.Image}>{visible(imageName(s.Image))}</span> },

@@ -43,6 +43,11 @@ function withEvent(run: Run, event: StackEvent): Run {
     return line === undefined ? run : { ...run, lines: [...run.lines, line].slice(-LINES_KEPT) };
 }
 
+function failureOf(thrown: unknown, { command }: Run): string {
+    const { status, message } = asError(thrown);
+    return sentence(message) + (status === 0 && command !== "plan" ? " The command may still run: see the stack's revisions." : "");
+}
+
 export function useStackRun() {
     const [run, setRun] = useState<Run>();
     const connection = useRef<AbortController | undefined>(undefined);
@@ -62,7 +67,7 @@ export function useStackRun() {
         try {
             for await (const event of runStackCommand(stack, command, signal)) if (!signal.aborted) setRun(state = withEvent(state, event));
         } catch (thrown) {
-            if (!signal.aborted) setRun({ ...state, summary: { Outcome: "failed", Message: asError(thrown).message }, end: { exitCode: 1 } });
+            if (!signal.aborted) setRun({ ...state, summary: { Outcome: "failed", Message: failureOf(thrown, state) }, end: { exitCode: 1 } });
         }
         invalidate();
         return state.end?.exitCode === 0;

@@ -5,7 +5,7 @@ import { useObservable } from "../api/observable";
 import { designToken, theme } from "../app/theme";
 
 const HEIGHT = 132;
-const SPAN_S_MIN = 60;
+const SPAN_S_MIN = 20;
 
 export interface PlotProps {
     label: string;
@@ -25,6 +25,7 @@ export interface PlotProps {
 function optionsOf({ series, format, floor, increments, onHover }: PlotProps, width: number): uPlot.Options {
     const axis = { stroke: designToken("--text-muted"), font: `11px ${designToken("--font")}`, ticks: { show: false } };
     const clock = (seconds: number) => new Date(seconds * 1000).toLocaleTimeString("en-GB");
+    const newestPoint = { show: false, size: 6, filter: (plot: uPlot) => [plot.data[0].length - 1] };
     return {
         width,
         height: HEIGHT,
@@ -37,12 +38,12 @@ function optionsOf({ series, format, floor, increments, onHover }: PlotProps, wi
             y: { range: (_plot, _min, max) => [0, Math.max(floor, max * 1.15)] },
         },
         axes: [
-            { ...axis, size: 24, space: 80, grid: { show: false }, incrs: [15, 30, 60, 120, 300, 600, 1800, 3600], values: (_plot, ticks) => ticks.map(clock) },
-            { ...axis, size: 72, space: 24, grid: { stroke: designToken("--line"), width: 1 }, ...increments && { incrs: increments }, values: (_plot, ticks) => ticks.map(format) },
+            { ...axis, size: 24, space: 80, grid: { show: false }, incrs: [10, 15, 30, 60, 120, 300, 600, 1800, 3600], values: (_plot, ticks) => ticks.map(clock) },
+            { ...axis, size: 72, space: 28, grid: { stroke: designToken("--line"), width: 1 }, ...increments && { incrs: increments }, values: (_plot, ticks) => ticks.map(format) },
         ],
         series: [{}, ...series.map((_, i) => {
             const color = designToken(`--series-${i + 1}`);
-            return { stroke: color, width: 1.75, fill: i === 0 ? `${color}22` : undefined, dash: i === 0 ? undefined : [5, 3], points: { show: false } };
+            return { stroke: color, width: 1.75, fill: i === 0 ? `${color}22` : undefined, dash: i === 0 ? undefined : [5, 3], points: { ...newestPoint, fill: color } };
         })],
     };
 }

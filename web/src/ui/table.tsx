@@ -24,7 +24,6 @@ interface TableProps<T> {
     columns: (Column<T> | false)[];
     /** The text that the filter searches. Without it there is no filter. */
     searchText?: (row: T) => string;
-    tools?: ComponentChildren;
     empty: ComponentChildren;
 }
 
@@ -63,7 +62,7 @@ export function SearchBox({ label, value, onChange }: { label: string; value: st
     );
 }
 
-export function Table<T>({ noun, rows, rowKey, columns, searchText, tools, empty }: TableProps<T>) {
+export function Table<T>({ noun, rows, rowKey, columns, searchText, empty }: TableProps<T>) {
     const [filter, setFilter] = useState("");
     const [order, setOrder] = useState<Order>();
     const [wantedPage, setPage] = useState(0);
@@ -76,13 +75,11 @@ export function Table<T>({ noun, rows, rowKey, columns, searchText, tools, empty
     const first = page * PAGE_ROWS;
     const sortKey = shownColumns.find((column) => column.title === order?.title)?.sortKey;
     const shown = sorted(matching, sortKey, order?.isDescending ?? false).slice(first, first + PAGE_ROWS);
-    const hasFilter = searchText !== undefined && rows.length > 0;
     return (
         <>
-            {(hasFilter || tools) && (
+            {searchText && rows.length > 0 && (
                 <div class="toolbar">
-                    {hasFilter && <SearchBox label={`Filter ${noun}`} value={filter} onChange={(text) => { setFilter(text); setPage(0); }} />}
-                    {tools}
+                    <SearchBox label={`Filter ${noun}`} value={filter} onChange={(text) => { setFilter(text); setPage(0); }} />
                 </div>
             )}
             {rows.length === 0 && empty}

@@ -20,7 +20,7 @@ function dismiss(toast: Toast): void {
 
 export function showToast(tone: Tone, text: string): void {
     const toast = { tone, text };
-    toasts.set([...toasts.value, toast].slice(-SHOWN_MAX));
+    toasts.set([...toasts.value.filter((other) => other.tone !== "good"), toast].slice(-SHOWN_MAX));
     if (tone === "good") setTimeout(() => dismiss(toast), SHOWN_MS);
 }
 
