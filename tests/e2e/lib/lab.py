@@ -39,6 +39,10 @@ class Lab:
         """The same, left running: for what is talked to meanwhile. The caller waits for it."""
         return subprocess.Popen([LAB, *map(str, args)], env=self._env, text=True, **kwargs)
 
+    def environment(self):
+        """For another program that runs deploy/lab."""
+        return dict(self._env)
+
     def use_programs(self, folder):
         """Daemons that start from now on, and the command line, are those in `folder`."""
         self._env["LAB_BIN"] = folder

@@ -1,0 +1,356 @@
+// What a user does in the console. test_console.py makes the lab, and runs each of these in a new tab.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { LAB, lab } from "./visit.mjs";
+
+const swarm = (...args) => lab("swarm", "h1", ...args);
+
+function tile(visit, title) {
+    return visit.main.getByRole("listitem").filter({ hasText: title });
+}
+
+async function navigationOf(visit) {
+    return (await visit.page.getByRole("navigation", { name: "Main" }).getByRole("link").allInnerTexts()).join(", ");
+}
+
+export async function signInOverTls(visit) {
+    const { page, setup } = visit;
+    visit.expectedErrors = [/status of 401/];
+    await page.goto(visit.origin);
+    await page.getByLabel("Token").fill(setup.tokens.admin.replace(/.$/, (last) => (last === "0" ? "1" : "0")));
+    await visit.click("Sign in");
+    await visit.main.getByRole("alert").waitFor();
+    await visit.check("sign-in");
+
+    await visit.signIn();
+    await visit.sees("3 / 3", tile(visit, "Nodes ready"));
+    await page.reload();
+    await visit.sees("Leader", visit.card("Quorum"));
+    assert.ok(!JSON.stringify([page.url(), await page.context().storageState()]).includes(setup.tokens.admin));
+    await visit.click("Sign out", page);
+    await visit.sees("No token?");
+    assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+}
+
+export async function useOnlyTheKeyboard(visit) {
+    const { keyboard } = visit.page;
+    const focused = (name) => visit.page.locator(":focus").filter({ hasText: name }).waitFor();
+    await visit.signIn();
+    await keyboard.press("Control+k");
+    await visit.page.getByRole("combobox").waitFor();
+    await keyboard.type("voting_wor");
+    await visit.page.getByRole("option", { name: "voting_worker", selected: true }).waitFor();
+    await visit.check("search");
+    await keyboard.press("Enter");
+    await focused("1 of 1 task running");
+    for (let i = 0; i < 4; i++) await keyboard.press("Tab"); // past two breadcrumbs and a button
+    await focused(/^Scale$/);
+    await keyboard.press("Enter");
+    await visit.page.getByLabel("Replicas").and(visit.page.locator(":focus")).waitFor();
+    await keyboard.press("ArrowUp");
+    await keyboard.press("Enter");
+    await visit.sees("2 of 2 tasks running");
+    await focused(/^Scale$/);
+}
+
+export async function readLogs(visit) {
+    const log = visit.main.getByRole("log");
+    const request = (path) => lab("exec", "h4", "curl", "-s", `http://${visit.setup.addresses.h1}:5000/${path}`);
+    await request("before");
+    await visit.signIn(undefined, "stacks/voting");
+    await visit.click("Logs");
+    await visit.sees("GET /before", log);
+    await request("while-following");
+    await visit.sees("GET /while-following", log);
+    await visit.check("stack-logs");
+    await visit.main.getByRole("searchbox").fill("/WHILE-f");
+    await visit.sees(/^1 of \d+ lines$/);
+    assert.equal(await log.locator("mark").innerText(), "/while-f");
+    await visit.sees(/^voting_vote\.\d$/, log);
+}
+
+export async function openATerminal(visit) {
+    const { keyboard } = visit.page;
+    await visit.signIn(undefined, "services/odd"); // on another node than the one that serves the page
+    await visit.click("Terminal in odd.1");
+    await visit.sees("Connected");
+    await keyboard.insertText("printf '\\033[38;2;1;222;3m%s\\033[m\\n' $((6 * 7))-$ODD");
+    await keyboard.press("Enter");
+    const output = visit.main.getByText(`42-${visit.setup.hostile}`);
+    assert.equal(await output.evaluate((span) => getComputedStyle(span).color), "rgb(1, 222, 3)");
+    await visit.check("terminal");
+    await keyboard.press("Shift+Tab");
+    await visit.page.locator("button:focus").waitFor();
+    await keyboard.press("Tab");
+    await keyboard.type("exit 7\n");
+    await visit.sees("Exited with code 7");
+    await visit.main.getByLabel("Command").fill("/no/such/shell");
+    await visit.click("Connect again");
+    await visit.sees("/no/such/shell", visit.main.getByRole("alert"));
+}
+
+export async function rollAnUpdateAndRollItBack(visit) {
+    const update = visit.card("Update");
+    await visit.signIn(visit.setup.tokens.deploy, "services/voting_vote");
+    await visit.click("Update image");
+    await visit.confirm("Update", { Image: "voting-app:v2" });
+    await visit.sees("Awaits promotion", update);
+    await visit.sees("1 new running", update);
+    await visit.sees("3 old", update);
+    await visit.click("Pause", update);
+    await visit.sees("Update paused", update);
+    await visit.click("Resume", update);
+    await visit.sees("Awaits promotion", update);
+    await visit.check("service-updating");
+    await visit.click("Promote", update);
+    await visit.sees("The update completed");
+
+    await visit.click("Revisions");
+    await visit.sees("voting-app:v2", visit.main.getByRole("insertion"));
+    await visit.check("service-revisions");
+    await visit.click("Overview");
+    await visit.click("Roll back");
+    await visit.confirm("Roll back");
+    await visit.sees("The rollback completed");
+    assert.doesNotMatch(await swarm("service", "ps", "voting_vote", "--filter", "desired-state=running", "--format", "{{.Image}}"), /v2/);
+}
+
+export async function deployAStack(visit) {
+    const { main, setup } = visit;
+    const file = (replicas) => `services:
+  web:
+    image: voting-base
+    command: [sleep, "1000"]
+    init: true
+    secrets: [key]
+    deploy: {replicas: ${replicas}, labels: {note: $NOTE}, update_config: {monitor: 100ms}}
+secrets:
+  key: {file: ./key.txt}
+`;
+    async function apply(text, button) {
+        await main.getByLabel("Compose file").fill(text);
+        await visit.click("Plan");
+        await visit.click(button);
+        await visit.sees("Converged", visit.card("Deployment"));
+    }
+    await visit.signIn(setup.tokens.shop, "stacks");
+    await visit.sees("No stacks yet");
+    await visit.click("Deploy a stack");
+    await main.getByLabel("Compose file").fill("services: [");
+    await visit.click("Plan");
+    await visit.sees(/compose\.yml:\d/, visit.card("Plan"));
+
+    await main.getByText("Variables and files").click();
+    await main.getByLabel("Variables").fill("NOTE=from-the-form");
+    await main.getByLabel("Other files").setInputFiles({ name: "key.txt", mimeType: "text/plain", buffer: Buffer.from("s3cret") });
+    await main.getByLabel("Note for the history").fill(setup.hostile);
+    await main.getByLabel("Compose file").fill(file(1));
+    await visit.click("Plan");
+    await visit.row(/shop_web.*Create/).waitFor();
+    await visit.check("deploy");
+    assert.doesNotMatch(await swarm("stack", "ls"), /shop/);
+    await apply(file(1), "Apply 3 changes");
+    await apply(file(2), "Apply 1 change");
+    assert.equal(await swarm("service", "inspect", "shop_web", "--format", "{{.Spec.Labels.note}}"), "from-the-form");
+
+    await visit.click("Open the stack");
+    await visit.click("Revisions");
+    await visit.sees(setup.hostile);
+    await visit.sees("Services[shop_web].Spec.Mode.Replicated.Replicas", visit.card("Differences"));
+    await visit.check("stack-revisions");
+    await visit.click("Roll back");
+    await visit.confirm("Roll back");
+    await visit.sees("Converged", visit.card("Rollback"));
+    await visit.sees("1 of 1 task running");
+    await visit.click("Remove");
+    await visit.confirm("Remove");
+    await visit.sees("No stacks yet");
+}
+
+export async function seeOnlyOnesOwnStacks(visit) {
+    await visit.signIn(visit.setup.tokens.voting);
+    await visit.sees("voting_database", visit.card("Services"));
+    await visit.sees("voting_database", visit.card("Nodes"));
+    assert.doesNotMatch(await visit.main.innerText(), /odd|Quorum|Doctor/);
+    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Volumes, Images, Secrets and configs, Audit trail");
+    const pages = { networks: "voting_back", volumes: "voting_queue", images: "by release", secrets: "No secrets", audit: "voting_vote", "nodes/h1": "voting_queue.1" };
+    for (const [route, text] of Object.entries(pages)) {
+        await visit.goTo(route);
+        await visit.sees(text);
+        assert.doesNotMatch(await visit.main.innerText(), /odd|Cannot load/);
+    }
+}
+
+export async function beRefusedAsAReader(visit) {
+    const { page, main } = visit;
+    await visit.signIn(undefined, "tokens");
+    await visit.click("New token");
+    await visit.confirm("Create", { Name: "reader" });
+    const token = await page.getByRole("group", { name: "The new token" }).innerText();
+    await visit.check("new-token");
+    await visit.click("Done", page);
+    await visit.row("reader").waitFor();
+    await visit.click("Sign out", page);
+    await visit.sees("No token?");
+
+    await visit.signIn(token, "services/voting_vote");
+    await main.getByRole("link", { name: "Logs of voting_vote.1" }).waitFor();
+    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Images, Secrets and configs");
+    assert.doesNotMatch(await main.innerText(), /Update image|Scale|Remove|Terminal/);
+    for (const [route, text] of Object.entries({ "": "Backups", images: "voting-app", deploy: "Your role does not allow this" })) {
+        await visit.goTo(route);
+        await visit.sees(text);
+    }
+    await visit.check("refused");
+    assert.deepEqual(visit.problems, []);
+
+    visit.expectedErrors = [/status of 40[13]/, /net::ERR_/];
+    const remove = () => fetch("/services/voting_vote", { method: "DELETE", headers: { Authorization: `Bearer ${sessionStorage.token}` } }).then((r) => r.status);
+    assert.equal(await page.evaluate(remove), 403);
+    await swarm("token", "revoke", "reader");
+    await main.getByRole("heading", { name: "Sign in" }).waitFor();
+}
+
+export async function rotateASecret(visit) {
+    await visit.signIn(undefined, "secrets");
+    const id = () => swarm("secret", "inspect", "password", "--format", "{{.ID}}");
+    await visit.click("New secret");
+    await visit.confirm("Create", { Name: "password", Data: "first-s3cret" });
+    const first = await id();
+    await visit.click("Rotate", visit.row("password"));
+    await visit.confirm("Rotate", { Data: "second-s3cret" });
+    assert.notEqual(await id(), first);
+    assert.doesNotMatch(await visit.page.content(), /s3cret/);
+}
+
+export async function administerTheSwarm(visit) {
+    const { page, main } = visit;
+    await visit.signIn(undefined, "nodes");
+    await visit.click("h3");
+    await visit.click("Labels");
+    await visit.confirm("Save", { Labels: "disk=ssd" });
+    await visit.sees("disk=ssd", visit.card("Details"));
+    await visit.click("Pause");
+    await visit.sees("Paused");
+    await visit.click("Activate");
+    await visit.sees("pending.1", visit.card("Tasks")); // its constraint holds now
+
+    await visit.click("Volumes", page);
+    await visit.click("Move", visit.row("unused-data"));
+    await main.getByLabel("To the node").selectOption({ label: "h3" });
+    await visit.confirm("Move");
+    await visit.row("unused-data").getByRole("link", { name: "h3" }).waitFor();
+
+    // The scanners are in tests/ecosystem; this is the example of docs/scanning.md.
+    const finding = { ID: "CVE-2099-0001", Severity: "critical", Package: visit.setup.hostile, Version: "1:1.2-3", FixedVersion: "1:1.2-4" };
+    await page.route("**/swarm.v1/scans", (route) => route.fulfill({ json: { Findings: [finding] } }));
+    await visit.click("Images", page);
+    await visit.click("Scan", visit.row("voting-queue"));
+    await visit.row(/CVE-2099-0001.*Critical/).waitFor();
+    await visit.check("image-findings");
+
+    await visit.click("Audit trail", page);
+    await main.getByLabel("Who").fill("admin");
+    await main.getByLabel("Action").fill("node.");
+    await visit.click("Search");
+    await visit.row("trust.").first().waitFor({ state: "detached" });
+    await visit.row("node.update").nth(2).waitFor();
+    const download = page.waitForEvent("download");
+    await visit.click("Export");
+    await swarm("audit", "verify", await (await download).path());
+}
+
+export async function seeHostileNamesOnEveryPage(visit) {
+    const { hostile, hostileNode } = visit.setup;
+    const stack = `stacks/${encodeURIComponent(hostile)}`;
+    const pages = [
+        ["overview", "", "no backups"],
+        ["nodes", "nodes"],
+        ["node", `nodes/${hostileNode}`, "odd.1"],
+        ["stacks", "stacks"],
+        ["stack", stack, "crashing"],
+        ["services", "services", "voting_vote"],
+        ["service-crashing", "services/crashing", "exiting: "],
+        ["service-pending", "services/pending", "0 of 3 nodes would accept"],
+        ["service-logs", "services/odd/logs", "␛]0;title␇"],
+        ["service-configuration", "services/odd/configuration", "ODD="],
+        ["task", `tasks/${await swarm("service", "ps", "--quiet", "odd")}`, "Desired state"],
+        ["networks", "networks", "Outside clients"],
+        ["network", "networks/voting_back", "Refused calls"],
+        ["volumes", "volumes", "odd-data"],
+        ["images", "images", "by release"],
+        ["secrets", "secrets", "odd-config"],
+        ["audit", "audit"],
+        ["tokens", "tokens", "pipeline"],
+    ];
+    await visit.signIn();
+    await swarm("service", "rm", hostile).catch(() => undefined); // for the audit trail
+    for (const [name, route, text] of pages) {
+        await visit.goTo(route);
+        if (text) await visit.sees(text);
+        await visit.sees(hostile);
+        await visit.check(name);
+    }
+}
+
+export async function seeALargeSwarm(visit) {
+    const { page, main } = visit;
+    const nodes = Array.from({ length: 1000 }, (_, i) => ({
+        ID: `n${i}`, Hostname: `node-${i}`, Role: "worker", Availability: i % 400 === 7 ? "drain" : "active", State: i % 333 === 100 ? "down" : "ready",
+        Addr: "10.0.0.1", NanoCPUs: 8e9, MemoryBytes: 2 ** 35, Tasks: { Running: i * 37 % 200, Starting: 0, Unhealthy: Number(i === 555) },
+    }));
+    const requested = [];
+    page.on("request", (request) => requested.push(new URL(request.url()).pathname));
+    await page.route("**/swarm.v1/overview/nodes", (route) => route.fulfill({ json: nodes }));
+    await visit.signIn();
+    await visit.sees("997 / 1,000", tile(visit, "Nodes ready"));
+    await main.getByRole("link", { name: "node-433" }).waitFor();
+    await visit.check("overview-large");
+    assert.ok(!requested.includes("/tasks"));
+    await visit.click("All nodes (1,000)");
+    await visit.click("Next");
+    await visit.sees("51–100 of 1,000 nodes");
+    await main.getByRole("searchbox").fill("down");
+    await visit.row("node-766").waitFor();
+    assert.equal(await visit.row("node-").count(), 3);
+}
+
+export async function watchAHostDieAndHeal(visit) {
+    const host = visit.card("Nodes").getByRole("listitem").filter({ has: visit.page.getByRole("link", { name: "h3", exact: true }) });
+    await swarm("service", "rm", "odd", "crashing", "pending");
+    await visit.signIn();
+    await visit.sees("voting_", host);
+    await lab("kill", "h3");
+    await visit.sees("Down", host);
+    await visit.sees("Quorum, no spare");
+    await host.getByText("voting_").first().waitFor({ state: "detached" });
+    await visit.sees("All running", tile(visit, "Tasks running"));
+    await visit.sees("This manager does not answer", visit.card("Doctor"));
+    await visit.check("overview-host-down");
+    await lab("restart", "h3");
+    await visit.sees("All ready");
+    await visit.sees("Quorum, 1 spare");
+}
+
+export async function loseTheQuorumBehindSwarmUi(visit) {
+    const ui = spawn(LAB, ["ui", "h1", "--no-browser"]);
+    try {
+        const address = String((await once(ui.stdout, "data"))[0]).trim();
+        visit.origin = new URL(address).origin;
+        await visit.page.goto(address);
+        await visit.sees("voting_vote", visit.card("Services"));
+        assert.equal(visit.page.url(), `${visit.origin}/#/`);
+        assert.deepEqual(visit.problems, []);
+        visit.expectedErrors = [/status of 50[03]/, /net::ERR_/];
+        await Promise.all([lab("kill", "h2"), lab("kill", "h3")]);
+        await visit.sees("The managers have no quorum");
+        await visit.sees("voting_vote", visit.card("Services"));
+        await visit.page.reload();
+        await visit.sees("swarm recover", visit.main.getByRole("alert"));
+        await visit.sees("Unreachable", visit.card("Quorum"));
+        await visit.screenshot("overview-no-quorum");
+    } finally {
+        ui.kill();
+    }
+}
