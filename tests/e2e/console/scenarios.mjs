@@ -64,6 +64,15 @@ export async function readLogs(visit) {
     await request("while-following");
     await visit.sees("GET /while-following", log);
     await visit.check("stack-logs");
+
+    const setHidden = (value) => visit.page.evaluate((value) => {
+        Object.defineProperty(document, "hidden", { value, configurable: true }).dispatchEvent(new Event("visibilitychange"));
+    }, value);
+    const closed = (route) => visit.page.waitForEvent("requestfailed", (stream) => stream.url().includes(route));
+    await Promise.all([closed("/events?"), closed("/logs?"), setHidden(true)]);
+    await request("while-hidden");
+    await setHidden(false);
+    await visit.sees("GET /while-hidden", log);
     await visit.main.getByRole("searchbox").fill("/WHILE-f");
     await visit.sees(/^1 of \d+ lines$/);
     assert.equal(await log.locator("mark").innerText(), "/while-f");
@@ -147,7 +156,7 @@ secrets:
     await main.getByLabel("Note for the history").fill(setup.hostile);
     await main.getByLabel("Compose file").fill(file(1));
     await visit.click("Plan");
-    await visit.row(/shop_web.*Create/).waitFor();
+    await main.getByRole("listitem").filter({ hasText: /Create.*shop_web.*tasks: 1 on/ }).waitFor();
     await visit.check("deploy");
     assert.doesNotMatch(await swarm("stack", "ls"), /shop/);
     await apply(file(1), "Apply 3 changes");
@@ -163,6 +172,12 @@ secrets:
     await visit.confirm("Roll back");
     await visit.sees("Converged", visit.card("Rollback"));
     await visit.sees("1 of 1 task running");
+    for (const [command, tasks] of [["Stop", "0 of 0 tasks"], ["Start", "1 of 1 task"]]) {
+        await visit.click(command);
+        await visit.confirm(command);
+        await visit.click("Close", visit.card(command));
+        await visit.sees(`${tasks} running`);
+    }
     await visit.click("Remove");
     await visit.confirm("Remove");
     await visit.sees("No stacks yet");
@@ -198,7 +213,7 @@ export async function beRefusedAsAReader(visit) {
     await main.getByRole("link", { name: "Logs of voting_vote.1" }).waitFor();
     assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Images, Secrets and configs");
     assert.doesNotMatch(await main.innerText(), /Update image|Scale|Remove|Terminal/);
-    for (const [route, text] of Object.entries({ "": "Backups", images: "voting-app", deploy: "Your role does not allow this" })) {
+    for (const [route, text] of Object.entries({ "": "no backups", images: "voting-app", deploy: "Your role does not allow this" })) {
         await visit.goTo(route);
         await visit.sees(text);
     }
@@ -226,7 +241,10 @@ export async function rotateASecret(visit) {
 
 export async function administerTheSwarm(visit) {
     const { page, main } = visit;
-    await visit.signIn(undefined, "nodes");
+    await visit.signIn();
+    await visit.card("Doctor").getByRole("listitem").first().waitFor();
+    const [probe] = await Promise.all([page.waitForRequest("**/networks/probe"), visit.click("Run all checks")]);
+    assert.ok((await probe.response()).ok());
     await visit.click("h3");
     await visit.click("Labels");
     await visit.confirm("Save", { Labels: "disk=ssd" });
@@ -250,6 +268,11 @@ export async function administerTheSwarm(visit) {
     await visit.row(/CVE-2099-0001.*Critical/).waitFor();
     await visit.check("image-findings");
 
+    await visit.click("Tokens", page);
+    await visit.click("Revoke", visit.row("pipeline"));
+    await visit.confirm("Revoke");
+    await visit.sees("No rules");
+
     await visit.click("Audit trail", page);
     await main.getByLabel("Who").fill("admin");
     await main.getByLabel("Action").fill("node.");
@@ -265,7 +288,7 @@ export async function seeHostileNamesOnEveryPage(visit) {
     const { hostile, hostileNode } = visit.setup;
     const stack = `stacks/${encodeURIComponent(hostile)}`;
     const pages = [
-        ["overview", "", "no backups"],
+        ["overview", "", "voting_vote"],
         ["nodes", "nodes"],
         ["node", `nodes/${hostileNode}`, "odd.1"],
         ["stacks", "stacks"],
@@ -319,6 +342,10 @@ export async function seeALargeSwarm(visit) {
 export async function watchAHostDieAndHeal(visit) {
     const host = visit.card("Nodes").getByRole("listitem").filter({ has: visit.page.getByRole("link", { name: "h3", exact: true }) });
     await swarm("service", "rm", "odd", "crashing", "pending");
+    await visit.page.addInitScript(() => { // only events may refresh the nodes and services, not the slow poll behind them
+        const original = setTimeout;
+        globalThis.setTimeout = (action, ms, ...rest) => (ms === 15_000 ? 0 : original(action, ms, ...rest));
+    });
     await visit.signIn();
     await visit.sees("voting_", host);
     await lab("kill", "h3");
@@ -344,9 +371,10 @@ export async function loseTheQuorumBehindSwarmUi(visit) {
         assert.deepEqual(visit.problems, []);
         visit.expectedErrors = [/status of 50[03]/, /net::ERR_/];
         await Promise.all([lab("kill", "h2"), lab("kill", "h3")]);
-        await visit.sees("The managers have no quorum");
+        await visit.sees(/Most managers do not answer|The managers have no quorum/);
         await visit.sees("voting_vote", visit.card("Services"));
         await visit.page.reload();
+        await visit.sees("The managers have no quorum");
         await visit.sees("swarm recover", visit.main.getByRole("alert"));
         await visit.sees("Unreachable", visit.card("Quorum"));
         await visit.screenshot("overview-no-quorum");

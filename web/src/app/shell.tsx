@@ -4,11 +4,11 @@ import { ApiError, asError } from "../api/client";
 import { eventStream } from "../api/events";
 import { useObservable } from "../api/observable";
 import { quorumQuery } from "../api/queries";
-import { useResource } from "../api/resource";
+import { invalidate, useResource } from "../api/resource";
 import { signOut } from "../api/token";
 import type { Caller } from "../api/types";
 import { groupBy, visible } from "../model/format";
-import type { Health } from "../model/health";
+import { type Health, quorumHealth } from "../model/health";
 import { Icon } from "../ui/icon";
 import { Card, Page } from "../ui/page";
 import { Empty, Failure, Notice } from "../ui/states";
@@ -68,10 +68,16 @@ function StreamState() {
 
 function QuorumAlert() {
     const { data: quorum } = useResource(useRights().seeSwarm && quorumQuery);
-    if (quorum?.HasQuorum !== false) return null;
+    const isLost = quorum !== undefined && quorumHealth(quorum).tone === "bad";
+    useEffect(() => { // no event announces either change
+        if (!isLost) return;
+        invalidate();
+        return () => invalidate();
+    }, [isLost]);
+    if (!isLost) return null;
     const missing = quorum.Managers.filter((manager) => !manager.Answers).map((manager) => manager.Hostname || manager.Addr);
     return (
-        <Notice tone="bad" title="The managers have no quorum.">
+        <Notice tone="bad" title={quorum.HasQuorum ? "Most managers do not answer." : "The managers have no quorum."}>
             Tasks keep running, but nothing can be changed and no task is replaced.{" "}
             {missing.length > 0
                 ? <>Start {visible(missing.join(", "))}, or if that is impossible, run <code>swarm recover</code> on a manager.</>

@@ -38,7 +38,7 @@ function error(Check: string, Message: string, Remedy: string, node?: string): F
 
 export function quorumFindings({ HasQuorum, Managers }: Quorum): Finding[] {
     const findings = Managers.filter((manager) => !manager.Answers).map((manager) =>
-        error("quorum", "this manager does not answer", "start it and open its port to the other managers, or demote it", manager.Hostname || manager.Addr));
+        error("quorum", "this manager does not answer", "start it; if it is permanently lost: swarm node demote NODE", manager.Hostname || manager.Addr));
     if (!HasQuorum) findings.push(error("quorum", "the managers have no quorum", "swarm recover"));
     if (Managers.length === 2) findings.push(warning("quorum", "two managers are no safer than one", "swarm node promote NODE"));
     return findings;
@@ -48,7 +48,7 @@ export function nodeFindings(nodes: NodeRow[]): Finding[] {
     return nodes.flatMap(({ State: state, Message: message, Availability: availability, Hostname: name }) => {
         if (state === "ready") return message ? warning("nodes", message, "on that node: swarm doctor", name) : [];
         const finding = availability === "drain" ? warning : error;
-        return finding("nodes", `this node is ${state}${message ? `: ${message}` : ""}`, "on that node: swarm doctor; if it is permanently lost, remove it", name);
+        return finding("nodes", `this node is ${state}${message ? `: ${message}` : ""}`, "on that node: swarm doctor; if it is permanently lost: swarm node rm NODE", name);
     });
 }
 

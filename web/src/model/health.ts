@@ -113,5 +113,7 @@ export function quorumHealth(quorum: Quorum): Health & { answering: number; spar
     const answering = quorum.Managers.filter((manager) => manager.Voter && manager.Answers).length;
     const spare = Math.max(0, answering - Math.floor(quorum.Voters / 2) - 1);
     if (!quorum.HasQuorum) return { tone: "bad", label: "No quorum", answering, spare };
+    // A leader steps down only some time after it has lost the others.
+    if (answering * 2 <= quorum.Voters) return { tone: "bad", label: "Quorum in doubt", answering, spare };
     return answering < quorum.Voters ? { tone: "warn", label: "Degraded", answering, spare } : { tone: "good", label: "Healthy", answering, spare };
 }

@@ -1,11 +1,11 @@
 // Paste a compose file, see the plan, apply it.
-import { useRef, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { StackCommand } from "../api/stack_command";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { toBase64 } from "../model/base64";
 import { bytes, plural } from "../model/format";
-import { PlanTable, RunProgress, useStackRun } from "../panels/stack_run";
+import { PlanList, RunProgress, useStackRun } from "../panels/stack_run";
 import { Field, textOf } from "../ui/dialog";
 import { Card, Page } from "../ui/page";
 import { Empty } from "../ui/states";
@@ -79,6 +79,8 @@ export function DeployPage({ stack }: { stack?: string }) {
     const { run, start, clear } = useStackRun();
     const [uploads, setUploads] = useState<Upload[]>([]);
     const planned = useRef({ stack: "", input: {} as Input });
+    const result = useRef<HTMLDivElement>(null);
+    useEffect(() => run?.end && result.current?.focus(), [run?.end]); // on a narrow screen it is below the form
     const isApplying = run?.command === "apply" && run.end === undefined;
     const plan = run?.end?.plan;
     const changed = run?.changes?.filter((change) => change.Action !== "none" && change.Action !== "keep").length ?? 0;
@@ -123,11 +125,13 @@ export function DeployPage({ stack }: { stack?: string }) {
                         <button type="submit" class={plan === undefined ? "primary" : undefined} aria-disabled={isApplying}>Plan</button>
                     </div>
                 </form>
-                <Card title={run?.command === "apply" ? "Deployment" : "Plan"} actions={actions}>
-                    {run === undefined && <Empty icon="stacks" title="No plan yet">Paste a compose file and choose Plan, to see what would be created, changed and removed.</Empty>}
-                    {run && <RunProgress run={run} />}
-                    {run?.changes && <PlanTable changes={run.changes} />}
-                </Card>
+                <div ref={result} tabIndex={-1}>
+                    <Card title={run?.command === "apply" ? "Deployment" : "Plan"} actions={actions}>
+                        {run === undefined && <Empty icon="stacks" title="No plan yet">Paste a compose file and choose Plan, to see what would be created, changed and removed.</Empty>}
+                        {run && <RunProgress run={run} />}
+                        {run?.changes && <PlanList changes={run.changes} />}
+                    </Card>
+                </div>
             </div>
         </Page>
     );

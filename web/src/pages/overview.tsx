@@ -1,11 +1,11 @@
 // The first view. It reads a short row for each node and service, and in a large swarm no task.
 import type { ComponentChildren } from "preact";
 import { nodesQuery, quorumQuery, servicesQuery } from "../api/queries";
-import { useResource } from "../api/resource";
+import { type Loaded, useResource } from "../api/resource";
 import type { NodeRow, Quorum, ServiceRow } from "../api/types";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
-import { count, plural, sum, visible } from "../model/format";
+import { count, sum, visible } from "../model/format";
 import { type Health, isJob, needsAttention, quorumHealth, serviceHealth, urgency } from "../model/health";
 import { DoctorCard } from "../panels/doctor";
 import { NodeGrid } from "../panels/node_grid";
@@ -22,12 +22,13 @@ interface Figure {
     note: Health;
 }
 
-function Tile({ title, figure }: { title: string; figure?: Figure }) {
+function Tile<T>({ title, resource: { data, error }, figureOf }: { title: string; resource: Loaded<T>; figureOf: (data: T) => Figure }) {
+    const figure = data === undefined ? undefined : figureOf(data);
     return (
         <li class="card tile">
             <span class="muted">{title}</span>
             <strong>{figure ? <>{count(figure.part)}<span> / {count(figure.whole)}</span></> : "–"}</strong>
-            <Status {...figure?.note ?? { tone: "idle", label: "Not known yet" }} />
+            {figure && !error ? <Status {...figure.note} /> : <Status tone="idle" label={figure ? "Out of date" : "Not known"} />}
         </li>
     );
 }
@@ -39,9 +40,8 @@ function nodeFigure(nodes: NodeRow[]): Figure {
 }
 
 function quorumFigure(quorum: Quorum): Figure {
-    const { tone, answering, spare } = quorumHealth(quorum);
-    const label = tone === "bad" ? "No quorum" : spare > 0 ? `Quorum, ${spare} spare` : "Quorum, no spare";
-    return { part: answering, whole: quorum.Voters, note: { tone, label } };
+    const { tone, label, answering, spare } = quorumHealth(quorum);
+    return { part: answering, whole: quorum.Voters, note: { tone, label: tone === "bad" ? label : `Quorum, ${spare || "no"} spare` } };
 }
 
 function serviceFigure(services: ServiceRow[]): Figure {
@@ -49,7 +49,7 @@ function serviceFigure(services: ServiceRow[]): Figure {
     const troubled = states.filter(needsAttention).length, busy = services.filter((s, i) => !isJob(s) && states[i].tone === "busy").length;
     let note: Health = services.length > 0 ? { tone: "good", label: "All healthy" } : { tone: "idle", label: "None deployed" };
     if (busy > 0) note = { tone: "busy", label: `${count(busy)} updating` };
-    if (troubled > 0) note = { tone: "warn", label: `${plural(troubled, "needs", "need")} attention` };
+    if (troubled > 0) note = { tone: "warn", label: `${count(troubled)} not healthy` };
     return { part: services.length - troubled, whole: services.length, note };
 }
 
@@ -95,10 +95,10 @@ export function OverviewPage() {
     return (
         <Page title="Overview">
             <ul class="tiles" aria-label="Summary" aria-busy={nodes.isLoading || services.isLoading}>
-                <Tile title="Nodes ready" figure={nodes.data && nodeFigure(nodes.data)} />
-                {seeSwarm && <Tile title="Managers" figure={quorum.data && quorumFigure(quorum.data)} />}
-                <Tile title="Services healthy" figure={services.data && serviceFigure(services.data)} />
-                <Tile title="Tasks running" figure={services.data && taskFigure(services.data)} />
+                <Tile title="Nodes ready" resource={nodes} figureOf={nodeFigure} />
+                {seeSwarm && <Tile title="Managers" resource={quorum} figureOf={quorumFigure} />}
+                <Tile title="Services healthy" resource={services} figureOf={serviceFigure} />
+                <Tile title="Tasks running" resource={services} figureOf={taskFigure} />
             </ul>
             <div class={seeSwarm ? "split" : undefined}>
                 <div class="column">

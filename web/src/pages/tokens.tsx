@@ -71,7 +71,7 @@ function NewToken() {
                 <Field label="Days until it expires"><input name="days" type="number" min={1} max={3650} required defaultValue="90" /></Field>
             </FormButton>
             {made && (
-                <Dialog title={`The token ${made.Name}`} onClose={close}>
+                <Dialog title={`The token for ${made.Name}`} onClose={close}>
                     <p>Copy it now. The swarm keeps only its hash, and cannot show it again.</p>
                     <Output label="The new token" text={made.Token ?? ""} />
                     <div class="actions">

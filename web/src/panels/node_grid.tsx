@@ -42,7 +42,7 @@ function TaskChips({ tasks, names }: { tasks: Task[]; names: Map<string, string>
 function NodeCard({ node, tasks, names }: { node: NodeRow; tasks?: Task[]; names: Map<string, string> }) {
     const health = nodeHealth(node);
     return (
-        <li class={`node-card tone-${health.tone}`}>
+        <li class={`node-card tone-${cellHealth(node).tone}`}>
             <div class="spread"><a class="name" href={href("nodes", node.ID)}>{visible(node.Hostname || node.ID)}</a><Status {...health} /></div>
             <small class="muted">{nodeRole(node)} · {plural((node.NanoCPUs ?? 0) / 1e9, "CPU")} · {bytes(node.MemoryBytes ?? 0)}</small>
             {tasks && <TaskChips tasks={tasks} names={names} />}

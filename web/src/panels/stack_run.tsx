@@ -3,10 +3,9 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { asError } from "../api/client";
 import { invalidate } from "../api/resource";
 import { type PlannedChange, type StackCommand, type StackEvent, runStackCommand } from "../api/stack_command";
-import { capitalized, count, imageName, sentence, visible } from "../model/format";
+import { capitalized, count, sentence, visible, withShortDigests } from "../model/format";
 import type { Tone } from "../model/health";
 import { Notice } from "../ui/states";
-import { Table } from "../ui/table";
 import { Output } from "../ui/text";
 
 const LINES_KEPT = 300;
@@ -81,23 +80,27 @@ const ACTION_TONES = new Map<string, Tone>([["create", "good"], ["remove", "bad"
 function detailsOf({ Image: image = {}, Reasons: reasons = [], Placement: placement = {} }: PlannedChange): string[] {
     const nodes = Object.entries(placement.Nodes ?? {}).map(([host, n]) => `${count(n)} on ${host}`);
     const images = [image.From, image.To].flatMap((reference) => reference ?? []);
-    const isRetagged = new Set(images.map(imageName)).size === images.length;
     return [
-        ...image.From === image.To ? [] : [`image: ${images.map((reference) => (isRetagged ? imageName(reference) : reference)).join(" → ")}`],
+        ...image.From === image.To ? [] : [`image: ${images.join(" → ")}`],
         ...reasons.filter((reason) => reason !== "image"),
         ...nodes.length > 0 ? [`tasks: ${nodes.join(", ")}`] : [],
         ...placement.Unplaced ? [`tasks: ${count(placement.Unplaced)} with ${placement.Why}`] : [],
     ];
 }
 
-export function PlanTable({ changes }: { changes: PlannedChange[] }) {
+export function PlanList({ changes }: { changes: PlannedChange[] }) {
     return (
-        <Table noun="changes" rows={changes} rowKey={(change) => `${change.Kind} ${change.Name}`} empty={<Notice tone="idle">The plan is empty.</Notice>}
-            columns={[
-                { title: "Object", cell: (change) => <><strong>{visible(change.Name)}</strong><small class="detail">{change.Kind}</small></> },
-                { title: "Action", cell: ({ Action: action }) => <span class={`status tone-${ACTION_TONES.get(action) ?? "busy"}`}>{action === "none" ? "Same" : capitalized(action)}</span> },
-                { title: "Details", cell: (change) => detailsOf(change).map((detail) => <div>{visible(detail)}</div>) },
-            ]} />
+        <ul class="rows plan" aria-label="Changes">
+            {changes.map((change) => (
+                <li key={`${change.Kind} ${change.Name}`}>
+                    <span class={`status tone-${ACTION_TONES.get(change.Action) ?? "busy"}`}>{change.Action === "none" ? "Same" : capitalized(change.Action)}</span>
+                    <div>
+                        <span class="muted">{change.Kind}</span> <strong>{visible(change.Name)}</strong>
+                        {detailsOf(change).map((detail) => <small class="detail">{visible(withShortDigests(detail))}</small>)}
+                    </div>
+                </li>
+            ))}
+        </ul>
     );
 }
 
