@@ -25,7 +25,10 @@ try {
         const ms = await page.evaluate(() => globalThis.firstViewMs);
         if (await page.getByText("Cannot load").count() > 0) throw new Error(await page.getByRole("main").innerText());
         console.log(Math.round(ms));
-        if (process.env.CONSOLE_SCREENSHOTS) await page.screenshot({ path: `${process.env.CONSOLE_SCREENSHOTS}/first-view.png` });
+        if (process.env.CONSOLE_SCREENSHOTS) {
+            await page.locator(".icon-busy").last().waitFor({ state: "detached" });
+            await page.screenshot({ path: `${process.env.CONSOLE_SCREENSHOTS}/first-view.png` });
+        }
         await page.close();
     }
 } finally {

@@ -378,6 +378,8 @@ export async function loseTheQuorumBehindSwarmUi(visit) {
         await visit.sees("swarm recover", visit.main.getByRole("alert"));
         await visit.sees("Unreachable", visit.card("Quorum"));
         await visit.screenshot("overview-no-quorum");
+        await lab("kill", "h1");
+        await visit.sees("Reconnecting", visit.page);
     } finally {
         ui.kill();
     }

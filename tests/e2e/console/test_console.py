@@ -64,16 +64,18 @@ def sign_voting_app(lab, folder):
 
 def make_hostile_objects(lab, node):
     def create_service(name, *options, script):
-        lab.swarm("h1", "service", "create", "--detach", "--name", name, "--label", ODD_STACK, "--env", f"ODD={HOSTILE}",
-                  "--init", *options, "voting-app", "sh", "-c", script)
+        lab.swarm("h1", "service", "create", "--detach", "--name", name, "--label", ODD_STACK,
+                  "--env", f"ODD={HOSTILE}", "--init", *options, "voting-app", "sh", "-c", script)
 
     for kind in ("secret", "config"):
         lab.swarm("h1", kind, "create", "--label", ODD_STACK, f"odd-{kind}", "-", stdin=HOSTILE)
     lab.swarm("h1", "network", "create", "--driver", "overlay", "--label", ODD_STACK, "odd-network")
     lab.swarm("h1", "node", "update", "--label-add", f"{HOSTILE.replace('=', '')}={HOSTILE}", node)
-    create_service("odd", "--constraint", f"node.id=={node}", "--mount", "src=odd-data,dst=/data", "--secret", "odd-secret",
-                   "--config", "odd-config", script=r'printf "\033[31m%s\033[m \033]0;title\007\n" "$ODD"; sleep 1000')
-    create_service("crashing", "--restart-delay", "0s", "--restart-max-attempts", 2, script='echo "exiting: $ODD"; exit 3')
+    create_service("odd", "--constraint", f"node.id=={node}", "--mount", "src=odd-data,dst=/data",
+                   "--secret", "odd-secret", "--config", "odd-config",
+                   script=r'printf "\033[31m%s\033[m \033]0;title\007\n" "$ODD"; sleep 1000')
+    create_service("crashing", "--restart-delay", "0s", "--restart-max-attempts", 2,
+                   script='echo "exiting: $ODD"; exit 3')
     create_service("pending", "--constraint", "node.labels.disk==ssd", script="sleep 1000")
     lab.swarm("h1", "volume", "create", "unused-data")
     rule = lab.api("h1").post("/swarm.v1/oidc/rules/create", {
