@@ -17,4 +17,5 @@ services:
       labels: {swarm.network.5432.allow_from: "worker, result"}
 networks:
   back:
+    internal: true
     labels: {note: $HOSTILE}

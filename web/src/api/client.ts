@@ -24,7 +24,8 @@ export function path(parts: TemplateStringsArray, ...values: (string | number)[]
 
 async function errorOf(response: Response): Promise<ApiError> {
     const body: { message?: string } = await response.json().catch(() => null) ?? {};
-    return new ApiError(response.status, body.message ?? `the server answered with status ${response.status}`, body);
+    const message = body.message?.replace(/^rpc error: code = \w+ desc = /, ""); // Docker's prefix tells a person nothing
+    return new ApiError(response.status, message ?? `the server answered with status ${response.status}`, body);
 }
 
 interface RequestOptions {

@@ -104,6 +104,6 @@ export function dataPathFindings({ Ways, Silent }: DataPath): Finding[] {
 export function mergeFindings(findings: Finding[]): (Finding & { nodes: string[] })[] {
     const groups = groupBy(findings.filter((finding) => finding.Level !== "ok"), (f) => JSON.stringify([f.Level, f.Check, f.Message]));
     return [...groups.values()]
-        .map((group) => ({ ...group[0], nodes: group.flatMap((finding) => finding.node ?? []) }))
+        .map((group) => ({ ...group[0], nodes: group.flatMap((finding) => finding.node ?? []).sort(byName) }))
         .sort((a, b) => Number(b.Level === "error") - Number(a.Level === "error"));
 }
