@@ -8,6 +8,8 @@
 # Volumes belong to a host and do not move. So the two services that keep votes stay on DATA_HOST:
 # while it is away nobody can vote, and when it is back every vote is there. Elsewhere they would
 # start with nothing. All other services run anywhere, and move when their host is lost.
+#
+# The swarm.network labels allow only the calls that the app makes: see `swarm network policy`.
 version: "3.8"
 
 x-base: &base {BASE: "${BASE:-debian:12-slim}"}
@@ -30,7 +32,10 @@ services:
     ports: ["5000:8080"]
     networks: [front]
     healthcheck: *healthy-page
-    deploy: {replicas: 3, update_config: {order: start-first}}
+    deploy:
+      replicas: 3
+      update_config: {order: start-first}
+      labels: {swarm.network.8080.allow_from: published}
 
   result:
     <<: *app
@@ -38,12 +43,17 @@ services:
     ports: ["5001:8080"]
     networks: [back]
     healthcheck: *healthy-page
-    deploy: {replicas: 2, update_config: {order: start-first}}
+    deploy:
+      replicas: 2
+      update_config: {order: start-first}
+      labels: {swarm.network.8080.allow_from: published}
 
   worker:
     <<: *app
     command: [python3, worker.py]
     networks: [front, back]
+    deploy:
+      labels: {swarm.network.allow_from: none}
 
   queue: # redis
     image: voting-queue
@@ -51,7 +61,9 @@ services:
     networks: [front]
     volumes: ["queue:/data"]
     healthcheck: {<<: *often, test: [CMD, redis-cli, -e, ping]}
-    deploy: *data-host
+    deploy:
+      <<: *data-host
+      labels: {swarm.network.6379.allow_from: "vote, worker"}
 
   database: # PostgreSQL
     image: voting-database
@@ -59,7 +71,9 @@ services:
     networks: [back]
     volumes: ["database:/data"]
     healthcheck: {<<: *often, test: [CMD, pg_isready, -h, 127.0.0.1, -d, postgres]}
-    deploy: *data-host
+    deploy:
+      <<: *data-host
+      labels: {swarm.network.5432.allow_from: "worker, result"}
 
 networks:
   front:
