@@ -186,3 +186,18 @@ def test_an_update_of_a_protected_service_loses_no_request(lab, shop):
 
     assert told["answered"] > 0 and told["failed"] == 0, told
     assert policy(lab, "api")["RefusedTotal"] == 0
+
+
+def test_a_new_task_of_an_allowed_caller_gets_through_from_its_start(lab, shop):
+    lab.swarm("h1", "service", "update", "-d", "--label-add", RULE + "=once, published", "shop_db")
+    lab.swarm("h1", "net", "verify")
+
+    lab.swarm("h1", "service", "create", "-d", "--name", "shop_once", "--label", "com.docker.stack.namespace=shop",
+              "--mode", "replicated-job", "--replicas", "6", "--restart-condition", "none", "--network", "shop_back",
+              "--entrypoint", "wget", lab.counted, "-qO-", "http://db/0")
+
+    def states():
+        found = [t["Status"]["State"] for t in tasks_of(lab, "h1", "shop_once", None)]
+        return found if "failed" in found or found.count("complete") == 6 else None
+    assert wait_until(states, PATIENCE_S) == ["complete"] * 6
+    assert not any(caller == "shop_once" for caller, _, _ in counts(lab))

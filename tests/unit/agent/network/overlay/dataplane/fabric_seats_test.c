@@ -103,16 +103,14 @@ START_TEST(a_network_may_go_while_the_container_is_being_taken_in)
     for (int has_table = 0; has_table < 2; has_table++) {
         CLEANUP(closep) int fd = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
         const struct overlay_container c = {
-            "c1",
-            fd,
-            &(struct overlay_place){.network = id_of(1000), .address = 5, .ifname = "eth1"},
-            1,
-            true,
-            -1,
-            -1,
-            false,
-            NULL,
-            0};
+            .id = "c1",
+            .netns_fd = fd,
+            .places =
+                &(struct overlay_place){.network = id_of(1000), .address = 5, .ifname = "eth1"},
+            .n = 1,
+            .was_connected = true,
+            .dns_udp_fd = -1,
+            .dns_tcp_fd = -1};
         bool is_attached = false, has_parted = false;
         if (has_table)
             take(FULL);
