@@ -38,8 +38,7 @@ struct lsm_watch {
 static void find_selinux(struct lsm_watch *w)
 {
     struct err e = {0};
-    struct lsm_host *host = w->o.host;
-    if (selinux_read_defaults(&host->process_label, &host->file_label, &e) < 0)
+    if (selinux_read_defaults(w->o.host, &e) < 0)
         log_warn("selinux-enabled: %s -> containers get no SELinux labels", e.msg);
     else
         w->o.modules->selinux = true;
@@ -122,6 +121,7 @@ static void finish_close(struct lsm_watch *w)
     security_modules__init(w->o.modules);
     free(w->o.host->process_label);
     free(w->o.host->file_label);
+    free(w->o.host->layer_label);
     *w->o.host = (struct lsm_host){0};
     buf_done(&w->profiles);
     free(w);

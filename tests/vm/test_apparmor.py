@@ -29,7 +29,7 @@ services:
 
 @pytest.fixture(scope="module", params=[KERNELS[0], OLD_KERNEL, KERNELS[2]], ids=["6.1", "5.10", "6.12"])
 def node(request, machines):
-    made = Node(machines(request.param, packages=("apparmor",)))
+    made = Node(machines(request.param, packages=("apparmor", "tar")))
     made.machine.boot()
     made.machine.check("mount -t securityfs securityfs /sys/kernel/security")
     made.start()
@@ -91,7 +91,7 @@ def test_a_task_waits_until_its_profile_is_loaded(node):
     wait_until(lambda: "missing AppArmor profile on 1 node" in json.dumps(node.tasks("s_web")), 120, "the task is pending")
     assert "the AppArmor profile web is not loaded" in node.swarm("service explain s_web")
     load_own_profile(node)
-    wait_until(lambda: node.running("s_web"), 180, "the task is healthy")
+    wait_until(lambda: node.running("s_web"), 120, "the task is healthy")
     assert node.logs("s_web").splitlines() == ["web (enforce)", "denied"]
     node.swarm("service rm s_web")
 

@@ -14,9 +14,9 @@ CATEGORIES = " ".join(f"c{i}" for i in range(1024))
 POLICY = " ".join(f"(category {c})" for c in CATEGORIES.split()) + f"""
 (handleunknown allow) (mls true) (policycap nnp_nosuid_transition)
 (class process (transition dyntransition signal)) (class file (read write)) (class dir (read write))
-(class chr_file (read write)) (classorder (process file dir chr_file))
+(class chr_file (read write)) (class lnk_file (read)) (classorder (process file dir chr_file lnk_file))
 (sensitivity s0) (sensitivityorder (s0)) (categoryorder ({CATEGORIES})) (sensitivitycategory s0 (range c0 c1023))
-(type host_t) (type proc_t) (type container_t) (type web_t) (type container_file_t)
+(type host_t) (type proc_t) (type container_t) (type web_t) (type container_file_t) (type layer_t)
 (typeattribute any) (typeattributeset any (all)) (typeattribute confined) (typeattributeset confined (container_t web_t))
 (user u) (role r) (role object_r) (roletype r any) (roletype object_r any) (userrole u r) (userrole u object_r)
 (userlevel u (s0)) (userrange u ((s0) (s0 (range c0 c1023))))
@@ -27,12 +27,13 @@ POLICY = " ".join(f"(category {c})" for c in CATEGORIES.split()) + f"""
 (fsuse xattr ext4 host) (fsuse xattr overlay host) (fsuse trans tmpfs host) (fsuse trans devtmpfs host)
 (fsuse trans devpts host) (fsuse trans mqueue host) (fsuse task pipefs host) (fsuse task sockfs host)
 (genfscon proc "/" proc) (genfscon sysfs "/" proc) (genfscon cgroup2 "/" proc)
+(allow any any (lnk_file (read)))
 (allow host_t any (process (all))) (allow confined self (process (signal))) (allow confined self (file (all)))
-(allow confined proc_t (file (read)))
+(allow confined proc_t (file (read))) (allow confined layer_t (file (read)))
 """ + "".join(f"""
 (allow host_t any ({kind} (all))) (allow confined container_file_t ({kind} (all)))
 (mlsconstrain ({kind} (read write)) (or (dom h1 h2) (eq t1 host_t)))""" for kind in ("file", "dir", "chr_file"))
-CONTEXTS = 'process = "u:r:container_t:s0"\nro_file = "none"\nfile = "u:object_r:container_file_t:s0"\n'
+CONTEXTS = 'process = "u:r:container_t:s0"\nro_file = "u:object_r:layer_t:s0"\nfile = "u:object_r:container_file_t:s0"\n'
 STACK = f"""
 services:
   web:
@@ -104,7 +105,7 @@ def test_the_replicas_of_a_service_share_their_label(node):
     node.machine.check("mkdir /var/lib/swarm/web && echo hush >/tmp/key")
     node.machine.put("/tmp/stack.yml", STACK.encode())
     node.swarm("stack deploy -d --resolve-image never -c /tmp/stack.yml s")
-    wait_until(lambda: len(node.running("s_web")) == 2 and node.logs("s_web").count("wrote") == 2, 180, "both have written")
+    wait_until(lambda: len(node.running("s_web")) == 2 and node.logs("s_web").count("wrote") == 2, 120, "both have written")
     [label] = set(node.logs("s_web").replace("\0", "").split()) - {"hush", "wrote"}
     assert label.startswith("u:r:web_t:s0:c") and node.logs("s_web").count("hush") == 2
     task = node.swarm("ps -q").split()[0]

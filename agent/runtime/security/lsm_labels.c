@@ -125,13 +125,16 @@ int lsm_labels_choose(struct lsm_labels *ret, const struct lsm_host *host,
         return ERR_INVALID;
     if (host->process_label != NULL && !spec->selinux.is_off)
         choose_labels(&l, host, spec, neighbours);
+    if (l.mount != NULL)
+        l.layers = copy(host->layer_label);
     *ret = l;
     return 0;
 }
 
 struct lsm_labels lsm_labels_copy(const struct lsm_labels *l)
 {
-    return (struct lsm_labels){copy(l->apparmor), copy(l->process), copy(l->mount), copy(l->group)};
+    return (struct lsm_labels){copy(l->apparmor), copy(l->process), copy(l->mount), copy(l->group),
+                               copy(l->layers)};
 }
 
 void lsm_labels_done(struct lsm_labels *l)
@@ -140,6 +143,7 @@ void lsm_labels_done(struct lsm_labels *l)
     free(l->process);
     free(l->mount);
     free(l->group);
+    free(l->layers);
     *l = (struct lsm_labels){0};
 }
 

@@ -15,6 +15,7 @@ struct lsm_host {
     bool has_apparmor;
     bool has_default_profile, has_docker_profile;
     char *process_label, *file_label; /* the policy's defaults; NULL: containers get no labels */
+    char *layer_label;                /* with them: of files that all containers may read */
 };
 
 /* What one run of a container has. NULL: none. */
@@ -22,6 +23,7 @@ struct lsm_labels {
     char *apparmor;        /* "unconfined" only on a host with AppArmor */
     char *process, *mount; /* SELinux */
     char *group;           /* for whom the level was chosen; NULL if it was given */
+    char *layers;          /* with `mount`, for its image; not in the record on disk */
 };
 
 /* The labels of the host's other containers, running or not. */

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "agent/runtime/security/lsm_labels.h"
 #include "agent/shim/libc/sys.h"
 #include "common/buf.h"
 #include "common/fs.h"
@@ -45,7 +46,7 @@ static char *read_value(const char *path, const char *key, struct err *e)
     return value;
 }
 
-int selinux_read_defaults(char **ret_process, char **ret_file, struct err *e)
+int selinux_read_defaults(struct lsm_host *host, struct err *e)
 {
     if (access(CONTEXT_PATH, F_OK) < 0)
         return err_set(e, ERR_NOT_FOUND, "SELinux is off on this host");
@@ -59,8 +60,11 @@ int selinux_read_defaults(char **ret_process, char **ret_file, struct err *e)
         return ERR_NOT_FOUND;
     if (selinux_check_label(process, e) < 0 || selinux_check_label(file, e) < 0)
         return ERR_INVALID;
-    *ret_process = STEAL(process);
-    *ret_file = STEAL(file);
+    CLEANUP(freep) char *read_only = read_value(path, "ro_file", NULL);
+    bool has_read_only = read_only != NULL && selinux_check_label(read_only, NULL) == 0;
+    host->layer_label = xstrdup(has_read_only ? read_only : file);
+    host->process_label = STEAL(process);
+    host->file_label = STEAL(file);
     return 0;
 }
 
@@ -102,16 +106,22 @@ bool selinux_is_system_path(const char *path)
     return false;
 }
 
+static bool has_label(const char *path, const char *label)
+{
+    char present[LABEL_BYTES];
+    size_t size = strlen(label) + 1;
+    return getxattr(path, LABEL_XATTR, present, sizeof(present)) == (ssize_t)size &&
+           memcmp(present, label, size) == 0;
+}
+
 /* Returns 0 or an errno. The xattr calls take no O_PATH descriptor, but its name in /proc. */
 static int set_label(int fd, const char *label)
 {
-    char path[32], present[LABEL_BYTES];
-    size_t size = strlen(label) + 1;
+    char path[32];
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd); /* it fits */
-    if (getxattr(path, LABEL_XATTR, present, sizeof(present)) == (ssize_t)size &&
-        memcmp(present, label, size) == 0)
+    if (has_label(path, label))
         return 0;
-    return setxattr(path, LABEL_XATTR, label, size, 0) == 0 ? 0 : errno;
+    return setxattr(path, LABEL_XATTR, label, strlen(label) + 1, 0) == 0 ? 0 : errno;
 }
 
 /* Returns 0 or an errno. Running containers may change the tree meanwhile, so every step is by
@@ -121,14 +131,11 @@ static int relabel_tree(int fd, const char *label, unsigned depth)
     struct open_how how = {.flags = O_PATH | O_NOFOLLOW | O_CLOEXEC, .resolve = RESOLVE_NO_XDEV};
     if (depth > DEPTH_MAX)
         return ELOOP;
-    int error = set_label(fd, label);
-    if (error != 0)
-        return error;
-    int dir_fd = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = 0, dir_fd = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = dir_fd >= 0 ? fdopendir(dir_fd) : NULL;
     if (dir == NULL) {
         closep(&dir_fd);
-        return errno == ENOTDIR || errno == ENOENT ? 0 : errno;
+        return errno == ENOTDIR || errno == ENOENT ? set_label(fd, label) : errno;
     }
     for (const struct dirent *d; error == 0 && (d = readdir(dir)) != NULL;) {
         if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0)
@@ -140,7 +147,7 @@ static int relabel_tree(int fd, const char *label, unsigned depth)
             error = errno;
     }
     closedir(dir);
-    return error;
+    return error == 0 ? set_label(fd, label) : error;
 }
 
 int selinux_relabel(const char *path, const char *label, struct err *e)
@@ -150,4 +157,9 @@ int selinux_relabel(const char *path, const char *label, struct err *e)
     if (error == 0 || error == EOPNOTSUPP || error == EROFS)
         return 0;
     return err_errno(e, error, "give %s the SELinux label %s", path, label);
+}
+
+int selinux_relabel_once(const char *path, const char *label, struct err *e)
+{
+    return has_label(path, label) ? 0 : selinux_relabel(path, label, e);
 }

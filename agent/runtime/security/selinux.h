@@ -9,9 +9,11 @@
 
 #include "common/err.h"
 
-/* The labels `process` and `file` of the policy's contexts/lxc_contexts; the caller's to free.
- * Fails if SELinux is off, or if its policy does not know them. */
-int selinux_read_defaults(char **ret_process, char **ret_file, struct err *e);
+struct lsm_host;
+
+/* Sets the labels of `host` from the policy's contexts/lxc_contexts; the caller's to free. Fails if
+ * SELinux is off, or if its policy does not know them. */
+int selinux_read_defaults(struct lsm_host *host, struct err *e);
 
 /* ERR_INVALID if the loaded policy does not accept that label. */
 int selinux_check_label(const char *label, struct err *e);
@@ -26,5 +28,7 @@ bool selinux_is_system_path(const char *path);
 /* Labels `path` and everything below it. Below it no symbolic link is followed and no mount is
  * entered. A file system that is read-only or has no labels is left as it is. */
 int selinux_relabel(const char *path, const char *label, struct err *e);
+/* The same, unless `path` itself has the label, which it gets last. */
+int selinux_relabel_once(const char *path, const char *label, struct err *e);
 
 #endif

@@ -52,9 +52,33 @@ static int relabel_files(const struct container_spec *spec, const struct lsm_lab
     return rv;
 }
 
-int plan_put_labels(struct plan_writer *w, const struct container_spec *spec,
-                    const struct lsm_labels *labels, const char *etc_dir, struct err *e)
+static int relabel_layers(const char *const *layers, const char *label, struct err *e)
 {
+    int rv = 0;
+    for (; rv == 0 && layers != NULL && *layers != NULL; layers++)
+        rv = selinux_relabel_once(*layers, label, e);
+    return rv;
+}
+
+/* An overlay's own label is not enough: mprotect() checks the file in the layer, and every program
+ * calls it when it starts. */
+static int relabel_overlays(const struct setup_files *files, struct err *e)
+{
+    const struct container_spec *spec = files->spec;
+    const struct lsm_labels *labels = &files->record->labels;
+    CLEANUP(freep) char *upper = xasprintf("%s/upper", files->data_dir);
+    int rv = selinux_relabel_once(upper, labels->mount, e);
+    if (rv == 0)
+        rv = relabel_layers(spec->layers, labels->layers, e);
+    for (size_t i = 0; rv == 0 && i < spec->mount_count; i++)
+        rv = relabel_layers((const char *const *)spec->mounts[i].layers, labels->layers, e);
+    return rv;
+}
+
+int plan_put_labels(struct plan_writer *w, const struct setup_files *files, const char *etc_dir,
+                    struct err *e)
+{
+    const struct lsm_labels *labels = &files->record->labels;
     int rv = 0;
     if (labels->apparmor != NULL && strcmp(labels->apparmor, LSM_UNCONFINED) != 0) {
         w->head.apparmor = plan_put_text(w, labels->apparmor);
@@ -67,5 +91,7 @@ int plan_put_labels(struct plan_writer *w, const struct container_spec *spec,
     if (rv < 0 || labels->mount == NULL)
         return rv;
     rv = selinux_check_label(labels->mount, e);
-    return rv < 0 ? rv : relabel_files(spec, labels, etc_dir, e);
+    if (rv == 0)
+        rv = relabel_overlays(files, e);
+    return rv < 0 ? rv : relabel_files(files->spec, labels, etc_dir, e);
 }

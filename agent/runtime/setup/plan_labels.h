@@ -3,13 +3,12 @@
 #ifndef AGENT_RUNTIME_PLAN_LABELS_H
 #define AGENT_RUNTIME_PLAN_LABELS_H
 
-#include "agent/runtime/security/lsm_labels.h"
 #include "agent/runtime/setup/plan_writer.h"
-#include "agent/runtime/spec/container_spec.h"
+#include "agent/runtime/setup/setup_files.h"
 
 /* `etc_dir` has its hosts, hostname and resolv.conf. ERR_INVALID: the kernel does not know the
  * profile or a label, or a mount must not be relabeled. */
-int plan_put_labels(struct plan_writer *w, const struct container_spec *spec,
-                    const struct lsm_labels *labels, const char *etc_dir, struct err *e);
+int plan_put_labels(struct plan_writer *w, const struct setup_files *files, const char *etc_dir,
+                    struct err *e);
 
 #endif

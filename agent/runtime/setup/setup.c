@@ -433,7 +433,7 @@ static int make_plan(struct making *k, struct err *e)
                                    .label = k->files.record->labels.mount,
                                    .id_base = k->id_base};
     int root = -1;
-    int rv = plan_put_labels(&k->w, k->spec, &k->files.record->labels, etc, e);
+    int rv = plan_put_labels(&k->w, &k->files, etc, e);
     if (rv == 0)
         rv = mount_root(k, &root, e);
     if (rv < 0)
