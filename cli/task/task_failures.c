@@ -6,8 +6,8 @@
 
 #include "cli/base/app.h"
 #include "cli/base/format.h"
-#include "cli/logs/last_words.h"
 #include "cli/spec/spec.h"
+#include "cli/task/last_words.h"
 #include "cli/task/task_list.h"
 #include "cli/terminal/terminal.h"
 #include "common/clock.h"

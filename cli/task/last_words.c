@@ -1,5 +1,5 @@
 /* last_words.c - see last_words.h. */
-#include "cli/logs/last_words.h"
+#include "cli/task/last_words.h"
 
 #include <signal.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* last_words_test.c - a failed task's last lines are its own. */
-#include "cli/logs/last_words.h"
+#include "cli/task/last_words.h"
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
