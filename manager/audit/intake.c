@@ -41,8 +41,7 @@ static void forget(struct audit_intake *in, struct call *c)
 
 static void fail_all(struct audit_intake *in, struct list *calls, int code, const char *why)
 {
-    while (!list_empty(calls)) {
-        struct call *c = LIST_FIRST(calls, struct call, link);
+    LIST_FOR_EACH(c, calls, struct call, link) {
         if (c->conn != NULL)
             in->ops->fail(c->conn, c->call_id, code, why);
         forget(in, c);
@@ -120,8 +119,8 @@ static void on_verdict(struct pass *p, int rv, const struct err *e)
     struct audit_intake *in = CONTAINER_OF(p, struct audit_intake, pass);
     if (rv < 0)
         fail_all(in, &in->proposed, rv, e->msg);
-    while (!list_empty(&in->proposed))
-        answer(in, LIST_FIRST(&in->proposed, struct call, link));
+    LIST_FOR_EACH(c, &in->proposed, struct call, link)
+        answer(in, c);
 }
 
 /* The nodes send their reports again. */
@@ -155,17 +154,12 @@ void audit_intake_free(struct audit_intake *in)
     free(in);
 }
 
-static int read_report(const struct audit_intake *in, struct id node, const uint8_t *p, size_t n,
-                       AuditReport **ret, struct err *e)
+static int check_ready(const struct audit_intake *in, struct id node, size_t n, struct err *e)
 {
     if (!store_has_level(in->store, STORE_LEVEL_AUDIT))
         return err_set(e, ERR_UNIMPLEMENTED, "not every manager supports the audit trail yet");
     if (map_get(&in->by_node, node.b, ID_BYTES) != NULL || in->bytes + n > AUDIT_INTAKE_BYTES_MAX)
         return err_set(e, ERR_LIMIT, "too many audit reports are waiting: try again");
-    if (n <= AUDIT_REPORT_BYTES_MAX)
-        *ret = message_unpack_within(&audit_report__descriptor, REPORT_FIELDS_MAX, n, p, NULL);
-    if (*ret == NULL || (*ret)->n_lines > AUDIT_REPORT_LINES_MAX)
-        return err_set(e, ERR_INVALID, "the audit report is malformed or too large");
     return 0;
 }
 
@@ -174,8 +168,14 @@ void audit_intake_on_call(struct audit_intake *in, void *conn, struct id node, u
 {
     CLEANUP(message_freep) AuditReport *report = NULL;
     struct err e;
-    if (read_report(in, node, p, n, &report, &e) < 0) {
+    if (check_ready(in, node, n, &e) < 0) {
         in->ops->fail(conn, call_id, e.code, e.msg);
+        return;
+    }
+    if (n <= AUDIT_REPORT_BYTES_MAX)
+        report = message_unpack_within(&audit_report__descriptor, REPORT_FIELDS_MAX, n, p, NULL);
+    if (report == NULL || report->n_lines > AUDIT_REPORT_LINES_MAX) {
+        in->ops->fail(conn, call_id, ERR_INVALID, "the audit report is malformed or too large");
         return;
     }
     if (report->n_lines == 0) {

@@ -179,6 +179,8 @@ def parse_error(swarm, args):
         readings = [["container", *args], ["swarm", *args]]
     elif args[0] == "backup":
         readings = [args, ["backup", "create", *args[1:]]]
+    elif args[0] == "audit" and args[1:2] and args[1].startswith("-"):
+        readings = [["audit", "local", *args[1:]]]
     else:
         readings = [args]
     for words in readings:

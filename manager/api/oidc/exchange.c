@@ -40,8 +40,9 @@ static void note_subject(struct request *q, const struct id_token *t, const char
         http_reply_header(q->http, AUDIT_DETAIL_HEADER, detail);
 }
 
-static int find_rule(const Cluster *c, const struct id_token *t, const char *wanted,
-                     struct match *ret, struct err *e)
+/* Leaves ret->rule NULL, and sets `e`, if none matches. */
+static void find_rule(const Cluster *c, const struct id_token *t, const char *wanted,
+                      struct match *ret, struct err *e)
 {
     for (size_t i = 0; i < c->n_oidc_rules; i++) {
         const OidcRule *rule = c->oidc_rules[i];
@@ -53,15 +54,14 @@ static int find_rule(const Cluster *c, const struct id_token *t, const char *wan
             ret->rule = rule;
     }
     if (ret->n > 0)
-        return 0;
+        return;
     CLEANUP(freep) char *issuer = printable_claim(t, "iss");
     CLEANUP(freep) char *audience = printable_claim(t, "aud");
     CLEANUP(freep) char *subject = printable_claim(t, "sub");
-    return err_set(
-        e, ERR_DENIED,
-        "no OIDC rule%s matches this ID token (iss=%s aud=%s sub=%s): compare its claims "
-        "with `swarm oidc-rule ls`",
-        wanted[0] != '\0' ? " of that name" : "", issuer, audience, subject);
+    err_set(e, ERR_DENIED,
+            "no OIDC rule%s matches this ID token (iss=%s aud=%s sub=%s): compare its claims "
+            "with `swarm oidc-rule ls`",
+            wanted[0] != '\0' ? " of that name" : "", issuer, audience, subject);
 }
 
 /* 0, OIDC_KEYS_WAIT or an error. */
@@ -137,8 +137,10 @@ static int exchange(struct request *q, const json_t *body, struct match *m, stru
         json_get_string(body, "Rule", &wanted, e) < 0 || id_token_parse(&t, text, e) < 0)
         return e->code;
     note_subject(q, &t, "unverified-sub");
-    if (id_token_check_times(&t, loop_wall_ns(q->api->loop), e) < 0 ||
-        find_rule(store_cluster(q->api->store), &t, wanted, m, e) < 0)
+    if (id_token_check_times(&t, loop_wall_ns(q->api->loop), e) < 0)
+        return e->code;
+    find_rule(store_cluster(q->api->store), &t, wanted, m, e);
+    if (m->rule == NULL)
         return e->code;
     int rv = verify(q->api, m->rule, &t, e);
     if (rv != 0)

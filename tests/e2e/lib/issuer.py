@@ -40,7 +40,8 @@ class Issuer:
 
     def token(self, **claims: object) -> str:
         now = int(time.time())
-        parts = ({"alg": "RS256", "kid": "one", "typ": "JWT"}, {"iss": self.url, "iat": now, "exp": now + 3600, **claims})
+        header = {"alg": "RS256", "kid": "one", "typ": "JWT"}
+        parts = (header, {"iss": self.url, "iat": now, "exp": now + 3600, **claims})
         signed = ".".join(base64url(json.dumps(part).encode()) for part in parts)
         return f"{signed}.{base64url(openssl('dgst', '-sha256', '-sign', self.key, stdin=signed.encode()))}"
 

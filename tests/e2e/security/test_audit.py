@@ -36,7 +36,8 @@ def swarm() -> Iterator[Lab]:
 @pytest.fixture(scope="module")
 def issuer(swarm: Lab) -> Iterator[Issuer]:
     made = Issuer(pathlib.Path(swarm.dir, "h3/issuer"), swarm.ip("h3"))
-    with swarm.popen("exec", "h3", *map(str, made.command), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as server:
+    with swarm.popen("exec", "h3", *map(str, made.command), stdout=subprocess.PIPE,
+                     stderr=subprocess.DEVNULL) as server:
         try:
             assert server.stdout.readline() == "listening\n"
             yield made
@@ -70,7 +71,8 @@ def test_a_pipeline_exchanges_its_id_token_and_sees_the_lines_of_its_stack(swarm
     swarm.swarm("h1", "config", "create", "--label", label + "bank", "bank_motd", "-", stdin="theirs")
     wait_until(lambda: trail(swarm, stack="bank"), PATIENCE_S)
     assert as_job(swarm, "config", "create", "--label", label + "shop", "shop_motd", "-", stdin="ours").returncode == 0
-    seen = wait_until(lambda: as_job(swarm, "audit", "ls", "--format", "{{.Who}} {{.Object}} {{.Host}}").stdout, PATIENCE_S)
+    seen = wait_until(lambda: as_job(swarm, "audit", "ls", "--format", "{{.Who}} {{.Object}} {{.Host}}").stdout,
+                      PATIENCE_S)
     assert seen == f"{name} shop_motd h2\n"
     assert as_job(swarm, "audit", "export").returncode == 1
     granted, = trail(swarm, action="oidc.exchange", result="ok")
@@ -86,7 +88,8 @@ def test_other_id_tokens_are_refused_and_audited(swarm: Lab, issuer: Issuer) -> 
     add_rule(swarm, "misnamed", issuer.url + "/", "--ca", issuer.ca)
     claims = {"aud": "static", "project_path": "acme/shop", "sub": "job"}
     good = issuer.token(**claims)
-    wait_until(lambda: as_job(swarm, "token", "exchange", "-o", "-", stdin=good).stdout.startswith("SWMAPI-"), PATIENCE_S)
+    wait_until(lambda: as_job(swarm, "token", "exchange", "-o", "-", stdin=good).stdout.startswith("SWMAPI-"),
+               PATIENCE_S)
     forged = issuer.token(**claims, more=1).rsplit(".", 1)[0] + "." + good.rsplit(".", 1)[1]
     for why, token in {"signature is invalid": forged,
                        "has expired": issuer.token(**claims, exp=1),

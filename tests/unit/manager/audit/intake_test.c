@@ -156,7 +156,7 @@ static size_t count_with(const char *text)
 
 static void drop(struct export *x, size_t at)
 {
-    free(x->lines[at]);
+    free(STEAL(x->lines[at]));
     x->n--;
     memmove(&x->lines[at], &x->lines[at + 1], (x->n - at) * sizeof(char *));
 }
