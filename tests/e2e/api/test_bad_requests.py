@@ -142,11 +142,17 @@ def with_value(body, path, value):
     return body
 
 
+# A misspelt field would grant more than was meant.
+REFUSES_UNKNOWN_KEYS = ("POST /swarm.v1/tokens/create", "POST /swarm.v1/oidc/rules/create")
+
+
 def test_the_requests_that_are_spoilt_here_are_good_ones_even_with_keys_that_nobody_knows(sweep):
     assert len(ROUTES) > 100 and not GOOD.keys() - set(ROUTES)
     for request in REQUESTS:
         body = copy.deepcopy(request.good.body)
-        if request.takes_json:
+        if request.route in REFUSES_UNKNOWN_KEYS:
+            sweep.ask(request, "with an unknown key", [400], {**body, "Stack": ["shop"]})
+        elif request.takes_json:
             body["FromTheFuture"] = {"a": [1, None]}
         answer = sweep.ask(request, "as it should be", [request.good.status], body, unknown="1")
         if answer.status == 200 and words_of(answer, request.method):

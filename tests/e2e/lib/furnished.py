@@ -23,7 +23,7 @@ STACK = "/swarm.v1/stacks/" + USUAL["stacks"]
 LISTS = {"containers": ("/containers/json?all=1", "Id"), "services": ("/services", "ID"), "secrets": ("/secrets", "ID"),
          "configs": ("/configs", "ID"), "networks": ("/networks", "Id"), "volumes": ("/volumes", "Name"),
          "images": ("/images/json", "Id"), "swarm.v1/client-certs": ("/swarm.v1/client-certs", "Name"),
-         "swarm.v1/tokens": ("/swarm.v1/tokens", "Name")}
+         "swarm.v1/tokens": ("/swarm.v1/tokens", "Name"), "swarm.v1/oidc/rules": ("/swarm.v1/oidc/rules", "Name")}
 
 
 def busybox(*entries, **config):
