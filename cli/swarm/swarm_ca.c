@@ -121,7 +121,8 @@ int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
     if (!quiet)
         (void)fprintf(
             a->err,
-            "With a new root the join tokens change, and all client certificates are "
+            "With a new root the join tokens change, and all API tokens and client certificates "
+            "are "
             "revoked.\nAfter the rotation, run: `%s join-token`, `swarm client-cert create`.\n",
             app_swarm(a));
     for (bool is_over = opts_switch(o, "detach"); !is_over;) {

@@ -8,6 +8,7 @@
 #   IMAGE             registry.example.com/shop/web:COMMIT
 #   SWARM_CA          the path of what `swarm ca` prints
 #   ID_TOKEN_FILE     the path of the job's OIDC ID token, or - for standard input; or else
+#   SWARM_TOKEN_FILE  the path of what `swarm token create ci --role deploy --stack shop` printed; or else
 #   SWARM_CERT, SWARM_KEY    the paths of what `swarm client-cert create ci --role deploy` wrote
 #   REGISTRY_LOGIN    the path of a config.json as `docker login` writes it; without it, this user's own
 #   MESSAGE           for `swarm stack history`; without it, the image
@@ -15,7 +16,7 @@
 # Secrets are named by their paths alone, so `sh -x` and `ps` show none.
 set -eu
 : "${MANAGER:?}" "${STACK:?}" "${IMAGE:?}" "${SWARM_CA:?}"
-[ -n "${ID_TOKEN_FILE:-}" ] || : "${SWARM_CERT:?}" "${SWARM_KEY:?}"
+[ -n "${ID_TOKEN_FILE:-}${SWARM_TOKEN_FILE:-}" ] || : "${SWARM_CERT:?}" "${SWARM_KEY:?}"
 
 work=$(mktemp -d) # the plan has the services' environments: it is no artifact
 trap 'rm -rf "$work"' EXIT
@@ -29,7 +30,7 @@ fi
 manager() {
     if [ -f "$work/token" ]; then
         set -- --token-file "$work/token" "$@"
-    elif [ -z "${ID_TOKEN_FILE:-}" ]; then
+    elif [ -z "${ID_TOKEN_FILE:-}${SWARM_TOKEN_FILE:-}" ]; then
         set -- --tlscert "$SWARM_CERT" --tlskey "$SWARM_KEY" "$@"
     fi
     swarm -H "$MANAGER" --tlsverify --tlscacert "$SWARM_CA" "$@"

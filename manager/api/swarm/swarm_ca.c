@@ -40,9 +40,10 @@ static int rotate(struct request *q, Cluster *c, const char *pem, const char *ke
             e, ERR_UNIMPLEMENTED,
             "external CAs are not supported: provide the CA certificate's key too (--ca-key)");
     if (http_header_get(&q->http->headers, API_CLIENT_HEADER) != NULL)
-        return err_set(e, ERR_DENIED,
-                       "a new root revokes all client certificates, including the one used for "
-                       "this request: rotate through a manager's local socket, or over ssh");
+        return err_set(
+            e, ERR_DENIED,
+            "a new root revokes all client certificates and tokens, including the one used for "
+            "this request: rotate through a manager's local socket, or over ssh");
     if (!store_has_level(a->store, STORE_LEVEL_ROOTS))
         return err_set(e, ERR_UNIMPLEMENTED,
                        "not every manager of this swarm supports root rotation yet: upgrade all "

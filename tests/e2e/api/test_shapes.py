@@ -159,7 +159,7 @@ def look(c, image, execs):
     of_task = task["Status"]["ContainerStatus"]["ContainerID"]
     for route in ("/version", "/info", "/plugins", "/system/df", "/swarm", "/swarm/unlockkey", "/nodes", "/services?status=1",
                   "/tasks", "/secrets", "/configs", "/networks", "/volumes", "/images/json", "/containers/json?all=1&size=1",
-                  "/swarm.v1/client-certs", "/swarm.v1/trust", "/swarm.v1/rebalance?services=job"):
+                  "/swarm.v1/client-certs", "/swarm.v1/tokens", "/swarm.v1/whoami", "/swarm.v1/trust", "/swarm.v1/rebalance?services=job"):
         c.ask("GET " + route)
     for route, name, case in (
             ("/nodes/{}", c.node, ""), ("/services/{}", "web" + c.tag, "made through the same version"),
@@ -227,6 +227,7 @@ def test_the_answers_have_the_shapes_that_are_kept(lab):
     image = lab.image("box:v1")
     lab.form_cluster(managers=("h1",))
     lab.swarm("h1", "client-cert", "create", "eye", "--role", "read", "--out", f"{lab.dir}/h1/eye")
+    lab.swarm("h1", "token", "create", "eye", "--role", "read", "--stack", "shop", "--external", "network:edge")
     shapes = Shapes()
     newest, _ = clients = [Client(lab, shapes, version) for version in (NEWEST, OLDEST)]
     newest.quietly("POST /images/create?fromImage={}", image)

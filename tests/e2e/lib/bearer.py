@@ -25,7 +25,8 @@ class Port:
 
     @staticmethod
     def _head(token: str | None, method: str, target: str, host: str, *headers: str) -> bytes:
-        lines = [f"{method} {target} HTTP/1.1", f"Host: {host}", *([f"Authorization: Bearer {token}"] if token else []), *headers]
+        credentials = [f"Authorization: Bearer {token}"] if token else []
+        lines = [f"{method} {target} HTTP/1.1", f"Host: {host}", *credentials, *headers]
         return "\r\n".join([*lines, "", ""]).encode()
 
     def close(self) -> None:
@@ -41,9 +42,10 @@ class Port:
 
     def ask(self, token: str | None, method: str, target: str, body: object = None, *headers: str,
             host: str = "localhost") -> Answer:
-        data = b"" if body is None else json.dumps(body).encode()
-        with self.send(token, method, target, "Content-Type: application/json", f"Content-Length: {len(data)}", *headers,
-                       body=data, host=host) as client, http.client.HTTPResponse(client, method=method) as response:
+        data = b"" if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
+        headers += "Content-Type: application/json", f"Content-Length: {len(data)}"
+        with self.send(token, method, target, *headers, body=data, host=host) as client, \
+                http.client.HTTPResponse(client, method=method) as response:
             response.begin()
             return Answer(response.status, response.headers, response.read())
 

@@ -6,6 +6,7 @@ import concurrent.futures
 import dataclasses
 import json
 import os
+import re
 import ssl
 import subprocess
 import time
@@ -57,7 +58,7 @@ class Swarm:
     lab: Lab
     ports: dict[str, Port]
     images: dict[str, str]
-    tokens: dict[tuple[str, bool], str] = dataclasses.field(default_factory=dict)  # by role, and whether limited to shop
+    tokens: dict[tuple[str, bool], str] = dataclasses.field(default_factory=dict)  # by role, and is it shop's?
 
     def token(self, name: str, role: str, **more: object) -> str:
         answer = self.lab.api("h1").post("/swarm.v1/tokens/create", {"Name": name, "Role": role, **more})
@@ -110,7 +111,8 @@ def swarm() -> Iterator[Swarm]:
         lab.swarm("h1", "network", "create", "--driver", "overlay", "edge")
         for port, stack in enumerate(made.images, 8081):
             lab.swarm("h2", "stack", "deploy", "--detach", "-c", made.stack_file(stack, port), stack)
-        wait_until(lambda: handshake_error(ports["h2"]) == "TLSV13_ALERT_CERTIFICATE_REQUIRED", 30, "no token, no handshake")
+        wait_until(lambda: handshake_error(ports["h2"]) == "TLSV13_ALERT_CERTIFICATE_REQUIRED", 30,
+                   "without a token, the handshake needs a certificate")
         for role in ("read", "deploy", "admin"):
             made.tokens[role, False] = made.token(role, role)
             made.tokens[role, True] = made.token(f"shop-{role}", role, Stacks=["shop"], External=["network:edge"])
@@ -133,6 +135,10 @@ def handshake_error(port: Port) -> str:
 
 def rows(*kinds: str) -> list[Row]:
     return [row for row in ROWS if row.scoped in kinds]
+
+
+def altered(text: str) -> str:
+    return text[:-1] + ("0" if text[-1] != "0" else "1")
 
 
 def traces_of_bank(swarm: Swarm, text: str) -> list[str]:
@@ -161,7 +167,8 @@ def test_every_route_admits_the_roles_and_scopes_of_its_row(swarm: Swarm) -> Non
                 else:
                     refused.append((token, row.method, path))
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        statuses = [*pool.map(lambda request: port.admission(*request), [*admitted, *anonymous]), *port.statuses(refused)]
+        statuses = [*pool.map(lambda request: port.admission(*request), [*admitted, *anonymous]),
+                    *port.statuses(refused)]
     wanted = [*[None] * len(admitted), *[401] * len(anonymous), *[403] * len(refused)]
     who = {token: f"{role} of {'shop' if is_scoped else 'all'}" for (role, is_scoped), token in swarm.tokens.items()}
     assert not [f"{method} {path}, {who.get(sent or '', 'no token')}: {status}"
@@ -170,7 +177,8 @@ def test_every_route_admits_the_roles_and_scopes_of_its_row(swarm: Swarm) -> Non
 
 
 def test_lists_have_nothing_of_another_stack(swarm: Swarm) -> None:
-    assert swarm.lab.api("h1").post("/swarm.v1/trust", {"Policy": {"mode": "warn", "keys": [], "rules": []}}).status == 204
+    policy = {"mode": "warn", "keys": [], "rules": []}
+    assert swarm.lab.api("h1").post("/swarm.v1/trust", {"Policy": policy}).status == 204
     for row in rows("list", "common"):
         if row.scoped == "common" and (row.method != "GET" or "**" in row.pattern):
             continue
@@ -178,14 +186,15 @@ def test_lists_have_nothing_of_another_stack(swarm: Swarm) -> None:
         body: object = {} if row.method == "POST" else None
         if row.scoped != "common":
             wait_until(lambda r=row, t=target, b=body: all(
-                stack in swarm.ports["h1"].ask(swarm.tokens["admin", False], r.method, t, b).text for stack in swarm.images),
-                30, f"{row.route} shows both stacks to an admin")
+                stack in swarm.ports["h1"].ask(swarm.tokens["admin", False], r.method, t, b).text
+                for stack in swarm.images), 30, f"{row.route} shows both stacks to an admin")
         answer = swarm.as_shop(row.method, target, body, "X-Swarm-Scope: bank")
         assert row.scoped == "common" or "shop" in answer.text, (row.route, answer)
         assert not traces_of_bank(swarm, answer.text), (row.route, answer)
     assert swarm.lab.api("h1").delete("/swarm.v1/trust").status == 204
 
-    for target in ("/networks/edge?verbose=1", "/networks/ingress?verbose=1", "/tasks?filters=" + quote({"node": ["h1"]})):
+    for target in ("/networks/edge?verbose=1", "/networks/ingress?verbose=1",
+                   "/tasks?filters=" + quote({"node": ["h1"]})):
         answer = swarm.as_shop("GET", target)
         assert "shop_web" in answer.text or "shop_key" in answer.text, answer
         assert not traces_of_bank(swarm, answer.text), (target, answer)
@@ -211,7 +220,7 @@ def test_another_stacks_object_is_answered_like_one_that_does_not_exist(swarm: S
             names += ["bank_web", "bank_web.1", f"bank_web.1.{names[0]}"]
         for row in rows(kind):
             for name in names:
-                missing = name.replace("bank", "none") if "bank" in name else name[:-1] + ("0" if name[-1] != "0" else "1")
+                missing = name.replace("bank", "none") if "bank" in name else altered(name)
                 status, text = said(row, name)
                 assert status in (403, 404) and (status, text) == said(row, missing), (row.route, name)
         own = swarm.name(kind, "shop") if kind == "volume" else swarm.id_of(kind, "shop")[:12]
@@ -219,13 +228,14 @@ def test_another_stacks_object_is_answered_like_one_that_does_not_exist(swarm: S
     assert before == [swarm.get(f"/{kind}s/{swarm.name(kind, 'bank')}") for kind in ("service", "secret", "config")]
 
 
-def spec(swarm: Swarm, name: str = "shop_new", task: dict[str, object] | None = None, **container: object) -> dict[str, Any]:
+def spec(swarm: Swarm, name: str = "shop_new", task: dict[str, object] | None = None,
+         **container: object) -> dict[str, Any]:
     return {"Name": name, "Labels": {LABEL: "shop"}, "Mode": {"Replicated": {"Replicas": 0}},
             "TaskTemplate": {"ContainerSpec": {"Image": swarm.images["shop"], **container}, **(task or {})}}
 
 
 def forbidden_specs(swarm: Swarm) -> Iterator[tuple[str, dict[str, Any]]]:
-    """With a part of the refusal, as a pattern of alternatives."""
+    """Each with a pattern for its refusal."""
     def volume(source: str, **more: object) -> dict[str, Any]:
         return spec(swarm, Mounts=[{"Type": "volume", "Source": source, "Target": "/v", **more}])
 
@@ -254,10 +264,11 @@ def test_a_spec_can_refer_to_nothing_of_another_stack(swarm: Swarm) -> None:
     try:
         for words, bad in forbidden_specs(swarm):
             wanted = {"Wanted": {"Services": [{"Spec": bad}], "Networks": {}, "Secrets": {}, "Configs": {}}}
-            for target, body in (("/services/create", bad), (f"{stack}/plan", wanted), (f"{stack}/revisions?turn={turn}", wanted),
+            for target, body in (("/services/create", bad), (f"{stack}/plan", wanted),
+                                 (f"{stack}/revisions?turn={turn}", wanted),
                                  (f"/services/shop_idle/update?version={version}", {**bad, "Name": "shop_idle"})):
                 answer = swarm.as_shop("POST", target, body)
-                assert answer.status >= 400 and any(part in answer.text for part in words.split("|")), (target, bad, answer)
+                assert answer.status >= 400 and re.search(words, answer.text), (target, bad, answer)
         taken = swarm.as_shop("POST", "/services/create", {
             **spec(swarm), "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8081}]}})
         assert "port '8081' is already in use" in taken.text and not traces_of_bank(swarm, taken.text)
@@ -268,7 +279,8 @@ def test_a_spec_can_refer_to_nothing_of_another_stack(swarm: Swarm) -> None:
 
 def test_what_it_creates_is_of_its_stack_by_label_and_name(swarm: Swarm) -> None:
     def body(row: Row, name: str, stack: str) -> dict[str, object]:
-        more = spec(swarm) if "services" in row.pattern else {"Driver": "overlay"} if "networks" in row.pattern else {"Data": "eA=="}
+        bodies = {"/services/create": spec(swarm), "/networks/create": {"Driver": "overlay"}}
+        more = bodies.get(row.pattern, {"Data": "eA=="})
         return {**more, "Name": name, "Labels": {LABEL: stack}}
 
     for row in [*rows("new"), Row("POST", "/swarm.v1/stacks/shop/files?kind=secret&name=*", "deploy", "new")]:
@@ -296,7 +308,16 @@ def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> 
     swarm.lab.run(*swarm.command("admin", "swarm", "token", "login"), stdin=swarm.tokens["admin", True])
     assert swarm.lab.run(*swarm.command("admin", "swarm", "exec", "shop_web", "/bin/sh", "-c",
                                         "echo kept >/data/note; cat /name")).stdout.strip() == "shop"
-    assert b"kept\n" in swarm.as_shop("GET", "/swarm.v1/volumes/shop_data/archive").body
+    archive = swarm.as_shop("GET", "/swarm.v1/volumes/shop_data/archive")
+    assert b"kept\n" in archive.body
+
+    swarm.lab.swarm("h1", "volume", "create", "shop_spare")
+    swarm.lab.swarm("h1", "volume", "create", "-o", "type=none", "-o", "o=bind", "-o", "device=/tmp", "shop_host")
+    wait_until(lambda: len(swarm.as_shop("GET", "/swarm.v1/volumes").json["Volumes"]) == 3, 30, "both are reported")
+    for volume, status in (("shop_spare", 204), ("shop_host", 403)):
+        assert swarm.as_shop("PUT", f"/swarm.v1/volumes/{volume}/archive?force=1",
+                             archive.body if status == 204 else None).status == status
+    assert b"kept\n" in swarm.as_shop("GET", "/swarm.v1/volumes/shop_spare/archive").body
 
 
 @pytest.mark.parametrize("program", ["swarm", "/usr/bin/docker"])
@@ -312,7 +333,8 @@ def test_a_scoped_token_deploys_rolls_back_and_removes_its_stack(swarm: Swarm, p
             return [(t["Status"]["State"], f"version {version}" in json.dumps(t)) for t in tasks] == [("running", True)]
         wait_until(runs, 60, f"version {version} runs")
 
-    token = swarm.lab.swarm("h1", "token", "create", stack, "--role", "deploy", "--stack", "pr-*", "--external", "network:edge")
+    token = swarm.lab.swarm("h1", "token", "create", stack, "--role", "deploy", "--stack", "pr-*",
+                            "--external", "network:edge")
     assert "stored in" in run("token", "login", by="swarm", stdin="\ufeff" + token.stdout.replace("\n", "\r\n"))
     assert run("whoami", "--format", "{{.Name}} {{.Role}} {{.Stacks}}", by="swarm") == f"{stack} deploy pr-*\n"
     for version in ("1", "2"):
@@ -328,8 +350,8 @@ def test_a_scoped_token_deploys_rolls_back_and_removes_its_stack(swarm: Swarm, p
     await_version("1")
     assert run("stack", "ls", "--format", "{{.Name}}") == f"{stack}\n"
     run("stack", "rm", stack)
-    wait_until(lambda: stack not in json.dumps([swarm.get(f"/{noun}") for noun in ("services", "secrets", "configs", "networks")]),
-               30, "all of it is gone")
+    lists = "/services", "/secrets", "/configs", "/networks"
+    wait_until(lambda: stack not in json.dumps([swarm.get(path) for path in lists]), 30, "all of it is gone")
     events = swarm.ports["h2"].ask(token.stdout.strip(), "GET", f"/events?since=1&until={time.time():.6f}").text
     removed = {event["Type"] for event in map(json.loads, events.splitlines()) if event["Action"] == "remove"}
     assert {"service", "secret", "config"} <= removed and "shop" not in events
@@ -340,8 +362,8 @@ def test_revocation_and_expiry_end_open_streams(swarm: Swarm) -> None:
     gone = swarm.token("gone", "admin", Stacks=["shop"])
     with open(path := f"{swarm.lab.dir}/h2/gone", "w", encoding="ascii") as f:
         f.write(gone)
-    shell = swarm.lab.popen(*swarm.command("none", "swarm", "--token-file", path, "exec", "-i", "shop_web", "/bin/sh", "-c",
-                                           "echo here; exec cat"), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    args = "--token-file", path, "exec", "-i", "shop_web", "/bin/sh", "-c", "echo here; exec cat"
+    shell = swarm.lab.popen(*swarm.command("none", "swarm", *args), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
         with port.send(gone, "GET", "/services/shop_web/logs?stdout=1&follow=1") as logs, \
                 port.send(swarm.token("brief", "read", Expiry=10**9), "GET", "/events") as events:
@@ -356,16 +378,17 @@ def test_revocation_and_expiry_end_open_streams(swarm: Swarm) -> None:
         shell.kill()
         shell.communicate()
     assert "expired" in swarm.lab.swarm("h2", "token", "ls").stdout
-    assert not swarm.lab.exec("h2", "grep", "-rl", gone, f"{swarm.lab.dir}/h2/data/audit", f"{swarm.lab.dir}/h2/daemon.log",
-                              check=False).stdout
+    written = f"{swarm.lab.dir}/h2/data/audit", f"{swarm.lab.dir}/h2/daemon.log"
+    assert swarm.lab.exec("h2", "grep", "-rl", gone, *written, check=False).returncode == 1
 
 
 def test_a_token_is_accepted_at_once_and_only_under_the_servers_names(swarm: Swarm) -> None:
     port = swarm.ports["h2"]
     token = swarm.token("fresh", "read")
     assert port.ask(token, "GET", "/swarm.v1/whoami").json["Name"] == "fresh"
-    assert port.ask(None, "GET", "/_ping", None, f"Sec-WebSocket-Protocol: swarm.terminal, bearer.{token}").status == 200
-    for wrong in (token[:-1] + ("0" if token[-1] != "0" else "1"), token[:-1], "x"):
+    protocols = f"Sec-WebSocket-Protocol: swarm.terminal, bearer.{token}"
+    assert port.ask(None, "GET", "/_ping", None, protocols).status == 200
+    for wrong in (altered(token), token[:-1], "x"):
         answer = port.ask(wrong, "GET", "/_ping")
         assert (answer.status, answer.headers["WWW-Authenticate"]) == (401, 'Bearer realm="swarm"')
     assert port.ask(token, "GET", "/_ping", host="other.example").status == 403
@@ -373,8 +396,8 @@ def test_a_token_is_accepted_at_once_and_only_under_the_servers_names(swarm: Swa
 
 def test_swarm_ui_acts_with_the_token_of_the_cli(swarm: Swarm) -> None:
     swarm.lab.run(*swarm.command("ui", "swarm", "token", "login"), stdin=swarm.tokens["read", True])
-    script = ('"$@" | { read -r url; curl -s --noproxy "*" -H "Authorization: Bearer ${url#*token=}" "${url%#*}swarm.v1/whoami"; '
-              'kill "$(cat "$0")"; }')
+    script = ('"$@" | { read -r url; curl -s --noproxy "*" -H "Authorization: Bearer ${url#*token=}" '
+              '"${url%#*}swarm.v1/whoami"; kill "$(cat "$0")"; }')
     _, host, *ui = swarm.command("ui", "swarm", "ui", "--no-browser", "--port", "0")
     pid = f"{swarm.lab.dir}/h2/ui.pid"
     said = swarm.lab.exec(host, "sh", "-c", script, pid, "sh", "-c", 'echo $$ >"$0"; exec "$@"', pid, *ui).stdout
@@ -383,14 +406,16 @@ def test_swarm_ui_acts_with_the_token_of_the_cli(swarm: Swarm) -> None:
 
 def test_a_server_certificate_of_ones_own_serves_the_swarms_tokens(swarm: Swarm) -> None:
     own = f"{swarm.lab.dir}/h2/own"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=own",
-                    "-addext", "subjectAltName=DNS:localhost", "-keyout", f"{own}.key", "-out", f"{own}.pem"],
-                   check=True, capture_output=True)
-    swarm.lab.exec("h2", "sh", "-c", "cat >/etc/swarm/daemon.json", stdin=json.dumps({"tlscert": f"{own}.pem", "tlskey": f"{own}.key"}))
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                    "-subj", "/CN=own", "-addext", "subjectAltName=DNS:localhost", "-keyout", f"{own}.key",
+                    "-out", f"{own}.pem"], check=True, capture_output=True)
+    swarm.lab.exec("h2", "sh", "-c", "cat >/etc/swarm/daemon.json",
+                   stdin=json.dumps({"tlscert": f"{own}.pem", "tlskey": f"{own}.key"}))
     swarm.lab.daemon("h2", "stop")
     swarm.lab.daemon("h2", "start")
     swarm.ports["h2"].close()
     with open(f"{own}.pem", encoding="ascii") as f:
         port = swarm.ports["h2"] = Port(swarm.lab, "h2", f.read())
-    wait_until(lambda: port.ask(swarm.tokens["read", True], "GET", "/services/shop_web").status == 200, 30, "h2 shows it")
+    wait_until(lambda: port.ask(swarm.tokens["read", True], "GET", "/services/shop_web").status == 200, 30,
+               "h2 shows its own certificate")
     assert port.ask(None, "GET", "/services").status == 401

@@ -110,6 +110,8 @@ START_TEST(nothing_of_the_old_root_is_left_and_tokens_and_clients_go_with_it)
     CLEANUP(freep) char *manager = xstrdup(c->ca->join_token_manager);
     c->clients = xcalloc(1, sizeof(*c->clients));
     c->clients[c->n_clients++] = SPEC_HEAP(ClientCertificate, client_certificate);
+    c->tokens = xcalloc(1, sizeof(*c->tokens));
+    c->tokens[c->n_tokens++] = SPEC_HEAP(AccessToken, access_token);
     when_rotated(NULL, NULL);
     ck_assert_int_eq(ca_check_token(c, worker, &role, NULL), 0);
     ck_assert(c->n_clients == 1 && state_holds(key));
