@@ -119,12 +119,11 @@ int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
     struct shown shown = {0};
     int rv = 0;
     if (!quiet)
-        (void)fprintf(
-            a->err,
-            "With a new root the join tokens change, and all API tokens and client certificates "
-            "are "
-            "revoked.\nAfter the rotation, run: `%s join-token`, `swarm client-cert create`.\n",
-            app_swarm(a));
+        (void)fprintf(a->err,
+                      "With a new root the join tokens change, and all client certificates are "
+                      "revoked, as are API tokens.\nAfter the rotation, run: `%s join-token`, "
+                      "`swarm client-cert create`, `swarm token create`.\n",
+                      app_swarm(a));
     for (bool is_over = opts_switch(o, "detach"); !is_over;) {
         CLEANUP(json_decrefp) json_t *swarm = NULL;
         rv = app_get(a, "/swarm", &swarm, e);

@@ -118,7 +118,7 @@ START_TEST(nothing_of_the_old_root_is_left_and_tokens_and_clients_go_with_it)
 
     rotation_advance(c, g->loop);
     ck_assert_int_eq(roots_phase(c->ca), ROOTS_CLEARING);
-    ck_assert(c->n_clients == 0 && !state_holds(key));
+    ck_assert(c->n_clients == 0 && c->n_tokens == 0 && !state_holds(key));
     ck_assert_int_eq(ca_check_token(c, worker, &role, NULL), ERR_DENIED);
     ck_assert_int_eq(ca_check_token(c, manager, &role, NULL), ERR_DENIED);
     ck_assert_int_eq(ca_check_token(c, c->ca->join_token_manager, &role, NULL), 0);
