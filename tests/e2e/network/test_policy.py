@@ -64,8 +64,9 @@ class Box:
 
 
 def box_of(lab, service, host):
+    node = node_id(lab, host)
     [task] = wait_until(lambda: [t for t in tasks_of(lab, "h1", service)
-                                 if t["Status"]["State"] == "running" and t["NodeID"] == node_id(lab, host)], PATIENCE_S)
+                                 if t["Status"]["State"] == "running" and t["NodeID"] == node], PATIENCE_S)
     return Box(lab, host, task["Status"]["ContainerStatus"]["ContainerID"])
 
 
@@ -151,8 +152,8 @@ def test_only_allowed_callers_get_through_and_the_others_are_counted(lab, shop):
     assert {key: count for key, count in counts(lab).items() if key[1]} == {
         ("shop_web", "shop_back", "80/tcp"): 4, ("shop_web", "shop_front", "80/tcp"): 4,
         ("other", "shop_back", "80/tcp"): 1, ("shop_app", "shop_back", "81/tcp"): 1}
-    assert ('swarm_network_policy_refused_total{caller="shop_web",network="shop_back",port="80/tcp",service="shop_db"} 4'
-            in lab.api("h2").get("/metrics").body.decode())
+    labels = 'caller="shop_web",network="shop_back",port="80/tcp",service="shop_db"'
+    assert f"swarm_network_policy_refused_total{{{labels}}} 4\n" in lab.api("h2").get("/metrics").body.decode()
     assert "shop_aap (no such service)" in lab.swarm("h1", "network", "policy", "shop_back").stdout
     assert "container:other" in lab.swarm("h1", "network", "policy", "--refused").stdout
 
