@@ -212,6 +212,7 @@ static int describe_host(struct agent *g, struct err *e)
     g->description.node_local_networks = true;
     g->description.routes_ingress_subnets = true;
     g->description.mounts_images = true;
+    g->description.changes_keys = true;
     g->description.serves_tasks = true;
     if (!defaults_to_nvidia(o) && strcmp(o->default_runtime, "runc") != 0)
         log_warn("default-runtime %s is not supported -> containers use the built-in runtime",

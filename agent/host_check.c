@@ -3,12 +3,14 @@
 
 #include "agent/agent_internal.h"
 #include "agent/doctor/host_findings.h"
+#include "agent/doctor/host_security.h"
 #include "agent/doctor/peer_check.h"
 #include "agent/network/peer_probe.h"
 #include "agent/network/ports/listeners.h"
 #include "agent/options/options.h"
 #include "agent/runtime/runtime.h"
 #include "agent/transfer/transfers.h"
+#include "agent/trust/trust.h"
 #include "common/crypto/x509.h"
 #include "common/mem.h"
 #include "common/thread_work.h"
@@ -27,6 +29,7 @@ struct host_check {
     } waiters[WAITERS_MAX];
     size_t n_waiters;  /* not 0: a check is running */
     bool is_answering; /* the leader */
+    size_t n_security_checks;
     struct defer finish_close;
     void (*closed)(void *arg);
     void *closed_arg;
@@ -59,7 +62,7 @@ static HostChecked *judge(const struct host_check *c)
 
 static void close_if_idle(struct host_check *c)
 {
-    if (c->closed != NULL && c->n_waiters == 0 && !c->is_answering)
+    if (c->closed != NULL && c->n_waiters == 0 && !c->is_answering && c->n_security_checks == 0)
         defer_call(&c->finish_close);
 }
 
@@ -103,6 +106,90 @@ bool host_check_is_running(const struct host_check *c)
 {
     return c->n_waiters > 0;
 }
+
+/* ---- security ---- */
+
+struct security_check {
+    struct host_check *check;
+    struct benchmark_subject host;
+    struct security_state state;
+    struct security_paths paths;
+    uint64_t number;      /* of the leader's request */
+    host_security_cb *cb; /* NULL: the leader has asked */
+    void *arg;
+};
+
+static void check_files(void *arg)
+{
+    const struct security_check *s = arg;
+    host_security_check_files(&s->host, &s->paths);
+}
+
+static void check_container(void *arg, const struct container_view *v)
+{
+    const struct security_check *s = arg;
+    host_security_check_container(&s->host, &s->state, v, s->cb != NULL);
+}
+
+static void check_daemon(struct security_check *s)
+{
+    const struct agent *g = s->check->agent;
+    struct admission_rules rules;
+    struct node_info node;
+    (void)trust_admission_rules(g->trust, "", &rules, NULL); /* a damaged copy has none */
+    node_info(g->node, &node);
+    s->state = (struct security_state){.options = g->options,
+                                       .modules = g->description.security,
+                                       .host_ids_reason = runtime_host_ids_reason(g->runtime),
+                                       .manager_listen = node.listen_addr,
+                                       .enforces_no_new_privileges = admission_rules_enforce(
+                                           &rules, ADMISSION_RULE__KIND__NO_NEW_PRIVILEGES)};
+    host_security_check_settings(&s->host, &s->state);
+    containers_each(g->runner, check_container, s);
+}
+
+static void on_files_checked(void *arg)
+{
+    CLEANUP(freep) struct security_check *s = arg;
+    bool is_open = s->check->closed == NULL;
+    if (is_open)
+        check_daemon(s);
+    if (s->cb != NULL) {
+        s->cb(s->arg, is_open ? s->host.results : NULL);
+    } else if (is_open) {
+        HostChecked m = HOST_CHECKED__INIT;
+        m.number = s->number;
+        m.security = benchmark_report(s->host.results);
+        agent_send_answer(s->check->agent, METHOD__HOST_CHECKED, &m.base);
+        message_freep(&m.security);
+    }
+    benchmark_free(s->host.results);
+    security_paths_done(&s->paths);
+    s->check->n_security_checks--;
+    close_if_idle(s->check);
+}
+
+/* False: swarmd is stopping, or too many are running. */
+static bool begin_security_check(const struct agent *g, struct security_check wanted)
+{
+    if (g->host_check == NULL || g->host_check->n_security_checks == WAITERS_MAX)
+        return false;
+    struct security_check *s = xmemdup(&wanted, sizeof(wanted));
+    s->check = g->host_check;
+    s->host = (struct benchmark_subject){benchmark_new(), "node", "", g->hostname};
+    security_paths_init(&s->paths, g->options);
+    s->check->n_security_checks++;
+    thread_work_start(g->loop, check_files, on_files_checked, s);
+    return true;
+}
+
+void agent_check_security(void *agent, host_security_cb *cb, void *cb_arg)
+{
+    if (!begin_security_check(agent, (struct security_check){.cb = cb, .arg = cb_arg}))
+        cb(cb_arg, NULL);
+}
+
+/* ---- for the leader ---- */
 
 /* The host and the paths to its peers are checked at the same time. */
 struct leader_request {
@@ -163,6 +250,10 @@ void agent_on_host_check(void *agent, const HostCheck *request)
 {
     struct agent *g = agent;
     g->is_only_node = request->is_only_node;
+    if (request->is_security) { /* without an answer, the leader lists this node as not checked */
+        (void)begin_security_check(g, (struct security_check){.number = request->number});
+        return;
+    }
     if (g->host_check == NULL || g->host_check->is_answering)
         return; /* the leader reports this node as not checked */
     bool opens_port = request->n_peers > 0 && g->transfers != NULL;

@@ -8,6 +8,7 @@
 #include "proto/health.pb-c.h"
 
 struct agent;
+struct benchmark;
 struct host_check;
 
 /* `result` is borrowed; NULL: swarmd is stopping, or too many requests wait. */
@@ -25,6 +26,9 @@ bool host_check_is_running(const struct host_check *c);
 /* For api_ops and session_ops; `agent` is the struct agent. `cb` comes once, maybe in the call. */
 void agent_check_host(void *agent, host_check_cb *cb, void *cb_arg);
 void agent_on_host_check(void *agent, const HostCheck *request);
+/* `swarm doctor --security` for this host and all its containers; `cb` as above. */
+typedef void host_security_cb(void *arg, const struct benchmark *results);
+void agent_check_security(void *agent, host_security_cb *cb, void *cb_arg);
 
 /* Waits for a check that is running, frees, then calls `closed` once, from the loop. */
 void host_check_close(struct host_check *c, void (*closed)(void *arg), void *arg);

@@ -234,8 +234,10 @@ static void on_detached(void *arg)
 static void on_node_changed(void *arg, const NodeChanged *change)
 {
     struct agent *g = arg;
-    if (!change->removed)
+    if (!change->removed) {
         trust_set_policy(g->trust, change->trust_policy);
+        trust_set_admission(g->trust, change->admission_policies);
+    }
     if (g->node != NULL)
         node_on_changed(g->node, change);
 }
@@ -577,6 +579,7 @@ const struct api_ops agent_api_ops = {
     .firewall_findings = agent_firewall_findings,
     .transfers = agent_transfers,
     .check_host = agent_check_host,
+    .check_security = agent_check_security,
     .call_leader = agent_call_for_container,
 };
 

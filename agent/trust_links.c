@@ -16,12 +16,15 @@ void agent_open_trust(struct agent *g)
     g->trust = trust_new(g->loop, &o);
     runner_set_trust(g->runner, g->trust);
     g->description.enforces_trust_policy = true;
+    g->description.enforces_admission = true;
 }
 
 void agent_drop_trust_policy(struct agent *g)
 {
-    if (g->trust != NULL)
-        trust_set_policy(g->trust, (ProtobufCBinaryData){0});
+    if (g->trust == NULL)
+        return;
+    trust_set_policy(g->trust, (ProtobufCBinaryData){0});
+    trust_set_admission(g->trust, (ProtobufCBinaryData){0});
 }
 
 struct fetch {

@@ -31,7 +31,8 @@ extern const struct command backup_commands[], restore_commands[], recover_comma
 extern const struct command rebalance_commands[], doctor_commands[];
 extern const struct command volume_commands[], login_commands[], prune_commands[];
 extern const struct command disk_usage_commands[], inspect_commands[];
-extern const struct command trust_commands[], scan_commands[], advisory_commands[];
+extern const struct command policy_commands[], trust_commands[], scan_commands[],
+    advisory_commands[];
 extern const struct command ui_commands[];
 extern const struct command oidc_rule_commands[], token_exchange_commands[];
 /* These end with docker's exit codes, not with ours. */
@@ -47,14 +48,14 @@ static const struct command help_commands[] = {
 };
 
 static const struct command *const tables[] = {
-    swarm_commands,      node_commands,           service_commands,     task_commands,
-    network_commands,    secret_commands,         image_commands,       container_commands,
-    standalone_commands, system_commands,         client_cert_commands, token_commands,
-    audit_commands,      stack_commands,          rebalance_commands,   doctor_commands,
-    backup_commands,     restore_commands,        recover_commands,     volume_commands,
-    login_commands,      disk_usage_commands,     prune_commands,       inspect_commands,
-    trust_commands,      scan_commands,           advisory_commands,    ui_commands,
-    oidc_rule_commands,  token_exchange_commands, help_commands};
+    swarm_commands,      node_commands,       service_commands,        task_commands,
+    network_commands,    secret_commands,     image_commands,          container_commands,
+    standalone_commands, system_commands,     client_cert_commands,    token_commands,
+    audit_commands,      stack_commands,      rebalance_commands,      doctor_commands,
+    backup_commands,     restore_commands,    recover_commands,        volume_commands,
+    login_commands,      disk_usage_commands, prune_commands,          inspect_commands,
+    trust_commands,      policy_commands,     scan_commands,           advisory_commands,
+    ui_commands,         oidc_rule_commands,  token_exchange_commands, help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -66,6 +67,7 @@ static const struct {
     {"stack", "Manage stacks: the services, networks and secrets of a Compose file", NULL},
     {"task", "Inspect tasks: the individual containers of services", NULL},
     {"network", "Manage networks (alias `net`)", "net"},
+    {"policy", "Manage admission policies: what containers may not do", NULL},
     {"secret", "Manage secrets: sensitive data that containers receive as files", NULL},
     {"config", "Manage configs: configuration that containers receive as files", NULL},
     {"image", "Manage images", NULL},

@@ -257,6 +257,13 @@ static bool check_hosts(void *arg, host_checks_cb *cb, void *cb_arg)
     return m->leader != NULL && host_checks_run(leader_host_checks(m->leader), cb, cb_arg);
 }
 
+static bool check_security(void *arg, host_checks_security_cb *cb, void *cb_arg)
+{
+    struct manager *m = arg;
+    return m->leader != NULL &&
+           host_checks_run_security(leader_security_checks(m->leader), cb, cb_arg);
+}
+
 static int send_note(void *arg, struct id node, uint16_t method, const void *p, size_t n)
 {
     struct manager *m = arg;
@@ -398,6 +405,7 @@ const struct api_ops manager_api_ops = {
     .probe_stop = probe_stop,
     .each_refusal = each_refusal,
     .check_hosts = check_hosts,
+    .check_security = check_security,
     .send_note = send_note,
     .logs_open = logs_open,
     .logs_pause = logs_pause,

@@ -24,6 +24,7 @@
 #include "common/err.h"
 #include "common/net/listener.h"
 
+struct benchmark;
 struct api;
 struct builder;
 struct disk_status;
@@ -69,6 +70,9 @@ struct api_ops {
     /* For backups of volumes. Both the function and its result may be NULL. */
     struct transfers *(*transfers)(void *arg);
     struct peers *(*peers)(void *arg); /* for the image of an SBOM; likewise */
+    /* As agent_check_security(). May be NULL. */
+    void (*check_security)(void *arg, void (*cb)(void *cb_arg, const struct benchmark *results),
+                           void *cb_arg);
     /* As agent_check_host() and session_call(). Both may be NULL. */
     void (*check_host)(void *arg, void (*cb)(void *cb_arg, const HostChecked *result),
                        void *cb_arg);

@@ -43,6 +43,7 @@ void container_unref(struct container *c)
     timer_stop(&c->stop.grace);
     health_free(&c->health);
     json_decref(c->verify.admitted);
+    host_paths_done(&c->host_paths);
     json_decref(c->pull.ids);
     container_free_draft(c);
     free(c->view.args); /* their texts are the record's */

@@ -8,6 +8,7 @@
 #ifndef AGENT_CONTAINER_CONTAINER_H
 #define AGENT_CONTAINER_CONTAINER_H
 
+#include "agent/container/admission/host_paths.h"
 #include "agent/container/container_volumes.h"
 #include "agent/container/containers.h"
 #include "agent/container/health.h"
@@ -179,6 +180,7 @@ struct container {
     struct draft draft;
     struct pull pull;
     struct verify verify;
+    struct host_paths host_paths;
     struct container_volumes volumes;
     struct container_endpoints net;
     struct health health;

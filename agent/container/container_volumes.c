@@ -38,6 +38,7 @@ bool container_has_volumes(const struct container *c)
 
 static void begin_job(struct container *c, struct volume_job job);
 static int release_all(struct container *c, struct err *e);
+static int mount_all(struct container *c, struct err *e);
 
 static void run_job(void *arg)
 {
@@ -96,6 +97,8 @@ static void begin_job(struct container *c, struct volume_job job)
         return;
     }
     c->volumes.job = job;
+    if (job.run == mount_all)
+        host_paths_begin(c);
     c->runner->n_working++;
     container_ref(c);
     if (spec_of(c)->n_mounts > 0) {
@@ -173,14 +176,20 @@ static int hold_volume(struct container *c, Mount *m, struct err *e)
     return volume_hold(vs, m->source, c->id, e);
 }
 
-static int attach_volume(struct container *c, const Mount *m, char **path, struct err *e)
+static int attach_volume(struct container *c, size_t index, struct err *e)
 {
+    const Mount *m = spec_of(c)->mounts[index];
+    char **path = &c->volumes.paths[index];
     CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, m);
     free(STEAL(*path));
+    if (host_paths_check_volume(c, index, e) < 0)
+        return e->code;
     int rv = volume_attach(c->runner->volumes, &spec, c->id, path, e);
     if (rv < 0)
         return rv;
     c->volumes.is_attached |= rv > 0;
+    if (host_paths_confirm_volume(c, index, *path, e) < 0)
+        return e->code;
     const struct fill fill = {.data_root = c->runner->data_root,
                               .container_id = c->id,
                               .layers = (const char *const *)c->draft.layers,
@@ -205,7 +214,7 @@ static int mount_volumes(struct container *c, struct err *e)
     }
     assert(v->n_paths == cs->n_mounts);
     for (size_t i = 0; i < cs->n_mounts; i++)
-        if (is_made_volume(cs->mounts[i]) && attach_volume(c, cs->mounts[i], &v->paths[i], e) < 0)
+        if (is_made_volume(cs->mounts[i]) && attach_volume(c, i, e) < 0)
             return err_wrap(e, "mount %s", cs->mounts[i]->target);
     return 0;
 }
@@ -229,13 +238,27 @@ static int make_bind_source(struct container *c, const Mount *m, struct err *e)
                    m->source);
 }
 
+/* Judged before a missing source is made, and again as what is there then. */
+static int prepare_bind(struct container *c, size_t index, struct err *e)
+{
+    const Mount *m = spec_of(c)->mounts[index];
+    if (c->host_paths.rule == NULL)
+        return make_bind_source(c, m, e);
+    CLEANUP(freep) char *source = docker_paths_resolve(&c->runner->docker_paths, m->source);
+    if (host_paths_check_bind(c, index, source, e) < 0 || make_bind_source(c, m, e) < 0)
+        return e->code;
+    return c->host_paths.inodes[index].number == HOST_INODE_MISSING
+               ? host_paths_check_bind(c, index, source, e)
+               : 0;
+}
+
 static int mount_all(struct container *c, struct err *e)
 {
     const ContainerSpec *cs = spec_of(c);
     int rv = 0;
     for (size_t i = 0; i < cs->n_mounts && rv == 0; i++)
         if (cs->mounts[i]->type == MOUNT__TYPE__BIND)
-            rv = make_bind_source(c, cs->mounts[i], e);
+            rv = prepare_bind(c, i, e);
     if (rv == 0)
         rv = mount_volumes(c, e);
     if (rv == 0 && c->volumes.mode == VOLUMES_FILL && c->ops->render != NULL)

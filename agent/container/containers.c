@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "agent/container/admission/admit.h"
 #include "agent/container/container.h"
 #include "agent/runtime/cdi/cdi_files.h"
 #include "common/mem.h"
@@ -207,7 +208,11 @@ int containers_stats(const struct runner *r, const char *id, struct cgroup_stats
 void containers_exec(struct runner *r, const char *id, const struct runtime_exec *exec,
                      runtime_exec_cb cb, void *arg)
 {
-    runtime_exec(r->runtime, id, exec, cb, arg);
+    struct runtime_exec admitted = *exec;
+    const struct container *c = container_by_ref(r, id, NULL);
+    if (c != NULL)
+        container_admit_exec(c, &admitted);
+    runtime_exec(r->runtime, id, &admitted, cb, arg);
 }
 
 int containers_pids(const struct runner *r, const char *id, struct buf *ret, struct err *e)

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "agent/container/admission/admit.h"
 #include "agent/container/connect.h"
 #include "agent/container/container_log.h"
 #include "agent/container/health_check.h"
@@ -110,6 +111,8 @@ static bool is_prepared(struct container *c)
     c->draft.image = NULL;
     if (rv == 0)
         rv = container_confirm_verified(c, &e);
+    if (rv == 0 && c->ops->is_task) /* the other owner knows more, and has asked */
+        rv = container_admit(c, NULL, &e);
     if (rv < 0)
         note_failure(c, rv, &e);
     return rv == 0;
@@ -235,6 +238,8 @@ static void on_created(void *arg, int rv, const struct err *e)
 {
     struct container *c = arg;
     c->life.is_alive = rv == 0;
+    if (rv == 0 && !container_is_dead(c))
+        container_admit_created(c);
     on_runtime(c, rv, e);
 }
 
@@ -359,6 +364,7 @@ static void enter_creating(struct container *c)
         note_failure(c, e.code, &e);
         return;
     }
+    container_admit_launch(c, &d->launch);
     c->life.is_busy = true;
     runtime_create(c->runner->runtime, &d->launch.spec, on_created, container_ref(c));
 }

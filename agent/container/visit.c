@@ -177,6 +177,8 @@ static int open_files(struct visit *v, struct err *e)
     if (image_mounts_launch(r->images, c->record.spec->spec->container, &v->launch, e) < 0 ||
         c->ops->configure(c, &v->launch.spec, e) < 0)
         return e->code;
+    if (c->life.state == LIFE_STOPPED && (v->wants & ACCESS_MOUNTS) != 0 && !c->ops->is_task)
+        host_paths_pin(&c->host_paths, &v->launch);
     v->busy = true;
     runtime_access(r->runtime, &v->launch.spec, v->wants, &v->access, on_opened, v);
     return 0;

@@ -516,6 +516,7 @@ void node_info(const struct node *n, struct node_info *ret)
                               .control_available =
                                   active && n->manager_wanted && manager_process_is_up(n->manager),
                               .is_manager = active && n->id.role == NODE_SPEC__ROLE__MANAGER};
+    ret->listen_addr = ret->is_manager ? n->id.listen_addr : NULL;
     char host[HOST_BYTES];
     if (!ret->is_manager ||
         host_port_parse(n->id.listen_addr, SWARM_PORT, host, &ret->listen_port, NULL) < 0)

@@ -146,13 +146,14 @@ void node_cleared(struct node *n);
 /* What /info says of us; borrowed until the loop turns. */
 struct node_info {
     enum node_state state;
-    const char *node_id;    /* "" outside a swarm */
-    const char *cluster_id; /* "" outside a swarm */
-    const char *node_addr;  /* advertised address, without port */
-    const char *error;      /* "" = none */
-    bool control_available; /* a manager process runs here and has answered */
-    bool is_manager;        /* by role */
-    uint16_t listen_port;   /* where it listens as a manager */
+    const char *node_id;     /* "" outside a swarm */
+    const char *cluster_id;  /* "" outside a swarm */
+    const char *node_addr;   /* advertised address, without port */
+    const char *error;       /* "" = none */
+    bool control_available;  /* a manager process runs here and has answered */
+    bool is_manager;         /* by role */
+    uint16_t listen_port;    /* where it listens as a manager */
+    const char *listen_addr; /* the same as host:port; NULL on any other node */
 };
 void node_info(const struct node *n, struct node_info *ret);
 

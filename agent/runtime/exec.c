@@ -16,7 +16,7 @@ struct exec {
     uv_work_t work;
     struct runtime *rt;
     char *id;
-    const struct runtime_exec *want; /* the caller's, until the callback */
+    struct runtime_exec want; /* what it points to is the caller's, until the callback */
     int fds[4]; /* the plan; then stdio, or the socket that the terminal comes through */
     size_t n_fds;
     int terminal; /* our end of that socket */
@@ -58,7 +58,7 @@ static void prepare(uv_work_t *w)
      * joins by pidfd, refuses such an exec. */
     root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     x->rv = root < 0 ? err_errno(&x->e, errno, "exec: open the container's root")
-                     : setup_exec(x->want, root, idmap_id_limit(x->pid), &x->fds[0], &x->e);
+                     : setup_exec(&x->want, root, idmap_id_limit(x->pid), &x->fds[0], &x->e);
 }
 
 /* The far end was sent before the exec: it is there. */
@@ -77,7 +77,7 @@ static void on_reply(void *arg, int rv, const struct shim_reply *reply, const st
     struct runtime_exec_result result = {0};
     if (rv == 0 && reply->type == SHIM_BEGUN) {
         if (!x->rt->closing)
-            x->want->begun(x->arg, reply->exec_exit_code, receive_terminal(x));
+            x->want.begun(x->arg, reply->exec_exit_code, receive_terminal(x));
         return;
     }
     struct err old;
@@ -119,7 +119,7 @@ static void on_prepared(uv_work_t *w, int status)
         finish(x, x->rv, NULL, &x->e);
         return;
     }
-    const struct runtime_exec *want = x->want;
+    const struct runtime_exec *want = &x->want;
     uint32_t timeout = want->timeout_ms < INT32_MAX ? want->timeout_ms : INT32_MAX;
     int window = (int)((uint32_t)want->rows << 16 | want->cols);
     shim_client_call(c->shim, x->n_fds > 1 ? SHIM_RUN : SHIM_EXEC, (int)timeout, window, x->fds,
@@ -133,13 +133,13 @@ static void take_stdio(struct exec *x)
 {
     int ends[2];
     x->n_fds = 1;
-    if (x->want->tty && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0) {
+    if (x->want.tty && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0) {
         x->terminal = ends[0];
         x->fds[x->n_fds++] = ends[1];
     }
-    bool ok = !x->want->tty || x->n_fds > 1;
-    for (int i = 0; ok && x->want->stdio != NULL && !x->want->tty && i < 3; i++) {
-        int fd = fcntl(x->want->stdio[i], F_DUPFD_CLOEXEC, 3);
+    bool ok = !x->want.tty || x->n_fds > 1;
+    for (int i = 0; ok && x->want.stdio != NULL && !x->want.tty && i < 3; i++) {
+        int fd = fcntl(x->want.stdio[i], F_DUPFD_CLOEXEC, 3);
         x->fds[x->n_fds++] = fd;
         ok = fd >= 0;
     }
@@ -153,7 +153,7 @@ void runtime_exec(struct runtime *rt, const char *id, const struct runtime_exec 
     struct exec *x = xcalloc(1, sizeof(*x));
     *x = (struct exec){.rt = rt,
                        .id = xstrdup(id),
-                       .want = exec,
+                       .want = *exec,
                        .fds = {-1, -1, -1, -1},
                        .terminal = -1,
                        .cb = cb,
@@ -164,6 +164,8 @@ void runtime_exec(struct runtime *rt, const char *id, const struct runtime_exec 
         x->rv = x->e.code;
     else if (c->phase != PHASE_RUNNING)
         x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is not running", id);
+    else if (exec->refusal != NULL)
+        x->rv = err_set(&x->e, ERR_DENIED, "%s", exec->refusal);
     else {
         x->pid = c->status.pid;
         take_stdio(x);

@@ -177,6 +177,9 @@ void remake_begin(struct instance *c, const struct container_spec *spec, struct 
                      "container %s has private user ids and cannot become privileged: create a new "
                      "container",
                      spec->id);
+    else if (c->record.id_base == 0 && spec->host_ids_refusal != NULL)
+        rv = err_set(&e, ERR_DENIED, "the container keeps the ids of its first start, and %s",
+                     spec->host_ids_refusal);
     else if (c->record.id_base == 0 && c->rt->userns.mode == USERNS_PRIVATE)
         rv = err_set(&e, ERR_INVALID,
                      "container %s was created with the host's user ids, but this node has "

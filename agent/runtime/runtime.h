@@ -182,6 +182,8 @@ struct runtime_exec {
     const char *user;       /* NULL = the container's own */
     bool privileged;        /* every capability; all else that limits the container holds */
     uint32_t timeout_ms;    /* 0 = none; then the process and its session are killed */
+    /* Not NULL: it fails with ERR_DENIED and this; the second only if `user` has the id 0. */
+    const char *refusal, *root_refusal;
 
     /* What it is joined to. Neither stdio nor tty: stdin is empty, and what it says is captured. */
     const int *stdio;    /* three descriptors, borrowed for the call */
@@ -201,9 +203,9 @@ struct runtime_exec_result {
 };
 
 /* Runs a process in a running container, under the container's own limits; it ends with the
- * container at the latest, but not with the runtime. `exec` is borrowed until `cb`; `result` is
- * NULL on failure. At most 8 at a time per container are captured, and 64 others. ERR_UNIMPLEMENTED
- * if its swarm-shim is of a version that can only capture. */
+ * container at the latest, but not with the runtime. What `exec` points to is borrowed until `cb`;
+ * `result` is NULL on failure. At most 8 at a time per container are captured, and 64 others.
+ * ERR_UNIMPLEMENTED if its swarm-shim is of a version that can only capture. */
 typedef void (*runtime_exec_cb)(void *arg, int rv, const struct runtime_exec_result *result,
                                 const struct err *e);
 void runtime_exec(struct runtime *rt, const char *id, const struct runtime_exec *exec,

@@ -422,6 +422,7 @@ static void tell_node(struct session *s, const SessionReply *r)
     c.roots = r->roots;
     c.is_pending = r->is_pending;
     c.trust_policy = r->trust_policy;
+    c.admission_policies = r->admission_policies;
     if (s->phase == ATTACHED && s->ops->on_node_changed != NULL)
         s->ops->on_node_changed(s->arg, &c);
 }

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "agent/container/admission/admit.h"
 #include "agent/container/health_check.h"
 #include "agent/container/image_mounts.h"
 #include "agent/container/spec/launch_log.h"
@@ -130,10 +131,16 @@ static int complete(struct standalones *set, Standalone *o, struct err *e)
     return 0;
 }
 
+static int admit(struct runner *r, const Standalone *o, struct err *e)
+{
+    const Standalone all = sharing_with_joined(r, o);
+    return container_admit_new(r, &all, e);
+}
+
 int command_create(struct standalones *set, Standalone *asked, char ret_id[65], struct waiter *w,
                    struct err *e)
 {
-    if (complete(set, asked, e) < 0) {
+    if (complete(set, asked, e) < 0 || admit(set->runner, asked, e) < 0) {
         message_wipe_free(asked);
         return e->code;
     }
@@ -517,7 +524,7 @@ int command_update(struct standalones *set, const char *ref, const Standalone *c
                    struct waiter *w, struct err *e)
 {
     struct standalone *s = command_find(set, ref, "update", e);
-    if (s == NULL)
+    if (s == NULL || container_admit_limits(s->container, changed->spec, e) < 0)
         return e->code;
     if (s->container->life.state >= LIFE_CREATING && s->container->life.state < LIFE_RUNNING)
         return err_set(e, ERR_EXISTS, "container %s is starting: try the update again in a moment",

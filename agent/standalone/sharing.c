@@ -155,6 +155,28 @@ static const char *origin_of(struct runner *r, const char *id,
     return id;
 }
 
+static const char *pid_donor(const Standalone *o)
+{
+    return o->pids_of;
+}
+
+static const char *ipc_donor(const Standalone *o)
+{
+    return o->ipc_of;
+}
+
+Standalone sharing_with_joined(struct runner *r, const Standalone *o)
+{
+    Standalone all = *o;
+    const Standalone *pids =
+        o->pids_of[0] != '\0' ? standalone_by_id(r, origin_of(r, o->pids_of, pid_donor)) : NULL;
+    const Standalone *ipc =
+        o->ipc_of[0] != '\0' ? standalone_by_id(r, origin_of(r, o->ipc_of, ipc_donor)) : NULL;
+    all.has_host_pids |= pids != NULL && pids->has_host_pids;
+    all.has_host_ipc |= ipc != NULL && ipc->has_host_ipc;
+    return all;
+}
+
 static bool differ(const char *id, const char *other)
 {
     return id[0] != '\0' && other[0] != '\0' && strcmp(id, other) != 0;

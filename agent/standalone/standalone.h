@@ -140,6 +140,8 @@ int sharing_resolve(struct runner *r, Standalone *o, struct err *e);
 void sharing_launch(const struct standalone *s, struct container_spec *spec);
 /* ERR_EXISTS unless the containers that it joins run. */
 int sharing_check(const struct standalone *s, struct err *e);
+/* A shallow copy that also has the host's namespaces which it gets by joining another container. */
+Standalone sharing_with_joined(struct runner *r, const Standalone *o);
 
 /* places.c: o->places, and what its container sees of them */
 bool places_are_for(const char *target);                  /* it is not bridge, host or none */

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "agent/container/admission/admit.h"
 #include "agent/container/health_check.h"
 #include "agent/container/spec/launch_standalone.h"
 #include "agent/standalone/links.h"
@@ -22,12 +23,13 @@
 static int prepare(struct container *c, struct err *e)
 {
     struct standalone *s = c->owner;
-    (void)e; /* advance() cancels the run if a step fails */
-    if (s->busy || s->failure.code != 0)
+    if (s->busy || s->failure.code != 0) /* advance() cancels the run if a step fails */
         return CONTAINER_WAIT;
     const NetworkAttachment *missing = places_missing(s);
-    if (missing == NULL)
-        return 0;
+    if (missing == NULL) {
+        const Standalone all = sharing_with_joined(c->runner, s->o);
+        return container_admit(c, &all, e);
+    }
     attachment_ask(s, missing);
     return CONTAINER_WAIT;
 }

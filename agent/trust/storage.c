@@ -10,6 +10,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/admission/rules.h"
 #include "proto/message.h"
 #include "proto/trust/policy.h"
 #include "proto/trust/signed_image.h"
@@ -45,6 +46,20 @@ static void read_policy(struct trust_storage *s)
                   s->dir, e.msg);
 }
 
+static void read_admission(struct trust_storage *s)
+{
+    struct err e = {.msg = "it is not a policy"};
+    int rv = read_file(s->dir, "admission", &s->packed_admission, &e);
+    if (rv == 0)
+        s->admission = admission_policies_unpack(
+            (ProtobufCBinaryData){s->packed_admission.len, s->packed_admission.data});
+    s->is_admission_damaged = s->admission == NULL && rv != ERR_NOT_FOUND;
+    if (s->is_admission_damaged)
+        log_error("%s/admission: %s -> no container starts until the leader has sent the admission "
+                  "policies",
+                  s->dir, e.msg);
+}
+
 static void read_evidence(struct trust_storage *s)
 {
     CLEANUP(buf_done) struct buf packed = {0};
@@ -64,6 +79,7 @@ void trust_storage_open(struct trust_storage *s, struct loop *loop, const char *
     timer_init(&s->retry, loop, on_retry);
     fs_sweep_unfinished(dir);
     read_policy(s);
+    read_admission(s);
     read_evidence(s);
 }
 
@@ -89,7 +105,8 @@ static void write_files(struct work *w)
     CLEANUP(closep) int dirfd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dirfd < 0)
         (void)err_errno(e, errno, "open");
-    else if (write_file(dirfd, "policy", &s->policy_to_write, e) == 0)
+    else if (write_file(dirfd, "policy", &s->policy_to_write, e) == 0 &&
+             write_file(dirfd, "admission", &s->admission_to_write, e) == 0)
         (void)write_file(dirfd, "signatures", &s->evidence_to_write, e);
 }
 
@@ -101,9 +118,10 @@ static void on_written(struct work *w)
     s->is_writing = false;
     buf_done(&s->policy_to_write);
     buf_done(&s->evidence_to_write);
+    buf_done(&s->admission_to_write);
     if (s->write_error.code < 0) {
-        log_warn("%s: %s -> the image policy holds, but would not after a restart; will retry",
-                 s->dir, s->write_error.msg);
+        log_warn("%s: %s -> the policies hold, but would not after a restart; will retry", s->dir,
+                 s->write_error.msg);
         timer_start(&s->retry, RETRY_MS);
     }
     advance(s);
@@ -118,13 +136,17 @@ static void advance(struct trust_storage *s)
         s->is_writing = true;
         if (s->packed_policy.len > 0)
             buf_add(&s->policy_to_write, s->packed_policy.data, s->packed_policy.len);
+        if (s->packed_admission.len > 0)
+            buf_add(&s->admission_to_write, s->packed_admission.data, s->packed_admission.len);
         message_pack(&s->evidence->base, &s->evidence_to_write);
         work_start(&s->work, s->loop, write_files, on_written);
     } else if (s->closed != NULL) {
         timer_stop(&s->retry);
         message_freep(&s->policy);
         message_freep(&s->evidence);
+        message_freep(&s->admission);
         buf_done(&s->packed_policy);
+        buf_done(&s->packed_admission);
         free(s->dir);
         s->closed(s->closed_arg);
     }
@@ -150,10 +172,15 @@ void trust_storage_close(struct trust_storage *s, void (*closed)(void *arg), voi
 
 /* ---- changes ---- */
 
+static bool is_same(ProtobufCBinaryData packed, const struct buf *kept)
+{
+    return packed.len == kept->len &&
+           (packed.len == 0 || memcmp(packed.data, kept->data, packed.len) == 0);
+}
+
 void trust_storage_set_policy(struct trust_storage *s, ProtobufCBinaryData packed)
 {
-    if (!s->is_damaged && packed.len == s->packed_policy.len &&
-        (packed.len == 0 || memcmp(packed.data, s->packed_policy.data, packed.len) == 0))
+    if (!s->is_damaged && is_same(packed, &s->packed_policy))
         return;
     message_freep(&s->policy);
     buf_done(&s->packed_policy);
@@ -166,6 +193,21 @@ void trust_storage_set_policy(struct trust_storage *s, ProtobufCBinaryData packe
         s->evidence = no_evidence();
     }
     log_info("the swarm's image policy %s", packed.len > 0 ? "has changed" : "no longer applies");
+    save(s);
+}
+
+void trust_storage_set_admission(struct trust_storage *s, ProtobufCBinaryData packed)
+{
+    if (!s->is_admission_damaged && is_same(packed, &s->packed_admission))
+        return;
+    message_freep(&s->admission);
+    buf_done(&s->packed_admission);
+    s->admission = admission_policies_unpack(packed);
+    s->is_admission_damaged = s->admission == NULL && packed.len > 0;
+    if (packed.len > 0)
+        buf_add(&s->packed_admission, packed.data, packed.len);
+    log_info("the swarm's admission policies %s",
+             packed.len > 0 ? "have changed" : "no longer apply");
     save(s);
 }
 

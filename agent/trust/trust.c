@@ -8,6 +8,7 @@
 #include "agent/image/signatures.h"
 #include "agent/trust/judgement.h"
 #include "agent/trust/storage.h"
+#include "common/api/policy_api.h"
 #include "common/api/trust_api.h"
 #include "common/json.h"
 #include "common/list.h"
@@ -68,6 +69,22 @@ struct trust *trust_new(struct loop *loop, const struct trust_options *o)
 void trust_set_policy(struct trust *t, ProtobufCBinaryData packed)
 {
     trust_storage_set_policy(&t->storage, packed);
+}
+
+void trust_set_admission(struct trust *t, ProtobufCBinaryData packed)
+{
+    trust_storage_set_admission(&t->storage, packed);
+}
+
+int trust_admission_rules(const struct trust *t, const char *stack, struct admission_rules *ret,
+                          struct err *e)
+{
+    *ret = admission_rules_of(t != NULL ? t->storage.admission : NULL, stack);
+    if (t != NULL && t->storage.is_admission_damaged)
+        return err_set(e, ERR_DENIED,
+                       POLICY_REFUSAL " every container: this node's copy of it is damaged, and no "
+                                      "manager has sent it again");
+    return t != NULL && t->storage.admission != NULL;
 }
 
 bool trust_has_policy(const struct trust *t)

@@ -5,7 +5,8 @@
  * nothing. Signatures are looked for on this node's disk, then at the leader, then in the registry.
  *
  * The policy and the verified signatures are kept in <data_root>/trust, so both hold after a
- * restart without managers. Lives as long as swarmd, on its loop. */
+ * restart without managers. So are the admission policies, which agent/container/admission applies.
+ * Lives as long as swarmd, on its loop. */
 #ifndef AGENT_TRUST_TRUST_H
 #define AGENT_TRUST_TRUST_H
 
@@ -14,6 +15,7 @@
 
 #include "common/err.h"
 #include "common/net/rpc.h"
+#include "proto/admission/rules.h"
 
 struct image_store;
 struct loop;
@@ -34,6 +36,14 @@ void trust_close(struct trust *t, void (*closed)(void *arg), void *arg);
 
 /* What the leader has sent, as Cluster.trust_policy. Empty also when the node leaves the swarm. */
 void trust_set_policy(struct trust *t, ProtobufCBinaryData packed);
+
+/* Likewise, Cluster.admission_policies. */
+void trust_set_admission(struct trust *t, ProtobufCBinaryData packed);
+
+/* The admission rules of `stack` ("": the swarm's), borrowed until the loop turns. Returns 1, or 0
+ * if there is no policy; ERR_DENIED if this node's copy is damaged. `t` may be NULL. */
+int trust_admission_rules(const struct trust *t, const char *stack, struct admission_rules *ret,
+                          struct err *e);
 
 struct trust_subject {
     const char *image_id;  /* of an image in this host's store */

@@ -16,6 +16,7 @@
 #include "cli/base/tunnel.h"
 #include "common/api/api_version.h"
 #include "common/api/bearer.h"
+#include "common/api/policy_api.h"
 #include "common/api/trust_api.h"
 #include "common/fs.h"
 #include "common/http/http_message.h"
@@ -618,6 +619,7 @@ static const struct {
     int code;
 } codes_by_words[] = {
     {TRUST_REFUSAL, ERR_IMAGE_POLICY},
+    {POLICY_REFUSAL, ERR_IMAGE_POLICY},
     {"update out of sequence", ERR_CONFLICT},
     {"does not have a leader", ERR_NOT_LEADER},
     {"could not connect to the manager", ERR_UNAVAILABLE}, /* of a join */

@@ -8,6 +8,7 @@
 #include "cli/service/published.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
+#include "common/api/policy_api.h"
 #include "common/api/trust_api.h"
 #include "common/clock.h"
 #include "common/json.h"
@@ -115,7 +116,7 @@ static bool is_image_error(const char *why)
 {
     static const char *const parts[] = {
         "No such image",   "manifest unknown",          "manifest for", "pull access denied",
-        "image not found", "repository does not exist", TRUST_REFUSAL};
+        "image not found", "repository does not exist", TRUST_REFUSAL,  POLICY_REFUSAL};
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
         if (strcasestr(why, parts[i]) != NULL)
             return true;

@@ -21,6 +21,7 @@
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "cli/task/last_words.h"
+#include "common/api/policy_api.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -197,7 +198,10 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
         return EXIT_DONE;
     }
     struct err e = {0};
-    (void)err_set(&e, ERR_UNKNOWN, "service %s: %s: %s", w->name, endings[i].text,
+    bool is_refused = verdict == PROGRESS_IMAGE && p->message != NULL &&
+                      strstr(p->message, POLICY_REFUSAL) != NULL;
+    (void)err_set(&e, ERR_UNKNOWN, "service %s: %s: %s", w->name,
+                  is_refused ? "the nodes reject its tasks" : endings[i].text,
                   p->message != NULL ? p->message : "no reason was given");
     app_report(a, &e);
     if (p->failed_task != NULL) {

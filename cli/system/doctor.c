@@ -11,6 +11,7 @@
 #include "cli/spec/spec.h"
 #include "cli/system/doctor_findings.h"
 #include "cli/system/doctor_offline.h"
+#include "cli/system/doctor_security.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -160,6 +161,8 @@ static void print_findings(struct app *a, const json_t *findings)
 
 static int doctor(struct app *a, const struct opts *o, struct err *e)
 {
+    if (opts_switch(o, "security"))
+        return doctor_security_run(a, o, e);
     CLEANUP(json_decrefp) json_t *findings = json_array();
     check_all(a, o, findings);
     size_t errors = count(findings, "error"), warnings = count(findings, "warning");
@@ -195,6 +198,7 @@ void doctor_warn_of_data_path(struct app *a)
 
 static const struct flag own_flags[] = {
     {"local", 0, FLAG_SWITCH, NULL, "Check only this host, even on a manager", NULL},
+    {"security", 0, FLAG_SWITCH, NULL, "Go through the CIS Docker Benchmark instead", NULL},
     {"strict", 0, FLAG_SWITCH, NULL, "Exit with code 1 on warnings too", NULL},
     {0},
 };

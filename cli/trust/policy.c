@@ -68,15 +68,6 @@ void policy_warn_of_failures(struct app *a)
     warn_of_outdated_nodes(a, answer);
 }
 
-/* The manager says where in the document, but does not know the file. */
-static int blame_file(int rv, const char *path, struct err *e)
-{
-    if (rv != ERR_PRECONDITION)
-        return rv;
-    e->code = ERR_INVALID;
-    return err_wrap(e, "%s", strcmp(path, "-") == 0 ? "standard input" : path);
-}
-
 int policy_set(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *policy = NULL;
@@ -87,7 +78,7 @@ int policy_set(struct app *a, const struct opts *o, struct err *e)
         return e->code;
     if (mode != NULL)
         json_object_set_new(policy, "mode", json_string(mode));
-    if (blame_file(policy_put(a, policy, NULL, e), o->args[0], e) < 0)
+    if (policy_file_blame(policy_put(a, policy, NULL, e), o->args[0], e) < 0)
         return e->code;
     (void)fprintf(a->out, "The image policy is set, in %s mode.\n",
                   strcmp(spec_text(policy, "mode"), "warn") == 0 ? "warn" : "enforce");
@@ -182,7 +173,7 @@ int policy_check(struct app *a, const struct opts *o, struct err *e)
         json_object_set_new(body, "Images", images_to_check(a, o));
     int rv = explain_missing_route(client_json(a->client, "POST", CHECK_PATH, body, &answer, e), e);
     if (rv < 0)
-        return path != NULL && o->n_args == 0 ? blame_file(rv, path, e) : rv;
+        return path != NULL && o->n_args == 0 ? policy_file_blame(rv, path, e) : rv;
     warn_of_outdated_nodes(a, answer);
     return print_results(a, o, json_get(answer, "Results"), e);
 }

@@ -53,7 +53,8 @@ static json_t *json_of(const struct yaml *y)
 
 /* JSON is read as YAML too, which reports a key that occurs twice. Only its escapes of surrogate
  * pairs are no YAML. */
-static int parse(const char *path, struct buf *text, json_t **ret, struct err *e)
+static int parse(const char *path, const struct policy_kind *kind, struct buf *text, json_t **ret,
+                 struct err *e)
 {
     CLEANUP(yaml_freep) struct yaml *root = NULL;
     if (yaml_parse(path, buf_str(text), text->len, &root, e) < 0) {
@@ -61,11 +62,10 @@ static int parse(const char *path, struct buf *text, json_t **ret, struct err *e
         return json_is_object(*ret) ? 0 : e->code;
     }
     if (root->kind == YAML_NULL || (root->kind == YAML_MAP && root->n == 0))
-        return err_set(e, ERR_INVALID,
-                       "%s is empty; to allow every image, remove the policy with `trust rm`",
-                       path);
+        return err_set(e, ERR_INVALID, "%s is empty; %s", path, kind->if_empty);
     if (root->kind != YAML_MAP)
-        return err_set(e, ERR_INVALID, "%s: expected a mapping with keys such as \"rules\"", path);
+        return err_set(e, ERR_INVALID, "%s: expected a mapping with keys such as \"%s\"", path,
+                       kind->example_key);
     *ret = json_of(root);
     return 0;
 }
@@ -99,17 +99,41 @@ static int read_text(const char *path, struct buf *ret, struct err *e)
     return user_text_decode(&bytes, "standard input", ret, e);
 }
 
-int policy_file_read(const char *path, json_t **ret, struct err *e)
+static const char *name_of(const char *path)
+{
+    return strcmp(path, "-") == 0 ? "standard input" : path;
+}
+
+int policy_file_read_document(const char *path, const struct policy_kind *kind, json_t **ret,
+                              struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
+    CLEANUP(json_decrefp) json_t *document = NULL;
+    if (read_text(path, &text, e) < 0 || parse(name_of(path), kind, &text, &document, e) < 0)
+        return e->code;
+    *ret = STEAL(document);
+    return 0;
+}
+
+int policy_file_blame(int rv, const char *path, struct err *e)
+{
+    if (rv != ERR_PRECONDITION)
+        return rv;
+    e->code = ERR_INVALID;
+    return err_wrap(e, "%s", name_of(path));
+}
+
+int policy_file_read(const char *path, json_t **ret, struct err *e)
+{
+    static const struct policy_kind kind = {
+        "rules", "to allow every image, remove the policy with `trust rm`"};
     CLEANUP(json_decrefp) json_t *policy = NULL;
-    const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
-    if (read_text(path, &text, e) < 0 || parse(name, &text, &policy, e) < 0)
+    if (policy_file_read_document(path, &kind, &policy, e) < 0)
         return e->code;
     const json_t *keys = json_object_get(policy, "keys");
     for (size_t i = 0; i < json_array_size(keys); i++)
         if (inline_key_file(path, json_array_get(keys, i), e) < 0)
-            return err_wrap(e, "%s: keys[%zu]", name, i);
+            return err_wrap(e, "%s: keys[%zu]", name_of(path), i);
     *ret = STEAL(policy);
     return 0;
 }

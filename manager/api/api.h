@@ -24,6 +24,7 @@
 #include "proto/node.pb-c.h"
 
 struct PolicyRefusal;
+struct benchmark;
 struct SignaturesFetch;
 struct SignaturesFetched;
 struct api;
@@ -172,6 +173,9 @@ struct api_ops {
                          void *each_arg);
     /* As host_checks_run(); asked on the leader only. May be NULL (then that answers 501). */
     bool (*check_hosts)(void *arg, void (*cb)(void *cb_arg, const char *json), void *cb_arg);
+    /* As host_checks_run_security(); likewise. */
+    bool (*check_security)(void *arg, void (*cb)(void *cb_arg, const struct benchmark *results),
+                           void *cb_arg);
 
     /* As dispatcher_note(); ERR_UNAVAILABLE unless this manager leads. May be NULL. */
     int (*send_note)(void *arg, struct id node, uint16_t method, const void *p, size_t n);

@@ -12,6 +12,7 @@
 #include "manager/api/nodes/nodes.h"
 #include "manager/api/oidc/oidc_routes.h"
 #include "manager/api/overview/overview.h"
+#include "manager/api/policies/policies.h"
 #include "manager/api/scans/scan_routes.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/services/logs.h"

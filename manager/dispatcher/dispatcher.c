@@ -210,12 +210,14 @@ static void look_at_roots(struct dispatcher *d)
         dispatcher_tell(d);
 }
 
-/* Without delay: a container that is started after `swarm trust set` returns must meet it. */
+/* Without delay: a container that is started after a policy was set must meet it. */
 static void look_at_trust_policy(struct dispatcher *d)
 {
     const Cluster *c = store_cluster(d->store);
     bool has_policy = c != NULL && c->trust_policy.len > 0;
     uint64_t hash = has_policy ? hash_bytes(c->trust_policy.data, c->trust_policy.len, 0) : 0;
+    if (c != NULL && c->admission_policies.len > 0)
+        hash ^= hash_bytes(c->admission_policies.data, c->admission_policies.len, 1);
     if (hash == d->trust_policy_hash)
         return;
     d->trust_policy_hash = hash;

@@ -124,7 +124,7 @@ struct dispatcher {
     struct defer tell_turn;
     int64_t certificate_life_ns; /* as nodes are told */
     RootsWanted *roots;          /* likewise; may be NULL */
-    uint64_t trust_policy_hash;  /* likewise; 0: there is none */
+    uint64_t trust_policy_hash;  /* likewise, with the admission policies; 0: there is none */
 
     /* silence.c: how many were judged in this turn of the loop */
     uint64_t judged_at_ms;

@@ -62,8 +62,10 @@ static void reply_session(struct peer *p, const struct node *n, uint64_t call_id
     r.is_pending = p->is_pending = n->o->state == NODE__STATE__UNKNOWN;
     r.shutting_down = p->is_shutting_down;
     r.data_path_port = cluster != NULL ? cluster->data_path_port : 0;
-    if (cluster != NULL)
+    if (cluster != NULL) {
         r.trust_policy = cluster->trust_policy;
+        r.admission_policies = cluster->admission_policies;
+    }
     size_t len = session_reply__get_packed_size(&r);
     uint8_t *out = xmalloc(len);
     session_reply__pack(&r, out);

@@ -112,8 +112,10 @@ static void send_node_changed(struct peer *p, bool removed)
     const struct node *n = store_node(d->store, p->id);
     NodeChanged c = NODE_CHANGED__INIT;
     c.removed = removed;
-    if (store_cluster(d->store) != NULL)
+    if (store_cluster(d->store) != NULL) {
         c.trust_policy = store_cluster(d->store)->trust_policy;
+        c.admission_policies = store_cluster(d->store)->admission_policies;
+    }
     if (n != NULL) {
         c.role = dispatcher_role_of(n);
         c.certificate_life_ns = d->certificate_life_ns;

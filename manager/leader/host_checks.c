@@ -1,12 +1,16 @@
 /* host_checks.c - see host_checks.h. */
 #include "manager/leader/host_checks.h"
 
+#include <assert.h>
+
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "manager/leader/swarm_benchmark.h"
 #include "manager/store/store.h"
+#include "proto/benchmark/benchmark.h"
 #include "proto/message.h"
 #include "proto/node.pb-c.h"
 #include "proto/node/host_finding.h"
@@ -15,6 +19,8 @@
 #define REQUESTS_PER_TURN 250
 #define ANSWER_BYTES_MAX  32768
 #define ANSWER_FIELDS_MAX 400
+#define REPORT_BYTES_MAX  (512u << 10) /* these two: of an answer for security */
+#define REPORT_FIELDS_MAX (8 * BENCHMARK_SERVICES_MAX + 4 * CIS_CHECKS * BENCHMARK_FINDINGS_MAX)
 #define MS_NS             1000000
 
 struct asked {
@@ -24,18 +30,22 @@ struct asked {
     int64_t sent_at_ms;
 };
 
+struct waiter {
+    host_checks_cb *cb; /* one of these two */
+    host_checks_security_cb *security_cb;
+    void *arg;
+};
+
 struct host_checks {
     struct loop *loop;
     const struct store *store;
     host_checks_send *send;
     void *arg;
+    bool is_security;
     struct timer timer;
 
     /* Of the round. */
-    struct {
-        host_checks_cb *cb;
-        void *arg;
-    } waiters[WAITERS_MAX];
+    struct waiter waiters[WAITERS_MAX];
     size_t n_waiters;
     uint64_t number;
     struct asked *asked;
@@ -44,14 +54,27 @@ struct host_checks {
     struct id *ring;
     size_t n_ring;
     bool has_encrypted_network;
-    struct buf rows; /* JSON, with commas */
+    struct buf rows;           /* JSON, with commas */
+    struct benchmark *results; /* instead, for security */
 };
+
+static void add_report(struct host_checks *c, struct id node, const SecurityReport *report)
+{
+    const struct node *n = store_node(c->store, node);
+    if (n != NULL && !n->o->left)
+        benchmark_add_report(c->results,
+                             n->o->description != NULL ? n->o->description->hostname : "", report);
+}
 
 /* `m` NULL: the node has not answered. */
 static void add_row(struct host_checks *c, struct id node, const HostChecked *m, int64_t offset_ms)
 {
     static const HostChecked nothing = HOST_CHECKED__INIT;
     const HostChecked *said = m != NULL ? m : &nothing;
+    if (c->is_security) {
+        add_report(c, node, said->security);
+        return;
+    }
     CLEANUP(json_decrefp)
     json_t *row = json_pack(
         "{ss sb sI so so}", "ID", id_text(node).s, "Answered", m != NULL, "ClockOffsetMs",
@@ -63,15 +86,21 @@ static void add_row(struct host_checks *c, struct id node, const HostChecked *m,
     buf_addf(&c->rows, "%s%s", c->rows.len > 0 ? "," : "", text);
 }
 
-static void end_round(struct host_checks *c, const char *json)
+/* Both NULL: leadership was lost. */
+static void end_round(struct host_checks *c, const char *json, const struct benchmark *results)
 {
     timer_stop(&c->timer);
     map_done(&c->by_node, NULL);
     free(STEAL(c->asked));
     free(STEAL(c->ring));
     buf_done(&c->rows);
-    for (size_t i = 0; i < c->n_waiters; i++)
-        c->waiters[i].cb(c->waiters[i].arg, json);
+    for (size_t i = 0; i < c->n_waiters; i++) {
+        if (c->is_security)
+            c->waiters[i].security_cb(c->waiters[i].arg, results);
+        else
+            c->waiters[i].cb(c->waiters[i].arg, json);
+    }
+    benchmark_free(STEAL(c->results));
     c->n_waiters = 0;
 }
 
@@ -112,7 +141,8 @@ static void ask(struct host_checks *c, struct asked *a)
     m.node_id = (ProtobufCBinaryData){ID_BYTES, a->node.b};
     m.checks_esp = c->has_encrypted_network;
     m.peers = peers;
-    if (a->ring_index != SIZE_MAX)
+    m.is_security = c->is_security;
+    if (a->ring_index != SIZE_MAX && !c->is_security)
         add_peers(c, a->ring_index, &m, room);
     CLEANUP(freep) uint8_t *packed = xmalloc(host_check__get_packed_size(&m));
     a->sent_at_ms = loop_wall_ns(c->loop) / MS_NS;
@@ -136,7 +166,9 @@ static void advance(struct timer *t)
         if (c->asked[i].is_awaited)
             add_row(c, c->asked[i].node, NULL, 0);
     CLEANUP(freep) char *json = xasprintf("{\"Nodes\":[%s]}", buf_str(&c->rows));
-    end_round(c, json);
+    if (c->is_security)
+        benchmark_swarm(c->results, c->store, loop_wall_ns(c->loop));
+    end_round(c, json, c->results);
 }
 
 static bool has_encrypted_network(const struct store *s)
@@ -153,6 +185,7 @@ static void begin_round(struct host_checks *c)
     const struct node *n;
     c->n = c->n_sent = c->n_awaited = c->n_ring = 0;
     c->has_encrypted_network = has_encrypted_network(c->store);
+    c->results = c->is_security ? benchmark_new() : NULL;
     loop_random(c->loop, &c->number, sizeof(c->number));
     for (n = store_next_node(c->store, NULL); n != NULL; n = store_next_node(c->store, n))
         c->n++;
@@ -169,15 +202,25 @@ static void begin_round(struct host_checks *c)
     timer_start(&c->timer, 0);
 }
 
-bool host_checks_run(struct host_checks *c, host_checks_cb *cb, void *arg)
+static bool add_waiter(struct host_checks *c, struct waiter w)
 {
+    assert(c->is_security == (w.security_cb != NULL));
     if (c->n_waiters == WAITERS_MAX)
         return false;
-    c->waiters[c->n_waiters].cb = cb;
-    c->waiters[c->n_waiters].arg = arg;
+    c->waiters[c->n_waiters] = w;
     if (c->n_waiters++ == 0)
         begin_round(c);
     return true;
+}
+
+bool host_checks_run(struct host_checks *c, host_checks_cb *cb, void *arg)
+{
+    return add_waiter(c, (struct waiter){.cb = cb, .arg = arg});
+}
+
+bool host_checks_run_security(struct host_checks *c, host_checks_security_cb *cb, void *arg)
+{
+    return add_waiter(c, (struct waiter){.security_cb = cb, .arg = arg});
 }
 
 /* The request arrived after it was sent, and the answer was sent before now: the node's clock is
@@ -194,10 +237,11 @@ static int64_t least_offset_ms(const HostChecked *m, int64_t sent_at_ms, int64_t
 void host_checks_on_answer(struct host_checks *c, struct id node, const uint8_t *p, size_t n)
 {
     struct asked *a = c->n_waiters > 0 ? map_get(&c->by_node, node.b, ID_BYTES) : NULL;
-    if (a == NULL || !a->is_awaited || n > ANSWER_BYTES_MAX)
+    if (a == NULL || !a->is_awaited || n > (c->is_security ? REPORT_BYTES_MAX : ANSWER_BYTES_MAX))
         return;
     HostChecked *m =
-        message_unpack_within(&host_checked__descriptor, ANSWER_FIELDS_MAX, n, p, NULL);
+        message_unpack_within(&host_checked__descriptor,
+                              c->is_security ? REPORT_FIELDS_MAX : ANSWER_FIELDS_MAX, n, p, NULL);
     if (m == NULL)
         return;
     if (m->number == c->number) {
@@ -221,9 +265,17 @@ struct host_checks *host_checks_new(struct loop *loop, const struct store *store
     return c;
 }
 
+struct host_checks *host_checks_new_security(struct loop *loop, const struct store *store,
+                                             host_checks_send *send, void *arg)
+{
+    struct host_checks *c = host_checks_new(loop, store, send, arg);
+    c->is_security = true;
+    return c;
+}
+
 void host_checks_free(struct host_checks *c)
 {
     if (c->n_waiters > 0)
-        end_round(c, NULL);
+        end_round(c, NULL, NULL);
     free(c);
 }

@@ -8,6 +8,9 @@
  *
  * The ready nodes form a ring, and each tests the paths to its nearest neighbours on both sides.
  *
+ * One that is made for security asks for the nodes' part of `swarm doctor --security` instead, and
+ * adds the swarm's (swarm_benchmark.h).
+ *
  * Lives on the leader only. */
 #ifndef MANAGER_HOST_CHECKS_H
 #define MANAGER_HOST_CHECKS_H
@@ -18,6 +21,7 @@
 
 #include "common/id.h"
 
+struct benchmark;
 struct host_checks;
 struct loop;
 struct store;
@@ -28,14 +32,19 @@ struct store;
 typedef int host_checks_send(void *arg, struct id node, uint16_t method, const void *p, size_t n);
 /* `json` is borrowed; NULL: leadership was lost. */
 typedef void host_checks_cb(void *arg, const char *json);
+/* Likewise. */
+typedef void host_checks_security_cb(void *arg, const struct benchmark *results);
 
 struct host_checks *host_checks_new(struct loop *loop, const struct store *store,
                                     host_checks_send *send, void *arg);
+struct host_checks *host_checks_new_security(struct loop *loop, const struct store *store,
+                                             host_checks_send *send, void *arg);
 void host_checks_free(struct host_checks *c);
 
 /* Starts a round, or joins the one under way. `cb` comes once, from the loop. False: too many
  * requests wait already. */
 bool host_checks_run(struct host_checks *c, host_checks_cb *cb, void *arg);
+bool host_checks_run_security(struct host_checks *c, host_checks_security_cb *cb, void *arg);
 
 /* HOST_CHECKED, as it came; junk is ignored. */
 void host_checks_on_answer(struct host_checks *c, struct id node, const uint8_t *p, size_t n);

@@ -57,7 +57,7 @@ struct leader {
     struct sources *sources;
     struct scans *scans;
     struct signature_fetches *signature_fetches;
-    struct host_checks *host_checks;
+    struct host_checks *host_checks, *security_checks;
     struct policy_reports policy_reports;
     struct join_probe *join_probe;
     struct audit_intake *audit_intake;
@@ -226,6 +226,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->collector = collector_new(loop, store);
     l->clock_watch = clock_watch_new(loop, store);
     l->host_checks = host_checks_new(loop, store, send_note, l);
+    l->security_checks = host_checks_new_security(loop, store, send_note, l);
     l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
@@ -264,6 +265,7 @@ void leader_free(struct leader *l)
     rotator_free(l->rotator);
     join_probe_free(l->join_probe);
     host_checks_free(l->host_checks);
+    host_checks_free(l->security_checks);
     policy_reports_done(&l->policy_reports);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
@@ -368,6 +370,13 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
 }
 
+/* Each knows its answers by their number. */
+static void on_host_checked(struct leader *l, struct id node, const uint8_t *p, size_t n)
+{
+    host_checks_on_answer(l->host_checks, node, p, n);
+    host_checks_on_answer(l->security_checks, node, p, n);
+}
+
 void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
                     const uint8_t *p, size_t n)
 {
@@ -388,7 +397,7 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
     else if (method == METHOD__POLICY_REFUSALS && dispatcher_has_session(l->dispatcher, conn, node))
         policy_reports_take(&l->policy_reports, node, p, n);
     else if (method == METHOD__HOST_CHECKED)
-        host_checks_on_answer(l->host_checks, node, p, n);
+        on_host_checked(l, node, p, n);
     else if (method == METHOD__SCAN_ANSWER)
         scans_on_answer(l->scans, node, p, n);
     else if (method == METHOD__SIGNATURES_FETCHED)
@@ -472,6 +481,11 @@ const struct policy_reports *leader_policy_reports(const struct leader *l)
 struct host_checks *leader_host_checks(struct leader *l)
 {
     return l->host_checks;
+}
+
+struct host_checks *leader_security_checks(struct leader *l)
+{
+    return l->security_checks;
 }
 
 struct allocator *leader_allocator(struct leader *l)

@@ -7,10 +7,13 @@
 #include "common/mem.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/store.h"
+#include "proto/admission/rules.h"
 #include "proto/logs/log_config.h"
+#include "proto/message.h"
 #include "proto/network/policy_labels.h"
 #include "proto/spec/lsm.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/stack_label.h"
 #include "proto/trust/policy.h"
 
 static bool is_on_encrypted(const struct store *store, const struct spec_version *spec)
@@ -23,6 +26,18 @@ static bool is_on_encrypted(const struct store *store, const struct spec_version
     return false;
 }
 
+static bool enforces_admission(const Cluster *cluster, const ServiceSpec *spec)
+{
+    CLEANUP(message_freep)
+    AdmissionPolicies *all =
+        cluster != NULL ? admission_policies_unpack(cluster->admission_policies) : NULL;
+    if (all == NULL)
+        return false;
+    const struct admission_rules rules =
+        admission_rules_of(all, stack_of_labels(spec->labels, spec->n_labels));
+    return admission_rules_enforce_any(&rules);
+}
+
 void wish_init(struct wish *w, const struct store *store, const struct service *svc,
                const struct spec_version *spec)
 {
@@ -30,6 +45,7 @@ void wish_init(struct wish *w, const struct store *store, const struct service *
     *w = (struct wish){.spec = spec,
                        .needs_trust =
                            cluster != NULL && trust_policy_is_enforced(cluster->trust_policy),
+                       .needs_admission = svc != NULL && enforces_admission(cluster, svc->o->spec),
                        .needs_esp = is_on_encrypted(store, spec),
                        .needs_selinux = lsm_requires_selinux(spec->spec->container),
                        .apparmor = lsm_required_profile(spec->spec->container),
@@ -265,6 +281,18 @@ static void explain_filtering(const struct node_view *v, const struct wish *w, s
     buf_adds(out, "cannot enforce a network policy: upgrade its swarmd, or see its log");
 }
 
+static bool can_admit(const struct node_view *v, const struct wish *w)
+{
+    const NodeDescription *d = v->node->o->description;
+    return !w->needs_admission || (d != NULL && d->enforces_admission);
+}
+
+static void explain_admission(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v, (void)w;
+    buf_adds(out, "cannot enforce the admission policy: upgrade its swarmd");
+}
+
 static const Mount *mount_without_plugin(const struct node_view *v, const struct wish *w)
 {
     const ContainerSpec *c = w->spec->spec->container;
@@ -404,6 +432,9 @@ static const struct filter {
     [FILTER_TRUST]        = {can_enforce, explain_trust, "image policy",
                              "1 node is too old to enforce the image policy",
                              "%u nodes are too old to enforce the image policy"},
+    [FILTER_ADMISSION]    = {can_admit, explain_admission, "admission policy",
+                             "1 node is too old to enforce the admission policy",
+                             "%u nodes are too old to enforce the admission policy"},
     [FILTER_APPARMOR]     = {has_profile, explain_profile, "AppArmor",
                              "missing AppArmor profile on 1 node",
                              "missing AppArmor profile on %u nodes"},
@@ -435,10 +466,10 @@ enum filter_id filter_first_refusal(const struct node_view *v, const struct wish
 
 enum filter_id filter_fixed_refusal(const struct node_view *v, const struct wish *w)
 {
-    static const enum filter_id fixed[] = {FILTER_READY,      FILTER_DISK,          FILTER_PLATFORM,
-                                           FILTER_ENCRYPTION, FILTER_MOUNTS,        FILTER_PLUGINS,
-                                           FILTER_LOG_DRIVER, FILTER_TRUST,         FILTER_APPARMOR,
-                                           FILTER_SELINUX,    FILTER_NETWORK_POLICY};
+    static const enum filter_id fixed[] = {
+        FILTER_READY,     FILTER_DISK,     FILTER_PLATFORM,   FILTER_ENCRYPTION,
+        FILTER_MOUNTS,    FILTER_PLUGINS,  FILTER_LOG_DRIVER, FILTER_TRUST,
+        FILTER_ADMISSION, FILTER_APPARMOR, FILTER_SELINUX,    FILTER_NETWORK_POLICY};
     _Static_assert(ARRAY_SIZE(fixed) + 5 == FILTERS,
                    "a new filter is listed here or in eligible.c");
     for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)
@@ -461,7 +492,7 @@ char *filter_fixed_demands(const struct wish *w)
         has_node_local = has_node_local || t->networks[i]->node_local != NULL;
     buf_addf(&out, "%d%d%d%d%d", w->needs_trust, w->needs_esp, w->foreign_mount != NULL,
              w->image_mount != NULL, has_node_local);
-    buf_addf(&out, "%d", w->has_network_policy);
+    buf_addf(&out, "%d%d", w->has_network_policy, w->needs_admission);
     for (size_t i = 0; t->placement != NULL && i < t->placement->n_platforms; i++) {
         add_demand(&out, "os", t->placement->platforms[i]->os);
         add_demand(&out, "arch", t->placement->platforms[i]->architecture);

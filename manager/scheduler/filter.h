@@ -28,6 +28,7 @@ struct wish {
     bool is_unreadable;         /* a constraint cannot be parsed: no node meets it */
     bool needs_esp;             /* it is on an encrypted network */
     bool needs_trust;           /* the swarm enforces an image policy */
+    bool needs_admission;       /* an admission rule is enforced for its stack */
     bool needs_selinux;         /* it chooses an SELinux label */
     const char *apparmor;       /* the profile that the node must have; NULL: none */
     bool has_network_policy;    /* its service has, whichever spec this is */
@@ -53,6 +54,7 @@ enum filter_id {
     FILTER_PLUGINS,
     FILTER_LOG_DRIVER,
     FILTER_TRUST,
+    FILTER_ADMISSION,
     FILTER_APPARMOR,
     FILTER_SELINUX,
     FILTER_NETWORK_POLICY,

@@ -202,6 +202,7 @@ static void go_through(struct way *w)
     mend_generic(w, r);
     mend_mounts(w);
     mend_by_hand(w, FILTER_TRUST, KERNEL, "upgrade swarmd on");
+    mend_by_hand(w, FILTER_ADMISSION, KERNEL, "upgrade swarmd on");
     mend_by_hand(w, FILTER_APPARMOR, KERNEL, "load the profile on");
     mend_by_hand(w, FILTER_SELINUX, KERNEL, "set selinux-enabled on");
     mend_by_hand(w, FILTER_NETWORK_POLICY, KERNEL, "upgrade swarmd and the kernel on");

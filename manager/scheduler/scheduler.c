@@ -36,7 +36,7 @@ struct scheduler {
     unsigned wakes;   /* enum wake: what has happened since the last pass */
     bool is_behind;   /* the last ordinary pass has left groups open */
     bool was_express; /* the last pass was for small services alone */
-    bool had_policy;  /* the swarm had an image policy, which keeps tasks from older nodes */
+    bool had_policy;  /* the swarm had a policy, which keeps tasks from older nodes */
     struct timer reasons_timer;
 
     struct id_queue in_flight; /* tasks that the change in flight assigns */
@@ -113,7 +113,7 @@ static void look_at_policy(struct scheduler *s)
     const Cluster *c = store_cluster(s->store);
     if (s->had_policy)
         backlog_note_change_of_all(&s->backlog);
-    s->had_policy = c != NULL && c->trust_policy.len > 0;
+    s->had_policy = c != NULL && (c->trust_policy.len > 0 || c->admission_policies.len > 0);
 }
 
 static void on_event(struct store_watcher *w, const struct store_event *e)

@@ -97,7 +97,7 @@ const AdmissionRule *admission_broken_rule(const struct admission_rules *rules,
 {
     AdmissionRule__Kind kind = admission_rule_for(risk->kind);
     const AdmissionRule *rule = rules->of[kind];
-    /* The node sets it: `docker stack deploy` has no way to ask for it. */
+    /* The node sets it, like the daemon's option of that name. */
     if (rule == NULL || (risk->kind == RISK_NEW_PRIVILEGES && admission_rules_enforce(rules, kind)))
         return NULL;
     bool is_named = false;

@@ -1,11 +1,13 @@
 /* doctor.c - this host's part of `swarm doctor`.
  *
  *     GET /swarm.v1/doctor/host        {"Findings": [...]}: proto/node/host_finding.h
+ *     GET /swarm.v1/doctor/security/host   proto/benchmark/benchmark.h
  *     GET /swarm.v1/doctor/data-path   {"Problems": ["h2 -> h1: ..."]}: whether VXLAN packets pass
  *                                      between a node that has just joined and others */
 #include "agent/api/request/reply.h"
 #include "agent/api/system/system.h"
 #include "common/json.h"
+#include "proto/benchmark/benchmark.h"
 #include "proto/message.h"
 #include "proto/node/host_finding.h"
 
@@ -30,6 +32,23 @@ void api_doctor_host(struct api *a, struct http_request *r, const char *name)
         http_reply_error(r, 501, "this daemon cannot check its host");
     else
         a->ops->check_host(a->ops_arg, on_checked, r);
+}
+
+static void on_security_checked(void *arg, const struct benchmark *results)
+{
+    if (results == NULL)
+        on_checked(arg, NULL);
+    else
+        api_reply_json(arg, 200, benchmark_json(results));
+}
+
+void api_doctor_security(struct api *a, struct http_request *r, const char *name)
+{
+    (void)name;
+    if (a->ops->check_security == NULL)
+        http_reply_error(r, 501, "this daemon cannot check its host");
+    else
+        a->ops->check_security(a->ops_arg, on_security_checked, r);
 }
 
 static void on_data_path(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)

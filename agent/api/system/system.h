@@ -14,6 +14,6 @@ api_handler api_disk_usage;
 
 /* ---- doctor.c ---- */
 
-api_handler api_doctor_host, api_doctor_data_path;
+api_handler api_doctor_host, api_doctor_security, api_doctor_data_path;
 
 #endif

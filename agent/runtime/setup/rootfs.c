@@ -536,6 +536,9 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
         return err_errno(e, errno, "set attributes of %s", m->source);
     if (fstat(fd, &st) < 0)
         return err_errno(e, errno, "stat %s", m->source);
+    if (m->required_inode != 0 &&
+        (st.st_ino != m->required_inode || st.st_dev != m->required_device))
+        return err_set(e, ERR_DENIED, "%s was replaced after it was checked: try again", m->source);
     *ret_is_dir = S_ISDIR(st.st_mode);
     *ret_fd = owned;
     owned = -1; /* handed on */

@@ -286,6 +286,8 @@ static int put_process(struct making *k, int root_fd, struct err *e)
     struct plan *p = &k->w.head;
     struct user u;
     int rv = user_resolve(&u, root_fd, s->user, s->groups, IDMAP_ID_LIMIT, e);
+    if (rv == 0)
+        rv = user_refuse_root(&u, s->root_refusal, e);
     if (rv < 0)
         return rv;
     CLEANUP(freep) char *hostname = setup_hostname(s);
@@ -577,7 +579,8 @@ int setup_exec(const struct runtime_exec *exec, int root_fd, uint32_t id_limit, 
     w->head.flags = (exec->tty ? PLAN_TTY : 0u) | (exec->privileged ? PLAN_ALL_CAPS : 0u);
     if (exec->user == NULL || *exec->user == '\0') {
         w->head.flags |= PLAN_SAME_USER;
-    } else if ((rv = user_resolve(&u, root_fd, exec->user, NULL, id_limit, e)) == 0) {
+    } else if ((rv = user_resolve(&u, root_fd, exec->user, NULL, id_limit, e)) == 0 &&
+               (rv = user_refuse_root(&u, exec->root_refusal, e)) == 0) {
         proc->uid = u.uid;
         proc->gid = u.gid;
         proc->groups = plan_put_array(w, u.groups, u.group_count, sizeof(u.groups[0]));

@@ -227,3 +227,12 @@ void user_done(struct user *u)
     free(u->home);
     u->home = NULL;
 }
+
+int user_refuse_root(struct user *u, const char *refusal, struct err *e)
+{
+    if (refusal == NULL || u->uid != 0)
+        return 0;
+    user_done(u);
+    *u = (struct user){0};
+    return err_set(e, ERR_DENIED, "%s", refusal);
+}

@@ -29,4 +29,7 @@ int user_lookup(struct user *ret, const char *passwd, const char *group, const c
                 const char *const *groups, uint32_t id_limit, struct err *e);
 void user_done(struct user *u);
 
+/* ERR_DENIED with `refusal`, unless that is NULL, if `u` has the id 0; `u` is emptied then. */
+int user_refuse_root(struct user *u, const char *refusal, struct err *e);
+
 #endif

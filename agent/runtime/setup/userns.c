@@ -63,6 +63,8 @@ char *userns_probe_node(const struct setup_env *env)
 static int grant(const struct userns_policy *p, const struct container_spec *spec,
                  const char *reason, char **ret_reason, struct err *e)
 {
+    if (spec->host_ids_refusal != NULL)
+        return err_set(e, ERR_DENIED, "%s, and %s", reason, spec->host_ids_refusal);
     if (p->mode == USERNS_PRIVATE)
         return err_set(e, ERR_INVALID,
                        "the container needs the host's user ids (%s), but this node has "

@@ -51,6 +51,8 @@ struct container_mount {
     bool read_only, non_recursive, no_exec;
     bool no_suid, no_dev, writable_submounts; /* a bind's */
     enum container_propagation propagation;
+    dev_t required_device; /* these two: what a bind's source must be; inode 0 = anything */
+    ino_t required_inode;
     enum container_relabel relabel;
     uint64_t tmpfs_bytes;       /* 0 = half of the memory, as the kernel has it */
     uint32_t tmpfs_mode;        /* 0 = 01777 */
@@ -174,6 +176,8 @@ struct container_spec {
     const char
         *host_ids_reason; /* why the rest of the spec needs the host's ids; NULL = it does not */
     bool by_deploy_role;  /* no mount or sysctl may bring it the host's ids */
+    /* Not NULL: ERR_DENIED with this, if its user has the id 0, or if it needs the host's ids. */
+    const char *root_refusal, *host_ids_refusal;
     enum container_net net;
     bool host_pids, host_ipc; /* these two bring the host's user ids with them */
     bool host_names;          /* host and domain name are the host's, and stay so */

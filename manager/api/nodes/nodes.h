@@ -8,6 +8,6 @@
 request_handler nodes_list, nodes_inspect, nodes_update, nodes_delete;
 
 /* doctor.c */
-request_handler doctor_nodes;
+request_handler doctor_nodes, doctor_security;
 
 #endif

@@ -2,37 +2,33 @@
 #include "manager/api/spec/confine.h"
 
 #include <stdbool.h>
-#include <strings.h>
 
 #include "common/mem.h"
 #include "manager/store/rules/login.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/versions.h"
+#include "proto/admission/risks.h"
 #include "proto/logs/log_config.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/userns.h"
 
-/* What a container has anyway: who drops ALL adds some of these again. */
-static bool is_ordinary(const char *capability)
-{
-    static const char *const ordinary[] = {
-        "AUDIT_WRITE",      "CHOWN",   "DAC_OVERRIDE", "FOWNER", "FSETID",  "KILL",   "MKNOD",
-        "NET_BIND_SERVICE", "NET_RAW", "SETFCAP",      "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"};
-    const char *name = capability + (strncasecmp(capability, "CAP_", 4) == 0 ? 4 : 0);
-    for (size_t i = 0; i < ARRAY_SIZE(ordinary); i++)
-        if (strcasecmp(ordinary[i], name) == 0)
-            return true;
-    return false;
-}
+/* The risks that are root on a host, or a step from it. Turning off AppArmor or SELinux is not: a
+ * node without them gives the same. */
+static const char *const ways[RISK_KINDS] = {
+    [RISK_PRIVILEGED] = "privileged containers",
+    [RISK_CAPABILITY] = "capabilities beyond the default ones",
+    [RISK_DEVICE] = "devices of the host",
+    [RISK_NO_SECCOMP] = "containers with reduced confinement",
+    [RISK_CUSTOM_SECCOMP] = "containers with reduced confinement",
+    [RISK_SYSTEM_PATHS] = "containers with reduced confinement",
+    [RISK_OOM_SCORE] = "a negative oom score adjustment",
+    [RISK_HOST_NETWORK] = "the host's network",
+};
 
-/* In words; NULL: there is none. */
-static const char *way_to_host(const TaskSpec *t)
+/* Stricter than the rule no_host_mounts, which trusts the plugins and servers that an admin has. */
+static const char *way_by_mount(const ContainerSpec *c)
 {
-    const ContainerSpec *c = t->container;
-    for (size_t i = 0; i < t->n_networks; i++)
-        if (strcmp(t->networks[i]->target, "host") == 0)
-            return "the host's network";
     for (size_t i = 0; i < c->n_mounts; i++) {
         if (c->mounts[i]->type == MOUNT__TYPE__BIND)
             return "a bind mount";
@@ -44,20 +40,22 @@ static const char *way_to_host(const TaskSpec *t)
     /* An image would be pulled with the service's login, which an admin may have given. */
     if (mount_first_image(c) != NULL || mount_first_foreign(c) != NULL)
         return "a mount of an image, a named pipe or a cluster volume";
-    for (size_t i = 0; i < c->n_cap_add; i++)
-        if (!is_ordinary(c->cap_add[i]))
-            return "capabilities beyond the default ones";
-    if (log_driver_names_host_path(t->log_driver))
+    return NULL;
+}
+
+/* In words; NULL: there is none. */
+static const char *way_to_host(const TaskSpec *t)
+{
+    CLEANUP(risks_done) struct risks risks = {0};
+    const char *way = way_by_mount(t->container);
+    risks_find(&risks, &(struct risk_subject){.task = t});
+    for (size_t i = 0; way == NULL && i < risks.n; i++)
+        way = ways[risks.items[i].kind];
+    if (way == NULL && log_driver_names_host_path(t->log_driver))
         return "a log option that names a socket or a file of the host";
-    if (c->privileged)
-        return "privileged containers";
-    if (strcmp(c->userns_mode, "host") == 0)
+    if (way == NULL && strcmp(t->container->userns_mode, "host") == 0)
         return "the host's user ids";
-    if (c->n_devices > 0)
-        return "devices of the host";
-    if (c->unmask_paths || (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0))
-        return "containers with reduced confinement";
-    return c->oom_score_adj < 0 ? "a negative oom score adjustment" : NULL;
+    return way;
 }
 
 static int refuse(const ServiceSpec *spec, const char *way, struct err *e)

@@ -6,6 +6,7 @@
 #include "common/api/trust_api.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/policies/policies.h"
 #include "manager/api/request/scan_ask.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/spec/spec_images.h"
@@ -131,6 +132,11 @@ static int check_images(struct request *q, const TrustPolicy *policy, ServiceSpe
 int admission_check(struct request *q, ServiceSpec *spec, const struct service *old,
                     const char *registry_auth, struct err *e)
 {
+    char *warning = NULL;
+    if (policies_judge(q->api->store, spec, old, &warning, e) < 0)
+        return e->code;
+    if (warning != NULL)
+        lookups_warn(q, warning);
     CLEANUP(message_freep)
     TrustPolicy *policy = trust_policy_unpack(store_cluster(q->api->store)->trust_policy);
     if (policy == NULL || !replaces_tasks(spec, old))

@@ -1,5 +1,5 @@
-/* admission.h - checks the images of a spec against the swarm's image policy, before the spec is
- * stored.
+/* admission.h - checks a spec against the admission policies (manager/api/policies/policies.h), and
+ * then its images against the swarm's image policy, before the spec is stored.
  *
  *     registry allowed? ─► digest ─► signature (the store's, else the registry's) ─► scan rules
  *

@@ -181,6 +181,10 @@ POST   /swarm.v1/trust                         admin   closed
 DELETE /swarm.v1/trust                         admin   closed
 POST   /swarm.v1/trust/check                   deploy  list
 POST   /swarm.v1/trust/signatures              deploy  common
+GET    /swarm.v1/policies                      read    common
+POST   /swarm.v1/policies                      admin   closed
+DELETE /swarm.v1/policies                      admin   closed
+POST   /swarm.v1/policies/check                admin   closed
 POST   /swarm.v1/scans                         deploy  common
 GET    /swarm.v1/scans/services                read    list
 GET    /swarm.v1/sbom                          deploy  common
@@ -210,6 +214,8 @@ POST   /swarm.v1/quorum/fence                  admin   closed
 POST   /swarm.v1/rejoin                        admin   closed
 GET    /swarm.v1/doctor/host                   admin   closed
 GET    /swarm.v1/doctor/nodes                  admin   closed
+GET    /swarm.v1/doctor/security               admin   closed
+GET    /swarm.v1/doctor/security/host          admin   closed
 GET    /swarm.v1/doctor/data-path              admin   closed
 
 GET    /swarm.v1/info-swarm                    nobody  closed

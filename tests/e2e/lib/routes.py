@@ -117,6 +117,9 @@ GOOD = {
     "GET /swarm.v1/network-policies": Good(query="network=&stack=&service="),
     "GET /swarm.v1/doctor/host": Good(slow=True),
     "GET /swarm.v1/doctor/nodes": Good(slow=True),
+    "GET /swarm.v1/doctor/security": Good(slow=True),
+    "GET /swarm.v1/doctor/security/host": Good(slow=True),
+    "GET /swarm.v1/policies": Good(),
     "GET /swarm.v1/doctor/data-path": Good(404, host="h2"),  # it has not joined
     "GET /swarm.v1/request": Good(),
     "GET /system/df": Good(query="type="),
@@ -145,6 +148,9 @@ GOOD = {
     "POST /swarm/update": Good(query="version=<version>&rotateWorkerToken=", body=SWARM),
     "POST /swarm.v1/trust": Good(204, "version=", {"Policy": {"mode": "warn", "keys": [], "rules": []}}),
     "DELETE /swarm.v1/trust": Good(204),
+    "POST /swarm.v1/policies": Good(204, body={"Stack": "none0", "Mode": "warn", "Policy": {"no_host_ids": "warn"}}),
+    "DELETE /swarm.v1/policies": Good(404, "stack=none"),
+    "POST /swarm.v1/policies/check": Good(body={"Stack": "", "Policy": {"no_host_mounts": {"allow": ["/srv"]}}}),
     "POST /swarm.v1/trust/check": Good(body={"Policy": {"registries": ["local"]}, "Images": [{"Image": IMAGE, "RegistryAuth": ""}]}),
     "POST /swarm.v1/scans": Good(400, body={"Image": "sha256:" + "0" * 64, "Rescan": False}),  # no scanners are installed
     "GET /swarm.v1/scans/services": Good(query="vulnerability=CVE-2099-0001"),

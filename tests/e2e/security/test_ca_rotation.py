@@ -5,6 +5,7 @@ h1 to h3 manage, h4 works, h5 is in no swarm at first. Each story goes on where 
 import contextlib
 import http.client
 import json
+import re
 import select
 import shutil
 import socket
@@ -81,6 +82,15 @@ def text_of(path):
         return f.read()
 
 
+def public_keys(lab, host):
+    """Of the keys in the host's node.key, and of its certificate."""
+    def openssl(text, *args):
+        return subprocess.run(["openssl", *args], input=text, check=True, capture_output=True, text=True).stdout
+    keys = re.findall("-----BEGIN.*?END PRIVATE KEY-----", text_of(f"{lab.dir}/{host}/data/agent/node.key"), re.S)
+    return ([openssl(key, "pkey", "-pubout") for key in keys],
+            openssl(text_of(f"{lab.dir}/{host}/data/agent/node.crt"), "x509", "-noout", "-pubkey"))
+
+
 def afar(lab, name, *args):
     return lab.exec("h5", "env", "-uSWARM_HOST", f"DOCKER_HOST=tcp://{lab.ip('h2')}:2376", "DOCKER_TLS_VERIFY=1",
                     f"DOCKER_CERT_PATH={lab.dir}/h5/{name}", shutil.which("docker"), *args, check=False)
@@ -148,6 +158,7 @@ def test_docker_rotates_and_tasks_and_logs_go_on(swarm):
     assert "including the one used for this request" in afar(swarm, "old", "swarm", "ca", "--rotate").stderr
     before = inspect(swarm)
     assert swarm.docker("h1", "swarm", "ca").stdout.strip() == before["TLSInfo"]["TrustRoot"].strip()
+    old_keys = {host: public_keys(swarm, host)[0] for host in (*MANAGERS, "h4")}
 
     with following(swarm, "ticks") as next_time:
         next_time()
@@ -162,6 +173,9 @@ def test_docker_rotates_and_tasks_and_logs_go_on(swarm):
     assert after["Spec"]["CAConfig"] == {"ForceRotate": 1, "NodeCertExpiry": 720 * 3600 * 10**9}
     then_all_have_only(swarm, root, (*MANAGERS, "h4"))
     wait_until(lambda: behind(swarm) == [], 30, "docker says so of all")
+    for host, old in old_keys.items():  # a copy of its disk from before has no key that the new root has signed
+        keys, certified = public_keys(swarm, host)
+        assert certified == keys[0] and certified not in old, host
     assert [t["ID"] for t in tasks_of(swarm, "h1", "ticks")] == [task]
     swarm.docker("h1", "service", "rm", "ticks")
 

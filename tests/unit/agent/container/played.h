@@ -311,6 +311,14 @@ bool trust_has_policy(const struct trust *t)
     return false;
 }
 
+int trust_admission_rules(const struct trust *t, const char *stack, struct admission_rules *ret,
+                          struct err *e)
+{
+    (void)t, (void)stack, (void)e;
+    *ret = (struct admission_rules){0};
+    return 0;
+}
+
 void trust_check(struct trust *t, const struct trust_subject *subject, trust_cb *cb, void *arg)
 {
     (void)t, (void)subject, (void)cb, (void)arg;

@@ -2,6 +2,7 @@
  * manager's port, and what they get. */
 #include "manager/membership/join.h"
 
+#include "proto/message.h"
 #include "tests/unit/manager/gate/gate_rig.h"
 
 /* What a call with these bytes comes to. */
@@ -43,6 +44,31 @@ START_TEST(a_workers_token_does_not_get_a_managers_keys)
     ck_assert_int_eq(join_with(cluster->ca->join_token_worker, p.csr, p.csr_len, why), ERR_DENIED);
     ck_assert_msg(strstr(why, "a worker's token is not enough") != NULL, "%s", why);
     ck_assert_int_eq(join_with(cluster->ca->join_token_manager, p.csr, p.csr_len, why), 0);
+    joins_free(joins);
+    joins = NULL;
+    paper_done(&p);
+    teardown();
+}
+END_TEST
+
+START_TEST(a_key_that_a_rotation_has_replaced_cannot_join_again)
+{
+    setup();
+    char why[ERR_MSG_BYTES];
+    struct paper p = given_worker("w");
+    NodeReport report = NODE_REPORT__INIT;
+    report.node_id = the_node(g, "w")->o->id;
+    report.keep_state = true;
+    report.root_step = cluster->ca->step = 2;
+    cluster->ca->changes_keys = true;
+    Change *c = given_change(g);
+    change_put_cluster(c, cluster_copy(cluster));
+    change_report_node(c, message_copy(&report.base));
+    given_update(g, c);
+
+    joins = joins_new(loop, g->store, NULL);
+    ck_assert_int_eq(join_with(cluster->ca->join_token_worker, p.csr, p.csr_len, why), ERR_DENIED);
+    ck_assert_msg(strstr(why, "its key was replaced") != NULL, "%s", why);
     joins_free(joins);
     joins = NULL;
     paper_done(&p);
@@ -211,7 +237,8 @@ START_TEST(managers_are_indexed_as_they_come_and_go)
 }
 END_TEST
 
-UNIT_MAIN("manager/membership/join", who_could_not_be_reached_for_a_networks_sake_is_told,
+UNIT_MAIN("manager/membership/join", a_key_that_a_rotation_has_replaced_cannot_join_again,
+          who_could_not_be_reached_for_a_networks_sake_is_told,
           a_workers_token_does_not_get_a_managers_keys, an_address_that_guesses_tokens_must_wait,
           a_stranger_that_is_refused_must_call_anew, what_a_newcomer_says_must_make_sense,
           a_newcomer_is_known_by_its_address_without_brackets,

@@ -144,6 +144,18 @@ START_TEST(a_task_with_a_network_policy_needs_a_node_that_enforces_it)
 }
 END_TEST
 
+START_TEST(a_node_that_is_not_upgraded_takes_no_task_under_an_admission_rule)
+{
+    NodeDescription description = NODE_DESCRIPTION__INIT;
+    Node node = {.description = &description};
+    const struct node_view view = {.node = &(struct node){.o = &node}};
+    ck_assert(!filter_refuses(FILTER_ADMISSION, &view, &(struct wish){0}));
+    ck_assert(filter_refuses(FILTER_ADMISSION, &view, &(struct wish){.needs_admission = true}));
+    description.enforces_admission = true;
+    ck_assert(!filter_refuses(FILTER_ADMISSION, &view, &(struct wish){.needs_admission = true}));
+}
+END_TEST
+
 START_TEST(a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network)
 {
     NodeDescription description = NODE_DESCRIPTION__INIT;
@@ -186,6 +198,7 @@ UNIT_MAIN("manager/scheduler/filter", a_profile_or_a_label_needs_a_node_that_has
           a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network,
           a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver,
           a_node_that_is_not_upgraded_takes_no_task_under_an_image_policy,
+          a_node_that_is_not_upgraded_takes_no_task_under_an_admission_rule,
           refusals_are_told_in_dockers_words_most_frequent_first,
           a_refusal_can_be_explained_in_figures,
           a_node_without_esp_takes_nothing_that_is_on_an_encrypted_network)
