@@ -210,7 +210,7 @@ export async function beRefusedAsAReader(visit) {
     await visit.sees("No token?");
 
     await visit.signIn(token, "services/voting_vote");
-    await main.getByRole("link", { name: "Logs of voting_vote.1" }).waitFor();
+    await main.getByRole("link", { name: "Logs of voting_vote.1" }).first().waitFor();
     assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Images, Secrets and configs");
     assert.doesNotMatch(await main.innerText(), /Update image|Scale|Remove|Terminal/);
     for (const [route, text] of Object.entries({ "": "no backups", images: "voting-app", deploy: "Your role does not allow this" })) {

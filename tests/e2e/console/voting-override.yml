@@ -1,4 +1,4 @@
-# On top of the voting app: quick health checks and updates, a canary, and a network policy.
+# On top of the voting app: quick health checks and updates, a canary, and a hostile label.
 x-quick: &quick {start_interval: 300ms}
 services:
   vote:
@@ -13,8 +13,6 @@ services:
     healthcheck: *quick
   database:
     healthcheck: *quick
-    deploy:
-      labels: {swarm.network.5432.allow_from: "worker, result"}
 networks:
   back:
     internal: true
