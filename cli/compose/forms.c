@@ -206,6 +206,9 @@ int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
         if (json_get(mount, with_options[i]) != NULL && strcmp(type, with_options[i]) != 0)
             return err_set(e, ERR_INVALID, "a mount of type %s has no %s options", type,
                            with_options[i]);
+    const char *relabel = spec_text(json_get(mount, type), "selinux"); /* its case matters */
+    if (relabel[0] != '\0' && strcasecmp(relabel, "z") != 0 && !r->compose->keep_variables)
+        return err_set(e, ERR_INVALID, "selinux: \"%.50s\" is neither z nor Z", relabel);
     if (strcmp(type, "tmpfs") == 0)
         return source[0] == '\0' ? 0
                                  : err_set(e, ERR_INVALID, "a tmpfs mount cannot have a source");

@@ -55,8 +55,8 @@ static const struct key port[] = {
     {0}};
 static const struct key bind[] = {
     CHOICE("propagation", "private, rprivate, shared, rshared, slave, rslave"),
-    IGNORED("create_host_path", "the path must already exist on the node"), CHOICE("selinux", "z, Z"), {0}};
-static const struct key of_volume[] = {KEY("nocopy", BOOL), KEY("subpath", TEXT), CHOICE("selinux", "z, Z"), {0}};
+    IGNORED("create_host_path", "the path must already exist on the node"), KEY("selinux", TEXT), {0}};
+static const struct key of_volume[] = {KEY("nocopy", BOOL), KEY("subpath", TEXT), KEY("selinux", TEXT), {0}};
 static const struct key of_image[] = {KEY("subpath", TEXT), {0}};
 static const struct key tmpfs[] = {KEY("size", SIZE), KEY("mode", COUNT), {0}};
 static const struct key mount[] = {

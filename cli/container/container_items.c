@@ -107,8 +107,8 @@ static int add_profile(json_t *body, const char *path, struct err *e)
     int rv = user_text_read(path, SECURITY_OPT_FILE_BYTES_MAX, &b, e);
     if (rv < 0)
         return rv;
-    CLEANUP(freep) char *compact = NULL;
-    if (security_opt_compact(path, &b, &compact, e) < 0)
+    CLEANUP(freep) char *compact = security_opt_compact(path, &b, e);
+    if (compact == NULL)
         return ERR_INVALID;
     put(body, "HostConfig.SecurityOpt", &item_word, json_sprintf("seccomp=%s", compact));
     return 0;

@@ -32,14 +32,14 @@ const char *security_opt_file(const char *option)
     return value;
 }
 
-int security_opt_compact(const char *path, struct buf *text, char **ret, struct err *e)
+char *security_opt_compact(const char *path, struct buf *text, struct err *e)
 {
     const char *s = buf_str(text);
     CLEANUP(json_decrefp) json_t *profile = json_parse(s, text->len, e);
-    if (!json_is_object(profile))
-        return err_set(e, ERR_INVALID, "the seccomp profile %s is not a JSON object", path);
-    *ret = json_dumps(profile, JSON_COMPACT);
-    return 0;
+    if (json_is_object(profile))
+        return json_dumps(profile, JSON_COMPACT);
+    err_set(e, ERR_INVALID, "the seccomp profile %s is not a JSON object", path);
+    return NULL;
 }
 
 static int set_new_privileges(json_t *privileges, const char *value, struct err *e)
@@ -92,8 +92,8 @@ static int set_seccomp_word(json_t *privileges, const char *value, struct err *e
 
 static int set_seccomp_file(json_t *privileges, const char *path, struct buf *text, struct err *e)
 {
-    CLEANUP(freep) char *compact = NULL;
-    if (security_opt_compact(path, text, &compact, e) < 0)
+    CLEANUP(freep) char *compact = security_opt_compact(path, text, e);
+    if (compact == NULL)
         return ERR_INVALID;
     if (strlen(compact) > PROFILE_BYTES_MAX)
         return err_set(e, ERR_INVALID,

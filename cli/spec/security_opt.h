@@ -14,8 +14,8 @@
 /* The FILE of seccomp=FILE, within `option`; NULL for any other option. */
 const char *security_opt_file(const char *option);
 
-/* That file's text without white space; the caller's to free. `path` is for messages. */
-int security_opt_compact(const char *path, struct buf *text, char **ret, struct err *e);
+/* That file's text without white space; the caller's to free. NULL: it is no profile. */
+char *security_opt_compact(const char *path, struct buf *text, struct err *e);
 
 /* Sets one option in `privileges`, in place of an earlier value. `file` is the text of
  * security_opt_file(), if there is one. ERR_INVALID also for an option that no service has. */

@@ -58,8 +58,9 @@ def load_own_profile(node):
 
 def test_the_default_profile_denies_what_capabilities_would_allow(node):
     mighty = "--cap-add SYS_ADMIN --security-opt systempaths=unconfined"
-    script = f"{LABEL}; " + allowed("mount -t tmpfs none /tmp", "echo h >/proc/sysrq-trigger", "echo 60 >/proc/sys/vm/swappiness",
-                                    "ls /sys/firmware/acpi", "echo 999 >/proc/sys/kernel/shmmni", "unshare -U true")
+    script = f"{LABEL}; " + allowed(
+        "mount -t tmpfs none /tmp", "echo h >/proc/sysrq-trigger", "echo 60 >/proc/sys/vm/swappiness",
+        "ls /sys/firmware/acpi", "echo 999 >/proc/sys/kernel/shmmni", "unshare -U true")
     assert run(node, mighty, script) == [DEFAULT, "no", "no", "no", "no", "yes", "yes"]
     assert run(node, f"{mighty} --security-opt apparmor=unconfined", script) == ["unconfined"] + 6 * ["yes"]
     assert run(node, "--privileged", LABEL) == ["unconfined"]
@@ -83,12 +84,14 @@ def test_a_build_step_has_it(node):
 
 
 def test_a_task_waits_until_its_profile_is_loaded(node):
-    assert "profile web is not loaded" in node.machine.run(f"swarm run --rm --security-opt apparmor=web {IMAGE} true", 120).out
+    refused = node.machine.run(f"swarm run --rm --security-opt apparmor=web {IMAGE} true", 120)
+    assert "profile web is not loaded" in refused.out
     node.init()
     node.swarm("update --dispatcher-heartbeat 5m")
     node.machine.put("/tmp/stack.yml", STACK.encode())
-    assert "no node has the AppArmor profile web" in node.swarm("stack deploy -d --resolve-image never -c /tmp/stack.yml s")
-    wait_until(lambda: "missing AppArmor profile on 1 node" in json.dumps(node.tasks("s_web")), 120, "the task is pending")
+    warnings = node.swarm("stack deploy -d --resolve-image never -c /tmp/stack.yml s")
+    assert "no node has the AppArmor profile web" in warnings
+    wait_until(lambda: "missing AppArmor profile on 1 node" in json.dumps(node.tasks("s_web")), 120, "it is pending")
     assert "the AppArmor profile web is not loaded" in node.swarm("service explain s_web")
     load_own_profile(node)
     wait_until(lambda: node.running("s_web"), 120, "the task is healthy")
@@ -98,13 +101,15 @@ def test_a_task_waits_until_its_profile_is_loaded(node):
 
 def test_the_shim_makes_no_device_that_the_profile_denies(node):
     load_own_profile(node)
-    assert run(node, "--security-opt apparmor=web", allowed("touch /tmp/file", "mknod /tmp/null c 1 3")) == ["yes", "no"]
+    script = allowed("touch /tmp/file", "mknod /tmp/null c 1 3")
+    assert run(node, "--security-opt apparmor=web", script) == ["yes", "no"]
 
 
 def test_a_container_whose_profile_accepts_no_signal_is_killed(node):
     if node.machine.check("uname -r").startswith("5.10."):
         pytest.skip("no cgroup.kill")
-    node.machine.check("echo 'profile deaf flags=(attach_disconnected) { file, deny signal, }' | apparmor_parser -rK", 120)
+    node.machine.put("/tmp/deaf", b"profile deaf flags=(attach_disconnected) { file, deny signal, }\n")
+    node.machine.check("apparmor_parser -rK /tmp/deaf", 120)
     node.swarm(f"run -d --name deaf --network none --security-opt apparmor=deaf {IMAGE} sleep 9999")
     node.swarm("stop -t 1 deaf")
     assert node.swarm("inspect -f '{{.State.ExitCode}}' deaf") == "137"

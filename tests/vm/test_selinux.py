@@ -14,10 +14,12 @@ CATEGORIES = " ".join(f"c{i}" for i in range(1024))
 POLICY = " ".join(f"(category {c})" for c in CATEGORIES.split()) + f"""
 (handleunknown allow) (mls true) (policycap nnp_nosuid_transition)
 (class process (transition dyntransition signal)) (class file (read write)) (class dir (read write))
-(class chr_file (read write)) (class lnk_file (read)) (classorder (process file dir chr_file lnk_file))
+(class chr_file (read write)) (class lnk_file (read))
+(classorder (process file dir chr_file lnk_file))
 (sensitivity s0) (sensitivityorder (s0)) (categoryorder ({CATEGORIES})) (sensitivitycategory s0 (range c0 c1023))
 (type host_t) (type proc_t) (type container_t) (type web_t) (type container_file_t) (type layer_t)
-(typeattribute any) (typeattributeset any (all)) (typeattribute confined) (typeattributeset confined (container_t web_t))
+(typeattribute any) (typeattributeset any (all))
+(typeattribute confined) (typeattributeset confined (container_t web_t))
 (user u) (role r) (role object_r) (roletype r any) (roletype object_r any) (userrole u r) (userrole u object_r)
 (userlevel u (s0)) (userrange u ((s0) (s0 (range c0 c1023))))
 (context host (u object_r host_t ((s0) (s0)))) (context proc (u object_r proc_t ((s0) (s0))))
@@ -33,7 +35,11 @@ POLICY = " ".join(f"(category {c})" for c in CATEGORIES.split()) + f"""
 """ + "".join(f"""
 (allow host_t any ({kind} (all))) (allow confined container_file_t ({kind} (all)))
 (mlsconstrain ({kind} (read write)) (or (dom h1 h2) (eq t1 host_t)))""" for kind in ("file", "dir", "chr_file"))
-CONTEXTS = 'process = "u:r:container_t:s0"\nro_file = "u:object_r:layer_t:s0"\nfile = "u:object_r:container_file_t:s0"\n'
+CONTEXTS = """
+process = "u:r:container_t:s0"
+ro_file = "u:object_r:layer_t:s0"
+file = "u:object_r:container_file_t:s0"
+"""
 STACK = f"""
 services:
   web:
@@ -73,7 +79,7 @@ def run(node, options, *commands):
 def test_a_container_has_its_own_categories_and_can_use_its_own_files(node):
     assert "name=selinux" in node.swarm("info --format '{{.SecurityOptions}}'")
     writes = [f"echo x >>{path}" for path in ("/tmp/f", "/dev/shm/f", "/scratch/f", "/data/f", "/etc/hosts", "/dev/f")]
-    others = ["cat /image/bin/busybox", "ls /dev/mqueue /dev/pts /sys/firmware", "kill -WINCH 1"]
+    others = ["cat /image/bin/busybox", "ls /dev/mqueue", "ls /dev/pts", "ls /sys/firmware", "kill -WINCH 1"]
     options = f"--name box --init --tmpfs /scratch -v data:/data --mount type=image,src={IMAGE},dst=/image"
     label, answers = run(node, options, *writes, *others)
     level = re.fullmatch(r"u:r:container_t:(s0:c\d+,c\d+)", label)[1]
@@ -86,7 +92,7 @@ def test_a_container_has_its_own_categories_and_can_use_its_own_files(node):
 
 
 def test_a_bind_mount_needs_z_and_capital_z_keeps_others_out(node):
-    node.machine.check("mkdir -p /var/lib/swarm/d/sub && cd /var/lib/swarm && touch d/sub/f outside && ln -s $PWD/outside d/link")
+    node.machine.check("cd /var/lib/swarm && mkdir -p d/sub && touch d/sub/f outside && ln -s $PWD/outside d/link")
     bind, read = "-v /var/lib/swarm/d:/d", "cat /d/sub/f"
     assert run(node, bind, read)[1] == ["no"]
     assert run(node, f"{bind}:z -v /var/lib/swarm/outside:/outside", read, "cat /outside")[1] == ["yes", "no"]
@@ -95,7 +101,8 @@ def test_a_bind_mount_needs_z_and_capital_z_keeps_others_out(node):
     assert run(node, bind, read)[1] == ["no"]
     label, answers = run(node, f"{bind} --security-opt label=disable", read)
     assert ":host_t:" in label and answers == ["yes"]
-    for options, words in (("-v /etc:/e:z", "relabeling of /etc is not allowed"), ("--security-opt label=type:no_t", "does not accept")):
+    for options, words in (("-v /etc:/e:z", "relabeling of /etc is not allowed"),
+                           ("--security-opt label=type:no_t", "does not accept")):
         assert words in node.machine.run(f"swarm run --rm {options} {IMAGE} true", 120).out
 
 
@@ -105,7 +112,7 @@ def test_the_replicas_of_a_service_share_their_label(node):
     node.machine.check("mkdir /var/lib/swarm/web && echo hush >/tmp/key")
     node.machine.put("/tmp/stack.yml", STACK.encode())
     node.swarm("stack deploy -d --resolve-image never -c /tmp/stack.yml s")
-    wait_until(lambda: len(node.running("s_web")) == 2 and node.logs("s_web").count("wrote") == 2, 120, "both have written")
+    wait_until(lambda: len(node.running("s_web")) == 2 and node.logs("s_web").count("wrote") == 2, 120, "both wrote")
     [label] = set(node.logs("s_web").replace("\0", "").split()) - {"hush", "wrote"}
     assert label.startswith("u:r:web_t:s0:c") and node.logs("s_web").count("hush") == 2
     task = node.swarm("ps -q").split()[0]

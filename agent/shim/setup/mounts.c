@@ -29,9 +29,27 @@ static size_t mount_count(const struct mounts *m)
     return plan_count(m->plan->mounts, sizeof(struct plan_mount));
 }
 
+/* This file system came with the IPC namespace, so it takes no option any more, and it belongs to
+ * the ids that we were born with. If the policy refuses the label, only message queues fail. */
+static void label_queues(const struct plan *plan)
+{
+    const char *label = plan_text(plan, plan->mount_label);
+    if (label == NULL || (plan->clone_flags & CLONE_NEWIPC) == 0)
+        return;
+    int fs = sys_fsopen("mqueue", FSOPEN_CLOEXEC);
+    (void)sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0);
+    int mount = sys_fsmount(fs, FSMOUNT_CLOEXEC, 0);
+    int dir = openat(mount, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    (void)fsetxattr(dir, "security.selinux", label, strlen(label) + 1, 0);
+    close(dir);
+    close(mount);
+    close(fs);
+}
+
 void mounts_place(struct mounts *m, const struct plan *plan, const int *fds, int sync)
 {
     *m = (struct mounts){.plan = plan, .fds = fds, .sync = sync, .root = -1, .proc = -1, .dev = -1};
+    label_queues(plan);
     /* The working directory is the run directory, in this namespace's copy of the host's tree. */
     if (sys_mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
         report_fail(sync, "make mounts private", NULL);
@@ -68,20 +86,6 @@ static void set_label(const struct mounts *m, int fs)
         report_fail(m->sync, "set the SELinux label", label);
 }
 
-/* This file system came with the IPC namespace, so it takes no option any more. If the policy
- * refuses the label, only message queues are unusable. */
-static void label_queues(const struct mounts *m, int mount_fd)
-{
-    const char *label = plan_text(m->plan, m->plan->mount_label);
-    if (label == NULL || (m->plan->clone_flags & CLONE_NEWIPC) == 0)
-        return;
-    int dir = openat(mount_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir < 0)
-        return;
-    (void)fsetxattr(dir, "security.selinux", label, strlen(label) + 1, 0);
-    close(dir);
-}
-
 static int make_fs(const struct mounts *m, const struct plan_mount *pm)
 {
     const char *type = plan_text(m->plan, pm->fstype);
@@ -98,8 +102,6 @@ static int make_fs(const struct mounts *m, const struct plan_mount *pm)
     int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, pm->attrs);
     if (fd < 0)
         report_fail(m->sync, "mount file system", type);
-    if (strcmp(type, "mqueue") == 0)
-        label_queues(m, fd);
     close(fs);
     return fd;
 }
