@@ -49,7 +49,8 @@ networks:
   edge: {{external: true}}
 """
 NAMES = {"service": "{}_web", "secret": "{}_key", "config": "{}_conf", "network": "{}_default", "volume": "{}_data"}
-QUERIES = {"GET /events": "since=1&until={now}", "GET /containers/json": "all=1"}
+QUERIES = {"GET /events": "since=1&until={now}", "GET /containers/json": "all=1",
+           "GET /swarm.v1/audit/trail": "limit=1000&filters=" + quote({"result": ["ok"]})}
 OBJECT_QUERY = "version=1&stdout=1&node=h1&to=h2&path=/tmp"
 
 
