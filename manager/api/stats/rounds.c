@@ -197,7 +197,8 @@ static void advance(struct timer *t)
         round_free(r);
     } else if (r->unasked.len > 0) {
         ask_some_nodes(r);
-        timer_start(t, r->unasked.len > 0 || r->awaited.len == 0 ? 0 : STATS_WAIT_MS);
+        timer_start(t,
+                    r->unasked.len > 0 || r->awaited.len == 0 ? 0 : STATS_WAIT_MS + r->awaited.len);
     } else {
         finish(r);
     }

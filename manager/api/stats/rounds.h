@@ -12,7 +12,7 @@
 #include "manager/api/stats/tally.h"
 
 #define STATS_ROUNDS_MAX 64
-#define STATS_WAIT_MS    2000 /* for a node's report */
+#define STATS_WAIT_MS    2000 /* for the reports, and 1 ms more for each: they queue up */
 #define STATS_FRESH_MS   1000 /* at least */
 
 struct stats_rounds *stats_rounds_new(struct api *a);
