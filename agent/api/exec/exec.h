@@ -23,7 +23,7 @@ void api_execs_close(struct api *a);
 /* ---- terminal.c ---- */
 
 /* GET /swarm.v1/tasks/{name}/terminal, on the task's node. */
-void exec_serve_terminal(struct api *a, struct http_request *r, const char *container);
+void exec_serve_terminal(struct api *a, struct http_request *r, const struct container_view *v);
 
 /* ---- container_attach.c ---- */
 

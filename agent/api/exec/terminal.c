@@ -267,7 +267,7 @@ static char *task_name(const struct container_view *v)
     return xstrndup(v->name, dot != NULL ? (size_t)(dot - v->name) : strlen(v->name));
 }
 
-void exec_serve_terminal(struct api *a, struct http_request *r, const char *container)
+void exec_serve_terminal(struct api *a, struct http_request *r, const struct container_view *v)
 {
     static const struct websocket_ops client_ops = {.on_message = on_client_message,
                                                     .on_drain = on_client_drain,
@@ -276,16 +276,14 @@ void exec_serve_terminal(struct api *a, struct http_request *r, const char *cont
     CLEANUP(json_decrefp)
     json_t *body = json_pack("{s:[] s:b s:b s:b s:b}", "Cmd", "Tty", true, "AttachStdin", true,
                              "AttachStdout", true, "AttachStderr", true);
-    struct container_view v;
     struct err e;
-    if (websocket_check(r, &e) < 0 || read_command(r, body, &e) < 0 ||
-        a->ops->find_container(a->ops_arg, container, &v, &e) < 0) {
+    if (websocket_check(r, &e) < 0 || read_command(r, body, &e) < 0) {
         api_reply_err(r, &e);
         return;
     }
     struct terminal *t = xmalloc(sizeof(*t));
     *t = (struct terminal){
-        .stream.stop = on_api_stops, .api = a, .task_name = task_name(&v), .tty_fd = -1};
+        .stream.stop = on_api_stops, .api = a, .task_name = task_name(v), .tty_fd = -1};
     timer_init(&t->kill, a->loop, on_kill);
     list_add_tail(&a->streams, &t->stream.link);
     a->pending++;
@@ -293,7 +291,7 @@ void exec_serve_terminal(struct api *a, struct http_request *r, const char *cont
     t->client = websocket_accept(r, TASK_API_TERMINAL_PROTOCOL, &client_ops, t);
     if (t->client == NULL)
         free_if_done(t);
-    else if (exec_add(a, &v, body, &t->exec, &e) < 0)
+    else if (exec_add(a, v, body, &t->exec, &e) < 0)
         fail(t, e.msg);
     else
         exec_start_for(t->exec, &owner, t);

@@ -14,6 +14,16 @@
 
 #define IDLE_MS 10000 /* the leader sends its request at once */
 
+static void open_terminal(struct api *a, struct http_request *r, const char *container_id)
+{
+    struct container_view v;
+    struct err e;
+    if (a->ops->find_container(a->ops_arg, container_id, &v, &e) < 0)
+        api_reply_err(r, &e);
+    else
+        exec_serve_terminal(a, r, &v);
+}
+
 /* What a handler's `name` is. */
 enum subject { CONTAINER, EXEC };
 
@@ -28,7 +38,7 @@ static const struct task_route {
     {"POST", "/swarm.v1/tasks/*/exec/start",  SWARMD_BODY, EXEC,      api_exec_start},
     {"POST", "/swarm.v1/tasks/*/exec/resize", SWARMD_BODY, EXEC,      api_exec_resize},
     {"GET",  "/swarm.v1/tasks/*/exec",        SWARMD_BODY, EXEC,      api_exec_inspect},
-    {"GET",  "/swarm.v1/tasks/*/terminal",    SWARMD_BODY, CONTAINER, exec_serve_terminal},
+    {"GET",  "/swarm.v1/tasks/*/terminal",    SWARMD_BODY, CONTAINER, open_terminal},
     {"GET",  "/swarm.v1/tasks/*/top",         SWARMD_BODY, CONTAINER, api_container_top},
     {"HEAD", "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_stat},
     {"GET",  "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_get},

@@ -115,22 +115,23 @@ void node_streams_forward(struct node_streams *ns, const struct node *n, struct 
         store_watch(ns->api->store, &ns->watcher);
 }
 
-static struct node_stream *first_waiting(const struct node_streams *ns, struct id node)
+/* Drops the requests before it whose clients have gone. */
+static struct node_stream *first_waiting(struct node_streams *ns, struct id node)
 {
-    LIST_FOR_EACH(c, &ns->all, struct node_stream, link)
-        if (c->waiting != NULL && id_equal(c->node, node))
+    LIST_FOR_EACH(c, &ns->all, struct node_stream, link) {
+        if (c->waiting == NULL || !id_equal(c->node, node))
+            continue;
+        if (http_request_stream(c->waiting) != NULL)
             return c;
+        http_drop(c->waiting);
+        forget(c);
+    }
     return NULL;
 }
 
 void node_streams_add(struct node_streams *ns, struct stream *s, struct id node)
 {
     struct node_stream *c = first_waiting(ns, node);
-    while (c != NULL && http_request_stream(c->waiting) == NULL) { /* its client has gone */
-        http_drop(c->waiting);
-        forget(c);
-        c = first_waiting(ns, node);
-    }
     if (c == NULL) {
         stream_set_ops(s, NULL, NULL);
         stream_close(s);

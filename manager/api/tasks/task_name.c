@@ -42,8 +42,8 @@ static void consider(struct choice *c, const struct task *t)
          strncmp(id_text(t->id).s, c->id_prefix, strlen(c->id_prefix)) != 0))
         return;
     enum fitness fitness = fitness_of(c->store, t);
-    if (fitness > c->fitness ||
-        (fitness == ENDED && c->fitness == ENDED && t->created_at_ns > c->best->created_at_ns)) {
+    bool is_newer = c->best != NULL && t->created_at_ns > c->best->created_at_ns;
+    if (fitness > c->fitness || (fitness == ENDED && c->fitness == ENDED && is_newer)) {
         c->best = t;
         c->fitness = fitness;
     }
@@ -91,42 +91,44 @@ static void consider_suffix(struct choice *c, const char *suffix)
     (void)consider_place(c, place); /* if it is none, nothing is chosen */
 }
 
-static int find_by_id(const struct request *q, const char *name, struct choice *ret, struct err *e)
+/* `name` begins with the name or the ID of `svc`. */
+static int choose_task(const struct store *s, const struct service *svc, const char *name,
+                       const struct task **ret, struct err *e)
 {
-    int rv = ERR_NOT_FOUND;
-    if (strlen(name) >= TASK_API_ID_CHARS_MIN) {
-        rv = scoped_find_service(q, name, &ret->service, NULL);
-        if (rv == ERR_NOT_FOUND)
-            rv = scoped_find_task(q, name, &ret->best, NULL);
-    }
-    if (rv == ERR_INVALID)
-        return err_set(e, rv, "several IDs begin with %s: give more of it", name);
-    return rv < 0 ? err_set(e, rv, "service or task %s not found", name) : 0;
+    struct choice c = {.store = s, .service = svc, .id_prefix = ""};
+    const char *dot = strchr(name, '.');
+    if (dot != NULL)
+        consider_suffix(&c, dot + 1);
+    else
+        consider_service(&c);
+    if (c.best == NULL)
+        return err_set(e, ERR_EXISTS,
+                       "no task of %s has started: `swarm service ps %s` lists the service's tasks",
+                       name, svc->o->spec->name);
+    *ret = c.best;
+    return 0;
 }
 
 int task_name_find(const struct request *q, const char *name, const struct task **ret,
                    struct err *e)
 {
-    struct choice c = {.store = q->api->store, .id_prefix = ""};
-    const char *dot = strchr(name, '.');
+    const struct store *s = q->api->store;
     CLEANUP(freep) char *service = xstrndup(name, strcspn(name, "."));
-    c.service = store_service_named(c.store, service);
-    if (c.service == NULL || service_is_attachment(c.service) ||
-        !scoped_sees_service(&q->scope, c.service)) {
-        int rv = find_by_id(q, name, &c, e);
-        if (rv < 0)
-            return rv;
+    const struct service *svc = store_service_named(s, service);
+    if (svc != NULL && !service_is_attachment(svc) && scoped_sees_service(&q->scope, svc))
+        return choose_task(s, svc, name, ret, e);
+    int rv = ERR_NOT_FOUND;
+    if (strlen(name) >= TASK_API_ID_CHARS_MIN) {
+        svc = NULL;
+        rv = scoped_find_service(q, name, &svc, NULL);
+        if (svc != NULL)
+            return choose_task(s, svc, name, ret, e);
+        if (rv == ERR_NOT_FOUND)
+            rv = scoped_find_task(q, name, ret, NULL);
     }
-    if (c.best == NULL && dot != NULL)
-        consider_suffix(&c, dot + 1);
-    else if (c.best == NULL)
-        consider_service(&c);
-    if (c.best == NULL)
-        return err_set(e, ERR_EXISTS,
-                       "no task of %s has started: `swarm service ps %s` lists the service's tasks",
-                       name, c.service->o->spec->name);
-    *ret = c.best;
-    return 0;
+    if (rv == ERR_INVALID)
+        return err_set(e, rv, "several IDs begin with %s: give more of it", name);
+    return rv < 0 ? err_set(e, rv, "service or task %s not found", name) : 0;
 }
 
 char *task_name_of(const struct store *s, const struct task *t)

@@ -63,5 +63,15 @@ START_TEST(services_get_the_rows_that_the_nodes_leave)
 }
 END_TEST
 
+START_TEST(many_nodes_leave_half_of_the_rows_to_the_services)
+{
+    CLEANUP(json_decrefp) json_t *stats = stats_of(40, 4, "x");
+    CLEANUP(freep) char *text = top_view(stats, NULL, (struct top_size){12, 70});
+    ck_assert_ptr_nonnull(strstr(text, "and 38 more\n\nSERVICE"));
+    ck_assert_ptr_nonnull(strstr(text, "and 2 more\n"));
+}
+END_TEST
+
 UNIT_MAIN("cli/top/view", it_fits_every_terminal_and_a_name_stays_text,
-          services_get_the_rows_that_the_nodes_leave)
+          services_get_the_rows_that_the_nodes_leave,
+          many_nodes_leave_half_of_the_rows_to_the_services)
