@@ -12,8 +12,8 @@
 #include "common/mem.h"
 #include "proto/admission/risks.h"
 
-#define RULES_BYTES_MAX (1u << 20)
-#define GROUP_BYTES     65536
+#define AUDITD_FILE_BYTES_MAX (1u << 20)
+#define GROUP_BYTES           65536
 
 static char *copy_of(const char *path)
 {
@@ -172,7 +172,7 @@ void host_security_check_files(const struct benchmark_subject *host, const struc
 
     CLEANUP(buf_done) struct buf rules = {0};
     CLEANUP(freep) char *program = realpath("/proc/self/exe", NULL);
-    (void)fs_read_file(AT_FDCWD, p->audit_rules, RULES_BYTES_MAX, &rules,
+    (void)fs_read_file(AT_FDCWD, p->audit_rules, AUDITD_FILE_BYTES_MAX, &rules,
                        NULL); /* else nothing is watched */
     check_watched(host, CIS_AUDIT_DAEMON, buf_str(&rules), program);
     check_watched(host, CIS_AUDIT_DATA, buf_str(&rules), p->data_root);

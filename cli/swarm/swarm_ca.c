@@ -113,6 +113,27 @@ void swarm_ca_print_root(struct app *a, const char *pem)
         (void)fputs(pem, a->out);
 }
 
+/* Whoever rotates because a disk was stolen must learn that its key stays valid. */
+static void warn_of_old_nodes(struct app *a)
+{
+    CLEANUP(json_decrefp) json_t *nodes = NULL;
+    struct err e;
+    size_t i;
+    json_t *node;
+    if (app_get(a, "/nodes", &nodes, &e) < 0)
+        return; /* the leader's log says it too */
+    json_array_foreach(nodes, i, node) {
+        if (strncmp(spec_text(node, "Description.Engine.EngineVersion"), "0.1.", 4) == 0) {
+            app_warn(a,
+                     "node %s has version 0.1, so all nodes keep their keys, and a stolen one "
+                     "stays valid: "
+                     "upgrade all nodes, and rotate again",
+                     spec_text(node, "Description.Hostname"));
+            return;
+        }
+    }
+}
+
 int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
 {
     bool quiet = opts_switch(o, "quiet");
@@ -124,6 +145,7 @@ int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
                       "revoked, as are API tokens.\nAfter the rotation, run: `%s join-token`, "
                       "`swarm client-cert create`, `swarm token create`.\n",
                       app_swarm(a));
+    warn_of_old_nodes(a);
     for (bool is_over = opts_switch(o, "detach"); !is_over;) {
         CLEANUP(json_decrefp) json_t *swarm = NULL;
         rv = app_get(a, "/swarm", &swarm, e);

@@ -255,7 +255,7 @@ static void find_user(struct risks *all, const struct risk_subject *s)
     const char *user = s->task->container->user;
     if ((user[0] != '\0' && risk_user_is_root(user)) || (s->facts != NULL && s->facts->is_root))
         add(all, RISK_ROOT_USER, "", "root as its user%s",
-            user[0] == '\0' ? ", as its image has" : "");
+            user[0] == '\0' ? ", from its image" : "");
 }
 
 static void find_limits(struct risks *all, const TaskSpec *t)

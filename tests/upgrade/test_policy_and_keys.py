@@ -36,7 +36,7 @@ def test_an_old_worker_gets_no_checked_task_and_keys_change_once_it_is_upgraded(
     assert "node h2 was not checked" in lab.swarm("h1", "doctor", "--security").stderr
 
     first = {host: key_of(lab, host) for host in ("h1", "h2")}
-    lab.swarm("h1", "ca", "--rotate")
+    assert "node h2 has version 0.1, so all nodes keep their keys" in lab.swarm("h1", "ca", "--rotate").stderr
     assert {host: key_of(lab, host) for host in first} == first
     assert "the nodes kept their keys" in lab.swarm("h1", "doctor", "--security").stdout
 

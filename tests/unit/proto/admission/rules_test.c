@@ -182,7 +182,7 @@ START_TEST(namespaces_ids_and_root_are_refused)
 
     given_plain_container();
     facts.is_root = true;
-    then_refused("as its image has");
+    then_refused("from its image");
     facts.is_root = false;
     static char *const roots[] = {"root", "0", "00:5", "root:staff", ":5"}, *const others[] = {
                                                                                 "1000:0", "rooted",
