@@ -55,8 +55,6 @@ START_TEST(read_only_looks_and_what_deploy_does_is_written_down)
                       r->pattern);
         if (strcmp(r->method, "POST") == 0 && strcmp(r->pattern, "/swarm.v1/stacks/*/turn") == 0)
             continue; /* a sign of life, once a second, between two lines that are written */
-        if (strcmp(r->pattern, "/swarm.v1/stacks/*/command") == 0)
-            continue; /* each request that the command makes has its own line */
         ck_assert_msg(r->role == ROLE_ADMIN || r->audit_action != NULL, "%s", r->pattern);
     }
 }
