@@ -19,6 +19,7 @@
 #include "proto/network/endpoint_settings.h"
 #include "proto/network/network_address.h"
 #include "proto/network/policy_labels.h"
+#include "proto/spec/stack_label.h"
 #include "proto/task_state.h"
 
 /* A new leader tells agents that ended tasks are gone if that was so short a while ago: they may
@@ -128,7 +129,7 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     } else {
         r.n_policy = policy_labels_select(spec->labels, spec->n_labels, policy);
         r.policy = policy;
-        r.run_stack = (char *)policy_labels_run_stack(spec->labels, spec->n_labels);
+        r.run_stack = (char *)stack_of_run_labels(spec->labels, spec->n_labels);
     }
     int share = rollout_traffic_percent(svc->o);
     if (share != ROLLOUT_EVENLY) {

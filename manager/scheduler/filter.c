@@ -34,7 +34,7 @@ static bool enforces_admission(const Cluster *cluster, const ServiceSpec *spec)
     if (all == NULL)
         return false;
     const struct admission_rules rules =
-        admission_rules_of(all, stack_of_labels(spec->labels, spec->n_labels));
+        admission_rules_of(all, stack_of_service_labels(spec->labels, spec->n_labels));
     return admission_rules_enforce_any(&rules);
 }
 

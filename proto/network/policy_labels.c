@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "proto/dns_name.h"
 
 bool policy_labels_exist(KeyValue *const *labels, size_t n)
 {
@@ -38,12 +37,4 @@ int policy_labels_read(KeyValue *const *labels, size_t n, const char *stack,
         }
     *ret = STEAL(p);
     return 0;
-}
-
-const char *policy_labels_run_stack(KeyValue *const *labels, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(labels[i]->key, "stack.run") == 0)
-            return strlen(labels[i]->value) <= DNS_NAME_CHARS_MAX ? labels[i]->value : "";
-    return "";
 }

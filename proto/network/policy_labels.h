@@ -15,7 +15,4 @@ size_t policy_labels_select(KeyValue *const *labels, size_t n,
 int policy_labels_read(KeyValue *const *labels, size_t n, const char *stack,
                        struct network_policy **ret, struct err *e);
 
-/* The stack of a job that `stack run` has made, borrowed; "" for any other service. */
-const char *policy_labels_run_stack(KeyValue *const *labels, size_t n);
-
 #endif

@@ -8,5 +8,9 @@
 
 /* The value of com.docker.stack.namespace, borrowed; "" if it is missing or too long for a name. */
 const char *stack_of_labels(KeyValue *const *labels, size_t n);
+/* The stack of a job of `stack run`, which lacks that label; "" for any other service. */
+const char *stack_of_run_labels(KeyValue *const *labels, size_t n);
+/* Either of the two: the stack whose scope, admission policy and audit lines a service is in. */
+const char *stack_of_service_labels(KeyValue *const *labels, size_t n);
 
 #endif

@@ -15,7 +15,7 @@ int container_admission_rules(const struct container *c, struct admission_rules 
 {
     const AssignedSpec *s = c->record.spec;
     const char *stack =
-        c->ops->is_task ? stack_of_labels(s->service_labels, s->n_service_labels) : "";
+        c->ops->is_task ? stack_of_service_labels(s->service_labels, s->n_service_labels) : "";
     int rv = trust_admission_rules(c->runner->trust, stack, ret, e);
     for (unsigned kind = 0; c->is_transient && kind < ADMISSION_RULE_KINDS; kind++)
         if (kind != RULE(NO_PRIVILEGED) && kind != RULE(NO_HOST_NAMESPACES))

@@ -23,7 +23,7 @@ static AdmissionPolicies *present(const struct store *s)
 
 static const char *stack_of_spec(const ServiceSpec *spec)
 {
-    return stack_of_labels(spec->labels, spec->n_labels);
+    return stack_of_service_labels(spec->labels, spec->n_labels);
 }
 
 static bool needs_check(const ServiceSpec *spec, const ServiceSpec *old)

@@ -24,7 +24,7 @@ struct policy_trial {
 static void try_service(struct policy_trial *t, const ServiceSpec *spec,
                         const ContainerFacts *facts)
 {
-    const char *stack = stack_of_labels(spec->labels, spec->n_labels);
+    const char *stack = stack_of_service_labels(spec->labels, spec->n_labels);
     if (t->stack[0] != '\0' && strcmp(stack, t->stack) != 0)
         return;
     const struct admission_rules rules = admission_rules_of(t->policies, stack);

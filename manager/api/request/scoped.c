@@ -11,11 +11,7 @@
 
 const char *scoped_stack_of(const ServiceSpec *spec)
 {
-    const char *stack = stack_of_labels(spec->labels, spec->n_labels);
-    for (size_t i = 0; stack[0] == '\0' && i < spec->n_labels; i++)
-        if (strcmp(spec->labels[i]->key, SCOPED_RUN_LABEL) == 0)
-            stack = spec->labels[i]->value;
-    return stack;
+    return stack_of_service_labels(spec->labels, spec->n_labels);
 }
 
 bool scoped_sees_service(const struct scope *scope, const struct service *svc)

@@ -4,11 +4,11 @@
 #include "common/api/api_version.h"
 #include "common/audit/chain.h"
 #include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
 #include "proto/spec/stack_label.h"
 
-static void set_stack(struct request *q, KeyValue *const *labels, size_t n)
+static void set_stack(struct request *q, const char *stack)
 {
-    const char *stack = stack_of_labels(labels, n);
     if (stack[0] != '\0' && http_header_is_valid(AUDIT_STACK_HEADER, stack))
         http_reply_header(q->http, AUDIT_STACK_HEADER, stack);
 }
@@ -24,9 +24,9 @@ void subject_set(struct request *q, const char *name, ProtobufCBinaryData id)
                                           : store_service(q->api->store, field_id(id));
     const struct resource *r = store_resource(q->api->store, field_id(id));
     if (svc != NULL)
-        set_stack(q, svc->o->spec->labels, svc->o->spec->n_labels);
+        set_stack(q, scoped_stack_of(svc->o->spec));
     else if (r != NULL)
-        set_stack(q, r->o->labels, r->o->n_labels);
+        set_stack(q, stack_of_labels(r->o->labels, r->o->n_labels));
 }
 
 static const char *name_in_store(const struct store *s, struct id id)
@@ -65,11 +65,11 @@ void subject_of_change(struct request *q, const Change *c)
         ProtobufCBinaryData id;
         switch (op->op_case) {
         case OPERATION__OP_PUT_SERVICE:
-            set_stack(q, op->put_service->spec->labels, op->put_service->spec->n_labels);
+            set_stack(q, scoped_stack_of(op->put_service->spec));
             subject_set(q, op->put_service->spec->name, op->put_service->id);
             return;
         case OPERATION__OP_PUT_RESOURCE:
-            set_stack(q, op->put_resource->labels, op->put_resource->n_labels);
+            set_stack(q, stack_of_labels(op->put_resource->labels, op->put_resource->n_labels));
             subject_set(q, op->put_resource->name, op->put_resource->id);
             return;
         case OPERATION__OP_PUT_NODE:
