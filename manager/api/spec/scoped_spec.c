@@ -155,6 +155,13 @@ static bool is_usable(const struct request *q, const json_t *wanted, Resource__K
                      : scoped_owns_name(&q->scope, q->api->store, name);
 }
 
+/* A deploy records the running specs as a revision, so the name beside an id counts there too. */
+static bool is_named_truly(const struct request *q, Resource__Kind kind, const FileReference *ref)
+{
+    const struct resource *r = store_resource(q->api->store, field_id(ref->id));
+    return r != NULL && versions_is_of(r->o, kind, ref->name);
+}
+
 static int check_files(const struct request *q, const TaskSpec *t, Resource__Kind kind,
                        const json_t *wanted, struct err *e)
 {
@@ -162,7 +169,8 @@ static int check_files(const struct request *q, const TaskSpec *t, Resource__Kin
     FileReference *const *refs = versions_references(t, kind, &n);
     for (size_t i = 0; i < n; i++)
         if (is_hidden(q, field_id(refs[i]->id)) ||
-            (wanted != NULL && !is_usable(q, wanted, kind, refs[i]->name)))
+            ((wanted != NULL || !is_named_truly(q, kind, refs[i])) &&
+             !is_usable(q, wanted, kind, refs[i]->name)))
             return refuse_reference(scoped_kind_name(kind), refs[i]->name, e);
     return 0;
 }
