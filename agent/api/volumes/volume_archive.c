@@ -69,6 +69,19 @@ static void on_drain(void *arg)
         http_body_resume(x->r);
 }
 
+/* The source names a container that has the volume, which may be another stack's. */
+static void reply_failure(const struct exchange *x, const struct err *e)
+{
+    const struct scope scope = scope_of_headers(&x->r->headers);
+    struct err hidden;
+    if (scope_is_limited(&scope) && strstr(e->msg, "is in use by container") != NULL) {
+        err_set(&hidden, e->code,
+                "volume %.200s is in use by a container: scale its service to 0 first", x->volume);
+        e = &hidden;
+    }
+    api_reply_err(x->r, e);
+}
+
 static void on_closed(void *arg, int rv, const struct err *e)
 {
     struct exchange *x = arg;
@@ -77,7 +90,7 @@ static void on_closed(void *arg, int rv, const struct err *e)
     if (rv < 0 && (x->has_begun || x->is_abandoned))
         http_drop(x->r);
     else if (rv < 0)
-        api_reply_err(x->r, e);
+        reply_failure(x, e);
     else if (x->has_begun)
         http_reply_end(x->r);
     else

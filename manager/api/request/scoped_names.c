@@ -70,18 +70,57 @@ bool scoped_owns_name(const struct scope *scope, const struct store *s, const ch
     return !scope_is_limited(scope) || owns(scope, s, name, true);
 }
 
+static bool is_template(const char *source)
+{
+    return strstr(source, "{{") != NULL;
+}
+
+/* How the name of the volume begins in every task of `service`. The caller frees it. */
+static char *known_part(const char *service, const char *source)
+{
+    static const char *const own_names[] = {"{{.Service.Name}}", "{{.Task.Name}}"};
+    const char *template = strstr(source, "{{");
+    const char *filled = "";
+    if (template == NULL)
+        return xstrdup(source);
+    for (size_t i = 0; i < ARRAY_SIZE(own_names); i++)
+        if (strncmp(template, own_names[i], strlen(own_names[i])) == 0)
+            filled = service;
+    return xasprintf("%.*s%s", (int)(template - source), source, filled);
+}
+
+static bool begins_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* May a mount of `service` mean `volume`? A template such as {{.Node.ID}} could mean any, so it
+ * counts only if it begins with one of the caller's stacks. */
+static bool may_mean(const struct scope *scope, const char *service, const char *source,
+                     const struct name *volume)
+{
+    if (!is_template(source))
+        return volume->is_whole ? strcmp(source, volume->text) == 0
+                                : begins_with(source, volume->text);
+    CLEANUP(freep) char *known = known_part(service, source);
+    return name_in(scope, known, false).stack_chars > 0 &&
+           (begins_with(volume->text, known) ||
+            (!volume->is_whole && begins_with(known, volume->text)));
+}
+
 enum mounting { MOUNTS_IT, DECLARES_IT };
 
 /* A compose file labels the mounts of its own volumes, and not those of external ones. */
 static bool another_service(const struct scope *scope, const struct store *s, enum mounting how,
-                            const char *volume)
+                            const struct name *volume)
 {
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
         const ContainerSpec *c = svc->o->spec->task->container;
         for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
             const Mount *m = c->mounts[i];
-            if (m->type != MOUNT__TYPE__VOLUME || strcmp(m->source, volume) != 0 ||
+            if (m->type != MOUNT__TYPE__VOLUME ||
+                !may_mean(scope, svc->o->spec->name, m->source, volume) ||
                 scoped_sees_service(scope, svc))
                 continue;
             const char *stack = stack_of_labels(m->labels, m->n_labels);
@@ -92,31 +131,53 @@ static bool another_service(const struct scope *scope, const struct store *s, en
     return false;
 }
 
+static bool own_service_declares(const struct scope *scope, const struct store *s,
+                                 const char *source)
+{
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        const ContainerSpec *c = svc->o->spec->task->container;
+        for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+            const Mount *m = c->mounts[i];
+            if (m->type == MOUNT__TYPE__VOLUME && strcmp(m->source, source) == 0 &&
+                scoped_sees_service(scope, svc) &&
+                scope_has_stack(scope, stack_of_labels(m->labels, m->n_labels)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A later stack cannot take a volume away. That does not hold for a template, whose labels could
+ * then choose that stack's volumes. */
+static bool owns_volume(const struct scope *scope, const struct store *s, const char *text,
+                        bool is_whole)
+{
+    const struct name name = name_in(scope, text, is_whole);
+    if (owns(scope, s, text, is_whole) && !another_service(scope, s, DECLARES_IT, &name))
+        return true;
+    return is_whole && name.stack_chars > 0 && own_service_declares(scope, s, text);
+}
+
 bool scoped_owns_volume(const struct scope *scope, const struct store *s, const char *name)
 {
-    return !scope_is_limited(scope) ||
-           (owns(scope, s, name, true) && !another_service(scope, s, DECLARES_IT, name));
+    return !scope_is_limited(scope) || owns_volume(scope, s, name, true);
 }
 
 bool scoped_may_mount(const struct scope *scope, const struct store *s, const char *service,
                       const char *source)
 {
-    static const char *const own_names[] = {"{{.Service.Name}}", "{{.Task.Name}}"};
-    const char *template = strstr(source, "{{");
     if (!scope_is_limited(scope))
         return true;
-    if (template == NULL)
-        return scoped_owns_volume(scope, s, source) || scope_has_external(scope, "volume", source);
-    const char *filled = "";
-    for (size_t i = 0; i < ARRAY_SIZE(own_names); i++)
-        if (strncmp(template, own_names[i], strlen(own_names[i])) == 0)
-            filled = service;
-    CLEANUP(freep) char *known = xasprintf("%.*s%s", (int)(template - source), source, filled);
-    return owns(scope, s, known, false);
+    if (!is_template(source))
+        return owns_volume(scope, s, source, true) || scope_has_external(scope, "volume", source);
+    CLEANUP(freep) char *known = known_part(service, source);
+    return owns_volume(scope, s, known, false);
 }
 
 bool scoped_volume_has_other_users(const struct scope *scope, const struct store *s,
                                    const char *name)
 {
-    return scope_is_limited(scope) && another_service(scope, s, MOUNTS_IT, name);
+    return scope_is_limited(scope) &&
+           another_service(scope, s, MOUNTS_IT, &(struct name){.text = name, .is_whole = true});
 }
