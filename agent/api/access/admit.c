@@ -98,7 +98,7 @@ bool api_admit(struct api *a, struct http_request *r, struct caller *ret)
     if (rv == REMOTE_POSTPONED)
         return false;
     *ret = api_caller(r);
-    if (route != NULL && route->access == ROUTE_ANONYMOUS)
+    if (route != NULL && route->access == ROUTE_ANONYMOUS && rv != ERR_LIMIT)
         rv = 0;
     else if (rv == 0 && path != NULL)
         rv = authorize(ret, route, object, &e);

@@ -156,11 +156,6 @@ void oidc_exchange(struct request *q)
 {
     struct match m = {0};
     struct err e = {0};
-    if (q->http->body.len > 2 * (size_t)ID_TOKEN_BYTES_MAX) {
-        err_set(&e, ERR_INVALID, "the ID token is longer than %u bytes", ID_TOKEN_BYTES_MAX);
-        reply_error(q, &e);
-        return;
-    }
     CLEANUP(json_decrefp) json_t *body = request_json(q);
     if (body != NULL && exchange(q, body, &m, &e) < 0)
         reply_error(q, &e);

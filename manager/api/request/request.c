@@ -31,8 +31,9 @@
     "The swarm does not have a leader. It's possible that too few managers are online. Make sure " \
     "more than half of the managers are online."
 
-#define RENEWALS_PER_LEASE 5
-#define SCAN_PATIENCE_MS   30000 /* the CLI takes 45 s of silence for a lost response */
+#define ANONYMOUS_BODY_BYTES (64 * 1024) /* twice the longest ID token */
+#define RENEWALS_PER_LEASE   5
+#define SCAN_PATIENCE_MS     30000 /* the CLI takes 45 s of silence for a lost response */
 
 /* ---------------------------------------------------------------- the head */
 
@@ -65,6 +66,8 @@ bool request_at_head(struct http_request *http, bool from_gate)
     }
     if (strncmp(route->pattern, "/services/", 10) == 0)
         http_body_limit(http, SPEC_BODY_BYTES);
+    if (route->access == ROUTE_ANONYMOUS)
+        http_body_limit(http, ANONYMOUS_BODY_BYTES);
     if (route->manager != MANAGER_STREAM || strcmp(http->method, "PUT") != 0)
         return false;
     static const struct http_body_ops unread; /* until http_proxy() takes the body */
