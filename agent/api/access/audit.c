@@ -9,6 +9,7 @@
 #include "agent/api/access/journal.h"
 #include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
+#include "common/api/bearer.h"
 #include "common/api/routes.h"
 #include "common/audit/chain.h"
 #include "common/clock.h"
@@ -228,12 +229,16 @@ struct line {
     bool is_anonymous;
 };
 
-/* What a stranger has chosen: cut, and ASCII. Nothing is set for NULL and "". */
+/* What a stranger has chosen: cut, and ASCII. Nothing is set for NULL and "". A token that was
+ * given in place of a name, as in `token revoke`, ends the text. */
 static void set_text(json_t *entry, const char *key, const char *text)
 {
     struct buf b = {0};
-    for (const char *p = text; p != NULL && *p != '\0' && b.len < TEXT_BYTES_MAX; p++)
+    const char *token = text != NULL ? strstr(text, BEARER_PREFIX) : NULL;
+    for (const char *p = text; p != token && *p != '\0' && b.len < TEXT_BYTES_MAX; p++)
         buf_addf(&b, *p >= ' ' && *p < 0x7f ? "%c" : "%%%02X", (unsigned char)*p);
+    if (token != NULL)
+        buf_adds(&b, BEARER_PREFIX "...");
     if (b.len > 0)
         json_object_set_new(entry, key, json_string(buf_str(&b)));
     buf_done(&b);
