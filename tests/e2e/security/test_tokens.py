@@ -3,6 +3,7 @@
 An admin has deployed the stacks bank and shop. Both are on the network edge, which belongs to neither.
 """
 import concurrent.futures
+import contextlib
 import dataclasses
 import json
 import os
@@ -244,6 +245,9 @@ def forbidden_specs(swarm: Swarm) -> Iterator[tuple[str, dict[str, Any]]]:
     for kind in ("Secret", "Config"):
         reference = {"File": file, f"{kind}ID": swarm.id_of(kind.lower(), "bank"), f"{kind}Name": "shop_key"}
         yield "not found|not in this token's scope", spec(swarm, **{kind + "s": [reference]})  # type: ignore[arg-type]
+        alias = {"File": file, f"{kind}ID": swarm.id_of(kind.lower(), "shop"),
+                 f"{kind}Name": swarm.name(kind.lower(), "bank")}
+        yield "not in this token's scope", spec(swarm, **{kind + "s": [alias]})  # type: ignore[arg-type]
     for network in ("bank_default", swarm.id_of("network", "bank")):
         yield "not found|not in this token's scope", spec(swarm, task={"Networks": [{"Target": network}]})
     for source in ("bank_data", "data", '{{index .Service.Labels "a"}}'):
@@ -276,6 +280,35 @@ def test_a_spec_can_refer_to_nothing_of_another_stack(swarm: Swarm) -> None:
     finally:
         assert swarm.as_shop("DELETE", f"{stack}/turn?id={turn}&outcome=done").status == 204
         assert swarm.as_shop("DELETE", "/services/shop_idle").status == 200
+
+
+def test_a_volume_with_the_prefix_of_one_stack_belongs_to_those_that_declare_it(swarm: Swarm) -> None:
+    def declaring(stack: str, *sources: str) -> dict[str, Any]:
+        mounts = [{"Type": "volume", "Source": source, "Target": f"/v{i}", "VolumeOptions": {"Labels": {LABEL: stack}}}
+                  for i, source in enumerate(sources)]
+        return {**spec(swarm, f"{stack}_idle", Mounts=mounts), "Labels": {LABEL: stack, "a": "ledger"}}
+
+    api = swarm.lab.api("h1")
+    theirs = declaring("bank", "shop_ledger", "shop_slot{{.Task.Slot}}", "shop_data", "{{.Node.ID}}")
+    assert api.post("/services/create", theirs).status == 201
+    try:
+        for source in ("shop_ledger", 'shop_{{index .Service.Labels "a"}}', "shop_slot1", "shop_slot1{{.Task.Slot}}"):
+            assert swarm.as_shop("POST", "/services/create", declaring("shop", source)).status == 403, source
+        own = declaring("shop", "shop_data", "shop_other", "{{.Service.Name}}-{{.Task.Slot}}")
+        assert swarm.as_shop("POST", "/services/create", own).status == 201
+    finally:
+        for stack in swarm.images:
+            api.delete(f"/services/{stack}_idle")
+
+
+def test_the_label_of_a_run_job_does_not_escape_the_stacks_admission_policy(swarm: Swarm) -> None:
+    swarm.lab.swarm("h1", "policy", "set", "--stack", "shop", "-", stdin="require_limits: enforce")
+    try:
+        answer = swarm.as_shop("POST", "/services/create", {**spec(swarm), "Labels": {"stack.run": "shop"}})
+        assert answer.status == 403 and "require_limits" in answer.text, answer
+    finally:
+        swarm.lab.swarm("h1", "policy", "rm", "--stack", "shop")
+        swarm.lab.api("h1").delete("/services/shop_new")
 
 
 def test_what_it_creates_is_of_its_stack_by_label_and_name(swarm: Swarm) -> None:
@@ -311,6 +344,9 @@ def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> 
                                         "echo kept >/data/note; cat /name")).stdout.strip() == "shop"
     archive = swarm.as_shop("GET", "/swarm.v1/volumes/shop_data/archive")
     assert b"kept\n" in archive.body
+
+    busy = swarm.as_shop("PUT", "/swarm.v1/volumes/shop_data/archive?force=1")
+    assert busy.status == 409 and "in use by a container" in busy.text, busy
 
     swarm.lab.swarm("h1", "volume", "create", "shop_spare")
     swarm.lab.swarm("h1", "volume", "create", "-o", "type=none", "-o", "o=bind", "-o", "device=/tmp", "shop_host")
@@ -381,6 +417,26 @@ def test_revocation_and_expiry_end_open_streams(swarm: Swarm) -> None:
     assert "expired" in swarm.lab.swarm("h2", "token", "ls").stdout
     written = f"{swarm.lab.dir}/h2/data/audit", f"{swarm.lab.dir}/h2/daemon.log"
     assert swarm.lab.exec("h2", "grep", "-rl", gone, *written, check=False).returncode == 1
+
+
+def test_a_token_that_is_given_in_place_of_its_name_is_not_logged(swarm: Swarm) -> None:
+    token = swarm.tokens["read", False]
+    assert swarm.lab.api("h1").delete(f"/swarm.v1/tokens/{token}").status == 404
+    lines = swarm.get("/swarm.v1/audit?filters=" + quote({"action": ["token.revoke"], "result": ["failed"]}))
+    assert lines[-1]["Object"] == "SWMAPI-1-..."
+
+
+def test_a_caller_without_credentials_can_send_only_a_short_body(swarm: Swarm) -> None:
+    answer = swarm.ports["h2"].ask(None, "POST", "/swarm.v1/oidc/token", {"IDToken": "x" * 65536})
+    assert answer.status == 413, answer
+
+
+def test_the_route_without_credentials_counts_against_a_tokens_connections(swarm: Swarm) -> None:
+    token = swarm.token("greedy", "read")
+    with contextlib.ExitStack() as held:
+        for _ in range(128):
+            assert b" 200 " in held.enter_context(swarm.ports["h2"].send(token, "GET", "/_ping")).recv(100)
+        assert swarm.ports["h2"].ask(token, "POST", "/swarm.v1/oidc/token", {}).status == 429
 
 
 def test_a_token_is_accepted_at_once_and_only_under_the_servers_names(swarm: Swarm) -> None:
