@@ -23,8 +23,8 @@
 
 /* One side of a copy. */
 struct side {
-    char *container; /* NULL: here */
-    struct container_target target;
+    char *container;                /* NULL: here */
+    struct container_target target; /* without a name until find_side() */
     char *path;
     char *dir, *name; /* its two parts; "." is the name of what a directory holds */
     bool is_there, is_dir;
@@ -69,8 +69,19 @@ static struct side side_of(const char *arg)
 
 static void archive_query(struct query *q, const struct side *s, const char *path)
 {
-    container_target_query(q, &s->target, "archive");
+    const struct container_target as_typed = {.name = s->container};
+    container_target_query(q, s->target.name != NULL ? &s->target : &as_typed, "archive");
     query_add(q, "path", path);
+}
+
+/* A container keeps the name that was typed, which the daemon's errors repeat. */
+static int find_side(struct app *a, struct side *s, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *container = NULL;
+    if (app_getf(a, "/containers/%s/json", s->container, &container, e) < 0)
+        return container_target_find_task(a, s->container, &s->target, e);
+    s->target.name = xstrdup(s->container);
+    return 0;
 }
 
 /* What is not there is no error yet: the copy itself will say why. */
@@ -83,6 +94,13 @@ static int look_there(struct app *a, struct side *s, bool follows, struct err *e
                          &answer, e);
     if (rv < 0)
         return rv;
+    /* The response to a HEAD does not say whether the path or the container is missing. */
+    if (s->target.name == NULL && (answer.status == 404 || answer.status == 403)) {
+        if (find_side(a, s, e) < 0)
+            return e->code;
+        if (s->target.is_task || strcmp(s->target.name, s->container) != 0)
+            return look_there(a, s, follows, e);
+    }
     CLEANUP(freep)
     char *text = base64_decode_text(spec_text(answer.headers, "x-docker-container-path-stat"));
     CLEANUP(json_decrefp) json_t *stat = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
@@ -160,16 +178,6 @@ static int upload(struct app *a, const struct opts *o, const struct side *to, co
     return client_stream(a->client, &r, write_piece, &(int){STDOUT_FILENO}, NULL, e);
 }
 
-/* A container keeps the name that was typed, which the daemon's errors repeat. */
-static int find_side(struct app *a, struct side *s, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *container = NULL;
-    if (app_getf(a, "/containers/%s/json", s->container, &container, e) < 0)
-        return container_target_find_task(a, s->container, &s->target, e);
-    s->target.name = xstrdup(s->container);
-    return 0;
-}
-
 int files_cp(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(side_done) struct side from = side_of(o->args[0]);
@@ -183,10 +191,8 @@ int files_cp(struct app *a, const struct opts *o, struct err *e)
                                               : "must specify at least one container source");
     if (from.path[0] == '\0' || to.path[0] == '\0')
         return err_set(e, ERR_INVALID, "a path cannot be empty");
-    if (find_side(a, from.container != NULL ? &from : &to, e) < 0)
-        return e->code;
-    if (strcmp(o->args[0], "-") == 0)
-        return upload(a, o, &to, to.path, STDIN_FILENO, e);
+    if (strcmp(o->args[0], "-") == 0) /* stdin can be sent only once */
+        return find_side(a, &to, e) < 0 ? e->code : upload(a, o, &to, to.path, STDIN_FILENO, e);
     if (look(a, &from, opts_switch(o, "follow-link"), e) < 0)
         return e->code;
     if (!from.is_there && from.container == NULL)

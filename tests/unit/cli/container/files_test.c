@@ -7,9 +7,11 @@
 
 START_TEST(what_appears_meanwhile_is_not_poured_into_the_terminal)
 {
-    pid_t pid = given_server(
-        (const char *const[]){"HTTP/1.1 404 X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
-                              "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\ntar", NULL});
+    pid_t pid = given_server((const char *const[]){
+        "HTTP/1.1 404 X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
+        "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}", /* the container
+                                                                                  exists */
+        "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\ntar", NULL});
     struct said s = run(host, (const char *const[]){"cp", "web:/log", "/nonexistent", NULL});
     then_server_is_done(pid);
     ck_assert_int_ne(s.code, 0);
