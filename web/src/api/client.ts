@@ -1,5 +1,8 @@
 // Requests to the API of the page's own origin, with the session's bearer token.
+import { jsonText, parseJson } from "../model/json";
 import { readToken, rejectToken } from "./token";
+
+const CHANGE_ATTEMPTS = 3;
 
 /** `status` is the HTTP status, or 0 if there was no response. */
 export class ApiError extends Error {
@@ -31,34 +34,47 @@ async function errorOf(response: Response): Promise<ApiError> {
 interface RequestOptions {
     body?: unknown;
     signal?: AbortSignal;
+    headers?: Record<string, string>;
 }
 
 /** Resolves when the head of a successful response has arrived. Throws ApiError. */
-export async function request(method: string, url: string, { body, signal }: RequestOptions = {}): Promise<Response> {
-    const headers = new Headers();
+export async function request(method: string, url: string, { body, signal, headers: extra }: RequestOptions = {}): Promise<Response> {
+    const headers = new Headers(extra);
     const token = readToken();
     if (token !== null) headers.set("Authorization", `Bearer ${token}`);
     if (body !== undefined) headers.set("Content-Type", "application/json");
     let response: Response;
     try {
-        response = await fetch(url, { method, headers, signal, body: JSON.stringify(body), cache: "no-store" });
+        response = await fetch(url, { method, headers, signal, body: body === undefined ? undefined : jsonText(body), cache: "no-store" });
     } catch {
         throw new ApiError(0, "the server does not answer");
     }
     if (response.ok) return response;
     const error = await errorOf(response);
-    if (response.status === 401 && token === readToken()) rejectToken(error.message);
+    // A 401 without a challenge is a registry's, and says nothing about the token.
+    if (response.status === 401 && response.headers.has("WWW-Authenticate") && token === readToken()) rejectToken(error.message);
     throw error;
 }
 
-export async function get<T>(url: string, signal?: AbortSignal): Promise<T> {
-    return (await request("GET", url, { signal })).json();
+export async function get<T>(url: string, signal?: AbortSignal, headers?: RequestOptions["headers"]): Promise<T> {
+    return parseJson(await (await request("GET", url, { signal, headers })).text());
 }
 
 /** The result is undefined if the response has no body. */
-export async function send<T = undefined>(method: "POST" | "DELETE", url: string, body?: unknown): Promise<T> {
-    const text = await (await request(method, url, { body })).text();
-    return text.trim() === "" ? (undefined as T) : JSON.parse(text);
+export async function send<T = undefined>(method: "POST" | "DELETE", url: string, body?: unknown, headers?: RequestOptions["headers"]): Promise<T> {
+    const text = await (await request(method, url, { body, headers })).text();
+    return text.trim() === "" ? (undefined as T) : parseJson(text);
+}
+
+/** Makes a change to the object at `url` as it is now. The swarm changes its version too, so this tries again. */
+export async function changeLatest<Stored, T>(url: string, change: (object: Stored) => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+        try {
+            return await change(await get<Stored>(url));
+        } catch (thrown) {
+            if (attempt === CHANGE_ATTEMPTS || !asError(thrown).message.includes("out of sequence")) throw thrown;
+        }
+    }
 }
 
 /** Leaving the loop closes the connection. */

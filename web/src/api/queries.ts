@@ -3,7 +3,7 @@ import { byName } from "../model/format";
 import { type ListHead, listHead } from "../model/streams";
 import { chunksOf, get, path, request } from "./client";
 import type { Query } from "./resource";
-import type { Caller, Network, NodeRow, Quorum, Service, ServiceRow, Task } from "./types";
+import type { Caller, Network, NodeRow, Quorum, Service, ServiceRow, Task, Trust } from "./types";
 
 export const TASKS_MAX = 2000;
 
@@ -24,6 +24,8 @@ export const servicesQuery: Query<ServiceRow[]> = {
 };
 
 export const networksQuery: Query<Network[]> = { key: path`/networks?filters=${'{"scope":["swarm"]}'}`, topics: ["network"] };
+
+export const trustQuery: Query<Trust> = { key: "/swarm.v1/trust" };
 
 export function serviceQuery(id: string): Query<Service> {
     return { key: path`/services/${id}`, topics: ["service", `task:${id}`] };

@@ -6,6 +6,7 @@ import { Observable, useObservable } from "./observable";
 
 const POLL_MS = 15_000; // for what no event announces
 const RETRY_MS = 3000;
+const RETRY_MS_MAX = 300_000;
 const PAUSE_MS_MIN = 300;
 const PAUSE_MS_MAX = 5000;
 const PAUSE_PER_READ_MS = 4; // a busy swarm spends at most a fifth of its time on one resource
@@ -35,6 +36,7 @@ class Resource<T> {
     private timer?: number;
     private isOutdated = false;
     private pauseEnd = 0;
+    private retryMs = RETRY_MS;
 
     constructor(readonly query: Query<T>) {}
 
@@ -90,7 +92,9 @@ class Resource<T> {
         const pauseMs = Math.min(Math.max(PAUSE_MS_MIN, (now - began) * PAUSE_PER_READ_MS), PAUSE_MS_MAX);
         this.reading = undefined;
         this.pauseEnd = now + pauseMs;
-        this.schedule(isTemporary ? RETRY_MS : this.isOutdated ? pauseMs : Math.max(pollMs, pauseMs));
+        this.schedule(isTemporary ? this.retryMs : this.isOutdated ? pauseMs : Math.max(pollMs, pauseMs));
+        // What is read only once is costly: a scan pulls an image, and is audited.
+        this.retryMs = isTemporary && pollMs === Infinity ? Math.min(this.retryMs * 2, RETRY_MS_MAX) : RETRY_MS;
         this.state.set({ data, error, isLoading: false, reload: this.state.value.reload });
     }
 }

@@ -1,4 +1,5 @@
 // The parts of the API's responses that several pages use. docs/reference/api.md describes them.
+import type { LargeInteger } from "../model/json";
 
 export const STACK_LABEL = "com.docker.stack.namespace";
 
@@ -87,7 +88,7 @@ export interface TaskSpec {
     Resources?: { Limits?: Resources; Reservations?: Resources };
     Placement?: { Constraints?: string[]; Platforms?: { Architecture?: string; OS?: string }[] };
     Networks?: { Target: string }[];
-    ForceUpdate?: number;
+    ForceUpdate?: number | LargeInteger;
 }
 
 export interface ServiceSpec {
@@ -161,4 +162,15 @@ export interface Image {
     Size: number;
     Nodes: { ID: string; Hostname: string }[];
     Held?: { Copies: number; CopiesWanted: number; Error?: string };
+}
+
+export interface Trust {
+    Version: number;
+    Policy: null | {
+        mode?: string;
+        registries?: string[];
+        rules?: { repositories: string[]; keys?: string[] }[];
+        scan?: { deny_severity?: string; ignore_unfixed?: boolean; deny_licenses?: string[]; exceptions?: unknown[] };
+    };
+    Keys: { Name: string; Fingerprint: string; Status: string }[];
 }

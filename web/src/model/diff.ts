@@ -1,5 +1,6 @@
 // The differences between two specs, field by field.
 import { byName } from "./format";
+import { LargeInteger, jsonText } from "./json";
 
 /** A side is undefined if the field is absent there. */
 export interface Difference {
@@ -11,7 +12,7 @@ export interface Difference {
 type Fields = Map<string, string>;
 
 function isObject(value: unknown): value is Record<string, unknown> {
-    return typeof value === "object" && value !== null;
+    return typeof value === "object" && value !== null && !(value instanceof LargeInteger);
 }
 
 /** What identifies an item of a list, so that one insertion does not change all that follow it. */
@@ -28,7 +29,7 @@ function addList(fields: Fields, field: string, list: unknown[]): void {
         const areUnique = !keys.includes(undefined) && new Set(keys).size === keys.length;
         list.forEach((item, i) => addValue(fields, `${field}[${areUnique ? keys[i] : i}]`, item));
     } else if (list.length > 0) {
-        fields.set(field, JSON.stringify(list));
+        fields.set(field, jsonText(list));
     }
 }
 

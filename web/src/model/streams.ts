@@ -1,4 +1,6 @@
 // Parsers of response bodies that arrive in chunks.
+import { parseJson } from "./json";
+
 type Chunks = AsyncIterable<Uint8Array>;
 
 export async function* jsonLines<T>(chunks: Chunks): AsyncGenerator<T> {
@@ -7,9 +9,9 @@ export async function* jsonLines<T>(chunks: Chunks): AsyncGenerator<T> {
     for await (const chunk of chunks) {
         const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
         rest = lines.pop() ?? "";
-        for (const line of lines) if (line.trim() !== "") yield JSON.parse(line);
+        for (const line of lines) if (line.trim() !== "") yield parseJson<T>(line);
     }
-    if (rest.trim() !== "") yield JSON.parse(rest);
+    if (rest.trim() !== "") yield parseJson<T>(rest);
 }
 
 export interface Frame {

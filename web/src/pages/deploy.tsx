@@ -5,6 +5,7 @@ import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { toBase64 } from "../model/base64";
 import { bytes, plural } from "../model/format";
+import { RegistryLogin, loginOf } from "../panels/registry_login";
 import { PlanList, RunProgress, useStackRun } from "../panels/stack_run";
 import { Field, textOf } from "../ui/dialog";
 import { Card, Page } from "../ui/page";
@@ -29,13 +30,13 @@ interface Upload {
 
 function readInput(form: FormData, uploads: Upload[]): Input {
     const files = new Map(uploads.map(({ path, data }) => [path.trim().replace(/^\.\//, ""), toBase64(data)]));
-    const variables = textOf(form, "variables"), user = textOf(form, "user");
+    const variables = textOf(form, "variables"), login = loginOf(form);
     if (variables !== "") files.set(".env", toBase64(`${variables}\n`));
     files.set("compose.yml", toBase64(String(form.get("compose"))));
     const registry = textOf(form, "registry").replace(/^(docker\.io)?$/, DOCKER_HUB);
     return {
         Files: Object.fromEntries(files),
-        Auths: user === "" ? undefined : { [registry]: { auth: toBase64(`${user}:${form.get("password")}`) } },
+        Auths: login && { [registry]: { auth: toBase64(`${login.username}:${login.password}`) } },
         Prune: form.has("prune"),
         Message: textOf(form, "message"),
     };
@@ -113,12 +114,7 @@ export function DeployPage({ stack }: { stack?: string }) {
                         <Field label="Variables" hint="As in a .env file: one NAME=value on each line."><textarea name="variables" rows={3} spellcheck={false} /></Field>
                         <Uploads uploads={uploads} onChange={(next) => { setUploads(next); dropPlan(); }} />
                     </details>
-                    <details>
-                        <summary>Registry login</summary>
-                        <Field label="Registry"><input name="registry" placeholder="docker.io" autocapitalize="off" /></Field>
-                        <Field label="User"><input name="user" autocomplete="off" autocapitalize="off" /></Field>
-                        <Field label="Password" hint="The swarm keeps the login for later pulls."><input name="password" type="password" autocomplete="new-password" /></Field>
-                    </details>
+                    <RegistryLogin><Field label="Registry"><input name="registry" placeholder="docker.io" autocapitalize="off" /></Field></RegistryLogin>
                     <Field label="Note for the history"><input name="message" /></Field>
                     <div class="spread">
                         <label class="inline"><input type="checkbox" name="prune" />Remove what the file no longer has</label>

@@ -1,8 +1,9 @@
 // The list of nodes, and the page of one.
-import { get, path, send } from "../api/client";
+import { useState } from "preact/hooks";
+import { changeLatest, path, send } from "../api/client";
 import { nodesQuery } from "../api/queries";
 import { useResource } from "../api/resource";
-import type { NodeRow, SwarmNode } from "../api/types";
+import type { Labels, NodeRow, SwarmNode } from "../api/types";
 import { useRights } from "../app/rights";
 import { href, navigate } from "../app/router";
 import { bytes, count, plural, sentence, visible } from "../model/format";
@@ -44,21 +45,42 @@ export function NodesPage() {
     );
 }
 
-async function updateNode(id: string, change: Partial<SwarmNode["Spec"]>, report: string): Promise<string> {
-    const node = await get<SwarmNode>(path`/nodes/${id}`);
-    await send("POST", path`/nodes/${id}/update?version=${node.Version.Index}`, { ...node.Spec, ...change });
-    return report;
+type NodeSpec = SwarmNode["Spec"];
+
+function updateNode(id: string, change: Partial<NodeSpec> | ((spec: NodeSpec) => Partial<NodeSpec>), report: string): Promise<string> {
+    return changeLatest(path`/nodes/${id}`, async ({ Spec: spec, Version: version }: SwarmNode) => {
+        await send("POST", path`/nodes/${id}/update?version=${version.Index}`, { ...spec, ...typeof change === "function" ? change(spec) : change });
+        return report;
+    });
 }
 
-function parseLabels(text: string): Record<string, string> {
+function parseLabels(text: string): Map<string, string> {
     const lines = text.split("\n").map((line) => line.trim()).filter(Boolean);
-    return Object.fromEntries(lines.map((line) => line.split("=")).map(([key, ...value]) => [key, value.join("=")]));
+    return new Map(lines.map((line) => line.split("=")).map(([key, ...value]) => [key, value.join("=")]));
+}
+
+/** Only the edited lines count: others may have set labels meanwhile, and not every label fits on a line. */
+function editedLabels(current: Labels | undefined, form: FormData): Labels {
+    const shown = parseLabels(textOf(form, "shown")), edited = parseLabels(textOf(form, "labels"));
+    const kept = Object.entries(current ?? {}).filter(([key]) => edited.has(key) || !shown.has(key));
+    return Object.fromEntries([...kept, ...[...edited].filter(([key, value]) => shown.get(key) !== value)]);
+}
+
+function LabelsField({ labels = {} }: { labels?: Labels }) {
+    const [shown] = useState(Object.entries(labels).map(([key, value]) => `${key}=${value}`).join("\n"));
+    return (
+        <>
+            <Field label="Labels" hint="One key=value on each line. Tasks whose constraints no longer hold are moved.">
+                <textarea name="labels" rows={6} spellcheck={false} defaultValue={shown} />
+            </Field>
+            <input type="hidden" name="shown" value={shown} />
+        </>
+    );
 }
 
 function NodeActions({ node, name }: { node: SwarmNode; name: string }) {
     const { ID: id, Spec: spec } = node;
     const isManager = spec.Role === "manager", change = isManager ? "Demote" : "Promote";
-    const labels = Object.entries(spec.Labels ?? {}).map(([key, value]) => `${key}=${value}`).join("\n");
     return (
         <>
             {spec.Availability !== "active" && <ActionButton label="Activate" look="primary" action={() => updateNode(id, { Availability: "active" }, `${name} takes tasks again.`)} />}
@@ -72,10 +94,8 @@ function NodeActions({ node, name }: { node: SwarmNode; name: string }) {
                 <p>{isManager ? "It becomes a worker." : "It becomes a manager, and gets every secret of the swarm."} Keep an odd number of managers.</p>
             </FormButton>
             <FormButton label="Labels" confirm="Save" title={`Labels of ${name}`}
-                action={(form) => updateNode(id, { Labels: parseLabels(textOf(form, "labels")) }, "The labels are saved.")}>
-                <Field label="Labels" hint="One key=value on each line. Tasks whose constraints no longer hold are moved.">
-                    <textarea name="labels" rows={6} spellcheck={false} defaultValue={labels} />
-                </Field>
+                action={(form) => updateNode(id, (current) => ({ Labels: editedLabels(current.Labels, form) }), "The labels are saved.")}>
+                <LabelsField labels={spec.Labels} />
             </FormButton>
             {node.Status.State === "down" && !isManager && (
                 <FormButton label="Remove" look="danger" title={`Remove ${name}?`}

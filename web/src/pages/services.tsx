@@ -7,6 +7,7 @@ import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { bytes, capitalized, count, imageName, plural, runningText, shortId, visible, withShortDigests } from "../model/format";
 import { isJob, needsAttention, serviceHealth } from "../model/health";
+import { jsonText } from "../model/json";
 import { Diagnosis } from "../panels/diagnosis";
 import { DiffView } from "../panels/diff_view";
 import { Logs } from "../panels/logs";
@@ -91,7 +92,7 @@ function Configuration({ service: { ID, CreatedAt, Spec: spec, Endpoint: endpoin
                     ["ID", <code>{ID}</code>],
                 ]} />
             </Card>
-            <Card title="Spec"><div class="card-body"><Output label="The spec as JSON" text={JSON.stringify(spec, null, 2)} /></div></Card>
+            <Card title="Spec"><div class="card-body"><Output label="The spec as JSON" text={jsonText(spec, 2)} /></div></Card>
         </>
     );
 }

@@ -1,5 +1,5 @@
 // A service's update as it rolls, and how the last one ended.
-import { path, send } from "../api/client";
+import { changeLatest, path, send } from "../api/client";
 import { tasksQuery } from "../api/queries";
 import { useResource } from "../api/resource";
 import type { Service, Task } from "../api/types";
@@ -11,7 +11,6 @@ import { ActionButton, FormButton } from "../ui/dialog";
 import { Card } from "../ui/page";
 import { Notice } from "../ui/states";
 import { Status, Time } from "../ui/text";
-import { changeService } from "./service_actions";
 
 const SEGMENTS_MAX = 60;
 const OUTCOME_SHOWN_MS = 3_600_000;
@@ -19,7 +18,7 @@ const OUTCOME_SHOWN_MS = 3_600_000;
 type UpdateStatus = NonNullable<Service["UpdateStatus"]>;
 
 async function control({ ID: id }: Service, verb: string, report: string): Promise<string> {
-    await changeService(id, ({ Version: version }) => send("POST", path`/swarm.v1/services/${id}/${verb}?version=${version.Index}`));
+    await changeLatest(path`/services/${id}`, ({ Version: version }: Service) => send("POST", path`/swarm.v1/services/${id}/${verb}?version=${version.Index}`));
     return report;
 }
 

@@ -1,56 +1,57 @@
 // The buttons that change a service.
-import { type ApiError, asError, get, path, send } from "../api/client";
+import { type ApiError, changeLatest, get, path, send } from "../api/client";
 import type { Service, ServiceSpec } from "../api/types";
 import { navigate } from "../app/router";
+import { toBase64 } from "../model/base64";
 import { imageName, plural, sentence } from "../model/format";
 import { updateHealth } from "../model/health";
+import { incremented } from "../model/json";
 import { Field, FormButton, textOf } from "../ui/dialog";
 import { showToast } from "../ui/toasts";
-
-const ATTEMPTS = 3;
+import { type Login, RegistryLogin, loginOf } from "./registry_login";
 
 interface Distribution {
     Descriptor: { digest: string };
     Platforms?: { architecture?: string; os?: string }[] | null;
 }
 
-/** Makes a change to the service as it is now. A rolling update changes its version all the time, so this tries again. */
-export async function changeService<T>(id: string, change: (service: Service) => Promise<T>): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
-        try {
-            return await change(await get<Service>(path`/services/${id}`));
-        } catch (thrown) {
-            if (attempt === ATTEMPTS || !asError(thrown).message.includes("out of sequence")) throw thrown;
-        }
-    }
+function headersOf(login?: Login): Record<string, string> | undefined {
+    return login && { "X-Registry-Auth": toBase64(JSON.stringify(login)).replaceAll("+", "-").replaceAll("/", "_") };
 }
 
-async function updateSpec(id: string, edit: (spec: ServiceSpec) => void): Promise<void> {
-    const answer = await changeService(id, ({ Spec: spec, Version: version }) => {
+/** Without a login the service keeps the one that it has. */
+async function updateSpec(id: string, edit: (spec: ServiceSpec) => void, login?: Login): Promise<void> {
+    const answer = await changeLatest(path`/services/${id}`, ({ Spec: spec, Version: version }: Service) => {
         edit(spec);
-        return send<{ Warnings?: string[] | null }>("POST", path`/services/${id}/update?version=${version.Index}`, spec);
+        return send<{ Warnings?: string[] | null }>("POST", path`/services/${id}/update?version=${version.Index}`, spec, headersOf(login));
     });
     for (const warning of answer.Warnings ?? []) showToast("warn", sentence(warning));
 }
 
-/** Undefined if the registry cannot say, as when it wants a login. An image that does not exist is an error. */
-async function lookUpImage(image: string): Promise<Distribution | undefined> {
+/** Without a login only a missing tag is certain: the service's stored login may open the repository. */
+function isCertain({ status, message, body }: ApiError, login?: Login): boolean {
+    if (status === 400) return true;
+    return login ? status === 401 || body.Missing === true : body.Missing === true && message.includes("manifest for ");
+}
+
+/** Undefined if the registry cannot say. An image that does not exist is an error, and so is a wrong login. */
+async function lookUpImage(image: string, login?: Login): Promise<Distribution | undefined> {
     const name = image.split("/").map((part) => path`${part}`).join("/");
-    return get<Distribution>(`/distribution/${name}/json`).catch((error: ApiError) => {
-        if (error.status === 400 || error.body.Missing === true) throw error;
+    return get<Distribution>(`/distribution/${name}/json`, undefined, headersOf(login)).catch((error: ApiError) => {
+        if (isCertain(error, login)) throw error;
         showToast("warn", `The image is not pinned to a digest, so nodes may run different versions of it. ${sentence(error.message)}`);
         return undefined;
     });
 }
 
-async function setImage(id: string, image: string): Promise<string> {
-    const found = await lookUpImage(image);
+async function setImage(id: string, image: string, login?: Login): Promise<string> {
+    const found = await lookUpImage(image, login);
     await updateSpec(id, ({ TaskTemplate: task }) => {
         task.ContainerSpec = { ...task.ContainerSpec, Image: found && !image.includes("@") ? `${image}@${found.Descriptor.digest}` : image };
         if (found?.Platforms?.length) {
             task.Placement = { ...task.Placement, Platforms: found.Platforms.map((p) => ({ Architecture: p.architecture, OS: p.os })) };
         }
-    });
+    }, login);
     return `The service now has the image ${image}.`;
 }
 
@@ -60,7 +61,7 @@ async function scale(id: string, replicas: number): Promise<string> {
 }
 
 async function restart(id: string): Promise<string> {
-    await updateSpec(id, ({ TaskTemplate: task }) => void (task.ForceUpdate = (task.ForceUpdate ?? 0) + 1));
+    await updateSpec(id, ({ TaskTemplate: task }) => void (task.ForceUpdate = incremented(task.ForceUpdate ?? 0)));
     return "The tasks are being replaced.";
 }
 
@@ -80,10 +81,11 @@ export function ServiceActions({ service }: { service: Service }) {
     const { ID: id, Spec: { Name: name, Mode: mode, TaskTemplate: task }, PreviousSpec: previous } = service;
     return (
         <>
-            <FormButton label="Update image" confirm="Update" look="primary" title={`Update ${name}`} action={(form) => setImage(id, textOf(form, "image"))}>
+            <FormButton label="Update image" confirm="Update" look="primary" title={`Update ${name}`} action={(form) => setImage(id, textOf(form, "image"), loginOf(form))}>
                 <Field label="Image" hint="The tag is pinned to its present digest. Tasks are replaced as the service's update settings say.">
                     <input name="image" required spellcheck={false} autocapitalize="off" defaultValue={imageName(task.ContainerSpec?.Image ?? "")} />
                 </Field>
+                <RegistryLogin />
             </FormButton>
             {mode.Replicated && (
                 <FormButton label="Scale" title={`Scale ${name}`} action={(form) => scale(id, Number(textOf(form, "replicas")))}>
