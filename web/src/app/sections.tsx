@@ -7,6 +7,7 @@ import { NetworkPage, NetworksPage } from "../pages/networks";
 import { NodePage, NodesPage } from "../pages/nodes";
 import { OverviewPage } from "../pages/overview";
 import { SecretsPage } from "../pages/secrets";
+import { SecurityPage } from "../pages/security";
 import { ServicePage, ServicesPage } from "../pages/services";
 import { StackPage, StacksPage } from "../pages/stacks";
 import { TaskPage } from "../pages/task";
@@ -47,6 +48,7 @@ export const SECTIONS: Section[] = [
     { id: "volumes", label: "Volumes", entry: { group: "Resources", icon: "volumes" }, needs: "administer", render: () => <VolumesPage /> },
     { id: "images", label: "Images", entry: { group: "Resources", icon: "images" }, render: () => <ImagesPage /> },
     { id: "secrets", label: "Secrets and configs", entry: { group: "Resources", icon: "secrets" }, render: () => <SecretsPage /> },
+    { id: "security", label: "Security", entry: { group: "Access", icon: "security" }, render: () => <SecurityPage /> },
     { id: "audit", label: "Audit trail", entry: { group: "Access", icon: "audit" }, needs: "administer", render: () => <AuditPage /> },
     { id: "tokens", label: "Tokens", entry: { group: "Access", icon: "tokens" }, needs: "administerSwarm", render: () => <TokensPage /> },
 ];

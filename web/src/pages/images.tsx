@@ -1,15 +1,16 @@
 // The images that services run, with their signatures and vulnerabilities, and the images on the nodes.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { send } from "../api/client";
+import { trustQuery } from "../api/queries";
 import { type Loaded, invalidate, useResource } from "../api/resource";
-import type { Image } from "../api/types";
+import type { Image, Trust } from "../api/types";
 import { useRights } from "../app/rights";
 import { byName, bytes, capitalized, count, groupBy, imageName, plural, sentence, shortId, someNames, sum, visible } from "../model/format";
 import type { Tone } from "../model/health";
 import { Card, Page } from "../ui/page";
 import { Await, Empty, Notice } from "../ui/states";
 import { Table } from "../ui/table";
-import { Facts, None, Status, Tags, Time } from "../ui/text";
+import { None, Status, Time } from "../ui/text";
 
 const SEVERITIES = new Map<string, Tone>([["critical", "bad"], ["high", "bad"], ["medium", "warn"], ["low", "idle"], ["unknown", "idle"]]);
 
@@ -19,12 +20,6 @@ interface Use {
     Image: string;
     Tasks: number;
     Scan: { Scanned: boolean; Reason?: string; Counts?: Record<string, number> };
-}
-
-interface Trust {
-    Version: number;
-    Policy: null | { mode?: string; registries?: string[]; rules?: { repositories: string[]; keys?: string[] }[] };
-    Keys: { Name: string; Fingerprint: string; Status: string }[];
 }
 
 interface Verdict {
@@ -136,18 +131,6 @@ function ImagesInUse({ trust }: { trust?: Trust }) {
     );
 }
 
-function Policy({ trust: { Policy: policy, Keys: keys } }: { trust: Trust }) {
-    if (policy === null) return <Empty icon="secrets" title="Every image may run">To require signatures or allow only some registries, see <code>swarm trust --help</code>.</Empty>;
-    return (
-        <Facts rows={[
-            ["Mode", policy.mode === "warn" ? <Status tone="warn" label="Warns only" /> : <Status tone="good" label="Enforced" />],
-            ["Registries", policy.registries ? <Tags items={policy.registries} /> : "Any"],
-            ["Rules", policy.rules?.map((rule) => <div><Tags items={rule.repositories} /> {rule.keys?.length ? `signed by ${visible(rule.keys.join(" or "))}` : "may be unsigned"}</div>)],
-            ["Keys", keys.length > 0 && keys.map((key) => <div>{visible(key.Name)} <span class="muted">{key.Status}</span> <code>{key.Fingerprint}</code></div>)],
-        ]} />
-    );
-}
-
 function Copies({ image: { Nodes: nodes, Held: held } }: { image: Image }) {
     return (
         <>
@@ -158,13 +141,12 @@ function Copies({ image: { Nodes: nodes, Held: held } }: { image: Image }) {
 }
 
 export function ImagesPage() {
-    const trust = useResource<Trust>({ key: "/swarm.v1/trust" });
+    const trust = useResource(trustQuery);
     const images = useResource<Image[]>({ key: "/swarm.v1/images" });
     const nameOf = (image: Image) => image.RepoTags?.join(", ") || imageName(image.RepoDigests?.[0] ?? "untagged");
     return (
         <Page title="Images" summary="What the services run, whether it is signed, and what is known against it.">
             <ImagesInUse trust={trust.data} />
-            <Card title="Image policy"><Await resource={trust} what="the image policy">{(data) => <Policy trust={data} />}</Await></Card>
             <Card title="On the nodes">
                 <Await resource={images} what="the nodes' images">
                     {(rows) => (
