@@ -14,6 +14,13 @@ async function navigationOf(visit) {
     return (await visit.page.getByRole("navigation", { name: "Main" }).getByRole("link").allInnerTexts()).join(", ");
 }
 
+/** A page may read what it shows once more between the removal and the answer to it. */
+async function remove(visit, within) {
+    visit.expectedErrors.push(/status of 404/);
+    await visit.click("Remove", within);
+    await visit.confirm("Remove");
+}
+
 export async function signInOverTls(visit) {
     const { page, setup } = visit;
     visit.expectedErrors = [/status of 401/];
@@ -102,9 +109,12 @@ export async function openATerminal(visit) {
 export async function rollAnUpdateAndRollItBack(visit) {
     const update = visit.card("Update");
     await visit.signIn(visit.setup.tokens.deploy, "services/voting_vote");
-    await visit.click("Update image");
-    await visit.confirm("Update", { Image: "voting-app:v2" });
-    await visit.sees("Awaits promotion", update);
+    async function beginUpdate() {
+        await visit.click("Update image");
+        await visit.confirm("Update", { Image: "voting-app:v2" });
+        await visit.sees("Awaits promotion", update);
+    }
+    await beginUpdate();
     await visit.sees("1 new running", update);
     await visit.sees("3 old", update);
     await visit.click("Pause", update);
@@ -122,16 +132,65 @@ export async function rollAnUpdateAndRollItBack(visit) {
     await visit.click("Roll back");
     await visit.confirm("Roll back");
     await visit.sees("The rollback completed");
-    assert.doesNotMatch(await swarm("service", "ps", "voting_vote", "--filter", "desired-state=running", "--format", "{{.Image}}"), /v2/);
+    const images = () => swarm("service", "ps", "voting_vote", "--filter", "desired-state=running", "--format", "{{.Image}}");
+    assert.doesNotMatch(await images(), /v2/);
+
+    await beginUpdate();
+    await visit.click("Roll back", update);
+    await visit.confirm("Roll back");
+    await visit.sees(/The rollback completed.*aborted by/);
+    assert.doesNotMatch(await images(), /v2/);
+}
+
+export async function changeAServiceAndLoseNothing(visit) {
+    const spec = async () => JSON.parse((await swarm("service", "inspect", "private", "--format", "{{json .Spec}}")).replace(/:(\d{16,})/g, ':"$1"'));
+    const scaled = { ...await spec(), Mode: { Replicated: { Replicas: 2 } } };
+    await visit.signIn(undefined, "services/private/configuration");
+    await visit.click("Scale");
+    await visit.confirm("Scale", { Replicas: "2" });
+    await visit.sees("2 of 2 tasks running");
+    assert.deepEqual(await spec(), scaled);
+    await visit.sees('"Hard": 9223372036854775807');
+    await visit.click("Restart");
+    await visit.confirm("Restart");
+    assert.deepEqual(await spec(), { ...scaled, TaskTemplate: { ...scaled.TaskTemplate, ForceUpdate: "17984321001234568" } });
+    await visit.click("Overview", visit.main.getByRole("navigation", { name: "Sections" }));
+    await visit.sees("The update completed");
+}
+
+export async function updateAPrivateImage(visit) {
+    const { repository, login, tokens } = visit.setup;
+    const dialog = visit.page.getByRole("dialog");
+    const image = () => swarm("service", "inspect", "private", "--format", "{{.Spec.TaskTemplate.ContainerSpec.Image}}");
+    visit.expectedErrors = [/status of 40[14] .*\/distribution\//];
+    await visit.signIn(tokens.deploy, "services/private");
+    await visit.click("Update image");
+    await visit.confirm("Update", { Image: `${repository}:v2` });
+    await visit.sees("not pinned to a digest", visit.page);
+    await visit.row(/Running.*private:v2/).nth(1).waitFor(); // pulled with the stored login
+    assert.equal(await image(), `${repository}:v2`);
+
+    await visit.click("Update image");
+    await dialog.getByText("Registry login").click();
+    await dialog.getByLabel("User").fill(login.username);
+    await dialog.getByLabel("Password").fill("wrong");
+    await visit.click("Update", dialog);
+    await dialog.getByRole("alert").waitFor();
+    await visit.confirm("Update", { Password: login.password });
+    assert.match(await image(), /:v2@sha256:/);
+    await remove(visit);
+    await visit.row("voting_vote").waitFor();
+    assert.doesNotMatch(await swarm("service", "ls"), /private/);
 }
 
 export async function deployAStack(visit) {
     const { main, setup } = visit;
     const file = (replicas) => `services:
   web:
-    image: voting-base
-    command: [sleep, "1000"]
+    image: ${setup.repository}:v1
+    command: [/bin/sleep, "1000"]
     init: true
+    ulimits: {fsize: 9223372036854775807}
     secrets: [key]
     deploy: {replicas: ${replicas}, labels: {note: $NOTE}, update_config: {monitor: 100ms}}
 secrets:
@@ -153,6 +212,10 @@ secrets:
     await main.getByText("Variables and files").click();
     await main.getByLabel("Variables").fill("NOTE=from-the-form");
     await main.getByLabel("Other files").setInputFiles({ name: "key.txt", mimeType: "text/plain", buffer: Buffer.from("s3cret") });
+    await main.getByText("Registry login").click();
+    await main.getByLabel("Registry", { exact: true }).fill(setup.repository.split("/")[0]);
+    await main.getByLabel("User").fill(setup.login.username);
+    await main.getByLabel("Password").fill(setup.login.password);
     await main.getByLabel("Note for the history").fill(setup.hostile);
     await main.getByLabel("Compose file").fill(file(1));
     await visit.click("Plan");
@@ -162,6 +225,7 @@ secrets:
     await apply(file(1), "Apply 3 changes");
     await apply(file(2), "Apply 1 change");
     assert.equal(await swarm("service", "inspect", "shop_web", "--format", "{{.Spec.Labels.note}}"), "from-the-form");
+    assert.match(await swarm("service", "inspect", "shop_web"), /"Hard": 9223372036854775807/);
 
     await visit.click("Open the stack");
     await visit.click("Revisions");
@@ -172,14 +236,14 @@ secrets:
     await visit.confirm("Roll back");
     await visit.sees("Converged", visit.card("Rollback"));
     await visit.sees("1 of 1 task running");
-    for (const [command, tasks] of [["Stop", "0 of 0 tasks"], ["Start", "1 of 1 task"]]) {
+    for (const [command, tasks] of [["Restart", "1 of 1 task"], ["Stop", "0 of 0 tasks"], ["Start", "1 of 1 task"]]) {
         await visit.click(command);
         await visit.confirm(command);
+        await visit.card(command).locator(".notice.tone-good").waitFor();
         await visit.click("Close", visit.card(command));
         await visit.sees(`${tasks} running`);
     }
-    await visit.click("Remove");
-    await visit.confirm("Remove");
+    await remove(visit);
     await visit.sees("No stacks yet");
 }
 
@@ -188,8 +252,11 @@ export async function seeOnlyOnesOwnStacks(visit) {
     await visit.sees("voting_database", visit.card("Services"));
     await visit.sees("voting_database", visit.card("Nodes"));
     assert.doesNotMatch(await visit.main.innerText(), /odd|Quorum|Doctor/);
-    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Volumes, Images, Secrets and configs, Audit trail");
-    const pages = { networks: "voting_back", volumes: "voting_queue", images: "by release", secrets: "No secrets", audit: "voting_vote", "nodes/h1": "voting_queue.1" };
+    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Volumes, Images, Secrets and configs, Security, Audit trail");
+    const pages = {
+        networks: "voting_back", volumes: "voting_queue", images: "by release", secrets: "No secrets", security: "/srv/votes",
+        audit: "voting_vote", "nodes/h1": "voting_queue.1",
+    };
     for (const [route, text] of Object.entries(pages)) {
         await visit.goTo(route);
         await visit.sees(text);
@@ -211,7 +278,7 @@ export async function beRefusedAsAReader(visit) {
 
     await visit.signIn(token, "services/voting_vote");
     await main.getByRole("link", { name: "Logs of voting_vote.1" }).first().waitFor();
-    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Images, Secrets and configs");
+    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Images, Secrets and configs, Security");
     assert.doesNotMatch(await main.innerText(), /Update image|Scale|Remove|Terminal/);
     for (const [route, text] of Object.entries({ "": "no backups", images: "voting-app", deploy: "Your role does not allow this" })) {
         await visit.goTo(route);
@@ -221,8 +288,8 @@ export async function beRefusedAsAReader(visit) {
     assert.deepEqual(visit.problems, []);
 
     visit.expectedErrors = [/status of 40[13]/, /net::ERR_/];
-    const remove = () => fetch("/services/voting_vote", { method: "DELETE", headers: { Authorization: `Bearer ${sessionStorage.token}` } }).then((r) => r.status);
-    assert.equal(await page.evaluate(remove), 403);
+    const removeByApi = () => fetch("/services/voting_vote", { method: "DELETE", headers: { Authorization: `Bearer ${sessionStorage.token}` } }).then((r) => r.status);
+    assert.equal(await page.evaluate(removeByApi), 403);
     await swarm("token", "revoke", "reader");
     await main.getByRole("heading", { name: "Sign in" }).waitFor();
 }
@@ -233,10 +300,15 @@ export async function rotateASecret(visit) {
     await visit.click("New secret");
     await visit.confirm("Create", { Name: "password", Data: "first-s3cret" });
     const first = await id();
+    const firstRow = await visit.row("password").elementHandle();
     await visit.click("Rotate", visit.row("password"));
     await visit.confirm("Rotate", { Data: "second-s3cret" });
     assert.notEqual(await id(), first);
     assert.doesNotMatch(await visit.page.content(), /s3cret/);
+    await firstRow.waitForElementState("hidden");
+    await remove(visit, visit.row("password"));
+    await visit.row("password").waitFor({ state: "detached" });
+    assert.doesNotMatch(await swarm("secret", "ls"), /password/);
 }
 
 export async function administerTheSwarm(visit) {
@@ -246,9 +318,13 @@ export async function administerTheSwarm(visit) {
     const [probe] = await Promise.all([page.waitForRequest("**/networks/probe"), visit.click("Run all checks")]);
     assert.ok((await probe.response()).ok());
     await visit.click("h3");
+    await visit.click("Promote");
+    await visit.confirm("Promote");
     await visit.click("Labels");
+    await swarm("node", "update", "--label-add", "rack=7", "h3"); // while the form is open
     await visit.confirm("Save", { Labels: "disk=ssd" });
     await visit.sees("disk=ssd", visit.card("Details"));
+    assert.match(await visit.card("Details").innerText(), /rack=7/);
     await visit.click("Pause");
     await visit.sees("Paused");
     await visit.click("Activate");
@@ -259,6 +335,8 @@ export async function administerTheSwarm(visit) {
     await main.getByLabel("To the node").selectOption({ label: "h3" });
     await visit.confirm("Move");
     await visit.row("unused-data").getByRole("link", { name: "h3" }).waitFor();
+    await remove(visit, visit.row("spare-data"));
+    await visit.row("spare-data").waitFor({ state: "detached" });
 
     // The scanners are in tests/ecosystem; this is the example of docs/scanning.md.
     const finding = { ID: "CVE-2099-0001", Severity: "critical", Package: visit.setup.hostile, Version: "1:1.2-3", FixedVersion: "1:1.2-4" };
@@ -267,6 +345,12 @@ export async function administerTheSwarm(visit) {
     await visit.click("Scan", visit.row("voting-queue"));
     await visit.row(/CVE-2099-0001.*Critical/).waitFor();
     await visit.check("image-findings");
+
+    await visit.click("Security", page);
+    await visit.row(/voting.*no_host_mounts.*Enforced.*\/srv\/votes/).waitFor();
+    await visit.sees("signed by release", visit.card("Image policy"));
+    await visit.card("Security checks").getByRole("listitem").filter({ hasText: /memory limit.*it has no memory limit \(.*odd.*deploy\.resources/ }).first().waitFor();
+    await visit.check("security");
 
     await visit.click("Tokens", page);
     await visit.click("Revoke", visit.row("pipeline"));
@@ -295,10 +379,11 @@ export async function seeHostileNamesOnEveryPage(visit) {
         ["stack", stack, "crashing"],
         ["services", "services", "voting_vote"],
         ["service-crashing", "services/crashing", "exiting: "],
+        ["service-unhealthy", "services/unhealthy", "sick: "],
         ["service-pending", "services/pending", "0 of 3 nodes would accept"],
         ["service-logs", "services/odd/logs", "␛]0;title␇"],
         ["service-configuration", "services/odd/configuration", "ODD="],
-        ["task", `tasks/${await swarm("service", "ps", "--quiet", "odd")}`, "Desired state"],
+        ["task", `tasks/${await swarm("service", "ps", "--quiet", "--filter", "desired-state=running", "odd")}`, "Desired state"],
         ["networks", "networks", "Outside clients"],
         ["network", "networks/voting_back", "Refused calls"],
         ["volumes", "volumes", "odd-data"],
@@ -341,13 +426,14 @@ export async function seeALargeSwarm(visit) {
 
 export async function watchAHostDieAndHeal(visit) {
     const host = visit.card("Nodes").getByRole("listitem").filter({ has: visit.page.getByRole("link", { name: "h3", exact: true }) });
-    await swarm("service", "rm", "odd", "crashing", "pending");
+    await swarm("service", "rm", "odd", "crashing", "unhealthy", "pending");
     await visit.page.addInitScript(() => { // only events may refresh the nodes and services, not the slow poll behind them
         const original = setTimeout;
         globalThis.setTimeout = (action, ms, ...rest) => (ms === 15_000 ? 0 : original(action, ms, ...rest));
     });
     await visit.signIn();
     await visit.sees("voting_", host);
+    await visit.sees("Quorum, 1 spare");
     await lab("kill", "h3");
     await visit.sees("Down", host);
     await visit.sees("Quorum, no spare");
@@ -360,13 +446,34 @@ export async function watchAHostDieAndHeal(visit) {
     await visit.sees("Quorum, 1 spare");
 }
 
+export async function retireANode(visit) {
+    await swarm("service", "scale", "voting_vote=6");
+    await visit.signIn(undefined, "nodes/h3");
+    await visit.sees("voting_vote.", visit.card("Tasks"));
+    await visit.click("Drain");
+    await visit.confirm("Drain");
+    await visit.sees("No tasks run here");
+    await visit.click("Demote");
+    await visit.confirm("Demote");
+    await visit.goTo("");
+    await visit.card("Quorum").getByText("h1").waitFor();
+    await visit.card("Quorum").getByText("h3").waitFor({ state: "detached" });
+    await lab("swarm", "h3", "leave", "--force");
+    await visit.goTo("nodes/h3");
+    await remove(visit);
+    await visit.row("h1").waitFor();
+    assert.doesNotMatch(await swarm("node", "ls", "--format", "{{.Hostname}}"), /h3/);
+}
+
 export async function loseTheQuorumBehindSwarmUi(visit) {
+    await lab("swarm", "h3", "join", "--token", await swarm("join-token", "-q", "manager"), `${visit.setup.addresses.h1}:2377`);
     const ui = spawn(LAB, ["ui", "h1", "--no-browser"]);
     try {
         const address = String((await once(ui.stdout, "data"))[0]).trim();
         visit.origin = new URL(address).origin;
         await visit.page.goto(address);
         await visit.sees("voting_vote", visit.card("Services"));
+        await visit.sees("Quorum, 1 spare");
         assert.equal(visit.page.url(), `${visit.origin}/#/`);
         assert.deepEqual(visit.problems, []);
         visit.expectedErrors = [/status of 50[03]/, /net::ERR_/];

@@ -2,6 +2,7 @@
 
 The browser runs in the network namespace of a host that is no node. With CONSOLE_SCREENSHOTS=FOLDER it saves each page.
 """
+import base64
 import json
 import pathlib
 import subprocess
@@ -14,11 +15,13 @@ HERE = pathlib.Path(__file__).parent
 VOTING = pathlib.Path(ROOT, "deploy/stacks/voting")
 HOSTILE = "<img/src=x>\"'&amp;/..#?%"  # also a host name and a shell word
 ODD_STACK = f"com.docker.stack.namespace={HOSTILE}"
+LOGIN = {"username": "ci", "password": "hush?>~"}
 
-# In this order: the last two take hosts away.
+# In this order: administerTheSwarm makes h3 a manager, and the last three take hosts away.
 SCENARIOS = ["signInOverTls", "readLogs", "openATerminal", "seeHostileNamesOnEveryPage", "rollAnUpdateAndRollItBack",
              "seeOnlyOnesOwnStacks", "useOnlyTheKeyboard", "deployAStack", "beRefusedAsAReader", "rotateASecret",
-             "administerTheSwarm", "seeALargeSwarm", "watchAHostDieAndHeal", "loseTheQuorumBehindSwarmUi"]
+             "changeAServiceAndLoseNothing", "updateAPrivateImage", "administerTheSwarm", "seeALargeSwarm",
+             "watchAHostDieAndHeal", "retireANode", "loseTheQuorumBehindSwarmUi"]
 
 
 @pytest.fixture(scope="module", name="lab")
@@ -30,11 +33,12 @@ def tls_lab():
 
 def form_swarm(lab):
     """Returns the ID of h2, whose host name is hostile."""
+    lab.run("registry", "start", "--auth", ":".join(LOGIN.values()))
     lab.up(4, "--no-daemon")
     lab.exec("h2", "tee", "/proc/sys/kernel/hostname", stdin=HOSTILE)
     for host in ("h1", "h2", "h3"):
         lab.daemon(host, "start")
-    lab.form_cluster()
+    lab.form_cluster(managers=("h1", "h2"), workers=("h3",))
     return lab.api("h2").get("/info").json["Swarm"]["NodeID"]
 
 
@@ -76,12 +80,29 @@ def make_hostile_objects(lab, node):
                    script=r'printf "\033[31m%s\033[m \033]0;title\007\n" "$ODD"; sleep 1000')
     create_service("crashing", "--restart-delay", "0s", "--restart-max-attempts", 2,
                    script='echo "exiting: $ODD"; exit 3')
+    create_service("unhealthy", "--restart-condition", "none", "--health-cmd", 'echo "sick: $ODD"; exit 1',
+                   "--health-interval", "100ms", "--health-retries", 1, "--health-timeout", "60s", script="sleep 1000")
     create_service("pending", "--constraint", "node.labels.disk==ssd", script="sleep 1000")
-    lab.swarm("h1", "volume", "create", "unused-data")
+    for volume in ("unused-data", "spare-data"):
+        lab.swarm("h1", "volume", "create", volume)
     rule = lab.api("h1").post("/swarm.v1/oidc/rules/create", {
         "Name": "pipeline", "Issuer": "https://ci.invalid", "Audience": "swarm", "Claims": {"sub": [HOSTILE]},
         "Role": "deploy", "Stacks": ["shop"]})
     assert rule.status == 201, rule
+    lab.swarm("h1", "policy", "set", "--stack", "voting", "-", stdin="no_host_mounts: {allow: [/srv/votes]}")
+
+
+def create_private_service(lab):
+    """Returns its repository. It has integers that a double cannot hold: Ansible writes the time into ForceUpdate."""
+    first, _ = (lab.image(f"private:{tag}", f"/www/index.html={tag}") for tag in ("v1", "v2"))
+    container = {"Image": first, "Command": ["/bin/sleep", "1000"], "Init": True,
+                 "Ulimits": [{"Name": "fsize", "Soft": 2 ** 63 - 1, "Hard": 2 ** 63 - 1}]}
+    spec = {"Name": "private", "TaskTemplate": {"ContainerSpec": container, "ForceUpdate": 17984321001234567},
+            "UpdateConfig": {"Parallelism": 0, "Monitor": 10 ** 8}}
+    login = base64.urlsafe_b64encode(json.dumps(LOGIN).encode()).decode()
+    made = lab.api("h1").post("/services/create", spec, {"X-Registry-Auth": login})
+    assert made.status == 201, made
+    return first.removesuffix(":v1")
 
 
 @pytest.fixture(scope="module")
@@ -94,9 +115,10 @@ def browser(lab, tmp_path_factory):
               for name, grant in grants.items()}
     deploy_voting_app(lab, folder)
     make_hostile_objects(lab, node)
+    repository = create_private_service(lab)
     sign_voting_app(lab, folder)
     setup = {"origin": f"https://{lab.ip('h1')}:2376", "addresses": {"h1": lab.ip("h1")}, "tokens": tokens,
-             "hostile": HOSTILE, "hostileNode": node}
+             "hostile": HOSTILE, "hostileNode": node, "repository": repository, "login": LOGIN}
     with subprocess.Popen(["nsenter", "--net", "--target", str(lab.init_pid("h4")), "node", HERE / "driver.mjs"],
                           env=lab.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
         print(json.dumps(setup), file=driver.stdin)

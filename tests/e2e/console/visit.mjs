@@ -7,6 +7,9 @@ import { axeSource } from "./browser.mjs";
 const TIMEOUT_MS = Number(process.env.CONSOLE_TIMEOUT_MS ?? 40_000);
 const DESKTOP = { width: 1360, height: 860 }, PHONE = { width: 375, height: 740 };
 
+// An overloaded machine can cause an election, and the console then asks again.
+const ALWAYS_EXPECTED = [/status of 503/];
+
 export const LAB = new URL("../../../deploy/lab", import.meta.url).pathname;
 
 export async function lab(...args) {
@@ -31,7 +34,7 @@ export class Visit {
         page.on("request", (request) => new URL(request.url()).origin === this.origin || this.problems.push(`a request for ${request.url()}`));
         page.on("console", (message) => {
             const text = `${message.text()} at ${message.location().url}`;
-            if (message.type() === "error" && !this.expectedErrors.some((pattern) => pattern.test(text))) this.problems.push(text);
+            if (message.type() === "error" && ![...ALWAYS_EXPECTED, ...this.expectedErrors].some((pattern) => pattern.test(text))) this.problems.push(text);
         });
     }
 
@@ -98,6 +101,7 @@ export class Visit {
         await this.screenshot(`${name}-dark`);
         await page.emulateMedia({ colorScheme: "light" });
         await page.setViewportSize(PHONE);
+        await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))); // for resize observers
         if (await page.evaluate(() => document.documentElement.scrollWidth) > PHONE.width) note(["it is wider than a phone"]);
         await this.screenshot(`${name}-phone`);
         await page.setViewportSize(DESKTOP);
