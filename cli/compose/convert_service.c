@@ -197,8 +197,9 @@ static int set_security(struct convert *v, const json_t *service, json_t *contai
     json_array_foreach(json_get(service, "security_opt"), i, option) {
         const char *text = json_string_value(option), *path = security_opt_file(text);
         CLEANUP(buf_done) struct buf file = {0};
-        if ((path != NULL && compose_read_text(v->compose, path, &file, e) < 0) ||
-            compose_charge(&v->room_bytes, file.len, e) < 0 ||
+        if (path != NULL && compose_read_text(v->compose, path, &file, e) < 0)
+            return err_wrap(e, "the seccomp profile must be where you deploy, not on the nodes");
+        if (compose_charge(&v->room_bytes, file.len, e) < 0 ||
             security_opt_set(json_get(container, "Privileges"), text, &file, e) < 0)
             return ERR_INVALID;
     }

@@ -119,7 +119,7 @@ static const struct key service[] = {
     IGNORED("links", "services on the same network find each other by name"),
     IGNORED("external_links", "services on the same network find each other by name"),
     IGNORED("network_mode", "name an external network (host, say) in `networks`"),
-    IGNORED("privileged", "all containers get the default confinement; see cap_add"),
+    IGNORED("privileged", "a stack has no privileged containers; see cap_add and security_opt"),
     KEY("security_opt", TEXTS),
     IGNORED("shm_size", "mount a volume of type tmpfs on /dev/shm"),
     IGNORED("tmpfs", "docker stack deploy ignores it too; mount a volume of type tmpfs"),

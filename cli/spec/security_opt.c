@@ -14,20 +14,27 @@
 #define PRIVILEGES        "TaskTemplate.ContainerSpec.Privileges"
 #define PROFILE_BYTES_MAX (48U << 10)
 
-/* What follows `key` and one of Docker's two separators; "" for the key alone; else NULL. */
+/* What follows `key`, one of Docker's two separators and any spaces; "" for the key alone; else
+ * NULL. */
 static const char *value_of(const char *option, const char *key)
 {
     size_t n = strcspn(option, "=:");
     if (n != strlen(key) || strncmp(option, key, n) != 0)
         return NULL;
-    return option + n + (option[n] != '\0');
+    const char *value = option + n + (option[n] != '\0');
+    return value + strspn(value, " ");
+}
+
+/* "default" is the API's word, and stack files have it because Docker never reads theirs. */
+static bool is_builtin(const char *value)
+{
+    return strcmp(value, "builtin") == 0 || strcmp(value, "default") == 0;
 }
 
 const char *security_opt_file(const char *option)
 {
     const char *value = value_of(option, "seccomp");
-    if (value == NULL || value[0] == '\0' || strcmp(value, "unconfined") == 0 ||
-        strcmp(value, "builtin") == 0)
+    if (value == NULL || value[0] == '\0' || strcmp(value, "unconfined") == 0 || is_builtin(value))
         return NULL;
     return value;
 }
@@ -86,7 +93,7 @@ static int set_seccomp_word(json_t *privileges, const char *value, struct err *e
     if (value[0] == '\0')
         return err_set(e, ERR_INVALID, "seccomp needs a file, unconfined or builtin");
     spec_set(privileges, "Seccomp",
-             json_pack("{ss}", "Mode", strcmp(value, "builtin") == 0 ? "default" : "unconfined"));
+             json_pack("{ss}", "Mode", is_builtin(value) ? "default" : "unconfined"));
     return 0;
 }
 

@@ -218,6 +218,15 @@ def test_unlike_docker_we_send_security_options_and_relabeling(daemon, tmp_path)
     assert daemon.seen == []
 
 
+def test_loose_spellings_of_security_options_do_not_stop_a_deploy(daemon):
+    options = ["apparmor: unconfined", "seccomp:default", "no-new-privileges: true"]
+    daemon.empty()
+    sent = daemon.sent(SWARM, "deploy", "-c", "-", "app",
+                       stdin=json.dumps({"services": {"web": {"image": "app", "security_opt": options}}}))
+    assert [body["TaskTemplate"]["ContainerSpec"]["Privileges"] for _, _, body in sent if "TaskTemplate" in body] == [
+        {"AppArmor": {"Mode": "disabled"}, "Seccomp": {"Mode": "default"}, "NoNewPrivileges": True}]
+
+
 def test_an_empty_name_removes_nothing(daemon):
     daemon.empty()
     daemon.run(SWARM, "rm", "", code=2)
