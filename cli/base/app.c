@@ -114,6 +114,10 @@ void app_report(const struct app *a, const struct err *e)
     app_print_escaped(a->err, text);
     app_print_escaped(a->err, near.text);
     (void)fputc('\n', a->err);
+    if (strcmp(e->msg, "page not found") == 0) /* whole: a registry's error may contain it */
+        (void)fputs("next: the daemon lacks this command, because it is Docker's or an earlier "
+                    "swarmd: upgrade that host and the managers\n",
+                    a->err);
     for (size_t i = 0; i < ARRAY_SIZE(hints); i++) {
         if (strstr(e->msg, hints[i].part) == NULL)
             continue;
