@@ -77,6 +77,14 @@ int api_token_use(struct app *a, struct client *c, struct err *e)
     return 0;
 }
 
+bool api_token_is_scoped(struct app *a)
+{
+    CLEANUP(json_decrefp) json_t *caller = NULL;
+    struct err ignored; /* the command's own request reports it */
+    return client_has_token(a->client) && app_get(a, "/swarm.v1/whoami", &caller, &ignored) == 0 &&
+           json_is_array(json_get(caller, "Stacks"));
+}
+
 int api_token_parse(struct buf *text, const char *source, char **ret, struct err *e)
 {
     const char *start = buf_str(text);

@@ -23,6 +23,9 @@ const char *api_token_file(const struct opts *global);
 /* Gives a new client its token, if there is one. */
 int api_token_use(struct app *a, struct client *c, struct err *e);
 
+/* Whether the caller has a token that is limited to stacks. Asks the server if there is a token. */
+bool api_token_is_scoped(struct app *a);
+
 /* The token in `text`, without the white space around it; bearer_freep() frees it. An error names
  * `source`, and never quotes the text. */
 int api_token_parse(struct buf *text, const char *source, char **ret, struct err *e);

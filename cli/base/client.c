@@ -108,6 +108,11 @@ void client_set_token(struct client *c, const char *token)
     c->token = xstrdup(token);
 }
 
+bool client_has_token(const struct client *c)
+{
+    return c->token != NULL;
+}
+
 /* On TLS, swarmd serves a client without a certificate only under a name of its own. */
 void client_set_headers(const struct client *c, struct http_fields *headers)
 {

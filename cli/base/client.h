@@ -57,6 +57,7 @@ void client_take_tls(struct client *c, struct tls_ctx *tls);
 bool client_has_tls(const struct client *c);
 /* Sends this API token with every request, which needs TLS. Copies it. */
 void client_set_token(struct client *c, const char *token);
+bool client_has_token(const struct client *c);
 /* Sets Host and Authorization, for a request on a connection from client_dial(). */
 void client_set_headers(const struct client *c, struct http_fields *headers);
 /* Another one to the same server, with the same credentials. */

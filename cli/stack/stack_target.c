@@ -1,6 +1,7 @@
 /* stack_target.c - see stack_target.h. */
 #include "cli/stack/stack_target.h"
 
+#include "cli/base/api_token.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
@@ -79,15 +80,25 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
 
 /* ---- what is external ---- */
 
+/* A scoped token cannot tell a missing object from one that it was not given. The caller frees the
+ * result. */
+static char *external_remedy(struct app *a, const char *kind, const char *name, const char *flags)
+{
+    if (api_token_is_scoped(a))
+        return xasprintf("if it exists, ask an admin for a token with --external %s:%s", kind,
+                         name);
+    return xasprintf("create it first, with `%s %s create%s`", a->prog, kind, flags);
+}
+
 static int check_external_network(struct app *a, const char *name, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *network = NULL;
     int rv = app_getf(a, "/networks/%s", name, &network, e);
-    if (rv == ERR_NOT_FOUND)
-        return err_set(e, rv,
-                       "network \"%s\" is declared as external, but could not be found: create it "
-                       "first, with `%s network create -d overlay`",
-                       name, a->prog);
+    if (rv == ERR_NOT_FOUND) {
+        CLEANUP(freep) char *remedy = external_remedy(a, "network", name, " -d overlay");
+        return err_set(e, rv, "network \"%s\" is declared as external, but could not be found: %s",
+                       name, remedy);
+    }
     if (rv == 0 && strcmp(spec_text(network, "Scope"), "swarm") != 0)
         return err_set(e, ERR_PRECONDITION,
                        "network \"%s\" is declared as external, but is local to this node: a stack "
@@ -149,11 +160,11 @@ static int find_external_files(struct target *t, struct app *a, const struct sta
             continue;
         if (find(a, kind, name, &found, e) < 0)
             return e->code;
-        if (found == NULL)
-            return err_set(e, ERR_NOT_FOUND,
-                           "%s not found: %s; it is declared as external: create it first, with "
-                           "`%s %s create`",
-                           kind->word, name, a->prog, kind->word);
+        if (found == NULL) {
+            CLEANUP(freep) char *remedy = external_remedy(a, kind->word, name, "");
+            return err_set(e, ERR_NOT_FOUND, "%s not found: %s; it is declared as external: %s",
+                           kind->word, name, remedy);
+        }
         json_object_set_new(known, name, json_true());
         target_fill_id(t, kind->key, name, spec_text(found, kind->id));
     }

@@ -357,6 +357,13 @@ def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> 
     assert b"kept\n" in swarm.as_shop("GET", "/swarm.v1/volumes/shop_spare/archive").body
 
 
+def test_a_deploy_names_the_external_network_that_its_token_lacks(swarm: Swarm) -> None:
+    token, file = swarm.token("lone", "deploy", Stacks=["lone"]), swarm.stack_file("lone", 8091)
+    swarm.lab.run(*swarm.command("lone", "swarm", "token", "login"), stdin=token)
+    done = swarm.lab.run(*swarm.command("lone", "swarm", "stack", "deploy", "-c", file, "lone"), check=False)
+    assert done.returncode == 1 and "a token with --external network:edge" in done.stderr
+
+
 @pytest.mark.parametrize("program", ["swarm", "/usr/bin/docker"])
 def test_a_scoped_token_deploys_rolls_back_and_removes_its_stack(swarm: Swarm, program: str) -> None:
     stack = "pr-" + os.path.basename(program)
