@@ -69,6 +69,7 @@ static const struct absence {
     const char *kinds[KINDS_MAX]; /* as object_names() takes them */
 } absences[] = {
     /* clang-format off */
+    {"service or task ",          " not found",               {"service"}},
     {"service ",                  " not found",               {"service"}},
     {"node ",                     " not found",               {"node"}},
     {"network ",                  " not found",               {"network"}},

@@ -12,6 +12,7 @@
 #include "cli/image/image.h"
 #include "cli/image/tar.h"
 #include "cli/spec/spec.h"
+#include "cli/task/task_lookup.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -191,8 +192,14 @@ int files_cp(struct app *a, const struct opts *o, struct err *e)
                                               : "must specify at least one container source");
     if (from.path[0] == '\0' || to.path[0] == '\0')
         return err_set(e, ERR_INVALID, "a path cannot be empty");
+    struct side *there = from.container != NULL ? &from : &to;
+    if (task_lookup_comes_first(a, there->container, e) &&
+        container_target_find_task(a, there->container, &there->target, e) < 0)
+        return e->code;
     if (strcmp(o->args[0], "-") == 0) /* stdin can be sent only once */
-        return find_side(a, &to, e) < 0 ? e->code : upload(a, o, &to, to.path, STDIN_FILENO, e);
+        return to.target.name == NULL && find_side(a, &to, e) < 0
+                   ? e->code
+                   : upload(a, o, &to, to.path, STDIN_FILENO, e);
     if (look(a, &from, opts_switch(o, "follow-link"), e) < 0)
         return e->code;
     if (!from.is_there && from.container == NULL)

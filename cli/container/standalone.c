@@ -18,6 +18,7 @@
 #include "cli/image/image.h"
 #include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
+#include "cli/task/task_lookup.h"
 #include "cli/terminal/terminal.h"
 #include "cli/top/top.h"
 #include "common/json.h"
@@ -324,7 +325,8 @@ static int container_top(struct app *a, const struct opts *o, struct err *e)
         if (opts_is_set(o, f->name))
             return err_set(e, ERR_INVALID, "--%s is for the whole swarm: omit it, or the name",
                            f->name);
-    if (list_processes(a, o, &(struct container_target){.name = o->args[0]}, &response, e) < 0 &&
+    if ((task_lookup_comes_first(a, o->args[0], e) ||
+         list_processes(a, o, &(struct container_target){.name = o->args[0]}, &response, e) < 0) &&
         (container_target_find_task(a, o->args[0], &task, e) < 0 ||
          list_processes(a, o, &task, &response, e) < 0))
         return e->code;

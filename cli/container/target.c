@@ -49,7 +49,8 @@ int container_target_find(struct app *a, const char *name, struct container_targ
                           struct err *e)
 {
     CLEANUP(json_decrefp) json_t *container = NULL;
-    if (app_getf(a, "/containers/%s/json", name, &container, e) < 0)
+    if (task_lookup_comes_first(a, name, e) ||
+        app_getf(a, "/containers/%s/json", name, &container, e) < 0)
         return container_target_find_task(a, name, ret, e);
     *ret = (struct container_target){.name = xstrdup(spec_text(container, "Id"))};
     return 0;

@@ -1,6 +1,6 @@
 /* target.h - what the first argument of exec, cp, top and logs means. In this order:
  *
- *     1. a container of this node, by name or ID
+ *     1. a container of this node, by name or ID, unless task_lookup_comes_first()
  *     2. a task on this node: "web" and "web.1" mean the container "web.1.3kx7.."
  *     3. a task on any node, which the leader chooses (GET /swarm.v1/tasks/{name}) */
 #ifndef CLI_CONTAINER_TARGET_H

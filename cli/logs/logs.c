@@ -345,6 +345,8 @@ static int read_swarm_source(struct app *a, const struct opts *o, struct err *e)
 int logs_container(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *container = NULL;
+    if (task_lookup_comes_first(a, o->args[0], e))
+        return read_swarm_source(a, o, e);
     int rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e);
     if (rv < 0)
         return task_lookup_may_help(e) ? read_swarm_source(a, o, e) : rv;

@@ -3,10 +3,14 @@
 
 #include <string.h>
 
+#include "cli/base/api_token.h"
 #include "cli/base/app.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
+
+#define SHORT_ID_CHARS 12
+#define NO_CONTAINERS  "a token that is limited to stacks reaches only tasks"
 
 bool task_lookup_may_help(const struct err *e)
 {
@@ -21,7 +25,7 @@ static bool is_of(const char *container_name, const char *name)
     return strncmp(container_name, name, n) == 0 && container_name[n] == '.';
 }
 
-char *task_lookup_on_node(struct app *a, const char *name)
+static char *find_on_node(struct app *a, const char *name, bool tells_choice)
 {
     CLEANUP(json_decrefp) json_t *containers = NULL;
     const char *id = NULL, *chosen = NULL;
@@ -40,10 +44,49 @@ char *task_lookup_on_node(struct app *a, const char *name)
             id = spec_text(c, "Id");
         }
     }
-    if (n > 1 && a->err_is_tty)
+    if (n > 1 && tells_choice)
         (void)fprintf(a->err, "%zu containers of %s run on this node: using %s\n", n, name,
                       chosen + 1);
     return id != NULL ? xstrdup(id) : NULL;
+}
+
+char *task_lookup_on_node(struct app *a, const char *name)
+{
+    return find_on_node(a, name, a->err_is_tty);
+}
+
+/* A worker knows only the services that have a task on it. */
+static bool is_service(struct app *a, const char *name)
+{
+    CLEANUP(json_decrefp) json_t *service = NULL;
+    struct err ignored;
+    if (app_getf(a, "/services/%s", name, &service, &ignored) == 0)
+        return spec_says(service, "Spec.Name", name);
+    CLEANUP(freep) char *container = find_on_node(a, name, false);
+    return container != NULL;
+}
+
+static bool is_container_name(struct app *a, const char *name)
+{
+    CLEANUP(json_decrefp) json_t *container = NULL;
+    CLEANUP(freep) char *with_slash = xasprintf("/%s", name);
+    struct err ignored;
+    return app_getf(a, "/containers/%s/json", name, &container, &ignored) == 0 &&
+           spec_says(container, "Name", with_slash);
+}
+
+bool task_lookup_comes_first(struct app *a, const char *name, struct err *e)
+{
+    size_t n = strspn(name, "0123456789abcdef");
+    if (api_token_is_scoped(a)) {
+        (void)err_set(e, ERR_DENIED, NO_CONTAINERS);
+        return true;
+    }
+    if (n == 0 || n >= SHORT_ID_CHARS || name[n] != '\0' || !is_service(a, name) ||
+        is_container_name(a, name))
+        return false;
+    (void)err_set(e, ERR_NOT_FOUND, "No such container: %s", name);
+    return true;
 }
 
 int task_lookup_in_swarm(struct app *a, const char *name, json_t **ret, struct err *e)
@@ -57,6 +100,8 @@ int task_lookup_in_swarm(struct app *a, const char *name, json_t **ret, struct e
     }
     if (rv == ERR_EXISTS || rv == ERR_PRECONDITION) /* the name is known, or ambiguous */
         return err_set(e, ERR_UNKNOWN, "%s", why.msg);
+    if (strcmp(first.msg, NO_CONTAINERS) == 0)
+        return err_set(e, first.code, "%s", why.msg);
     if (strstr(why.msg, "not a swarm manager") != NULL ||
         (first.code == ERR_NOT_FOUND && rv == ERR_NOT_FOUND))
         return first.code;

@@ -9,6 +9,11 @@
 
 struct app;
 
+/* Whether `name` must not be tried as a container; `e` is then set as if that had failed. A service
+ * "db" is meant rather than a container whose ID begins with db. And a scoped token reaches no
+ * container, so its attempt would only put a refusal into the audit trail. */
+bool task_lookup_comes_first(struct app *a, const char *name, struct err *e);
+
 /* Whether a request for a container has failed because there is none, or because the caller may not
  * see this node's containers. */
 bool task_lookup_may_help(const struct err *e);

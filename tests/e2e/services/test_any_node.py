@@ -111,6 +111,24 @@ def test_a_container_of_this_node_comes_first(swarm: Lab) -> None:
         out(swarm, "rm", "-f", "web")
 
 
+def test_a_service_wins_over_a_container_whose_id_begins_with_its_name(swarm: Lab) -> None:
+    image = tasks_of(swarm, "h1", "web")[0]["Spec"]["ContainerSpec"]["Image"]
+    name = out(swarm, "run", "-d", "--name", "bystander", "-e", "SLOT=here", image, "sleep", "999")[:4]
+    try:
+        assert out(swarm, "exec", name, "sh", "-c", "echo $SLOT") == "here\n"
+        out(swarm, "service", "create", "-d", "--name", name, "--constraint=node.hostname==h3", "--env=SLOT=there",
+            "--stop-grace-period=0s", image, "sh", "-c", "touch /tmp/mark; " + GREETS)
+        wait_until(lambda: running(swarm, "h1", name), 60, "its task runs")
+        assert out(swarm, "exec", name, "sh", "-c", "echo $SLOT") == "there\n"
+        wait_until(lambda: "hello from there" in out(swarm, "logs", name), 30)
+        assert "sleep 999" not in out(swarm, "top", name)
+        assert out(swarm, "cp", name + ":/tmp/mark", "-").startswith("mark")
+    finally:
+        swarm.swarm("h2", "service", "rm", name, check=False)
+        out(swarm, "rm", "-f", "bystander")
+    wait_until(lambda: name + ".1." not in swarm.swarm("h3", "ps").stdout, 30, "its task has ended")
+
+
 @contextlib.contextmanager
 def web_terminal(lab: Lab, *cmd: str, origin: str = "http://localhost") -> Iterator[websocket.WebSocket]:
     with socket.socket(socket.AF_UNIX) as unix:
@@ -222,7 +240,9 @@ def test_roles_and_scopes_apply_and_the_audit_log_names_the_task(swarm: Lab) -> 
     wait_until(lambda: read("logs", "web.1").stdout == "hello from 1\n", 30, "the reader is known")
     assert "requires the role admin" in read("exec", "web", "true").stderr
     wait_until(lambda: team("exec", "web.2", "echo", "in").stdout == "in\n", 30, "the token is known")
-    assert "service or task other not found" in team("exec", "other", "true").stderr
+    assert team("exec", "other", "true").stderr == "swarm: service or task other not found\n"
+    assert "(did you mean web?)" in team("logs", "wbe").stderr
+    assert team("cp", "web.2:/www", "-").returncode == 0
     assert "it has a bind mount" in team("exec", "root", "true").stderr
     assert "may not use a privileged command" in team("exec", "--privileged", "web", "true").stderr
     assert "may not use options for ps" in team("top", "web", "aux").stderr
@@ -232,6 +252,7 @@ def test_roles_and_scopes_apply_and_the_audit_log_names_the_task(swarm: Lab) -> 
         lines = out(swarm, "audit", "--json", "--filter=who=team", "--filter=action=task.exec-create").splitlines()
         return {(line["Object"], line["Result"]) for line in map(json.loads, lines)}
     wait_until(lambda: logged() >= {("web.2", "ok"), ("root.1", "refused")}, 30, "the audit log has both")
+    assert "/containers/" not in out(swarm, "audit", "--json", "--filter=who=team")  # no refusals of attempts
 
 
 def test_a_node_that_is_down_ends_its_commands_and_is_named(swarm: Lab) -> None:
