@@ -78,6 +78,19 @@ def test_init_exec_signals_and_sockets_work_under_it(node):
     assert node.swarm("inspect -f '{{.AppArmorProfile}} {{.State.ExitCode}}' box") == "swarm-default 7"
 
 
+def test_processes_whose_profile_is_stacked_signal_each_other(node):
+    """As on Ubuntu. The kernel stacks the profile of init, and in later versions that of every process."""
+    sysctl = "/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined"
+    if not node.machine.check("uname -r").startswith("6.12."):
+        pytest.skip("no such sysctl")
+    script = "cut -d\\  -f1 /proc/1/attr/current; " + allowed("kill -CONT 1", "sleep 99 & ls /proc/$!/fd/ && kill $!")
+    node.machine.check(f"echo 1 >{sysctl}")
+    try:
+        assert run(node, "--init", script) == ["swarm-default//&unconfined", "yes", "yes"]
+    finally:
+        node.machine.check(f"echo 0 >{sysctl}")
+
+
 def test_a_build_step_has_it(node):
     node.machine.put("/tmp/app/Dockerfile", f"FROM {IMAGE}\nRUN {LABEL}\n".encode())
     assert DEFAULT in node.swarm("build /tmp/app", 300)

@@ -15,6 +15,11 @@
 #define PARSER_TIMEOUT_MS  60000
 #define PARSER_BYTES_MAX   65536
 
+/* With the sysctl kernel.apparmor_restrict_unprivileged_unconfined, as on Ubuntu, the kernel stacks
+ * the profile on the one before: "swarm-default//&unconfined". The host's profile for a program can
+ * then take the place of "unconfined", and the parts are sorted by name. */
+#define OWN_KIND "{**//&,}" LSM_DEFAULT_PROFILE "{//&**,}"
+
 /* It includes no file of the host, so it means the same everywhere. A deny rule cannot have an
  * exception, so "all but X" is written by the first letters that X does not have. */
 static const char default_profile[] =
@@ -27,10 +32,10 @@ static const char default_profile[] =
     "  umount,\n"
     "  deny mount,\n"
     /* It may signal and trace its own kind, and the host may do both to it. */
-    "  signal peer=" LSM_DEFAULT_PROFILE ",\n"
+    "  signal peer=" OWN_KIND ",\n"
     "  signal (receive),\n"
     "  signal (send) set=(exists),\n"
-    "  ptrace peer=" LSM_DEFAULT_PROFILE ",\n"
+    "  ptrace peer=" OWN_KIND ",\n"
     "  ptrace (readby,tracedby),\n"
     /* Writable in /proc: the processes, and kernel.domainname, kernel.sem* and kernel.shm*. */
     "  deny /proc/* w,\n"
