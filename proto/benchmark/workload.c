@@ -21,6 +21,16 @@ static void note_risk(const struct benchmark_subject *s, enum cis_check check, c
     benchmark_note(s, check, r == NULL, "it has %s", r != NULL ? r->text : "");
 }
 
+static void note_module(const struct benchmark_subject *s, enum cis_check check,
+                        const struct workload *w, const struct risk *r)
+{
+    if (r == NULL && !w->what.task->container->docker_defaults)
+        benchmark_note(s, check, false,
+                       "it has none, as in version 0.1, until it is updated or created again");
+    else
+        note_risk(s, check, r);
+}
+
 static void check_risks(const struct benchmark_subject *s, const struct workload *w,
                         const struct risks *all)
 {
@@ -43,9 +53,9 @@ static void check_risks(const struct benchmark_subject *s, const struct workload
     for (size_t i = 0; i < ARRAY_SIZE(plain); i++)
         note_risk(s, plain[i].check, first_of(all, plain[i].kinds));
     if (w->has_apparmor)
-        note_risk(s, CIS_APPARMOR, first_of(all, KIND(NO_APPARMOR) | KIND(PRIVILEGED)));
+        note_module(s, CIS_APPARMOR, w, first_of(all, KIND(NO_APPARMOR) | KIND(PRIVILEGED)));
     if (w->has_selinux)
-        note_risk(s, CIS_SELINUX, first_of(all, KIND(NO_SELINUX) | KIND(PRIVILEGED)));
+        note_module(s, CIS_SELINUX, w, first_of(all, KIND(NO_SELINUX) | KIND(PRIVILEGED)));
     note_risk(s, CIS_CPU,
               w->what.task->container->cpu_shares > 0 ? NULL : first_of(all, KIND(NO_CPU_LIMIT)));
 }
