@@ -1,8 +1,11 @@
 /* summary.c - see summary.h. */
 #include "cli/base/summary.h"
 
+#include <string.h>
+
 #include "cli/base/app.h"
 #include "cli/base/wait_flags.h"
+#include "common/api/policy_api.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -39,7 +42,7 @@ void summary_end(struct app *a, int exit_code, const char *error)
         return;
     CLEANUP(freep) char *whole = error != NULL ? utf8_mend(error) : NULL;
     json_t *summary =
-        json_pack("{ss si sf ss* sO*}", "Outcome", summary_outcome(exit_code), "ExitCode",
+        json_pack("{ss si sf ss* sO*}", "Outcome", summary_outcome(exit_code, error), "ExitCode",
                   exit_code, "Seconds", (double)(app_monotonic_ms() - a->began_ms) / 1000,
                   "Message", whole, "Repeated", a->is_rerun ? json_true() : NULL);
     json_object_update(summary, a->summary);
@@ -47,7 +50,7 @@ void summary_end(struct app *a, int exit_code, const char *error)
     json_decref(STEAL(a->summary));
 }
 
-const char *summary_outcome(int exit_code)
+const char *summary_outcome(int exit_code, const char *error)
 {
     switch (exit_code) {
     case EXIT_DONE:
@@ -57,7 +60,7 @@ const char *summary_outcome(int exit_code)
     case EXIT_CONFLICT:
         return "conflict";
     case EXIT_IMAGE:
-        return "no image";
+        return error != NULL && strstr(error, POLICY_REFUSAL) != NULL ? "refused" : "no image";
     case EXIT_PLACEMENT:
         return "no place";
     case EXIT_ROLLED_BACK:

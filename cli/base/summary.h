@@ -21,6 +21,6 @@ void summary_event(struct app *a, const char *event, json_t *take);
 void summary_end(struct app *a, int exit_code, const char *error);
 
 /* The outcome of a command that has no better word for it. */
-const char *summary_outcome(int exit_code);
+const char *summary_outcome(int exit_code, const char *error);
 
 #endif

@@ -200,6 +200,8 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
     struct err e = {0};
     bool is_refused = verdict == PROGRESS_IMAGE && p->message != NULL &&
                       strstr(p->message, POLICY_REFUSAL) != NULL;
+    if (is_refused)
+        w->outcome = summary_outcome(EXIT_IMAGE, p->message);
     (void)err_set(&e, ERR_UNKNOWN, "service %s: %s: %s", w->name,
                   is_refused ? "the nodes reject its tasks" : endings[i].text,
                   p->message != NULL ? p->message : "no reason was given");

@@ -119,6 +119,17 @@ static int save(struct target *t, const struct pipeline *p, const char *path, st
     return 0;
 }
 
+/* A deploy gets the same warnings when it sends the services. */
+static void warn_of_policies(const struct target *t, struct pipeline *p)
+{
+    size_t i, j;
+    json_t *change, *warning;
+    json_array_foreach(t->changes, i, change)
+        json_array_foreach(json_get(change, "Warnings"), j, warning)
+            if (json_is_string(warning))
+                app_warn(p->a, "%s", json_string_value(warning));
+}
+
 static int plan(struct pipeline *p, struct err *e)
 {
     CLEANUP(target_done) struct target t = {0};
@@ -127,6 +138,7 @@ static int plan(struct pipeline *p, struct err *e)
         target_build(&t, p, e) < 0 || target_look(&t, p, e) < 0)
         return e->code;
     target_warn_of_images(&t, p);
+    warn_of_policies(&t, p);
     target_show(&t, p, true);
     if ((output != NULL && save(&t, p, output, e) < 0) || target_check_placement(&t, p, e) < 0)
         return e->code;
@@ -178,12 +190,14 @@ static int load(struct target *t, const char *path, json_t **ret, struct err *e)
     return 0;
 }
 
-/* Where its tasks would go is a forecast, and no part of what was agreed on. */
+/* Where its tasks would go, and what it is warned of, are no part of what was agreed on. */
 static bool is_same(const json_t *a, const json_t *b)
 {
     CLEANUP(json_decrefp) json_t *x = json_deep_copy(a), *y = json_deep_copy(b);
     json_object_del(x, "Placement");
     json_object_del(y, "Placement");
+    json_object_del(x, "Warnings");
+    json_object_del(y, "Warnings");
     return json_equal(x, y);
 }
 

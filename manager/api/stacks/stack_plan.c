@@ -5,6 +5,7 @@
  *      "ID", "Version"       of what bears the name now
  *      "Use"                 of a secret or config: the version that has the data, if one has
  *      "Image": {"From", "To"}, "Force": true, "Placement": {"Nodes": {HOST: n}, "Unplaced", "Why"}
+ *      "Warnings"            of the policies in warn mode
  *      "Seal"}               is the same as long as the same is wanted, and tells nothing about it
  *
  * Actions: none, create, update (no task is touched, or only their number), restart, run (a job),
@@ -29,6 +30,7 @@
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/stacks/stack.h"
 #include "manager/api/trust/admission.h"
+#include "manager/api/trust/lookups.h"
 #include "manager/store/check.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/versions.h"
@@ -369,6 +371,9 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
         return err_wrap(e, "service %s", name);
     }
     const char *from = old != NULL ? old->task->container->image : NULL;
+    json_t *warnings = lookups_take_warnings(p->q);
+    if (warnings != NULL)
+        json_object_set_new(change, "Warnings", warnings);
     set_text(change, "Action", action);
     set_seal(p, change, j);
     if (svc != NULL)

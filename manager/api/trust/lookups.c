@@ -171,6 +171,11 @@ void lookups_warn(struct request *q, char *text)
     json_array_append_new(a->warnings, json_string(whole));
 }
 
+json_t *lookups_take_warnings(struct request *q)
+{
+    return q->admission != NULL ? STEAL(q->admission->warnings) : NULL;
+}
+
 const json_t *lookups_warnings(const struct request *q)
 {
     return q->admission != NULL ? q->admission->warnings : NULL;

@@ -31,5 +31,7 @@ bool lookups_may_verify(struct request *q);
 /* Takes `text`. A repeat is dropped. */
 void lookups_warn(struct request *q, char *text);
 const json_t *lookups_warnings(const struct request *q);
+/* The same, which the caller then owns; the request has none afterwards. */
+json_t *lookups_take_warnings(struct request *q);
 
 #endif

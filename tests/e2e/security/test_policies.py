@@ -114,6 +114,25 @@ def test_a_stack_is_refused_whole_until_it_has_an_exception(docker):
     swarm(docker, "service", "rm", "edge_a", "edge_proxy")
 
 
+def test_a_plan_has_the_warnings_and_a_refusal_has_its_own_outcome(docker):
+    path, plan = docker.work / "ops.yml", docker.work / "ops.plan"
+    service = {"image": docker.image, "command": "sleep 1000", "deploy": {"restart_policy": {"delay": "10ms"}}}
+    path.write_text(json.dumps({"services": {"a": service}}))
+    files = ("--resolve-image", "never", "-c", path)
+
+    def outcome(*args):
+        return json.loads(swarm(docker, *args[:2], "--json", *args[2:], code=5).stdout.splitlines()[-1])["Outcome"]
+
+    set_policy(docker, "require_limits: warn")
+    assert "would refuse service ops_a" in swarm(docker, "stack", "plan", *files, "-o", plan, "ops").stderr
+    set_policy(docker, "require_limits: enforce")
+    assert outcome("stack", "deploy", *files, "ops") == "refused"
+    assert outcome("service", "create", *QUICK, docker.image) == "refused"
+    set_policy(docker, "no_root_user: enforce")  # only the node knows the image's user
+    assert outcome("stack", "apply", plan) == "refused"
+    swarm(docker, "stack", "rm", "ops")
+
+
 def test_a_node_judges_where_mounts_really_lead(docker):
     set_policy(docker, f"no_host_mounts: {{allow: [{docker.allowed}]}}")
     docker.once("touch /m/written", "-v", f"{docker.allowed}/new:/m")
