@@ -111,6 +111,24 @@ def test_a_stack_is_refused_whole_until_it_has_an_exception(docker):
     shown = swarm(docker, "policy", "show", "--stack", "edge").stdout
     assert "service edge_proxy breaks" in swarm(docker, "policy", "rm", "--stack", "edge").stderr
     swarm(docker, "policy", "check", "--stack", "edge", "-f", "-", stdin=shown)
+
+
+def test_a_stack_s_policy_holds_for_its_jobs_and_for_execs_in_its_tasks(docker):
+    """The stack is that of the test above, and the swarm's own policy allows all that is refused here."""
+    rules = {"no_host_mounts": {"allow": ["/var/run/docker.sock"]}}
+    set_policy(docker, json.dumps(rules), "--stack", "edge")
+    assert swarm(docker, "stack", "run", "edge", "proxy", "echo", "ran").stdout.split() == ["ran"]
+
+    set_policy(docker, json.dumps({**rules, "no_root_user": "enforce", "no_privileged": "enforce"}), "--stack", "edge")
+    said = docker.lab.swarm("h1", "stack", "run", "edge", "a", "true", check=False)
+    assert said.returncode != 0 and "no_root_user" in said.stderr, said.stdout + said.stderr
+    container = docker("ps", "-q", "--filter", "name=edge_a.1").strip()
+    for flags in (("--privileged",), ("-u", "root")):
+        refusal(docker, "exec", *flags, container, "true", code=126)
+        said = swarm(docker, "exec", *flags, "edge_a", "true", code=126)
+        assert REFUSES in said.stdout + said.stderr
+    assert swarm(docker, "exec", "-u", "app", "edge_a", "id", "-u").stdout.strip() == "1000"
+    swarm(docker, "policy", "rm", "--stack", "edge")
     swarm(docker, "service", "rm", "edge_a", "edge_proxy")
 
 
