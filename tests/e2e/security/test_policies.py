@@ -115,7 +115,7 @@ def test_a_stack_is_refused_whole_until_it_has_an_exception(docker):
 
 def test_a_stack_s_policy_holds_for_its_jobs_and_for_execs_in_its_tasks(docker):
     """The stack is that of the test above, and the swarm's own policy allows all that is refused here."""
-    rules = {"no_host_mounts": {"allow": ["/var/run/docker.sock"]}}
+    rules = {"no_host_mounts": {"allow": ["/srv", "/var/run/docker.sock"]}}
     set_policy(docker, json.dumps(rules), "--stack", "edge")
     assert swarm(docker, "stack", "run", "edge", "proxy", "echo", "ran").stdout.split() == ["ran"]
 
