@@ -45,6 +45,34 @@ static void part_data(struct target *t, const char *key, json_t *bodies, const j
     }
 }
 
+static bool is_limited_caller(struct app *a)
+{
+    CLEANUP(json_decrefp) json_t *caller = NULL;
+    struct err ignored; /* the managers decide then */
+    return app_get(a, "/swarm.v1/whoami", &caller, &ignored) == 0 &&
+           (!spec_says(caller, "Role", "admin") || json_is_array(json_get(caller, "Stacks")));
+}
+
+/* The managers refuse another seccomp profile to all but an admin. Docker and version 0.1 ignore it
+ * in a stack file, so a pipeline that has one must keep deploying. */
+static void ignore_forbidden_seccomp(struct app *a, const json_t *services, json_t *notes)
+{
+    for (size_t i = 0; i < json_array_size(services); i++) {
+        const json_t *spec = json_get(json_array_get(services, i), "Spec");
+        json_t *privileges = spec_get(spec, "TaskTemplate.ContainerSpec.Privileges");
+        if (json_get(privileges, "Seccomp") == NULL ||
+            spec_says(privileges, "Seccomp.Mode", "default"))
+            continue;
+        if (!is_limited_caller(a))
+            return;
+        json_object_del(privileges, "Seccomp");
+        json_array_append_new(
+            notes, json_sprintf("service %s: seccomp in security_opt is ignored, and the default "
+                                "profile applies: only an admin without a scope may change it",
+                                spec_text(spec, "Name")));
+    }
+}
+
 int target_read(struct target *t, struct pipeline *p, struct err *e)
 {
     const char *when = t->resolve_image = opts_text(p->o, "resolve-image");
@@ -66,6 +94,7 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
         wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0)
         return e->code;
     policy_callers_check(services, stack, c.notes);
+    ignore_forbidden_seccomp(p->a, services, c.notes);
     stack_print_notes(p->a, &c);
     t->data = json_object();
     t->paths = json_object();

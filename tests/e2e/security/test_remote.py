@@ -142,6 +142,17 @@ def test_ci_does_so_with_debians_docker_too(swarm):
     afar(swarm, ci, "/usr/bin/docker", "stack", "rm", "shop")
 
 
+def test_a_pipeline_keeps_deploying_a_stack_whose_seccomp_only_an_admin_may_apply(swarm):
+    def deploy(papers):
+        path = stack_file(swarm, "1", more='security_opt: ["seccomp:unconfined"]')
+        warnings = afar(swarm, papers, "swarm", "stack", "deploy", "-d", "-c", path, "loose").stderr
+        spec = swarm.api("h1").get("/services/loose_web").json["Spec"]["TaskTemplate"]["ContainerSpec"]
+        return "seccomp in security_opt is ignored" in warnings, spec.get("Privileges", {}).get("Seccomp")
+    assert deploy(certificate(swarm, "pipeline", "deploy")) == (True, None)
+    assert deploy(swarm.admin) == (False, {"Mode": "unconfined"})
+    swarm.swarm("h1", "stack", "rm", "loose")
+
+
 def test_docker_py_deploys_updates_and_rolls_back(swarm):
     afar(swarm, certificate(swarm, "py", "deploy"), "/usr/bin/python3", PY_STORIES, "deploy", swarm.box)
 
