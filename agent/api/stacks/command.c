@@ -241,16 +241,18 @@ static int start(struct api *a, struct http_request *r, const char *stack, struc
     CLEANUP(closep) int body_fd = open_body(r, e);
     if (body_fd < 0)
         return e->code;
-    CLEANUP(closep) int socket_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (socket_fd < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-        return err_errno(e, errno, "create the sockets of a stack command");
+    int socket_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (socket_fd < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0) {
+        int rv = err_errno(e, errno, "create the sockets of a stack command");
+        closep(&socket_fd);
+        return rv;
+    }
     struct stack_command *c = xmalloc(sizeof(*c));
     *c = (struct stack_command){.in_api.stop = on_api_close,
                                 .api = a,
                                 .caller = api_caller(r),
                                 .socket_fd = socket_fd,
                                 .open_parts = 2};
-    socket_fd = -1;
     a->pending++;
     list_add_tail(&a->streams, &c->in_api.link);
     timer_init(&c->deadline, a->loop, on_deadline);

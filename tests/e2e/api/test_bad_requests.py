@@ -168,7 +168,8 @@ def test_no_body_and_a_broken_one(sweep):
     for request in REQUESTS:
         if request.takes_json:
             for body in BROKEN:
-                sweep.ask(request, body[:30], [400], body)
+                is_too_large = request.route == "POST /swarm.v1/oidc/token" and len(body) > 64 * 1024  # anybody may ask
+                sweep.ask(request, body[:30], [413 if is_too_large else 400], body)
             sweep.ask(request, "as a form", [400], headers=["Content-Type: application/x-www-form-urlencoded"])
         elif request.takes_archive:
             for body in (b"{", b"no tar" * 200, request.good.body[:300], b"\x1f\x8b\x08" + b"x" * 600):

@@ -133,7 +133,8 @@ def test_a_task_waits_for_a_node_with_its_apparmor_profile(docker, tmp_path):
     assert "cannot apply the AppArmor profile web" in swarm("explain", "armed")
     swarm("update", "-d", "--security-opt-rm", "apparmor", "armed")
     assert wait_until(lambda: docker("service", "logs", "--raw", "armed"), 20) == "denied"
-    for option, words in (("apparmor=web", "AppArmor is off"), ("label=type:web_t", "selinux-enabled"), ("label=x", "invalid")):
+    for option, words in (("apparmor=web", "AppArmor is off"), ("label=type:web_t", "selinux-enabled"),
+                          ("label=x", "invalid")):
         assert words in docker.refusal("run", "--rm", "--security-opt", option, docker.image, "true")
 
 

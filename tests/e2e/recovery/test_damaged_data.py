@@ -56,8 +56,13 @@ def flip_in(path, text):
     flip(path, path.read_bytes().index(text) + len(text) - 1)
 
 
+def open_segment(lab, host):
+    """The bytes that it holds, and its path."""
+    return max((len(p.read_bytes().rstrip(b"\0")), p) for p in (data(lab, host) / "manager/raft").glob("open-*"))
+
+
 def damage_log(lab, host, fraction):
-    used, path = max((len(p.read_bytes().rstrip(b"\0")), p) for p in (data(lab, host) / "manager/raft").glob("open-*"))
+    used, path = open_segment(lab, host)
     flip(path, int(used * fraction))
     return path
 
@@ -74,11 +79,13 @@ def test_a_lone_manager_refuses_a_damaged_log_says_why_and_has_two_ways_out(own_
     lab = own_lab
     lab.up(1)
     lab.form_cluster(managers=("h1",))
-    add_secrets(lab, "h1", range(20))
+    add_secrets(lab, "h1", range(15))
+    used, segment = open_segment(lab, "h1")
+    add_secrets(lab, "h1", range(15, 20))
     backup = f"{lab.dir}/h1/state.backup"
     lab.swarm("h1", "backup", backup, stdin=PASSPHRASE)
     lab.kill("h1")
-    segment = damage_log(lab, "h1", 0.8)
+    flip(segment, used - 20)  # among the secrets, wherever the audit trail's entries are
     evidence = digests(segment.parent)
     lab.restart("h1")
 

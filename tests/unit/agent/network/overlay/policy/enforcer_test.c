@@ -123,6 +123,7 @@ START_TEST(replies_and_errors_reach_the_task)
     for (size_t f = 0; f < ARRAY_SIZE(families); f++) {
         const struct ip ip = address(families[f], STRANGER);
         CLEANUP(closep) int server = serve_at(&boxes, box[STRANGER], SOCK_STREAM, ip, 80), fd = -1;
+        ck_assert_int_ge(server, 0);
         ck_assert_int_eq(dial(&boxes, box[SERVER], SOCK_STREAM, ip, 80, &fd), 0);
         CLEANUP(closep) int udp = call(SERVER, SOCK_DGRAM, ip, 9);
         ck_assert_int_eq(first_readable(&udp, 1, 30000), 0);
