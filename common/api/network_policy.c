@@ -51,7 +51,9 @@ bool network_policy_is_misspelt(const char *key)
 {
     CLEANUP(freep) char *copy = xstrdup(key);
     char *rest = copy;
-    if (network_policy_is_label(key) || !is_near(strsep(&rest, "."), "swarm") || rest == NULL)
+    /* Two edits away are other programs' prefixes, such as spark and alarm. */
+    if (network_policy_is_label(key) || near_miss_distance(strsep(&rest, "."), "swarm") > 1 ||
+        rest == NULL)
         return false;
     const char *topic = strsep(&rest, ".");
     if (is_near(topic, "port")) /* swarm.port.PORT.allow_from is another label */

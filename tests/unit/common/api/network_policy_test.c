@@ -127,9 +127,16 @@ START_TEST(misspelt_keys_are_told_from_other_labels)
                                            "swarm.network.allow-from",
                                            "swarm.network-policy",
                                            "Swarm.network.allow_from"};
-    static const char *const others[] = {
-        ALL, "swarm.port.80.allow_from",   "swarm.network",        "swarm.network.name", "swarm",
-        "",  "swarm.allow-new-privileges", "traefik.swarm.network"};
+    static const char *const others[] = {ALL,
+                                         "swarm.port.80.allow_from",
+                                         "swarm.network",
+                                         "swarm.network.name",
+                                         "swarm",
+                                         "",
+                                         "swarm.allow-new-privileges",
+                                         "traefik.swarm.network",
+                                         "alarm.network.5xx",
+                                         "spark.network.policy"};
     for (size_t i = 0; i < ARRAY_SIZE(misspelt); i++)
         ck_assert_msg(network_policy_is_misspelt(misspelt[i]), "%s", misspelt[i]);
     for (size_t i = 0; i < ARRAY_SIZE(others); i++)
