@@ -177,6 +177,12 @@ static void on_copies(void *arg, const json_t *answer)
     json_array_foreach(copies, i, copy) {
         const char *kind = json_string_value(json_get(copy, "Kind"));
         is_allowed = is_allowed && kind != NULL && strcmp(kind, "directory") == 0;
+        if (x->is_restore && json_is_true(json_get(copy, "InUseOutsideScope"))) {
+            err_set(&e, ERR_DENIED,
+                    "volume %.200s is in use outside this token's scope: ask an admin", x->volume);
+            on_closed(x, e.code, &e);
+            return;
+        }
     }
     if (is_allowed) {
         open_archive(x);

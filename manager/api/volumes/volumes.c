@@ -121,6 +121,8 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     jw_key_string(w, "State", state_of(row, copy));
     jw_key_int(w, "Size", row->reported != NULL ? row->reported->bytes : -1);
     add_users(w, q, row, r);
+    if (q->word[0] != '\0' && scoped_volume_has_other_users(&q->scope, s, row->name))
+        jw_key_bool(w, "InUseOutsideScope", true);
     if (volume_move_from(r, row->node) != NULL)
         add_move(w, q, row, copy->move);
     jw_opt_string(w, "LastMoveError", copy != NULL ? copy->error : "");

@@ -356,6 +356,15 @@ def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> 
                              archive.body if status == 204 else None).status == status
     assert b"kept\n" in swarm.as_shop("GET", "/swarm.v1/volumes/shop_spare/archive").body
 
+    swarm.lab.swarm("h1", "service", "create", "-d", "--name", "borrower", "--replicas", 0,
+                    "--mount", "src=shop_spare,dst=/data", swarm.images["bank"], "true")
+    try:
+        shared = swarm.as_shop("PUT", "/swarm.v1/volumes/shop_spare/archive?force=1")
+        assert shared.status == 403 and "in use outside" in shared.text, shared
+        assert swarm.as_shop("GET", "/swarm.v1/volumes/shop_spare/archive").status == 200
+    finally:
+        swarm.lab.swarm("h1", "service", "rm", "borrower")
+
 
 def test_a_deploy_names_the_external_network_that_its_token_lacks(swarm: Swarm) -> None:
     token, file = swarm.token("lone", "deploy", Stacks=["lone"]), swarm.stack_file("lone", 8091)
