@@ -26,3 +26,10 @@ test("refusals on this network are counted, and their callers appear", () => {
     assert.deepEqual(graph.callers.map((caller) => caller.label), ["db", "fd00::9"]);
     assert.equal(graph.callees[0].note, "nobody may call it");
 });
+
+test("a caller that is not among the drawn services keeps its arrow", () => {
+    const db = member("db", "", [{ Kind: "service", Name: "api" }]);
+    const graph = callGraph("net", [db], new Set(), [db, member("api", "")]);
+    assert.deepEqual(graph.calls.map((call) => call.from), ["service:api"]);
+    assert.deepEqual(graph.callers.map((caller) => caller.label), ["db", "api"]);
+});

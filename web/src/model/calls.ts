@@ -62,8 +62,8 @@ function outsider(key: string): Endpoint {
     return { key, label: name.join(":") || "Other callers", note: kind === "other" ? "" : kind };
 }
 
-/** `published` has the names of the services that publish a port. */
-export function callGraph(network: string, members: Member[], published: Set<string>): CallGraph {
+/** `published` has the names of the services that publish a port. `everyone` also has the members that are not drawn. */
+export function callGraph(network: string, members: Member[], published: Set<string>, everyone = members): CallGraph {
     const calls = new Map<string, Call>();
     function callOf(from: string, to: string): Call {
         const key = JSON.stringify([from, to]);
@@ -77,7 +77,7 @@ export function callGraph(network: string, members: Member[], published: Set<str
         if (policy === null) callOf(ANYONE, to).ports.push("all");
         if (policy === null && published.has(name)) callOf(PUBLISHED, to).ports.push("published");
         for (const rule of policy?.Rules ?? []) {
-            for (const from of new Set(rule.From.flatMap((peer) => callersOf(peer, members)))) callOf(from, to).ports.push(rule.Ports);
+            for (const from of new Set(rule.From.flatMap((peer) => callersOf(peer, everyone)))) callOf(from, to).ports.push(rule.Ports);
         }
         for (const refusal of policy?.Refused ?? []) {
             if (refusal.Network === network) callOf(`${refusal.Kind}:${refusal.Caller}`, to).refused += refusal.Count;

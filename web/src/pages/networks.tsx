@@ -48,7 +48,7 @@ function Picture({ network, members }: { network: Network; members: Member[] }) 
                     <span class="muted">{count(shown.length)} of {plural(members.length, "service")}</span>
                 </div>
             )}
-            <CallPicture graph={callGraph(network.Name, shown, published)} label={`Who may call whom on ${network.Name}`} />
+            <CallPicture graph={callGraph(network.Name, shown, published, members)} label={`Who may call whom on ${network.Name}`} />
         </>
     );
 }
