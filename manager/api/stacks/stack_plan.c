@@ -19,10 +19,12 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "manager/api/json/shape.h"
+#include "manager/api/networks/policy_checks.h"
 #include "manager/api/request/scoped.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/network_spec.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/spec/scoped_spec.h"
@@ -360,6 +362,8 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
         return err_set(e, ERR_INVALID, "each service needs a unique name");
     if (read_spec(p, j, svc, &new, e) < 0 || check_service(p, old, new, e) < 0 ||
         scoped_check_spec(p->q, new, p->wanted, e) < 0 || check_ports(p, new, e) < 0 ||
+        policy_checks_admit(p->store, new, e) < 0 ||
+        lsm_spec_check_level(p->store, old, new->task->container, e) < 0 ||
         admit(p, new, svc, e) < 0) {
         object_free(new);
         return err_wrap(e, "service %s", name);
