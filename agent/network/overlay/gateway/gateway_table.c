@@ -15,6 +15,7 @@
 #include "agent/network/nftables/nft_read.h"
 #include "agent/network/nftables/nft_rule.h"
 #include "agent/network/nftables/nft_set.h"
+#include "agent/network/nftables/nft_writer.h"
 #include "common/mem.h"
 #include "proto/network/bridge_options.h"
 
@@ -97,29 +98,6 @@ bool gateway_routes_ports(const Network *n)
 
 /* ---------------------------------------------------------------- rules */
 
-struct writer {
-    struct nft_tx *tx;
-    const char *chain;
-    struct nftnl_rule *rule; /* the open one */
-};
-
-static void begin_chain(struct writer *w, const char *name, const struct nft_hook *hook)
-{
-    w->chain = name;
-    nft_tx_chain(w->tx, name, hook);
-}
-
-static struct nftnl_rule *next(struct writer *w)
-{
-    return w->rule = rule_new(GATEWAY_TABLE, w->chain);
-}
-
-static void then(struct writer *w, void (*verdict)(struct nftnl_rule *r))
-{
-    verdict(w->rule);
-    nft_tx_rule(w->tx, w->rule);
-}
-
 /* `name` is NFT_META_IIFNAME or NFT_META_OIFNAME. */
 static void if_name_in(struct nftnl_rule *r, uint32_t name, const struct nft_set *set)
 {
@@ -143,109 +121,109 @@ static void if_open(struct nftnl_rule *r, const struct family *f)
     expr_if_in(r, f->sets[OPEN].name, 0);
 }
 
-static void accept_from_others(struct writer *w)
+static void accept_from_others(struct nft_writer *w)
 {
-    rule_if_in_group(next(w), RULE_IS_NOT, HOST_BRIDGE_GROUP);
-    then(w, rule_accept);
+    rule_if_in_group(nft_begin_rule(w), RULE_IS_NOT, HOST_BRIDGE_GROUP);
+    nft_end_rule(w, rule_accept);
 }
 
-static void put_raw(struct writer *w)
+static void put_raw(struct nft_writer *w)
 {
-    begin_chain(w, "raw", &(struct nft_hook){"filter", NF_INET_PRE_ROUTING, NF_IP_PRI_RAW});
+    nft_begin_chain(w, "raw", &(struct nft_hook){"filter", NF_INET_PRE_ROUTING, NF_IP_PRI_RAW});
     accept_from_others(w);
-    rule_if_proto(next(w), IPPROTO_ESP);
-    then(w, rule_drop);
+    rule_if_proto(nft_begin_rule(w), IPPROTO_ESP);
+    nft_end_rule(w, rule_drop);
     for (const struct family *f = families; f < FAMILIES_END; f++) {
-        f->is(next(w));
+        f->is(nft_begin_rule(w));
         rule_if_tells_mtu(w->rule, f->family);
-        then(w, rule_drop);
+        nft_end_rule(w, rule_drop);
     }
 }
 
-static void put_input(struct writer *w)
+static void put_input(struct nft_writer *w)
 {
-    begin_chain(w, "input", &(struct nft_hook){"filter", NF_INET_LOCAL_IN, NF_IP_PRI_FILTER});
+    nft_begin_chain(w, "input", &(struct nft_hook){"filter", NF_INET_LOCAL_IN, NF_IP_PRI_FILTER});
     accept_from_others(w);
     for (const struct family *f = families; f < FAMILIES_END; f++) {
-        f->is(next(w));
+        f->is(nft_begin_rule(w));
         if_name_in(w->rule, NFT_META_IIFNAME, &f->sets[ISOLATED]);
-        then(w, rule_drop);
+        nft_end_rule(w, rule_drop);
     }
 }
 
-static void put_direct(struct writer *w, const struct family *f)
+static void put_direct(struct nft_writer *w, const struct family *f)
 {
-    f->is(next(w));
+    f->is(nft_begin_rule(w));
     if_name_in(w->rule, NFT_META_OIFNAME, &f->sets[UNPROTECTED]);
-    then(w, rule_accept);
-    f->is(next(w));
+    nft_end_rule(w, rule_accept);
+    f->is(nft_begin_rule(w));
     if_name_in(w->rule, NFT_META_OIFNAME, &f->sets[ROUTED]);
     rule_if_proto(w->rule, f->icmp);
-    then(w, rule_accept);
-    f->is(next(w));
+    nft_end_rule(w, rule_accept);
+    f->is(nft_begin_rule(w));
     if_name_in(w->rule, NFT_META_OIFNAME, &f->sets[ROUTED]);
     if_open(w->rule, f);
-    then(w, rule_accept);
-    f->is(next(w));
+    nft_end_rule(w, rule_accept);
+    f->is(nft_begin_rule(w));
     if_pair_in(w->rule, TRUSTED);
     if_open(w->rule, f);
-    then(w, rule_accept);
+    nft_end_rule(w, rule_accept);
 }
 
-static void put_forward(struct writer *w)
+static void put_forward(struct nft_writer *w)
 {
-    begin_chain(w, "forward", &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
-    rule_if_in_group(next(w), RULE_IS_NOT, HOST_BRIDGE_GROUP);
+    nft_begin_chain(w, "forward", &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
+    rule_if_in_group(nft_begin_rule(w), RULE_IS_NOT, HOST_BRIDGE_GROUP);
     rule_if_out_group(w->rule, RULE_IS_NOT, HOST_BRIDGE_GROUP);
-    then(w, rule_accept);
-    if_pair_in(next(w), ICC);
-    then(w, rule_accept);
-    if_name_in(next(w), NFT_META_IIFNAME, &sets[INTERNAL]);
-    then(w, rule_drop);
-    if_name_in(next(w), NFT_META_OIFNAME, &sets[INTERNAL]);
-    then(w, rule_drop);
-    rule_if_out_group(next(w), RULE_IS_NOT, HOST_BRIDGE_GROUP);
-    then(w, rule_accept);
-    rule_if_known_flow(next(w));
-    then(w, rule_accept);
-    rule_if_dnated(next(w));
-    then(w, rule_accept);
+    nft_end_rule(w, rule_accept);
+    if_pair_in(nft_begin_rule(w), ICC);
+    nft_end_rule(w, rule_accept);
+    if_name_in(nft_begin_rule(w), NFT_META_IIFNAME, &sets[INTERNAL]);
+    nft_end_rule(w, rule_drop);
+    if_name_in(nft_begin_rule(w), NFT_META_OIFNAME, &sets[INTERNAL]);
+    nft_end_rule(w, rule_drop);
+    rule_if_out_group(nft_begin_rule(w), RULE_IS_NOT, HOST_BRIDGE_GROUP);
+    nft_end_rule(w, rule_accept);
+    rule_if_known_flow(nft_begin_rule(w));
+    nft_end_rule(w, rule_accept);
+    rule_if_dnated(nft_begin_rule(w));
+    nft_end_rule(w, rule_accept);
 
-    expr_meta(next(w), NFT_META_OIFNAME, EXPR_REG);
+    expr_meta(nft_begin_rule(w), NFT_META_OIFNAME, EXPR_REG);
     expr_if_in(w->rule, sets[DIRECT].name, NFT_LOOKUP_F_INV);
-    then(w, rule_drop);
-    if_pair_in(next(w), SAME);
-    then(w, rule_drop);
+    nft_end_rule(w, rule_drop);
+    if_pair_in(nft_begin_rule(w), SAME);
+    nft_end_rule(w, rule_drop);
     for (const struct family *f = families; f < FAMILIES_END; f++)
         put_direct(w, f);
-    next(w);
-    then(w, rule_drop);
+    nft_begin_rule(w);
+    nft_end_rule(w, rule_drop);
 }
 
-static void put_postrouting(struct writer *w)
+static void put_postrouting(struct nft_writer *w)
 {
     static const struct subnet loopback = {.base = 127U << 24, .prefix = 8};
-    begin_chain(w, "postrouting",
-                &(struct nft_hook){"nat", NF_INET_POST_ROUTING, NF_IP_PRI_NAT_SRC});
-    rule_if_out_group(next(w), RULE_IS, HOST_BRIDGE_GROUP);
+    nft_begin_chain(w, "postrouting",
+                    &(struct nft_hook){"nat", NF_INET_POST_ROUTING, NF_IP_PRI_NAT_SRC});
+    rule_if_out_group(nft_begin_rule(w), RULE_IS, HOST_BRIDGE_GROUP);
     rule_if_ipv4(w->rule);
     rule_if_source(w->rule, loopback);
-    then(w, rule_masquerade);
+    nft_end_rule(w, rule_masquerade);
     accept_from_others(w);
-    if_pair_in(next(w), SAME);
+    if_pair_in(nft_begin_rule(w), SAME);
     rule_if_dnated(w->rule);
-    then(w, rule_masquerade);
-    if_pair_in(next(w), SAME);
-    then(w, rule_accept);
+    nft_end_rule(w, rule_masquerade);
+    if_pair_in(nft_begin_rule(w), SAME);
+    nft_end_rule(w, rule_accept);
     for (const struct family *f = families; f < FAMILIES_END; f++) {
-        f->is(next(w));
+        f->is(nft_begin_rule(w));
         expr_meta(w->rule, NFT_META_IIFNAME, EXPR_REG);
         expr_look_up(w->rule, f->sets[SOURCE].name, EXPR_REG);
         expr_snat(w->rule, f->nfproto, 0);
         nft_tx_rule(w->tx, w->rule);
-        f->is(next(w));
+        f->is(nft_begin_rule(w));
         if_name_in(w->rule, NFT_META_IIFNAME, &f->sets[MASQUERADE]);
-        then(w, rule_masquerade);
+        nft_end_rule(w, rule_masquerade);
     }
 }
 
@@ -342,7 +320,7 @@ static void put_sets(struct nft_tx *tx, const struct nft_set *list, size_t n)
 static struct nft_tx *put_table(struct nft_tx *tx, const struct gateway *all, size_t n,
                                 bool is_no_ipv6_router)
 {
-    struct writer w = {.tx = tx};
+    struct nft_writer w = {.tx = tx, .table = GATEWAY_TABLE};
     put_sets(tx, sets, SETS);
     for (const struct family *f = families; f < FAMILIES_END; f++)
         put_sets(tx, f->sets, FAMILY_SETS);
@@ -351,8 +329,8 @@ static struct nft_tx *put_table(struct nft_tx *tx, const struct gateway *all, si
     put_forward(&w);
     put_postrouting(&w);
     if (is_no_ipv6_router) {
-        begin_chain(&w, "no_router",
-                    &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
+        nft_begin_chain(&w, "no_router",
+                        &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
         (void)rules_no_router(tx, GATEWAY_TABLE, w.chain, rule_if_ipv6);
     }
     for (size_t i = 0; i < n; i++)

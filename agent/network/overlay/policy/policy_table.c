@@ -20,6 +20,7 @@
 #include "agent/network/nftables/nft_read.h"
 #include "agent/network/nftables/nft_rule.h"
 #include "agent/network/nftables/nft_set.h"
+#include "agent/network/nftables/nft_writer.h"
 #include "agent/network/overlay/overlay.h"
 #include "common/mem.h"
 
@@ -86,30 +87,7 @@ static bool has_sets(const struct policy_rules *rules, size_t i)
 
 /* ---------------------------------------------------------------- rules */
 
-struct writer {
-    struct nft_tx *tx;
-    const char *chain;
-    struct nftnl_rule *rule; /* the open one */
-};
-
-static void begin_chain(struct writer *w, const char *name, const struct nft_hook *hook)
-{
-    w->chain = name;
-    nft_tx_chain(w->tx, name, hook);
-}
-
-static struct nftnl_rule *next(struct writer *w)
-{
-    return w->rule = rule_new(POLICY_TABLE, w->chain);
-}
-
-static void then(struct writer *w, void (*verdict)(struct nftnl_rule *r))
-{
-    verdict(w->rule);
-    nft_tx_rule(w->tx, w->rule);
-}
-
-static void then_goto(struct writer *w, const char *chain)
+static void then_goto(struct nft_writer *w, const char *chain)
 {
     rule_goto(w->rule, chain);
     nft_tx_rule(w->tx, w->rule);
@@ -173,98 +151,98 @@ static void remember(struct nftnl_rule *r, const struct family *f, size_t from_a
     nftnl_expr_set_u64(x, NFTNL_EXPR_DYNSET_TIMEOUT, REFUSED_MS);
 }
 
-static void put_remember(struct writer *w, const struct family *f)
+static void put_remember(struct nft_writer *w, const struct family *f)
 {
     for (size_t i = 0; i < ARRAY_SIZE(port_protocols); i++) {
-        f->is(next(w));
+        f->is(nft_begin_rule(w));
         rule_if_proto(w->rule, port_protocols[i]);
         remember(w->rule, f, 0, 2);
-        then(w, rule_drop);
+        nft_end_rule(w, rule_drop);
     }
-    f->is(next(w));
+    f->is(nft_begin_rule(w));
     for (size_t i = 0; i < ARRAY_SIZE(port_protocols); i++) {
         expr_meta(w->rule, NFT_META_L4PROTO, EXPR_REG);
         expr_compare(w->rule, NFT_CMP_NEQ, &port_protocols[i], 1);
     }
     remember(w->rule, f, ICMP_ID_AT, ICMP_ID_AT);
-    then(w, rule_drop);
+    nft_end_rule(w, rule_drop);
 }
 
-static void put_refuse(struct writer *w)
+static void put_refuse(struct nft_writer *w)
 {
     const uint8_t unicast = PACKET_HOST;
-    begin_chain(w, REFUSE, NULL);
-    if_state(next(w), RULE_IS_NOT, IP_CT_NEW);
-    then(w, rule_drop);
-    expr_meta(next(w), NFT_META_PKTTYPE, EXPR_REG);
+    nft_begin_chain(w, REFUSE, NULL);
+    if_state(nft_begin_rule(w), RULE_IS_NOT, IP_CT_NEW);
+    nft_end_rule(w, rule_drop);
+    expr_meta(nft_begin_rule(w), NFT_META_PKTTYPE, EXPR_REG);
     expr_compare(w->rule, NFT_CMP_NEQ, &unicast, sizeof(unicast));
-    then(w, rule_drop);
-    if_no_syn(next(w));
-    then(w, rule_drop);
+    nft_end_rule(w, rule_drop);
+    if_no_syn(nft_begin_rule(w));
+    nft_end_rule(w, rule_drop);
     for (const struct family *f = families; f < FAMILIES_END; f++)
         put_remember(w, f);
-    (void)expr_new(next(w), "counter");
-    then(w, rule_drop);
+    (void)expr_new(nft_begin_rule(w), "counter");
+    nft_end_rule(w, rule_drop);
 }
 
-static void put_callers(struct writer *w, const struct policy_rules *rules)
+static void put_callers(struct nft_writer *w, const struct policy_rules *rules)
 {
-    begin_chain(w, CALLERS, NULL);
+    nft_begin_chain(w, CALLERS, NULL);
     for (const struct family *f = families; f < FAMILIES_END; f++)
         for (size_t i = 0; i < rules->n; i++) {
             if (!has_sets(rules, i))
                 continue;
-            f->is(next(w));
+            f->is(nft_begin_rule(w));
             if_ports(w->rule, rules->ports[i]);
             expr_payload(w->rule, NFT_PAYLOAD_NETWORK_HEADER, f->source, f->bytes, EXPR_REG);
             expr_if_in(w->rule, set_of(f, rules->ports[i]).s, 0);
-            then(w, rule_accept);
+            nft_end_rule(w, rule_accept);
         }
-    next(w);
+    nft_begin_rule(w);
     then_goto(w, REFUSE);
 }
 
-static void put_check(struct writer *w, const struct policy_rules *rules)
+static void put_check(struct nft_writer *w, const struct policy_rules *rules)
 {
     const uint8_t reply = IP_CT_DIR_REPLY, first = ND_NEIGHBOR_SOLICIT, last = ND_NEIGHBOR_ADVERT;
-    begin_chain(w, CHECK, NULL);
-    expr_ct(next(w), NFT_CT_DIRECTION, EXPR_BOTH_WAYS, EXPR_REG);
+    nft_begin_chain(w, CHECK, NULL);
+    expr_ct(nft_begin_rule(w), NFT_CT_DIRECTION, EXPR_BOTH_WAYS, EXPR_REG);
     expr_compare(w->rule, NFT_CMP_EQ, &reply, sizeof(reply));
-    then(w, rule_accept);
-    if_state(next(w), RULE_IS, IP_CT_RELATED);
-    then(w, rule_accept);
-    rule_if_proto(next(w), IPPROTO_ICMPV6);
+    nft_end_rule(w, rule_accept);
+    if_state(nft_begin_rule(w), RULE_IS, IP_CT_RELATED);
+    nft_end_rule(w, rule_accept);
+    rule_if_proto(nft_begin_rule(w), IPPROTO_ICMPV6);
     expr_payload(w->rule, NFT_PAYLOAD_TRANSPORT_HEADER, 0, sizeof(first), EXPR_REG);
     expr_compare(w->rule, NFT_CMP_GTE, &first, sizeof(first));
     expr_compare(w->rule, NFT_CMP_LTE, &last, sizeof(last));
-    then(w, rule_accept);
+    nft_end_rule(w, rule_accept);
     for (size_t i = 0; i < rules->n; i++) {
         if (has_sets(rules, i))
             continue;
-        if_ports(next(w), rules->ports[i]);
-        then(w, rule_accept);
+        if_ports(nft_begin_rule(w), rules->ports[i]);
+        nft_end_rule(w, rule_accept);
     }
-    if_arrives_by(next(w), &overlays);
+    if_arrives_by(nft_begin_rule(w), &overlays);
     then_goto(w, CALLERS);
-    if_arrives_by(next(w), &ingress);
-    then(w, rule_accept);
-    expr_meta(next(w), NFT_META_L4PROTO, NFT_REG32_00);
+    if_arrives_by(nft_begin_rule(w), &ingress);
+    nft_end_rule(w, rule_accept);
+    expr_meta(nft_begin_rule(w), NFT_META_L4PROTO, NFT_REG32_00);
     expr_payload(w->rule, NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2, NFT_REG32_01);
     expr_if_in(w->rule, published.name, 0);
-    then(w, rule_accept);
-    next(w);
+    nft_end_rule(w, rule_accept);
+    nft_begin_rule(w);
     then_goto(w, REFUSE);
 }
 
-static void put_hooks(struct writer *w)
+static void put_hooks(struct nft_writer *w)
 {
-    begin_chain(w, "input", &(struct nft_hook){"filter", NF_INET_LOCAL_IN, NF_IP_PRI_FILTER});
-    rule_if_in(next(w), "lo");
-    then(w, rule_accept);
-    next(w);
+    nft_begin_chain(w, "input", &(struct nft_hook){"filter", NF_INET_LOCAL_IN, NF_IP_PRI_FILTER});
+    rule_if_in(nft_begin_rule(w), "lo");
+    nft_end_rule(w, rule_accept);
+    nft_begin_rule(w);
     then_goto(w, CHECK);
-    begin_chain(w, "forward", &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
-    if_arrives_by(next(w), &overlays);
+    nft_begin_chain(w, "forward", &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
+    if_arrives_by(nft_begin_rule(w), &overlays);
     then_goto(w, CHECK);
 }
 
@@ -362,7 +340,7 @@ static void put_table(struct nft_tx *tx, const struct policy_rules *rules,
                       const struct policy_entrances *in, const struct policy_address *allowed,
                       size_t n_allowed)
 {
-    struct writer w = {.tx = tx};
+    struct nft_writer w = {.tx = tx, .table = POLICY_TABLE};
     put_entrances(tx, in);
     put_sets(tx, rules);
     put_addresses(tx, rules, allowed, n_allowed, nft_entries_add);
