@@ -1,11 +1,10 @@
 /* policy_file.c - see policy_file.h. */
 #include "cli/trust/policy_file.h"
 
-#include <unistd.h>
+#include <string.h>
 
 #include "cli/flags/user_text.h"
 #include "common/api/trust_api.h"
-#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/yaml.h"
@@ -89,16 +88,6 @@ static int inline_key_file(const char *policy_path, json_t *key, struct err *e)
     return 0;
 }
 
-static int read_text(const char *path, struct buf *ret, struct err *e)
-{
-    if (strcmp(path, "-") != 0)
-        return user_text_read(path, POLICY_FILE_BYTES_MAX, ret, e);
-    CLEANUP(buf_done) struct buf bytes = {0};
-    if (fs_read_fd(STDIN_FILENO, POLICY_FILE_BYTES_MAX, &bytes, e) < 0)
-        return err_wrap(e, "standard input");
-    return user_text_decode(&bytes, "standard input", ret, e);
-}
-
 static const char *name_of(const char *path)
 {
     return strcmp(path, "-") == 0 ? "standard input" : path;
@@ -109,7 +98,8 @@ int policy_file_read_document(const char *path, const struct policy_kind *kind, 
 {
     CLEANUP(buf_done) struct buf text = {0};
     CLEANUP(json_decrefp) json_t *document = NULL;
-    if (read_text(path, &text, e) < 0 || parse(name_of(path), kind, &text, &document, e) < 0)
+    if (user_text_read_input(path, POLICY_FILE_BYTES_MAX, &text, e) < 0 ||
+        parse(name_of(path), kind, &text, &document, e) < 0)
         return e->code;
     *ret = STEAL(document);
     return 0;
