@@ -147,3 +147,5 @@ def test_task_events_come_only_to_those_who_ask_for_them(swarm):
             assert event["Type"] != "task"
             if (event["Actor"]["ID"], event["Action"]) == (made, "remove"):
                 break
+        else:
+            pytest.fail("the stream ended before the removal")

@@ -100,6 +100,7 @@ START_TEST(the_list_has_the_rules_and_the_sum_of_the_nodes)
     then_said(200, "\"RefusedTotal\":4,\"UnenforcedOn\":[]");
     ask(w, 0, "GET", "/swarm.v1/network-policies?stack=ops", NULL);
     then_said(200, "[]");
+    ck_assert_ptr_null(strstr(buf_str(&w->body), "UnenforcedOn"));
     ask(w, 0, "GET", "/swarm.v1/network-policies?network=front", NULL);
     then_said(404, "front");
     done(w);
