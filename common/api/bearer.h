@@ -1,8 +1,7 @@
 /* bearer.h - API tokens: their text, their digest, and where a request carries one.
  *
  *     Authorization: Bearer SWMAPI-1-<64 hex digits>               RFC 6750 2.1
- *     Sec-WebSocket-Protocol: swarm.terminal, bearer.SWMAPI-1-...  a browser can set no other
- * header
+ *     Sec-WebSocket-Protocol: swarm.terminal, bearer.SWMAPI-1-...  from a browser
  *
  * A token is 256 random bits, so one unsalted SHA-256 is enough to store it. Pure. */
 #ifndef COMMON_API_BEARER_H

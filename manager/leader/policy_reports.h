@@ -10,9 +10,8 @@
 #include "proto/network_policy.pb-c.h"
 
 #define POLICY_REPORT_BYTES_MAX (512u << 10)
-#define POLICY_REPORTS_BYTES_MAX                                                                   \
-    (4u << 20) /* of all; a node beyond it keeps its earlier report                                \
-                */
+/* Of all; a node beyond it keeps its earlier report. */
+#define POLICY_REPORTS_BYTES_MAX (4u << 20)
 
 /* Zeroed: none. */
 struct policy_reports {

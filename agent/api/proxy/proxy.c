@@ -53,7 +53,6 @@ void api_no_manager(const struct node_info *info, struct err *ret)
     }
 }
 
-/* Who asks: the kernel's word for a unix socket, the address for TCP. */
 /* Docker finds the route before it asks for a manager. Internal routes exist only with one. */
 static bool is_no_route(const struct http_request *r)
 {

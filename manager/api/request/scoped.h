@@ -11,9 +11,8 @@
 
 struct request;
 
-#define SCOPED_RUN_LABEL                                                                           \
-    "stack.run" /* in place of SCOPE_STACK_LABEL, on the job of `stack run`                        \
-                 */
+/* In place of SCOPE_STACK_LABEL, on the job of `stack run`. */
+#define SCOPED_RUN_LABEL "stack.run"
 
 const char *scoped_stack_of(const ServiceSpec *spec); /* "": none */
 

@@ -10,11 +10,10 @@
 #include "proto/message.h"
 
 #define REQUESTS_PER_TURN 250
-#define NAMED_SERVICES_MAX                                                                         \
-    256 /* in a request; beyond it nodes report all, and the tally chooses                         \
-         */
-#define REPORT_FIELDS_MAX 100000
-#define ROWS_PER_FRESH_MS 50
+/* In a request; beyond it nodes report all, and the tally chooses. */
+#define NAMED_SERVICES_MAX 256
+#define REPORT_FIELDS_MAX  100000
+#define ROWS_PER_FRESH_MS  50
 
 struct stats_rounds {
     struct api *api;
