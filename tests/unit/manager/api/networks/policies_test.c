@@ -46,6 +46,12 @@ START_TEST(a_policy_that_would_have_no_effect_is_refused)
     then_said(201, "Id");
     create("db", RULE("web"), ON_BACK ",{\"Target\":\"lan\"}", "");
     then_said(400, "cannot be enforced on the macvlan network lan");
+    ask(w, 0, "POST", "/swarm.v1/stacks/shop/plan",
+        "{\"Wanted\":{\"Services\":[{\"Spec\":{\"Name\":\"shop_db\",\"TaskTemplate\":{"
+        "\"ContainerSpec\":{\"Image\":\"i\"},\"Networks\":[{\"Target\":\"lan\"}]},"
+        "\"Labels\":{\"com.docker.stack.namespace\":\"shop\"," RULE(
+            "web") "}}}],\"Networks\":{},\"Secrets\":{},\"Configs\":{}}}");
+    then_said(400, "cannot be enforced on the macvlan network lan");
     create("db", RULE("web"), "{\"Target\":\"host\"}", "");
     then_said(400, "cannot be enforced on the network host");
     create("db", RULE("published"), "", PORT_80);
