@@ -144,6 +144,7 @@ def test_a_slow_reader_gets_all_and_costs_no_memory(box):
         return int(box.daemon("grep VmRSS /proc/$p/status | tr -dc 0-9"))
     before = kib()
     with box.popen(DOCKER, "sh", "-c", "head -c 40000000 /dev/zero; echo end", stdout=subprocess.PIPE) as reader:
+        wait_until(lambda: box.runs("head -c 40000000"), 15)
         time.sleep(1.5)
         assert kib() - before < 8 << 10
         assert box.runs("head -c 40000000")  # held back, not let go
@@ -171,21 +172,21 @@ def test_a_shell_feels_like_one(box, client):
     shell = Terminal(box.command(client, "-it", "sh"))
     shell.expect("# ")
     shell.type("tty; stty size; echo $TERM\n")
-    shell.expect(r"/dev/pts/\d+\r\n33 99\r\nxterm\r\n")
+    shell.expect(r"/dev/pts/\d+\r\n33 99\r\nxterm\r\n.*# ")
     shell.resize(20, 70)
-    shell.expect("# ")
-    wait_until(lambda: shell.type("stty size\n") or shell.expect(r"\d+ \d+\r\n") or "20 70" in shell.said, 5)
+    wait_until(lambda: shell.type("stty size\n") or shell.expect(r"\d+ \d+\r\n.*# ") or "20 70" in shell.said, 15)
     shell.type("sleep 1234\n")
-    wait_until(lambda: box.runs("sleep 1234"), 5)
+    wait_until(lambda: box.runs("sleep 1234"), 15)
     shell.type("\x03")  # Ctrl-C ends the program, not the client
-    shell.expect("# ")
+    shell.expect(r"(?s)\^C.*# ")  # an earlier prompt may still be on its way
     assert not box.runs("sleep 1234")
     shell.type("exit 5\n")
     assert shell.exit_code() == 5
 
 
 def test_docker_s_detach_keys_leave_the_shell_running(box):
-    shell = Terminal(box.command(DOCKER, "-it", "sh", "-c", "sleep 2222; true"))
+    shell = Terminal(box.command(DOCKER, "-it", "sh", "-c", "echo ready; sleep 2222; true"))
+    shell.expect("ready")  # so the client's terminal is raw, and passes ctrl-q on
     wait_until(lambda: box.runs("sleep 2222"), 10)
     shell.type("\x10\x11")  # ctrl-p,ctrl-q
     assert shell.exit_code() in (0, 1)  # which one depends on docker's version

@@ -1,4 +1,5 @@
 """A program on a pseudo-terminal, as a person sits at it."""
+import codecs
 import fcntl
 import os
 import pty
@@ -19,6 +20,7 @@ class Terminal:
             os.execvp(argv[0], argv)
         self.resize(rows, cols)
         self.said = ""
+        self.decoder = codecs.getincrementaldecoder("utf-8")()  # a read may end inside a character
 
     def resize(self, rows, cols):
         fcntl.ioctl(self.fd, termios.TIOCSWINSZ, struct.pack("HHHH", rows, cols, 0, 0))
@@ -32,7 +34,7 @@ class Terminal:
         while not re.search(pattern, self.said):
             if not select.select([self.fd], [], [], max(0, until - time.monotonic()))[0]:
                 raise AssertionError(f"{pattern!r} is not in {self.said!r}")
-            self.said += os.read(self.fd, 65536).decode()
+            self.said += self.decoder.decode(os.read(self.fd, 65536))
 
     def exit_code(self):
         code = os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
