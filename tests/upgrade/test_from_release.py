@@ -41,10 +41,11 @@ def check_steady_task(docker, container):
 def check_update(lab, dockers, steady, version):
     lab.swarm("h1", "service", "update", "--no-resolve-image", "--env-add", f"VERSION={version}", "rolled")
     names = {task_on(docker, "rolled") for docker in dockers.values()}
-    for host, docker in dockers.items():
-        assert docker.fetch(steady[host], "rolled") in names
-        assert docker.fetch(steady[host], "tasks.rolled") in names
-        assert lab.exec("h1", "curl", "-sfm", 5, f"http://{lab.ip(host)}:8080/").stdout.strip() in names
+    for host, docker in dockers.items():  # without a health check, the last task may not listen yet
+        wait_until(lambda host=host, docker=docker: {
+            docker.fetch(steady[host], "rolled"), docker.fetch(steady[host], "tasks.rolled"),
+            lab.exec("h1", "curl", "-sfm", 5, f"http://{lab.ip(host)}:8080/").stdout.strip()} <= names,
+            30, f"new tasks answer on {host}")
     assert what_differs(lab) == []
 
 

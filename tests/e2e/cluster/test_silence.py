@@ -7,6 +7,7 @@ from collections import Counter
 
 import pytest
 
+from lib.heartbeats import longer_heartbeat
 from lib.programs import Programs, manager_pid
 from lib.services import create, leader, node_id, nodes_of, running, service_spec, tasks_of
 from lib.wait import never, wait_until
@@ -93,12 +94,18 @@ def unmoved(swarm):
     assert what_runs(swarm, leader(swarm, MANAGERS)) == before
 
 
+@pytest.fixture
+def patient(swarm):
+    with longer_heartbeat(swarm):
+        yield
+
+
 def follower(lab):
     return next(h for h in MANAGERS if h != leader(lab, MANAGERS))
 
 
 @pytest.mark.parametrize("role", ["manager", "worker"])
-def test_a_silence_of_one_and_a_half_seconds_moves_nothing(unmoved, role):
+def test_a_silence_of_one_and_a_half_seconds_moves_nothing(patient, unmoved, role):
     victim = follower(unmoved) if role == "manager" else "h4"
     began = time.monotonic()
     for host in HOSTS:
@@ -109,7 +116,7 @@ def test_a_silence_of_one_and_a_half_seconds_moves_nothing(unmoved, role):
 
 
 @pytest.mark.parametrize("host", ["h4", "h1"])
-def test_kill_9_of_swarmd_moves_nothing(unmoved, host):
+def test_kill_9_of_swarmd_moves_nothing(patient, unmoved, host):
     unmoved.daemon(host, "kill9")
     unmoved.daemon(host, "start")
 
@@ -127,7 +134,8 @@ def terms_led(lab):
 
 
 def takes_a_write(lab, host, name):
-    return lab.api(host, timeout_s=2).post("/v1.47/configs/create", {"Name": name, "Data": "eA=="}).status == 201
+    """409: an earlier attempt, which was given up, has made it."""
+    return lab.api(host, timeout_s=2).post("/v1.47/configs/create", {"Name": name, "Data": "eA=="}).status in (201, 409)
 
 
 @pytest.fixture

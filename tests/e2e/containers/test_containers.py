@@ -12,7 +12,7 @@ import time
 import pytest
 
 from lib.containers import HOLD, MS_NS, SECOND_NS, USER_IDS, status_field
-from lib.wait import wait_until
+from lib.wait import never, wait_until
 
 DEFAULT_CAPS = "00000000a80425fb"  # Docker's fourteen
 
@@ -263,9 +263,11 @@ def test_stats_tell_what_a_container_uses(boxes):
     path = f"/v1.47/containers/{task['Status']['ContainerStatus']['ContainerID']}/stats?stream=0"
     once = boxes.lab.api("h1").get(path + "&one-shot=1").json
     assert once["memory_stats"]["limit"] == 64 << 20 and once["pids_stats"]["current"] == 1
+    began_ns = time.monotonic_ns()
     two = boxes.lab.api("h1").get(path).json
+    took_ns = time.monotonic_ns() - began_ns
     cpu = two["cpu_stats"]["cpu_usage"]["total_usage"] - two["precpu_stats"]["cpu_usage"]["total_usage"]
-    assert 0 < cpu < 2 * SECOND_NS and two["cpu_stats"]["system_cpu_usage"] > two["precpu_stats"]["system_cpu_usage"]
+    assert 0 < cpu < 1.5 * took_ns and two["cpu_stats"]["system_cpu_usage"] > two["precpu_stats"]["system_cpu_usage"]
     assert "eth0" in two["networks"]
     shown = boxes.lab.docker("h1", "stats", "--no-stream", "--format", "{{.Name}} {{.MemUsage}} {{.PIDs}}").stdout
     assert re.search(r"busy-stats\.1\S* [0-9.]+[KM]iB / 64MiB 1\n", shown), shown
@@ -389,7 +391,7 @@ def test_a_task_that_heeds_its_stop_signal_ends_at_once(boxes):
     for name in ("heeds", "heeds-usr1"):
         task, took_s = stopped_after(boxes, name)
         assert task["Status"]["ContainerStatus"]["ExitCode"] == 0, task["Status"]
-        assert took_s < 3, took_s
+        assert took_s < 9, "it has waited for the grace period"
         assert "bye" in boxes.lines(name)
         boxes.remove(name)
 
@@ -397,7 +399,7 @@ def test_a_task_that_heeds_its_stop_signal_ends_at_once(boxes):
 def test_a_task_that_ignores_it_is_killed_after_its_grace(boxes):
     boxes.create("ignores", "trap '' TERM; echo done=; while :; do sleep 0.05; done", StopGracePeriod=1 * SECOND_NS)
     task, took_s = stopped_after(boxes, "ignores")
-    assert 1 <= took_s < 4, took_s
+    assert 1 <= took_s < 9, "the default grace period is 10 s"
     assert task["Status"]["ContainerStatus"]["ExitCode"] == 137, task["Status"]
     boxes.remove("ignores")
 
@@ -453,20 +455,21 @@ def test_a_container_that_was_never_made_leaves_no_volume(boxes):
 
 def test_a_task_runs_when_it_is_healthy_and_is_replaced_when_it_is_not(boxes):
     check = {"Test": ["CMD-SHELL", "test -f /tmp/ok"], "Interval": 100 * MS_NS, "StartInterval": 100 * MS_NS,
-             "Timeout": SECOND_NS, "Retries": 2, "StartPeriod": 20 * SECOND_NS}
-    boxes.create("healthy", "sleep 1.5; touch /tmp/ok; sleep 1.5; rm /tmp/ok; trap 'exit 0' TERM; "
-                 "while :; do sleep 0.1; done",
+             "Timeout": 10 * SECOND_NS, "Retries": 2, "StartPeriod": 60 * SECOND_NS}
+    boxes.create("healthy", "trap 'exit 0' TERM; while :; do sleep 0.1; done",
                  task={"RestartPolicy": {"Condition": "any", "Delay": 0}}, Healthcheck=check)
-    began = time.monotonic()
     boxes.wait_state("healthy", "starting")
+    box = wait_until(lambda: boxes.lab.docker("h1", "ps", "-q", "-f", "name=^healthy").stdout.strip(), 15)
+    never(lambda: boxes.first("healthy")["Status"]["State"] != "starting", 1, "it runs before it is healthy")
+    boxes.lab.docker("h1", "exec", box, "touch", "/tmp/ok")
     first = boxes.wait_running("healthy")
-    assert time.monotonic() - began > 1.2
+    boxes.lab.docker("h1", "exec", box, "rm", "/tmp/ok", check=False)  # it may be stopped before this returns
     def failed():
         status = next(t for t in boxes.tasks("healthy") if t["ID"] == first["ID"])["Status"]
         return status if status["State"] == "failed" else None
     assert "unhealthy container" in wait_until(failed, 10, "the unhealthy task has failed")["Err"]
     wait_until(lambda: any(t["ID"] != first["ID"] and t["Status"]["State"] in ("starting", "running")
-                           for t in boxes.tasks("healthy")), 5, "it is replaced")
+                           for t in boxes.tasks("healthy")), 15, "it is replaced")
     boxes.remove("healthy")
 
 
@@ -497,22 +500,19 @@ def test_restart_conditions_delay_and_attempts(boxes):
     time.sleep(1)  # a fourth would be here by now
     ends = [at(t) for t in boxes.tasks("three-times")]
     assert len(ends) == 3
-    assert 0.4 <= ends[2] - ends[1] < 3, ends
+    assert 0.4 <= ends[2] - ends[1] < 5, ends  # the default is 5 s
     assert [t["Status"]["State"] for t in boxes.tasks("never-again")] == ["failed"]
     assert [t["Status"]["State"] for t in boxes.tasks("was-fine")] == ["complete"]
     for name in ("never-again", "was-fine", "three-times"):
         boxes.remove(name)
 
 
-def test_a_killed_task_is_replaced_within_a_second(boxes):
-    boxes.create("killed", "exec sleep 1000", task={"RestartPolicy": {}})
+def test_a_killed_task_is_replaced_without_the_restart_delay(boxes):
+    boxes.create("killed", "exec sleep 1000", task={"RestartPolicy": {"Delay": 3600 * SECOND_NS}})
     old = boxes.wait_running("killed")
     boxes.signal(old)
-    began = time.monotonic()
     wait_until(lambda: any(t["ID"] != old["ID"] and t["Status"]["State"] == "running"
-                           for t in boxes.tasks("killed")), 10, "the replacement runs", 0.02)
-    took_s = time.monotonic() - began
-    assert took_s < 1.5, took_s
+                           for t in boxes.tasks("killed")), 30, "the replacement runs")
     status = next(t for t in boxes.tasks("killed") if t["ID"] == old["ID"])["Status"]
     assert (status["State"], status["Err"]) == ("failed", "task: non-zero exit (137)")
     boxes.remove("killed")

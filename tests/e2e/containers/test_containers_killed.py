@@ -5,6 +5,7 @@ asks for the whole: the tasks that should run run, each in one container, and th
 these containers need and nothing else. What has ended without anybody's knowing is kept for some
 seconds (agent/task/tasks.h), so that after stops this is asked once, in the end."""
 import os
+import signal
 import sys
 
 import pytest
@@ -123,10 +124,13 @@ def test_killed_while_replacing(boxes):
 
 def test_it_ends_while_nobody_watches(boxes):
     """A container that ends while there is no swarmd: its exit code is told by the next one."""
-    boxes.create("alone", "sleep 1.2; exit 33")
-    boxes.wait_running("alone")
+    boxes.create("alone", "trap 'exit 33' TERM; echo done=; sleep 1000 & wait")
+    task = boxes.wait_running("alone")
+    boxes.facts("alone")
     boxes.lab.daemon("h1", "kill9")
-    boxes.lab.exec("h1", "sleep", "1.3")
+    boxes.signal(task, signal.SIGTERM)
+    wait_until(lambda: boxes.lab.exec("h1", "test", "-e", f"/proc/{boxes.pid(task)}/cwd", check=False).returncode, 15,
+               "it has ended")
     boxes.lab.daemon("h1", "start")
     status = boxes.wait_over("alone")["Status"]
     assert (status["State"], status["Err"]) == ("failed", "task: non-zero exit (33)"), status

@@ -34,14 +34,15 @@ def reaches(lab, host, other):
 def hears(lab, listener, speaker):
     """True if a datagram from `speaker` arrives at `listener`."""
     listen = textwrap.dedent("""
-        import socket
+        import socket, sys
         s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         s.bind(("0.0.0.0", 7000)); s.settimeout(1)
         print("ready", flush=True)
+        sys.stdin.read()  # until it has been sent
         try: print(s.recv(100).decode())
         except socket.timeout: print("nothing")
     """)
-    process = lab.popen("exec", listener, PYTHON, "-c", listen, stdout=subprocess.PIPE)
+    process = lab.popen("exec", listener, PYTHON, "-c", listen, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     with process:
         assert process.stdout.readline() == "ready\n"
         lab.exec(speaker, PYTHON, "-c", textwrap.dedent(f"""
@@ -49,6 +50,7 @@ def hears(lab, listener, speaker):
             s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
             for _ in range(3): s.sendto(b"hello", ("{lab.ip(listener)}", 7000))
         """))
+        process.stdin.close()
         return process.stdout.read() == "hello\n"
 
 

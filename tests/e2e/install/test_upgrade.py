@@ -22,7 +22,8 @@ def alone():
 
 
 def write(lab, name):
-    return lab.api("h1", timeout_s=2).post("/v1.47/configs/create", {"Name": name, "Data": "eA=="}).status == 201
+    """409: an earlier attempt, whose answer was lost, has made it."""
+    return lab.api("h1").post("/v1.47/configs/create", {"Name": name, "Data": "eA=="}).status in (201, 409)
 
 
 def test_without_an_upgrade_the_manager_stays(alone):

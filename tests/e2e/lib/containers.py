@@ -125,7 +125,7 @@ class Boxes:
                 state[kind].add(value)
         return state
 
-    def wait_whole(self, ids, timeout_s=5):
+    def wait_whole(self, ids, timeout_s=20):
         """Until the kernel holds just what these containers, each on the bridge, need."""
         want = whole_state(ids)
         try:

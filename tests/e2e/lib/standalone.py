@@ -3,6 +3,7 @@ import json
 import subprocess
 
 from .wait import wait_until
+from .wget import WGET
 
 SERVE = "hostname >/www/index.html; exec httpd -f -p 80 -h /www"
 
@@ -48,7 +49,7 @@ class Docker:
 
     def fetch(self, container, where):
         """Who SERVEs at `where`, asked from within a container; "" if nobody."""
-        return self.attempt("exec", container, "timeout", 2, "wget", "-q", "-O", "-", f"http://{where}/").stdout.decode().strip()
+        return self.attempt("exec", container, "sh", "-c", f"{WGET} -O - 'http://{where}/'").stdout.decode().strip()
 
     def remove_all(self):
         for container in self("ps", "-aq", "--filter", "is-task=false").split():

@@ -8,6 +8,7 @@ import pytest
 
 from lib.standalone import Docker
 from lib.wait import never, wait_until
+from lib.wget import WGET
 
 NET = ("--network", "front", "--dns", "127.0.0.1")  # names that are not ours are asked of nobody
 SERVE = "hostname >/www/index.html; exec httpd -f -p 80 -h /www"
@@ -35,23 +36,18 @@ def hosts(swarm):
         docker.remove_all()
 
 
-def fetch(docker, container, name):
-    """Who answers to `name`, asked from within a container; "" if nobody."""
-    return docker.attempt("exec", container, "timeout", 2, "wget", "-q", "-O", "-", f"http://{name}/").stdout.decode().strip()
-
-
 def address(docker, container):
     return docker.inspect(container)["NetworkSettings"]["Networks"]["front"]["IPAddress"]
 
 
 def test_containers_and_services_find_each_other_over_hosts(hosts):
     h1, h2, h3 = hosts
-    wait_until(lambda: h2.once("wget -q -O - http://web/", *NET) == "task", 10, "a container reaches the service")
+    wait_until(lambda: h2.once(f"{WGET} -O - http://web/", *NET) == "task", 10, "a container reaches the service")
     a = h2.start("My_box", SERVE, *NET, "--network-alias", "first", "-h", "a")
     h3.start("other", SERVE, *NET, "-h", "b")
     for name in ("My_box", "my_box.front", "first", a[:12], address(h2, "My_box")):
-        wait_until(lambda n=name: fetch(h3, "other", n) == "a", 5, name)
-    assert fetch(h1, h1("ps", "-q"), "other") == "b"
+        wait_until(lambda n=name: h3.fetch("other", n) == "a", 5, name)
+    assert h1.fetch(h1("ps", "-q"), "other") == "b"
     assert "my_box.front" in h3("exec", "other", "nslookup", address(h2, "My_box")).lower()
     h2("stop", "My_box")
     wait_until(lambda: h3.attempt("exec", "other", "nslookup", "-type=a", "first.front").returncode != 0, 5, "no name")
@@ -68,13 +64,13 @@ def test_a_container_cannot_take_a_service_s_name(hosts):
     h1, h2, h3 = hosts
     h2.start("web", SERVE, *NET, "-h", "impostor", "--network-alias", "marker")
     h3.start("client", SERVE, *NET)
-    wait_until(lambda: fetch(h3, "client", "marker") == "impostor", 5)
-    assert {fetch(h3, "client", "web") for _ in range(6)} == {"task"}
+    wait_until(lambda: h3.fetch("client", "marker") == "impostor", 20)
+    assert {h3.fetch("client", "web") for _ in range(6)} == {"task"}
     h1("network", "create", "-d", "overlay", "--attachable", "side")
     h2.start("beside", SERVE, "--network", "side", "-h", "impostor", "--network-alias", "web")
     h3.start("on-both", SERVE, "--network", "side", *NET)
-    wait_until(lambda: fetch(h3, "on-both", "beside") == "impostor", 5)
-    assert fetch(h3, "on-both", "web") == "task"
+    wait_until(lambda: h3.fetch("on-both", "beside") == "impostor", 20)
+    assert h3.fetch("on-both", "web") == "task"
 
 
 def test_a_container_cannot_lead_a_service_s_calls_outside_to_itself(hosts):
@@ -82,8 +78,8 @@ def test_a_container_cannot_lead_a_service_s_calls_outside_to_itself(hosts):
     h2.start("box", SERVE, *NET, "-h", "impostor", "--network-alias", "bank.invalid")
     h3.start("client", SERVE, *NET)
     task = h1("ps", "-q")
-    wait_until(lambda: fetch(h3, "client", "bank.invalid") == fetch(h1, task, "bank.invalid.front") == "impostor", 5)
-    assert fetch(h1, task, "bank.invalid") == ""
+    wait_until(lambda: h3.fetch("client", "bank.invalid") == h1.fetch(task, "bank.invalid.front") == "impostor", 20)
+    assert h1.fetch(task, "bank.invalid") == ""
 
 
 def test_an_address_that_is_asked_for_has_one_owner(hosts):
@@ -102,7 +98,7 @@ def test_an_address_that_is_asked_for_has_one_owner(hosts):
 def test_many_come_and_go_at_once(hosts):
     _, h2, _ = hosts
     with concurrent.futures.ThreadPoolExecutor(24) as pool:
-        assert list(pool.map(lambda i: h2.once("wget -q -O - http://web/", *NET), range(48))) == ["task"] * 48
+        assert list(pool.map(lambda i: h2.once(f"{WGET} -O - http://web/", *NET), range(48))) == ["task"] * 48
 
 
 def test_what_cannot_be_attached_to_says_why(hosts):
@@ -133,21 +129,21 @@ def test_they_need_neither_swarmd_nor_a_manager_to_go_on(hosts):
     lab = h1.lab
     h2.start("server", SERVE, *NET, "-h", "a", "--restart", "always")
     h3.start("client", SERVE, *NET)
-    wait_until(lambda: fetch(h3, "client", "server") == "a", 5)
+    wait_until(lambda: h3.fetch("client", "server") == "a", 20)
     before, pid = address(h2, "server"), h2.state("server")["Pid"]
     lab.cut("h1")
     try:
         lab.daemon("h2", "stop")
-        assert fetch(h3, "client", "server") == "a"
+        assert h3.fetch("client", "server") == "a"
         lab.daemon("h2", "start")
         lab.exec("h2", "kill", "-9", pid)
-        wait_until(lambda: h2.state("server")["Pid"] not in (0, pid) and fetch(h3, "client", "server") == "a", 15,
+        wait_until(lambda: h2.state("server")["Pid"] not in (0, pid) and h3.fetch("client", "server") == "a", 15,
                    "its policy has started it again, where it was")
     finally:
         lab.heal("h1")
     wait_until(lambda: h1("node", "ls", "--format", "{{.Status}}").split() == ["Ready"] * 3, 30, "all are back")
-    wait_until(lambda: fetch(h3, "client", "server") == "a", 10)
-    never(lambda: fetch(h3, "client", "server") != "a", 6, "the leader takes it for nobody's", 0.5)
+    wait_until(lambda: h3.fetch("client", "server") == "a", 10)
+    never(lambda: h3.fetch("client", "server") != "a", 6, "the leader takes it for nobody's", 0.5)
     assert address(h2, "server") == before
 
 
@@ -164,7 +160,7 @@ def test_killed_while_it_gives_addresses_back_swarmd_asks_for_new_ones(hosts):
     finally:
         h1.lab.heal("h1")
     h1.lab.daemon("h2", "start")
-    wait_until(lambda: fetch(h3, "client", "server") == "a", 30, "its policy has started it, on the network")
+    wait_until(lambda: h3.fetch("client", "server") == "a", 30, "its policy has started it, on the network")
 
 
 def test_it_is_back_with_its_host_and_drain_leaves_it_alone(hosts):
@@ -175,7 +171,7 @@ def test_it_is_back_with_its_host_and_drain_leaves_it_alone(hosts):
     before = address(h2, "server")
     h1("node", "update", "--availability", "drain", "h2")
     h1.lab.restart("h2")
-    wait_until(lambda: fetch(h3, "client", "server") == "a", 30, "it runs again")
+    wait_until(lambda: h3.fetch("client", "server") == "a", 30, "it runs again")
     assert address(h2, "server") == before
     wait_until(lambda: h3.once("echo mine", *NET, "--ip", "10.9.0.201"), 20, "the address of the other is free")
     h1("node", "update", "--availability", "active", "h2")

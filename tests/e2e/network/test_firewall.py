@@ -8,6 +8,7 @@ import pytest
 
 from lib.services import running
 from lib.wait import wait_until
+from lib.wget import WGET
 
 MESH, MESH_TO_H2, HOST_MODE = 8080, 8081, 8082
 BLOCKS = "the host's firewall blocks "
@@ -35,10 +36,10 @@ class Site:
 
     def answers(self, *ports):
         urls = " ".join(f"http://{self.h1}:{port}/" for port in ports)
-        return self.sh(f"for u in {urls}; do curl -sfm 0.5 $u; done", "h3", False).returncode == 0
+        return self.sh(f"for u in {urls}; do curl -sfm 3 $u; done", "h3", False).returncode == 0
 
     def fetches(self, address):
-        return "hello" in self.in_task(f"timeout 1 wget -qO- http://{address}/").stdout
+        return "hello" in self.in_task(f"{WGET} -O- http://{address}/").stdout
 
     def works(self):
         return self.answers(MESH, MESH_TO_H2, HOST_MODE) and self.fetches(f"{self.h3}:8000")

@@ -64,6 +64,10 @@ class Story:
         spec["TaskTemplate"]["Networks"] = [{"Target": n} for n in networks]
         if host:
             spec["TaskTemplate"]["Placement"] = {"Constraints": [f"node.hostname=={host}"]}
+        if name == "web":  # it is scaled up under load, and without a check a task gets clients before it listens
+            spec["TaskTemplate"]["ContainerSpec"]["Healthcheck"] = {
+                "Test": ["CMD", "wget", "-qO-", "http://127.0.0.1/cgi-bin/who"], "Interval": 3600 * 10**9,
+                "StartPeriod": 600 * 10**9, "StartInterval": 100 * 10**6}
         spec["EndpointSpec"] = {"Ports": [{"Protocol": protocol, "PublishedPort": port, "TargetPort": target}]}
         create(self.lab, "h1", spec)
         wait_until(lambda: running(self.lab, "h1", name) == replicas, 30, f"{replicas} of {name}")

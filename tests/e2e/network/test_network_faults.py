@@ -7,6 +7,7 @@ import pytest
 
 from lib.services import create, leader, running, service_spec, tasks_of
 from lib.wait import wait_until
+from lib.wget import WGET
 
 MANAGERS = ("h1", "h2", "h3")
 GUEST = "h4"  # a worker
@@ -156,8 +157,11 @@ def test_a_host_that_joins_and_leaves_leaves_nothing_behind(story):
     end, rounds = time.monotonic() + LOOP_S, 0
     while time.monotonic() < end:
         lab.swarm("h5", "join", "--token", token, lab.ip("h1"))
-        answers = story.inside("h5", "for i in 1 2 3 4 5 6 7 8 9 10; do timeout 2 wget -q -O - http://everywhere/; done")
-        assert len(answers.split()) == 10 and len(set(answers.split())) == 5, answers
+        def all_five_answer():
+            answers = story.inside("h5", f"for i in $(seq 10); do {WGET} -O - http://everywhere/; done").split()
+            assert len(answers) == 10 and len(set(answers)) == 5, answers
+            return True
+        wait_until(all_five_answer, 30)
         lab.swarm("h5", "leave", *(["--force"] if rounds % 2 else []))
         def nothing_left():
             left = set(kernel_of(lab, "h5")) ^ set(clean)

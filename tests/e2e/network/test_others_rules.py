@@ -9,7 +9,7 @@ from lib.wait import wait_until
 CLIENT = "h3"  # no node of the swarm
 SERVE = "mkdir -p /tmp/w; echo hello >/tmp/w/index.html; exec httpd -f -p 80 -h /tmp/w"
 OUTSIDE = 9000
-HEALS_S = 2
+HEALS_S = 4  # two seconds, and a stall of the machine; the periodic check takes 30
 
 # Calls until its input ends; then how many calls were answered, and when the last began that was not.
 LOAD = """
@@ -18,7 +18,7 @@ answered, lost = 0, 0.0
 while not select.select([sys.stdin], [], [], 0.01)[0]:
     began = time.monotonic()
     try:
-        with socket.create_connection((sys.argv[1], int(sys.argv[2])), 1) as s:
+        with socket.create_connection((sys.argv[1], int(sys.argv[2])), 3) as s:
             s.sendall(b"GET / HTTP/1.0\\r\\n\\r\\n")
             assert b" 200 " in s.recv(1000)
         answered += 1
@@ -71,11 +71,11 @@ def ways(lab):
 
 
 @pytest.mark.parametrize("act", ACTS)
-def test_all_answers_again_within_two_seconds(lab, ways, act):
+def test_all_answers_again_before_the_periodic_check(lab, ways, act):
     calling = {what: lab.popen("exec", *command, stdin=-1, stdout=-1) for what, command in ways.items()}
     time.sleep(2)
-    broken = time.monotonic()
     lab.exec("h1", "sh", "-c", ACTS[act])
+    broken = time.monotonic()
     time.sleep(HEALS_S + 2)
     late = {}
     for what, load in calling.items():

@@ -7,6 +7,7 @@ import pytest
 
 from lib.services import create, node_id, nodes_of, running, service_spec, tasks_of
 from lib.wait import never, wait_until
+from lib.wget import WGET
 
 HOSTS = ("h1", "h2", "h3")
 NET = "front"
@@ -55,7 +56,7 @@ class Story:
         return sorted(set(re.findall(r"Address(?: \d+)?: ([0-9.]+)(?!\S*:53)", answer)))
 
     def hosts_that_answer(self, asked_by, url, times=12):
-        script = f"for i in $(seq {times}); do timeout 2 wget -q -O - {url} || echo failed; done"
+        script = f"for i in $(seq {times}); do {WGET} -O - {url} || echo failed; done"
         return self.inside(asked_by, "sh", "-c", script).split()
 
 
@@ -93,8 +94,8 @@ def test_the_service_s_address_leads_to_each_of_its_tasks_in_turn(story):
 
 def test_a_service_may_do_without_an_address_of_its_own(story):
     story.create("rr", "exec sleep 100000", replicas=2, Mode="dnsrr")
-    tasks = story.addresses("tasks.rr", "client")
-    assert len(tasks) == 2 and story.addresses("rr", "client") == tasks
+    tasks = wait_until(lambda: len(seen := story.addresses("tasks.rr", "client")) == 2 and seen, 20, "both tasks of rr")
+    assert story.addresses("rr", "client") == tasks
     def change(mode):
         api = story.lab.api("h1")
         service = api.get("/v1.47/services/rr").json
@@ -233,7 +234,7 @@ def test_nobody_notices_that_tasks_go(story):
     host, _, pid = story.task("client")
     load = story.lab.popen("exec", host, "nsenter", "-t", str(pid), "-a", "/bin/busybox", "sh", "-c",
                            "n=0; while [ ! -e /tmp/stop ] || [ $n -le 20 ]; do"
-                           " timeout 2 wget -q -O /dev/null http://web/ || echo failed;"
+                           f" {WGET} -O /dev/null http://web/ || echo failed;"
                            " n=$((n+1)); done; echo $n", stdout=-1)
     story.scale("web", 2)
     wait_until(lambda: len(story.addresses("tasks.web", "other")) == 2, 20, "two tasks of web left")
@@ -249,12 +250,16 @@ def test_swarmd_restarts_under_load_and_no_packet_is_lost(story):
     address = story.addresses("tasks.other", "client")[0]
     ping = story.lab.popen("exec", host, "nsenter", "-t", str(pid), "-a", "/bin/busybox", "ping", "-A", "-w", "8",
                            address, stdout=-1)
+    # A query waits for the next swarmd, or is lost with the killed one. The lab's resolv.conf gives a lookup one attempt
+    # of a second; here it has the usual ten seconds.
     names = story.lab.popen("exec", host, "nsenter", "-t", str(pid), "-a", "/bin/busybox", "sh", "-c",
+                            "export RES_OPTIONS='attempts:5 timeout:2';"
                             "end=$(($(date +%s)+8)); while [ $(date +%s) -lt $end ]; do"
-                            " timeout 5 wget -q -O /dev/null http://web/ || echo failed; done; echo ended", stdout=-1)
+                            " timeout 15 wget -q -O /dev/null http://web/ || echo failed; done; echo ended", stdout=-1)
     story.lab.daemon(host, "restart")
     time.sleep(1)  # it is up, and killed without a goodbye
     story.lab.daemon(host, "kill9")
+    time.sleep(1.5)
     story.lab.daemon(host, "start")
     pinged = ping.communicate(timeout=20)[0]
     sent, back = map(int, re.search(r"(\d+) packets transmitted, (\d+)", pinged).groups())
@@ -262,7 +267,7 @@ def test_swarmd_restarts_under_load_and_no_packet_is_lost(story):
     # After a late reply ping keeps several requests in flight: only the very last ones may be unanswered.
     assert sent > 100 and sent - back <= 5
     assert not collections.Counter(seq % 65536 for seq in range(sent - 5)) - answered
-    assert names.communicate(timeout=20)[0].split() == ["ended"]
+    assert names.communicate(timeout=30)[0].split() == ["ended"]
     story.scale("web", 3)  # and what changes afterwards is heard of
     wait_until(lambda: len(story.addresses("tasks.web", "client")) == 3, 20, "three tasks of web")
 
@@ -279,7 +284,7 @@ def test_swarmd_is_killed_after_a_change_and_nobody_is_led_to_tasks_that_ended(s
         time.sleep(2)  # the two others have ended
         story.lab.daemon(host, "start")
         time.sleep(1)
-        script = "for i in $(seq 6); do timeout 2 wget -q -O /dev/null http://web/ || echo failed; done"
+        script = f"for i in $(seq 6); do {WGET} -O /dev/null http://web/ || echo failed; done"
         assert story.lab.exec(host, "nsenter", "-t", pid, "-a", "/bin/busybox", "sh", "-c", script).stdout == ""
     finally:
         for name in HOSTS:
@@ -295,8 +300,7 @@ def test_without_a_manager_names_and_addresses_go_on(story):
         story.lab.exec(name, "pkill", "-STOP", "-x", "swarm-manager")
     try:
         story.lab.daemon(host, "restart")
-        story.lab.exec(host, "nsenter", "-t", pid, "-a", "/bin/busybox", "timeout", 5, "wget", "-q", "-O", "-",
-                       "http://web/")
+        story.lab.exec(host, "nsenter", "-t", pid, "-a", "/bin/busybox", "sh", "-c", f"{WGET} -O - http://web/")
     finally:
         for name in HOSTS:
             story.lab.exec(name, "pkill", "-CONT", "-x", "swarm-manager")
@@ -310,12 +314,12 @@ def test_a_lost_host_is_led_to_no_more(story):
     lab.kill("h3")
     wait_until(lambda: running(lab, "h1", "web") == 3 and lost not in nodes_of(lab, "h1", "web"), 20,
                "three tasks of web on the hosts that are left")
-    answers = story.hosts_that_answer("client", "http://web/")
-    assert "failed" not in answers and len(set(answers)) == 3
+    answers = wait_until(lambda: len(seen := set(story.hosts_that_answer("client", "http://web/"))) == 3
+                         and "failed" not in seen and seen, 30, "all three answer, and nobody else is called")
     lab.restart("h3")
     wait_until(lambda: [t["Status"]["State"] for t in tasks_of(lab, "h1", "other") if t["ID"] != other] == ["running"],
                30, "a new task in the place of the one that is wanted on h3 alone")
-    assert story.inside("other", "timeout", 2, "wget", "-q", "-O", "-", "http://web/").strip() in answers
+    assert story.inside("other", "sh", "-c", f"{WGET} -O - http://web/").strip() in answers
 
 
 def test_the_last_container_takes_the_network_along(story):

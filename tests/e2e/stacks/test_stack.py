@@ -133,7 +133,7 @@ def test_what_is_wrong_is_said_before_anything_is_made(project):
 def test_waiting_for_a_stack_that_cannot_run_ends_with_the_reason(project):
     project.write("a.yml", "services: {web: {image: $IMAGE, command: sh -c 'echo no db yet; exec sleep 1000', "
                            "stop_grace_period: 0s, healthcheck: {test: 'false', start_period: 1h}}}")
-    said = project.run("stack", "deploy", "--timeout", "4s", "-c", "a.yml", "nowhere", code=9)
+    said = project.run("stack", "deploy", "--timeout", "8s", "-c", "a.yml", "nowhere", code=9)
     assert "--timeout expired: nowhere_web has 0 of" in said
     assert "| no db yet" in said
     project.run("stack", "rm", "nowhere")

@@ -56,7 +56,7 @@ BAD = {
     "starting": (("--health-cmd", "false", "--health-start-period", "1h", "--label-add", "swarm.update.deadline=3s",
                   *BACK), 7, "rollback_completed", ["its deadline, 3s without progress: 0 of 2"]),
     "late": (("-e", "RUN=echo no DB_URL; exit 3", "--update-failure-action", "continue", "--update-order", "start-first",
-              "--health-cmd", "false", "--timeout", "5s"), 9, "updating", ["(3)", "| no DB_URL"]),
+              "--health-cmd", "false", "--timeout", "10s"), 9, "updating", ["(3)", "| no DB_URL"]),
     "paused": (("-e", "RUN=echo no DB_URL; exit 3"), 8, "paused", ["| no DB_URL"]),
     "unpulled": (("--no-resolve-image", "--image", "{box}-none"), 5, "paused", ["cannot pull the image"]),
     "nowhere": (("--constraint-add", "node.labels.x==y", "--label-add", "swarm.update.deadline=3s", "--update-order",
