@@ -34,7 +34,8 @@ enum builder_method {
      * {"exit_code","oom_killed","upper","id_base"} when it has ended. The last two paths are FIFOs.
      * After an answer the container stays until BUILDER_CANCEL; after an error it is gone. A mount
      * is {"type": "layers", "directory", "socket", "tmpfs" or "file", "target"} and what it needs
-     * of "source","subpath","layers","read_only","size","data" (base64),"uid","gid","mode". */
+     * of "source","subpath","layers","read_only","no_suid","no_dev","no_exec","size",
+     * "data" (base64),"uid","gid","mode". */
     BUILDER_RUN,
     BUILDER_RECORD,       /* {"image","tags"} -> {}: see image_record_built() */
     BUILDER_PUSH,         /* {"reference","auth"?} -> {} */

@@ -85,6 +85,9 @@ static int read_mount(const json_t *j, struct container_mount *m, struct buf *fi
         json_get_string(j, "source", &m->source, e) < 0 ||
         json_get_string(j, "subpath", &m->subpath, e) < 0 ||
         json_get_bool(j, "read_only", &m->read_only, e) < 0 ||
+        json_get_bool(j, "no_suid", &m->no_suid, e) < 0 ||
+        json_get_bool(j, "no_dev", &m->no_dev, e) < 0 ||
+        json_get_bool(j, "no_exec", &m->no_exec, e) < 0 ||
         json_get_uint64(j, "size", &m->tmpfs_bytes, e) < 0 ||
         json_get_strings(j, "layers", &m->layers, e) < 0)
         return e->code;
@@ -92,7 +95,7 @@ static int read_mount(const json_t *j, struct container_mount *m, struct buf *fi
     m->data_len = file->cap = file->len;
     m->data_uid = number_of(j, "uid");
     m->data_gid = number_of(j, "gid");
-    m->data_mode = number_of(j, "mode");
+    m->tmpfs_mode = m->data_mode = number_of(j, "mode");
     for (m->type = 0; m->type < ARRAY_SIZE(types); m->type++)
         if (strcmp(type, types[m->type]) == 0)
             return 0;

@@ -58,7 +58,8 @@ int image_mount_make(const struct container_mount *m, const struct rootfs_overla
         rv = attach_and_clone_part(whole, m->subpath, how->private_dir, &part, e);
     if (rv < 0)
         return rv;
-    const struct mount_change change = {.set = MOUNT_ATTR_RDONLY, .propagation = MS_PRIVATE};
+    const struct mount_change change = {.set = MOUNT_ATTR_RDONLY | rootfs_restrictions(m),
+                                        .propagation = MS_PRIVATE};
     if (mount_attr_set(*fd, &change) < 0 || fstat(*fd, &st) < 0)
         return err_errno(e, errno, "make the image's mount read-only");
     *ret_is_dir = S_ISDIR(st.st_mode);

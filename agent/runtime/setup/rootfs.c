@@ -504,6 +504,12 @@ static int clone_subpath(const struct container_mount *m, int userns_fd, int *re
                    strerrordesc_np(errno), errno == ENOENT ? ": create it first" : "");
 }
 
+uint64_t rootfs_restrictions(const struct container_mount *m)
+{
+    return (m->no_exec ? MOUNT_ATTR_NOEXEC : 0U) | (m->no_suid ? MOUNT_ATTR_NOSUID : 0U) |
+           (m->no_dev ? MOUNT_ATTR_NODEV : 0U);
+}
+
 int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,
                       struct err *e)
 {
@@ -528,9 +534,7 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
     bool only_top = m->read_only && m->writable_submounts;
     if (m->read_only && !only_top)
         change.set |= MOUNT_ATTR_RDONLY;
-    if (m->no_exec)
-        change.set |= MOUNT_ATTR_NOEXEC;
-    change.set |= (m->no_suid ? MOUNT_ATTR_NOSUID : 0U) | (m->no_dev ? MOUNT_ATTR_NODEV : 0U);
+    change.set |= rootfs_restrictions(m);
     if (mount_attr_set(fd, &change) < 0 ||
         (only_top && mount_attr_set(fd, &(struct mount_change){.set = MOUNT_ATTR_RDONLY}) < 0))
         return err_errno(e, errno, "set attributes of %s", m->source);

@@ -56,4 +56,7 @@ int rootfs_add_node(int dev_fd, const struct container_node *node, uint32_t id_b
 int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,
                       struct err *e);
 
+/* The MOUNT_ATTR_* for the mount's noexec, nosuid and nodev. */
+uint64_t rootfs_restrictions(const struct container_mount *m);
+
 #endif

@@ -48,8 +48,8 @@ struct container_mount {
     const char *target;  /* absolute, inside */
     const char *subpath; /* of a volume or image: only this directory or file; NULL = all */
     char **layers;       /* MOUNT_IMAGE: directories, uppermost first */
-    bool read_only, non_recursive, no_exec;
-    bool no_suid, no_dev, writable_submounts; /* a bind's */
+    bool read_only, non_recursive, no_exec, no_suid, no_dev;
+    bool writable_submounts; /* a bind's */
     enum container_propagation propagation;
     dev_t required_device; /* these two: what a bind's source must be; inode 0 = anything */
     ino_t required_inode;

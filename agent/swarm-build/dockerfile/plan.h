@@ -88,10 +88,13 @@ struct plan_mount {
     const char *text;        /* script */
     enum plan_sharing sharing;
     bool is_read_only;
-    bool is_required;   /* secret, ssh: without it the step fails; else the mount is left out */
-    uint32_t uid, gid;  /* cache, secret, ssh */
-    uint32_t mode;      /* cache, secret, ssh, script */
-    int64_t size_bytes; /* tmpfs; 0: the default */
+    bool no_suid, no_dev, no_exec;
+    bool is_owned_by_user; /* bind, cache: its files belong to the step's USER */
+    bool copies_up;        /* tmpfs: it starts with the files that it covers */
+    bool is_required;      /* secret, ssh: without it the step fails; else the mount is left out */
+    uint32_t uid, gid;     /* cache, secret, ssh */
+    uint32_t mode;         /* all but bind */
+    int64_t size_bytes;    /* tmpfs; 0: the default */
 };
 
 enum plan_network { PLAN_NETWORK_DEFAULT, PLAN_NETWORK_NONE, PLAN_NETWORK_HOST };

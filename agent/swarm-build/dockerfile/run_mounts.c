@@ -27,7 +27,12 @@ enum option {
     OPTION_GID,
     OPTION_SIZE,
     OPTION_ENV,
-    OPTION_RELABEL, /* buildah's z and Z; containers have no SELinux labels */
+    OPTION_NO_SUID,
+    OPTION_NO_DEV,
+    OPTION_NO_EXEC,
+    OPTION_CHOWN,
+    OPTION_COPY_UP,
+    OPTION_MOOT, /* a step's mounts are its own: nothing is mounted below them or needs a label */
     OPTIONS,
 };
 
@@ -59,21 +64,43 @@ static const struct known_option {
     {"uid",         OPTION_UID,        OF(CACHE) | OF(SECRET) | OF(SSH), false},
     {"gid",         OPTION_GID,        OF(CACHE) | OF(SECRET) | OF(SSH), false},
     {"size",        OPTION_SIZE,       OF(TMPFS),                        false},
-    {"tmpfs-size",  OPTION_SIZE,       OF(TMPFS),                        false},
-    {"z",           OPTION_RELABEL,    OF(BIND) | OF(CACHE),             true},
     {"env",         OPTION_ENV,        OF(SECRET),                       false},
+    /* buildah's, which version 0.1 took */
+    {"tmpfs-size",        OPTION_SIZE,    OF(TMPFS),                        false},
+    {"tmpfs-mode",        OPTION_MODE,    OF(TMPFS),                        false},
+    {"tmpcopyup",         OPTION_COPY_UP, OF(TMPFS),                        true},
+    {"nosuid",            OPTION_NO_SUID, OF(BIND) | OF(CACHE) | OF(TMPFS), true},
+    {"nodev",             OPTION_NO_DEV,  OF(BIND) | OF(CACHE) | OF(TMPFS), true},
+    {"noexec",            OPTION_NO_EXEC, OF(BIND) | OF(CACHE) | OF(TMPFS), true},
+    {"u",                 OPTION_CHOWN,   OF(BIND) | OF(CACHE),             true},
+    {"z",                 OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
+    {"shared",            OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
+    {"rshared",           OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
+    {"private",           OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
+    {"rprivate",          OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
+    {"slave",             OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
+    {"rslave",            OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
+    {"bind-propagation",  OPTION_MOOT,    OF(BIND) | OF(CACHE),             false},
+    {"bind-nonrecursive", OPTION_MOOT,    OF(BIND),                         true},
+    {"consistency",       OPTION_MOOT,    OF(BIND),                         true},
 };
 /* clang-format on */
 
 static const char *const type_names[] = {
     [PLAN_MOUNT_BIND] = "bind",     [PLAN_MOUNT_CACHE] = "cache", [PLAN_MOUNT_TMPFS] = "tmpfs",
     [PLAN_MOUNT_SECRET] = "secret", [PLAN_MOUNT_SSH] = "ssh",     NULL};
+static const uint32_t default_modes[] = {[PLAN_MOUNT_BIND] = 0755,
+                                         [PLAN_MOUNT_CACHE] = 0755,
+                                         [PLAN_MOUNT_TMPFS] = 01777,
+                                         [PLAN_MOUNT_SECRET] = 0400,
+                                         [PLAN_MOUNT_SSH] = 0600};
 static const char *const sharing_names[] = {
     [PLAN_SHARED] = "shared", [PLAN_PRIVATE] = "private", [PLAN_LOCKED] = "locked", NULL};
 
 /* The expanded values; NULL for one that is absent or empty. */
 struct options {
     const char *value[OPTIONS];
+    const struct known_option *written[OPTIONS];
 };
 
 /* The next field of comma-separated values (RFC 4180). The caller's. */
@@ -125,6 +152,7 @@ static int read_option(struct step_draft *d, const char *key, const char *value,
         if (value == NULL)
             return e->code;
         o->value[known->option] = value[0] != '\0' ? value : NULL;
+        o->written[known->option] = known;
         return 0;
     }
     return err_set(e, ERR_INVALID, "unexpected key \"%.60s\"%s", key, near.text);
@@ -150,25 +178,27 @@ static int read_kind(const struct options *o, struct plan_mount *m, struct err *
         return sharing;
     m->type = (enum plan_mount_type)type;
     m->sharing = (enum plan_sharing)sharing;
-    for (size_t i = 0; i < ARRAY_SIZE(known_options); i++)
-        if (o->value[known_options[i].option] != NULL && (known_options[i].types & 1u << type) == 0)
-            return err_set(e, ERR_INVALID, "%s is not an option of type=%s", known_options[i].key,
+    for (size_t i = 0; i < OPTIONS; i++)
+        if (o->value[i] != NULL && (o->written[i]->types & 1u << type) == 0)
+            return err_set(e, ERR_INVALID, "%s is not an option of type=%s", o->written[i]->key,
                            type_names[type]);
     return 0;
 }
 
 static int read_switches(const struct options *o, struct plan_mount *m, struct err *e)
 {
-    const char *ro = o->value[OPTION_READ_ONLY], *rw = o->value[OPTION_READ_WRITE];
-    const char *required = o->value[OPTION_REQUIRED];
     bool is_writable = m->type == PLAN_MOUNT_CACHE || m->type == PLAN_MOUNT_TMPFS;
-    if (rw != NULL && units_parse_bool(rw, &is_writable, e) < 0)
-        return err_wrap(e, "rw");
-    m->is_read_only = !is_writable;
-    if (ro != NULL && units_parse_bool(ro, &m->is_read_only, e) < 0)
-        return err_wrap(e, "ro");
-    if (required != NULL && units_parse_bool(required, &m->is_required, e) < 0)
-        return err_wrap(e, "required");
+    bool *const switches[OPTIONS] = {
+        [OPTION_READ_ONLY] = &m->is_read_only, [OPTION_READ_WRITE] = &is_writable,
+        [OPTION_REQUIRED] = &m->is_required,   [OPTION_NO_SUID] = &m->no_suid,
+        [OPTION_NO_DEV] = &m->no_dev,          [OPTION_NO_EXEC] = &m->no_exec,
+        [OPTION_CHOWN] = &m->is_owned_by_user, [OPTION_COPY_UP] = &m->copies_up};
+    for (size_t i = 0; i < OPTIONS; i++)
+        if (switches[i] != NULL && o->value[i] != NULL &&
+            units_parse_bool(o->value[i], switches[i], e) < 0)
+            return err_wrap(e, "%s", o->written[i]->key);
+    if (o->value[OPTION_READ_ONLY] == NULL)
+        m->is_read_only = !is_writable;
     return 0;
 }
 
@@ -184,7 +214,7 @@ static int read_numbers(const struct options *o, struct plan_mount *m, struct er
         return err_wrap(e, "gid");
     m->uid = (uint32_t)uid;
     m->gid = (uint32_t)gid;
-    m->mode = m->type == PLAN_MOUNT_SECRET ? 0400 : m->type == PLAN_MOUNT_SSH ? 0600 : 0755;
+    m->mode = default_modes[m->type];
     if (mode != NULL && (mode[strspn(mode, "01234567")] != '\0' || strtoul(mode, NULL, 8) > 07777))
         return err_set(e, ERR_INVALID, "mode must be octal, like 0440, not \"%.60s\"", mode);
     if (mode != NULL)
@@ -289,6 +319,11 @@ static void add_to_key(struct step_draft *d, const struct plan_mount *m)
     draft_key_number(d, "gid", m->gid);
     draft_key_number(d, "mode", m->mode);
     draft_key_number(d, "size", m->size_bytes);
+    draft_key_number(d, "nosuid", m->no_suid);
+    draft_key_number(d, "nodev", m->no_dev);
+    draft_key_number(d, "noexec", m->no_exec);
+    draft_key_number(d, "chown", m->is_owned_by_user);
+    draft_key_number(d, "copyup", m->copies_up);
 }
 
 static size_t depth_of(const struct plan_mount *m)

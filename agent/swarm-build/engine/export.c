@@ -139,10 +139,11 @@ static bool export_files(struct build *b)
     if (!operation_enter(&b->op))
         return false;
     CLEANUP(origin_tree_done) struct files_tree tree = {.layers = snapshot_dirs(b->top)};
-    operation_files(
-        &b->op, files_export_tree(b->workspace, &tree, "/",
-                                  b->export_kind == BUILD_EXPORT_TAR ? FILES_TAR : FILES_DIRECTORY,
-                                  operation_on_files, &b->op));
+    const struct files_export all = {
+        .tree = tree,
+        .path = "/",
+        .format = b->export_kind == BUILD_EXPORT_TAR ? FILES_TAR : FILES_DIRECTORY};
+    operation_files(&b->op, files_export_tree(b->workspace, &all, operation_on_files, &b->op));
     return true;
 }
 

@@ -14,10 +14,18 @@
 
 /* ---- cache directories ---- */
 
+/* "": the files keep their owners. */
+static const char *owner_of(const struct step *s, const struct plan_mount *m)
+{
+    if (!m->is_owned_by_user)
+        return "";
+    return s->plan->user[0] != '\0' ? s->plan->user : "0";
+}
+
 static struct digest cache_key(const struct step *s, const struct plan_mount *m)
 {
     CLEANUP(freep)
-    char *text = xasprintf("mount %u:%u %o %s %s %s", m->uid, m->gid, m->mode,
+    char *text = xasprintf("mount %u:%u,%s %o %s %s %s", m->uid, m->gid, owner_of(s, m), m->mode,
                            snapshot_chain(origin_snapshot(s->build, &m->from)).hex,
                            m->from.kind != PLAN_SCRATCH ? m->source : "", m->id);
     return digest_of(text, strlen(text));
@@ -92,11 +100,27 @@ void mounts_done(struct mounts *m)
 
 /* ---- preparing one mount: first `ask`, then, with its outcome, `take` ---- */
 
-static bool needs_copy(const struct plan_mount *plan, const struct mount *m)
+static bool needs_copy(const struct mounts *m, const struct plan_mount *plan)
 {
-    return plan->type == PLAN_MOUNT_BIND ? !plan->is_read_only
-                                         : plan->type == PLAN_MOUNT_CACHE && !m->record->is_ready &&
-                                               plan->from.kind != PLAN_SCRATCH;
+    bool has_owner = owner_of(m->step, plan)[0] != '\0';
+    if (plan->type == PLAN_MOUNT_CACHE)
+        return !m->v[m->next].record->is_ready && (has_owner || plan->from.kind != PLAN_SCRATCH);
+    return plan->type == PLAN_MOUNT_BIND ? has_owner || !plan->is_read_only : plan->copies_up;
+}
+
+static void start_copy(struct mounts *m, const struct plan_mount *plan)
+{
+    struct build *b = m->step->build;
+    CLEANUP(origin_tree_done)
+    struct files_tree root = {.layers = snapshot_dirs(m->step->stage->top)};
+    CLEANUP(origin_tree_done) struct files_tree origin = origin_tree(b, &plan->from);
+    const struct files_export copy = {.tree = plan->copies_up ? root : origin,
+                                      .path = plan->copies_up                   ? plan->target
+                                              : plan->from.kind == PLAN_SCRATCH ? "/"
+                                                                                : plan->source,
+                                      .chown = owner_of(m->step, plan),
+                                      .user_layers = root.layers};
+    operation_files(&m->op, files_export_tree(b->workspace, &copy, operation_on_files, &m->op));
 }
 
 /* False: not now. */
@@ -108,20 +132,19 @@ static bool ask(struct mounts *m, const struct plan_mount *plan)
         operation_ask(&m->op, b->ops->secret, plan->id);
     } else if (plan->type == PLAN_MOUNT_SSH) {
         operation_ask(&m->op, b->ops->ssh, plan->id);
-    } else if (needs_copy(plan, &m->v[m->next])) {
+    } else if (needs_copy(m, plan)) {
         if (!operation_enter(&m->op))
             return false;
-        CLEANUP(origin_tree_done) struct files_tree tree = origin_tree(b, &plan->from);
-        operation_files(&m->op, files_export_tree(b->workspace, &tree, plan->source,
-                                                  FILES_DIRECTORY, operation_on_files, &m->op));
+        start_copy(m, plan);
     }
     return true;
 }
 
 static json_t *request_for(const struct plan_mount *plan, const char *type, const char *source)
 {
-    return json_pack("{s:s s:s s:s* s:b}", "type", type, "target", plan->target, "source", source,
-                     "read_only", plan->is_read_only);
+    return json_pack("{s:s s:s s:s* s:b s:b s:b s:b}", "type", type, "target", plan->target,
+                     "source", source, "read_only", plan->is_read_only, "no_suid", plan->no_suid,
+                     "no_dev", plan->no_dev, "no_exec", plan->no_exec);
 }
 
 static int take_cache(struct mounts *m, const struct plan_mount *plan, struct err *e)
@@ -132,11 +155,30 @@ static int take_cache(struct mounts *m, const struct plan_mount *plan, struct er
     mount->request = request_for(plan, "directory", path);
     if (mount->record->is_ready)
         return 0;
-    if (m->op.path != NULL ? rename(m->op.path, path) < 0
-                           : mkdir(path, 0700) < 0 || chown(path, plan->uid, plan->gid) < 0 ||
-                                 chmod(path, plan->mode) < 0)
+    if ((m->op.path != NULL ? rename(m->op.path, path) < 0
+                            : mkdir(path, 0700) < 0 || chown(path, plan->uid, plan->gid) < 0) ||
+        (plan->from.kind == PLAN_SCRATCH && chmod(path, plan->mode) < 0))
         return err_errno(e, errno, "create the cache directory");
     cache_dir_set_ready(cache, mount->record);
+    return 0;
+}
+
+static void take_tmpfs(struct mounts *m, const struct plan_mount *plan)
+{
+    json_t *request = m->v[m->next].request = request_for(plan, "tmpfs", NULL);
+    json_object_set_new(request, "size", json_integer(plan->size_bytes));
+    json_object_set_new(request, "mode", json_integer(plan->mode));
+}
+
+/* A tmpfs that starts with the files that it covers is a copy of them, on disk. */
+static int take_copied_tmpfs(struct mounts *m, const struct plan_mount *plan, struct err *e)
+{
+    CLEANUP(closep) int dir = open(m->op.path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (dir < 0 || fchmod(dir, plan->mode) < 0)
+        return err_errno(e, errno, "mount %s", plan->target);
+    struct plan_mount restricted = *plan;
+    restricted.no_suid = restricted.no_dev = true;
+    m->v[m->next].request = request_for(&restricted, "directory", m->op.path);
     return 0;
 }
 
@@ -214,7 +256,7 @@ static int explain_failure(const struct mounts *m, const struct plan_mount *plan
 
 static int take(struct mounts *m, const struct plan_mount *plan, struct err *e)
 {
-    if (m->op.error.code != 0)
+    if (m->op.error.code != 0 && !(plan->copies_up && m->op.error.code == ERR_NOT_FOUND))
         return explain_failure(m, plan, e);
     switch (plan->type) {
     case PLAN_MOUNT_BIND:
@@ -224,8 +266,9 @@ static int take(struct mounts *m, const struct plan_mount *plan, struct err *e)
     case PLAN_MOUNT_CACHE:
         return take_cache(m, plan, e);
     case PLAN_MOUNT_TMPFS:
-        m->v[m->next].request = json_pack("{s:s s:s s:I}", "type", "tmpfs", "target", plan->target,
-                                          "size", (json_int_t)plan->size_bytes);
+        if (m->op.path != NULL)
+            return take_copied_tmpfs(m, plan, e);
+        take_tmpfs(m, plan);
         return 0;
     case PLAN_MOUNT_SECRET:
         return take_secret(m, plan, e);
@@ -285,10 +328,11 @@ json_t *mounts_request(const struct mounts *m, struct err *e)
         json_t *layers = layers_of(m->step->build, &tree, e);
         if (layers == NULL)
             return NULL;
-        json_array_append_new(all, json_pack("{s:s s:s s:o s:s* s:b}", "type", "layers", "target",
-                                             plan->target, "layers", layers, "subpath",
-                                             plan->source[1] != '\0' ? plan->source + 1 : NULL,
-                                             "read_only", true));
+        json_t *request = request_for(plan, "layers", NULL);
+        json_object_set_new(request, "layers", layers);
+        if (plan->source[1] != '\0')
+            json_object_set_new(request, "subpath", json_string(plan->source + 1));
+        json_array_append_new(all, request);
     }
     return STEAL(all);
 }

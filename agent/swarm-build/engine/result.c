@@ -36,8 +36,8 @@ bool result_squash(struct build *b)
         return false;
     if (b->round == 0) {
         CLEANUP(origin_tree_done) struct files_tree tree = {.layers = snapshot_dirs(b->top)};
-        operation_files(&b->op, files_export_tree(b->workspace, &tree, "/", FILES_DIRECTORY,
-                                                  operation_on_files, &b->op));
+        const struct files_export all = {.tree = tree, .path = "/"};
+        operation_files(&b->op, files_export_tree(b->workspace, &all, operation_on_files, &b->op));
     } else if (b->round == 1) {
         const struct files_upper upper = {.dir = b->op.path, .mount_points = (char *[]){NULL}};
         operation_files(&b->op,

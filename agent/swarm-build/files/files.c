@@ -202,12 +202,13 @@ struct files_op *files_publish(struct files_workspace *w, const struct files_lay
     return files_op_start(w, "publish", json_pack("{s:o}", "layers", array), NULL, done, arg);
 }
 
-struct files_op *files_export_tree(struct files_workspace *w, const struct files_tree *tree,
-                                   const char *path, enum files_format format, files_cb done,
-                                   void *arg)
+struct files_op *files_export_tree(struct files_workspace *w, const struct files_export *what,
+                                   files_cb done, void *arg)
 {
-    const struct files_source source = {.tree = *tree, .path = path, .is_literal = true};
-    json_t *details = merge(json_pack("{s:b}", "tar", format == FILES_TAR),
-                            selection_json(&(struct files_selection){&source, 1, NULL, false}));
+    const struct files_source source = {.tree = what->tree, .path = what->path, .is_literal = true};
+    json_t *details =
+        merge(json_pack("{s:b, s:o, s:o}", "tar", what->format == FILES_TAR, "chown",
+                        option_json(what->chown), "user_layers", strings_json(what->user_layers)),
+              selection_json(&(struct files_selection){&source, 1, NULL, false}));
     return files_op_start(w, "export", details, NULL, done, arg);
 }

@@ -205,10 +205,17 @@ struct files_op *files_publish(struct files_workspace *w, const struct files_lay
 
 enum files_format { FILES_DIRECTORY, FILES_TAR };
 
-/* Copies `path` of `tree` ("/" for all of it), and sets `path` to the copy: for --output, or as the
- * source of a mount. As FILES_DIRECTORY, the copy of a file is a file. */
-struct files_op *files_export_tree(struct files_workspace *w, const struct files_tree *tree,
-                                   const char *path, enum files_format format, files_cb done,
-                                   void *arg);
+struct files_export {
+    struct files_tree tree;
+    const char *path; /* in the tree; "/" for all of it */
+    enum files_format format;
+    const char *chown;        /* as that of a copy; only for FILES_DIRECTORY */
+    char *const *user_layers; /* whose /etc/passwd and /etc/group have the names in `chown` */
+};
+
+/* Makes a copy, and sets `path` to it: for --output, or as the source of a mount. As
+ * FILES_DIRECTORY, the copy of a file is a file. */
+struct files_op *files_export_tree(struct files_workspace *w, const struct files_export *what,
+                                   files_cb done, void *arg);
 
 #endif

@@ -4,60 +4,23 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "agent/runtime/setup/user.h"
 #include "agent/swarm-image/build/copier.h"
 #include "agent/swarm-image/build/file_mode.h"
 #include "agent/swarm-image/build/operations.h"
+#include "agent/swarm-image/build/owner.h"
 #include "agent/swarm-image/build/sources.h"
 #include "agent/swarm-image/build/staging.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
-#define TARGET             "/target"
-#define BASE               "/base"
-#define DATABASE_BYTES_MAX (16u << 20)
+#define TARGET "/target"
+#define BASE   "/base"
 
 struct step {
     const struct job *job;
     const json_t *selection; /* NULL for WORKDIR */
     bool is_linked;          /* it does not see the base, except to look up --chown */
 };
-
-/* Stays empty if there is no such regular file. */
-static void read_database(int root, const char *path, struct buf *ret)
-{
-    CLEANUP(closep) int fd = fs_open_in_root(root, path, O_RDONLY | O_NONBLOCK, 0, NULL);
-    if (fd < 0 || fs_read_fd(fd, DATABASE_BYTES_MAX, ret, NULL) < 0)
-        ret->len = 0;
-}
-
-/* Unlike for USER, a number without a group is the group's number too, and root needs no entry. */
-static int find_owner(const char *root_path, const char *text, struct copier_options *o,
-                      struct err *e)
-{
-    CLEANUP(buf_done) struct buf passwd = {0};
-    CLEANUP(buf_done) struct buf group = {0};
-    CLEANUP(closep) int root = open(root_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    CLEANUP(freep) char *name = xstrndup(text, strcspn(text, ":"));
-    const char *group_name = text[strlen(name)] == ':' ? text + strlen(name) + 1 : "";
-    if (group_name[0] == '\0' && name[strspn(name, "0123456789")] == '\0')
-        group_name = name;
-    CLEANUP(freep)
-    char *who = xasprintf("%s%s%s", name[0] != '\0' ? name : "0", group_name[0] != '\0' ? ":" : "",
-                          group_name);
-    struct user user;
-    read_database(root, "/etc/passwd", &passwd);
-    read_database(root, "/etc/group", &group);
-    buf_adds(&passwd, "\nroot:x:0:0\n");
-    buf_adds(&group, "\nroot:x:0\n");
-    if (user_lookup(&user, buf_str(&passwd), buf_str(&group), who, NULL, UINT32_MAX, e) < 0)
-        return err_wrap(e, "look up the owner %s in this stage", text);
-    o->has_owner = true;
-    o->uid = user.uid;
-    o->gid = user.gid;
-    user_done(&user);
-    return 0;
-}
 
 static bool is_directory(const char *root_path, const char *path)
 {
@@ -80,7 +43,7 @@ static int write_in_child(void *arg, struct confined_result *ret, struct err *e)
     if (s->selection == NULL && is_directory(TARGET, o.destination))
         return 0;
     /* The USER of a WORKDIR need not exist yet. Its directory then belongs to root. */
-    if (owner[0] != '\0' && find_owner(s->is_linked ? BASE : TARGET, owner, &o, e) < 0 &&
+    if (owner[0] != '\0' && owner_find(s->is_linked ? BASE : TARGET, owner, &o, e) < 0 &&
         s->selection != NULL)
         return e->code;
     return copier_run(&o, s->selection, e);

@@ -3,6 +3,7 @@
 
 #include "agent/swarm-image/build/copier.h"
 #include "agent/swarm-image/build/operations.h"
+#include "agent/swarm-image/build/owner.h"
 #include "agent/swarm-image/build/sources.h"
 #include "agent/swarm-image/files/pack.h"
 #include "agent/swarm-image/job/out.h"
@@ -11,13 +12,17 @@
 #include "common/mem.h"
 
 #define TARGET "/target"
+#define USERS  "/users"
 #define COPY   "/files"
 #define TAR    "export.tar"
 
 static int copy_in_child(void *selection, struct confined_result *ret, struct err *e)
 {
-    const struct copier_options o = {.root = TARGET, .destination = COPY, .keeps_top = true};
+    struct copier_options o = {.root = TARGET, .destination = COPY, .keeps_top = true};
+    const char *owner = operation_text(selection, "chown");
     (void)ret;
+    if (owner[0] != '\0' && owner_find(USERS, owner, &o, e) < 0)
+        return e->code;
     return copier_run(&o, selection, e);
 }
 
@@ -26,6 +31,8 @@ char *export_files(const struct job *job, json_t *selection, struct err *e)
     CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_INSIDE};
     CLEANUP(freep) char *dir = xasprintf("%s/export", job->tmp);
     confined_bind(&c, TARGET, dir, CONFINED_WRITE);
+    if (operation_text(selection, "chown")[0] != '\0')
+        confined_overlay(&c, USERS, json_object_get(selection, "user_layers"), NULL);
     if (fs_mkdirs(dir, 0755, e) < 0 || sources_mount(&c, selection, e) < 0 ||
         confined_run(&c, copy_in_child, selection, e) < 0)
         return NULL;

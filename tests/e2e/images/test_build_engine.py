@@ -239,6 +239,30 @@ END
     assert "secret key: not found" in missing.error
 
 
+def test_the_mount_options_of_buildah_take_effect(host):
+    steps = """FROM $BOX
+RUN echo app:x:70:71::/:/bin/sh >>/etc/passwd && mkdir -m 777 /out && mkdir /full && echo kept >/full/f
+USER app
+RUN --mount=source=src,target=/owned,U,Z,rshared --mount=type=cache,target=/cache,U,mode=700,nosuid,noexec \\
+    --mount=source=src,target=/inert,nosuid,nodev,noexec,bind-nonrecursive,consistency=cached \\
+    --mount=type=tmpfs,target=/scratch,tmpfs-mode=1770,noexec --mount=type=tmpfs,target=/sealed,ro \\
+    --mount=type=tmpfs,target=/full,tmpcopyup --mount=type=tmpfs,target=/new,tmpcopyup <<END
+#!/bin/sh -e
+touch /cache/x /full/gone /new/gone
+if touch /owned/x || touch /sealed/x; then exit 9; fi
+echo $(stat -c %u:%g /owned /owned/f /cache /inert/f) $(stat -c %a /cache /scratch /new) $(cat /full/f) \\
+    $(awk '$2 ~ /^.(owned|cache|inert|scratch|new)$/ && $4 ~ /nosuid.*noexec/ {print $2}' /proc/mounts | sort) >/out/seen
+END
+"""
+    built = host.build(steps, {"src/f": "one\n"})
+    assert host.read(built, "/out/seen") == "70:71 70:71 70:71 0:0 700 1770 1777 kept /cache /inert /scratch"
+    assert host.top_layer(built) == ["out", "out/seen"]
+    host.build("FROM $BOX AS theirs\nRUN mkdir /d && touch /d/f && chown -R 70 /d\n"
+               "FROM $BOX\nRUN --mount=from=theirs,source=/d,target=/d,U [ $(stat -c %u /d/f) = 0 ]")
+    assert "tmpfs-mode is not an option of type=cache" in \
+        host.attempt("FROM $BOX\nRUN --mount=type=cache,target=/c,tmpfs-mode=700 true").error
+
+
 def test_a_secret_is_in_no_file_of_the_host_while_its_step_runs(host):
     steps = f"FROM $BOX\nRUN --mount=type=secret,id=key,env=KEY,target=/key,required {GATE}"
     with host.held(steps, secrets={"key": "a-word-in-memory"}) as building:

@@ -211,11 +211,13 @@ START_TEST(an_image_is_exported_as_a_tar)
     SUCCEEDS(copy("d", "/d"));
     SUCCEEDS(copy("link", "/g"));
     const struct files_tree image = {.layers = rig.dirs};
-    SUCCEEDS(finish(files_export_tree(rig.w, &image, "/", FILES_TAR, on_result, NULL)));
+    SUCCEEDS(finish(files_export_tree(
+        rig.w, &(struct files_export){.tree = image, .path = "/", .format = FILES_TAR}, on_result,
+        NULL)));
     CLEANUP(freep) char *list = xasprintf("tar -tf %s", rig.path);
     then_prints(".", list, "d/ d/f g");
-    SUCCEEDS(finish(
-        files_export_tree(rig.w, &(struct files_tree){0}, "/", FILES_DIRECTORY, on_result, NULL)));
+    SUCCEEDS(
+        finish(files_export_tree(rig.w, &(struct files_export){.path = "/"}, on_result, NULL)));
     then_prints(rig.path, NAMES "; echo end", "end");
     rig_stop();
 }

@@ -189,7 +189,8 @@ static inline void then_prints(const char *dir, const char *script, const char *
 static inline void then_image(const char *path, const char *script, const char *expected)
 {
     const struct files_tree image = {.layers = rig.dirs};
-    SUCCEEDS(finish(files_export_tree(rig.w, &image, path, FILES_DIRECTORY, on_result, NULL)));
+    SUCCEEDS(finish(files_export_tree(rig.w, &(struct files_export){.tree = image, .path = path},
+                                      on_result, NULL)));
     then_prints(rig.path, script, expected);
 }
 
