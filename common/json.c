@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/buf.h"
 #include "common/mem.h"
 
 /* jansson has stopped behind the number; if that is a member's value, its key stands before it. */
@@ -245,6 +246,37 @@ size_t strv_len(char *const *v)
     while (v != NULL && v[n] != NULL)
         n++;
     return n;
+}
+
+bool strv_has(const char *const *v, const char *word)
+{
+    while (*v != NULL && strcmp(*v, word) != 0)
+        v++;
+    return *v != NULL;
+}
+
+char *json_joined(const json_t *texts, const char *separator)
+{
+    struct buf all = {0};
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        const char *text = json_string_value(json_array_get(texts, i));
+        buf_addf(&all, "%s%s", i > 0 ? separator : "", text != NULL ? text : "");
+    }
+    return buf_steal_str(&all);
+}
+
+const char *json_unknown_member(const json_t *object, const char *const *known)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)object, key, value) {
+        const char *const *name = known;
+        while (*name != NULL && strcasecmp(*name, key) != 0)
+            name++;
+        if (*name == NULL)
+            return key;
+    }
+    return NULL;
 }
 
 char *json_text(const json_t *j)

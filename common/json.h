@@ -50,6 +50,12 @@ void json_wipe_freed(void);
 
 void strv_free(char **v);
 size_t strv_len(char *const *v);
+bool strv_has(const char *const *v, const char *word);
+
+/* The strings of an array, with `separator` between them. The caller's to free. */
+char *json_joined(const json_t *texts, const char *separator);
+/* The first member of `object` that is not in `known`, whatever its case; NULL if there is none. */
+const char *json_unknown_member(const json_t *object, const char *const *known);
 
 /* Compact text with '\n' behind it (Docker ends its answers so), the caller's to free. */
 char *json_text(const json_t *j);

@@ -6,14 +6,6 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-static bool is_one_of(const char *const *list, const char *key)
-{
-    for (; *list != NULL; list++)
-        if (strcmp(*list, key) == 0)
-            return true;
-    return false;
-}
-
 /* Adds the values of one key, of either form; false if it is neither. */
 static bool add_values(json_t *values, json_t *from)
 {
@@ -42,9 +34,9 @@ static int read_flags(const char *key, json_t *values, struct err *e)
     json_t *value;
     json_array_foreach(values, i, value) {
         const char *v = json_string_value(value);
-        if (!is_one_of(yes, v) && !is_one_of(no, v))
+        if (!strv_has(yes, v) && !strv_has(no, v))
             return err_set(e, ERR_INVALID, "invalid filter '%s=[%s]'", key, v);
-        json_array_set_new(values, i, json_string(is_one_of(yes, v) ? "true" : "false"));
+        json_array_set_new(values, i, json_string(strv_has(yes, v) ? "true" : "false"));
     }
     return 0;
 }
@@ -63,11 +55,11 @@ int filters_parse(const char *text, const char *const *known, struct filters *re
     json_object_foreach(j, key, v) {
         json_t *values = json_array();
         json_object_set_new(keys, key, values);
-        if (!is_one_of(known, key))
+        if (!strv_has(known, key))
             return err_set(e, ERR_INVALID, "invalid filter '%s'", key);
         if (!add_values(values, v))
             return err_set(e, ERR_INVALID, "invalid filter");
-        if (is_one_of(flags, key) && read_flags(key, values, e) < 0)
+        if (strv_has(flags, key) && read_flags(key, values, e) < 0)
             return ERR_INVALID;
     }
     ret->keys = STEAL(keys);

@@ -46,6 +46,12 @@ void row_set(json_t *row, const char *field, const char *text)
     json_object_set_new(row, field, v != NULL ? v : json_string("?"));
 }
 
+void row_set_list(json_t *row, const char *field, const json_t *texts, const char *if_none)
+{
+    CLEANUP(freep) char *list = json_joined(texts, ",");
+    row_set(row, field, list[0] != '\0' ? list : if_none);
+}
+
 /* ---- alignment ---- */
 
 /* Characters, not terminal columns: what a program reads stays as docker prints it. */

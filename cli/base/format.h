@@ -63,6 +63,8 @@ char *format_pairs(const json_t *object);
 
 /* Adds a member; NULL is "". Bytes that are no UTF-8 are dropped with the whole value. */
 void row_set(json_t *row, const char *field, const char *text);
+/* The strings of an array, separated by commas. */
+void row_set_list(json_t *row, const char *field, const json_t *texts, const char *if_none);
 
 /* `fn` for every argument of an `inspect`, printing what was found and reporting what was not. */
 int format_inspect(struct app *a, const struct opts *o, const char *path_fmt, struct err *e);

@@ -96,13 +96,6 @@ static int add_plan_flags(json_t *args, const json_t *request, struct err *e)
     return 0;
 }
 
-static bool is_one_of(const char *word, const char *const *words)
-{
-    while (*words != NULL && strcmp(*words, word) != 0)
-        words++;
-    return *words != NULL;
-}
-
 static int add_command(json_t *args, const char *stack, const json_t *request, struct err *e)
 {
     static const char *const all[] = {"plan", "apply", "rollback", "restart",
@@ -116,7 +109,7 @@ static int add_command(json_t *args, const char *stack, const json_t *request, s
         json_get_string(request, "Message", &message, e) < 0 ||
         json_get_uint64(request, "Revision", &revision, e) < 0)
         return e->code;
-    if (!is_one_of(command, all))
+    if (!strv_has(all, command))
         return err_set(e, ERR_INVALID,
                        "Command must be plan, apply, rollback, restart, stop, start or rm");
     bool applies = strcmp(command, "apply") == 0;
@@ -127,9 +120,9 @@ static int add_command(json_t *args, const char *stack, const json_t *request, s
     add(args, "--json");
     if (strcmp(command, "plan") == 0 && add_plan_flags(args, request, e) < 0)
         return e->code;
-    if (is_one_of(command, with_logins) && json_object_size(json_get(request, "Auths")) > 0)
+    if (strv_has(with_logins, command) && json_object_size(json_get(request, "Auths")) > 0)
         add(args, "--with-registry-auth");
-    if (!is_one_of(command, without_message))
+    if (!strv_has(without_message, command))
         json_array_append_new(args, json_sprintf("--message=%s", message));
     add(args, "--");
     if (strcmp(command, "rollback") == 0 && revision != 0)

@@ -114,21 +114,6 @@ static int create(struct app *a, const struct opts *o, struct err *e)
 
 /* ---- ls, rm */
 
-static void add_joined(struct buf *out, const json_t *texts, const char *separator)
-{
-    for (size_t i = 0; i < json_array_size(texts); i++) {
-        const char *text = json_string_value(json_array_get(texts, i));
-        buf_addf(out, "%s%s", i > 0 ? separator : "", text != NULL ? text : "");
-    }
-}
-
-static void set_joined(json_t *row, const char *field, const json_t *texts, const char *if_none)
-{
-    CLEANUP(buf_done) struct buf b = {0};
-    add_joined(&b, texts, ",");
-    row_set(row, field, b.len > 0 ? buf_str(&b) : if_none);
-}
-
 static json_t *row_of(const json_t *rule)
 {
     static const char *const copied[] = {"Name", "Issuer", "Audience", "Role", "CreatedAt"};
@@ -140,11 +125,12 @@ static json_t *row_of(const json_t *rule)
     json_t *patterns = NULL;
     json_object_foreach(json_object_get(rule, "Claims"), name, patterns) {
         buf_addf(&claims, "%s%s=", claims.len > 0 ? " " : "", name);
-        add_joined(&claims, patterns, "|");
+        CLEANUP(freep) char *choices = json_joined(patterns, "|");
+        buf_adds(&claims, choices);
     }
     row_set(row, "Claims", buf_str(&claims));
-    set_joined(row, "Stacks", json_object_get(rule, "Stacks"), "(all)");
-    set_joined(row, "External", json_object_get(rule, "External"), "");
+    row_set_list(row, "Stacks", json_object_get(rule, "Stacks"), "(all)");
+    row_set_list(row, "External", json_object_get(rule, "External"), "");
     CLEANUP(freep) char *life = units_duration_text(json_integer_value(json_get(rule, "Expiry")));
     row_set(row, "Expiry", life);
     row_set(row, "Keys", json_object_get(rule, "Keys") != NULL ? "static" : "downloaded");

@@ -60,19 +60,11 @@ void progress_done(struct progress *p)
 
 /* ---- reading the API's objects ---- */
 
-static bool is_one_of(const char *word, const char *const *words)
-{
-    for (; *words != NULL; words++)
-        if (strcmp(word, *words) == 0)
-            return true;
-    return false;
-}
-
 static bool is_over(const char *state)
 {
     static const char *const over[] = {"complete", "shutdown", "failed", "rejected",
                                        "remove",   "orphaned", NULL};
-    return is_one_of(state, over);
+    return strv_has(over, state);
 }
 
 static const json_t *find_node(const json_t *nodes, const char *id)
@@ -89,7 +81,7 @@ static const json_t *find_node(const json_t *nodes, const char *id)
 static bool is_dismissed(const json_t *task)
 {
     static const char *const desired[] = {"shutdown", "remove", NULL};
-    return is_one_of(spec_text(task, "DesiredState"), desired);
+    return strv_has(desired, spec_text(task, "DesiredState"));
 }
 
 /* Whether the task still counts: not about to be replaced, and not on a node that is down. */
@@ -146,7 +138,7 @@ static bool is_given_up(const struct slot_view *v)
 {
     static const char *const ended[] = {"complete", "failed", "rejected", NULL};
     return v->current == NULL && !v->has_undismissed &&
-           is_one_of(spec_text(v->newest, "Status.State"), ended);
+           strv_has(ended, spec_text(v->newest, "Status.State"));
 }
 
 static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, int64_t number,

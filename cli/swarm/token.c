@@ -25,17 +25,6 @@
 
 /* ---- rows ---- */
 
-static void set_list(json_t *row, const json_t *item, const char *key, const char *without)
-{
-    CLEANUP(buf_done) struct buf text = {0};
-    size_t i;
-    json_t *entry;
-    json_array_foreach(json_get(item, key), i, entry)
-        if (json_is_string(entry))
-            buf_addf(&text, "%s%s", i > 0 ? "," : "", json_string_value(entry));
-    row_set(row, key, text.len > 0 ? buf_str(&text) : without);
-}
-
 static void set_time(json_t *row, const json_t *item, const char *key)
 {
     const char *time = spec_text(item, key);
@@ -49,8 +38,8 @@ static json_t *row_of(const json_t *item)
     json_t *row = json_object();
     row_set(row, "Name", spec_text(item, "Name"));
     row_set(row, "Role", spec_text(item, "Role"));
-    set_list(row, item, "Stacks", "(all)");
-    set_list(row, item, "External", "");
+    row_set_list(row, "Stacks", json_get(item, "Stacks"), "(all)");
+    row_set_list(row, "External", json_get(item, "External"), "");
     set_time(row, item, "ExpiresAt");
     return row;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <yaml.h>
 
+#include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
 
@@ -72,13 +73,6 @@ static int advance(struct parse *p, struct err *e)
     return 0;
 }
 
-static bool is_one_of(const char *text, const char *const *words)
-{
-    while (*words != NULL && strcmp(*words, text) != 0)
-        words++;
-    return *words != NULL;
-}
-
 /* libyaml's time grows with the square of the depth of [ and {. It reads at most 1024 characters
  * ahead of its events, so to stop asking for them here bounds that, too. */
 static int charge(struct parse *p, size_t weight, int depth, struct err *e)
@@ -126,7 +120,7 @@ static int read_tag(struct parse *p, const char *tag, struct yaml *node, struct 
         return 0;
     const char *name = strncmp(tag, core, strlen(core)) == 0 ? tag + strlen(core) : "";
     node->plain = strcmp(name, "str") != 0;
-    if (node->plain && !is_one_of(name, harmless))
+    if (node->plain && !strv_has(harmless, name))
         return wrong(p, "this tag is not supported, write the value without it: ", tag, e);
     return 0;
 }
@@ -136,7 +130,7 @@ static int read_scalar(struct parse *p, struct yaml *node, struct err *e)
     static const char *const nulls[] = {"", "~", "null", "Null", "NULL", NULL};
     node->text = xstrdup((const char *)p->event.data.scalar.value);
     node->plain = node->plain && p->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-    node->kind = node->plain && is_one_of(node->text, nulls) ? YAML_NULL : YAML_SCALAR;
+    node->kind = node->plain && strv_has(nulls, node->text) ? YAML_NULL : YAML_SCALAR;
     if (strlen(node->text) != p->event.data.scalar.length)
         return wrong(p, "an escape sequence puts a NUL byte into this string", "", e);
     return charge(p, strlen(node->text), 0, e);
@@ -343,8 +337,8 @@ json_t *yaml_typed(const char *text)
 {
     static const char *const yes[] = {"true", "True", "TRUE", NULL};
     static const char *const no[] = {"false", "False", "FALSE", NULL};
-    if (is_one_of(text, yes) || is_one_of(text, no))
-        return json_boolean(is_one_of(text, yes));
+    if (strv_has(yes, text) || strv_has(no, text))
+        return json_boolean(strv_has(yes, text));
     if (text[0] == '\0' || strchr("+-.0123456789", text[0]) == NULL)
         return json_string(text);
     CLEANUP(freep) char *digits = xstrdup(text);

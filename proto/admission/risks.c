@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/path.h"
 #include "proto/spec/mount.h"
@@ -26,13 +27,6 @@ static const char *const foreign_types[] = {"nfs",  "nfs4",  "cifs",  "smb3",
 /* The types of container-selinux that keep a container confined. */
 static const char *const confined_types[] = {
     "", "container_t", "container_init_t", "container_kvm_t", "container_engine_t", NULL};
-
-static bool is_one_of(const char *word, const char *const *words)
-{
-    while (*words != NULL && strcmp(*words, word) != 0)
-        words++;
-    return *words != NULL;
-}
 
 __attribute__((format(printf, 4, 5))) static struct risk *
 add(struct risks *all, enum risk_kind kind, const char *name, const char *format, ...)
@@ -72,7 +66,7 @@ static void find_privileges(struct risks *all, const ContainerSpec *c)
         add(all, RISK_PRIVILEGED, "", "privileged mode");
     for (size_t i = 0; i < c->n_cap_add; i++) {
         CLEANUP(freep) char *name = risk_capability(c->cap_add[i]);
-        if (!is_one_of(name, default_capabilities))
+        if (!strv_has(default_capabilities, name))
             add(all, RISK_CAPABILITY, name, "the added capability %.40s", name);
     }
     for (size_t i = 0; i < c->n_devices; i++) {
@@ -96,7 +90,7 @@ static void find_profiles(struct risks *all, const ContainerSpec *c)
     if (label != NULL && label->disable)
         add(all, RISK_NO_SELINUX, "", "SELinux labels disabled");
     else if (label != NULL && (label->user[0] != '\0' || label->role[0] != '\0' ||
-                               !is_one_of(label->type, confined_types)))
+                               !strv_has(confined_types, label->type)))
         add(all, RISK_NO_SELINUX, "custom-selinux", "a custom SELinux user, role or type");
     if (c->unmask_paths)
         add(all, RISK_SYSTEM_PATHS, "", "systempaths=unconfined");
@@ -120,7 +114,7 @@ char *risk_path(const char *path)
 
 bool risk_path_is_socket(const char *path)
 {
-    return is_one_of(path, api_sockets);
+    return strv_has(api_sockets, path);
 }
 
 void risks_add_socket(struct risks *all, const char *what, const char *path)
@@ -167,14 +161,14 @@ void risks_of_volume(struct risks *all, const char *type, const char *o, const c
     device = device != NULL ? device : "";
     if (risk_volume_is_bind(o)) {
         risks_of_path(all, "a volume that binds", device, is_read_only);
-    } else if (type[0] != '\0' && !is_one_of(type, foreign_types)) {
+    } else if (type[0] != '\0' && !strv_has(foreign_types, type)) {
         /* These take their files from `o` or from the kernel, whatever the device is. */
         static const char *const without_disk[] = {"overlay", "proc",    "sysfs",   "devtmpfs",
                                                    "cgroup",  "cgroup2", "debugfs", "tracefs",
                                                    "bpf",     NULL};
         CLEANUP(freep) char *disk = risk_path(device);
         bool is_disk =
-            device[0] == '/' && risk_path_is_within(disk, "/dev") && !is_one_of(type, without_disk);
+            device[0] == '/' && risk_path_is_within(disk, "/dev") && !strv_has(without_disk, type);
         add(all, RISK_HOST_PATH, is_disk ? disk : "", "a volume of type %.40s on %.200s", type,
             device);
     }

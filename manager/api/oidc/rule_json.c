@@ -28,19 +28,11 @@
 /* A misspelt field must not yield a broader rule. */
 static int check_members(json_t *body, struct err *e)
 {
-    static const char *const known[] = {"Name", "Issuer", "Audience", "Claims",
-                                        "Role", "Stacks", "External", "Expiry",
-                                        "Keys", "CA",     "CreatedAt"};
-    const char *key = NULL;
-    json_t *value = NULL;
-    json_object_foreach(body, key, value) {
-        size_t i = 0;
-        while (i < ARRAY_SIZE(known) && strcasecmp(known[i], key) != 0)
-            i++;
-        if (i == ARRAY_SIZE(known))
-            return err_set(e, ERR_INVALID, "an OIDC rule has no field \"%.40s\"", key);
-    }
-    return 0;
+    static const char *const known[] = {"Name", "Issuer", "Audience",  "Claims",
+                                        "Role", "Stacks", "External",  "Expiry",
+                                        "Keys", "CA",     "CreatedAt", NULL};
+    const char *key = json_unknown_member(body, known);
+    return key != NULL ? err_set(e, ERR_INVALID, "an OIDC rule has no field \"%.40s\"", key) : 0;
 }
 
 static bool is_name(const char *s)
