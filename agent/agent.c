@@ -4,28 +4,25 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/agent_internal.h"
+#include "agent/api_sockets.h"
 #include "agent/builder/builder.h"
 #include "agent/container/runner.h"
 #include "agent/container/spec/launch.h"
-#include "agent/container/spec/nvidia.h"
 #include "agent/disk_collector.h"
-#include "agent/docker_socket.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/task_executor.h"
-#include "agent/host/host.h"
 #include "agent/host/netns_lock.h"
 #include "agent/host/roots.h"
 #include "agent/host_check.h"
+#include "agent/host_description.h"
 #include "agent/image/image.h"
 #include "agent/image/swarm/inventory.h"
 #include "agent/image/swarm/keeper.h"
@@ -48,14 +45,10 @@
 #include "agent/transfer/transfers.h"
 #include "agent/trust/trust.h"
 #include "agent/volume/volume.h"
-#include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/text/units.h"
-#include "proto/logs/log_config.h"
-#include "proto/node/description.h"
 
 #define CERTS_DIR        "/etc/swarm/certs.d"
 #define DOCKER_CERTS_DIR "/etc/docker/certs.d"
@@ -110,117 +103,6 @@ char *agent_program(const char *name)
     self[n] = '\0';
     *strrchr(self, '/') = '\0';
     return below(self, name);
-}
-
-/* ---- what this host is ---- */
-
-static int read_engine_id(struct agent *g, struct err *e)
-{
-    CLEANUP(freep) char *path = below(g->options->data_root, "agent/engine-id");
-    struct buf text = {0};
-    struct id id = {0};
-    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_TEXT, 64, &text, e);
-    bool is_damaged = rv == ERR_CORRUPT || (rv == 0 && !id_parse(buf_str(&text), &id));
-    if (is_damaged) {
-        log_warn("%s is damaged -> kept as engine-id.bad; this host gets a new engine ID", path);
-        checksum_keep_damaged(AT_FDCWD, path);
-    }
-    if (rv == ERR_NOT_FOUND || is_damaged) {
-        id = id_new(g->loop);
-        rv = checksum_write_file(AT_FDCWD, path, CHECKSUM_TEXT, id_text(id).s, ID_CHARS, e);
-    }
-    buf_done(&text);
-    g->engine_id = xstrdup(id_text(id).s);
-    return rv;
-}
-
-void agent_describe_labels(struct agent *g)
-{
-    free(g->label_texts);
-    free(g->labels);
-    free(g->label_ptrs);
-    size_t n = strv_len(g->options->labels), bytes = 1;
-    for (size_t i = 0; i < n; i++)
-        bytes += strlen(g->options->labels[i]) + 1;
-    char *text = g->label_texts = xcalloc(bytes, 1);
-    g->labels = xcalloc(n + 1, sizeof(*g->labels));
-    g->label_ptrs = xcalloc(n + 1, sizeof(*g->label_ptrs));
-    for (size_t i = 0; i < n; i++) {
-        const char *label = g->options->labels[i];
-        size_t key_len = strcspn(label, "=");
-        g->labels[i] = (KeyValue)KEY_VALUE__INIT;
-        g->labels[i].key = memcpy(text, label, key_len); /* the NUL is there already */
-        g->labels[i].value = g->options->labels[i] + key_len + 1;
-        text += key_len + 1;
-        g->label_ptrs[i] = &g->labels[i];
-    }
-    g->engine.labels = g->label_ptrs;
-    g->engine.n_labels = n;
-}
-
-static bool defaults_to_nvidia(const struct options *o)
-{
-    return strcmp(o->default_runtime, NVIDIA_RUNTIME) == 0;
-}
-
-static int describe_host(struct agent *g, struct err *e)
-{
-    const struct options *o = g->options;
-    if (gethostname(g->hostname, sizeof(g->hostname) - 1) < 0)
-        return err_errno(e, errno, "gethostname");
-    if (read_engine_id(g, e) < 0)
-        return e->code;
-    g->host = (struct api_host){
-        .name = g->hostname,
-        .id = g->engine_id,
-        .data_root = o->data_root,
-        .log_driver = o->limits.log_driver->name,
-        .labels = o->labels,
-        .resources = &g->resources,
-        .address_pools = o->address_pools,
-        .cdi_spec_dirs = o->cdi_spec_dirs,
-        .defaults_to_nvidia = defaults_to_nvidia(o),
-        .engine = &g->engine,
-        .security = &g->security,
-        .disk = &g->disk,
-        .insecure_registries = o->insecure_registries,
-        .registry_mirrors = o->registry_mirrors,
-        .proxies = {.http = o->http_proxy, .https = o->https_proxy, .no_proxy = o->no_proxy},
-        .no_new_privileges = o->no_new_privileges,
-        .debug = o->debug};
-    struct host_facts *f = &g->host.facts;
-    host_facts_read(f);
-    g->platform = (Platform)PLATFORM__INIT;
-    g->platform.architecture = f->arch;
-    g->platform.os = "linux";
-    g->resources = (Resources)RESOURCES__INIT;
-    g->resources.nano_cpus = (int64_t)f->cpus * 1000000000;
-    g->resources.memory_bytes = (int64_t)f->memory_bytes;
-    g->resources.generic = o->generic.generic;
-    g->resources.n_generic = o->generic.n_generic;
-    g->engine = (EngineDescription)ENGINE_DESCRIPTION__INIT;
-    g->engine.version = SWARM_VERSION;
-    g->engine.log_drivers = (char **)log_driver_names;
-    g->engine.n_log_drivers = strv_len(g->engine.log_drivers);
-    agent_describe_labels(g);
-    g->description = (NodeDescription)NODE_DESCRIPTION__INIT;
-    g->description.hostname = g->hostname;
-    g->description.platform = &g->platform;
-    g->description.resources = &g->resources;
-    g->description.engine = &g->engine;
-    g->description.defers_host_ports = true;
-    g->description.node_local_networks = true;
-    g->description.routes_ingress_subnets = true;
-    g->description.mounts_images = true;
-    g->description.changes_keys = true;
-    g->description.serves_tasks = true;
-    if (!defaults_to_nvidia(o) && strcmp(o->default_runtime, "runc") != 0)
-        log_warn("default-runtime %s is not supported -> containers use the built-in runtime",
-                 o->default_runtime);
-    struct err too_much; /* for a swarm; alone it may say what it likes */
-    if (description_check(&g->description, &too_much) < 0)
-        log_warn("%s -> this host cannot join a swarm", too_much.msg);
-    return 0;
 }
 
 /* ---- opening ---- */
@@ -311,12 +193,13 @@ static struct limits possible_limits(const struct agent *g)
     return l;
 }
 
-static struct container_defaults container_defaults_of(const struct options *o)
+static struct container_defaults container_defaults_of(const struct agent *g)
 {
+    const struct options *o = g->options;
     return (struct container_defaults){.ulimits = o->ulimits,
                                        .n_ulimits = o->n_ulimits,
                                        .shm_bytes = o->shm_bytes,
-                                       .nvidia = defaults_to_nvidia(o),
+                                       .nvidia = g->host.defaults_to_nvidia,
                                        .userns_fallback_host = o->userns_fallback_host,
                                        .no_new_privileges = o->no_new_privileges};
 }
@@ -357,7 +240,7 @@ static int open_parts(struct agent *g, struct err *e)
                                                     .swarm_probe_path = swarm_probe,
                                                     .make_room = agent_make_room,
                                                     .make_room_arg = g,
-                                                    .defaults = container_defaults_of(o),
+                                                    .defaults = container_defaults_of(g),
                                                     .dns = {g->options->dns, g->options->dns_search,
                                                             g->options->dns_options},
                                                     .host_gateway = g->options->host_gateway_ip,
@@ -410,7 +293,7 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     startup_trim_init(&g->trim, loop);
     if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
         take_lock(g, e) < 0 || netns_lock_take(&g->netns_lock, loop, e) < 0 ||
-        describe_host(g, e) < 0 || open_parts(g, e) < 0)
+        host_description_init(g, e) < 0 || open_parts(g, e) < 0)
         return e->code;
     g->shutdown = shutdown_new(g);
     runtime_adopt_all(g->runtime, on_adopted, g);
@@ -449,93 +332,6 @@ static int open_node(struct agent *g, struct err *e)
     return 0;
 }
 
-static gid_t api_group(const char *name)
-{
-    const struct group *gr = getgrnam(name);
-    uint64_t number;
-    if (gr != NULL)
-        return gr->gr_gid;
-    if (units_parse_uint(name, INT32_MAX, &number, NULL) == 0)
-        return (gid_t)number;
-    log_info("no group \"%s\" on this host -> only root can use the API (groupadd --system %s)",
-             name, name);
-    return (gid_t)-1;
-}
-
-static int listen_unix(struct agent *g, const char *path, gid_t group, struct err *e)
-{
-    CLEANUP(freep) char *dir = xstrndup(path, (size_t)(strrchr(path, '/') - path));
-    if (dir[0] != '\0' && fs_mkdirs(dir, 0711, e) < 0)
-        return e->code;
-    return api_listen_unix(g->api, path, group, e);
-}
-
-static int listen_tcp(struct agent *g, const struct options_host *host, struct err *e)
-{
-    const struct options *o = g->options;
-    const struct api_tls tls = {o->tlscacert, o->tlscert, o->tlskey, o->tls_names};
-    if (o->tlsverify)
-        return api_listen_tls(g->api, host->host, host->port, &tls, e);
-    log_warn("tcp://%s:%u has no TLS -> anyone who can connect has root access to this host",
-             host->host, host->port);
-    return api_listen_tcp(g->api, host->host, host->port, e);
-}
-
-static int socket_option(int fd, int name)
-{
-    int value = 0;
-    socklen_t len = sizeof(value);
-    return getsockopt(fd, SOL_SOCKET, name, &value, &len) == 0 ? value : -1;
-}
-
-/* A TCP socket from the service manager needs the same protection as tcp://. */
-static int listen_passed(struct agent *g, const char *name, int fd, struct err *e)
-{
-    const struct options *o = g->options;
-    const struct api_tls tls = {o->tlscacert, o->tlscert, o->tlskey, o->tls_names};
-    if (socket_option(fd, SO_ACCEPTCONN) != 1 || socket_option(fd, SO_TYPE) != SOCK_STREAM)
-        return err_set(e, ERR_INVALID,
-                       "-H %s is not a listening stream socket: its socket unit needs "
-                       "ListenStream= and Accept=no",
-                       name);
-    if (socket_option(fd, SO_DOMAIN) == AF_UNIX)
-        return api_listen_fd(g->api, fd, e);
-    if (options_check_tcp(o, name, e) < 0)
-        return e->code;
-    if (o->tlsverify)
-        return api_listen_tls_fd(g->api, fd, &tls, e);
-    log_warn("%s has no TLS -> anyone who can connect has root access to this host", name);
-    return api_listen_fd(g->api, fd, e);
-}
-
-static int listen_all(struct agent *g, struct err *e)
-{
-    gid_t group = api_group(g->options->group);
-    struct options_host host;
-    for (char **h = g->options->hosts; *h != NULL; h++) {
-        int rv = options_host_parse(g->options, *h, &host, e);
-        assert(rv == 0); /* options_check() has accepted it */
-        if (host.passed_fd != 0)
-            rv = listen_passed(g, *h, host.passed_fd, e);
-        else
-            rv = host.is_unix ? listen_unix(g, host.path, group, e) : listen_tcp(g, &host, e);
-        if (rv < 0)
-            return e->code;
-    }
-    docker_socket_listen_for_clients(g->api, g->options, group);
-    return docker_socket_listen_for_containers(g->api, g->options->data_root, group, e);
-}
-
-static int listen_for_metrics(struct agent *g, struct err *e)
-{
-    struct options_host at;
-    if (g->options->metrics_addr[0] == '\0')
-        return 0;
-    if (options_metrics_parse(g->options->metrics_addr, &at, e) < 0)
-        return e->code;
-    return api_listen_metrics(g->api, at.host, at.port, e);
-}
-
 static void on_containers_known(void *arg, int rv, const struct err *e)
 {
     struct agent *g = arg;
@@ -549,7 +345,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     agent_open_transfers(g);
     agent_open_image_links(g);
     if (tasks_load(g->tasks, &failure) < 0 || open_node(g, &failure) < 0 ||
-        listen_for_metrics(g, &failure) < 0 || listen_all(g, &failure) < 0) {
+        api_sockets_open(g->api, g->options, &failure) < 0) {
         g->failed(g->failed_arg, &failure);
         return;
     }

@@ -113,9 +113,6 @@ struct agent {
     void *closed_arg;
 };
 
-/* agent.c: puts the labels of the options into the description, in place of earlier ones. */
-void agent_describe_labels(struct agent *g);
-
 /* The path of a program of ours, which lie side by side; the caller's to free. */
 char *agent_program(const char *name);
 /* The overrides of swarm-image's limits; the caller's. */

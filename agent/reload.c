@@ -5,6 +5,7 @@
 #include "agent/agent.h"
 #include "agent/agent_internal.h"
 #include "agent/container/runner.h"
+#include "agent/host_description.h"
 #include "agent/image/image.h"
 #include "agent/options/options_reload.h"
 #include "common/log.h"
@@ -34,10 +35,10 @@ int agent_reload(struct agent *g, struct options *current, struct options *fresh
     assert(!g->closing);
     bool has_new_labels = options_differ(current, fresh, "labels");
     options_swap_reloadable(current, fresh);
-    agent_describe_labels(g);
+    host_description_set_labels(g);
     if (has_new_labels && description_check(&g->description, e) < 0) {
         options_swap_reloadable(current, fresh); /* the leader would refuse this node's session */
-        agent_describe_labels(g);
+        host_description_set_labels(g);
         return e->code;
     }
     apply(g);
