@@ -10,6 +10,7 @@
 #include "agent/network/nftables/nft.h"
 #include "agent/network/overlay/dataplane/bridges.h"
 #include "agent/network/overlay/dataplane/dns_sockets.h"
+#include "agent/network/overlay/dataplane/guest.h"
 #include "agent/network/overlay/dataplane/guest_policy.h"
 #include "agent/network/overlay/dataplane/publish.h"
 #include "agent/network/overlay/dataplane/sandbox.h"
@@ -44,10 +45,6 @@ struct fabric {
     bool has_strays;    /* ... but for containers that could not be taken in */
 };
 
-static int guest_check_room(const struct guest *g, const struct wire *w, struct err *e);
-static int guest_recall_gone(const struct guest *g, struct err *e);
-static int guest_lead_all(const struct guest *g, struct err *e);
-
 int fabric_open(struct fabric **ret, const struct overlay_options *opt, struct err *e)
 {
     const struct ingress_options ingress = {opt->state_dir, opt->bridge};
@@ -80,24 +77,6 @@ int fabric_open(struct fabric **ret, const struct overlay_options *opt, struct e
 int fabric_guard(struct fabric *f, uint16_t port, struct err *e)
 {
     return guard_ensure(f->nft, 0, port, e);
-}
-
-static void guest_free(void *p)
-{
-    struct guest *g = p;
-    for (size_t i = 0; i < g->n; i++) {
-        numbers_done(&g->seats[i].told);
-        numbers_done(&g->seats[i].kept);
-        if (g->seats[i].wire != NULL)
-            list_remove(&g->seats[i].link);
-    }
-    enforcer_free(g->enforcer);
-    balancer_free(g->balancer);
-    closep(&g->netns_fd);
-    free(g->seats);
-    free(g->ports);
-    free(g->id);
-    free(g);
 }
 
 static void free_wire(void *w)
@@ -259,8 +238,6 @@ static void lead_all(struct wire *w, const struct fabric_change *c, const struct
     leads_done(&all);
 }
 
-static int recall(const struct guest *g, struct err *e);
-
 /* What an earlier swarmd has set counts no more where it differs. */
 static int end_keeping(struct fabric *f, struct wire *w, struct err *e)
 {
@@ -270,7 +247,7 @@ static int end_keeping(struct fabric *f, struct wire *w, struct err *e)
     w->is_doubted = true;
     note(&failure, raise_wire(f, w, &mended, &why), &why);
     LIST_FOR_EACH(s, &w->seats, struct seat, link) {
-        note(&failure, recall(s->guest, &why), &why);
+        note(&failure, guest_recall(s->guest, &why), &why);
         note(&failure, guest_lead_all(s->guest, &why), &why);
     }
     return tell(&failure, e);
@@ -400,35 +377,6 @@ static int open_balancer(struct fabric *f, struct guest *g, struct overlay_conta
                                   dns_sockets_port(c->dns_udp_fd), e);
 }
 
-/* All that it is to know are set. */
-static int guest_lead_all(const struct guest *g, struct err *e)
-{
-    struct leads l = {0};
-    leads_of(&l, g);
-    int rv = balancer_set(g->balancer, l.set, l.n_set, e);
-    leads_done(&l);
-    return rv;
-}
-
-/* What an earlier swarmd has set in the container: on a large network it says what the container
- * was told of. A service that is no more goes. */
-static int recall(const struct guest *g, struct err *e)
-{
-    CLEANUP(freep) struct ip *vips = NULL;
-    size_t n = balancer_services(g->balancer, &vips), n_old = 0;
-    bool only_adds = false;
-    for (size_t i = 0; i < g->n; i++)
-        only_adds |= g->seats[i].wire->only_adds;
-    for (size_t i = 0; i < n; i++) {
-        bool exists = false;
-        for (size_t k = 0; k < g->n; k++)
-            exists |= seat_recall(&g->seats[k], vips[i]);
-        if (!exists)
-            vips[n_old++] = vips[i];
-    }
-    return n_old > 0 && !only_adds ? balancer_unset(g->balancer, vips, n_old, e) : 0;
-}
-
 int fabric_attach(struct fabric *f, struct overlay_container *c, const struct policy_update *policy,
                   struct overlay_interface *ret, struct err *e)
 {
@@ -460,7 +408,7 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, const struct po
     if (rv == 0)
         rv = guest_recall_gone(g, e);
     if (rv == 0)
-        rv = recall(g, e);
+        rv = guest_recall(g, e);
     if (rv == 0)
         rv = guest_lead_all(g, e);
     f->has_strays |= rv < 0 && c->was_connected;
@@ -538,18 +486,6 @@ int fabric_look_at_ports(struct fabric *f, struct err *e)
 
 /* ---------------------------------------------------------------- what others broke */
 
-static int check_balancer(const struct guest *g, struct err *e)
-{
-    bool intact = true;
-    int rv = balancer_check(g->balancer, &intact, e);
-    if (rv < 0 || intact)
-        return rv;
-    log_warn("overlay: container %.12s had lost its load balancer rules -> recreated", g->id);
-    for (size_t i = 0; i < g->n; i++)
-        numbers_done(&g->seats[i].kept);
-    return guest_lead_all(g, e);
-}
-
 int fabric_check(struct fabric *f, struct id network_id, struct err *e)
 {
     struct failure failure = {0};
@@ -564,7 +500,7 @@ int fabric_check(struct fabric *f, struct id network_id, struct err *e)
                  w->spec.vni, mended);
     LIST_FOR_EACH(s, &w->seats, struct seat, link) {
         note(&failure, guest_policy_check(s->guest, &why), &why);
-        note(&failure, check_balancer(s->guest, &why), &why);
+        note(&failure, guest_check_balancer(s->guest, &why), &why);
     }
     note(&failure, publish_check(f->ingress, w, &why), &why);
     return tell(&failure, e);
@@ -681,7 +617,7 @@ int fabric_verify(struct fabric *f, struct fabric_change *all, struct listing *b
     wire_complete(w, all);
     note(&failure, fabric_change(f, all, &why), &why);
     LIST_FOR_EACH(s, &w->seats, struct seat, link)
-        note(&failure, recall(s->guest, &why), &why);
+        note(&failure, guest_recall(s->guest, &why), &why);
     if (f->is_swept && !f->has_strays) {
         note(&failure, sweep_members(f, w, &why), &why);
         note(&failure, fabric_settle(f, NULL, &why), &why);
@@ -690,113 +626,7 @@ int fabric_verify(struct fabric *f, struct fabric_change *all, struct listing *b
     return tell(&failure, e);
 }
 
-/* --- a container's endpoints: overlaps, restarts, connect and disconnect ---------------------- */
-
-static int check_apart(const struct wire *a, const struct wire *b, struct err *e)
-{
-    for (size_t i = 0; i < a->network->n_subnets; i++)
-        for (size_t k = 0; k < b->network->n_subnets; k++)
-            if (cidr_overlaps(a->subnets[i], b->subnets[k]))
-                return err_set(e, ERR_INVALID,
-                               "a container cannot be on both %s and %s, which overlap: recreate "
-                               "one of the networks with another --subnet",
-                               cidr_text(a->subnets[i]).s, cidr_text(b->subnets[k]).s);
-    return 0;
-}
-
-/* ERR_INVALID: a network that it is on has addresses of this one. The swarm's never have among
- * each other, but it knows nothing of a host's own. */
-static int guest_check_room(const struct guest *g, const struct wire *w, struct err *e)
-{
-    for (size_t i = 0; i < g->n; i++) {
-        const struct wire *has = g->seats[i].wire;
-        if (has != NULL && has->network->local != w->network->local && check_apart(has, w, e) < 0)
-            return e->code;
-    }
-    return 0;
-}
-
-static bool is_somebodys(const struct wire *w, uint32_t number)
-{
-    LIST_FOR_EACH(s, (struct list *)&w->seats, struct seat, link)
-        if (s->member.number == number)
-            return true;
-    return map_get(&w->hosts, &number, sizeof(number)) != NULL;
-}
-
-/* False: nobody will tell the container when it is somebody's again. */
-static bool keep_gone(const struct guest *g, struct ip ip)
-{
-    for (size_t i = 0; i < g->n; i++) {
-        struct wire *w = g->seats[i].wire;
-        uint32_t number = network_address_number(w->network, ip);
-        if (number == 0)
-            continue;
-        if (wire_is_assigned_ipv6(w, ip))
-            return false;
-        if (numbers_has(&w->gone[0], number) || numbers_has(&w->gone[1], number))
-            return true;
-        return !is_somebodys(w, number) && w->gone[1].n < FABRIC_GONE_MAX / 2 &&
-               numbers_add(&w->gone[1], number);
-    }
-    return false;
-}
-
-/* Addresses that an earlier swarmd has found to be nobody's: its wires know of them again, or the
- * container would refuse them for hours after somebody has got one. */
-static int guest_recall_gone(const struct guest *g, struct err *e)
-{
-    CLEANUP(freep) struct ip *ips = NULL;
-    size_t all = balancer_inherited(g->balancer, &ips), n = 0;
-    for (size_t i = 0; i < all; i++)
-        if (!keep_gone(g, ips[i]))
-            ips[n++] = ips[i];
-    return n > 0 ? balancer_welcome(g->balancer, ips, n, e) : 0;
-}
-
-/* Its seats but for the one at `without`, in a new array with room for one more. Wires' lists point
- * into it. */
-static void move_seats(struct guest *g, size_t without)
-{
-    struct seat *seats = xcalloc(g->n + 1, sizeof(*seats));
-    size_t n = 0;
-    for (size_t i = 0; i < g->n; i++) {
-        if (g->seats[i].wire != NULL)
-            list_remove(&g->seats[i].link);
-        if (i == without)
-            continue;
-        seats[n] = g->seats[i];
-        list_add_tail(&seats[n].wire->seats, &seats[n].link);
-        n++;
-    }
-    free(g->seats);
-    g->seats = seats;
-    g->n = n;
-}
-
-static int unset_services(const struct guest *g, const struct wire *w, struct err *e)
-{
-    CLEANUP(freep) struct ip *vips = NULL;
-    size_t all = balancer_services(g->balancer, &vips), n = 0;
-    for (size_t i = 0; i < all; i++)
-        if (network_address_number(w->network, vips[i]) != 0)
-            vips[n++] = vips[i];
-    return n > 0 ? balancer_unset(g->balancer, vips, n, e) : 0;
-}
-
-/* The container will not hear when addresses that were nobody's are somebody's again. */
-static int welcome_all(const struct guest *g, const struct wire *w, struct err *e)
-{
-    CLEANUP(freep) struct ip *ips = xcalloc(2 * (w->gone[0].n + w->gone[1].n) + 1, sizeof(*ips));
-    size_t n = 0;
-    for (size_t half = 0; half < ARRAY_SIZE(w->gone); half++)
-        for (size_t i = 0; i < w->gone[half].n; i++) {
-            ips[n++] = network_address(w->network, w->gone[half].v[i], AF_INET).ip;
-            ips[n] = network_address(w->network, w->gone[half].v[i], AF_INET6).ip;
-            n += !ip_is_none(ips[n]);
-        }
-    return n > 0 ? balancer_welcome(g->balancer, ips, n, e) : 0;
-}
+/* ---------------------------------------------------------------- connect and disconnect */
 
 /* The seat goes whatever fails. Its interface does so now: the next may want its name. */
 static int leave_seat(struct fabric *f, struct guest *g, size_t i, struct err *e)
@@ -809,15 +639,12 @@ static int leave_seat(struct fabric *f, struct guest *g, size_t i, struct err *e
     sandbox_forget_routes(s);
     numbers_done(&s->told);
     numbers_done(&s->kept);
-    move_seats(g, i);
+    guest_move_seats(g, i);
     if (rv == 0)
         rv = device_settle(f->rtnl, e);
     if (rv == 0)
         rv = bridges_apply(&f->bridges, e);
-    if (rv < 0 || w == NULL)
-        return rv;
-    rv = unset_services(g, w, e);
-    return rv < 0 ? rv : welcome_all(g, w, e);
+    return rv < 0 || w == NULL ? rv : guest_forget_network(g, w, e);
 }
 
 int fabric_join(struct fabric *f, const char *container_id, const struct overlay_place *place,
@@ -827,7 +654,7 @@ int fabric_join(struct fabric *f, const char *container_id, const struct overlay
     struct err ignored;
     if (g == NULL)
         return err_set(e, ERR_CANCELED, "disconnected from its networks");
-    move_seats(g, g->n);
+    guest_move_seats(g, g->n);
     size_t i = g->n++;
     int rv = guest_take_seat(f, g, i, place, ret, e);
     if (rv == 0)
