@@ -1,6 +1,7 @@
 /* published.c - see published.h. */
 #include "cli/service/published.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "cli/base/app.h"
@@ -145,20 +146,46 @@ static const char *scheme_of(const json_t *entry)
                                                       : "";
 }
 
-static void print_port(FILE *f, const char *subject, const json_t *entry)
+/* What is known of an address. */
+enum reach { REACH_NOT_TRIED, REACH_ANSWERS, REACH_REFUSED, REACH_NONE, REACHES };
+
+static enum reach reach_of(const json_t *entry, size_t index)
+{
+    const json_t *error = json_array_get(json_get(entry, "Errnos"), index);
+    return error == NULL                               ? REACH_NOT_TRIED
+           : json_integer_value(error) == 0            ? REACH_ANSWERS
+           : json_integer_value(error) == ECONNREFUSED ? REACH_REFUSED
+                                                       : REACH_NONE;
+}
+
+/* The line of the addresses with `reach`, if there are any. */
+static void print_addresses(FILE *f, const char *subject, const json_t *entry, enum reach reach)
 {
     CLEANUP(buf_done) struct buf line = {0};
     const json_t *addresses = json_get(entry, "Addresses");
-    long long more = spec_number(entry, "Count") - (long long)json_array_size(addresses);
-    size_t i;
-    json_t *address;
-    buf_addf(&line, "%s is published at", subject);
-    json_array_foreach((json_t *)addresses, i, address)
-        buf_addf(&line, " %s%s", scheme_of(entry), json_string_value(address));
-    if (more > 0)
-        buf_addf(&line, " and %lld more", more);
+    const long long untold = spec_number(entry, "Count") - (long long)json_array_size(addresses);
+    size_t n = 0;
+    buf_addf(&line, "%s %s at", subject, reach == REACH_ANSWERS ? "answers" : "is published");
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        if (reach_of(entry, i) != reach)
+            continue;
+        buf_addf(&line, " %s%s", scheme_of(entry), json_string_value(json_array_get(addresses, i)));
+        n++;
+    }
+    if (n == 0)
+        return;
+    if (untold > 0 && reach_of(entry, 0) == reach)
+        buf_addf(&line, reach == REACH_NOT_TRIED ? " and %lld more" : " (%lld more were not tried)",
+                 untold);
     if (!spec_says(entry, "Protocol", "tcp"))
         buf_addf(&line, " (%s)", spec_text(entry, "Protocol"));
+    if (reach == REACH_REFUSED)
+        buf_addf(&line,
+                 " but refuses connections: check that it has started, listens on "
+                 "0.0.0.0:%lld in its container, and allows this machine",
+                 spec_number(entry, "TargetPort"));
+    if (reach == REACH_NONE)
+        buf_adds(&line, " but does not answer this machine: check the route and the firewalls");
     CLEANUP(freep) char *text = app_escaped(buf_str(&line));
     terminal_print_wrapped(f, "", "  ", text);
 }
@@ -170,7 +197,8 @@ void published_print(FILE *f, const char *service_name, const json_t *published)
         const json_t *entry = json_array_get(published, i);
         CLEANUP(freep)
         char *port = xasprintf("port %lld of %s", spec_number(entry, "TargetPort"), service_name);
-        print_port(f, n > 1 ? port : service_name, entry);
+        for (enum reach reach = 0; reach < REACHES; reach++)
+            print_addresses(f, n > 1 ? port : service_name, entry, reach);
     }
     if (n > PUBLISHED_PORTS_SHOWN)
         (void)fprintf(f, "and at %zu more ports\n", n - PUBLISHED_PORTS_SHOWN);

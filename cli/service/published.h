@@ -1,7 +1,6 @@
 /* published.h - the addresses at which clients reach a service. Pure.
  *
- * They follow from what the API says. No connection is made to them: the CLI may be on another
- * network, and a server may count or log its clients. */
+ * They follow from what the API says; port_probe.h tries them. */
 #ifndef CLI_SERVICE_PUBLISHED_H
 #define CLI_SERVICE_PUBLISHED_H
 
@@ -18,7 +17,7 @@
  * "Count" includes the addresses that were left out. It is empty while no task runs. */
 json_t *published_find(const json_t *service, const json_t *tasks, const json_t *nodes);
 
-/* A line for each port. `published` may be NULL. */
+/* A line for each port, and for each outcome of port_probe(). `published` may be NULL. */
 void published_print(FILE *f, const char *service_name, const json_t *published);
 
 #endif

@@ -16,6 +16,7 @@
 #include "cli/base/summary.h"
 #include "cli/flags/opt.h"
 #include "cli/service/host_ids.h"
+#include "cli/service/port_probe.h"
 #include "cli/service/progress.h"
 #include "cli/service/published.h"
 #include "cli/service/service.h"
@@ -335,8 +336,11 @@ static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, j
         if (rv == 0)
             rv = look_on(a, w, e);
     }
-    if (!w->quiet && w->tells_addresses)
+    if (!w->quiet && w->tells_addresses) {
+        CLEANUP(json_decrefp) json_t *one = json_pack("[O*]", json_get(w->summary, "Published"));
+        port_probe(a->out, one, PORT_PROBE_WAIT_MS);
         published_print(a->out, w->name, json_get(w->summary, "Published"));
+    }
     row_set(w->summary, "ID", w->id);
     row_set(w->summary, "Name", w->name);
     row_set(w->summary, "Outcome", w->outcome);

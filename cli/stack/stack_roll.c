@@ -4,6 +4,7 @@
 #include "cli/base/app.h"
 #include "cli/base/query.h"
 #include "cli/image/registry.h"
+#include "cli/service/port_probe.h"
 #include "cli/service/progress.h"
 #include "cli/service/published.h"
 #include "cli/service/service.h"
@@ -357,6 +358,19 @@ static void tell_timeout(const struct roll *r, struct err *e)
                   r->p->stack, buf_str(&open));
 }
 
+/* The lock is not renewed meanwhile, so the probes get a part of its lease at most. */
+static void tell_addresses(const struct roll *r, const struct pipeline *p)
+{
+    CLEANUP(json_decrefp) json_t *services = json_array();
+    const int64_t spare_ms = p->turn != NULL ? p->lease_ms / 4 : PORT_PROBE_WAIT_MS;
+    for (const struct step *s = r->steps; s < r->steps + r->n; s++)
+        if (s->progress.published != NULL)
+            json_array_append(services, s->progress.published);
+    port_probe(p->a->out, services, spare_ms < PORT_PROBE_WAIT_MS ? spare_ms : PORT_PROBE_WAIT_MS);
+    for (const struct step *s = r->steps; s < r->steps + r->n; s++)
+        published_print(p->a->out, s->name, s->progress.published);
+}
+
 int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, struct err *e)
 {
     struct roll r = {.p = p, .goal = goal, .n = json_array_size(steps)};
@@ -383,12 +397,12 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
                     : r.any_held                ? "held"
                                                 : "converged";
     }
+    if (rv == 0 && !is_quiet(&r) && !p->json)
+        tell_addresses(&r, p);
     for (struct step *s = r.steps; s < r.steps + r.n; s++) {
         const char *open = s->state == WAITING ? "skipped" : "goes on";
         json_object_set_new(spec_object(p->summary, "Services"), s->name,
                             json_string(s->state == ENDED ? s->outcome : open));
-        if (rv == 0 && !is_quiet(&r) && !p->json)
-            published_print(p->a->out, s->name, s->progress.published);
         progress_done(&s->progress);
         json_decref(s->template);
     }

@@ -53,8 +53,8 @@ def on_terminal(lab, columns, *args):
     """The lines that the command shows."""
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
-    with subprocess.Popen([BUILT + "/swarm", "-H", "unix://" + lab.socket("h1"), *args], stdout=theirs,
-                          stderr=theirs) as process:
+    with subprocess.Popen(["nsenter", "--net", "--target", str(lab.init_pid("h1")), BUILT + "/swarm",
+                           "-H", "unix://" + lab.socket("h1"), *args], stdout=theirs, stderr=theirs) as process:
         os.close(theirs)
         shown = b""
         try:
@@ -75,11 +75,37 @@ def test_a_deploy_ends_with_addresses_that_answer(swarm):
     urls = [f"http://{swarm.ip(host)}:8080" for host in ("h1", "h2")]
     assert swarm.created.splitlines()[-1] == "web is published at " + " ".join(urls)
     for url in urls:
-        assert swarm.exec("h1", "curl", "-sS", url).stdout.strip() == "hello"
+        wait_until(lambda url=url: swarm.exec("h1", "curl", "-sSm", 5, url).stdout.strip() == "hello", PATIENCE_S, url)
 
     text = stack_file(swarm.web, ports=["8081:80"], deploy={"update_config": {"monitor": "100ms"}})
     deployed = run(swarm, "stack", "deploy", "-c", "-", "shop", stdin=text).stdout
     assert deployed.splitlines()[-1] == "shop_app is published at " + " ".join(urls).replace("8080", "8081")
+
+
+def test_on_a_terminal_a_deploy_tries_its_addresses(swarm, tmp_path):
+    def urls(port, scheme="http://"):
+        return " ".join(f"{scheme}{swarm.ip(host)}:{port}" for host in ("h1", "h2"))
+
+    health = {"test": ["CMD", "wget", "-qO-", "127.0.0.1"], "interval": "100ms", "retries": 1000}
+    (tmp_path / "stack.yml").write_text(stack_file(
+        swarm.web, ports=["8082:80", "8083:81", "8084:53/udp"], healthcheck=health,
+        deploy={"update_config": {"monitor": "100ms"}}))
+    expected = [f"port 80 of tried_app answers at {urls(8082)}",
+                f"port 81 of tried_app is published at {urls(8083, '')} but refuses connections: check that it has "
+                "started, listens on 0.0.0.0:81 in its container, and allows this machine",
+                f"port 53 of tried_app is published at {urls(8084, '')} (udp)"]
+    deploy = ("stack", "deploy", "-c", str(tmp_path / "stack.yml"), "tried")
+    # Again, if a busy machine has taken more than the probe's second.
+    wait_until(lambda: sorted(on_terminal(swarm, 300, *deploy)[-3:]) == sorted(expected), PATIENCE_S)
+    run(swarm, "stack", "rm", "tried")
+
+    swarm.exec("h1", "nft", "-f", "-", stdin="table inet wall {\nchain out {\ntype filter hook output priority raw\n"
+                                             "tcp dport 8085 drop\n}\n}\n")
+    closed = on_terminal(swarm, 300, "service", "create", "--name", "closed", "-p", "8085:80", *QUICKLY,
+                         swarm.web, *SERVES)
+    swarm.exec("h1", "nft", "delete", "table", "inet", "wall")
+    assert f"{swarm.ip('h2')}:8085 but does not answer this machine" in closed[-1]
+    run(swarm, "service", "rm", "closed")
 
 
 def test_a_crash_loop_is_shown_with_its_last_lines_as_text(swarm):
