@@ -261,6 +261,26 @@ int target_take_up(struct target *t, struct pipeline *p, struct err *e)
 
 /* ---- the commands ---- */
 
+/* Nobody is superseded for the sake of a missing image or external object. The plan is left to the
+ * turn: it may wait for a scan, and a later deploy would meanwhile overtake this one. So are the
+ * warnings. */
+static int check_before_superseding(const struct target *t, struct pipeline *p, struct err *e)
+{
+    if (!pipeline_supersedes(p))
+        return 0;
+    CLEANUP(target_done)
+    struct target trial = {.wanted = json_deep_copy(t->wanted),
+                           .builds = json_incref(t->builds),
+                           .resolve_image = t->resolve_image};
+    FILE *warnings = p->a->err, *discarded = fopen("/dev/null", "we");
+    p->a->err = discarded != NULL ? discarded : warnings;
+    int rv = target_resolve(&trial, p, e);
+    p->a->err = warnings;
+    if (discarded != NULL)
+        (void)fclose(discarded);
+    return rv < 0 ? rv : target_check_images(&trial, p, e);
+}
+
 static int deploy(struct pipeline *p, struct err *e)
 {
     CLEANUP(target_done) struct target t = {0};
@@ -269,6 +289,8 @@ static int deploy(struct pipeline *p, struct err *e)
         rv = stack_rerun_check(p, &t, "deploy", json_pack("[Ob]", t.wanted, t.prunes), e);
     if (rv == 0)
         rv = target_build(&t, p, e);
+    if (rv == 0)
+        rv = check_before_superseding(&t, p, e);
     if (rv == 0)
         rv = stack_rerun_take_turn(p, &t, e);
     if (rv != 0)

@@ -238,9 +238,14 @@ static int await_turn(struct pipeline *p, const json_t *first, struct err *e)
     }
 }
 
+bool pipeline_supersedes(const struct pipeline *p)
+{
+    return strcmp(opts_text(p->o, "on-conflict"), "supersede") == 0;
+}
+
 int pipeline_take_turn(struct pipeline *p, struct err *e)
 {
-    bool supersedes = strcmp(opts_text(p->o, "on-conflict"), "supersede") == 0;
+    bool supersedes = pipeline_supersedes(p);
     CLEANUP(json_decrefp)
     json_t *turn = NULL,
            *body =

@@ -61,6 +61,8 @@ int pipeline_take_signal(struct pipeline *p);
 
 /* Returns when the stack is ours, as --on-conflict says. Catches signals. */
 int pipeline_take_turn(struct pipeline *p, struct err *e);
+/* Would that take the lock away from its holder? */
+bool pipeline_supersedes(const struct pipeline *p);
 /* Renews the lease if it is time to; fails if the turn is lost. Between any two slow things. */
 int pipeline_renew(struct pipeline *p, struct err *e);
 /* Waits for the next look, and renews. ERR_TIMEOUT: the deadline has passed. */

@@ -361,7 +361,7 @@ static json_t *logins_for_plan(const struct target *t, const struct pipeline *p)
     return logins;
 }
 
-int target_look(struct target *t, struct pipeline *p, struct err *e)
+int target_resolve(struct target *t, struct pipeline *p, struct err *e)
 {
     size_t i;
     json_t *service;
@@ -375,6 +375,13 @@ int target_look(struct target *t, struct pipeline *p, struct err *e)
         if (t->resolve_image != NULL && !target_builds_image(t, json_get(service, "Spec")))
             resolve_image(t, p, json_get(service, "Spec"), json_get(there, "Spec"));
     }
+    return 0;
+}
+
+int target_look(struct target *t, struct pipeline *p, struct err *e)
+{
+    if (target_resolve(t, p, e) < 0)
+        return e->code;
     if (p->history == NULL)
         return plan_as_docker(t, p, e);
     CLEANUP(json_decrefp)

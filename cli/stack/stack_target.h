@@ -33,8 +33,10 @@ void target_done(struct target *t);
 
 /* Reads the files of the command line into an empty target, and opens the pipeline. */
 int target_read(struct target *t, struct pipeline *p, struct err *e);
-/* Looks at what is there and whether all that is external is, asks registries for digests, and has
- * the changes worked out. Where the daemon keeps no stacks they are docker's: all is sent. */
+/* Looks at what is there and whether all that is external is, and asks registries for digests. */
+int target_resolve(struct target *t, struct pipeline *p, struct err *e);
+/* The same, and has the changes worked out. Where the daemon keeps no stacks they are docker's: all
+ * is sent. */
 int target_look(struct target *t, struct pipeline *p, struct err *e);
 
 /* Gives the references to a secret or config, `key` "Secrets" or "Configs", their id. */

@@ -341,6 +341,9 @@ def test_two_pipelines_wait_or_supersede_and_a_dead_one_holds_nobody_up(ci):
         older, _ = begin("task", "-c", "slow.yml", "-m", "first", "--lease", "5m")
         assert "(first) holds the deploy lock of" in ci.deploy("--on-conflict", "fail", code=3)[-1]["Message"]
         assert "nothing was changed" in ci.deploy("--timeout", "300ms", code=9)[-1]["Message"]
+        ci.write("typo.yml", f"services: {{web: {{<<: *box, image: '{ci.lab.box.rsplit(':', 1)[0]}:typo'}}}}")
+        ci.deploy("-c", "typo.yml", "--on-conflict", "supersede", code=5)
+        assert "(first) holds the deploy lock of" in ci.deploy("--on-conflict", "fail", code=3)[-1]["Message"]
         newer, _ = begin("task", "-c", "slow.yml", "-m", "second", "--on-conflict", "supersede", "--lease", "5m")
         end = hear(older, "summary")
         assert (older.wait(30), end["Outcome"]) == (10, "superseded") and "(second)" in end["Message"]
