@@ -9,6 +9,7 @@
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
 #include "manager/api/services/services.h"
+#include "manager/api/spec/confine.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/attachment.h"
@@ -177,6 +178,8 @@ static void show_task(struct request *q, const struct task *t, struct json_write
         trouble = ports_trouble(q, t);
     encode_task_open(w, t, json_cache_task_spec(q->api->cache, t), trouble);
     add_networks(q, t, w);
+    if (scope_is_limited(&q->scope) && confine_task_way_to_host(t) != NULL)
+        jw_key_bool(w, "HasHostAccess", true);
     jw_end(w, '}');
 }
 

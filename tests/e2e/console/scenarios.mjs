@@ -264,6 +264,23 @@ export async function seeOnlyOnesOwnStacks(visit) {
     }
 }
 
+export async function beOfferedOnlyWhatAScopeAllows(visit) {
+    const label = ["--label", "com.docker.stack.namespace=tools"];
+    const sleeper = ["--detach", ...label, "--init", "--constraint", "node.hostname==h1", "voting-app", "sleep", "1000"];
+    await swarm("secret", "create", ...label, "tools_key", "/proc/version");
+    await swarm("service", "create", "--name", "tools_plain", ...sleeper);
+    await swarm("service", "create", "--name", "tools_host", "--mount", "type=bind,src=/tmp,dst=/host", ...sleeper);
+    await visit.signIn(visit.setup.tokens.tools, "secrets");
+    await visit.sees("Rotate", visit.row("tools_key"));
+    assert.doesNotMatch(await visit.row("odd-secret").innerText(), /Rotate|Remove/);
+    await visit.goTo("nodes/h1");
+    await visit.sees("Terminal", visit.row("tools_plain.1"));
+    await visit.sees("Running", visit.row("tools_host.1"));
+    assert.doesNotMatch(await visit.row("tools_host.1").innerText(), /Terminal/);
+    await visit.page.goto("about:blank");
+    await swarm("stack", "rm", "tools");
+}
+
 export async function beRefusedAsAReader(visit) {
     const { page, main } = visit;
     await visit.signIn(undefined, "tokens");

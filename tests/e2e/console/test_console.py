@@ -19,9 +19,10 @@ LOGIN = {"username": "ci", "password": "hush?>~"}
 
 # In this order: administerTheSwarm makes h3 a manager, and the last three take hosts away.
 SCENARIOS = ["signInOverTls", "readLogs", "openATerminal", "seeHostileNamesOnEveryPage", "rollAnUpdateAndRollItBack",
-             "seeOnlyOnesOwnStacks", "useOnlyTheKeyboard", "deployAStack", "beRefusedAsAReader", "rotateASecret",
-             "changeAServiceAndLoseNothing", "updateAPrivateImage", "administerTheSwarm", "seeALargeSwarm",
-             "watchAHostDieAndHeal", "retireANode", "loseTheQuorumBehindSwarmUi"]
+             "seeOnlyOnesOwnStacks", "beOfferedOnlyWhatAScopeAllows", "useOnlyTheKeyboard", "deployAStack",
+             "beRefusedAsAReader", "rotateASecret", "changeAServiceAndLoseNothing", "updateAPrivateImage",
+             "administerTheSwarm", "seeALargeSwarm", "watchAHostDieAndHeal", "retireANode",
+             "loseTheQuorumBehindSwarmUi"]
 
 
 @pytest.fixture(scope="module", name="lab")
@@ -110,7 +111,8 @@ def browser(lab, tmp_path_factory):
     folder = tmp_path_factory.mktemp("console")
     node = form_swarm(lab)
     grants = {"admin": ["admin"], "deploy": ["deploy"], "voting": ["admin", "--stack", "voting"],
-              "shop": ["deploy", "--stack", "shop"]}
+              "shop": ["deploy", "--stack", "shop"],
+              "tools": ["admin", "--stack", "tool*", "--external", "secret:odd-secret"]}
     tokens = {name: lab.swarm("h1", "token", "create", name, "--role", *grant).stdout.strip()
               for name, grant in grants.items()}
     deploy_voting_app(lab, folder)

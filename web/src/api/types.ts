@@ -125,6 +125,8 @@ export interface Task {
     Slot?: number;
     Spec: TaskSpec;
     DesiredState: string;
+    /** Only for a caller with a scope, who may not enter such a task. */
+    HasHostAccess?: boolean;
     Status: {
         Timestamp: string;
         State: string;

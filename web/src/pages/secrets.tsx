@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { ApiError, path, send } from "../api/client";
 import { useResource } from "../api/resource";
 import { type Labels, STACK_LABEL, type Service } from "../api/types";
-import { useRights } from "../app/rights";
+import { mayChange, useRights } from "../app/rights";
 import { href } from "../app/router";
 import { textFromBase64, toBase64 } from "../model/base64";
 import { byName, capitalized, count, plural, visible } from "../model/format";
@@ -23,6 +23,10 @@ interface Item {
     ID: string;
     UpdatedAt: string;
     Spec: { Name: string; Labels?: Labels | null; Data?: string };
+}
+
+function stackOf(item: Item): string {
+    return item.Spec.Labels?.[STACK_LABEL] ?? "";
 }
 
 /** The services that use each secret and config, by its ID. */
@@ -74,17 +78,17 @@ function ConfigButton({ config: { Spec: spec } }: { config: Item }) {
 }
 
 function ItemActions({ kind, item, isUsed }: { kind: Kind; item: Item; isUsed: boolean }) {
-    const { deploy } = useRights();
+    const isChangeable = mayChange(useRights(), stackOf(item));
     const name = item.Spec.Name;
     return (
         <>
             {kind === "config" && <ConfigButton config={item} />}
-            {deploy && !name.includes("@") && (
+            {isChangeable && !name.includes("@") && (
                 <FormButton label="Rotate" title={`Rotate ${name}`} action={(form) => setData(kind, name, form)}>
                     <p>The services that use it get the new data.</p><DataFields kind={kind} />
                 </FormButton>
             )}
-            {deploy && !isUsed && (
+            {isChangeable && !isUsed && (
                 <FormButton label="Remove" look="danger" title={`Remove ${name}?`} action={() => send("DELETE", path`/${kind}s/${item.ID}`).then(() => `${name} is removed.`)}>
                     <p>Its data is deleted. This cannot be undone.</p>
                 </FormButton>
@@ -106,7 +110,6 @@ function Users({ services = [] }: { services?: Service[] }) {
 function ItemCard({ kind, users }: { kind: Kind; users?: Map<string, Service[]> }) {
     const { deploy, stacks } = useRights();
     const items = useResource<Item[]>({ key: `/${kind}s`, topics: [kind] });
-    const stackOf = (item: Item) => item.Spec.Labels?.[STACK_LABEL] ?? "";
     const create = (form: FormData) => {
         const name = textOf(form, "name");
         if (items.data?.some((item) => item.Spec.Name === name)) throw new ApiError(409, `the ${kind} ${name} exists: rotate it, or choose another name`);

@@ -2,7 +2,7 @@
 import { path } from "../api/client";
 import { useResource } from "../api/resource";
 import type { Task } from "../api/types";
-import { useRights } from "../app/rights";
+import { mayEnter, useRights } from "../app/rights";
 import { capitalized, shortId, visible } from "../model/format";
 import { hasEnded, taskHealth } from "../model/health";
 import { FailedHealthCheck, FailureCard, PendingCard, hasFailed } from "../panels/diagnosis";
@@ -46,7 +46,7 @@ function Overview({ task }: { task: Task }) {
 }
 
 export function TaskPage({ id, tab }: { id: string; tab?: string }) {
-    const { administer } = useRights();
+    const rights = useRights();
     const names = useNames();
     const resource = useResource<Task>({ key: path`/tasks/${id}`, topics: ["task", "service"] });
     const task = resource.data;
@@ -59,7 +59,7 @@ export function TaskPage({ id, tab }: { id: string; tab?: string }) {
                         { id: "", label: "Overview", render: () => <Overview task={task} /> },
                         { id: "logs", label: "Logs", render: () => <Logs url={path`/tasks/${task.ID}/logs`} name={names.task(task)} /> },
                         // An open terminal stays when its task ends, with the last output.
-                        administer && (tab === "terminal" || (task.Status.ContainerStatus !== undefined && !hasEnded(task)))
+                        rights.administer && (tab === "terminal" || (mayEnter(rights, task) && task.Status.ContainerStatus !== undefined && !hasEnded(task)))
                             && { id: "terminal", label: "Terminal", render: () => <TaskTerminal taskId={task.ID} /> },
                     ]} />
                 )}

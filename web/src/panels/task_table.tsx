@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { TASKS_MAX, tasksQuery } from "../api/queries";
 import { useResource } from "../api/resource";
 import type { Task } from "../api/types";
-import { useRights } from "../app/rights";
+import { mayEnter, useRights } from "../app/rights";
 import { href } from "../app/router";
 import { byName, count, imageName, visible } from "../model/format";
 import { hasEnded, isCurrent, taskHealth, urgency } from "../model/health";
@@ -15,7 +15,7 @@ import { Status, Time } from "../ui/text";
 import { NodeLink, useNames } from "./names";
 
 function TaskLinks({ task, name }: { task: Task; name: string }) {
-    const hasTerminal = useRights().administer && task.Status.State === "running";
+    const hasTerminal = mayEnter(useRights(), task) && task.Status.State === "running";
     return (
         <>
             {task.Status.ContainerStatus && <a class="button quiet" href={href("tasks", task.ID, "logs")} aria-label={`Logs of ${name}`}><Icon name="audit" />Logs</a>}
