@@ -3,6 +3,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
+#include "manager/audit/volume_stacks.h"
 #include "manager/store/rules/pass.h"
 #include "manager/store/store.h"
 #include "proto/audit_line.h"
@@ -87,6 +88,7 @@ static bool decide(struct pass *p, Change *change)
 {
     struct audit_intake *in = CONTAINER_OF(p, struct audit_intake, pass);
     struct audit_appender appender;
+    CLEANUP(volume_stacks_done) struct volume_stacks volumes = {.store = in->store};
     AuditCursor **cursors = NULL;
     size_t n_cursors = 0;
     audit_appender_init(&appender, store_audit_trail(in->store), loop_wall_ns(in->loop));
@@ -98,8 +100,10 @@ static bool decide(struct pass *p, Change *change)
             answer(in, c);
             continue;
         }
-        for (size_t i = 0; i < c->report->n_lines; i++)
+        for (size_t i = 0; i < c->report->n_lines; i++) {
+            volume_stacks_fill_in(&volumes, c->report->lines[i]);
             audit_appender_add(&appender, n, c->report->log, c->report->lines[i]);
+        }
         cursors = xreallocarray(cursors, n_cursors + 1, sizeof(AuditCursor *));
         cursors[n_cursors++] = cursor;
         list_remove(&c->link);

@@ -22,7 +22,7 @@ struct ask {
     struct defer soon;
     struct buf body;
     int status;
-    bool failed, is_quiet;
+    bool failed, is_quiet, tells_refusals;
     manager_ask_cb cb;
     void *arg;
 };
@@ -36,6 +36,8 @@ static void finish(struct ask *q)
         if (answer == NULL)
             log_warn("the manager's response: %s -> omitted", e.msg);
     }
+    if (q->tells_refusals && q->status / 100 == 4)
+        answer = json_null();
     struct api *a = q->api;
     timer_stop(&q->too_late);
     list_remove(&q->link);
@@ -109,9 +111,9 @@ static void name_caller(struct http_fields *headers, const struct http_fields *c
             http_header_set(headers, names[i], http_header_get(client, names[i]));
 }
 
-static void ask(struct api *a, const char *method, const char *target,
-                const struct http_fields *client, unsigned timeout_ms, bool is_quiet,
-                manager_ask_cb cb, void *arg)
+static struct ask *ask(struct api *a, const char *method, const char *target,
+                       const struct http_fields *client, unsigned timeout_ms, bool is_quiet,
+                       manager_ask_cb cb, void *arg)
 {
     struct ask *q = xcalloc(1, sizeof(*q));
     const char *socket = a->closing ? NULL : a->ops->manager_socket(a->ops_arg);
@@ -125,7 +127,7 @@ static void ask(struct api *a, const char *method, const char *target,
     defer_init(&q->soon, a->loop, on_soon);
     if (socket == NULL) {
         defer_call(&q->soon);
-        return;
+        return q;
     }
     list_add_tail(&a->asks, &q->link);
     struct http_fields headers = {0};
@@ -135,6 +137,7 @@ static void ask(struct api *a, const char *method, const char *target,
     http_client_request(q->client, &get, &client_ops, q);
     http_fields_done(&headers);
     timer_start(&q->too_late, timeout_ms);
+    return q;
 }
 
 void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
@@ -156,7 +159,7 @@ void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, v
 void manager_ask_for(struct api *a, struct http_request *r, const char *target, manager_ask_cb cb,
                      void *arg)
 {
-    ask(a, "GET", target, &r->headers, CLIENT_WAIT_MS, true, cb, arg);
+    ask(a, "GET", target, &r->headers, CLIENT_WAIT_MS, true, cb, arg)->tells_refusals = true;
 }
 
 void manager_ask_cancel_all(struct api *a)

@@ -174,6 +174,14 @@ static void on_copies(void *arg, const json_t *answer)
     bool is_allowed = json_array_size(copies) > 0;
     struct err e;
     size_t i;
+    if (answer == NULL) {
+        err_set(&e, ERR_UNAVAILABLE,
+                "volume %.200s: the swarm's leader did not answer whether it is within this "
+                "token's scope: try again when the swarm has a quorum",
+                x->volume);
+        on_closed(x, e.code, &e);
+        return;
+    }
     json_array_foreach(copies, i, copy) {
         const char *kind = json_string_value(json_get(copy, "Kind"));
         is_allowed = is_allowed && kind != NULL && strcmp(kind, "directory") == 0;
@@ -215,7 +223,7 @@ static void begin(struct api *a, struct http_request *r, const char *name, bool 
     if (!scope_is_limited(&scope)) {
         open_archive(x);
     } else if (name[strspn(name, name_chars)] != '\0') {
-        on_copies(x, NULL);
+        on_copies(x, json_null());
     } else {
         CLEANUP(freep) char *target = xasprintf("/swarm.v1/volumes/%s", name);
         manager_ask_for(a, r, target, on_copies, x);

@@ -35,10 +35,11 @@ static bool is_claimed_by(const struct scope *scope, const struct name *name, co
     return (n < known ? name->text[n] == '_' : !name->is_whole) && !scope_has_stack(scope, stack);
 }
 
-static bool is_claimed_by_token(const struct scope *scope, const struct name *name,
-                                const AccessToken *token)
+/* `granted` is the text of a token's or an OIDC rule's scope. */
+static bool is_claimed_by_grant(const struct scope *scope, const struct name *name,
+                                const char *granted)
 {
-    for (const char *p = token->scope; *p != '\0'; p += *p == ',') {
+    for (const char *p = granted; *p != '\0'; p += *p == ',') {
         CLEANUP(freep) char *entry = xstrndup(p, strcspn(p, ","));
         p += strlen(entry);
         if (strpbrk(entry, ":*") == NULL && is_claimed_by(scope, name, entry))
@@ -60,7 +61,10 @@ static bool owns(const struct scope *scope, const struct store *s, const char *t
         if (is_claimed_by(scope, &name, scoped_stack_of(svc->o->spec)))
             return false;
     for (size_t i = 0; c != NULL && i < c->n_tokens; i++)
-        if (is_claimed_by_token(scope, &name, c->tokens[i]))
+        if (is_claimed_by_grant(scope, &name, c->tokens[i]->scope))
+            return false;
+    for (size_t i = 0; c != NULL && i < c->n_oidc_rules; i++)
+        if (is_claimed_by_grant(scope, &name, c->oidc_rules[i]->scope))
             return false;
     return true;
 }

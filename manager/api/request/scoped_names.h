@@ -3,8 +3,8 @@
  * The store has no labels of volumes, so a volume belongs to a stack by its name, STACK_NAME. A
  * stack's name may contain '_' too. Where both `shop` and `shop_eu` exist, shop_eu_data is the
  * longer one's, unless a service of the other declares that volume; if both do, it is of both.
- * A stack exists while it has a service, or a token names it. Without a scope everything is true.
- */
+ * A stack exists while it has a service, or a token or an OIDC rule names it. Without a scope
+ * everything is true. */
 #ifndef MANAGER_API_REQUEST_SCOPED_NAMES_H
 #define MANAGER_API_REQUEST_SCOPED_NAMES_H
 

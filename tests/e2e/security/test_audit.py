@@ -116,6 +116,7 @@ def test_lines_without_a_quorum_arrive_later_and_once(swarm: Lab) -> None:
     swarm.daemon("h3", "restart")
     assert volumes() == [("early", "h3", "workers")]
     swarm.heal("h1")
+    wait_until(lambda: "late" in volumes()[0], PATIENCE_S, "the backlog arrives with no new line to bring it")
     swarm.swarm("h3", "volume", "create", "last")
     wait_until(lambda: "last" in volumes()[0], PATIENCE_S)
     assert volumes() == [(name, "h3", "workers") for name in ("last", "late", "early")]

@@ -344,6 +344,9 @@ def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> 
                                         "echo kept >/data/note; cat /name")).stdout.strip() == "shop"
     archive = swarm.as_shop("GET", "/swarm.v1/volumes/shop_data/archive")
     assert b"kept\n" in archive.body
+    backups = "/swarm.v1/audit/trail?filters=" + quote({"action": ["volume.backup"], "result": ["ok"]})
+    lines = wait_until(lambda: swarm.as_shop("GET", backups).json["Lines"], 30, "the team sees the backup in the trail")
+    assert {(line["Object"], line["Stack"]) for line in lines} == {("shop_data", "shop")}
 
     busy = swarm.as_shop("PUT", "/swarm.v1/volumes/shop_data/archive?force=1")
     assert busy.status == 409 and "in use by a container" in busy.text, busy
@@ -410,7 +413,7 @@ def test_a_scoped_token_deploys_rolls_back_and_removes_its_stack(swarm: Swarm, p
     assert {"service", "secret", "config"} <= removed and "shop" not in events
 
 
-def test_revocation_and_expiry_end_open_streams(swarm: Swarm) -> None:
+def test_revocation_ends_open_streams(swarm: Swarm) -> None:
     port = swarm.ports["h2"]
     gone = swarm.token("gone", "admin", Stacks=["shop"])
     with open(path := f"{swarm.lab.dir}/h2/gone", "w", encoding="ascii") as f:
@@ -418,21 +421,32 @@ def test_revocation_and_expiry_end_open_streams(swarm: Swarm) -> None:
     args = "--token-file", path, "exec", "-i", "shop_web", "/bin/sh", "-c", "echo here; exec cat"
     shell = swarm.lab.popen(*swarm.command("none", "swarm", *args), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
-        with port.send(gone, "GET", "/services/shop_web/logs?stdout=1&follow=1") as logs, \
-                port.send(swarm.token("brief", "read", Expiry=10**9), "GET", "/events") as events:
+        with port.send(gone, "GET", "/services/shop_web/logs?stdout=1&follow=1") as logs:
             assert b" 200 " in logs.recv(100) and shell.stdout.readline() == "here\n"
             swarm.lab.swarm("h1", "token", "revoke", "gone")
             assert port.ask(gone, "DELETE", "/services/shop_web").status == 401
             shell.wait(30)
-            for stream in (logs, events):
-                while stream.recv(4096):  # times out if it stays open
-                    pass
+            while logs.recv(4096):  # times out if it stays open
+                pass
     finally:
         shell.kill()
         shell.communicate()
-    assert "expired" in swarm.lab.swarm("h2", "token", "ls").stdout
     written = f"{swarm.lab.dir}/h2/data/audit", f"{swarm.lab.dir}/h2/daemon.log"
     assert swarm.lab.exec("h2", "grep", "-rl", gone, *written, check=False).returncode == 1
+
+
+def test_expiry_ends_an_open_stream(swarm: Swarm) -> None:
+    for seconds in (1, 4, 16):  # longer, if it has expired before the stream was open
+        token = swarm.token(f"brief-{seconds}", "read", Expiry=seconds * 10**9)
+        with swarm.ports["h2"].send(token, "GET", "/events") as events:
+            if b" 200 " in events.recv(100):
+                while events.recv(4096):  # times out if it stays open
+                    pass
+                break
+    else:
+        pytest.fail("no stream was opened")
+    assert swarm.ports["h2"].ask(token, "GET", "/_ping").status == 401
+    assert "expired" in swarm.lab.swarm("h2", "token", "ls").stdout
 
 
 def test_a_token_that_is_given_in_place_of_its_name_is_not_logged(swarm: Swarm) -> None:
@@ -492,3 +506,11 @@ def test_a_server_certificate_of_ones_own_serves_the_swarms_tokens(swarm: Swarm)
     wait_until(lambda: port.ask(swarm.tokens["read", True], "GET", "/services/shop_web").status == 200, 30,
                "h2 shows its own certificate")
     assert port.ask(None, "GET", "/services").status == 401
+
+
+def test_without_a_leader_a_scoped_backup_is_told_to_try_again(swarm: Swarm) -> None:
+    swarm.lab.exec("h1", "pkill", "-STOP", "-x", "swarm-manager")
+    try:
+        assert swarm.as_shop("GET", "/swarm.v1/volumes/shop_data/archive").status == 503
+    finally:
+        swarm.lab.exec("h1", "pkill", "-CONT", "-x", "swarm-manager", check=False)

@@ -135,10 +135,16 @@ START_TEST(a_longer_stack_keeps_its_names_from_a_shorter_one)
     w = given_two_managers();
     ck_assert_int_eq(mount_volume("shop_eu", "db", "shop_eu_data", ""), 201);
     ck_assert_int_eq(create("us", ",\"Stacks\":[\"shop_us\"]"), 201);
+    ck_assert_int_eq(status_of("POST", "/swarm.v1/oidc/rules/create",
+                               "{\"Name\":\"uk\",\"Issuer\":\"https://ci.invalid\","
+                               "\"Audience\":\"swarm\",\"Claims\":{\"sub\":[\"uk\"]},"
+                               "\"Role\":\"deploy\",\"Stacks\":[\"shop_uk\"]}"),
+                     201);
     ck_assert_int_eq(create("ci", SHOP ",\"External\":[\"volume:media\"]"), 201);
     w->client_key = digest;
     ck_assert_int_eq(mount_volume("shop", "a", "shop_eu_data", ""), 403);
     ck_assert_int_eq(mount_volume("shop", "a", "shop_us_data", ""), 403);
+    ck_assert_int_eq(mount_volume("shop", "a", "shop_uk_data", ""), 403);
     ck_assert_int_eq(mount_volume("shop", "a", "shop_{{.Node.Hostname}}", ""), 403);
     ck_assert_int_eq(mount_volume("shop", "eu_web", "shop_data", ""), 409);
     ck_assert_int_eq(mount_volume("shop", "a", "shop_pg_data", ""), 201);
