@@ -251,7 +251,7 @@ RUN --mount=source=src,target=/owned,U,Z,rshared --mount=type=cache,target=/cach
 touch /cache/x /full/gone /new/gone
 if touch /owned/x || touch /sealed/x; then exit 9; fi
 echo $(stat -c %u:%g /owned /owned/f /cache /inert/f) $(stat -c %a /cache /scratch /new) $(cat /full/f) \\
-    $(awk '$2 ~ /^.(owned|cache|inert|scratch|new)$/ && $4 ~ /nosuid.*noexec/ {print $2}' /proc/mounts | sort) >/out/seen
+    $(grep 'nosuid.*noexec' /proc/mounts | grep -Eo ' /(owned|cache|inert|scratch|new) ' | sort) >/out/seen
 END
 """
     built = host.build(steps, {"src/f": "one\n"})
