@@ -39,6 +39,12 @@ def pytest_configure():
         signal.signal(asked, signal.default_int_handler)
 
 
+def pytest_collection_modifyitems(items):
+    """Leaves out what does not apply to a kernel: to tests/run a skipped test has failed."""
+    items[:] = [item for item in items
+                if not any(item.callspec.id in mark.args for mark in item.iter_markers("not_on"))]
+
+
 def hold(path):
     """Marks a folder as in use, until the descriptor is closed; None if it is already."""
     fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)

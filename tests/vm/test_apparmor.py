@@ -78,11 +78,10 @@ def test_init_exec_signals_and_sockets_work_under_it(node):
     assert node.swarm("inspect -f '{{.AppArmorProfile}} {{.State.ExitCode}}' box") == "swarm-default 7"
 
 
+@pytest.mark.not_on("5.10", "6.1")  # they have no such sysctl
 def test_processes_whose_profile_is_stacked_signal_each_other(node):
     """As on Ubuntu. The kernel stacks the profile of init, and in later versions that of every process."""
     sysctl = "/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined"
-    if not node.machine.check("uname -r").startswith("6.12."):
-        pytest.skip("no such sysctl")
     script = "cut -d\\  -f1 /proc/1/attr/current; " + allowed("kill -CONT 1", "sleep 99 & ls /proc/$!/fd/ && kill $!")
     node.machine.check(f"echo 1 >{sysctl}")
     try:
@@ -118,9 +117,8 @@ def test_the_shim_makes_no_device_that_the_profile_denies(node):
     assert run(node, "--security-opt apparmor=web", script) == ["yes", "no"]
 
 
+@pytest.mark.not_on("5.10")  # it has no cgroup.kill
 def test_a_container_whose_profile_accepts_no_signal_is_killed(node):
-    if node.machine.check("uname -r").startswith("5.10."):
-        pytest.skip("no cgroup.kill")
     node.machine.put("/tmp/deaf", b"profile deaf flags=(attach_disconnected) { file, deny signal, }\n")
     node.machine.check("apparmor_parser -rK /tmp/deaf", 120)
     node.swarm(f"run -d --name deaf --network none --security-opt apparmor=deaf {IMAGE} sleep 9999")
