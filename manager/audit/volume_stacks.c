@@ -14,6 +14,13 @@ void volume_stacks_done(struct volume_stacks *v)
     map_done(&v->by_volume, NULL);
 }
 
+/* A team can put any label on the mount of an external volume, so the name must agree. */
+static bool is_named_after(const char *volume, const char *stack)
+{
+    const size_t n = strlen(stack);
+    return n > 0 && strncmp(volume, stack, n) == 0 && volume[n] == '_';
+}
+
 static void read_services(struct volume_stacks *v)
 {
     v->is_read = true;
@@ -23,7 +30,7 @@ static void read_services(struct volume_stacks *v)
         for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
             const Mount *m = c->mounts[i];
             const char *stack = stack_of_labels(m->labels, m->n_labels);
-            if (m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0' && stack[0] != '\0')
+            if (m->type == MOUNT__TYPE__VOLUME && is_named_after(m->source, stack))
                 (void)map_sets(&v->by_volume, m->source, (void *)stack);
         }
     }

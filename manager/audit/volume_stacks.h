@@ -1,7 +1,7 @@
 /* volume_stacks.h - gives the audit lines about a volume its stack.
  *
- * A node does not know it: a volume is of the stack whose service declares it, which a compose file
- * does by labelling the mount. */
+ * A node does not know it: a volume STACK_NAME is of that stack while a service declares it, which
+ * a compose file does by labelling the mount. */
 #ifndef MANAGER_AUDIT_VOLUME_STACKS_H
 #define MANAGER_AUDIT_VOLUME_STACKS_H
 

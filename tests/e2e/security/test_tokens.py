@@ -369,6 +369,20 @@ def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> 
         swarm.lab.swarm("h1", "service", "rm", "borrower")
 
 
+def test_a_label_on_a_mount_gives_no_audit_lines_of_a_foreign_volume(swarm: Swarm) -> None:
+    token = swarm.token("borrows", "admin", Stacks=["shop"], External=["volume:shopping"])
+    mount = {"Type": "volume", "Source": "shopping", "Target": "/v", "VolumeOptions": {"Labels": {LABEL: "shop"}}}
+    made = swarm.ports["h1"].ask(token, "POST", "/services/create", spec(swarm, "shop_idle", Mounts=[mount]))
+    assert made.status == 201, made
+    try:
+        swarm.lab.swarm("h1", "volume", "create", "shopping")
+        created = "/swarm.v1/audit/trail?filters=" + quote({"action": ["volume.create"], "object": ["shopping"]})
+        line, = wait_until(lambda: swarm.get(created)["Lines"], 30)
+        assert "Stack" not in line and swarm.as_shop("GET", created).json["Lines"] == []
+    finally:
+        swarm.lab.api("h1").delete("/services/shop_idle")
+
+
 def test_a_deploy_names_the_external_network_that_its_token_lacks(swarm: Swarm) -> None:
     token, file = swarm.token("lone", "deploy", Stacks=["lone"]), swarm.stack_file("lone", 8091)
     swarm.lab.run(*swarm.command("lone", "swarm", "token", "login"), stdin=token)
