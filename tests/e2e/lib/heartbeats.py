@@ -14,5 +14,7 @@ def longer_heartbeat(lab: Lab) -> Iterator[None]:
     """
     if not os.environ.get("SWARM_TEST_LONG"):
         lab.swarm("h1", "update", "--dispatcher-heartbeat", "1s")
-    yield
-    lab.swarm("h1", "update", "--dispatcher-heartbeat", "0s")
+    try:
+        yield
+    finally:
+        lab.swarm("h1", "update", "--dispatcher-heartbeat", "0s")

@@ -76,7 +76,7 @@ def test_all_answers_again_before_the_periodic_check(lab, ways, act):
     time.sleep(2)
     lab.exec("h1", "sh", "-c", ACTS[act])
     broken = time.monotonic()
-    time.sleep(HEALS_S + 2)
+    time.sleep(HEALS_S + 4)  # longer than a call's timeout, so that one begins after the limit
     late = {}
     for what, load in calling.items():
         answered, lost = load.communicate("\n", 10)[0].split()
