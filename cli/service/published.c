@@ -163,7 +163,7 @@ static void print_addresses(FILE *f, const char *subject, const json_t *entry, e
 {
     CLEANUP(buf_done) struct buf line = {0};
     const json_t *addresses = json_get(entry, "Addresses");
-    const long long untold = spec_number(entry, "Count") - (long long)json_array_size(addresses);
+    const long long more = spec_number(entry, "Count") - (long long)json_array_size(addresses);
     size_t n = 0;
     buf_addf(&line, "%s %s at", subject, reach == REACH_ANSWERS ? "answers" : "is published");
     for (size_t i = 0; i < json_array_size(addresses); i++) {
@@ -174,9 +174,9 @@ static void print_addresses(FILE *f, const char *subject, const json_t *entry, e
     }
     if (n == 0)
         return;
-    if (untold > 0 && reach_of(entry, 0) == reach)
+    if (more > 0 && reach_of(entry, 0) == reach)
         buf_addf(&line, reach == REACH_NOT_TRIED ? " and %lld more" : " (%lld more were not tried)",
-                 untold);
+                 more);
     if (!spec_says(entry, "Protocol", "tcp"))
         buf_addf(&line, " (%s)", spec_text(entry, "Protocol"));
     if (reach == REACH_REFUSED)

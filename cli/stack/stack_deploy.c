@@ -261,9 +261,9 @@ int target_take_up(struct target *t, struct pipeline *p, struct err *e)
 
 /* ---- the commands ---- */
 
-/* Nobody is superseded for the sake of a missing image or external object. The plan is left to the
- * turn: it may wait for a scan, and a later deploy would meanwhile overtake this one. So are the
- * warnings. */
+/* Nobody is superseded for the sake of a missing image or external object. The plan is not checked
+ * here: it may wait for a scan, and this deploy would then supersede a newer one. Warnings are
+ * dropped, because the lookups are repeated under the lock. */
 static int check_before_superseding(const struct target *t, struct pipeline *p, struct err *e)
 {
     if (!pipeline_supersedes(p))

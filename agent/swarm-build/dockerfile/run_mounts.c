@@ -32,7 +32,7 @@ enum option {
     OPTION_NO_EXEC,
     OPTION_CHOWN,
     OPTION_COPY_UP,
-    OPTION_MOOT, /* a step's mounts are its own: nothing is mounted below them or needs a label */
+    OPTION_IGNORED, /* a step's mounts are its own: they have no submounts, and need no label */
     OPTIONS,
 };
 
@@ -73,16 +73,16 @@ static const struct known_option {
     {"nodev",             OPTION_NO_DEV,  OF(BIND) | OF(CACHE) | OF(TMPFS), true},
     {"noexec",            OPTION_NO_EXEC, OF(BIND) | OF(CACHE) | OF(TMPFS), true},
     {"u",                 OPTION_CHOWN,   OF(BIND) | OF(CACHE),             true},
-    {"z",                 OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
-    {"shared",            OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
-    {"rshared",           OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
-    {"private",           OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
-    {"rprivate",          OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
-    {"slave",             OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
-    {"rslave",            OPTION_MOOT,    OF(BIND) | OF(CACHE),             true},
-    {"bind-propagation",  OPTION_MOOT,    OF(BIND) | OF(CACHE),             false},
-    {"bind-nonrecursive", OPTION_MOOT,    OF(BIND),                         true},
-    {"consistency",       OPTION_MOOT,    OF(BIND),                         true},
+    {"z",                 OPTION_IGNORED, OF(BIND) | OF(CACHE),             true},
+    {"shared",            OPTION_IGNORED, OF(BIND) | OF(CACHE),             true},
+    {"rshared",           OPTION_IGNORED, OF(BIND) | OF(CACHE),             true},
+    {"private",           OPTION_IGNORED, OF(BIND) | OF(CACHE),             true},
+    {"rprivate",          OPTION_IGNORED, OF(BIND) | OF(CACHE),             true},
+    {"slave",             OPTION_IGNORED, OF(BIND) | OF(CACHE),             true},
+    {"rslave",            OPTION_IGNORED, OF(BIND) | OF(CACHE),             true},
+    {"bind-propagation",  OPTION_IGNORED, OF(BIND) | OF(CACHE),             false},
+    {"bind-nonrecursive", OPTION_IGNORED, OF(BIND),                         true},
+    {"consistency",       OPTION_IGNORED, OF(BIND),                         true},
 };
 /* clang-format on */
 
