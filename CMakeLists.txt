@@ -7,7 +7,7 @@
 # -DFUZZ=ON (libFuzzer targets, needs clang), -DBUILD_TESTING=ON or OFF (default: ON if the test library
 # check is installed). The target `programs` builds only what is installed.
 cmake_minimum_required(VERSION 3.25)
-project(swarm VERSION 0.2.0 LANGUAGES C)
+project(swarm VERSION 0.3.0 LANGUAGES C)
 
 option(SANITIZE "build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(THREAD_SANITIZE "build with ThreadSanitizer" OFF)
