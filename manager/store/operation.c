@@ -216,6 +216,8 @@ static void report_node(struct store *s, struct moment now, NodeReport *r)
                        report_root_step(o, r);
     if (changed == 0)
         return;
+    if (o->state != old_state && store_has_level(s, STORE_LEVEL_LIFETIME))
+        o->down_at_ns = o->state == NODE__STATE__DOWN ? now.at_ns : 0;
     o->updated_at_ns = now.at_ns;
     n->generation = now.index;
     state_index_manager(s, n);

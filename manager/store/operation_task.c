@@ -22,6 +22,8 @@ static void count(struct service *svc, const struct task *t, int by)
     svc->tasks_in_state[t->state] += (uint32_t)by;
     svc->tasks_wanted += wanted ? (uint32_t)by : 0;
     svc->tasks_running += wanted && task_runs_well(t) ? (uint32_t)by : 0;
+    if (t->attempt > 0 && t->status_at_ns > svc->restart_status_ns_max)
+        svc->restart_status_ns_max = t->status_at_ns;
 }
 
 static bool is_wanted_replica(const struct task *t)

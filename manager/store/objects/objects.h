@@ -147,6 +147,9 @@ struct service {
     uint32_t tasks_in_state[TASK_STATES];
     uint32_t tasks_wanted;  /* desired <= COMPLETE */
     uint32_t tasks_running; /* desired <= COMPLETE and task_runs_well() */
+    /* No task that is a restart (attempt > 0) has a later status. Only an upper bound, which may
+     * differ between managers: it spares service_health() a walk, and changes no result. */
+    int64_t restart_status_ns_max;
 
     /* the store's own */
     struct order tasks;         /* by slot, then age */
