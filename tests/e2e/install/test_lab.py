@@ -150,6 +150,10 @@ def test_a_killed_host_comes_back_with_its_disk_and_an_empty_run(own_lab):
     assert own_lab.exec("h2", "cat", "/sys/class/net/eth0/address").stdout == card
     assert reaches(own_lab, "h1", "h2")
 
+    own_lab.run("wipe", "h2")
+    own_lab.restart("h2", "--no-daemon")
+    own_lab.exec("h2", "test", "!", "-e", f"{own_lab.dir}/h2/data/kept", "-a", "!", "-e", "/etc/kept")
+
 
 def test_a_daemon_is_stopped_killed_and_started_without_its_host(own_lab):
     own_lab.up(1)

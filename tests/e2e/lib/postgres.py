@@ -34,7 +34,7 @@ def load(lab: Lab, hosts):
     """Gives the hosts the image IMAGE, which serves on port 5432 and shuts down cleanly."""
     config = {"Cmd": ["/bin/sh", "-c", SERVE], "User": "postgres", "StopSignal": "SIGINT"}
     with tempfile.NamedTemporaryFile() as archive:
-        archive.write(Image(layer(), config=config).docker_archive(IMAGE))
+        archive.write(Image(layer(), pack=bytes, config=config).docker_archive(IMAGE))
         archive.flush()
         for host in hosts:
             subprocess.run(["docker", "-H", f"unix://{lab.socket(host)}", "load", "-q", "-i", archive.name], check=True)

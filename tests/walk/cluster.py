@@ -1,0 +1,249 @@
+"""The lab's hosts, what the operator knows about their swarm, and the procedures that several steps share."""
+import concurrent.futures
+import contextlib
+import dataclasses
+import json
+import subprocess
+import time
+
+from lib.lab import Lab
+from lib.wait import wait_until
+
+ADDRESSES = 7  # hosts that are not in the swarm are off, and have empty disks
+
+
+class Fault(BaseException):
+    """What no waiting can put right. It is no Exception, so wait_until does not take it for "not yet"."""
+
+
+@dataclasses.dataclass
+class Stored:
+    """What the swarm's state must hold. A restore takes it back to the backup's."""
+    version: int = 0  # of the service web
+    replicas: int = 2
+    has_agent: bool = False  # whether the stack has its global service
+    secret: str = "first"
+    tokens: tuple = ()  # (name, token) of the valid API tokens
+    unlock_key: str = ""
+    anchor: str = ""  # an earlier head of the audit trail
+
+
+@dataclasses.dataclass
+class Backup:
+    path: str
+    stored: Stored
+    ids: dict
+    paused: set
+
+
+def side_by_side(function, items):
+    with concurrent.futures.ThreadPoolExecutor(max(len(items), 1)) as pool:
+        return list(pool.map(function, items))
+
+
+class Cluster:
+    """The sets of hosts depend on the seed alone. What depends on timing, such as who leads, is asked for."""
+
+    def __init__(self, programs, release, patience_s, journal):
+        self.lab = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify", LAB_WAIT_S=str(patience_s))
+        self.programs, self.release, self.patience_s = programs, release, patience_s
+        self._journal = journal
+        self.random = None  # of the current step
+        self.number = 0  # of the current step; it makes names unique
+        self.ids = {}  # host: node ID, for every node of the swarm
+        self.managers, self.off = set(), set()
+        self.old = set()  # hosts that run the release
+        self.stored = Stored()
+        self.backups = []
+        self.issued_tokens = []  # also those that must be refused by now
+        self.stale_join_token = None
+        self.is_rotating = False  # a root rotation waits for a host that is off
+        self.keys = {}  # host: the unlock key that its disk needs
+        self.known = {}  # host that is off: the IDs of the managers that it last knew, none after a restore
+        self.paused = set()  # hosts that a restored swarm admits as paused workers
+
+    # ---- Sets of hosts, sorted so that a seed always picks the same one.
+
+    @property
+    def up(self):
+        return sorted(self.ids.keys() - self.off)
+
+    @property
+    def up_managers(self):
+        return sorted(self.managers - self.off)
+
+    @property
+    def workers(self):
+        return sorted(self.ids.keys() - self.managers)
+
+    @property
+    def spare(self):
+        return sorted({f"h{n + 1}" for n in range(ADDRESSES)} - self.ids.keys())
+
+    def can_spare(self, host):
+        """Whether the managers keep their quorum while `host`, and no other, is off."""
+        return host not in self.managers or len(self.managers) >= 3
+
+    def a_manager(self):
+        """Any manager must do, so they take turns."""
+        return self.up_managers[self.number % len(self.up_managers)]
+
+    @staticmethod
+    def address(host):
+        return f"10.77.0.{host[1:]}"
+
+    # ---- Commands and requests
+
+    def note(self, text):
+        now = time.time()
+        print(f"{time.strftime('%H:%M:%S', time.gmtime(now))}.{int(now % 1 * 1000):03} {text}", file=self._journal,
+              flush=True)
+
+    def wait(self, predicate, what=None):
+        began = time.monotonic()
+        result = wait_until(predicate, self.patience_s, what, interval_s=0.15)
+        if time.monotonic() - began > 1:
+            self.note(f"  waited {time.monotonic() - began:.1f} s: {what or predicate.__doc__}")
+        return result
+
+    def programs_of(self, host):
+        return self.release if host in self.old else self.programs
+
+    def attempt(self, host, *args, stdin=""):
+        """Runs the host's own version of `swarm`."""
+        command = [f"{self.programs_of(host)}/swarm", "-H", f"unix://{self.lab.socket(host)}", *map(str, args)]
+        began = time.monotonic()
+        done = subprocess.run(command, input=stdin, text=True, capture_output=True, check=False,
+                              timeout=2 * self.patience_s)
+        self.note(f"  {host}$ swarm {' '.join(command[3:])} -> {done.returncode} in {time.monotonic() - began:.1f} s")
+        return done
+
+    def on(self, host, *args, stdin=""):
+        done = self.attempt(host, *args, stdin=stdin)
+        assert done.returncode == 0, (f"{host}$ swarm {' '.join(map(str, args))} -> exit code {done.returncode}\n"
+                                      f"{done.stdout}{done.stderr}")
+        return done.stdout.strip()
+
+    def swarm(self, *args, stdin=""):
+        return self.on(self.a_manager(), *args, stdin=stdin)
+
+    def get(self, path, host=None, timeout_s=15):
+        host = host or self.a_manager()
+        answer = self.lab.api(host, timeout_s).get(path)
+        assert answer.status == 200, f"{host}: GET {path} -> {answer}"
+        return answer.json
+
+    def info(self, host):
+        return self.get("/info", host)["Swarm"]
+
+    def is_ready(self, host):
+        """As the swarm sees it. A restored swarm does not list a node that it has not met yet."""
+        return any(node["ID"] == self.ids[host] and node["Status"]["State"] == "ready" for node in self.get("/nodes"))
+
+    def await_roles(self):
+        def agree():
+            """every manager answers, and lists each node in its role"""
+            for host in self.up:
+                info = self.info(host)
+                assert info["LocalNodeState"] == "active", (host, info)
+                assert info["ControlAvailable"] == (host in self.managers), (host, info)
+            for host in self.up_managers:
+                self._check_nodes(host, self.get("/nodes", host))
+            if not self.managers & self.off:
+                quorum = self.get("/swarm.v1/quorum")
+                assert quorum["Voters"] == (len(self.managers) - 1) // 2 * 2 + 1, json.dumps(quorum)
+            return True
+        self.wait(agree)
+        self.keys.update({host: self.stored.unlock_key if host in self.managers else "" for host in self.up})
+
+    def _check_nodes(self, manager, nodes):
+        hosts = {node_id: host for host, node_id in self.ids.items()}
+        assert {hosts.get(node["ID"]) for node in nodes} - self.off == set(self.up), f"{manager} lists {nodes}"
+        assert sum(node.get("ManagerStatus", {}).get("Leader", False) for node in nodes) == 1, nodes
+        for node in nodes:
+            host, state = hosts[node["ID"]], node["Status"]["State"]
+            role = node["Spec"]["Role"], node.get("ManagerStatus", {}).get("Reachability")
+            listed = f"{manager} lists {host} as {role}, {node['Status']}"
+            if host in self.off:
+                assert state == "down" and "reachable" not in role, listed
+            else:
+                assert state == "ready", listed
+                assert role == (("manager", "reachable") if host in self.managers else ("worker", None)), listed
+
+    # ---- Procedures
+
+    def power_off(self, *hosts):
+        self.note(f"  power off {' '.join(hosts)}")
+        side_by_side(self.lab.kill, hosts)
+
+    def boot(self, *hosts):
+        self.note(f"  boot {' '.join(hosts)}")
+        for programs in {self.programs_of(host) for host in hosts}:
+            self.lab.use_programs(programs)
+            side_by_side(self.lab.restart, [host for host in hosts if self.programs_of(host) == programs])
+
+    def restart_swarmd(self, host, how="stop"):
+        self.note(f"  {how} and start swarmd on {host}")
+        self.lab.use_programs(self.programs_of(host))
+        self.lab.daemon(host, how)
+        self.lab.daemon(host, "start")
+        self.unlock(host)
+
+    def unlock(self, *hosts):
+        """A host must be locked exactly if it was a manager with autolock when it last ran."""
+        for host in hosts:
+            state = self.info(host)["LocalNodeState"]
+            assert (state == "locked") == bool(self.keys[host]), f"{host} is {state}; its key: {self.keys[host]!r}"
+            if self.keys[host]:
+                self.on(host, "unlock", stdin=self.keys[host])
+
+    def join(self, host, role):
+        manager = self.a_manager()
+        join = ("join", "--advertise-addr", self.address(host), self.address(manager), "--token")
+        if self.stale_join_token:
+            assert self.attempt(host, *join, self.stale_join_token).returncode != 0, "a rotated join token was accepted"
+            self.stale_join_token = None
+        self.on(host, *join, self.on(manager, "join-token", "-q", role))
+        self.ids[host] = self.info(host)["NodeID"]
+        if role == "manager":
+            self.managers.add(host)
+
+    def set_role(self, host, role):
+        self.swarm("node", "promote" if role == "manager" else "demote", self.ids[host])
+        (self.managers.add if role == "manager" else self.managers.discard)(host)
+        self.await_roles()
+
+    def set_availability(self, host, availability, *options):
+        self.swarm("node", "update", "--availability", availability, *options, self.ids[host])
+
+    def admit_paused(self):
+        for host in sorted(self.paused - self.off):
+            self.set_availability(host, "active")
+        self.paused &= self.off
+
+    def create_token(self):
+        name = f"token-{len(self.issued_tokens)}"
+        self.issued_tokens.append(self.swarm("token", "create", name, "--role", "read"))
+        self.stored.tokens += ((name, self.issued_tokens[-1]),)
+
+    def await_rotation(self):
+        """A root rotation revokes all tokens, and the nodes no longer trust what earlier backups hold."""
+        self.wait(lambda: not self.get("/swarm")["RootRotationInProgress"], "the root rotation ends")
+        self.is_rotating = False
+        self.stored.tokens = ()
+        self.backups.clear()
+        self.create_token()
+
+    @contextlib.contextmanager
+    def hosts_in_a_lab(self, size):
+        try:
+            self.lab.run("registry", "start")
+            self.lab.up(ADDRESSES, "--no-daemon")
+            hosts, others = self.spare[:size], self.spare[size:]
+            self.power_off(*others)
+            self.old = set(hosts) if self.release else set()
+            self.lab.use_programs(self.release or self.programs)
+            self.lab.up(size)
+            yield hosts
+        finally:
+            self.lab.down()

@@ -1,0 +1,155 @@
+"""What must hold after every step."""
+import collections
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+
+from cluster import Fault, side_by_side
+from lib.bearer import Port
+from lib.networks import VERIFY
+from workload import SECRET, WEB_PORT
+
+SERVICE_NAME = "com.docker.swarm.service.name"
+# The walk itself sends only SIGKILL and SIGTERM.
+CRASH = re.compile(r"Sanitizer|runtime error: |Assertion .* failed|was killed by signal (?!9\b|15\b)")
+
+
+def check_all(c, shop, writer):
+    """First waits for the swarm to settle. The checks that follow run side by side."""
+    def settled():
+        """every task runs in a container, and every node verifies its networks"""
+        containers = running_containers(c, has_database)
+        verify_networks(c)  # needs a session with each node, which a new leader lacks although it lists them as ready
+        return containers
+    c.await_roles()
+    has_database = not c.off or shop.database_host() not in c.off
+    containers = c.wait(settled)
+    checks = [lambda: check_secret(c, containers), lambda: check_mesh(c), lambda: check_tokens(c),
+              lambda: check_audit(c), lambda: check_doctor(c, has_database),
+              writer.check_rows if has_database else writer.check_not_empty]
+    side_by_side(lambda check: check(), checks)
+
+
+def running_containers(c, has_database):
+    """(host, container ID, service) of each container, once they are those that the manager calls running."""
+    wanted = collections.Counter(shop_web=c.stored.replicas, shop_db=int(has_database),
+                                 shop_agent=len(c.up) * c.stored.has_agent)
+    names = {service["ID"]: service["Spec"]["Name"] for service in c.get("/services")}
+    hosts = {c.ids[host]: host for host in c.up}
+    shown, unsettled = set(), []
+    for task in c.get("/tasks"):
+        name, status = names.get(task["ServiceID"]), task["Status"]
+        if task.get("NodeID") in hosts and status["State"] == "running":
+            shown.add((hosts[task["NodeID"]], status["ContainerStatus"]["ContainerID"], name))
+            assert task["DesiredState"] == "running", f"a task of {name} on {hosts[task['NodeID']]} has not stopped"
+            if name == "shop_web":
+                assert task["Spec"]["ContainerSpec"]["Env"] == [f"VERSION={c.stored.version}"], task
+        elif task["DesiredState"] in ("ready", "running"):
+            unsettled.append((name, hosts.get(task.get("NodeID")), status))
+    counted = collections.Counter(name for _, _, name in shown)
+    assert counted == +wanted, f"running: {dict(counted)}, wanted: {dict(wanted)}, waiting: {unsettled}"
+    found = {(host, container["Id"], container["Labels"].get(SERVICE_NAME))
+             for host in c.up for container in c.get("/containers/json", host)}
+    assert found == shown, f"tasks without a container: {shown - found}; containers without a task: {found - shown}"
+    return found
+
+
+def verify_networks(c):
+    """`net verify` repairs what it finds, so a difference is never asked about twice."""
+    answers = [answer for answer in c.get(VERIFY)["Answers"] if answer["NodeID"] in map(c.ids.get, c.up)]
+    if different := [answer for answer in answers if answer["Rows"]]:
+        raise Fault(f"net verify found differences: {different}")
+    assert not [answer for answer in answers if answer["Error"]], answers
+    assert {answer["Hostname"] for answer in answers} == set(c.up), answers
+
+
+def check_secret(c, containers):
+    for host, container, service in containers:
+        if service == "shop_web":
+            pid = c.get(f"/containers/{container}/json", host)["State"]["Pid"]
+            path = pathlib.Path(f"/proc/{c.lab.init_pid(host)}/root/proc/{pid}/root/run/secrets/{SECRET}")
+            assert path.read_text() == c.stored.secret, f"{host}: {path.read_text()!r} for {c.stored.secret!r}"
+
+
+def check_mesh(c):
+    def server_behind(host):
+        with contextlib.closing(http.client.HTTPConnection(c.address(host), WEB_PORT, timeout=2)) as connection:
+            connection.request("GET", "/0", headers={"Connection": "close"})
+            return connection.getresponse().read().split()[0]
+
+    def reaches_all(host):
+        servers = set()
+        for _ in range(20 * c.stored.replicas):  # the load shares the load balancer's turns
+            servers.add(server_behind(host))
+            if len(servers) == c.stored.replicas:
+                return True
+        return False
+    for host in c.up:
+        c.wait(lambda: reaches_all(host), f"the published port of {host} routes to every replica")
+
+
+def check_tokens(c):
+    """The valid tokens, and the last ones that were revoked, on every manager's TLS port."""
+    valid = [token for _, token in c.stored.tokens]
+    revoked = [token for token in c.issued_tokens if token not in valid][-2:]
+    root = c.get("/swarm")["TLSInfo"]["TrustRoot"]
+    for host in c.up_managers:
+        with contextlib.closing(Port(c.lab, host, root)) as port:
+            def is_right():
+                statuses = [port.ask(token, "GET", "/secrets").status for token in valid + revoked]
+                assert statuses == [200] * len(valid) + [401] * len(revoked), f"{len(valid)} are valid: {statuses}"
+                return True
+            c.wait(is_right, f"{host} accepts the valid tokens and no others")
+
+
+def check_audit(c):
+    """Each manager's copy is whole, and continues what the trail was one step ago."""
+    def has_anchor(host):
+        return all(chain["Head"]["Seq"] >= anchor["Chains"][name]["Head"]["Seq"]
+                   for name, chain in c.get("/swarm.v1/audit/head", host)["Chains"].items())
+    anchor = json.loads(c.stored.anchor)
+    for host in c.up_managers:
+        c.wait(lambda: has_anchor(host), f"the audit trail of {host} is as long as it was")
+        c.on(host, "audit", "verify", "--anchor", "-", stdin=c.stored.anchor)
+    c.stored.anchor = json.dumps(c.get("/swarm.v1/audit/head")) + "\n"
+
+
+def check_doctor(c, has_database):
+    def is_explained(finding):
+        text = f"{finding['Node']} {finding['Message']}"
+        return any(host in text or c.ids[host] in text for host in c.off) or (
+            not has_database and ("shop_db" in text or finding["Check"] == "images"))
+
+    def is_right():
+        """doctor has an error for each host that is off, and no other"""
+        done = c.attempt(c.a_manager(), "doctor", "--json")
+        errors = [finding for finding in json.loads(done.stdout)["Findings"] if finding["Level"] == "error"]
+        if errors and not c.off:
+            c.note(f"  doctor: {errors}")
+        assert all(map(is_explained, errors)) and c.off <= {error["Node"] for error in errors}, errors
+        assert done.returncode == bool(errors), done
+        return True
+    c.wait(is_right)
+
+
+class Logs:
+    """Finds crashes and sanitizer reports. swarmd restarts a manager that crashes, so nothing else may show them."""
+
+    def __init__(self, lab):
+        self._lab = lab
+        self._offsets = collections.Counter()
+
+    def paths(self):
+        return sorted(pathlib.Path(self._lab.dir).glob("h*/daemon.log"))
+
+    def check(self):
+        for path in self.paths():
+            with path.open("rb") as log:
+                log.seek(self._offsets[path])
+                new = log.read()
+            self._offsets[path] += new.rfind(b"\n") + 1
+            text = new.decode(errors="replace")
+            if found := CRASH.search(text):
+                raise Fault(f"in the log of {path.parent.name}:\n{text[max(found.start() - 300, 0):][:6000]}")

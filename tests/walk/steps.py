@@ -1,0 +1,401 @@
+"""The table of steps. Each does what the manual tells an operator to do, and records what must hold afterwards."""
+import base64
+import dataclasses
+import json
+import pathlib
+import typing
+
+from cluster import Backup, side_by_side
+from lib.backups import write_passphrase
+from lib.services import tasks_of
+from workload import SECRET, VOLUME
+
+# Which requests a step must not lose: those to any host, those to the other hosts, or it promises nothing.
+ALL, OTHERS, NONE = "all", "others", "none"
+BACKUPS_KEPT = 3
+SNAPSHOT_BYTES = 17 << 20  # more than a quiet manager keeps in its log
+
+
+@dataclasses.dataclass
+class Step:
+    do: typing.Callable  # (cluster, shop, host)
+    weight: int
+    hosts: typing.Callable  # (cluster): the hosts that it can be done to now
+    keeps: str
+    restarts_others: bool  # whether daemons restart on hosts other than the chosen one
+
+
+STEPS = {}  # in an order in which one host can go through all of them, and ends as the worker that it was
+
+
+def step(weight, hosts=lambda c: [None], keeps=ALL, restarts_others=False):
+    def add(function):
+        STEPS[function.__name__] = Step(function, weight, hosts, keeps, restarts_others)
+        return function
+    return add
+
+
+def when(condition):
+    """For a step that is done to no host in particular."""
+    return lambda c: [None] if condition(c) else []
+
+
+def is_untouched_release(c):
+    return c.old == c.ids.keys()
+
+
+def restartable(c):
+    """A manager of release 0.2 may never catch up once it starts again, so it restarts only to be upgraded."""
+    return [host for host in c.up if host not in c.old & c.managers]
+
+
+def promotable(c):
+    """A new manager of release 0.2 accepts only the swarm's first manager as its leader."""
+    return [host for host in c.workers if host not in c.old or (is_untouched_release(c) and host not in c.off)]
+
+
+def demotable(c):
+    """The managers that remain must have a quorum."""
+    def leaves_a_quorum(host):
+        return 2 * len(c.managers - c.off - {host}) > len(c.managers) - 1
+    return [] if is_untouched_release(c) else [host for host in sorted(c.managers) if leaves_a_quorum(host)]
+
+
+def replaceable(c):
+    return [] if c.old else [host for host in sorted(c.ids) if not c.managers & c.off - {host}]
+
+
+# ---- Services
+
+
+@step(3)
+def rolling_update(c, _shop, _host):
+    c.stored.version = c.number
+    c.swarm("service", "update", "--env-add", f"VERSION={c.stored.version}", "shop_web")
+
+
+@step(3)
+def stack_deploy(c, shop, _host):
+    def task_ids():
+        return {task["ID"] for service in ("shop_web", "shop_db") for task in tasks_of(c.lab, c.a_manager(), service)}
+    c.stored.version, c.stored.has_agent = c.number, not c.stored.has_agent
+    if c.off and shop.database_host() in c.off:
+        shop.deploy("--detach")  # the database cannot converge
+        return
+    shop.deploy()
+    before = task_ids()
+    shop.deploy()
+    assert task_ids() == before, "a deploy that changed nothing replaced tasks"
+
+
+@step(2)
+def scale(c, _shop, _host):
+    c.stored.replicas = c.random.choice([n for n in (2, 3, 4) if n != c.stored.replicas])
+    c.swarm("service", "scale", f"shop_web={c.stored.replicas}")
+
+
+@step(2)
+def rotate_secret(c, _shop, _host):
+    c.stored.secret = f"secret of step {c.number}"
+    c.swarm("secret", "set", SECRET, "-", stdin=c.stored.secret)
+
+
+@step(2)
+def job(c, shop, _host):
+    c.swarm("service", "create", "--name", "job", "--mode", "replicated-job", "--replicas", 2, "--restart-condition",
+            "none", "--secret", SECRET, "--network", "shop_default", shop.image, "cat", f"/run/secrets/{SECRET}")
+    printed = c.swarm("service", "logs", "--raw", "job")
+    assert printed.count(c.stored.secret) == 2, f"two runs printed {printed!r}"
+    c.swarm("service", "rm", "job")
+
+
+@step(2, when(lambda c: not (c.old and c.off)))  # release 0.2 prints no logs while a node is down
+def logs_and_exec(c, _shop, _host):
+    printed = c.attempt(c.a_manager(), "service", "logs", "--raw", "shop_web")
+    assert printed.stdout.count(f"started {c.stored.version}\n") >= c.stored.replicas, printed
+    assert printed.returncode == 0 or c.off, printed
+    for slot in {task["Slot"] for task in tasks_of(c.lab, c.a_manager(), "shop_web")}:
+        assert c.swarm("exec", f"shop_web.{slot}", "cat", f"/run/secrets/{SECRET}") == c.stored.secret
+
+
+# ---- Volumes
+
+
+@step(2, lambda c: c.up)
+def move_volume(c, shop, host):
+    source = shop.database_host()
+    if source in c.off:
+        return
+    target = host if host != source else c.random.choice([other for other in c.up if other != source])
+    c.swarm("volume", "move", VOLUME, c.ids[target])
+    assert shop.database_host() == target
+
+
+@step(3, lambda c: c.up)
+def drain(c, _shop, host):
+    c.set_availability(host, "drain", "--wait")
+    assert c.get("/containers/json", host) == [], f"containers run on {host} after its drain"
+    c.set_availability(host, "active")
+
+
+@step(2, lambda c: c.up)
+def restore_volume(c, shop, host):
+    """Backs the database up while it is stopped, and restores it: in place, or on another node."""
+    source, archive = shop.database_host(), f"{c.lab.dir}/volume.tar"
+    if source in c.off:
+        return
+    c.swarm("service", "scale", "shop_db=0")
+    c.swarm("volume", "backup", VOLUME, "-o", archive)
+    c.swarm("volume", "restore", "--force", "--node", c.ids[host], VOLUME, archive)
+    if host != source:
+        c.swarm("volume", "release", "--to", c.ids[host], VOLUME)
+    c.swarm("service", "scale", "shop_db=1")
+    assert shop.database_host() == host
+    if host != source:
+        c.swarm("volume", "rm", "--node", c.ids[source], VOLUME)
+
+
+@step(2)
+def prune_volumes(c, shop, _host):
+    if c.off:  # it may keep or miss copies now, and say so
+        c.attempt(c.a_manager(), "volume", "prune", "--superseded", "--force")
+        return
+    c.swarm("volume", "prune", "--superseded", "--force")
+    c.wait(lambda: all(row["State"] != "superseded" for row in shop.copies() if row["NodeState"] == "ready"),
+           "no superseded copy is listed")
+
+
+# ---- Keys and tokens
+
+
+@step(2)
+def api_token(c, _shop, _host):
+    c.create_token()
+    if len(c.stored.tokens) > 2:
+        c.swarm("token", "revoke", c.stored.tokens[0][0])
+        c.stored.tokens = c.stored.tokens[1:]
+
+
+@step(1)
+def rotate_join_token(c, _shop, _host):
+    role = c.random.choice(["worker", "manager"])
+    c.stale_join_token = c.swarm("join-token", "-q", role)
+    assert c.swarm("join-token", "-q", "--rotate", role) != c.stale_join_token
+
+
+@step(3)
+def rotate_root(c, _shop, _host):
+    c.backups.clear()
+    if c.off:
+        c.swarm("ca", "--rotate", "--detach")
+        c.is_rotating = True
+        return
+    before = c.swarm("ca")
+    c.swarm("ca", "--rotate")
+    assert c.swarm("ca") != before
+    c.await_rotation()
+
+
+@step(3)
+def autolock(c, _shop, _host):
+    """Turns it on; if it is on, rotates the key or turns it off."""
+    before = c.stored.unlock_key
+    if before and c.random.random() < 0.5:
+        c.swarm("update", "--autolock=false")
+        c.stored.unlock_key = ""
+        return
+    c.swarm(*(("unlock-key", "--rotate") if before else ("update", "--autolock=true")))
+    c.stored.unlock_key = c.swarm("unlock-key", "-q")
+    assert c.stored.unlock_key not in ("", before)
+
+
+# ---- Hosts
+
+
+@step(7, promotable)
+def promote(c, _shop, host):
+    c.set_role(host, "manager")
+
+
+@step(3)
+def snapshot(c, _shop, _host):
+    """Writes until every manager has compacted its log."""
+    def snapshots(host):
+        return set(pathlib.Path(c.lab.dir, host, "data/manager/raft").glob("snapshot-*.meta"))
+    before = {host: snapshots(host) for host in c.up_managers}
+    data = c.random.randbytes(450_000)
+    body = json.dumps({"Name": "ballast", "Data": base64.b64encode(data).decode()})
+    api = c.lab.api(c.a_manager(), c.patience_s)
+    for _ in range(SNAPSHOT_BYTES // len(data) + 1):
+        created = api.post("/configs/create", body, {"Content-Type": "application/json"})
+        removed = api.delete("/configs/ballast")
+        assert (created.status, removed.status) == (201, 204), (created, removed)
+    c.wait(lambda: all(snapshots(host) - old for host, old in before.items()), "every manager has a new snapshot")
+
+
+@step(3, restartable)
+def restart_swarmd(c, _shop, host):
+    c.restart_swarmd(host, c.random.choice(["stop", "kill9"]))
+
+
+@step(3, lambda c: [host for host in restartable(c) if host in c.managers])
+def kill_manager(c, _shop, host):
+    def pid():
+        return c.lab.exec(host, "pgrep", "-x", "swarm-manager", check=False).stdout.split()
+    before = pid()
+    c.lab.exec(host, "kill", "-KILL", *before)
+    c.wait(lambda: pid() not in ([], before), "swarmd starts the manager again")
+
+
+@step(3, restartable, keeps=OTHERS)
+def reboot(c, _shop, host):
+    c.lab.exec(host, "/run/lab-bin/swarmd", "--shutdown", "--exec-root", "/run/swarm", timeout_s=2 * c.patience_s)
+    c.lab.daemon(host, "stop")
+    c.boot(host)
+    c.unlock(host)
+
+
+@step(3, restartable, keeps=NONE)
+def power_cut(c, _shop, host):
+    c.boot(host)
+    c.unlock(host)
+
+
+@step(3, lambda c: c.up, keeps=NONE)
+def partition(c, _shop, host):
+    """Cuts a host off until the leader has missed its heartbeat, or until no leader answers."""
+    observer = next((other for other in c.up_managers if other != host), host)
+
+    def is_noticed():
+        """the partition is noticed"""
+        try:
+            nodes = c.get("/nodes", observer, timeout_s=2)
+        except (AssertionError, TimeoutError):
+            return True
+        return any(node["Status"]["State"] == "down" or node["Status"].get("Message") == "no heartbeat"
+                   for node in nodes if node["Description"]["Hostname"] in c.up)
+    c.lab.cut(host)
+    c.wait(is_noticed)
+    c.lab.heal(host)
+
+
+@step(4, lambda c: [] if c.off else [host for host in restartable(c) if c.can_spare(host)], keeps=NONE)
+def switch_off(c, _shop, host):
+    c.power_off(host)
+    c.off.add(host)
+    c.known[host] = {c.ids[manager] for manager in c.managers - {host}}
+
+
+@step(12, lambda c: sorted(c.off))
+def switch_on(c, _shop, host):
+    c.boot(host)
+    c.unlock(host)
+    if not c.known.pop(host) & {c.ids[manager] for manager in c.up_managers}:
+        def asks_for_help():
+            return "swarm rejoin" in c.attempt(host, "doctor", "--local").stdout
+        c.wait(lambda: c.is_ready(host) or asks_for_help(), f"{host} finds the managers, or asks for a rejoin")
+        if not c.is_ready(host):
+            c.on(host, "rejoin", c.address(c.a_manager()))
+    c.off.remove(host)
+    c.await_roles()
+    c.admit_paused()
+    if c.is_rotating:
+        c.await_rotation()
+
+
+@step(3, demotable)
+def demote(c, _shop, host):
+    c.set_role(host, "worker")
+
+
+@step(4, replaceable, keeps=OTHERS)
+def replace(c, shop, host):
+    """Removes a node. A manager or a worker joins in its place: the same disk, an empty one, or another address."""
+    disk, role = c.random.choice(["kept", "empty", "elsewhere"]), c.random.choice(["manager", "worker"])
+    successor = c.random.choice(c.spare) if disk == "elsewhere" else host
+    if host in c.off and shop.database_host() == host:
+        switch_on(c, shop, host)
+    if c.managers == {host}:
+        c.set_role(next(worker for worker in c.workers if worker not in c.off), "manager")
+    if host in c.managers:
+        c.set_role(host, "worker")
+    was_off = host in c.off
+    if not was_off:
+        c.set_availability(host, "drain", "--wait")
+        c.on(host, "leave")
+        c.wait(lambda: not c.is_ready(host), "the node that has left is down")
+    c.swarm("node", "rm", c.ids.pop(host))
+    c.off.discard(host)
+    c.paused.discard(host)
+    if disk != "kept":
+        c.lab.run("wipe", host)
+    if disk != "kept" or was_off:
+        c.boot(successor)
+    if disk == "kept" and was_off:
+        c.on(host, "leave", "--force")
+    if c.is_rotating and not c.off:
+        c.await_rotation()
+    c.join(successor, role)
+
+
+@step(0, lambda c: sorted(c.old - c.off))  # the walk schedules it
+def upgrade(c, _shop, host):
+    c.old.remove(host)
+    c.restart_swarmd(host)
+
+
+# ---- Disasters
+
+
+@step(3)
+def backup(c, _shop, _host):
+    path = f"{c.lab.dir}/step-{c.number}.backup"
+    c.swarm("backup", "--passphrase-file", write_passphrase(c.lab), path)
+    c.backups.append(Backup(path, dataclasses.replace(c.stored), dict(c.ids), set(c.paused)))
+    del c.backups[:-BACKUPS_KEPT]
+
+
+@step(4, lambda c: c.up if c.backups and not c.old else [], keeps=NONE, restarts_others=True)
+def restore(c, _shop, host):
+    """Takes the swarm back to one of its last backups. The other managers are lost for a while, or keep running."""
+    chosen = c.random.choice(c.backups)
+    former = [manager for manager in c.up_managers if manager != host]
+    lost = former if c.random.random() < 0.5 else []
+    c.power_off(*lost)
+    c.on(host, "restore", "--force", "--passphrase-file", write_passphrase(c.lab), "--advertise-addr", c.address(host),
+         *(("--grace", "5s") if c.off else ()), chosen.path)
+    c.ids[host] = c.info(host)["NodeID"]
+    c.managers, c.stored, c.stale_join_token = {host}, dataclasses.replace(chosen.stored), None
+    c.paused = {other for other in c.ids if other != host and (c.ids[other] != chosen.ids.get(other)
+                                                               or other in chosen.paused)}
+    c.known = {other: set() for other in c.off}
+    c.boot(*lost)
+    c.unlock(*lost)
+    side_by_side(lambda other: c.is_ready(other) or c.on(other, "rejoin", c.address(host)), c.up)
+    for node in c.get("/nodes"):
+        if node["ID"] not in c.ids.values():
+            c.swarm("node", "rm", "--force", node["ID"])
+    c.await_roles()
+    c.admit_paused()
+
+
+@step(3, lambda c: c.up_managers if len(c.managers) >= 3 and not c.old else [], keeps=NONE, restarts_others=True)
+def recover(c, _shop, host):
+    """All managers but one are lost. They return after the recovery, and must become workers by themselves."""
+    lost = [manager for manager in c.up_managers if manager != host]
+    c.power_off(*lost)
+    if c.random.random() < 0.5:
+        c.boot(host)
+        c.unlock(host)
+    c.wait(lambda: not c.get("/swarm.v1/quorum", host)["HasQuorum"], "the survivor has no quorum")
+    assert json.loads(c.on(host, "recover", "--force", "--json"))["Outcome"] == "recovered"
+    c.managers = {host}
+    c.boot(*lost)
+    c.unlock(*lost)
+
+
+@step(3, when(lambda c: not c.old & c.managers), keeps=NONE, restarts_others=True)
+def power_cut_of_all(c, _shop, _host):
+    c.power_off(*c.up)
+    c.boot(*c.up)
+    c.unlock(*c.up)

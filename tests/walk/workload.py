@@ -1,0 +1,146 @@
+"""What runs in the swarm, and its clients: a web service under load, and PostgreSQL under writes."""
+import itertools
+import json
+import socket
+import struct
+import threading
+
+from cluster import Fault
+from lib import postgres
+from lib.load import server_image
+
+WEB_PORT, DB_PORT = 8080, 5432
+SECRET, VOLUME = "password", "shop_pgdata"
+WRITE_INTERVAL_S = 0.1
+LINGER_MS = 3000  # a stopping web server waits so long for idle connections, which a power cut leaves behind
+
+
+class Shop:
+    """The stack `shop`. The web image is in the registry; the swarm itself holds the database's."""
+
+    def __init__(self, cluster):
+        self._cluster = cluster
+        self.image = server_image(cluster.lab)
+        postgres.load(cluster.lab, [cluster.a_manager()])
+
+    def deploy(self, *options):
+        stored = self._cluster.stored
+        deploy = {"restart_policy": {"delay": "100ms"}, "update_config": {"monitor": "100ms"}}
+        services = {
+            "web": {
+                "image": self.image, "ports": [f"{WEB_PORT}:80"], "secrets": [SECRET],
+                "environment": {"VERSION": str(stored.version)},
+                "command": ["sh", "-c", f"echo started $$VERSION; exec /bin/counted {LINGER_MS}"],
+                "healthcheck": {"test": ["CMD", "/bin/counted", "check"], "interval": "60s", "start_period": "600s",
+                                "start_interval": "100ms"},
+                "deploy": {**deploy, "replicas": stored.replicas,
+                           "update_config": {"order": "start-first", "parallelism": 2, "monitor": "100ms"}}},
+            "db": {"image": postgres.IMAGE, "ports": [f"{DB_PORT}:5432"], "volumes": ["pgdata:/data"],
+                   "stop_grace_period": "60s", "deploy": deploy}}
+        if stored.has_agent:
+            services["agent"] = {"image": self.image, "deploy": {**deploy, "mode": "global"}}
+        stack = {"services": services, "volumes": {"pgdata": {}}, "secrets": {SECRET: {"external": True}}}
+        self._cluster.swarm("stack", "deploy", "--prune", *options, "-c", "-", "shop", stdin=json.dumps(stack))
+
+    def copies(self):
+        """The rows of `volume ls` for the database's volume, and for what moves have left of it."""
+        return [row for row in self._cluster.get("/swarm.v1/volumes")["Volumes"] if row["Name"].startswith(VOLUME)]
+
+    def database_host(self):
+        def current():
+            """one copy of the database's volume is current"""
+            copies = self.copies()
+            hosts = [row["Node"] for row in copies if (row["Name"], row["State"]) == (VOLUME, "current")]
+            assert len(hosts) == 1, copies
+            return hosts[0]
+        return self._cluster.wait(current)
+
+
+class Refused(Exception):
+    """PostgreSQL answered with an error. The argument is its fields, by their one-letter types."""
+
+
+class Connection:
+    """The simple query protocol of PostgreSQL, without authentication. A psql for each row would cost too much CPU."""
+
+    def __init__(self, address, timeout_s):
+        with socket.create_connection((address, DB_PORT), timeout_s) as connected:
+            self._stream = connected.makefile("rwb")
+        self._exchange(b"", struct.pack("!HH", 3, 0) + b"user\0postgres\0\0")
+
+    def query(self, statement):
+        """The values of a result that has one column."""
+        return self._exchange(b"Q", statement.encode() + b"\0")
+
+    def _exchange(self, kind, body):
+        self._stream.write(kind + struct.pack("!I", len(body) + 4) + body)
+        self._stream.flush()
+        values = []
+        while len(head := self._stream.read(5)) == 5:
+            kind, body = head[:1], self._stream.read(int.from_bytes(head[1:], "big") - 4)
+            if kind == b"Z":  # ReadyForQuery, which follows the commit
+                return values
+            if kind == b"E":
+                raise Refused({field[0]: field[1:] for field in body.decode().split("\0") if field})
+            if kind == b"D":  # DataRow: the number of columns, the length of the first, and its text
+                values.append(body[6:].decode())
+        raise ConnectionError("the database closed the connection")
+
+
+class Writer:
+    """Inserts rows through the routing mesh during its `with`, and remembers which were acknowledged."""
+
+    UNDEFINED_TABLE = "42P01"
+
+    def __init__(self, cluster):
+        self._cluster = cluster
+        self.acknowledged = []
+        self._last_error = None
+        self._saw_empty_database = False
+        self._stop = threading.Event()
+        self._thread = threading.Thread(target=self._write)
+
+    def __enter__(self):
+        self._cluster.wait(lambda: self._query("create table if not exists log (id int primary key)") == [],
+                           "PostgreSQL answers")
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self._stop.set()
+        self._thread.join()
+
+    def _query(self, statement):
+        return Connection(self._cluster.address(self._cluster.a_manager()), 5).query(statement)
+
+    def _write(self):
+        connection = None
+        for row in itertools.count():
+            if self._stop.wait(WRITE_INTERVAL_S):
+                return
+            hosts = self._cluster.up
+            try:
+                connection = connection or Connection(self._cluster.address(hosts[row % len(hosts)]), 1)
+                connection.query(f"insert into log values ({row})")
+                self.acknowledged.append(row)
+            except (OSError, Refused) as error:
+                connection, self._last_error = None, error
+                self._saw_empty_database |= isinstance(error, Refused) and error.args[0]["C"] == self.UNDEFINED_TABLE
+
+    def check_not_empty(self):
+        if self._saw_empty_database:
+            raise Fault("a client reached an empty database")
+
+    def check_rows(self):
+        before = len(self.acknowledged)
+
+        def writes():
+            """the database acknowledges a new row"""
+            self.check_not_empty()
+            assert len(self.acknowledged) > before, self._last_error
+            return True
+        self._cluster.wait(writes)
+        acknowledged = set(self.acknowledged)
+        found = self._cluster.wait(lambda: self._query("select id from log"), "the rows are read")
+        lost = sorted(acknowledged - set(map(int, found)))
+        assert not lost, f"{len(lost)} of {len(acknowledged)} acknowledged rows are lost: {lost[0]} to {lost[-1]}"
