@@ -287,7 +287,7 @@ void channel_finish(struct channel *c, const struct err *result)
         return;
     TransferResult r = TRANSFER_RESULT__INIT;
     r.code = result->code;
-    r.error = result->code < 0 ? (char *)result->msg : "";
+    r.error = (char *)result->msg;
     c->stage = FINISHED;
     send_answer(c, FRAME_RESULT, &r);
     channel_resume(c); /* a close with unread bytes could destroy the result on its way */

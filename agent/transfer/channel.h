@@ -34,8 +34,8 @@ struct channel_ops {
     void (*on_data)(void *arg, const uint8_t *p, size_t n);
     void (*on_end)(void *arg);   /* a server's: the client's data is complete */
     void (*on_drain)(void *arg); /* channel_send() had returned false */
-    /* A client gets the server's result, which may be 0. A connection that fails or ends is
-     * ERR_UNAVAILABLE; after channel_close() it is ERR_CANCELED. */
+    /* A client gets the server's result, which may be 0 with a warning as the message. A connection
+     * that fails or ends is ERR_UNAVAILABLE; after channel_close() it is ERR_CANCELED. */
     void (*on_closed)(void *arg, int rv, const struct err *e);
 };
 

@@ -15,8 +15,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/transfer/omissions.h"
 #include "agent/transfer/sandbox.h"
 #include "agent/transfer/survey.h"
+#include "agent/transfer/tarball.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -27,9 +29,6 @@
 #define FLUSH_MS         500
 #define RSYNC_PARTIAL    23
 #define RSYNC_VANISHED   24
-#define TAR_FILE_CHANGED 1
-#define TAR_END_BYTES    1024 /* two blocks of zeros */
-#define PIPE_BYTES       ((size_t)128 * 1024)
 #define SOCKET_FD        3 /* of rsync's "remote shell" */
 
 struct call {
@@ -89,8 +88,12 @@ static int open_dir(const char *path)
 
 static int write_survey(void *arg)
 {
+    const struct survey_options *opt = arg;
     struct err e = {0};
-    return survey_write(STDOUT_FILENO, arg, &e) < 0 ? fail(&e) : HELPER_DONE;
+    if (survey_write(STDOUT_FILENO, opt, &e) < 0)
+        return fail(&e);
+    omissions_print(opt->omissions, STDERR_FILENO);
+    return HELPER_DONE;
 }
 
 /* A write through a mapping moves the change time only if the page was clean. So a live volume is
@@ -99,12 +102,14 @@ static int write_survey(void *arg)
 static int verb_survey(const struct call *c)
 {
     CLEANUP(buf_done) struct buf salt = {0};
-    struct survey_options opt = {.settled_s = INT64_MAX};
+    struct omissions omissions = {0};
+    struct survey_options opt = {.settled_s = INT64_MAX, .omissions = &omissions};
     struct err e = {0};
     if (fs_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 64, &salt, &e) < 0)
         return fail(&e);
     buf_adds(&salt, c->words[0] != NULL ? c->words[0] : "");
     opt.salt = buf_str(&salt);
+    omissions_add_mounts(&omissions, c->dir);
     if (!has_word(c, "frozen")) {
         CLEANUP(closep) int fd = open_dir(c->dir);
         struct statfs fs;
@@ -248,108 +253,16 @@ static int verb_receive(const struct call *c)
 
 /* ---- tar ---- */
 
-#define TAR_ATTRIBUTES                                                                             \
-    "--numeric-owner", "--acls", "--xattrs", "--xattrs-include=user.*",                            \
-        "--xattrs-include=trusted.*", "--xattrs-include=security.capability"
-
 static int verb_pack(const struct call *c)
 {
-    const char *const argv[] = {
-        "tar",         "--create",          "--file=-",       "--format=posix", "--sparse",
-        "--sort=name", "--record-size=64K", "--warning=none", TAR_ATTRIBUTES,   ".",
-        NULL};
-    int code = run_sandbox(&(struct sandbox){.dir = c->dir, .argv = argv});
-    return code == 0 || code == TAR_FILE_CHANGED ? HELPER_DONE : HELPER_FAILED;
+    struct err e = {0};
+    return tarball_pack(c->dir, &e) < 0 ? fail(&e) : HELPER_DONE;
 }
 
-/* tar does not detect the compression of a pipe. NULL: none. */
-static const char *decompress_flag(const uint8_t *head, size_t n)
-{
-    static const struct {
-        const char *magic, *flag;
-    } formats[] = {{"\x1f\x8b\x08", "--gzip"},
-                   {"\x28\xb5\x2f\xfd", "--zstd"},
-                   {"\xfd\x37\x7a\x58\x5a", "--xz"},
-                   {"BZh", "--bzip2"}};
-    for (size_t i = 0; i < ARRAY_SIZE(formats); i++)
-        if (n >= strlen(formats[i].magic) &&
-            memcmp(head, formats[i].magic, strlen(formats[i].magic)) == 0)
-            return formats[i].flag;
-    return NULL;
-}
-
-/* Fills `p` unless the input ends. */
-static size_t read_input(uint8_t *p, size_t size)
-{
-    size_t n = 0;
-    while (n < size) {
-        ssize_t got = read(STDIN_FILENO, p + n, size - n);
-        if (got == 0 || (got < 0 && errno != EINTR))
-            break;
-        n += got > 0 ? (size_t)got : 0;
-    }
-    return n;
-}
-
-static size_t count_trailing_zeros(size_t before, const uint8_t *p, size_t n)
-{
-    size_t zeros = 0;
-    while (zeros < n && p[n - 1 - zeros] == 0)
-        zeros++;
-    return zeros == n ? before + n : zeros;
-}
-
-static int read_from_pipe(void *arg)
-{
-    const int *ends = arg;
-    (void)signal(SIGPIPE, SIG_DFL);
-    if (dup2(ends[0], STDIN_FILENO) < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
-        return fail_errno("prepare", "tar");
-    return HELPER_DONE;
-}
-
-/* The archive passes through here, because tar accepts one that is cut off between two files. */
 static int verb_unpack(const struct call *c)
 {
-    CLEANUP(freep) uint8_t *chunk = xmalloc(PIPE_BYTES);
-    size_t n = read_input(chunk, PIPE_BYTES), zeros = 0;
-    const char *compression = decompress_flag(chunk, n);
-    const char *const argv[] = {"tar",
-                                "--extract",
-                                "--file=-",
-                                "--same-owner",
-                                "--same-permissions",
-                                "--warning=no-timestamp",
-                                "--warning=no-unknown-keyword",
-                                TAR_ATTRIBUTES,
-                                compression,
-                                NULL};
-    CLEANUP(closep) int dir = open_dir(c->dir);
     struct err e = {0};
-    int ends[2];
-    if (dir < 0 || pipe2(ends, O_CLOEXEC) < 0)
-        return fail_errno("open", c->dir);
-    (void)signal(SIGPIPE, SIG_IGN);
-    pid_t tar = sandbox_start(
-        &(struct sandbox){
-            .dir = c->dir, .is_writable = true, .run = read_from_pipe, .arg = ends, .argv = argv},
-        &e);
-    close(ends[0]);
-    for (; tar > 0 && n > 0 && fs_write_all(ends[1], chunk, n, NULL) == 0;
-         n = read_input(chunk, PIPE_BYTES))
-        zeros = count_trailing_zeros(zeros, chunk, n);
-    close(ends[1]);
-    if (tar < 0)
-        return fail(&e);
-    if (sandbox_wait(tar) != 0)
-        return HELPER_FAILED;
-    for (; n > 0; n = read_input(chunk, PIPE_BYTES)) /* tar stops at the end mark */
-        zeros = count_trailing_zeros(zeros, chunk, n);
-    if (compression == NULL && zeros < TAR_END_BYTES) {
-        dprintf(STDERR_FILENO, "the archive is incomplete: it has no end-of-archive marker\n");
-        return HELPER_FAILED;
-    }
-    return syncfs(dir) < 0 ? fail_errno("sync", c->dir) : HELPER_DONE;
+    return tarball_unpack(c->dir, &e) < 0 ? fail(&e) : HELPER_DONE;
 }
 
 int helper_main(int argc, char **argv)

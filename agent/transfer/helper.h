@@ -11,8 +11,9 @@
  *     unpack            an empty directory                      in: tar, perhaps compressed
  *
  * The data goes over one socket, which is standard input and output. Standard error has the reason
- * of a failure, or the result of `compare`. The work is done in a sandbox (sandbox.h), and what it
- * has written is on disk when the helper exits with HELPER_DONE or HELPER_PARTIAL. */
+ * of a failure, the result of `compare`, or a warning (omissions.h). The work is done in a sandbox
+ * (sandbox.h), and what it has written is on disk when the helper exits with HELPER_DONE or
+ * HELPER_PARTIAL. */
 #ifndef AGENT_TRANSFER_HELPER_H
 #define AGENT_TRANSFER_HELPER_H
 

@@ -2,6 +2,8 @@
 #include "agent/transfer/pull.h"
 
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -9,6 +11,7 @@
 #include "agent/transfer/context.h"
 #include "agent/transfer/relay.h"
 #include "agent/volume/volume_move.h"
+#include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -51,6 +54,7 @@ struct pull {
     char *description; /* NULL: not accepted yet */
     bool is_prepared, has_helper, is_source_in_use;
     struct relay_result result;
+    struct err warning; /* of the source's last survey, with code 0 */
     struct err error;
 
     struct err failure; /* the last one, until something succeeds */
@@ -66,7 +70,7 @@ struct disk_work {
     struct pull *pull;
     struct volumes *volumes;
     VolumeOrder *order;
-    const char *description, *dir; /* the pull's; constant meanwhile */
+    const char *description, *dir, *warning; /* the pull's; constant meanwhile */
     bool is_in_use;
     enum volume_arrival arrival;
     struct err error;
@@ -106,11 +110,21 @@ static void prepare(void *arg)
     (void)volume_incoming_prepare(w->volumes, w->order, w->description, w->is_in_use, &w->error);
 }
 
+/* Beside the data, so that it outlasts a restart and arrives with the volume. */
+static int save_warning(struct disk_work *w)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" VOLUME_MOVE_WARNING_FILE, w->dir);
+    if (w->warning[0] == '\0')
+        return unlink(path) < 0 && errno != ENOENT ? err_errno(&w->error, errno, "remove %s", path)
+                                                   : 0;
+    return fs_write_file(AT_FDCWD, path, w->warning, strlen(w->warning), 0600, &w->error);
+}
+
 static void complete(void *arg)
 {
     static const char *const surveys[] = {HELPER_SURVEY_FILE, HELPER_NEXT_SURVEY_FILE};
     struct disk_work *w = arg;
-    if (volume_incoming_complete(w->volumes, w->order, &w->error) < 0)
+    if (save_warning(w) < 0 || volume_incoming_complete(w->volumes, w->order, &w->error) < 0)
         return;
     w->arrival = ARRIVAL_COMPLETE;
     for (size_t i = 0; i < ARRAY_SIZE(surveys); i++) {
@@ -149,6 +163,7 @@ static void work(struct pull *p, void (*run)(void *arg))
                                   .order = message_copy(&p->order->base),
                                   .description = p->description,
                                   .dir = p->dir,
+                                  .warning = p->warning.msg,
                                   .is_in_use = context_is_in_use(p->context, p->order->volume)};
     context_work(p->context, run, on_work_done, p->work);
 }
@@ -197,6 +212,8 @@ static void on_closed(void *arg, int rv, const struct err *e)
     struct pull *p = arg;
     p->channel = NULL;
     note_error(p, e);
+    if (rv == 0 && p->stage == SURVEYING)
+        p->warning = *e;
     if (p->relay != NULL && rv == 0)
         relay_detach(p->relay);
     else if (p->relay != NULL)

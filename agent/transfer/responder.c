@@ -27,6 +27,7 @@ struct responder {
     struct id ticket;
     VolumeOrder *order; /* of a move */
     int64_t now_ns;
+    struct err warning; /* the helper's, with code 0 */
     /* A thread's while is_working. */
     struct err error;
     char *path, *description; /* of the opened volume */
@@ -118,7 +119,9 @@ static void on_copied(void *arg, const struct relay_result *result)
     r->relay = NULL;
     if (result->error.code < 0)
         r->error = result->error;
-    else if (is_restore(r) && !r->has_all_input)
+    else if (r->client.request->kind != TRANSFER_REQUEST__KIND__RSYNC)
+        r->warning = result->error;
+    if (r->error.code == 0 && is_restore(r) && !r->has_all_input)
         (void)err_set(&r->error, ERR_INVALID, "the archive is incomplete");
     if (is_restore(r) && r->error.code == ERR_IO) {
         r->error.code = ERR_INVALID;
@@ -189,8 +192,10 @@ static void advance(struct responder *r)
             log_info("volume %s: restored from an archive", r->client.request->volume);
             r->ops->on_restored(r->arg, r->client.request->volume);
         }
+        if (r->error.code == 0 && r->order == NULL && r->warning.msg[0] != '\0')
+            log_warn("volume %s: %s", r->client.request->volume, r->warning.msg);
         if (r->channel != NULL)
-            channel_finish(r->channel, &r->error);
+            channel_finish(r->channel, r->error.code < 0 ? &r->error : &r->warning);
         r->stage = CLEANING_UP;
         if (r->path != NULL && r->order == NULL) {
             work(r, CLEANING_UP, clean_up);

@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/transfer/omissions.h"
 #include "common/fs.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -35,6 +36,7 @@ struct link_group {
 struct walk {
     int (*visit)(struct walk *w, const char *path, const struct stat *st,
                  struct survey_entry *entry, struct err *e);
+    struct omissions *omissions; /* may be NULL */
     struct survey_totals totals;
     struct map link_groups; /* by device and inode */
     struct buf text;        /* what is hashed next */
@@ -88,6 +90,8 @@ static uint64_t hash_xattrs(struct walk *w, const char *path)
     ssize_t list_len = llistxattr(path, w->xattr_names, XATTR_LIST_MAX);
     for (ssize_t at = 0; at < list_len; at += (ssize_t)strlen(w->xattr_names + at) + 1) {
         const char *name = w->xattr_names + at;
+        if (w->omissions != NULL && !is_copied_xattr(name))
+            omissions_add_xattr(w->omissions, path, name);
         ssize_t n =
             is_copied_xattr(name) ? lgetxattr(path, name, w->xattr_value, XATTR_SIZE_MAX) : -1;
         if (n < 0)
@@ -147,7 +151,9 @@ static int walk_entry(struct walk *w, const char *path, const struct stat *st, s
         if (S_ISREG(st->st_mode) && st->st_size - bytes >= HOLE_BYTES_MIN)
             w->totals.hole_bytes += (uint64_t)(st->st_size - bytes);
     }
-    return w->visit(w, path, st, &entry, e);
+    if (w->omissions != NULL)
+        omissions_add_file(w->omissions, path, st);
+    return w->visit != NULL ? w->visit(w, path, st, &entry, e) : 0;
 }
 
 static int walk_files(struct walk *w, struct err *e)
@@ -220,7 +226,8 @@ static int write_entry(struct walk *walk, const char *path, const struct stat *s
 
 int survey_write(int fd, const struct survey_options *opt, struct err *e)
 {
-    struct writing w = {.walk.visit = write_entry, .opt = opt, .fd = fd};
+    struct writing w = {
+        .walk = {.visit = write_entry, .omissions = opt->omissions}, .opt = opt, .fd = fd};
     int rv = walk(&w.walk, e);
     add_number(&w.out, w.walk.totals.entries);
     add_number(&w.out, w.walk.totals.bytes);
@@ -230,6 +237,11 @@ int survey_write(int fd, const struct survey_options *opt, struct err *e)
         rv = fs_write_all(fd, w.out.data, w.out.len, e);
     buf_done(&w.out);
     return rv;
+}
+
+int survey_find_omissions(struct omissions *o, struct err *e)
+{
+    return walk(&(struct walk){.omissions = o}, e);
 }
 
 /* ---- the target ---- */

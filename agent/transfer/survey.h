@@ -11,7 +11,7 @@
  * finds no stale file and no difference.
  *
  * On the wire and on disk: the entries, then the totals; numbers are big-endian. No paths travel.
- * Both functions work on the current directory, and block. */
+ * The functions work on the current directory, and block. */
 #ifndef AGENT_TRANSFER_SURVEY_H
 #define AGENT_TRANSFER_SURVEY_H
 
@@ -23,6 +23,8 @@
 #include "common/err.h"
 
 #define SURVEY_ENTRIES_MAX ((size_t)100 * 1000 * 1000)
+
+struct omissions;
 
 struct survey_entry {
     uint8_t path[16];    /* a hash */
@@ -45,9 +47,13 @@ struct survey {
 struct survey_options {
     const char *salt;  /* stamps with different salts never match: the move, and the boot */
     int64_t settled_s; /* a file that changed in this second or later gets no stamp */
+    struct omissions *omissions; /* what a copy will lack is added to it; may be NULL */
 };
 
 int survey_write(int fd, const struct survey_options *opt, struct err *e);
+
+/* Only adds to `o` what a copy will lack. */
+int survey_find_omissions(struct omissions *o, struct err *e);
 
 /* Sorts `bytes` in place, and borrows them. ERR_CORRUPT unless they are a whole survey. */
 int survey_parse(struct buf *bytes, struct survey *ret, struct err *e);

@@ -2,6 +2,7 @@
  * The data itself is copied by agent/transfer.
  *
  *     <dir>/<name>/move.json      move_mark.h
+ *     <dir>/<name>/move-warning   what the move to this node could not keep, if anything
  *     <dir>/.incoming/<name>/     a volume that is being received; a rename gives it its name
  *     <dir>/.restoring/<ticket>/  an archive that is being unpacked
  *
@@ -14,6 +15,8 @@
 #include "proto/volume.pb-c.h"
 
 #include "common/id.h"
+
+#define VOLUME_MOVE_WARNING_FILE "move-warning"
 
 /* ---- volume_move.c: the source ---- */
 
@@ -84,8 +87,8 @@ void volumes_discard_restores(struct volumes *vs);
 
 /* ---- volume_report.c ---- */
 
-/* The named volumes and the incoming ones, by name, without sizes and users. The caller frees it
- * with volume_report__free_unpacked(). */
+/* The named, the kept and the incoming volumes, by name, without sizes and users. The caller frees
+ * it with volume_report__free_unpacked(). */
 VolumeReport *volumes_report(struct volumes *vs);
 
 /* What a volume of the kind DIRECTORY uses of the disk. Takes long. */

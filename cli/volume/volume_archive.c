@@ -66,6 +66,15 @@ static void warn_if_superseded(struct app *a, const char *volume)
         a->err, "Warning: this host's copy is outdated: the volume has moved to node %s.\n", node);
 }
 
+static void warn_of_omissions(struct app *a, const char *volume, const json_t *headers)
+{
+    const char *warning = json_string_value(json_object_get(headers, "swarm-volume-warning"));
+    if (warning == NULL)
+        return;
+    CLEANUP(freep) char *clean = app_escaped(warning);
+    (void)fprintf(a->err, "Warning: volume %s: %s\n", volume, clean);
+}
+
 int volume_backup(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(query_done) struct query q;
@@ -83,6 +92,7 @@ int volume_backup(struct app *a, const struct opts *o, struct err *e)
     const char *users = json_string_value(json_object_get(headers, "swarm-volume-users"));
     if (rv < 0)
         return err_wrap(e, "back up volume %s", o->args[0]);
+    warn_of_omissions(a, o->args[0], headers);
     if (users != NULL) {
         CLEANUP(freep) char *clean = app_escaped(users);
         (void)fprintf(
@@ -125,6 +135,7 @@ int volume_restore(struct app *a, const struct opts *o, struct err *e)
     int rv = client_call_once(a->client, &r, &answer, e); /* a pipe cannot be sent twice */
     if (rv == 0 && answer.status >= 400)
         rv = response_error(&answer, e);
+    warn_of_omissions(a, o->args[0], answer.headers);
     if (rv == 0)
         (void)fprintf(a->out, "Restored volume %s on %s%s\n", o->args[0],
                       node != NULL ? "node " : "this host", node != NULL ? node : "");

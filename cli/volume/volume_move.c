@@ -58,6 +58,26 @@ static const json_t *copy_on(const json_t *answer, const char *node_id)
     return NULL;
 }
 
+/* The tasks' other volumes have moved along, so all that came from the source are looked at. */
+static int report_omissions(struct app *a, const char *from, const char *to, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *all = NULL;
+    if (app_get(a, "/swarm.v1/volumes", &all, e) < 0)
+        return err_wrap(e, "the volume has moved, but its warnings could not be read");
+    size_t i, k;
+    json_t *row, *left;
+    json_array_foreach(json_get(all, "Volumes"), i, row) {
+        if (json_get(row, "LastMoveWarning") == NULL || !spec_says(row, "NodeID", to))
+            continue;
+        CLEANUP(freep) char *name = app_escaped(spec_text(row, "Name"));
+        CLEANUP(freep) char *warning = app_escaped(spec_text(row, "LastMoveWarning"));
+        json_array_foreach(json_get(all, "Volumes"), k, left)
+            if (spec_says(left, "NodeID", from) && spec_says(left, "Name", spec_text(row, "Name")))
+                (void)fprintf(a->err, "Warning: volume %s: %s\n", name, warning);
+    }
+    return 0;
+}
+
 static int outcome(const json_t *source, const json_t *target, const char *name, struct err *e)
 {
     const char *why = source != NULL ? spec_text(source, "LastMoveError") : "";
@@ -85,8 +105,10 @@ static int wait_for_move(struct app *a, const struct opts *o, const char *from, 
         if (rv < 0)
             return rv;
         const json_t *source = copy_on(answer, from);
-        if (source == NULL || !spec_says(source, "Move.TargetID", to))
-            return outcome(source, copy_on(answer, to), o->args[0], e);
+        if (source == NULL || !spec_says(source, "Move.TargetID", to)) {
+            rv = outcome(source, copy_on(answer, to), o->args[0], e);
+            return rv < 0 ? rv : report_omissions(a, from, to, e);
+        }
         if (opts_switch(o, "quiet") || spec_says(source, "Move.Message", told) ||
             (spec_says(source, "Move.Step", step) && now_ms - told_ms < PROGRESS_MS))
             continue;

@@ -235,11 +235,18 @@ bool http_reply_chunk(struct http_request *r, const void *p, size_t n)
 
 void http_reply_end(struct http_request *r)
 {
+    http_reply_end_with(r, &(struct http_fields){0});
+}
+
+void http_reply_end_with(struct http_request *r, const struct http_fields *trailers)
+{
     struct request *q = REQUEST_OF(r);
     assert(q->reply == REPLY_BEGUN);
     if (q->chunked && !q->bodyless) {
         struct buf out = {0};
-        buf_adds(&out, "0\r\n\r\n");
+        buf_adds(&out, "0\r\n");
+        http_fields_write(trailers, &out);
+        buf_adds(&out, "\r\n");
         (void)send(q, &out);
     }
     ended(q);

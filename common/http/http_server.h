@@ -149,6 +149,8 @@ void http_reply_error(struct http_request *r, int status, const char *message);
 bool http_reply_begin(struct http_request *r, int status, const char *content_type);
 bool http_reply_chunk(struct http_request *r, const void *p, size_t n);
 void http_reply_end(struct http_request *r);
+/* The same with trailers (RFC 9112 7.1.2), which a client of HTTP/1.0 does not get. */
+void http_reply_end_with(struct http_request *r, const struct http_fields *trailers);
 
 /* Ends the request without answer, or in the middle of one: the connection is closed. */
 void http_drop(struct http_request *r);

@@ -136,7 +136,13 @@ static void finish(struct review *r, const struct group *g)
         const struct member *m = &g->v[i];
         volume_edit_rebind(r->edits, m->name, m->source, g->target);
         volume_edit_copy(r->edits, m->name, m->source)->state = VOLUME_COPY__STATE__MOVED;
-        volume_edit_event(r->edits, m->name, "move", m->source, g->target, "copied and verified");
+        const NodeVolume *arrived =
+            volume_reports_find(r->reports, g->target, m->name, NODE_VOLUME__STATE__CURRENT);
+        const char *warning = arrived != NULL ? arrived->move_warning : "";
+        CLEANUP(freep)
+        char *reason =
+            xasprintf("copied and verified%s%s", warning[0] != '\0' ? "; " : "", warning);
+        volume_edit_event(r->edits, m->name, "move", m->source, g->target, reason);
     }
 }
 

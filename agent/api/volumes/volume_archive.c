@@ -13,7 +13,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define USERS_HEADER "Swarm-Volume-Users" /* the running containers that have the volume */
+#define USERS_HEADER   "Swarm-Volume-Users"   /* the running containers that have the volume */
+#define WARNING_HEADER "Swarm-Volume-Warning" /* what was not kept; of a backup, a trailer */
 
 struct exchange {
     struct api_stream stream;
@@ -24,13 +25,19 @@ struct exchange {
     bool is_restore, is_accepted, has_begun, has_body_ended, is_abandoned;
 };
 
+/* For a header's value that comes from another node. */
+static void add_printable(struct buf *out, const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++)
+        buf_add(out, *c >= ' ' && *c <= '~' ? c : "?", 1);
+}
+
 static void add_users_header(struct http_request *r, const TransferResult *accepted)
 {
     CLEANUP(buf_done) struct buf users = {0};
     for (size_t i = 0; i < accepted->n_users; i++) {
         buf_adds(&users, i > 0 ? ", " : "");
-        for (const char *c = accepted->users[i]; *c != '\0'; c++) /* from another node */
-            buf_add(&users, *c > ' ' && *c <= '~' ? c : "?", 1);
+        add_printable(&users, accepted->users[i]);
     }
     const struct scope scope = scope_of_headers(&r->headers); /* some may be of other stacks */
     if (users.len > 0)
@@ -82,6 +89,21 @@ static void reply_failure(const struct exchange *x, const struct err *e)
     api_reply_err(x->r, e);
 }
 
+static void reply_success(const struct exchange *x, const char *warning)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    CLEANUP(http_fields_done) struct http_fields trailers = {0};
+    add_printable(&text, warning);
+    if (text.len > 0 && x->has_begun)
+        http_fields_add(&trailers, WARNING_HEADER, buf_str(&text));
+    else if (text.len > 0)
+        http_reply_header(x->r, WARNING_HEADER, buf_str(&text));
+    if (x->has_begun)
+        http_reply_end_with(x->r, &trailers);
+    else
+        api_reply_empty(x->r, 204);
+}
+
 static void on_closed(void *arg, int rv, const struct err *e)
 {
     struct exchange *x = arg;
@@ -91,10 +113,8 @@ static void on_closed(void *arg, int rv, const struct err *e)
         http_drop(x->r);
     else if (rv < 0)
         reply_failure(x, e);
-    else if (x->has_begun)
-        http_reply_end(x->r);
     else
-        api_reply_empty(x->r, 204);
+        reply_success(x, e->msg);
     list_remove(&x->stream.link);
     free(x->volume);
     free(x);
@@ -198,7 +218,7 @@ static void on_copies(void *arg, const json_t *answer)
     }
     err_set(&e, ERR_DENIED,
             "volume %.200s: a token that is limited to stacks may back up and restore only their "
-            "existing local volumes: see `swarm volume ls --swarm`",
+            "existing local volumes: see `swarm volume ls`",
             x->volume);
     on_closed(x, e.code, &e);
 }

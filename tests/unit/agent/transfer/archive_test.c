@@ -130,6 +130,100 @@ START_TEST(a_restore_that_fails_changes_nothing)
 }
 END_TEST
 
+START_TEST(only_a_whole_archive_is_restored_however_it_is_compressed)
+{
+    static const char *const compressors[] = {"cat", "gzip", "zstd -q", "xz -0", "bzip2"};
+    static const struct {
+        const char *archive, *refusal;
+    } cases[] = {
+        {"true", "is empty"},
+        {"head -c 10240 /dev/zero", "is empty"},
+        {"head -c 4608 ../gnu.tar", "no end-of-archive marker"}, /* after the file of zeros */
+        {"head -c 4700 ../gnu.tar", "is unchanged"},             /* in the next header */
+        {"head -c 2048 ../gnu.tar", "is unchanged"},             /* among the zeros */
+        {"head -c 6144 ../gnu.tar", "no end-of-archive marker"}, /* in the marker */
+        {"cat ../gnu.tar ../gnu.tar", "after an end-of-archive marker"},
+        {"head -c 6656 ../gnu.tar", NULL}, /* without padding */
+        {"tar -C .. --format=v7 -cf - zeros text", NULL},
+        {"tar -C .. --format=posix -b 2048 -cf - zeros text", NULL},
+    };
+    struct two_nodes *w = two_nodes_new("head -c 4096 /dev/zero >zeros && echo text >text && "
+                                        "tar --format=gnu -cf gnu.tar zeros text && mkdir work");
+    restore(w, "data", "gnu.tar", GENTLY, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(compressors) * ARRAY_SIZE(cases); i++) {
+        const char *compressor = compressors[i / ARRAY_SIZE(cases)];
+        size_t k = i % ARRAY_SIZE(cases);
+        CLEANUP(freep) char *file = xasprintf("work/%zu.%.2s", k, compressor);
+        CLEANUP(freep)
+        char *make = xasprintf("(cd work && %s | %s) >%s", cases[k].archive, compressor, file);
+        shell(make);
+        restore(w, "data", file, BY_FORCE, cases[k].refusal);
+        shell("cmp zeros " DATA "/zeros && cmp text " DATA "/text");
+        if (cases[k].refusal == NULL && i >= ARRAY_SIZE(cases)) { /* its checksum is cut */
+            CLEANUP(freep) char *cut = xasprintf("truncate -s -2 %s", file);
+            shell(cut);
+            restore(w, "data", file, BY_FORCE, "is unchanged");
+        }
+    }
+    two_nodes_free(w);
+}
+END_TEST
+
+static void on_data_then_write(void *arg, const uint8_t *p, size_t n)
+{
+    if (((struct client *)arg)->bytes.len == 0)
+        shell("echo more >>" DATA "/a-log");
+    on_data(arg, p, n);
+}
+
+START_TEST(a_backup_reports_what_it_cannot_keep)
+{
+    static const struct channel_ops ops = {.on_accepted = on_accepted,
+                                           .on_data = on_data_then_write,
+                                           .on_drain = on_drain,
+                                           .on_closed = on_closed};
+    struct two_nodes *w = with_backup();
+    struct client c = {0};
+    run(w, &c, &(struct archive_request){.volume = "data"});
+    ck_assert_str_eq(c.result.msg, "");
+    buf_done(&c.bytes);
+
+    furnish_with_omissions(DATA);
+    shell("echo first >" DATA "/a-log && head -c 32M /dev/zero >" DATA "/more-than-all-buffers");
+    c.archive = archive_open(w->a.transfers, &(struct archive_request){.volume = "data"}, &ops, &c);
+    for (uint64_t until = deadline(w); c.archive != NULL;)
+        turn(w, until, "the backup ends");
+    shell("umount " DATA "/nested");
+    ck_assert_int_eq(c.result.code, 0);
+    ck_assert_str_eq(c.result.msg, "mounts inside the volume were not copied: ./nested; "
+                                   "files changed during the backup: ./a-log; "
+                                   "sockets were not copied: ./socket; "
+                                   "extended attributes were not copied: security.NTACL of ./acl; "
+                                   "file flags (chattr) were not copied: ./flagged");
+    buf_done(&c.bytes);
+    two_nodes_free(w);
+}
+END_TEST
+
+START_TEST(what_a_failed_backup_has_written_cannot_be_restored)
+{
+    struct two_nodes *w = with_backup();
+    struct client c = {0};
+    /* A tar that writes a whole archive and then fails, as after a read error. */
+    shell("printf '#!/bin/sh\\n/usr/sbin/tar \"$@\"; exit 2\\n' >failing && chmod +x failing && "
+          "mkdir -p upper/bin upper/sbin && cp failing upper/bin/tar && "
+          "cp /usr/bin/tar upper/sbin/tar && mount -t overlay -o lowerdir=upper:/usr usr /usr");
+    run(w, &c, &(struct archive_request){.volume = "data"});
+    ck_assert_int_eq(umount2("/usr", MNT_DETACH), 0);
+    ck_assert_str_eq(c.result.msg, "tar exited with code 2");
+    ck_assert_uint_gt(c.bytes.len, 1 << 20);
+    ck_assert_int_eq(fs_write_file(AT_FDCWD, "part.tar", c.bytes.data, c.bytes.len, 0600, NULL), 0);
+    restore(w, "data", "part.tar", BY_FORCE, "volume data is unchanged");
+    buf_done(&c.bytes);
+    two_nodes_free(w);
+}
+END_TEST
+
 START_TEST(a_restore_does_not_delete_the_files_that_a_backup_is_reading)
 {
     struct two_nodes *w = with_backup();
@@ -186,5 +280,7 @@ END_TEST
 
 UNIT_MAIN("agent/transfer/archive", a_backup_is_a_plain_tar_and_a_restore_brings_back_everything,
           a_restore_that_fails_changes_nothing,
+          only_a_whole_archive_is_restored_however_it_is_compressed,
+          a_backup_reports_what_it_cannot_keep, what_a_failed_backup_has_written_cannot_be_restored,
           a_restore_does_not_delete_the_files_that_a_backup_is_reading,
           an_archive_writes_nothing_outside_its_volume, a_volume_that_is_a_mount_can_be_backed_up)

@@ -214,6 +214,19 @@ static inline void furnish(const char *dir)
     shell(line);
 }
 
+/* Adds what a backup does not keep. The caller unmounts `dir`/nested. */
+static inline void furnish_with_omissions(const char *dir)
+{
+    CLEANUP(freep)
+    char *line = xasprintf("cd %s && mkdir nested && mount -t tmpfs none nested && "
+                           "touch acl flagged && chattr +d flagged && /usr/bin/python3 -c \""
+                           "import os, socket\n"
+                           "os.setxattr('acl', 'security.NTACL', b'x')\n"
+                           "socket.socket(socket.AF_UNIX).bind('socket')\"",
+                           dir);
+    shell(line);
+}
+
 /* In content, attributes, times and hard links; and the holes are still holes. */
 static inline void assert_same_tree(const char *one, const char *other)
 {
