@@ -2,9 +2,11 @@
 #include "agent/container/container_volumes.h"
 
 #include <assert.h>
+#include <limits.h>
 
 #include "agent/container/container.h"
 #include "agent/container/fill.h"
+#include "agent/volume/kept.h"
 #include "agent/volume/volume.h"
 #include "common/disk/reach.h"
 #include "common/fs.h"
@@ -24,6 +26,19 @@ static const ContainerSpec *spec_of(const struct container *c)
 static bool is_made_volume(const Mount *m)
 {
     return m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0';
+}
+
+/* An anonymous volume that a task mounts by its name becomes a named one, but a standalone
+ * container only borrows one that is kept. */
+static bool has_own_anonymous_volume(const struct container *c, const Mount *m)
+{
+    return is_made_volume(m) && volume_is_anonymous(c->runner->volumes, m->source) &&
+           (c->ops->is_task || !kept_is_listed(c->runner->volumes, m->source));
+}
+
+static bool is_anonymous_volume_of_task(const struct container *c, const Mount *m)
+{
+    return c->ops->is_task && has_own_anonymous_volume(c, m);
 }
 
 bool container_has_volumes(const struct container *c)
@@ -168,6 +183,8 @@ static int hold_volume(struct container *c, Mount *m, struct err *e)
         return rv;
     if (m->source[0] == '\0')
         field_set(&m->source, buf_str(&name));
+    else if (spec.is_of_task && kept_make_named(vs, m->source, e) < 0)
+        return e->code;
     CLEANUP(freep) char *driver = volume_driver(vs, m->source);
     if (is_new)
         note_change(c, m->source, driver);
@@ -216,6 +233,12 @@ static int mount_volumes(struct container *c, struct err *e)
     for (size_t i = 0; i < cs->n_mounts; i++)
         if (is_made_volume(cs->mounts[i]) && attach_volume(c, i, e) < 0)
             return err_wrap(e, "mount %s", cs->mounts[i]->target);
+    for (size_t i = 0; v->mode == VOLUMES_FILL && i < cs->n_mounts; i++) {
+        if (!is_anonymous_volume_of_task(c, cs->mounts[i]))
+            continue;
+        kept_mark_filled(c->runner->volumes, cs->mounts[i]->source);
+        v->is_attached = true; /* detach_all() lists it */
+    }
     return 0;
 }
 
@@ -306,25 +329,52 @@ char *const *container_volumes_sources(struct container *c)
 
 /* ---- unmounting ---- */
 
+static void remove_volume(struct container *c, const char *name)
+{
+    CLEANUP(freep) char *driver = volume_driver(c->runner->volumes, name);
+    struct err e = {0};
+    int rv = volume_remove(c->runner->volumes, name, VOLUME_REMOVE, &c->runner->cancel, &e);
+    if (rv == 0)
+        note_change(c, name, driver);
+    else if (rv != ERR_EXISTS && rv != ERR_NOT_FOUND) /* another container has it, or had it */
+        log_warn("container %.12s: %s", c->id, e.msg);
+}
+
+/* "db.1:/data" for the container db.1.TASK_ID. The caller frees it. */
+static char *slot_and_target(const struct container *c, const Mount *m)
+{
+    const char *name = c->record.name, *dot = strrchr(name, '.');
+    return xasprintf("%.*s:%s", dot != NULL ? (int)(dot - name) : INT_MAX, name, m->target);
+}
+
+static void keep_last_written(struct container *c, const Mount *m)
+{
+    CLEANUP(freep) char *from = slot_and_target(c, m);
+    const struct id_text service = id_text(c->record.service_id);
+    const struct kept_owner owner = {.service_id = service.s,
+                                     .from = from,
+                                     .has_run = c->volumes.has_run,
+                                     .keeps_unwritten = c->volumes.keeps_anonymous};
+    char **unwanted = kept_offer(c->runner->volumes, m->source, &owner);
+    for (char **at = unwanted; *at != NULL; at++)
+        remove_volume(c, *at);
+    strv_free(unwanted);
+}
+
 static int release_all(struct container *c, struct err *e)
 {
-    struct volumes *vs = c->runner->volumes;
-    const atomic_bool *cancel = &c->runner->cancel;
     const ContainerSpec *cs = spec_of(c);
     c->volumes.is_attached = false;
     for (size_t i = 0; i < cs->n_mounts; i++) {
-        const char *name = cs->mounts[i]->source;
-        if (!is_made_volume(cs->mounts[i]))
+        const Mount *m = cs->mounts[i];
+        if (!is_made_volume(m))
             continue;
-        int rv = volume_release(vs, name, c->id, cancel, e);
-        if (rv == 0 && !c->volumes.keeps_anonymous && volume_is_anonymous(vs, name)) {
-            CLEANUP(freep) char *driver = volume_driver(vs, name);
-            rv = volume_remove(vs, name, VOLUME_REMOVE, cancel, e);
-            if (rv == 0)
-                note_change(c, name, driver);
-        }
-        if (rv < 0 && rv != ERR_EXISTS) /* in use: another has it by --volumes-from */
+        if (volume_release(c->runner->volumes, m->source, c->id, &c->runner->cancel, e) < 0)
             log_warn("container %.12s: %s", c->id, e->msg);
+        else if (is_anonymous_volume_of_task(c, m))
+            keep_last_written(c, m);
+        else if (has_own_anonymous_volume(c, m) && !c->volumes.keeps_anonymous)
+            remove_volume(c, m->source);
     }
     return 0;
 }
@@ -342,6 +392,10 @@ static int detach_all(struct container *c, struct err *e)
             volume_detach(c->runner->volumes, cs->mounts[i]->source, c->id, &c->runner->cancel, e) <
                 0)
             log_warn("container %.12s: %s", c->id, e->msg);
+        if (is_anonymous_volume_of_task(c, cs->mounts[i])) {
+            CLEANUP(freep) char *from = slot_and_target(c, cs->mounts[i]);
+            kept_list(c->runner->volumes, cs->mounts[i]->source, from);
+        }
     }
     return 0;
 }
@@ -387,7 +441,7 @@ void container_volumes_adopt(struct container *c)
         int rv = volume_adopt(c->runner->volumes, cs->mounts[i]->source, c->id, is_alive, &e);
         if (rv < 0)
             log_warn("container %.12s: %s", c->id, e.msg);
-        c->volumes.is_kept_mounted |= rv > 0;
+        c->volumes.is_kept_mounted |= rv > 0 || is_anonymous_volume_of_task(c, cs->mounts[i]);
     }
 }
 

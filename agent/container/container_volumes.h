@@ -35,6 +35,7 @@ struct container_volumes {
     size_t n_paths;
     char **sources;       /* container_volumes_sources() */
     bool keeps_anonymous; /* when the container is removed; the owner sets it */
+    bool has_run;         /* for the release, when the runtime no longer knows */
     bool is_attached;     /* container_volumes_detach() has something to do */
     bool is_kept_mounted; /* while an earlier swarmd's container is adopted */
 };
@@ -50,7 +51,8 @@ void container_volumes_check(struct container *c, container_cb *done);
 /* Makes, holds and mounts all volumes, fills them from `draft.layers` as `mode` says, and makes the
  * missing sources of bind mounts. While it has a worker it also sets `draft.host_resolv`. */
 void container_volumes_mount(struct container *c, enum volumes_mode mode, container_cb *done);
-/* Releases them, and removes the anonymous ones unless `keeps_anonymous`. Does not fail. */
+/* Releases them, and removes the anonymous ones unless `keeps_anonymous`. For those of a task,
+ * agent/volume/kept.h decides. Does not fail. */
 void container_volumes_release(struct container *c, container_cb *done);
 
 /* For launch_make(): container_mount_sources(), with each volume where it is mounted for this

@@ -45,8 +45,11 @@ static void on_removed(void *arg, int rv, const struct err *e)
 
 static void on_disconnected(struct container *c)
 {
-    if (!container_is_dead(c))
-        runtime_remove(c->runner->runtime, c->id, on_removed, container_ref(c));
+    if (container_is_dead(c))
+        return;
+    const struct container_info info = container_runtime_info(c);
+    c->volumes.has_run |= info.started_ns != 0 || info.lost;
+    runtime_remove(c->runner->runtime, c->id, on_removed, container_ref(c));
 }
 
 void teardown_begin(struct container *c, container_cb *done)

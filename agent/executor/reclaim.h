@@ -1,7 +1,7 @@
 /* reclaim.h - removes containers of ended tasks, to free disk space.
  *
- * Their tasks stay in the history, without logs. Volumes stay, anonymous ones too. A standalone
- * container is never removed: its owner may start it again. */
+ * Their tasks stay in the history, without logs. Volumes stay; of a slot's anonymous ones, the
+ * last. A standalone container is never removed: its owner may start it again. */
 #ifndef AGENT_EXECUTOR_RECLAIM_H
 #define AGENT_EXECUTOR_RECLAIM_H
 

@@ -1,8 +1,10 @@
 /* volume_report.c - see volume_move.h: this node's volumes as the leader sees them. */
 #include <dirent.h>
 
+#include "agent/volume/kept.h"
 #include "agent/volume/mount/mount_options.h"
 #include "agent/volume/volume_marks.h"
+#include "common/fs.h"
 
 static NodeVolume__Kind kind_of(const struct volume *v)
 {
@@ -32,6 +34,27 @@ static NodeVolume *add(VolumeReport *report, const char *name, const char *drive
     return row;
 }
 
+static void add_kept(NodeVolume *row, const struct volume *v)
+{
+    const char *service = json_string_value(json_object_get(v->labels, KEPT_SERVICE_LABEL));
+    const char *from = json_string_value(json_object_get(v->labels, KEPT_FROM_LABEL));
+    struct id id;
+    if (json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) == NULL || from == NULL)
+        return;
+    row->kept_from = xstrdup(from);
+    if (service != NULL && id_parse(service, &id))
+        row->kept_for_service = (ProtobufCBinaryData){ID_BYTES, xmemdup(id.b, ID_BYTES)};
+}
+
+static void add_move_warning(NodeVolume *row, const struct volumes *vs)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" VOLUME_MOVE_WARNING_FILE, row->name);
+    CLEANUP(buf_done) struct buf text = {0};
+    if (row->kind == NODE_VOLUME__KIND__DIRECTORY &&
+        fs_read_file(vs->dirfd, path, ERR_MSG_BYTES, &text, NULL) == 0)
+        row->move_warning = buf_steal_str(&text);
+}
+
 static void add_incoming(const struct volumes *vs, VolumeReport *report)
 {
     CLEANUP(freep) char *path = xasprintf("%s/" VOLUME_INCOMING_DIR, vs->dir);
@@ -53,10 +76,12 @@ VolumeReport *volumes_report(struct volumes *vs)
     struct volume **all = volume_set_sorted(vs, &n);
     for (size_t i = 0; i < n; i++) {
         const struct volume *v = all[i];
-        if (json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL)
+        if (!volume_is_reported(v))
             continue;
         NodeVolume *row = add(report, v->name, v->driver);
         row->kind = kind_of(v);
+        add_kept(row, v);
+        add_move_warning(row, vs);
         if (v->mark.state == MARK_SUPERSEDED) {
             row->state = NODE_VOLUME__STATE__SUPERSEDED;
             row->moved_to = (ProtobufCBinaryData){ID_BYTES, xmemdup(v->mark.peer.b, ID_BYTES)};

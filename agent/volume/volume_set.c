@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/volume/kept.h"
 #include "agent/volume/mount/volume_mount.h"
 #include "agent/volume/plugin/plugin.h"
 #include "agent/volume/plugin_record.h"
@@ -67,6 +68,9 @@ void volume_mark_anonymous(struct volume *v)
     if (v->labels == NULL)
         v->labels = json_object();
     json_object_set_new(v->labels, VOLUME_ANONYMOUS_LABEL, json_string(""));
+    /* With these labels from its mount, it could replace another service's kept volume. */
+    (void)json_object_del(v->labels, KEPT_SERVICE_LABEL);
+    (void)json_object_del(v->labels, KEPT_FROM_LABEL);
 }
 
 struct attachment *volume_add_attachment(struct volume *v, const char *container_id,
@@ -187,9 +191,14 @@ int volume_set_save_in(const struct volumes *vs, const struct volume *v, const c
 
 void volume_set_changed(const struct volumes *vs, const struct volume *v)
 {
-    bool is_anonymous = v != NULL && json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL;
-    if (vs->changed != NULL && !is_anonymous)
+    if (vs->changed != NULL && (v == NULL || volume_is_reported(v)))
         vs->changed(vs->changed_arg);
+}
+
+bool volume_is_reported(const struct volume *v)
+{
+    return json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) == NULL ||
+           json_object_get(v->labels, KEPT_FROM_LABEL) != NULL;
 }
 
 /* Other than `except`. True if it cannot be read. */

@@ -83,7 +83,9 @@ int volume_set_save(const struct volumes *vs, const struct volume *v, struct err
 /* The same into `dir`, relative to `dirfd`, for a volume that does not have its name yet. */
 int volume_set_save_in(const struct volumes *vs, const struct volume *v, const char *dir,
                        struct err *e);
-/* Notifies the watcher, unless `v` is anonymous. `v` may be NULL. */
+/* Does the leader know of it? Of the anonymous volumes, only those that are kept (kept.h). */
+bool volume_is_reported(const struct volume *v);
+/* Notifies the watcher if `v` is reported, or NULL. */
 void volume_set_changed(const struct volumes *vs, const struct volume *v);
 /* Of a volume without a mount: is there a file in _data? True if it cannot be read. */
 bool volume_set_has_files(const struct volumes *vs, const struct volume *v);

@@ -60,6 +60,8 @@ static json_t *swarm_row(const json_t *volume)
     row_set(row, "Size", size);
     CLEANUP(buf_done) struct buf state = {0}, users = {0};
     buf_adds(&state, spec_text(volume, "State"));
+    if (json_get(volume, "KeptFrom") != NULL)
+        buf_addf(&state, ", kept from %s", spec_text(volume, "KeptFrom"));
     if (json_get(volume, "Move") != NULL)
         buf_addf(&state, " to %s: %s", spec_text(volume, "Move.Target"),
                  spec_text(volume, "Move.Message"));

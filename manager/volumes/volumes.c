@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/store/rules/pass.h"
 #include "manager/volumes/claims.h"
+#include "manager/volumes/kept.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/orders.h"
 #include "proto/node.pb-c.h"
@@ -47,6 +48,7 @@ struct volumes {
     struct map seen;        /* review.h */
     struct round round;
     bool must_review, depends_on_tasks;
+    bool has_lost_service;                  /* nodes may have kept anonymous volumes for it */
     struct removal removals[REMOVALS_KEPT]; /* a ring */
     size_t next_removal;
 };
@@ -122,6 +124,7 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         const struct service *svc = store_service(v->store, e->id);
         if (svc != NULL && volume_use_is_possible(svc, svc->spec->spec))
             mark_slot(v, e->id, 0);
+        v->has_lost_service |= svc == NULL;
         mark_review(v);
     } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__VOLUME) {
         mark_review(v);
@@ -259,12 +262,23 @@ static void review(struct volumes *v, struct volume_edits *edits, const Change *
         end_round(v, !is_cut);
 }
 
+static void remove_kept_of_lost_services(struct volumes *v)
+{
+    if (!v->has_lost_service)
+        return;
+    v->has_lost_service = false;
+    for (const struct node *n = store_next_node(v->store, NULL); n != NULL;
+         n = store_next_node(v->store, n))
+        kept_remove_orphans(v->store, v->reports, n->id, v->ops, v->arg);
+}
+
 /* Claims come first: a move must know all users of its volume. */
 static bool decide(struct pass *p, Change *c)
 {
     struct volumes *v = CONTAINER_OF(p, struct volumes, pass);
     struct volume_edits edits;
     volume_edits_init(&edits, v->store, v->loop);
+    remove_kept_of_lost_services(v);
     mark_slots_of_ready_nodes(v, c);
     adopt_marked(v, &edits, c);
     bool is_adopted = edits.n == 0 && v->slots.len == 0 && v->ready.len == 0;
@@ -349,6 +363,7 @@ void volumes_on_note(struct volumes *v, struct id node, uint16_t method, const u
         mark_review(v);
     } else if (method == METHOD__VOLUMES && volume_reports_take_volumes(v->reports, node, p, n)) {
         volume_orders_expect(&v->orders, node);
+        kept_remove_orphans(v->store, v->reports, node, v->ops, v->arg);
         mark_review(v);
         v->ops->on_report(v->arg);
     }

@@ -126,6 +126,10 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     if (volume_move_from(r, row->node) != NULL)
         add_move(w, q, row, copy->move);
     jw_opt_string(w, "LastMoveError", copy != NULL ? copy->error : "");
+    if (row->reported != NULL) {
+        jw_opt_string(w, "LastMoveWarning", row->reported->move_warning);
+        jw_opt_string(w, "KeptFrom", row->reported->kept_from);
+    }
     jw_end(w, '}');
 }
 

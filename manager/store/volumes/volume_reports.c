@@ -156,6 +156,8 @@ bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const
         NodeVolume *v = said->volumes[i];
         make_printable(v->name, NAME_CHARS_MAX);
         make_printable(v->driver, NAME_CHARS_MAX);
+        make_printable(v->kept_from, ERROR_CHARS_MAX);
+        make_printable(v->move_warning, ERROR_CHARS_MAX);
         for (size_t k = 0; k < v->n_users; k++)
             make_printable(v->users[k], NAME_CHARS_MAX);
     }

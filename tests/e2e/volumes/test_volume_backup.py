@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import stat
 import tarfile
 
 import pytest
@@ -81,3 +82,39 @@ def test_what_cannot_be_done_says_why_and_leaves_no_file(lab, work):
     assert not list(work.glob("none.tar*"))
     lab.swarm("h2", "volume", "backup", "pgdata", "-o", out)  # a worker, of its own volume
     assert tarfile.is_tarfile(out)
+
+
+def test_a_backup_and_a_move_warn_of_what_they_do_not_keep(lab, work):
+    lab.swarm("h2", "volume", "create", "odd")
+    os.mknod(data(lab, "h2", "odd") / "socket", stat.S_IFSOCK)
+    (data(lab, "h2", "odd") / "share").touch()
+    os.setxattr(data(lab, "h2", "odd") / "share", "security.NTACL", b"x")
+    wait_until(lambda: lab.api("h1").get("/swarm.v1/volumes/odd").status == 200, 30, "the leader knows it")
+    attribute = "extended attributes were not copied: security.NTACL of ./share"
+    assert (lab.swarm("h1", "volume", "backup", "odd", "-o", work / "odd.tar").stderr ==
+            f"Warning: volume odd: sockets were not copied: ./socket; {attribute}\n")
+    assert lab.swarm("h1", "volume", "move", "-q", "odd", "h1").stderr == f"Warning: volume odd: {attribute}\n"
+    assert (data(lab, "h1", "odd") / "socket").is_socket()
+    wait_until(lambda: attribute in lab.swarm("h1", "events", "--since=1m", "--until=0s").stdout, 10, "the event")
+
+
+def test_the_last_written_anonymous_volume_is_listed_and_goes_with_its_service(lab, work):
+    def kept():
+        rows = lab.api("h1").get("/swarm.v1/volumes").json["Volumes"]
+        return [(row["KeptFrom"], (data(lab, "h2", row["Name"]) / "f").read_text())
+                for row in rows if "KeptFrom" in row]
+
+    def anonymous():
+        return lab.swarm("h2", "volume", "ls", "-q", "--filter=label=com.docker.volume.anonymous").stdout.split()
+
+    lab.swarm("h1", "service", "create", "--name=typo", "--constraint=node.hostname==h2", "--stop-grace-period=0s",
+              "--update-monitor=0s", "--env=ROWS=old", "--mount=dst=/data", "--mount=dst=/www", lab.image("box:v1"),
+              "sh", "-c", "echo $ROWS >/data/f; exec sleep 1000")  # /www has only the image's files
+    lab.swarm("h1", "service", "update", "--env-add=ROWS=new", "typo")
+    wait_until(lambda: kept() == [("typo.1:/data", "old\n")], 30, "the replaced task's volume is listed")
+    lab.swarm("h1", "service", "scale", "-d", "typo=0")
+    wait_until(lambda: len(anonymous()) == 1, 30, "one volume is left")
+    wait_until(lambda: kept() == [("typo.1:/data", "new\n")], 30, "it is the last one that was written to")
+    assert "kept from typo.1:/data" in lab.swarm("h1", "volume", "ls").stdout
+    lab.swarm("h1", "service", "rm", "typo")
+    wait_until(lambda: not anonymous(), 30, "it has gone with its service")

@@ -23,6 +23,8 @@ interface Volume {
     Users: string[];
     Move?: { Target: string; BytesDone: number; BytesTotal: number };
     LastMoveError?: string;
+    LastMoveWarning?: string;
+    KeptFrom?: string;
 }
 
 function volumeHealth({ NodeState: nodeState, State: state, Users: users }: Volume): Health {
@@ -32,12 +34,14 @@ function volumeHealth({ NodeState: nodeState, State: state, Users: users }: Volu
 }
 
 function VolumeState({ volume }: { volume: Volume }) {
-    const { Move: move, LastMoveError: error } = volume;
+    const { Move: move, LastMoveError: error, LastMoveWarning: warning, KeptFrom: keptFrom } = volume;
     return (
         <>
             <Status {...volumeHealth(volume)} />
             {move && <small class="detail">to {visible(move.Target)}: {bytes(move.BytesDone)} of {bytes(move.BytesTotal)}</small>}
             {error && <small class="detail">The last move failed: {visible(error)}</small>}
+            {warning && <small class="detail">In the last move, {visible(warning)}</small>}
+            {keptFrom && <small class="detail">Kept from {visible(keptFrom)}</small>}
         </>
     );
 }
