@@ -3,6 +3,7 @@ import subprocess
 
 import pytest
 
+import advice
 import checks
 from lib.lab import ROOT
 
@@ -73,6 +74,25 @@ def test_commands_and_flags_exist(tree, programs):
                  "\n```console\nh1$ swarm node ls \\\n  --colour\nswarm is not a command here\n```\n"})
     found = [problem.split(": ")[1] for problem in checks.wrong_commands(root, programs / "swarm")]
     assert found == [*bad, "swarm node ls   --colour"]
+
+
+def test_what_a_message_recommends_exists(tree, programs):
+    root = tree({
+        "agent/good.c": r"""/* `swarm frobnicate` */ '"' "the swarm keeps it: see `swarm node ls -q`, or add --force",
+                            "run `%s update --autolock`", "swarm is locked", "docker buildx create --use", "%s left",
+                            "journalctl -u swarmd -n 50", "swarm backup --passphrase-file F", "swarmd --validate" """,
+        "agent/bad.c": r"""#define VERB "explode"
+                           "see `swarm volume "
+                           "ls --swarm`", "run `swarm node " VERB "`", "lost (swarm frobnicate NODE)",
+                           "run `%s node rm --colour`", "`%w init --colour`", "Use \"docker swarm enter\"",
+                           "see `stack explode`", "start swarmd with --colour", "or add --colour", " --colour %s" """,
+        "web/src/a.tsx": "<p>Run <code>swarm advisory refresh</code>.</p>\n",
+        "deploy/a": "swarm h1 node ls\nswarm build \\\n  --colour .\n"})
+    assert [problem.split(": ")[1] for problem in advice.wrong_advice(root, programs)] == [
+        "volume ls has no flag --swarm", "no command node explode", "no command frobnicate",
+        "node rm has no flag --colour", "init has no flag --colour", "no command swarm enter",
+        "no command stack explode", "swarmd has no flag --colour", "no command has the flag --colour",
+        "no command has the flag --colour", "build has no flag --colour", "no command advisory refresh"]
 
 
 def test_make_reference_reports_a_stale_page_and_rewrites_it(tmp_path, programs):

@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+import advice
 import checks
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -22,6 +23,10 @@ def test_the_pages_have_no(check):
 
 def test_the_commands_in_code_blocks_exist(programs):
     expect_none(checks.wrong_commands(ROOT, programs / "swarm"))
+
+
+def test_the_commands_that_messages_recommend_exist(programs):
+    expect_none(advice.wrong_advice(ROOT, programs))
 
 
 def test_the_generated_pages_are_current(programs):

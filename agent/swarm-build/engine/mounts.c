@@ -247,11 +247,13 @@ static int explain_failure(const struct mounts *m, const struct plan_mount *plan
         return err_wrap(e, "%s %s", is_secret ? "secret" : "SSH agent", plan->id);
     if (!plan->is_required)
         return 0;
-    return is_secret ? err_set(e, ERR_NOT_FOUND,
-                               "secret %s: not found; pass it with --secret id=%s,src=FILE",
-                               plan->id, plan->id)
-                     : err_set(e, ERR_NOT_FOUND, "SSH agent %s: not found; pass it with --ssh %s",
-                               plan->id, plan->id);
+    return is_secret
+               ? err_set(e, ERR_NOT_FOUND,
+                         "secret %s: not found; pass it with --secret id=%s,src=FILE", plan->id,
+                         plan->id)
+               : err_set(e, ERR_NOT_FOUND,
+                         "SSH agent %s: not found; pass it with `docker buildx build --ssh %s`",
+                         plan->id, plan->id);
 }
 
 static int take(struct mounts *m, const struct plan_mount *plan, struct err *e)
