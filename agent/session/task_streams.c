@@ -70,7 +70,10 @@ void task_streams_connect(struct task_streams *ts, const char *leader_addr, stru
         return; /* the session has connected to it */
     /* Offered beside the session's protocol, which spares a context; the leader prefers it. */
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *offering = tls_ctx_with_hint(tls, TASK_API_ALPN);
-    const struct stream_options opt = {.tls = offering};
+    /* The timeout ends when the stream is open. The even pace of retransmissions that comes with it
+     * stays, so that a short loss of the network does not silence a terminal for long. */
+    const struct stream_options opt = {.tls = offering,
+                                       .tcp_user_timeout_ms = STREAM_CONNECT_TIMEOUT_MS_DEFAULT};
     struct attempt *a = xcalloc(1, sizeof(*a));
     a->owner = ts;
     a->stream = stream_connect_tcp(ts->loop, host, port, &opt, &ops, a);

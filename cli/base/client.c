@@ -19,6 +19,7 @@
 #include "common/api/policy_api.h"
 #include "common/api/trust_api.h"
 #include "common/fs.h"
+#include "common/http/heartbeat.h"
 #include "common/http/http_message.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -72,6 +73,11 @@ int client_new(struct client **ret, const char *host, struct err *e)
 static bool is_tcp(const struct client *c)
 {
     return c->address.path[0] == '\0' && !c->address.is_ssh;
+}
+
+bool client_is_remote(const struct client *c)
+{
+    return is_tcp(c) || c->address.is_ssh;
 }
 
 int client_use_tls(struct client *c, const struct opts *global, struct err *e)
@@ -255,6 +261,7 @@ static int on_body(http_parser *p, const char *at, size_t n)
 static int on_complete(http_parser *p)
 {
     struct reader *rd = p->data;
+    end_header(rd); /* the last trailer */
     rd->complete = true;
     http_parser_pause(p, 1); /* nothing may follow: we never pipeline */
     return 0;
@@ -541,7 +548,7 @@ int client_json(struct client *c, const char *method, const char *path, const js
 }
 
 int client_hijack(struct client *c, const char *path, const json_t *body, int *ret_fd,
-                  struct err *e)
+                  bool *ret_has_heartbeats, struct err *e)
 {
     CLEANUP(closep) int fd = -1;
     CLEANUP(response_done) struct response response = {0};
@@ -561,6 +568,7 @@ int client_hijack(struct client *c, const char *path, const json_t *body, int *r
     if (response.status != 101)
         return err_set(e, ERR_CORRUPT, "%s did not upgrade the connection (status %d)",
                        c->address.text, response.status);
+    *ret_has_heartbeats = json_object_get(response.headers, HEARTBEAT_HEADER) != NULL;
     *ret_fd = fd;
     fd = -1;
     return 0;

@@ -54,6 +54,7 @@ int client_new(struct client **ret, const char *host, struct err *e);
 int client_use_tls(struct client *c, const struct opts *global, struct err *e);
 /* The same with these certificates, whatever the flags say. */
 void client_take_tls(struct client *c, struct tls_ctx *tls);
+bool client_is_remote(const struct client *c);
 bool client_has_tls(const struct client *c);
 /* Sends this API token with every request, which needs TLS. Copies it. */
 void client_set_token(struct client *c, const char *token);
@@ -96,7 +97,7 @@ int client_stream(struct client *c, const struct request *r, client_body_cb cb, 
 /* POST, and takes the connection from HTTP (docker's exec and attach): what is read from and
  * written to *ret_fd, a blocking socket, is between the caller and the process behind it. */
 int client_hijack(struct client *c, const char *path, const json_t *body, int *ret_fd,
-                  struct err *e);
+                  bool *ret_has_heartbeats, struct err *e);
 
 /* A POST whose answer comes in two halves, on a connection of its own: client_ask() returns with
  * the head, when the server has taken the question (`wait`); other requests may follow meanwhile.

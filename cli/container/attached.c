@@ -9,10 +9,12 @@
 #include "cli/container/joined.h"
 #include "cli/container/relay.h"
 #include "cli/spec/spec.h"
+#include "common/http/heartbeat.h"
 #include "common/json.h"
 #include "common/mem.h"
 
-static int attach(struct app *a, const struct attached *at, int *ret_fd, struct err *e)
+static int attach(struct app *a, const struct attached *at, int *ret_fd, bool *ret_has_heartbeats,
+                  struct err *e)
 {
     CLEANUP(query_done) struct query q;
     query_init(&q, "/containers/%s/attach", at->id);
@@ -25,7 +27,10 @@ static int attach(struct app *a, const struct attached *at, int *ret_fd, struct 
     if (at->out)
         query_add(&q, "stdout", "1");
     query_add(&q, "stream", "1");
-    return client_hijack(a->client, query_path(&q), NULL, ret_fd, e);
+    /* A script's `run` may take hours, and should outlast a short loss of the network. */
+    if (client_is_remote(a->client) && (at->tty || !at->starts))
+        query_add(&q, HEARTBEAT_PARAM, "1");
+    return client_hijack(a->client, query_path(&q), NULL, ret_fd, ret_has_heartbeats, e);
 }
 
 static int ask_for_end(struct app *a, const struct attached *at, struct question **ret,
@@ -58,10 +63,10 @@ int attached_run(struct app *a, const struct attached *at, bool *ret_start_faile
     CLEANUP(relay_done) struct relay relay = RELAY_OFF;
     CLEANUP(freep) char *start = xasprintf("/containers/%s/start", at->id);
     CLEANUP(freep) char *sizes = xasprintf("/containers/%s/resize", at->id);
-    bool stays = at->in || at->out || at->err;
+    bool stays = at->in || at->out || at->err, has_heartbeats = false;
     int rv = at->starts ? 0 : ask_for_end(a, at, &end, e); /* what runs may be gone any moment */
     if (rv == 0 && stays)
-        rv = attach(a, at, &fd, e);
+        rv = attach(a, at, &fd, &has_heartbeats, e);
     if (rv == 0 && at->starts && (stays || at->auto_remove))
         rv = ask_for_end(a, at, &end, e);
     if (rv < 0)
@@ -84,6 +89,7 @@ int attached_run(struct app *a, const struct attached *at, bool *ret_start_faile
 
     const struct joined j = {.fd = fd,
                              .tty = at->tty,
+                             .has_heartbeats = has_heartbeats,
                              .with_stdin = at->in,
                              .sizes = sizes,
                              .tells_size = true,

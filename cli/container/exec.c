@@ -11,6 +11,7 @@
 #include "cli/container/target.h"
 #include "cli/spec/spec.h"
 #include "cli/spec/spec_items.h"
+#include "common/http/heartbeat.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -106,6 +107,17 @@ static int read_exit_code(struct app *a, const struct container_target *t, const
                      "the connection closed before the command exited: it may still be running");
 }
 
+static int explain_loss(const struct container_target *t, struct err *e)
+{
+    const struct err loss = *e;
+    if (t->node == NULL)
+        return err_set(e, loss.code, "%s; the command may still be running", loss.msg);
+    return err_set(e, loss.code,
+                   "%s: either node %s is down, or a manager or the network on the way has failed; "
+                   "the command may still be running; see `swarm node ls`",
+                   loss.msg, t->node);
+}
+
 static int start(struct app *a, const struct opts *o, const struct container_target *t,
                  const char *exec, const char *detach_keys, struct err *e)
 {
@@ -116,14 +128,21 @@ static int start(struct app *a, const struct opts *o, const struct container_tar
     CLEANUP(closep) int fd = -1;
     if (detach)
         return client_json(a->client, "POST", path, body, NULL, e);
-    int rv = client_hijack(a->client, path, body, &fd, e);
+    CLEANUP(freep)
+    char *watched = xasprintf("%s%c" HEARTBEAT_PARAM "=1", path, t->is_task ? '&' : '?');
+    bool is_remote = t->is_task || client_is_remote(a->client), has_heartbeats = false;
+    int rv = client_hijack(a->client, is_remote ? watched : path, body, &fd, &has_heartbeats, e);
+    if (rv < 0)
+        return rv;
     const struct joined j = {.fd = fd,
                              .tty = tty,
+                             .has_heartbeats = has_heartbeats,
                              .with_stdin = opts_switch(o, "interactive"),
                              .sizes = sizes,
                              .detach_keys = detach_keys};
-    if (rv == 0)
-        rv = joined_run(a, &j, e);
+    rv = joined_run(a, &j, e);
+    if (rv == ERR_UNAVAILABLE && has_heartbeats)
+        return explain_loss(t, e);
     if (rv == JOINED_LEFT)
         return 0;
     return rv < 0 ? rv : read_exit_code(a, t, exec, e);

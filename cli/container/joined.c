@@ -20,6 +20,7 @@
 #include "cli/container/relay.h"
 #include "cli/spec/spec.h"
 #include "common/api/detach_keys.h"
+#include "common/http/heartbeat.h"
 #include "common/mem.h"
 
 #define CHUNK_BYTES 65536
@@ -32,6 +33,8 @@ struct pump {
     size_t len, sent;
     bool in_open; /* there may be more */
     bool hears_keys, has_left;
+    bool has_last_frame; /* with heartbeats */
+    int64_t heard_ms;
     struct detach_keys keys;
     size_t held; /* so many of the keys were typed last, and are not sent yet */
     int windows; /* a signalfd for changes of our window; -1 = none */
@@ -67,6 +70,13 @@ bool joined_window(uint16_t *ret_rows, uint16_t *ret_cols)
     return true;
 }
 
+/* Until the other side has been silent for too long; -1: it may be silent for ever. */
+static int patience_ms(const struct pump *p)
+{
+    int64_t left_ms = p->heard_ms + HEARTBEAT_SILENCE_MS - app_monotonic_ms();
+    return !p->j->has_heartbeats ? -1 : left_ms > 0 ? (int)left_ms : 0;
+}
+
 /* ---- the terminal ---- */
 
 /* Keys go through as they are; true if `was` is to be put back. */
@@ -98,15 +108,21 @@ static void tell_window(struct pump *p)
     CLEANUP(freep)
     char *path = xasprintf("%s%ch=%u&w=%u", p->j->sizes,
                            strchr(p->j->sizes, '?') != NULL ? '&' : '?', rows, cols);
-    (void)client_json(p->app->client, "POST", path, NULL, NULL,
-                      NULL); /* a wrong size hurts nobody */
+    const struct request r = {
+        .method = "POST", .path = path, .silence_ms = patience_ms(p) + 1 /* 0: for ever */};
+    CLEANUP(response_done) struct response ignored = {0};
+    (void)client_call_once(p->app->client, &r, &ignored, NULL); /* a wrong size hurts nobody */
 }
 
 /* ---- bytes ---- */
 
 static void on_payload(void *arg, enum frame_stream stream, const char *bytes, size_t n)
 {
-    const struct pump *p = arg;
+    struct pump *p = arg;
+    if (stream == FRAME_STDIN && p->j->has_heartbeats) {
+        p->has_last_frame = true;
+        return;
+    }
     FILE *f = stream == FRAME_STDOUT ? p->app->out : p->app->err;
     (void)fwrite(bytes, 1, n, f); /* main() looks whether stdout took all */
 }
@@ -120,15 +136,18 @@ static int take_output(struct pump *p, struct err *e)
         return 1;
     if (n < 0)
         return err_set(e, ERR_UNAVAILABLE, "the connection was lost: %s", strerror(errno));
+    if (n == 0 && p->j->has_heartbeats)
+        return err_set(e, ERR_UNAVAILABLE, "the connection was lost");
     if (n == 0)
         return p->j->tty ? 0 : frames_end(&p->frames, e);
-    if (p->j->tty)
+    if (p->j->tty && !p->j->has_heartbeats)
         on_payload(p, FRAME_STDOUT, bytes, (size_t)n);
     else if (frames_feed(&p->frames, bytes, (size_t)n, e) < 0)
         return e->code;
     (void)fflush(p->app->out);
     (void)fflush(p->app->err);
-    return 1;
+    p->heard_ms = app_monotonic_ms();
+    return p->has_last_frame ? 0 : 1;
 }
 
 /* The beginning of the keys, at the end of the input, is kept back: what follows decides. */
@@ -180,11 +199,15 @@ static int pump(struct pump *p, struct err *e)
             {.fd = p->windows, .events = POLLIN},
             {.fd = p->j->relay != NULL ? p->j->relay->fd : -1, .events = POLLIN},
         };
-        if (poll(fds, ARRAY_SIZE(fds), -1) < 0) {
+        int timeout_ms = patience_ms(p);
+        if (poll(fds, ARRAY_SIZE(fds), timeout_ms) < 0) {
             if (errno == EINTR)
                 continue;
             return err_errno(e, errno, "poll");
         }
+        if (timeout_ms == 0 && (fds[0].revents & ~POLLOUT) == 0)
+            return err_set(e, ERR_UNAVAILABLE, "the connection was lost (no heartbeat for %.1f s)",
+                           HEARTBEAT_SILENCE_MS / 1000.0);
         if (fds[3].revents != 0 && relay_pass_on(p->j->relay, e) < 0)
             return e->code;
         if (fds[2].revents != 0)
@@ -210,6 +233,7 @@ int joined_run(struct app *a, const struct joined *j, struct err *e)
     struct pump *p = xcalloc(1, sizeof(*p));
     *p = (struct pump){.app = a, .j = j, .in_open = j->with_stdin, .keys = keys, .windows = -1};
     frames_init(&p->frames, on_payload, p);
+    p->heard_ms = app_monotonic_ms();
     if (j->tty)
         p->windows = watch_windows();
     if (j->tty && j->tells_size)

@@ -12,11 +12,12 @@ struct app;
 struct relay;
 
 struct joined {
-    int fd;          /* of client_hijack(); borrowed */
-    bool tty;        /* raw bytes, no frames; and our own terminal, if stdin is one, becomes raw */
-    bool with_stdin; /* what we are told goes there, and its end */
-    const char *sizes; /* path that hears "?h=ROWS&w=COLS" when our window changes; with tty */
-    bool tells_size;   /* `sizes` hears it at the beginning, too */
+    int fd;   /* of client_hijack(); borrowed */
+    bool tty; /* raw bytes, no frames; and our own terminal, if stdin is one, becomes raw */
+    bool has_heartbeats; /* of client_hijack(): frames also with `tty`, and silence is an error */
+    bool with_stdin;     /* what we are told goes there, and its end */
+    const char *sizes;   /* path that hears "?h=ROWS&w=COLS" when our window changes; with tty */
+    bool tells_size;     /* `sizes` hears it at the beginning, too */
     const char *detach_keys; /* of joined_detach_keys(); on a raw terminal they end our side */
     struct relay *relay;     /* passes our signals on; borrowed. NULL: they are ours */
 };

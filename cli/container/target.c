@@ -12,6 +12,7 @@
 void container_target_done(struct container_target *t)
 {
     free(STEAL(t->name));
+    free(STEAL(t->node));
 }
 
 static int find_in_swarm(struct app *a, const char *name, struct container_target *ret,
@@ -29,7 +30,9 @@ static int find_in_swarm(struct app *a, const char *name, struct container_targe
         char *note = xasprintf("using %s on %s\n", found, spec_text(task, "Hostname"));
         app_print_escaped(a->err, note);
     }
-    *ret = (struct container_target){.name = xstrdup(spec_text(task, "ID")), .is_task = true};
+    *ret = (struct container_target){.name = xstrdup(spec_text(task, "ID")),
+                                     .is_task = true,
+                                     .node = app_escaped(spec_text(task, "Hostname"))};
     return 0;
 }
 

@@ -16,6 +16,7 @@ struct query;
 struct container_target {
     char *name;   /* of a container, or the ID of a task */
     bool is_task; /* it is reached through the leader */
+    char *node;   /* with `is_task`: its node's hostname, printable */
 };
 
 void container_target_done(struct container_target *t);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/http/heartbeat.h"
 #include "common/http/http_client.h"
 #include "common/http/http_internal.h"
 #include "common/mem.h"
@@ -22,23 +23,41 @@ struct end {
     struct splice *splice;
     struct end *other;
     struct stream *stream; /* NULL when closed */
+    bool is_paused;
+    unsigned silent_ms;
 };
 
 struct splice {
     struct end down, up;
+    struct timer watch; /* runs while the upstream owes heartbeats */
 };
+
+/* Counts its own ticks and not the time, so that a stall of this loop cuts nothing. */
+static void on_watch(struct timer *t)
+{
+    struct end *up = &CONTAINER_OF(t, struct splice, watch)->up;
+    up->silent_ms = up->is_paused ? 0 : up->silent_ms + HEARTBEAT_PERIOD_MS;
+    if (up->silent_ms >= HEARTBEAT_SILENCE_MS)
+        stream_close(up->stream);
+    else
+        timer_start(t, HEARTBEAT_PERIOD_MS);
+}
 
 static void on_end_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
 {
     struct end *from = arg;
-    if (from->other->stream != NULL && !stream_write(from->other->stream, p, n))
-        stream_pause_read(s); /* until the other side has drained */
+    from->silent_ms = 0;
+    if (from->other->stream == NULL || stream_write(from->other->stream, p, n))
+        return;
+    from->is_paused = true;
+    stream_pause_read(s); /* until the other side has drained */
 }
 
 static void on_end_drain(struct stream *s, void *arg)
 {
     struct end *to = arg;
     (void)s;
+    to->other->is_paused = false;
     if (to->other->stream != NULL)
         stream_resume_read(to->other->stream);
 }
@@ -46,6 +65,8 @@ static void on_end_drain(struct stream *s, void *arg)
 static void on_end_eof(struct stream *s, void *arg)
 {
     struct end *from = arg;
+    if (from == &from->splice->up)
+        timer_stop(&from->splice->watch);
     /* Behind TCP the upstream cannot tell a client that has gone from one that still reads. */
     if (from == &from->splice->down && stream_peer_has_closed(s))
         stream_close(s);
@@ -58,6 +79,7 @@ static void on_end_closed(struct stream *s, void *arg, int rv, const struct err 
     struct end *this = arg;
     (void)s, (void)rv, (void)e; /* either side may go at any time; the other is told by the end */
     this->stream = NULL;
+    timer_stop(&this->splice->watch);
     if (this->other->stream != NULL)
         stream_finish(this->other->stream);
     else
@@ -237,6 +259,8 @@ static void join(struct proxy *x, const struct http_response *resp)
     int status = resp->status;
     sp->down = (struct end){.splice = sp, .other = &sp->up};
     sp->up = (struct end){.splice = sp, .other = &sp->down};
+    bool has_heartbeats = http_header_get(&resp->headers, HEARTBEAT_HEADER) != NULL;
+    timer_init(&sp->watch, REQUEST_OF(x->r)->server->loop, on_watch);
     sp->up.stream = http_client_hijack(x->client, &end_ops, &sp->up);
     sp->down.stream = http_hijack(x->r, status, NULL, &end_ops, &sp->down);
     if (sp->up.stream != NULL && sp->down.stream == NULL)
@@ -245,6 +269,8 @@ static void join(struct proxy *x, const struct http_response *resp)
         stream_finish(sp->down.stream);
     else if (sp->down.stream == NULL)
         free(sp);
+    else if (has_heartbeats)
+        timer_start(&sp->watch, HEARTBEAT_PERIOD_MS);
     free(x);
 }
 

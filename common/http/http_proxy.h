@@ -3,9 +3,10 @@
  * swarmd passes the cluster half of the API on to its manager with this, a follower to its leader.
  * One request goes up, one answer comes down; bodies are passed on as they come, both ways, with
  * back-pressure. When the answer is a hijack (101, or Docker's 200 without length) both streams
- * become one pipe, half-closes included. The head is written anew: the client's connection headers
- * and its framing never reach the upstream, and not a byte behind the request does before the
- * upstream itself has left HTTP, so that no second request can slip past the caller's checks. */
+ * become one pipe, half-closes included; it is cut if promised heartbeats stop (heartbeat.h). The
+ * head is written anew: the client's connection headers and its framing never reach the upstream,
+ * and not a byte behind the request does before the upstream itself has left HTTP, so that no
+ * second request can slip past the caller's checks. */
 #ifndef COMMON_HTTP_PROXY_H
 #define COMMON_HTTP_PROXY_H
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/api/exec/key_watch.h"
+#include "common/http/heartbeat.h"
 #include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"
@@ -57,6 +58,7 @@ struct attach {
     unsigned quiet; /* looks since the process last said something */
     struct timer look;
     struct timer gone_look;
+    struct timer heartbeat; /* runs while the client is owed them */
     struct defer kick;
     void (*gone)(void *arg);
     void *arg;
@@ -66,6 +68,7 @@ static const struct stream_ops client_ops, end_ops;
 static void on_look(struct timer *t);
 static void on_head_look(struct timer *t);
 static void on_gone_look(struct timer *t);
+static void on_heartbeat(struct timer *t);
 static void on_kick(struct defer *d);
 
 struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, unsigned api_minor,
@@ -76,6 +79,7 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
     timer_init(&a->look, l, on_look);
     timer_init(&a->head_look, l, on_head_look);
     timer_init(&a->gone_look, l, on_gone_look);
+    timer_init(&a->heartbeat, l, on_heartbeat);
     defer_init(&a->kick, l, on_kick);
     for (int i = 0; i < ENDS; i++)
         a->ends[i].attach = a;
@@ -83,12 +87,19 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
     if (r == NULL)
         return a;
     timer_start(&a->head_look, HEAD_LOOK_MS);
-    a->client = http_hijack(r, http_wants_upgrade(r) ? 101 : 200,
-                            framed && api_minor >= 42 ? "application/vnd.docker.multiplexed-stream"
-                                                      : "application/vnd.docker.raw-stream",
-                            &client_ops, a);
+    bool has_heartbeats = http_param_bool(&r->query, HEARTBEAT_PARAM, false);
+    if (has_heartbeats)
+        http_reply_header(r, HEARTBEAT_HEADER, "1");
+    a->framed |= has_heartbeats;
+    a->client =
+        http_hijack(r, http_wants_upgrade(r) ? 101 : 200,
+                    a->framed && api_minor >= 42 ? "application/vnd.docker.multiplexed-stream"
+                                                 : "application/vnd.docker.raw-stream",
+                    &client_ops, a);
     if (a->client != NULL)
         stream_pause_read(a->client); /* until there is a stdin */
+    if (a->client != NULL && has_heartbeats)
+        timer_start(&a->heartbeat, HEARTBEAT_PERIOD_MS);
     return a;
 }
 
@@ -186,6 +197,22 @@ static bool tell(struct attach *a, int which, const void *p, size_t n)
         frame[4 + i] = (uint8_t)(n >> (24 - 8 * i));
     memcpy(frame + FRAME_BYTES, p, n);
     return stream_write_take(a->client, frame, FRAME_BYTES + n);
+}
+
+static void on_heartbeat(struct timer *t)
+{
+    struct attach *a = CONTAINER_OF(t, struct attach, heartbeat);
+    if (stream_queued_bytes(a->client) == 0)
+        (void)tell(a, IN, "", 0); /* it fits an empty queue */
+    timer_start(t, HEARTBEAT_PERIOD_MS);
+}
+
+/* The last frame lets the client tell the end of the output from a connection that was cut. */
+static void end_heartbeats(struct attach *a)
+{
+    if (timer_running(&a->heartbeat))
+        (void)tell(a, IN, "end", strlen("end")); /* nothing follows */
+    timer_stop(&a->heartbeat);
 }
 
 void attach_say(struct attach *a, const char *text)
@@ -294,6 +321,7 @@ static void on_client_closed(struct stream *s, void *arg, int rv, const struct e
     a->client = NULL;
     a->left = true;
     timer_stop(&a->gone_look);
+    timer_stop(&a->heartbeat);
     if (a->given)
         end_stdin(a);
     resume_ends(a); /* nobody holds the process back any more */
@@ -375,6 +403,7 @@ static void attach_advance(struct attach *a)
         return;
     if (a->ends[OUT].stream == NULL && a->ends[ERR].stream == NULL) {
         close_ends(a); /* nobody reads its stdin */
+        end_heartbeats(a);
         if (a->client != NULL)
             stream_shutdown_write(a->client); /* after all that waits for it, however slow it is */
     }
@@ -403,7 +432,7 @@ static void on_look(struct timer *t)
         a->quiet = 0; /* what it has said waits for the client */
     else if (has_ends(a) && ++a->quiet > QUIET_LOOKS)
         close_ends(a);
-    else if (!has_ends(a) && a->client != NULL)
+    else if (!has_ends(a) && a->client != NULL && !timer_running(&a->heartbeat))
         stream_finish(a->client); /* it has all, and need not say that it goes */
     attach_advance(a);
 }

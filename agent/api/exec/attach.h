@@ -12,6 +12,9 @@
  * Nothing is said before the client has read the head of the answer: docker-py loses what comes in
  * one read with it.
  *
+ * A client that asks for heartbeats (common/http/heartbeat.h) gets frames also from a terminal.
+ * Frames of stream 0 are then ours: an empty one is a heartbeat, and any other is the last.
+ *
  * An attach lives until attach_end() or attach_close() was called and all it held has closed. */
 #ifndef AGENT_API_ATTACH_H
 #define AGENT_API_ATTACH_H

@@ -6,14 +6,16 @@
 #include <string.h>
 #include <wslay/wslay.h>
 
+#include "common/http/heartbeat.h"
 #include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
 #include "common/text/base64.h"
 
-#define KEY_CHARS   24                                     /* 16 bytes in base64 */
-#define ACCEPT_GUID "258EAFA5-E914-47DA-95CA-C5AB0DC85B11" /* RFC 6455, 1.3 */
+#define KEY_CHARS      24                                     /* 16 bytes in base64 */
+#define ACCEPT_GUID    "258EAFA5-E914-47DA-95CA-C5AB0DC85B11" /* RFC 6455, 1.3 */
+#define TEXT_HEARTBEAT "{\"Type\":\"heartbeat\"}"
 
 struct websocket {
     struct stream *stream;
@@ -21,7 +23,8 @@ struct websocket {
     const uint8_t *in; /* what wslay has yet to take of the last read */
     size_t in_len;
     struct buf out; /* what it has written since the last flush() */
-    struct timer ping;
+    struct timer heartbeat;
+    bool wants_text_heartbeats;
     bool is_paused, is_full, is_over;
     const struct websocket_ops *ops;
     void *arg;
@@ -98,12 +101,14 @@ static void send_message(struct websocket *ws, uint8_t opcode, const void *p, si
         flush(ws);
 }
 
-static void on_ping(struct timer *t)
+static void on_heartbeat(struct timer *t)
 {
-    struct websocket *ws = CONTAINER_OF(t, struct websocket, ping);
-    if (!ws->is_full)
-        send_message(ws, WSLAY_PING, "", 0);
-    timer_start(t, WEBSOCKET_PING_MS);
+    struct websocket *ws = CONTAINER_OF(t, struct websocket, heartbeat);
+    if (!ws->is_full && ws->wants_text_heartbeats)
+        send_message(ws, WSLAY_TEXT_FRAME, TEXT_HEARTBEAT, strlen(TEXT_HEARTBEAT));
+    else if (!ws->is_full)
+        send_message(ws, WSLAY_PONG, "", 0);
+    timer_start(t, HEARTBEAT_PERIOD_MS);
 }
 
 /* wslay stops reading after a close frame or a violation of the protocol, and queues the answer. */
@@ -141,7 +146,7 @@ static void on_closed(struct stream *s, void *arg, int rv, const struct err *e)
     struct websocket *ws = arg;
     (void)s, (void)rv, (void)e; /* people close their browsers */
     ws->ops->on_closed(ws->arg);
-    timer_stop(&ws->ping);
+    timer_stop(&ws->heartbeat);
     wslay_event_context_free(ws->frames);
     buf_done(&ws->out);
     free(ws);
@@ -182,7 +187,9 @@ struct websocket *websocket_accept(struct http_request *r, const char *protocol,
                                                            .on_msg_recv_callback = on_message};
     struct websocket *ws = xmalloc(sizeof(*ws));
     *ws = (struct websocket){.is_paused = true, .ops = ops, .arg = arg};
+    ws->wants_text_heartbeats = http_param_bool(&r->query, HEARTBEAT_PARAM, false);
     add_handshake_headers(r, protocol);
+    http_reply_header(r, HEARTBEAT_HEADER, "1");
     ws->stream = http_hijack(r, 101, NULL, &stream_ops, ws);
     if (ws->stream == NULL) {
         free(ws);
@@ -191,8 +198,8 @@ struct websocket *websocket_accept(struct http_request *r, const char *protocol,
     int rv = wslay_event_context_server_init(&ws->frames, &callbacks, ws);
     assert(rv == 0); /* it fails only for lack of memory */
     wslay_event_config_set_max_recv_msg_length(ws->frames, WEBSOCKET_MESSAGE_BYTES_MAX);
-    timer_init(&ws->ping, stream_loop(ws->stream), on_ping);
-    timer_start(&ws->ping, WEBSOCKET_PING_MS);
+    timer_init(&ws->heartbeat, stream_loop(ws->stream), on_heartbeat);
+    timer_start(&ws->heartbeat, ws->wants_text_heartbeats ? 0 : HEARTBEAT_PERIOD_MS);
     update_reading(ws);
     return ws;
 }

@@ -1,8 +1,9 @@
 /* websocket.h - the server's end of a WebSocket (RFC 6455). wslay does the framing.
  *
- * Pings are answered, and one is sent every WEBSOCKET_PING_MS, which keeps proxies from closing an
- * idle connection and finds a client that has gone. While the client does not read, nothing more is
- * read from it. A websocket lives until its on_closed() returns. */
+ * Pings are answered. Heartbeats (common/http/heartbeat.h) are pongs that nobody asked for, which
+ * need no answer (RFC 6455, 5.5.3); a browser hides those, so it asks for text messages. While the
+ * client does not read, nothing more is read from it. A websocket lives until its on_closed()
+ * returns. */
 #ifndef AGENT_API_EXEC_WEBSOCKET_H
 #define AGENT_API_EXEC_WEBSOCKET_H
 
@@ -13,7 +14,6 @@
 #include "common/err.h"
 
 #define WEBSOCKET_MESSAGE_BYTES_MAX (1u << 20) /* of the client's; a longer one closes it */
-#define WEBSOCKET_PING_MS           30000
 
 struct http_request;
 struct websocket;

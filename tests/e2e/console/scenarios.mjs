@@ -104,6 +104,19 @@ export async function openATerminal(visit) {
     await visit.main.getByLabel("Command").fill("/no/such/shell");
     await visit.click("Connect again");
     await visit.sees("/no/such/shell", visit.main.getByRole("alert"));
+
+    await visit.page.evaluate(() => { // the next socket stays open when its messages stop
+        const { prototype } = globalThis.WebSocket;
+        const { set } = Object.getOwnPropertyDescriptor(prototype, "onmessage");
+        Object.defineProperty(prototype, "onmessage", {
+            set(receive) { set.call(this, (event) => globalThis.isSilent || receive?.(event)); },
+        });
+    });
+    await visit.main.getByLabel("Command").fill("cat");
+    await visit.click("Connect again");
+    await visit.sees("Connected");
+    await visit.page.evaluate(() => { globalThis.isSilent = true; });
+    await visit.sees("connection was lost", visit.main.getByRole("alert"));
 }
 
 export async function rollAnUpdateAndRollItBack(visit) {

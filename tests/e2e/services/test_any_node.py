@@ -6,8 +6,11 @@ import contextlib
 import hashlib
 import json
 import os
+import re
 import socket
+import subprocess
 import termios
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from subprocess import CompletedProcess
@@ -253,6 +256,60 @@ def test_roles_and_scopes_apply_and_the_audit_log_names_the_task(swarm: Lab) -> 
         return {(line["Object"], line["Result"]) for line in map(json.loads, lines)}
     wait_until(lambda: logged() >= {("web.2", "ok"), ("root.1", "refused")}, 30, "the audit log has both")
     assert "/containers/" not in out(swarm, "audit", "--json", "--filter=who=team")  # no refusals of attempts
+
+
+def test_a_quiet_command_and_a_slow_reader_are_not_cut(swarm: Lab) -> None:
+    exec_ = [SWARM, "-H", "unix://" + swarm.socket("h2"), "exec"]
+    with subprocess.Popen([*exec_, "web", "head", "-c", "50000000", "/dev/zero"], stdout=subprocess.PIPE) as unread:
+        with web_terminal(swarm, "sleep", "3.5") as ws:
+            assert out(swarm, "exec", "-t", "web", "sh", "-c", "sleep 3.5; echo done") == "done\n"
+            ws.recv()
+            assert read_to_end(ws) == (b"", {"Type": "exit", "ExitCode": 0})
+        assert len(unread.communicate()[0]) == 50_000_000
+    assert unread.returncode == 0
+
+
+def test_a_remote_client_gets_no_heartbeat_in_the_output_of_a_container(swarm: Lab) -> None:
+    image = tasks_of(swarm, "h1", "web")[0]["Spec"]["ContainerSpec"]["Image"]
+    done = swarm.run(*command(swarm, certificate(swarm, "remote", "admin"), "swarm", "run", "--rm", "-t", image,
+                              "sh", "-c", "echo a; sleep 0.6; echo b; exit 5"), check=False)
+    assert (done.returncode, done.stdout) == (5, "a\nb\n"), done.stderr
+
+
+@contextlib.contextmanager
+def leader_cut_off(lab: Lab) -> Iterator[None]:
+    lab.cut("h1", "--from", "h2")
+    try:
+        yield
+    finally:
+        lab.heal("h1")
+
+
+@contextlib.contextmanager
+def own_daemon_hanging(lab: Lab) -> Iterator[None]:
+    pid = re.findall(r"(?m)^h2 .* pid (\d+)", lab.run("list").stdout)[0]
+    lab.exec("h2", "kill", "-STOP", pid)
+    try:
+        yield
+    finally:
+        lab.exec("h2", "kill", "-CONT", pid)
+
+
+@pytest.mark.parametrize("silence", [own_daemon_hanging, leader_cut_off])
+def test_a_connection_that_goes_silent_is_reported_within_3_s(swarm: Lab, silence: Any) -> None:
+    shell = on_terminal(swarm, "exec", "-it", "web", "sh")
+    shell.expect("# ")
+    with web_terminal(swarm, "cat") as ws:
+        ws.recv()
+        with silence(swarm):
+            began = time.monotonic()
+            shell.expect("the connection was lost.*may still be running")
+            if silence is leader_cut_off:  # h2 closes it, also for a client that knows no heartbeats
+                with pytest.raises(websocket.WebSocketConnectionClosedException):
+                    ws.recv()
+            assert time.monotonic() - began < 3
+            assert shell.exit_code() != 0
+    wait_until(lambda: swarm.swarm("h2", "exec", "web.1", "true", check=False).returncode == 0, 60, "exec works again")
 
 
 def test_a_node_that_is_down_ends_its_commands_and_is_named(swarm: Lab) -> None:

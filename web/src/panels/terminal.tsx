@@ -14,31 +14,36 @@ import { Status } from "../ui/text";
 import { adoptXtermStyles } from "../ui/xterm_styles";
 
 const MESSAGE_BYTES_MAX = 65_536;
+const HEARTBEAT_PERIOD_MS = 250;
+const SILENT_PERIODS_MAX = 10;
 
 interface Settings {
     command: string;
     user: string;
 }
 
-type Control = { Type: "start" } | { Type: "exit"; ExitCode: number } | { Type: "error"; Message: string };
+type Control = { Type: "start" | "heartbeat" } | { Type: "exit"; ExitCode: number } | { Type: "error"; Message: string };
 type State = Health & { problem?: string };
 
 function socketUrl(taskId: string, { command, user }: Settings, terminal: Terminal): string {
-    const query = new URLSearchParams({ h: String(terminal.rows), w: String(terminal.cols), ...user && { user } });
+    const query = new URLSearchParams({ h: String(terminal.rows), w: String(terminal.cols), heartbeat: "1", ...user && { user } });
     for (const word of command.match(/"[^"]*"|'[^']*'|\S+/g) ?? []) query.append("cmd", word.replace(/^(["'])(.*)\1$/, "$2"));
     return `${location.origin.replace("http", "ws")}${path`/swarm.v1/tasks/${taskId}/terminal`}?${query}`;
 }
 
 /** A browser does not tell why a handshake failed. */
-async function whyClosed(taskId: string): Promise<string> {
+async function whyClosed(taskId: string): Promise<string | undefined> {
     const task = await get<{ Error?: string }>(path`/swarm.v1/tasks/${taskId}`).catch((thrown) => ({ Error: asError(thrown).message }));
-    return task.Error ?? "the connection was closed: connect again";
+    return task.Error;
 }
 
 /** Returns the function that closes the connection. */
 function connect(terminal: Terminal, taskId: string, settings: Settings, setState: (state: State) => void): () => void {
     const socket = new WebSocket(socketUrl(taskId, settings, terminal), ["swarm.terminal", `bearer.${readToken()}`]);
     let hasEnded = false;
+    let isLeft = false;
+    let silentPeriods = 0;
+    let watch: number | undefined; // from the first heartbeat on: a node of version 0.2 sends none
     const send = (message: string | Uint8Array<ArrayBuffer>) => socket.readyState === WebSocket.OPEN && socket.send(message);
     const sendSize = () => send(JSON.stringify({ Type: "resize", Rows: terminal.rows, Columns: terminal.cols }));
 
@@ -49,9 +54,25 @@ function connect(terminal: Terminal, taskId: string, settings: Settings, setStat
     function end(state: State) {
         if (!hasEnded) setState(state);
         hasEnded = true;
+        clearInterval(watch);
+    }
+
+    /** Shows the loss at once: the manager that knows the reason may not answer either. */
+    async function onLost() {
+        if (hasEnded) return;
+        end({ tone: "bad", label: "Disconnected", problem: "the connection was lost: connect again" });
+        socket.close();
+        const problem = await whyClosed(taskId);
+        if (problem && !isLeft) setState({ tone: "bad", label: "Disconnected", problem });
+    }
+
+    /** Counts ticks and not the time, so that a page that was suspended reads its messages first. */
+    function onTick() {
+        if (++silentPeriods >= SILENT_PERIODS_MAX) void onLost();
     }
 
     function onControl(message: Control) {
+        if (message.Type === "heartbeat" && !hasEnded) watch ??= window.setInterval(onTick, HEARTBEAT_PERIOD_MS);
         if (message.Type === "exit") end({ tone: "idle", label: `Exited with code ${message.ExitCode}` });
         if (message.Type === "error") end({ tone: "bad", label: "Failed", problem: message.Message });
         if (message.Type !== "start") return;
@@ -69,13 +90,18 @@ function connect(terminal: Terminal, taskId: string, settings: Settings, setStat
     }
 
     socket.binaryType = "arraybuffer";
-    socket.onmessage = ({ data }) => (typeof data === "string" ? onControl(JSON.parse(data)) : show(data));
-    socket.onclose = async () => hasEnded || end({ tone: "bad", label: "Disconnected", problem: await whyClosed(taskId) });
+    socket.onmessage = ({ data }) => {
+        silentPeriods = 0;
+        if (typeof data === "string") onControl(JSON.parse(data));
+        else show(data);
+    };
+    socket.onclose = onLost;
     terminal.onData((text) => sendBytes(new TextEncoder().encode(text)));
     terminal.onBinary((text) => sendBytes(Uint8Array.from(text, (c) => c.charCodeAt(0))));
     terminal.onResize(sendSize);
     return () => {
-        hasEnded = true;
+        hasEnded = isLeft = true;
+        clearInterval(watch);
         socket.onmessage = null;
         socket.close();
     };
