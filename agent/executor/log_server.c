@@ -36,7 +36,6 @@ struct source {
     LogLine **lines;  /* gathered */
     size_t n_lines, bytes;
     struct timer gather;
-    bool end_sent;
 };
 
 /* The log of one task. */
@@ -91,20 +90,24 @@ static void set_paused(struct source *s, bool paused)
         }
 }
 
-/* Sends what is gathered, if the credit allows; tells the end once all has been sent. */
+static void drop(struct source *s);
+
+/* Sends what is gathered, if the credit allows. The last message frees the source and closes its
+ * files: the leader sends no LOGS_STOP for a source that has ended by itself. */
 static void flush(struct source *s)
 {
     timer_stop(&s->gather);
     if (s->credit == 0)
         return;
     bool end = s->n_reading == 0;
-    if (s->end_sent || (s->n_lines == 0 && !end))
+    if (s->n_lines == 0 && !end)
         return;
     s->credit--;
-    s->end_sent = end;
     send_data(s, end, "");
     free_lines(s);
-    if (s->credit == 0)
+    if (end)
+        drop(s);
+    else if (s->credit == 0)
         set_paused(s, true);
 }
 
@@ -329,9 +332,8 @@ void log_server_credit(struct log_server *server, const LogsCredit *q)
     s->credit = q->credit > UINT32_MAX - s->credit ? UINT32_MAX : s->credit + q->credit;
     if (!was_empty)
         return;
+    set_paused(s, false);
     flush(s);
-    if (s->credit > 0)
-        set_paused(s, false);
 }
 
 void log_server_stop_all(struct log_server *server)
