@@ -36,7 +36,8 @@ enum { FRAME_STDOUT = 1, FRAME_STDERR = 2, FRAME_SYSTEM_ERROR = 3 };
 struct log_stream {
     struct api *api;
     struct http_request *http;
-    void *handle; /* the broker's */
+    void *handle;            /* the broker's */
+    struct id service, task; /* what was asked for; `task` may be none, and both for a stack */
     bool is_raw, with_details, with_timestamps, has_remarks_apart, is_paused;
     json_t *health; /* the answer that is being gathered; NULL: lines are streamed */
     struct list link;
@@ -87,7 +88,7 @@ static void add_prefix(struct buf *out, const struct log_stream *ls, struct id t
         buf_addf(out, "%s ", time_rfc3339(at_ns).s);
     if (!ls->with_details)
         return;
-    struct id service = t != NULL ? t->spec->service_id : (struct id){0};
+    struct id service = t != NULL ? t->spec->service_id : ls->service;
     add_details(out, details);
     buf_addf(out,
              "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,"
@@ -138,6 +139,22 @@ static char *task_words(const struct store *s, struct id task, struct id node)
                : xasprintf("%s@%s", service, host);
 }
 
+/* docker inspects the task in the details of every line, and gives up if there is no such task. So
+ * a remark about a node, or about a removed task, goes out under a task that exists: one on that
+ * node if possible. NULL: there is none. */
+static const struct task *task_for_remark(const struct log_stream *ls, struct id node)
+{
+    const struct store *s = ls->api->store;
+    const struct service *svc = store_service(s, ls->service);
+    if (!id_is_none(ls->task) || svc == NULL)
+        return store_task(s, ls->task);
+    for (const struct task *t = store_service_tasks(s, svc); t != NULL;
+         t = store_next_of_service(s, t))
+        if (id_equal(t->node_id, node))
+            return t;
+    return store_service_tasks(s, svc);
+}
+
 static void on_source_error(void *sink_arg, struct id task, struct id node, const char *why)
 {
     struct log_stream *ls = sink_arg;
@@ -146,7 +163,9 @@ static void on_source_error(void *sink_arg, struct id task, struct id node, cons
     CLEANUP(freep)
     char *line = id_is_none(task) ? xasprintf("%s%s\n", mark, why) /* names the node */
                                   : xasprintf("%slogs of %s are unavailable: %s\n", mark, who, why);
-    send_line(ls, task, node, loop_wall_ns(ls->api->loop), "",
+    const struct task *t =
+        store_task(ls->api->store, task) == NULL ? task_for_remark(ls, node) : NULL;
+    send_line(ls, t != NULL ? t->id : task, node, loop_wall_ns(ls->api->loop), "",
               ls->has_remarks_apart ? FRAME_SYSTEM_ERROR : FRAME_STDERR, line, strlen(line));
 }
 
@@ -249,7 +268,10 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
         return;
     }
     struct log_stream *ls = xcalloc(1, sizeof(*ls));
+    const struct task *only = store_task(a->store, lq->task_id);
     ls->api = a;
+    ls->task = lq->task_id;
+    ls->service = only != NULL ? only->spec->service_id : lq->service_id;
     ls->has_remarks_apart = request_flag(q, "remarksApart");
     ls->is_raw =
         !ls->has_remarks_apart && spec != NULL && spec->container != NULL && spec->container->tty;
