@@ -223,6 +223,7 @@ int image_config_parse(struct image_config **ret, const void *p, size_t n, struc
     CLEANUP(image_config_freep) struct image_config *c = xcalloc(1, sizeof(*c));
     if (parse(c, j, e) < 0)
         return e->code;
+    c->bytes = n;
     *ret = STEAL(c);
     return 0;
 }

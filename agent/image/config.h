@@ -41,6 +41,7 @@ struct image_config {
 
     struct digest *diff_ids; /* lowest layer first */
     size_t layers_len;
+    size_t bytes; /* of the document */
 };
 
 int image_config_parse(struct image_config **ret, const void *p, size_t n, struct err *e);

@@ -80,6 +80,7 @@ int image_pin_answer(const struct image_index *ix, struct id node, const uint8_t
     if (image_table_resolve_on(ix, q->reference, node, &m) && m.origin != IMAGE_FROM_REGISTRY &&
         !has_other_architecture(ix, q->reference, m.image) && !image_table_has_old_node(ix)) {
         image.id = m.image->id;
+        image.config_bytes = m.image->config_bytes;
         if (has_node_for(ix->store, m.image)) { /* else it is meant to run in emulation */
             image.os = m.image->os;
             image.architecture = m.image->architecture;

@@ -49,6 +49,7 @@ bool node_image_is_valid(const NodeImage *image)
 {
     bool ok = image_is_whole_id(image->id) && node_image_is_word(image->os) &&
               node_image_is_word(image->architecture) && node_image_is_word(image->variant) &&
+              strlen(image->stack) <= NODE_IMAGE_STACK_MAX &&
               image->n_tags <= NODE_IMAGE_NAMES_MAX && image->n_swarm_tags <= IMAGE_SWARM_TAGS_MAX;
     for (size_t i = 0; ok && i < image->n_tags; i++)
         ok = is_name(image->tags[i]);

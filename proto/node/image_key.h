@@ -10,6 +10,7 @@
 #define NODE_IMAGES_MAX      20000 /* that one node reports */
 #define NODE_IMAGE_NAMES_MAX 256   /* of its tags, and of its digests */
 #define NODE_IMAGE_WORD_MAX  32    /* characters of os, architecture and variant */
+#define NODE_IMAGE_STACK_MAX 255
 #define IMAGE_SWARM_TAGS_MAX 16
 #define IMAGE_ID_CHARS       71
 

@@ -80,8 +80,7 @@ static json_t *answer(struct api *a, const struct http_request *r, const struct 
                       const struct stats_sample *now, const struct stats_sample *before)
 {
     const struct host_facts *f = &a->host.facts;
-    const struct stats_host host = {
-        .cpus = f->cpus, .memory_bytes = f->memory_bytes, .cgroup_version = f->cgroup_version};
+    const struct stats_host host = {.cpus = f->cpus, .memory_bytes = f->memory_bytes};
     json_t *j = stats_json(v, &host, now, before);
     if (api_minor(r) >= 52)
         json_object_set_new(j, "os_type", json_string("linux"));

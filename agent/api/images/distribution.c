@@ -53,7 +53,8 @@ static void finish(struct resolution *q, const struct err *e, json_t *answer)
     api_unref(a);
 }
 
-/* The digest is that of the image's config, whose length the leader does not know. */
+/* The digest is that of the image's config. A node before version 0.3 does not report its length.
+ */
 static void answer_held(struct resolution *q)
 {
     const NodeImage *image = q->held->image;
@@ -64,9 +65,9 @@ static void answer_held(struct resolution *q)
                                         "os", image->os, "variant",
                                         image->variant[0] != '\0' ? image->variant : NULL));
     finish(q, NULL,
-           json_pack("{s:{s:s, s:s, s:i}, s:o}", "Descriptor", "mediaType",
-                     "application/vnd.oci.image.config.v1+json", "digest", image->id, "size", 0,
-                     "Platforms", platforms));
+           json_pack("{s:{s:s, s:s, s:I}, s:o}", "Descriptor", "mediaType",
+                     "application/vnd.oci.image.config.v1+json", "digest", image->id, "size",
+                     (json_int_t)image->config_bytes, "Platforms", platforms));
 }
 
 static void go_on(struct resolution *q, enum step step, uint64_t delay_ms)

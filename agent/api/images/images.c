@@ -53,6 +53,37 @@ void api_images_count_containers(struct api *a, json_t *images)
     }
 }
 
+static const struct image *image_of(struct api *a, const json_t *item)
+{
+    return image_resolve(a->images, json_string_value(json_object_get(item, "Id")), NULL);
+}
+
+void api_images_set_shared_sizes(struct api *a, json_t *images)
+{
+    if (json_array_size(images) == 0)
+        return;
+    CLEANUP(json_decrefp) json_t *all = image_list_json(a->images, NULL, NULL);
+    CLEANUP(json_decrefp) json_t *is_shared = json_object(); /* by chain id */
+    size_t i;
+    json_t *item;
+    json_array_foreach(all, i, item) {
+        const struct image *image = image_of(a, item);
+        for (size_t k = 0; image != NULL && k < image->layers_len; k++) {
+            const struct digest_text chain = digest_text(&image->layers[k].chain);
+            json_object_set_new(is_shared, chain.s,
+                                json_boolean(json_object_get(is_shared, chain.s) != NULL));
+        }
+    }
+    json_array_foreach(images, i, item) {
+        const struct image *image = image_of(a, item);
+        json_int_t bytes = 0;
+        for (size_t k = 0; image != NULL && k < image->layers_len; k++)
+            if (json_is_true(json_object_get(is_shared, digest_text(&image->layers[k].chain).s)))
+                bytes += image->layers[k].size;
+        json_object_set_new(item, "SharedSize", json_integer(bytes));
+    }
+}
+
 void api_image_list(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
@@ -72,6 +103,8 @@ void api_image_list(struct api *a, struct http_request *r, const char *name)
     json_t *images = image_list_json(a->images, filters, &e);
     if (api_minor(r) >= 51)
         api_images_count_containers(a, images);
+    if (http_param_bool(&r->query, "shared-size", false))
+        api_images_set_shared_sizes(a, images);
     reply_json_or_err(r, api_images_for(r, images), &e);
 }
 

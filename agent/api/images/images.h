@@ -15,6 +15,8 @@ json_t *api_images_for(const struct http_request *r, json_t *images);
 
 /* Sets "Containers" of each image in the array. */
 void api_images_count_containers(struct api *a, json_t *images);
+/* Likewise "SharedSize": the bytes of its layers that another image of the host has too. */
+void api_images_set_shared_sizes(struct api *a, json_t *images);
 
 /* ---- transfer.c ---- */
 

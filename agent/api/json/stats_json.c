@@ -50,39 +50,59 @@ static json_t *number(uint64_t n)
 
 static json_t *cpu_json(const struct stats_sample *s, unsigned cpus)
 {
-    if (s->at_ns == 0)
-        return json_pack("{s:{s:i s:i s:i} s:{s:i s:i s:i}}", "cpu_usage", "total_usage", 0,
-                         "usage_in_kernelmode", 0, "usage_in_usermode", 0, "throttling_data",
-                         "periods", 0, "throttled_periods", 0, "throttled_time", 0);
-    return json_pack("{s:{s:o s:o s:o} s:o s:i s:{s:i s:i s:i}}", "cpu_usage", "total_usage",
-                     number(s->group.cpu_ns), "usage_in_kernelmode", number(s->group.cpu_system_ns),
-                     "usage_in_usermode", number(s->group.cpu_user_ns), "system_cpu_usage",
-                     number(s->system_ns), "online_cpus", (int)cpus, "throttling_data", "periods",
-                     0, "throttled_periods", 0, "throttled_time", 0);
+    const struct cgroup_stats *g = &s->group;
+    json_t *per_cpu = g->n_cpus > 0 ? json_array() : NULL;
+    for (size_t i = 0; i < g->n_cpus; i++)
+        json_array_append_new(per_cpu, number(g->per_cpu_ns[i]));
+    json_t *j =
+        json_pack("{s:{s:o s:o* s:o s:o} s:{s:o s:o s:o}}", "cpu_usage", "total_usage",
+                  number(g->cpu_ns), "percpu_usage", per_cpu, "usage_in_kernelmode",
+                  number(g->cpu_system_ns), "usage_in_usermode", number(g->cpu_user_ns),
+                  "throttling_data", "periods", number(g->cpu_periods), "throttled_periods",
+                  number(g->cpu_throttled_periods), "throttled_time", number(g->cpu_throttled_ns));
+    if (s->at_ns != 0) {
+        json_object_set_new(j, "system_cpu_usage", number(s->system_ns));
+        json_object_set_new(j, "online_cpus", number(cpus));
+    }
+    return j;
 }
 
-/* Clients take what the kernel would give back at once (inactive_file) off the usage. */
-static json_t *memory_json(const struct stats_sample *s, const struct stats_host *host)
+/* Empty without a memory controller. As in Docker, max_usage and failcnt are left out when 0. */
+static json_t *memory_json(const struct cgroup_stats *g, const struct stats_host *host)
 {
-    uint64_t limit = s->group.memory_limit;
-    if (s->at_ns == 0)
+    uint64_t limit = g->memory_limit;
+    if (g->n_memory_kinds == 0)
         return json_object();
     if (limit == 0 || limit > host->memory_bytes)
         limit = host->memory_bytes;
-    return json_pack("{s:o s:o s:{s:o}}", "usage", number(s->group.memory_bytes), "limit",
-                     number(limit), "stats",
-                     host->cgroup_version == 2 ? "inactive_file" : "total_inactive_file",
-                     number(s->group.memory_inactive_file));
+    json_t *kinds = json_object();
+    for (size_t i = 0; i < g->n_memory_kinds; i++)
+        json_object_set_new(kinds, g->memory_kinds[i].name, number(g->memory_kinds[i].value));
+    return json_pack("{s:o s:o* s:o* s:o s:o}", "usage", number(g->memory_bytes), "max_usage",
+                     g->memory_bytes_max > 0 ? number(g->memory_bytes_max) : NULL, "failcnt",
+                     g->memory_failures > 0 ? number(g->memory_failures) : NULL, "limit",
+                     number(limit), "stats", kinds);
 }
 
-/* All disks as one. */
+static void add_disk(json_t *list, const struct cgroup_disk_stats *d, const char *op, uint64_t n)
+{
+    json_array_append_new(list, json_pack("{s:o s:o s:s s:o}", "major", number(d->major), "minor",
+                                          number(d->minor), "op", op, "value", number(n)));
+}
+
 static json_t *disks_json(const struct stats_sample *s)
 {
-    if (s->at_ns == 0)
-        return json_null();
-    return json_pack("[{s:i s:i s:s s:o} {s:i s:i s:s s:o}]", "major", 0, "minor", 0, "op", "read",
-                     "value", number(s->group.io_read_bytes), "major", 0, "minor", 0, "op", "write",
-                     "value", number(s->group.io_written_bytes));
+    json_t *bytes = s->at_ns != 0 ? json_array() : NULL;
+    json_t *operations = s->at_ns != 0 ? json_array() : NULL;
+    for (size_t i = 0; i < s->group.n_disks; i++) {
+        const struct cgroup_disk_stats *d = &s->group.disks[i];
+        add_disk(bytes, d, "read", d->read_bytes);
+        add_disk(bytes, d, "write", d->written_bytes);
+        add_disk(operations, d, "read", d->reads);
+        add_disk(operations, d, "write", d->writes);
+    }
+    return json_pack("{s:o? s:o?}", "io_service_bytes_recursive", bytes, "io_serviced_recursive",
+                     operations);
 }
 
 static json_t *links_json(const struct stats_sample *s)
@@ -106,17 +126,17 @@ json_t *stats_json(const struct container_view *v, const struct stats_host *host
 {
     CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
     json_t *pids = json_object();
-    if (now->at_ns != 0)
+    if (now->group.pids != 0)
         json_object_set_new(pids, "current", number(now->group.pids));
     if (now->group.pids_limit != 0)
         json_object_set_new(pids, "limit", number(now->group.pids_limit));
     json_t *j =
-        json_pack("{s:s s:s s:s s:s s:o s:{s:o} s:i s:{} s:o s:o s:o}", "name", slashed, "id",
-                  v->id, "read", now->at_ns != 0 ? time_rfc3339(now->at_ns).s : NO_TIME, "preread",
+        json_pack("{s:s s:s s:s s:s s:o s:o s:i s:{} s:o s:o s:o}", "name", slashed, "id", v->id,
+                  "read", now->at_ns != 0 ? time_rfc3339(now->at_ns).s : NO_TIME, "preread",
                   before->at_ns != 0 ? time_rfc3339(before->at_ns).s : NO_TIME, "pids_stats", pids,
-                  "blkio_stats", "io_service_bytes_recursive", disks_json(now), "num_procs", 0,
-                  "storage_stats", "cpu_stats", cpu_json(now, host->cpus), "precpu_stats",
-                  cpu_json(before, host->cpus), "memory_stats", memory_json(now, host));
+                  "blkio_stats", disks_json(now), "num_procs", 0, "storage_stats", "cpu_stats",
+                  cpu_json(now, host->cpus), "precpu_stats", cpu_json(before, host->cpus),
+                  "memory_stats", memory_json(&now->group, host));
     if (now->n_links > 0)
         json_object_set_new(j, "networks", links_json(now));
     return j;

@@ -8,7 +8,7 @@
 
 #include "agent/container/containers.h"
 
-#define STATS_LINKS_MAX 8
+#define STATS_LINKS_MAX 40 /* a link for each of the most networks, and the gateway's */
 
 struct stats_link {
     char name[16];
@@ -28,7 +28,6 @@ struct stats_sample {
 struct stats_host {
     unsigned cpus;
     uint64_t memory_bytes; /* the limit of a container without one */
-    int cgroup_version;    /* 1 or 2: a number of the memory's has another name in each */
 };
 
 /* `before` may be zeroed. */

@@ -12,6 +12,7 @@
 #include "agent/builder/builder.h"
 #include "agent/image/image.h"
 #include "agent/volume/volume.h"
+#include "common/api/api_version.h"
 #include "common/disk/tree_size.h"
 #include "common/log.h"
 #include "common/map.h"
@@ -61,7 +62,6 @@ static const struct image *image_of(const struct usage *u, const json_t *item)
 }
 
 struct layer_use {
-    size_t images;
     bool has_container;
 };
 
@@ -76,23 +76,11 @@ static void count_layers(struct usage *u, struct map *uses, const json_t *item)
             map_set(uses, &layer->chain, sizeof(layer->chain), use);
             u->layers_bytes += layer->size;
         }
-        use->images++;
         if (!use->has_container && number_of(item, "Containers") > 0) {
             use->has_container = true;
             u->used_layers_bytes += layer->size;
         }
     }
-}
-
-static json_int_t shared_bytes(const struct map *uses, const struct image *image)
-{
-    json_int_t bytes = 0;
-    for (size_t k = 0; image != NULL && k < image->layers_len; k++) {
-        const struct image_layer *layer = &image->layers[k];
-        const struct layer_use *use = map_get(uses, &layer->chain, sizeof(layer->chain));
-        bytes += use->images > 1 ? layer->size : 0;
-    }
-    return bytes;
 }
 
 static void add_images(struct usage *u)
@@ -104,9 +92,7 @@ static void add_images(struct usage *u)
     api_images_count_containers(u->api, u->images);
     json_array_foreach(u->images, i, image)
         count_layers(u, &uses, image);
-    json_array_foreach(u->images, i, image)
-        json_object_set_new(image, "SharedSize",
-                            json_integer(shared_bytes(&uses, image_of(u, image))));
+    api_images_set_shared_sizes(u->api, u->images);
     map_done(&uses, free);
 }
 
@@ -233,8 +219,11 @@ static void done(void *arg)
 static void on_build_cache(void *arg, const json_t *records, const struct err *e)
 {
     struct usage *u = arg;
-    if (records == NULL)
-        log_warn("the build cache was not measured: %s -> reported as empty", e->msg);
+    if (records == NULL) {
+        log_warn("the build cache was not measured: %s -> left out", e->msg);
+        http_reply_header(u->r, API_WARNING_HEADER,
+                          "the build cache was not measured, and is left out: see swarmd's log");
+    }
     u->build_cache = records != NULL ? json_deep_copy(records) : json_array();
     api_work(u->api, work, done, u);
 }

@@ -102,15 +102,15 @@ static json_t *registry_part(const struct api_host *host)
                      "IndexConfigs", index, "Mirrors", json_strings(host->registry_mirrors));
 }
 
-/* What containers can be limited by: cgroups of either version have all of these. */
+/* What containers can be limited by. */
 static void add_abilities(json_t *j, const struct info_input *in)
 {
-    static const char *const yes[] = {"MemoryLimit", "CpuCfsPeriod", "CpuCfsQuota",
-                                      "CPUShares",   "CPUSet",       "PidsLimit"};
     static const char *const no[] = {"BridgeNfIptables", "BridgeNfIp6tables", "ExperimentalBuild",
                                      "KernelMemoryTCP"};
-    for (size_t i = 0; i < ARRAY_SIZE(yes); i++)
-        json_object_set_new(j, yes[i], json_true());
+    json_object_update_new(j, json_pack("{s:b s:b s:b s:b s:b s:b}", "MemoryLimit",
+                                        in->limits_memory, "CpuCfsPeriod", in->limits_cpu,
+                                        "CpuCfsQuota", in->limits_cpu, "CPUShares", in->limits_cpu,
+                                        "CPUSet", in->limits_cpuset, "PidsLimit", in->limits_pids));
     for (size_t i = 0; i < ARRAY_SIZE(no); i++)
         json_object_set_new(j, no[i], json_false());
     json_object_set_new(j, "OomKillDisable", json_boolean(in->host->facts.cgroup_version != 2));
@@ -223,10 +223,10 @@ static void add_host(json_t *j, const struct info_input *in)
         "DockerRootDir", host->data_root, "HttpProxy", http_proxy, "HttpsProxy", https_proxy,
         "NoProxy", proxies.no_proxy, "Labels", json_strings(host->labels), "IndexServerAddress",
         DOCKER_HUB, "LiveRestoreEnabled", true, "Debug", host->debug, "SystemTime",
-        time_rfc3339(in->now_ns).s, "NFd", (json_int_t)in->open_files, "NGoroutines", (json_int_t)0,
-        "NEventsListener", (json_int_t)in->event_readers, "RegistryConfig", registry_part(host),
-        "CDISpecDirs", json_strings(host->cdi_spec_dirs), "DefaultAddressPools", "Warnings",
-        warnings(in));
+        time_rfc3339(in->now_ns).s, "NFd", (json_int_t)in->open_files, "NGoroutines",
+        (json_int_t)in->threads, "NEventsListener", (json_int_t)in->event_readers, "RegistryConfig",
+        registry_part(host), "CDISpecDirs", json_strings(host->cdi_spec_dirs),
+        "DefaultAddressPools", "Warnings", warnings(in));
     json_object_update(j, more);
     json_decref(more);
     add_address_pools(j, host->address_pools);

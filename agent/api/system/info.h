@@ -19,9 +19,10 @@ struct info_input {
     const json_t *swarm; /* the manager's word on the swarm: info.Swarm; NULL: none */
     json_t *cdi_devices; /* an object with their names as keys; may be NULL */
     size_t containers, running, paused, images, event_readers;
-    size_t open_files;
+    size_t open_files, threads;
     const char *backing_fs; /* of the data directory: "extfs" */
     bool ip_forward, limits_swap;
+    bool limits_memory, limits_cpu, limits_cpuset, limits_pids; /* it has that cgroup controller */
     char *const *plain_addresses; /* NULL-terminated: where anybody may speak to us; NULL: none */
     const struct findings *firewall; /* may be NULL */
     const char *log_warning;         /* may be NULL */

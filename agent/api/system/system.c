@@ -56,16 +56,17 @@ static void count(void *arg, const struct container_view *v)
     c->paused += v->paused;
 }
 
-static size_t count_open_files(void)
+/* Without `own` entries: "." and "..", and the descriptor that lists the descriptors. */
+static size_t count_entries(const char *path, size_t own)
 {
-    DIR *d = opendir("/proc/self/fd");
+    DIR *d = opendir(path);
     size_t n = 0;
     while (d != NULL && readdir(d) != NULL)
         n++;
     if (d == NULL)
         return 0;
     closedir(d);
-    return n - 3; /* ".", ".." and our own */
+    return n - own;
 }
 
 /* As dockerd calls the file systems that people run it on (its graphdriver.FsNames). */
@@ -107,6 +108,22 @@ static bool limits_swap(int cgroup_version)
                   F_OK) == 0;
 }
 
+/* A kernel can be built or started without any of them. */
+static bool has_controller(const struct api *a, const char *name)
+{
+    CLEANUP(buf_done) struct buf list = {0};
+    CLEANUP(freep) char *tree = xasprintf("/sys/fs/cgroup/%s/cgroup.procs", name);
+    if (a->host.facts.cgroup_version != 2)
+        return access(tree, F_OK) == 0;
+    if (fs_read_file(AT_FDCWD, "/sys/fs/cgroup/cgroup.controllers", 4096, &list, NULL) < 0)
+        return false;
+    char *rest = (char *)buf_str(&list);
+    for (const char *word; list.len > 0 && (word = strsep(&rest, " \n")) != NULL;)
+        if (strcmp(word, name) == 0)
+            return true;
+    return false;
+}
+
 static void on_swarm_info(void *arg, const json_t *answer)
 {
     CLEANUP(freep) struct info_call *c = arg;
@@ -128,7 +145,12 @@ static void on_swarm_info(void *arg, const json_t *answer)
                             .paused = counts.paused,
                             .images = json_array_size(images),
                             .event_readers = a->n_readers,
-                            .open_files = count_open_files(),
+                            .open_files = count_entries("/proc/self/fd", 3),
+                            .threads = count_entries("/proc/self/task", 2),
+                            .limits_memory = has_controller(a, "memory"),
+                            .limits_cpu = has_controller(a, "cpu"),
+                            .limits_cpuset = has_controller(a, "cpuset"),
+                            .limits_pids = has_controller(a, "pids"),
                             .backing_fs = fs_name(a->host.data_root),
                             .ip_forward = forwards_ip(),
                             .limits_swap = limits_swap(a->host.facts.cgroup_version),

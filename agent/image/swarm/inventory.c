@@ -3,6 +3,7 @@
 
 #include "agent/image/store.h"
 #include "agent/image/swarm/held.h"
+#include "common/api/scope.h"
 #include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -40,6 +41,16 @@ static char *word(char *text)
     return node_image_is_word(text) ? text : "unknown";
 }
 
+static char *stack_of_image(const struct image_config *config)
+{
+    static const char key[] = SCOPE_STACK_LABEL "=";
+    for (char **label = config->labels; label != NULL && *label != NULL; label++)
+        if (strncmp(*label, key, strlen(key)) == 0)
+            return strlen(*label + strlen(key)) <= NODE_IMAGE_STACK_MAX ? *label + strlen(key)
+                                                                        : "?";
+    return "";
+}
+
 /* The newest names, if there are too many. */
 static size_t take_names(char **names, char ***ret)
 {
@@ -57,6 +68,8 @@ static uint64_t describe(const struct image *image, struct description *ret)
     m->os = word(image->config->os);
     m->architecture = word(image->config->architecture);
     m->variant = word(image->config->variant);
+    m->stack = stack_of_image(image->config);
+    m->config_bytes = (int64_t)image->config->bytes;
     m->size = image->size;
     m->created_at_ns = image->config->created_ns;
     m->n_tags = take_names(image->tags, &m->tags);

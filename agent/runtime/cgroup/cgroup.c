@@ -214,19 +214,47 @@ int cgroup_read_u64(const char *mount, const char *path, const char *file, uint6
     return 0;
 }
 
+uint64_t cgroup_key_in(const char *text, const char *key)
+{
+    size_t n = strlen(key);
+    for (const char *line = text; line != NULL; line = strchr(line, '\n')) {
+        line += *line == '\n';
+        if (strncmp(line, key, n) == 0 && line[n] == ' ')
+            return strtoull(line + n + 1, NULL, 10);
+    }
+    return 0;
+}
+
 int cgroup_read_key(const char *mount, const char *path, const char *file, const char *key,
                     uint64_t *ret, struct err *e)
 {
     CLEANUP(freep) char *text = NULL;
     int rv = cgroup_read(mount, path, file, &text, e);
+    if (rv == 0)
+        *ret = cgroup_key_in(text, key);
+    return rv;
+}
+
+int cgroup_memory_stats(const char *mount, const char *path, struct cgroup_stats *ret,
+                        struct err *e)
+{
+    CLEANUP(freep) char *text = NULL;
+    int rv = cgroup_read(mount, path, "memory.stat", &text, e);
     if (rv < 0)
         return rv;
-    size_t n = strlen(key);
-    *ret = 0;
-    for (char *line = text; line != NULL; line = strchr(line, '\n')) {
-        line += *line == '\n';
-        if (strncmp(line, key, n) == 0 && line[n] == ' ')
-            *ret = strtoull(line + n + 1, NULL, 10);
+    char *rest = text;
+    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        size_t n = strcspn(line, " ");
+        struct cgroup_memory_kind kind = {.value = strtoull(line + n, NULL, 10)};
+        if (line[n] != ' ' || n >= sizeof(kind.name))
+            continue;
+        memcpy(kind.name, line, n);
+        /* v1 has both, the total last: that one includes the groups below, as v2's figure does. */
+        if (strcmp(kind.name, "inactive_file") == 0 ||
+            strcmp(kind.name, "total_inactive_file") == 0)
+            ret->memory_inactive_file = kind.value;
+        if (ret->n_memory_kinds < CGROUP_MEMORY_KINDS_MAX)
+            ret->memory_kinds[ret->n_memory_kinds++] = kind;
     }
     return 0;
 }

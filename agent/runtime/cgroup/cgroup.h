@@ -98,12 +98,35 @@ struct cgroup_fds {
     int oom; /* has a line "oom_kill N" */
 };
 
+#define CGROUP_CPUS_MAX         512
+#define CGROUP_MEMORY_KINDS_MAX 96
+#define CGROUP_DISKS_MAX        32
+
+/* A line of memory.stat. The names differ between the versions, and between kernels. */
+struct cgroup_memory_kind {
+    char name[40];
+    uint64_t value;
+};
+
+struct cgroup_disk_stats {
+    unsigned major, minor;
+    uint64_t read_bytes, written_bytes, reads, writes;
+};
+
 struct cgroup_stats {
     uint64_t cpu_ns, cpu_user_ns, cpu_system_ns;
+    uint64_t cpu_periods, cpu_throttled_periods, cpu_throttled_ns; /* of its CPU limit */
     uint64_t memory_bytes, memory_limit, memory_inactive_file;
+    uint64_t memory_bytes_max; /* 0 on v2 */
+    uint64_t memory_failures;  /* v1: how often it hit its limit; v2: ran out of memory there */
     uint64_t pids, pids_limit; /* limit 0 = none */
     uint64_t oom_kills;
     uint64_t io_read_bytes, io_written_bytes; /* of all disks; 0 where the kernel does not count */
+
+    uint64_t per_cpu_ns[CGROUP_CPUS_MAX]; /* v1 only */
+    struct cgroup_memory_kind memory_kinds[CGROUP_MEMORY_KINDS_MAX];
+    struct cgroup_disk_stats disks[CGROUP_DISKS_MAX]; /* those that it has used */
+    size_t n_cpus, n_memory_kinds, n_disks;
 };
 
 /* `mountinfo` NULL reads the machine's own; a test gives text. */

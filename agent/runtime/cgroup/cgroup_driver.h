@@ -38,9 +38,13 @@ int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgr
 int cgroup_v2_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
                     struct err *e);
 
-/* Fills the two counters of disks from `file`, of either version, if it is there. */
+/* Adds the counters of disks in `file`, of either version, if it is there. The numbers in a file of
+ * v1 are operations if its name says "serviced", and bytes otherwise. */
 void cgroup_io_stats(const char *mount, const char *path, const char *file,
                      struct cgroup_stats *ret);
+/* Fills the kinds of memory and memory_inactive_file from memory.stat of either version. */
+int cgroup_memory_stats(const char *mount, const char *path, struct cgroup_stats *ret,
+                        struct err *e);
 
 /* Attaches a BPF_PROG_TYPE_CGROUP_DEVICE program that allows just these to a v2 directory. */
 int cgroup_bpf_devices(int dir, const struct cgroup_device *devices, size_t count, struct err *e);
@@ -59,7 +63,8 @@ int cgroup_write_cpus(const char *mount, const char *path, const char *cpus, str
 /* A file's number; "max" is 0. */
 int cgroup_read_u64(const char *mount, const char *path, const char *file, uint64_t *ret,
                     struct err *e);
-/* The number behind `key` in a file of "key number" lines; 0 if there is no such line. */
+/* The number behind `key` in a text or a file of "key number" lines; 0 if there is no such line. */
+uint64_t cgroup_key_in(const char *text, const char *key);
 int cgroup_read_key(const char *mount, const char *path, const char *file, const char *key,
                     uint64_t *ret, struct err *e);
 

@@ -102,6 +102,33 @@ int cgroup_v1_limit(const struct cgroups *cg, const char *path, const struct cgr
     return rv == 0 ? limit_devices(cg, path, devices, device_count, e) : rv;
 }
 
+/* A kernel without CPU limits has no such file, and throttles nothing. */
+static void read_throttling(const struct cgroups *cg, const char *path, struct cgroup_stats *ret)
+{
+    const struct cgroup_tree *cpu = cgroup_v1_tree(cg, "cpu");
+    CLEANUP(freep) char *text = NULL;
+    if (cpu == NULL || cgroup_read(cpu->mount, path, "cpu.stat", &text, NULL) < 0)
+        return;
+    ret->cpu_periods = cgroup_key_in(text, "nr_periods");
+    ret->cpu_throttled_periods = cgroup_key_in(text, "nr_throttled");
+    ret->cpu_throttled_ns = cgroup_key_in(text, "throttled_time");
+}
+
+static int read_per_cpu(const char *mount, const char *path, struct cgroup_stats *ret,
+                        struct err *e)
+{
+    CLEANUP(freep) char *text = NULL;
+    int rv = cgroup_read(mount, path, "cpuacct.usage_percpu", &text, e);
+    char *end = NULL;
+    for (const char *at = text; rv == 0 && ret->n_cpus < CGROUP_CPUS_MAX; at = end) {
+        uint64_t ns = strtoull(at, &end, 10);
+        if (end == at)
+            break;
+        ret->per_cpu_ns[ret->n_cpus++] = ns;
+    }
+    return rv;
+}
+
 int cgroup_v1_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
                     struct err *e)
 {
@@ -110,22 +137,31 @@ int cgroup_v1_stats(const struct cgroups *cg, const char *path, struct cgroup_st
     const struct cgroup_tree *pids = cgroup_v1_tree(cg, "pids");
     const struct cgroup_tree *io = cgroup_v1_tree(cg, "blkio");
     int rv = 0;
-    if (io != NULL)
+    if (io != NULL) {
         cgroup_io_stats(io->mount, path, "blkio.throttle.io_service_bytes_recursive", ret);
+        cgroup_io_stats(io->mount, path, "blkio.throttle.io_serviced_recursive", ret);
+    }
+    read_throttling(cg, path, ret);
     if (cpu != NULL) {
         rv = cgroup_read_u64(cpu->mount, path, "cpuacct.usage", &ret->cpu_ns, e);
         if (rv == 0)
             rv = cgroup_read_u64(cpu->mount, path, "cpuacct.usage_user", &ret->cpu_user_ns, e);
         if (rv == 0)
             rv = cgroup_read_u64(cpu->mount, path, "cpuacct.usage_sys", &ret->cpu_system_ns, e);
+        if (rv == 0)
+            rv = read_per_cpu(cpu->mount, path, ret, e);
     }
     if (rv == 0 && mem != NULL) {
         rv = cgroup_read_u64(mem->mount, path, "memory.usage_in_bytes", &ret->memory_bytes, e);
         if (rv == 0)
             rv = cgroup_read_u64(mem->mount, path, "memory.limit_in_bytes", &ret->memory_limit, e);
         if (rv == 0)
-            rv = cgroup_read_key(mem->mount, path, "memory.stat", "total_inactive_file",
-                                 &ret->memory_inactive_file, e);
+            rv = cgroup_read_u64(mem->mount, path, "memory.max_usage_in_bytes",
+                                 &ret->memory_bytes_max, e);
+        if (rv == 0)
+            rv = cgroup_read_u64(mem->mount, path, "memory.failcnt", &ret->memory_failures, e);
+        if (rv == 0)
+            rv = cgroup_memory_stats(mem->mount, path, ret, e);
         if (rv == 0)
             rv = cgroup_read_key(mem->mount, path, "memory.oom_control", "oom_kill",
                                  &ret->oom_kills, e);

@@ -90,31 +90,41 @@ int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgr
     return cgroup_bpf_devices(fd, devices, device_count, e);
 }
 
-int cgroup_v2_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
-                    struct err *e)
+static int read_memory(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
+                       struct err *e)
 {
-    uint64_t usage = 0, user = 0, system = 0;
-    int rv = cgroup_read_key(cg->v2, path, "cpu.stat", "usage_usec", &usage, e);
-    if (rv == 0)
-        rv = cgroup_read_key(cg->v2, path, "cpu.stat", "user_usec", &user, e);
-    if (rv == 0)
-        rv = cgroup_read_key(cg->v2, path, "cpu.stat", "system_usec", &system, e);
-    cgroup_io_stats(cg->v2, path, "io.stat", ret);
-    ret->cpu_ns = usage * 1000;
-    ret->cpu_user_ns = user * 1000;
-    ret->cpu_system_ns = system * 1000;
+    CLEANUP(freep) char *events = NULL;
+    int rv = cgroup_read(cg->v2, path, "memory.events", &events, e);
+    if (rv == ERR_NOT_FOUND)
+        return 0;
     if (rv == 0)
         rv = cgroup_read_u64(cg->v2, path, "memory.current", &ret->memory_bytes, e);
     if (rv == 0)
         rv = cgroup_read_u64(cg->v2, path, "memory.max", &ret->memory_limit, e);
-    if (rv == 0)
-        rv = cgroup_read_key(cg->v2, path, "memory.stat", "inactive_file",
-                             &ret->memory_inactive_file, e);
-    if (rv == 0)
-        rv = cgroup_read_key(cg->v2, path, "memory.events", "oom_kill", &ret->oom_kills, e);
-    if (rv == 0)
-        rv = cgroup_read_u64(cg->v2, path, "pids.current", &ret->pids, e);
-    if (rv == 0)
-        rv = cgroup_read_u64(cg->v2, path, "pids.max", &ret->pids_limit, e);
-    return rv;
+    if (rv < 0)
+        return rv;
+    ret->memory_failures = cgroup_key_in(events, "oom");
+    ret->oom_kills = cgroup_key_in(events, "oom_kill");
+    return cgroup_memory_stats(cg->v2, path, ret, e);
+}
+
+int cgroup_v2_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
+                    struct err *e)
+{
+    CLEANUP(freep) char *cpu = NULL;
+    int rv = cgroup_read(cg->v2, path, "cpu.stat", &cpu, e);
+    if (rv < 0)
+        return rv;
+    ret->cpu_ns = cgroup_key_in(cpu, "usage_usec") * 1000;
+    ret->cpu_user_ns = cgroup_key_in(cpu, "user_usec") * 1000;
+    ret->cpu_system_ns = cgroup_key_in(cpu, "system_usec") * 1000;
+    ret->cpu_periods = cgroup_key_in(cpu, "nr_periods");
+    ret->cpu_throttled_periods = cgroup_key_in(cpu, "nr_throttled");
+    ret->cpu_throttled_ns = cgroup_key_in(cpu, "throttled_usec") * 1000;
+    /* Every group has cpu.stat. The other files exist only with their controllers, and a kernel
+     * that lacks one must not lose the remaining figures. */
+    cgroup_io_stats(cg->v2, path, "io.stat", ret);
+    (void)cgroup_read_u64(cg->v2, path, "pids.current", &ret->pids, NULL);
+    (void)cgroup_read_u64(cg->v2, path, "pids.max", &ret->pids_limit, NULL);
+    return read_memory(cg, path, ret, e);
 }

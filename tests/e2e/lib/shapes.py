@@ -13,6 +13,9 @@ UNSTEADY = re.compile(r"""
     | ^POST\ .*\ \.Warnings\[\]              # likewise
     | \.pids_stats\.limit$                   # only with the pids controller
     | \.memory_stats\.stats\.                # the names are those of cgroup v1 or v2
+    | \.memory_stats\.(max_usage|failcnt)$   # only on v1, or when they are not 0
+    | \.cpu_usage\.percpu_usage              # only on v1
+    | \.blkio_stats\.\w+\[\]                 # only for disks that the container has used
 """, re.X)
 
 TYPES = {dict: "object", list: "array", str: "string", bool: "bool", int: "number", float: "number", type(None): "null"}

@@ -338,12 +338,21 @@ START_TEST(stats_are_what_dockers_clients_reckon_with)
         "  eth0: 1234       5    6    7    0     0          0         0     4321       8    9   10"
         "    0     0       0          0\n";
     struct container_view v = running();
-    const struct stats_host host = {.cpus = 2, .memory_bytes = 1000, .cgroup_version = 1};
+    const struct stats_host host = {.cpus = 2, .memory_bytes = 1000};
     struct stats_sample now = {.at_ns = NOW,
                                .group = {.cpu_ns = 5000,
                                          .memory_bytes = 300,
                                          .memory_limit = UINT64_MAX,
-                                         .memory_inactive_file = 40,
+                                         .memory_failures = 2,
+                                         .memory_kinds = {{"rss", 40}},
+                                         .n_memory_kinds = 1,
+                                         .cpu_periods = 9,
+                                         .cpu_throttled_periods = 4,
+                                         .cpu_throttled_ns = 70,
+                                         .per_cpu_ns = {1000, 4000},
+                                         .n_cpus = 2,
+                                         .disks = {{8, 16, 512, 1024, 1, 2}},
+                                         .n_disks = 1,
                                          .pids = 3}},
                         none = {0};
     stats_read_links(net, &now);
@@ -354,7 +363,14 @@ START_TEST(stats_are_what_dockers_clients_reckon_with)
     then_member(j, "name", "\"/web.1.abc\"");
     then_member(j, "pids_stats", "{\"current\":3}");
     then_member(j, "memory_stats",
-                "{\"usage\":300,\"limit\":1000,\"stats\":{\"total_inactive_file\":40}}");
+                "{\"usage\":300,\"failcnt\":2,\"limit\":1000,\"stats\":{\"rss\":40}}");
+    then_member(json_object_get(j, "cpu_stats"), "throttling_data",
+                "{\"periods\":9,\"throttled_periods\":4,\"throttled_time\":70}");
+    then_member(json_object_get(json_object_get(j, "cpu_stats"), "cpu_usage"), "percpu_usage",
+                "[1000,4000]");
+    then_member(json_object_get(j, "blkio_stats"), "io_serviced_recursive",
+                "[{\"major\":8,\"minor\":16,\"op\":\"read\",\"value\":1},"
+                "{\"major\":8,\"minor\":16,\"op\":\"write\",\"value\":2}]");
     then_member(json_object_get(j, "cpu_stats"), "system_cpu_usage", "1000000000");
     then_member(json_object_get(j, "cpu_stats"), "online_cpus", "2");
     then_member(json_object_get(json_object_get(j, "precpu_stats"), "cpu_usage"), "total_usage",
