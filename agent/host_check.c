@@ -12,9 +12,11 @@
 #include "agent/transfer/transfers.h"
 #include "agent/trust/trust.h"
 #include "common/crypto/x509.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "common/thread_work.h"
 #include "proto/message.h"
+#include "proto/node/host_finding.h"
 
 #define PORT_OPEN_MS (2 * PEER_PROBE_MS) /* a peer may begin later than this node */
 #define WAITERS_MAX  16
@@ -202,10 +204,33 @@ struct leader_request {
     HostChecked *of_peers;
 };
 
+static void note_running_task(void *arg, const struct container_view *v)
+{
+    struct id task;
+    if (v->state == CONTAINER_RUNNING && id_parse(v->task_id, &task))
+        (void)map_set(arg, task.b, ID_BYTES, arg); /* used as a set */
+}
+
+/* Appends those of the packed task ids that have no running container here. */
+static void find_missing_tasks(struct runner *r, ProtobufCBinaryData ids, struct buf *out)
+{
+    struct map running;
+    map_init(&running, 0);
+    containers_each(r, note_running_task, &running);
+    for (size_t at = 0; at + ID_BYTES <= ids.len; at += ID_BYTES)
+        if (out->len < (size_t)HOST_CHECK_MISSING_MAX * ID_BYTES &&
+            map_get(&running, ids.data + at, ID_BYTES) == NULL)
+            buf_add(out, ids.data + at, ID_BYTES);
+    map_done(&running, NULL);
+}
+
 static void answer_leader(const struct leader_request *q)
 {
     const struct agent *g = q->check->agent;
     HostChecked m = *q->of_host;
+    CLEANUP(buf_done) struct buf missing = {0};
+    find_missing_tasks(g->runner, q->request->running_tasks, &missing);
+    m.missing_tasks = (ProtobufCBinaryData){missing.len, (uint8_t *)missing.data};
     m.number = q->request->number;
     m.received_at_ns = q->received_at_ns;
     m.answered_at_ns = loop_wall_ns(g->loop);

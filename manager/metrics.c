@@ -1,9 +1,10 @@
 /* metrics.c - the manager's part of GET /metrics (docs/reference/metrics.md).
  *
  * Each manager tells of its raft and its store. The swarm's numbers are told by the leader alone,
- * so that a sum over all hosts counts nothing twice. No task is looked at: the store counts them
- * for each service as they change. */
+ * so that a sum over all hosts counts nothing twice. The store counts the tasks of each service
+ * as they change; only service_health() looks at some. */
 #include "common/text/metrics.h"
+#include "common/loop.h"
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/gate/gate.h"
@@ -15,6 +16,7 @@
 #include "manager/store/images/image_table.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/service_counter.h"
+#include "manager/store/rules/service_health.h"
 #include "proto/task_state.h"
 
 #define SERVICES_NAMED_MAX 2000 /* so many have series of their own */
@@ -128,7 +130,7 @@ static void write_nodes(const struct store *s, struct buf *out)
     }
 }
 
-static void write_services(const struct store *s, struct buf *out)
+static void write_services(const struct store *s, int64_t now_ns, struct buf *out)
 {
     static const struct metric tasks = {
         "swarm_tasks", METRIC_GAUGE,
@@ -138,11 +140,18 @@ static void write_services(const struct store *s, struct buf *out)
         "Desired tasks of a service, or desired completions of a job."};
     static const struct metric running = {"swarm_service_tasks_running", METRIC_GAUGE,
                                           "Running tasks of a service."};
-    CLEANUP(buf_done) struct buf of_running = {0};
+    static const struct metric healthy = {
+        "swarm_service_healthy", METRIC_GAUGE,
+        "0 if a service is in a crash loop or lacks tasks, which swarm doctor calls an error."};
+    static const struct metric loops = {"swarm_service_crash_loops", METRIC_GAUGE,
+                                        "Slots of a service that are in a crash loop."};
+    CLEANUP(buf_done) struct buf of_running = {0}, of_healthy = {0}, of_loops = {0};
     uint64_t counts[TASK_STATES] = {0}, services = 0;
     struct service_counter *counter = service_counter_new(s);
     metric_begin(out, &wanted);
     metric_begin(&of_running, &running);
+    metric_begin(&of_healthy, &healthy);
+    metric_begin(&of_loops, &loops);
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
         if (service_is_attachment(svc))
@@ -155,9 +164,15 @@ static void write_services(const struct store *s, struct buf *out)
         metric_add(out, &wanted, LABELS("service", svc->o->spec->name), of_service.wanted);
         metric_add(&of_running, &running, LABELS("service", svc->o->spec->name),
                    of_service.running);
+        const struct service_health health = service_health(s, svc, of_service, now_ns);
+        metric_add(&of_healthy, &healthy, LABELS("service", svc->o->spec->name),
+                   health.level != HEALTH_ERROR);
+        metric_add(&of_loops, &loops, LABELS("service", svc->o->spec->name), health.n_loops);
     }
     service_counter_free(counter);
     buf_add(out, of_running.data, of_running.len);
+    buf_add(out, of_healthy.data, of_healthy.len);
+    buf_add(out, of_loops.data, of_loops.len);
     metric_single(out, "swarm_services", METRIC_GAUGE,
                   "Services; the first 2,000 by ID have their own series.", services);
     metric_begin(out, &tasks);
@@ -191,7 +206,7 @@ void manager_write_metrics(void *arg, struct buf *out)
     const struct dispatcher *d = leader_dispatcher(m->leader);
     write_voters(m->raft, out);
     write_nodes(m->store, out);
-    write_services(m->store, out);
+    write_services(m->store, loop_wall_ns(m->loop), out);
     write_images(leader_image_index(m->leader), out);
     write_scheduler(scheduler_numbers(leader_scheduler(m->leader)), out);
     metric_single(out, "swarm_sessions", METRIC_GAUGE, "Nodes that have a session with the leader.",

@@ -28,6 +28,7 @@ enum exit_code {
     EXIT_SUPERSEDED = 10,
     EXIT_NO_MANAGER = 11,
     EXIT_JOB_FAILED = 12,
+    EXIT_CRASH_LOOP = 13,
     EXIT_CHANGES = 20,
     EXIT_NOT_RUN = 125, /* this and the next two are docker's, for the verbs of containers */
     EXIT_CANNOT_INVOKE = 126,

@@ -9,12 +9,15 @@
 #include "cli/base/query.h"
 #include "cli/base/sheet.h"
 #include "cli/base/summary.h"
+#include "cli/node/node_down.h"
 #include "cli/node/node_drain.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+
+#define DOWN_NODES_SHOWN 10
 
 /* "self" is resolved here; the server does not know the word. */
 static int resolve(struct app *a, const char *name, char **ret, struct err *e)
@@ -37,6 +40,7 @@ static const struct column columns[] = {
     {"TLSStatus", "TLS STATUS", false},
     {"Self", "", false},
     {"DiskFull", "", false},
+    {"DownSince", "DOWN SINCE", false},
     {0},
 };
 
@@ -74,6 +78,7 @@ static json_t *node_row(const json_t *node, const char *self, const json_t *trus
     row_set(row, "TLSStatus", tls_status(node, trusted));
     json_object_set_new(row, "DiskFull",
                         json_boolean(json_is_true(spec_get(node, "Status.DiskFull"))));
+    row_set(row, "DownSince", spec_text(node, "Status.DownSince"));
     json_object_set_new(row, "Self", json_boolean(is_self));
     return row;
 }
@@ -82,6 +87,22 @@ static int compare_hostnames(const void *pa, const void *pb)
 {
     return strverscmp(spec_text(*(json_t *const *)pa, "Description.Hostname"),
                       spec_text(*(json_t *const *)pb, "Description.Hostname"));
+}
+
+/* On stderr, so that programs read the table alone. */
+static void print_down_nodes(struct app *a, const json_t *nodes)
+{
+    size_t i, n = 0;
+    json_t *node;
+    (void)fflush(a->out);
+    json_array_foreach((json_t *)nodes, i, node) {
+        CLEANUP(freep) char *since = node_down_since(node, app_now_ns());
+        if (since[0] != '\0' && n++ < DOWN_NODES_SHOWN)
+            app_warn(a, "node %s is down%s", spec_text(node, "Description.Hostname"), since);
+    }
+    if (n > DOWN_NODES_SHOWN)
+        app_warn(a, "%zu more nodes are down: `%s doctor` lists them", n - DOWN_NODES_SHOWN,
+                 a->prog);
 }
 
 static int node_ls(struct app *a, const struct opts *o, struct err *e)
@@ -100,7 +121,10 @@ static int node_ls(struct app *a, const struct opts *o, struct err *e)
     json_array_foreach(in_order, i, n)
         json_array_append_new(rows, node_row(n, spec_text(info, "Swarm.NodeID"),
                                              spec_get(info, "Swarm.Cluster.TLSInfo")));
-    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    rv = format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    if (rv == 0 && !opts_switch(o, "quiet") && !format_is_set(o) && app_gives_advice(a))
+        print_down_nodes(a, in_order);
+    return rv;
 }
 
 /* clang-format off */
@@ -113,6 +137,7 @@ static const struct sheet_line sheet[] = {
     {"Joined at:             \t",   "CreatedAt",                    SHEET_MOMENT,       NULL},
     {"Status:",                     NULL,                           SHEET_TITLE,        NULL},
     {" State:\t\t\t",               "Status.State",                 SHEET_CAPITAL,      NULL},
+    {" Down since:\t\t",            "Status.DownSince",             SHEET_MOMENT,       NULL},
     {" Message:\t\t",               "Status.Message",               SHEET_CAPITAL,      NULL},
     {" Availability:         \t",   "Spec.Availability",            SHEET_CAPITAL,      NULL},
     {" Address:\t\t",               "Status.Addr",                  SHEET_TEXT,         NULL},

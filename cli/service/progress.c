@@ -21,7 +21,8 @@
 
 void progress_init(struct progress *p)
 {
-    *p = (struct progress){.converged_since_ms = -1, .unplaced_since_ms = -1};
+    *p = (struct progress){
+        .converged_since_ms = -1, .unplaced_since_ms = -1, .looping_since_ms = -1};
 }
 
 void progress_follow(struct progress *p, int64_t version)
@@ -51,6 +52,7 @@ void progress_done(struct progress *p)
     free(p->update_message);
     free(p->update_began);
     free(p->failed_task);
+    free(p->crash_loop);
     json_decref(p->told);
     json_decref(p->published);
     json_decref(p->host_ids);
@@ -184,11 +186,8 @@ static void add_slot(struct progress *p, char *name, const struct slot_view *v)
                                .why = !done && why[0] != '\0' ? xstrdup(why) : NULL,
                                .done = done};
     const json_t *late = given_up ? v->newest : v->erring != NULL ? v->erring : v->current;
-    if (!done && late != NULL && p->late_task == NULL) {
+    if (!done && late != NULL && p->late_task == NULL)
         p->late_task = xstrdup(spec_text(late, "ID"));
-        p->late_task_loops =
-            spec_says(late, "Status.State", "failed") && spec_number(late, "Status.Restarts") > 0;
-    }
     p->n_done += done;
     p->n_given_up += given_up;
 }
@@ -471,6 +470,68 @@ static bool has_ended_for_good(struct progress *p)
     return true;
 }
 
+/* Whoever scales to 0 may back up the service's volume next. */
+static bool has_task_to_stop(const json_t *tasks, const json_t *nodes)
+{
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t)
+        if (!is_over(spec_text(t, "Status.State")) &&
+            spec_says(find_node(nodes, spec_text(t, "NodeID")), "Status.State", "ready"))
+            return true;
+    return false;
+}
+
+static bool has_health(const json_t *service, const char *state)
+{
+    return spec_says(service, "ServiceStatus.Health.State", state);
+}
+
+static void note_crash_loop(struct progress *p, int64_t now_ms, const json_t *service)
+{
+    const json_t *health = spec_get(service, "ServiceStatus.Health");
+    bool loops = has_health(service, "crash-loop");
+    keep_text(&p->crash_loop, loops ? spec_text(health, "Message") : "");
+    if (loops)
+        keep_text(&p->late_task, spec_text(health, "Task"));
+    if (!loops || p->outwaits_crash_loop)
+        p->looping_since_ms = -1;
+    else if (p->looping_since_ms < 0)
+        p->looping_since_ms = now_ms;
+}
+
+/* What the manager's word on a service that has not converged leads to. While all tasks of a crash
+ * loop run, they may be the ones that stay up. */
+static enum progress_verdict judge_health(struct progress *p, int64_t now_ms, const json_t *service)
+{
+    const json_t *health = spec_get(service, "ServiceStatus.Health");
+    bool keeps_crashing = p->looping_since_ms >= 0 && p->n_done < p->n_slots &&
+                          now_ms - p->looping_since_ms >= PROGRESS_CRASH_LOOP_MS;
+    if (!keeps_crashing && (p->job || p->renews || !has_health(service, "failed")))
+        return PROGRESS_WAIT;
+    set_message(p, spec_text(health, "Message"));
+    keep_text(&p->failed_task, spec_text(health, "Task"));
+    return keeps_crashing ? PROGRESS_CRASH_LOOP : PROGRESS_TASK_FAILED;
+}
+
+/* How long all tasks must be seen running. Those that the server has monitored in an update are
+ * not watched a second time; one that began to run after the update, briefly. */
+static int64_t watch_ms(const json_t *service, const json_t *tasks)
+{
+    int64_t completed_ns, since_ns;
+    size_t i;
+    json_t *t;
+    if (!time_parse_rfc3339(spec_text(service, "UpdateStatus.CompletedAt"), &completed_ns))
+        return monitor_ms(service);
+    json_array_foreach((json_t *)tasks, i, t)
+        if (spec_says(t, "Status.State", "running") &&
+            time_parse_rfc3339(spec_text(t, "Status.Timestamp"), &since_ns) &&
+            since_ns > completed_ns)
+            return monitor_ms(service) < PROGRESS_VERIFY_MS ? monitor_ms(service)
+                                                            : PROGRESS_VERIFY_MS;
+    return 0;
+}
+
 enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const json_t *service,
                                     const json_t *tasks, const json_t *nodes, bool want_rollback)
 {
@@ -500,7 +561,17 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     /* A global service without tasks is still to get them, unless the server has seen it end. */
     bool is_completed = strcmp(spec_text(service, "UpdateStatus.State"), "completed") == 0;
     bool all_done = p->n_done == p->n_slots && (p->n_slots > 0 || !by_node || is_completed);
+    /* Tasks that exit with 0 as they are meant to need not be seen running. */
+    bool has_run = !p->job && (has_health(service, "scheduled") ||
+                               (!p->renews && has_health(service, "completed")));
+    all_done = all_done || has_run;
+    p->is_stopping =
+        replicas != NULL && json_integer_value(replicas) == 0 && has_task_to_stop(tasks, nodes);
+    note_crash_loop(p, now_ms, service);
     enum progress_verdict verdict = judge_update(p, service, tasks, want_rollback, all_done);
+    bool stays_up = p->job || (p->crash_loop == NULL && !has_health(service, "restarting"));
+    if (verdict == PROGRESS_HELD && !stays_up)
+        verdict = PROGRESS_WAIT;
     if (verdict == PROGRESS_HELD) { /* no end for who has given its tasks other secrets */
         CLEANUP(freep) char *renewing = progress_not_renewed(p);
         if (renewing != NULL)
@@ -508,7 +579,7 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     }
     if (verdict != PROGRESS_WAIT)
         return verdict;
-    if (!all_done) {
+    if (!all_done || !stays_up || p->is_stopping) {
         p->converged_since_ms = -1;
         if (p->job && has_job_failed(p, service))
             return PROGRESS_JOB_FAILED;
@@ -519,13 +590,13 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
         if (update_is_running(service) &&
             strcmp(spec_text(service, "Spec.UpdateConfig.FailureAction"), "rollback") == 0)
             return PROGRESS_WAIT;
-        return judge_refusals(p, now_ms, &refusals);
+        verdict = judge_refusals(p, now_ms, &refusals);
+        return verdict != PROGRESS_WAIT ? verdict : judge_health(p, now_ms, service);
     }
     if (p->converged_since_ms < 0)
         p->converged_since_ms = now_ms;
-    bool verified = /* what the server has monitored is not watched a second time */
-        spec_get(service, "UpdateStatus.CompletedAt") != NULL || p->job || p->n_slots == 0 ||
-        now_ms - p->converged_since_ms >= monitor_ms(service);
+    bool verified = has_run || p->job || p->n_slots == 0 ||
+                    now_ms - p->converged_since_ms >= watch_ms(service, tasks);
     if (!verified || update_is_running(service))
         return PROGRESS_WAIT;
     json_decref(p->published);

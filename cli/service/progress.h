@@ -1,7 +1,8 @@
 /* progress.h - how far a service has come: from what the API says to a verdict and a picture.
  *
  * Pure: time is an argument, JSON goes in, text comes out. service_wait.c asks the API every 200 ms
- * and hands the answers over here.
+ * and hands the answers over here. Whether tasks stay up is the manager's to say, in
+ * ServiceStatus.Health; with a manager that does not, tasks that run are taken to be well.
  *
  *     service, its up-to-date tasks, nodes  ->  progress_step()  ->  verdict
  *                                               progress_render() -> lines for people */
@@ -23,6 +24,8 @@
 #define PROGRESS_PLACEMENT_MS 10000
 /* How long all tasks must run before we call it converged, unless UpdateConfig.Monitor says. */
 #define PROGRESS_VERIFY_MS 1000
+/* A service that still crashes so long after we first saw its crash loop is given up. */
+#define PROGRESS_CRASH_LOOP_MS 60000
 
 enum progress_verdict {
     PROGRESS_WAIT,
@@ -35,6 +38,8 @@ enum progress_verdict {
     PROGRESS_SUPERSEDED,  /* somebody else's update has taken the place of ours */
     PROGRESS_NOT_RENEWED, /* a task cannot take its new secrets or configs, or has ended */
     PROGRESS_HELD,        /* the update is at a step that somebody has to promote */
+    PROGRESS_CRASH_LOOP,
+    PROGRESS_TASK_FAILED, /* a task of a service has failed, and is not restarted */
 };
 
 struct progress_slot {
@@ -55,6 +60,9 @@ struct progress {
     /* Our change is one that tasks take as they run, so no update will say that one has ended for
      * good: set it after progress_init(). */
     bool renews;
+    /* A crash loop is waited out: the user gave a --timeout, or the service may need another one
+     * that is still starting. May be set before any step. */
+    bool outwaits_crash_loop;
     bool rolling_back, job;
     bool seemed_failed;   /* the job or the renewal, at the look before */
     char *message;        /* what explains the verdict, or NULL */
@@ -64,12 +72,13 @@ struct progress {
     char *late_task;      /* of one that shows why a slot is not done, or NULL */
     json_t *host_ids;     /* host_ids_count() of the tasks at the last look, or NULL */
     json_t *published;    /* published_find(), once all tasks have run; or NULL */
-    bool late_task_loops; /* it has failed, and had been restarted before */
+    char *crash_loop;     /* the manager's message while there is one, else NULL */
     bool has_shown_loop;
-    json_t *told; /* what progress_events() has said last, by subject */
-    int64_t converged_since_ms, unplaced_since_ms; /* -1: it is not so */
-    char *last_text;                               /* rendered last */
-    size_t last_rows;                              /* drawn last, on a terminal */
+    bool is_stopping; /* it has 0 replicas, and a task that has not ended yet */
+    json_t *told;     /* what progress_events() has said last, by subject */
+    int64_t converged_since_ms, unplaced_since_ms, looping_since_ms; /* -1: it is not so */
+    char *last_text;                                                 /* rendered last */
+    size_t last_rows;                                                /* drawn last, on a terminal */
 };
 
 /* The terminal that is drawn on; no columns: there is none. */

@@ -17,6 +17,10 @@ static void add_overall(const struct progress *p, struct buf *out)
     const char *step = p->update_message != NULL ? strstr(p->update_message, ": step ") : NULL;
     CLEANUP(freep) char *escaped = app_escaped(step != NULL ? step : "");
     buf_adds(out, escaped);
+    if (p->crash_loop != NULL)
+        buf_adds(out, ", in a crash loop");
+    if (p->is_stopping)
+        buf_adds(out, ", waiting for the last tasks to stop");
 }
 
 static void add_slot_line(const struct progress *p, const struct progress_slot *s, struct buf *out)

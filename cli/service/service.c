@@ -15,18 +15,16 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define ID_SHOWN 12
+#define ID_SHOWN       12
+#define TROUBLES_SHOWN 10
 
 /* ---- ls ---- */
 
 static const struct column columns[] = {
-    {"ID", "ID", true},
-    {"Name", "NAME", true},
-    {"Mode", "MODE", true},
-    {"Replicas", "REPLICAS", true},
-    {"Image", "IMAGE", true},
-    {"Ports", "PORTS", true},
-    {0},
+    {"ID", "ID", true},          {"Name", "NAME", true},
+    {"Mode", "MODE", true},      {"Replicas", "REPLICAS", true},
+    {"Image", "IMAGE", true},    {"Ports", "PORTS", true},
+    {"Health", "HEALTH", false}, {0},
 };
 
 static const char *mode_text(const json_t *service)
@@ -89,7 +87,24 @@ static json_t *service_row(const json_t *service)
     row_set(row, "Replicas", replicas);
     row_set(row, "Image", image);
     row_set(row, "Ports", ports);
+    row_set(row, "Health", spec_text(service, "ServiceStatus.Health.State"));
     return row;
+}
+
+/* "1/1" does not show a crash loop. On stderr, so that programs read the table alone. */
+static void print_troubles(struct app *a, const json_t *services)
+{
+    size_t i, n = 0;
+    json_t *s;
+    (void)fflush(a->out);
+    json_array_foreach((json_t *)services, i, s) {
+        const char *message = spec_text(s, "ServiceStatus.Health.Message");
+        if (message[0] != '\0' && n++ < TROUBLES_SHOWN)
+            app_warn(a, "service %s %s", spec_text(s, "Spec.Name"), message);
+    }
+    if (n > TROUBLES_SHOWN)
+        app_warn(a, "%zu more services are not healthy: `%s doctor` lists them", n - TROUBLES_SHOWN,
+                 a->prog);
 }
 
 int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e)
@@ -100,7 +115,10 @@ int service_print_list(struct app *a, const struct opts *o, const json_t *servic
     json_t *s;
     json_array_foreach(in_order, i, s)
         json_array_append_new(rows, service_row(s));
-    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    int rv = format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    if (rv == 0 && !opts_switch(o, "quiet") && !format_is_set(o) && app_gives_advice(a))
+        print_troubles(a, in_order);
+    return rv;
 }
 
 static int service_ls(struct app *a, const struct opts *o, struct err *e)

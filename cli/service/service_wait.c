@@ -53,7 +53,7 @@ static int look(struct app *a, const char *id, struct progress *p, bool want_rol
     CLEANUP(json_decrefp) json_t *service = NULL, *tasks = NULL, *nodes = NULL;
     CLEANUP(json_decrefp) json_t *filters = json_object();
     struct query q;
-    int rv = app_getf(a, "/services/%s?insertDefaults=false", id, &service, e);
+    int rv = app_getf(a, "/services/%s?insertDefaults=false&status=true", id, &service, e);
     if (rv < 0)
         return rv;
     filters_add(filters, "service", id);
@@ -84,7 +84,7 @@ static struct progress_screen screen_of(const struct app *a)
 
 void service_show_crash_loop(struct app *a, struct progress *p)
 {
-    if (p->late_task == NULL || !p->late_task_loops || p->has_shown_loop)
+    if (p->late_task == NULL || p->crash_loop == NULL || p->has_shown_loop)
         return;
     CLEANUP(json_decrefp) json_t *words = last_words_fetch(a, p->late_task);
     last_words_print(a, words);
@@ -118,6 +118,8 @@ static const struct {
     {PROGRESS_SUPERSEDED, EXIT_SUPERSEDED, "superseded", "this update was superseded"},
     {PROGRESS_NOT_RENEWED, EXIT_DEGRADED, "not renewed", "not all tasks have the new data"},
     {PROGRESS_HELD, EXIT_DONE, "held", ""},
+    {PROGRESS_CRASH_LOOP, EXIT_CRASH_LOOP, "crash loop", ""}, /* the manager's message says it */
+    {PROGRESS_TASK_FAILED, EXIT_JOB_FAILED, "failed", ""},
 };
 
 /* One service looked on at. */
@@ -203,8 +205,9 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
                       strstr(p->message, POLICY_REFUSAL) != NULL;
     if (is_refused)
         w->outcome = summary_outcome(EXIT_IMAGE, p->message);
-    (void)err_set(&e, ERR_UNKNOWN, "service %s: %s: %s", w->name,
-                  is_refused ? "the nodes reject its tasks" : endings[i].text,
+    const char *text = is_refused ? "the nodes reject its tasks" : endings[i].text;
+    (void)err_set(&e, ERR_UNKNOWN, "service %s%s%s%s%s", w->name, text[0] != '\0' ? ": " : "", text,
+                  text[0] != '\0' ? ": " : " ",
                   p->message != NULL ? p->message : "no reason was given");
     app_report(a, &e);
     if (p->failed_task != NULL) {
@@ -257,6 +260,9 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
                 last_words_print(a, words);
                 json_object_set_new(w->summary, "LateTask", words);
             }
+            if (p->crash_loop != NULL || p->is_stopping)
+                return err_set(e, ERR_TIMEOUT, "service %s: --timeout expired, and it %s", w->name,
+                               p->is_stopping ? "is still stopping its tasks" : p->crash_loop);
             return err_set(e, ERR_TIMEOUT,
                            "service %s: %zu of %zu tasks %s, and --timeout expired; the operation "
                            "continues in the background",
@@ -277,6 +283,7 @@ static int look_on(struct app *a, struct watch *w, struct err *e)
     progress_init(&p);
     p.replaced_version = w->replaced_version;
     p.renews = w->renews;
+    p.outwaits_crash_loop = w->deadline_ms >= 0;
     if (w->made_version != 0)
         progress_follow(&p, w->made_version);
     client_set_interrupt(a->client, interrupt_fd);

@@ -16,7 +16,7 @@ static const struct ending {
 } endings[] = {
     {"converged", EXIT_DONE}, {"rolled back", EXIT_ROLLED_BACK}, {"paused", EXIT_DEGRADED},
     {"no image", EXIT_IMAGE}, {"no place", EXIT_PLACEMENT},      {"failed", EXIT_JOB_FAILED},
-    {"refused", EXIT_IMAGE},
+    {"refused", EXIT_IMAGE},  {"crash loop", EXIT_CRASH_LOOP},
 };
 
 static const json_t *outcome_in(const struct pipeline *p, const json_t *revision)

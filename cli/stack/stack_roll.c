@@ -248,6 +248,15 @@ static bool is_anothers(struct step *s, const json_t *service)
     return !json_equal(s->template, template) && !is_rollback(service);
 }
 
+/* A service may crash until another one is up, without a depends_on that says so. */
+static bool is_another_starting(const struct roll *r, const struct step *s)
+{
+    for (const struct step *other = r->steps; other < r->steps + r->n; other++)
+        if (other != s && other->state == WATCHED && other->progress.crash_loop == NULL)
+            return true;
+    return false;
+}
+
 static void judge(struct roll *r, struct step *s, const json_t *service, const json_t *all_tasks,
                   const json_t *nodes)
 {
@@ -271,6 +280,9 @@ static void judge(struct roll *r, struct step *s, const json_t *service, const j
     /* To one that we leave alone, the rollback that brought it there is no failure. A later one is:
      * the update may be that of a pipeline which wanted the same, and was superseded. */
     bool was_rolled_back = json_get(s->o, "Spec") == NULL && is_rollback(json_get(s->o, "There"));
+    s->progress.outwaits_crash_loop =
+        (opts_has_flag(r->p->o, "timeout") && opts_is_set(r->p->o, "timeout")) ||
+        is_another_starting(r, s);
     enum progress_verdict verdict =
         progress_step(&s->progress, app_monotonic_ms(), service, tasks, nodes, was_rolled_back);
     if (verdict == PROGRESS_WAIT && never)
@@ -295,12 +307,14 @@ static int look(struct roll *r, struct err *e)
     CLEANUP(json_decrefp) json_t *services = NULL, *tasks = NULL, *nodes = NULL;
     CLEANUP(json_decrefp) json_t *filters = json_object();
     CLEANUP(query_done) struct query q;
+    struct stack_kind with_status = stack_services;
+    with_status.list = "/services?status=true";
     stack_filter(filters, r->p->stack);
     if (r->goal == ROLL_TO_RUN)
         filters_add(filters, "_up-to-date", "true");
     query_init(&q, "/tasks", NULL);
     query_filters_json(&q, filters);
-    if (stack_objects(a, r->p->stack, &stack_services, &services, e) < 0 ||
+    if (stack_objects(a, r->p->stack, &with_status, &services, e) < 0 ||
         app_get(a, query_path(&q), &tasks, e) < 0 || app_get(a, "/nodes", &nodes, e) < 0)
         return e->code;
     for (struct step *s = r->steps; s < r->steps + r->n; s++)
@@ -349,6 +363,8 @@ static void tell_timeout(const struct roll *r, struct err *e)
             buf_addf(&open, "%s%s is not changed", comma, s->name);
         else if (s->state == WATCHED && r->goal == ROLL_TO_STOP)
             buf_addf(&open, "%s%s has not stopped", comma, s->name);
+        else if (s->state == WATCHED && s->progress.crash_loop != NULL)
+            buf_addf(&open, "%s%s is in a crash loop", comma, s->name);
         else if (s->state == WATCHED)
             buf_addf(&open, "%s%s has %zu of %zu tasks", comma, s->name, s->progress.n_done,
                      s->progress.n_slots);

@@ -15,8 +15,9 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define ATTEMPTS 8 /* the nodes take part in one measurement at a time */
-#define RETRY_MS 400
+#define ATTEMPTS    8 /* the nodes take part in one measurement at a time */
+#define RETRY_MS    400
+#define CATCH_UP_MS 5000 /* so long a manager may take to get an entry, or its vote */
 
 static int get_measurement(struct app *a, const char *path, json_t **ret, struct err *e)
 {
@@ -52,6 +53,30 @@ static void check_images(struct app *a, json_t *findings)
         doctor_judge_images(findings, images);
 }
 
+/* A manager that is an entry behind, or has just been promoted, is well if it catches up soon. */
+static void check_managers(struct app *a, json_t *first_quorum, json_t *first_nodes,
+                           json_t *findings)
+{
+    CLEANUP(json_decrefp)
+    json_t *quorum = json_incref(first_quorum), *nodes = json_incref(first_nodes);
+    CLEANUP(json_decrefp) json_t *found = json_array();
+    long long index = doctor_leader_index(quorum, nodes);
+    int64_t end_ms = app_monotonic_ms() + CATCH_UP_MS;
+    for (;;) {
+        doctor_judge_managers(found, quorum, nodes, index);
+        if (json_array_size(found) == 0 || app_monotonic_ms() >= end_ms ||
+            !client_pause(a->client, RETRY_MS))
+            break;
+        json_decref(STEAL(quorum));
+        json_decref(STEAL(nodes));
+        if (app_get(a, "/swarm.v1/quorum", &quorum, NULL) < 0 ||
+            app_get(a, "/nodes", &nodes, NULL) < 0)
+            break; /* what was found last stands */
+        json_array_clear(found);
+    }
+    json_array_extend(findings, found);
+}
+
 static void check_swarm(struct app *a, const json_t *info, json_t *findings)
 {
     CLEANUP(json_decrefp) json_t *quorum = ask(a, findings, "quorum", "/swarm.v1/quorum");
@@ -65,10 +90,15 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
     CLEANUP(json_decrefp) json_t *nodes = ask(a, findings, "nodes", "/nodes");
     if (nodes == NULL)
         return;
-    doctor_judge_nodes(findings, nodes);
+    if (quorum != NULL)
+        check_managers(a, quorum, nodes, findings);
+    doctor_judge_nodes(findings, nodes, app_now_ns());
     CLEANUP(json_decrefp) json_t *hosts = ask(a, findings, "nodes", "/swarm.v1/doctor/nodes");
     if (hosts != NULL)
         doctor_judge_hosts(findings, nodes, hosts, spec_text(info, "Swarm.NodeID"));
+    CLEANUP(json_decrefp)
+    json_t *services = ask(a, findings, "services", "/swarm.v1/overview/services");
+    doctor_judge_services(findings, services);
     check_images(a, findings);
     if (json_array_size(nodes) < 2)
         return;

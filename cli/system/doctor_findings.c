@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/node/node_down.h"
 #include "cli/spec/spec.h"
 #include "common/clock.h"
 #include "common/crypto/x509.h"
@@ -104,6 +105,100 @@ static bool is_ready(const json_t *node)
     return strcmp(spec_text(node, "Status.State"), "ready") == 0;
 }
 
+/* The node's row in /swarm.v1/quorum; NULL: it is not in Raft's configuration. */
+static const json_t *member_of(const json_t *quorum, const json_t *node)
+{
+    size_t i;
+    json_t *m;
+    json_array_foreach(json_get(quorum, "Managers"), i, m)
+        if (spec_says(m, "ID", spec_text(node, "ID")))
+            return m;
+    return NULL;
+}
+
+long long doctor_leader_index(const json_t *quorum, const json_t *nodes)
+{
+    size_t i;
+    json_t *n;
+    json_array_foreach(nodes, i, n)
+        if (is_set(n, "ManagerStatus.Leader"))
+            return spec_number(member_of(quorum, n), "Index");
+    return 0;
+}
+
+/* Why the manager does not keep up with the leader; NULL if it does. The caller's. */
+static char *why_behind(const json_t *member, const json_t *node, long long index)
+{
+    if (member == NULL)
+        return xstrdup("it is no member of the Raft group");
+    if (json_get(member, "Index") != NULL && spec_number(member, "Index") < index)
+        return xasprintf("its log ends at entry %lld, and the leader's has reached %lld",
+                         spec_number(member, "Index"), index);
+    if (json_is_false(json_get(member, "HasLeader")))
+        return xstrdup("it has no contact with the leader");
+    if (!spec_says(node, "ManagerStatus.Reachability", "reachable"))
+        return xstrdup("the leader cannot replicate to it");
+    return NULL;
+}
+
+void doctor_judge_managers(json_t *findings, const json_t *quorum, const json_t *nodes,
+                           long long index)
+{
+    size_t i, managers = 0, voters = 0;
+    json_t *n;
+    json_array_foreach(nodes, i, n) {
+        managers += spec_says(n, "Spec.Role", "manager");
+        voters += spec_says(n, "Spec.Role", "manager") && is_set(member_of(quorum, n), "Voter");
+    }
+    /* Of an even number of managers, one is a standby on purpose. */
+    size_t voters_wanted = managers > 0 && managers % 2 == 0 ? managers - 1 : managers;
+    json_array_foreach(nodes, i, n) {
+        const json_t *m = member_of(quorum, n);
+        if (!spec_says(n, "Spec.Role", "manager") || (m != NULL && !is_set(m, "Answers")))
+            continue;
+        CLEANUP(freep) char *why = why_behind(m, n, index);
+        CLEANUP(freep)
+        char *remedy = xasprintf("on that node: swarm doctor, and journalctl -u swarmd -n 50; to "
+                                 "start it afresh: swarm node demote %s, then promote it again",
+                                 spec_text(n, "ID"));
+        if (why != NULL)
+            doctor_add(findings, (struct finding_head){hostname_of(n), "quorum", "error", remedy},
+                       "this manager does not %s: %s",
+                       is_set(m, "Voter") ? "keep up" : "vote or keep up", why);
+        else if (!is_set(m, "Voter") && voters < voters_wanted)
+            doctor_add(findings,
+                       (struct finding_head){hostname_of(n), "quorum", "error",
+                                             "repair or demote the managers that do not keep up; "
+                                             "on the leader: journalctl -u swarmd -g membership"},
+                       "this manager does not vote: %zu of %zu managers vote, where %zu should",
+                       voters, managers, voters_wanted);
+    }
+}
+
+void doctor_judge_services(json_t *findings, const json_t *services)
+{
+    size_t i, before = json_array_size(findings);
+    json_t *s;
+    json_array_foreach(services, i, s) {
+        const json_t *health = spec_get(s, "ServiceStatus.Health");
+        if (health == NULL) {
+            doctor_add(findings,
+                       (struct finding_head){"", "services", "warning", "upgrade all managers"},
+                       "were not checked: the leader runs an older version");
+            return;
+        }
+        CLEANUP(freep) char *remedy = xasprintf("swarm service explain %s", spec_text(s, "Name"));
+        if (!spec_says(health, "Level", "ok"))
+            doctor_add(findings,
+                       (struct finding_head){"", "services", spec_text(health, "Level"), remedy},
+                       "%s %s", spec_text(s, "Name"), spec_text(health, "Message"));
+    }
+    if (json_array_size(services) > 0 && json_array_size(findings) == before)
+        doctor_add(findings, (struct finding_head){"", "services", "ok", ""},
+                   "%zu checked: none is in a crash loop or has lost tasks",
+                   json_array_size(services));
+}
+
 static void judge_versions(json_t *findings, const json_t *nodes)
 {
     size_t i, before = json_array_size(findings);
@@ -125,7 +220,7 @@ static void judge_versions(json_t *findings, const json_t *nodes)
                    newest);
 }
 
-void doctor_judge_nodes(json_t *findings, const json_t *nodes)
+void doctor_judge_nodes(json_t *findings, const json_t *nodes, int64_t now_ns)
 {
     size_t i, before = json_array_size(findings);
     json_t *n;
@@ -136,12 +231,13 @@ void doctor_judge_nodes(json_t *findings, const json_t *nodes)
         char *remedy =
             xasprintf("on that node: swarm doctor; if it is permanently lost: swarm node rm %s",
                       spec_text(n, "ID"));
+        CLEANUP(freep) char *since = node_down_since(n, now_ns);
         if (!is_ready(n))
             doctor_add(findings,
                        (struct finding_head){hostname_of(n), "nodes",
                                              is_drained ? "warning" : "error", remedy},
-                       "is %s%s%s", spec_text(n, "Status.State"), message[0] != '\0' ? ": " : "",
-                       message);
+                       "is %s%s%s%s", spec_text(n, "Status.State"), since,
+                       message[0] != '\0' ? ": " : "", message);
     }
     if (json_array_size(findings) == before)
         doctor_add(findings, (struct finding_head){"", "nodes", "ok", ""}, "%zu of %zu are ready",

@@ -21,7 +21,15 @@ void doctor_add_host(json_t *findings, const char *node, const json_t *of_host);
 
 /* The arguments are the answers to GET of the path that is named. */
 void doctor_judge_quorum(json_t *findings, const json_t *quorum); /* /swarm.v1/quorum */
-void doctor_judge_nodes(json_t *findings, const json_t *nodes);   /* /nodes */
+void doctor_judge_nodes(json_t *findings, const json_t *nodes, int64_t now_ns); /* /nodes */
+/* The index of the leader's last log entry, by both answers; 0 if they do not tell. */
+long long doctor_leader_index(const json_t *quorum, const json_t *nodes);
+/* Names the managers that do not vote although they should, or whose log has not reached `index`,
+ * an earlier doctor_leader_index(). Those that do not answer are doctor_judge_quorum()'s. */
+void doctor_judge_managers(json_t *findings, const json_t *quorum, const json_t *nodes,
+                           long long index);
+/* /swarm.v1/overview/services */
+void doctor_judge_services(json_t *findings, const json_t *services);
 /* /swarm.v1/doctor/nodes. The host with the id `self` is reported elsewhere, but for its clock
  * and its paths to other nodes. */
 void doctor_judge_hosts(json_t *findings, const json_t *nodes, const json_t *hosts,

@@ -17,8 +17,6 @@
 
 #define SECOND_NS INT64_C(1000000000)
 #define RECENT_NS (600 * SECOND_NS)
-#define RECOVERED_NS                                                                               \
-    (60 * SECOND_NS) /* a task that runs so much longer than the last has ended a loop */
 
 /* ---- finding ---- */
 
@@ -34,7 +32,7 @@ static bool is_in(const json_t *task, const char *state)
     return spec_says(task, "Status.State", state);
 }
 
-/* A service's task that exits with 0 is restarted too; a job's is meant to. */
+/* A service's task that exits with 0 may be in a crash loop too; a job's is meant to end. */
 static bool has_crashed(const json_t *task)
 {
     return is_in(task, "failed") || is_in(task, "rejected") ||
@@ -76,20 +74,7 @@ static int by_urgency(const void *pa, const void *pb)
 struct slot {
     json_t *newest;
     json_t *crashed; /* the newest that has, or NULL */
-    long long n_crashed;
 };
-
-static bool is_crash_loop(const struct slot *s, int64_t now_ns)
-{
-    int64_t ended_ns = time_of(s->crashed, "Status.Timestamp");
-    int64_t lived_ns = ended_ns - time_of(s->crashed, "CreatedAt");
-    bool is_repeated = s->n_crashed > 1 || spec_number(s->crashed, "Status.Restarts") > 0;
-    bool has_recovered = is_in(s->newest, "running") &&
-                         now_ns - time_of(s->newest, "Status.Timestamp") > lived_ns + RECOVERED_NS;
-    return is_repeated && !is_in(s->crashed, "rejected") && lived_ns < RECENT_NS &&
-           !task_list_has_ended(s->newest) && !has_recovered &&
-           json_equal(json_get(s->newest, "Spec"), json_get(s->crashed, "Spec"));
-}
 
 /* NULL if there is none. */
 static json_t *failure_of(const struct slot *s, int64_t now_ns)
@@ -104,12 +89,8 @@ static json_t *failure_of(const struct slot *s, int64_t now_ns)
         task = s->newest;
     if (task == NULL)
         return NULL;
-    long long restarts = spec_number(s->newest, "Status.Restarts");
-    bool loops = task == s->crashed && is_crash_loop(s, now_ns);
-    if (loops && restarts < s->n_crashed) /* a daemon that does not count them */
-        restarts = s->n_crashed;
-    return json_pack("{sO sI sb si}", "Task", task, "Restarts", (json_int_t)restarts, "IsCrashLoop",
-                     loops, "Alike", 0);
+    return json_pack("{sO sI si}", "Task", task, "Restarts",
+                     (json_int_t)spec_number(s->newest, "Status.Restarts"), "Alike", 0);
 }
 
 static json_t *failures_by_slot(const json_t *tasks, int64_t now_ns)
@@ -121,7 +102,7 @@ static json_t *failures_by_slot(const json_t *tasks, int64_t now_ns)
         json_t *task;
         for (; (task = json_array_get(sorted, i)) != NULL && compare_slots(s.newest, task) == 0;
              i++)
-            if (has_crashed(task) && s.n_crashed++ == 0)
+            if (s.crashed == NULL && has_crashed(task))
                 s.crashed = task;
         json_t *failure = failure_of(&s, now_ns);
         if (failure != NULL)
@@ -177,12 +158,31 @@ static json_t *output_of(struct app *a, const json_t *task)
                      spec_text(task, "Status.Err"), "Log");
 }
 
+/* The manager decides that; one of version 0.2 names no crash loops. */
+static bool is_in_crash_loop(struct app *a, const json_t *task)
+{
+    CLEANUP(json_decrefp) json_t *service = NULL;
+    size_t i;
+    json_t *slot;
+    if (!task_list_has_ended(task) ||
+        app_getf(a, "/services/%s?status=true", spec_text(task, "ServiceID"), &service, NULL) < 0)
+        return false;
+    json_array_foreach(spec_get(service, "ServiceStatus.Health.CrashLoops"), i, slot)
+        if (spec_number(task, "Slot") != 0 ? spec_number(slot, "Slot") == spec_number(task, "Slot")
+                                           : spec_says(slot, "NodeID", spec_text(task, "NodeID")))
+            return true;
+    return false;
+}
+
 json_t *task_failures_describe(struct app *a, json_t *names, const json_t *failures)
 {
     json_t *described = json_array();
     for (size_t i = 0; i < json_array_size(failures) && i < TASK_FAILURES_SHOWN; i++) {
         json_t *failure = json_array_get(failures, i);
         const json_t *task = json_get(failure, "Task");
+        bool loops = is_in_crash_loop(a, task);
+        if (is_in(task, "complete") && !loops)
+            continue;
         CLEANUP(json_decrefp) json_t *one = output_of(a, task);
         if (is_in(task, "starting") && json_get(one, "HealthCheck") == NULL)
             continue;
@@ -195,6 +195,7 @@ json_t *task_failures_describe(struct app *a, json_t *names, const json_t *failu
         row_set(one, "Node", node);
         row_set(one, "State", task_list_state(task));
         row_set(one, "Since", spec_text(task, "Status.Timestamp"));
+        json_object_set_new(one, "IsCrashLoop", json_boolean(loops));
         json_object_update(one, failure);
         json_object_del(one, "Task");
         json_array_append(described, one);
@@ -234,7 +235,7 @@ static void print_failure(FILE *f, const json_t *failure, int64_t now_ns)
         buf_addf(&line, ": %s", spec_text(failure, "Error"));
     else if (spec_says(failure, "State", "complete"))
         buf_adds(&line, ": a service's command must keep running; for one that ends, use --mode "
-                        "replicated-job");
+                        "replicated-job, or --restart-delay to repeat it");
     if (alike > 0)
         buf_addf(&line, " (also in %lld other slot%s)", alike, alike > 1 ? "s" : "");
     CLEANUP(freep) char *text = app_escaped(buf_str(&line));

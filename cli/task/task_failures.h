@@ -3,7 +3,7 @@
  *
  * A failure is the JSON object
  *
- *     {"Task": as in the list, "Restarts", "IsCrashLoop", "Alike": further slots with this error}
+ *     {"Task": as in the list, "Restarts", "Alike": further slots with this error}
  *
  * and, once it has been described, {"Name", "Node", "State", "Since", "Restarts", "IsCrashLoop",
  * "Alike"} with the members of last_words_fetch(). */
@@ -17,7 +17,7 @@
 
 struct app;
 
-#define TASK_FAILURES_SHOWN 5 /* each costs two requests to a node */
+#define TASK_FAILURES_SHOWN 5 /* each costs three requests */
 
 /* The failures of `tasks`, the newest first, one for each service and error. A slot that runs again
  * counts for ten more minutes. A task that is starting counts, since its health check may be
@@ -25,7 +25,8 @@ struct app;
 json_t *task_failures_find(const json_t *tasks, int64_t now_ns);
 
 /* Describes the first TASK_FAILURES_SHOWN, with their output, and leaves out starting tasks whose
- * check has not failed. `names` is as for task_list_name(). The array is the caller's. */
+ * check has not failed, and exits with 0 that the manager calls no crash loop. `names` is as for
+ * task_list_name(). The array is the caller's. */
 json_t *task_failures_describe(struct app *a, json_t *names, const json_t *failures);
 
 /* Prints described failures, each after an empty line. */

@@ -9,6 +9,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/leader/swarm_benchmark.h"
+#include "manager/store/rules/attachment.h"
 #include "manager/store/store.h"
 #include "proto/benchmark/benchmark.h"
 #include "proto/message.h"
@@ -21,6 +22,9 @@
 #define ANSWER_FIELDS_MAX 400
 #define REPORT_BYTES_MAX  (512u << 10) /* these two: of an answer for security */
 #define REPORT_FIELDS_MAX (8 * BENCHMARK_SERVICES_MAX + 4 * CIS_CHECKS * BENCHMARK_FINDINGS_MAX)
+#define TASKS_ASKED_MAX   8192 /* on one node */
+#define TASKS_PER_TURN    10000
+#define RECHECK_MS        100
 #define MS_NS             1000000
 
 struct asked {
@@ -28,6 +32,9 @@ struct asked {
     size_t ring_index; /* SIZE_MAX: it is not in the ring */
     bool is_awaited;
     int64_t sent_at_ms;
+    HostChecked *held; /* its answer, while it names tasks whose end may still be reported */
+    int64_t offset_ms; /* of `held` */
+    uint64_t held_until_ms;
 };
 
 struct waiter {
@@ -90,6 +97,8 @@ static void add_row(struct host_checks *c, struct id node, const HostChecked *m,
 static void end_round(struct host_checks *c, const char *json, const struct benchmark *results)
 {
     timer_stop(&c->timer);
+    for (size_t i = 0; i < c->n; i++)
+        message_freep(&c->asked[i].held);
     map_done(&c->by_node, NULL);
     free(STEAL(c->asked));
     free(STEAL(c->ring));
@@ -132,8 +141,23 @@ static void add_peers(const struct host_checks *c, size_t self, HostCheck *m,
     }
 }
 
+/* A standalone container's task only stands for its addresses. */
+static bool should_have_container(const struct task *t)
+{
+    return t->state == TASK_STATE__RUNNING && !task_is_attachment(t);
+}
+
+static void list_running_tasks(const struct store *s, struct id node, struct buf *out)
+{
+    for (const struct task *t = store_tasks_on(s, node);
+         t != NULL && out->len < (size_t)TASKS_ASKED_MAX * ID_BYTES; t = store_next_of_node(s, t))
+        if (should_have_container(t))
+            buf_add(out, t->id.b, ID_BYTES);
+}
+
 static void ask(struct host_checks *c, struct asked *a)
 {
+    CLEANUP(buf_done) struct buf running = {0};
     HostCheck m = HOST_CHECK__INIT;
     CheckPeer room[HOST_CHECK_PEERS_MAX], *peers[HOST_CHECK_PEERS_MAX];
     m.number = c->number;
@@ -144,6 +168,9 @@ static void ask(struct host_checks *c, struct asked *a)
     m.is_security = c->is_security;
     if (a->ring_index != SIZE_MAX && !c->is_security)
         add_peers(c, a->ring_index, &m, room);
+    if (!c->is_security)
+        list_running_tasks(c->store, a->node, &running);
+    m.running_tasks = (ProtobufCBinaryData){running.len, (uint8_t *)running.data};
     CLEANUP(freep) uint8_t *packed = xmalloc(host_check__get_packed_size(&m));
     a->sent_at_ms = loop_wall_ns(c->loop) / MS_NS;
     a->is_awaited =
@@ -153,18 +180,66 @@ static void ask(struct host_checks *c, struct asked *a)
         add_row(c, a->node, NULL, 0);
 }
 
+/* The i-th task that the node has no container for, if the store still has it as running there. */
+static const struct task *missing_task(const struct host_checks *c, const struct asked *a, size_t i)
+{
+    struct id id;
+    memcpy(id.b, a->held->missing_tasks.data + (i * ID_BYTES), ID_BYTES);
+    const struct task *t = store_task(c->store, id);
+    return t != NULL && id_equal(t->node_id, a->node) && should_have_container(t) ? t : NULL;
+}
+
+static void add_missing_task(const struct host_checks *c, HostChecked *m, const struct task *t)
+{
+    const char *service = store_task_service(c->store, t)->o->spec->name;
+    CLEANUP(freep) char *remedy = xasprintf("swarm service update --force %s", service);
+    CLEANUP(freep)
+    char *message = xasprintf("task %s of service %s is shown as running, but this node has no "
+                              "running container for it",
+                              id_text(t->id).s, service);
+    host_finding_add(&m->peer_findings, &m->n_peer_findings, "tasks", HOST_FINDING__LEVEL__ERROR,
+                     message, remedy);
+}
+
+/* A container that has just ended is missing until its node's report is committed. So the answer
+ * becomes a row when the store has caught up, or when it had time to. False: it is still held. */
+static bool release_answer(struct host_checks *c, struct asked *a)
+{
+    size_t n = a->held->missing_tasks.len / ID_BYTES;
+    for (size_t i = 0; i < n && i < HOST_CHECK_MISSING_MAX; i++) {
+        const struct task *t = missing_task(c, a, i);
+        if (t != NULL && loop_now_ms(c->loop) < a->held_until_ms)
+            return false;
+        if (t != NULL)
+            add_missing_task(c, a->held, t);
+    }
+    add_row(c, a->node, a->held, a->offset_ms);
+    host_checked__free_unpacked(STEAL(a->held), NULL);
+    return true;
+}
+
 static void advance(struct timer *t)
 {
     struct host_checks *c = CONTAINER_OF(t, struct host_checks, timer);
     if (c->n_sent < c->n) {
-        for (size_t i = 0; i < REQUESTS_PER_TURN && c->n_sent < c->n; i++)
+        uint64_t visits_end = store_visits(c->store) + TASKS_PER_TURN;
+        for (size_t i = 0;
+             i < REQUESTS_PER_TURN && c->n_sent < c->n && store_visits(c->store) < visits_end; i++)
             ask(c, &c->asked[c->n_sent++]);
         timer_start(t, c->n_sent < c->n || c->n_awaited == 0 ? 0 : HOST_CHECKS_MS);
         return;
     }
-    for (size_t i = 0; i < c->n; i++)
-        if (c->asked[i].is_awaited)
-            add_row(c, c->asked[i].node, NULL, 0);
+    bool holds = false;
+    for (struct asked *a = c->asked; a < c->asked + c->n; a++) {
+        if (a->is_awaited)
+            add_row(c, a->node, NULL, 0);
+        a->is_awaited = false;
+        holds |= a->held != NULL && !release_answer(c, a);
+    }
+    if (holds) {
+        timer_start(t, RECHECK_MS);
+        return;
+    }
     CLEANUP(freep) char *json = xasprintf("{\"Nodes\":[%s]}", buf_str(&c->rows));
     if (c->is_security)
         benchmark_swarm(c->results, c->store, loop_wall_ns(c->loop));
@@ -244,13 +319,17 @@ void host_checks_on_answer(struct host_checks *c, struct id node, const uint8_t 
                               c->is_security ? REPORT_FIELDS_MAX : ANSWER_FIELDS_MAX, n, p, NULL);
     if (m == NULL)
         return;
-    if (m->number == c->number) {
-        add_row(c, node, m, least_offset_ms(m, a->sent_at_ms, loop_wall_ns(c->loop) / MS_NS));
-        a->is_awaited = false;
-        if (--c->n_awaited == 0 && c->n_sent == c->n)
-            timer_start(&c->timer, 0);
+    if (m->number != c->number) {
+        host_checked__free_unpacked(m, NULL);
+        return;
     }
-    host_checked__free_unpacked(m, NULL);
+    a->is_awaited = false;
+    a->held = m;
+    a->offset_ms = least_offset_ms(m, a->sent_at_ms, loop_wall_ns(c->loop) / MS_NS);
+    a->held_until_ms = loop_now_ms(c->loop) + HOST_CHECKS_REPORT_MS;
+    (void)release_answer(c, a); /* else advance() tries again */
+    if (--c->n_awaited == 0 && c->n_sent == c->n)
+        timer_start(&c->timer, 0);
 }
 
 struct host_checks *host_checks_new(struct loop *loop, const struct store *store,

@@ -4,7 +4,8 @@
  *     {"Nodes": [{"ID", "Answered",
  *                 "ClockOffsetMs",   at least so far ahead of the leader; behind if negative
  *                 "Findings",        warnings and errors: proto/node/host_finding.h
- *                 "PeerFindings"}]}  of all levels, about its paths to other nodes
+ *                 "PeerFindings"}]}  of all levels, about its paths to other nodes; and an error
+ *                                    for each running task that it has no container for
  *
  * The ready nodes form a ring, and each tests the paths to its nearest neighbours on both sides.
  *
@@ -26,7 +27,8 @@ struct host_checks;
 struct loop;
 struct store;
 
-#define HOST_CHECKS_MS 5000 /* a node that has not answered by then is reported as silent */
+#define HOST_CHECKS_MS        5000 /* a node that has not answered by then is reported as silent */
+#define HOST_CHECKS_REPORT_MS 5000 /* so long a node may take to report the end of a container */
 
 /* As dispatcher_note(). */
 typedef int host_checks_send(void *arg, struct id node, uint16_t method, const void *p, size_t n);

@@ -6,7 +6,8 @@
 
 #include "proto/health.pb-c.h"
 
-#define HOST_CHECK_PEERS_MAX 16
+#define HOST_CHECK_PEERS_MAX   16
+#define HOST_CHECK_MISSING_MAX 64 /* tasks in HostChecked.missing_tasks */
 
 /* Appends a finding to the array `*all`, which has `*n`. Copies the texts. */
 void host_finding_add(HostFinding ***all, size_t *n, const char *check, HostFinding__Level level,

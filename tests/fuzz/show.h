@@ -30,7 +30,7 @@ static inline void show_everything(const struct store *s)
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
         encode_service_open(&w, s, svc, true);
-        encode_service_status(&w, s, service_counts(s, svc), svc);
+        encode_service_status(&w, s, service_counts(s, svc), svc, svc->o->updated_at_ns);
         jw_end(&w, '}');
         shown(&w);
         encode_task_spec(&w, svc->spec->spec);

@@ -16,6 +16,7 @@
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/roots.h"
+#include "manager/store/rules/service_health.h"
 #include "manager/store/versions.h"
 #include "proto/logs/log_config.h"
 #include "proto/network/network_address.h"
@@ -163,9 +164,35 @@ void encode_service_open(struct json_writer *w, const struct store *s, const str
     encode_job_status(w, svc->spec->spec->job);
 }
 
-void encode_service_status(struct json_writer *w, const struct store *s,
-                           struct service_counts counts, const struct service *svc)
+static void encode_service_health(struct json_writer *w, const struct service_health *h)
 {
+    CLEANUP(freep) char *message = service_health_message(h);
+    jw_key_object(w, "Health");
+    jw_key_string(w, "State", health_state_name(h->state));
+    jw_key_string(w, "Level", health_level_name(h->level));
+    if (message != NULL)
+        jw_key_string(w, "Message", message);
+    if (message != NULL && h->cause != NULL)
+        jw_key_string(w, "Task", id_text(h->cause->id).s);
+    if (h->n_loops > 0) {
+        jw_key_array(w, "CrashLoops");
+        for (size_t i = 0; i < h->n_loops && i < HEALTH_LOOPS_NAMED_MAX; i++) {
+            jw_begin(w, '{');
+            if (h->loops[i]->slot != 0)
+                jw_key_uint(w, "Slot", h->loops[i]->slot);
+            else
+                jw_key_string(w, "NodeID", id_text(h->loops[i]->node_id).s);
+            jw_end(w, '}');
+        }
+        jw_end(w, ']');
+    }
+    jw_end(w, '}');
+}
+
+void encode_service_status(struct json_writer *w, const struct store *s,
+                           struct service_counts counts, const struct service *svc, int64_t now_ns)
+{
+    const struct service_health health = service_health(s, svc, counts, now_ns);
     const ServiceSpec *spec = svc->o->spec;
     uint64_t running = counts.running, completed = 0;
     uint64_t desired = spec_is_global(spec) ? counts.wanted : spec->replicas;
@@ -179,6 +206,7 @@ void encode_service_status(struct json_writer *w, const struct store *s,
     jw_key_uint(w, "RunningTasks", running);
     jw_key_uint(w, "DesiredTasks", desired);
     jw_key_uint(w, "CompletedTasks", completed);
+    encode_service_health(w, &health);
     jw_end(w, '}');
 }
 
@@ -324,6 +352,15 @@ static void encode_description(struct json_writer *w, const NodeDescription *d,
     jw_end(w, '}');
 }
 
+/* A node that went down before feature level 10, or by a clock that was ahead, was down at its last
+ * change at the latest. */
+void encode_down_since(struct json_writer *w, const Node *o)
+{
+    bool is_known = o->down_at_ns != 0 && o->down_at_ns <= o->updated_at_ns;
+    if (o->state == NODE__STATE__DOWN)
+        jw_key_time(w, "DownSince", is_known ? o->down_at_ns : o->updated_at_ns);
+}
+
 void encode_node_open(struct json_writer *w, const struct node *n, const char *tls_info)
 {
     const Node *o = n->o;
@@ -343,6 +380,7 @@ void encode_node_open(struct json_writer *w, const struct node *n, const char *t
                   is_full && o->message[0] == '\0' ? "its disk is full: it accepts no new tasks"
                                                    : o->message);
     jw_opt_true(w, "DiskFull", is_full);
+    encode_down_since(w, o);
     jw_key_string(w, "Addr", o->addr);
     jw_end(w, '}');
 }

@@ -25,7 +25,7 @@ void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData d
 void encode_service_open(struct json_writer *w, const struct store *s, const struct service *svc,
                          bool insert_defaults);
 void encode_service_status(struct json_writer *w, const struct store *s,
-                           struct service_counts counts, const struct service *svc);
+                           struct service_counts counts, const struct service *svc, int64_t now_ns);
 
 /* A task from '{' up to its last '}', without its networks. `spec_json`: what it was made from.
  * `trouble`: shown instead of its error, or NULL. */
@@ -36,6 +36,9 @@ void encode_task_open(struct json_writer *w, const struct task *t, const char *s
  * whole. It must have its `network` or `node_local`. */
 void encode_network_open(struct json_writer *w, const struct resource *r);
 void encode_attached_network(struct json_writer *w, const struct resource *r);
+
+/* The member "DownSince", if the node is down. */
+void encode_down_since(struct json_writer *w, const Node *o);
 
 /* A node from '{' up to its last '}'; `tls_info` is JSON. */
 void encode_node_open(struct json_writer *w, const struct node *n, const char *tls_info);

@@ -68,6 +68,7 @@ static void add_node(struct request *q, const void *wanted, struct id id, struct
     jw_key_string(w, "Availability", node_availability_name(n->o->spec->availability));
     jw_key_string(w, "State", node_state_name(n->o->state));
     jw_opt_string(w, "Message", n->o->message);
+    encode_down_since(w, n->o);
     jw_key_string(w, "Addr", n->o->addr);
     if (n->o->spec->role == NODE_SPEC__ROLE__MANAGER && n->o->manager_addr[0] != '\0')
         encode_manager_status(w, n, id_equal(id, a->ops->leader_id(a->arg)),
@@ -109,7 +110,8 @@ static void add_service(struct request *q, const void *wanted, struct id id, str
     encode_ports(w, "Ports", svc->o->ports, svc->o->n_ports);
     jw_key_uint(w, "PendingTasks", svc->tasks_in_state[TASK_STATE__PENDING]);
     encode_service_status(w, q->api->store,
-                          service_counter_get((struct service_counter *)wanted, svc), svc);
+                          service_counter_get((struct service_counter *)wanted, svc), svc,
+                          loop_wall_ns(q->api->loop));
     jw_end(w, '}');
 }
 

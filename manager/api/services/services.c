@@ -62,7 +62,8 @@ static void add_service(struct request *q, const void *wanted, struct id id, str
         return;
     jw_raw(w, json_cache_service(q->api->cache, svc));
     if (what->counter != NULL)
-        encode_service_status(w, q->api->store, service_counter_get(what->counter, svc), svc);
+        encode_service_status(w, q->api->store, service_counter_get(what->counter, svc), svc,
+                              loop_wall_ns(q->api->loop));
     jw_end(w, '}');
 }
 
@@ -118,6 +119,9 @@ void services_inspect(struct request *q)
         encode_service_open(&w, q->api->store, svc, true);
     else
         jw_raw(&w, json_cache_service(q->api->cache, svc));
+    if (request_flag(q, "status"))
+        encode_service_status(&w, q->api->store, service_counts(q->api->store, svc), svc,
+                              loop_wall_ns(q->api->loop));
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }

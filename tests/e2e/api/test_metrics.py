@@ -99,6 +99,9 @@ def test_the_numbers_follow_the_swarm(swarm):
                                      ("swarm_service_tasks_wanted", {"service": "nowhere"}, 5),
                                      ("swarm_service_tasks_running", {"service": "nowhere"}, 0),
                                      ("swarm_service_tasks_running", {"service": "web"}, 3),
+                                     ("swarm_service_healthy", {"service": "nowhere"}, 0),
+                                     ("swarm_service_healthy", {"service": "web"}, 1),
+                                     ("swarm_service_crash_loops", {"service": "nowhere"}, 0),
                                      ("swarm_nodes", {"role": "manager", "state": "ready"}, 2),
                                      ("swarm_sessions", {}, 3)):
         wait_until(lambda m=metric, l=labels, n=expected: leader(m, **l) == n, 30, f"{metric} {labels} == {expected}")

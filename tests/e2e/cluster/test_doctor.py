@@ -128,15 +128,45 @@ def test_the_volume_port_and_esp_are_measured_between_nodes(hosts):
     assert "h1" in found["h3", "esp"]["Message"] and "h2" in found["h3", "esp"]["Message"]
 
 
+def test_a_crash_loop_is_no_success_anywhere_and_ends_with_its_fix(hosts):
+    def swarm(*args, code=0):
+        done = hosts.swarm("h1", *args, check=False)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done
+
+    hosts.run("registry", "start")
+    box = hosts.image("box:1")
+    quickly = ("--init", "--update-monitor", "100ms", "--restart-delay", "100ms")
+    swarm("service", "create", "--name", "steady", "--mode", "global", *quickly, box, "sleep", "1000")
+    swarm("service", "create", "--name", "periodic", "--restart-delay", "1h", box, "true")
+    swarm("service", "create", "-d", "--name", "shaky", *quickly, "-e", "LIFE=1", box, "sh", "-c", "sleep $LIFE; exit 3")
+    wait_until(lambda: "shaky is in a crash loop" in swarm("service", "ls").stderr, 30, "a crash loop")
+    assert "is in a crash loop" in swarm("service", "scale", "--timeout", "2s", "shaky=1", code=9).stderr
+    assert [(f["Check"], f["Message"]) for f in doctor(hosts, "h1") if f["Level"] == "error"] == [
+        ("services", "shaky is in a crash loop: task: non-zero exit (3)")]
+
+    swarm("service", "update", "--env-add", "LIFE=1000", "shaky")
+    assert not errors(hosts, "h1")
+    assert swarm("service", "ls", "--format", "{{.Health}}").stdout.split() == ["scheduled", "healthy", "healthy"]
+    swarm("service", "rm", "steady", "periodic", "shaky")
+
+
 def test_a_lost_node_and_a_lost_quorum_are_named(hosts):
     hosts.swarm("h1", "node", "promote", "h2")
     wait_until(lambda: "Reachable" in hosts.swarm("h1", "node", "ls").stdout, 30, "a second manager")
     assert "two managers are no safer" in str(doctor(hosts, "h1"))
+    assert not errors(hosts, "h1")  # h2 is a standby on purpose
     hosts.swarm("h1", "node", "promote", "h3")
     wait_until(lambda: hosts.api("h1").get("/swarm.v1/quorum").json["Voters"] == 3, 30, "three voters")
     hosts.kill("h3")
     wait_until(lambda: hosts.api("h1").get("/nodes/h3").json["Status"]["State"] == "down", 30, "h3 is down")
-    assert errors(hosts, "h1").keys() == {("h3", "nodes"), ("h3", "quorum")}
+    since = hosts.api("h1").get("/nodes/h3").json["Status"]["DownSince"]
+    hosts.swarm("h1", "node", "update", "--label-add", "broken=yes", "h3")
+    assert hosts.api("h2").get("/nodes/h3").json["Status"]["DownSince"] == since
+    found = errors(hosts, "h1")
+    assert found.keys() == {("h3", "nodes"), ("h3", "quorum")}
+    for text in (found["h3", "nodes"]["Message"], hosts.swarm("h1", "node", "ls").stderr):
+        assert f"is down since {since[:19]}Z" in text
     hosts.kill("h2")
     wait_until(lambda: not hosts.api("h1").get("/swarm.v1/quorum").json["HasQuorum"], 30, "no leader")
     found = wait_until(lambda: (e := errors(hosts, "h1")) and ("", "quorum") in e and e, 30, "no quorum")

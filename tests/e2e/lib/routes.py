@@ -168,7 +168,7 @@ GOOD = {
     "DELETE /nodes/*": Good(400, "force="),
 
     "GET /services": Good(query="filters=&status="),
-    "GET /services/*": Good(query="insertDefaults="),
+    "GET /services/*": Good(query="insertDefaults=&status="),
     "GET /services/*/logs": Good(query=LOGS),
     "POST /services/create": Good(201, body=SERVICE),
     "POST /services/*/update": Good(query="version=<version>&rollback=&registryAuthFrom=", name="idle",

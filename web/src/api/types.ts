@@ -29,6 +29,7 @@ export interface NodeRow {
     Availability: string;
     State: string;
     Message?: string;
+    DownSince?: string;
     Addr: string;
     ManagerStatus?: ManagerStatus;
     Tasks: { Running: number; Starting: number; Unhealthy: number };
@@ -45,7 +46,7 @@ export interface SwarmNode {
         Resources?: { NanoCPUs?: number; MemoryBytes?: number };
         Engine?: { EngineVersion?: string; Labels?: Labels };
     };
-    Status: { State: string; Message?: string; Addr?: string };
+    Status: { State: string; Message?: string; DownSince?: string; Addr?: string };
     ManagerStatus?: ManagerStatus;
 }
 
@@ -54,6 +55,13 @@ export interface Port {
     TargetPort: number;
     PublishedPort?: number;
     PublishMode: string;
+}
+
+/** A manager of version 0.2 sends none. */
+export interface ServiceHealth {
+    State: string;
+    Level: "ok" | "warning" | "error";
+    Message?: string;
 }
 
 export interface ServiceRow {
@@ -66,7 +74,7 @@ export interface ServiceRow {
     UpdateState?: string;
     Ports?: Port[];
     PendingTasks: number;
-    ServiceStatus: { RunningTasks: number; DesiredTasks: number; CompletedTasks: number };
+    ServiceStatus: { RunningTasks: number; DesiredTasks: number; CompletedTasks: number; Health?: ServiceHealth };
 }
 
 interface Resources {

@@ -1,6 +1,7 @@
 // The findings of `swarm doctor`, from the routes that it reads. The wording follows cli/system/doctor_findings.c.
-import type { Image, NodeRow, Quorum, SwarmNode } from "../api/types";
-import { byName, duration, groupBy, shortId } from "./format";
+import type { Image, NodeRow, Quorum, ServiceRow, SwarmNode } from "../api/types";
+import { byName, duration, groupBy, relativeTime, shortId } from "./format";
+import { lacksVoters } from "./health";
 
 const CLOCK_WARNING_MS = 1000;
 const BACKUP_SLACK_MS = 600_000;
@@ -44,11 +45,29 @@ export function quorumFindings({ HasQuorum, Managers }: Quorum): Finding[] {
     return findings;
 }
 
-export function nodeFindings(nodes: NodeRow[]): Finding[] {
-    return nodes.flatMap(({ State: state, Message: message, Availability: availability, Hostname: name }) => {
+/** Managers that answer, but do not vote or keep up. */
+export function managerFindings(quorum: Quorum, nodes: NodeRow[]): Finding[] {
+    return nodes.filter((node) => node.Role === "manager").flatMap(({ ID, Hostname: name, ManagerStatus: status }) => {
+        const member = quorum.Managers.find((manager) => manager.ID === ID), remedy = "on a manager: swarm doctor";
+        if (member?.Answers === false) return [];
+        if (member === undefined || status?.Reachability !== "reachable") return error("quorum", "this manager does not keep up with the leader", remedy, name);
+        return !member.Voter && lacksVoters(quorum) ? error("quorum", "this manager does not vote", remedy, name) : [];
+    });
+}
+
+export function serviceFindings(services: ServiceRow[]): Finding[] {
+    return services.flatMap(({ Name: name, ServiceStatus: { Health: health } }): Finding | [] => {
+        if (health === undefined) return warning("services", "they were not checked: the leader runs an older version", "upgrade all managers");
+        return health.Level === "ok" ? [] : { Check: "services", Level: health.Level, Message: `service ${name} ${health.Message}`, Remedy: `swarm service explain ${name}` };
+    });
+}
+
+export function nodeFindings(nodes: NodeRow[], nowMs: number): Finding[] {
+    return nodes.flatMap(({ State: state, Message: message, DownSince: since, Availability: availability, Hostname: name }) => {
         if (state === "ready") return message ? warning("nodes", message, "on that node: swarm doctor", name) : [];
         const finding = availability === "drain" ? warning : error;
-        return finding("nodes", `this node is ${state}${message ? `: ${message}` : ""}`, "on that node: swarm doctor; if it is permanently lost: swarm node rm NODE", name);
+        const what = since ? `went down ${relativeTime(since, nowMs)}` : `is ${state}`;
+        return finding("nodes", `this node ${what}${message ? `: ${message}` : ""}`, "on that node: swarm doctor; if it is permanently lost: swarm node rm NODE", name);
     });
 }
 

@@ -1,27 +1,37 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { NodeRow, Quorum, ServiceRow } from "../api/types";
-import { hostFindings, mergeFindings } from "./findings";
+import type { NodeRow, Quorum, ServiceHealth, ServiceRow } from "../api/types";
+import { hostFindings, managerFindings, mergeFindings, serviceFindings } from "./findings";
 import { bytes, relativeTime } from "./format";
 import { quorumHealth, serviceHealth, stacksOf } from "./health";
 
-function service(running: number, desired: number, more: Partial<ServiceRow> = {}): ServiceRow {
-    const ServiceStatus = { RunningTasks: running, DesiredTasks: desired, CompletedTasks: 1 };
-    return { ID: "", Name: "", Image: "", Mode: "replicated", UpdatedAt: "", PendingTasks: 0, ServiceStatus, ...more };
+function service(State: string, Level: ServiceHealth["Level"], running: number, desired: number, more: Partial<ServiceRow> = {}): ServiceRow {
+    const ServiceStatus = { RunningTasks: running, DesiredTasks: desired, CompletedTasks: 1, Health: { State, Level, Message: "crashes" } };
+    return { ID: "", Name: "web", Image: "", Mode: "replicated", UpdatedAt: "", PendingTasks: 0, ServiceStatus, ...more };
 }
 
-test("a service's state follows from its tasks, unless it is being updated", () => {
-    const services = [
-        service(3, 3, { UpdateState: "completed" }), service(1, 3), service(0, 3), service(0, 0), service(2, 3, { PendingTasks: 1 }),
-        service(2, 3, { UpdateState: "updating" }), service(0, 1, { Mode: "replicated-job" }),
-    ];
-    assert.deepEqual(services.map((s) => serviceHealth(s).label), ["Running", "Degraded", "Down", "Stopped", "Pending", "Updating", "Completed"]);
+test("a service is green only on the manager's word, whatever its counts", () => {
+    const ofOlderManager = service("", "ok", 1, 1, { ServiceStatus: { RunningTasks: 1, DesiredTasks: 1, CompletedTasks: 0 } });
+    const services = [service("healthy", "ok", 1, 1), service("crash-loop", "error", 1, 1), service("updating", "ok", 1, 1), ofOlderManager];
+    assert.deepEqual(services.map(serviceHealth).map(({ tone, label }) => `${tone} ${label}`), ["good Running", "bad Crash loop", "busy Updating", "idle Not known"]);
+    assert.deepEqual(serviceFindings(services).map(({ Level }) => Level), ["error", "warning"]);
 });
 
 test("a stack of any name has the state of its worst service, and does not count jobs", () => {
     const Stack = "__proto__";
-    const stacks = stacksOf([service(2, 2, { Stack }), service(0, 1, { Stack }), service(0, 5, { Stack, Mode: "global-job" }), service(1, 1)]);
+    const stacks = stacksOf([
+        service("healthy", "ok", 2, 2, { Stack }), service("down", "error", 0, 1, { Stack }),
+        service("completed", "ok", 0, 5, { Stack, Mode: "global-job" }), service("healthy", "ok", 1, 1),
+    ]);
     assert.deepEqual(stacks.map(({ name, health, running, desired }) => [name, health.label, running, desired]), [[Stack, "Degraded", 2, 3]]);
+});
+
+test("only one of an even number of managers may be without a vote", () => {
+    const named = (votes: boolean[]) => managerFindings(
+        { Voters: votes.filter(Boolean).length, Managers: votes.map((Voter, i) => ({ ID: `${i}`, Voter, Answers: true })) } as Quorum,
+        votes.map((_, i) => ({ ID: `${i}`, Hostname: `h${i}`, Role: "manager", ManagerStatus: { Reachability: "reachable" } }) as NodeRow),
+    ).map((finding) => finding.node);
+    assert.deepEqual([named([true, false]), named([true, false, false])], [[], ["h1", "h2"]]);
 });
 
 test("the quorum says how many more managers may fail", () => {

@@ -47,18 +47,14 @@ export function isJob(service: ServiceRow): boolean {
     return service.Mode.endsWith("-job");
 }
 
-export function serviceHealth(service: ServiceRow): Health {
-    const { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed } = service.ServiceStatus;
-    if (isJob(service)) {
-        if (service.PendingTasks > 0) return { tone: "warn", label: "Pending" };
-        return running > 0 ? { tone: "busy", label: "Running" } : { tone: "idle", label: completed > 0 ? "Completed" : "Not running" };
-    }
-    const update = updateHealth(service.UpdateState);
-    if (update !== undefined) return update;
-    if (desired === 0) return { tone: "idle", label: "Stopped" };
-    if (running >= desired) return { tone: "good", label: "Running" };
-    if (service.PendingTasks > 0) return { tone: running === 0 ? "bad" : "warn", label: "Pending" };
-    return running === 0 ? { tone: "bad", label: "Down" } : { tone: "warn", label: "Degraded" };
+const CALM_TONES = new Map<string, Tone>([["healthy", "good"], ["scheduled", "good"], ["completed", "idle"], ["stopped", "idle"]]);
+
+/** The manager decides a service's health; this only chooses its color and word. */
+export function serviceHealth({ ServiceStatus: { Health: health } }: ServiceRow): Health {
+    if (health === undefined) return { tone: "idle", label: "Not known" };
+    const label = health.State === "healthy" ? "Running" : capitalized(health.State.replaceAll("-", " "));
+    if (health.Level === "ok") return { tone: CALM_TONES.get(health.State) ?? "busy", label };
+    return { tone: health.Level === "error" ? "bad" : "warn", label };
 }
 
 export interface Stack {
@@ -108,6 +104,11 @@ export function taskHealth(task: Task): Health {
     return { tone: state === "running" ? "good" : "busy", label };
 }
 
+/** Of an even number of managers, one is a standby on purpose. */
+export function lacksVoters({ Voters, Managers }: Quorum): boolean {
+    return Voters < Managers.length - (Managers.length % 2 === 0 ? 1 : 0);
+}
+
 /** `spare` is how many more managers may fail. */
 export function quorumHealth(quorum: Quorum): Health & { answering: number; spare: number } {
     const answering = quorum.Managers.filter((manager) => manager.Voter && manager.Answers).length;
@@ -115,5 +116,5 @@ export function quorumHealth(quorum: Quorum): Health & { answering: number; spar
     if (!quorum.HasQuorum) return { tone: "bad", label: "No quorum", answering, spare };
     // A leader steps down only some time after it has lost the others.
     if (answering * 2 <= quorum.Voters) return { tone: "bad", label: "Quorum in doubt", answering, spare };
-    return answering < quorum.Voters ? { tone: "warn", label: "Degraded", answering, spare } : { tone: "good", label: "Healthy", answering, spare };
+    return answering < quorum.Voters || lacksVoters(quorum) ? { tone: "warn", label: "Degraded", answering, spare } : { tone: "good", label: "Healthy", answering, spare };
 }

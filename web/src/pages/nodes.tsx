@@ -25,7 +25,13 @@ function NodeTable({ nodes }: { nodes: NodeRow[] }) {
                 { title: "Node", sortKey: (n) => n.Hostname, cell: (n) => <a class="name" href={href("nodes", n.ID)}>{visible(n.Hostname || n.ID)}</a> },
                 {
                     title: "State", sortKey: (n) => urgency(nodeHealth(n)),
-                    cell: (n) => <><Status {...nodeHealth(n)} />{n.Message && <small class="detail">{visible(n.Message)}</small>}</>,
+                    cell: (n) => (
+                        <>
+                            <Status {...nodeHealth(n)} />
+                            {n.DownSince && <small class="detail">Went down <Time at={n.DownSince} /></small>}
+                            {n.Message && <small class="detail">{visible(n.Message)}</small>}
+                        </>
+                    ),
                 },
                 { title: "Role", sortKey: nodeRole, cell: nodeRole },
                 { title: "Address", sortKey: (n) => n.Addr, cell: (n) => n.Addr },
@@ -111,6 +117,7 @@ function NodeFacts({ node: { ID, CreatedAt, Spec, Description, Status } }: { nod
     const { Platform: platform, Resources: resources, Engine: engine } = Description;
     return (
         <Facts rows={[
+            ["Went down", Status.DownSince && <Time at={Status.DownSince} />],
             ["Address", Status.Addr],
             ["Resources", resources && `${plural((resources.NanoCPUs ?? 0) / 1e9, "CPU")}, ${bytes(resources.MemoryBytes ?? 0)}`],
             ["Platform", platform && `${platform.OS}/${platform.Architecture}`],

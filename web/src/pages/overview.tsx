@@ -6,7 +6,7 @@ import type { NodeRow, Quorum, ServiceRow } from "../api/types";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { count, sum, visible } from "../model/format";
-import { type Health, isJob, needsAttention, quorumHealth, serviceHealth, urgency } from "../model/health";
+import { type Health, isJob, lacksVoters, needsAttention, quorumHealth, serviceHealth, urgency } from "../model/health";
 import { DoctorCard } from "../panels/doctor";
 import { NodeGrid } from "../panels/node_grid";
 import { ServiceTable } from "../panels/service_table";
@@ -48,7 +48,8 @@ function serviceFigure(services: ServiceRow[]): Figure {
     const states = services.map(serviceHealth);
     const troubled = states.filter(needsAttention).length, busy = services.filter((s, i) => !isJob(s) && states[i].tone === "busy").length;
     let note: Health = services.length > 0 ? { tone: "good", label: "All healthy" } : { tone: "idle", label: "None deployed" };
-    if (busy > 0) note = { tone: "busy", label: `${count(busy)} updating` };
+    if (busy > 0) note = { tone: "busy", label: `${count(busy)} starting or updating` };
+    if (services.some((service) => service.ServiceStatus.Health === undefined)) note = { tone: "idle", label: "Not known" };
     if (troubled > 0) note = { tone: "warn", label: `${count(troubled)} not healthy` };
     return { part: services.length - troubled, whole: services.length, note };
 }
@@ -64,13 +65,14 @@ function taskFigure(services: ServiceRow[]): Figure {
 
 function Managers({ quorum, nodes }: { quorum: Quorum; nodes?: NodeRow[] }) {
     const leader = quorum.HasQuorum ? nodes?.find((node) => node.ManagerStatus?.Leader)?.ID : undefined;
+    const nonVoter: Health = lacksVoters(quorum) ? { tone: "warn", label: "Not voting" } : { tone: "idle", label: "Standby" };
     return (
         <ul class="rows">
             {quorum.Managers.map(({ ID, Hostname, Addr, Answers, Voter, Error }) => (
                 <li key={ID} class="spread" title={Error}>
                     <span><a class="name" href={href("nodes", ID)}>{visible(Hostname || ID)}</a> <small class="muted">{Addr}</small></span>
                     {Answers
-                        ? <Status tone={Voter ? "good" : "busy"} label={ID === leader ? "Leader" : Voter ? "Reachable" : "Joining"} />
+                        ? <Status {...(Voter ? { tone: "good", label: ID === leader ? "Leader" : "Reachable" } : nonVoter)} />
                         : <Status tone="bad" label="Unreachable" />}
                 </li>
             ))}

@@ -114,11 +114,10 @@ export function FailureCard({ task, title }: { task: Task; title: string }) {
 }
 
 /** An old failure is shown only while the service lacks tasks. */
-export function Diagnosis({ serviceId, lacksTasks }: { serviceId: string; lacksTasks: boolean }) {
+export function Diagnosis({ serviceId, lacksTasks, isLoop }: { serviceId: string; lacksTasks: boolean; isLoop: boolean }) {
     const tasks = useResource(tasksQuery({ service: [serviceId] })).data?.items ?? [];
     const failed = tasks.filter(hasFailed).sort((a, b) => byName(a.Status.Timestamp, b.Status.Timestamp)).at(-1);
     const isRecent = failed !== undefined && Date.now() - Date.parse(failed.Status.Timestamp) < FAILURE_SHOWN_MS;
-    const isLoop = (failed?.Status.Restarts ?? 0) > 1;
     return (
         <>
             {tasks.some((task) => isCurrent(task) && task.Status.State === "pending" && task.Status.Err) && <PendingCard serviceId={serviceId} />}

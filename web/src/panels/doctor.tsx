@@ -1,6 +1,6 @@
 // The card with the findings of `swarm doctor`.
 import { useState } from "preact/hooks";
-import { quorumQuery } from "../api/queries";
+import { quorumQuery, servicesQuery } from "../api/queries";
 import { useResource } from "../api/resource";
 import type { Image, NodeRow, SwarmNode } from "../api/types";
 import { useRights } from "../app/rights";
@@ -18,15 +18,18 @@ function useFindings(nodes: NodeRow[] | undefined, isThorough: boolean) {
     const { administerSwarm } = useRights();
     const hasLeader = nodes !== undefined;
     const quorum = useResource(quorumQuery);
+    const services = useResource(hasLeader && servicesQuery);
     const backups = useResource<findings.Backups>(hasLeader && { key: "/swarm.v1/backups", pollMs: 60_000 });
     const images = useResource<Image[]>(hasLeader && { key: "/swarm.v1/images?missing=1", pollMs: 60_000 });
     const hosts = useResource<findings.HostReports>(hasLeader && administerSwarm && { key: "/swarm.v1/doctor/nodes", pollMs: 120_000 });
     const dataPath = useResource<findings.DataPath>(isThorough && { key: "/swarm.v1/networks/probe", pollMs: Infinity });
     const versions = useResource<SwarmNode[]>(isThorough && { key: "/nodes", pollMs: Infinity });
-    const sources = [quorum, backups, images, hosts, dataPath, versions];
+    const sources = [quorum, services, backups, images, hosts, dataPath, versions];
     const all = [
         quorum.data && findings.quorumFindings(quorum.data),
-        nodes && findings.nodeFindings(nodes),
+        quorum.data && nodes && findings.managerFindings(quorum.data, nodes),
+        nodes && findings.nodeFindings(nodes, Date.now()),
+        services.data && findings.serviceFindings(services.data),
         nodes && hosts.data && findings.hostFindings(hosts.data, nodes),
         dataPath.data && findings.dataPathFindings(dataPath.data),
         versions.data && findings.versionFindings(versions.data),
@@ -56,7 +59,7 @@ export function DoctorCard({ nodes }: { nodes?: NodeRow[] }) {
     return (
         <Card title="Doctor" actions={administerSwarm && button}>
             {problems.length === 0 && (isChecking || nodes === undefined ? <Loading what="the findings" /> : (
-                <Empty icon="good" title="No problems found">{administerSwarm ? "The hosts" : "The nodes"}, the quorum and the backups were checked.</Empty>
+                <Empty icon="good" title="No problems found">{administerSwarm ? "The hosts" : "The nodes"}, the quorum, the services and the backups were checked.</Empty>
             ))}
             {problems.length > 0 && (
                 <ul class="rows">

@@ -6,7 +6,7 @@ import { href, navigate } from "../app/router";
 import { byName, bytes, count, groupBy, plural, sum, visible } from "../model/format";
 import { type Health, isCurrent, needsAttention, nodeHealth, nodeRole, taskHealth, urgency } from "../model/health";
 import { Icon } from "../ui/icon";
-import { Status } from "../ui/text";
+import { Status, Time } from "../ui/text";
 
 const CARDS_MAX = 12;
 const NAMED_TASKS_MAX = 300; // in the swarm; above it only the counts are read
@@ -47,6 +47,7 @@ function NodeCard({ node, tasks, names }: { node: NodeRow; tasks?: Task[]; names
             <small class="muted">{nodeRole(node)} · {plural((node.NanoCPUs ?? 0) / 1e9, "CPU")} · {bytes(node.MemoryBytes ?? 0)}</small>
             {tasks && <TaskChips tasks={tasks} names={names} />}
             <small class="muted">{node.State === "ready" ? taskSummary(node) : visible(node.Message ?? "")}</small>
+            {node.DownSince && <small class="muted">Went down <Time at={node.DownSince} /></small>}
         </li>
     );
 }

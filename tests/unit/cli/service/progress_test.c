@@ -325,7 +325,85 @@ START_TEST(a_task_of_a_job_may_wait_for_the_room_that_another_takes)
 }
 END_TEST
 
-UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now,
+/* Two replicas, whose last update is long over. */
+#define WITH_HEALTH(state)                                                                         \
+    "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},\"UpdateStatus\":{\"State\":"          \
+    "\"completed\",\"CompletedAt\":\"2026-01-01T00:00:00Z\"},\"ServiceStatus\":{\"Health\":"       \
+    "{\"State\":\"" state "\",\"Message\":\"why\",\"Task\":\"t1\"}}}"
+
+START_TEST(running_tasks_have_not_converged_until_the_manager_says_that_they_stay_up)
+{
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, WITH_HEALTH("restarting"), RUNNING, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 0, WITH_HEALTH("crash-loop"), RUNNING, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, PROGRESS_CRASH_LOOP_MS, WITH_HEALTH("crash-loop"), RUNNING, false),
+                     PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, PROGRESS_CRASH_LOOP_MS, WITH_HEALTH("healthy"), RUNNING, false),
+                     PROGRESS_CONVERGED);
+    progress_done(&p);
+}
+END_TEST
+
+START_TEST(a_crash_loop_is_given_up_after_a_while_unless_it_is_waited_out)
+{
+    for (int outwaits = 0; outwaits <= 1; outwaits++) {
+        struct progress p;
+        progress_init(&p);
+        p.outwaits_crash_loop = outwaits;
+        ck_assert_int_eq(step(&p, 0, WITH_HEALTH("crash-loop"), "[]", false), PROGRESS_WAIT);
+        ck_assert_int_eq(step(&p, PROGRESS_CRASH_LOOP_MS, WITH_HEALTH("crash-loop"), "[]", false),
+                         outwaits ? PROGRESS_WAIT : PROGRESS_CRASH_LOOP);
+        ck_assert_str_eq(outwaits ? p.late_task : p.failed_task, "t1");
+        progress_done(&p);
+    }
+}
+END_TEST
+
+START_TEST(a_service_whose_tasks_have_ended_is_not_waited_for)
+{
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, WITH_HEALTH("scheduled"), "[]", false), PROGRESS_CONVERGED);
+    ck_assert_int_eq(step(&p, 0, WITH_HEALTH("completed"), "[]", false), PROGRESS_CONVERGED);
+    ck_assert_int_eq(step(&p, 0, WITH_HEALTH("failed"), "[]", false), PROGRESS_TASK_FAILED);
+    progress_done(&p);
+}
+END_TEST
+
+START_TEST(a_task_that_began_after_the_last_update_is_watched)
+{
+    static const char tasks[] = "[" TASK(
+        1, "n1", "running", "") ",{\"Slot\":2,\"Status\":"
+                                "{\"State\":\"running\",\"Timestamp\":\"2026-01-02T00:00:00Z\"}}]";
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, WITH_HEALTH("healthy"), tasks, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, PROGRESS_VERIFY_MS, WITH_HEALTH("healthy"), tasks, false),
+                     PROGRESS_CONVERGED);
+    progress_done(&p);
+}
+END_TEST
+
+START_TEST(a_scale_to_0_ends_when_the_tasks_on_ready_nodes_have_stopped)
+{
+    static const char none[] = "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":0}}}}";
+    static const char stopped[] =
+        "[" TASK(1, "n1", "shutdown", "") "," TASK(2, "n2", "running", "") "]";
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, none, RUNNING, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 0, none, stopped, false), PROGRESS_CONVERGED);
+    progress_done(&p);
+}
+END_TEST
+
+UNIT_MAIN("cli/progress", a_scale_to_0_ends_when_the_tasks_on_ready_nodes_have_stopped,
+          running_tasks_have_not_converged_until_the_manager_says_that_they_stay_up,
+          a_crash_loop_is_given_up_after_a_while_unless_it_is_waited_out,
+          a_service_whose_tasks_have_ended_is_not_waited_for,
+          a_task_that_began_after_the_last_update_is_watched,
+          a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now,
           a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs,
           a_task_of_a_job_may_wait_for_the_room_that_another_takes,
           no_line_is_wider_than_the_terminal_and_the_picture_no_taller,

@@ -36,7 +36,7 @@ START_TEST(older_versions_and_wrong_clocks_are_named)
     json_t *hosts = json_pack("{s[{ss sb si} {ss sb} {ss sb si}]}", "Nodes", "ID", "a", "Answered",
                               1, "ClockOffsetMs", 2500, "ID", "b", "Answered", 0, "ID", "c",
                               "Answered", 1, "ClockOffsetMs", -3600000);
-    doctor_judge_nodes(findings, nodes);
+    doctor_judge_nodes(findings, nodes, 0);
     doctor_judge_hosts(findings, nodes, hosts, "a");
     then_found(findings, "ok : 3 of 3 are ready\n"
                          "warning b: runs 0.9.0, while other nodes run 0.10.0\n"
@@ -52,7 +52,7 @@ START_TEST(the_message_of_a_ready_node_is_a_warning)
     CLEANUP(json_decrefp) json_t *nodes = json_pack("[oo]", node("a", "0.2.0"), node("b", "0.2.0"));
     json_object_set_new(json_object_get(json_array_get(nodes, 1), "Status"), "Message",
                         json_string("requests to published ports may fail"));
-    doctor_judge_nodes(findings, nodes);
+    doctor_judge_nodes(findings, nodes, 0);
     then_found(findings, "ok : 2 of 2 are ready\n"
                          "warning b: requests to published ports may fail\n"
                          "ok : all nodes run 0.2.0\n");
@@ -98,6 +98,64 @@ START_TEST(an_image_that_lacks_a_copy_is_a_warning_and_a_lost_one_an_error)
 }
 END_TEST
 
-UNIT_MAIN("cli/doctor_findings", an_image_that_lacks_a_copy_is_a_warning_and_a_lost_one_an_error,
+/* A letter for each manager, of which the first leads: v votes, s is a standby, x is not in Raft's
+ * configuration, - does not answer. Capitals are behind; ? and ! are voters that the leader cannot
+ * reach, and that have no leader. */
+static void then_managers(const char *letters, const char *expected)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array(), *nodes = json_array();
+    CLEANUP(json_decrefp) json_t *quorum = json_pack("{s[]}", "Managers");
+    for (const char *c = letters; *c != '\0'; c++) {
+        const char name[] = {(char)('a' + (c - letters)), '\0'};
+        json_t *n = node(name, "0.3.0");
+        spec_set(n, "Spec.Role", json_string("manager"));
+        spec_set(n, "ManagerStatus.Leader", json_boolean(c == letters));
+        spec_set(n, "ManagerStatus.Reachability",
+                 json_string(*c == '?' ? "unreachable" : "reachable"));
+        json_array_append_new(nodes, n);
+        if (*c != 'x')
+            json_array_append_new(json_get(quorum, "Managers"),
+                                  json_pack("{ss sb sb sb si}", "ID", name, "Voter",
+                                            *c != 's' && *c != 'S', "Answers", *c != '-',
+                                            "HasLeader", *c != '!', "Index",
+                                            *c == 'V' || *c == 'S' ? 7 : 90));
+    }
+    doctor_judge_managers(findings, quorum, nodes, doctor_leader_index(quorum, nodes));
+    then_found(findings, expected);
+}
+
+START_TEST(a_manager_must_keep_up_and_only_one_of_an_even_number_may_not_vote)
+{
+    then_managers("v", "");
+    then_managers("vs", "");
+    then_managers("vvvs", "");
+    then_managers("vv-", "");
+    then_managers("vS", "error b: this manager does not vote or keep up: its log ends at entry 7, "
+                        "and the leader's has reached 90\n");
+    then_managers("vvV", "error c: this manager does not keep up: its log ends at entry 7, and the "
+                         "leader's has reached 90\n");
+    then_managers("v?!",
+                  "error b: this manager does not keep up: the leader cannot replicate to it\n"
+                  "error c: this manager does not keep up: it has no contact with the leader\n");
+    then_managers(
+        "vsx",
+        "error b: this manager does not vote: 1 of 3 managers vote, where 3 should\n"
+        "error c: this manager does not vote or keep up: it is no member of the Raft group\n");
+}
+END_TEST
+
+START_TEST(services_of_an_older_leader_are_not_called_well)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    CLEANUP(json_decrefp)
+    json_t *services = json_pack("[{ss s{}}]", "Name", "web", "ServiceStatus");
+    doctor_judge_services(findings, services);
+    then_found(findings, "warning : were not checked: the leader runs an older version\n");
+}
+END_TEST
+
+UNIT_MAIN("cli/doctor_findings", a_manager_must_keep_up_and_only_one_of_an_even_number_may_not_vote,
+          services_of_an_older_leader_are_not_called_well,
+          an_image_that_lacks_a_copy_is_a_warning_and_a_lost_one_an_error,
           older_versions_and_wrong_clocks_are_named, the_message_of_a_ready_node_is_a_warning,
           a_failed_and_an_overdue_backup_are_named)

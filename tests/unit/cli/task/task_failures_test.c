@@ -1,4 +1,4 @@
-/* task_failures_test.c - which slots are reported, and which of them as crash loops. */
+/* task_failures_test.c - which slots are reported. */
 #include "cli/task/task_failures.h"
 
 #include "cli/spec/spec.h"
@@ -24,7 +24,7 @@ static json_t *add_task(json_t *tasks, int slot, int age_s, const char *state, c
     return task;
 }
 
-/* "SLOT STATE[ loop RESTARTS][ +ALIKE];" for each failure. Empties `tasks`. */
+/* "SLOT STATE[ xRESTARTS][ +ALIKE];" for each failure. Empties `tasks`. */
 static void then_found(json_t *tasks, const char *expected)
 {
     CLEANUP(json_decrefp) json_t *failures = task_failures_find(tasks, NOW_NS);
@@ -33,8 +33,8 @@ static void then_found(json_t *tasks, const char *expected)
     json_t *f;
     json_array_foreach(failures, i, f) {
         buf_addf(&text, "%lld %s", spec_number(f, "Task.Slot"), spec_text(f, "Task.Status.State"));
-        if (json_is_true(json_get(f, "IsCrashLoop")))
-            buf_addf(&text, " loop %lld", spec_number(f, "Restarts"));
+        if (spec_number(f, "Restarts") > 0)
+            buf_addf(&text, " x%lld", spec_number(f, "Restarts"));
         if (spec_number(f, "Alike") > 0)
             buf_addf(&text, " +%lld", spec_number(f, "Alike"));
         buf_adds(&text, ";");
@@ -43,26 +43,26 @@ static void then_found(json_t *tasks, const char *expected)
     json_array_clear(tasks);
 }
 
-START_TEST(a_loop_is_counted_beyond_the_task_history)
+START_TEST(restarts_are_counted_beyond_the_task_history)
 {
     CLEANUP(json_decrefp) json_t *tasks = json_array();
     add_task(tasks, 1, 8, "failed", "exit 1", 40);
     add_task(tasks, 1, 2, "ready", "", 41);
     add_task(tasks, 2, 900, "running", "", 0);
-    then_found(tasks, "1 failed loop 41;");
+    then_found(tasks, "1 failed x41;");
 
     add_task(tasks, 1, 8, "complete", "", 3); /* its command ends at once */
     add_task(tasks, 1, 2, "running", "", 4);
-    then_found(tasks, "1 complete loop 4;");
+    then_found(tasks, "1 complete x4;");
 }
 END_TEST
 
-START_TEST(a_slot_that_runs_again_is_no_loop_and_is_forgotten_after_ten_minutes)
+START_TEST(a_slot_that_runs_again_is_forgotten_after_ten_minutes)
 {
     CLEANUP(json_decrefp) json_t *tasks = json_array();
     add_task(tasks, 1, 200, "failed", "exit 1", 5);
     add_task(tasks, 1, 190, "running", "", 6);
-    then_found(tasks, "1 failed;");
+    then_found(tasks, "1 failed x6;");
 
     add_task(tasks, 1, 700, "failed", "exit 1", 5);
     add_task(tasks, 1, 690, "running", "", 6);
@@ -78,7 +78,7 @@ START_TEST(a_slot_that_was_given_up_stays_and_a_completed_job_is_well)
 {
     CLEANUP(json_decrefp) json_t *tasks = json_array();
     add_task(tasks, 1, 90000, "failed", "exit 1", 3);
-    then_found(tasks, "1 failed;");
+    then_found(tasks, "1 failed x3;");
 
     add_task(tasks, 1, 9000, "failed", "exit 1", 0);
     spec_set(add_task(tasks, 1, 8000, "complete", "", 1), "JobIteration.Index", json_integer(1));
@@ -93,11 +93,11 @@ START_TEST(slots_with_one_error_are_reported_once_and_starting_ones_last)
         add_task(tasks, slot, 100 + slot, "pending", "no suitable node", 0);
     add_task(tasks, 51, 2, "starting", "", 0);
     add_task(tasks, 52, 9, "rejected", "No such image", 4);
-    then_found(tasks, "52 rejected;1 pending +49;51 starting;");
+    then_found(tasks, "52 rejected x4;1 pending +49;51 starting;");
 }
 END_TEST
 
-UNIT_MAIN("cli/task_failures", a_loop_is_counted_beyond_the_task_history,
-          a_slot_that_runs_again_is_no_loop_and_is_forgotten_after_ten_minutes,
+UNIT_MAIN("cli/task_failures", restarts_are_counted_beyond_the_task_history,
+          a_slot_that_runs_again_is_forgotten_after_ten_minutes,
           a_slot_that_was_given_up_stays_and_a_completed_job_is_well,
           slots_with_one_error_are_reported_once_and_starting_ones_last)

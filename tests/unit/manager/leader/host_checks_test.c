@@ -1,6 +1,7 @@
 /* host_checks_test.c - tests manager/leader/host_checks.c. */
 #include "manager/leader/host_checks.h"
 
+#include "common/buf.h"
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
@@ -16,6 +17,7 @@ static struct host_checks *checks;
 static uint64_t number;
 static json_t *result;
 static int results;
+static struct buf running; /* HostCheck.running_tasks of all nodes */
 
 /* By hostname, from 'A' on: how the first was asked to test the second. */
 #define NODES_MAX 20
@@ -26,6 +28,8 @@ static int send_note(void *arg, struct id node, uint16_t method, const void *p, 
     (void)arg, (void)method;
     HostCheck *q = host_check__unpack(NULL, n, p);
     number = q->number;
+    if (q->running_tasks.len > 0)
+        buf_add(&running, q->running_tasks.data, q->running_tasks.len);
     const char *name = store_node(g->store, node)->o->description->hostname;
     for (size_t i = 0; i < q->n_peers; i++)
         roles[name[0] - 'A'][q->peers[i]->name[0] - 'A'] =
@@ -156,6 +160,43 @@ START_TEST(peers_are_mutual_and_one_of_each_pair_begins)
 }
 END_TEST
 
-UNIT_MAIN("manager/leader/host_checks", peers_are_mutual_and_one_of_each_pair_begins,
+START_TEST(a_task_without_a_container_is_an_error_unless_its_end_is_reported_soon)
+{
+    g = given_new();
+    given_node(g, "A");
+    given_service(g, "web", 3);
+    struct id lost = given_task(g, "web", 1, TASK_STATE__RUNNING, "A");
+    struct id ending = given_task(g, "web", 2, TASK_STATE__RUNNING, "A");
+    struct id starting = given_task(g, "web", 3, TASK_STATE__STARTING, "A");
+    checks = host_checks_new(g->loop, g->store, send_note, NULL);
+    ck_assert(host_checks_run(checks, on_result, NULL));
+    given_wait(g, 0);
+    given_report(g, starting, TASK_STATE__RUNNING);
+
+    HostChecked m = HOST_CHECKED__INIT; /* it has no container at all */
+    uint8_t packed[128];
+    m.number = number;
+    m.missing_tasks = (ProtobufCBinaryData){running.len, (uint8_t *)running.data};
+    host_checks_on_answer(checks, the_node(g, "A")->id, packed, host_checked__pack(&m, packed));
+    given_wait(g, HOST_CHECKS_REPORT_MS / 2);
+    given_report(g, ending, TASK_STATE__FAILED);
+    ck_assert_ptr_null(result);
+    given_wait(g, HOST_CHECKS_REPORT_MS);
+
+    ck_assert_uint_eq(json_array_size(said_of("A", "PeerFindings")), 1);
+    const json_t *finding = json_array_get(said_of("A", "PeerFindings"), 0);
+    ck_assert_str_eq(json_string_value(json_get(finding, "Level")), "error");
+    ck_assert_ptr_nonnull(strstr(json_string_value(json_get(finding, "Message")), id_text(lost).s));
+    json_decref(STEAL(result));
+    results = 0;
+    buf_done(&running);
+    host_checks_free(checks);
+    given_free(g);
+}
+END_TEST
+
+UNIT_MAIN("manager/leader/host_checks",
+          a_task_without_a_container_is_an_error_unless_its_end_is_reported_soon,
+          peers_are_mutual_and_one_of_each_pair_begins,
           a_slow_answer_is_no_clock_offset_and_a_silent_node_ends_no_round,
           a_request_is_answered_when_leadership_is_lost)

@@ -1,0 +1,347 @@
+/* service_health.c - see service_health.h. */
+#include "manager/store/rules/service_health.h"
+
+#include <assert.h>
+
+#include "common/buf.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/rollout.h"
+
+#define SECOND_NS     INT64_C(1000000000)
+#define PROVEN_NS     (5 * SECOND_NS)   /* so long a task must run after a single crash */
+#define EARLY_EXIT_NS (10 * SECOND_NS)  /* an exit with 0 within this time is a crash */
+#define FAST_LOOP_NS  (60 * SECOND_NS)  /* a second crash within this time makes a loop */
+#define SLOW_LOOP_NS  (600 * SECOND_NS) /* so does a third one within this time */
+#define START_NS_MAX  (600 * SECOND_NS) /* a task that makes no progress for longer is missing */
+/* Clients send this restart delay with any restart flag, so it does not show that one was meant. */
+#define DEFAULT_DELAY_NS (5 * SECOND_NS)
+
+/* clang-format off */
+static const struct {
+    const char *name;
+    enum health_level level;
+    const char *message;
+} states[] = {
+    [HEALTH_HEALTHY]         = {"healthy",         HEALTH_OK,      NULL},
+    [HEALTH_SCHEDULED]       = {"scheduled",       HEALTH_OK,      NULL},
+    [HEALTH_COMPLETED]       = {"completed",       HEALTH_OK,      NULL},
+    [HEALTH_STOPPED]         = {"stopped",         HEALTH_OK,      NULL},
+    [HEALTH_RUNNING]         = {"running",         HEALTH_OK,      NULL},
+    [HEALTH_STARTING]        = {"starting",        HEALTH_OK,      NULL},
+    [HEALTH_UPDATING]        = {"updating",        HEALTH_OK,      NULL},
+    [HEALTH_ROLLING_BACK]    = {"rolling-back",    HEALTH_WARNING, "is being rolled back"},
+    [HEALTH_RESTARTING]      = {"restarting",      HEALTH_WARNING, "is restarting a task"},
+    [HEALTH_UPDATE_PAUSED]   = {"update-paused",   HEALTH_WARNING, "has a paused update"},
+    [HEALTH_ROLLBACK_PAUSED] = {"rollback-paused", HEALTH_ERROR,   "has a paused rollback"},
+    [HEALTH_PENDING]         = {"pending",         HEALTH_ERROR,   "has a task that cannot be placed"},
+    [HEALTH_DEGRADED]        = {"degraded",        HEALTH_ERROR,   "runs fewer tasks than it should"},
+    [HEALTH_DOWN]            = {"down",            HEALTH_ERROR,   "has no running task"},
+    [HEALTH_FAILED]          = {"failed",          HEALTH_ERROR,   "has a failed task that is not restarted"},
+    [HEALTH_CRASH_LOOP]      = {"crash-loop",      HEALTH_ERROR,   "is in a crash loop"},
+};
+/* clang-format on */
+
+/* The records of one slot, or of one node of a global service, read from the oldest on. */
+struct slot {
+    const struct task *newest;
+    const struct task *previous; /* the one before it, if it has the same spec */
+    bool serves;                 /* one of its tasks runs well on a node that is up */
+    const struct task *crashed;  /* the last of the crashes in a row; NULL: there is none */
+    unsigned n_crashes;
+    int64_t life_ns_max; /* of those crashes but the first, which may end a life of any length */
+};
+
+/* How many slots are in each state, and for each a task that shows why. */
+struct tally {
+    const struct store *store;
+    const struct service *svc;
+    int64_t now_ns;
+    uint64_t slots[ARRAY_SIZE(states)];
+    const struct task *causes[ARRAY_SIZE(states)];
+    uint64_t n_slots, n_serving;
+    struct service_health *health; /* gets the loops */
+};
+
+/* ---- one slot ---- */
+
+static int64_t life_ns(const struct task *t)
+{
+    int64_t began_ns = t->not_before_ns > t->created_at_ns ? t->not_before_ns : t->created_at_ns;
+    return t->status_at_ns > began_ns ? t->status_at_ns - began_ns : 0; /* clocks may differ */
+}
+
+static bool is_periodic(const struct task *t)
+{
+    const RestartPolicy *policy = t->spec->spec->restart;
+    return policy != NULL && policy->has_delay && policy->delay_ns > 0 &&
+           policy->delay_ns != DEFAULT_DELAY_NS &&
+           policy->condition == RESTART_POLICY__CONDITION__ANY;
+}
+
+static bool has_crashed(const struct task *t)
+{
+    return t->state == TASK_STATE__FAILED ||
+           (t->state == TASK_STATE__COMPLETE && !is_periodic(t) && life_ns(t) < EARLY_EXIT_NS);
+}
+
+static void slot_add(struct slot *slot, const struct store *s, const struct task *t)
+{
+    bool is_oldest = slot->newest == NULL;
+    slot->previous = !is_oldest && slot->newest->spec == t->spec ? slot->newest : NULL;
+    slot->newest = t;
+    slot->serves |=
+        t->desired <= TASK_STATE__COMPLETE && task_runs_well(t) && !task_is_on_down_node(s, t);
+    if (slot->previous == NULL || slot->previous != slot->crashed) {
+        slot->crashed = NULL;
+        slot->n_crashes = is_oldest ? t->attempt : 0; /* the history limit took their records */
+        slot->life_ns_max = 0;
+    }
+    if (!has_crashed(t))
+        return;
+    slot->crashed = t;
+    if (slot->n_crashes == 0 || life_ns(t) >= SLOW_LOOP_NS) {
+        slot->n_crashes = 1;
+        slot->life_ns_max = 0;
+        return;
+    }
+    slot->n_crashes = slot->n_crashes < 3 ? slot->n_crashes + 1 : 3;
+    if (life_ns(t) > slot->life_ns_max)
+        slot->life_ns_max = life_ns(t);
+}
+
+/* How long the slot's newest task has run; 0 if it does not run. */
+static int64_t uptime_ns(const struct slot *slot, int64_t now_ns)
+{
+    return task_runs_well(slot->newest) ? now_ns - slot->newest->status_at_ns : 0;
+}
+
+static bool is_crash_loop(const struct slot *slot, int64_t now_ns)
+{
+    int64_t life = slot->life_ns_max;
+    int64_t margin_ns = life + EARLY_EXIT_NS < FAST_LOOP_NS ? life + EARLY_EXIT_NS : FAST_LOOP_NS;
+    bool is_repeated = slot->n_crashes >= (life < FAST_LOOP_NS ? 2 : 3);
+    /* With a history limit below 2, only the count of restarts is left of earlier tasks. */
+    bool may_be_runs = slot->crashed == NULL && is_periodic(slot->newest);
+    return is_repeated && !may_be_runs && uptime_ns(slot, now_ns) < life + margin_ns;
+}
+
+/* The state of a slot whose newest task is wanted. */
+static enum health_state judge_live(const struct tally *y, const struct slot *slot)
+{
+    const struct task *t = slot->newest;
+    int64_t waited_ns =
+        y->now_ns - (t->not_before_ns > t->status_at_ns ? t->not_before_ns : t->status_at_ns);
+    bool is_late = waited_ns > START_NS_MAX;
+    if (task_is_on_down_node(y->store, t))
+        return slot->serves ? HEALTH_HEALTHY : HEALTH_DEGRADED;
+    if (t->state <= TASK_STATE__PENDING && t->error[0] != '\0' && !slot->serves)
+        return HEALTH_PENDING;
+    if (!spec_is_job(y->svc->o->spec) && is_crash_loop(slot, y->now_ns))
+        return HEALTH_CRASH_LOOP;
+    if (task_runs_well(t))
+        return slot->crashed != NULL && uptime_ns(slot, y->now_ns) < PROVEN_NS ? HEALTH_RESTARTING
+                                                                               : HEALTH_HEALTHY;
+    if (slot->serves)
+        return HEALTH_HEALTHY;
+    bool was_rejected = t->state == TASK_STATE__REJECTED ||
+                        (slot->previous != NULL && slot->previous->state == TASK_STATE__REJECTED);
+    if (is_late || was_rejected)
+        return HEALTH_DEGRADED;
+    if (slot->crashed != NULL || task_is_failing(t))
+        return waited_ns < -PROVEN_NS ? HEALTH_DEGRADED : HEALTH_RESTARTING; /* a long delay */
+    bool has_run = t->state == TASK_STATE__COMPLETE || t->not_before_ns != 0;
+    return is_periodic(t) && has_run ? HEALTH_SCHEDULED : HEALTH_STARTING;
+}
+
+/* HEALTH_STOPPED: the slot does not count. */
+static enum health_state judge_slot(const struct tally *y, const struct slot *slot)
+{
+    const struct task *t = slot->newest;
+    bool is_job = spec_is_job(y->svc->o->spec);
+    if (is_job && t->state == TASK_STATE__COMPLETE)
+        return HEALTH_COMPLETED;
+    const struct node *n = t->slot == 0 ? store_node(y->store, t->node_id) : NULL;
+    if (t->slot == 0 && (n == NULL || n->o->state == NODE__STATE__DOWN ||
+                         n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN))
+        return HEALTH_STOPPED;
+    if (t->desired <= TASK_STATE__COMPLETE)
+        return judge_live(y, slot);
+    if (slot->serves)
+        return HEALTH_HEALTHY;
+    /* A task is dismissed in the change that creates its successor, so this one gets none. */
+    bool is_current = task_is_of_run(t, y->svc);
+    if (is_current && t->state == TASK_STATE__COMPLETE)
+        return HEALTH_COMPLETED;
+    if (is_current && (t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED))
+        return HEALTH_FAILED;
+    if (t->slot == 0)
+        return HEALTH_STOPPED;
+    return y->now_ns - t->updated_at_ns > PROVEN_NS ? HEALTH_DEGRADED : HEALTH_STARTING;
+}
+
+/* ---- all slots ---- */
+
+static void tally_slot(struct tally *y, const struct slot *slot)
+{
+    enum health_state state = slot->newest != NULL ? judge_slot(y, slot) : HEALTH_STOPPED;
+    if (state == HEALTH_STOPPED)
+        return;
+    const struct task *cause = slot->newest;
+    if (cause->error[0] == '\0' && slot->crashed != NULL)
+        cause = slot->crashed;
+    else if (cause->error[0] == '\0' && slot->previous != NULL &&
+             slot->previous->state == TASK_STATE__REJECTED)
+        cause = slot->previous;
+    if (state == HEALTH_CRASH_LOOP && y->health->n_loops++ < HEALTH_LOOPS_NAMED_MAX)
+        y->health->loops[y->health->n_loops - 1] = cause;
+    if (y->slots[state]++ == 0 || cause->status_at_ns > y->causes[state]->status_at_ns)
+        y->causes[state] = cause;
+    y->n_slots++;
+    y->n_serving += slot->serves;
+}
+
+static void tally_tasks(struct tally *y)
+{
+    const struct store *s = y->store;
+    struct slot numbered = {0}, *slot;
+    struct map by_node; /* of a global service: node id -> struct slot */
+    map_init(&by_node, 0);
+    for (const struct task *t = store_service_tasks(s, y->svc); t != NULL;
+         t = store_next_of_service(s, t)) {
+        if (t->desired == TASK_STATE__REMOVE ||
+            (spec_is_job(y->svc->o->spec) && !task_is_of_run(t, y->svc)))
+            continue;
+        if (numbered.newest != NULL && numbered.newest->slot != t->slot) {
+            tally_slot(y, &numbered);
+            numbered = (struct slot){0};
+        }
+        slot = t->slot != 0 ? &numbered : map_get(&by_node, t->node_id.b, ID_BYTES);
+        if (slot == NULL) {
+            slot = xcalloc(1, sizeof(*slot));
+            (void)map_set(&by_node, t->node_id.b, ID_BYTES, slot); /* there was none */
+        }
+        slot_add(slot, s, t);
+    }
+    tally_slot(y, &numbered);
+    for (size_t it = 0; (slot = map_next(&by_node, &it, NULL, NULL)) != NULL;)
+        tally_slot(y, slot);
+    map_done(&by_node, free);
+}
+
+/* True if each slot either has a task that has proven itself, or one on a node that is down. */
+static bool do_counts_tell_all(const struct service *svc, struct service_counts counts,
+                               int64_t now_ns)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    const uint32_t *in = svc->tasks_in_state;
+    if (spec_is_job(spec) || svc->tasks_running != svc->tasks_wanted ||
+        now_ns - svc->restart_status_ns_max < SLOW_LOOP_NS + FAST_LOOP_NS)
+        return false;
+    bool has_ended =
+        in[TASK_STATE__COMPLETE] + in[TASK_STATE__FAILED] + in[TASK_STATE__REJECTED] > 0;
+    return spec_is_global(spec) ? !has_ended : counts.wanted == spec->replicas;
+}
+
+static void tally_counts(struct tally *y, struct service_counts counts)
+{
+    y->n_slots = counts.wanted;
+    y->n_serving = counts.running < counts.wanted ? counts.running : counts.wanted;
+    y->slots[HEALTH_HEALTHY] = y->n_serving;
+    y->slots[HEALTH_DEGRADED] = y->n_slots - y->n_serving;
+}
+
+/* The first of `order` that a slot is in; it ends with HEALTH_STOPPED, which none is in. */
+static enum health_state first_found(const struct tally *y, const enum health_state *order)
+{
+    while (*order != HEALTH_STOPPED && y->slots[*order] == 0)
+        order++;
+    return *order;
+}
+
+static enum health_state judge_job(const struct tally *y)
+{
+    static const enum health_state troubles[] = {HEALTH_FAILED, HEALTH_RESTARTING, HEALTH_DEGRADED,
+                                                 HEALTH_STOPPED};
+    const ServiceSpec *spec = y->svc->o->spec;
+    uint64_t total = spec_is_global(spec) ? y->n_slots : spec->total_completions;
+    enum health_state trouble = first_found(y, troubles);
+    if (trouble != HEALTH_STOPPED)
+        return trouble;
+    if (y->slots[HEALTH_COMPLETED] >= total)
+        return total > 0 ? HEALTH_COMPLETED : HEALTH_STOPPED;
+    if (y->slots[HEALTH_PENDING] > 0 && y->n_serving == 0) /* else a running task will make room */
+        return HEALTH_PENDING;
+    return spec_is_global(spec) || spec->max_concurrent > 0 ? HEALTH_RUNNING : HEALTH_STOPPED;
+}
+
+static enum health_state judge_service(const struct tally *y)
+{
+    static const enum health_state order[] = {HEALTH_FAILED,     HEALTH_PENDING,   HEALTH_DEGRADED,
+                                              HEALTH_RESTARTING, HEALTH_STARTING,  HEALTH_SCHEDULED,
+                                              HEALTH_HEALTHY,    HEALTH_COMPLETED, HEALTH_STOPPED};
+    const Service *o = y->svc->o;
+    enum health_state state = first_found(y, order);
+    if (y->slots[HEALTH_CRASH_LOOP] > 0)
+        return HEALTH_CRASH_LOOP;
+    if (rollout_is_under_way(o)) /* it ends by itself, at the latest at its deadline */
+        return rollout_is_rollback(o) ? HEALTH_ROLLING_BACK : HEALTH_UPDATING;
+    bool is_replicated = !spec_is_global(o->spec);
+    if (is_replicated &&
+        y->n_slots > o->spec->replicas) /* the troubled slots may be the ones to go */
+        return HEALTH_UPDATING;
+    if (states[state].level == HEALTH_ERROR)
+        return state;
+    if (rollout_is_paused(o))
+        return rollout_is_rollback(o) ? HEALTH_ROLLBACK_PAUSED : HEALTH_UPDATE_PAUSED;
+    bool lacks_slots = is_replicated && y->n_slots < o->spec->replicas;
+    return lacks_slots && state != HEALTH_RESTARTING ? HEALTH_STARTING : state;
+}
+
+struct service_health service_health(const struct store *s, const struct service *svc,
+                                     struct service_counts counts, int64_t now_ns)
+{
+    struct service_health h = {0};
+    struct tally y = {.store = s, .svc = svc, .now_ns = now_ns, .health = &h};
+    bool is_job = spec_is_job(svc->o->spec);
+    if (do_counts_tell_all(svc, counts, now_ns))
+        tally_counts(&y, counts);
+    else
+        tally_tasks(&y);
+    h.state = is_job ? judge_job(&y) : judge_service(&y);
+    h.cause = y.causes[h.state];
+    if (h.state == HEALTH_DEGRADED && y.n_serving == 0)
+        h.state = HEALTH_DOWN;
+    h.level = states[h.state].level;
+    if (is_job && h.level == HEALTH_ERROR) /* nothing that should be serving is missing */
+        h.level = HEALTH_WARNING;
+    assert((h.n_loops > 0) == (h.state == HEALTH_CRASH_LOOP));
+    return h;
+}
+
+const char *health_state_name(enum health_state state)
+{
+    return states[state].name;
+}
+
+const char *health_level_name(enum health_level level)
+{
+    static const char *const names[] = {"ok", "warning", "error"};
+    return names[level];
+}
+
+char *service_health_message(const struct service_health *h)
+{
+    struct buf b = {0};
+    if (h->level == HEALTH_OK)
+        return NULL;
+    buf_adds(&b, states[h->state].message);
+    if (h->n_loops > 1)
+        buf_addf(&b, " in %zu slots", h->n_loops);
+    if (h->cause != NULL && h->cause->error[0] != '\0')
+        buf_addf(&b, ": %s", h->cause->error);
+    else if (h->cause != NULL && h->cause->state == TASK_STATE__COMPLETE)
+        buf_adds(&b, ": its command exits with 0 instead of running on");
+    return buf_steal_str(&b);
+}
