@@ -271,8 +271,9 @@ def test_a_quiet_command_and_a_slow_reader_are_not_cut(swarm: Lab) -> None:
 
 def test_a_remote_client_gets_no_heartbeat_in_the_output_of_a_container(swarm: Lab) -> None:
     image = tasks_of(swarm, "h1", "web")[0]["Spec"]["ContainerSpec"]["Image"]
-    done = swarm.run(*command(swarm, certificate(swarm, "remote", "admin"), "swarm", "run", "--rm", "-t", image,
-                              "sh", "-c", "echo a; sleep 0.6; echo b; exit 5"), check=False)
+    remote = command(swarm, certificate(swarm, "remote", "admin"), "swarm")
+    wait_until(lambda: swarm.run(*remote, "ps", check=False).returncode == 0, 30, "the certificate is known")
+    done = swarm.run(*remote, "run", "--rm", "-t", image, "sh", "-c", "echo a; sleep 0.6; echo b; exit 5", check=False)
     assert (done.returncode, done.stdout) == (5, "a\nb\n"), done.stderr
 
 
