@@ -46,6 +46,9 @@ int parts_take(struct parts *p, Assignments *m, Assignments **ret, struct err *e
         p->whole->base_sequence = m->base_sequence;
         p->whole->sequence = m->sequence;
         p->whole->kept_buckets = m->kept_buckets;
+        p->whole->state_sums = STEAL(m->state_sums);
+        p->whole->n_state_sums = m->n_state_sums;
+        m->n_state_sums = 0;
     }
     move_pointers(&p->whole->specs, &p->whole->n_specs, &m->specs, &m->n_specs);
     move_pointers(&p->whole->tasks, &p->whole->n_tasks, &m->tasks, &m->n_tasks);

@@ -117,13 +117,6 @@ void reporter_note(struct reporter *r, struct id task_id, const TaskStatus *stat
         timer_start(&r->timer, REPORTER_GATHER_MS);
 }
 
-void reporter_forget(struct reporter *r, struct id task_id)
-{
-    struct report *rep = map_get(&r->by_task, task_id.b, ID_BYTES);
-    if (rep != NULL)
-        report_free(r, rep);
-}
-
 void reporter_online(struct reporter *r, void (*send)(void *arg, StatusUpdate **updates, size_t n),
                      void *arg)
 {

@@ -30,8 +30,6 @@ void reporter_free(struct reporter *r); /* NULL is fine; what was not reported i
 
 /* Takes a copy of the status in place of the one it had for this task. */
 void reporter_note(struct reporter *r, struct id task_id, const TaskStatus *status);
-/* The task is no longer anyone's: nothing more is said of it. */
-void reporter_forget(struct reporter *r, struct id task_id);
 
 /* A session has begun: `send` gets batches until reporter_offline(). It borrows the updates for the
  * call and answers each batch with exactly one reporter_sent(), never from inside the call. */

@@ -336,6 +336,8 @@ static void task_advance(struct task *t)
         renew_if_due(t);
         if (t->desired < TASK_STATE__RUNNING || !is_due(t) || !is_renewed(t))
             return; /* a rolling update, a restart delay or a renewal holds us here */
+        if (t->ops->must_wait != NULL && t->ops->must_wait(t->arg, t))
+            return;
         task_move(t, TASK_STATE__STARTING, "starting", "");
         begin(t, verbs_of(t)->start);
         return;

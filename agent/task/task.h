@@ -42,6 +42,8 @@ struct task_ops {
     void (*on_status)(void *arg, struct task *t);
     /* Forgotten, and nothing of it is left; the owner frees it. Not from inside a task_ call. */
     void (*on_gone)(void *arg, struct task *t);
+    /* May be NULL. True keeps it READY, until task_begin() makes it ask again. */
+    bool (*must_wait)(void *arg, const struct task *t);
 };
 
 /* Makes a task as assigned; nothing happens before task_begin() or task_adopt(). Borrows all but
@@ -51,7 +53,7 @@ struct task *task_new(struct loop *loop, struct executor *executor, const struct
 /* Only when gone, or when the executor will call back no more. */
 void task_free(struct task *t);
 
-/* Starts on its way up. */
+/* Starts on its way up, or goes on after must_wait(). */
 void task_begin(struct task *t);
 /* Carries on from `status`, which an earlier agent wrote: looks first what is left of it. */
 void task_adopt(struct task *t, const TaskStatus *status);

@@ -26,6 +26,7 @@ struct tasks {
     uint64_t sequence;
     struct map unnamed;  /* tasks that the last full set has not named yet */
     struct timer settle; /* when it has had time enough */
+    bool has_strays;     /* some task may be one: see is_stray() */
 
     void (*cleared)(void *arg);
     void *cleared_arg;
@@ -46,6 +47,43 @@ static void put_task(struct tasks *ts, struct task *t)
     task_spec_unref(latest);
 }
 
+/* A task that still works although the leader does not know it, as after a recovery from an older
+ * state. The leader may give its slot, and so its volumes, to another task. */
+static bool is_stray(const struct tasks *ts, const struct task *t)
+{
+    return !task_state_is_over(task_status(t)->state) &&
+           task_identity(t)->spec->spec->attachment == NULL &&
+           (task_is_forgotten(t) ||
+            map_get(&ts->unnamed, task_identity(t)->id.b, ID_BYTES) != NULL);
+}
+
+static bool must_wait(void *arg, const struct task *t)
+{
+    struct tasks *ts = arg;
+    const struct executor_task *own = task_identity(t);
+    if (!ts->has_strays)
+        return false;
+    ts->has_strays = false;
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        const struct executor_task *other = task_identity(task_of_link(l));
+        if (!is_stray(ts, task_of_link(l)))
+            continue;
+        ts->has_strays = true;
+        if (other == own ||
+            (id_equal(other->service_id, own->service_id) && other->slot == own->slot))
+            return true;
+    }
+    return false;
+}
+
+/* A stray has ended, or may have turned out to be none. */
+static void wake_waiting(struct tasks *ts)
+{
+    for (struct list *l = ts->all.next; ts->has_strays && l != &ts->all; l = l->next)
+        if (task_status(task_of_link(l))->state == TASK_STATE__READY)
+            task_begin(task_of_link(l));
+}
+
 static void on_status(void *arg, struct task *t)
 {
     struct tasks *ts = arg;
@@ -56,6 +94,8 @@ static void on_status(void *arg, struct task *t)
         put_task(ts, t);
     task_files_put_status(ts->files, id, task_status(t));
     reporter_note(ts->reporter, id, task_status(t)); /* also of one that nobody knows: harmless */
+    if (task_state_is_over(state))
+        wake_waiting(ts);
 }
 
 static void finish_clear_if_done(struct tasks *ts)
@@ -70,14 +110,14 @@ static void on_gone(void *arg, struct task *t)
     struct id id = task_identity(t)->id;
     log_info("task %s: removed", id_text(id).s);
     task_files_remove(ts->files, id);
-    reporter_forget(ts->reporter, id);
     map_del(&ts->by_id, id.b, ID_BYTES);
     map_del(&ts->unnamed, id.b, ID_BYTES);
     task_free(t);
     finish_clear_if_done(ts);
 }
 
-static const struct task_ops task_ops = {.on_status = on_status, .on_gone = on_gone};
+static const struct task_ops task_ops = {
+    .on_status = on_status, .on_gone = on_gone, .must_wait = must_wait};
 
 static void on_settled(struct timer *timer);
 
@@ -201,7 +241,15 @@ static void add_assigned(struct tasks *ts, const AssignedTask *a, struct task_sp
 {
     struct task *t = add(ts, a, spec);
     put_task(ts, t);
-    task_begin(t);
+    if (a->started != TASK_STATE__STARTING && a->started != TASK_STATE__RUNNING) {
+        task_begin(t);
+        return;
+    }
+    /* It has run here, and must not run a second time. Only its container can say how it is. */
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = a->started;
+    status.at_ns = loop_wall_ns(ts->loop);
+    task_adopt(t, &status);
 }
 
 static void change(struct tasks *ts, struct task *t, const AssignedTask *a, struct task_spec *spec)
@@ -245,7 +293,30 @@ static void suspect_others(struct tasks *ts, const Assignments *a)
     }
     for (size_t i = 0; i < a->n_tasks; i++)
         map_del(&ts->unnamed, a->tasks[i]->id.data, ID_BYTES);
+    ts->has_strays |= ts->unnamed.len > 0;
     timer_start(&ts->settle, TASKS_SETTLE_MS);
+}
+
+/* Reports again the tasks of each bucket whose states the store has otherwise; all, if the leader
+ * is too old to say. */
+static void correct_store(struct tasks *ts, const Assignments *a)
+{
+    uint32_t sums[ASSIGNMENT_BUCKETS] = {0}, differing = 0;
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        const struct task *t = task_of_link(l);
+        struct id id = task_identity(t)->id;
+        if (!task_is_forgotten(t) && map_get(&ts->unnamed, id.b, ID_BYTES) == NULL)
+            assignment_sums_add_state(sums, id, task_status(t)->state);
+    }
+    for (unsigned i = 0; i < ASSIGNMENT_BUCKETS; i++)
+        if (a->n_state_sums != ASSIGNMENT_BUCKETS || a->state_sums[i] != sums[i])
+            differing |= UINT32_C(1) << i;
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        const struct task *t = task_of_link(l);
+        if (task_status(t)->state > TASK_STATE__ASSIGNED &&
+            assignment_is_in(differing, task_identity(t)->id))
+            reporter_note(ts->reporter, task_identity(t)->id, task_status(t));
+    }
 }
 
 static void on_settled(struct timer *timer)
@@ -285,6 +356,9 @@ static void take(struct tasks *ts, const Assignments *a, const struct map *specs
             task_forget(t);
     }
     ts->sequence = a->sequence;
+    if (a->full)
+        correct_store(ts, a);
+    wake_waiting(ts);
 }
 
 int tasks_assign(struct tasks *ts, const Assignments *a, struct err *e)
@@ -317,8 +391,7 @@ void tasks_sum(struct tasks *ts, struct assignment_sums *sums)
 
 void tasks_on_detached(struct tasks *ts)
 {
-    timer_stop(&ts->settle);
-    map_done(&ts->unnamed, NULL);
+    timer_stop(&ts->settle); /* the next full set starts it again */
 }
 
 /* ---------------------------------------------------------------- looking */
@@ -365,10 +438,5 @@ size_t tasks_stop_all(struct tasks *ts)
 
 bool tasks_report_all(struct tasks *ts, uint32_t newest_network_key, struct buf *ret)
 {
-    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
-        const struct task *t = task_of_link(l);
-        if (task_status(t)->state > TASK_STATE__ASSIGNED)
-            reporter_note(ts->reporter, task_identity(t)->id, task_status(t));
-    }
     return running_tasks_pack(&ts->all, newest_network_key, ret);
 }

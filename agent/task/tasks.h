@@ -54,8 +54,7 @@ void tasks_on_detached(struct tasks *ts);
 
 size_t tasks_count(const struct tasks *ts);
 
-/* For a leader that was restored from a backup: as running_tasks_pack(). It also gets every status
- * again, because it may have only an earlier one. */
+/* For a leader that was restored from a backup: as running_tasks_pack(). */
 bool tasks_report_all(struct tasks *ts, uint32_t newest_network_key, struct buf *ret);
 
 /* For the shutdown of the host; both leave out the tasks of standalone containers. The first counts

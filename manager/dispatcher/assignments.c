@@ -9,9 +9,11 @@
 #include "proto/node/assignment_sums.h"
 #include "proto/task_state.h"
 
-/* No packed task, removal or head of a message is longer, but for a task's addresses. */
+/* No packed task or removal is longer, but for a task's addresses. */
 #define ROW_BYTES_MAX     128
 #define ADDRESS_BYTES_MAX 6
+
+#define HEAD_BYTES_MAX (ROW_BYTES_MAX + 4 * ASSIGNMENT_BUCKETS)
 
 #define PREFETCH_TASKS 32
 
@@ -94,6 +96,8 @@ static AssignedTask assigned(const struct assignments *a, const struct task *t)
     x.desired = wanted(a, t);
     x.not_before_ns = t->not_before_ns;
     x.renewals = t->renewals;
+    if (task_state(t) == TASK_STATE__STARTING || task_state(t) == TASK_STATE__RUNNING)
+        x.started = task_state(t);
     x.addresses = (uint32_t *)task_addresses(t, &x.n_addresses);
     return x;
 }
@@ -167,7 +171,7 @@ static void add_removed(struct draft *d, struct id task)
 
 static uint8_t *pack(const struct draft *d, const Assignments *head, size_t *ret_len)
 {
-    uint8_t *p = xmalloc(ROW_BYTES_MAX + d->spec_bytes + d->rows.len);
+    uint8_t *p = xmalloc(HEAD_BYTES_MAX + d->spec_bytes + d->rows.len);
     size_t len = assignments__pack(head, p);
     const struct packed_spec *const *specs = (const void *)d->specs.data;
     for (size_t i = 0; i < d->specs.len / sizeof(const struct packed_spec *); i++) {
@@ -193,7 +197,7 @@ static void drop_kept(struct assignments *a)
     a->unsent.len = n * ID_BYTES;
 }
 
-static void begin_full(struct assignments *a, const struct store *store)
+static void begin_full(struct assignments *a, const struct store *store, uint32_t *state_sums)
 {
     struct assignment_sums sums = {0};
     for (const struct task *t = store_tasks_on(store, a->node); t != NULL;
@@ -202,6 +206,7 @@ static void begin_full(struct assignments *a, const struct store *store)
             continue;
         AssignedTask x = assigned(a, t);
         assignment_sums_add(&sums, &x);
+        assignment_sums_add_state(state_sums, t->id, task_state(t));
         note_told(a, t, x.desired);
         buf_add(&a->unsent, t->id.b, ID_BYTES);
     }
@@ -305,8 +310,12 @@ uint8_t *assignments_next(struct assignments *a, const struct store *store,
     Assignments head = ASSIGNMENTS__INIT;
     head.base_sequence = a->sequence;
     packed_specs_trim(specs);
-    if (a->phase == ASSIGNMENTS_NEW)
-        begin_full(a, store);
+    uint32_t state_sums[ASSIGNMENT_BUCKETS] = {0};
+    if (a->phase == ASSIGNMENTS_NEW) {
+        begin_full(a, store, state_sums);
+        head.state_sums = state_sums;
+        head.n_state_sums = ASSIGNMENT_BUCKETS;
+    }
     if (a->phase == ASSIGNMENTS_FILLING)
         draft_full(&d, &head);
     else

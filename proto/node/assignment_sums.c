@@ -20,6 +20,11 @@ void assignment_sums_add(struct assignment_sums *sums, const AssignedTask *t)
     sums->of_bucket[bucket_of(t->id.data)] += hash_bytes(row, sizeof(row), 0);
 }
 
+void assignment_sums_add_state(uint32_t *sums, struct id task, TaskState state)
+{
+    sums[bucket_of(task.b)] += (uint32_t)hash_bytes(task.b, ID_BYTES, (uint64_t)state);
+}
+
 uint32_t assignment_sums_compare(const struct assignment_sums *a, const struct assignment_sums *b)
 {
     uint32_t same = 0;

@@ -5,7 +5,11 @@
  * leader leaves out the buckets for which it has the same (Assignments.kept_buckets).
  *
  * A sum covers all that can change in a task that an agent already has. It is the same in every
- * version. Pure. */
+ * version.
+ *
+ * The other way, a full set has a sum of the tasks' states for each bucket. Where the agent's
+ * differs it reports that bucket's tasks again: a report that was acknowledged may have gone with a
+ * log that was discarded, as by `swarm recover`. Pure. */
 #ifndef PROTO_NODE_ASSIGNMENT_SUMS_H
 #define PROTO_NODE_ASSIGNMENT_SUMS_H
 
@@ -24,6 +28,9 @@ struct assignment_sums {
 
 /* In any order. Reads id (16 bytes), desired, not_before_ns and renewals. */
 void assignment_sums_add(struct assignment_sums *sums, const AssignedTask *t);
+
+/* Adds a task to the ASSIGNMENT_BUCKETS sums of Assignments.state_sums. */
+void assignment_sums_add_state(uint32_t *sums, struct id task, TaskState state);
 
 /* A bit for each bucket with the same sum. */
 uint32_t assignment_sums_compare(const struct assignment_sums *a, const struct assignment_sums *b);

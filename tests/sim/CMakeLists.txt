@@ -35,3 +35,8 @@ foreach(name low_disk low_disks full_disk demoted_leader moved removed_unaware b
   add_test(NAME sim/story_${name} COMMAND raft-sim --story ${name})
   set_tests_properties(sim/story_${name} PROPERTIES LABELS sim TIMEOUT 60)
 endforeach()
+
+add_executable(sessions-sim sessions/sessions_test.c sessions/host.c)
+target_link_libraries(sessions-sim PRIVATE testlib manager_dispatcher agent_task)
+add_test(NAME sim/sessions COMMAND sessions-sim)
+set_tests_properties(sim/sessions PROPERTIES LABELS sim TIMEOUT 120)

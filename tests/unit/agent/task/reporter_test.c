@@ -139,21 +139,6 @@ START_TEST(what_was_on_its_way_when_the_line_broke_is_told_in_the_next_session)
 }
 END_TEST
 
-START_TEST(a_forgotten_task_is_not_mentioned)
-{
-    given_reporter();
-    note(1, TASK_STATE__RUNNING);
-    note(2, TASK_STATE__RUNNING);
-    reporter_forget(reporter, (struct id){{1}});
-    online();
-    ck_assert_str_eq(sent, "2:running ");
-    reporter_forget(reporter, (struct id){{2}}); /* on its way: its answer finds nothing */
-    acknowledged();
-    ck_assert_uint_eq(reporter_waiting(reporter), 0);
-    done();
-}
-END_TEST
-
 START_TEST(many_statuses_go_in_several_batches)
 {
     given_reporter();
@@ -212,5 +197,5 @@ UNIT_MAIN("agent/task/reporter", only_the_latest_is_told_when_a_leader_is_found,
           an_acknowledgement_does_not_swallow_newer_news, what_was_refused_is_told_again,
           what_was_on_its_way_when_the_line_broke_is_told_in_the_next_session,
           a_refusal_that_the_leader_held_back_is_followed_at_once,
-          a_forgotten_task_is_not_mentioned, many_statuses_go_in_several_batches,
-          long_statuses_go_in_batches_that_a_leader_takes, one_status_is_sent_however_long_it_is)
+          many_statuses_go_in_several_batches, long_statuses_go_in_batches_that_a_leader_takes,
+          one_status_is_sent_however_long_it_is)
