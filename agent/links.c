@@ -444,6 +444,9 @@ static void api_node_info(void *arg, struct node_info *ret)
     else
         *ret = (struct node_info){
             .state = NODE_INACTIVE, .node_id = "", .cluster_id = "", .node_addr = "", .error = ""};
+    bool awaits_manager = ret->is_manager && !ret->control_available; /* requests are held for it */
+    if (g->session != NULL && ret->error[0] == '\0' && !awaits_manager)
+        ret->error = session_error(g->session);
 }
 
 static const char *api_manager_socket(void *arg)

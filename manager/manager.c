@@ -40,22 +40,21 @@ const struct node *manager_node_of(const struct manager *m, uint64_t raft_id)
     return NULL;
 }
 
-/* Before the log has told us of the others, swarmd's list does. */
-static const Manager *known_peer(const struct manager *m, uint64_t raft_id)
+struct known_managers manager_known(const struct manager *m)
 {
-    for (size_t i = 0; i < m->start.material->n_peers; i++)
-        if (m->start.material->peers[i]->raft_id == raft_id)
-            return m->start.material->peers[i];
-    return NULL;
+    return known_managers_now(m->store, m->start.material, m->raft);
+}
+
+bool manager_has_caught_up(const struct manager *m)
+{
+    const struct known_managers known = manager_known(m);
+    return m->leader != NULL || (known.leader != 0 && !known_managers_list_is_newer(&known));
 }
 
 const char *manager_addr_of(const struct manager *m, uint64_t raft_id)
 {
-    const struct node *n = manager_node_of(m, raft_id);
-    const Manager *peer = known_peer(m, raft_id);
-    if (n != NULL && n->o->manager_addr[0] != '\0')
-        return n->o->manager_addr;
-    return peer != NULL ? peer->addr : "";
+    const struct known_managers known = manager_known(m);
+    return known_managers_addr(&known, raft_id);
 }
 
 const char *manager_leader_addr(const struct manager *m)
@@ -85,7 +84,11 @@ static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
     WhoLeads r = WHO_LEADS__INIT;
     const char *addr = manager_leader_addr(m);
     r.leader_addr = (char *)(addr != NULL ? addr : m->start.advertise_addr);
-    r.managers = managers_list(m->store, &r.n_managers);
+    const struct known_managers known = manager_known(m);
+    r.managers = known_managers_list_is_newer(&known)
+                     ? managers_of_material(known.list, &r.n_managers)
+                     : managers_list(m->store, &r.n_managers);
+    r.managers_index = known_managers_index(&known);
     r.wants_tasks = store_is_in_grace(m->store);
     relocate_correct_list(m, r.managers, r.n_managers);
     *ret_len = who_leads__get_packed_size(&r);
@@ -188,7 +191,13 @@ static void on_gate_task(void *arg, struct stream *s, struct id node)
     api_add_task_stream(m->api, s, node);
 }
 
+static bool store_lags(void *arg)
+{
+    return !manager_has_caught_up(arg);
+}
+
 static const struct gate_ops gate_ops = {.intercept = recovery_intercept,
+                                         .store_lags = store_lags,
                                          .on_call = on_gate_call,
                                          .on_note = on_gate_note,
                                          .on_closed = on_gate_closed,
@@ -324,6 +333,8 @@ static const struct keys_ops keys_ops = {
 static void on_check_peers(struct defer *d)
 {
     struct manager *m = CONTAINER_OF(d, struct manager, check_peers);
+    if (m->closing)
+        return;
     transport_check_again(m->transport);
     api_check_again(m->api);
 }
@@ -339,7 +350,21 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         defer_call(&m->check_peers);
 }
 
+static void on_store_reset(struct store_watcher *w)
+{
+    defer_call(&CONTAINER_OF(w, struct manager, watcher)->check_peers);
+}
+
 /* ---------------------------------------------------------------- start */
+
+int manager_set_certificate(struct manager *m, const char *certificate_pem, const char *key_pem,
+                            const char *root_pem, struct err *e)
+{
+    if (gate_set_certificate(m->gate, certificate_pem, key_pem, root_pem, e) < 0)
+        return e->code;
+    joins_set_certificate(m->joins, certificate_pem, key_pem);
+    return recovery_set_certificate(m, certificate_pem, key_pem, root_pem, e);
+}
 
 static enum raft_check_mode check_mode(const struct start *s)
 {
@@ -379,6 +404,7 @@ int manager_open(struct manager *m, struct err *e)
     const struct start *s = &m->start;
     m->store = store_new();
     m->watcher.on_event = on_store_event;
+    m->watcher.on_reset = on_store_reset;
     m->keys = keys_new(m->loop, m->store, &s->keys, &keys_ops, m);
     m->levels = levels_new(m->loop, m->store, s->raft_id);
     m->joins = joins_new(m->loop, m->store, m->keys);
@@ -386,8 +412,7 @@ int manager_open(struct manager *m, struct err *e)
     m->gate = gate_new(m->loop, m->store, &gate_ops, m);
     recovery_open(m);
     if (s->key_pem != NULL &&
-        (gate_set_certificate(m->gate, s->certificate_pem, s->key_pem, s->root_pem, e) < 0 ||
-         recovery_set_certificate(m, s->certificate_pem, s->key_pem, s->root_pem, e) < 0))
+        manager_set_certificate(m, s->certificate_pem, s->key_pem, s->root_pem, e) < 0)
         return e->code;
     if (open_raft(m, e) < 0)
         return e->code;

@@ -82,9 +82,7 @@ static int take_certificate(struct manager *m, const Certificate *c, struct err 
     CLEANUP(freep) char *pem = xstrndup((char *)c->certificate_pem.data, c->certificate_pem.len);
     char *key = xstrndup((char *)c->key_pem.data, c->key_pem.len);
     CLEANUP(freep) char *root = xstrndup((char *)c->root_pem.data, c->root_pem.len);
-    int rv = gate_set_certificate(m->gate, pem, key, root, e);
-    if (rv == 0)
-        rv = recovery_set_certificate(m, pem, key, root, e);
+    int rv = manager_set_certificate(m, pem, key, root, e);
     mem_wipe(key, strlen(key));
     free(key);
     if (rv < 0 || gate_port(m->gate) != 0)
@@ -116,6 +114,7 @@ static void on_keys(struct manager *m, struct rpc *conn, uint64_t call_id, const
     }
     keys_take(m->keys, material);
     start_take_peers(&m->start, material);
+    defer_call(&m->check_peers);
     message_wipe_free(material);
     rpc_reply(conn, call_id, NULL, 0);
 }

@@ -11,6 +11,7 @@
 #include "common/loop.h"
 #include "manager/api/api.h"
 #include "manager/manager.h"
+#include "manager/membership/known_managers.h"
 #include "manager/membership/parting.h"
 #include "manager/recovery_hooks.h"
 #include "manager/relocate.h"
@@ -55,7 +56,10 @@ struct manager {
 
 /* The node that is this server of raft; NULL if the store does not know it (yet). */
 const struct node *manager_node_of(const struct manager *m, uint64_t raft_id);
-/* Where that server listens, as the store or the start order knows; "" if neither does. */
+struct known_managers manager_known(const struct manager *m);
+/* Has it a leader, and a store that is no older than swarmd's list? */
+bool manager_has_caught_up(const struct manager *m);
+/* Where that server listens; "" if that is not known. */
 const char *manager_addr_of(const struct manager *m, uint64_t raft_id);
 /* NULL: this manager leads. "": nobody that we know of. */
 const char *manager_leader_addr(const struct manager *m);
@@ -63,6 +67,10 @@ const char *manager_leader_addr(const struct manager *m);
 /* Opens everything in order of dependence, once the start order is prepared. A failure must end the
  * process. */
 int manager_open(struct manager *m, struct err *e);
+
+/* What this manager shows and signs with from now on. */
+int manager_set_certificate(struct manager *m, const char *certificate_pem, const char *key_pem,
+                            const char *root_pem, struct err *e);
 
 /* orders.c */
 extern const struct control_ops manager_control_ops;
@@ -73,6 +81,10 @@ extern const struct api_ops manager_api_ops;
 /* metrics.c: api_ops.metrics; `arg` is the manager. */
 void manager_write_metrics(void *arg, struct buf *out);
 /* raft_hooks.c */
+/* Does this certificate, of any age, belong to a manager and, unless `raft_id` is 0, to that
+ * server? */
+int manager_check_peer(const struct manager *m, X509 *certificate, uint64_t raft_id,
+                       struct id *ret_node, struct err *e);
 extern const struct transport_ops manager_transport_ops;
 
 #endif

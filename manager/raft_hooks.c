@@ -1,7 +1,6 @@
 /* raft_hooks.c - what raft's connections ask of the rest of the manager: where a server is, what we
  * show it, whether it is who it says and understands enough, and data keys. */
-#include <inttypes.h>
-
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/loop.h"
 #include "manager/ca/ca.h"
@@ -27,54 +26,43 @@ static struct tls_ctx *client_tls(void *arg)
     return gate_client_tls(m->gate, "swarm-raft");
 }
 
-static int identify_member(struct manager *m, X509 *certificate, const struct node **ret,
-                           struct err *e)
+/* TLS has checked the chain against this swarm's root. Of the store's verdicts only a revocation is
+ * final: that it lacks the node, or the whole cluster, may be because it lags. */
+int manager_check_peer(const struct manager *m, X509 *certificate, uint64_t raft_id,
+                       struct id *ret_node, struct err *e)
 {
-    const struct node *n;
-    int rv = ca_identify_of_any_age(m->store, certificate, &n, e);
-    if (rv < 0)
-        return rv;
-    if (!node_manages(n))
-        return err_set(e, ERR_DENIED, "node %s is not a manager", id_text(n->id).s);
-    *ret = n;
-    return 0;
+    const struct node *stored;
+    struct err verdict = {0};
+    int rv = ca_identify_of_any_age(m->store, certificate, &stored, &verdict);
+    if (rv == ERR_DENIED || rv == ERR_UNAUTHENTICATED)
+        return err_set(e, rv, "%s", verdict.msg);
+    if (x509_node_id(certificate, ret_node, e) < 0)
+        return ERR_UNAUTHENTICATED;
+    const struct known_managers known = manager_known(m);
+    if (known_managers_check(&known, *ret_node, raft_id, NULL, NULL) == 0)
+        return 0; /* without the cost of verifying a chain */
+    const struct endorsement_chain chain = endorsement_chain_of(certificate);
+    return known_managers_check(&known, *ret_node, raft_id, &chain, e);
 }
 
-/* A manager that has just joined, or begins again without a snapshot, has an empty store: whom the
- * leader named when it joined is believed then; TLS has checked that the paper is of this cluster.
- *
- * Certificates that have ended do not count while there is a leader, who would renew them. Where
+/* Certificates that have ended do not count while there is a leader, who would renew them. Where
  * there is none everybody's may have ended, if all managers were off for long, and without an
  * election nobody could renew: so managers elect with what they have, and renew next. */
 static int identify(void *arg, X509 *certificate, struct id *ret_node, struct err *e)
 {
     struct manager *m = arg;
-    const struct node *n;
     if (raft_node_leader(m->raft) != 0 && certificate != NULL &&
         ca_check_age(certificate, loop_wall_ns(m->loop), e) < 0)
         return ERR_UNAUTHENTICATED;
-    if (store_cluster(m->store) == NULL)
-        return start_identify(&m->start, certificate, ret_node, e);
-    int rv = identify_member(m, certificate, &n, e);
-    if (rv == 0)
-        *ret_node = n->id;
-    return rv;
+    return manager_check_peer(m, certificate, 0, ret_node, e);
 }
 
 static int check_peer(void *arg, uint64_t raft_id, X509 *certificate, struct err *e)
 {
-    struct manager *m = arg;
-    const struct node *n;
-    if (store_cluster(m->store) == NULL)
-        return start_check_peer(&m->start, raft_id, certificate, e);
-    int rv = identify_member(m, certificate, &n, e);
-    if (rv < 0)
-        return rv;
-    /* A manager that was rebuilt has a new id, which swarmd may know before our log does. */
-    if (n->o->raft_id != raft_id && start_check_peer(&m->start, raft_id, certificate, NULL) < 0)
-        return err_set(e, ERR_DENIED, "node %s is not raft server %016" PRIx64, id_text(n->id).s,
-                       raft_id);
-    return 0;
+    struct id node;
+    if (raft_id == 0)
+        return err_set(e, ERR_DENIED, "0 is no raft server id");
+    return manager_check_peer(arg, certificate, raft_id, &node, e);
 }
 
 static int check_level(void *arg, uint64_t raft_id, uint32_t level, struct err *e)

@@ -47,7 +47,7 @@ static bool has_quorum(void *arg)
 {
     const struct manager *m = arg;
     return m->recovery.key_pem != NULL && m->recovery.successor_addr == NULL &&
-           raft_node_has_quorum(m->raft);
+           manager_has_caught_up(m);
 }
 
 static const struct backup_schedule_ops schedule_ops = {.has_quorum = has_quorum, .encode = encode};
@@ -87,14 +87,11 @@ const struct recovery_ops manager_recovery_ops = {.backup = begin_backup,
 
 /* ---------------------------------------------------------------- calls from managers */
 
-/* Without a quorum the store may be behind, even empty: then swarmd's list of managers helps. */
-static bool is_manager(const struct manager *m, struct id node)
+static bool is_manager(const struct manager *m, struct rpc *conn)
 {
-    const struct node *n = store_node(m->store, node);
-    if (n != NULL && node_manages(n))
-        return true;
-    return id_equal(node, m->start.node_id) ||
-           (!raft_node_has_quorum(m->raft) && start_peer(&m->start, node) != NULL);
+    struct id node;
+    return manager_check_peer(m, stream_peer_certificate(rpc_stream(conn)), 0, &node,
+                              &(struct err){0}) == 0;
 }
 
 static void reply(struct rpc *conn, uint64_t call_id, const ProtobufCMessage *message)
@@ -105,10 +102,9 @@ static void reply(struct rpc *conn, uint64_t call_id, const ProtobufCMessage *me
     rpc_reply(conn, call_id, p, n);
 }
 
-static void on_peer_status(const struct manager *m, struct rpc *conn, uint64_t call_id,
-                           struct id caller)
+static void on_peer_status(const struct manager *m, struct rpc *conn, uint64_t call_id)
 {
-    if (!is_manager(m, caller)) {
+    if (!is_manager(m, conn)) {
         rpc_fail(conn, call_id, ERR_DENIED, "it does not know this node as a manager");
         return;
     }
@@ -116,17 +112,20 @@ static void on_peer_status(const struct manager *m, struct rpc *conn, uint64_t c
     reply(conn, call_id, &status.base);
 }
 
-static bool may_supersede(const struct manager *m, struct id caller, const Supersede *q)
+static bool may_supersede(const struct manager *m, struct rpc *conn, struct id caller,
+                          const Supersede *q)
 {
     struct endorsement endorsement;
     char host[HOST_BYTES];
     uint16_t port = 0;
     if (host_port_parse(q->addr, SWARM_PORT, host, &port, NULL) < 0)
         return false;
-    if (is_manager(m, caller))
+    if (is_manager(m, conn))
         return true;
+    const struct known_managers known = manager_known(m);
     return endorsement_verify(q->endorsement.data, q->endorsement.len, caller, &endorsement) &&
-           is_manager(m, endorsement.signer) &&
+           (id_equal(endorsement.signer, m->start.node_id) ||
+            known_managers_check(&known, endorsement.signer, 0, NULL, NULL) == 0) &&
            endorsement_is_after_epoch(&endorsement, m->start.epoch);
 }
 
@@ -153,7 +152,7 @@ static void on_supersede(struct manager *m, struct rpc *conn, uint64_t call_id, 
                          const uint8_t *p, size_t n)
 {
     Supersede *q = message_unpack_within(&supersede__descriptor, SUPERSEDE_FIELDS_MAX, n, p, NULL);
-    if (q == NULL || q->epoch <= m->start.epoch || !may_supersede(m, caller, q)) {
+    if (q == NULL || q->epoch <= m->start.epoch || !may_supersede(m, conn, caller, q)) {
         rpc_fail(conn, call_id, ERR_DENIED, "the caller does not supersede this manager");
     } else {
         rpc_reply(conn, call_id, NULL, 0);
@@ -220,7 +219,7 @@ bool recovery_intercept(void *arg, struct rpc *conn, uint16_t method, uint64_t c
     if (certificate == NULL || x509_node_id(certificate, &caller, &e) < 0)
         return false;
     if (method == METHOD__PEER_STATUS)
-        on_peer_status(m, conn, call_id, caller);
+        on_peer_status(m, conn, call_id);
     else if (method == METHOD__SUPERSEDE)
         on_supersede(m, conn, call_id, caller, p, n);
     else if (m->recovery.successor_addr != NULL)
@@ -237,7 +236,7 @@ bool recovery_intercept(void *arg, struct rpc *conn, uint16_t method, uint64_t c
 static struct tls_ctx *fence_tls(void *arg)
 {
     const struct manager *m = arg;
-    return m->recovery.successor_addr == NULL ? m->recovery.tls : NULL;
+    return m->leader != NULL && m->recovery.successor_addr == NULL ? m->recovery.tls : NULL;
 }
 
 static const char *fence_addr(void *arg)
@@ -254,7 +253,7 @@ void recovery_open(struct manager *m)
     const struct backup_dir dir = {m->start.backup_dir, m->start.cluster_id};
     r->schedule = backup_schedule_new(m->loop, m->store, dir, &schedule_ops, m);
     r->returns = returns_new(m->loop, m->store);
-    r->fence = fence_new(m->loop, m->store, m->start.node_id, &fence_ops, m);
+    r->fence = fence_new(m->loop, m->store, &fence_ops, m);
 }
 
 int recovery_set_certificate(struct manager *m, const char *certificate_pem, const char *key_pem,

@@ -27,10 +27,9 @@ static uint64_t random_id(struct loop *loop)
     return id >> 1 | 1;
 }
 
-/* Loads the backup into `store`, and has its author endorse this node. */
-static int load(const struct start *s, const RestoreOrder *order, int64_t now_ns,
-                struct store *store, struct backup_header *ret, struct buf *ret_endorsement,
-                struct err *e)
+/* Loads the backup into `store`. `ret_key` gets the keys of its author, as a text. */
+static int load(const struct start *s, const RestoreOrder *order, struct store *store,
+                struct backup_header *ret, struct buf *ret_key, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf file = {0};
     CLEANUP(freep) char *path = xasprintf("%s/%s", s->state_dir, order->file);
@@ -41,10 +40,8 @@ static int load(const struct start *s, const RestoreOrder *order, int64_t now_ns
         backup_open(&file, order->file_key.data, &c, e) < 0 ||
         store_restore(store, c.snapshot.data, c.snapshot.len, e) < 0)
         return e->code;
-    char *key_pem = xstrndup(c.node_key.data, c.node_key.len);
-    rv = endorsement_sign(key_pem, s->node_id, now_ns, ret_endorsement, e);
-    x509_wipe_free(key_pem);
-    return rv;
+    buf_add(ret_key, c.node_key.data, c.node_key.len);
+    return 0;
 }
 
 /* The former managers know every data key that there was. Returns the new one's id. */
@@ -60,10 +57,16 @@ static uint32_t make_data_key(struct start *s, struct loop *loop, struct id clus
 }
 
 static int make_credentials(struct start *s, struct loop *loop, const ManagerStart *order,
-                            const Cluster *c, struct err *e)
+                            const struct store *store, const char *author_key_pem, struct err *e)
 {
-    if (ca_issue(c, s->node_id, NODE_SPEC__ROLE__MANAGER, order->csr_der.data, order->csr_der.len,
-                 random_id(loop), loop_wall_ns(loop), &s->certificate_pem, e) < 0)
+    const Cluster *c = store_cluster(store);
+    CLEANUP(buf_done) struct buf chain = {0};
+    if (!order->restore->isolated && endorsement_chain_extend(author_key_pem, NULL, s->node_id,
+                                                              store_index(store), &chain, e) < 0)
+        return e->code;
+    if (ca_issue_endorsed(c, s->node_id, NODE_SPEC__ROLE__MANAGER, order->csr_der.data,
+                          order->csr_der.len, random_id(loop), loop_wall_ns(loop), &chain,
+                          &s->certificate_pem, e) < 0)
         return err_wrap(e, "this node's certificate");
     s->root_pem = ca_roots(c->ca);
     s->key_pem = ca_text(order->certificate->key_pem);
@@ -88,7 +91,12 @@ static int restore(struct start *s, struct loop *loop, const ManagerStart *order
     CLEANUP(buf_done) struct buf endorsement = {0};
     struct backup_header header = {0};
     int64_t now_ns = loop_wall_ns(loop);
-    if (load(s, order->restore, now_ns, store, &header, &endorsement, e) < 0)
+    CLEANUP(buf_wipe) struct buf author_key = {0};
+    if (load(s, order->restore, store, &header, &author_key, e) < 0)
+        return e->code;
+    /* No node must take a rehearsal for its swarm. */
+    if (!order->restore->isolated &&
+        endorsement_sign(buf_str(&author_key), s->node_id, now_ns, &endorsement, e) < 0)
         return e->code;
     s->cluster_id = header.swarm;
     s->raft_id = random_id(loop);
@@ -105,7 +113,7 @@ static int restore(struct start *s, struct loop *loop, const ManagerStart *order
                                           .is_isolated = order->restore->isolated};
     CLEANUP(freep) char *dir = xasprintf("%s/raft", s->state_dir);
     if (restored_take_over(store, &self, e) < 0 ||
-        make_credentials(s, loop, order, store_cluster(store), e) < 0 ||
+        make_credentials(s, loop, order, store, buf_str(&author_key), e) < 0 ||
         raft_seed(dir, s->raft_id, store, &s->keys, loop, e) < 0)
         return e->code;
     log_warn("restore: swarm %s is restored from its backup of %s (index %" PRIu64 ")",

@@ -17,6 +17,7 @@
 #include "manager/membership/managers.h"
 #include "manager/restore.h"
 #include "manager/store/change/change.h"
+#include "manager/store/rules/recovery.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "proto/port.h"
@@ -48,7 +49,8 @@ static void take_keys(struct start *s, const ManagerMaterial *m)
 }
 
 /* A manager that was one before, or is to become one: everything is given. */
-static int prepare_member(struct start *s, const ManagerStart *order, struct err *e)
+static int prepare_member(struct start *s, struct loop *loop, const ManagerStart *order,
+                          struct err *e)
 {
     const Certificate *c = order->certificate;
     struct x509_facts f;
@@ -66,9 +68,11 @@ static int prepare_member(struct start *s, const ManagerStart *order, struct err
         return err_set(e, ERR_INVALID, "start request: the certificate names no cluster");
     s->raft_id = order->material->raft_id;
     s->epoch = order->material->epoch;
-    if (s->mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER)
-        s->epoch++; /* those who come back from the old cluster are told apart by it */
     s->material = message_copy(&order->material->base);
+    if (s->mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER) {
+        s->epoch = recovery_next_epoch(s->epoch, loop_wall_ns(loop));
+        s->material->peers_index = 0; /* it may count in a log that is discarded now */
+    }
     keyring_init(&s->keys, s->cluster_id);
     take_keys(s, order->material);
     if (s->keys.len == 0)
@@ -211,7 +215,7 @@ int start_prepare(struct start *s, struct loop *loop, const ManagerStart *order,
     if (s->mode == MANAGER_START__MODE__RESTORE)
         return restore_prepare(s, loop, order, e);
     return s->mode == MANAGER_START__MODE__INIT ? prepare_init(s, loop, order, e)
-                                                : prepare_member(s, order, e);
+                                                : prepare_member(s, loop, order, e);
 }
 
 const Manager *start_peer(const struct start *s, struct id node)
@@ -223,33 +227,6 @@ const Manager *start_peer(const struct start *s, struct id node)
             return peer;
     }
     return NULL;
-}
-
-int start_identify(const struct start *s, X509 *certificate, struct id *ret_node, struct err *e)
-{
-    struct id node;
-    if (certificate == NULL)
-        return err_set(e, ERR_UNAUTHENTICATED, "no certificate was presented");
-    if (x509_node_id(certificate, &node, e) < 0)
-        return ERR_UNAUTHENTICATED;
-    if (start_peer(s, node) == NULL)
-        return err_set(e, ERR_DENIED, "node %s is not in this manager's peer list",
-                       id_text(node).s);
-    *ret_node = node;
-    return 0;
-}
-
-int start_check_peer(const struct start *s, uint64_t raft_id, X509 *certificate, struct err *e)
-{
-    struct id node;
-    int rv = start_identify(s, certificate, &node, e);
-    if (rv < 0)
-        return rv;
-    return start_peer(s, node)->raft_id == raft_id
-               ? 0
-               : err_set(e, ERR_DENIED,
-                         "node %s has another raft server id in this manager's peer list",
-                         id_text(node).s);
 }
 
 uint8_t *start_reply(const struct start *s, const Cluster *cluster, size_t *ret_len)
@@ -284,6 +261,7 @@ void start_take_peers(struct start *s, ManagerMaterial *news)
     size_t n_old = s->material->n_peers;
     s->material->peers = news->peers;
     s->material->n_peers = news->n_peers;
+    s->material->peers_index = news->peers_index;
     news->peers = old;
     news->n_peers = n_old;
 }

@@ -4,8 +4,6 @@
 #ifndef MANAGER_START_H
 #define MANAGER_START_H
 
-#include <openssl/types.h>
-
 #include "common/err.h"
 #include "common/id.h"
 #include "manager/raft/log/seal.h"
@@ -39,12 +37,6 @@ void start_done(struct start *s); /* wipes */
 
 /* That node among the managers that the start order lists; NULL if it is not. Borrowed. */
 const Manager *start_peer(const struct start *s, struct id node);
-
-/* Whose certificate is this, and is it that of raft server `raft_id`, as far as the start order
- * knows? ERR_DENIED if it names none of the managers that it lists. Only until the store knows
- * better. */
-int start_identify(const struct start *s, X509 *certificate, struct id *ret_node, struct err *e);
-int start_check_peer(const struct start *s, uint64_t raft_id, X509 *certificate, struct err *e);
 
 /* What swarmd is answered: who this is, the certificate (INIT), the material to keep. Packed, on
  * the heap; wipe it. With the lock of `cluster` (may be NULL), so that the keys of a new or forced

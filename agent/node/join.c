@@ -30,6 +30,7 @@ struct join {
     void *arg;
     struct tls_ctx *tls;
     char *key_pem;
+    char *cluster;    /* NULL: any */
     uint8_t *request; /* a packed JoinRequest: the same for everyone */
     size_t request_len;
 
@@ -209,6 +210,8 @@ static int check_manager(void *arg, X509 *leaf, struct err *e)
     struct x509_facts f;
     if (x509_facts(leaf, &f, e) < 0 || x509_node_id(leaf, &j->peer, e) < 0)
         return ERR_DENIED;
+    if (j->cluster != NULL && strcmp(f.organization, j->cluster) != 0)
+        return err_set(e, ERR_DENIED, "the manager there belongs to another swarm");
     return strcmp(f.unit, X509_UNIT_MANAGER) == 0
                ? 0
                : err_set(e, ERR_DENIED, "node \"%s\" answers there, and it is not a manager",
@@ -287,7 +290,12 @@ static int make_request(struct join *j, const struct join_options *opt, struct e
     uint8_t *csr = NULL;
     size_t csr_len = 0;
     struct id request_id = id_new(j->loop);
-    if (x509_key_new(&j->key_pem, e) < 0 || x509_csr_new(j->key_pem, &csr, &csr_len, e) < 0)
+    if (opt->key_pem != NULL) {
+        j->key_pem = xstrdup(opt->key_pem);
+        j->cluster = xstrdup(opt->cluster);
+    }
+    if ((j->key_pem == NULL && x509_key_new(&j->key_pem, e) < 0) ||
+        x509_csr_new(j->key_pem, &csr, &csr_len, e) < 0)
         return err_wrap(e, "generate this node's key");
     JoinRequest q = JOIN_REQUEST__INIT;
     q.token = (char *)opt->token;
@@ -315,6 +323,7 @@ static void join_free(struct join *j)
     for (size_t i = 0; i < j->n_addrs; i++)
         free(j->addrs[i]);
     free(j->redirect);
+    free(j->cluster);
     free(j);
 }
 

@@ -35,6 +35,9 @@ struct join_options {
     uint16_t listen_port;       /* advertised with that address; 0: 2377 */
     NodeSpec__Availability availability;
     const NodeDescription *description;
+    /* Of a node that has joined before, and wants a certificate of another root: its keys, and its
+     * swarm's id as text. Both NULL for a new node. */
+    const char *key_pem, *cluster;
 };
 
 /* `id` is the callee's to take (STEAL its members) on success, NULL otherwise. */

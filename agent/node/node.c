@@ -400,6 +400,10 @@ static void on_keys_given(void *arg, int rv, const struct err *e)
 static bool keep_material(struct node *n, const NodeChanged *c, bool *ret_news)
 {
     ManagerMaterial *merged = manager_material_merge(n->id.material, c->manager);
+    /* A later date of the same list is not worth a write at every session. */
+    if (n->id.material != NULL && n->id.material->peers_index != 0 &&
+        merged->peers_index > n->id.material->peers_index)
+        n->id.material->peers_index = merged->peers_index;
     *ret_news = n->id.material == NULL || !same_material(n->id.material, merged) ||
                 n->id.role != NODE_SPEC__ROLE__MANAGER || n->unsaved;
     message_wipe_free(n->id.material);
@@ -449,6 +453,7 @@ static void be_manager(struct node *n, const NodeChanged *c)
                  n->rebuild.raft_id != 0 ? "the leader has given it a new raft id"
                                          : "demoted and promoted meanwhile");
         node_end_manager(n);
+        renew_now(n); /* for an endorsement that is newer than its demotion */
     }
     if (!kept && (another || !is_manager)) {
         promote_later(n);

@@ -122,6 +122,7 @@ void node_join(struct node *n, const struct node_join_request *q, node_cb cb, vo
 struct node_rejoin_request {
     const char *remote_addr; /* host[:port] of a manager; "": those that are known */
     const char *listen_addr, *advertise_addr, *data_path_addr; /* as above; "": unchanged */
+    const char *token; /* a join token, if the swarm has a root that this node lacks; NULL or "" */
 };
 /* See rejoin.h. Answered when the leader has a new session of this node; or, while there is no
  * leader, with 0 and a warning in `e`. The request is borrowed for the call. */

@@ -151,6 +151,8 @@ void node_drop_join(struct node *n);
 void renew_init(struct node *n);
 void renew_schedule(struct node *n);
 void renew_policy(struct node *n, int64_t life_ns); /* how long new certificates live */
+/* Takes the certificate and the root that a join has brought, for the key that the node has. */
+int renew_with(struct node *n, const struct identity *issued, struct err *e);
 void renew_now(struct node *n);
 void renew_stop(struct node *n);
 

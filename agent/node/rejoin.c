@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/node/join.h"
 #include "agent/node/node_internal.h"
 #include "common/crypto/x509.h"
 #include "common/log.h"
@@ -64,9 +65,14 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t len, const 
     /* A manager that has started without a quorum has not applied its log, and says so. */
     bool is_starting = rv == ERR_UNAVAILABLE && r->conn != NULL && rpc_stream(r->conn) != NULL;
     if (id_is_none(r->answering) || (rv < 0 && !is_starting)) {
-        struct err why = *e;
-        (void)err_wrap(&why, "cannot rejoin at %s (nothing was changed)", r->addr);
-        why.code = ERR_UNAVAILABLE;
+        struct err why = {0};
+        bool may_be_root = rv == ERR_DENIED && (r->conn == NULL || rpc_stream(r->conn) == NULL);
+        (void)err_set(&why, ERR_UNAVAILABLE, "cannot rejoin at %s (nothing was changed): %s%s",
+                      r->addr, e->msg,
+                      may_be_root
+                          ? ". If this swarm was restored from before a root rotation, add "
+                            "--token with what `swarm join-token -q worker` prints on its manager"
+                          : "");
         finish(n, why.code, &why);
         return;
     }
@@ -141,6 +147,37 @@ static int ask_manager(struct node *n, const char *addr, struct err *e)
     return 0;
 }
 
+static void on_certified(void *arg, int rv, struct identity *issued, const struct err *e)
+{
+    struct node *n = arg;
+    struct err why = rv < 0 ? *e : (struct err){0};
+    timer_stop(&n->patience);
+    node_drop_join(n);
+    if (n->leave != LEAVE_NOT)
+        return; /* node_left() answers */
+    if (rv < 0 || renew_with(n, issued, &why) < 0 ||
+        ask_manager(n, issued->joined_addr, &why) < 0) {
+        (void)err_wrap(&why, "cannot rejoin with this token");
+        why.code = ERR_UNAVAILABLE;
+        finish(n, why.code, &why);
+    }
+}
+
+static int ask_for_certificate(struct node *n, const struct node_rejoin_request *q, struct err *e)
+{
+    const char *const addrs[] = {q->remote_addr, NULL};
+    const struct join_options options = {.remote_addrs = addrs,
+                                         .token = q->token,
+                                         .advertise_addr = "",
+                                         .description = n->ops->describe(n->arg),
+                                         .key_pem = n->id.key_pem,
+                                         .cluster = n->cluster_text};
+    int rv = join_new(&n->join, n->loop, &options, on_certified, n, e);
+    if (rv == 0)
+        timer_start(&n->patience, NODE_JOIN_TIMEOUT_MS);
+    return rv;
+}
+
 static int check_state(const struct node *n, struct err *e)
 {
     if (n->state == NODE_LOCKED)
@@ -163,12 +200,15 @@ static int begin(struct node *n, const struct node_rejoin_request *q, struct err
         wanted.data[0] == '\0')
         return err_set(e, ERR_INVALID,
                        "nothing to do: give a manager's address, or a new address for this node");
+    bool has_token = q->token != NULL && q->token[0] != '\0';
+    if (has_token && q->remote_addr[0] == '\0')
+        return err_set(e, ERR_INVALID, "a token needs the address of a manager");
     r->addr[0] = '\0';
     r->answering = (struct id){0};
     r->has_leader = false;
     int rv = node_choose_new_addresses(n, &wanted, &r->choice, e);
     if (rv == 0 && q->remote_addr[0] != '\0')
-        rv = ask_manager(n, q->remote_addr, e);
+        rv = has_token ? ask_for_certificate(n, q, e) : ask_manager(n, q->remote_addr, e);
     if (rv < 0)
         address_choice_done(&r->choice);
     return rv;
@@ -182,7 +222,7 @@ void node_rejoin(struct node *n, const struct node_rejoin_request *q, node_cb cb
         return;
     }
     node_take_request(n, REQUEST_REJOIN, cb, arg);
-    if (n->rejoin.conn == NULL)
+    if (n->rejoin.conn == NULL && n->join == NULL)
         take_addresses(n);
 }
 
@@ -195,6 +235,13 @@ void rejoin_on_session(struct node *n)
 void rejoin_on_timeout(struct node *n)
 {
     struct err e = {0};
+    if (n->join != NULL) {
+        (void)err_set(&e, ERR_TIMEOUT, "cannot rejoin with this token: %s",
+                      join_last_error(n->join));
+        node_drop_join(n);
+        finish(n, e.code, &e);
+        return;
+    }
     if (n->rejoin.has_leader) {
         finish(n,
                err_set(&e, ERR_TIMEOUT,

@@ -4,7 +4,10 @@
  *     check the request ─► WHO_LEADS at the address ─► take the addresses ─► wait for a session
  *
  * Nothing changes before the host at the address has shown a manager's certificate under this
- * node's root. It need not be in this node's list of managers: a restored swarm has others. */
+ * node's root. It need not be in this node's list of managers: a restored swarm has others.
+ *
+ * A swarm that was restored from before a root rotation has another root. With a join token, which
+ * names that root, the node first gets a certificate of it for the identity that it has. */
 #ifndef AGENT_NODE_REJOIN_H
 #define AGENT_NODE_REJOIN_H
 

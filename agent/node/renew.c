@@ -85,6 +85,14 @@ static int take(struct node *n, const RenewReply *r, struct err *e)
     return 0;
 }
 
+static void put_to_use(struct node *n)
+{
+    n->ops->on_identity(n->arg, &n->id);
+    manager_process_set_certificate(n->manager, &n->id, NULL);
+    renew_schedule(n);
+    roots_on_renewed(n);
+}
+
 static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const struct err *e)
 {
     struct node *n = arg;
@@ -105,10 +113,19 @@ static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const st
         retry_later(n, rv);
         return;
     }
-    n->ops->on_identity(n->arg, &n->id);
-    manager_process_set_certificate(n->manager, &n->id, NULL);
-    renew_schedule(n);
-    roots_on_renewed(n);
+    put_to_use(n);
+}
+
+int renew_with(struct node *n, const struct identity *issued, struct err *e)
+{
+    RenewReply r = RENEW_REPLY__INIT;
+    r.certificate_pem =
+        (ProtobufCBinaryData){strlen(issued->certificate_pem), (uint8_t *)issued->certificate_pem};
+    r.root_pem = (ProtobufCBinaryData){strlen(issued->root_pem), (uint8_t *)issued->root_pem};
+    int rv = take(n, &r, e);
+    if (rv == 0)
+        put_to_use(n);
+    return rv;
 }
 
 static int make_request(struct node *n, struct buf *ret, struct err *e)

@@ -13,6 +13,7 @@
 #include "proto/port.h"
 
 #define FALLBACK_TURNS 64 /* even: the first one is the fallback's */
+#define FILE_VERSION   2
 #define FILE_BYTES_MAX (64u * 1024)
 
 static void drop_entries(struct managers *m)
@@ -22,14 +23,42 @@ static void drop_entries(struct managers *m)
     m->len = m->next = 0;
 }
 
+static void drop_hosts(struct managers *m)
+{
+    while (m->n_hosts > 0)
+        free(m->hosts[--m->n_hosts]);
+}
+
+static void add_host(struct managers *m, const char *host)
+{
+    struct ip ip;
+    if (m->n_hosts < MANAGERS_HOSTS_MAX && host != NULL && ip_parse(host, &ip))
+        m->hosts[m->n_hosts++] = xstrdup(host);
+}
+
+void managers_set_hosts(struct managers *m, char *const *hosts, size_t n)
+{
+    bool same = n == m->n_hosts;
+    for (size_t i = 0; i < n && same; i++)
+        same = strcmp(hosts[i], m->hosts[i]) == 0;
+    m->unsaved |= !same;
+    drop_hosts(m);
+    for (size_t i = 0; i < n; i++)
+        add_host(m, hosts[i]);
+}
+
 int managers_parse(struct managers *m, const char *text, size_t len, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *j = json_parse(text, len, e);
-    if (j == NULL || !json_is_array(j))
+    const json_t *list = json_is_array(j) ? j : json_object_get(j, "Managers");
+    if (!json_is_array(list))
         return err_set(e, ERR_CORRUPT, "the list of managers is invalid");
     size_t i;
     json_t *item;
-    json_array_foreach(j, i, item) {
+    m->index = (uint64_t)json_integer_value(json_object_get(j, "Index"));
+    json_array_foreach(json_object_get(j, "Hosts"), i, item)
+        add_host(m, json_string_value(item));
+    json_array_foreach(list, i, item) {
         const char *addr = "", *id_string = "";
         char host[HOST_BYTES];
         uint16_t port;
@@ -46,12 +75,18 @@ int managers_parse(struct managers *m, const char *text, size_t len, struct err 
 
 char *managers_text(const struct managers *m)
 {
-    CLEANUP(json_decrefp) json_t *j = json_array();
+    json_t *list = json_array(), *hosts = json_array();
+    CLEANUP(json_decrefp)
+    json_t *j = json_pack("{si sI so so}", "Version", FILE_VERSION, "Index", (json_int_t)m->index,
+                          "Managers", list, "Hosts", hosts);
+    for (size_t i = 0; i < m->n_hosts; i++)
+        json_array_append_new(hosts, json_string(m->hosts[i]));
     for (size_t i = 0; i < m->len; i++)
         json_array_append_new(
-            j, json_pack("{ss ss}", "NodeID",
-                         id_is_none(m->entries[i].node_id) ? "" : id_text(m->entries[i].node_id).s,
-                         "Addr", m->entries[i].addr));
+            list,
+            json_pack("{ss ss}", "NodeID",
+                      id_is_none(m->entries[i].node_id) ? "" : id_text(m->entries[i].node_id).s,
+                      "Addr", m->entries[i].addr));
     return json_text(j);
 }
 
@@ -65,8 +100,10 @@ void managers_init(struct managers *m, const char *dir)
     if ((rv == 0 || rv == ERR_CORRUPT) && managers_parse(m, buf_str(&b), b.len, &e) < 0)
         rv = ERR_CORRUPT;
     m->unsaved = rv == ERR_CORRUPT;
-    if (rv == ERR_CORRUPT)
+    if (rv == ERR_CORRUPT) {
+        m->index = 0; /* a wrong one would make old endorsements count */
         checksum_keep_damaged(AT_FDCWD, m->path);
+    }
     if (rv < 0 && rv != ERR_NOT_FOUND)
         log_warn("%s: %s -> the leader's list will replace it", m->path, e.msg);
     buf_done(&b);
@@ -75,6 +112,7 @@ void managers_init(struct managers *m, const char *dir)
 void managers_done(struct managers *m)
 {
     drop_entries(m);
+    drop_hosts(m);
     free(m->path);
 }
 
@@ -145,7 +183,8 @@ void managers_keep_trying(struct managers *m, const char *addr)
     m->fallback_turns = FALLBACK_TURNS;
 }
 
-bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n)
+bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n,
+                      uint64_t index)
 {
     bool same = n == m->len;
     for (size_t i = 0; i < n && same; i++) {
@@ -153,8 +192,14 @@ bool managers_replace(struct managers *m, const struct manager_entry *entries, s
         same = it != NULL && id_equal(it->node_id, entries[i].node_id) &&
                strcmp(it->addr, entries[i].addr) == 0;
     }
-    if (n == 0 || (same && !m->unsaved))
+    if (n == 0)
         return false;
+    /* A later date of the same list is not worth a write at every session. */
+    same &= index == m->index || (index > m->index && m->index != 0 && m->has_saved_index);
+    m->index = index;
+    if (same && !m->unsaved)
+        return false;
+    m->has_saved_index = true;
     drop_entries(m);
     for (size_t i = 0; i < n; i++)
         (void)put(m, entries[i].node_id, entries[i].addr);
@@ -165,7 +210,9 @@ bool managers_replace(struct managers *m, const struct manager_entry *entries, s
 void managers_clear(struct managers *m)
 {
     m->fallback_turns = 0;
+    m->index = 0;
     drop_entries(m);
+    drop_hosts(m);
     (void)unlink(m->path); /* if it stays, the node that it belonged to is gone all the same */
 }
 

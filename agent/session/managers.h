@@ -1,8 +1,11 @@
 /* managers.h - the managers that this node may ask for the leader, and in which order.
  *
- * Kept in <dir>/managers.json: [{"NodeID":"..","Addr":"10.0.0.1:2377"}, ..]. A file that cannot be
- * read is as good as none. The list is short (SESSION_MANAGERS_MAX) and written rarely: only when
- * it changed. */
+ * Kept in <dir>/managers.json:
+ *
+ *     {"Version":2,"Index":41,"Managers":[{"NodeID":"..","Addr":"10.0.0.1:2377"}],"Hosts":["10.0.0.2"]}
+ *
+ * Version 1 is the array of managers alone. A file that cannot be read is as good as none. The list
+ * is short (SESSION_MANAGERS_MAX) and written rarely: when it changed, and once after a start. */
 #ifndef AGENT_SESSION_MANAGERS_H
 #define AGENT_SESSION_MANAGERS_H
 
@@ -13,6 +16,8 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/ip.h"
+
+#define MANAGERS_HOSTS_MAX 32
 
 struct manager_entry {
     struct id node_id; /* none: not known yet */
@@ -27,6 +32,10 @@ struct managers {
     bool unsaved;                  /* somebody was added since the file was written */
     char fallback[HOST_BYTES + 8]; /* managers_keep_trying() */
     unsigned fallback_turns;
+    uint64_t index;                  /* of the store when the list was read from it; 0: not known */
+    bool has_saved_index;            /* since managers_init() */
+    char *hosts[MANAGERS_HOSTS_MAX]; /* other nodes' IP addresses, which may manage one day */
+    size_t n_hosts;
 };
 
 /* Reads the file. Blocks for one small file. */
@@ -40,8 +49,12 @@ void managers_prefer(struct managers *m, struct id node_id, const char *addr);
 /* A leader's list may be older than an address that has just worked. While the list lacks `addr`,
  * every other try goes there, for a limited number of tries. */
 void managers_keep_trying(struct managers *m, const char *addr);
-/* Takes the leader's word in place of ours; an empty list is ignored. True if anything is new. */
-bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n);
+/* Takes the leader's word, as of the store's `index`, in place of ours; an empty list is ignored.
+ * True if the file was written. */
+bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n,
+                      uint64_t index);
+/* Skips what is no IP address. Written with the next managers_replace(). */
+void managers_set_hosts(struct managers *m, char *const *hosts, size_t n);
 void managers_clear(struct managers *m); /* also the file */
 
 /* Is node `id`, which answers at `addr`, a manager for us? Where the list names ids it must be one

@@ -36,7 +36,7 @@ const char *own_manager_route(const struct own_manager *own, const char *addr)
 }
 
 void own_manager_take_list(const struct own_manager *own, struct managers *known,
-                           Manager *const *list, size_t n)
+                           Manager *const *list, size_t n, uint64_t index)
 {
     struct manager_entry entries[SESSION_MANAGERS_MAX];
     struct own_manager copy = *own; /* entries are not const */
@@ -52,6 +52,6 @@ void own_manager_take_list(const struct own_manager *own, struct managers *known
         if (copy.addr[0] != '\0' && id_equal(it->node_id, copy.node_id))
             it->addr = copy.addr;
     }
-    if (managers_replace(known, entries, len))
+    if (managers_replace(known, entries, len, index))
         log_info("session: %zu manager(s) known", known->len);
 }

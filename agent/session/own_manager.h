@@ -33,6 +33,6 @@ const char *own_manager_route(const struct own_manager *own, const char *addr);
 /* Replaces `known` with a list from a manager, without its malformed entries and with our own
  * corrected. */
 void own_manager_take_list(const struct own_manager *own, struct managers *known,
-                           Manager *const *list, size_t n);
+                           Manager *const *list, size_t n, uint64_t index);
 
 #endif

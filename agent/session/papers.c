@@ -38,6 +38,20 @@ static bool is_endorsed(const struct papers *p, const X509 *leaf, struct id id)
            managers_trust(p->managers, p->addr, by.signer, false);
 }
 
+/* One that became a manager after our list was made, as a manager in it has signed. */
+static bool has_succeeded(const struct papers *p, const X509 *leaf, struct id id)
+{
+    if (p->managers->index == 0)
+        return false;
+    struct id endorsers[ENDORSEMENT_CHAIN_MAX];
+    const struct endorsement_chain chain = endorsement_chain_of(leaf);
+    size_t n = endorsement_chain_since(&chain, id, p->managers->index, endorsers);
+    for (size_t i = 0; i < n; i++)
+        if (managers_trust(p->managers, p->addr, endorsers[i], false))
+            return true;
+    return false;
+}
+
 /* TLS has proved that it is a node of our cluster, and a worker is one too; so is a manager that
  * has been removed, and it knows the root's key. */
 static int check_manager(void *arg, X509 *leaf, struct err *e)
@@ -47,10 +61,12 @@ static int check_manager(void *arg, X509 *leaf, struct err *e)
     struct id id;
     if (x509_facts(leaf, &f, e) < 0 || x509_node_id(leaf, &id, e) < 0)
         return ERR_DENIED;
-    if (!managers_trust(p->managers, p->addr, id, strcmp(f.unit, X509_UNIT_MANAGER) == 0) &&
-        !is_endorsed(p, leaf, id))
-        return err_set(e, ERR_DENIED, "node \"%s\" answers there, and it is not a manager",
-                       f.common_name);
+    bool says_manager = strcmp(f.unit, X509_UNIT_MANAGER) == 0;
+    if (!managers_trust(p->managers, p->addr, id, says_manager) && !is_endorsed(p, leaf, id) &&
+        !has_succeeded(p, leaf, id))
+        return err_set(e, ERR_DENIED, "node \"%s\" answers there, and %s", f.common_name,
+                       says_manager ? "no manager that this node knows has endorsed it"
+                                    : "it is not a manager");
     int64_t now_ns = loop_wall_ns(p->loop);
     if (now_ns - f.not_after_ns > X509_CLOCKS_APART_NS && !papers_have_ended(p))
         return err_set(e, ERR_DENIED,

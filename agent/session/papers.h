@@ -1,6 +1,7 @@
 /* papers.h - what this node shows to managers, and whom it takes for one.
  *
- * A manager is who the list of managers says (managers_trust()), with a certificate for the key
+ * A manager is who the list of managers says (managers_trust()) or whom one of them has
+ * endorsed since (common/crypto/endorsement.h), with a certificate for the key
  * that its id is made from, which has not ended. Where ours has ended too, an ended one will do:
  * all of the swarm may have been off, and to renew ours somebody must be asked. What else is asked
  * of such a manager is session.c's to bound. */

@@ -11,6 +11,7 @@
 #include "agent/session/papers.h"
 #include "agent/session/parts.h"
 #include "agent/session/retry.h"
+#include "agent/session/search.h"
 #include "agent/session/send.h"
 #include "agent/session/task_streams.h"
 #include "common/clock.h"
@@ -58,6 +59,7 @@ struct session {
     struct managers managers;
     struct papers papers;
     struct own_manager own;
+    struct search search;
     char data_addr[HOST_BYTES]; /* as the leader was told */
     struct id last;             /* session, by its leader's number */
     bool wants_tasks;           /* the manager asked last: SESSION is to report them */
@@ -65,6 +67,7 @@ struct session {
     enum phase phase;
     struct rpc *conn;          /* from ASKING on; NULL otherwise, and while an old one is closing */
     char addr[HOST_BYTES + 8]; /* whom `conn` reaches */
+    bool wants_leader;         /* a follower may refuse `conn` before the handshake */
     struct retry retry;
     char leader[HOST_BYTES + 8]; /* the last one that we knew of */
     enum last_leader leader_is;
@@ -204,7 +207,8 @@ static void removed(struct session *s, const char *why)
 static void on_node_changed(struct session *s, ProtobufCMessage *m)
 {
     const NodeChanged *c = (const NodeChanged *)m;
-    own_manager_take_list(&s->own, &s->managers, c->managers, c->n_managers);
+    managers_set_hosts(&s->managers, c->hosts, c->n_hosts);
+    own_manager_take_list(&s->own, &s->managers, c->managers, c->n_managers, c->managers_index);
     if (c->removed)
         removed(s, "this node was removed from the swarm");
     else if (s->ops->on_node_changed != NULL)
@@ -272,6 +276,13 @@ static bool is_answer(const struct session *s)
     return s->conn != NULL && rpc_stream(s->conn) != NULL;
 }
 
+static void finish_close_if_done(void *arg)
+{
+    struct session *s = arg;
+    if (s->closing && s->n_conns == 0 && s->search.conn == NULL)
+        defer_call(&s->finish_close);
+}
+
 static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err *e)
 {
     struct session *s = arg;
@@ -283,8 +294,7 @@ static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err
         else
             lose(s, e->msg);
     }
-    if (s->closing && s->n_conns == 0)
-        defer_call(&s->finish_close);
+    finish_close_if_done(s);
 }
 
 static const struct rpc_ops rpc_ops = {.on_note = on_note, .on_closed = on_conn_closed};
@@ -297,6 +307,7 @@ static void dial(struct session *s, const char *addr, bool wants_leader)
     if (host_port_parse(own_manager_route(&s->own, addr), SWARM_PORT, host, &port, NULL) < 0)
         host[0] = '\0'; /* cannot be: it was looked at before; the stream says so then */
     snprintf(s->addr, sizeof(s->addr), "%s", addr);
+    s->wants_leader = wants_leader;
     CLEANUP(tls_ctx_unrefp)
     struct tls_ctx *hinting = wants_leader ? tls_ctx_with_hint(s->papers.tls, LEADER_HINT) : NULL;
     const struct stream_options opt = {.tls = hinting != NULL ? hinting : s->papers.tls,
@@ -370,6 +381,35 @@ static void lose_leader(struct session *s, const char *why)
     retry_later(s, why, RETRY_ANY_MANAGER);
 }
 
+/* WHO_LEADS or SESSION has failed. */
+static void on_call_failed(struct session *s, int rv, const struct err *e)
+{
+    const char *why = rv < 0 ? e->msg : "an unreadable response";
+    search_on_failure(&s->search,
+                      s->wants_leader ? SEARCH_NO_ANSWER : search_failure_of(s->conn, rv), s->addr,
+                      why);
+    lose(s, why);
+}
+
+/* A manager's list may be older than ours, since its store may lag. One without a date is believed
+ * only from a manager that has a leader. */
+static void take_list_of(struct session *s, const WhoLeads *w)
+{
+    if (w->managers_index != 0 ? w->managers_index >= s->managers.index : w->leader_addr[0] != '\0')
+        own_manager_take_list(&s->own, &s->managers, w->managers, w->n_managers, w->managers_index);
+}
+
+static void on_found(void *arg, const WhoLeads *w)
+{
+    struct session *s = arg;
+    take_list_of(s, w);
+    snprintf(s->leader, sizeof(s->leader), "%s", w->leader_addr);
+    s->leader_is = LEADER_TO_TRY;
+}
+
+static const struct search_ops search_ops = {.on_found = on_found,
+                                             .on_closed = finish_close_if_done};
+
 static void attach(struct session *s);
 
 static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
@@ -384,17 +424,18 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
     s->retry.timeouts += rv == ERR_TIMEOUT;
     WhoLeads *w = rv == 0 ? who_leads__unpack(NULL, n, p) : NULL;
     if (w == NULL) {
-        lose(s, rv < 0 ? e->msg : "an unreadable response");
+        on_call_failed(s, rv, e);
         return;
     }
     s->wants_tasks = w->wants_tasks;
     if (w->leader_addr[0] != '\0')
         s->guesses = 0;
     if (w->leader_addr[0] != '\0' || !own_manager_is_at(&s->own, s->addr)) /* else we know more */
-        own_manager_take_list(&s->own, &s->managers, w->managers, w->n_managers);
+        take_list_of(s, w);
     char host[HOST_BYTES];
     uint16_t port;
     if (w->leader_addr[0] == '\0') {
+        search_on_failure(&s->search, SEARCH_NO_LEADER, s->addr, "no leader at the moment");
         lose(s, "no leader at the moment");
     } else if (strcmp(w->leader_addr, s->addr) == 0) {
         attach(s); /* the one we asked */
@@ -456,7 +497,7 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
     s->retry.timeouts += rv == ERR_TIMEOUT;
     SessionReply *r = rv == 0 ? session_reply__unpack(NULL, n, p) : NULL;
     if (r == NULL) {
-        lose(s, rv < 0 ? e->msg : "an unreadable response");
+        on_call_failed(s, rv, e);
     } else {
         log_info("session with %s -> attached", s->addr);
         s->phase = ATTACHED;
@@ -465,7 +506,9 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
         s->unanswered = 0;
         s->period_ms = PERIOD_MS_DEFAULT;
         set_period(s, r->heartbeat_period_ns);
-        own_manager_take_list(&s->own, &s->managers, r->managers, r->n_managers);
+        search_stop(&s->search);
+        managers_set_hosts(&s->managers, r->hosts, r->n_hosts);
+        own_manager_take_list(&s->own, &s->managers, r->managers, r->n_managers, r->managers_index);
         beat(s);
         if (s->ops->on_attached != NULL)
             s->ops->on_attached(s->arg, r);
@@ -562,6 +605,7 @@ struct session *session_new(struct loop *loop, const char *dir, const struct ses
     task_streams_init(&s->task_streams, loop, ops->on_task_stream, arg);
     managers_init(&s->managers, dir);
     papers_init(&s->papers, loop, &s->managers, s->addr);
+    search_init(&s->search, loop, &s->managers, &s->papers, &search_ops, s);
     timer_init(&s->timer, loop, on_timer);
     defer_init(&s->finish_close, loop, on_finish_close);
     return s;
@@ -644,6 +688,7 @@ void session_stop(struct session *s, bool will_be_back)
     if (s->phase == ATTACHED)
         s->leader_is = LEADER_TO_TRY;
     s->guesses = 0;
+    search_stop(&s->search);
     hang_up(s, true);
     s->phase = IDLE;
 }
@@ -660,6 +705,11 @@ void session_forget(struct session *s)
 bool session_is_attached(const struct session *s)
 {
     return s->phase == ATTACHED;
+}
+
+const char *session_error(const struct session *s)
+{
+    return search_text(&s->search);
 }
 
 void session_call(struct session *s, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
@@ -690,6 +740,5 @@ void session_close(struct session *s, void (*closed)(void *arg), void *arg)
     s->closing = true;
     s->closed = closed;
     s->closed_arg = arg;
-    if (s->n_conns == 0)
-        defer_call(&s->finish_close);
+    finish_close_if_done(s);
 }

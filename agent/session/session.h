@@ -141,6 +141,8 @@ void session_stop(struct session *s, bool will_be_back);
 void session_forget(struct session *s);
 
 bool session_is_attached(const struct session *s);
+/* Why it has not been for a while, and what helps; else "". Borrowed until the loop turns. */
+const char *session_error(const struct session *s);
 
 /* Calls the leader over the session: RENEW, LEAVE, STATUSES. When not attached (nor, for RENEW, on
  * the way there: on_must_renew) `cb` gets ERR_UNAVAILABLE. */

@@ -15,6 +15,8 @@ static const struct flag rejoin_own[] = {
     {"data-path-addr", 0, FLAG_TEXT, "string",
      "New address for overlay network traffic (<ip|interface>)", NULL},
     {"listen-addr", 0, FLAG_TEXT, "string", "New listen address (<ip|interface>[:port])", NULL},
+    {"token", 0, FLAG_TEXT, "string",
+     "Join token, for a swarm that was restored from before a root rotation", NULL},
     {0},
 };
 const struct flag *const swarm_rejoin_flags[] = {rejoin_own, NULL};
@@ -23,10 +25,11 @@ int swarm_rejoin(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{ss ss ss ss}", "RemoteAddr", o->n_args > 0 ? o->args[0] : "",
+    json_t *body = json_pack("{ss ss ss ss ss}", "RemoteAddr", o->n_args > 0 ? o->args[0] : "",
                              "AdvertiseAddr", opts_text_or_empty(o, "advertise-addr"), "ListenAddr",
                              opts_text_or_empty(o, "listen-addr"), "DataPathAddr",
-                             opts_text_or_empty(o, "data-path-addr"));
+                             opts_text_or_empty(o, "data-path-addr"), "JoinToken",
+                             opts_text_or_empty(o, "token"));
     if (body == NULL)
         return err_set(e, ERR_INVALID, "an option is not UTF-8");
     int rv = client_json(a->client, "POST", "/swarm.v1/rejoin", body, &answer, e);

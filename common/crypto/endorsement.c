@@ -1,6 +1,7 @@
 /* endorsement.c - see endorsement.h. */
 #include "common/crypto/endorsement.h"
 
+#include <assert.h>
 #include <endian.h>
 #include <openssl/err.h>
 #include <string.h>
@@ -12,6 +13,8 @@
 /* Below the arc for UUIDs (ITU-T X.667), which needs no registration. */
 #define EXTENSION_OID   "2.25.281940361527809113406716520954371862217"
 #define DELEGATION_OID  "2.25.281940361527809113406716520954371862217.1"
+#define CHAIN_OID       "2.25.281940361527809113406716520954371862217.2"
+#define LINK_HEAD_BYTES (ID_BYTES + 1)
 #define TIME_BYTES      8
 #define BYTES_MAX       512
 #define SIGNATURE_BYTES 128 /* P-256 takes 72 */
@@ -22,9 +25,10 @@ struct statement {
     uint8_t time[TIME_BYTES];
 };
 
-/* Neither can be passed off as the other. */
+/* None can be passed off as another. */
 static const struct statement endorses = {.label = "swarm endorsement 1"};
 static const struct statement delegates = {.label = "swarm delegation 1"};
+static const struct statement succeeds = {.label = "swarm succession 1"};
 
 static struct statement statement_of(const struct statement *kind, struct id successor,
                                      const void *time)
@@ -117,7 +121,7 @@ static X509_EXTENSION *extension_new(const char *oid_text, const uint8_t *p, siz
     CLEANUP(object_freep) ASN1_OBJECT *oid = OBJ_txt2obj(oid_text, 1);
     ASN1_OCTET_STRING *value = ASN1_OCTET_STRING_new();
     uint8_t *der = NULL;
-    bool ok = oid != NULL && value != NULL && n <= BYTES_MAX &&
+    bool ok = oid != NULL && value != NULL && n <= (size_t)ENDORSEMENT_CHAIN_MAX * BYTES_MAX &&
               ASN1_OCTET_STRING_set(value, p, (int)n) == 1;
     int der_len = ok ? i2d_ASN1_OCTET_STRING(value, &der) : 0;
     ok = der_len > 0 && ASN1_OCTET_STRING_set(value, der, der_len) == 1;
@@ -135,31 +139,142 @@ static X509_EXTENSION *extension_find(const STACK_OF(X509_EXTENSION) * extension
     return at >= 0 ? X509v3_get_ext(extensions, at) : NULL;
 }
 
-static bool extension_verify(const struct statement *kind, X509_EXTENSION *x, struct id successor,
-                             struct endorsement *ret)
+static void octets_freep(ASN1_OCTET_STRING **p)
 {
+    ASN1_OCTET_STRING_free(*p);
+}
+
+/* What extension_new() was given; NULL if there is no extension, or it is malformed. */
+static ASN1_OCTET_STRING *extension_bytes(X509_EXTENSION *x)
+{
+    if (x == NULL)
+        return NULL;
     const ASN1_OCTET_STRING *value = X509_EXTENSION_get_data(x);
     const uint8_t *der = ASN1_STRING_get0_data(value);
     ASN1_OCTET_STRING *inner = d2i_ASN1_OCTET_STRING(NULL, &der, ASN1_STRING_length(value));
-    bool ok = inner != NULL && verify(kind, ASN1_STRING_get0_data(inner),
-                                      (size_t)ASN1_STRING_length(inner), successor, ret);
-    ASN1_OCTET_STRING_free(inner);
     ERR_clear_error();
+    return inner;
+}
+
+static bool extension_verify(const struct statement *kind, X509_EXTENSION *x, struct id successor,
+                             struct endorsement *ret)
+{
+    CLEANUP(octets_freep) ASN1_OCTET_STRING *bytes = extension_bytes(x);
+    return bytes != NULL && verify(kind, ASN1_STRING_get0_data(bytes),
+                                   (size_t)ASN1_STRING_length(bytes), successor, ret);
+}
+
+static bool attach(X509 *c, const char *oid_text, const uint8_t *p, size_t n)
+{
+    X509_EXTENSION *x = extension_new(oid_text, p, n);
+    bool ok = x != NULL && X509_add_ext(c, x, -1) == 1;
+    X509_EXTENSION_free(x);
     return ok;
 }
 
 bool endorsement_attach(X509 *c, const uint8_t *p, size_t n)
 {
-    X509_EXTENSION *x = extension_new(EXTENSION_OID, p, n);
-    bool ok = x != NULL && X509_add_ext(c, x, -1) == 1;
-    X509_EXTENSION_free(x);
-    return ok;
+    return attach(c, EXTENSION_OID, p, n);
 }
 
 bool endorsement_of_certificate(const X509 *c, struct id successor, struct endorsement *ret)
 {
     X509_EXTENSION *x = extension_find(X509_get0_extensions(c), EXTENSION_OID);
     return x != NULL && extension_verify(&endorses, x, successor, ret);
+}
+
+/* Verifies the link at the start of `p`. Returns its length; 0 if there is none that is valid. */
+static size_t read_link(const uint8_t *p, size_t n, struct endorsement_link *ret)
+{
+    struct endorsement by;
+    if (n < LINK_HEAD_BYTES || n - LINK_HEAD_BYTES < p[ID_BYTES])
+        return 0;
+    memcpy(ret->successor.b, p, ID_BYTES);
+    if (!verify(&succeeds, p + LINK_HEAD_BYTES, p[ID_BYTES], ret->successor, &by))
+        return 0;
+    ret->signer = by.signer;
+    ret->index = (uint64_t)by.at_ns;
+    return LINK_HEAD_BYTES + (size_t)p[ID_BYTES];
+}
+
+static void add_chain_of(const X509 *c, struct buf *ret)
+{
+    CLEANUP(octets_freep)
+    ASN1_OCTET_STRING *bytes = extension_bytes(extension_find(X509_get0_extensions(c), CHAIN_OID));
+    if (bytes != NULL)
+        buf_add(ret, ASN1_STRING_get0_data(bytes), (size_t)ASN1_STRING_length(bytes));
+}
+
+static bool is_among(const struct id *ids, size_t n, struct id id)
+{
+    for (size_t i = 0; i < n; i++)
+        if (id_equal(ids[i], id))
+            return true;
+    return false;
+}
+
+int endorsement_chain_extend(const char *key_pem, const char *certificate_pem, struct id successor,
+                             uint64_t index, struct buf *ret, struct err *e)
+{
+    CLEANUP(buf_done) struct buf all = {0};
+    buf_add(&all, successor.b, ID_BYTES);
+    buf_add(&all, "", 1);
+    if (sign(&succeeds, key_pem, successor, (int64_t)index, &all, e) < 0)
+        return ERR_INTERNAL;
+    assert(all.len - LINK_HEAD_BYTES <= UINT8_MAX); /* identity keys are P-256 */
+    all.data[ID_BYTES] = (uint8_t)(all.len - LINK_HEAD_BYTES);
+    CLEANUP(x509_freep)
+    X509 *own = certificate_pem != NULL ? x509_load(certificate_pem, NULL) : NULL;
+    if (own != NULL)
+        add_chain_of(own, &all);
+
+    /* A second link of a signer is older than its first, and adds nothing. Nor does the successor's
+     * own. So renewals do not make the chain grow. */
+    struct id seen[ENDORSEMENT_CHAIN_MAX + 1] = {successor};
+    size_t n_seen = 1;
+    struct endorsement_link link;
+    size_t len = 0;
+    for (size_t at = 0;
+         n_seen < ARRAY_SIZE(seen) && (len = read_link(all.data + at, all.len - at, &link)) > 0;
+         at += len) {
+        if (is_among(seen, n_seen, link.signer))
+            continue;
+        seen[n_seen++] = link.signer;
+        buf_add(ret, all.data + at, len);
+    }
+    return 0;
+}
+
+bool endorsement_chain_attach(X509 *c, const uint8_t *p, size_t n)
+{
+    return attach(c, CHAIN_OID, p, n);
+}
+
+struct endorsement_chain endorsement_chain_of(const X509 *c)
+{
+    struct endorsement_chain chain = {0};
+    CLEANUP(buf_done) struct buf all = {0};
+    add_chain_of(c, &all);
+    for (size_t at = 0; at < all.len && chain.len < ENDORSEMENT_CHAIN_MAX; chain.len++) {
+        size_t len = read_link(all.data + at, all.len - at, &chain.links[chain.len]);
+        if (len == 0)
+            break;
+        at += len;
+    }
+    return chain;
+}
+
+size_t endorsement_chain_since(const struct endorsement_chain *chain, struct id node,
+                               uint64_t index, struct id ret[ENDORSEMENT_CHAIN_MAX])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < chain->len; i++) {
+        const struct endorsement_link *link = &chain->links[i];
+        if (link->index > index &&
+            (id_equal(link->successor, node) || is_among(ret, n, link->successor)))
+            ret[n++] = link->signer;
+    }
+    return n;
 }
 
 /* It needs no time: it counts only in a certificate, which has one. */

@@ -7,7 +7,15 @@
  *
  *     time (8 bytes, big-endian) | the signer's public key (DER) | ECDSA signature (DER)
  *
- * The signature covers a label, the successor's id and the time. */
+ * The signature covers a label, the successor's id and the time.
+ *
+ * A node that was off while all managers were replaced knows none of them either. So the leader
+ * endorses every manager whose certificate it issues, and appends the endorsements of its own
+ * certificate: a chain back through the earlier leaders. In place of the time, each link has the
+ * store's index. A link counts only for a node whose list of managers is older than that, so it is
+ * of no use to a removed manager with anybody who has heard of the removal.
+ *
+ *     link: successor (16 bytes) | length (1 byte) | an endorsement as above, with another label */
 #ifndef COMMON_ENDORSEMENT_H
 #define COMMON_ENDORSEMENT_H
 
@@ -27,6 +35,17 @@ struct endorsement {
     int64_t at_ns;
 };
 
+#define ENDORSEMENT_CHAIN_MAX 16 /* links, each of another signer; the oldest are dropped */
+
+/* Verified links, newest first. */
+struct endorsement_chain {
+    size_t len;
+    struct endorsement_link {
+        struct id signer, successor;
+        uint64_t index;
+    } links[ENDORSEMENT_CHAIN_MAX];
+};
+
 /* Appends to `ret` the endorsement of `successor` by the node that owns the keys (node_keys.h). */
 int endorsement_sign(const char *key_pem, struct id successor, int64_t at_ns, struct buf *ret,
                      struct err *e);
@@ -43,5 +62,18 @@ bool endorsement_is_after_epoch(const struct endorsement *by, uint64_t epoch);
 bool endorsement_attach(X509 *c, const uint8_t *p, size_t n);
 /* endorsement_verify() of the one in a certificate. */
 bool endorsement_of_certificate(const X509 *c, struct id successor, struct endorsement *ret);
+
+/* Appends to `ret` the chain for a certificate of `successor`, by the node that owns the keys and
+ * `certificate_pem` (NULL: it is not at hand, and the chain ends there). */
+int endorsement_chain_extend(const char *key_pem, const char *certificate_pem, struct id successor,
+                             uint64_t index, struct buf *ret, struct err *e);
+/* Adds a chain to a certificate that is not signed yet. */
+bool endorsement_chain_attach(X509 *c, const uint8_t *p, size_t n);
+/* The links of a certificate, up to the first that is not valid. */
+struct endorsement_chain endorsement_chain_of(const X509 *c);
+/* The nodes that have endorsed `node`, directly or through others, by links later than `index`.
+ * Returns how many. Pure. */
+size_t endorsement_chain_since(const struct endorsement_chain *chain, struct id node,
+                               uint64_t index, struct id ret[ENDORSEMENT_CHAIN_MAX]);
 
 #endif

@@ -395,23 +395,26 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
     if (other_names(grant, &san, e) < 0)
         return ERR_INVALID;
     CLEANUP(x509_freep) X509 *c = X509_new_ex(libctx_internal(), NULL);
-    bool ok = c != NULL && X509_set_version(c, X509_VERSION_3) == 1 &&
-              ASN1_INTEGER_set_uint64(X509_get_serialNumber(c), grant->serial) == 1 &&
-              set_times(c, grant->not_before_ns, grant->not_after_ns) &&
-              add_name(X509_get_subject_name(c), "O", grant->organization) &&
-              add_name(X509_get_subject_name(c), "OU", grant->unit) &&
-              add_name(X509_get_subject_name(c), "CN", grant->common_name) &&
-              X509_set_issuer_name(c, X509_get_subject_name(root)) == 1 &&
-              copy_public_key(X509_get_X509_PUBKEY(c), key) &&
-              x509_add_extension(c, root, NID_basic_constraints, "critical,CA:FALSE") &&
-              x509_add_extension(c, root, NID_key_usage, "critical,digitalSignature") &&
-              x509_add_extension(c, root, NID_ext_key_usage, key_uses[grant->use]) &&
-              (san == NULL || x509_add_extension(c, root, NID_subject_alt_name, san)) &&
-              x509_add_extension(c, root, NID_authority_key_identifier, "keyid") &&
-              (grant->endorsement_len == 0 ||
-               endorsement_attach(c, grant->endorsement, grant->endorsement_len)) &&
-              (delegation == NULL || X509_add_ext(c, delegation, -1) == 1) &&
-              X509_sign(c, root_key, EVP_sha256()) > 0;
+    bool ok =
+        c != NULL && X509_set_version(c, X509_VERSION_3) == 1 &&
+        ASN1_INTEGER_set_uint64(X509_get_serialNumber(c), grant->serial) == 1 &&
+        set_times(c, grant->not_before_ns, grant->not_after_ns) &&
+        add_name(X509_get_subject_name(c), "O", grant->organization) &&
+        add_name(X509_get_subject_name(c), "OU", grant->unit) &&
+        add_name(X509_get_subject_name(c), "CN", grant->common_name) &&
+        X509_set_issuer_name(c, X509_get_subject_name(root)) == 1 &&
+        copy_public_key(X509_get_X509_PUBKEY(c), key) &&
+        x509_add_extension(c, root, NID_basic_constraints, "critical,CA:FALSE") &&
+        x509_add_extension(c, root, NID_key_usage, "critical,digitalSignature") &&
+        x509_add_extension(c, root, NID_ext_key_usage, key_uses[grant->use]) &&
+        (san == NULL || x509_add_extension(c, root, NID_subject_alt_name, san)) &&
+        x509_add_extension(c, root, NID_authority_key_identifier, "keyid") &&
+        (grant->endorsement_len == 0 ||
+         endorsement_attach(c, grant->endorsement, grant->endorsement_len)) &&
+        (grant->endorsement_chain_len == 0 ||
+         endorsement_chain_attach(c, grant->endorsement_chain, grant->endorsement_chain_len)) &&
+        (delegation == NULL || X509_add_ext(c, delegation, -1) == 1) &&
+        X509_sign(c, root_key, EVP_sha256()) > 0;
     return ok ? x509_to_pem(c, ret_pem, e) : x509_error(e, ERR_INTERNAL, "issue a certificate");
 }
 

@@ -70,6 +70,8 @@ struct x509_grant {
     const struct id *key_id;    /* the request's key must make this id (x509_csr_id()); NULL: any */
     const uint8_t *endorsement; /* endorsement.h; none if its length is 0 */
     size_t endorsement_len;
+    const uint8_t *endorsement_chain; /* likewise */
+    size_t endorsement_chain_len;
     const char *const *server_names; /* NULL-terminated: each as x509_is_server_name() */
 };
 

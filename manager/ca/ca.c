@@ -137,6 +137,14 @@ static int sign(const Cluster *cluster, const void *csr_der, size_t csr_len,
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e)
 {
+    return ca_issue_endorsed(cluster, node_id, role, csr_der, csr_len, serial, now_ns,
+                             &(struct buf){0}, ret_pem, e);
+}
+
+int ca_issue_endorsed(const Cluster *cluster, struct id node_id, NodeSpec__Role role,
+                      const void *csr_der, size_t csr_len, uint64_t serial, int64_t now_ns,
+                      const struct buf *chain, char **ret_pem, struct err *e)
+{
     struct id cluster_id;
     if (cluster->ca == NULL || !id_from_bytes(cluster->id.data, cluster->id.len, &cluster_id))
         return err_set(e, ERR_INTERNAL, "the cluster has no root CA");
@@ -149,6 +157,8 @@ int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, con
         .key_id = &node_id,
         .not_before_ns = now_ns - CA_BACKDATE_NS,
         .not_after_ns = now_ns + ca_life_ns(cluster),
+        .endorsement_chain = chain->data,
+        .endorsement_chain_len = chain->len,
     };
     const Recovery *r = cluster->recovery;
     if (r != NULL && role == NODE_SPEC__ROLE__MANAGER && r->node_id.len == ID_BYTES &&
@@ -217,8 +227,10 @@ int ca_find_node(const struct store *store, struct id node_id, const struct node
                        "join again with a token",
                        id_text(node_id).s);
     if (node == NULL)
-        return err_set(e, ERR_NOT_FOUND, "node %s is not part of this swarm: leave, and join again",
-                       id_text(node_id).s);
+        return err_set(
+            e, ERR_NOT_FOUND,
+            "node %s is not part of this swarm: run `swarm leave --force`, and join again",
+            id_text(node_id).s);
     *ret = node;
     return 0;
 }

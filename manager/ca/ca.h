@@ -27,6 +27,7 @@
 #include "common/id.h"
 #include "proto/objects.pb-c.h"
 
+struct buf;
 struct loop;
 struct node;
 struct store;
@@ -69,6 +70,11 @@ int64_t ca_life_ns(const Cluster *cluster);
  * ca_bridge() follows it in the text. */
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e);
+/* The same, with a chain of endorsements in it (common/crypto/endorsement.h), which may be empty.
+ */
+int ca_issue_endorsed(const Cluster *cluster, struct id node_id, NodeSpec__Role role,
+                      const void *csr_der, size_t csr_len, uint64_t serial, int64_t now_ns,
+                      const struct buf *chain, char **ret_pem, struct err *e);
 
 /* A certificate for an end of the API over TLS (manager/api/swarm/clients.h), as `grant` says but
  * for the organization, the serial and the beginning, which are filled in here. */

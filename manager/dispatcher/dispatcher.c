@@ -143,8 +143,10 @@ static void on_node_event(struct dispatcher *d, const struct store_event *ev)
         peer_tell_soon(p);
     if (ev->type != STORE_CREATED && (ev->changed & (CHANGED_SPEC | CHANGED_MEMBERSHIP)) == 0)
         return;
-    /* All know all managers; what a worker is called concerns the worker. */
-    if (dispatcher_role_of(n) == NODE_SPEC__ROLE__MANAGER ||
+    /* All know all managers, and the first hosts; what a worker is called concerns the worker. */
+    bool is_new_host =
+        ev->type == STORE_CREATED && store_node_count(d->store) <= DISPATCHER_HOSTS_MAX;
+    if (dispatcher_role_of(n) == NODE_SPEC__ROLE__MANAGER || is_new_host ||
         (ev->changed & CHANGED_MEMBERSHIP) != 0)
         dispatcher_tell(d);
     peer_tell_soon(p);

@@ -205,6 +205,10 @@ void peer_tell_removed(struct peer *p); /* at once: its session ends. It has one
 /* A manager on its way out of raft is told when it is out: it must not stop before. */
 NodeSpec__Role dispatcher_role_of(const struct node *n);
 void dispatcher_tell_next_turn(struct dispatcher *d, enum news news); /* to all nodes */
+#define DISPATCHER_HOSTS_MAX 32
+/* Fills NodeChanged.hosts for `node`, borrowing from the store. Returns how many. */
+size_t dispatcher_hosts(const struct dispatcher *d, struct id node,
+                        char *ret[DISPATCHER_HOSTS_MAX]);
 void dispatcher_managers_free(Manager **list, size_t n); /* what dispatcher_ops.managers() gave */
 
 /* silence.c */

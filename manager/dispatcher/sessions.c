@@ -57,6 +57,10 @@ static void reply_session(struct peer *p, const struct node *n, uint64_t call_id
     if (r.role == NODE_SPEC__ROLE__MANAGER)
         r.manager = d->ops->material(d->arg, p->id);
     r.managers = d->ops->managers(d->arg, &r.n_managers);
+    r.managers_index = store_index(d->store);
+    char *hosts[DISPATCHER_HOSTS_MAX];
+    r.hosts = hosts;
+    r.n_hosts = dispatcher_hosts(d, p->id, hosts);
     r.certificate_life_ns = d->certificate_life_ns;
     r.roots = d->roots;
     r.is_pending = p->is_pending = n->o->state == NODE__STATE__UNKNOWN;

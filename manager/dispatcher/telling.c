@@ -66,6 +66,17 @@ NodeSpec__Role dispatcher_role_of(const struct node *n)
     return node_manages(n) ? NODE_SPEC__ROLE__MANAGER : NODE_SPEC__ROLE__WORKER;
 }
 
+size_t dispatcher_hosts(const struct dispatcher *d, struct id node, char *ret[DISPATCHER_HOSTS_MAX])
+{
+    size_t len = 0;
+    for (const struct node *n = store_next_node(d->store, NULL);
+         n != NULL && len < DISPATCHER_HOSTS_MAX; n = store_next_node(d->store, n))
+        if (!id_equal(n->id, node) && n->o->spec->role != NODE_SPEC__ROLE__MANAGER &&
+            n->o->addr[0] != '\0')
+            ret[len++] = n->o->addr;
+    return len;
+}
+
 void dispatcher_managers_free(Manager **list, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -111,6 +122,7 @@ static void send_node_changed(struct peer *p, bool removed)
     struct dispatcher *d = p->dispatcher;
     const struct node *n = store_node(d->store, p->id);
     NodeChanged c = NODE_CHANGED__INIT;
+    char *hosts[DISPATCHER_HOSTS_MAX];
     c.removed = removed;
     if (store_cluster(d->store) != NULL) {
         c.trust_policy = store_cluster(d->store)->trust_policy;
@@ -126,6 +138,9 @@ static void send_node_changed(struct peer *p, bool removed)
         if (c.role == NODE_SPEC__ROLE__MANAGER)
             c.manager = d->ops->material(d->arg, p->id);
         c.managers = d->ops->managers(d->arg, &c.n_managers);
+        c.managers_index = store_index(d->store);
+        c.hosts = hosts;
+        c.n_hosts = dispatcher_hosts(d, p->id, hosts);
     }
     size_t len = node_changed__get_packed_size(&c);
     uint8_t *out = xmalloc(len);

@@ -84,6 +84,10 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
     } else if (ca_identify_of_any_age(g->store, c, &node, &e) == 0) {
         connections_take_node(&g->connections, s, node->id);
     } else {
+        if (e.code == ERR_NOT_FOUND && g->ops->store_lags != NULL && g->ops->store_lags(g->arg))
+            (void)err_set(
+                &e, ERR_UNAVAILABLE,
+                "this manager has no leader or is catching up, and does not know the node yet");
         throttle_log(&g->refused, loop_now_ms(g->loop), LOG_INFO, "%s: %s -> refused",
                      stream_peer_address(s), e.msg);
         connections_take_stranger(&g->connections, s, &e);

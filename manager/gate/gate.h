@@ -72,6 +72,8 @@ struct gate_ops {
     /* Sees every call first, whoever makes it. True: it has answered. May be NULL. */
     bool (*intercept)(void *arg, struct rpc *conn, uint16_t method, uint64_t call_id,
                       const uint8_t *p, size_t n);
+    /* May the store lack nodes that the leader's has? May be NULL: never. */
+    bool (*store_lags)(void *arg);
     /* A call: answer with rpc_reply() or rpc_fail(). `node` is none for swarm-join. */
     void (*on_call)(void *arg, struct rpc *conn, struct id node, uint16_t method, uint64_t call_id,
                     const uint8_t *p, size_t n);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/crypto/endorsement.h"
 #include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/list.h"
@@ -17,6 +18,7 @@
 #include "manager/membership/managers.h"
 #include "manager/store/change/change.h"
 #include "manager/store/check.h"
+#include "manager/store/rules/recovery.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "proto/node.pb-c.h"
@@ -39,6 +41,7 @@ struct joins {
     struct map wrong; /* address -> struct strikes */
     uint64_t wrong_since_ms;
     struct throttle refused;
+    char *certificate_pem, *key_pem; /* this manager's; NULL: not given yet */
 };
 
 struct strikes {
@@ -117,7 +120,17 @@ void joins_free(struct joins *j)
         pending_free(p);
     defer_cancel(&j->sign);
     map_done(&j->wrong, free);
+    free(j->certificate_pem);
+    x509_wipe_free(j->key_pem);
     free(j);
+}
+
+void joins_set_certificate(struct joins *j, const char *certificate_pem, const char *key_pem)
+{
+    free(j->certificate_pem);
+    x509_wipe_free(j->key_pem);
+    j->certificate_pem = xstrdup(certificate_pem);
+    j->key_pem = xstrdup(key_pem);
 }
 
 void joins_on_closed(struct joins *j, struct rpc *conn)
@@ -186,8 +199,11 @@ static int answer(struct joins *j, const struct pending *call, struct err *e)
         return err_set(e, ERR_DENIED, "node %s is a manager: a worker's token is not enough",
                        id_text(call->node).s);
     /* A copy of the node's disk has its first key, and must not get a certificate of a later root.
-     */
-    if (!call->is_renewal && cluster->ca->changes_keys && node->o->root_step != 0)
+     * But a restore may have brought back a root that the node itself has no certificate of. */
+    bool returns_to_restore = store_was_just_restored(j->store, loop_wall_ns(j->loop)) &&
+                              node->o->state != NODE__STATE__READY;
+    if (!call->is_renewal && cluster->ca->changes_keys && node->o->root_step != 0 &&
+        !returns_to_restore)
         return err_set(e, ERR_DENIED, "node %s has already joined, and its key was replaced",
                        id_text(call->node).s);
     bool is_for_next = call->is_renewal && cluster->ca->changes_keys;
@@ -196,13 +212,18 @@ static int answer(struct joins *j, const struct pending *call, struct err *e)
                        "this swarm replaces the keys of its nodes, which node %s is too old for: "
                        "upgrade its swarmd",
                        id_text(call->node).s);
+    CLEANUP(buf_done) struct buf chain = {0};
+    if (node->o->spec->role == NODE_SPEC__ROLE__MANAGER && j->key_pem != NULL &&
+        endorsement_chain_extend(j->key_pem, j->certificate_pem, node->id, store_index(j->store),
+                                 &chain, e) < 0)
+        return e->code;
     CLEANUP(freep) char *pem = NULL;
     uint64_t serial;
     loop_random(j->loop, &serial, sizeof(serial));
-    int rv =
-        ca_issue(cluster, call->node, node->o->spec->role, is_for_next ? call->next_csr : call->csr,
-                 is_for_next ? call->next_csr_len : call->csr_len, serial >> 1 | 1,
-                 loop_wall_ns(j->loop), &pem, e);
+    int rv = ca_issue_endorsed(cluster, call->node, node->o->spec->role,
+                               is_for_next ? call->next_csr : call->csr,
+                               is_for_next ? call->next_csr_len : call->csr_len, serial >> 1 | 1,
+                               loop_wall_ns(j->loop), &chain, &pem, e);
     if (rv == 0 && call->is_renewal)
         reply_renewed(j, call, pem);
     else if (rv == 0)
@@ -342,6 +363,9 @@ static int join(struct joins *j, struct rpc *conn, uint64_t call_id, const char 
     if (check_request(q, role, e) < 0 || x509_csr_id(q->csr_der.data, q->csr_der.len, &id, e) < 0)
         return ERR_INVALID;
     bool is_new = store_node(j->store, id) == NULL;
+    const struct node *known;
+    if (is_new && ca_find_node(j->store, id, &known, e) == ERR_DENIED) /* it was removed */
+        return ERR_DENIED;
     if (is_new && check_host_address(j->store, host, e) < 0)
         return e->code;
     struct pending *p = pending_new(j, conn, call_id, id, q->csr_der);

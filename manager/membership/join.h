@@ -31,6 +31,10 @@ struct store;
 struct joins *joins_new(struct loop *loop, struct store *store, struct keys *keys);
 void joins_free(struct joins *j);
 
+/* This manager's own, with which it endorses the managers whose certificates it issues
+ * (common/crypto/endorsement.h). Copies both. */
+void joins_set_certificate(struct joins *j, const char *certificate_pem, const char *key_pem);
+
 /* Answers a JOIN, and ends the connection unless the stranger is in. `leader_addr`: NULL if this is
  * the leader, "" if nobody leads. */
 void joins_on_join(struct joins *j, struct rpc *conn, uint64_t call_id, const char *leader_addr,

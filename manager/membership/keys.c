@@ -243,6 +243,14 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         look_after(k, LOOK_MS);
 }
 
+/* A snapshot from the leader brings no events. */
+static void on_store_reset(struct store_watcher *w)
+{
+    struct keys *k = CONTAINER_OF(w, struct keys, watcher);
+    use_what_the_store_says(k);
+    tell_of_unlock_key(k);
+}
+
 void keys_lead(struct keys *k, bool leads)
 {
     k->leads = leads;
@@ -367,9 +375,9 @@ struct keys *keys_new(struct loop *loop, struct store *store, const struct keyri
 void keys_begin(struct keys *k)
 {
     assert(k->watcher.on_event == NULL);
-    use_what_the_store_says(k);
-    tell_of_unlock_key(k);
+    on_store_reset(&k->watcher);
     k->watcher.on_event = on_store_event;
+    k->watcher.on_reset = on_store_reset;
     store_watch(k->store, &k->watcher);
 }
 

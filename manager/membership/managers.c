@@ -6,15 +6,19 @@
 #include "manager/store/store.h"
 #include "proto/message.h"
 
-Manager **managers_list(const struct store *store, size_t *ret_n)
+enum which_managers { STAYING, ALSO_LEAVING };
+
+static Manager **list_of(const struct store *store, enum which_managers which, size_t *ret_n)
 {
     Manager **list = NULL;
     size_t n = 0;
     for (const struct node *node = store_next_manager(store, NULL); node != NULL;
          node = store_next_manager(store, node)) {
-        if (node->o->spec->role != NODE_SPEC__ROLE__MANAGER || node->o->manager_addr[0] == '\0')
-            continue;
         Manager m = MANAGER__INIT;
+        m.is_leaving = node->o->spec->role != NODE_SPEC__ROLE__MANAGER;
+        if (!node_manages(node) || (m.is_leaving && which == STAYING) ||
+            node->o->manager_addr[0] == '\0')
+            continue;
         m.node_id = node->o->id;
         m.addr = node->o->manager_addr;
         m.raft_id = node->o->raft_id;
@@ -22,6 +26,26 @@ Manager **managers_list(const struct store *store, size_t *ret_n)
         list[n++] = message_copy(&m.base);
     }
     *ret_n = n;
+    return list;
+}
+
+Manager **managers_list(const struct store *store, size_t *ret_n)
+{
+    return list_of(store, STAYING, ret_n);
+}
+
+Manager **managers_peers(const struct store *store, size_t *ret_n)
+{
+    return list_of(store, ALSO_LEAVING, ret_n);
+}
+
+Manager **managers_of_material(const ManagerMaterial *m, size_t *ret_n)
+{
+    Manager **list = xcalloc(m->n_peers + 1, sizeof(Manager *));
+    *ret_n = 0;
+    for (size_t i = 0; i < m->n_peers; i++)
+        if (!m->peers[i]->is_leaving)
+            list[(*ret_n)++] = message_copy(&m->peers[i]->base);
     return list;
 }
 
@@ -44,7 +68,8 @@ ManagerMaterial *managers_material(const struct store *store, struct keys *keys,
     m->epoch = cluster->epoch;
     m->data_key_in_use = cluster->data_key_in_use;
     m->data_keys = keys != NULL ? keys_for(keys, node_id, &m->n_data_keys) : NULL;
-    m->peers = managers_list(store, &m->n_peers);
+    m->peers = managers_peers(store, &m->n_peers);
+    m->peers_index = store_index(store);
     if (node->o->spec->role == NODE_SPEC__ROLE__MANAGER) { /* one on its way out keeps its own */
         ManagerLock lock = managers_lock(cluster);
         m->lock = message_copy(&lock.base);

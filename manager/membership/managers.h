@@ -13,6 +13,10 @@ struct store;
 
 /* All managers whose address is known; managers_free() them. */
 Manager **managers_list(const struct store *store, size_t *ret_n);
+/* The same with those that are demoted and still in raft: ManagerMaterial.peers. */
+Manager **managers_peers(const struct store *store, size_t *ret_n);
+/* As managers_list(), from such peers. */
+Manager **managers_of_material(const ManagerMaterial *m, size_t *ret_n);
 void managers_free(Manager **m, size_t n);
 
 /* What a manager process needs beside its certificate, from the store and the data keys: for JOIN,

@@ -35,6 +35,24 @@ static uint64_t bytes_at(const struct raft_log *log, raft_index index)
     return shim_log_entry(log, index)->buf.len + ENTRY_BYTES;
 }
 
+static bool has_old_key(const struct raft_node *n, raft_index index)
+{
+    const struct raft_entry *entry = shim_log_entry(&n->raft.log, index);
+    return entry->type == RAFT_COMMAND &&
+           keyring_age(&n->keys, entry->buf.base, entry->buf.len) > COMPACTION_KEY_AGE_MAX;
+}
+
+/* The first change after the snapshot has the oldest key. */
+static bool needs_old_key(const struct raft_node *n)
+{
+    const struct raft_log *log = &n->raft.log;
+    for (raft_index i = larger(log->snapshot.last_index, log->offset) + 1;
+         i <= n->raft.last_applied; i++)
+        if (shim_log_entry(log, i)->type == RAFT_COMMAND)
+            return has_old_key(n, i);
+    return false;
+}
+
 /* Counts each applied entry once, and all again after a snapshot. */
 static const struct log_size *measure(struct raft_node *n)
 {
@@ -68,7 +86,7 @@ bool compaction_wants_snapshot(struct raft_node *n)
     if (n->fixed_threshold != 0)
         return true; /* libraft has counted */
     const struct log_size *size = measure(n);
-    if (compaction_is_due(size, false))
+    if (compaction_is_due(size, false) || needs_old_key(n))
         return true;
     return is_quiet(n) && compaction_is_due(size, true) &&
            members_oldest_needed(n) + CAUGHT_UP_ENTRIES >= n->raft.last_applied;
@@ -87,7 +105,7 @@ unsigned compaction_trailing(const struct raft_node *n, raft_index snapshot_inde
         unsigned count = (unsigned)(snapshot_index - i + 1);
         bytes += bytes_at(log, i);
         bool is_recent = bytes <= COMPACTION_TRAILING_BYTES && count <= BUSY_ENTRIES;
-        if (!is_recent && (i < needed || bytes > bytes_max))
+        if (has_old_key(n, i) || (!is_recent && (i < needed || bytes > bytes_max)))
             break;
         if (is_recent || i == needed)
             keep = count;

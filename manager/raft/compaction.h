@@ -9,6 +9,9 @@
 #define COMPACTION_TRAILING_BYTES (UINT64_C(4) << 20)  /* kept before a snapshot, for followers */
 #define COMPACTION_QUIET_BYTES    (UINT64_C(16) << 20) /* what a quiet manager may keep in all */
 
+/* No entry stays in the log for more rotations of the data key: the ring forgets old keys. */
+#define COMPACTION_KEY_AGE_MAX 16
+
 /* Bytes of entries are those that they take in memory. */
 struct log_size {
     uint64_t entries, bytes; /* after the last snapshot */

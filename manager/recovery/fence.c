@@ -7,17 +7,16 @@
 #include "common/mem.h"
 #include "manager/recovery/peer_call.h"
 #include "manager/store/change/change.h"
+#include "manager/store/rules/recovery.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/recovery.pb-c.h"
 
-#define PERIOD_MS     2000
-#define FENCE_LIFE_NS (INT64_C(365) * 86400 * 1000000000)
+#define PERIOD_MS 2000
 
 struct fence {
     struct loop *loop;
     struct store *store;
-    struct id self;
     const struct fence_ops *ops;
     void *arg;
     struct store_watcher watcher;
@@ -25,15 +24,6 @@ struct fence {
     size_t n_calls;
     bool is_stopped;
 };
-
-/* NULL: this manager has nobody to fence. */
-static const Recovery *own_recovery(const struct fence *f)
-{
-    const Cluster *c = store_cluster(f->store);
-    const Recovery *r = c != NULL ? c->recovery : NULL;
-    bool is_own = r != NULL && r->n_former > 0 && id_equal(field_id(r->node_id), f->self);
-    return is_own && loop_wall_ns(f->loop) - r->at_ns < FENCE_LIFE_NS ? r : NULL;
-}
 
 static void on_answer(void *arg, const struct peer_answer *a)
 {
@@ -50,8 +40,8 @@ static void call_former(struct fence *f, struct tls_ctx *tls, const Recovery *r)
     for (size_t i = 0; i < r->n_former; i++) {
         const struct peer_question q = {field_id(r->former[i]->node_id), r->former[i]->addr,
                                         METHOD__SUPERSEDE, &m.base};
-        const struct node *n = store_node(f->store, q.node);
-        if ((n != NULL && n->o->state == NODE__STATE__READY) || strcmp(q.addr, m.addr) == 0)
+        if (!recovery_must_fence(f->store, r->former[i], loop_wall_ns(f->loop)) ||
+            strcmp(q.addr, m.addr) == 0)
             continue;
         f->n_calls++;
         peer_call(f->loop, tls, &q, on_answer, f);
@@ -61,9 +51,10 @@ static void call_former(struct fence *f, struct tls_ctx *tls, const Recovery *r)
 static void on_timer(struct timer *t)
 {
     struct fence *f = CONTAINER_OF(t, struct fence, timer);
-    const Recovery *r = own_recovery(f);
+    const Cluster *c = store_cluster(f->store);
+    const Recovery *r = c != NULL ? c->recovery : NULL;
     struct tls_ctx *tls = f->ops->tls(f->arg);
-    if (r == NULL)
+    if (r == NULL || r->n_former == 0)
         return;
     /* Rounds overlap by one at most, when calls take all of their time. */
     if (tls != NULL && f->n_calls <= r->n_former)
@@ -84,13 +75,12 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         on_reset(w);
 }
 
-struct fence *fence_new(struct loop *loop, struct store *store, struct id self,
-                        const struct fence_ops *ops, void *arg)
+struct fence *fence_new(struct loop *loop, struct store *store, const struct fence_ops *ops,
+                        void *arg)
 {
     struct fence *f = xmalloc(sizeof(*f));
     *f = (struct fence){.loop = loop,
                         .store = store,
-                        .self = self,
                         .ops = ops,
                         .arg = arg,
                         .watcher = {.on_event = on_event, .on_reset = on_reset}};

@@ -7,13 +7,12 @@
 #include "manager/store/rules/recovery.h"
 #include "proto/port.h"
 
-/* How far ahead of the backup, where the clock is behind it. */
-#define INDEX_LEAD (UINT64_C(1) << 32)
-#define EPOCH_LEAD 1
-
-static uint64_t ahead_of(uint64_t value, uint64_t lead, int64_t by_clock)
+/* Above any index that a node has seen: the clock in milliseconds, or, where that is behind the
+ * backup, far ahead of the backup. */
+static uint64_t index_after(uint64_t index, int64_t now_ns)
 {
-    return by_clock > 0 && (uint64_t)by_clock > value ? (uint64_t)by_clock : value + lead;
+    int64_t now_ms = now_ns / 1000000;
+    return now_ms > 0 && (uint64_t)now_ms > index ? (uint64_t)now_ms : index + (UINT64_C(1) << 32);
 }
 
 /* Takes the change. */
@@ -52,13 +51,15 @@ static Recovery *new_recovery(const struct store *s, const struct restored_manag
          n = store_next_node(s, n))
         if (node_manages(n) && !id_equal(n->id, m->node) && n->o->manager_addr[0] != '\0')
             recovery_add_former(r, n->id, n->o->manager_addr);
+    if (!m->is_isolated)
+        recovery_inherit_former(r, s);
     return r;
 }
 
 static void put_cluster(Change *change, const struct store *s, const struct restored_manager *m)
 {
     Cluster *c = cluster_copy(store_cluster(s));
-    c->epoch = ahead_of(c->epoch, EPOCH_LEAD, m->now_ns / 1000000000);
+    c->epoch = recovery_next_epoch(c->epoch, m->now_ns);
     c->data_key_in_use = m->data_key;
     for (size_t i = 0; i < c->n_data_key_holders; i++)
         free(c->data_key_holders[i].data);
@@ -155,5 +156,5 @@ int restored_take_over(struct store *s, const struct restored_manager *m, struct
         if (!id_equal(n->id, m->node))
             put_other(c, n, m);
     put_self(c, s, m);
-    return apply(s, ahead_of(store_index(s), INDEX_LEAD, m->now_ns / 1000000), c, e);
+    return apply(s, index_after(store_index(s), m->now_ns), c, e);
 }

@@ -175,11 +175,8 @@ int returns_on_session(struct returns *r, struct id node, const SessionRequest *
 
 bool returns_on_unknown_node(struct returns *r, struct id node)
 {
-    const Cluster *cluster = store_cluster(r->store);
     int64_t now_ns = loop_wall_ns(r->loop);
-    if (!r->leads || cluster == NULL || cluster->recovery == NULL ||
-        cluster->recovery->backup_at_ns == 0 ||
-        now_ns - cluster->recovery->at_ns > RETURNS_ADMIT_NS ||
+    if (!r->leads || !store_was_just_restored(r->store, now_ns) ||
         store_node_count(r->store) >= NODES_MAX)
         return false;
     if (r->is_proposing)

@@ -13,8 +13,6 @@
 
 /* The grace period lasts at least this long: the backup does not know nodes that joined later. */
 #define RETURNS_GRACE_MS_MIN 5000
-/* For how long after a restore such nodes are admitted. */
-#define RETURNS_ADMIT_NS (INT64_C(24) * 3600 * 1000000000)
 
 struct loop;
 struct returns;

@@ -1,8 +1,7 @@
 # raft-sim: manager/raft over a simulated disk, network and clock. See README.md.
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(raft-sim ${sim_sources})
-target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_orchestrator
-                      manager_scheduler manager_volumes manager_raft Raft::raft common)
+target_link_libraries(raft-sim PRIVATE testlib manager Raft::raft common)
 
 # Sanitizers make a seed four times as slow, so their build repeats the first quarter.
 function(seeds name count)

@@ -144,7 +144,9 @@ int net_send(struct sim_server *from, struct raft_io_send *req, const struct raf
         list_add_tail(&l->queue, &msg->link);
         return 0;
     }
-    if (l->cut || sim->now_ms < l->down_until_ms) {
+    const struct sim_server *to = &sim->servers[m->server_id];
+    if (l->cut || sim->now_ms < l->down_until_ms || !peers_accepts(from, to) ||
+        !peers_accepts(to, from)) {
         /* raft_uv keeps it for a while in the hope of a connection. */
         sim_after(sim, sim_rng_between(&sim->rng, 5, 1000), from, on_not_written, msg);
         return 0;

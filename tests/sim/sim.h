@@ -7,6 +7,7 @@
  *     server.c   a boot of a server on that disk and network: one of
  *     bare.c         libraft and the shim, with a small state machine
  *     manager.c      the whole of manager/raft over the store: group commit, members, snapshots
+ *     peers.c    which of the other managers one accepts
  *     oracle.c   what must never happen
  *     chaos.c    random faults and clients
  *     members.c  random membership of bare servers          swarm.c   of managers, by the store
@@ -27,6 +28,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/id.h"
 #include "common/list.h"
 #include "common/map.h"
 #include "manager/raft/shim/raft_shim.h"
@@ -175,9 +177,10 @@ struct sim_server {
     bool up;
     uint32_t epoch; /* counts boots and crashes: older events are void */
     struct sim_disk disk;
-    struct sim_boot *boot; /* the last one */
-    uint64_t applied;      /* index up to which this boot has applied, for the oracle */
-    unsigned failures;     /* times that S11 stopped it */
+    struct sim_boot *boot;         /* the last one */
+    uint64_t applied;              /* index up to which this boot has applied, for the oracle */
+    unsigned failures;             /* times that S11 stopped it */
+    struct sim_identity *identity; /* of a manager: peers.c; NULL of a bare server */
 };
 
 struct sim_server *sim_server_add(struct sim *sim); /* with an empty disk, not yet booted */
@@ -224,6 +227,14 @@ struct allocator;
 void containers_call(struct sim_server *sv, struct allocator *allocator);
 /* What raft_disk says to a manager. */
 void manager_set_disk_low(struct sim_server *sv, bool low);
+
+/* ---- peers.c: managers accept each other as the product does ---- */
+
+void peers_name(struct sim_server *sv, struct id node);
+/* The leader issues the server's certificate; sends its host the list of managers. */
+void peers_endorse(struct sim_server *sv, const struct sim_server *leader);
+void peers_tell(struct sim_server *sv, const struct sim_server *leader);
+bool peers_accepts(const struct sim_server *sv, const struct sim_server *peer);
 
 /* ---- swarm.c: who should be a manager, as the store has it ---- */
 

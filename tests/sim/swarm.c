@@ -48,6 +48,7 @@ static raft_id new_server(struct sim_swarm *w, unsigned node)
 {
     struct sim_server *sv = sim_server_add(w->sim);
     w->node_of[sv->id] = node;
+    peers_name(sv, node_id(node));
     return sv->id;
 }
 
@@ -229,13 +230,17 @@ static void report_all(struct sim_swarm *w, struct store *s)
 
 /* ---- agents ---- */
 
-static void start_or_stop(struct sim_swarm *w, const struct store *s, raft_id id)
+static void start_or_stop(struct sim_swarm *w, const struct sim_server *leading, raft_id id)
 {
+    const struct store *s = manager_store(leading);
     struct sim_server *sv = &w->sim->servers[id];
     const struct node *n = store_node(s, node_id(w->node_of[id]));
     bool named = n != NULL && n->o->raft_id == id;
+    if (named && (!w->named[id] || (sv->up && !w->sim->links[leading->id][id].cut)))
+        peers_tell(sv, leading);
     if (named && !w->named[id]) {
         w->named[id] = true;
+        peers_endorse(sv, leading);
         if (!sv->up)
             sim_server_boot(sv);
     } else if (!named && w->named[id] && !sv->unreachable && sim_rng_below(&w->sim->rng, 3) == 0) {
@@ -282,7 +287,7 @@ void swarm_look(struct sim_swarm *w)
     report_all(w, s);
     for (raft_id id = 1; id <= w->sim->n_servers; id++)
         if (!w->sim->servers[id].removed && sv->up)
-            start_or_stop(w, s, id);
+            start_or_stop(w, sv, id);
 }
 
 /* ---- what must come of it ---- */

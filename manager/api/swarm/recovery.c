@@ -266,5 +266,6 @@ void quorum_fence(struct request *q)
         reply_error(q, &e);
         return;
     }
+    recovery_inherit_former(c->recovery, q->api->store);
     put_cluster(q, c);
 }

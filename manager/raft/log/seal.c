@@ -59,6 +59,17 @@ bool keyring_has(const struct keyring *k, uint32_t id)
     return find_key(k, id) != NULL;
 }
 
+size_t keyring_age(const struct keyring *k, const void *p, size_t len)
+{
+    struct header h = {0};
+    memcpy(&h, p, len < sizeof(h) ? len : sizeof(h));
+    const struct seal_key *key = find_key(k, le32toh(h.key_id));
+    if (key == NULL)
+        return SEAL_KEYS_MAX;
+    size_t at = (size_t)(key - k->keys);
+    return at < k->in_use ? k->in_use - at : 0;
+}
+
 bool keyring_use(struct keyring *k, uint32_t id)
 {
     const struct seal_key *key = find_key(k, id);

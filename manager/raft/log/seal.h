@@ -29,7 +29,8 @@
 #define SEAL_NONCE_BYTES    12
 #define SEAL_HEADER_BYTES   32
 #define SEAL_OVERHEAD_BYTES 56 /* header, tag and the most of padding */
-#define SEAL_KEYS_MAX       64 /* rotations remembered; far more than a log spans */
+#define SEAL_KEYS_MAX       64 /* rotations remembered; compaction.h keeps a log from spanning so many \
+                                */
 
 enum seal_kind { SEAL_ENTRY = 1, SEAL_SNAPSHOT = 2 };
 
@@ -51,6 +52,9 @@ void keyring_done(struct keyring *k); /* wipes */
 /* Adds a key, or does nothing if the id is known. When the ring is full, the oldest that is not in
  * use is dropped. */
 void keyring_add(struct keyring *k, uint32_t id, const uint8_t bytes[SEAL_KEY_BYTES]);
+/* How many rotations ago the key of this envelope was in use; SEAL_KEYS_MAX if the ring lacks it.
+ */
+size_t keyring_age(const struct keyring *k, const void *p, size_t len);
 /* From now on this one seals. False: it is not in the ring, and nothing has changed. */
 bool keyring_use(struct keyring *k, uint32_t id);
 bool keyring_has(const struct keyring *k, uint32_t id);

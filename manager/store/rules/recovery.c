@@ -2,9 +2,19 @@
 #include "manager/store/rules/recovery.h"
 
 #include "common/mem.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 
-#define NAMED_MAX 10
+#define NAMED_MAX            10
+#define FORMER_INHERITED_MAX 32
+#define FENCE_LIFE_NS        (INT64_C(365) * 86400 * 1000000000)
+
+bool store_was_just_restored(const struct store *s, int64_t now_ns)
+{
+    const Cluster *c = store_cluster(s);
+    return c != NULL && c->recovery != NULL && c->recovery->backup_at_ns != 0 &&
+           now_ns - c->recovery->at_ns <= RECOVERY_ADMIT_NS;
+}
 
 bool store_is_in_grace(const struct store *s)
 {
@@ -47,4 +57,30 @@ void recovery_add_former(Recovery *r, struct id node, const char *addr)
     former.addr = (char *)addr;
     r->former = xreallocarray(r->former, r->n_former + 1, sizeof(*r->former));
     r->former[r->n_former++] = message_copy(&former.base);
+}
+
+void recovery_inherit_former(Recovery *r, const struct store *s)
+{
+    const Recovery *last = store_cluster(s)->recovery;
+    for (size_t i = 0; last != NULL && i < last->n_former && i < FORMER_INHERITED_MAX; i++) {
+        struct id node = field_id(last->former[i]->node_id);
+        bool is_named = id_equal(node, field_id(r->node_id));
+        for (size_t k = 0; k < r->n_former; k++)
+            is_named |= id_equal(node, field_id(r->former[k]->node_id));
+        if (!is_named && recovery_must_fence(s, last->former[i], r->at_ns))
+            recovery_add_former(r, node, last->former[i]->addr);
+    }
+}
+
+bool recovery_must_fence(const struct store *s, const FormerManager *former, int64_t now_ns)
+{
+    const struct node *n = store_node(s, field_id(former->node_id));
+    return now_ns - store_cluster(s)->recovery->at_ns < FENCE_LIFE_NS &&
+           (n == NULL || n->o->state != NODE__STATE__READY);
+}
+
+uint64_t recovery_next_epoch(uint64_t epoch, int64_t now_ns)
+{
+    int64_t now_s = now_ns / 1000000000;
+    return now_s > 0 && (uint64_t)now_s > epoch ? (uint64_t)now_s : epoch + 1;
 }

@@ -122,7 +122,7 @@ START_TEST(a_damaged_list_of_managers_is_kept_and_written_again)
                                             {thing, (char *)"10.0.0.2:2377"}};
     given_dir();
     managers_init(&m, dir);
-    ck_assert(managers_replace(&m, entries, ARRAY_SIZE(entries)));
+    ck_assert(managers_replace(&m, entries, ARRAY_SIZE(entries), 7));
     managers_done(&m);
     flip_each_byte(dir, "managers.json", check_managers);
     managers_init(&m, dir);

@@ -175,6 +175,72 @@ START_TEST(an_old_endorsement_does_not_count)
 }
 END_TEST
 
+/* ---- Managers that came while this node was off ---- */
+
+/* A manager's certificate as `leader` issues it at that index of the store. */
+static void issue(struct cert *c, const struct cert *leader, uint64_t index)
+{
+    struct buf chain = {0};
+    ck_assert_int_eq(
+        endorsement_chain_extend(leader->key_pem, leader->pem, named(c), index, &chain, NULL), 0);
+    if (endorsement_chain_of(c->x).len > 0)
+        X509_EXTENSION_free(X509_delete_ext(c->x, X509_get_ext_count(c->x) - 1));
+    ck_assert(endorsement_chain_attach(c->x, chain.data, chain.len));
+    ck_assert_int_gt(X509_sign(c->x, root.key, EVP_sha256()), 0);
+    free(c->pem);
+    ck_assert_int_eq(x509_to_pem(c->x, &c->pem, NULL), 0);
+    buf_done(&chain);
+}
+
+/* The node's list, of index 100, names only a manager that has endorsed a second one at
+ * `first_index`. That has endorsed a third, which now answers at the first one's address. */
+static void given_third_manager(struct manager *m, uint64_t first_index)
+{
+    struct cert c[3];
+    struct managers list;
+    given_session();
+    for (size_t i = 0; i < ARRAY_SIZE(c); i++)
+        c[i] = cert_in_unit(NULL, X509_UNIT_MANAGER, &root, -3600, 3600);
+    issue(&c[1], &c[0], first_index);
+    issue(&c[2], &c[1], 500);
+    for (uint64_t i = 0; i < 20; i++) /* they lead in turn, and renew each other */
+        issue(&c[1 + i % 2], &c[2 - i % 2], 600 + i);
+    ck_assert_uint_eq(endorsement_chain_of(c[2].x).len, 2);
+    tls_ctx_unref(server_tls);
+    server_tls = shows(&c[2], &root);
+    manager_start(m);
+    managers_init(&list, dir);
+    ck_assert(managers_replace(&list, &(struct manager_entry){named(&c[0]), m->addr}, 1, 100));
+    managers_done(&list);
+    close_session();
+    session = session_new(loop, dir, &ops, NULL);
+    ck_assert_int_eq(
+        session_set_certificate(session, node_cert.pem, node_cert.key_pem, root.pem, NULL), 0);
+    session_start(session);
+    for (size_t i = 0; i < ARRAY_SIZE(c); i++)
+        cert_done(&c[i]);
+}
+
+START_TEST(a_manager_that_succeeded_a_listed_one_since_is_obeyed)
+{
+    struct manager m = {0};
+    given_third_manager(&m, 101);
+    run_until(attached == 1);
+    close_session();
+    manager_stop(&m);
+    done();
+}
+END_TEST
+
+START_TEST(a_removed_manager_cannot_endorse_another)
+{
+    struct manager m = {.refuse = ERR_DENIED};
+    given_third_manager(&m, 100); /* the list would have the second, had it not been removed */
+    then_not_obeyed(&m);
+    done();
+}
+END_TEST
+
 /* ---- Certificates that have ended ---- */
 
 static struct manager *renewing_at; /* it shows `fresh_shown` once we have renewed; may be NULL */
@@ -291,6 +357,8 @@ UNIT_MAIN("agent/session/papers", somebody_with_another_root_cannot_make_a_node_
           one_who_is_listed_is_obeyed_though_its_certificate_still_says_worker,
           one_that_a_listed_manager_has_endorsed_is_obeyed,
           an_endorsement_by_another_node_does_not_count, an_old_endorsement_does_not_count,
+          a_manager_that_succeeded_a_listed_one_since_is_obeyed,
+          a_removed_manager_cannot_endorse_another,
           after_all_were_off_for_long_a_node_renews_and_attaches,
           a_node_renews_when_the_leader_says_that_its_certificate_has_ended,
           a_host_whose_clock_is_wrong_does_not_renew_without_end,

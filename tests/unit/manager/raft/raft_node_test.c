@@ -165,6 +165,30 @@ START_TEST(a_flipped_byte_in_the_log_is_refused_in_words_and_nothing_is_dropped)
 }
 END_TEST
 
+START_TEST(a_quiet_manager_starts_after_more_rotations_than_its_ring_holds)
+{
+    setup();
+    snapshot_threshold = 0;
+    struct err e = {0};
+    ck_assert_int_eq(server_open(0, true, &e), 0);
+    for (uint32_t id = 2; id < SEAL_KEYS_MAX + 10; id++) {
+        const uint8_t key[SEAL_KEY_BYTES] = {(uint8_t)id};
+        ck_assert_int_eq(put_node(20 + (int)id, NODE_SPEC__ROLE__WORKER), 0);
+        keyring_add(&keys, id, key);
+        ck_assert(keyring_use(&keys, id));
+        raft_node_add_key(servers[0].raft, id, key);
+        raft_node_use_key(servers[0].raft, id);
+    }
+    server_close(0);
+    ck_assert_msg(server_open(0, false, &e) == 0 && !servers[0].failed, "%s%s", e.msg,
+                  last_failure);
+    until(somebody_leads);
+    ck_assert_ptr_nonnull(store_node(servers[0].store, NODE(22)));
+    server_close(0);
+    teardown();
+}
+END_TEST
+
 static void use_key_2(int i)
 {
     raft_node_add_key(servers[i].raft, 2, (const uint8_t[SEAL_KEY_BYTES]){4});
@@ -299,4 +323,5 @@ UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_resta
           so_does_one_that_gets_a_snapshot_under_a_key_it_lacks,
           a_key_in_use_that_is_not_there_is_a_failure,
           a_leader_replaces_a_damaged_snapshot_instead_of_sending_it,
-          a_flipped_byte_in_the_log_is_refused_in_words_and_nothing_is_dropped)
+          a_flipped_byte_in_the_log_is_refused_in_words_and_nothing_is_dropped,
+          a_quiet_manager_starts_after_more_rotations_than_its_ring_holds)

@@ -172,7 +172,7 @@ START_TEST(a_node_that_joined_later_is_admitted_paused_and_only_for_a_day)
     const NodeSpec *spec = store_node(g->store, early)->o->spec;
     ck_assert(spec->role == NODE_SPEC__ROLE__WORKER);
     ck_assert(spec->availability == NODE_SPEC__AVAILABILITY__PAUSE);
-    given_wait(g, RETURNS_ADMIT_NS / 1000000 + 1);
+    given_wait(g, RECOVERY_ADMIT_NS / 1000000 + 1);
     ck_assert(!returns_on_unknown_node(returns, (struct id){{2}}));
     finish();
 }
