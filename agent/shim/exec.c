@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include "agent/shim/keeper.h"
 #include "agent/shim/launch.h"
 #include "agent/shim/libc/sys.h"
 #include "agent/shim/libc/text.h"
@@ -17,12 +18,16 @@
 
 #define PATH_SIZE 4096
 
+#define SWEEP_MS   10 /* between two rounds of killing what has timed out */
+#define SWEEPS_MAX 200
+
 struct job {
     const struct shim *shim;
     const struct plan *plan;
     int sync;
     int stdio[3];   /* -1 = nothing; for a terminal the first is where its far end goes */
     int32_t window; /* rows << 16 | columns, 0 = not said */
+    bool has_deadline;
 };
 
 /* ---- in the helper and in the process ---------------------------------------------------------
@@ -90,6 +95,8 @@ static _Noreturn void run_process(const struct job *j)
         take_terminal(j, who->process.uid);
     confine_prepare(caps_of(j), j->sync, -1);
     confine_process(who, container, caps_of(j), j->sync);
+    if (j->has_deadline)
+        keeper_split(j->sync); /* returns in the keeper's child */
     confine_exec(j->plan, container, j->sync);
 }
 
@@ -259,6 +266,7 @@ static bool begin(struct shim *s, struct exec_slot *x, const struct control_mess
 {
     struct job j = {.shim = s, .plan = plan, .stdio = {-1, -1, -1}, .window = m->request.b};
     int sync[2] = {-1, -1};
+    j.has_deadline = x->deadline_ms != 0;
     bool ok = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sync) == 0;
     x->sync = sync[0];
     j.sync = sync[1];
@@ -417,23 +425,28 @@ bool exec_on_exit(struct shim *s, pid_t pid, int wait_status)
     return false;
 }
 
+/* The keeper ends by itself when it has reaped all that we kill. If it does not, it is killed too.
+ */
+static void sweep(struct exec_slot *x, int64_t now)
+{
+    bool goes_on = x->pid > 0 && x->sweeps++ < SWEEPS_MAX && keeper_kill_children(x->pid);
+    x->flags |= SHIM_TIMED_OUT;
+    x->deadline_ms = goes_on ? now + SWEEP_MS : 0;
+    if (x->pid > 0 && !goes_on) {
+        kill(-x->pid, SIGKILL); /* it leads a session of its own */
+        kill(x->pid, SIGKILL);  /* in case it has not come so far */
+    }
+}
+
 int exec_check_deadlines(struct shim *s)
 {
     int64_t now = shim_now_ms(), next = -1;
     for (int i = 0; i < SHIM_EXECS_MAX; i++) {
         struct exec_slot *x = &s->execs[i];
-        if (!x->used || x->deadline_ms == 0)
-            continue;
-        if (x->deadline_ms > now) {
-            next = next < 0 || x->deadline_ms - now < next ? x->deadline_ms - now : next;
-            continue;
-        }
-        x->deadline_ms = 0;
-        x->flags |= SHIM_TIMED_OUT;
-        if (x->pid > 0) {
-            kill(-x->pid, SIGKILL); /* it leads a session of its own */
-            kill(x->pid, SIGKILL);  /* in case it has not come so far */
-        }
+        if (x->used && x->deadline_ms != 0 && x->deadline_ms <= now)
+            sweep(x, now);
+        if (x->used && x->deadline_ms != 0 && (next < 0 || x->deadline_ms - now < next))
+            next = x->deadline_ms - now;
     }
     return (int)next;
 }

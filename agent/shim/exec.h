@@ -4,7 +4,9 @@
  *     shim ──clone3──> helper: enters the cgroups, joins every namespace of the container
  *       │                └──clone3(CLONE_PARENT)──> the process: a child of the shim, in the pid
  *       │ <── REPORT_PID ──┘                        namespace; waits until the shim knows its pid
- *       └───────────── "go on" ───────────────────────> ids, capabilities, filter, exec */
+ *       └───────────── "go on" ───────────────────────> ids, capabilities, filter, exec
+ *
+ * A process with a timeout stays as the keeper (keeper.h) of a child that calls exec. */
 #ifndef AGENT_SHIM_EXEC_H
 #define AGENT_SHIM_EXEC_H
 

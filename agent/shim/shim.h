@@ -27,6 +27,7 @@ struct exec_slot {
     pid_t pid;           /* who execs, 0 until the helper has told us */
     int sync, out;       /* -1 = closed */
     int64_t deadline_ms; /* monotonic, 0 = none */
+    uint32_t sweeps;     /* rounds of killing since the timeout */
     uint32_t flags;      /* enum shim_reply_flag */
     bool failed;         /* never got to exec: `report` says why */
     struct report report;

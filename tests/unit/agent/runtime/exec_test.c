@@ -79,11 +79,12 @@ END_TEST
 START_TEST(an_exec_that_takes_too_long_is_killed_with_its_children)
 {
     rig_up(&r);
-    struct container_spec spec = rig_script(&r, "sleep 1000");
+    struct container_spec spec = rig_script(&r, "exec sleep 1000"); /* it reaps nobody */
     struct answer a;
     ok(rig_create(&r, &spec));
     ok(RIG_DO(&r, runtime_start, spec.id));
-    const char *const args[] = {"sh", "-c", "echo begun; sleep 500; true", NULL};
+    const char *const args[] = {"sh", "-c", "(setsid sleep 500 &); echo begun; sleep 500 | cat",
+                                NULL};
     struct runtime_exec x = {.args = args, .timeout_ms = 150};
     do { /* too long, yet long enough for a slow machine to begin */
         try_exec(spec.id, &x, &a);
@@ -93,13 +94,9 @@ START_TEST(an_exec_that_takes_too_long_is_killed_with_its_children)
         x.timeout_ms *= 2;
     } while (a.output[0] == '\0' && x.timeout_ms < 10000);
     ck_assert_str_eq(a.output, "begun\n");
-    const char *const look[] = {"sh", "-c", "ps | grep -c 'sleep 50[0]'", NULL};
+    const char *const look[] = {"sh", "-c", "ps -o stat,args | grep -cE '^Z|sleep 50[0]'", NULL};
     x = (struct runtime_exec){.args = look};
     try_exec(spec.id, &x, &a);
-    for (int i = 0; i < 500 && strcmp(a.output, "0\n") != 0; i++) {
-        usleep(10000); /* who is killed is gone when it has had a core once more */
-        try_exec(spec.id, &x, &a);
-    }
     ck_assert_str_eq(a.output, "0\n");
     const char *const loud[] = {"sh", "-c", "yes | head -c 100000", NULL};
     x.args = loud;
