@@ -55,11 +55,18 @@ static uint64_t eager_pause_ms(const struct health *h)
     return due_ms > now_ms + HEALTH_EAGER_MS_MIN ? due_ms - now_ms : HEALTH_EAGER_MS_MIN;
 }
 
+static uint64_t starting_pause_ms(const struct health *h)
+{
+    uint64_t now_ms = loop_now_ms(h->loop);
+    uint64_t left_ms = h->counts_from_ms > now_ms ? h->counts_from_ms - now_ms : 0;
+    return in_start_period(h) || h->start_interval_ms < left_ms ? h->start_interval_ms : left_ms;
+}
+
 static void schedule(struct health *h)
 {
-    timer_start(&h->timer, health_is_eager(h)   ? eager_pause_ms(h)
-                           : in_start_period(h) ? h->start_interval_ms
-                                                : h->interval_ms);
+    timer_start(&h->timer, health_is_eager(h)            ? eager_pause_ms(h)
+                           : h->state == HEALTH_STARTING ? starting_pause_ms(h)
+                                                         : h->interval_ms);
 }
 
 static void on_timer(struct timer *t)
@@ -97,6 +104,7 @@ void health_begin(struct health *h, const HealthConfig *c)
     h->streak = 0;
     h->is_eager = probe_url_of(c) != NULL && c->start_interval_ns == 0;
     h->began_ms = h->probe_ms = loop_now_ms(h->loop);
+    h->counts_from_ms = h->began_ms + (h->start_period_ms > 0 ? 0 : h->interval_ms);
     schedule(h);
 }
 
@@ -120,7 +128,10 @@ void health_done(struct health *h, int exit_code, const char *output, size_t len
     h->probing = false;
     log_result(h, exit_code, output, len);
     enum health_state was = h->state;
-    h->state = health_judge(was, &h->streak, h->retries, in_start_period(h), exit_code == 0);
+    bool is_excused = in_start_period(h) || h->probe_ms < h->counts_from_ms;
+    h->state = health_judge(was, &h->streak, h->retries, is_excused, exit_code == 0);
+    if (!is_excused)
+        h->counts_from_ms = loop_now_ms(h->loop) + h->interval_ms;
     schedule(h);
     if (h->state != was)
         h->ops->changed(h->arg, h->state);

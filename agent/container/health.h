@@ -7,6 +7,10 @@
  * failures do not count and checks come every `start_interval`; a check that takes longer than
  * `timeout` has failed. The last HEALTH_LOG_MAX results are kept for inspect.
  *
+ * Unlike with Docker, a container that is still STARTING outside of a start period is checked every
+ * `start_interval` too, so that a long `interval` does not keep it out of service. Of those checks
+ * only one per `interval` counts if it fails, so it turns UNHEALTHY no sooner for them.
+ *
  * A probe (proto/gate/probe_target.h) costs the container next to nothing. So without a
  * `start_interval` it is *eager* in the start period: begun every few milliseconds at first, later
  * every HEALTH_EAGER_MS_MAX.
@@ -56,7 +60,8 @@ struct health {
     int streak; /* failures in a row */
     bool is_eager;
     uint64_t began_ms, probe_ms;
-    int64_t probe_ns; /* when the check on its way began */
+    uint64_t counts_from_ms; /* STARTING: a check that begins earlier does not count if it fails */
+    int64_t probe_ns;        /* when the check on its way began */
     bool probing;
     struct timer timer;
     struct health_result log[HEALTH_LOG_MAX];

@@ -168,9 +168,35 @@ START_TEST(a_probe_is_eager_until_the_task_is_healthy)
 }
 END_TEST
 
+START_TEST(a_starting_container_is_checked_early_and_turns_unhealthy_no_sooner)
+{
+    given_check(10 * S, 0, 2);
+    for (int second = 1; second <= 20; second++) {
+        ck_assert_int_eq(health.state, HEALTH_STARTING);
+        result_after(1000, 1);
+        ck_assert_int_eq(health.streak, second / 10);
+    }
+    ck_assert_int_eq(health.state, HEALTH_UNHEALTHY);
+    done();
+}
+END_TEST
+
+START_TEST(one_that_is_ready_after_its_start_period_does_not_wait_for_the_interval)
+{
+    given_check(1200 * S, S, 3);
+    result_after(1000, 1);
+    ck_assert_int_eq(health.streak, 1);
+    result_after(1000, 0);
+    ck_assert_int_eq(health.state, HEALTH_HEALTHY);
+    ck_assert_uint_eq(loop_next_due_ms(loop), loop_now_ms(loop) + 1200000);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("agent/container/health", a_probe_is_eager_until_the_task_is_healthy,
           a_success_makes_healthy_and_failures_in_a_row_unhealthy,
           in_the_start_period_failures_do_not_count_and_checks_come_fast,
           a_check_runs_only_when_the_one_before_has_ended, the_last_five_results_are_kept,
           what_a_check_says_is_kept_as_text, an_answer_after_the_end_changes_nothing,
-          none_is_no_check)
+          none_is_no_check, a_starting_container_is_checked_early_and_turns_unhealthy_no_sooner,
+          one_that_is_ready_after_its_start_period_does_not_wait_for_the_interval)
