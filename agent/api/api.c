@@ -184,6 +184,7 @@ static void destroy(struct api *a)
     api_events_done(a);
     remote_free(a->remote);
     audit_free(a->audit);
+    free(a->unresolved);
     http_fields_done(&a->headers);
     for (size_t i = 0; i < a->n_plain; i++)
         free(a->plain[i]);

@@ -9,6 +9,7 @@
 #include "cli/base/query.h"
 #include "cli/image/registry.h"
 #include "cli/spec/spec.h"
+#include "common/api/image_pin.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -106,9 +107,7 @@ static bool may_refuse(const struct app *a, const struct opts *o, const json_t *
                        const char *image, const char *running_image)
 {
     const json_t *replicas = spec_get(spec, "Mode.Replicated.Replicas");
-    size_t n = strlen(image);
-    bool stays = running_image != NULL && strncmp(running_image, image, n) == 0 &&
-                 (running_image[n] == '\0' || running_image[n] == '@');
+    bool stays = running_image != NULL && image_is_pin_of(running_image, image);
     return !stays && (replicas == NULL || json_integer_value(replicas) > 0) &&
            (strcmp(a->prog, "docker") != 0 || !is_switched_on(o, "detach"));
 }
@@ -129,13 +128,32 @@ static int exit_code_of(const struct opts *o, const json_t *spec, const char *ru
                : EXIT_IMAGE;
 }
 
-int service_resolve_image(struct app *a, const struct opts *o, json_t *spec,
-                          const char *running_image, struct err *e)
+/* Otherwise the spec would differ from the running one, and every task would be replaced. */
+static void keep_pin(struct app *a, json_t *spec, const json_t *running, const struct lookup *l)
 {
+    const char *image = spec_text(running, "TaskTemplate.ContainerSpec.Image");
+    json_t *platforms = spec_get(running, "TaskTemplate.Placement.Platforms");
+    app_warn(a, "the service keeps the image %s, because its registry did not resolve it: %s",
+             image, l->error.msg);
+    spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_string(image));
+    if (platforms != NULL)
+        spec_set(spec, "TaskTemplate.Placement.Platforms", json_deep_copy(platforms));
+}
+
+int service_resolve_image(struct app *a, const struct opts *o, json_t *spec, const json_t *running,
+                          struct err *e)
+{
+    const char *running_image =
+        running != NULL ? spec_text(running, "TaskTemplate.ContainerSpec.Image") : NULL;
     CLEANUP(freep) char *image = xstrdup(spec_text(spec, "TaskTemplate.ContainerSpec.Image"));
     CLEANUP(freep) char *auth = registry_auth(a, image);
     CLEANUP(lookup_done) struct lookup l = {0};
     look_up(a, image, auth, &l);
+    if (l.error.code != 0 && running_image != NULL && strchr(running_image, '@') != NULL &&
+        image_is_pin_of(running_image, image)) {
+        keep_pin(a, spec, running, &l);
+        return 0;
+    }
     bool is_certain = is_missing(&l) && may_refuse(a, o, spec, image, running_image);
     bool sends_login = auth != NULL && is_switched_on(o, "with-registry-auth");
     if (is_certain && !lacks_manifest(&l) && !sends_login) {

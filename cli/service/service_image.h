@@ -19,9 +19,10 @@ struct app;
 bool service_pin_image(struct app *a, json_t *spec, const char *image);
 
 /* The same for the spec's own image, but returns an exit code, with `e` set, if it is missing; else
- * 0. `running_image` is that of the service which the spec updates, or NULL for a new one. */
-int service_resolve_image(struct app *a, const struct opts *o, json_t *spec,
-                          const char *running_image, struct err *e);
+ * 0. `running` is the spec of the service which `spec` updates, or NULL for a new one. If the
+ * lookup of the image that it has fails, its digest and platforms are kept. */
+int service_resolve_image(struct app *a, const struct opts *o, json_t *spec, const json_t *running,
+                          struct err *e);
 
 /* Reports the refusal of a `service` command, and returns `exit_code`. */
 int service_refuse_image(struct app *a, int exit_code, const struct err *e);

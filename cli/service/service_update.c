@@ -93,7 +93,7 @@ static int apply_image(struct app *a, json_t *spec, const struct opts *o, struct
 {
     if (!opts_is_set(o, "image"))
         return 0;
-    CLEANUP(freep) char *running = xstrdup(spec_text(spec, "TaskTemplate.ContainerSpec.Image"));
+    CLEANUP(json_decrefp) json_t *running = json_deep_copy(spec);
     CLEANUP(freep) char *image = spec_image_with_tag(opts_text(o, "image"));
     spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_string(image));
     spec_remove(spec, "TaskTemplate.Placement.Platforms");

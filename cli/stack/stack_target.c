@@ -233,8 +233,7 @@ static void look_for_image(struct target *t, struct pipeline *p, json_t *spec,
                            const json_t *running)
 {
     struct err e = {0};
-    int exit_code = service_resolve_image(
-        p->a, p->o, spec, running != NULL ? spec_text(running, STACK_IMAGE) : NULL, &e);
+    int exit_code = service_resolve_image(p->a, p->o, spec, running, &e);
     if (exit_code == 0)
         return;
     if (t->missing == NULL)

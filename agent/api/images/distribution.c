@@ -34,11 +34,25 @@ struct resolution {
     struct err refusal;            /* CONFIRM_MISSING: the registry's */
 };
 
+/* For the update that the client sends next: api_proxy(). */
+static void note_failure(const struct resolution *q)
+{
+    struct api *a = q->api;
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference_parse(&r, q->reference, NULL) < 0) /* it is to be a header's value */
+        return;
+    free(a->unresolved);
+    a->unresolved = xstrdup(q->reference);
+    a->unresolved_at_ms = loop_now_ms(a->loop);
+}
+
 /* With both `e` and `answer`, that is the body of the error. */
 static void finish(struct resolution *q, const struct err *e, json_t *answer)
 {
     struct api *a = q->api;
     list_remove(&q->stream.link);
+    if (e != NULL)
+        note_failure(q);
     if (answer != NULL)
         api_reply_json(q->r, e != NULL ? err_http_status(e->code) : 200, answer);
     else

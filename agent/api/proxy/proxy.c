@@ -5,6 +5,7 @@
 
 #include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
+#include "common/api/image_pin.h"
 #include "common/api/routes.h"
 #include "common/http/http_proxy.h"
 #include "common/mem.h"
@@ -12,6 +13,7 @@
 
 #define START_WAIT_MS 5000
 #define START_POLL_MS 10
+#define UNRESOLVED_MS 2000 /* from a client's lookup of an image to its update */
 
 /* A request that waits for the manager to start. */
 struct held_request {
@@ -63,6 +65,18 @@ static bool is_no_route(const struct http_request *r)
     return route == NULL || route->role == ROLE_NONE;
 }
 
+/* Docker's CLI looks an image up, and sends the bare tag if that fails: the same request as with
+ * --no-resolve-image. Only we can tell the manager which it is. */
+static void name_unresolved_image(struct api *a, struct http_request *r)
+{
+    if (a->unresolved == NULL || strcmp(r->method, "POST") != 0 ||
+        strstr(r->path, "/services/") == NULL)
+        return;
+    CLEANUP(freep) char *image = STEAL(a->unresolved);
+    if (loop_now_ms(a->loop) - a->unresolved_at_ms < UNRESOLVED_MS)
+        http_header_set(&r->headers, IMAGE_UNRESOLVED_HEADER, image);
+}
+
 void api_proxy(struct api *a, struct http_request *r)
 {
     const char *socket = a->ops->manager_socket(a->ops_arg);
@@ -78,6 +92,7 @@ void api_proxy(struct api *a, struct http_request *r)
         api_reply_err(r, &e);
         return;
     }
+    name_unresolved_image(a, r);
     http_proxy_unix(r, socket, &a->to_manager);
 }
 

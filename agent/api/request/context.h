@@ -43,6 +43,8 @@ struct api {
     size_t n_plain;
     struct remote *remote; /* NULL: no TLS */
     struct audit *audit;
+    char *unresolved; /* the last image that a registry did not resolve; may be NULL */
+    uint64_t unresolved_at_ms;
 
     struct list streams; /* api_stream: answers that go on until somebody ends them */
     struct list asks;    /* questions to the manager on their way (manager_ask.h) */

@@ -7,6 +7,7 @@
 #include "manager/api/encode/encode.h"
 #include "manager/api/encode/json_cache.h"
 #include "manager/api/images/forced_update.h"
+#include "manager/api/images/kept_pin.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/networks/policy_checks.h"
 #include "manager/api/request/caller.h"
@@ -209,6 +210,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     ServiceSpec *spec = NULL;
     struct err e = {0};
     spec_trim(j, q->minor);
+    kept_pin_apply(q, old, j);
     if (old == NULL) {
         name_new_service(q, j);
     } else if (request_param(q, "turn") == NULL) {

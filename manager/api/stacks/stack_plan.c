@@ -18,6 +18,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
+#include "manager/api/images/kept_pin.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/networks/policy_checks.h"
 #include "manager/api/request/scoped.h"
@@ -251,6 +252,7 @@ static int read_spec(const struct plan *p, json_t *j, const struct service *old,
     const ServiceSpec *old_spec = old != NULL ? old->o->spec : NULL;
     bool all_there = true;
     resolve_files(p, json_get(task, "ContainerSpec"));
+    kept_pin_apply(p->q, old, j);
     if (old != NULL)
         json_object_set_new(task, "ForceUpdate",
                             json_integer((json_int_t)old->o->spec->task->force_update));

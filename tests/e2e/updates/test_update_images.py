@@ -128,3 +128,31 @@ def test_the_variable_of_dockerd_turns_lookups_off():
             assert images(offline, "web") == [first.id]
     finally:
         offline.down()
+
+
+def test_an_unchanged_deploy_restarts_nothing_with_either_client_while_the_registry_is_down(lab, registry, tmp_path):
+    registry.push("shop", 1)
+    tag = f"{registry.host}/shop:latest"
+    file = tmp_path / "stack.yml"
+    file.write_text(f"services:\n  web: {{image: '{tag}', command: sleep 1000, stop_grace_period: 0s}}\n")
+    deploy = ("stack", "deploy", "-d", "-c", str(file))
+
+    def template():
+        return lab.api("h1").get("/v1.47/services/shop_web").json["Spec"]["TaskTemplate"]
+
+    for client in (lab.swarm, lab.docker):
+        registry.push("shop", 1)
+        client("h1", *deploy, "shop")
+        running = wait_until(lambda: containers(lab, "shop_web"), 30)
+        before = template()
+        assert "@sha256:" in before["ContainerSpec"]["Image"] and before["Placement"]["Platforms"]
+        registry.route("/v2/shop/manifests/latest", lambda handler: handler.reply(400, b"", "text/plain", {}))
+        for args in ((*deploy, "shop"), (*deploy, "--resolve-image", "changed", "shop"),
+                     ("service", "update", "-d", "--image", tag, "shop_web")):
+            said = client("h1", *args)
+            assert (template(), containers(lab, "shop_web")) == (before, running), args
+            assert ("keeps" in said.stderr) == ("changed" not in args), said.stderr
+        client("h1", "service", "update", "-d", "--no-resolve-image", "--image", tag, "shop_web")
+        assert template()["ContainerSpec"]["Image"] == tag
+        lab.swarm("h1", "stack", "rm", "shop")
+        wait_until(lambda: lab.api("h1").get("/v1.47/networks/shop_default").status == 404, 30)

@@ -13,6 +13,7 @@
 #define NO_TAG               ANSWER(404, "{\"message\":\"manifest for x not found\",\"Missing\":true}")
 #define UNSURE               ANSWER(404, "{\"message\":\"manifest for x not found\"}")
 #define DENIED               ANSWER(401, "{\"message\":\"unauthorized\",\"Missing\":true}")
+#define DOWN                 ANSWER(500, "{\"message\":\"connection refused\"}")
 #define FOUND                ANSWER(200, "{\"Descriptor\":{\"digest\":\"sha256:1\"}}")
 
 #define PUBLIC  "b.example/x:2"
@@ -20,7 +21,7 @@
 
 struct deploy {
     const char *answers[3];
-    const char *image, *running, *prog, *spec;
+    const char *image, *running, *prog, *spec, *result;
     char *flag;
     int exit_code;
 };
@@ -40,7 +41,12 @@ static int when_resolved(const struct deploy *d)
     ck_assert_int_eq(opts_parse(&o, tables, false, d->flag != NULL, (char *[]){d->flag}, NULL), 0);
     ck_assert_int_eq(client_new(&a.client, host, NULL), 0);
     spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_string(d->image));
-    int exit_code = service_resolve_image(&a, &o, spec, d->running, &e);
+    CLEANUP(json_decrefp) json_t *running = d->running != NULL ? json_object() : NULL;
+    if (running != NULL)
+        spec_set(running, "TaskTemplate.ContainerSpec.Image", json_string(d->running));
+    int exit_code = service_resolve_image(&a, &o, spec, running, &e);
+    if (d->result != NULL)
+        ck_assert_str_eq(spec_text(spec, "TaskTemplate.ContainerSpec.Image"), d->result);
     client_free(a.client);
     ck_assert_int_eq(fclose(a.err), 0);
     then_server_is_done(pid);
@@ -86,4 +92,20 @@ START_TEST(each_deploy_is_refused_or_not)
 }
 END_TEST
 
-UNIT_MAIN("cli/service_image", each_deploy_is_refused_or_not)
+START_TEST(a_failed_lookup_of_the_running_image_keeps_its_digest)
+{
+    static const struct deploy deploys[] = {
+        {{DOWN}, PUBLIC, .running = PUBLIC "@sha256:0", .result = PUBLIC "@sha256:0"},
+        {{DENIED}, PUBLIC, .running = PUBLIC "@sha256:0", .result = PUBLIC "@sha256:0"},
+        {{FOUND}, PUBLIC, .running = PUBLIC "@sha256:0", .result = PUBLIC "@sha256:1"},
+        {{DOWN}, PUBLIC, .running = PUBLIC "2@sha256:0", .result = PUBLIC},
+    };
+    given_config_dir();
+    for (size_t i = 0; i < ARRAY_SIZE(deploys); i++)
+        ck_assert_int_eq(when_resolved(&deploys[i]), 0);
+    remove_config_dir();
+}
+END_TEST
+
+UNIT_MAIN("cli/service_image", each_deploy_is_refused_or_not,
+          a_failed_lookup_of_the_running_image_keeps_its_digest)

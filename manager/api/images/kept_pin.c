@@ -1,0 +1,44 @@
+/* kept_pin.c - see kept_pin.h. */
+#include "manager/api/images/kept_pin.h"
+
+#include <string.h>
+
+#include "common/api/image_pin.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/trust/lookups.h"
+
+/* A stack deploy that does not ask the registry sends the running image without its platforms. That
+ * is also the known way to drop platforms that no node has. */
+static bool is_redeploy(const struct service *old, const json_t *spec)
+{
+    bool fits_nowhere = old->tasks_running == 0 && old->tasks_in_state[TASK_STATE__PENDING] > 0;
+    return !fits_nowhere &&
+           json_object_get(json_get(spec, "Labels"), "com.docker.stack.image") != NULL;
+}
+
+void kept_pin_apply(struct request *q, const struct service *old, json_t *spec)
+{
+    json_t *task = json_get(spec, "TaskTemplate"), *container = json_get(task, "ContainerSpec");
+    const char *image = json_string_value(json_get(container, "Image"));
+    if (old == NULL || image == NULL)
+        return;
+    const char *running = old->o->spec->task->container->image;
+    const char *unresolved = http_header_get(&q->http->headers, IMAGE_UNRESOLVED_HEADER);
+    bool has_failed = unresolved != NULL && strcmp(unresolved, image) == 0;
+    if (!image_is_pin_of(running, image) ||
+        !(has_failed || (strcmp(running, image) == 0 && is_redeploy(old, spec))))
+        return;
+    if (strcmp(running, image) != 0) {
+        lookups_warn(q, xasprintf("the registry did not resolve %s, so the service keeps %s", image,
+                                  running));
+        json_object_set_new(container, "Image", json_string(running));
+    }
+    CLEANUP(json_decrefp) json_t *before = spec_json(old->o->spec, false);
+    json_t *platforms =
+        json_get(json_get(json_get(before, "TaskTemplate"), "Placement"), "Platforms");
+    if (json_array_size(platforms) > 0 &&
+        json_array_size(json_get(json_get(task, "Placement"), "Platforms")) == 0)
+        json_object_set(json_inside(task, "Placement"), "Platforms", platforms);
+}
