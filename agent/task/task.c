@@ -570,6 +570,14 @@ static executor_step *step_to_repeat(const struct executor *x, TaskState state,
     return NULL;
 }
 
+/* A job that is never restarted: a second task would repeat what this one has done. */
+static bool is_only_run(const struct task *t)
+{
+    const TaskSpec *spec = t->identity.spec->spec;
+    return spec->job != NULL && spec->restart != NULL &&
+           spec->restart->condition == RESTART_POLICY__CONDITION__NONE;
+}
+
 static void on_adopted(struct executor_req *req, int rv, const struct err *e)
 {
     struct task *t = CONTAINER_OF(req, struct task, step);
@@ -588,6 +596,8 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
     executor_step *step = step_to_repeat(verbs_of(t), t->state, req->found, &lost);
     if (rv < 0 && !task_state_is_over(t->state)) {
         task_fail(t, e->msg);
+    } else if (lost && is_only_run(t)) {
+        task_fail(t, "lost: the container went down with its host, so its outcome is unknown");
     } else if (lost) {
         /* No failure of the task, nor of the host as a place for it: no restart policy applies,
          * and the scheduler does not hold it against the node. */

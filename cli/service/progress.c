@@ -132,6 +132,7 @@ struct slot_view {
     size_t image_failures;
     const json_t *newest;
     bool has_undismissed;
+    bool is_lost; /* of a global job: its node has been down for long */
 };
 
 /* A task that has ended by itself is dismissed in the change that makes its successor, if it gets
@@ -171,7 +172,7 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
 
 static void add_slot(struct progress *p, char *name, const struct slot_view *v)
 {
-    bool given_up = (p->job || p->renews) && is_given_up(v);
+    bool given_up = v->is_lost || ((p->job || p->renews) && is_given_up(v));
     const char *state = task_list_state(given_up ? v->newest : v->current);
     const char *why = given_up && !p->job ? spec_text(v->newest, "Status.Err") : v->why;
     if (strcmp(state, "running") == 0 && json_is_true(spec_get(v->current, "Status.Renewing"))) {
@@ -279,7 +280,12 @@ static void look_at_nodes(struct progress *p, const json_t *service, const json_
         bool is_renewal = p->renews && !p->job;
         if (is_renewal && was_given_up_before(&v, service))
             continue;
-        if (v.current == NULL && v.why[0] == '\0' && !(is_renewal && is_given_up(&v)))
+        /* A job's task may still be at work on a node that is down. */
+        bool is_silent =
+            p->job && v.current == NULL && spec_says(v.newest, "DesiredState", "complete");
+        v.is_lost = is_silent && spec_says(node, "Status.State", "down") &&
+                    strncmp(v.why, "lost:", strlen("lost:")) == 0 && v.erring == v.newest;
+        if (v.current == NULL && v.why[0] == '\0' && !is_silent && !(is_renewal && is_given_up(&v)))
             continue;
         if ((p->job || p->renews) && v.current == NULL && !v.has_undismissed && !is_given_up(&v))
             continue; /* stopped, for the node is down or drained */

@@ -9,7 +9,9 @@
 #include "manager/allocator/pending_services.h"
 #include "manager/allocator/task_queues.h"
 #include "manager/allocator/waiting.h"
+#include "manager/store/rules/node_status.h"
 #include "manager/store/rules/pass.h"
+#include "manager/store/rules/succession.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
@@ -280,6 +282,45 @@ static void pass_on(struct allocator *a, const struct task *t)
     }
 }
 
+static bool is_on_network(const struct task *t, struct id network)
+{
+    for (uint32_t i = 0; i < t->spec->n_networks; i++)
+        if (id_equal(t->spec->networks[i], network))
+            return true;
+    return false;
+}
+
+/* Is `t` an update's new task, which would get all its addresses if the old one ended? */
+static bool lacks_only_its_predecessors(struct allocator *a, const struct task *t)
+{
+    bool is_new = t->spec == store_task_service(a->store, t)->spec;
+    const struct task *old = is_new ? succession_to_replace(a->store, t) : NULL;
+    if (old == NULL || task_is_on_down_node(a->store, old))
+        return false;
+    for (uint32_t i = 0; i < t->spec->n_networks; i++) {
+        struct network_view *v = networks_get(&a->networks, t->spec->networks[i]);
+        if (v == NULL || (networks_room(&a->networks, v) == 0 && !is_on_network(old, v->id)))
+            return false;
+    }
+    return true;
+}
+
+/* The address of a task that is stopped for its successor must not go to another task that waits.
+ */
+static void wait_for_address(struct allocator *a, Change *c, const struct task *t,
+                             struct id network)
+{
+    CLEANUP(freep) char *why = networks_why_none(&a->networks, network);
+    bool awaits_old = lacks_only_its_predecessors(a, t);
+    const char *message = awaits_old ? SUCCESSION_AWAITS_ADDRESS : MESSAGE_WAITS;
+    if (strcmp(t->error, why) != 0 || strcmp(t->message, message) != 0)
+        change_advance_task(c, t->id, TASK_STATE__NEW, message, why);
+    if (awaits_old || strcmp(t->message, SUCCESSION_AWAITS_ADDRESS) == 0 || task_is_held(t))
+        waiting_add_first(&a->waiting, network, t->id);
+    else
+        waiting_add(&a->waiting, network, t->id);
+}
+
 static void allocate_task(struct allocator *a, Change *c, const struct task *t)
 {
     uint32_t numbers[TASK_NETWORKS_MAX];
@@ -289,8 +330,7 @@ static void allocate_task(struct allocator *a, Change *c, const struct task *t)
         numbers[i] = networks_take(&a->networks, network, t->id);
         if (numbers[i] == 0) {
             networks_undo(&a->networks, mark);
-            CLEANUP(freep) char *why = networks_why_none(&a->networks, network);
-            wait_for(a, c, t, network, why);
+            wait_for_address(a, c, t, network);
             pass_on(a, t);
             a->retry = true; /* for what the change will not give after all */
             return;

@@ -6,11 +6,15 @@
 #include "manager/store/store.h"
 
 /* One line, in two parts: forget_unwanted() moves tasks from the second to the first. */
-struct waiters {
+struct line {
     struct id_queue checked, unchecked;
 };
 
-static size_t count_waiters(const struct waiters *l)
+struct waiters {
+    struct line first, others;
+};
+
+static size_t count_waiters(const struct line *l)
 {
     return id_queue_len(&l->checked) + id_queue_len(&l->unchecked);
 }
@@ -18,8 +22,10 @@ static size_t count_waiters(const struct waiters *l)
 static void waiters_free(void *waiters)
 {
     struct waiters *l = waiters;
-    id_queue_done(&l->checked);
-    id_queue_done(&l->unchecked);
+    id_queue_done(&l->first.checked);
+    id_queue_done(&l->first.unchecked);
+    id_queue_done(&l->others.checked);
+    id_queue_done(&l->others.unchecked);
     free(l);
 }
 
@@ -40,7 +46,7 @@ bool waiting_is_wanted(const struct task *t)
 }
 
 /* A list grows only with those who still wait: for each that is added, two are checked. */
-static void forget_unwanted(const struct waiting *w, struct waiters *l)
+static void forget_unwanted(const struct waiting *w, struct line *l)
 {
     for (int i = 0; i < 2 && id_queue_len(&l->unchecked) > 0; i++) {
         struct id id = id_queue_pop(&l->unchecked);
@@ -51,24 +57,36 @@ static void forget_unwanted(const struct waiting *w, struct waiters *l)
         id_queue_move(&l->unchecked, &l->checked);
 }
 
-void waiting_add(struct waiting *w, struct id what, struct id task)
+static struct waiters *waiters_for(struct waiting *w, struct id what)
 {
     struct waiters *l = map_get(&w->lists, what.b, ID_BYTES);
     if (l == NULL) {
         l = xcalloc(1, sizeof(*l));
         (void)map_set(&w->lists, what.b, ID_BYTES, l);
     }
+    return l;
+}
+
+static void join(const struct waiting *w, struct line *l, struct id task)
+{
     id_queue_push(&l->unchecked, task);
     forget_unwanted(w, l);
 }
 
-void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_queues *to)
+void waiting_add(struct waiting *w, struct id what, struct id task)
 {
-    struct waiters *l = map_get(&w->lists, what.b, ID_BYTES);
-    if (l == NULL || max == 0)
-        return;
-    struct id_queue *woken = task_queues_queue(to, what);
-    if (max >= count_waiters(l)) {
+    join(w, &waiters_for(w, what)->others, task);
+}
+
+void waiting_add_first(struct waiting *w, struct id what, struct id task)
+{
+    join(w, &waiters_for(w, what)->first, task);
+}
+
+/* Returns how many of `max` are left. */
+static size_t wake_line(const struct waiting *w, struct line *l, size_t max, struct id_queue *woken)
+{
+    if (max > count_waiters(l)) { /* unchecked, so they use up nothing of `max` */
         id_queue_move(woken, &l->checked);
         id_queue_move(woken, &l->unchecked);
     }
@@ -79,6 +97,16 @@ void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_que
         id_queue_push(woken, id);
         max--;
     }
-    if (count_waiters(l) == 0)
+    return max;
+}
+
+void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_queues *to)
+{
+    struct waiters *l = map_get(&w->lists, what.b, ID_BYTES);
+    if (l == NULL || max == 0)
+        return;
+    struct id_queue *woken = task_queues_queue(to, what);
+    (void)wake_line(w, &l->others, wake_line(w, &l->first, max, woken), woken);
+    if (count_waiters(&l->first) + count_waiters(&l->others) == 0)
         waiters_free(map_del(&w->lists, what.b, ID_BYTES));
 }

@@ -25,6 +25,8 @@ void waiting_done(struct waiting *w); /* can be used again */
 bool waiting_is_wanted(const struct task *t);
 
 void waiting_add(struct waiting *w, struct id what, struct id task);
+/* The same, ahead of all that waiting_add() has added. */
+void waiting_add_first(struct waiting *w, struct id what, struct id task);
 /* Moves those who have waited longest for `what`, at most `max`, to `to`. */
 void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_queues *to);
 

@@ -72,13 +72,22 @@ static bool only_awaits_removal(const struct store_event *e)
            (e->type == STORE_REMOVED || task_state_holds_resources(e->state));
 }
 
+/* An update reads why a task has no address or no node. */
+static bool has_new_reason(const struct store_event *e)
+{
+    return e->type == STORE_UPDATED && e->state < TASK_STATE__ASSIGNED &&
+           (e->changed & (CHANGED_STATUS | CHANGED_STATE | CHANGED_DESIRED)) == CHANGED_STATUS;
+}
+
 static void on_task_event(struct orchestrator *o, const struct store_event *e)
 {
     struct cell_key key = {.slot = e->slot};
     if (e->slot == 0)
         key.node_id = e->node_id;
     bool starts = (e->changed & CHANGED_STATE) != 0 && e->state == TASK_STATE__RUNNING;
-    if (!starts && !needs_decision(o, e))
+    if (has_new_reason(e))
+        service_queue_mark_counted(&o->services, e->service_id, key);
+    else if (!starts && !needs_decision(o, e))
         service_queue_touch(&o->services, e->service_id, key);
     else if (only_awaits_removal(e))
         service_queue_mark_counted(&o->services, e->service_id, key);

@@ -56,7 +56,10 @@ void wish_init(struct wish *w, const struct store *store, const struct service *
     if (p == NULL)
         return;
     w->replicas_max = p->max_replicas;
-    if (rollout_may_start_first(svc->o))
+    /* An old task that is about to be replaced must not take the place that another has left. */
+    bool is_outgoing =
+        spec != svc->spec && rollout_is_under_way(svc->o) && rollout_step(svc->o) == NULL;
+    if (rollout_may_start_first(svc->o) && !is_outgoing)
         w->replicas_of_version = spec->version;
     w->constraints = xcalloc(p->n_constraints + 1, sizeof(*w->constraints));
     for (size_t i = 0; i < p->n_constraints && !w->is_unreadable; i++) {

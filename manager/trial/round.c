@@ -3,10 +3,13 @@
 
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/store/rules/node_status.h"
 
-static bool runs(const struct task *t)
+/* A task may be kept on a node that is down, but no answer comes from there. */
+static bool runs(const struct store *s, const struct task *t)
 {
-    return t != NULL && t->state == TASK_STATE__RUNNING && t->desired == TASK_STATE__RUNNING;
+    return t != NULL && t->state == TASK_STATE__RUNNING && t->desired == TASK_STATE__RUNNING &&
+           !task_is_on_down_node(s, t);
 }
 
 static void seat(struct round *r, const struct task *t)
@@ -27,7 +30,7 @@ void round_begin(struct round *r, const struct store *s, const struct service *s
     *r = (struct round){.number = number, .worst = GATE_ANSWER__OUTCOME__GOOD};
     for (const struct task *t = store_service_tasks(s, svc); t != NULL;
          t = store_next_of_service(s, t))
-        if (t->spec == svc->spec && runs(t))
+        if (t->spec == svc->spec && runs(s, t))
             seat(r, t);
 }
 
@@ -77,7 +80,7 @@ enum round_result round_judge(struct round *r, const struct update_gate *gate,
     if (r->worst == GATE_ANSWER__OUTCOME__BAD)
         return ROUND_FAILED;
     for (size_t i = 0; i < r->n_seats; i++) {
-        if (!runs(store_task(s, r->seats[i].task))) {
+        if (!runs(s, store_task(s, r->seats[i].task))) {
             blame(r, r->seats[i].task, GATE_ANSWER__OUTCOME__UNKNOWN, "it is no longer running");
             return ROUND_UNDECIDED;
         }

@@ -9,6 +9,8 @@
 #include "common/mem.h"
 #include "manager/orchestrator/decisions/cell.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
+#include "manager/store/rules/node_status.h"
 #include "proto/task_state.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/load.h"
@@ -24,6 +26,9 @@ struct cell_book {
 struct task_book {
     bool may_start; /* an agent could read that it shall */
     bool is_lost, is_over;
+    bool is_given_up;      /* its node was seen drained, shutting down or gone */
+    int64_t first_down_ns; /* when its node was first marked down; 0: never */
+    bool was_wanted;
 };
 
 #define ANY_RUN UINT64_MAX
@@ -67,6 +72,23 @@ static void harm(const struct sim_jobs *j, const struct service *svc, const stru
             (unsigned long long)j->index, what);
 }
 
+/* A task that may have started is neither stopped nor declared lost for a short silence. */
+static void judge_silence(struct sim_jobs *j, const struct node *n, struct task_book *b,
+                          const struct service *svc, const struct task *t)
+{
+    b->is_given_up |= n == NULL || node_is_shutting_down(n) || n->o->left ||
+                      n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN;
+    if (n != NULL && n->o->state == NODE__STATE__DOWN && b->first_down_ns == 0)
+        b->first_down_ns = n->o->updated_at_ns;
+    bool is_stopped = b->was_wanted && t->desired > TASK_STATE__COMPLETE;
+    b->was_wanted = t->desired <= TASK_STATE__COMPLETE && t->state == TASK_STATE__RUNNING;
+    if (is_stopped && b->first_down_ns != 0 && !b->is_given_up && !service_is_deleted(svc) &&
+        task_is_of_run(t, svc) &&
+        (t->state == TASK_STATE__RUNNING || strcmp(t->message, "lost") == 0) &&
+        t->updated_at_ns - b->first_down_ns < LOSS_AFTER_NS)
+        harm(j, svc, t, "is stopped because its node was silent for a short time");
+}
+
 /* True: it may be at work. */
 static bool look_at_task(struct sim_jobs *j, const struct store *s, const struct service *svc,
                          const struct task *t)
@@ -80,6 +102,8 @@ static bool look_at_task(struct sim_jobs *j, const struct store *s, const struct
     if (b->is_over)
         return false;
     const struct node *n = store_node(s, t->node_id);
+    if (t->state >= TASK_STATE__ASSIGNED)
+        judge_silence(j, n, b, svc, t);
     b->is_lost |= !id_is_none(t->node_id) && (n == NULL || n->o->state == NODE__STATE__DOWN);
     b->may_start |= t->state >= TASK_STATE__ASSIGNED && t->desired == TASK_STATE__COMPLETE;
     b->is_over = task_state_is_over(task_state(t));

@@ -26,7 +26,8 @@
 
 struct task_book {
     uint64_t made_in; /* the service's `update`; 0: it is seen for the first time */
-    lately serves, is_live, is_ready, must_leave;
+    lately serves, is_live, is_ready, must_leave, is_aside;
+    bool was_assigned;
     bool is_placed, is_lost, is_over; /* lost: its node was down, and nobody waits for it */
     uint8_t state, desired;           /* for the story */
 };
@@ -42,6 +43,7 @@ struct cell_now {
     struct cell_book *book;
     bool counts; /* it is asked for: a slot in use, a node that takes tasks */
     bool is_used, is_given_up, is_excused;
+    bool had_room; /* its newest record so far has had a node, and that is not down */
     unsigned live, staying, at_work, serving, served_lately, ready_lately;
     unsigned silent; /* live ones on a node that is down: they wait for a successor to run */
     unsigned live_new, serving_new, old_staying;
@@ -144,6 +146,14 @@ static bool is_excused(const struct look *l, const struct task *t)
     return rollout_is_rollback(o) && t->created_at_ns < o->update_status->started_at_ns;
 }
 
+/* A task of the present spec that fits nowhere, in a cell that this update has not emptied: what
+ * was there before it never had a node, or lost it. */
+static bool is_set_aside(const struct look *l, const struct cell_now *c, const struct task *t)
+{
+    return t->spec == l->svc->spec && is_live(t) && t->state == TASK_STATE__PENDING &&
+           t->error[0] != '\0' && !c->had_room;
+}
+
 /* Its held successor is on the same node, where only one of them will run. */
 static bool is_replaced_in_place(const struct store *s, const struct task *t)
 {
@@ -187,6 +197,7 @@ static void note_task(struct look *l, struct task_book *b, const struct task *t)
                         (proven == NULL || proven->task->placement->n_constraints > 0);
     tell_task(l, b, t);
     b->is_lost |= is_lost;
+    b->was_assigned |= task_state_holds_resources(task_state(t));
     note(&b->is_live, is_live(t));
     note(&b->is_ready, is_live(t) && t->state >= TASK_STATE__READY);
     note(&b->serves, is_live(t) && t->state == TASK_STATE__RUNNING);
@@ -202,7 +213,8 @@ static void look_at_new_task(struct look *l, struct cell_now *c, const struct ta
                              const struct task *t)
 {
     c->live_new += is_live(t);
-    c->had_new |= always(l->u, b->is_live) && !ever(l->u, b->must_leave);
+    c->had_new |=
+        always(l->u, b->is_live) && !ever(l->u, b->must_leave) && !ever(l->u, b->is_aside);
     c->new_is_coming |= is_live(t) && !ever(l->u, b->serves);
     if ((b->serves & NOW) == 0)
         return;
@@ -250,7 +262,10 @@ static void look_at_task(struct look *l, const struct task *t)
     bool stays = !ever(l->u, b->must_leave);
     c->is_used = true;
     c->is_given_up = is_over && l->svc->o->spec->task->restart->max_attempts > 0; /* the newest */
-    c->is_excused |= is_live(t) && is_excused(l, t);
+    bool is_aside = is_set_aside(l, c, t);
+    note(&b->is_aside, is_aside);
+    c->is_excused |= (is_live(t) && is_excused(l, t)) || is_aside;
+    c->had_room = b->was_assigned && !b->is_lost;
     c->live += is_live(t);
     c->silent += is_live(t) && task_is_on_down_node(l->s, t);
     c->staying += is_live(t) && stays;

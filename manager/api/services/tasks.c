@@ -14,6 +14,7 @@
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
 #include "manager/store/rules/task_walk.h"
 #include "manager/store/volumes/volume_wait.h"
 #include "proto/filters.h"
@@ -174,6 +175,10 @@ static void add_networks(struct request *q, const struct task *t, struct json_wr
 static void show_task(struct request *q, const struct task *t, struct json_writer *w)
 {
     CLEANUP(freep) char *trouble = volume_wait_of_task(q->api->store, volumes_reported(q), t);
+    if (task_is_lost(q->api->store, t, loop_wall_ns(q->api->loop))) {
+        CLEANUP(freep) char *wait = STEAL(trouble);
+        trouble = wait != NULL ? xasprintf(LOSS_ERROR "; %s", wait) : xstrdup(LOSS_ERROR);
+    }
     if (trouble == NULL && t->error[0] == '\0')
         trouble = ports_trouble(q, t);
     encode_task_open(w, t, json_cache_task_spec(q->api->cache, t), trouble);

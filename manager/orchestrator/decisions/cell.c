@@ -66,6 +66,8 @@ static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, c
     if (cell->key.slot == 0 || id_is_none(t->node_id))
         return NODE_FITS;
     enum node_fit fit = volume_fit(d, t);
+    if (fit >= NODE_DOWN && outage_spares(d, cell, t))
+        return NODE_KEEPS;
     /* An update counts on its successors, also on those that have no node. */
     const struct service *svc = cell->svc;
     bool is_settled =
@@ -230,9 +232,8 @@ static void keep_pair(struct deciding *d, const struct cell *cell, struct cell_v
         last = cell->tasks[i]->spec == proven ? cell->tasks[i] : last;
     if (proven == cell->svc->spec || last == NULL)
         return;
-    struct restart r = {.allowed = true};
-    if (restart_ended_by_itself(last))
-        r = restart_decide(last, proven->spec);
+    struct restart r = restart_ended_by_itself(last) ? restart_decide(last, proven->spec)
+                                                     : restart_take_over(last, d->now_ns);
     r.after_ns = cell->tasks[cell->n - 1]->created_at_ns;
     if (r.allowed)
         task_new_of(d, cell->svc, proven, cell->key, TASK_STATE__RUNNING, &r);
@@ -267,6 +268,8 @@ static void replace(struct deciding *d, const struct cell *cell, enum node_fit l
 {
     const struct task *newest = cell->n > 0 ? last_to_end(cell) : NULL;
     struct restart r = {.allowed = true};
+    if (newest != NULL && newest->spec == update_spec_for_others(d->store, cell->svc))
+        r = restart_take_over(newest, d->now_ns);
     if (lost != NODE_FITS) {
         decision_log(d->log, LOG_INFO, cell, "%s -> replaced", node_fit_text(lost));
     } else if (newest != NULL && restart_ended_by_itself(newest)) {

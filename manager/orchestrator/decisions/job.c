@@ -7,6 +7,7 @@
 #include "manager/orchestrator/decisions/restart.h"
 #include "manager/orchestrator/decisions/task_new.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
 #include "proto/task_state.h"
 
 /* OCCUPIED: FRESH, as soon as a task of an earlier run is over. */
@@ -36,9 +37,11 @@ static const char *why_stop(const struct deciding *d, const struct cell *cell, c
 {
     if (!task_is_of_run(t, cell->svc))
         return "the job was restarted";
+    enum node_fit fit = fit_of(d, t);
+    if (fit >= NODE_DOWN && outage_spares(d, cell, t))
+        return NULL;
     if (t->spec != cell->svc->spec && t->state < TASK_STATE__STARTING)
         return "the job was put on the ingress network";
-    enum node_fit fit = fit_of(d, t);
     if (fit == NODE_DOWN &&
         (t->slot == 0 ? outage_keeps_global(d, cell) : outage_has_no_alternative(d, cell->svc, t)))
         return NULL;
@@ -52,6 +55,8 @@ static struct records go_through(struct deciding *d, const struct cell *cell)
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
         const char *why = task_is_live(t) ? why_stop(d, cell, t) : NULL;
+        if (why != NULL && task_is_lost(d->store, t, d->now_ns)) /* it may still report its end */
+            change_advance_task(d->change, t->id, task_state(t), "lost", LOSS_ERROR);
         if (why != NULL)
             change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, why);
         if (task_is_live(t) && why == NULL)
@@ -70,7 +75,8 @@ static struct records go_through(struct deciding *d, const struct cell *cell)
 /* Nothing works in the cell and nothing has completed: `last` failed, or we stopped it. */
 static enum standing try_again(struct deciding *d, const struct cell *cell, const struct task *last)
 {
-    struct restart r = {.allowed = true, .attempt = last->attempt};
+    struct restart r = restart_take_over(last, d->now_ns);
+    r.attempt = last->attempt;
     if (restart_ended_by_itself(last))
         r = restart_decide(last, cell->svc->o->spec->task);
     if (r.allowed || last->desired <= TASK_STATE__COMPLETE) {

@@ -10,8 +10,8 @@
  *
  * Two tasks never work in a cell at once, nor more than max_concurrent in a job: one that is being
  * stopped (of an earlier run, on a drained node) keeps its cell busy until it is over. Only a node
- * that is down is not waited for. If its task turns out to have completed, a successor that has not
- * begun never does; one that has is left to end.
+ * that is down is not waited for, once its task is lost (outage.h). If that task turns out to have
+ * completed, a successor that has not begun never does; one that has is left to end.
  *
  * All that is known of a run is in its records, so the one that says how a cell stands is never
  * reaped. A failed task is desired SHUTDOWN in the change that restarts it: one that is so desired

@@ -1,7 +1,12 @@
 /* outage.c - see outage.h. */
 #include "manager/orchestrator/decisions/outage.h"
 
+#include "manager/orchestrator/decisions/decision_log.h"
 #include "manager/orchestrator/decisions/node_fit.h"
+#include "manager/orchestrator/decisions/volume_fit.h"
+#include "manager/store/rules/loss.h"
+
+#define GIVEN_UP_ERROR "lost: its node is unreachable and was given up, so its outcome is unknown"
 
 static bool may_return(const struct deciding *d, const struct task *t)
 {
@@ -41,6 +46,47 @@ bool outage_has_no_alternative(const struct deciding *d, const struct service *s
 bool outage_awaits_successor(const struct deciding *d, const struct task *t)
 {
     return task_runs_well(t) && may_return(d, t);
+}
+
+/* A move had begun before the node fell silent. */
+static bool is_being_moved(const struct cell *cell, const struct task *t)
+{
+    for (size_t i = cell->n - 1; cell->tasks[i] != t; i--)
+        if (task_is_live(cell->tasks[i]) && cell->tasks[i]->spec == t->spec)
+            return true;
+    return false;
+}
+
+static int64_t lost_at_ns(const struct deciding *d, const struct task *t)
+{
+    return may_return(d, t) ? loss_due_ns(store_node(d->store, t->node_id)) : 0;
+}
+
+bool outage_spares(const struct deciding *d, const struct cell *cell, const struct task *t)
+{
+    return task_must_not_be_repeated(t) && !is_being_moved(cell, t) &&
+           (task_is_never_restarted(t) || d->now_ns < lost_at_ns(d, t));
+}
+
+bool outage_ends_lost(struct deciding *d, const struct cell *cell, const struct task *t)
+{
+    if (!task_must_not_be_repeated(t))
+        return false;
+    /* A service's task that holds a volume waits for its node without a limit. */
+    bool is_job = t->spec->spec->job != NULL;
+    if ((is_job ? fit_cache_get(d->fits, d->store, t)->fit : volume_fit(d, t)) < NODE_DOWN)
+        return false;
+    if (d->now_ns < lost_at_ns(d, t)) {
+        deciding_wake_at(d, lost_at_ns(d, t));
+        return false;
+    }
+    if (!task_is_never_restarted(t))
+        return false;
+    const char *why = may_return(d, t) ? LOSS_ERROR : GIVEN_UP_ERROR;
+    decision_log(d->log, LOG_WARN, cell, "%s -> failed", why);
+    change_advance_task(d->change, t->id, TASK_STATE__FAILED, "lost", why);
+    change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, NULL);
+    return true;
 }
 
 bool outage_keeps_global(const struct deciding *d, const struct cell *cell)

@@ -6,8 +6,11 @@
  *     global                        it stays, unless its service has changed since
  *     anything else                 it is stopped and replaced at once
  *
- * None of this holds for a node that has left, is drained or no longer meets the constraints. Pure.
- */
+ * None of this holds for a node that has left, is drained or no longer meets the constraints.
+ *
+ * A task that must not be repeated stays without a successor until it is lost (store/rules/loss.h),
+ * which it is at once on such a node. With the restart condition "none" it then ends as FAILED; a
+ * job's task with another condition goes by the table. Pure. */
 #ifndef MANAGER_ORCHESTRATOR_DECISIONS_OUTAGE_H
 #define MANAGER_ORCHESTRATOR_DECISIONS_OUTAGE_H
 
@@ -30,6 +33,14 @@ bool outage_has_no_alternative(const struct deciding *d, const struct service *s
 
 /* Does `t`, whose node is down, stay wanted until its successor runs? */
 bool outage_awaits_successor(const struct deciding *d, const struct task *t);
+
+/* Is `t`, whose node is down or gone, neither stopped nor replaced because it must not be repeated?
+ */
+bool outage_spares(const struct deciding *d, const struct cell *cell, const struct task *t);
+
+/* Ends `t` if it is lost and never restarted, and returns true. Asks to be woken when it will be
+ * lost. */
+bool outage_ends_lost(struct deciding *d, const struct cell *cell, const struct task *t);
 
 /* Do the tasks of a global service's cell stay as they are while its node is down? */
 bool outage_keeps_global(const struct deciding *d, const struct cell *cell);

@@ -1,6 +1,7 @@
 /* reaper.c - see reaper.h. */
 #include "manager/orchestrator/decisions/reaper.h"
 
+#include "manager/orchestrator/decisions/outage.h"
 #include "manager/store/rules/rollout.h"
 #include "proto/task_state.h"
 
@@ -25,8 +26,7 @@ static void end_abandoned(struct deciding *d, const struct task *t)
     if (node_is_gone(d, t))
         change_advance_task(d->change, t->id, TASK_STATE__ORPHANED, "node was removed", t->error);
     else if (t->state < TASK_STATE__ASSIGNED && t->desired > TASK_STATE__COMPLETE)
-        change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, "stopped before it had a node",
-                            t->error);
+        change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, REAPER_UNPLACED, t->error);
 }
 
 /* How many tasks a slot keeps, the one that lives among them, as swarmkit counts. While a service
@@ -61,7 +61,7 @@ void reaper_decide(struct deciding *d, const struct cell *cell, const struct tas
         }
         if (forget)
             change_remove_task(d->change, t->id);
-        else
+        else if (!outage_ends_lost(d, cell, t))
             end_abandoned(d, t);
     }
 }

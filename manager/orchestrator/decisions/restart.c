@@ -24,7 +24,8 @@ static bool condition_holds(const struct task *ended, const RestartPolicy *polic
 struct restart restart_decide(const struct task *ended, const TaskSpec *spec)
 {
     const RestartPolicy *policy = spec->restart;
-    int64_t delay_ns = policy != NULL && policy->has_delay ? policy->delay_ns : RESTART_DELAY_NS;
+    bool has_delay = policy != NULL && policy->has_delay;
+    int64_t delay_ns = has_delay ? policy->delay_ns : RESTART_DELAY_NS;
     int64_t window_ns = policy != NULL ? policy->window_ns : 0;
     uint64_t attempts_max = policy != NULL ? policy->max_attempts : 0;
 
@@ -35,7 +36,24 @@ struct restart restart_decide(const struct task *ended, const TaskSpec *spec)
 
     struct restart r = {.attempt = attempts + 1};
     r.allowed = condition_holds(ended, policy) && (attempts_max == 0 || attempts < attempts_max);
-    if (attempts > 0 && lived_ns < delay_ns)
-        r.not_before_ns = ended->status_at_ns + delay_ns;
+    bool waits = (has_delay && delay_ns > 0 && ended->state != TASK_STATE__REJECTED) ||
+                 (attempts > 0 && lived_ns < delay_ns);
+    if (waits && __builtin_add_overflow(ended->status_at_ns, delay_ns, &r.not_before_ns))
+        r.not_before_ns = INT64_MAX;
     return r;
+}
+
+struct restart restart_take_over(const struct task *stopped, int64_t now_ns)
+{
+    if (stopped->not_before_ns <= now_ns || stopped->state == TASK_STATE__RUNNING)
+        return (struct restart){.allowed = true};
+    return (struct restart){
+        .allowed = true, .attempt = stopped->attempt, .not_before_ns = stopped->not_before_ns};
+}
+
+bool restart_ends_period(const struct task *t)
+{
+    const RestartPolicy *policy = t->spec->spec->restart;
+    return t->state == TASK_STATE__COMPLETE && policy != NULL && policy->has_delay &&
+           policy->delay_ns > RESTART_DELAY_NS;
 }

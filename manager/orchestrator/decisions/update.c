@@ -9,11 +9,13 @@
 #include "common/text/units.h"
 #include "manager/orchestrator/decisions/decision_log.h"
 #include "manager/orchestrator/decisions/handover.h"
+#include "manager/orchestrator/decisions/reaper.h"
 #include "manager/orchestrator/decisions/restart.h"
 #include "manager/orchestrator/decisions/steps.h"
 #include "manager/orchestrator/decisions/task_new.h"
 #include "manager/orchestrator/decisions/update_status.h"
 #include "manager/store/change/renewal.h"
+#include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
 #include "manager/store/volumes/volume_record.h"
@@ -22,6 +24,7 @@
 #define HEALTH_INTERVAL_NS (INT64_C(30) * 1000000000) /* Docker's defaults */
 #define HEALTH_RETRIES     3
 #define STOP_GRACE_NS      (INT64_C(10) * 1000000000)
+#define ALLOCATION_NS      INT64_C(500000000) /* for the allocator to pass on a freed address */
 #define WAIT_NS_MAX        (INT64_C(365) * 86400 * 1000000000) /* keeps sums from overflowing */
 
 #define NO_NODE                                                                                    \
@@ -114,7 +117,7 @@ static bool is_made_by_it(const struct service *svc, const struct task *t)
 static bool has_failed(const struct task *t)
 {
     if (t->state == TASK_STATE__COMPLETE)
-        return restart_decide(t, t->spec->spec).allowed;
+        return restart_decide(t, t->spec->spec).allowed && !restart_ends_period(t);
     return t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED;
 }
 
@@ -130,22 +133,35 @@ const struct task *update_failed_in(const struct cell *cell)
     return NULL;
 }
 
-static bool is_busy(struct deciding *d, const struct update *u, const struct cell_view *v)
+static bool has_come_up(const struct task *t)
+{
+    return task_runs_well(t) || restart_ends_period(t);
+}
+
+/* `t`: counted_task(). */
+static bool is_busy(struct deciding *d, const struct update *u, const struct cell_view *v,
+                    const struct task *t)
 {
     if (v->acted || v->incoming != NULL)
         return true;
     if (v->live == NULL)
         return false;
-    bool is_ours = is_made_by_it(u->svc, v->live);
-    if (!task_runs_well(v->live)) /* what did not run before holds up no rollback */
+    bool is_ours = is_made_by_it(u->svc, t);
+    if (!has_come_up(t)) /* what did not run before holds up no rollback */
         return is_ours || !status_is_rollback(u->svc);
     if (!is_ours)
         return false;
-    int64_t free_at_ns = v->live->status_at_ns + config_of(u->svc).delay_ns;
+    int64_t free_at_ns = t->status_at_ns + config_of(u->svc).delay_ns;
     if (free_at_ns <= d->now_ns)
         return false;
     deciding_wake_at(d, free_at_ns);
     return true;
+}
+
+/* The allocator or the scheduler has said why it waits. */
+static bool has_no_room(const struct task *t)
+{
+    return t->state < TASK_STATE__ASSIGNED && t->error[0] != '\0';
 }
 
 /* Cells that serve nobody are replaced first: they are missing already. Not one whose task of a
@@ -153,23 +169,40 @@ static bool is_busy(struct deciding *d, const struct update *u, const struct cel
 static bool goes_first(const struct service *svc, const struct task *t)
 {
     const ServiceSpec *previous = svc->o->previous_spec;
-    if (t->state == TASK_STATE__PENDING && t->error[0] != '\0')
+    if (has_no_room(t))
         return status_is_rollback(svc) || svc->o->proven_spec != NULL || previous == NULL ||
                !renewal_keeps_tasks(t->spec->spec, previous->task);
     return !task_runs_well(t);
 }
 
-static void add_outdated(struct update *u, struct cell_key key, bool first)
+/* Its successor may need room that other old tasks have to give up. */
+static bool goes_last(const struct deciding *d, const struct service *svc, const struct task *t)
 {
+    return t->state < TASK_STATE__ASSIGNED ||
+           node_fit(store_node(d->store, t->node_id), svc->spec->spec) != NODE_FITS;
+}
+
+static void add_outdated(const struct deciding *d, struct update *u, struct cell_key key,
+                         const struct task *t)
+{
+    bool first = goes_first(u->svc, t), last = !first && goes_last(d, u->svc, t);
     if (u->n_outdated == u->cap_outdated) {
         u->cap_outdated = u->cap_outdated == 0 ? 16 : 2 * u->cap_outdated;
         u->outdated = xreallocarray(u->outdated, u->cap_outdated, sizeof(*u->outdated));
     }
-    size_t at = first ? u->n_first++ : u->n_outdated;
-    if (at < u->n_outdated)
-        u->outdated[u->n_outdated] = u->outdated[at];
+    /* Each later group makes room by moving its head to its end. */
+    size_t at = u->n_outdated++;
+    if (!last && u->n_last > 0) {
+        u->outdated[at] = u->outdated[at - u->n_last];
+        at -= u->n_last;
+    }
+    if (first && at > u->n_first) {
+        u->outdated[at] = u->outdated[u->n_first];
+        at = u->n_first;
+    }
     u->outdated[at] = key;
-    u->n_outdated++;
+    u->n_first += first;
+    u->n_last += last;
 }
 
 static bool is_late(const struct task *t)
@@ -180,11 +213,11 @@ static bool is_late(const struct task *t)
 static void count_new(struct update *u, const struct task *t)
 {
     u->begun++;
-    u->running += task_runs_well(t);
+    u->running += has_come_up(t);
     u->on_trial += task_is_live(t);
     if (is_late(t))
         u->late = t->id;
-    if (task_runs_well(t) && (u->first_since_ns == 0 || t->status_at_ns < u->first_since_ns))
+    if (has_come_up(t) && (u->first_since_ns == 0 || t->status_at_ns < u->first_since_ns))
         u->first_since_ns = t->status_at_ns;
     if (is_made_by_it(u->svc, t) && t->status_at_ns > u->running_since_ns)
         u->running_since_ns = t->status_at_ns;
@@ -208,14 +241,83 @@ static void count_stops(struct update *u, const struct cell *cell)
     }
 }
 
+/* The record before `t` in its cell, or NULL. */
+static const struct task *task_before(const struct cell *cell, const struct task *t)
+{
+    for (size_t i = 1; i < cell->n; i++)
+        if (cell->tasks[i] == t)
+            return cell->tasks[i - 1];
+    return NULL;
+}
+
+/* The task that stands for the cell. Between two periodic runs that is the last run. */
+static const struct task *counted_task(const struct update *u, const struct cell *cell,
+                                       const struct cell_view *v)
+{
+    if (v->finished)
+        return cell->tasks[cell->n - 1];
+    if (v->incoming != NULL || v->live == NULL || task_runs_well(v->live))
+        return v->incoming != NULL ? v->incoming : v->live;
+    const struct task *run = task_before(cell, v->live);
+    bool rests = run != NULL && v->live->spec == u->svc->spec && is_made_by_it(u->svc, run) &&
+                 restart_ends_period(run);
+    return rests ? run : v->live;
+}
+
+/* `t` is the cell's new task. It finds no room, and it is not this update that has taken the cell
+ * out of service: the cell is new, had no room before, or has a task on a node that is down. */
+static bool is_set_aside(const struct deciding *d, const struct cell *cell,
+                         const struct cell_view *v, const struct task *t)
+{
+    if (v->acted || !has_no_room(t) || rollout_step(cell->svc->o) != NULL)
+        return false;
+    if (v->incoming != NULL)
+        return task_is_on_down_node(d->store, v->live);
+    const struct task *before = task_before(cell, t);
+    if (before == NULL)
+        return t->attempt == 0;
+    return before->state < TASK_STATE__ASSIGNED || before->state == TASK_STATE__ORPHANED ||
+           strcmp(before->message, REAPER_UNPLACED) == 0 ||
+           (task_state_holds_resources(task_state(before)) &&
+            task_is_on_down_node(d->store, before));
+}
+
+static void count_freed(const struct deciding *d, struct update *u, const struct cell *cell)
+{
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        if (task_is_live(t) || task_is_on_down_node(d->store, t))
+            continue;
+        int64_t at_ns = task_state_is_over(task_state(t)) ? t->updated_at_ns : INT64_MAX;
+        u->freed_at_ns = at_ns > u->freed_at_ns ? at_ns : u->freed_at_ns;
+    }
+}
+
+static void count_pair(struct deciding *d, struct update *u, const struct cell_view *v)
+{
+    const struct task *successor = v->incoming;
+    if (successor->state == TASK_STATE__NEW &&
+        strcmp(successor->message, SUCCESSION_AWAITS_ADDRESS) == 0) {
+        u->waiting++;
+        u->starved += !v->acted;
+        u->starving = v->live->id;
+    } else if (task_is_held(successor) && task_runs_well(v->live)) {
+        u->waiting++;
+        if (!v->acted && handover_is_ready(d, successor)) {
+            u->replaceable = xreallocarray(u->replaceable, u->n_replaceable + 1, sizeof(struct id));
+            u->replaceable[u->n_replaceable++] = v->live->id;
+        }
+    }
+}
+
 void update_count(struct deciding *d, struct update *u, const struct cell *cell,
                   const struct cell_view *v)
 {
     bool under_way = rollout_is_under_way(u->svc->o);
     const struct task *failed = under_way ? update_failed_in(cell) : NULL;
-    const struct task *t = v->finished           ? cell->tasks[cell->n - 1]
-                           : v->incoming != NULL ? v->incoming
-                                                 : v->live;
+    const struct task *t = counted_task(u, cell, v);
+    if (u->svc->spec->n_networks > 0)
+        count_freed(d, u, cell);
     u->cells++;
     u->changing += v->acted;
     u->pairs += v->incoming != NULL;
@@ -223,21 +325,26 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
         u->failed++;
         u->failed_task = failed->id;
     }
+    if (t != NULL && t->spec == u->svc->spec && is_set_aside(d, cell, v, t)) {
+        u->set_aside++;
+        u->aside = t->id;
+        return;
+    }
     if (t != NULL && t->spec == u->svc->spec)
         count_new(u, t);
     if (t != NULL && id_equal(t->id, u->late) && handover_holds_successors(u->svc))
         count_stops(u, cell);
-    if (v->incoming != NULL && task_is_held(v->incoming) && task_runs_well(v->live)) {
-        u->waiting++;
-        if (!v->acted && handover_is_ready(d, v->incoming)) {
-            u->replaceable = xreallocarray(u->replaceable, u->n_replaceable + 1, sizeof(struct id));
-            u->replaceable[u->n_replaceable++] = v->live->id;
-        }
+    if (v->incoming != NULL)
+        count_pair(d, u, v);
+    if (!v->acted && t != NULL && t->spec != u->svc->spec) {
+        /* A task on a node that is down catches up when the node returns. */
+        if (under_way || !task_is_live(t) || !task_is_on_down_node(d->store, t))
+            add_outdated(d, u, cell->key, t);
+    } else if (under_way && is_busy(d, u, v, t)) {
+        u->busy++;
+        u->unaddressed +=
+            t != NULL && v->incoming == NULL && t->state == TASK_STATE__NEW && has_no_room(t);
     }
-    if (v->acted || t == NULL || t->spec == u->svc->spec)
-        u->busy += under_way && is_busy(d, u, v);
-    else
-        add_outdated(u, cell->key, goes_first(u->svc, t));
 }
 
 static int64_t larger(int64_t a, int64_t b)
@@ -263,6 +370,13 @@ struct update update_sum(const struct update *a, const struct update *b)
                            .first_since_ns = a_runs_first ? a->first_since_ns : b->first_since_ns,
                            .n_outdated = a->n_outdated + b->n_outdated,
                            .n_first = a->n_first + b->n_first,
+                           .n_last = a->n_last + b->n_last,
+                           .set_aside = a->set_aside + b->set_aside,
+                           .aside = id_is_none(b->aside) ? a->aside : b->aside,
+                           .unaddressed = a->unaddressed + b->unaddressed,
+                           .starved = a->starved + b->starved,
+                           .starving = id_is_none(a->starving) ? b->starving : a->starving,
+                           .freed_at_ns = larger(a->freed_at_ns, b->freed_at_ns),
                            .waiting = a->waiting + b->waiting,
                            .n_replaceable = a->n_replaceable + b->n_replaceable,
                            .stop_grace_ns = larger(a->stop_grace_ns, b->stop_grace_ns),
@@ -307,11 +421,22 @@ static int64_t watched_at_ns(const struct update *u)
     return u->first_since_ns != 0 ? u->first_since_ns + monitor_ns : INT64_MAX;
 }
 
+/* Cells that were set aside hold up no update, but they alone do not complete one. */
+static bool has_only_set_aside(const struct update *u)
+{
+    return u->set_aside > 0 && u->running == 0;
+}
+
+static struct id late_task(const struct update *u)
+{
+    return id_is_none(u->late) && has_only_set_aside(u) ? u->aside : u->late;
+}
+
 static char *why_late(const struct deciding *d, const struct update *u, int64_t deadline_ns)
 {
     struct buf b = {0};
     CLEANUP(freep) char *deadline = units_duration_text(deadline_ns);
-    const struct task *t = store_task(d->store, u->late);
+    const struct task *t = store_task(d->store, late_task(u));
     buf_addf(&b, "its deadline, %s without progress: %" PRIu64 " of %" PRIu64 " tasks run",
              deadline, u->running, u->cells);
     const UpdateStatus *status = u->svc->o->update_status;
@@ -333,14 +458,15 @@ static char *why_late(const struct deciding *d, const struct update *u, int64_t 
 static bool has_monitored(const struct update *u, int64_t progress_at_ns)
 {
     uint64_t progress_cells = u->svc->o->update_status->progress_cells;
-    return progress_cells > 0 && (progress_cells >= u->cells || watched_at_ns(u) > progress_at_ns);
+    return progress_cells > 0 &&
+           (progress_cells + u->set_aside >= u->cells || watched_at_ns(u) > progress_at_ns);
 }
 
 /* All is new, nothing has failed, and nothing but a time is waited for: one that began anew when a
  * task had to leave its node. */
 static bool only_time_is_missing(const struct update *u)
 {
-    return u->n_outdated == 0 && id_is_none(u->late) && u->failed == 0 && !u->lacks_node &&
+    return u->n_outdated == 0 && id_is_none(late_task(u)) && u->failed == 0 && !u->lacks_node &&
            rollout_step(u->svc->o) == NULL &&
            u->svc->o->update_status->gate != UPDATE_STATUS__GATE__ASKED;
 }
@@ -369,7 +495,7 @@ static bool minds_deadline(struct deciding *d, const struct update *u, const Upd
         from_ns += (u->running > 0 ? config->delay_ns : 0) +
                    (has_monitored(u, from_ns) ? config->monitor_ns : 0);
     /* A copy takes as long as it takes, and leaves the task half of the deadline to start. */
-    if (is_copying_volume(d, store_task(d->store, u->late))) {
+    if (is_copying_volume(d, store_task(d->store, late_task(u)))) {
         if (d->now_ns < from_ns + deadline_ns / 2) {
             deciding_wake_at(d, from_ns + deadline_ns / 2);
             return false;
@@ -403,7 +529,7 @@ static bool minds_deadline(struct deciding *d, const struct update *u, const Upd
     }
     CLEANUP(freep) char *why = why_late(d, u, deadline_ns);
     give_up(d, u, UPDATE_STATUS__CAUSE__DEADLINE,
-            id_is_none(u->failed_task) ? u->late : u->failed_task, why);
+            id_is_none(u->failed_task) ? late_task(u) : u->failed_task, why);
     return true;
 }
 
@@ -436,10 +562,24 @@ static uint64_t room_beside(const UpdateConfig *config, uint64_t taken)
     return config->parallelism > taken ? config->parallelism - taken : 0;
 }
 
-/* How many old tasks whose successors are ready may be stopped. */
+/* How many old tasks whose successors are ready may be stopped. A cell that lacks an address
+ * gets the one that such a task gives up. */
 static uint64_t hand_over(const struct update *u, const UpdateConfig *config)
 {
-    return room_beside(config, u->busy - u->waiting + u->n_first);
+    return room_beside(config, u->busy - u->waiting - u->unaddressed + u->n_first);
+}
+
+/* Only when nothing else goes on: a cell that does will give up an address by itself. */
+static struct id task_to_yield(struct deciding *d, const struct update *u,
+                               const UpdateConfig *config)
+{
+    if (u->starved == 0 || u->starved != u->busy || hand_over(u, config) == 0 ||
+        u->freed_at_ns == INT64_MAX)
+        return (struct id){0};
+    if (d->now_ns >= u->freed_at_ns + ALLOCATION_NS)
+        return u->starving;
+    deciding_wake_at(d, u->freed_at_ns + ALLOCATION_NS);
+    return (struct id){0};
 }
 
 static size_t roll(struct deciding *d, const struct update *u, const UpdateConfig *config)
@@ -450,7 +590,8 @@ static size_t roll(struct deciding *d, const struct update *u, const UpdateConfi
     if (status_has_gate(u->svc) && (u->busy > 0 || !status_passes_gate(d, u->svc, u->running)))
         return (size_t)urgent;
     if (u->n_outdated == 0 && u->busy == 0) {
-        complete(d, u, config);
+        if (!has_only_set_aside(u))
+            complete(d, u, config);
         return 0;
     }
     uint64_t room = room_beside(config, u->busy);
@@ -494,7 +635,9 @@ struct update_batch update_decide(struct deciding *d, const struct update *u)
     if (rollout_step(u->svc->o) != NULL)
         return (struct update_batch){.replace = steps_decide(d, u)};
     UpdateConfig config = config_of(u->svc);
-    return (struct update_batch){.stop = hand_over(u, &config), .replace = roll(d, u, &config)};
+    return (struct update_batch){.stop = hand_over(u, &config),
+                                 .replace = roll(d, u, &config),
+                                 .yields = task_to_yield(d, u, &config)};
 }
 
 /* Also one that has no node yet: it may get one before it is stopped. */
@@ -509,9 +652,10 @@ static bool has_predecessor(const struct deciding *d, const struct cell *cell)
 void update_replace(struct deciding *d, const struct cell *cell)
 {
     bool holds = handover_holds_successors(cell->svc);
-    for (size_t i = 0; holds && i < cell->n; i++) {
+    for (size_t i = 0; rollout_step(cell->svc->o) == NULL && i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
-        if (task_is_live(t) && !cell_is_leaving(d, cell, t) && !handover_keeps(d, cell->svc, t))
+        bool stays = holds ? handover_keeps(d, cell->svc, t) : !has_no_room(t);
+        if (task_is_live(t) && !cell_is_leaving(d, cell, t) && !stays)
             change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, UPDATE_REPLACED);
     }
     /* Failed here before, and the update goes on nevertheless: not faster than a restart. */

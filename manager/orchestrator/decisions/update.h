@@ -15,6 +15,13 @@
  * A held successor (handover.h) gets its image while the old task serves. That is stopped only if
  * fewer cells than the parallelism are out of service then.
  *
+ * An update does not wait for what only its own progress releases, or for a node that is down:
+ *
+ *     an old task has no node, or one that cannot take its successor   its cell is replaced last
+ *     a new task finds no room in a cell that served nobody before     the cell is *set aside*: it
+ *                                                                      is not busy
+ *     every busy cell's successor needs the old task's address         one old task is stopped
+ *
  * The monitor time is waited for at the end. Who names one above the default, or asks for a
  * rollback, has it twice: the first batch stays alone until a task of it has run so long.
  *
@@ -42,7 +49,13 @@ struct update {
     int64_t running_since_ns;  /* the newest of the new tasks */
     int64_t first_since_ns;    /* and the oldest that runs; 0: none does */
     struct cell_key *outdated; /* in the order in which they are to be replaced */
-    size_t n_outdated, cap_outdated, n_first;
+    size_t n_outdated, cap_outdated, n_first, n_last;
+    uint64_t set_aside;
+    struct id aside;        /* the new task of one such cell; may be none */
+    uint64_t unaddressed;   /* busy cells that serve nobody, and whose new task lacks an address */
+    uint64_t starved;       /* waiting cells whose successor needs the old task's address */
+    struct id starving;     /* one of those old tasks; may be none */
+    int64_t freed_at_ns;    /* when a task last gave up its addresses; INT64_MAX: one is about to */
     uint64_t waiting;       /* busy cells whose old task serves on beside a held successor */
     struct id *replaceable; /* those old tasks whose successors are ready */
     size_t n_replaceable;
@@ -66,6 +79,7 @@ struct update update_sum(const struct update *a, const struct update *b);
 struct update_batch {
     uint64_t stop;    /* so many of the replaceable tasks */
     uint64_t replace; /* so many of the outdated cells */
+    struct id yields; /* an old task to stop although its successor is not ready; may be none */
 };
 
 /* The update is under way, and all cells are counted as they are now: moves the status, and says

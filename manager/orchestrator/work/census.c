@@ -226,23 +226,30 @@ static bool has_first(const struct tally *t, int64_t now_ns)
 static bool has_others(const struct tally *t, int64_t now_ns)
 {
     (void)now_ns;
-    return t->update.n_outdated > t->update.n_first;
+    return t->update.n_outdated > t->update.n_first + t->update.n_last;
 }
 
-enum outdated { OUTDATED_FIRST, OUTDATED_OTHERS };
+static bool has_last(const struct tally *t, int64_t now_ns)
+{
+    (void)now_ns;
+    return t->update.n_last > 0;
+}
+
+enum outdated { OUTDATED_FIRST, OUTDATED_OTHERS, OUTDATED_LAST, OUTDATED_KINDS };
 
 /* Returns how many of the `n` are left for the next kind. */
 static uint64_t replace_outdated(struct deciding *d, const struct census *c,
                                  const struct service *svc, enum outdated kind, uint64_t n)
 {
     CLEANUP(cell_walk_done) struct cell_walk walk = {.svc = svc};
-    bool (*matches)(const struct tally *, int64_t) =
-        kind == OUTDATED_FIRST ? has_first : has_others;
+    bool (*matches)(const struct tally *, int64_t) = kind == OUTDATED_FIRST    ? has_first
+                                                     : kind == OUTDATED_OTHERS ? has_others
+                                                                               : has_last;
     size_t range = ranges_find(c->ranges, 0, matches, 0);
     for (; n > 0 && range != RANGE_NONE; range = ranges_find(c->ranges, range + 1, matches, 0)) {
         const struct update *u = &ranges_get(c->ranges, range)->update;
-        size_t end = kind == OUTDATED_FIRST ? u->n_first : u->n_outdated;
-        for (size_t i = kind == OUTDATED_FIRST ? 0 : u->n_first; i < end && n > 0; i++, n--)
+        const size_t starts[] = {0, u->n_first, u->n_outdated - u->n_last, u->n_outdated};
+        for (size_t i = starts[kind]; i < starts[kind + 1] && n > 0; i++, n--)
             update_replace(d, cell_walk_take(d, &walk, u->outdated[i]));
         if (deciding_is_full(d))
             return 0;
@@ -264,8 +271,10 @@ static void move_update(struct deciding *d, const struct census *c, const struct
     const struct update u = sum_of_update(c, svc, d->now_ns);
     struct update_batch batch = update_decide(d, &u);
     stop_replaced(d, c, batch.stop);
-    uint64_t left = replace_outdated(d, c, svc, OUTDATED_FIRST, batch.replace);
-    (void)replace_outdated(d, c, svc, OUTDATED_OTHERS, left);
+    if (!id_is_none(batch.yields))
+        change_desire(d->change, batch.yields, TASK_STATE__SHUTDOWN, UPDATE_REPLACED);
+    for (enum outdated kind = OUTDATED_FIRST; kind < OUTDATED_KINDS; kind++)
+        batch.replace = replace_outdated(d, c, svc, kind, batch.replace);
 }
 
 bool census_decide(struct deciding *d, struct census *c, const struct service *svc)

@@ -122,7 +122,8 @@ static bool has_missed_update(const struct cell *cell)
     for (size_t i = 0; i < cell->n; i++)
         if (task_is_live(cell->tasks[i]) && cell->tasks[i]->spec != cell->svc->spec)
             return true;
-    return false;
+    /* A task that was lost and is never restarted leaves only its record. */
+    return cell->n > 0 && cell->tasks[cell->n - 1]->spec != cell->svc->spec;
 }
 
 /* Outside of a census. `u` may be NULL. */

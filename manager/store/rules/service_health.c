@@ -7,6 +7,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
 #include "manager/store/rules/rollout.h"
 
 #define SECOND_NS     INT64_C(1000000000)
@@ -163,7 +164,8 @@ static enum health_state judge_slot(const struct tally *y, const struct slot *sl
     if (is_job && t->state == TASK_STATE__COMPLETE)
         return HEALTH_COMPLETED;
     const struct node *n = t->slot == 0 ? store_node(y->store, t->node_id) : NULL;
-    if (t->slot == 0 && (n == NULL || n->o->state == NODE__STATE__DOWN ||
+    bool has_open_run = is_job && (task_must_not_be_repeated(t) || t->state == TASK_STATE__FAILED);
+    if (t->slot == 0 && (n == NULL || (n->o->state == NODE__STATE__DOWN && !has_open_run) ||
                          n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN))
         return HEALTH_STOPPED;
     if (t->desired <= TASK_STATE__COMPLETE)

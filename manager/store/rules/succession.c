@@ -29,7 +29,12 @@ static const struct task *find_peer(const struct store *s, const struct task *t,
 
 const struct task *succession_predecessor(const struct store *s, const struct task *t)
 {
-    return task_is_held(t) ? find_peer(s, t, is_released) : NULL;
+    return task_is_held(t) ? succession_to_replace(s, t) : NULL;
+}
+
+const struct task *succession_to_replace(const struct store *s, const struct task *t)
+{
+    return find_peer(s, t, is_released);
 }
 
 const struct task *succession_successor(const struct store *s, const struct task *t)

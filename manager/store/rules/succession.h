@@ -12,12 +12,18 @@
 
 #include "manager/store/store.h"
 
+/* The allocator's message for a new task that lacks nothing but the addresses of the task that it
+ * is to replace. The orchestrator then stops that task before its successor is ready. */
+#define SUCCESSION_AWAITS_ADDRESS "waiting for the address of the task that it replaces"
+
 /* It is wanted and not over, but may not start yet. */
 bool task_is_held(const struct task *t);
 
 /* The wanted task of another spec that the held task `t` is to replace. NULL: there is none, or `t`
  * is not held. */
 const struct task *succession_predecessor(const struct store *s, const struct task *t);
+/* The same, whether `t` is held or starts first. */
+const struct task *succession_to_replace(const struct store *s, const struct task *t);
 /* The held task that is to replace `t`, or NULL. */
 const struct task *succession_successor(const struct store *s, const struct task *t);
 

@@ -109,15 +109,16 @@ def test_on_a_terminal_a_deploy_tries_its_addresses(swarm, tmp_path):
 
 
 def test_a_crash_loop_is_shown_with_its_last_lines_as_text(swarm):
-    run(swarm, "service", "create", "-d", "--name", "crash", "--restart-delay", "1h", "--constraint",
+    run(swarm, "service", "create", "-d", "--name", "crash", "--constraint",
         "node.role==worker", swarm.web, "sh", "-c",
         r"seq 100; printf '\033[2JKeyError: \377 " + "東京" * 50 + r"\n' >&2; exit 3")
-    wait_until(lambda: any(t["Status"].get("Restarts") == 2 for t in tasks_of(swarm, "h1", "crash")), PATIENCE_S)
+    wait_until(lambda: any(t["Status"].get("Restarts", 0) >= 2 for t in tasks_of(swarm, "h1", "crash")), PATIENCE_S)
 
     listed = run(swarm, "service", "ps", "crash")
-    assert len(listed.stdout.splitlines()) == 4  # the table alone
+    rows = listed.stdout.splitlines()[1:]
+    assert len(rows) >= 3 and all(re.match(r"\w+ +(\\_ )?crash\.1 ", row) for row in rows)  # the table alone
     for text in (listed.stderr, run(swarm, "service", "explain", "crash").stdout):
-        assert re.search(r"crash\.1 is in a crash loop, restarted 2 times; .* on h2: task: non-zero exit \(3\)", text)
+        assert re.search(r"crash\.1 is in a crash loop, restarted \d+ times; .* on h2: task: non-zero exit \(3\)", text)
         assert "| \\x1b[2JKeyError: \ufffd 東京" in text and "\x1b" not in text
         assert "| 100\n" in text and "| 80\n" not in text
     assert run(swarm, "service", "ps", "-q", "crash").stderr == ""

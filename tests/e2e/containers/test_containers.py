@@ -500,22 +500,26 @@ def test_restart_conditions_delay_and_attempts(boxes):
     time.sleep(1)  # a fourth would be here by now
     ends = [at(t) for t in boxes.tasks("three-times")]
     assert len(ends) == 3
-    assert 0.4 <= ends[2] - ends[1] < 5, ends  # the default is 5 s
+    assert 0.4 <= ends[1] - ends[0] and 0.4 <= ends[2] - ends[1] < 5, ends  # the default is 5 s
     assert [t["Status"]["State"] for t in boxes.tasks("never-again")] == ["failed"]
     assert [t["Status"]["State"] for t in boxes.tasks("was-fine")] == ["complete"]
     for name in ("never-again", "was-fine", "three-times"):
         boxes.remove(name)
 
 
-def test_a_killed_task_is_replaced_without_the_restart_delay(boxes):
-    boxes.create("killed", "exec sleep 1000", task={"RestartPolicy": {"Delay": 3600 * SECOND_NS}})
+def test_a_killed_task_is_replaced_at_once_unless_a_restart_delay_was_given(boxes):
+    boxes.create("killed", "exec sleep 1000", task={"RestartPolicy": {"Condition": "any"}})
+    boxes.create("delayed", "exec sleep 1000", task={"RestartPolicy": {"Delay": 3600 * SECOND_NS}})
+    boxes.signal(boxes.wait_running("delayed"))
     old = boxes.wait_running("killed")
     boxes.signal(old)
     wait_until(lambda: any(t["ID"] != old["ID"] and t["Status"]["State"] == "running"
                            for t in boxes.tasks("killed")), 30, "the replacement runs")
     status = next(t for t in boxes.tasks("killed") if t["ID"] == old["ID"])["Status"]
     assert (status["State"], status["Err"]) == ("failed", "task: non-zero exit (137)")
+    wait_until(lambda: [t["Status"]["State"] for t in boxes.tasks("delayed")] == ["failed", "ready"], 30, "it waits")
     boxes.remove("killed")
+    boxes.remove("delayed")
 
 
 # ---------------------------------------------------------------- logs

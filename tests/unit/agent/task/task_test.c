@@ -28,18 +28,19 @@ static void on_gone(void *arg, struct task *t)
 static const struct task_ops ops = {.on_status = on_status, .on_gone = on_gone};
 
 /* A task of its own, assigned, with nothing done yet. */
+static TaskSpec task_spec = TASK_SPEC__INIT;
+
 static void given_task(TaskState desired)
 {
     static struct id id = {{7}}, service = {{9}};
     static ContainerSpec container = CONTAINER_SPEC__INIT;
-    static TaskSpec spec = TASK_SPEC__INIT;
     AssignedSpec s = ASSIGNED_SPEC__INIT;
     loop = loop_manual_new(1, INT64_C(1000000000) * 1000);
     fake_init(&fake);
     container.image = (char *)"busybox";
-    spec.container = &container;
+    task_spec.container = &container;
     s.service_id = (ProtobufCBinaryData){ID_BYTES, service.b};
-    s.spec = &spec;
+    s.spec = &task_spec;
     s.service_name = (char *)"web";
     assigned_task__init(&assigned);
     assigned.id = (ProtobufCBinaryData){ID_BYTES, id.b};
@@ -374,6 +375,20 @@ START_TEST(adoption_goes_on_where_it_was)
 }
 END_TEST
 
+START_TEST(a_job_that_is_never_restarted_fails_if_it_went_down_with_its_host)
+{
+    static JobRun run = JOB_RUN__INIT;
+    static RestartPolicy never = RESTART_POLICY__INIT;
+    never.condition = RESTART_POLICY__CONDITION__NONE;
+    task_spec.job = &run;
+    task_spec.restart = &never;
+    adopted(TASK_STATE__RUNNING, FOUND_LOST);
+    then("failed ", "adopt ");
+    done();
+    task_spec = (TaskSpec)TASK_SPEC__INIT;
+}
+END_TEST
+
 START_TEST(an_adopted_task_that_is_to_end_is_not_begun_again)
 {
     TaskStatus status = TASK_STATUS__INIT;
@@ -573,4 +588,5 @@ UNIT_MAIN("agent/task/task", a_restart_delay_from_a_clock_that_was_ahead_is_not_
           a_shutdown_ends_the_waiting_for_the_delay, a_failed_shutdown_is_tried_until_it_works,
           a_forgotten_task_leaves_nothing, an_ended_task_is_removed_when_it_is_forgotten,
           a_desired_state_never_falls, adoption_goes_on_where_it_was,
+          a_job_that_is_never_restarted_fails_if_it_went_down_with_its_host,
           an_adopted_task_that_is_to_end_is_not_begun_again)

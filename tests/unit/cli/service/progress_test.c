@@ -296,6 +296,17 @@ START_TEST(a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now)
 }
 END_TEST
 
+START_TEST(a_global_job_waits_for_a_task_on_a_node_that_is_down_until_it_is_lost)
+{
+#define ON_DOWN_NODE(err)                                                                          \
+    "[" OF_JOB(0, "n1", "complete", "complete", "") "," OF_JOB(0, "n2", "complete", "running",     \
+                                                               err) "]"
+    static const char job[] = "{\"Spec\":{\"Mode\":{\"GlobalJob\":{}}}}";
+    ck_assert_int_eq(in_the_end(job, ON_DOWN_NODE("")), PROGRESS_WAIT);
+    ck_assert_int_eq(in_the_end(job, ON_DOWN_NODE("lost: x")), PROGRESS_JOB_FAILED);
+}
+END_TEST
+
 START_TEST(a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs)
 {
     ck_assert_int_eq(
@@ -404,6 +415,7 @@ UNIT_MAIN("cli/progress", a_scale_to_0_ends_when_the_tasks_on_ready_nodes_have_s
           a_service_whose_tasks_have_ended_is_not_waited_for,
           a_task_that_began_after_the_last_update_is_watched,
           a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now,
+          a_global_job_waits_for_a_task_on_a_node_that_is_down_until_it_is_lost,
           a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs,
           a_task_of_a_job_may_wait_for_the_room_that_another_takes,
           no_line_is_wider_than_the_terminal_and_the_picture_no_taller,

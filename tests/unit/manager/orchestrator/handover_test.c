@@ -239,10 +239,136 @@ START_TEST(an_agent_that_binds_ports_at_once_gets_the_successor_after_the_stop)
 }
 END_TEST
 
+/* Runs the update of web to its end, while at least `least` tasks serve. */
+static void then_completes(struct world *w, unsigned least, unsigned in_the_end)
+{
+    for (int step = 0; step < 300; step++) {
+        agents_work(w->g);
+        ck_assert_uint_ge(serving(w->g, "one") + serving(w->g, "two"), least);
+    }
+    CLEANUP(freep) char *tasks = tasks_text(w->g);
+    ck_assert_msg(state_of(w->g) == UPDATE_STATUS__STATE__COMPLETED, "%s", tasks);
+    ck_assert_uint_eq(serving(w->g, "two"), in_the_end);
+    world_done(w);
+}
+
+static ServiceSpec *on_network(ServiceSpec *spec, struct id network)
+{
+    spec->endpoint_mode = SERVICE_SPEC__ENDPOINT_MODE__DNSRR;
+    given_attached(spec, network);
+    return spec;
+}
+
+START_TEST(on_a_full_network_one_old_task_at_a_time_gives_its_address_to_its_successor)
+{
+    for (unsigned i = 0; i < 12; i++) {
+        /* The network has 5 addresses: one is spare, none is, or another task waits for one. */
+        struct shape shape = {
+            .starts_first = i % 2 == 1, .parallelism = 1 + i / 2 % 2, .replicas = 4 + i / 4};
+        struct given *g = given_new();
+        given_node(g, "a");
+        struct id network = given_network(g, "small", "10.0.1.0/29");
+        given_service_of(g, on_network(spec_of("web", "one", shape), network));
+        struct world w = {.g = g, .leader = leader_of(g)};
+        lead_for(g, 300);
+        unsigned before = serving(g, "one");
+        ck_assert_uint_eq(before, shape.replicas == 4 ? 4 : 5);
+        given_update_service(g, on_network(spec_of("web", "two", shape), network));
+        then_completes(&w, shape.starts_first ? 4 : before - (unsigned)shape.parallelism, before);
+    }
+}
+END_TEST
+
+START_TEST(added_replicas_that_need_the_room_of_old_tasks_hold_up_no_update)
+{
+    struct shape shape = {.room = RESERVATION, .replicas = 2, .parallelism = 1};
+    struct world w = world_with("ab", shape);
+    shape.replicas = 4;
+    ServiceSpec *spec = spec_of("web", "two", shape);
+    spec->task->reservations->nano_cpus = INT64_C(2000000000);
+    given_update_service(w.g, spec);
+    then_completes(&w, 1, 4);
+}
+END_TEST
+
+START_TEST(a_task_whose_node_the_new_spec_excludes_waits_until_the_others_have_made_room)
+{
+    for (const char *node = "ab"; *node != '\0'; node++) {
+        struct shape shape = {.room = RESERVATION, .replicas = 2, .parallelism = 1};
+        struct world w = world_with("ab", shape);
+        ServiceSpec *spec = spec_of("web", "two", shape);
+        spec->task->reservations->nano_cpus = INT64_C(2000000000);
+        Placement *p = spec->task->placement = SPEC_HEAP(Placement, placement);
+        p->constraints = xcalloc(1, sizeof(*p->constraints));
+        p->constraints[p->n_constraints++] = xasprintf("node.hostname==%c", *node);
+        given_update_service(w.g, spec);
+        then_completes(&w, 1, 2);
+    }
+}
+END_TEST
+
+START_TEST(a_slot_that_has_had_no_room_since_its_node_went_down_holds_up_no_update)
+{
+    for (unsigned i = 0; i < 3 * 3 * 2; i++) {
+        struct shape shape = {.room = (enum room)(HOST_PORT + i / 6),
+                              .starts_first = i % 2 == 1,
+                              .replicas = 3,
+                              .parallelism = 1};
+        struct world w = world_with("abc", shape);
+        given_node_state(w.g, (char[]){(char)('a' + i / 2 % 3), '\0'}, NODE__STATE__DOWN);
+        lead_for(w.g, 300);
+        given_update_service(w.g, spec_of("web", "two", shape));
+        then_completes(&w, 2, 2);
+    }
+}
+END_TEST
+
+START_TEST(an_update_of_which_no_task_finds_room_does_not_complete)
+{
+    struct shape shape = {.replicas = 2, .parallelism = 1};
+    struct world w = world_with("", shape);
+    given_update_service(w.g, spec_of("web", "two", shape));
+    given_wait(w.g, 590000);
+    ck_assert_int_eq(state_of(w.g), UPDATE_STATUS__STATE__UPDATING);
+    given_wait(w.g, 20000);
+    ck_assert_int_eq(state_of(w.g), UPDATE_STATUS__STATE__PAUSED);
+    world_done(&w);
+}
+END_TEST
+
+START_TEST(an_update_does_not_wait_for_the_next_run_of_periodic_work)
+{
+    struct shape shape = {.replicas = 2, .parallelism = 1};
+    struct world w = world_with("a", shape);
+    ServiceSpec *spec = spec_of("web", "two", shape);
+    spec->task->restart = SPEC_HEAP(RestartPolicy, restart_policy);
+    spec->task->restart->has_delay = true;
+    spec->task->restart->delay_ns = INT64_C(3600000000000);
+    given_update_service(w.g, spec);
+    unsigned runs = 0;
+    for (int step = 0; step < 200; step++) {
+        struct id task;
+        agents_work(w.g);
+        if (count(w.g, "two", TASK_STATE__RUNNING, &task) == 0)
+            continue;
+        given_report(w.g, task, TASK_STATE__COMPLETE);
+        runs++;
+    }
+    ck_assert_uint_eq(runs, 2);
+    then_completes(&w, 0, 0);
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/handover",
           the_old_task_serves_while_the_image_is_pulled_and_then_the_update_completes,
           a_pull_that_fails_pauses_or_rolls_back_and_the_old_task_never_stops,
           start_first_waits_for_room_that_another_slot_will_free,
           an_update_of_all_at_once_spreads_as_if_the_old_tasks_had_stopped,
           two_services_swap_their_host_ports_once_both_have_their_images,
-          an_agent_that_binds_ports_at_once_gets_the_successor_after_the_stop)
+          an_agent_that_binds_ports_at_once_gets_the_successor_after_the_stop,
+          on_a_full_network_one_old_task_at_a_time_gives_its_address_to_its_successor,
+          added_replicas_that_need_the_room_of_old_tasks_hold_up_no_update,
+          a_task_whose_node_the_new_spec_excludes_waits_until_the_others_have_made_room,
+          a_slot_that_has_had_no_room_since_its_node_went_down_holds_up_no_update,
+          an_update_of_which_no_task_finds_room_does_not_complete,
+          an_update_does_not_wait_for_the_next_run_of_periodic_work)

@@ -1,6 +1,7 @@
 #include "tests/lib/unit.h"
 
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 static struct given *g;
@@ -60,6 +61,18 @@ static void when_run_again(ServiceSpec *take)
     job_begin_run(take, the_service(g, "job")->o->spec, loop_wall_ns(g->loop));
     given_update_service(g, take);
     given_wait(g, 200);
+}
+
+/* Until then its task is left alone. */
+static void when_a_is_lost(void)
+{
+    struct id task = task_in(g, "job", 1);
+    given_node_state(g, "a", NODE__STATE__DOWN);
+    given_wait(g, (uint64_t)LOSS_AFTER_NS / 1000000 - 10);
+    ck_assert(id_equal(task_in(g, "job", 1), task));
+    ck_assert_int_eq(store_task(g->store, task)->desired, TASK_STATE__COMPLETE);
+    given_wait(g, 50);
+    ck_assert_str_eq(store_task(g->store, task)->error, LOSS_ERROR);
 }
 
 static void given_history(uint64_t limit)
@@ -190,7 +203,7 @@ START_TEST(a_completion_is_not_reaped_in_the_place_of_a_lost_task)
     begin(job_spec(1, 1));
     given_history(1);
     given_node(g, "b");
-    given_node_state(g, "a", NODE__STATE__DOWN);
+    when_a_is_lost();
     lead_for(g, 200);
     when_ends(1, TASK_STATE__COMPLETE);
     then_tasks(g, "job.1 running a -> shutdown\n"
@@ -204,7 +217,7 @@ START_TEST(a_slot_that_completed_twice_counts_once)
     begin(job_spec(1, 2));
     struct id lost = task_in(g, "job", 1);
     given_node(g, "b");
-    given_node_state(g, "a", NODE__STATE__DOWN);
+    when_a_is_lost();
     lead_for(g, 200);
     when_ends(1, TASK_STATE__COMPLETE);
     given_report(g, lost, TASK_STATE__COMPLETE);
@@ -218,7 +231,7 @@ START_TEST(what_waits_in_the_place_of_a_lost_task_is_not_started_once_that_has_c
     begin(job_spec(1, 1));
     struct id lost = task_in(g, "job", 1);
     given_node(g, "b");
-    given_node_state(g, "a", NODE__STATE__DOWN);
+    when_a_is_lost();
     given_wait(g, 200);
     given_report(g, lost, TASK_STATE__COMPLETE);
     given_node_state(g, "a", NODE__STATE__READY);

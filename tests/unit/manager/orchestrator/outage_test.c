@@ -1,9 +1,13 @@
 /* outage_test.c - what becomes of tasks while their node is down, and when its host shuts down. */
 #include "manager/orchestrator/decisions/move.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
 #include "manager/store/rules/node_status.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"
 #include "tests/unit/manager/orchestrator/leading.h"
+
+#define LOSS_MS ((uint64_t)LOSS_AFTER_NS / 1000000)
 
 static struct given *g;
 static struct leader l;
@@ -188,6 +192,100 @@ START_TEST(a_lone_node_shuts_down_without_waiting_and_gets_its_task_back_after_t
 }
 END_TEST
 
+static ServiceSpec *with_policy(ServiceSpec *spec, RestartPolicy__Condition condition,
+                                int64_t delay_ns)
+{
+    RestartPolicy p = RESTART_POLICY__INIT;
+    p.condition = condition;
+    p.has_delay = true;
+    p.delay_ns = delay_ns;
+    spec->task->restart = message_copy(&p.base);
+    return spec;
+}
+
+/* A task that is never restarted runs on a, in one of the four modes. Only then b comes. */
+static struct id begin_once(ServiceSpec__Mode mode)
+{
+    ServiceSpec *spec = with_policy(given_spec("web", 1), RESTART_POLICY__CONDITION__NONE, 0);
+    spec->mode = mode;
+    spec->max_concurrent = spec->total_completions = mode == SERVICE_SPEC__MODE__REPLICATED_JOB;
+    if (spec_is_job(spec))
+        job_begin_run(spec, NULL, GIVEN_WALL_NS);
+    begin(spec);
+    struct id task = store_next_task(g->store, NULL)->id;
+    if (!spec_is_global(the_service(g, "web")->o->spec))
+        given_node(g, "b");
+    return task;
+}
+
+static void when_leader_changes(void)
+{
+    leader_done(&l);
+    l = leader_of(g);
+}
+
+static void then_alone(struct id task, TaskState state)
+{
+    ck_assert_uint_eq(store_task_count(g->store), 1);
+    ck_assert_int_eq(store_task(g->store, task)->state, state);
+    if (state == TASK_STATE__FAILED)
+        ck_assert_ptr_nonnull(strstr(store_task(g->store, task)->error, "lost"));
+}
+
+START_TEST(what_is_never_restarted_outlasts_a_silence_and_is_lost_after_a_long_one)
+{
+    for (ServiceSpec__Mode mode = 0; mode <= SERVICE_SPEC__MODE__GLOBAL_JOB; mode++) {
+        struct id task = begin_once(mode);
+        for (int i = 0; i < 2; i++) {
+            when_a_is(NODE__STATE__DOWN, "");
+            given_wait(g, LOSS_MS - 1000);
+            when_a_is(NODE__STATE__READY, "");
+            lead_for(g, 200);
+            then_alone(task, TASK_STATE__RUNNING);
+        }
+        when_a_is(NODE__STATE__DOWN, "");
+        given_wait(g, LOSS_MS / 2);
+        when_leader_changes();
+        given_wait(g, LOSS_MS / 2 + 100);
+        then_alone(task, TASK_STATE__FAILED);
+        when_a_is(NODE__STATE__READY, "");
+        lead_for(g, 200);
+        then_alone(task, TASK_STATE__FAILED);
+        end();
+    }
+}
+END_TEST
+
+START_TEST(it_is_lost_at_once_when_its_node_is_removed)
+{
+    struct id task = begin_once(SERVICE_SPEC__MODE__REPLICATED);
+    when_a_is(NODE__STATE__DOWN, "");
+    Change *c = given_change(g);
+    change_remove_node(c, the_node(g, "a")->id);
+    given_update(g, c);
+    lead_for(g, 200);
+    then_alone(task, TASK_STATE__FAILED);
+    end();
+}
+END_TEST
+
+START_TEST(a_restart_delay_outlasts_the_leader_and_the_node_of_the_task_that_waits)
+{
+    begin(with_policy(given_spec("web", 1), RESTART_POLICY__CONDITION__ANY, INT64_C(100000000000)));
+    when_newest_is(TASK_STATE__COMPLETE);
+    lead_for(g, 200);
+    given_node(g, "b");
+    when_leader_changes();
+    when_a_is(NODE__STATE__DOWN, "");
+    given_wait(g, 98000);
+    lead_for(g, 200);
+    ck_assert_int_eq(store_task(g->store, task_in(g, "web", 1))->state, TASK_STATE__READY);
+    lead_for(g, 2000);
+    ck_assert_int_eq(store_task(g->store, task_in(g, "web", 1))->state, TASK_STATE__RUNNING);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/outage", nothing_is_replaced_until_there_is_another_node,
           a_successor_that_does_not_run_yet_is_given_up_when_the_node_returns,
           a_successor_without_room_replaces_nothing,
@@ -196,4 +294,7 @@ UNIT_MAIN("manager/orchestrator/outage", nothing_is_replaced_until_there_is_anot
           at_a_shutdown_an_only_stateless_replica_serves_until_its_successor_runs,
           a_shutdown_waits_for_a_slow_successor_only_so_long,
           at_a_shutdown_a_task_that_writes_to_its_host_stops_first,
-          a_lone_node_shuts_down_without_waiting_and_gets_its_task_back_after_the_boot)
+          a_lone_node_shuts_down_without_waiting_and_gets_its_task_back_after_the_boot,
+          what_is_never_restarted_outlasts_a_silence_and_is_lost_after_a_long_one,
+          it_is_lost_at_once_when_its_node_is_removed,
+          a_restart_delay_outlasts_the_leader_and_the_node_of_the_task_that_waits)

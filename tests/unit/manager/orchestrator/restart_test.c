@@ -82,6 +82,23 @@ START_TEST(attempts_are_counted_within_the_window)
 }
 END_TEST
 
+START_TEST(a_delay_that_was_given_is_kept_from_the_end_of_every_run)
+{
+    RestartPolicy p = policy_of(RESTART_POLICY__CONDITION__ANY);
+    p.has_delay = true;
+    p.delay_ns = 8 * S;
+    struct task t = ended(TASK_STATE__COMPLETE, S, 0);
+    ck_assert_int_eq(decide(&t, &p).not_before_ns, 109 * S);
+    t = ended(TASK_STATE__FAILED, 20 * S, 3);
+    ck_assert_int_eq(decide(&t, &p).not_before_ns, 128 * S);
+    p.delay_ns = INT64_MAX;
+    ck_assert_int_eq(decide(&t, &p).not_before_ns, INT64_MAX);
+    t = ended(TASK_STATE__REJECTED, S, 0); /* it never ran */
+    ck_assert_int_eq(decide(&t, &p).not_before_ns, 0);
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/restart", the_first_failure_restarts_at_once_the_next_ones_wait,
           what_lived_longer_than_the_delay_does_not_wait,
-          the_condition_says_which_ends_are_restarted, attempts_are_counted_within_the_window)
+          the_condition_says_which_ends_are_restarted, attempts_are_counted_within_the_window,
+          a_delay_that_was_given_is_kept_from_the_end_of_every_run)

@@ -247,6 +247,17 @@ START_TEST(a_verdict_that_is_lost_or_overwritten_comes_again)
 }
 END_TEST
 
+START_TEST(a_task_on_a_node_that_is_down_is_not_waited_for)
+{
+    begin("cmd:true", 2);
+    given_node_state(g, "b", NODE__STATE__DOWN);
+    pass_time(2 * TRIAL_AGAIN_MS + 10);
+    says(asked[n_asked - 1], GOOD);
+    ck_assert_int_eq(status()->gate, PASSED);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/trial/trial",
           a_command_passes_when_every_new_task_has_said_so_and_the_silent_are_asked_again,
           one_no_fails_it_at_once_and_names_the_task_in_one_harmless_line,
@@ -254,4 +265,5 @@ UNIT_MAIN("manager/trial/trial",
           a_task_that_is_gone_is_not_waited_for_and_no_task_at_all_passes_nothing,
           of_many_tasks_the_newest_are_asked,
           an_answer_to_an_earlier_question_or_gate_or_leader_does_not_count,
-          a_verdict_that_is_lost_or_overwritten_comes_again)
+          a_verdict_that_is_lost_or_overwritten_comes_again,
+          a_task_on_a_node_that_is_down_is_not_waited_for)

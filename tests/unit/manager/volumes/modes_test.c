@@ -141,6 +141,28 @@ START_TEST(one_replica_per_node_is_updated_in_place_in_either_order)
 }
 END_TEST
 
+START_TEST(a_shard_on_a_node_that_is_down_holds_up_no_update_and_catches_up)
+{
+    for (int i = 0; i < 2; i++) {
+        struct rig *r = rig_new();
+        deploy(r, with_volume(given_spec("db", 3), SHARD));
+        set_state(r, "a", NODE__STATE__DOWN);
+        ServiceSpec *spec = version(1, with_volume(given_spec("db", 3), SHARD));
+        deploy(r, i == 1 ? starting_first(spec) : spec);
+        run_for(r, 7000);
+        then_update_is(r, UPDATE_STATUS__STATE__COMPLETED);
+        set_state(r, "a", NODE__STATE__READY);
+        run_for(r, 7000);
+        ck_assert_str_eq(nodes_of(r, "db"), "abc");
+        for (uint64_t slot = 1; slot <= 3; slot++) {
+            const struct task *t = store_task(r->g->store, task_in(r->g, "db", slot));
+            ck_assert(task_runs_well(t) && t->spec == the_service(r->g, "db")->spec);
+        }
+        rig_free(r);
+    }
+}
+END_TEST
+
 START_TEST(one_replica_per_node_waits_out_a_drain_and_returns_to_its_data)
 {
     struct rig *r = rig_new();
@@ -280,6 +302,7 @@ UNIT_MAIN("manager/volumes/modes", blue_green_runs_both_tasks_with_the_one_volum
           a_rollback_during_the_copy_leaves_the_task_untouched,
           a_service_that_starts_first_follows_constraints_and_drains,
           one_replica_per_node_is_updated_in_place_in_either_order,
+          a_shard_on_a_node_that_is_down_holds_up_no_update_and_catches_up,
           one_replica_per_node_waits_out_a_drain_and_returns_to_its_data,
           shards_find_their_volumes_after_scaling_to_zero_and_after_removal,
           every_completion_and_every_run_of_a_job_finds_the_database,

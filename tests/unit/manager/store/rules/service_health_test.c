@@ -3,6 +3,7 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/store/rules/job.h"
 #include "tests/lib/given.h"
 #include "tests/lib/many.h"
 #include "tests/lib/unit.h"
@@ -178,6 +179,22 @@ START_TEST(a_job_has_no_loop_and_its_failure_is_a_warning)
 }
 END_TEST
 
+START_TEST(a_global_job_has_not_completed_while_a_run_is_on_a_down_node_or_lost)
+{
+    ServiceSpec *spec = given_spec("web", 0);
+    spec->mode = SERVICE_SPEC__MODE__GLOBAL_JOB;
+    job_begin_run(spec, NULL, GIVEN_WALL_NS);
+    begin(spec);
+    given_task(g, "web", 0, TASK_STATE__COMPLETE, "b");
+    task = given_task(g, "web", 0, TASK_STATE__RUNNING, "a");
+    given_node_state(g, "a", NODE__STATE__DOWN);
+    then_health("down");
+    when_ended(60, TASK_STATE__FAILED);
+    then_health("failed");
+    given_free(g);
+}
+END_TEST
+
 START_TEST(each_node_of_a_global_service_is_a_slot)
 {
     ServiceSpec *spec = given_spec("web", 0);
@@ -231,5 +248,6 @@ UNIT_MAIN("manager/store/rules/service_health",
           a_loop_is_seen_without_a_task_history,
           exits_with_0_are_a_loop_only_without_a_restart_delay,
           a_job_has_no_loop_and_its_failure_is_a_warning, each_node_of_a_global_service_is_a_slot,
+          a_global_job_has_not_completed_while_a_run_is_on_a_down_node_or_lost,
           tasks_that_are_rejected_stuck_or_on_a_down_node_are_missing,
           a_steady_service_is_not_walked)
