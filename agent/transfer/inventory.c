@@ -10,11 +10,12 @@
 #include "common/mem.h"
 #include "proto/node.pb-c.h"
 
-#define GATHER_MS         20
-#define REPORT_BYTES_MAX  ((size_t)900 * 1024) /* a manager takes 1 MiB from a node */
-#define REMEASURE_MS      10000                /* of a volume in use */
-#define REMEASURE_IDLE_MS 600000
-#define REST_FACTOR       100 /* times as long as the measuring took */
+#define GATHER_MS          20
+#define REPORT_BYTES_MAX   ((size_t)900 * 1024) /* a manager takes 1 MiB from a node */
+#define REMEASURE_MS       10000                /* of a volume in use */
+#define REMEASURE_IDLE_MS  600000
+#define REMEASURE_EMPTY_MS 1000 /* files that are copied in by hand decide where a task goes */
+#define REST_FACTOR        100  /* times as long as the measuring took */
 
 struct size {
     int64_t bytes;
@@ -57,6 +58,7 @@ static void send_report(struct inventory *inv)
     const VolumeReport *all = inv->report;
     VolumeReport report = VOLUME_REPORT__INIT;
     report.volumes = xcalloc(all->n_volumes + 1, sizeof(NodeVolume *));
+    report.keeps_lineages = true;
     size_t bytes = 0;
     for (int wants_used = 1; wants_used >= 0; wants_used--) {
         for (size_t i = 0; i < all->n_volumes; i++) {
@@ -99,6 +101,10 @@ static uint64_t due_ms(const struct inventory *inv, const NodeVolume *v)
     if (size == NULL)
         return 0;
     uint64_t period_ms = is_changing(v) ? REMEASURE_MS : REMEASURE_IDLE_MS;
+    /* Volumes are measured one per GATHER_MS, and reported once none is due. */
+    uint64_t empty_ms = REMEASURE_EMPTY_MS + (uint64_t)inv->report->n_volumes * 10 * GATHER_MS;
+    if (size->bytes == 0 && empty_ms < period_ms)
+        period_ms = empty_ms;
     if (size->is_outdated || (size->was_in_use && !is_changing(v)))
         period_ms = 0;
     uint64_t rest_ms = size->took_ms * REST_FACTOR;

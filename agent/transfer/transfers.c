@@ -129,6 +129,15 @@ static void settle_soon(struct transfers *t)
         timer_start(&t->settle_timer, 0);
 }
 
+/* A volume may have been replaced by one that lacks its lineage yet. */
+static void on_reported(void *arg)
+{
+    struct transfers *t = arg;
+    if (t->orders != NULL && t->orders->n_lineages > 0)
+        settle_soon(t);
+    report_moves(t);
+}
+
 static void move_free(struct move *m)
 {
     list_remove(&m->link);
@@ -195,6 +204,10 @@ static void settle(void *arg)
         if (s->orders->orders[i]->role == VOLUME_ORDER__ROLE__SOURCE &&
             volume_move_apply(vs, s->orders->orders[i], &s->errors[i]) < 0)
             s->must_retry = true;
+    if (volumes_take_lineages(vs, s->orders, &e) < 0) {
+        log_warn("volumes: cannot record which copy is current: %s -> trying again", e.msg);
+        s->must_retry = true;
+    }
     s->has_discarded = volumes_discard_incoming(vs, s->incoming);
 }
 
@@ -344,7 +357,7 @@ struct transfers *transfers_new(const struct transfers_options *opt)
     defer_init(&t->report, opt->loop, on_report);
     timer_init(&t->settle_timer, opt->loop, on_settle_timer);
     volumes_discard_restores(opt->volumes);
-    t->inventory = inventory_new(&t->context, report_moves, t);
+    t->inventory = inventory_new(&t->context, on_reported, t);
     t->context.server = server_new(&t->context, on_server_changed, t);
     return t;
 }

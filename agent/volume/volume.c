@@ -350,7 +350,7 @@ int volume_remove(struct volumes *vs, const char *name, enum volume_remove_mode 
 /* Takes out all that prune may, and adds their names; returns where they are now, NULL-terminated.
  */
 static char **take_out_unused(struct volumes *vs, enum volume_prune_scope scope,
-                              const struct filters *f, json_t *names)
+                              const struct filters *f, json_t *names, json_t *spared)
 {
     LOCKED(vs);
     size_t n = 0, taken = 0;
@@ -362,6 +362,10 @@ static char **take_out_unused(struct volumes *vs, enum volume_prune_scope scope,
             !filters_match_all(f, fits, v) ||
             (scope == VOLUME_PRUNE_ANONYMOUS && !has_label(v, VOLUME_ANONYMOUS_LABEL)))
             continue;
+        if (volume_is_spared(vs, v)) {
+            json_array_append_new(spared, json_string(v->name));
+            continue;
+        }
         CLEANUP(freep) char *name = xstrdup(v->name);
         struct err e = {0};
         if (volume_set_take_out(vs, v, &asides[taken], &e) < 0) {
@@ -375,11 +379,11 @@ static char **take_out_unused(struct volumes *vs, enum volume_prune_scope scope,
 }
 
 void volume_prune(struct volumes *vs, enum volume_prune_scope scope, const struct filters *f,
-                  json_t **ret_names, uint64_t *ret_bytes)
+                  json_t *spared, json_t **ret_names, uint64_t *ret_bytes)
 {
     *ret_names = json_array();
     *ret_bytes = 0;
-    char **asides = take_out_unused(vs, scope, f, *ret_names);
+    char **asides = take_out_unused(vs, scope, f, *ret_names, spared);
     for (char **at = asides; *at != NULL; at++) {
         *ret_bytes += volume_set_bytes(vs, *at, NULL);
         volume_set_delete(vs, *at);

@@ -101,6 +101,67 @@ int volumes_thaw(struct volumes *vs, const VolumeOrders *orders, struct err *e)
     return rv;
 }
 
+/* ---- lineages ---- */
+
+static int set_lineage(struct volumes *vs, struct volume *v, struct lineage l, struct err *e)
+{
+    if (lineage_equal(&v->lineage, &l))
+        return 0;
+    int rv = lineage_write(vs->dirfd, v->name, &l, e);
+    if (rv < 0)
+        return rv;
+    v->lineage = l;
+    volume_set_changed(vs, v);
+    return 0;
+}
+
+/* A leader with restored state sends older generations, until it has learned of this one. */
+static int take_lineage(struct volumes *vs, struct volume *v, const VolumeLineage *sent,
+                        struct err *e)
+{
+    struct lineage l = v->lineage;
+    struct id id;
+    if (sent != NULL && id_from_bytes(sent->id.data, sent->id.len, &id) &&
+        (sent->generation > l.generation || id_is_none(l.id))) {
+        l = (struct lineage){
+            .id = id, .generation = sent->generation, .is_abandoned = sent->is_abandoned};
+        (void)id_from_bytes(sent->successor.data, sent->successor.len, &l.successor); /* or none */
+        if (v->mark.state == MARK_SUPERSEDED && !sent->revives)
+            return 0;
+        if (v->mark.state == MARK_SUPERSEDED) {
+            log_info("volume %s: this superseded copy was chosen -> it is current again", v->name);
+            if (volume_set_mark(vs, v, (struct move_mark){0}, e) < 0)
+                return e->code;
+        }
+    }
+    l.is_claimed = sent != NULL && sent->is_claimed;
+    return set_lineage(vs, v, l, e);
+}
+
+int volumes_take_lineages(struct volumes *vs, const VolumeOrders *orders, struct err *e)
+{
+    struct map sent;
+    map_init(&sent, 0);
+    for (size_t i = 0; i < orders->n_lineages; i++)
+        (void)map_sets(&sent, orders->lineages[i]->volume, orders->lineages[i]);
+    struct volume *v;
+    int rv = 0;
+    LOCKED(vs);
+    for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
+        if (v->driver == NULL && take_lineage(vs, v, map_gets(&sent, v->name), e) < 0)
+            rv = ERR_IO;
+    map_done(&sent, NULL);
+    return rv;
+}
+
+bool volume_is_spared(const struct volumes *vs, const struct volume *v)
+{
+    bool is_older = v->lineage.is_abandoned || v->mark.state == MARK_SUPERSEDED ||
+                    v->mark.state == MARK_DAMAGED;
+    return (is_older || v->lineage.is_claimed) && v->driver == NULL && v->options == NULL &&
+           volume_set_has_files(vs, v);
+}
+
 /* ---- marks ---- */
 
 struct move_mark volume_mark_of_order(const VolumeOrder *order, enum move_mark_state state)
@@ -124,9 +185,12 @@ int volume_set_mark(struct volumes *vs, struct volume *v, struct move_mark mark,
     int rv = move_mark_write(vs->dirfd, v->name, &mark, e);
     if (rv < 0)
         return rv;
+    bool was_superseded = v->mark.state == MARK_SUPERSEDED;
     v->mark = mark;
     volume_set_changed(vs, v);
-    return 0;
+    /* It was restored or chosen, so its old rank no longer describes it. */
+    return was_superseded && mark.state == MARK_NONE ? set_lineage(vs, v, (struct lineage){0}, e)
+                                                     : 0;
 }
 
 int volume_admit_container(struct volumes *vs, struct volume *v, struct err *e)
@@ -170,5 +234,7 @@ int volume_set_aside(struct volumes *vs, struct volume *v, struct move_mark mark
     map_done(&v->users, NULL);
     map_init(&v->users, 0);
     int rv = fs_sync_dir(vs->dirfd, e);
-    return rv < 0 ? rv : volume_set_mark(vs, v, mark, e);
+    if (rv == 0)
+        rv = volume_set_mark(vs, v, mark, e);
+    return rv < 0 ? rv : set_lineage(vs, v, (struct lineage){.is_abandoned = true}, e);
 }

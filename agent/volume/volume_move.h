@@ -3,6 +3,7 @@
  *
  *     <dir>/<name>/move.json      move_mark.h
  *     <dir>/<name>/move-warning   what the move to this node could not keep, if anything
+ *     <dir>/<name>/lineage.json   lineage.h
  *     <dir>/.incoming/<name>/     a volume that is being received; a rename gives it its name
  *     <dir>/.restoring/<ticket>/  an archive that is being unpacked
  *
@@ -31,6 +32,9 @@ int volume_move_apply(struct volumes *vs, const VolumeOrder *order, struct err *
 
 /* Thaws the volumes that were frozen for a move which is not among `orders`. */
 int volumes_thaw(struct volumes *vs, const VolumeOrders *orders, struct err *e);
+
+/* Stores the lineages of `orders` that are later than the volumes' own, and which are claimed. */
+int volumes_take_lineages(struct volumes *vs, const VolumeOrders *orders, struct err *e);
 
 /* ---- volume_incoming.c: the target ----
  *
@@ -91,7 +95,7 @@ void volumes_discard_restores(struct volumes *vs);
  * it with volume_report__free_unpacked(). */
 VolumeReport *volumes_report(struct volumes *vs);
 
-/* What a volume of the kind DIRECTORY uses of the disk. Takes long. */
+/* What a volume of the kind DIRECTORY uses of the disk: 0 only if it has no files. Takes long. */
 int64_t volume_measure(const struct volumes *vs, const char *name, bool is_incoming,
                        const atomic_bool *cancel);
 

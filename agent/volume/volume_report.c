@@ -34,6 +34,12 @@ static NodeVolume *add(VolumeReport *report, const char *name, const char *drive
     return row;
 }
 
+static ProtobufCBinaryData bytes_of(struct id id)
+{
+    return id_is_none(id) ? (ProtobufCBinaryData){0}
+                          : (ProtobufCBinaryData){ID_BYTES, xmemdup(id.b, ID_BYTES)};
+}
+
 static void add_kept(NodeVolume *row, const struct volume *v)
 {
     const char *service = json_string_value(json_object_get(v->labels, KEPT_SERVICE_LABEL));
@@ -43,7 +49,7 @@ static void add_kept(NodeVolume *row, const struct volume *v)
         return;
     row->kept_from = xstrdup(from);
     if (service != NULL && id_parse(service, &id))
-        row->kept_for_service = (ProtobufCBinaryData){ID_BYTES, xmemdup(id.b, ID_BYTES)};
+        row->kept_for_service = bytes_of(id);
 }
 
 static void add_move_warning(NodeVolume *row, const struct volumes *vs)
@@ -53,6 +59,18 @@ static void add_move_warning(NodeVolume *row, const struct volumes *vs)
     if (row->kind == NODE_VOLUME__KIND__DIRECTORY &&
         fs_read_file(vs->dirfd, path, ERR_MSG_BYTES, &text, NULL) == 0)
         row->move_warning = buf_steal_str(&text);
+}
+
+static void add_lineage(NodeVolume *row, const struct lineage *l)
+{
+    if (id_is_none(l->id))
+        return;
+    row->lineage = xmalloc(sizeof(*row->lineage));
+    volume_lineage__init(row->lineage);
+    row->lineage->id = bytes_of(l->id);
+    row->lineage->generation = l->generation;
+    row->lineage->is_abandoned = l->is_abandoned;
+    row->lineage->successor = bytes_of(l->successor);
 }
 
 static void add_incoming(const struct volumes *vs, VolumeReport *report)
@@ -82,6 +100,8 @@ VolumeReport *volumes_report(struct volumes *vs)
         row->kind = kind_of(v);
         add_kept(row, v);
         add_move_warning(row, vs);
+        row->created_ns = v->created_ns;
+        add_lineage(row, &v->lineage);
         if (v->mark.state == MARK_SUPERSEDED) {
             row->state = NODE_VOLUME__STATE__SUPERSEDED;
             row->moved_to = (ProtobufCBinaryData){ID_BYTES, xmemdup(v->mark.peer.b, ID_BYTES)};
@@ -96,7 +116,10 @@ int64_t volume_measure(const struct volumes *vs, const char *name, bool is_incom
                        const atomic_bool *cancel)
 {
     CLEANUP(freep) char *dir = xasprintf("%s%s", is_incoming ? VOLUME_INCOMING_DIR "/" : "", name);
-    return (int64_t)volume_set_bytes(vs, dir, cancel);
+    uint64_t bytes = volume_set_bytes(vs, dir, cancel);
+    /* Empty files, and on some file systems small ones, use no blocks. */
+    const struct volume named = {.name = dir};
+    return bytes > 0 ? (int64_t)bytes : volume_set_has_files(vs, &named);
 }
 
 void volumes_watch(struct volumes *vs, void (*changed)(void *arg), void *arg)

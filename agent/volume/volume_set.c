@@ -376,6 +376,7 @@ static void read_one(struct volumes *vs, const char *name)
         log_warn("volume %s: the image's files were not completely copied into it: %s", name,
                  e.msg);
     v->mark = move_mark_read(vs->dirfd, name);
+    v->lineage = lineage_read(vs->dirfd, name);
     map_sets(&vs->by_name, v->name, v);
     volume_set_changed(vs, v);
 }

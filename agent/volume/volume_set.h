@@ -10,6 +10,7 @@
 
 #include <pthread.h>
 
+#include "agent/volume/lineage.h"
 #include "agent/volume/move_mark.h"
 #include "agent/volume/volume.h"
 #include "common/map.h"
@@ -39,6 +40,7 @@ struct volume {
     struct map users;         /* container ids */
     struct map attachments;   /* by container id */
     struct move_mark mark;
+    struct lineage lineage;
 };
 
 struct volumes {

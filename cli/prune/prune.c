@@ -89,6 +89,21 @@ static void print_deleted(struct app *a, enum kind kind, const json_t *deleted)
     app_print_line(a, "");
 }
 
+static void print_kept_volumes(struct app *a, const json_t *kept)
+{
+    size_t i;
+    json_t *item;
+    json_array_foreach(kept, i, item) {
+        CLEANUP(freep)
+        char *name = app_escaped(json_is_string(item) ? json_string_value(item) : "");
+        (void)fprintf(
+            a->err,
+            "warning: volume %s was kept: a service is bound to it, or it may be the last "
+            "copy of its data; to delete it anyway, run: swarm volume rm %s\n",
+            name, name);
+    }
+}
+
 static int add_kept_storage(struct query *q, const struct opts *o, struct err *e)
 {
     int64_t bytes;
@@ -119,6 +134,7 @@ static int remove_unused(struct app *a, const struct opts *o, enum kind kind, bo
     if (rv < 0 || (rv = client_json(a->client, "POST", query_path(&q), NULL, &response, e)) < 0)
         return rv;
     print_deleted(a, kind, json_get(response, kinds[kind].deleted));
+    print_kept_volumes(a, json_get(response, "VolumesKept"));
     int64_t reclaimed = spec_number(response, "SpaceReclaimed");
     *bytes += reclaimed > 0 && reclaimed < INT64_MAX - *bytes ? reclaimed : 0;
     return 0;

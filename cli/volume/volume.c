@@ -141,6 +141,17 @@ static int volume_rm(struct app *a, const struct opts *o, struct err *e)
     return app_for_each_arg(a, o, rm_one);
 }
 
+static void warn_of_last_copy(struct app *a, const json_t *row)
+{
+    CLEANUP(freep) char *name = app_escaped(spec_text(row, "Name"));
+    CLEANUP(freep) char *node = app_escaped(spec_text(row, "Node"));
+    (void)fprintf(
+        a->err,
+        "warning: volume %s on %s was kept: no ready node has a later copy of its data; to "
+        "delete it anyway, run: swarm volume rm --node %s %s\n",
+        name, node, node, name);
+}
+
 static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
@@ -157,6 +168,10 @@ static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
         struct err failure = {0};
         if (!spec_says(row, "State", "superseded"))
             continue;
+        if (json_is_true(json_get(row, "IsLastCopy"))) {
+            warn_of_last_copy(a, row);
+            continue;
+        }
         if (remove_from_node(a, spec_text(row, "Name"), spec_text(row, "NodeID"), "superseded",
                              &failure) < 0) {
             app_report(a, &failure);

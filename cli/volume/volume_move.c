@@ -140,10 +140,34 @@ int volume_move(struct app *a, const struct opts *o, struct err *e)
     return rv;
 }
 
+/* The release has succeeded, so a failure to list the copies is not reported. */
+static void warn_of_older_copies(struct app *a, const char *name)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    struct err e = {0};
+    size_t i;
+    json_t *row;
+    if (app_getf(a, "/swarm.v1/volumes/%s", name, &answer, &e) < 0)
+        return;
+    json_array_foreach(json_get(answer, "Volumes"), i, row) {
+        if (!spec_says(row, "NodeState", "ready") || spec_number(row, "Size") == 0 ||
+            !(spec_says(row, "State", "superseded") || spec_says(row, "State", "abandoned")))
+            continue;
+        CLEANUP(freep) char *node = app_escaped(spec_text(row, "Node"));
+        (void)fprintf(
+            a->err,
+            "warning: the tasks start without the data of volume %s, although node %s has "
+            "an older copy, which is kept: see `swarm volume ls`\n",
+            name, node);
+    }
+}
+
 int volume_release(struct app *a, const struct opts *o, struct err *e)
 {
     int rv = post(a, "/swarm.v1/volumes/%s/release", o->args[0], opts_text(o, "from"),
                   opts_text(o, "to"), false, e);
+    if (rv == 0 && !opts_is_set(o, "to"))
+        warn_of_older_copies(a, o->args[0]);
     if (rv == 0)
         app_print_line(a, o->args[0]);
     return rv;

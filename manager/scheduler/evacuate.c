@@ -200,17 +200,13 @@ static void start(struct homing *h, struct volume_group *g, const struct node_vi
     say_moving(h, g);
 }
 
-static char *cannot_move(const struct homing *h, const struct volume_group *g, const char *why)
+static char *cannot_move(const struct volume_group *g, const char *why)
 {
     assert(g->n_members > 0);
     const char *name = g->members[0].name;
-    if (strstr(why, "run: swarm volume") != NULL) /* a remedy that loses nothing */
+    if (strstr(why, "run: swarm volume") != NULL) /* it names the volume */
         return xasprintf(VOLUME_WAIT_CANNOT_MOVE "s: %s)", why);
-    struct buf out = {0};
-    buf_addf(&out, VOLUME_WAIT_CANNOT_MOVE " %s: %s)", name, why);
-    if (store_has_level(h->set->store, STORE_LEVEL_VOLUMES))
-        buf_addf(&out, "; to start without its data, run: swarm volume release %s", name);
-    return buf_steal_str(&out);
+    return xasprintf(VOLUME_WAIT_CANNOT_MOVE " %s: %s)", name, why);
 }
 
 /* The slot goes on with the copies of the node `stay` (none: of any node), and these stay behind.
@@ -266,7 +262,7 @@ static char *settling_refusal(const struct homing *h, struct id node, unsigned b
     CLEANUP(freep) char *refusal = volume_group_source_refusal(&g, (struct id){0});
     if (refusal == NULL)
         refusal = target_refusal(h, &g, store_node(h->set->store, node), bears);
-    return refusal != NULL ? cannot_move(h, &g, refusal) : NULL;
+    return refusal != NULL ? cannot_move(&g, refusal) : NULL;
 }
 
 /* Of the nodes that take the task, one for which the fewest volumes stay behind. NULL, with h->why
@@ -346,7 +342,7 @@ bool evacuate_start(struct homing *h)
     }
     CLEANUP(freep) char *refusal = volume_group_source_refusal(&all, (struct id){0});
     if (refusal != NULL && !lacks_upgrade(&all)) {
-        h->why = cannot_move(h, &all, refusal);
+        h->why = cannot_move(&all, refusal);
         return true;
     }
     struct node_view *target = refusal == NULL ? pick_target(h, &all, 0) : NULL;

@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_lineage.h"
 
 static const struct task *only_task(const struct store *s, const VolumeClaim *claim)
 {
@@ -36,14 +37,6 @@ const struct task *first_claim_undecided(const struct store *s, const VolumeReco
     return NULL;
 }
 
-static bool is_claimed(const VolumeRecord *r, struct id node)
-{
-    for (size_t i = 0; i < r->n_claims; i++)
-        if (id_equal(field_id(r->claims[i]->node_id), node))
-            return true;
-    return false;
-}
-
 /* The claims stay: without one, a slot's history would bind it to a node that it was released from.
  */
 void first_claims_drop_rejected(struct volume_edits *e, const char *name)
@@ -60,7 +53,7 @@ void first_claims_drop_rejected(struct volume_edits *e, const char *name)
         field_set_id(&r->claims[i]->node_id, (struct id){0});
         const VolumeCopy *copy = volume_copy_on(r, node);
         if (copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT && copy->move == NULL &&
-            !is_claimed(r, node))
+            !volume_is_claimed_on(r, node))
             volume_edit_remove_copy(e, name, node);
     }
 }
@@ -112,7 +105,7 @@ void first_claims_follow_writer(struct volume_edits *e, const struct volume_repo
         if (id_equal(from, node) || !is_empty || copy->state != VOLUME_COPY__STATE__CURRENT ||
             copy->move != NULL || !all_can_follow(e->store, name, r, from, node))
             continue;
-        copy->state = VOLUME_COPY__STATE__ABANDONED;
+        volume_lineage_detach(e, name, from, VOLUME_COPY__STATE__ABANDONED);
         volume_edit_event(e, name, "release", from, node,
                           "its readers follow the service that writes it");
     }

@@ -8,8 +8,12 @@
 #include "manager/scheduler/first_claim.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
+#include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_lineage.h"
 #include "manager/store/volumes/volume_wait.h"
+
+#define RIVALS_NAMED_MAX 8u /* in one message */
 
 static const char *service_name(const struct homing *h)
 {
@@ -86,11 +90,33 @@ static bool was_used_last(const struct homing *h, size_t use, struct id node)
     return false;
 }
 
+/* Also if its size is not measured yet, or its node has not reported. */
 static bool has_files(const struct homing *h, size_t use, struct id node)
 {
-    const NodeVolume *v =
-        volume_reports_find(h->reports, node, h->uses.v[use].name, NODE_VOLUME__STATE__CURRENT);
-    return v != NULL && v->bytes != 0; /* or is not measured yet */
+    const char *name = h->uses.v[use].name;
+    const NodeVolume *v = volume_reports_find(h->reports, node, name, NODE_VOLUME__STATE__CURRENT);
+    return v != NULL ? v->bytes != 0 : volume_reports_of(h->reports, node) == NULL;
+}
+
+/* A released slot no longer waits for its own copy, nor for a node that is down. */
+static bool has_wanted_files(const struct homing *h, size_t use, struct id node)
+{
+    const VolumeClaim *claim = claim_of(h, use);
+    bool is_given_up =
+        !needs_existing(h, use) && (volume_node_is_lost(store_node(h->set->store, node)) ||
+                                    (claim != NULL && id_equal(field_id(claim->node_id), node)));
+    return !is_given_up && has_files(h, use, node);
+}
+
+/* Keeps the nodes of which `holds` is true, unless that is none. */
+static void prefer(const struct homing *h, size_t use, struct node_list *nodes,
+                   bool (*holds)(const struct homing *h, size_t use, struct id node))
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < nodes->n; i++)
+        if (holds(h, use, nodes->v[i]))
+            nodes->v[kept++] = nodes->v[i];
+    nodes->n = kept > 0 ? kept : nodes->n;
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -120,8 +146,8 @@ static struct node_list possible_holders(const struct homing *h, size_t use)
 }
 
 /* The nodes that meet the task's constraints and have the volume. Replicas that share the name
- * still spread. Copies that a service uses come first, then those that one used last, then those
- * with files, then empty ones. */
+ * still spread. Copies that a service uses come first, then those that one used last, then the
+ * others; among equals those with files, and of these the service's own. */
 static struct node_list holders_of(const struct homing *h, size_t use)
 {
     const struct store *s = h->set->store;
@@ -138,17 +164,15 @@ static struct node_list holders_of(const struct homing *h, size_t use)
         node_list_add(volume_is_used_on(s, u->name, record_of(h, use), v->id) ? &used : &unused,
                       v->id);
     }
-    bool prefers_last = used.n == 0 && needs_existing(h, use);
-    for (size_t i = 0; i < unused.n && prefers_last; i++)
-        if (was_used_last(h, use, unused.v[i]))
-            node_list_add(&used, unused.v[i]);
-    bool prefers_files = used.n == 0 && needs_existing(h, use);
-    for (size_t i = 0; i < unused.n && prefers_files; i++)
-        if (has_files(h, use, unused.v[i]))
-            node_list_add(&used, unused.v[i]);
+    if (used.n == 0 && needs_existing(h, use))
+        prefer(h, use, &unused, was_used_last);
     bool takes_all = used.n == 0 || u->is_shared;
     for (size_t i = 0; i < unused.n && takes_all; i++)
         node_list_add(&used, unused.v[i]);
+    if (!u->is_shared) {
+        prefer(h, use, &used, has_wanted_files);
+        prefer(h, use, &used, has_other_slot);
+    }
     node_list_done(&unused);
     return used;
 }
@@ -184,11 +208,90 @@ static bool waits_for_other_user(struct homing *h, size_t use, struct id node)
     return true;
 }
 
-/* Sets h->homes. False: a volume may exist on a node that has not reported yet, or h->why. */
+/* True, with h->why set, if several of the holders have files and nothing ranks them. */
+static bool waits_among_rivals(struct homing *h, size_t use, const struct node_list *holders)
+{
+    const struct store *s = h->set->store;
+    const struct volume_use *u = &h->uses.v[use];
+    bool follows_writer = !u->is_written && !needs_existing(h, use); /* volume_group_leaves() */
+    if (holders->n < 2 || follows_writer || !has_wanted_files(h, use, holders->v[0]) ||
+        has_other_slot(h, use, holders->v[0]) || volume_is_per_node(s, u->name))
+        return false;
+    CLEANUP(buf_done) struct buf nodes = {0};
+    for (size_t i = 0; i < holders->n && i < RIVALS_NAMED_MAX; i++)
+        buf_addf(&nodes, "%s%s", i > 0 ? ", " : "", volume_node_name(s, NULL, holders->v[i]));
+    h->why =
+        xasprintf("no suitable node (volume %s has files on %zu nodes, and it is unknown which "
+                  "copy is current: %s); compare them with `swarm volume ls`, then run: swarm "
+                  "volume release --to NODE %s",
+                  u->name, holders->n, buf_str(&nodes), u->name);
+    return true;
+}
+
+/* Has a node a superseded copy with files, while the node that it moved to is silent or gone? */
+static bool has_moved_out_of_reach(const struct homing *h, const char *name)
+{
+    size_t n;
+    const struct id *holders = volume_reports_former_holders(h->reports, name, &n);
+    for (size_t i = 0; i < n; i++) {
+        const NodeVolume *v =
+            volume_reports_find(h->reports, holders[i], name, NODE_VOLUME__STATE__SUPERSEDED);
+        if (v != NULL && v->bytes != 0 &&
+            !volume_reports_rule_out(h->reports, field_id(v->moved_to), name))
+            return true;
+    }
+    return false;
+}
+
+/* True, with h->why set, if the task would start empty although an older copy has files, and no
+ * copy has taken its place. */
+static bool waits_among_older(struct homing *h, size_t use, const struct node_list *holders)
+{
+    const struct store *s = h->set->store;
+    const VolumeRecord *r = record_of(h, use);
+    if (!needs_existing(h, use) || first_claim_was_dropped(claim_of(h, use)) ||
+        (holders->n > 0 && has_files(h, use, holders->v[0])))
+        return false;
+    const char *name = h->uses.v[use].name;
+    bool has_one = has_moved_out_of_reach(h, name);
+    for (size_t i = 0; r != NULL && i < r->n_copies; i++) {
+        struct id node = field_id(r->copies[i]->node_id);
+        if (store_node(s, node) == NULL)
+            continue;
+        if (r->copies[i]->state != VOLUME_COPY__STATE__ABANDONED)
+            return false;
+        has_one = has_one || has_files(h, use, node);
+    }
+    CLEANUP(freep)
+    char *advice = has_one ? volume_choice_advice(s, h->reports, r, name, (struct id){0}) : NULL;
+    if (advice != NULL)
+        h->why = xasprintf("no suitable node (volume %s has no current copy); %s", name, advice);
+    return advice != NULL;
+}
+
+/* Sets h->homes[use] if one node has the volume's data. False: the task waits, with h->why. */
+static bool find_existing(struct homing *h, size_t use)
+{
+    CLEANUP(node_list_done) struct node_list holders = holders_of(h, use);
+    if (store_has_level(h->set->store, STORE_LEVEL_VOLUMES) && !h->uses.v[use].is_per_node &&
+        (waits_among_rivals(h, use, &holders) || waits_among_older(h, use, &holders)))
+        return false;
+    if (holders.n != 1 || !needs_existing(h, use))
+        return true;
+    h->homes[use] = holders.v[0];
+    return !waits_for_other_user(h, use, holders.v[0]);
+}
+
+/* Sets h->homes. False: a node that has not reported yet may have the volume or a later copy of it,
+ * or h->why. */
 static bool find_homes(struct homing *h)
 {
     for (size_t i = 0; i < h->uses.n; i++) {
         const char *name = h->uses.v[i].name;
+        if (!h->uses.v[i].is_shared && h->reports_are_due)
+            return false;
+        if (!h->uses.v[i].is_shared || record_of(h, i) == NULL)
+            (void)volume_lineage_learn(h->edits, h->reports, name);
         h->homes[i] = volume_home(h->set->store, record_of(h, i), h->svc, h->task->slot, name);
         if (id_is_none(h->homes[i]) && (claim_of(h, i) != NULL || !h->uses.v[i].is_shared))
             first_claims_drop_rejected(h->edits, name);
@@ -197,12 +300,8 @@ static bool find_homes(struct homing *h)
         bool is_new = id_is_none(h->homes[i]);
         if (is_new && claim_of(h, i) == NULL && h->reports_are_due)
             return false;
-        if (is_new && needs_existing(h, i)) {
-            CLEANUP(node_list_done) struct node_list holders = holders_of(h, i);
-            if (holders.n == 1 && waits_for_other_user(h, i, holders.v[0]))
-                return false;
-            h->homes[i] = holders.n == 1 ? holders.v[0] : h->homes[i];
-        }
+        if (is_new && !h->uses.v[i].is_shared && !find_existing(h, i))
+            return false;
         const VolumeClaim *claim = claim_of(h, i);
         if (!id_is_none(h->homes[i]) && may_claim(h, i) &&
             (claim == NULL || !volume_claim_binds_to(claim, h->homes[i])))
@@ -220,9 +319,10 @@ static char *why_barred(const struct homing *h, size_t use, struct id node)
     if (volume_is_arriving_at(r, node) || (copy != NULL && copy->move != NULL))
         return xasprintf("node %s takes part in a move of volume %s", host, name);
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED && !h->uses.v[use].is_shared)
-        return xasprintf("node %s has an outdated copy of volume %s: use it with `swarm volume "
-                         "release --to %s %s`, or delete it with `swarm volume rm --node %s %s`",
-                         host, name, host, name, host, name);
+        return xasprintf("node %s has an outdated copy of volume %s: bring the current one there "
+                         "with `swarm volume move %s %s`, or use the outdated one with `swarm "
+                         "volume release --to %s %s`",
+                         host, name, name, host, host, name);
     return NULL;
 }
 
@@ -288,8 +388,8 @@ static struct node_view *place_unbound(struct homing *h)
             return v;
         if (holders.n > 0 && needs_existing(h, i)) {
             CLEANUP(freep)
-            char *reason = xasprintf("to start on a node without the data of volume %s, run: swarm "
-                                     "volume release %s",
+            char *reason = xasprintf("make room on a node that has volume %s, or run: swarm volume "
+                                     "move --from NODE %s TARGET",
                                      name, name);
             append_reason(h, barred_why != NULL ? barred_why : reason);
             return NULL;
@@ -383,7 +483,8 @@ static bool waits_for_node(struct homing *h)
         if (id_is_none(h->homes[i]) ||
             (!volume_node_is_lost(n) && n->o->state == NODE__STATE__READY))
             continue;
-        h->why = volume_wait_for_node(s, h->svc, record_of(h, i), h->uses.v[i].name, h->homes[i]);
+        h->why = volume_wait_for_node(s, h->reports, h->task, record_of(h, i), h->uses.v[i].name,
+                                      h->homes[i]);
         return true;
     }
     return false;
@@ -424,9 +525,36 @@ static bool waits_for_report(const struct homing *h)
     return false;
 }
 
+/* The agent gives a task an empty volume in place of a superseded copy. True if the slot is bound
+ * to one: the node is about to make it current again, or h->why. */
+static bool waits_for_superseded(struct homing *h)
+{
+    const struct store *s = h->set->store;
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const char *name = h->uses.v[i].name;
+        const VolumeRecord *r = record_of(h, i);
+        const VolumeClaim *claim = claim_of(h, i);
+        const NodeVolume *v =
+            volume_reports_find(h->reports, h->homes[i], name, NODE_VOLUME__STATE__SUPERSEDED);
+        if (v == NULL || claim == NULL)
+            continue;
+        if (volume_reports_await_revival(h->reports, r, name, h->homes[i]))
+            return true;
+        if (h->uses.v[i].is_shared || claim->only_task.len > 0 || v->bytes == 0)
+            continue;
+        CLEANUP(freep) char *advice = volume_choice_advice(s, h->reports, r, name, (struct id){0});
+        h->why = xasprintf("no suitable node (volume %s has moved from node %s to a node that no "
+                           "longer has it, or is not in the swarm); %s",
+                           name, volume_node_name(s, r, h->homes[i]),
+                           advice != NULL ? advice : "see `swarm volume ls`");
+        return true;
+    }
+    return false;
+}
+
 /* ---- claims */
 
-static void abandon_released_copy(struct homing *h, size_t use, struct id from)
+static void abandon_released_copy(struct homing *h, size_t use, struct id from, struct id to)
 {
     const struct volume_use *u = &h->uses.v[use];
     const VolumeCopy *copy = volume_copy_on(record_of(h, use), from);
@@ -437,6 +565,20 @@ static void abandon_released_copy(struct homing *h, size_t use, struct id from)
     if (copy->move != NULL)
         volume_edit_abort(h->edits, field_id(copy->move->group), "the volume was released");
     volume_edit_copy(h->edits, u->name, from)->state = VOLUME_COPY__STATE__ABANDONED;
+    volume_lineage_succeed(h->edits, u->name, from, to);
+}
+
+/* The node that was to take over from an abandoned copy has rejected the task: `to` takes over. */
+static void replace_successor(struct homing *h, size_t use, struct id to)
+{
+    const VolumeRecord *r = record_of(h, use);
+    for (size_t i = 0; i < r->n_copies; i++) {
+        const VolumeCopy *copy = r->copies[i];
+        const VolumeCopy *heir = volume_copy_on(r, field_id(copy->successor));
+        if (copy->state == VOLUME_COPY__STATE__ABANDONED && copy->successor.len > 0 &&
+            (heir == NULL || (heir->generation == 0 && heir == volume_copy_on(r, to))))
+            volume_lineage_succeed(h->edits, h->uses.v[use].name, field_id(copy->node_id), to);
+    }
 }
 
 static void claim(struct homing *h, size_t use, struct id node)
@@ -452,17 +594,20 @@ static void claim(struct homing *h, size_t use, struct id node)
     bool is_first = id_is_none(h->homes[use])
                         ? is_first_on(h, use, node)
                         : old != NULL && id_equal(field_id(old->only_task), h->task->id);
+    bool was_dropped = first_claim_was_dropped(old);
     bind_to(h, use, node, is_first);
-    VolumeCopy *copy = volume_edit_copy(h->edits, u->name, node);
-    if (copy->state == VOLUME_COPY__STATE__ABANDONED)
-        copy->state = VOLUME_COPY__STATE__CURRENT;
+    if (volume_copy_on(record_of(h, use), node)->state == VOLUME_COPY__STATE__ABANDONED)
+        volume_lineage_detach(h->edits, u->name, node, VOLUME_COPY__STATE__CURRENT);
     if (!id_is_none(from) && !id_equal(from, node))
-        abandon_released_copy(h, use, from);
+        abandon_released_copy(h, use, from, node);
+    else if (was_dropped && !u->is_shared)
+        replace_successor(h, use, node);
 }
 
 static struct node_view *decide(struct homing *h)
 {
-    if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h) || waits_for_report(h))
+    if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h) || waits_for_report(h) ||
+        waits_for_superseded(h))
         return NULL;
     if (evacuate_is_needed(h) && evacuate_start(h))
         return NULL;

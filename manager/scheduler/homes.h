@@ -4,6 +4,7 @@
  *     ... that is down, or has no room                 -> it waits
  *     ... that is drained or excluded; to several      -> the volumes move (evacuate.h); it waits
  *     not bound, and one eligible node has the volume  -> it is bound to that node
+ *     ... several have files, or only abandoned copies -> it waits until a person chooses
  *     not bound                                        -> a node with the volume, else any
  *
  * The claim is written in the change that assigns the task. */

@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "manager/store/volumes/volume_lineage.h"
 
 /* The slot's task, if it is the only one that is wanted, and runs on a node that is ready. */
 static const struct task *settled_task(const struct store *s, const struct service *svc,
@@ -172,7 +173,8 @@ static void review_copy(struct review *r, const struct resource *resource, const
         volume_edit_rebind(r->edits, name, node, heir);
         volume_edit_remove_copy(r->edits, name, node);
     } else if (is_gone && copy->state == VOLUME_COPY__STATE__ABANDONED) {
-        forget_copy(r, name, record, node);
+        if (n == NULL || !volume_has_task_on(r->store, name, node)) /* or it would be adopted */
+            forget_copy(r, name, record, node);
     } else if (is_gone && !is_claimed_by_a_service(r->store, record, node) &&
                (n == NULL || has_been_missing(r, resource->id, node))) {
         volume_edit_remove_copy(r->edits, name, node);
@@ -205,6 +207,9 @@ static void drop_obsolete_releases(struct review *r, const char *name)
 void claims_review(struct review *r, const struct resource *record)
 {
     const VolumeRecord *o = record->o->volume;
+    if (volume_lineage_learn(r->edits, r->reports, record->o->name) ||
+        volume_lineage_upgrade(r->edits, record->o->name))
+        return; /* it is looked at again when that is committed */
     for (size_t i = 0; i < o->n_copies; i++)
         review_copy(r, record, o->copies[i]);
     drop_obsolete_releases(r, record->o->name);

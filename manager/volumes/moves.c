@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_lineage.h"
 #include "manager/store/volumes/volume_pause.h"
 #include "manager/store/volumes/volume_wait.h"
 
@@ -44,6 +45,27 @@ static bool is_awaited(const struct store *s, const VolumeMove *move)
     return move->service[0] == '\0';
 }
 
+static bool is_step_done(const struct review *r, const struct group *g)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        const struct member *m = &g->v[i];
+        const VolumeMoveStatus *got = status_of(r, m, g->target);
+        if (got == NULL || !got->is_done)
+            return false;
+        /* Tasks are not stopped for a final copy that could not begin. */
+        if (m->move->step == VOLUME_MOVE__STEP__COPY &&
+            (!volume_reports_are_fresh(r->reports, m->source) ||
+             volume_blocking_user(r->store, r->reports, m->name, m->source) != NULL))
+            return false;
+        /* A source that is lost cannot report that its tasks have ended. It was frozen and unused
+         * for the final copy, which may be the last one now, and which an abort would delete. */
+        if (m->move->step == VOLUME_MOVE__STEP__FINAL && is_in_use(r, m) &&
+            !volume_node_is_lost(store_node(r->store, m->source)))
+            return false;
+    }
+    return true;
+}
+
 /* Why the group cannot go on at all; NULL: it can. */
 static const char *why_void(const struct review *r, const struct group *g)
 {
@@ -52,14 +74,15 @@ static const char *why_void(const struct review *r, const struct group *g)
         return "the target has left the swarm";
     if (g->move->step == VOLUME_MOVE__STEP__COMMIT)
         return NULL;
-    if (!is_awaited(r->store, g->move))
-        return "no task is waiting for it any longer";
+    bool is_whole = g->move->step == VOLUME_MOVE__STEP__FINAL && is_step_done(r, g);
     for (size_t i = 0; i < g->n; i++) {
         const struct node *source = store_node(r->store, g->v[i].source);
+        if (is_whole && volume_node_is_lost(source))
+            return NULL;
         if (source == NULL || source->o->left)
             return "the source has left the swarm";
     }
-    return NULL;
+    return is_awaited(r->store, g->move) ? NULL : "no task is waiting for it any longer";
 }
 
 /* The volume was deleted on its node, or no task ever got as far as creating it. */
@@ -74,7 +97,7 @@ static bool drops_missing(struct review *r, const struct group *g)
             is_in_use(r, m) || !review_has_lasted(r, g->id, MOVES_FAILURE_MS))
             continue;
         volume_edit_abort(r->edits, g->id, "the source has no such volume");
-        volume_edit_copy(r->edits, m->name, m->source)->state = VOLUME_COPY__STATE__ABANDONED;
+        volume_lineage_detach(r->edits, m->name, m->source, VOLUME_COPY__STATE__ABANDONED);
         return true;
     }
     return false;
@@ -101,24 +124,6 @@ static const struct member *stuck_member(struct review *r, const struct group *g
     return NULL;
 }
 
-static bool is_step_done(const struct review *r, const struct group *g)
-{
-    for (size_t i = 0; i < g->n; i++) {
-        const struct member *m = &g->v[i];
-        const VolumeMoveStatus *got = status_of(r, m, g->target);
-        if (got == NULL || !got->is_done)
-            return false;
-        /* Tasks are not stopped for a final copy that could not begin. */
-        if (m->move->step == VOLUME_MOVE__STEP__COPY &&
-            (!volume_reports_are_fresh(r->reports, m->source) ||
-             volume_blocking_user(r->store, r->reports, m->name, m->source) != NULL))
-            return false;
-        if (m->move->step == VOLUME_MOVE__STEP__FINAL && is_in_use(r, m))
-            return false;
-    }
-    return true;
-}
-
 static void set_all(struct review *r, const struct group *g, VolumeMove__Step step, bool is_stuck)
 {
     assert(step == g->move->step || step == g->move->step + 1);
@@ -136,6 +141,7 @@ static void finish(struct review *r, const struct group *g)
         const struct member *m = &g->v[i];
         volume_edit_rebind(r->edits, m->name, m->source, g->target);
         volume_edit_copy(r->edits, m->name, m->source)->state = VOLUME_COPY__STATE__MOVED;
+        volume_lineage_succeed(r->edits, m->name, m->source, g->target);
         const NodeVolume *arrived =
             volume_reports_find(r->reports, g->target, m->name, NODE_VOLUME__STATE__CURRENT);
         const char *warning = arrived != NULL ? arrived->move_warning : "";

@@ -41,18 +41,23 @@ void volume_orders_expect(struct volume_orders *o, struct id node)
 }
 
 /* Packed messages that follow each other are one message with all their orders. */
-static void add_order(struct map *wanted, struct id node, VolumeOrder *order)
+static void add_part(struct map *wanted, struct id node, const VolumeOrders *part)
 {
     struct buf *b = map_get(wanted, node.b, ID_BYTES);
     if (b == NULL) {
         b = xcalloc(1, sizeof(*b));
         (void)map_set(wanted, node.b, ID_BYTES, b);
     }
+    uint8_t *at = buf_reserve(b, volume_orders__get_packed_size(part));
+    b->len += volume_orders__pack(part, at);
+}
+
+static void add_order(struct map *wanted, struct id node, VolumeOrder *order)
+{
     VolumeOrders one = VOLUME_ORDERS__INIT;
     one.orders = &order;
     one.n_orders = 1;
-    uint8_t *at = buf_reserve(b, volume_orders__get_packed_size(&one));
-    b->len += volume_orders__pack(&one, at);
+    add_part(wanted, node, &one);
 }
 
 static void add_move(struct map *wanted, const struct store *s, const struct resource *record,
@@ -85,6 +90,73 @@ static void add_move(struct map *wanted, const struct store *s, const struct res
         order.peer_port = n->o->description->volume_port;
     }
     add_order(wanted, target, &order);
+}
+
+/* Would the slot use the volume, also if its service is scaled to 0 now? */
+static bool is_mounted_by(const struct store *s, const VolumeClaim *claim, const char *name)
+{
+    const struct service *svc = store_service_named(s, claim->service);
+    if (svc == NULL)
+        return false;
+    CLEANUP(volume_uses_done)
+    struct volume_uses uses = volume_uses_of_slot(svc, svc->spec->spec, claim->slot);
+    for (size_t i = 0; i < uses.n; i++)
+        if (strcmp(uses.v[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+/* The node may still reject the claim's first task, and the record then forgets the copy. */
+static bool is_tentative(const struct store *s, const VolumeClaim *claim)
+{
+    const struct task *only = store_task(s, field_id(claim->only_task));
+    return only != NULL &&
+           (only->state < TASK_STATE__STARTING || only->state == TASK_STATE__REJECTED);
+}
+
+/* The node's volume that the lineage is for; NULL: it has none, or keeps no lineages. */
+static const NodeVolume *recipient(const struct volume_reports *reports, const char *name,
+                                   const VolumeCopy *copy)
+{
+    struct id node = field_id(copy->node_id);
+    const VolumeReport *said = volume_reports_of(reports, node);
+    if (said == NULL || !said->keeps_lineages || copy->state == VOLUME_COPY__STATE__MOVED ||
+        copy->state == VOLUME_COPY__STATE__MOUNT)
+        return NULL;
+    const NodeVolume *v = volume_reports_find(reports, node, name, NODE_VOLUME__STATE__CURRENT);
+    return v != NULL || !copy->revives
+               ? v
+               : volume_reports_find(reports, node, name, NODE_VOLUME__STATE__SUPERSEDED);
+}
+
+static void add_lineage(struct map *wanted, const struct store *s,
+                        const struct volume_reports *reports, const struct resource *record,
+                        const VolumeCopy *copy)
+{
+    const NodeVolume *v = recipient(reports, record->o->name, copy);
+    if (v == NULL)
+        return;
+    const VolumeRecord *r = record->o->volume;
+    VolumeLineage lineage = VOLUME_LINEAGE__INIT, *list = &lineage;
+    bool may_be_forgotten = false;
+    for (size_t i = 0; i < r->n_claims && !lineage.is_claimed; i++) {
+        if (!id_equal(field_id(r->claims[i]->node_id), field_id(copy->node_id)))
+            continue;
+        may_be_forgotten = v->n_users == 0 && is_tentative(s, r->claims[i]);
+        lineage.is_claimed = is_mounted_by(s, r->claims[i], record->o->name);
+    }
+    lineage.volume = record->o->name;
+    if (!may_be_forgotten) {
+        lineage.id = copy->lineage;
+        lineage.generation = copy->generation;
+        lineage.is_abandoned = copy->state == VOLUME_COPY__STATE__ABANDONED;
+        lineage.successor = copy->successor;
+        lineage.revives = copy->revives;
+    }
+    VolumeOrders one = VOLUME_ORDERS__INIT;
+    one.lineages = &list;
+    one.n_lineages = 1;
+    add_part(wanted, field_id(copy->node_id), &one);
 }
 
 static bool are_equal(const struct buf *a, const struct buf *b)
@@ -130,10 +202,13 @@ bool volume_orders_send(struct volume_orders *o, const struct store *s,
     struct map wanted;
     map_init(&wanted, 0);
     for (const struct resource *r = volume_next_record(s, NULL); r != NULL;
-         r = volume_next_record(s, r))
-        for (size_t i = 0; i < r->o->volume->n_copies; i++)
+         r = volume_next_record(s, r)) {
+        for (size_t i = 0; i < r->o->volume->n_copies; i++) {
             if (r->o->volume->copies[i]->move != NULL)
                 add_move(&wanted, s, r, r->o->volume->copies[i]);
+            add_lineage(&wanted, s, reports, r, r->o->volume->copies[i]);
+        }
+    }
     CLEANUP(buf_done) struct buf ids = {0};
     add_keys(&ids, &wanted);
     add_keys(&ids, &o->sent);

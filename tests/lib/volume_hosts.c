@@ -62,8 +62,10 @@ struct host_volume *volume_host_create(struct volume_hosts *all, struct volume_h
                                        const char *name)
 {
     struct host_volume *v = place_of(h, name);
-    if (volume_host_find(h, name) == NULL)
+    if (volume_host_find(h, name) == NULL) {
         v->content = (struct content){.origin = ++all->origins};
+        v->lineage = (struct host_lineage){0};
+    }
     v->exists = true;
     v->is_superseded = false;
     return v;
@@ -211,11 +213,42 @@ static void receive(struct volume_hosts *all, struct volume_host *h, const Volum
         fail(status, "there is no final copy"); /* a deposed leader has sent older orders */
     } else {
         v->content = v->copy;
+        v->lineage = (struct host_lineage){0};
         v->copy_step = o->step;
         v->exists = true;
         status->is_done = true;
         v->is_superseded = false;
     }
+}
+
+/* As take_lineage() of agent/volume/volume_move.c. */
+static void take_lineages(struct volume_host *h)
+{
+    for (struct host_volume *v = h->volumes; v->name[0] != '\0'; v++)
+        v->lineage.is_claimed = false;
+    for (size_t i = 0; h->orders != NULL && i < h->orders->n_lineages; i++) {
+        const VolumeLineage *sent = h->orders->lineages[i];
+        struct host_volume *v = place_of(h, sent->volume);
+        bool is_later = sent->generation > v->lineage.generation || id_is_none(v->lineage.id);
+        if (is_later && sent->id.len > 0 && (!v->is_superseded || sent->revives)) {
+            v->lineage = (struct host_lineage){.id = field_id(sent->id),
+                                               .successor = field_id(sent->successor),
+                                               .generation = sent->generation,
+                                               .is_abandoned = sent->is_abandoned};
+            v->is_superseded = false;
+        }
+        v->lineage.is_claimed = sent->is_claimed;
+    }
+}
+
+static VolumeLineage *lineage_of(struct host_volume *v, VolumeLineage *room)
+{
+    volume_lineage__init(room);
+    room->id = (ProtobufCBinaryData){ID_BYTES, v->lineage.id.b};
+    room->successor = (ProtobufCBinaryData){ID_BYTES, v->lineage.successor.b};
+    room->generation = v->lineage.generation;
+    room->is_abandoned = v->lineage.is_abandoned;
+    return id_is_none(v->lineage.id) ? NULL : room;
 }
 
 static void tell(const struct volume_host *h, struct buf *told, uint16_t method,
@@ -246,7 +279,9 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
 {
     const char *users[HOST_VOLUMES_MAX];
     NodeVolume rows[2 * HOST_VOLUMES_MAX], *list[2 * HOST_VOLUMES_MAX];
+    VolumeLineage lineages[HOST_VOLUMES_MAX];
     VolumeReport report = VOLUME_REPORT__INIT;
+    report.keeps_lineages = true;
     report.volumes = list;
     for (struct host_volume *v = h->volumes; v->name[0] != '\0'; v++) {
         for (int is_copy = 0; is_copy <= 1; is_copy++) {
@@ -261,6 +296,8 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
                          : v->is_superseded ? NODE_VOLUME__STATE__SUPERSEDED
                                             : NODE_VOLUME__STATE__CURRENT;
             row->moved_to = (ProtobufCBinaryData){ID_BYTES, v->moved_to.b};
+            row->lineage = is_copy ? NULL : lineage_of(v, &lineages[v - h->volumes]);
+            row->created_ns = (int64_t)v->content.origin;
             row->bytes = v->content.writes > 0;
             users[v - h->volumes] = other_user(h, v);
             row->users = (char **)&users[v - h->volumes];
@@ -290,6 +327,7 @@ void volume_host_work(struct volume_hosts *all, struct volume_host *h, volume_ho
             status->is_done = true;
         }
     }
+    take_lineages(h);
     tell_volumes(h, note, arg);
     tell(h, &h->told_moves, METHOD__VOLUME_MOVES, &report.base, note, arg);
     h->must_tell = false;

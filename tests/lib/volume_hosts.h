@@ -16,9 +16,16 @@ struct content {
     uint64_t writes;
 };
 
+struct host_lineage {
+    struct id id, successor;
+    int64_t generation;
+    bool is_abandoned, is_claimed;
+};
+
 struct host_volume {
     char name[32]; /* "": the place is free */
     struct content content;
+    struct host_lineage lineage;
     bool is_superseded, is_nfs;
     struct id moved_to;
     bool has_stranger; /* a standalone container runs with it */

@@ -1,13 +1,15 @@
 /* volumes.c - what happens around local volumes, while the orchestrator, the scheduler and
  * manager/volumes of whoever leads look after them. What must hold is in volumes_oracle.c.
  *
- *     people    deploy, update, constrain, stop and remove four services; move and release volumes
+ *     people    deploy, update, constrain, stop and remove four services; move, release, choose
+ *               and prune volumes
  *     workers   come, go down, come back, are paused, drained and removed
  *     hosts     lose power, run out of space, copy slowly (tests/lib/volume_hosts.h) */
 #include "tests/sim/volumes.h"
 
 #include "common/mem.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/volumes.h"
@@ -118,6 +120,46 @@ static void release(struct sim_volumes *v, struct volume_edits *edits, const str
     }
 }
 
+/* NULL: the leader has not begun its work. */
+static const struct volume_reports *reports_of_leader(struct sim_volumes *v)
+{
+    uint64_t leadership = 0;
+    const struct volumes *module = manager_volumes(manager_leader(v->sim), &leadership);
+    return module != NULL ? volumes_reports(module) : NULL;
+}
+
+/* As `swarm volume release --to`. */
+static void choose(struct sim_volumes *v, struct volume_edits *edits, const struct task *t)
+{
+    const struct store *s = edits->store;
+    const struct service *svc = store_task_service(s, t);
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    const char *name = uses.v[roll(v, uses.n)].name;
+    struct id from = volume_home(s, volume_record(s, name), svc, t->slot, name);
+    struct id to = some_node(v, s)->id;
+    if (id_equal(from, to) || !volume_choice_is_possible(s, reports_of_leader(v), name, to))
+        return;
+    (void)map_sets(&v->asked, name, v);
+    (void)volume_edit_claim(edits, name, svc->o->spec->name, t->slot, to);
+    volume_choose(edits, reports_of_leader(v), name, from, to);
+}
+
+/* As `swarm volume prune --superseded` for one node. */
+static void prune(struct sim_volumes *v, const struct store *s, struct id node)
+{
+    const struct volume_reports *reports = reports_of_leader(v);
+    struct volume_host *h = volume_host(&v->hosts, node);
+    for (struct host_volume *old = h->volumes; old->name[0] != '\0'; old++) {
+        const NodeVolume *said =
+            volume_reports_find(reports, node, old->name, NODE_VOLUME__STATE__SUPERSEDED);
+        if (said == NULL || !old->exists || !old->is_superseded ||
+            volume_is_last_copy(s, reports, node, said))
+            continue;
+        sim_volumes_judge_prune(v, old);
+        old->exists = false;
+    }
+}
+
 static bool is_wanted(const struct task *t)
 {
     return t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t));
@@ -131,9 +173,12 @@ static void steer_volumes(struct sim_volumes *v, const struct store *s, Change *
          t = store_next_task(s, t)) {
         bool waits = t->state < TASK_STATE__ASSIGNED
                          ? strstr(t->error, "volume release") != NULL ||
-                               strstr(t->error, "cannot move") != NULL
+                               strstr(t->error, "cannot move") != NULL ||
+                               strstr(t->error, "has a copy of") != NULL
                          : volume_node_is_lost(store_node(s, t->node_id));
-        if (is_wanted(t) && waits && roll(v, v->quiet ? 2 : 12) == 0)
+        if (is_wanted(t) && waits && store_node_count(s) > 0 && roll(v, v->quiet ? 2 : 6) == 0)
+            choose(v, &edits, t);
+        else if (is_wanted(t) && waits && roll(v, v->quiet ? 2 : 12) == 0)
             release(v, &edits, t);
         else if (is_wanted(t) && !v->quiet && task_runs_well(t) && roll(v, 4) == 0)
             move(v, &edits, t);
@@ -155,6 +200,8 @@ static void people_act(struct sim *sim, const struct store *s, Change *c)
         load_set_history(sim, s, c);
     else if (svc != NULL && roll(v, 10) == 0)
         change_remove_service(c, svc->id);
+    else if (n != NULL && roll(v, 10) == 0)
+        prune(v, s, n->id);
     else if (svc != NULL && roll(v, 2) == 0)
         steer_volumes(v, s, c);
     else

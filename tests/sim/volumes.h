@@ -39,6 +39,8 @@ void sim_volumes_look(struct sim_volumes *v, const struct store *s, uint64_t ind
 /* The task's container has just started on the host; every container has written. */
 void sim_volumes_judge_start(struct sim_volumes *v, const struct store *s, const struct task *t,
                              struct volume_host *h);
+/* The superseded copy is about to be pruned. */
+void sim_volumes_judge_prune(struct sim_volumes *v, const struct host_volume *old);
 void sim_volumes_note_writes(struct sim_volumes *v);
 /* What is still to be done, by the leader's store; NULL: nothing. */
 const char *sim_volumes_unfinished(struct sim_volumes *v);

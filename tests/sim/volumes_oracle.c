@@ -4,6 +4,7 @@
  *   was released in between.
  *   A slot is released only by a person, or if its service has a failover time.
  *   Two tasks of a slot never run on one node at once, for no service here starts first.
+ *   A prune deletes a copy only if a node has a usable one of the same data.
  *
  * Replicas that share a name may go on with another node's copy; of their own they lose nothing. */
 #include <inttypes.h>
@@ -35,9 +36,11 @@ static void look_at_slot(struct sim_volumes *v, const struct store *s, struct sl
         b->is_released = store_node(s, b->claimed) == NULL;
         return;
     }
+    const VolumeCopy *before = volume_copy_on(r, b->claimed); /* abandoned by a choice */
     b->claimed = field_id(claim->node_id);
     const VolumeCopy *copy = volume_copy_on(r, b->claimed);
-    bool is_abandoned = copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED;
+    bool is_abandoned = (copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED) ||
+                        (before != NULL && before->state == VOLUME_COPY__STATE__ABANDONED);
     if (!claim->is_released && !is_abandoned)
         return;
     if (!b->is_shared && !b->may_fail_over && map_gets(&v->asked, b->volume) == NULL)
@@ -99,6 +102,18 @@ void sim_volumes_judge_start(struct sim_volumes *v, const struct store *s, const
         snprintf(b->volume, sizeof(b->volume), "%s", uses->v[i].name);
         look_at_slot(v, s, b); /* it may have been released while it was on its way */
     }
+}
+
+void sim_volumes_judge_prune(struct sim_volumes *v, const struct host_volume *old)
+{
+    struct volume_host *h;
+    for (size_t it = 0; (h = map_next(&v->hosts.hosts, &it, NULL, NULL)) != NULL;) {
+        const struct host_volume *other = volume_host_find(h, old->name);
+        if (other != NULL && other->content.origin == old->content.origin)
+            return;
+    }
+    if (old->content.writes > 0)
+        sim_end(v->sim, SIM_UNSAFE, "a prune deletes the last copy of %s", old->name);
 }
 
 void sim_volumes_note_writes(struct sim_volumes *v)

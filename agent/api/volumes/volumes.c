@@ -127,12 +127,15 @@ static int act_prune(struct volume_call *c, struct err *e)
     const char *all = filters_first(&c->filters, "all");
     /* Before 1.42 prune meant all of them. */
     bool every = (all != NULL && strcmp(all, "true") == 0) || api_minor(c->r) < 42;
+    CLEANUP(json_decrefp) json_t *spared = json_array();
     json_t *names;
     uint64_t bytes;
     volume_prune(c->api->volumes, every ? VOLUME_PRUNE_ALL : VOLUME_PRUNE_ANONYMOUS, &c->filters,
-                 &names, &bytes);
+                 spared, &names, &bytes);
     c->answer =
         json_pack("{s:o s:I}", "VolumesDeleted", names, "SpaceReclaimed", (json_int_t)bytes);
+    if (json_array_size(spared) > 0)
+        json_object_set(c->answer, "VolumesKept", spared);
     return 0;
 }
 

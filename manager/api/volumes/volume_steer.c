@@ -9,7 +9,9 @@
 #include "manager/store/rules/explained.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/task_walk.h"
+#include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_lineage.h"
 
 /* One request. */
 struct steering {
@@ -307,13 +309,12 @@ static int find_only_home(struct steering *st, struct err *e)
     return 0;
 }
 
-/* The users of one copy go on with the copy of another node: an abandoned one, or a restored one.
- */
+/* The users of one copy go on with the copy of another node: an abandoned, a superseded or a
+ * restored one. */
 static int switch_copy(struct steering *st, struct err *e)
 {
-    const VolumeCopy *there = volume_copy_on(st->record, st->to);
-    if (reported_on(st, st->to) == NULL || volume_node_is_lost(store_node(st->store, st->to)) ||
-        volume_is_arriving_at(st->record, st->to) || (there != NULL && there->move != NULL))
+    const struct volume_reports *reports = volumes_reported(st->q);
+    if (!volume_choice_is_possible(st->store, reports, st->name, st->to))
         return err_set(e, ERR_CONFLICT,
                        "node %s is down, or has no usable volume named %s: see `swarm volume ls`",
                        host_of(st, st->to), st->name);
@@ -321,22 +322,17 @@ static int switch_copy(struct steering *st, struct err *e)
         return e->code;
     if (id_equal(st->from, st->to))
         return 0;
-    const VolumeMove *move = volume_move_from(st->record, st->from);
-    if (move != NULL)
-        volume_edit_abort(&st->edits, field_id(move->group), "the volume was released");
+    (void)volume_lineage_learn(&st->edits, reports, st->name); /* the choice must outrank them */
     for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t))
         if (id_equal(home_of(st, t, st->name), st->from))
             (void)volume_edit_claim(&st->edits, st->name,
                                     store_task_service(st->store, t)->o->spec->name, t->slot,
                                     st->to);
-    volume_edit_copy(&st->edits, st->name, st->to)->state = VOLUME_COPY__STATE__CURRENT;
-    if (id_is_none(st->from)) {
+    volume_choose(&st->edits, reports, st->name, st->from, st->to);
+    if (id_is_none(st->from))
         volume_edit_event(&st->edits, st->name, "adopt", st->to, (struct id){0}, st->reason);
-        return 0;
-    }
-    volume_edit_rebind(&st->edits, st->name, st->from, st->to);
-    volume_edit_copy(&st->edits, st->name, st->from)->state = VOLUME_COPY__STATE__ABANDONED;
-    volume_edit_event(&st->edits, st->name, "release", st->from, st->to, st->reason);
+    else
+        volume_edit_event(&st->edits, st->name, "release", st->from, st->to, st->reason);
     return 0;
 }
 

@@ -10,6 +10,7 @@
 #include "manager/api/request/scoped.h"
 #include "manager/api/request/scoped_names.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_wait.h"
 
 #define REPORTS_WAIT_MS 1500 /* a new leader gives agents so long to report */
@@ -34,9 +35,18 @@ static const char *state_of(const struct row *row, const VolumeCopy *copy)
     if ((row->reported != NULL && row->reported->state == NODE_VOLUME__STATE__SUPERSEDED) ||
         (copy != NULL && copy->state == VOLUME_COPY__STATE__MOVED))
         return "superseded";
-    if (copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED)
+    const VolumeLineage *said = row->reported != NULL ? row->reported->lineage : NULL;
+    if (copy != NULL ? copy->state == VOLUME_COPY__STATE__ABANDONED
+                     : said != NULL && said->is_abandoned)
         return "abandoned";
     return copy != NULL && copy->move != NULL ? "moving" : "current";
+}
+
+/* Must `prune --superseded` keep it? */
+static bool is_last_copy(const struct request *q, struct id node, const NodeVolume *v)
+{
+    return v != NULL && v->state == NODE_VOLUME__STATE__SUPERSEDED &&
+           volume_is_last_copy(q->api->store, volumes_reported(q), node, v);
 }
 
 static const char *kind_of(const NodeVolume *v)
@@ -119,6 +129,8 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     jw_key_string(w, "Driver", row->reported != NULL ? row->reported->driver : "local");
     jw_key_string(w, "Kind", kind_of(row->reported));
     jw_key_string(w, "State", state_of(row, copy));
+    if (is_last_copy(q, row->node, row->reported))
+        jw_key_bool(w, "IsLastCopy", true);
     jw_key_int(w, "Size", row->reported != NULL ? row->reported->bytes : -1);
     add_users(w, q, row, r);
     if (q->word[0] != '\0' && scoped_volume_has_other_users(&q->scope, s, row->name))
@@ -267,6 +279,14 @@ static int check_delete(const struct request *q, const struct node **ret, struct
     if (request_flag(q, "superseded") &&
         volume_reports_find(volumes_reported(q), node, name, NODE_VOLUME__STATE__CURRENT) != NULL)
         return err_set(e, ERR_CONFLICT, "volume %s on node %s is not superseded", name, host);
+    if (request_flag(q, "superseded") &&
+        is_last_copy(
+            q, node,
+            volume_reports_find(volumes_reported(q), node, name, NODE_VOLUME__STATE__SUPERSEDED)))
+        return err_set(e, ERR_CONFLICT,
+                       "volume %s on node %s was kept: no ready node has a later copy of its data; "
+                       "to delete it anyway, run: swarm volume rm --node %s %s",
+                       name, host, host, name);
     return 0;
 }
 

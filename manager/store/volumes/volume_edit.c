@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/store/volumes/volume_lineage.h"
 
 #define RECORDS_MAX 256u /* in one change: check_change() compares their names in pairs */
 #define EVENTS_MAX  16u  /* of one record in one change */
@@ -114,6 +115,8 @@ VolumeCopy *volume_edit_copy(struct volume_edits *e, const char *name, struct id
     volume_copy__init(copy);
     field_set_id(&copy->node_id, node);
     field_set(&copy->hostname, volume_node_name(e->store, NULL, node));
+    if (store_has_level(e->store, STORE_LEVEL_LIFETIME))
+        field_set_id(&copy->lineage, id_new(e->loop));
     r->copies = xreallocarray(r->copies, r->n_copies + 1, sizeof(VolumeCopy *));
     return r->copies[r->n_copies++] = copy;
 }
@@ -193,7 +196,7 @@ static void abort_move(struct volume_edits *e, const char *name, struct id sourc
         field_set(&copy->error, reason);
     /* The target may have given the volume its name already, and the source goes on from here. */
     if (move->step == VOLUME_MOVE__STEP__COMMIT)
-        volume_edit_copy(e, name, target)->state = VOLUME_COPY__STATE__ABANDONED;
+        volume_lineage_detach(e, name, target, VOLUME_COPY__STATE__ABANDONED);
     volume_edit_event(e, name, "move-abort", source, target, reason);
     object_free(move);
 }

@@ -130,9 +130,16 @@ char *volume_group_target_refusal(const struct volume_group *g, const struct nod
             continue;
         if (volume_is_arriving_at(r, target->id) || (there != NULL && there->move != NULL))
             return xasprintf("node %s takes part in another move of volume %s", node, m->name);
+        const NodeVolume *own =
+            volume_reports_find(g->reports, target->id, m->name, NODE_VOLUME__STATE__CURRENT);
+        if (is_wanted_by_slots(g, m->name, target->id) && (own == NULL || own->bytes == 0))
+            return xasprintf("node %s has its own, empty volume %s, which a service uses; move "
+                             "that service off the node, or give it another volume",
+                             node, m->name);
         if (is_wanted_by_slots(g, m->name, target->id))
             return xasprintf("node %s has its own volume %s, which a service uses; to continue "
-                             "with that copy, run: swarm volume release --from %s --to %s %s",
+                             "with that copy in place of this one, run: swarm volume release "
+                             "--from %s --to %s %s",
                              node, m->name, volume_node_name(s, r, m->source), node, m->name);
         if (!g->sets_aside && has_files_in_use(g, m->name, target->id))
             return xasprintf("node %s has its own volume %s, which a container uses; to set that "

@@ -73,6 +73,14 @@ bool volume_claim_binds_to(const VolumeClaim *claim, struct id node)
     return !claim->is_released && id_equal(field_id(claim->node_id), node);
 }
 
+bool volume_is_claimed_on(const VolumeRecord *r, struct id node)
+{
+    for (size_t i = 0; r != NULL && i < r->n_claims; i++)
+        if (id_equal(field_id(r->claims[i]->node_id), node))
+            return true;
+    return false;
+}
+
 const struct service *volume_claim_user(const struct store *s, const char *name,
                                         const VolumeClaim *claim)
 {

@@ -28,6 +28,8 @@ size_t volume_claim_position(const VolumeRecord *r, const char *service, uint64_
 bool volume_is_arriving_at(const VolumeRecord *r, struct id node);
 /* Is it not released, and on that node? */
 bool volume_claim_binds_to(const VolumeClaim *claim, struct id node);
+/* Is any claim on the node, released or not? */
+bool volume_is_claimed_on(const VolumeRecord *r, struct id node);
 /* The service of a claim on the volume `name`, if the slot is in use and still mounts it. */
 const struct service *volume_claim_user(const struct store *s, const char *name,
                                         const VolumeClaim *claim);

@@ -28,6 +28,7 @@ struct holders {
 struct volume_reports {
     struct map nodes;   /* struct node_report, by id */
     struct map holders; /* struct holders, by the name of a current volume */
+    struct map former;  /* the same, by volume_reports_former_name() */
 };
 
 struct volume_reports *volume_reports_new(void)
@@ -35,6 +36,7 @@ struct volume_reports *volume_reports_new(void)
     struct volume_reports *r = xcalloc(1, sizeof(*r));
     map_init(&r->nodes, 0);
     map_init(&r->holders, 0x701d);
+    map_init(&r->former, 0x701d);
     return r;
 }
 
@@ -61,6 +63,7 @@ void volume_reports_free(struct volume_reports *r)
         return;
     map_done(&r->nodes, node_report_free);
     map_done(&r->holders, holders_free);
+    map_done(&r->former, holders_free);
     free(r);
 }
 
@@ -92,12 +95,12 @@ static size_t holder_position(const struct holders *h, struct id node)
     return low;
 }
 
-static void add_holder(struct volume_reports *r, const char *name, struct id node)
+static void add_holder(struct map *index, const char *name, struct id node)
 {
-    struct holders *h = map_gets(&r->holders, name);
+    struct holders *h = map_gets(index, name);
     if (h == NULL) {
         h = xcalloc(1, sizeof(*h));
-        (void)map_sets(&r->holders, name, h);
+        (void)map_sets(index, name, h);
     }
     size_t at = holder_position(h, node);
     if (at < h->n && id_equal(h->v[at], node))
@@ -107,26 +110,29 @@ static void add_holder(struct volume_reports *r, const char *name, struct id nod
     h->v[at] = node;
 }
 
-static void remove_holder(struct volume_reports *r, const char *name, struct id node)
+static void remove_holder(struct map *index, const char *name, struct id node)
 {
-    struct holders *h = map_gets(&r->holders, name);
+    struct holders *h = map_gets(index, name);
     size_t at = h != NULL ? holder_position(h, node) : 0;
     if (h == NULL || at == h->n || !id_equal(h->v[at], node))
         return;
     memmove(h->v + at, h->v + at + 1, (--h->n - at) * sizeof(*h->v));
     if (h->n == 0)
-        holders_free(map_dels(&r->holders, name));
+        holders_free(map_dels(index, name));
 }
 
-/* Calls `change` with each current volume of the node's report. */
+/* Calls `change` with each entry that the node's report has in the two indexes. */
 static void for_volumes_of(struct volume_reports *r, struct id node,
-                           void (*change)(struct volume_reports *r, const char *name,
-                                          struct id node))
+                           void (*change)(struct map *index, const char *name, struct id node))
 {
     const VolumeReport *said = volume_reports_of(r, node);
-    for (size_t i = 0; said != NULL && i < said->n_volumes; i++)
+    for (size_t i = 0; said != NULL && i < said->n_volumes; i++) {
+        CLEANUP(freep) char *former = volume_reports_former_name(said->volumes[i]);
         if (said->volumes[i]->state == NODE_VOLUME__STATE__CURRENT)
-            change(r, said->volumes[i]->name, node);
+            change(&r->holders, said->volumes[i]->name, node);
+        if (former != NULL)
+            change(&r->former, former, node);
+    }
 }
 
 /* A node writes it and people read it. */
@@ -242,6 +248,37 @@ const struct id *volume_reports_holders(const struct volume_reports *r, const ch
     return h != NULL ? h->v : NULL;
 }
 
+char *volume_reports_former_name(const NodeVolume *v)
+{
+    static const char aside[] = ".old-"; /* agent/volume/volume_marks.h */
+    const char *suffix = strrchr(v->name, '.');
+    if (v->state == NODE_VOLUME__STATE__INCOMING)
+        return NULL;
+    if (suffix != NULL && strncmp(suffix, aside, strlen(aside)) == 0) {
+        const char *number = suffix + strlen(aside);
+        if (number[0] != '\0' && number[strspn(number, "0123456789")] == '\0')
+            return xstrndup(v->name, (size_t)(suffix - v->name));
+    }
+    return v->state == NODE_VOLUME__STATE__SUPERSEDED ? xstrdup(v->name) : NULL;
+}
+
+const struct id *volume_reports_former_holders(const struct volume_reports *r, const char *name,
+                                               size_t *ret_n)
+{
+    const struct holders *h = r != NULL ? map_gets(&r->former, name) : NULL;
+    *ret_n = h != NULL ? h->n : 0;
+    return h != NULL ? h->v : NULL;
+}
+
+bool volume_reports_await_revival(const struct volume_reports *r, const VolumeRecord *record,
+                                  const char *name, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(record, node);
+    const NodeVolume *v = volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED);
+    return copy != NULL && copy->revives && copy->state == VOLUME_COPY__STATE__CURRENT &&
+           v != NULL && (v->lineage == NULL || v->lineage->generation < copy->generation);
+}
+
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name)
 {
     return volume_reports_are_fresh(r, node) && volume_reports_of(r, node)->left_out == 0 &&
@@ -265,7 +302,8 @@ struct id volume_reports_unknown_move(const struct volume_reports *r, const stru
 {
     const VolumeCopy *copy = volume_copy_on(record, node);
     if (copy == NULL || copy->state != VOLUME_COPY__STATE__CURRENT || copy->move != NULL ||
-        !store_has_level(s, STORE_LEVEL_VOLUMES) || volume_is_arriving_at(record, node))
+        !store_has_level(s, STORE_LEVEL_VOLUMES) || volume_is_arriving_at(record, node) ||
+        volume_reports_await_revival(r, record, name, node))
         return (struct id){0};
     for (size_t hops = 0; hops < store_node_count(s); hops++) {
         const NodeVolume *v = volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED);

@@ -36,6 +36,15 @@ const NodeVolume *volume_reports_find(const struct volume_reports *r, struct id 
 /* The nodes that have reported a current volume of that name, by id; good until the next note. */
 const struct id *volume_reports_holders(const struct volume_reports *r, const char *name,
                                         size_t *ret_n);
+/* The name of the volume that `v` is an older copy of, for the caller to free: `v` is superseded,
+ * or was set aside as NAME.old-N. NULL: neither. */
+char *volume_reports_former_name(const NodeVolume *v);
+/* The nodes that have reported such a copy of that name; as volume_reports_holders(). */
+const struct id *volume_reports_former_holders(const struct volume_reports *r, const char *name,
+                                               size_t *ret_n);
+/* Was the node's superseded copy chosen, and has its agent yet to make it current? */
+bool volume_reports_await_revival(const struct volume_reports *r, const VolumeRecord *record,
+                                  const char *name, struct id node);
 /* Is it certain that the node has no such volume, neither current nor incoming? */
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name);
 /* Is the record's current copy missing on its node, with no task there that is about to create it?

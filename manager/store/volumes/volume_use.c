@@ -41,7 +41,7 @@ bool volume_use_is_possible(const struct service *svc, const TaskSpec *spec)
     return label == NULL || units_parse_bool(label, &pins, NULL) < 0 || pins;
 }
 
-static uint64_t tasks_at_once(const ServiceSpec *spec)
+uint64_t volume_tasks_at_once(const ServiceSpec *spec)
 {
     if (!spec_is_job(spec))
         return spec->replicas;
@@ -100,8 +100,8 @@ static void add_use(struct volume_uses *uses, const struct service *svc, const M
         known->is_written = known->is_written || !m->read_only;
         return;
     }
-    struct volume_use use = {.is_shared = tasks_at_once(svc->o->spec) > 1 && of_next_slot != NULL &&
-                                          strcmp(name, of_next_slot) == 0,
+    struct volume_use use = {.is_shared = volume_tasks_at_once(svc->o->spec) > 1 &&
+                                          of_next_slot != NULL && strcmp(name, of_next_slot) == 0,
                              .is_written = !m->read_only,
                              .is_per_node = strstr(name, VOLUME_NODE_PLACEHOLDER) != NULL};
     use.name = STEAL(name);
@@ -157,7 +157,7 @@ int64_t volume_failover_ns(const struct service *svc)
     int64_t ns = 0;
     if (label != NULL && volume_failover_parse(label, &ns, &e) == 0)
         return ns;
-    return tasks_at_once(svc->o->spec) > 1 ? VOLUME_FAILOVER_NS : VOLUME_FAILOVER_NEVER;
+    return volume_tasks_at_once(svc->o->spec) > 1 ? VOLUME_FAILOVER_NS : VOLUME_FAILOVER_NEVER;
 }
 
 int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e)
@@ -171,6 +171,13 @@ int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e)
     return 0;
 }
 
+bool task_has_run(const struct task *t)
+{
+    return (task_has_container(t) && t->state != TASK_STATE__REJECTED) ||
+           t->state == TASK_STATE__RUNNING || t->state == TASK_STATE__COMPLETE ||
+           t->state == TASK_STATE__FAILED;
+}
+
 /* How sure it is that the task has written to its volumes; 0: it has not. */
 static int evidence_of(const struct task *t)
 {
@@ -179,9 +186,7 @@ static int evidence_of(const struct task *t)
         return 0;
     if (t->state == TASK_STATE__RUNNING && t->desired <= TASK_STATE__COMPLETE)
         return 3;
-    bool has_run = task_has_container(t) || t->state == TASK_STATE__RUNNING ||
-                   t->state == TASK_STATE__COMPLETE || t->state == TASK_STATE__FAILED;
-    return has_run ? 2 : 1;
+    return task_has_run(t) ? 2 : 1;
 }
 
 struct id volume_node_by_history(const struct store *s, const struct service *svc, uint64_t slot,

@@ -42,6 +42,12 @@ bool task_uses_volume(const struct store *s, const struct task *t, const char *n
 /* Has it a volume or a directory of the host to write to, which may be one slot's own? */
 bool task_writes_to_mount(const struct task *t);
 
+/* May its container have been started? */
+bool task_has_run(const struct task *t);
+
+/* The replicas of a service, or the tasks of a job that run side by side. */
+uint64_t volume_tasks_at_once(const ServiceSpec *spec);
+
 /* How long a slot waits for the node of its volumes when that is down. */
 int64_t volume_failover_ns(const struct service *svc);
 int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e);

@@ -3,11 +3,31 @@
 
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
 
-char *volume_wait_for_node(const struct store *s, const struct service *svc, const VolumeRecord *r,
-                           const char *name, struct id node)
+/* A release gives up all that the task has on the node, so a copy of any of those counts. */
+static char *advice_for_task(const struct store *s, const struct volume_reports *reports,
+                             const struct task *t, const VolumeRecord *r, const char *name,
+                             struct id node)
 {
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    char *advice = volume_choice_advice(s, reports, r, name, node);
+    for (size_t i = 0; i < uses.n && advice == NULL; i++) {
+        const char *other = uses.v[i].name;
+        const VolumeRecord *its = volume_record(s, other);
+        if (strcmp(other, name) != 0 &&
+            id_equal(volume_home(s, its, store_task_service(s, t), t->slot, other), node))
+            advice = volume_choice_advice(s, reports, its, other, node);
+    }
+    return advice;
+}
+
+char *volume_wait_for_node(const struct store *s, const struct volume_reports *reports,
+                           const struct task *t, const VolumeRecord *r, const char *name,
+                           struct id node)
+{
+    const struct service *svc = store_task_service(s, t);
     const struct node *n = store_node(s, node);
     const char *state = n == NULL                ? "was removed"
                         : n->o->left             ? "has left the swarm"
@@ -21,7 +41,12 @@ char *volume_wait_for_node(const struct store *s, const struct service *svc, con
         CLEANUP(freep) char *limit = units_duration_text(failover_ns);
         buf_addf(&out, "the limit is %s; ", limit);
     }
-    if (store_has_level(s, STORE_LEVEL_VOLUMES))
+    bool can_release = store_has_level(s, STORE_LEVEL_VOLUMES);
+    CLEANUP(freep)
+    char *advice = can_release ? advice_for_task(s, reports, t, r, name, node) : NULL;
+    if (advice != NULL)
+        buf_adds(&out, advice);
+    else if (can_release)
         buf_addf(&out, "to start elsewhere without its data, run: swarm volume release %s", name);
     else
         buf_addf(&out,
@@ -61,9 +86,14 @@ char *volume_move_progress(const struct store *s, const struct volume_reports *r
     bool is_commit = move->step == VOLUME_MOVE__STEP__COMMIT;
     if (volume_node_is_lost(store_node(s, target)))
         return xasprintf("node %s is down", volume_node_name(s, NULL, target));
-    if (!is_commit && volume_node_is_lost(store_node(s, source)))
+    if (!is_commit && volume_node_is_lost(store_node(s, source))) {
+        const VolumeRecord *r = volume_record(s, name);
+        CLEANUP(freep) char *advice = volume_choice_advice(s, reports, r, name, source);
+        if (advice != NULL)
+            return xasprintf("node %s is down; %s", volume_node_name(s, r, source), advice);
         return xasprintf("node %s is down; to start without the data, run: swarm volume release %s",
-                         volume_node_name(s, volume_record(s, name), source), name);
+                         volume_node_name(s, r, source), name);
+    }
     const VolumeMoveStatus *sent = volume_reports_status(reports, source, id, move->step);
     const VolumeMoveStatus *got = volume_reports_status(reports, target, id, move->step);
     if (sent != NULL && sent->error[0] != '\0')
@@ -118,6 +148,5 @@ char *volume_wait_of_task(const struct store *s, const struct volume_reports *re
     CLEANUP(freep) char *name = task_held_volume(s, t);
     if (name == NULL)
         return NULL;
-    return volume_wait_for_node(s, store_task_service(s, t), volume_record(s, name), name,
-                                t->node_id);
+    return volume_wait_for_node(s, reports, t, volume_record(s, name), name, t->node_id);
 }

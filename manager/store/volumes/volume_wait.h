@@ -8,9 +8,11 @@
 /* Begins the scheduler's reason if a node would take the task, but its volumes cannot go there. */
 #define VOLUME_WAIT_CANNOT_MOVE "no suitable node (cannot move volume"
 
-/* The node that holds the volume, whose record is `r`, is not ready, or is removed. */
-char *volume_wait_for_node(const struct store *s, const struct service *svc, const VolumeRecord *r,
-                           const char *name, struct id node);
+/* The node that holds the task's volume `name`, whose record is `r`, is not ready, or is removed.
+ */
+char *volume_wait_for_node(const struct store *s, const struct volume_reports *reports,
+                           const struct task *t, const VolumeRecord *r, const char *name,
+                           struct id node);
 
 /* "moving volume db from a to b", or "cannot move ..." if it is stuck; cli/node/node_drain.c looks
  * for these words. With `reports` (may be NULL) the progress or the error follows. */

@@ -143,6 +143,24 @@ def test_a_released_task_starts_empty_and_can_go_back_to_its_data(swarm):
     await_copies(swarm, h3=("current", "db.1"))
 
 
+def test_the_last_copy_within_reach_is_neither_pruned_nor_passed_over(swarm):
+    swarm.swarm("h1", "volume", "move", "pgdata", "h2")
+    await_copies(swarm, h2=("current", "db.1"), h3=("superseded", ""))
+    swarm.cut("h2")
+    await_wait(swarm, "h2")
+    assert "pgdata on h3 was kept" in documented(swarm, "swarm volume prune --superseded --force").stderr
+    assert "was kept" in swarm.api("h1").delete("/swarm.v1/volumes/pgdata?node=h3&superseded=1").json["message"]
+    assert "pgdata was kept" in swarm.swarm("h3", "volume", "prune", "-af").stderr
+    assert "run: swarm volume release --to h3 pgdata" in swarm.swarm("h1", "service", "ps", "--no-trunc", "db").stdout
+    documented(swarm, "swarm volume release --to h3 pgdata")
+    assert shell(swarm, "h3", "cat /data/rows") == "precious\nmore\n"
+    swarm.heal("h2")
+    await_copies(swarm, h2=("abandoned", ""), h3=("current", "db.1"))
+    wait_until(lambda: swarm.swarm("h1", "volume", "rm", "--node", "h2", "pgdata", check=False).returncode == 0,
+               PATIENCE_S, "the abandoned copy is removed")
+    await_copies(swarm, h3=("current", "db.1"))
+
+
 def test_mistakes_are_refused_and_lose_nothing(swarm):
     before = serving(swarm, "h3")
     assert "no task waits for volume pgdata" in refusal(swarm, "volume", "release", "pgdata")

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/volume/volume_marks.h"
 #include "agent/volume/volume_set.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -310,11 +311,11 @@ START_TEST(filters_choose_and_prune_takes_the_unused_anonymous)
     ck_assert_uint_eq(count("{\"dangling\":[\"true\"]}"), 2);
     ck_assert_uint_eq(count("{\"dangling\":[\"0\"]}"), 1);
 
-    volume_prune(vs, VOLUME_PRUNE_ANONYMOUS, NULL, &names, &bytes);
+    volume_prune(vs, VOLUME_PRUNE_ANONYMOUS, NULL, NULL, &names, &bytes);
     ck_assert_uint_eq(json_array_size(names), 1);
     ck_assert_str_eq(json_string_value(json_array_get(names, 0)), buf_str(&anonymous));
     json_decref(names);
-    volume_prune(vs, VOLUME_PRUNE_ALL, NULL, &names, &bytes);
+    volume_prune(vs, VOLUME_PRUNE_ALL, NULL, NULL, &names, &bytes);
     ck_assert_uint_eq(json_array_size(names), 1);
     ck_assert_str_eq(json_string_value(json_array_get(names, 0)), "web-data");
     ck_assert_uint_ge(bytes, 1);
@@ -486,7 +487,114 @@ START_TEST(tmpfs_and_bind_volumes_are_mounted_while_they_are_used)
 }
 END_TEST
 
-UNIT_MAIN("agent/volume/volume", a_volume_is_there_again_after_a_restart,
+static void create_with_empty_file(const char *name)
+{
+    create(name);
+    CLEANUP(freep) char *path = xasprintf("%s/%s/_data/rows", store, name);
+    ck_assert_int_eq(close(open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600)), 0);
+}
+
+static void supersede(const char *name)
+{
+    const struct move_mark mark = {.state = MARK_SUPERSEDED, .move = {{1}}, .peer = {{2}}};
+    LOCKED(vs);
+    ck_assert_int_eq(volume_set_mark(vs, volume_set_find(vs, name), mark, NULL), 0);
+}
+
+/* `sent` NULL: the leader's orders name no volume. */
+static void send_lineage(VolumeLineage *sent)
+{
+    VolumeOrders orders = VOLUME_ORDERS__INIT;
+    struct err e = {0};
+    orders.lineages = &sent;
+    orders.n_lineages = sent != NULL;
+    ck_assert_msg(volumes_take_lineages(vs, &orders, &e) == 0, "%s", e.msg);
+}
+
+static VolumeLineage lineage_of(const char *name, int64_t generation)
+{
+    static uint8_t id[ID_BYTES] = {7};
+    VolumeLineage l = VOLUME_LINEAGE__INIT;
+    l.volume = (char *)name;
+    l.id = (ProtobufCBinaryData){ID_BYTES, id};
+    l.generation = generation;
+    return l;
+}
+
+static void then_reported(NodeVolume__State state, int64_t generation)
+{
+    VolumeReport *report = volumes_report(vs);
+    ck_assert_int_eq(report->volumes[0]->state, state);
+    ck_assert_int_eq(report->volumes[0]->lineage->generation, generation);
+    ck_assert_int_eq(report->volumes[0]->created_ns, NOW);
+    volume_report__free_unpacked(report, NULL);
+}
+
+START_TEST(a_lineage_outlives_a_restart_and_only_a_later_one_replaces_it)
+{
+    setup();
+    create_with_empty_file("db");
+    ck_assert_int_gt(volume_measure(vs, "db", false, NULL), 0);
+    VolumeLineage sent = lineage_of("db", 5);
+    send_lineage(&sent);
+    volumes_free(vs);
+    open_store();
+    sent.generation = 4;
+    send_lineage(&sent);
+    then_reported(NODE_VOLUME__STATE__CURRENT, 5);
+
+    supersede("db");
+    sent.generation = 6;
+    send_lineage(&sent);
+    then_reported(NODE_VOLUME__STATE__SUPERSEDED, 5);
+    sent.revives = true;
+    send_lineage(&sent);
+    then_reported(NODE_VOLUME__STATE__CURRENT, 6);
+    supersede("db"); /* by a later move */
+    send_lineage(&sent);
+    then_reported(NODE_VOLUME__STATE__SUPERSEDED, 6);
+    teardown();
+}
+END_TEST
+
+static void then_prune_spares(size_t n_spared, size_t n_deleted)
+{
+    CLEANUP(json_decrefp) json_t *spared = json_array(), *deleted = NULL;
+    uint64_t bytes;
+    volume_prune(vs, VOLUME_PRUNE_ALL, NULL, spared, &deleted, &bytes);
+    ck_assert_uint_eq(json_array_size(spared), n_spared);
+    ck_assert_uint_eq(json_array_size(deleted), n_deleted);
+}
+
+START_TEST(prune_spares_claimed_volumes_and_older_copies)
+{
+    setup();
+    create_with_empty_file("abandoned");
+    create_with_empty_file("claimed");
+    create_with_empty_file("moved");
+    create_with_empty_file("unused");
+    supersede("moved");
+    VolumeLineage abandoned = lineage_of("abandoned", 1), claimed = lineage_of("claimed", 0);
+    abandoned.is_abandoned = claimed.is_claimed = true;
+    send_lineage(&abandoned);
+    send_lineage(&claimed);
+    volumes_free(vs);
+    open_store();
+    then_prune_spares(3, 1);
+    send_lineage(NULL); /* its service was removed */
+    then_prune_spares(2, 1);
+
+    CLEANUP(buf_done) struct buf name = {0};
+    const struct volume_spec of_task = {.name = "moved", .is_of_task = true};
+    ck_assert_int_eq(volume_create(vs, &of_task, NOW, &name, NULL), 0);
+    then_prune_spares(2, 1);
+    ck_assert_int_eq(volume_remove(vs, "moved.old-1", VOLUME_REMOVE, NULL, NULL), 0);
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("agent/volume/volume", a_lineage_outlives_a_restart_and_only_a_later_one_replaces_it,
+          prune_spares_claimed_volumes_and_older_copies, a_volume_is_there_again_after_a_restart,
           names_drivers_and_options_that_we_cannot_serve_are_refused,
           a_volume_in_use_is_not_removed, a_dead_device_keeps_nobody_from_the_other_volumes,
           a_removed_volume_is_gone_before_its_files_are_deleted_without_the_lock,

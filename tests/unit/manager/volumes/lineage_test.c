@@ -1,0 +1,335 @@
+/* lineage_test.c - which copy of a volume is current, when the store does not know or has forgotten
+ * (manager/store/volumes/volume_lineage.c and volume_choice.c). */
+#include "manager/store/volumes/volume_choice.h"
+#include "tests/unit/manager/volumes/rig.h"
+
+#define DOWN  NODE__STATE__DOWN
+#define READY NODE__STATE__READY
+
+static struct host_volume *data_on(struct rig *r, const char *node)
+{
+    return volume_host_find(host(r, node), "data");
+}
+
+static void given_files_on(struct rig *r, const char *node)
+{
+    volume_host_create(&r->hosts, host(r, node), "data")->content.writes = 7;
+    run_for(r, 100);
+}
+
+static void scale_to_zero(struct rig *r)
+{
+    deploy(r, with_volume(given_spec("db", 0), "data"));
+}
+
+static Resource *back_up(struct rig *r)
+{
+    return message_copy(
+        &store_resource_named(r->g->store, RESOURCE__KIND__VOLUME, "data")->o->base);
+}
+
+/* A new leader has the record `take` (NULL: none), and is to run db. No task of db is left. */
+static void restore(struct rig *r, Resource *take)
+{
+    remove_service(r, "db");
+    run_for(r, 500);
+    resign(r);
+    Change *c = given_change(r->g);
+    if (take != NULL)
+        change_put_resource(c, take);
+    else
+        change_remove_resource(
+            c, store_resource_named(r->g->store, RESOURCE__KIND__VOLUME, "data")->id);
+    given_update(r->g, c);
+    given_service_of(r->g, database());
+    lead(r);
+    run_for(r, 1000);
+}
+
+/* As `swarm volume release --to`; `from` may be NULL. */
+static void choose(struct rig *r, const char *from, const char *to)
+{
+    struct volume_edits edits;
+    const struct volume_reports *reports = volumes_reports(r->volumes);
+    ck_assert(volume_choice_is_possible(r->g->store, reports, "data", host(r, to)->node));
+    volume_edits_init(&edits, r->g->store, r->g->loop);
+    volume_choose(&edits, reports, "data", from != NULL ? host(r, from)->node : (struct id){0},
+                  host(r, to)->node);
+    Change *c = given_change(r->g);
+    volume_edits_commit(&edits, c);
+    volume_edits_done(&edits);
+    given_update(r->g, c);
+    run_for(r, 1000);
+}
+
+/* db ran on a, and was backed up. Then a went down, and db went on with a restored copy on c. */
+static struct rig *after_failover(Resource **ret_backup)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    *ret_backup = back_up(r);
+    set_state(r, "a", DOWN);
+    given_files_on(r, "c");
+    assert_contains(error_of(r, "db"), "run: swarm volume release --to c data");
+    volume_host_stop(host(r, "a"), task_in(r->g, "db", 1));
+    choose(r, "a", "c");
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    return r;
+}
+
+START_TEST(a_restore_does_not_bring_back_the_abandoned_copy)
+{
+    for (int has_record = 0; has_record <= 1; has_record++) {
+        for (int was_told = 0; was_told <= 1; was_told++) {
+            Resource *backup;
+            struct rig *r = after_failover(&backup);
+            struct host_lineage untold = data_on(r, "a")->lineage;
+            set_state(r, "a", READY);
+            ck_assert(data_on(r, "a")->lineage.is_abandoned);
+            if (!was_told) {
+                scale_to_zero(r);
+                set_state(r, "a", DOWN);
+                data_on(r, "a")->lineage = untold;
+                object_free(STEAL(host(r, "a")->orders));
+            }
+            uint64_t writes = data_on(r, "a")->content.writes;
+            restore(r, has_record ? STEAL(backup) : NULL);
+            set_state(r, "a", READY);
+            ck_assert_str_eq(nodes_of(r, "db"), "c");
+            ck_assert_uint_eq(data_on(r, "a")->content.writes, writes);
+            ck_assert(data_on(r, "a")->lineage.is_abandoned);
+            object_free(backup);
+            rig_free(r);
+        }
+    }
+}
+END_TEST
+
+START_TEST(the_abandoned_copy_names_the_node_to_wait_for)
+{
+    Resource *backup;
+    struct rig *r = after_failover(&backup);
+    set_state(r, "a", READY);
+    scale_to_zero(r);
+    set_state(r, "c", DOWN);
+    restore(r, backup);
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    ck_assert_str_eq(
+        error_of(r, "db"),
+        "waiting for node c, which holds volume data and is down; to continue with the "
+        "copy on node a (abandoned), run: swarm volume release --to a data");
+    set_state(r, "c", READY);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_choice_that_was_taken_back_stays_taken_back)
+{
+    Resource *backup;
+    struct rig *r = after_failover(&backup);
+    set_state(r, "a", READY);
+    choose(r, "c", "a");
+    restore(r, backup);
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(copies_that_have_both_changed_wait_for_a_person)
+{
+    Resource *backup;
+    struct rig *r = after_failover(&backup);
+    scale_to_zero(r);
+    set_state(r, "c", DOWN);
+    restore(r, backup);
+    set_state(r, "a", READY); /* nothing within reach knows of the failover */
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    set_state(r, "c", READY);
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    assert_contains(error_of(r, "db"), "nodes a (abandoned), c (abandoned)");
+    assert_contains(error_of(r, "db"), "swarm volume release --to NODE data");
+    choose(r, NULL, "c");
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_copy_of_another_lineage_outranks_nothing)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    given_files_on(r, "c");
+    data_on(r, "c")->lineage = (struct host_lineage){.id = {{9}}, .generation = INT64_MAX};
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(two_copies_with_files_are_not_guessed_between)
+{
+    struct rig *r = rig_new();
+    given_files_on(r, "b");
+    given_files_on(r, "c");
+    deploy(r, database());
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    assert_contains(error_of(r, "db"), "unknown which copy is current: b, c");
+    choose(r, NULL, "c");
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    restore(r, NULL);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(nor_after_a_release_which_prefers_files_to_an_empty_copy)
+{
+    for (uint64_t on_b = 0; on_b <= 1; on_b++) {
+        struct rig *r = rig_new();
+        deploy(r, database());
+        volume_host_create(&r->hosts, host(r, "b"), "data")->content.writes = on_b;
+        given_files_on(r, "c");
+        set_state(r, "a", DOWN);
+        release_slot(r, "data", "db");
+        ck_assert_str_eq(nodes_of(r, "db"), on_b ? "a-" : "c");
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(replicas_and_their_readers_rightly_have_a_copy_on_each_node)
+{
+    struct rig *r = rig_new();
+    given_files_on(r, "b");
+    given_files_on(r, "c");
+    deploy(r, with_volume(given_spec("web", 2), "data"));
+    ck_assert_str_eq(nodes_of(r, "web"), "bc");
+    deploy(r, read_only(database()));
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(records_of_the_last_release_get_lineages_and_no_task_waits)
+{
+    struct rig *r = rig_of_level(STORE_LEVEL_VOLUMES);
+    lead(r);
+    deploy(r, database());
+    given_files_on(r, "c");
+    struct id task = task_in(r->g, "db", 1);
+    ck_assert_uint_eq(volume_record(r->g->store, "data")->copies[0]->lineage.len, 0);
+    Resource *backup = back_up(r);
+    given_level(r->g, STORE_LEVEL_LIFETIME);
+    run_for(r, 1000);
+    ck_assert(id_equal(task_in(r->g, "db", 1), task));
+    choose(r, "a", "c");
+    restore(r, backup);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    rig_free(r);
+}
+END_TEST
+
+static bool is_last_copy(struct rig *r, const char *node)
+{
+    const struct volume_reports *reports = volumes_reports(r->volumes);
+    struct id id = host(r, node)->node;
+    return volume_is_last_copy(
+        r->g->store, reports, id,
+        volume_reports_find(reports, id, "data", NODE_VOLUME__STATE__SUPERSEDED));
+}
+
+/* The volume has moved from a to b. */
+static struct rig *after_move(void)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    then_moved(r, "data", "a", "b");
+    return r;
+}
+
+START_TEST(a_superseded_copy_is_the_last_one_until_its_data_is_within_reach_elsewhere)
+{
+    struct rig *r = after_move();
+    ck_assert(!is_last_copy(r, "a"));
+    set_state(r, "b", DOWN);
+    ck_assert(is_last_copy(r, "a"));
+    release_slot(r, "data", "db");
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    ck_assert(is_last_copy(r, "a")); /* c has files, but began empty */
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_superseded_copy_is_advised_and_can_be_chosen)
+{
+    struct rig *r = after_move();
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    set_state(r, "b", DOWN);
+    assert_contains(error_of(r, "db"), "a (superseded), run: swarm volume release --to a data");
+    set_state(r, "a", DOWN);
+    assert_contains(error_of(r, "db"), "node a has a copy of volume data too, but is not ready");
+    set_state(r, "a", READY);
+    choose(r, "b", "a");
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    ck_assert_uint_eq(r->hosts.origins, 1);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(no_task_starts_empty_while_the_target_of_a_forgotten_move_is_silent)
+{
+    struct rig *r = after_move();
+    scale_to_zero(r);
+    set_state(r, "b", DOWN);
+    restore(r, NULL);
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    set_state(r, "b", READY);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_final_copy_is_committed_although_its_source_is_lost)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    struct id task = task_in(r->g, "db", 1);
+    r->stops_slowly = true;
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    volume_host_stop(host(r, "a"), task);
+    run_for(r, 1000);
+    set_state(r, "a", DOWN);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    ck_assert_uint_eq(r->hosts.origins, 1);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_copy_is_claimed_as_long_as_its_service_exists)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    scale_to_zero(r);
+    ck_assert(data_on(r, "a")->lineage.is_claimed);
+    remove_service(r, "db");
+    run_for(r, 500);
+    ck_assert(!data_on(r, "a")->lineage.is_claimed);
+    rig_free(r);
+}
+END_TEST
+
+UNIT_MAIN("manager/volumes/lineage", a_restore_does_not_bring_back_the_abandoned_copy,
+          the_abandoned_copy_names_the_node_to_wait_for,
+          a_choice_that_was_taken_back_stays_taken_back,
+          copies_that_have_both_changed_wait_for_a_person,
+          a_copy_of_another_lineage_outranks_nothing, two_copies_with_files_are_not_guessed_between,
+          nor_after_a_release_which_prefers_files_to_an_empty_copy,
+          replicas_and_their_readers_rightly_have_a_copy_on_each_node,
+          records_of_the_last_release_get_lineages_and_no_task_waits,
+          a_superseded_copy_is_the_last_one_until_its_data_is_within_reach_elsewhere,
+          a_superseded_copy_is_advised_and_can_be_chosen,
+          no_task_starts_empty_while_the_target_of_a_forgotten_move_is_silent,
+          a_final_copy_is_committed_although_its_source_is_lost,
+          a_copy_is_claimed_as_long_as_its_service_exists)
