@@ -13,6 +13,7 @@
 #include "cli/node/node_drain.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
+#include "cli/terminal/terminal.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -97,8 +98,11 @@ static void print_down_nodes(struct app *a, const json_t *nodes)
     (void)fflush(a->out);
     json_array_foreach((json_t *)nodes, i, node) {
         CLEANUP(freep) char *since = node_down_since(node, app_now_ns());
-        if (since[0] != '\0' && n++ < DOWN_NODES_SHOWN)
-            app_warn(a, "node %s is down%s", spec_text(node, "Description.Hostname"), since);
+        if (since[0] == '\0' || n++ >= DOWN_NODES_SHOWN)
+            continue;
+        CLEANUP(freep) char *name = app_escaped(spec_text(node, "Description.Hostname"));
+        CLEANUP(freep) char *line = xasprintf("warning: node %s is down%s", name, since);
+        terminal_print_wrapped(a->err, "", "  ", line);
     }
     if (n > DOWN_NODES_SHOWN)
         app_warn(a, "%zu more nodes are down: `%s doctor` lists them", n - DOWN_NODES_SHOWN,

@@ -12,6 +12,7 @@
 #include "cli/logs/logs.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
+#include "cli/terminal/terminal.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -99,8 +100,12 @@ static void print_troubles(struct app *a, const json_t *services)
     (void)fflush(a->out);
     json_array_foreach((json_t *)services, i, s) {
         const char *message = spec_text(s, "ServiceStatus.Health.Message");
-        if (message[0] != '\0' && n++ < TROUBLES_SHOWN)
-            app_warn(a, "service %s %s", spec_text(s, "Spec.Name"), message);
+        if (message[0] == '\0' || n++ >= TROUBLES_SHOWN)
+            continue;
+        CLEANUP(freep)
+        char *line = xasprintf("warning: service %s %s", spec_text(s, "Spec.Name"), message);
+        CLEANUP(freep) char *escaped = app_escaped(line);
+        terminal_print_wrapped(a->err, "", "  ", escaped);
     }
     if (n > TROUBLES_SHOWN)
         app_warn(a, "%zu more services are not healthy: `%s doctor` lists them", n - TROUBLES_SHOWN,

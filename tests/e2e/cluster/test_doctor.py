@@ -139,7 +139,8 @@ def test_a_crash_loop_is_no_success_anywhere_and_ends_with_its_fix(hosts):
     quickly = ("--init", "--update-monitor", "100ms", "--restart-delay", "100ms")
     swarm("service", "create", "--name", "steady", "--mode", "global", *quickly, box, "sleep", "1000")
     swarm("service", "create", "--name", "periodic", "--restart-delay", "1h", box, "true")
-    swarm("service", "create", "-d", "--name", "shaky", *quickly, "-e", "LIFE=1", box, "sh", "-c", "sleep $LIFE; exit 3")
+    swarm("service", "create", "-d", "--name", "shaky", *quickly, "-e", "LIFE=1", box,
+          "sh", "-c", "sleep $LIFE; exit 3")
     wait_until(lambda: "shaky is in a crash loop" in swarm("service", "ls").stderr, 30, "a crash loop")
     assert "is in a crash loop" in swarm("service", "scale", "--timeout", "2s", "shaky=1", code=9).stderr
     assert [(f["Check"], f["Message"]) for f in doctor(hosts, "h1") if f["Level"] == "error"] == [

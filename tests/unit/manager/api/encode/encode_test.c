@@ -2,6 +2,7 @@
 #include "manager/api/encode/encode.h"
 
 #include "common/json.h"
+#include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 
 #define NO_VALUE 0x7fffffff /* of any enum; protobuf-c takes it as it comes */
@@ -23,6 +24,35 @@ START_TEST(a_number_that_no_word_is_for_has_a_word)
     ck_assert_str_eq(node_state_name((Node__State)NO_VALUE), "unknown");
     ck_assert_str_eq(update_state_name((UpdateStatus__State)NO_VALUE), "unknown");
     ck_assert_str_eq(service_mode_name((ServiceSpec__Mode)NO_VALUE), "unknown");
+}
+END_TEST
+
+static void then_down_since(struct given *g, const char *expected)
+{
+    struct json_writer w = {0};
+    encode_node_open(&w, the_node(g, "a"), "{}");
+    jw_end(&w, '}');
+    then_json_with(&w, expected);
+}
+
+START_TEST(the_time_that_a_node_went_down_is_stored_once_all_managers_can)
+{
+    struct given *g = given_new_of_level(STORE_LEVEL_LIFETIME - 1);
+    given_node(g, "a");
+    given_node_state(g, "a", NODE__STATE__DOWN);
+    ck_assert_int_eq(the_node(g, "a")->o->down_at_ns, 0);
+    then_down_since(g, "\"DownSince\":\"2026-11-23T21:00:00");
+
+    given_level(g, STORE_LEVEL_LIFETIME);
+    given_node_state(g, "a", NODE__STATE__READY);
+    given_wait(g, 60000);
+    given_node_state(g, "a", NODE__STATE__DOWN);
+    given_wait(g, 60000);
+    given_node_label(g, "a", "broken", "yes");
+    given_node_state(g, "a", NODE__STATE__DOWN); /* as a new leader may repeat it */
+    then_down_since(g, "\"DownSince\":\"2026-11-23T21:01:00");
+    given_snapshot_is_the_same_state(g->store);
+    given_free(g);
 }
 END_TEST
 
@@ -66,6 +96,6 @@ START_TEST(a_spec_with_numbers_of_a_later_version_is_shown)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/encode", a_number_that_no_word_is_for_has_a_word,
-          a_task_with_ports_of_no_protocol_is_shown,
+UNIT_MAIN("manager/api/encode", the_time_that_a_node_went_down_is_stored_once_all_managers_can,
+          a_number_that_no_word_is_for_has_a_word, a_task_with_ports_of_no_protocol_is_shown,
           a_spec_with_numbers_of_a_later_version_is_shown)
