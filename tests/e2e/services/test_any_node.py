@@ -104,6 +104,13 @@ def test_logs_and_processes(swarm: Lab) -> None:
         assert "No such container: nothing" in error(swarm, verb, "nothing")
 
 
+def test_reading_logs_leaves_no_file_open(swarm: Lab) -> None:
+    assert "hello from 1" in out(swarm, "service", "logs", "web")
+    assert "hello from 1" in swarm.swarm("h3", "logs", "web.1").stdout
+    wait_until(lambda: "json.log" not in swarm.exec(
+        "h3", "sh", "-c", "ls -l /proc/$(pgrep -ox swarmd)/fd/", check=False).stdout, 30, "swarmd has closed the logs")
+
+
 def test_a_container_of_this_node_comes_first(swarm: Lab) -> None:
     image = tasks_of(swarm, "h1", "web")[0]["Spec"]["ContainerSpec"]["Image"]
     out(swarm, "run", "-d", "--name", "web", "-e", "SLOT=here", image, "sh", "-c", GREETS)
@@ -321,3 +328,10 @@ def test_a_node_that_is_down_ends_its_commands_and_is_named(swarm: Lab) -> None:
     assert shell.exit_code() != 0
     assert "task web.1: node h3 is down" in error(swarm, "cp", "web.1:/etc", "/tmp")
     wait_until(lambda: "on 2 nodes" in (text := out(swarm, "top")) and "not counted: node h3 is down" in text, 30)
+
+
+def test_docker_prints_the_logs_of_the_other_nodes_and_says_what_is_missing(swarm: Lab) -> None:
+    """h3 is down since the test above, and has a task of the service."""
+    swarm.swarm("h1", "service", "update", "-d", "--constraint-rm=node.hostname==h3", "other")
+    wait_until(lambda: "hello from 1" in (done := swarm.docker("h2", "service", "logs", "other", check=False)).stdout
+               and "logs of node h3 are missing: it is down" in done.stderr, 60)
