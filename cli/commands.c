@@ -357,6 +357,7 @@ static int run_connected(struct app *a, const struct command *c, const struct op
     bool has_deadline = timeout != NULL && units_parse_duration(timeout, &ns, NULL) == 0;
     a->deadline_ms = has_deadline ? a->began_ms + ns / 1000000 : 0;
     client_set_retry(a->client, a);
+    client_set_command(a->client, c->noun, c->verb, app_now_ns());
     return c->run(a, o, e);
 }
 

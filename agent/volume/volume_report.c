@@ -4,6 +4,7 @@
 #include "agent/volume/kept.h"
 #include "agent/volume/mount/mount_options.h"
 #include "agent/volume/volume_marks.h"
+#include "common/api/scope.h"
 #include "common/fs.h"
 
 static NodeVolume__Kind kind_of(const struct volume *v)
@@ -97,7 +98,10 @@ VolumeReport *volumes_report(struct volumes *vs)
         if (!volume_is_reported(v))
             continue;
         NodeVolume *row = add(report, v->name, v->driver);
+        const char *stack = json_string_value(json_object_get(v->labels, SCOPE_STACK_LABEL));
         row->kind = kind_of(v);
+        if (stack != NULL)
+            row->stack = xstrndup(stack, VOLUME_NAME_MAX);
         add_kept(row, v);
         add_move_warning(row, vs);
         row->created_ns = v->created_ns;

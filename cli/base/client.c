@@ -18,6 +18,7 @@
 #include "common/api/bearer.h"
 #include "common/api/policy_api.h"
 #include "common/api/trust_api.h"
+#include "common/audit/chain.h"
 #include "common/fs.h"
 #include "common/http/heartbeat.h"
 #include "common/http/http_message.h"
@@ -31,6 +32,7 @@
 #define HTTP_FIRST_FAILURE 400
 
 struct client {
+    char command[64]; /* AUDIT_COMMAND_HEADER; "": none */
     struct address address;
     struct tls_ctx *tls; /* NULL: plain */
     char *token;         /* NULL: none */
@@ -129,6 +131,14 @@ void client_set_headers(const struct client *c, struct http_fields *headers)
     http_header_set(headers, "Host", c->tls != NULL ? host : "docker");
     if (bearer != NULL)
         http_header_set(headers, "Authorization", bearer);
+    if (bearer != NULL && c->command[0] != '\0')
+        http_header_set(headers, AUDIT_COMMAND_HEADER, c->command);
+}
+
+void client_set_command(struct client *c, const char *noun, const char *verb, int64_t began_ns)
+{
+    snprintf(c->command, sizeof(c->command), "%s%s%s %lld", noun, noun[0] != '\0' ? "." : "", verb,
+             (long long)began_ns);
 }
 
 struct client *client_twin(const struct client *c)
@@ -136,6 +146,7 @@ struct client *client_twin(const struct client *c)
     struct client *twin = xcalloc(1, sizeof(*twin));
     twin->fd = twin->interrupt_fd = -1;
     twin->address = c->address;
+    memcpy(twin->command, c->command, sizeof(c->command));
     twin->tls = c->tls != NULL ? tls_ctx_ref(c->tls) : NULL;
     twin->token = c->token != NULL ? xstrdup(c->token) : NULL;
     return twin;
@@ -633,6 +644,7 @@ static const struct {
 } codes_by_words[] = {
     {TRUST_REFUSAL, ERR_IMAGE_POLICY},
     {POLICY_REFUSAL, ERR_IMAGE_POLICY},
+    {SCOPE_IMAGE_REFUSAL, ERR_IMAGE_POLICY},
     {"update out of sequence", ERR_CONFLICT},
     {"does not have a leader", ERR_NOT_LEADER},
     {"could not connect to the manager", ERR_UNAVAILABLE}, /* of a join */

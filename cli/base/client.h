@@ -61,6 +61,8 @@ void client_set_token(struct client *c, const char *token);
 bool client_has_token(const struct client *c);
 /* Sets Host and Authorization, for a request on a connection from client_dial(). */
 void client_set_headers(const struct client *c, struct http_fields *headers);
+/* Requests with a token name this run of a command, so that its refusal is one audit line. */
+void client_set_command(struct client *c, const char *noun, const char *verb, int64_t began_ns);
 /* Another one to the same server, with the same credentials. */
 struct client *client_twin(const struct client *c);
 void client_free(struct client *c);

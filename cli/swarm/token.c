@@ -213,7 +213,7 @@ static const struct flag create_own[] = {
     {"role", 0, FLAG_TEXT, "role", "Role of the token: admin, deploy or read", NULL},
     {"stack", 0, FLAG_LIST, "name", "Limit it to this stack; the name may end in *", NULL},
     {"external", 0, FLAG_LIST, "kind:name",
-     "Let it use a network, secret, config or volume outside its stacks", NULL},
+     "Let it use a network, secret, config, volume or image outside its stacks", NULL},
     {"expiry", 0, FLAG_TEXT, "duration", "Lifetime (default 2160h, 90 days)", "2160h"},
     {0},
 };

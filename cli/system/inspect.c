@@ -1,6 +1,7 @@
 /* inspect.c - `inspect` without a noun: the first kind of object that has the name. */
 #include <string.h>
 
+#include "cli/base/api_token.h"
 #include "cli/base/app.h"
 #include "cli/base/command.h"
 #include "cli/base/format.h"
@@ -12,16 +13,17 @@ static const struct type {
     const char *name, *path;
     const char *path_with_size; /* NULL: --size does not apply */
     bool needs_manager;
+    bool is_scoped; /* a token that is limited to stacks may ask */
 } types[] = {
-    {"container", "/containers/%s/json", "/containers/%s/json?size=1", false},
-    {"image", "/images/%i/json", NULL, false},
-    {"network", "/networks/%s", NULL, false},
-    {"volume", "/volumes/%s", NULL, false},
-    {"service", "/services/%s?insertDefaults=true", NULL, true},
-    {"task", "/tasks/%s", NULL, true},
-    {"node", "/nodes/%s", NULL, true},
-    {"secret", "/secrets/%s", NULL, true},
-    {"config", "/configs/%s", NULL, true},
+    {"container", "/containers/%s/json", "/containers/%s/json?size=1", false, false},
+    {"image", "/images/%i/json", NULL, false, false},
+    {"network", "/networks/%s", NULL, false, true},
+    {"volume", "/volumes/%s", NULL, false, false},
+    {"service", "/services/%s?insertDefaults=true", NULL, true, true},
+    {"task", "/tasks/%s", NULL, true, true},
+    {"node", "/nodes/%s", NULL, true, true},
+    {"secret", "/secrets/%s", NULL, true, true},
+    {"config", "/configs/%s", NULL, true, true},
 };
 
 static int get_of_type(struct app *a, const struct opts *o, const struct type *type,
@@ -46,9 +48,11 @@ static bool is_manager(struct app *a)
 static int get_of_any_type(struct app *a, const struct opts *o, const char *name, json_t **ret,
                            struct err *e)
 {
-    bool has_asked = false;
+    bool has_asked = false, has_scope = api_token_is_scoped(a);
     (void)err_set(e, ERR_NOT_FOUND, "No such object: %s", name);
     for (const struct type *type = types; type < types + ARRAY_SIZE(types); type++) {
+        if (has_scope && !type->is_scoped)
+            continue;
         if (type->needs_manager && !has_asked && !is_manager(a))
             break;
         has_asked = type->needs_manager;

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/base/api_token.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
@@ -58,7 +59,7 @@ static void warn_if_superseded(struct app *a, const char *volume)
 {
     CLEANUP(json_decrefp) json_t *local = NULL;
     struct err e = {0};
-    if (app_getf(a, "/volumes/%s", volume, &local, &e) < 0 ||
+    if (api_token_is_scoped(a) || app_getf(a, "/volumes/%s", volume, &local, &e) < 0 ||
         !spec_says(local, "Status.State", "superseded"))
         return;
     CLEANUP(freep) char *node = app_escaped(spec_text(local, "Status.MovedTo"));

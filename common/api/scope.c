@@ -84,15 +84,15 @@ struct scope scope_of_headers(const struct http_fields *headers)
     return scope_of_text(http_header_get(headers, API_SCOPE_HEADER));
 }
 
-static bool is_pattern(const char *text)
+static bool is_pattern(const char *text, const char *chars)
 {
-    const char *rest = text + strspn(text, NAME_CHARS);
+    const char *rest = text + strspn(text, chars);
     return isalnum((unsigned char)text[0]) && (rest[0] == '\0' || strcmp(rest, "*") == 0);
 }
 
 static int check_stack(const char *text, struct err *e)
 {
-    if (is_pattern(text) && strlen(text) <= STACK_CHARS_MAX)
+    if (is_pattern(text, NAME_CHARS) && strlen(text) <= STACK_CHARS_MAX)
         return 0;
     return err_set(e, ERR_INVALID,
                    "\"%.70s\" is not a valid stack name: begin with a letter or digit, use at most "
@@ -104,11 +104,15 @@ static int check_external(const char *text, struct err *e)
 {
     static const char *const kinds[] = {"network:", "secret:", "config:", "volume:"};
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-        if (strncmp(text, kinds[i], strlen(kinds[i])) == 0 && is_pattern(text + strlen(kinds[i])))
+        if (strncmp(text, kinds[i], strlen(kinds[i])) == 0 &&
+            is_pattern(text + strlen(kinds[i]), NAME_CHARS))
             return 0;
+    if (strncmp(text, "image:", strlen("image:")) == 0 &&
+        is_pattern(text + strlen("image:"), NAME_CHARS "/:"))
+        return 0;
     return err_set(e, ERR_INVALID,
                    "\"%.70s\" is not a valid external object: write network:NAME, secret:NAME, "
-                   "config:NAME or volume:NAME; NAME may end with *",
+                   "config:NAME, volume:NAME or image:NAME; NAME may end with *",
                    text);
 }
 

@@ -1,8 +1,8 @@
 /* scope.h - the stacks that a caller is limited to.
  *
  * A scope is a list of stack names, of which each may end in '*', and of external objects:
- * networks, secrets, configs and volumes outside these stacks, which the caller may use but not
- * change.
+ * networks, secrets, configs, volumes and images outside these stacks, which the caller may use but
+ * not change.
  *
  *     shop,review-*,network:traefik-public
  *
@@ -37,7 +37,7 @@ static inline bool scope_is_limited(const struct scope *s)
 bool scope_has_stack(const struct scope *s, const char *stack);
 /* The same as 0 or ERR_DENIED, for a name that the caller has given. */
 int scope_check_stack(const struct scope *s, const char *stack, struct err *e);
-/* `kind` is "network", "secret", "config" or "volume". True for an unlimited scope. */
+/* `kind` is "network", "secret", "config", "volume" or "image". True for an unlimited scope. */
 bool scope_has_external(const struct scope *s, const char *kind, const char *name);
 
 /* From the `text` of another scope; NULL is an unlimited one. */

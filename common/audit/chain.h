@@ -25,6 +25,11 @@
 /* Set by the leader on its answer, as API_OBJECT_HEADER is, for the line that swarmd writes. */
 #define AUDIT_STACK_HEADER  "X-Swarm-Object-Stack"
 #define AUDIT_DETAIL_HEADER "X-Swarm-Detail"
+/* "KIND=NAME STACK": the scope has kept the caller from this object, whatever the status says.
+ * swarmd removes the header, because the caller must not learn that the object exists. */
+#define AUDIT_REFUSED_HEADER "X-Swarm-Refused"
+/* Set by our CLI: the command that a request is part of, and a word that is new for each run. */
+#define AUDIT_COMMAND_HEADER "X-Swarm-Command"
 
 /* The numbers are stored. */
 enum audit_chain {

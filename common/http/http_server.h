@@ -117,9 +117,9 @@ void http_body_resume(struct http_request *r);
 
 /* How a request was answered; all borrowed for the call. */
 struct http_outcome {
-    int status; /* 0: it ended without an answer of its handler */
-    const struct http_fields *headers;
-    const void *body; /* of a whole answer; none of one in pieces */
+    int status;                  /* 0: it ended without an answer of its handler */
+    struct http_fields *headers; /* not sent yet: the observer may remove one */
+    const void *body;            /* of a whole answer; none of one in pieces */
     size_t body_len;
 };
 typedef void (*http_outcome_cb)(void *arg, const struct http_outcome *o);

@@ -26,6 +26,8 @@
 #define SEARCHES_MAX      8
 #define TAIL_DEFAULT      100
 #define TAIL_MAX          10000
+#define LOOKUP_HOLD_MS    500
+#define LOOKUPS_HELD_MAX  64
 
 enum { CHANGES = AUDIT_LOG__AUDIT_CHANGES, REFUSALS = AUDIT_LOG__AUDIT_REFUSALS, BOOKS };
 
@@ -60,6 +62,8 @@ struct audit {
     bool is_working;
     struct search *searching; /* the worker's */
     struct throttle complaints;
+    struct list lookups; /* struct line: refused look-ups that are held back */
+    size_t n_lookups;
 };
 
 struct audit *audit_new(struct api *a, const char *dir)
@@ -78,6 +82,7 @@ struct audit *audit_new(struct api *a, const char *dir)
     log->reporter =
         audit_reporter_new(a, &log->books[CHANGES].journal, &log->books[REFUSALS].journal);
     list_init(&log->searches);
+    list_init(&log->lookups);
     return log;
 }
 
@@ -85,7 +90,7 @@ void audit_free(struct audit *log)
 {
     if (log == NULL)
         return;
-    assert(!log->is_working);
+    assert(!log->is_working && log->n_lookups == 0);
     audit_reporter_free(log->reporter);
     free(log->dir);
     free(log);
@@ -225,9 +230,22 @@ static void on_worked(void *arg)
 struct line {
     struct audit *log;
     json_t *entry;
+    const struct route *route; /* NULL: there is none */
     bool is_refused;
-    bool is_anonymous;
+    bool is_only_if_refused;
+    char *attempt; /* the same in the requests of one command; NULL: the caller has no scope */
+    /* While it is held back: */
+    struct list link;
+    struct api_stream in_api;
+    struct timer hold;
 };
+
+static void line_free(struct line *l)
+{
+    json_decref(l->entry);
+    free(l->attempt);
+    free(l);
+}
 
 /* What a stranger has chosen: cut, and ASCII. Nothing is set for NULL and "". A token that was
  * given in place of a name, as in `token revoke`, ends the text. */
@@ -269,29 +287,120 @@ static const char *result_of(int status, bool is_refused)
     return status < 400 ? "ok" : "failed";
 }
 
-static void on_outcome(void *arg, const struct http_outcome *o)
+static void add_detail(json_t *entry, const char *more)
 {
-    CLEANUP(freep) struct line *l = arg;
-    CLEANUP(json_decrefp) json_t *entry = l->entry;
-    const char *result = result_of(o->status, l->is_refused);
-    /* Anybody can hang up on a request that needs no credentials, or repeat one. */
-    bool is_change = l->is_anonymous ? o->status == 201
-                                     : strcmp(result, "ok") == 0 || strcmp(result, "unknown") == 0;
-    struct book *b = &l->log->books[is_change ? CHANGES : REFUSALS];
-    set_text(entry, "Time", time_rfc3339(loop_wall_ns(l->log->api->loop)).s);
-    set_subject(entry, o);
-    json_object_set_new(entry, "Status", json_integer(o->status));
-    set_text(entry, "Result", result);
-    /* Under a name that was used before any request is answered with 200, also a forbidden one. */
-    if (http_header_get(o->headers, API_REPLAYED_HEADER) != NULL)
-        json_object_set_new(entry, "Repeated", json_true());
+    const char *before = audit_line_text(entry, "Detail");
+    CLEANUP(freep) char *detail = xasprintf("%s%s%s", more, before[0] != '\0' ? " " : "", before);
+    set_text(entry, "Detail", detail);
+}
+
+/* `refused` is the value of AUDIT_REFUSED_HEADER. The line goes to the stack of the hidden object:
+ * in the caller's own stack it would tell the caller that the object exists. */
+static void set_hidden_object(json_t *entry, const char *refused)
+{
+    CLEANUP(freep) char *object = xstrndup(refused, strcspn(refused, " "));
+    const char *name = strchr(object, '='), *stack = strchr(refused, ' ');
+    add_detail(entry, object);
+    if (name != NULL && json_object_get(entry, "Object") == NULL)
+        set_text(entry, "Object", name + 1);
+    json_object_del(entry, "Stack");
+    set_text(entry, "Stack", stack != NULL ? stack + 1 : NULL);
+}
+
+/* Takes `l`. */
+static void write_line(struct line *l, struct book *b)
+{
+    struct audit *log = l->log;
+    set_text(l->entry, "Time", time_rfc3339(loop_wall_ns(log->api->loop)).s);
     if (b->waiting.len > WAITING_BYTES_MAX) {
         b->lost++;
+    } else {
+        add_waiting(log, b, l->entry);
+        b->n_waiting++;
+        advance(log);
+    }
+    line_free(l);
+}
+
+static struct line *stop_holding(struct line *l)
+{
+    list_remove(&l->link);
+    list_remove(&l->in_api.link);
+    timer_stop(&l->hold);
+    l->log->n_lookups--;
+    return l;
+}
+
+static void on_hold_over(struct timer *t)
+{
+    struct line *l = stop_holding(CONTAINER_OF(t, struct line, hold));
+    write_line(l, &l->log->books[REFUSALS]);
+}
+
+static void on_api_stops(struct api_stream *s)
+{
+    on_hold_over(&CONTAINER_OF(s, struct line, in_api)->hold);
+}
+
+static bool is_list(const struct route *route)
+{
+    return route != NULL && route->manager == MANAGER_LIST;
+}
+
+/* What clients ask before they act on an object: a list, or a GET by its name. */
+static bool is_lookup(const struct route *route)
+{
+    return is_list(route) || (route != NULL && strcmp(route->method, "GET") == 0 &&
+                              strcmp(strrchr(route->pattern, '/'), "/*") == 0);
+}
+
+/* One command is one attempt, also if it looks its object up, and goes on although that was
+ * refused. So a look-up waits a moment, and the next refusal of that attempt replaces it. */
+static void write_refusal(struct line *l)
+{
+    struct audit *log = l->log;
+    LIST_FOR_EACH(held, &log->lookups, struct line, link)
+        if (held->route != l->route && strcmp(held->attempt, l->attempt) == 0)
+            line_free(stop_holding(held));
+    if (!is_lookup(l->route) || log->n_lookups == LOOKUPS_HELD_MAX || log->api->closing) {
+        write_line(l, &log->books[REFUSALS]);
         return;
     }
-    add_waiting(l->log, b, entry);
-    b->n_waiting++;
-    advance(l->log);
+    list_add_tail(&log->lookups, &l->link);
+    l->in_api.stop = on_api_stops;
+    list_add_tail(&log->api->streams, &l->in_api.link);
+    log->n_lookups++;
+    timer_init(&l->hold, log->api->loop, on_hold_over);
+    timer_start(&l->hold, LOOKUP_HOLD_MS);
+}
+
+static void on_outcome(void *arg, const struct http_outcome *o)
+{
+    struct line *l = arg;
+    const char *hidden = o->status >= 400 || is_list(l->route)
+                             ? http_header_get(o->headers, AUDIT_REFUSED_HEADER)
+                             : NULL;
+    const char *result = result_of(o->status, l->is_refused || hidden != NULL);
+    bool is_refused = strcmp(result, "refused") == 0;
+    /* Anybody can hang up on a request that needs no credentials, or repeat one. */
+    bool is_change = l->route != NULL && l->route->access == ROUTE_ANONYMOUS
+                         ? o->status == 201
+                         : strcmp(result, "ok") == 0 || strcmp(result, "unknown") == 0;
+    set_subject(l->entry, o);
+    if (hidden != NULL)
+        set_hidden_object(l->entry, hidden);
+    (void)http_header_del(o->headers, AUDIT_REFUSED_HEADER);
+    json_object_set_new(l->entry, "Status", json_integer(o->status));
+    set_text(l->entry, "Result", result);
+    /* Under a name that was used before any request is answered with 200, also a forbidden one. */
+    if (http_header_get(o->headers, API_REPLAYED_HEADER) != NULL)
+        json_object_set_new(l->entry, "Repeated", json_true());
+    if (is_refused && l->attempt != NULL)
+        write_refusal(l);
+    else if (is_refused || !l->is_only_if_refused)
+        write_line(l, &l->log->books[is_change ? CHANGES : REFUSALS]);
+    else
+        line_free(l);
 }
 
 /* The parameters that say what is done. Others may hold secrets: a build's arguments, an import's
@@ -344,16 +453,31 @@ static bool is_worth_a_line(const struct http_request *r, const struct route *ro
                          : strcmp(r->method, "GET") != 0 && strcmp(r->method, "HEAD") != 0;
 }
 
+/* A read has no action of its own, so its refusal is named after the command that our CLI says it
+ * runs. That is only the caller's word: the request stays in Detail, and the trail's own actions
+ * cannot be forged. */
+static void set_command(json_t *entry, const char *command, const char *request)
+{
+    CLEANUP(freep)
+    char *action = xstrndup(command, strspn(command, "abcdefghijklmnopqrstuvwxyz.-"));
+    if (action[0] == '\0' || strncmp(action, "audit.", strlen("audit.")) == 0)
+        return;
+    set_text(entry, "Action", action);
+    add_detail(entry, request);
+}
+
 void audit_follow(struct audit *log, struct http_request *r, const struct caller *caller,
                   const struct route *route, const char *object, bool is_refused)
 {
-    if (log == NULL || (!is_refused && !is_worth_a_line(r, route)))
+    bool is_only_if_refused = !is_worth_a_line(r, route);
+    if (log == NULL || (!is_refused && is_only_if_refused && caller_is_local(caller)))
         return;
     struct line *l = xcalloc(1, sizeof(*l));
     *l = (struct line){.log = log,
                        .entry = json_pack("{sn}", "Time"), /* first, and filled in last */
+                       .route = route,
                        .is_refused = is_refused,
-                       .is_anonymous = route != NULL && route->access == ROUTE_ANONYMOUS};
+                       .is_only_if_refused = is_only_if_refused};
     CLEANUP(freep) char *request = xasprintf("%s %.300s", r->method, r->path);
     set_text(l->entry, "Who", caller->who);
     set_text(l->entry, "Kind", caller_kind_name(caller->kind));
@@ -364,6 +488,13 @@ void audit_follow(struct audit *log, struct http_request *r, const struct caller
     set_text(l->entry, "Object", object);
     set_text(l->entry, "Stack", stack_of_object(log->api, route, object));
     set_detail(l->entry, &r->query);
+    if (scope_is_limited(&caller->scope)) { /* docker keeps one connection for a command */
+        const char *command = http_header_get(&r->headers, AUDIT_COMMAND_HEADER);
+        l->attempt = xasprintf("%s %.100s %.300s", caller->who,
+                               command != NULL ? command : caller->from, object);
+        if (command != NULL && is_only_if_refused)
+            set_command(l->entry, command, request);
+    }
     http_observe(r, on_outcome, l);
 }
 
@@ -396,6 +527,8 @@ void api_audit(struct api *a, struct http_request *r, const char *name)
     } else if (api_time(r, "since", &s->query.since_ns) &&
                api_time(r, "until", &s->query.until_ns) && read_tail(r, &s->tail) &&
                api_filters(r, known, &s->query.filters)) {
+        LIST_FOR_EACH(held, &a->audit->lookups, struct line, link)
+            on_hold_over(&held->hold); /* a search finds all that came before it */
         list_add_tail(&a->audit->searches, &STEAL(s)->link);
         a->audit->n_searches++;
         advance(a->audit);

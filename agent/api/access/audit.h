@@ -27,8 +27,8 @@ struct route;
 struct audit *audit_new(struct api *a, const char *dir);
 void audit_free(struct audit *log); /* NULL is fine */
 
-/* From on_head(): writes a line when `r` is answered, if it is a change or is refused. `route` and
- * `object` are what route_find() gave. `log` may be NULL. */
+/* From on_head(): writes a line when `r` is answered, if it is a change or is refused, here or by
+ * the leader. `route` and `object` are what route_find() gave. `log` may be NULL. */
 void audit_follow(struct audit *log, struct http_request *r, const struct caller *caller,
                   const struct route *route, const char *object, bool is_refused);
 

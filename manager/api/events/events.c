@@ -75,7 +75,7 @@ static bool is_wanted(const struct event *ev, const struct filters *f)
 static bool is_visible(const struct event_stream *st, const struct event *ev)
 {
     if (strcmp(ev->type, "volume") == 0)
-        return scoped_owns_volume(&st->scope, st->events->api->store, ev->name);
+        return scoped_owns_volume(&st->scope, st->events->api, ev->name);
     return scope_has_stack(&st->scope, ev->stack) || strcmp(ev->type, "node") == 0 ||
            scope_has_external(&st->scope, ev->type, ev->name);
 }

@@ -3,10 +3,12 @@
 
 #include <string.h>
 
+#include "common/audit/chain.h"
 #include "common/mem.h"
 #include "manager/api/request/request.h"
 #include "manager/store/objects/table.h"
 #include "manager/store/rules/attachment.h"
+#include "proto/filters.h"
 #include "proto/spec/stack_label.h"
 
 const char *scoped_stack_of(const ServiceSpec *spec)
@@ -42,6 +44,59 @@ bool scoped_sees_resource(const struct scope *scope, const Resource *o)
         return true;
     CLEANUP(freep) char *name = xstrndup(o->name, strcspn(o->name, "@")); /* store/versions.h */
     return scope_has_external(scope, scoped_kind_name(o->kind), name);
+}
+
+/* A swarmd before version 0.3 would pass the header on to the caller. */
+void scoped_note_refusal(const struct request *q, const char *kind, const char *name,
+                         const char *stack)
+{
+    if (!scope_is_limited(&q->scope) || !store_has_level(q->api->store, STORE_LEVEL_LIFETIME))
+        return;
+    CLEANUP(freep) char *text = xasprintf("%s=%.255s %s", kind, name, stack);
+    http_reply_header(q->http, AUDIT_REFUSED_HEADER,
+                      http_header_is_valid(AUDIT_REFUSED_HEADER, text) ? text : kind);
+}
+
+bool scoped_may_use_resource(const struct request *q, const Resource *o)
+{
+    if (scoped_sees_resource(&q->scope, o))
+        return true;
+    scoped_note_refusal(q, scoped_kind_name(o->kind), o->name,
+                        stack_of_labels(o->labels, o->n_labels));
+    return false;
+}
+
+bool scoped_may_use_service(const struct request *q, const struct service *svc)
+{
+    if (scoped_sees_service(&q->scope, svc))
+        return true;
+    scoped_note_refusal(q, "service", svc->o->spec->name, scoped_stack_of(svc->o->spec));
+    return false;
+}
+
+static bool has_hidden_service(const struct request *q, const char *stack)
+{
+    const struct store *s = q->api->store;
+    if (stack[0] == '\0' || scope_has_stack(&q->scope, stack))
+        return false;
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        if (strcmp(scoped_stack_of(svc->o->spec), stack) == 0)
+            return true;
+    return false;
+}
+
+void scoped_note_filters(const struct request *q, const struct filters *f)
+{
+    static const char key[] = SCOPE_STACK_LABEL "=";
+    const char *label = filters_first(f, "label"), *name = filters_first(f, "name");
+    const struct service *svc = name != NULL ? store_service_named(q->api->store, name) : NULL;
+    const char *stack =
+        label != NULL && strncmp(label, key, strlen(key)) == 0 ? label + strlen(key) : "";
+    if (has_hidden_service(q, stack))
+        scoped_note_refusal(q, "stack", stack, stack);
+    if (svc != NULL)
+        (void)scoped_may_use_service(q, svc);
 }
 
 /* The visible objects whose ids begin with a word. Hidden ones must not make it ambiguous. */
@@ -86,7 +141,7 @@ int scoped_find_service(const struct request *q, const char *word, const struct 
     const struct service *svc;
     if (!scope_is_limited(&q->scope))
         return store_find_service(s, word, ret, e);
-    if (store_find_service(s, word, &svc, NULL) == 0 && scoped_sees_service(&q->scope, svc)) {
+    if (store_find_service(s, word, &svc, NULL) == 0 && scoped_may_use_service(q, svc)) {
         *ret = svc;
         return 0;
     }
@@ -105,15 +160,17 @@ int scoped_find_task(const struct request *q, const char *word, const struct tas
                      struct err *e)
 {
     const struct store *s = q->api->store;
+    const struct task *only;
     struct id id;
     if (!scope_is_limited(&q->scope))
         return store_find_task(s, word, ret, e);
-    struct prefix_search search = search_for(word);
-    if (id_parse(word, &id)) {
-        search.found = store_task(s, id);
-        search.matches = search.found != NULL && scoped_sees_task(&q->scope, s, search.found);
-        search.is_prefix = false;
+    if (store_find_task(s, word, &only, NULL) == 0 &&
+        scoped_may_use_service(q, store_task_service(s, only))) {
+        *ret = only;
+        return 0;
     }
+    struct prefix_search search = search_for(word);
+    search.is_prefix = search.is_prefix && !id_parse(word, &id);
     for (const struct service *svc = store_next_service(s, NULL); search.is_prefix && svc != NULL;
          svc = store_next_service(s, svc)) {
         if (!scoped_sees_service(&q->scope, svc))
@@ -135,8 +192,7 @@ int scoped_find_resource(const struct request *q, Resource__Kind kind, const cha
     const struct resource *r;
     if (!scope_is_limited(&q->scope))
         return store_find_resource(s, kind, word, ret, e);
-    if (store_find_resource(s, kind, word, &r, NULL) == 0 &&
-        scoped_sees_resource(&q->scope, r->o)) {
+    if (store_find_resource(s, kind, word, &r, NULL) == 0 && scoped_may_use_resource(q, r->o)) {
         *ret = r;
         return 0;
     }

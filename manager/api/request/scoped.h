@@ -9,6 +9,7 @@
 #include "common/api/scope.h"
 #include "manager/store/store.h"
 
+struct filters;
 struct request;
 
 /* In place of SCOPE_STACK_LABEL, on the job of `stack run`. */
@@ -23,7 +24,20 @@ bool scoped_owns_resource(const struct scope *scope, const Resource *o);
 /* One of these, an external one of its scope, or the ingress network. */
 bool scoped_sees_resource(const struct scope *scope, const Resource *o);
 
-/* As store_find_service() and its siblings, among what the caller of `q` may see. */
+/* Makes the audit line of `q` a refusal, if `q` ends with an error or is for a list. `stack` is the
+ * object's. */
+void scoped_note_refusal(const struct request *q, const char *kind, const char *name,
+                         const char *stack);
+/* scoped_sees_resource() for one that the request has named: false is noted as a refusal. */
+bool scoped_may_use_resource(const struct request *q, const Resource *o);
+bool scoped_may_use_service(const struct request *q, const struct service *svc); /* likewise */
+
+/* Clients find a stack, and docker a service too, by filtering a list of services or tasks. Notes a
+ * refusal if `f` names a hidden one exactly. */
+void scoped_note_filters(const struct request *q, const struct filters *f);
+
+/* As store_find_service() and its siblings, among what the caller of `q` may see. A word that means
+ * a hidden object is noted as a refusal. */
 int scoped_find_service(const struct request *q, const char *word, const struct service **ret,
                         struct err *e);
 int scoped_find_task(const struct request *q, const char *word, const struct task **ret,

@@ -4,7 +4,10 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
+#include "manager/store/volumes/volume_record.h"
+#include "manager/store/volumes/volume_reports.h"
 #include "proto/spec/stack_label.h"
 
 /* A name, or the part of one that is known before its template is filled in. */
@@ -59,6 +62,10 @@ static bool owns(const struct scope *scope, const struct store *s, const char *t
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
         if (is_claimed_by(scope, &name, scoped_stack_of(svc->o->spec)))
+            return false;
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r))
+        if (is_claimed_by(scope, &name, stack_of_labels(r->o->labels, r->o->n_labels)))
             return false;
     for (size_t i = 0; c != NULL && i < c->n_tokens; i++)
         if (is_claimed_by_grant(scope, &name, c->tokens[i]->scope))
@@ -152,31 +159,117 @@ static bool own_service_declares(const struct scope *scope, const struct store *
     return false;
 }
 
+/* Has a service used the volume whose name suggests a longer stack, as shop_eu_db does for
+ * shop_eu_data? The record outlives that service, and is there while the volume's node is down. */
+static bool had_longer_stack(const struct store *s, const struct name *volume)
+{
+    const VolumeRecord *r = volume_record(s, volume->text);
+    const char *end = strchr(volume->text + volume->stack_chars + 1, '_');
+    for (size_t i = 0; r != NULL && end != NULL && i < r->n_claims; i++)
+        if (strncmp(r->claims[i]->service, volume->text, (size_t)(end - volume->text) + 1) == 0)
+            return true;
+    return false;
+}
+
+static bool own_service_mounts(const struct scope *scope, const struct store *s,
+                               const struct name *volume)
+{
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        const ContainerSpec *c = svc->o->spec->task->container;
+        for (size_t i = 0; c != NULL && i < c->n_mounts && scoped_sees_service(scope, svc); i++)
+            if (c->mounts[i]->type == MOUNT__TYPE__VOLUME &&
+                may_mean(scope, svc->o->spec->name, c->mounts[i]->source, volume))
+                return true;
+    }
+    return false;
+}
+
 /* A later stack cannot take a volume away. That does not hold for a template, whose labels could
  * then choose that stack's volumes. */
-static bool owns_volume(const struct scope *scope, const struct store *s, const char *text,
-                        bool is_whole)
+static bool owns_volume_name(const struct scope *scope, const struct store *s, const char *text,
+                             bool is_whole)
 {
     const struct name name = name_in(scope, text, is_whole);
-    if (owns(scope, s, text, is_whole) && !another_service(scope, s, DECLARES_IT, &name))
+    if (owns(scope, s, text, is_whole) && !another_service(scope, s, DECLARES_IT, &name) &&
+        (!is_whole || !had_longer_stack(s, &name) || own_service_mounts(scope, s, &name)))
         return true;
     return is_whole && name.stack_chars > 0 && own_service_declares(scope, s, text);
 }
 
-bool scoped_owns_volume(const struct scope *scope, const struct store *s, const char *name)
+/* What the nodes report of the copies of one volume. */
+struct volume_labels {
+    const char *own,
+        *foreign; /* a stack inside the scope, and one outside; NULL: no copy has one */
+    bool has_unlabelled;
+};
+
+static const struct volume_reports *reports_of(const struct api *a)
 {
-    return !scope_is_limited(scope) || owns_volume(scope, s, name, true);
+    return a->ops->volume_reports != NULL ? a->ops->volume_reports(a->arg) : NULL;
 }
 
-bool scoped_may_mount(const struct scope *scope, const struct store *s, const char *service,
+static struct volume_labels labels_of(const struct scope *scope, const struct api *a,
+                                      const char *name)
+{
+    static const NodeVolume__State states[] = {NODE_VOLUME__STATE__CURRENT,
+                                               NODE_VOLUME__STATE__SUPERSEDED};
+    struct volume_labels labels = {0};
+    for (const struct node *n = store_next_node(a->store, NULL); n != NULL;
+         n = store_next_node(a->store, n))
+        for (size_t i = 0; i < ARRAY_SIZE(states); i++) {
+            const NodeVolume *v = volume_reports_find(reports_of(a), n->id, name, states[i]);
+            if (v != NULL && v->stack[0] != '\0')
+                *(scope_has_stack(scope, v->stack) ? &labels.own : &labels.foreign) = v->stack;
+            else if (v != NULL)
+                labels.has_unlabelled = true;
+        }
+    return labels;
+}
+
+/* Every copy must be the caller's: it can make one with its own label on another node. */
+bool scoped_owns_volume(const struct scope *scope, const struct api *a, const char *name)
+{
+    if (!scope_is_limited(scope))
+        return true;
+    const struct volume_labels labels = labels_of(scope, a, name);
+    return labels.foreign == NULL && ((labels.own != NULL && !labels.has_unlabelled) ||
+                                      owns_volume_name(scope, a->store, name, true));
+}
+
+const char *scoped_stack_of_volume(const struct scope *scope, const struct api *a, const char *name)
+{
+    const struct volume_labels labels = labels_of(scope, a, name);
+    return labels.foreign != NULL ? labels.foreign : labels.own != NULL ? labels.own : "";
+}
+
+/* Could a template that begins with `known` mean a volume of another stack? */
+static bool may_mean_foreign_volume(const struct scope *scope, const struct api *a,
+                                    const char *known)
+{
+    for (const struct node *n = store_next_node(a->store, NULL); n != NULL;
+         n = store_next_node(a->store, n)) {
+        const VolumeReport *said = volume_reports_of(reports_of(a), n->id);
+        for (size_t i = 0; said != NULL && i < said->n_volumes; i++) {
+            const NodeVolume *v = said->volumes[i];
+            if (begins_with(v->name, known) && v->stack[0] != '\0' &&
+                !scope_has_stack(scope, v->stack))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool scoped_may_mount(const struct scope *scope, const struct api *a, const char *service,
                       const char *source)
 {
     if (!scope_is_limited(scope))
         return true;
     if (!is_template(source))
-        return owns_volume(scope, s, source, true) || scope_has_external(scope, "volume", source);
+        return scoped_owns_volume(scope, a, source) || scope_has_external(scope, "volume", source);
     CLEANUP(freep) char *known = known_part(service, source);
-    return owns_volume(scope, s, known, false);
+    return owns_volume_name(scope, a->store, known, false) &&
+           !may_mean_foreign_volume(scope, a, known);
 }
 
 bool scoped_volume_has_other_users(const struct scope *scope, const struct store *s,

@@ -3,6 +3,7 @@
 
 #include "common/api/api_version.h"
 #include "common/audit/chain.h"
+#include "common/mem.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
 #include "proto/spec/stack_label.h"
@@ -27,6 +28,13 @@ void subject_set(struct request *q, const char *name, ProtobufCBinaryData id)
         set_stack(q, scoped_stack_of(svc->o->spec));
     else if (r != NULL)
         set_stack(q, stack_of_labels(r->o->labels, r->o->n_labels));
+}
+
+void subject_set_reference(const struct request *q, const char *kind, const char *name)
+{
+    CLEANUP(freep) char *detail = xasprintf("%s=%.255s", kind, name);
+    if (http_header_is_valid(AUDIT_DETAIL_HEADER, detail))
+        http_reply_header(q->http, AUDIT_DETAIL_HEADER, detail);
 }
 
 static const char *name_in_store(const struct store *s, struct id id)

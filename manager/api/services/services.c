@@ -91,6 +91,7 @@ void services_list(struct request *q)
     }
     if (q->minor >= 41 && request_flag(q, "status"))
         w->counter = service_counter_new(q->api->store);
+    scoped_note_filters(q, &w->f);
     struct listing *l = listing_new(q, &services_kind, w);
     const struct store *s = q->api->store;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
@@ -134,7 +135,7 @@ static int check_files(const struct request *q, Resource__Kind kind, FileReferen
 {
     for (size_t i = 0; i < n; i++) {
         const struct resource *r = store_resource(q->api->store, field_id(v[i]->id));
-        if (r == NULL || r->o->kind != kind || !scoped_sees_resource(&q->scope, r->o))
+        if (r == NULL || r->o->kind != kind || !scoped_may_use_resource(q, r->o))
             return err_set(e, ERR_INVALID, "%s not found: %s",
                            kind == RESOURCE__KIND__SECRET ? "secret" : "config", v[i]->name);
     }

@@ -253,6 +253,7 @@ void tasks_list(struct request *q)
         reply_error(q, &e);
         return;
     }
+    scoped_note_filters(q, &w->f);
     listing_send(listing_new(q, &tasks_kind, w));
 }
 
@@ -263,7 +264,7 @@ static const struct task *find_named(const struct request *q, const char *word)
     const char *dot = strrchr(word, '.');
     struct id id;
     const struct task *t = dot != NULL && id_parse(dot + 1, &id) ? store_task(s, id) : NULL;
-    if (t == NULL || task_is_attachment(t) || !scoped_sees_task(&q->scope, s, t))
+    if (t == NULL || task_is_attachment(t) || !scoped_may_use_service(q, store_task_service(s, t)))
         return NULL;
     CLEANUP(freep) char *name = encode_task_name(s, t);
     return strcmp(name, word) == 0 ? t : NULL;

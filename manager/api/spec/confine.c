@@ -4,6 +4,7 @@
 #include <stdbool.h>
 
 #include "common/mem.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/store/rules/login.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/versions.h"
@@ -14,7 +15,7 @@
 #include "proto/spec/userns.h"
 
 /* The risks that are root on a host, or a step from it. Turning off AppArmor or SELinux is not: a
- * node without them gives the same. */
+ * node without them gives the same. Only a scope forbids that (scoped_spec.c). */
 static const char *const ways[RISK_KINDS] = {
     [RISK_PRIVILEGED] = "privileged containers",
     [RISK_CAPABILITY] = "capabilities beyond the default ones",
@@ -86,6 +87,8 @@ const char *confine_task_way_to_host(const struct task *t)
 {
     const ContainerSpec *c = t->spec->spec->container;
     const char *way = way_to_host(t->spec->spec);
+    if (way == NULL)
+        way = lsm_spec_way_out(c);
     if (way != NULL)
         return way;
     if (has_host_ids_by_spec(t))

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/objects/objects.h"
 #include "manager/store/store.h"
+#include "proto/admission/risks.h"
 #include "proto/spec/lsm.h"
 
 #define MINOR_WITH_PROFILES 44
@@ -128,6 +129,39 @@ int lsm_spec_check_level(const struct store *s, const ServiceSpec *old, Containe
     return err_set(e, ERR_UNIMPLEMENTED,
                    "not every manager of this swarm supports AppArmor profiles and SELinux labels "
                    "yet: upgrade all managers (the leader's log lists the outdated ones)");
+}
+
+const char *lsm_spec_way_out(const ContainerSpec *c)
+{
+    TaskSpec task = TASK_SPEC__INIT;
+    task.container = (ContainerSpec *)c;
+    CLEANUP(risks_done) struct risks risks = {0};
+    risks_find(&risks, &(struct risk_subject){.task = &task});
+    for (size_t i = 0; i < risks.n; i++) {
+        if (risks.items[i].kind == RISK_NO_APPARMOR)
+            return "AppArmor turned off";
+        if (risks.items[i].kind == RISK_NO_SELINUX)
+            return "SELinux labels turned off, or a custom user, role or type";
+    }
+    return NULL;
+}
+
+/* The same text for all spellings of the defaults. The caller frees it. */
+static char *confinement_of(const ContainerSpec *c)
+{
+    static const SELinuxOptions none = SELINUX_OPTIONS__INIT;
+    const char *profile = c != NULL ? lsm_required_profile(c) : NULL;
+    const SELinuxOptions *o = c != NULL && c->selinux != NULL ? c->selinux : &none;
+    return xasprintf("%s\n%s\n%s", profile != NULL ? profile : "",
+                     strcmp(o->type, "container_t") != 0 ? o->type : "", o->level);
+}
+
+bool lsm_spec_may_weaken(const ContainerSpec *old, const ContainerSpec *c)
+{
+    CLEANUP(freep)
+    char *before = confinement_of(old != NULL && lsm_spec_way_out(old) == NULL ? old : NULL);
+    CLEANUP(freep) char *after = confinement_of(c);
+    return lsm_spec_way_out(c) != NULL || strcmp(before, after) != 0;
 }
 
 char *lsm_spec_warning(const struct store *s, const ContainerSpec *c)

@@ -28,6 +28,14 @@ bool lsm_spec_is_required(const ContainerSpec *c);
 int lsm_spec_check_level(const struct store *s, const ServiceSpec *old, ContainerSpec *c,
                          struct err *e);
 
+/* In words, how `c` runs with less confinement than the modules give by default; NULL: it does not.
+ */
+const char *lsm_spec_way_out(const ContainerSpec *c);
+/* Whether `c` has another profile or label than `old` (NULL: a new service, which has the node's
+ * defaults). Nobody can tell which of two is the weaker; only to leave lsm_spec_way_out() is safe.
+ */
+bool lsm_spec_may_weaken(const ContainerSpec *old, const ContainerSpec *c);
+
 /* Why no node can take the tasks, for the caller to free; NULL: one can. */
 char *lsm_spec_warning(const struct store *s, const ContainerSpec *c);
 

@@ -8,7 +8,9 @@
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
 #include "manager/api/request/scoped_names.h"
+#include "manager/api/request/subject.h"
 #include "manager/api/spec/attachments.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/store/versions.h"
 #include "proto/spec/stack_label.h"
 
@@ -39,11 +41,12 @@ static int check_new_name(const struct request *q, const char *kind, const char 
                        "%s %s: a token that is limited to stacks may create only names that begin "
                        "with the stack's: name it %s_%s",
                        kind, name, stack, name);
-    if (is_taken || !scoped_owns_name(&q->scope, q->api->store, name))
-        return err_set(e, ERR_EXISTS,
-                       "%s %s: this name is taken outside this token's scope: choose another", kind,
-                       name);
-    return 0;
+    if (!is_taken && scoped_owns_name(&q->scope, q->api->store, name))
+        return 0;
+    scoped_note_refusal(q, kind, name, "");
+    return err_set(e, ERR_EXISTS,
+                   "%s %s: this name is taken outside this token's scope: choose another", kind,
+                   name);
 }
 
 static int check_service_name(const struct request *q, const char *name, const char *stack,
@@ -130,8 +133,10 @@ static int check_labels(const struct request *q, KeyValue *const *labels, size_t
     return 0;
 }
 
-static int refuse_reference(const char *kind, const char *name, struct err *e)
+static int refuse_reference(const struct request *q, const char *kind, const char *name,
+                            struct err *e)
 {
+    subject_set_reference(q, kind, name);
     return err_set(e, ERR_DENIED,
                    "%s %s is not in this token's scope: use one of the stack's own, or ask an "
                    "admin for a token with --external %s:%s",
@@ -171,7 +176,7 @@ static int check_files(const struct request *q, const TaskSpec *t, Resource__Kin
         if (is_hidden(q, field_id(refs[i]->id)) ||
             ((wanted != NULL || !is_named_truly(q, kind, refs[i])) &&
              !is_usable(q, wanted, kind, refs[i]->name)))
-            return refuse_reference(scoped_kind_name(kind), refs[i]->name, e);
+            return refuse_reference(q, scoped_kind_name(kind), refs[i]->name, e);
     return 0;
 }
 
@@ -185,7 +190,7 @@ static int check_networks(const struct request *q, const TaskSpec *t, const json
             continue;
         if (id_parse(target, &id) ? is_hidden(q, id)
                                   : !is_usable(q, wanted, RESOURCE__KIND__NETWORK, target))
-            return refuse_reference("network", target, e);
+            return refuse_reference(q, "network", target, e);
     }
     return 0;
 }
@@ -195,8 +200,8 @@ static int check_mount(const struct request *q, const ServiceSpec *spec, const M
 {
     if (m->type != MOUNT__TYPE__VOLUME || m->source[0] == '\0')
         return 0;
-    if (!scoped_may_mount(&q->scope, q->api->store, spec->name, m->source))
-        return refuse_reference("volume", m->source, e);
+    if (!scoped_may_mount(&q->scope, q->api, spec->name, m->source))
+        return refuse_reference(q, "volume", m->source, e);
     return check_labels(q, m->labels, m->n_labels, e);
 }
 
@@ -216,12 +221,26 @@ static int check_task(const struct request *q, const ServiceSpec *spec, const js
     return 0;
 }
 
+static int check_confinement(const struct request *q, const ServiceSpec *spec, struct err *e)
+{
+    const struct service *old = store_service_named(q->api->store, spec->name);
+    const ContainerSpec *c = spec->task->container;
+    const char *way = lsm_spec_way_out(c);
+    if (!lsm_spec_may_weaken(old != NULL ? old->o->spec->task->container : NULL, c))
+        return 0;
+    return err_set(e, ERR_DENIED,
+                   "service %s would have %s: a token that is limited to stacks may not change how "
+                   "AppArmor and SELinux confine it; ask an admin",
+                   spec->name, way != NULL ? way : "another AppArmor profile or SELinux label");
+}
+
 int scoped_check_spec(const struct request *q, const ServiceSpec *spec, const json_t *wanted,
                       struct err *e)
 {
     if (is_unscoped(q))
         return 0;
-    if (check_service_name(q, spec->name, scoped_stack_of(spec), e) < 0)
+    if (check_service_name(q, spec->name, scoped_stack_of(spec), e) < 0 ||
+        check_confinement(q, spec, e) < 0)
         return e->code;
     return check_task(q, spec, wanted, e);
 }
@@ -258,10 +277,13 @@ int scoped_check_users(const struct request *q, const Resource *o, struct err *e
         if (service_is_deleted(svc) || scoped_sees_service(&q->scope, svc))
             continue;
         for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
-            if (uses(s, v->spec, o))
+            if (uses(s, v->spec, o)) {
+                scoped_note_refusal(q, scoped_kind_name(o->kind), o->name,
+                                    stack_of_labels(o->labels, o->n_labels));
                 return err_set(e, ERR_PRECONDITION,
                                "%s %s is in use outside this token's scope: ask an admin",
                                scoped_kind_name(o->kind), o->name);
+            }
     }
     return 0;
 }

@@ -12,9 +12,9 @@
 
 struct request;
 
-/* The service's stack and name, its labels, and its networks, secrets, configs and volumes. A field
- * of a spec that refers to another object must be checked here. `wanted` is NULL, or the document
- * (stacks/stack.h) that the spec is part of: its objects need not exist yet. */
+/* The service's stack and name, its labels and confinement, and its networks, secrets, configs and
+ * volumes. A field of a spec that refers to another object must be checked here. `wanted` is NULL,
+ * or the document (stacks/stack.h) that the spec is part of: its objects need not exist yet. */
 int scoped_check_spec(const struct request *q, const ServiceSpec *spec, const json_t *wanted,
                       struct err *e);
 /* A network, secret or config that is to be created, or to get other labels or data. */

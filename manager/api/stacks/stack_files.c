@@ -75,7 +75,7 @@ static const struct resource *present_one(const struct request *q)
 {
     const struct resource *r =
         store_resource_named(q->api->store, kind_asked(q), request_param(q, "name"));
-    return r != NULL && scoped_sees_resource(&q->scope, r->o) ? r : NULL;
+    return r != NULL && scoped_may_use_resource(q, r->o) ? r : NULL;
 }
 
 static int check_query(const struct request *q, struct err *e)

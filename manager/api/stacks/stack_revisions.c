@@ -25,6 +25,7 @@
 #include "manager/api/spec/scoped_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/stacks/stack.h"
+#include "manager/api/trust/scoped_images.h"
 
 #define REVISION        RESOURCE__KIND__STACK_REVISION
 #define WORDS_BYTES_MAX 512
@@ -213,6 +214,8 @@ static int check_role(const struct request *q, const json_t *wanted, struct err 
             rv = confine_check(spec, e);
         if (rv == 0)
             rv = scoped_check_spec(q, spec, wanted, e);
+        if (rv == 0)
+            rv = scoped_images_check_held(q, spec, e);
         object_free(spec);
         if (rv < 0)
             return rv;

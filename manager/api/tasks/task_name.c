@@ -115,7 +115,7 @@ int task_name_find(const struct request *q, const char *name, const struct task 
     const struct store *s = q->api->store;
     CLEANUP(freep) char *service = xstrndup(name, strcspn(name, "."));
     const struct service *svc = store_service_named(s, service);
-    if (svc != NULL && !service_is_attachment(svc) && scoped_sees_service(&q->scope, svc))
+    if (svc != NULL && !service_is_attachment(svc) && scoped_may_use_service(q, svc))
         return choose_task(s, svc, name, ret, e);
     int rv = ERR_NOT_FOUND;
     if (strlen(name) >= TASK_API_ID_CHARS_MIN) {

@@ -11,6 +11,7 @@
 #include "manager/api/request/subject.h"
 #include "manager/api/spec/spec_images.h"
 #include "manager/api/trust/lookups.h"
+#include "manager/api/trust/scoped_images.h"
 #include "manager/api/trust/verification.h"
 #include "manager/store/objects/shared.h"
 #include "manager/store/rules/job.h"
@@ -137,6 +138,9 @@ int admission_check(struct request *q, ServiceSpec *spec, const struct service *
         return e->code;
     if (warning != NULL)
         lookups_warn(q, warning);
+    int rv = scoped_images_check(q, spec, old, registry_auth, e);
+    if (rv != 0)
+        return rv;
     CLEANUP(message_freep)
     TrustPolicy *policy = trust_policy_unpack(store_cluster(q->api->store)->trust_policy);
     if (policy == NULL || !replaces_tasks(spec, old))

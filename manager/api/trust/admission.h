@@ -1,12 +1,13 @@
 /* admission.h - checks a spec against the admission policies (manager/api/policies/policies.h), and
- * then its images against the swarm's image policy, before the spec is stored.
+ * then its images against the caller's scope (scoped_images.h) and the swarm's image policy, before
+ * the spec is stored.
  *
  *     registry allowed? ─► digest ─► signature (the store's, else the registry's) ─► scan rules
  *
  * A check may have to wait for a registry or a scan. The handler then postpones its request and
  * runs again; what was found out so far is kept with the request, and goes with it. So a refusal is
- * never remembered: a client that signs its image and tries again is admitted. Without a policy
- * every function here returns at once. */
+ * never remembered: a client that signs its image and tries again is admitted. Without a policy or
+ * a scope every function here returns at once. */
 #ifndef MANAGER_API_TRUST_ADMISSION_H
 #define MANAGER_API_TRUST_ADMISSION_H
 

@@ -148,15 +148,15 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
 static bool is_asked_for(const struct request *q, const char *name)
 {
     return (q->word[0] == '\0' || strcmp(q->word, name) == 0) &&
-           scoped_owns_volume(&q->scope, q->api->store, name);
+           scoped_owns_volume(&q->scope, q->api, name);
 }
 
 int volumes_check_scope(const struct request *q, struct err *e)
 {
-    if (!scoped_owns_volume(&q->scope, q->api->store, q->word))
+    if (!scoped_owns_volume(&q->scope, q->api, q->word))
         return err_set(e, ERR_DENIED,
-                       "volume %s is outside this token's scope: a stack's volumes are named "
-                       "STACK_NAME",
+                       "volume %s is outside this token's scope: see `swarm volume ls` for "
+                       "the volumes of its stacks",
                        q->word);
     if (scoped_volume_has_other_users(&q->scope, q->api->store, q->word))
         return err_set(e, ERR_DENIED,
@@ -246,6 +246,12 @@ void volumes_list(struct request *q)
         return;
     }
     struct err e = {0};
+    size_t n_holders;
+    (void)volume_reports_holders(volumes_reported(q), q->word, &n_holders);
+    if ((n_holders > 0 || volume_record(q->api->store, q->word) != NULL) &&
+        !is_asked_for(q, q->word))
+        scoped_note_refusal(q, "volume", q->word,
+                            scoped_stack_of_volume(&q->scope, q->api, q->word));
     jw_done(&w);
     (void)err_set(&e, ERR_NOT_FOUND, "no node has a volume named %s", q->word);
     reply_error(q, &e);

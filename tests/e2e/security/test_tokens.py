@@ -2,6 +2,7 @@
 
 An admin has deployed the stacks bank and shop. Both are on the network edge, which belongs to neither.
 """
+import base64
 import concurrent.futures
 import contextlib
 import dataclasses
@@ -257,6 +258,10 @@ def forbidden_specs(swarm: Swarm) -> Iterator[tuple[str, dict[str, Any]]]:
     yield "outside this token's scope", {**spec(swarm), "Labels": {LABEL: "bank"}}
     yield "outside this token's scope", {**spec(swarm), "Labels": {LABEL: "shop", "stack.run": "bank"}}
     yield "belongs to no stack", {**spec(swarm), "Labels": {}}
+    for privileges in ({"AppArmor": {"Mode": "disabled"}}, {"AppArmor": {"Mode": "custom", "Profile": "lax"}},
+                       *({"SELinuxContext": label} for label in (
+                           {"Disable": True}, {"Type": "spc_t"}, {"User": "root"}, {"Level": "s0:c0.c1023"}))):
+        yield "how AppArmor and SELinux confine", spec(swarm, Privileges=privileges)
     yield "bind mount", spec(swarm, Mounts=[{"Type": "bind", "Source": "/tmp", "Target": "/h"}])
     yield "host's network", spec(swarm, task={"Networks": [{"Target": "host"}]})
 
@@ -299,6 +304,103 @@ def test_a_volume_with_the_prefix_of_one_stack_belongs_to_those_that_declare_it(
     finally:
         for stack in swarm.images:
             api.delete(f"/services/{stack}_idle")
+
+
+def test_a_volume_belongs_to_the_stack_in_its_label(swarm: Swarm) -> None:
+    volumes = {"shop_eu_data": "shop_eu", "shop_lent": "bank", "legacy": "shop"}
+    for name, stack in volumes.items():
+        swarm.lab.swarm("h1", "volume", "create", "--label", f"{LABEL}={stack}", name)
+    try:
+        wait_until(lambda: swarm.lab.api("h1").get("/swarm.v1/volumes/legacy").status == 200, 30, "all are reported")
+        listed = {row["Name"] for row in swarm.as_shop("GET", "/swarm.v1/volumes").json["Volumes"]}
+        assert listed & volumes.keys() == {"legacy"}
+        assert swarm.as_shop("GET", "/swarm.v1/volumes/legacy/archive").status == 200
+        for name in ("shop_eu_data", "shop_lent"):
+            for method, rest in (("GET", "/archive"), ("PUT", "/archive"), ("DELETE", ""), ("POST", "/move")):
+                assert swarm.as_shop(method, f"/swarm.v1/volumes/{name}{rest}?{OBJECT_QUERY}").status == 403
+        for source in ("shop_eu_data", "shop_lent", 'shop_eu_{{index .Service.Labels "a"}}'):
+            mounts = [{"Type": "volume", "Source": source, "Target": "/v"}]
+            assert swarm.as_shop("POST", "/services/create", spec(swarm, Mounts=mounts)).status == 403, source
+    finally:
+        swarm.lab.swarm("h1", "volume", "rm", *volumes)
+    wait_until(lambda: swarm.lab.api("h1").get("/swarm.v1/volumes/legacy").status == 404, 30, "none is reported")
+
+
+def test_the_profile_that_an_admin_has_chosen_stays(swarm: Swarm) -> None:
+    strict = spec(swarm, "shop_strict", Privileges={"AppArmor": {"Mode": "custom", "Profile": "strict"}})
+    assert swarm.lab.api("h1").post("/services/create", strict).status == 201
+    try:
+        for body, status in ((spec(swarm, "shop_strict"), 403), (strict, 200)):
+            version = swarm.get("/services/shop_strict")["Version"]["Index"]
+            assert swarm.as_shop("POST", f"/services/shop_strict/update?version={version}", body).status == status
+    finally:
+        swarm.lab.api("h1").delete("/services/shop_strict")
+
+
+def status_of_create(swarm: Swarm, image: str, *headers: str, token: str = "") -> int:
+    answer = swarm.ports["h1"].ask(token or swarm.tokens["deploy", True], "POST", "/services/create",
+                                   spec(swarm, Image=image), *headers)
+    swarm.lab.api("h1").delete("/services/shop_new")
+    return answer.status
+
+
+def test_another_stacks_held_image_cannot_be_run(swarm: Swarm) -> None:
+    def hold(name: str, *changes: str) -> str:
+        made = swarm.lab.swarm("h1", "import", "--message", name, *changes, "-", name, stdin="\0" * 1024).stdout.strip()
+        wait_until(lambda: made in json.dumps(swarm.get("/swarm.v1/images")), 30, f"{name} is reported")
+        return str(made)
+
+    used, labelled, free = hold("used:1"), hold("left:1", "--change", f"LABEL {LABEL}=bank"), hold("free:1")
+    assert swarm.lab.api("h1").post("/services/create", {
+        **spec(swarm, "bank_idle", Image=f"used:1@{used}"), "Labels": {LABEL: "bank"}}).status == 201
+    try:
+        for image in ("used:1", f"used@{used}", used, "left:1", labelled):
+            assert status_of_create(swarm, image) == 403, image
+        assert status_of_create(swarm, swarm.images["shop"].removesuffix(":1") + "@" + used) == 403
+        assert [status_of_create(swarm, image) for image in ("free:1", free)] == [201, 201]
+        guest = swarm.token("guest", "deploy", Stacks=["shop"], External=["image:used"])
+        assert status_of_create(swarm, "used:1", token=guest) == 201
+    finally:
+        swarm.lab.api("h1").delete("/services/bank_idle")
+
+
+def test_each_refused_command_is_one_audit_line_and_an_allowed_one_adds_none(swarm: Swarm) -> None:
+    swarm.lab.run(*swarm.command("tries", "swarm", "token", "login"),
+                  stdin=swarm.token("tries", "admin", Stacks=["shop"]))
+    seen = 0
+
+    def refusals(command: str, succeeds: bool) -> list[tuple[str, str]]:
+        nonlocal seen
+        program, *args = command.split()
+        done = swarm.lab.run(*swarm.command("tries", program, *args), check=False)
+        assert (done.returncode == 0) == succeeds, (command, done.stderr)
+        lines = swarm.lab.api("h2").get("/swarm.v1/audit?filters=" + quote({"who": ["tries"], "result": ["refused"]}))
+        new, seen = lines.json[seen:], len(lines.json)
+        return [(re.sub(r"/v1\.\d+", "", line["Action"]), line["Object"]) for line in new]
+
+    for command, action, target in (
+            ("swarm exec bank_web id", "container.exec", "bank_web"),
+            ("swarm logs bank_web", "container.logs", "bank_web"),
+            ("swarm service scale bank_web=0", "service.scale", "bank_web"),
+            ("swarm service rm bank_web", "service.remove", "bank_web"),
+            ("swarm secret inspect bank_key", "secret.inspect", "bank_key"),
+            ("swarm inspect bank_conf", "inspect", "bank_conf"),
+            ("swarm volume backup bank_data -o /dev/null", "volume.backup", "bank_data"),
+            ("swarm volume rm --node h1 bank_data", "volume.remove", "bank_data"),
+            ("swarm top shop_web aux", "container.top", "shop_web.1"),
+            ("swarm stack ps bank", "stack.ps", "bank"),
+            ("/usr/bin/docker service ps bank_web", "GET /services", "bank_web"),
+            ("/usr/bin/docker service logs bank_web", "GET /services/bank_web", "bank_web"),
+            ("/usr/bin/docker network rm bank_default", "network.remove", "bank_default")):
+        assert refusals(command, False) == [(action, target)], command
+    for command in ("exec shop_web true", "logs shop_web", "inspect shop_web", "service ls", "stack ps shop",
+                    "volume backup shop_data -o /dev/null"):
+        assert refusals("swarm " + command, True) == [], command
+    for command in ("logs shop_wbe", "service inspect nothing"):
+        assert refusals("swarm " + command, False) == [], command
+    hidden = swarm.as_shop("GET", "/services/bank_web")
+    assert hidden.status == 404 and "bank" not in str(hidden.headers)
+    assert "bank" not in swarm.as_shop("GET", "/swarm.v1/audit/trail?filters=" + quote({"who": ["tries"]})).text
 
 
 def test_the_label_of_a_run_job_does_not_escape_the_stacks_admission_policy(swarm: Swarm) -> None:
@@ -425,6 +527,20 @@ def test_a_scoped_token_deploys_rolls_back_and_removes_its_stack(swarm: Swarm, p
     events = swarm.ports["h2"].ask(token.stdout.strip(), "GET", f"/events?since=1&until={time.time():.6f}").text
     removed = {event["Type"] for event in map(json.loads, events.splitlines()) if event["Action"] == "remove"}
     assert {"service", "secret", "config"} <= removed and "shop" not in events
+
+
+def test_a_cached_private_image_needs_the_callers_own_login(swarm: Swarm) -> None:
+    bank = swarm.images["bank"]
+    image = swarm.get("/services/bank_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
+    names = bank, image, swarm.get(f"/images/{image}/json")["Id"]
+    assert status_of_create(swarm, bank) == 201  # it is public so far
+    swarm.lab.run("registry", "stop")
+    swarm.lab.run("registry", "start", "--auth", "bank:hush")
+    assert [status_of_create(swarm, name) for name in names] == [403] * 3
+    login = base64.urlsafe_b64encode(b'{"username": "bank", "password": "hush"}').decode()
+    assert status_of_create(swarm, image, f"X-Registry-Auth: {login}") == 201
+    own = swarm.get("/services/shop_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
+    assert status_of_create(swarm, own) == 201
 
 
 def test_revocation_ends_open_streams(swarm: Swarm) -> None:

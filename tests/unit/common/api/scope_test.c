@@ -59,7 +59,8 @@ END_TEST
 
 START_TEST(json_comes_back_as_it_was_read)
 {
-    static const char text[] = "{\"Stacks\":[\"a\",\"b-*\"],\"External\":[\"volume:v\"]}";
+    static const char text[] =
+        "{\"Stacks\":[\"a\",\"b-*\"],\"External\":[\"volume:v\",\"image:hub.lan:5000/base/*\"]}";
     CLEANUP(json_decrefp) json_t *object = json_object();
     ck_assert_int_eq(read_json(text), 0);
     scope_to_json(&scope, object);
