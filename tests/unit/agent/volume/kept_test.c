@@ -2,6 +2,7 @@
 #include "agent/volume/kept.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -17,13 +18,13 @@ struct name {
     char s[NAME_BYTES];
 };
 
-static char dir[] = "/tmp/swarm-kept-test-XXXXXX";
+static char dir[32];
 static struct volumes *vs;
 static struct id_text service;
 
 static void given_a_node(void)
 {
-    memcpy(dir + strlen(dir) - 6, "XXXXXX", 6);
+    (void)snprintf(dir, sizeof(dir), "/tmp/swarm-kept-test-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
     ck_assert_int_eq(volumes_open(&vs, dir, NULL), 0);
     service = id_text((struct id){.b = {7}});
