@@ -117,7 +117,8 @@ END_TEST
 
 START_TEST(a_short_word_is_no_id_and_another_stack_has_no_tasks)
 {
-    struct given *g = given_new();
+    /* From the next level on a refusal is noted on the HTTP response, which find() has not. */
+    struct given *g = given_new_of_level(STORE_LEVEL_LIFETIME - 1);
     given_new_agent(g, "a");
     struct id service = given_service(g, "web", 1);
     struct id task = given_task(g, "web", 1, TASK_STATE__RUNNING, "a");
