@@ -285,6 +285,7 @@ static void on_leadership(void *arg, bool is_leader)
         manager_answer_start(m, 0, NULL);
     gate_set_follows(m->gate, false);
     m->leader = leader_new(m->loop, m->store, m->keys);
+    relocate_await_nodes(m);
     relocate_hold_nodes(m);
     keys_lead(m->keys, true);
     levels_lead(m->levels, true);

@@ -157,6 +157,28 @@ static bool is_any_manager_in_place(const struct manager *m)
     return false;
 }
 
+static void hold_nodes(struct manager *m, uint64_t hold_ms, const char *message)
+{
+    /* Whoever forces a new cluster has given the other managers up. */
+    bool is_forced =
+        store_cluster(m->store) != NULL && store_cluster(m->store)->epoch < m->start.epoch;
+    for (const struct node *n = store_next_node(m->store, NULL); n != NULL;
+         n = store_next_node(m->store, n))
+        if (!is_forced || n->o->raft_id == 0)
+            leader_hold(m->leader, n->id, hold_ms, message);
+}
+
+void relocate_await_nodes(struct manager *m)
+{
+    uint64_t hold_ms = 0;
+    if (raft_node_leaderless_ms(m->raft) < RELOCATE_OUTAGE_MS)
+        return;
+    for (const struct node *n = store_next_manager(m->store, NULL); n != NULL;
+         n = store_next_manager(m->store, n))
+        hold_ms += RELOCATE_ATTEMPT_MS;
+    hold_nodes(m, hold_ms, "no heartbeat since the swarm has a leader again");
+}
+
 void relocate_hold_nodes(struct manager *m)
 {
     if (m->leader == NULL || manager_node_of(m, m->start.raft_id) == NULL ||
@@ -165,13 +187,9 @@ void relocate_hold_nodes(struct manager *m)
     log_warn("no manager is at its former address -> the other nodes have %d minutes to run `swarm "
              "rejoin %s` before their tasks are replaced",
              RELOCATE_HOLD_MS / 60000, m->start.advertise_addr);
-    /* Whoever forces a new cluster has given the other managers up. */
-    bool is_forced =
-        store_cluster(m->store) != NULL && store_cluster(m->store)->epoch < m->start.epoch;
-    for (const struct node *n = store_next_node(m->store, NULL); n != NULL;
-         n = store_next_node(m->store, n))
-        if (!is_forced || n->o->raft_id == 0)
-            leader_hold(m->leader, n->id, RELOCATE_HOLD_MS);
+    hold_nodes(
+        m, RELOCATE_HOLD_MS,
+        "no heartbeat since all managers have new addresses: run `swarm rejoin ADDR` on this node");
 }
 
 void relocate_correct_list(const struct manager *m, Manager **list, size_t n)

@@ -15,8 +15,10 @@
 
 struct manager;
 
-#define RELOCATE_HOLD_MS   300000
-#define RELOCATE_MOVED_MAX 16 /* addresses of others in one hello */
+#define RELOCATE_HOLD_MS    300000
+#define RELOCATE_OUTAGE_MS  3000 /* without a leader: longer than a failover takes */
+#define RELOCATE_ATTEMPT_MS 4000 /* an agent's longest pause, and its wait for a dead host */
+#define RELOCATE_MOVED_MAX  16   /* addresses of others in one hello */
 
 /* Part of struct manager. */
 struct relocate {
@@ -39,6 +41,10 @@ void relocate_on_hello(struct manager *m, uint64_t raft_id, const RaftHello *hel
 
 /* Takes swarmd's order. False if the listen address has changed: the process must restart. */
 bool relocate_on_order(struct manager *m, const ManagerAddresses *order);
+
+/* On a new leader. During an outage the agents' pauses have grown, so each gets the time to try
+ * every manager once before its tasks are replaced. */
+void relocate_await_nodes(struct manager *m);
 
 /* On the leader: if no manager is known to be where the store says, the other nodes cannot find one
  * and need `swarm rejoin`. They get RELOCATE_HOLD_MS for it before their tasks are replaced. */

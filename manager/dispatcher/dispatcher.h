@@ -78,8 +78,8 @@ size_t dispatcher_sessions(const struct dispatcher *d);
 void dispatcher_tell(struct dispatcher *d);
 
 /* The node may be alive and unable to find a manager: it is not declared down for `hold_ms`, unless
- * it is heard first. */
-void dispatcher_hold(struct dispatcher *d, struct id node, uint64_t hold_ms);
+ * it is heard first. `message`, a static text, is its status meanwhile. */
+void dispatcher_hold(struct dispatcher *d, struct id node, uint64_t hold_ms, const char *message);
 
 /* may_stop() has another answer for this task. */
 void dispatcher_look_at(struct dispatcher *d, struct id task);

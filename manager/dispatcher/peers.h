@@ -64,6 +64,7 @@ struct peer {
     bool is_shutting_down;  /* its host: so its last session said */
     bool is_reading_first;  /* its timer came late, and runs again for what waits to be read */
     uint64_t held_until_ms; /* dispatcher_hold(): suspect at most */
+    const char *held_message;
     bool is_counted; /* in dispatcher.window_suspects, if it turned suspect within the window */
     bool suspect_told, down_told;
     bool is_away;        /* in dispatcher.returns */

@@ -8,8 +8,6 @@
 #include "manager/store/change/change.h"
 #include "manager/store/rules/node_status.h"
 
-#define HELD_MESSAGE                                                                               \
-    "no heartbeat since all managers have new addresses: run `swarm rejoin ADDR` on this node"
 #define TURN_NODES 128 /* judged in one turn of the loop: 10 ms; all may fall silent at once */
 #define READ_MS                                                                                    \
     10 /* a timer that is later than this waits as long again: heartbeats may be unread */
@@ -66,11 +64,13 @@ static uint64_t down_due_ms(const struct peer *p, const struct liveness_times *t
     return due_ms > p->held_until_ms ? due_ms : p->held_until_ms;
 }
 
-void dispatcher_hold(struct dispatcher *d, struct id node, uint64_t hold_ms)
+void dispatcher_hold(struct dispatcher *d, struct id node, uint64_t hold_ms, const char *message)
 {
     struct peer *p = dispatcher_peer(d, node);
-    if (p != NULL && !p->down_told && !p->is_shutting_down)
-        p->held_until_ms = loop_now_ms(d->loop) + hold_ms;
+    if (p == NULL || p->down_told || p->is_shutting_down)
+        return;
+    p->held_until_ms = loop_now_ms(d->loop) + hold_ms;
+    p->held_message = message;
 }
 
 void peer_note_away(struct peer *p)
@@ -206,7 +206,7 @@ static void turn_suspect(struct peer *p)
                  (double)(loop_now_ms(d->loop) - p->heard_ms) / 1000);
     report_state(p, NODE__STATE__SUSPECT,
                  why != NULL                        ? why
-                 : p->held_until_ms > p->suspect_ms ? HELD_MESSAGE
+                 : p->held_until_ms > p->suspect_ms ? p->held_message
                                                     : "no heartbeat");
 }
 

@@ -428,9 +428,9 @@ int leader_send_note(struct leader *l, struct id node, uint16_t method, const vo
     return send_note(l, node, method, p, n);
 }
 
-void leader_hold(struct leader *l, struct id node, uint64_t hold_ms)
+void leader_hold(struct leader *l, struct id node, uint64_t hold_ms, const char *message)
 {
-    dispatcher_hold(l->dispatcher, node, hold_ms);
+    dispatcher_hold(l->dispatcher, node, hold_ms, message);
 }
 
 struct logbroker *leader_logbroker(struct leader *l)

@@ -44,7 +44,7 @@ void leader_tell(struct leader *l);
 int leader_send_note(struct leader *l, struct id node, uint16_t method, const void *p, size_t n);
 
 /* dispatcher_hold() */
-void leader_hold(struct leader *l, struct id node, uint64_t hold_ms);
+void leader_hold(struct leader *l, struct id node, uint64_t hold_ms, const char *message);
 
 struct logbroker *leader_logbroker(struct leader *l);
 struct scheduler *leader_scheduler(struct leader *l);

@@ -99,6 +99,7 @@ static void set_leader(struct raft_node *n, bool leader)
     log_info("raft: %s the leader of term %" PRIu64, leader ? "this manager is" : "no longer",
              (uint64_t)n->raft.current_term);
     if (!leader) {
+        n->had_leader_ms = loop_now_ms(n->loop);
         batches_fail_open(n, ERR_NOT_LEADER);
         timer_stop(&n->member_timer);
     } else {
@@ -149,6 +150,11 @@ uint64_t raft_node_leader(const struct raft_node *n)
     const char *address = NULL;
     raft_leader((struct raft *)&n->raft, &id, &address);
     return id;
+}
+
+uint64_t raft_node_leaderless_ms(const struct raft_node *n)
+{
+    return n->had_leader_ms != 0 ? loop_now_ms(n->loop) - n->had_leader_ms : UINT64_MAX;
 }
 
 uint64_t raft_node_term(const struct raft_node *n)

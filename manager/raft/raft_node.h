@@ -81,6 +81,8 @@ int raft_node_start(struct raft_node *n, struct err *e);
 bool raft_node_is_leader(const struct raft_node *n);
 /* 0: nobody that we know of. */
 uint64_t raft_node_leader(const struct raft_node *n);
+/* Since it last heard a leader or was one itself; UINT64_MAX if it never has. */
+uint64_t raft_node_leaderless_ms(const struct raft_node *n);
 uint64_t raft_node_term(const struct raft_node *n);    /* this and the next for tests, */
 uint64_t raft_node_applied(const struct raft_node *n); /* and for benches */
 

@@ -47,7 +47,7 @@ static const char *swarm_error(const struct info_input *in)
 {
     bool is_lost = in->node->state == NODE_ACTIVE && !in->node->is_manager && in->n_managers == 0;
     return is_lost && in->node->error[0] == '\0'
-               ? "this node knows no manager: run `swarm leave --force`, then join again"
+               ? "this node knows no manager: run `swarm rejoin ADDRESS` with a manager's address"
                : in->node->error;
 }
 

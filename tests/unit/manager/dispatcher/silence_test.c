@@ -45,8 +45,8 @@ START_TEST(a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the
     begin(4);
     for (int i = 0; i < 4; i++)
         attach(i);
-    dispatcher_hold(d, agents[2].node, 60000);
-    dispatcher_hold(d, agents[3].node, 60000);
+    dispatcher_hold(d, agents[2].node, 60000, "held");
+    dispatcher_hold(d, agents[3].node, 60000, "held");
     pass_ms(30000, "abd");
     then_node(2, NODE__STATE__SUSPECT);
     pass_ms(3000, "ab");
