@@ -104,6 +104,12 @@ static void on_crash(struct sim *sim, void *arg)
     struct sim_server *sv = any_server(c);
     if (sv == NULL)
         return;
+    bool is_power_cut = c->membership == BY_STORE && roll(c, 8) == 0;
+    for (raft_id id = 1; is_power_cut && id <= sim->n_servers; id++)
+        if (sim->servers[id].up && id != sv->id) {
+            sim_server_crash(&sim->servers[id], "power cut");
+            boot(&sim->servers[id]);
+        }
     sim_server_crash(sv, "crash");
     if (roll(c, 3) == 0)
         boot(sv);

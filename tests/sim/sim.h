@@ -172,8 +172,9 @@ struct sim_server {
     struct sim *sim;
     raft_id id;
     char address[32];
-    bool removed;     /* and taken out for ever */
-    bool unreachable; /* nobody can tell it that it is removed */
+    bool removed;        /* and taken out for ever */
+    bool unreachable;    /* nobody can tell it that it is removed */
+    bool has_no_session; /* its host gets no new list of managers */
     bool up;
     uint32_t epoch; /* counts boots and crashes: older events are void */
     struct sim_disk disk;

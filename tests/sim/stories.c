@@ -291,6 +291,54 @@ static void all_replaced(struct sim *sim)
     end(t);
 }
 
+static void power_cut(struct sim *sim)
+{
+    for (raft_id id = 1; id <= sim->n_servers; id++)
+        if (sim->servers[id].up) {
+            sim_server_crash(&sim->servers[id], "power cut");
+            sim_server_boot(&sim->servers[id]);
+        }
+}
+
+/* The only snapshot is of a time when the first manager was alone. */
+static void old_snapshot(struct sim *sim)
+{
+    sim->snapshot_threshold = sim->snapshot_trailing = 20;
+    struct told *t = begin(sim, 1);
+    run_ms(t, 5000);
+    expect(t, sim->servers[1].disk.snapshot.index != 0, "there is a snapshot");
+    sim->snapshot_threshold = 100000;
+    power_cut(sim);
+    await_settled(t);
+    for (unsigned node = 1; node <= 2; node++) {
+        expect(t, swarm_promote(t->swarm, node), "a new one may be promoted");
+        await_settled(t);
+    }
+    power_cut(sim);
+    expect(t, acks_within(t, 5000) > 20, "they elect a leader, and take changes");
+    end(t);
+}
+
+/* One manager is off while the other two are replaced, and knows nobody when it returns. */
+static void off_meanwhile(struct sim *sim)
+{
+    struct told *t = begin(sim, 3);
+    sim_server_crash(&sim->servers[3], "switched off");
+    run_ms(t, 5000);
+    for (unsigned node = 3; node <= 4; node++)
+        expect(t, swarm_promote(t->swarm, node), "a new one may be promoted");
+    await_settled(t);
+    for (unsigned node = 0; node <= 1; node++) {
+        while (!swarm_demote(t->swarm, node))
+            run_ms(t, 100);
+        await_settled(t);
+    }
+    sim->servers[3].has_no_session = true;
+    sim_server_boot(&sim->servers[3]);
+    run_ms(t, 5000);
+    end(t);
+}
+
 /* ---- under load ---- */
 
 #define BULK_BYTES ((size_t)200 * 1024)
@@ -445,6 +493,8 @@ const struct story stories[] = {
     {"both_demoted",    "two voters are demoted at once, and a third takes over", both_demoted},
     {"forgotten_step_back", "a step back is forgotten by the leader alone", forgotten_step_back},
     {"all_replaced",    "three managers are replaced one by one", all_replaced},
+    {"old_snapshot",    "managers that came after the snapshot meet after a power cut", old_snapshot},
+    {"off_meanwhile",   "a manager returns to managers that it has never known", off_meanwhile},
     {"burst",           "the log is kept for an absent follower, and freed afterwards", burst},
     {"snapshots_under_load", "snapshots and a steady load take turns", snapshots_under_load},
     {"overtaking",      "a small change does not wait behind bulk ones", overtaking},

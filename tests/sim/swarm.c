@@ -236,7 +236,8 @@ static void start_or_stop(struct sim_swarm *w, const struct sim_server *leading,
     struct sim_server *sv = &w->sim->servers[id];
     const struct node *n = store_node(s, node_id(w->node_of[id]));
     bool named = n != NULL && n->o->raft_id == id;
-    if (named && (!w->named[id] || (sv->up && !w->sim->links[leading->id][id].cut)))
+    if (named &&
+        (!w->named[id] || (sv->up && !sv->has_no_session && !w->sim->links[leading->id][id].cut)))
         peers_tell(sv, leading);
     if (named && !w->named[id]) {
         w->named[id] = true;

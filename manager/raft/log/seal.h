@@ -29,8 +29,7 @@
 #define SEAL_NONCE_BYTES    12
 #define SEAL_HEADER_BYTES   32
 #define SEAL_OVERHEAD_BYTES 56 /* header, tag and the most of padding */
-#define SEAL_KEYS_MAX       64 /* rotations remembered; compaction.h keeps a log from spanning so many \
-                                */
+#define SEAL_KEYS_MAX       64 /* rotations remembered; no log spans so many (compaction.h) */
 
 enum seal_kind { SEAL_ENTRY = 1, SEAL_SNAPSHOT = 2 };
 
