@@ -18,7 +18,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 # Asserts stay in release builds: no NDEBUG. With sanitizers optimising takes most of the build's
 # time, and their reports need no more than line tables.
-if(SANITIZE OR FUZZ)
+if(SANITIZE OR THREAD_SANITIZE OR FUZZ)
   set(CMAKE_C_FLAGS_RELWITHDEBINFO "-Og -g1")
 else()
   set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g")

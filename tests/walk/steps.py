@@ -279,6 +279,11 @@ def partition(c, _shop, host):
     c.lab.heal(host)
 
 
+@step(3, demotable)
+def demote(c, _shop, host):
+    c.set_role(host, "worker")
+
+
 @step(4, lambda c: [] if c.off else [host for host in restartable(c) if c.can_spare(host)], keeps=NONE)
 def switch_off(c, _shop, host):
     c.power_off(host)
@@ -301,11 +306,6 @@ def switch_on(c, _shop, host):
     c.admit_paused()
     if c.is_rotating:
         c.await_rotation()
-
-
-@step(3, demotable)
-def demote(c, _shop, host):
-    c.set_role(host, "worker")
 
 
 @step(4, replaceable, keeps=OTHERS)

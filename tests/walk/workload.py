@@ -36,7 +36,7 @@ class Shop:
                 "deploy": {**deploy, "replicas": stored.replicas,
                            "update_config": {"order": "start-first", "parallelism": 2, "monitor": "100ms"}}},
             "db": {"image": postgres.IMAGE, "ports": [f"{DB_PORT}:5432"], "volumes": ["pgdata:/data"],
-                   "stop_grace_period": "60s", "deploy": deploy}}
+                   "environment": {"INITDB_OPTIONS": "--wal-segsize=1"}, "stop_grace_period": "60s", "deploy": deploy}}
         if stored.has_agent:
             services["agent"] = {"image": self.image, "deploy": {**deploy, "mode": "global"}}
         stack = {"services": services, "volumes": {"pgdata": {}}, "secrets": {SECRET: {"external": True}}}
@@ -103,6 +103,9 @@ class Writer:
     def __enter__(self):
         self._cluster.wait(lambda: self._query("create table if not exists log (id int primary key)") == [],
                            "PostgreSQL answers")
+        for template in ("template0", "template1"):  # they are two thirds of the files that every move copies
+            self._query(f"alter database {template} is_template false")
+            self._query(f"drop database {template}")
         self._thread.start()
         return self
 
@@ -111,7 +114,7 @@ class Writer:
         self._thread.join()
 
     def _query(self, statement):
-        return Connection(self._cluster.address(self._cluster.a_manager()), 5).query(statement)
+        return Connection(self._cluster.address(self._cluster.a_manager()), 15).query(statement)
 
     def _write(self):
         connection = None

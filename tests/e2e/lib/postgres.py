@@ -14,7 +14,7 @@ PSQL = f"{HOME}/bin/psql"
 IMAGE = "postgres:1"
 UID = 999
 # The database is in /data, which a volume covers. It trusts every client.
-SERVE = (f"[ -e /data/pg ] || {{ {HOME}/bin/initdb -N -k --locale=C /data/pg && "
+SERVE = (f"[ -e /data/pg ] || {{ {HOME}/bin/initdb -N -k --locale=C $INITDB_OPTIONS /data/pg && "
          "echo host all all all trust >>/data/pg/pg_hba.conf; }; "
          f"exec {HOME}/bin/postgres -D /data/pg -k /data -h '*'")
 
