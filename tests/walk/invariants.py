@@ -12,8 +12,12 @@ from lib.networks import VERIFY
 from workload import SECRET, WEB_PORT
 
 SERVICE_NAME = "com.docker.swarm.service.name"
-# The walk itself sends only SIGKILL and SIGTERM.
-CRASH = re.compile(r"Sanitizer|runtime error: |Assertion .* failed|was killed by signal (?!9\b|15\b)")
+# The walk itself sends only SIGKILL and SIGTERM. TSan sees neither openat() nor libuv's close, which is a raw system
+# call. It therefore takes a descriptor's number that was reused for one descriptor, and reports a race on it.
+CRASH = re.compile(r"(ERROR|FATAL): \w+Sanitizer|Sanitizer(: CHECK| has encountered)|runtime error: "
+                   r"|Assertion .* failed|was killed by signal (?!9\b|15\b)"
+                   r"|WARNING: ThreadSanitizer(?s:(?!Location is file descriptor|WARNING: Thread).)*?SUMMARY: Thread")
+REPORT_BYTES_MAX = 1 << 16
 
 
 def check_all(c, shop, writer):
@@ -147,9 +151,8 @@ class Logs:
     def check(self):
         for path in self.paths():
             with path.open("rb") as log:
-                log.seek(self._offsets[path])
-                new = log.read()
-            self._offsets[path] += new.rfind(b"\n") + 1
-            text = new.decode(errors="replace")
+                log.seek(max(self._offsets[path] - REPORT_BYTES_MAX, 0))  # a report may have been half written
+                text = log.read().decode(errors="replace")
+                self._offsets[path] = log.tell()
             if found := CRASH.search(text):
                 raise Fault(f"in the log of {path.parent.name}:\n{text[max(found.start() - 300, 0):][:6000]}")
