@@ -25,6 +25,7 @@ class Stored:
     secret: str = "first"
     tokens: tuple = ()  # (name, token) of the valid API tokens
     unlock_key: str = ""
+    root: int = 0  # the step that began the last root rotation
     anchor: str = ""  # an earlier head of the audit trail
 
 
@@ -59,7 +60,8 @@ class Cluster:
         self.stale_join_token = None
         self.is_rotating = False  # a root rotation waits for a host that is off
         self.keys = {}  # host: the unlock key that its disk needs
-        self.known = {}  # host that is off: the IDs of the managers that it last knew, none after a restore
+        self.known = {}  # host that is off: the hosts at which it must find a manager by itself
+        self.under_other_root = set()  # hosts that a restore has left with the certificates of another root
         self.paused = set()  # hosts that a restored swarm admits as paused workers
 
     # ---- Sets of hosts, sorted so that a seed always picks the same one.
@@ -208,6 +210,10 @@ class Cluster:
         if role == "manager":
             self.managers.add(host)
 
+    def rejoin(self, host):
+        token = ("--token", self.swarm("join-token", "-q", "worker")) if host in self.under_other_root else ()
+        self.on(host, "rejoin", *token, self.address(self.a_manager()))
+
     def set_role(self, host, role):
         self.swarm("node", "promote" if role == "manager" else "demote", self.ids[host])
         (self.managers.add if role == "manager" else self.managers.discard)(host)
@@ -216,10 +222,13 @@ class Cluster:
     def set_availability(self, host, availability, *options):
         self.swarm("node", "update", "--availability", availability, *options, self.ids[host])
 
-    def admit_paused(self):
+    def await_returned(self):
+        """Ends what a restore has begun, for the hosts that are up."""
+        self.await_roles()
         for host in sorted(self.paused - self.off):
             self.set_availability(host, "active")
         self.paused &= self.off
+        self.under_other_root &= self.off
 
     def create_token(self):
         name = f"token-{len(self.issued_tokens)}"
@@ -227,11 +236,10 @@ class Cluster:
         self.stored.tokens += ((name, self.issued_tokens[-1]),)
 
     def await_rotation(self):
-        """A root rotation revokes all tokens, and the nodes no longer trust what earlier backups hold."""
+        """A root rotation revokes all tokens."""
         self.wait(lambda: not self.get("/swarm")["RootRotationInProgress"], "the root rotation ends")
         self.is_rotating = False
         self.stored.tokens = ()
-        self.backups.clear()
         self.create_token()
 
     @contextlib.contextmanager

@@ -22,7 +22,8 @@ def measure(c, hosts):
             for descriptor in (process / "fd").iterdir():
                 kind = re.match(r"socket|pipe|anon_inode|", os.readlink(descriptor)).group() or "file"
                 held[f"{kind} descriptors of {name}"] += 1
-            held[f"KiB of {name}"] += int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text()).group(1))
+            if not re.search("lib[at]san", (process / "maps").read_text()):  # a sanitizer keeps what is freed
+                held[f"KiB of {name}"] += int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text())[1])
             if name == "swarmd":
                 held["mounts"] += (process / "mountinfo").read_text().count("\n")
                 held["network devices"] += (process / "net/dev").read_text().count(":")

@@ -185,7 +185,7 @@ def rotate_join_token(c, _shop, _host):
 
 @step(3)
 def rotate_root(c, _shop, _host):
-    c.backups.clear()
+    c.stored.root = c.number
     if c.off:
         c.swarm("ca", "--rotate", "--detach")
         c.is_rotating = True
@@ -288,22 +288,21 @@ def demote(c, _shop, host):
 def switch_off(c, _shop, host):
     c.power_off(host)
     c.off.add(host)
-    c.known[host] = {c.ids[manager] for manager in c.managers - {host}}
+    c.known[host] = (c.managers if c.old else c.ids.keys()) - {host}  # release 0.2 knows only the managers
 
 
 @step(12, lambda c: sorted(c.off))
 def switch_on(c, _shop, host):
     c.boot(host)
     c.unlock(host)
-    if not c.known.pop(host) & {c.ids[manager] for manager in c.up_managers}:
+    if not c.known.pop(host) & c.managers:
         def asks_for_help():
-            return "swarm rejoin" in c.attempt(host, "doctor", "--local").stdout
+            return host in c.old or "swarm rejoin" in c.info(host)["Error"]
         c.wait(lambda: c.is_ready(host) or asks_for_help(), f"{host} finds the managers, or asks for a rejoin")
         if not c.is_ready(host):
-            c.on(host, "rejoin", c.address(c.a_manager()))
+            c.rejoin(host)
     c.off.remove(host)
-    c.await_roles()
-    c.admit_paused()
+    c.await_returned()
     if c.is_rotating:
         c.await_rotation()
 
@@ -325,8 +324,8 @@ def replace(c, shop, host):
         c.on(host, "leave")
         c.wait(lambda: not c.is_ready(host), "the node that has left is down")
     c.swarm("node", "rm", c.ids.pop(host))
-    c.off.discard(host)
-    c.paused.discard(host)
+    for hosts in (c.off, c.paused, c.under_other_root):
+        hosts.discard(host)
     if disk != "kept":
         c.lab.run("wipe", host)
     if disk != "kept" or was_off:
@@ -347,7 +346,7 @@ def upgrade(c, _shop, host):
 # ---- Disasters
 
 
-@step(3)
+@step(3, when(lambda c: not c.is_rotating))
 def backup(c, _shop, _host):
     path = f"{c.lab.dir}/step-{c.number}.backup"
     c.swarm("backup", "--passphrase-file", write_passphrase(c.lab), path)
@@ -365,18 +364,20 @@ def restore(c, _shop, host):
     c.on(host, "restore", "--force", "--passphrase-file", write_passphrase(c.lab), "--advertise-addr", c.address(host),
          *(("--grace", "5s") if c.off else ()), chosen.path)
     c.ids[host] = c.info(host)["NodeID"]
-    c.managers, c.stored, c.stale_join_token = {host}, dataclasses.replace(chosen.stored), None
+    if chosen.stored.root != c.stored.root:
+        c.under_other_root = c.ids.keys() - {host}
+    c.managers, c.stored = {host}, dataclasses.replace(chosen.stored)
+    c.stale_join_token, c.is_rotating = None, False
     c.paused = {other for other in c.ids if other != host and (c.ids[other] != chosen.ids.get(other)
                                                                or other in chosen.paused)}
     c.known = {other: set() for other in c.off}
     c.boot(*lost)
     c.unlock(*lost)
-    side_by_side(lambda other: c.is_ready(other) or c.on(other, "rejoin", c.address(host)), c.up)
+    side_by_side(lambda other: c.is_ready(other) or c.rejoin(other), c.up)
     for node in c.get("/nodes"):
         if node["ID"] not in c.ids.values():
             c.swarm("node", "rm", "--force", node["ID"])
-    c.await_roles()
-    c.admit_paused()
+    c.await_returned()
 
 
 @step(3, lambda c: c.up_managers if len(c.managers) >= 3 and not c.old else [], keeps=NONE, restarts_others=True)
