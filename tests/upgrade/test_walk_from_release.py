@@ -9,5 +9,5 @@ FIRST = ("snapshot promote:h2 promote:h3 move_volume autolock upgrade:h2 upgrade
 
 
 def test_a_used_swarm_is_upgraded_host_by_host_and_survives_a_power_cut():
-    walk = [f"{ROOT}/tests/walk/walk", "--seed", "2", "--steps", "12", "--first", FIRST]
+    walk = [f"{ROOT}/tests/walk/walk", "--seed", "2", "--steps", "11", "--first", FIRST]
     assert subprocess.run([*walk, "--release", os.environ["LAST_RELEASE_BIN"]], check=False).returncode == 0

@@ -82,6 +82,10 @@ class Cluster:
     def spare(self):
         return sorted({f"h{n + 1}" for n in range(ADDRESSES)} - self.ids.keys())
 
+    @property
+    def voters_wanted(self):
+        return (len(self.managers) - 1) // 2 * 2 + 1
+
     def can_spare(self, host):
         """Whether the managers keep their quorum while `host`, and no other, is off."""
         return host not in self.managers or len(self.managers) >= 3
@@ -153,7 +157,7 @@ class Cluster:
                 self._check_nodes(host, self.get("/nodes", host))
             if not self.managers & self.off:
                 quorum = self.get("/swarm.v1/quorum")
-                assert quorum["Voters"] == (len(self.managers) - 1) // 2 * 2 + 1, json.dumps(quorum)
+                assert quorum["Voters"] == self.voters_wanted, json.dumps(quorum)
             return True
         self.wait(agree)
         self.keys.update({host: self.stored.unlock_key if host in self.managers else "" for host in self.up})

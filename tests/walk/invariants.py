@@ -123,6 +123,9 @@ def check_audit(c):
 def check_doctor(c, has_database):
     def is_explained(finding):
         text = f"{finding['Node']} {finding['Message']}"
+        if finding["Check"] == "quorum" and "does not vote:" in text and c.managers & c.off:
+            # Voters are added in pairs, so a standby waits for the manager that is off.
+            return c.get("/swarm.v1/quorum")["Voters"] < c.voters_wanted
         return any(host in text or c.ids[host] in text for host in c.off) or (
             not has_database and ("shop_db" in text or finding["Check"] == "images"))
 

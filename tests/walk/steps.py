@@ -380,7 +380,7 @@ def restore(c, _shop, host):
     c.await_returned()
 
 
-@step(3, lambda c: c.up_managers if len(c.managers) >= 3 and not c.old else [], keeps=NONE, restarts_others=True)
+@step(3, lambda c: c.up_managers if len(c.up_managers) >= 3 and not c.old else [], keeps=NONE, restarts_others=True)
 def recover(c, _shop, host):
     """All managers but one are lost. They return after the recovery, and must become workers by themselves."""
     lost = [manager for manager in c.up_managers if manager != host]

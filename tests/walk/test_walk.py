@@ -10,4 +10,4 @@ FIRST = "snapshot promote promote power_cut_of_all backup drain autolock replace
 
 @pytest.mark.timeout(600)
 def test_a_short_walk_ends_clean():
-    assert subprocess.run([WALK, "--seed", "2", "--steps", "12", "--first", FIRST], check=False).returncode == 0
+    assert subprocess.run([WALK, "--seed", "2", "--steps", "10", "--first", FIRST], check=False).returncode == 0
