@@ -47,9 +47,17 @@ void keeper_split(int sync)
     sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
-static bool read_text(const char *path, char *buf, size_t size)
+/* Reads a file of the main thread of `pid` in /proc. */
+static bool read_thread_file(long pid, const char *file, char *buf, size_t size)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    struct text path;
+    text_init(&path, buf, size);
+    text_str(&path, "/proc/");
+    text_i64(&path, pid);
+    text_str(&path, "/task/");
+    text_i64(&path, pid);
+    text_str(&path, file);
+    int fd = open(buf, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
     ssize_t n = read(fd, buf, size - 1);
@@ -61,13 +69,9 @@ static bool read_text(const char *path, char *buf, size_t size)
 /* proc(5): "pid (name) state ppid ...". 0: it is gone. */
 static long parent_of(long pid)
 {
-    char path[64], stat[STAT_SIZE];
-    struct text t;
-    text_init(&t, path, sizeof(path));
-    text_str(&t, "/proc/");
-    text_i64(&t, pid);
-    text_str(&t, "/stat");
-    const char *end = read_text(path, stat, sizeof(stat)) ? strrchr(stat, ')') : NULL;
+    char stat[STAT_SIZE];
+    const char *end =
+        read_thread_file(pid, "/stat", stat, sizeof(stat)) ? strrchr(stat, ')') : NULL;
     return end != NULL && strlen(end) > strlen(") S ") ? strtol(end + strlen(") S "), NULL, 10) : 0;
 }
 
@@ -85,15 +89,8 @@ static void kill_child(pid_t keeper, long pid)
 
 bool keeper_kill_children(pid_t keeper)
 {
-    char path[64], list[LIST_SIZE];
-    struct text t;
-    text_init(&t, path, sizeof(path));
-    text_str(&t, "/proc/");
-    text_i64(&t, keeper);
-    text_str(&t, "/task/");
-    text_i64(&t, keeper);
-    text_str(&t, "/children");
-    if (!read_text(path, list, sizeof(list)))
+    char list[LIST_SIZE];
+    if (!read_thread_file(keeper, "/children", list, sizeof(list)))
         return false;
     long pid;
     for (char *at = list; (pid = strtol(at, &at, 10)) > 0;)

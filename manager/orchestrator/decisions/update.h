@@ -96,8 +96,11 @@ void update_replace(struct deciding *d, const struct cell *cell);
 const struct task *update_failed_in(const struct cell *cell);
 
 /* How long new tasks are watched: as configured; left at Docker's default, no shorter than their
- * health check needs to find one ill. */
+ * health check needs to find one ill, unless that is longer than UPDATE_DEADLINE_NS. */
 int64_t update_monitor_ns(const struct service *svc);
+int64_t update_delay_ns(const struct service *svc);
+/* A duration from a spec, cut to a year so that sums do not overflow. */
+int64_t update_bounded_ns(int64_t ns);
 /* The spec of a task that the update does not make itself (a restart, a scale): while it is in a
  * step or paused, the proven one, so that what is not proven spreads no further. */
 const struct spec_version *update_spec_for_others(const struct store *s, const struct service *svc);

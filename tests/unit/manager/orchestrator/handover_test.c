@@ -336,6 +336,18 @@ START_TEST(an_update_of_which_no_task_finds_room_does_not_complete)
 }
 END_TEST
 
+START_TEST(an_update_is_not_monitored_for_the_hour_that_a_slow_check_needs_to_fail)
+{
+    struct shape shape = {.replicas = 1, .parallelism = 1};
+    struct world w = world_with("a", shape);
+    ServiceSpec *spec = spec_of("web", "two", shape);
+    spec->task->container->health = SPEC_HEAP(HealthConfig, health_config);
+    spec->task->container->health->interval_ns = INT64_C(1200000000000);
+    given_update_service(w.g, spec);
+    then_completes(&w, 0, 1);
+}
+END_TEST
+
 START_TEST(an_update_does_not_wait_for_the_next_run_of_periodic_work)
 {
     struct shape shape = {.replicas = 2, .parallelism = 1};
@@ -371,4 +383,5 @@ UNIT_MAIN("manager/orchestrator/handover",
           a_task_whose_node_the_new_spec_excludes_waits_until_the_others_have_made_room,
           a_slot_that_has_had_no_room_since_its_node_went_down_holds_up_no_update,
           an_update_of_which_no_task_finds_room_does_not_complete,
-          an_update_does_not_wait_for_the_next_run_of_periodic_work)
+          an_update_does_not_wait_for_the_next_run_of_periodic_work,
+          an_update_is_not_monitored_for_the_hour_that_a_slow_check_needs_to_fail)
