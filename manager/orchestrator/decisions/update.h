@@ -61,8 +61,9 @@ struct update {
     size_t n_replaceable;
     /* Of the old tasks that new ones wait or have waited for; 0: there is none. */
     int64_t stop_grace_ns; /* the longest of those that are stopping */
-    int64_t stopped_at_ns; /* the last that has stopped */
-    bool lacks_node; /* of a global service: the proven spec has nodes, the new one has none */
+    int64_t
+        stopped_at_ns; /* the last that has stopped, or the start of a new one that has to move */
+    bool lacks_node;   /* of a global service: the proven spec has nodes, the new one has none */
     int64_t counted_at_ns; /* for a decision: no cell was counted earlier */
 };
 

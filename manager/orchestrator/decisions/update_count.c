@@ -249,6 +249,11 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
         count_new(u, t);
     if (t != NULL && id_equal(t->id, u->late) && handover_holds_successors(u->svc))
         count_stops(u, cell);
+    /* A new task that has to leave its node was progress, although its successor counts now. */
+    const struct task *left = t != NULL && id_equal(t->id, u->late) ? task_before(cell, t) : NULL;
+    if (left != NULL && is_made_by_it(u->svc, left) && task_runs_well(left) &&
+        left->status_at_ns > u->stopped_at_ns)
+        u->stopped_at_ns = left->status_at_ns;
     if (v->incoming != NULL)
         count_pair(d, u, v);
     if (!v->acted && t != NULL && t->spec != u->svc->spec) {
