@@ -19,14 +19,16 @@ static bool parse(const struct buf *text, struct lineage *ret)
 {
     CLEANUP(json_decrefp) json_t *o = json_parse((const char *)text->data, text->len, NULL);
     const char *id, *successor;
-    json_int_t generation;
+    json_int_t generation, emptied_at;
     int version, is_abandoned, is_claimed;
-    if (json_unpack(o, "{s:i s:s s:I s:b s:s s:b}", "version", &version, "id", &id, "generation",
-                    &generation, "abandoned", &is_abandoned, "successor", &successor, "claimed",
-                    &is_claimed) < 0)
+    if (json_unpack(o, "{s:i s:s s:I s:I s:b s:s s:b}", "version", &version, "id", &id,
+                    "generation", &generation, "emptied_at", &emptied_at, "abandoned",
+                    &is_abandoned, "successor", &successor, "claimed", &is_claimed) < 0)
         return false;
-    *ret = (struct lineage){
-        .generation = generation, .is_abandoned = is_abandoned != 0, .is_claimed = is_claimed != 0};
+    *ret = (struct lineage){.generation = generation,
+                            .emptied_at = emptied_at,
+                            .is_abandoned = is_abandoned != 0,
+                            .is_claimed = is_claimed != 0};
     return version == LINEAGE_VERSION && (id[0] == '\0' || id_parse(id, &ret->id)) &&
            (successor[0] == '\0' || id_parse(successor, &ret->successor));
 }
@@ -52,11 +54,11 @@ int lineage_write(int dirfd, const char *dir, const struct lineage *l, struct er
         return err_errno(e, errno, "open the directory of volume %s", dir);
     const struct id_text id = id_text(l->id), successor = id_text(l->successor);
     CLEANUP(json_decrefp)
-    json_t *o =
-        json_pack("{s:i s:s s:I s:b s:s s:b}", "version", LINEAGE_VERSION, "id",
-                  id_is_none(l->id) ? "" : id.s, "generation", (json_int_t)l->generation,
-                  "abandoned", (int)l->is_abandoned, "successor",
-                  id_is_none(l->successor) ? "" : successor.s, "claimed", (int)l->is_claimed);
+    json_t *o = json_pack(
+        "{s:i s:s s:I s:I s:b s:s s:b}", "version", LINEAGE_VERSION, "id",
+        id_is_none(l->id) ? "" : id.s, "generation", (json_int_t)l->generation, "emptied_at",
+        (json_int_t)l->emptied_at, "abandoned", (int)l->is_abandoned, "successor",
+        id_is_none(l->successor) ? "" : successor.s, "claimed", (int)l->is_claimed);
     CLEANUP(freep) char *text = json_text(o);
     return checksum_write_file(fd, LINEAGE_FILE, CHECKSUM_JSON, text, strlen(text), e);
 }
@@ -64,6 +66,6 @@ int lineage_write(int dirfd, const char *dir, const struct lineage *l, struct er
 bool lineage_equal(const struct lineage *a, const struct lineage *b)
 {
     return id_equal(a->id, b->id) && id_equal(a->successor, b->successor) &&
-           a->generation == b->generation && a->is_abandoned == b->is_abandoned &&
-           a->is_claimed == b->is_claimed;
+           a->generation == b->generation && a->emptied_at == b->emptied_at &&
+           a->is_abandoned == b->is_abandoned && a->is_claimed == b->is_claimed;
 }

@@ -12,7 +12,7 @@
 
 struct lineage {
     struct id id, successor; /* none: unknown */
-    int64_t generation;
+    int64_t generation, emptied_at;
     bool is_abandoned; /* also a copy that was set aside under another name */
     bool is_claimed;
 };

@@ -123,8 +123,10 @@ static int take_lineage(struct volumes *vs, struct volume *v, const VolumeLineag
     struct id id;
     if (sent != NULL && id_from_bytes(sent->id.data, sent->id.len, &id) &&
         (sent->generation > l.generation || id_is_none(l.id))) {
-        l = (struct lineage){
-            .id = id, .generation = sent->generation, .is_abandoned = sent->is_abandoned};
+        l = (struct lineage){.id = id,
+                             .generation = sent->generation,
+                             .emptied_at = sent->emptied_at,
+                             .is_abandoned = sent->is_abandoned};
         (void)id_from_bytes(sent->successor.data, sent->successor.len, &l.successor); /* or none */
         if (v->mark.state == MARK_SUPERSEDED && !sent->revives)
             return 0;
@@ -236,5 +238,7 @@ int volume_set_aside(struct volumes *vs, struct volume *v, struct move_mark mark
     int rv = fs_sync_dir(vs->dirfd, e);
     if (rv == 0)
         rv = volume_set_mark(vs, v, mark, e);
-    return rv < 0 ? rv : set_lineage(vs, v, (struct lineage){.is_abandoned = true}, e);
+    if (rv < 0 || mark.state == MARK_SUPERSEDED) /* its lineage tells when it may be pruned */
+        return rv;
+    return set_lineage(vs, v, (struct lineage){.is_abandoned = true}, e);
 }

@@ -70,6 +70,7 @@ static void add_lineage(NodeVolume *row, const struct lineage *l)
     volume_lineage__init(row->lineage);
     row->lineage->id = bytes_of(l->id);
     row->lineage->generation = l->generation;
+    row->lineage->emptied_at = l->emptied_at;
     row->lineage->is_abandoned = l->is_abandoned;
     row->lineage->successor = bytes_of(l->successor);
 }

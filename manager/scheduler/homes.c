@@ -565,7 +565,7 @@ static void abandon_released_copy(struct homing *h, size_t use, struct id from, 
     if (copy->move != NULL)
         volume_edit_abort(h->edits, field_id(copy->move->group), "the volume was released");
     volume_edit_copy(h->edits, u->name, from)->state = VOLUME_COPY__STATE__ABANDONED;
-    volume_lineage_succeed(h->edits, u->name, from, to);
+    volume_lineage_succeed_empty(h->edits, u->name, from, to);
 }
 
 /* The node that was to take over from an abandoned copy has rejected the task: `to` takes over. */
@@ -577,7 +577,8 @@ static void replace_successor(struct homing *h, size_t use, struct id to)
         const VolumeCopy *heir = volume_copy_on(r, field_id(copy->successor));
         if (copy->state == VOLUME_COPY__STATE__ABANDONED && copy->successor.len > 0 &&
             (heir == NULL || (heir->generation == 0 && heir == volume_copy_on(r, to))))
-            volume_lineage_succeed(h->edits, h->uses.v[use].name, field_id(copy->node_id), to);
+            volume_lineage_succeed_empty(h->edits, h->uses.v[use].name, field_id(copy->node_id),
+                                         to);
     }
 }
 

@@ -151,6 +151,7 @@ static void add_lineage(struct map *wanted, const struct store *s,
         lineage.generation = copy->generation;
         lineage.is_abandoned = copy->state == VOLUME_COPY__STATE__ABANDONED;
         lineage.successor = copy->successor;
+        lineage.emptied_at = copy->emptied_at;
         lineage.revives = copy->revives;
     }
     VolumeOrders one = VOLUME_ORDERS__INIT;

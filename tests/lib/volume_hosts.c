@@ -234,6 +234,7 @@ static void take_lineages(struct volume_host *h)
             v->lineage = (struct host_lineage){.id = field_id(sent->id),
                                                .successor = field_id(sent->successor),
                                                .generation = sent->generation,
+                                               .emptied_at = sent->emptied_at,
                                                .is_abandoned = sent->is_abandoned};
             v->is_superseded = false;
         }
@@ -247,6 +248,7 @@ static VolumeLineage *lineage_of(struct host_volume *v, VolumeLineage *room)
     room->id = (ProtobufCBinaryData){ID_BYTES, v->lineage.id.b};
     room->successor = (ProtobufCBinaryData){ID_BYTES, v->lineage.successor.b};
     room->generation = v->lineage.generation;
+    room->emptied_at = v->lineage.emptied_at;
     room->is_abandoned = v->lineage.is_abandoned;
     return id_is_none(v->lineage.id) ? NULL : room;
 }

@@ -18,7 +18,7 @@ struct content {
 
 struct host_lineage {
     struct id id, successor;
-    int64_t generation;
+    int64_t generation, emptied_at;
     bool is_abandoned, is_claimed;
 };
 

@@ -140,6 +140,7 @@ static void choose(struct sim_volumes *v, struct volume_edits *edits, const stru
     if (id_equal(from, to) || !volume_choice_is_possible(s, reports_of_leader(v), name, to))
         return;
     (void)map_sets(&v->asked, name, v);
+    (void)map_sets(&v->chosen, name, v);
     (void)volume_edit_claim(edits, name, svc->o->spec->name, t->slot, to);
     volume_choose(edits, reports_of_leader(v), name, from, to);
 }
@@ -408,6 +409,7 @@ void sim_volumes_begin(struct sim *sim)
     map_init(&v->ended, 0);
     map_init(&v->slots, 0);
     map_init(&v->asked, 0);
+    map_init(&v->chosen, 0);
     sim_after(sim, 1, NULL, on_tick, v);
 }
 

@@ -20,7 +20,8 @@ struct sim_volumes {
     /* What the oracle remembers. */
     uint64_t index; /* of the newest state that it has judged */
     struct map slots;
-    struct map asked; /* names of volumes that a person has released */
+    struct map asked;  /* names of volumes that a person has released */
+    struct map chosen; /* and those for which a person has chosen a copy */
     uint64_t starts, moves;
     char why[SIM_WORDS_MAX];
 };

@@ -4,7 +4,8 @@
  *   was released in between.
  *   A slot is released only by a person, or if its service has a failover time.
  *   Two tasks of a slot never run on one node at once, for no service here starts first.
- *   A prune deletes a copy only if a node has a usable one of the same data.
+ *   A prune deletes a copy only if a node has a usable one of the same data, or a person has
+ *   chosen another.
  *
  * Replicas that share a name may go on with another node's copy; of their own they lose nothing. */
 #include <inttypes.h>
@@ -112,7 +113,7 @@ void sim_volumes_judge_prune(struct sim_volumes *v, const struct host_volume *ol
         if (other != NULL && other->content.origin == old->content.origin)
             return;
     }
-    if (old->content.writes > 0)
+    if (old->content.writes > 0 && map_gets(&v->chosen, old->name) == NULL)
         sim_end(v->sim, SIM_UNSAFE, "a prune deletes the last copy of %s", old->name);
 }
 

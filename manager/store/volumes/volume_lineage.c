@@ -59,6 +59,16 @@ void volume_lineage_succeed(struct volume_edits *e, const char *name, struct id 
     set_rank(heir, lineage, generation, (struct id){0});
     if (old->state == VOLUME_COPY__STATE__ABANDONED)
         set_rank(old, lineage, generation, to);
+    else if (old->state == VOLUME_COPY__STATE__MOVED)
+        heir->emptied_at = old->emptied_at;
+}
+
+void volume_lineage_succeed_empty(struct volume_edits *e, const char *name, struct id from,
+                                  struct id to)
+{
+    volume_lineage_succeed(e, name, from, to);
+    VolumeCopy *heir = volume_edit_copy(e, name, to);
+    heir->emptied_at = heir->generation;
 }
 
 void volume_lineage_overrule(struct volume_edits *e, const char *name, struct id rival,
@@ -136,7 +146,8 @@ static bool is_news(const struct store *s, const VolumeRecord *r, const struct n
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__MOVED)
         return false;
     if (n->said->generation > 0)
-        return copy == NULL || n->said->generation > copy->generation;
+        return copy == NULL || n->said->generation > copy->generation ||
+               (n->said->generation == copy->generation && n->said->emptied_at > copy->emptied_at);
     if (copy != NULL) /* the record was written anew, and has made up another lineage */
         return copy->generation == 0 && !is_in(copy, lineage);
     const VolumeCopy *head = head_of(s, r, lineage);
@@ -149,7 +160,7 @@ static bool awaits_report(const struct volume_edits *e, const struct volume_repo
 {
     const VolumeCopy *head = head_of(e->store, volume_edits_read(e, name), lineage);
     const struct node *n = head != NULL ? store_node(e->store, field_id(head->node_id)) : NULL;
-    return !volume_node_is_lost(n) && volume_node_can_move(e->store, n) &&
+    return n != NULL && !volume_node_is_lost(n) && volume_node_can_move(e->store, n) &&
            volume_reports_of(reports, n->id) == NULL;
 }
 
@@ -229,6 +240,7 @@ static void take(struct volume_edits *e, const struct volume_reports *reports, c
     struct id successor = n->said->is_abandoned ? field_id(n->said->successor) : (struct id){0};
     VolumeCopy *copy = volume_edit_copy(e, name, n->node);
     set_rank(copy, lineage, n->said->generation, successor);
+    copy->emptied_at = n->said->emptied_at;
     if (n->said->generation > 0 && n->said->is_abandoned)
         abandon(e, copy);
     else if (n->said->generation > 0)

@@ -22,6 +22,10 @@
  * `from` none it was chosen, and stays in its own lineage. */
 void volume_lineage_succeed(struct volume_edits *e, const char *name, struct id from, struct id to);
 
+/* The same for a copy on `to` that begins without the data. */
+void volume_lineage_succeed_empty(struct volume_edits *e, const char *name, struct id from,
+                                  struct id to);
+
 /* Abandons the copy on `rival`, which is of another lineage, in favour of that on `chosen`. */
 void volume_lineage_overrule(struct volume_edits *e, const char *name, struct id rival,
                              struct id chosen);

@@ -259,6 +259,12 @@ START_TEST(a_superseded_copy_is_the_last_one_until_its_data_is_within_reach_else
     ck_assert_str_eq(nodes_of(r, "db"), "c");
     ck_assert(is_last_copy(r, "a")); /* c has files, but began empty */
     rig_free(r);
+
+    r = after_move();
+    given_files_on(r, "c"); /* restored from a backup */
+    choose(r, "b", "c");
+    ck_assert(!is_last_copy(r, "a"));
+    rig_free(r);
 }
 END_TEST
 
