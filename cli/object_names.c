@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/base/api_token.h"
 #include "cli/base/client.h"
 #include "cli/context/context.h"
 #include "common/json.h"
@@ -71,6 +72,16 @@ static void ask(struct client *c, const struct source *s, json_t *names)
     response_done(&response);
 }
 
+/* A token that is limited to stacks may not list the host's images and volumes, and asking would
+ * put a refusal into the audit trail. */
+static bool is_closed(const struct app *a, struct client *c, const struct source *s)
+{
+    struct app asking = *a;
+    asking.client = c;
+    return (strcmp(s->kind, "image") == 0 || strcmp(s->kind, "volume") == 0) &&
+           api_token_is_scoped(&asking);
+}
+
 json_t *object_names(struct app *a, const char *kind, size_t kind_len)
 {
     json_t *names = json_object();
@@ -79,7 +90,7 @@ json_t *object_names(struct app *a, const char *kind, size_t kind_len)
             continue;
         struct client *c = NULL;
         struct err e = {0};
-        if (context_open_client(a, &c, &e) == 0)
+        if (context_open_client(a, &c, &e) == 0 && !is_closed(a, c, s))
             ask(c, s, names);
         client_free(c);
     }

@@ -8,13 +8,13 @@
 #include "manager/api/request/scoped.h"
 #include "proto/spec/stack_label.h"
 
-static void set_stack(struct request *q, const char *stack)
+static void set_stack(const struct request *q, const char *stack)
 {
     if (stack[0] != '\0' && http_header_is_valid(AUDIT_STACK_HEADER, stack))
         http_reply_header(q->http, AUDIT_STACK_HEADER, stack);
 }
 
-void subject_set(struct request *q, const char *name, ProtobufCBinaryData id)
+void subject_set(const struct request *q, const char *name, ProtobufCBinaryData id)
 {
     if (name[0] != '\0' && http_header_is_valid(API_OBJECT_HEADER, name))
         http_reply_header(q->http, API_OBJECT_HEADER, name);

@@ -9,7 +9,7 @@ struct request;
 
 /* Puts API_OBJECT_HEADER and API_OBJECT_ID_HEADER on the answer, and AUDIT_STACK_HEADER if the
  * store has the object in a stack. `id` may be empty. */
-void subject_set(struct request *q, const char *name, ProtobufCBinaryData id);
+void subject_set(const struct request *q, const char *name, ProtobufCBinaryData id);
 /* Names in AUDIT_DETAIL_HEADER what the request was refused for: "volume=bank_data". */
 void subject_set_reference(const struct request *q, const char *kind, const char *name);
 /* As subject_set() for the first service, node or resource that `c` puts or removes, if any. */

@@ -82,10 +82,14 @@ int scoped_check_resource(const struct request *q, const Resource *o, struct err
 {
     if (is_unscoped(q))
         return 0;
-    if (o->network != NULL && o->network->ingress)
-        return err_set(e, ERR_DENIED,
-                       "the ingress network serves all stacks: ask an admin to create it");
-    return check_resource_name(q, o->kind, o->name, stack_of_labels(o->labels, o->n_labels), e);
+    int rv =
+        o->network != NULL && o->network->ingress
+            ? err_set(e, ERR_DENIED,
+                      "the ingress network serves all stacks: ask an admin to create it")
+            : check_resource_name(q, o->kind, o->name, stack_of_labels(o->labels, o->n_labels), e);
+    if (rv < 0)
+        subject_set(q, o->name, (ProtobufCBinaryData){0});
+    return rv;
 }
 
 static const struct part {

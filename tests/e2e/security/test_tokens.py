@@ -376,7 +376,7 @@ def test_each_refused_command_is_one_audit_line_and_an_allowed_one_adds_none(swa
         assert (done.returncode == 0) == succeeds, (command, done.stderr)
         lines = swarm.lab.api("h2").get("/swarm.v1/audit?filters=" + quote({"who": ["tries"], "result": ["refused"]}))
         new, seen = lines.json[seen:], len(lines.json)
-        return [(re.sub(r"/v1\.\d+", "", line["Action"]), line["Object"]) for line in new]
+        return [(re.sub(r"/v1\.\d+", "", line["Action"]), line.get("Object")) for line in new]
 
     for command, action, target in (
             ("swarm exec bank_web id", "container.exec", "bank_web"),
@@ -388,6 +388,7 @@ def test_each_refused_command_is_one_audit_line_and_an_allowed_one_adds_none(swa
             ("swarm volume backup bank_data -o /dev/null", "volume.backup", "bank_data"),
             ("swarm volume rm --node h1 bank_data", "volume.remove", "bank_data"),
             ("swarm top shop_web aux", "container.top", "shop_web.1"),
+            ("swarm network create -d overlay bank_new", "network.create", "bank_new"),
             ("swarm stack ps bank", "stack.ps", "bank"),
             ("/usr/bin/docker service ps bank_web", "GET /services", "bank_web"),
             ("/usr/bin/docker service logs bank_web", "GET /services/bank_web", "bank_web"),
@@ -396,7 +397,7 @@ def test_each_refused_command_is_one_audit_line_and_an_allowed_one_adds_none(swa
     for command in ("exec shop_web true", "logs shop_web", "inspect shop_web", "service ls", "stack ps shop",
                     "volume backup shop_data -o /dev/null"):
         assert refusals("swarm " + command, True) == [], command
-    for command in ("logs shop_wbe", "service inspect nothing"):
+    for command in ("logs shop_wbe", "inspect nothing", "service inspect nothing"):
         assert refusals("swarm " + command, False) == [], command
     hidden = swarm.as_shop("GET", "/services/bank_web")
     assert hidden.status == 404 and "bank" not in str(hidden.headers)
