@@ -3,12 +3,31 @@
 
 #include "common/mem.h"
 #include "manager/store/objects/change_object.h"
+#include "manager/store/rules/recovery.h"
 #include "proto/node.pb-c.h"
 
 #define REMOVALS_MAX 16 /* for one report; each removal causes another report */
 
+void kept_note_removed(struct kept_removed *removed, struct id service)
+{
+    removed->ring[removed->next++ % KEPT_REMOVED_MAX] = service;
+}
+
+/* The epoch is 1, or the time of the last recovery in seconds (recovery_next_epoch()). Nodes run a
+ * lost service until they return, which may be some time after that. */
+static bool may_be_of_lost_service(const struct store *s, const struct kept_removed *removed,
+                                   const NodeVolume *v)
+{
+    for (size_t i = 0; i < KEPT_REMOVED_MAX; i++)
+        if (id_equal(removed->ring[i], field_id(v->kept_for_service)))
+            return false;
+    return v->created_ns < RECOVERY_ADMIT_NS ||
+           (uint64_t)(v->created_ns - RECOVERY_ADMIT_NS) / 1000000000 <= store_cluster(s)->epoch;
+}
+
 void kept_remove_orphans(const struct store *s, const struct volume_reports *reports,
-                         struct id node, const struct volumes_ops *ops, void *arg)
+                         const struct kept_removed *removed, struct id node,
+                         const struct volumes_ops *ops, void *arg)
 {
     if (!volume_reports_are_fresh(reports, node))
         return;
@@ -16,7 +35,8 @@ void kept_remove_orphans(const struct store *s, const struct volume_reports *rep
     for (size_t i = 0, sent = 0; i < report->n_volumes && sent < REMOVALS_MAX; i++) {
         const NodeVolume *v = report->volumes[i];
         struct id service = field_id(v->kept_for_service);
-        if (id_is_none(service) || v->n_users > 0 || store_service(s, service) != NULL)
+        if (id_is_none(service) || v->n_users > 0 || store_service(s, service) != NULL ||
+            may_be_of_lost_service(s, removed, v))
             continue;
         VolumeRemoval removal = VOLUME_REMOVAL__INIT;
         removal.request_id = v->kept_for_service; /* no request waits for the answer */

@@ -1,13 +1,26 @@
 /* kept.h - removes the anonymous volumes that nodes have kept for services which no longer exist.
- */
+ *
+ * A restore or a recovery also loses services that nobody has removed. So a volume that is as old
+ * as the last of those goes only if this leader has seen its service being removed. */
 #ifndef MANAGER_VOLUMES_KEPT_H
 #define MANAGER_VOLUMES_KEPT_H
 
 #include "manager/store/volumes/volume_reports.h"
 #include "manager/volumes/volumes.h"
 
+#define KEPT_REMOVED_MAX 256
+
+/* The services that were removed last under this leader. Starts zeroed. */
+struct kept_removed {
+    struct id ring[KEPT_REMOVED_MAX];
+    size_t next;
+};
+
+void kept_note_removed(struct kept_removed *removed, struct id service);
+
 /* Asks the node to remove some of them. Call it again after the node's next report. */
 void kept_remove_orphans(const struct store *s, const struct volume_reports *reports,
-                         struct id node, const struct volumes_ops *ops, void *arg);
+                         const struct kept_removed *removed, struct id node,
+                         const struct volumes_ops *ops, void *arg);
 
 #endif

@@ -48,7 +48,8 @@ struct volumes {
     struct map seen;        /* review.h */
     struct round round;
     bool must_review, depends_on_tasks;
-    bool has_lost_service;                  /* nodes may have kept anonymous volumes for it */
+    bool has_lost_service; /* nodes may have kept anonymous volumes for it */
+    struct kept_removed removed_services;
     struct removal removals[REMOVALS_KEPT]; /* a ring */
     size_t next_removal;
 };
@@ -124,6 +125,8 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         const struct service *svc = store_service(v->store, e->id);
         if (svc != NULL && volume_use_is_possible(svc, svc->spec->spec))
             mark_slot(v, e->id, 0);
+        if (svc == NULL)
+            kept_note_removed(&v->removed_services, e->id);
         v->has_lost_service |= svc == NULL;
         mark_review(v);
     } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__VOLUME) {
@@ -269,7 +272,7 @@ static void remove_kept_of_lost_services(struct volumes *v)
     v->has_lost_service = false;
     for (const struct node *n = store_next_node(v->store, NULL); n != NULL;
          n = store_next_node(v->store, n))
-        kept_remove_orphans(v->store, v->reports, n->id, v->ops, v->arg);
+        kept_remove_orphans(v->store, v->reports, &v->removed_services, n->id, v->ops, v->arg);
 }
 
 /* Claims come first: a move must know all users of its volume. */
@@ -363,7 +366,7 @@ void volumes_on_note(struct volumes *v, struct id node, uint16_t method, const u
         mark_review(v);
     } else if (method == METHOD__VOLUMES && volume_reports_take_volumes(v->reports, node, p, n)) {
         volume_orders_expect(&v->orders, node);
-        kept_remove_orphans(v->store, v->reports, node, v->ops, v->arg);
+        kept_remove_orphans(v->store, v->reports, &v->removed_services, node, v->ops, v->arg);
         mark_review(v);
         v->ops->on_report(v->arg);
     }
