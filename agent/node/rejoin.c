@@ -261,6 +261,7 @@ void rejoin_on_timeout(struct node *n)
 void rejoin_stop(struct node *n)
 {
     hang_up(n);
+    node_drop_join(n);
     address_choice_done(&n->rejoin.choice);
     n->rejoin = (struct rejoin){0};
 }

@@ -204,7 +204,9 @@ static int answer(struct joins *j, const struct pending *call, struct err *e)
                               node->o->state != NODE__STATE__READY;
     if (!call->is_renewal && cluster->ca->changes_keys && node->o->root_step != 0 &&
         !returns_to_restore)
-        return err_set(e, ERR_DENIED, "node %s has already joined, and its key was replaced",
+        return err_set(e, ERR_DENIED,
+                       "node %s has already joined, and its key was replaced: run `swarm leave "
+                       "--force`, and join again",
                        id_text(call->node).s);
     bool is_for_next = call->is_renewal && cluster->ca->changes_keys;
     if (is_for_next && call->next_csr == NULL)
