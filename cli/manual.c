@@ -28,6 +28,8 @@ static const struct entry environment[] = {
      "Registry logins in the format of config.json, used where that has none."},
     {"SWARM_TOKEN_FILE", "The default of --token-file."},
     {"SWARM_REQUEST_ID", "The default of --request-id."},
+    {"SWARM_MONITOR",
+     "How long a command that waits watches new tasks of a service without --update-monitor (5s)."},
 };
 
 static const struct {

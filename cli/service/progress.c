@@ -21,8 +21,10 @@
 
 void progress_init(struct progress *p)
 {
-    *p = (struct progress){
-        .converged_since_ms = -1, .unplaced_since_ms = -1, .looping_since_ms = -1};
+    *p = (struct progress){.verify_ms = PROGRESS_VERIFY_MS,
+                           .converged_since_ms = -1,
+                           .unplaced_since_ms = -1,
+                           .looping_since_ms = -1};
 }
 
 void progress_follow(struct progress *p, int64_t version)
@@ -295,10 +297,10 @@ static void look_at_nodes(struct progress *p, const json_t *service, const json_
     }
 }
 
-static int64_t monitor_ms(const json_t *service)
+static int64_t monitor_ms(const struct progress *p, const json_t *service)
 {
     const json_t *ns = spec_get(service, "Spec.UpdateConfig.Monitor");
-    return json_is_integer(ns) ? json_integer_value(ns) / 1000000 : PROGRESS_VERIFY_MS;
+    return json_is_integer(ns) ? json_integer_value(ns) / 1000000 : p->verify_ms;
 }
 
 static void set_message(struct progress *p, const char *text)
@@ -521,20 +523,19 @@ static enum progress_verdict judge_health(struct progress *p, int64_t now_ms, co
 }
 
 /* How long all tasks must be seen running. Those that the server has monitored in an update are
- * not watched a second time; one that began to run after the update, briefly. */
-static int64_t watch_ms(const json_t *service, const json_t *tasks)
+ * not watched a second time; one that began to run after the update, no longer than the default. */
+static int64_t watch_ms(const struct progress *p, const json_t *service, const json_t *tasks)
 {
     int64_t completed_ns, since_ns;
     size_t i;
     json_t *t;
     if (!time_parse_rfc3339(spec_text(service, "UpdateStatus.CompletedAt"), &completed_ns))
-        return monitor_ms(service);
+        return monitor_ms(p, service);
     json_array_foreach((json_t *)tasks, i, t)
         if (spec_says(t, "Status.State", "running") &&
             time_parse_rfc3339(spec_text(t, "Status.Timestamp"), &since_ns) &&
             since_ns > completed_ns)
-            return monitor_ms(service) < PROGRESS_VERIFY_MS ? monitor_ms(service)
-                                                            : PROGRESS_VERIFY_MS;
+            return monitor_ms(p, service) < p->verify_ms ? monitor_ms(p, service) : p->verify_ms;
     return 0;
 }
 
@@ -602,7 +603,7 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     if (p->converged_since_ms < 0)
         p->converged_since_ms = now_ms;
     bool verified = has_run || p->job || p->n_slots == 0 ||
-                    now_ms - p->converged_since_ms >= watch_ms(service, tasks);
+                    now_ms - p->converged_since_ms >= watch_ms(p, service, tasks);
     if (!verified || update_is_running(service))
         return PROGRESS_WAIT;
     json_decref(p->published);

@@ -22,8 +22,9 @@
 #define PROGRESS_IMAGE_FAILURES 3
 /* A task that fits nowhere for so long will not be placed while we look on. */
 #define PROGRESS_PLACEMENT_MS 10000
-/* How long all tasks must run before we call it converged, unless UpdateConfig.Monitor says. */
-#define PROGRESS_VERIFY_MS 1000
+/* How long all tasks must run before we call it converged, unless UpdateConfig.Monitor says.
+ * As in Docker, and as the manager watches the tasks of an update. */
+#define PROGRESS_VERIFY_MS 5000
 /* A service that still crashes so long after we first saw its crash loop is given up. */
 #define PROGRESS_CRASH_LOOP_MS 60000
 
@@ -63,6 +64,7 @@ struct progress {
     /* A crash loop is waited out: the user gave a --timeout, or the service may need another one
      * that is still starting. May be set before any step. */
     bool outwaits_crash_loop;
+    int64_t verify_ms; /* PROGRESS_VERIFY_MS; may be set before the first step */
     bool rolling_back, job;
     bool seemed_failed;   /* the job or the renewal, at the look before */
     char *message;        /* what explains the verdict, or NULL */

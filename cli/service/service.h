@@ -27,6 +27,8 @@ int service_inspect(struct app *a, const struct opts *o, struct err *e);
 /* The table of `service ls`, for services that were asked for with their status. */
 int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e);
 
+/* For progress.verify_ms: $SWARM_MONITOR, or the default. Warns of a value that cannot be read. */
+int64_t service_verify_ms(const struct app *a);
 /* ERR_INVALID if --timeout is no duration: to be asked before anything is changed. */
 int service_wait_check(const struct opts *o, struct err *e);
 

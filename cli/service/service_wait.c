@@ -275,12 +275,26 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
     }
 }
 
+int64_t service_verify_ms(const struct app *a)
+{
+    const char *text = getenv("SWARM_MONITOR");
+    int64_t ns = 0;
+    if (text == NULL || text[0] == '\0')
+        return PROGRESS_VERIFY_MS;
+    if (units_parse_duration(text, &ns, NULL) == 0 && ns >= 0)
+        return ns / 1000000;
+    (void)fprintf(a->err,
+                  "WARNING: $SWARM_MONITOR is ignored: it must be a duration, such as 30s\n");
+    return PROGRESS_VERIFY_MS;
+}
+
 static int look_on(struct app *a, struct watch *w, struct err *e)
 {
     sigset_t old;
     struct progress p;
     CLEANUP(closep) int interrupt_fd = open_interrupt(&old);
     progress_init(&p);
+    p.verify_ms = service_verify_ms(a);
     p.replaced_version = w->replaced_version;
     p.renews = w->renews;
     p.outwaits_crash_loop = w->deadline_ms >= 0;

@@ -391,10 +391,12 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
 {
     struct roll r = {.p = p, .goal = goal, .n = json_array_size(steps)};
     r.steps = xcalloc(r.n + 1, sizeof(*r.steps));
+    int64_t verify_ms = service_verify_ms(p->a);
     for (size_t i = 0; i < r.n; i++) {
         r.steps[i].o = json_array_get(steps, i);
         r.steps[i].name = spec_text(r.steps[i].o, "Name");
         progress_init(&r.steps[i].progress);
+        r.steps[i].progress.verify_ms = verify_ms;
         if (json_get(r.steps[i].o, "Spec") != NULL)
             r.steps[i].progress.replaced_version =
                 json_integer_value(spec_get(r.steps[i].o, "There.Version.Index"));

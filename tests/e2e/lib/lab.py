@@ -11,6 +11,7 @@ LAB = os.path.join(ROOT, "deploy", "lab")
 PREFIX = "e2e"  # then the pid of the test run, then a number
 
 _numbers = itertools.count(1)
+os.environ.setdefault("SWARM_MONITOR", "1s")  # hundreds of services are created, and the default is 5s
 
 
 class Lab:

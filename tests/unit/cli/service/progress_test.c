@@ -80,6 +80,8 @@ START_TEST(a_task_that_stops_starts_the_wait_again)
     (void)step(&p, 0, two_replicas, RUNNING, false);
     (void)step(&p, 500, two_replicas, "[" TASK(1, "n1", "running", "") "]", false);
     ck_assert_int_eq(step(&p, 1000, two_replicas, RUNNING, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 5999, two_replicas, RUNNING, false), PROGRESS_WAIT); /* as Docker */
+    ck_assert_int_eq(step(&p, 6000, two_replicas, RUNNING, false), PROGRESS_CONVERGED);
     progress_done(&p);
 }
 END_TEST
@@ -206,7 +208,7 @@ START_TEST(a_rollback_is_a_failure_unless_it_was_asked_for)
     progress_init(&p);
     ck_assert_int_eq(step(&p, 0, rolled_back, RUNNING, false), PROGRESS_ROLLED_BACK);
     ck_assert_int_eq(step(&p, 0, rolled_back, RUNNING, true), PROGRESS_WAIT);
-    ck_assert_int_eq(step(&p, 2000, rolled_back, RUNNING, true), PROGRESS_CONVERGED);
+    ck_assert_int_eq(step(&p, PROGRESS_VERIFY_MS, rolled_back, RUNNING, true), PROGRESS_CONVERGED);
     progress_done(&p);
 }
 END_TEST
