@@ -331,11 +331,12 @@ static void off_meanwhile(struct sim *sim)
     for (unsigned node = 0; node <= 1; node++) {
         while (!swarm_demote(t->swarm, node))
             run_ms(t, 100);
-        await_settled(t);
+        run_ms(t, 10000);
     }
+    expect(t, !sim->servers[1].up && !sim->servers[2].up, "the old ones have stopped");
     sim->servers[3].has_no_session = true;
     sim_server_boot(&sim->servers[3]);
-    run_ms(t, 5000);
+    await_settled(t);
     end(t);
 }
 
