@@ -342,9 +342,12 @@ static void on_api_stops(struct api_stream *s)
     on_hold_over(&CONTAINER_OF(s, struct line, in_api)->hold);
 }
 
+/* MANAGER_LIST marks only the lists that are sent in slices. */
 static bool is_list(const struct route *route)
 {
-    return route != NULL && route->manager == MANAGER_LIST;
+    return route != NULL &&
+           (route->manager == MANAGER_LIST || strcmp(route->pattern, "/secrets") == 0 ||
+            strcmp(route->pattern, "/configs") == 0);
 }
 
 /* What clients ask before they act on an object: a list, or a GET by its name. */

@@ -48,6 +48,18 @@ static bool is_wanted(const struct resource *r, const struct noun *noun, const s
            filters_match_labels(f, "label", r->o->labels, r->o->n_labels);
 }
 
+/* Clients find the secrets and configs of `service create` by filtering the list by name. */
+static void note_hidden_name(const struct request *q, const struct noun *noun,
+                             const struct filters *f)
+{
+    const char *name;
+    for (size_t i = 0; (name = filters_next(f, "name", &i)) != NULL;) {
+        const struct resource *r = store_resource_named(q->api->store, noun->kind, name);
+        if (r != NULL && !scoped_may_use_resource(q, r->o))
+            return;
+    }
+}
+
 static void list(struct request *q, const struct noun *noun)
 {
     static const char *const known[] = {"id", "name", "names", "label", NULL};
@@ -57,6 +69,7 @@ static void list(struct request *q, const struct noun *noun)
         reply_error(q, &e);
         return;
     }
+    note_hidden_name(q, noun, &f);
     struct json_writer w = {0};
     const struct store *s = q->api->store;
     jw_begin(&w, '[');
