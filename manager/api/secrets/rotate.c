@@ -22,6 +22,7 @@
 #include "manager/api/request/subject.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/scoped_spec.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/rules/rollout.h"
@@ -206,6 +207,20 @@ static void put_service(const struct request *q, Change *c, const struct target 
     change_put_service(c, o);
 }
 
+/* A scope may not update such a service, and a new config can be a new program for it. */
+static int check_confinement(const struct target *t, struct err *e)
+{
+    for (const struct service *svc = next_user(t, NULL); svc != NULL; svc = next_user(t, svc)) {
+        const char *way = lsm_spec_way_out(svc->o->spec->task->container);
+        if (way != NULL)
+            return err_set(e, ERR_DENIED,
+                           "%s %s is in use by service %s, which has %s: a token that is limited "
+                           "to stacks may not update it; ask an admin",
+                           word_of(t->kind), t->name, svc->o->spec->name, way);
+    }
+    return 0;
+}
+
 static int put_services(const struct request *q, Change *c, const struct target *t, struct err *e)
 {
     for (const struct service *svc = next_user(t, NULL); svc != NULL; svc = next_user(t, svc)) {
@@ -370,6 +385,8 @@ static void set(struct request *q)
     int rv = scoped_check_users(q, wanted, &e);
     if (rv == 0 && q->role != ROLE_ADMIN)
         rv = confine_check_file(t.store, t.kind, t.name, &e);
+    if (rv == 0 && scope_is_limited(&q->scope))
+        rv = check_confinement(&t, &e);
     if (rv == 0) {
         t.id = put_version(q, c, wanted);
         rv = put_services(q, c, &t, &e);

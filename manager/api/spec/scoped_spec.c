@@ -10,6 +10,7 @@
 #include "manager/api/request/scoped_names.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/spec/attachments.h"
+#include "manager/api/spec/confine.h"
 #include "manager/api/spec/lsm_spec.h"
 #include "manager/store/versions.h"
 #include "proto/spec/stack_label.h"
@@ -225,12 +226,27 @@ static int check_task(const struct request *q, const ServiceSpec *spec, const js
     return 0;
 }
 
+/* Is a service that the caller may update confined as `c` is? Then a new one gives the caller no
+ * more than it has. The job of `stack run` is such a copy. */
+static bool has_confinement_already(const struct request *q, const ContainerSpec *c)
+{
+    const struct store *s = q->api->store;
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        if (!service_is_deleted(svc) && scoped_sees_service(&q->scope, svc) &&
+            !lsm_spec_may_weaken(svc->o->spec->task->container, c) &&
+            confine_check_service(s, svc, NULL) == 0)
+            return true;
+    return false;
+}
+
 static int check_confinement(const struct request *q, const ServiceSpec *spec, struct err *e)
 {
     const struct service *old = store_service_named(q->api->store, spec->name);
     const ContainerSpec *c = spec->task->container;
     const char *way = lsm_spec_way_out(c);
-    if (!lsm_spec_may_weaken(old != NULL ? old->o->spec->task->container : NULL, c))
+    if (!lsm_spec_may_weaken(old != NULL ? old->o->spec->task->container : NULL, c) ||
+        (old == NULL && has_confinement_already(q, c)))
         return 0;
     return err_set(e, ERR_DENIED,
                    "service %s would have %s: a token that is limited to stacks may not change how "

@@ -333,8 +333,25 @@ def test_the_profile_that_an_admin_has_chosen_stays(swarm: Swarm) -> None:
         for body, status in ((spec(swarm, "shop_strict"), 403), (strict, 200)):
             version = swarm.get("/services/shop_strict")["Version"]["Index"]
             assert swarm.as_shop("POST", f"/services/shop_strict/update?version={version}", body).status == status
+        assert swarm.as_shop("POST", "/services/create", {**strict, "Name": "shop_copy"}).status == 201
     finally:
         swarm.lab.api("h1").delete("/services/shop_strict")
+        swarm.lab.api("h1").delete("/services/shop_copy")
+
+
+def test_the_config_of_an_unconfined_service_cannot_be_set(swarm: Swarm) -> None:
+    api = swarm.lab.api("h1")
+    config = {"Name": "shop_script", "Labels": {LABEL: "shop"}, "Data": "b25l"}
+    reference = {"ConfigID": api.post("/configs/create", config).json["ID"], "ConfigName": "shop_script",
+                 "File": {"Name": "f", "UID": "0", "GID": "0", "Mode": 0o444}}
+    loose = spec(swarm, "shop_loose", Configs=[reference], Privileges={"AppArmor": {"Mode": "disabled"}})
+    try:
+        assert api.post("/services/create", loose).status == 201
+        answer = swarm.as_shop("POST", "/swarm.v1/configs/set", {**config, "Data": "dHdv"})
+        assert answer.status == 403 and "AppArmor turned off" in answer.text
+    finally:
+        api.delete("/services/shop_loose")
+        api.delete("/configs/shop_script")
 
 
 def status_of_create(swarm: Swarm, image: str, *headers: str, token: str = "") -> int:
