@@ -235,7 +235,7 @@ static void print_failure(FILE *f, const json_t *failure, int64_t now_ns)
         buf_addf(&line, ": %s", spec_text(failure, "Error"));
     else if (spec_says(failure, "State", "complete"))
         buf_adds(&line, ": a service's command must keep running; for one that ends, use --mode "
-                        "replicated-job, or --restart-delay to repeat it");
+                        "replicated-job, or a --restart-delay above 5s to repeat it");
     if (alike > 0)
         buf_addf(&line, " (also in %lld other slot%s)", alike, alike > 1 ? "s" : "");
     CLEANUP(freep) char *text = app_escaped(buf_str(&line));

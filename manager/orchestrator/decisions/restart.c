@@ -53,7 +53,5 @@ struct restart restart_take_over(const struct task *stopped, int64_t now_ns)
 
 bool restart_ends_period(const struct task *t)
 {
-    const RestartPolicy *policy = t->spec->spec->restart;
-    return t->state == TASK_STATE__COMPLETE && policy != NULL && policy->has_delay &&
-           policy->delay_ns > RESTART_DELAY_NS;
+    return t->state == TASK_STATE__COMPLETE && task_has_period(t);
 }

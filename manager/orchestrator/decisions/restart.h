@@ -6,8 +6,7 @@
 #include <stdint.h>
 
 #include "manager/store/objects/objects.h"
-
-#define RESTART_DELAY_NS INT64_C(5000000000) /* Docker's default */
+#include "manager/store/rules/periodic.h"
 
 struct restart {
     bool allowed;

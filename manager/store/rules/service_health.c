@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/loss.h"
+#include "manager/store/rules/periodic.h"
 #include "manager/store/rules/rollout.h"
 
 #define SECOND_NS     INT64_C(1000000000)
@@ -16,8 +17,6 @@
 #define FAST_LOOP_NS  (60 * SECOND_NS)  /* a second crash within this time makes a loop */
 #define SLOW_LOOP_NS  (600 * SECOND_NS) /* so does a third one within this time */
 #define START_NS_MAX  (600 * SECOND_NS) /* a task that makes no progress for longer is missing */
-/* Clients send this restart delay with any restart flag, so it does not show that one was meant. */
-#define DEFAULT_DELAY_NS (5 * SECOND_NS)
 
 /* clang-format off */
 static const struct {
@@ -75,10 +74,8 @@ static int64_t life_ns(const struct task *t)
 
 static bool is_periodic(const struct task *t)
 {
-    const RestartPolicy *policy = t->spec->spec->restart;
-    return policy != NULL && policy->has_delay && policy->delay_ns > 0 &&
-           policy->delay_ns != DEFAULT_DELAY_NS &&
-           policy->condition == RESTART_POLICY__CONDITION__ANY;
+    return task_has_period(t) &&
+           t->spec->spec->restart->condition == RESTART_POLICY__CONDITION__ANY;
 }
 
 static bool has_crashed(const struct task *t)

@@ -5,7 +5,7 @@
  * records alone, so a new leader gives the same answer.
  *
  * A task has crashed if it failed, or if it exited with 0 within seconds and is restarted without a
- * delay that the user gave. A slot is in a crash loop after two crashes in a row, the second within
+ * period (see periodic.h). A slot is in a crash loop after two crashes in a row, the second within
  * a minute, or after three, the later ones within ten minutes each. The loop ends with another
  * spec, or when a task has clearly outlived those that crashed. A job has no crash loops. */
 #ifndef MANAGER_STORE_RULES_SERVICE_HEALTH_H

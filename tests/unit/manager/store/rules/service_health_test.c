@@ -149,12 +149,14 @@ START_TEST(exits_with_0_are_a_loop_only_without_a_restart_delay)
     then_health("down");
     given_free(g);
 
-    begin(spec_with_delay(5));
-    task = given_task(g, "web", 1, TASK_STATE__RUNNING, "a");
-    when_restarted(1, TASK_STATE__COMPLETE, 0);
-    when_restarted(1, TASK_STATE__COMPLETE, 0);
-    then_health("crash-loop");
-    given_free(g);
+    for (int64_t delay_s = 0; delay_s <= 5; delay_s++) {
+        begin(spec_with_delay(delay_s));
+        task = given_task(g, "web", 1, TASK_STATE__RUNNING, "a");
+        when_restarted(1, TASK_STATE__COMPLETE, 0);
+        when_restarted(1, TASK_STATE__COMPLETE, 0);
+        then_health("crash-loop");
+        given_free(g);
+    }
 }
 END_TEST
 
