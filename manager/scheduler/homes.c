@@ -525,6 +525,19 @@ static bool waits_for_report(const struct homing *h)
     return false;
 }
 
+/* Is the claim one for a new volume that its first task has yet to create, in place of the
+ * superseded copy `v`? Restored state may instead have a first claim on `v` itself. */
+static bool is_for_new_volume(const struct store *s, const VolumeRecord *r,
+                              const VolumeClaim *claim, const NodeVolume *v)
+{
+    const struct task *only = store_task(s, field_id(claim->only_task));
+    const VolumeCopy *copy = volume_copy_on(r, field_id(claim->node_id));
+    bool is_same_copy = copy != NULL && v->lineage != NULL &&
+                        id_equal(field_id(copy->lineage), field_id(v->lineage->id)) &&
+                        copy->generation <= v->lineage->generation;
+    return claim->only_task.len > 0 && !is_same_copy && (only == NULL || !task_has_run(only));
+}
+
 /* The agent gives a task an empty volume in place of a superseded copy. True if the slot is bound
  * to one: the node is about to make it current again, or h->why. */
 static bool waits_for_superseded(struct homing *h)
@@ -540,7 +553,7 @@ static bool waits_for_superseded(struct homing *h)
             continue;
         if (volume_reports_await_revival(h->reports, r, name, h->homes[i]))
             return true;
-        if (h->uses.v[i].is_shared || claim->only_task.len > 0 || v->bytes == 0)
+        if (h->uses.v[i].is_shared || v->bytes == 0 || is_for_new_volume(s, r, claim, v))
             continue;
         CLEANUP(freep) char *advice = volume_choice_advice(s, h->reports, r, name, (struct id){0});
         h->why = xasprintf("no suitable node (volume %s has moved from node %s to a node that no "

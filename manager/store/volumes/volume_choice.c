@@ -217,6 +217,8 @@ void volume_choose(struct volume_edits *e, const struct volume_reports *reports,
     if (superseded != NULL && superseded->lineage != NULL &&
         superseded->lineage->generation > chosen->generation)
         chosen->generation = superseded->lineage->generation;
+    if (superseded != NULL && superseded->lineage != NULL) /* it still lacks what came before */
+        chosen->emptied_at = superseded->lineage->emptied_at;
     const NodeVolume *v = volume_reports_find(reports, to, name, NODE_VOLUME__STATE__CURRENT);
     if (v != NULL && !has_files(v))
         volume_lineage_succeed_empty(e, name, from, to);

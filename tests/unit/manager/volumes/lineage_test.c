@@ -297,6 +297,43 @@ START_TEST(no_task_starts_empty_while_the_target_of_a_forgotten_move_is_silent)
 }
 END_TEST
 
+START_TEST(nor_if_the_backup_is_from_the_time_of_the_first_task)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    Resource *backup = back_up(r);
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    then_moved(r, "data", "a", "b");
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    scale_to_zero(r);
+    data_on(r, "b")->exists = false;
+    restore(r, backup);
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    assert_contains(error_of(r, "db"), "a (superseded), run: swarm volume release --to a data");
+    ck_assert_uint_eq(r->hosts.origins, 1);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_revived_copy_that_began_empty_does_not_stand_in_for_earlier_data)
+{
+    struct rig *r = after_move();
+    set_state(r, "b", DOWN);
+    release_slot(r, "data", "db");
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    set_port(r, given_node_with_id(r->g, "d", (struct id){.b = {1, 3}}), 2378);
+    run_for(r, 1000);
+    set_availability(r, "c", NODE_SPEC__AVAILABILITY__DRAIN);
+    then_moved(r, "data", "c", "d");
+    set_availability(r, "c", NODE_SPEC__AVAILABILITY__ACTIVE);
+    set_state(r, "d", DOWN);
+    choose(r, "d", "c");
+    ck_assert(data_on(r, "c") != NULL);
+    ck_assert(is_last_copy(r, "a"));
+    rig_free(r);
+}
+END_TEST
+
 START_TEST(a_final_copy_is_committed_although_its_source_is_lost)
 {
     struct rig *r = rig_new();
@@ -337,5 +374,7 @@ UNIT_MAIN("manager/volumes/lineage", a_restore_does_not_bring_back_the_abandoned
           a_superseded_copy_is_the_last_one_until_its_data_is_within_reach_elsewhere,
           a_superseded_copy_is_advised_and_can_be_chosen,
           no_task_starts_empty_while_the_target_of_a_forgotten_move_is_silent,
+          nor_if_the_backup_is_from_the_time_of_the_first_task,
+          a_revived_copy_that_began_empty_does_not_stand_in_for_earlier_data,
           a_final_copy_is_committed_although_its_source_is_lost,
           a_copy_is_claimed_as_long_as_its_service_exists)
