@@ -373,7 +373,7 @@ def restore(c, _shop, host):
     c.known = {other: set() for other in c.off}
     c.boot(*lost)
     c.unlock(*lost)
-    side_by_side(lambda other: c.is_ready(other) or c.rejoin(other), c.up)
+    side_by_side(lambda other: c.is_ready(other) or c.rejoin(other), [other for other in c.up if other != host])
     for node in c.get("/nodes"):
         if node["ID"] not in c.ids.values():
             c.swarm("node", "rm", "--force", node["ID"])
