@@ -15,7 +15,9 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define ARCHIVE_PATH "/swarm.v1/volumes/%s/archive"
+#define ARCHIVE_PATH   "/swarm.v1/volumes/%s/archive"
+#define LISTED_POLL_MS 20
+#define LISTED_POLLS   250
 
 const struct flag volume_backup_flags[] = {
     {"node", 0, FLAG_TEXT, "node",
@@ -120,6 +122,31 @@ static int open_archive(const char *path, int *ret_fd, struct err *e)
                : 0;
 }
 
+/* A node reports a restored volume to the leader a moment later. Until then `volume release --to`
+ * would be refused, and a new service would start on another node with an empty volume. */
+static void wait_until_listed(struct app *a, const char *volume, const char *node)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    struct err e = {0};
+    if (node == NULL) {
+        if (app_get(a, "/info", &info, &e) < 0 ||
+            !json_is_true(spec_get(info, "Swarm.ControlAvailable")))
+            return;
+        node = spec_text(info, "Swarm.NodeID");
+    }
+    for (int i = 0; i < LISTED_POLLS; i++) {
+        CLEANUP(json_decrefp) json_t *row = NULL;
+        int rv = volume_find_copy(a, volume, node, "--node", &row, &e);
+        bool is_awaited = rv == ERR_NOT_FOUND || spec_says(row, "State", "superseded");
+        if (!is_awaited || !client_pause(a->client, LISTED_POLL_MS))
+            return;
+    }
+    (void)fprintf(a->err,
+                  "Warning: the swarm does not list the restored volume yet. Wait until "
+                  "`%s volume ls` shows it before you start a service with it.\n",
+                  a->prog);
+}
+
 int volume_restore(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(query_done) struct query q;
@@ -137,8 +164,10 @@ int volume_restore(struct app *a, const struct opts *o, struct err *e)
     if (rv == 0 && answer.status >= 400)
         rv = response_error(&answer, e);
     warn_of_omissions(a, o->args[0], answer.headers);
-    if (rv == 0)
-        (void)fprintf(a->out, "Restored volume %s on %s%s\n", o->args[0],
-                      node != NULL ? "node " : "this host", node != NULL ? node : "");
-    return rv;
+    if (rv < 0)
+        return rv;
+    wait_until_listed(a, o->args[0], opts_is_set(o, "node") ? opts_text(o, "node") : node);
+    (void)fprintf(a->out, "Restored volume %s on %s%s\n", o->args[0],
+                  node != NULL ? "node " : "this host", node != NULL ? node : "");
+    return 0;
 }

@@ -65,6 +65,7 @@ def test_a_pipe_copies_a_volume_to_another_node(lab, work):
     swarm = f"{BUILT}/swarm -H unix:///run/swarm/swarm.sock"
     lab.exec("h1", "bash", "-o", "pipefail", "-c",
              f"{swarm} volume backup pgdata | gzip -1 | {swarm} volume restore --node h1 pgcopy -")
+    assert lab.api("h1").get("/swarm.v1/volumes/pgcopy").status == 200  # at once: a deploy may follow
     assert (data(lab, "h1", "pgcopy") / "table").read_bytes() == (data(lab, "h2", "pgdata") / "table").read_bytes()
 
 
