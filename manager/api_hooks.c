@@ -50,6 +50,8 @@ static struct id node_id(void *arg)
 static struct id leader_id(void *arg)
 {
     struct manager *m = arg;
+    if (m->raft == NULL) /* it has closed, while the API still has requests to finish */
+        return (struct id){0};
     const struct node *n = manager_node_of(m, raft_node_leader(m->raft));
     return n != NULL ? n->id : (struct id){0};
 }

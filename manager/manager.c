@@ -61,7 +61,7 @@ const char *manager_leader_addr(const struct manager *m)
 {
     if (m->leader != NULL)
         return NULL;
-    uint64_t id = raft_node_leader(m->raft);
+    uint64_t id = m->raft != NULL ? raft_node_leader(m->raft) : 0; /* it may close before the API */
     if (id == 0 || id == m->start.raft_id)
         return "";
     return address_book_best(&m->relocate.book, id, manager_addr_of(m, id));
