@@ -13,10 +13,24 @@
 #include "manager/raft/transport.h"
 #include "proto/port.h"
 
+static bool is_server(const struct manager *m, uint64_t raft_id)
+{
+    struct raft_node_server servers[RAFT_NODE_SERVERS_MAX];
+    size_t count = raft_node_servers(m->raft, servers, ARRAY_SIZE(servers));
+    for (size_t i = 0; i < count && i < ARRAY_SIZE(servers); i++)
+        if (servers[i].raft_id == raft_id)
+            return true;
+    return false;
+}
+
 static bool resolve(void *arg, uint64_t raft_id, char *host, uint16_t *port)
 {
     struct manager *m = arg;
-    const char *addr = address_book_next(&m->relocate.book, raft_id, manager_addr_of(m, raft_id));
+    const char *stored = manager_addr_of(m, raft_id);
+    uint64_t leader = m->raft != NULL ? raft_node_leader(m->raft) : 0;
+    if (stored[0] == '\0' && leader != 0 && leader != raft_id && !is_server(m, raft_id))
+        return false; /* a removed server, which libraft never stops dialling */
+    const char *addr = address_book_next(&m->relocate.book, raft_id, stored);
     return addr[0] != '\0' && host_port_parse(addr, SWARM_PORT, host, port, NULL) == 0;
 }
 
@@ -71,12 +85,14 @@ static int check_level(void *arg, uint64_t raft_id, uint32_t level, struct err *
     return levels_check(m->levels, raft_id, level, e);
 }
 
+/* libraft closes its end of a connection only when a write fails. A leader sends no heartbeat to a
+ * removed server, so without the redial it would keep one descriptor for each. */
 static void broken(void *arg, uint64_t raft_id)
 {
     struct manager *m = arg;
     if (raft_node_leader(m->raft) == raft_id)
         gate_set_follows(m->gate, false);
-    if (raft_node_leader(m->raft) != m->start.raft_id)
+    if (raft_node_leader(m->raft) != m->start.raft_id || !is_server(m, raft_id))
         raft_disk_redial(m->disk, raft_id);
 }
 

@@ -576,6 +576,7 @@ void transport_check_again(struct transport *t)
             t->ops->check_peer(t->arg, k->peer, stream_peer_certificate(k->tls), &e) == 0)
             continue;
         log_info("raft: server %016llx: %s -> closed", (unsigned long long)k->peer, e.msg);
+        k->broken = true;
         link_close(k);
     }
 }
