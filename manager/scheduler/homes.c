@@ -221,8 +221,8 @@ static bool waits_among_rivals(struct homing *h, size_t use, const struct node_l
     for (size_t i = 0; i < holders->n && i < RIVALS_NAMED_MAX; i++)
         buf_addf(&nodes, "%s%s", i > 0 ? ", " : "", volume_node_name(s, NULL, holders->v[i]));
     h->why =
-        xasprintf("no suitable node (volume %s has files on %zu nodes, and it is unknown which "
-                  "copy is current: %s); compare them with `swarm volume ls`, then run: swarm "
+        xasprintf("no suitable node (volume %s has files on %zu nodes, and " VOLUME_UNRANKED_WORDS
+                  ": %s); compare them with `swarm volume ls`, then run: swarm "
                   "volume release --to NODE %s",
                   u->name, holders->n, buf_str(&nodes), u->name);
     return true;

@@ -263,12 +263,28 @@ static void release_task(struct steering *st, const struct task *t)
     }
 }
 
+/* A release gives up only the copies on lost nodes: between the others the task would wait on. */
+static bool needs_a_choice(const struct steering *st, const struct task *t)
+{
+    size_t n = 0;
+    const struct id *holders = volume_reports_holders(volumes_reported(st->q), st->name, &n);
+    for (size_t i = 0; i < n; i++)
+        if (volume_node_is_lost(store_node(st->store, holders[i])))
+            return false;
+    return n > 1 && strstr(t->error, VOLUME_UNRANKED_WORDS) != NULL;
+}
+
 static int release_waiting(struct steering *st, struct err *e)
 {
     bool has_waiting = false;
     for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t)) {
         if (!is_waiting(st->store, t))
             continue;
+        if (needs_a_choice(st, t))
+            return err_set(e, ERR_CONFLICT,
+                           "several nodes have files in volume %s, so a task would keep waiting: "
+                           "choose a copy with `swarm volume release --to NODE %s`",
+                           st->name, st->name);
         has_waiting = true;
         release_task(st, t);
     }

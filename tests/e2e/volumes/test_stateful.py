@@ -197,3 +197,17 @@ def test_a_global_agent_pauses_for_a_move_and_a_namesake_is_set_aside(swarm):
     await_copies(swarm, h1=("current", "agent"), h2=("current", "db.1,agent"), h3=("current", "agent"))
     swarm.swarm("h1", "volume", "move", "pgdata", "h3")  # the agent's new volume there is empty
     assert shell(swarm, "h3", "cat /data/rows") == "precious\nmore\n"
+
+
+def test_a_task_waits_between_two_copies_until_one_is_chosen(swarm):
+    for host in ("h2", "h3"):
+        swarm.swarm(host, "run", "--rm", "-v", "twice:/data", swarm.box, "sh", "-c", f"echo {host} >/data/rows")
+    wait_until(lambda: swarm.swarm("h1", "volume", "ls", "--filter", "name=twice").stdout.count("twice") == 2,
+               PATIENCE_S, "both copies are listed")
+    swarm.swarm("h1", "service", "create", "-d", "--name", "torn", "--mount", "src=twice,dst=/data", swarm.box)
+    wait_until(lambda: "unknown which copy" in swarm.swarm("h1", "service", "ps", "--no-trunc", "torn").stdout,
+               PATIENCE_S, "the task waits")
+    assert "release --to NODE twice" in refusal(swarm, "volume", "release", "twice")
+    swarm.swarm("h1", "volume", "release", "--to", "h3", "twice")
+    wait_until(lambda: running(swarm, "h1", "torn") == 1, PATIENCE_S, "the task runs")
+    assert swarm.swarm("h1", "exec", "torn", "cat", "/data/rows").stdout == "h3\n"
