@@ -68,7 +68,10 @@ static void judge(struct sim_volumes *v, const struct slot_book *b, struct volum
                 b->slot, b->volume);
     bool is_same = found.origin == b->content.origin;
     v->moves += is_same && !id_equal(b->node, h->node);
-    if (b->is_released || b->content.writes == 0 || (b->is_shared && !is_same) ||
+    /* After a choice two nodes may have current copies of one origin. */
+    bool is_other_copy =
+        !is_same || (!id_equal(b->node, h->node) && map_gets(&v->chosen, b->volume) != NULL);
+    if (b->is_released || b->content.writes == 0 || (b->is_shared && is_other_copy) ||
         (is_same && found.writes >= b->content.writes))
         return;
     sim_end(v->sim, SIM_UNSAFE,
