@@ -293,7 +293,7 @@ START_TEST(those_without_a_certificate_take_no_places_of_nodes)
     ck_assert_int_eq(tls_ctx_new(&tls, &opt, NULL), 0);
     for (size_t i = 0; i < ARRAY_SIZE(silent); i++)
         silent[i] = come_silently(tls);
-    run_for(300);
+    run_until(gate_numbers(gate)->handshakes == ARRAY_SIZE(silent));
     dial(&late, "swarm-join", NULL); /* they are counted with those who want to join */
     call(&late, METHOD__JOIN);
     ck_assert_int_ne(late.rv, 0);

@@ -49,6 +49,12 @@ static int mount_volume(const char *stack, const char *name, const char *source,
     return status_of("POST", "/services/create", body);
 }
 
+/* No registry is here, so a scoped token may run only what its stack runs already. */
+static void given_shop_has_the_image(void)
+{
+    ck_assert_int_eq(mount_volume("shop", "first", "shop_first", ""), 201);
+}
+
 START_TEST(the_store_has_only_the_digest_and_a_revoked_token_is_refused)
 {
     CLEANUP(buf_done) struct buf snapshot = {0};
@@ -133,6 +139,7 @@ END_TEST
 START_TEST(a_longer_stack_keeps_its_names_from_a_shorter_one)
 {
     w = given_two_managers();
+    given_shop_has_the_image();
     ck_assert_int_eq(mount_volume("shop_eu", "db", "shop_eu_data", ""), 201);
     ck_assert_int_eq(create("us", ",\"Stacks\":[\"shop_us\"]"), 201);
     ck_assert_int_eq(status_of("POST", "/swarm.v1/oidc/rules/create",
@@ -157,6 +164,7 @@ END_TEST
 START_TEST(a_volume_is_of_the_stack_that_declares_it_not_of_one_that_borrows_it)
 {
     w = given_two_managers();
+    given_shop_has_the_image();
     ck_assert_int_eq(mount_volume("backup", "job", "shop_data", ""), 201);
     ck_assert_int_eq(mount_volume("bank", "db", "shop_vault",
                                   ",\"VolumeOptions\":{\"Labels\":{\"com.docker.stack.namespace\":"
