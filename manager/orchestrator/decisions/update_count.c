@@ -256,7 +256,9 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
         u->stopped_at_ns = left->status_at_ns;
     if (v->incoming != NULL)
         count_pair(d, u, v);
-    if (!v->acted && t != NULL && t->spec != u->svc->spec) {
+    /* Outside of an update a cell is counted once, and a task without a node may wait for ever. */
+    bool is_only_look = !under_way && t != NULL && t->state < TASK_STATE__ASSIGNED;
+    if ((!v->acted || is_only_look) && t != NULL && t->spec != u->svc->spec) {
         /* A task on a node that is down catches up when the node returns. */
         if (under_way || !task_is_live(t) || !task_is_on_down_node(d->store, t))
             add_outdated(d, u, cell->key, t);
