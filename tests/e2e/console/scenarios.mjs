@@ -310,7 +310,10 @@ export async function beRefusedAsAReader(visit) {
     await main.getByRole("link", { name: "Logs of voting_vote.1" }).first().waitFor();
     assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Images, Secrets and configs, Security");
     assert.doesNotMatch(await main.innerText(), /Update image|Scale|Remove|Terminal/);
-    for (const [route, text] of Object.entries({ "": "no backups", images: "voting-app", deploy: "Your role does not allow this" })) {
+    await visit.goTo("");
+    await visit.card("Doctor").getByRole("button", { name: /^Show \d+ more$/ }).click(); // failed services come first
+    await visit.sees("no backups");
+    for (const [route, text] of Object.entries({ images: "voting-app", deploy: "Your role does not allow this" })) {
         await visit.goTo(route);
         await visit.sees(text);
     }
