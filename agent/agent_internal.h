@@ -175,7 +175,7 @@ struct transfers *agent_transfers(void *arg); /* NULL while swarmd stops */
 
 /* image_links.c */
 void agent_open_image_links(struct agent *g);
-void agent_images_on_session(struct agent *g, bool is_attached);
+void agent_images_on_session(struct agent *g, const SessionReply *reply); /* NULL: it has ended */
 void agent_on_image_note(void *arg, const ProtobufCMessage *m);
 
 /* firewall_links.c */

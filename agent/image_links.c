@@ -39,12 +39,12 @@ void agent_open_image_links(struct agent *g)
     g->description.shares_images = true;
 }
 
-void agent_images_on_session(struct agent *g, bool is_attached)
+void agent_images_on_session(struct agent *g, const SessionReply *reply)
 {
     if (g->image_inventory == NULL)
         return;
-    image_inventory_on_session(g->image_inventory, is_attached);
-    if (!is_attached)
+    image_inventory_on_session(g->image_inventory, reply);
+    if (reply == NULL)
         image_keeping_on_detached(g->image_keeping);
 }
 

@@ -215,7 +215,7 @@ static void on_attached(void *arg, const SessionReply *reply)
     tell_ports(g);
     shutdown_on_attached(g->shutdown, reply);
     transfers_on_session(g->transfers);
-    agent_images_on_session(g, true);
+    agent_images_on_session(g, reply);
     if (g->api != NULL)
         api_on_session(g->api);
     reporter_online(g->reporter, send_statuses, g);
@@ -226,7 +226,7 @@ static void on_detached(void *arg)
     struct agent *g = arg;
     reporter_offline(g->reporter);
     tasks_on_detached(g->tasks);
-    agent_images_on_session(g, false);
+    agent_images_on_session(g, NULL);
     if (g->log_server != NULL)
         log_server_stop_all(g->log_server);
 }

@@ -14,8 +14,8 @@
 #define IMAGE_SWARM_TAGS_MAX 16
 #define IMAGE_ID_CHARS       71
 
-/* The start of the SHA-256 of the packed message, unknown fields included. The leader computes it
- * too, so that no node can describe another's image. */
+/* The start of the SHA-256 of the packed message. The leader computes it too, from the fields that
+ * it knows, so that no node can describe another's image. */
 uint64_t node_image_key(const NodeImage *image);
 
 /* Within the limits above, and all texts are printable ASCII without spaces. */

@@ -19,6 +19,7 @@ struct image_inventory {
     struct defer report;
     struct timer retry;
     bool is_attached;
+    bool is_leader_before_0_3;
     bool has_reported; /* in any session */
     bool must_be_full;
     struct map reported; /* key -> int64_t tagged_at_ns */
@@ -59,8 +60,10 @@ static size_t take_names(char **names, char ***ret)
     return n - skipped;
 }
 
-/* Returns its key. */
-static uint64_t describe(const struct image *image, struct description *ret)
+/* Returns its key. A leader drops the fields that it does not know before it checks the key, and
+ * ignores an image whose key is then wrong. So it is sent only the fields of its version. */
+static uint64_t describe(const struct image_inventory *v, const struct image *image,
+                         struct description *ret)
 {
     NodeImage *m = &ret->image;
     node_image__init(m);
@@ -68,8 +71,10 @@ static uint64_t describe(const struct image *image, struct description *ret)
     m->os = word(image->config->os);
     m->architecture = word(image->config->architecture);
     m->variant = word(image->config->variant);
-    m->stack = stack_of_image(image->config);
-    m->config_bytes = (int64_t)image->config->bytes;
+    if (!v->is_leader_before_0_3) {
+        m->stack = stack_of_image(image->config);
+        m->config_bytes = (int64_t)image->config->bytes;
+    }
     m->size = image->size;
     m->created_at_ns = image->config->created_ns;
     m->n_tags = take_names(image->tags, &m->tags);
@@ -96,10 +101,11 @@ static void draft_init(struct draft *d, size_t keys, size_t removed)
     d->m.images = xcalloc(keys + 1, sizeof(NodeImage *));
 }
 
-static void draft_describe(struct draft *d, const struct image *image)
+static void draft_describe(struct draft *d, const struct image_inventory *v,
+                           const struct image *image)
 {
     struct description *copy = xmalloc(sizeof(*copy));
-    (void)describe(image, copy);
+    (void)describe(v, image, copy);
     d->m.images[d->m.n_images++] = &copy->image;
     d->bytes += node_image__get_packed_size(&copy->image);
 }
@@ -131,14 +137,14 @@ static void compare(struct image_inventory *v, struct draft *d, struct map *now)
         struct description scratch;
         if (image->hidden)
             continue;
-        uint64_t key = describe(image, &scratch);
+        uint64_t key = describe(v, image, &scratch);
         int64_t *tagged_ns = map_del(&v->reported, &key, sizeof(key));
         if (d->m.full || tagged_ns == NULL || *tagged_ns != image->tagged_ns) {
             d->m.keys[d->m.n_keys++] = key;
             d->m.tagged_at_ns[d->m.n_tagged_at_ns++] = image->tagged_ns;
         }
         if (tagged_ns == NULL && v->has_reported && d->bytes < DESCRIPTIONS_BYTES)
-            draft_describe(d, image);
+            draft_describe(d, v, image);
         free(tagged_ns);
         free(map_set(now, &key, sizeof(key), xmemdup(&image->tagged_ns, sizeof(int64_t))));
     }
@@ -205,13 +211,15 @@ void image_inventory_free(struct image_inventory *v)
     free(v);
 }
 
-void image_inventory_on_session(struct image_inventory *v, bool is_attached)
+void image_inventory_on_session(struct image_inventory *v, const SessionReply *reply)
 {
-    v->is_attached = is_attached;
+    v->is_attached = reply != NULL;
     v->must_be_full = true;
     timer_stop(&v->retry);
-    if (is_attached)
-        report(v);
+    if (reply == NULL)
+        return;
+    v->is_leader_before_0_3 = reply->managers_index == 0;
+    report(v);
 }
 
 void image_inventory_describe(struct image_inventory *v, const uint64_t *keys, size_t n)
@@ -225,9 +233,9 @@ void image_inventory_describe(struct image_inventory *v, const uint64_t *keys, s
     draft_init(&d, records->len, 0);
     for (size_t i = 0; i < records->len && asked.len > 0; i++) {
         struct description scratch;
-        uint64_t key = describe(records->images[i], &scratch);
+        uint64_t key = describe(v, records->images[i], &scratch);
         if (map_del(&asked, &key, sizeof(key)) != NULL)
-            draft_describe(&d, records->images[i]);
+            draft_describe(&d, v, records->images[i]);
         if (d.bytes >= DESCRIPTIONS_BYTES) {
             (void)send_report(v, &d.m); /* else the leader asks again */
             draft_done(&d);
