@@ -28,6 +28,7 @@ static void finish(struct node *n, int rv, const struct err *e)
 {
     hang_up(n);
     address_choice_done(&n->rejoin.choice);
+    free(STEAL(n->rejoin.root_pem));
     n->rejoin.awaits_session = false;
     node_answer(n, rv, e);
 }
@@ -160,7 +161,9 @@ static void on_certified(void *arg, int rv, struct identity *issued, const struc
         (void)err_wrap(&why, "cannot rejoin with this token");
         why.code = ERR_UNAVAILABLE;
         finish(n, why.code, &why);
+        return;
     }
+    n->rejoin.root_pem = xstrdup(n->id.root_pem);
 }
 
 static int ask_for_certificate(struct node *n, const struct node_rejoin_request *q, struct err *e)
@@ -228,7 +231,18 @@ void node_rejoin(struct node *n, const struct node_rejoin_request *q, node_cb cb
 
 void rejoin_on_session(struct node *n)
 {
-    if (n->rejoin.awaits_session)
+    struct err e = {0};
+    if (!n->rejoin.awaits_session)
+        return;
+    /* Managers from before the restore that still have a quorum hand out their own root again. */
+    if (n->rejoin.root_pem != NULL && strcmp(n->rejoin.root_pem, n->id.root_pem) != 0)
+        finish(n,
+               err_set(&e, ERR_UNAVAILABLE,
+                       "this node did not rejoin: a leader has given it another root CA meanwhile. "
+                       "If managers from before the restore still run, stop swarmd on them or "
+                       "rejoin them too. Then run the command again"),
+               &e);
+    else
         finish(n, 0, NULL);
 }
 
@@ -263,5 +277,6 @@ void rejoin_stop(struct node *n)
     hang_up(n);
     node_drop_join(n);
     address_choice_done(&n->rejoin.choice);
+    free(n->rejoin.root_pem);
     n->rejoin = (struct rejoin){0};
 }

@@ -216,7 +216,12 @@ class Cluster:
 
     def rejoin(self, host):
         token = ("--token", self.swarm("join-token", "-q", "worker")) if host in self.under_other_root else ()
-        self.on(host, "rejoin", *token, self.address(self.a_manager()))
+        command = ("rejoin", *token, self.address(self.a_manager()))
+        done = self.attempt(host, *command)
+        if "another root CA meanwhile" in done.stderr:  # the former managers had a quorum for a moment
+            self.on(host, *command)
+        else:
+            assert done.returncode == 0, f"{host}$ swarm rejoin -> exit code {done.returncode}\n{done.stderr}"
 
     def set_role(self, host, role):
         self.swarm("node", "promote" if role == "manager" else "demote", self.ids[host])
