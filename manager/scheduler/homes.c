@@ -525,6 +525,32 @@ static bool waits_for_report(const struct homing *h)
     return false;
 }
 
+/* True, with h->why set, if the slot's copy is not where a restored record has it, and a node that
+ * has not returned may have it. */
+static bool waits_for_silent_node(struct homing *h)
+{
+    const struct store *s = h->set->store;
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const char *name = h->uses.v[i].name;
+        const VolumeClaim *claim = claim_of(h, i);
+        const struct task *first = claim != NULL ? store_task(s, field_id(claim->only_task)) : NULL;
+        if (h->uses.v[i].is_shared || claim == NULL || (first != NULL && !task_has_run(first)) ||
+            !volume_reports_miss_copy(h->reports, s, record_of(h, i), name, h->homes[i]))
+            continue;
+        const struct node *silent = volume_reports_silent_since_restore(h->reports, s);
+        if (silent == NULL)
+            return false;
+        const char *host = volume_node_name(s, NULL, silent->id);
+        h->why =
+            xasprintf("no suitable node (volume %s is no longer on node %s, and may be on node "
+                      "%s, which has not returned since the restore); bring that node back, "
+                      "or if it is gone for good, run: swarm node rm %s",
+                      name, volume_node_name(s, NULL, h->homes[i]), host, id_text(silent->id).s);
+        return true;
+    }
+    return false;
+}
+
 /* Is the claim one for a new volume that its first task has yet to create, in place of the
  * superseded copy `v`? Restored state may instead have a first claim on `v` itself. */
 static bool is_for_new_volume(const struct store *s, const VolumeRecord *r,
@@ -621,7 +647,7 @@ static void claim(struct homing *h, size_t use, struct id node)
 static struct node_view *decide(struct homing *h)
 {
     if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h) || waits_for_report(h) ||
-        waits_for_superseded(h))
+        waits_for_silent_node(h) || waits_for_superseded(h))
         return NULL;
     if (evacuate_is_needed(h) && evacuate_start(h))
         return NULL;

@@ -179,6 +179,7 @@ static void review_copy(struct review *r, const struct resource *resource, const
                (n == NULL || has_been_missing(r, resource->id, node))) {
         volume_edit_remove_copy(r->edits, name, node);
     } else if (volume_reports_miss_copy(r->reports, r->store, record, name, node) &&
+               volume_reports_silent_since_restore(r->reports, r->store) == NULL &&
                has_been_missing(r, resource->id, node)) {
         volume_edit_event(r->edits, name, "release", node, (struct id){0},
                           "the node no longer has the volume");

@@ -1,4 +1,5 @@
-"""A swarm of version 0.2 whose managers came after its snapshot elects no leader after a power cut. An upgrade heals it."""
+"""A swarm of version 0.2 whose managers came after its snapshot elects no leader after a power cut.
+An upgrade heals it."""
 import os
 
 from lib.history import power_cut, wait_for_managers, write_until_snapshot

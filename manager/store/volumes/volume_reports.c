@@ -4,6 +4,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/store/rules/recovery.h"
 #include "manager/store/volumes/volume_record.h"
 
 #define FIELDS_MAX      400000u
@@ -295,6 +296,20 @@ bool volume_reports_miss_copy(const struct volume_reports *r, const struct store
            volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED) == NULL &&
            strstr(name, VOLUME_NODE_PLACEHOLDER) == NULL && !volume_is_arriving_at(record, node) &&
            !volume_node_is_lost(store_node(s, node)) && !volume_has_task_on(s, name, node);
+}
+
+const struct node *volume_reports_silent_since_restore(const struct volume_reports *r,
+                                                       const struct store *s)
+{
+    const Recovery *last = store_cluster(s) != NULL ? store_cluster(s)->recovery : NULL;
+    if (last == NULL || last->backup_at_ns == 0)
+        return NULL;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (!n->o->left && n->o->description != NULL && n->o->description->volume_port != 0 &&
+            n->o->down_at_ns <= last->at_ns + RECOVERY_ADMIT_NS &&
+            volume_reports_of(r, n->id) == NULL)
+            return n;
+    return NULL;
 }
 
 struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,

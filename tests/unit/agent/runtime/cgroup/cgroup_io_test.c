@@ -96,8 +96,9 @@ START_TEST(both_versions_give_throttling_kinds_of_memory_and_each_disk)
         ck_assert(s.n_memory_kinds == 3 && s.memory_kinds[1].value == 6);
         ck_assert_str_eq(s.memory_kinds[1].name, "pgmajfault");
         ck_assert_uint_eq(s.n_disks, 1);
-        ck_assert_mem_eq(s.disks, (&(struct cgroup_disk_stats){8, 16, 512, 64, 1, 2}),
-                         sizeof(s.disks[0]));
+        ck_assert(s.disks[0].major == 8 && s.disks[0].minor == 16);
+        ck_assert(s.disks[0].read_bytes == 512 && s.disks[0].written_bytes == 64);
+        ck_assert(s.disks[0].reads == 1 && s.disks[0].writes == 2);
         ck_assert_uint_eq(s.io_read_bytes, 512);
     }
 }
