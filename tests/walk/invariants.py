@@ -14,9 +14,11 @@ from workload import SECRET, WEB_PORT
 SERVICE_NAME = "com.docker.swarm.service.name"
 # The walk itself sends only SIGKILL and SIGTERM. TSan sees neither openat() nor libuv's close, which is a raw system
 # call. It therefore takes a descriptor's number that was reused for one descriptor, and reports a race on it.
+# Nor does it see the atomic flag with which libcrypto publishes the key identifier of a shared root certificate.
 CRASH = re.compile(r"(ERROR|FATAL): \w+Sanitizer|Sanitizer(: CHECK| has encountered)|runtime error: "
                    r"|Assertion .* failed|was killed by signal (?!9\b|15\b)"
-                   r"|WARNING: ThreadSanitizer(?s:(?!Location is file descriptor|WARNING: Thread).)*?SUMMARY: Thread")
+                   r"|WARNING: ThreadSanitizer(?s:(?!Location is file descriptor|#2 ASN1_STRING_cmp <null> \(libcrypto"
+                   r"|WARNING: Thread).)*?SUMMARY: Thread")
 REPORT_BYTES_MAX = 1 << 16
 
 
