@@ -68,12 +68,13 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t len, const 
     if (id_is_none(r->answering) || (rv < 0 && !is_starting)) {
         struct err why = {0};
         bool may_be_root = rv == ERR_DENIED && (r->conn == NULL || rpc_stream(r->conn) == NULL);
-        (void)err_set(&why, ERR_UNAVAILABLE, "cannot rejoin at %s (nothing was changed): %s%s",
-                      r->addr, e->msg,
-                      may_be_root
-                          ? ". If this swarm was restored from before a root rotation, add "
-                            "--token with what `swarm join-token -q worker` prints on its manager"
-                          : "");
+        (void)err_set(
+            &why, ERR_UNAVAILABLE, "cannot rejoin at %s (%s): %s%s", r->addr,
+            r->root_pem != NULL ? "this node has its new certificate" : "nothing was changed",
+            e->msg,
+            may_be_root ? ". If this swarm was restored from before a root rotation, add "
+                          "--token with what `swarm join-token -q worker` prints on its manager"
+                        : "");
         finish(n, why.code, &why);
         return;
     }
