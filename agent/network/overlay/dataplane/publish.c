@@ -6,6 +6,7 @@
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/network/network_address.h"
 
 /* --- what is reached ------------------------------------------------------------------------- */
 
@@ -165,7 +166,12 @@ int publish_end(struct ingress *g, struct wire *w, struct err *e)
     if (!w->is_published)
         return 0;
     w->is_published = w->is_inherited = false;
-    return ingress_close(g, e);
+    struct cidr subnets[NETWORK_SUBNETS_MAX + 1] = {network_subnet_ipv6(w->network)};
+    size_t n = 1;
+    for (; n <= w->network->n_subnets && n < ARRAY_SIZE(subnets); n++)
+        subnets[n] = w->subnets[n - 1];
+    int rv = ingress_close(g, e);
+    return rv < 0 ? rv : ingress_forget_flows(g, subnets, n, e);
 }
 
 int publish_check(struct ingress *g, struct wire *w, struct err *e)

@@ -264,6 +264,8 @@ static void take_task(struct wire *w, const struct fabric_task *t, struct wire_n
     const struct place now = {.host = t->host, .node = t->node};
     const struct place *at = map_get(&w->hosts, &t->address, sizeof(t->address));
     bool was_node = numbers_has(&w->nodes, t->address);
+    /* A restored swarm may give a node the address of a task that its backup lacks. */
+    bool goes_to_node = t->is_node && at != NULL && !was_node;
     if (t->is_node)
         (void)numbers_add(&w->nodes, t->address);
     else if (t->exists && !ip_is_none(t->host))
@@ -278,9 +280,10 @@ static void take_task(struct wire *w, const struct fabric_task *t, struct wire_n
     }
     if (!t->is_node) /* only now: its row was deleted by the MAC that it had */
         (void)numbers_remove(&w->nodes, t->address);
-    if (!t->exists)
+    if (!t->exists || goes_to_node)
         bury(w, t->address, news);
-    else if (numbers_remove(&w->gone[0], t->address) || numbers_remove(&w->gone[1], t->address))
+    else if (!t->is_node &&
+             (numbers_remove(&w->gone[0], t->address) || numbers_remove(&w->gone[1], t->address)))
         add_ip(&news->back, &news->n_back, w, t->address);
 }
 

@@ -177,6 +177,11 @@ int ingress_close(struct ingress *g, struct err *e)
     return nft_tx_commit(tx, e);
 }
 
+int ingress_forget_flows(struct ingress *g, const struct cidr *subnets, size_t n, struct err *e)
+{
+    return ingress_flows_forget_subnets(g->flows, subnets, n, e);
+}
+
 /* --- changes --------------------------------------------------------------------------------- */
 
 static void note_flows(struct ingress *g, const struct published *p, bool is_published)
@@ -441,7 +446,7 @@ static bool publishes_udp(const struct ingress *g)
 
 void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_lost)
 {
-    if (g->services.len > 0 && n > 0)
+    if (n > 0)
         backlog_add(&g->backlog, gone, n, is_lost || publishes_udp(g), now_ms());
 }
 

@@ -70,6 +70,10 @@ int ingress_set(struct ingress *g, const struct ingress_place *place,
 bool ingress_leads_to_others(struct ingress *g, const struct ingress_service *services, size_t n);
 /* There is no ingress network here any more: nothing is published. */
 int ingress_close(struct ingress *g, struct err *e);
+/* Forgets the flows that were led to these subnets. They outlive the rules: once the port is
+ * published again, a client that reuses the source port of one would be led to a task that is gone.
+ */
+int ingress_forget_flows(struct ingress *g, const struct cidr *subnets, size_t n, struct err *e);
 
 /* These tasks are over: with the next ingress_settle() flows to them are forgotten, so that clients
  * hear of it with their next packet, and UDP clients get another one. The kernel's list of flows is

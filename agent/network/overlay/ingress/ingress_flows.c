@@ -57,15 +57,19 @@ static int compare(const void *a, const void *b)
     return ip_compare(*(const struct ip *)a, *(const struct ip *)b);
 }
 
+/* As nearly all are. The next SYN begins anew by itself. */
+static bool is_over(const struct conntrack_flow *f)
+{
+    return f->proto == IPPROTO_TCP &&
+           (f->tcp_state == TCP_CONNTRACK_TIME_WAIT || f->tcp_state == TCP_CONNTRACK_CLOSE);
+}
+
 static bool is_to_gone(void *arg, const struct conntrack_flow *f)
 {
     struct gone *g = arg;
     g->n_flows++;
-    if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), compare) == NULL)
+    if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), compare) == NULL || is_over(f))
         return false;
-    if (f->proto == IPPROTO_TCP &&
-        (f->tcp_state == TCP_CONNTRACK_TIME_WAIT || f->tcp_state == TCP_CONNTRACK_CLOSE))
-        return false; /* over, as nearly all are: the next SYN begins anew by itself */
     if (f->proto == IPPROTO_TCP && f->tcp_state == TCP_CONNTRACK_ESTABLISHED &&
         g->n_waiting < WAITING_MAX) {
         g->waiting = xreallocarray(g->waiting, g->n_waiting + 1, sizeof(*g->waiting));
@@ -88,6 +92,28 @@ int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n
     free(g.waiting);
     free(g.v);
     return rv;
+}
+
+struct subnets {
+    const struct cidr *v;
+    size_t n;
+};
+
+static bool is_led_to_subnets(void *arg, const struct conntrack_flow *f)
+{
+    const struct subnets *s = arg;
+    if (is_over(f) || ip_equal(f->there.to, f->back.from))
+        return false;
+    for (size_t i = 0; i < s->n; i++)
+        if (cidr_contains(s->v[i], f->back.from))
+            return true;
+    return false;
+}
+
+int ingress_flows_forget_subnets(struct ingress_flows *f, const struct cidr *subnets, size_t n,
+                                 struct err *e)
+{
+    return conntrack_forget(f->conntrack, 0, is_led_to_subnets, &(struct subnets){subnets, n}, e);
 }
 
 /* --- ports that lead elsewhere --------------------------------------------------------------- */

@@ -27,6 +27,10 @@ void ingress_flows_free(struct ingress_flows *f); /* NULL is fine */
 int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n, size_t *ret_flows,
                         struct err *e);
 
+/* Those that were led to any address of these subnets. */
+int ingress_flows_forget_subnets(struct ingress_flows *f, const struct cidr *subnets, size_t n,
+                                 struct err *e);
+
 /* A port of this host leads to tasks from now on, or no more; ingress_flows_turn() then forgets
  * those that go the other way: over UDP, and over TCP who knocks and has no answer yet. Of one that
  * was withdrawn and published again (by another service, for other clients) it forgets all. */

@@ -541,6 +541,15 @@ int ingress_close(struct ingress *g, struct err *e)
     return refuse_if_told(e);
 }
 
+int ingress_forget_flows(struct ingress *g, const struct cidr *subnets, size_t n, struct err *e)
+{
+    (void)g;
+    for (size_t i = 0; i < n; i++)
+        if (!ip_is_none(subnets[i].ip))
+            buf_addf(&story, "no flows to %s; ", cidr_text(subnets[i]).s);
+    return refuse_if_told(e);
+}
+
 void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_lost)
 {
     (void)is_lost;

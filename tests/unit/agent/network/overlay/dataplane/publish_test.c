@@ -42,7 +42,7 @@ START_TEST(clients_are_let_in_where_no_container_is)
     gone.network_id = leader.m.network_id;
     gone.gone = true;
     ck_assert_int_eq(overlay_take(overlay, &gone, NULL), 0);
-    then_story("down 4097; publish no more; ");
+    then_story("down 4097; publish no more; no flows to 10.0.1.0/24; ");
     done();
 }
 END_TEST
@@ -58,6 +58,20 @@ START_TEST(clients_of_a_lost_host_are_told)
     leader.rows[THERE].changed = true;
     take(DIFFERENCE);
     then_story("publish 8080:80 > 10.0.1.5; clients of 10.0.1.6 reset; ");
+    done();
+}
+END_TEST
+
+START_TEST(clients_of_a_task_whose_address_goes_to_a_node_are_told)
+{
+    given_ingress();
+    take(FULL);
+    loop_manual_run_deferred(loop);
+    leader_remove(&leader, 12);
+    leader_way_in(&leader, ELSEWHERE, 6);
+    take(FULL);
+    loop_manual_run_deferred(loop);
+    ck_assert_ptr_nonnull(strstr(buf_str(&story), "clients of 10.0.1.6 reset"));
     done();
 }
 END_TEST
@@ -298,6 +312,7 @@ UNIT_MAIN("agent/network/overlay/dataplane/publish", clients_are_let_in_where_no
           a_container_that_the_older_disk_knows_keeps_its_ports_until_the_leader_speaks,
           a_part_of_a_difference_is_not_the_leader_s_word_yet,
           without_a_leader_the_disk_s_ports_count_within_a_minute, clients_of_a_lost_host_are_told,
+          clients_of_a_task_whose_address_goes_to_a_node_are_told,
           clients_hear_of_many_tasks_that_end_together,
           what_was_put_off_is_done_without_another_change,
           a_lost_node_s_tasks_are_known_by_the_node, a_task_is_reached_at_what_is_published_of_it,

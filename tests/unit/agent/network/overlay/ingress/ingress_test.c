@@ -213,6 +213,53 @@ START_TEST(a_udp_client_leaves_a_task_that_is_gone)
 }
 END_TEST
 
+/* As if its host had lost power. */
+static void cut_off(struct mesh *m, const struct task *t)
+{
+    struct rtnl *in = NULL;
+    struct rtnl_link link;
+    enter(t->box.ns);
+    OK(rtnl_open(&in, &e));
+    enter(m->w.wire_ns);
+    OK(rtnl_link_find(in, "eth1", &link, &e));
+    OK(rtnl_link_down(in, link.index, &e));
+    rtnl_free(in);
+}
+
+/* The port of a client that got no answer is used again, after its service was removed and created
+ * anew: without the ingress network leaving the host, and with it. */
+START_TEST(a_client_s_port_does_not_lead_to_a_task_of_a_removed_service)
+{
+    for (int closes = 0; closes < 2; closes++) {
+        struct mesh m;
+        mesh_start(&m);
+        given_task(&m, 1, 7, WITH_WAY_OUT);
+        given_task(&m, 2, 8, WITH_WAY_OUT);
+        publish(&m, (const size_t[]){0}, 1);
+        cut_off(&m, &m.task[0]);
+        struct answer a =
+            call_open(&m, m.w.host[CLIENT].ns, SOCK_STREAM, node_ip(&m, 0), 8080, 40000, 100);
+        ck_assert_int_eq(a.task, -1);
+        close(a.fd);
+        publish_ports(&m, NULL, 0, NULL, 0);
+        if (closes) {
+            const struct cidr subnet = a_cidr("10.0.0.0/16");
+            enter(m.w.host[0].ns);
+            OK(ingress_close(m.ingress[0], &e));
+            OK(ingress_forget_flows(m.ingress[0], &subnet, 1, &e));
+            enter(m.w.wire_ns);
+        } else {
+            when_gone(&m, 0, &m.task[0]);
+        }
+        publish(&m, (const size_t[]){1}, 1);
+        a = call_open(&m, m.w.host[CLIENT].ns, SOCK_STREAM, node_ip(&m, 0), 8080, 40000, WAIT_MS);
+        ck_assert_int_eq(a.task, 1);
+        close(a.fd);
+        mesh_end(&m);
+    }
+}
+END_TEST
+
 /* What a client that only waits for his answer hears. */
 static int hears(struct mesh *m, int ns, struct ip to, const struct task *t)
 {
@@ -223,18 +270,11 @@ static int hears(struct mesh *m, int ns, struct ip to, const struct task *t)
     ck_assert_int_eq(connect(fd, (struct sockaddr *)&sa, len), 0);
     ck_assert(readable(t->tcp, WAIT_MS));
     int conn = accept(t->tcp, NULL, NULL);
-    struct rtnl *in = NULL;
-    struct rtnl_link link;
-    enter(t->box.ns);
-    OK(rtnl_open(&in, &e));
-    enter(m->w.wire_ns);
-    OK(rtnl_link_find(in, "eth1", &link, &e));
-    OK(rtnl_link_down(in, link.index, &e)); /* its host has no power any more */
+    cut_off(m, t);
     publish(m, (const size_t[]){1}, m->n_tasks - 1);
     when_gone(m, 0, t);
     ck_assert(readable(fd, WAIT_MS));
     int error = recv(fd, &got, 1, 0) < 0 ? errno : 0;
-    rtnl_free(in);
     close(conn);
     close(fd);
     return error;
@@ -588,6 +628,7 @@ UNIT_MAIN("agent/network/overlay/ingress/ingress",
           a_udp_server_may_be_bound_to_its_address, tasks_answer_in_turn,
           a_service_without_tasks_refuses_at_once, a_udp_client_leaves_a_task_that_is_gone,
           a_client_that_waits_for_a_task_that_is_gone_is_told, a_client_by_ipv6_is_told_too,
+          a_client_s_port_does_not_lead_to_a_task_of_a_removed_service,
           a_udp_client_from_before_is_led_too, a_program_keeps_its_port,
           a_published_port_is_held_until_it_is_withdrawn, the_port_of_the_managers_is_never_taken,
           a_port_goes_from_one_service_to_another,
