@@ -6,18 +6,14 @@
 #include "manager/store/store.h"
 #include "proto/message.h"
 
-enum which_managers { STAYING, ALSO_LEAVING };
-
-static Manager **list_of(const struct store *store, enum which_managers which, size_t *ret_n)
+Manager **managers_list(const struct store *store, size_t *ret_n)
 {
     Manager **list = NULL;
     size_t n = 0;
     for (const struct node *node = store_next_manager(store, NULL); node != NULL;
          node = store_next_manager(store, node)) {
         Manager m = MANAGER__INIT;
-        m.is_leaving = node->o->spec->role != NODE_SPEC__ROLE__MANAGER;
-        if (!node_manages(node) || (m.is_leaving && which == STAYING) ||
-            node->o->manager_addr[0] == '\0')
+        if (!node_manages(node) || node->o->manager_addr[0] == '\0')
             continue;
         m.node_id = node->o->id;
         m.addr = node->o->manager_addr;
@@ -29,23 +25,12 @@ static Manager **list_of(const struct store *store, enum which_managers which, s
     return list;
 }
 
-Manager **managers_list(const struct store *store, size_t *ret_n)
-{
-    return list_of(store, STAYING, ret_n);
-}
-
-Manager **managers_peers(const struct store *store, size_t *ret_n)
-{
-    return list_of(store, ALSO_LEAVING, ret_n);
-}
-
 Manager **managers_of_material(const ManagerMaterial *m, size_t *ret_n)
 {
     Manager **list = xcalloc(m->n_peers + 1, sizeof(Manager *));
-    *ret_n = 0;
+    *ret_n = m->n_peers;
     for (size_t i = 0; i < m->n_peers; i++)
-        if (!m->peers[i]->is_leaving)
-            list[(*ret_n)++] = message_copy(&m->peers[i]->base);
+        list[i] = message_copy(&m->peers[i]->base);
     return list;
 }
 
@@ -68,7 +53,7 @@ ManagerMaterial *managers_material(const struct store *store, struct keys *keys,
     m->epoch = cluster->epoch;
     m->data_key_in_use = cluster->data_key_in_use;
     m->data_keys = keys != NULL ? keys_for(keys, node_id, &m->n_data_keys) : NULL;
-    m->peers = managers_peers(store, &m->n_peers);
+    m->peers = managers_list(store, &m->n_peers);
     m->peers_index = store_index(store);
     if (node->o->spec->role == NODE_SPEC__ROLE__MANAGER) { /* one on its way out keeps its own */
         ManagerLock lock = managers_lock(cluster);

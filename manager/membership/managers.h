@@ -11,11 +11,11 @@
 struct keys;
 struct store;
 
-/* All managers whose address is known; managers_free() them. */
+/* All managers whose address is known; managers_free() them. A demoted one counts until it has left
+ * raft: if it is promoted again before that, it gets no new endorsement, so a node that had dropped
+ * it and then went offline could never trust it again. */
 Manager **managers_list(const struct store *store, size_t *ret_n);
-/* The same with those that are demoted and still in raft: ManagerMaterial.peers. */
-Manager **managers_peers(const struct store *store, size_t *ret_n);
-/* As managers_list(), from such peers. */
+/* A copy of the list that the leader gave this manager. */
 Manager **managers_of_material(const ManagerMaterial *m, size_t *ret_n);
 void managers_free(Manager **m, size_t n);
 

@@ -43,7 +43,7 @@ void peers_tell(struct sim_server *sv, const struct sim_server *leader)
 {
     ManagerMaterial *list = &sv->identity->list;
     managers_free(list->peers, list->n_peers);
-    list->peers = managers_peers(manager_store(leader), &list->n_peers);
+    list->peers = managers_list(manager_store(leader), &list->n_peers);
     list->peers_index = store_index(manager_store(leader));
 }
 

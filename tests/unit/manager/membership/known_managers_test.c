@@ -45,7 +45,7 @@ static void demote(const char *hostname)
 static void given_list(void)
 {
     managers_free(list.peers, list.n_peers);
-    list.peers = managers_peers(g->store, &list.n_peers);
+    list.peers = managers_list(g->store, &list.n_peers);
     list.peers_index = store_index(g->store);
 }
 
@@ -135,7 +135,7 @@ START_TEST(a_voter_that_is_being_demoted_is_accepted_until_it_has_left_raft)
     ck_assert(accepts(b, B));
     size_t n = 0;
     Manager **for_agents = managers_of_material(&list, &n);
-    ck_assert(n == 1 && for_agents[0]->raft_id == A);
+    ck_assert_uint_eq(n, 2); /* it may be promoted again before it leaves */
     managers_free(for_agents, n);
     done();
 }
