@@ -14,6 +14,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
+#include "manager/raft/shim/shim_message.h"
 #include "manager/store/snapshot.h"
 
 #define FAILED_BACKOFF_MS    10000
@@ -29,8 +30,18 @@ struct snapshot_job {
     uint64_t failures_before;
 };
 
+/* raft_recover() gives its entry term 1, and libraft takes the snapshot with the highest term for
+ * the newest. With a snapshot at that entry it would send the previous one, which the log no longer
+ * reaches. */
+static bool would_sort_before_previous(const struct raft *r)
+{
+    return shim_log_term(&r->log, r->last_applied) < r->log.snapshot.last_term;
+}
+
 static bool may_begin(struct raft_node *n)
 {
+    if (would_sort_before_previous(&n->raft))
+        return false;
     if (n->job != NULL || n->frozen != NULL || loop_now_ms(n->loop) < n->next_snapshot_ms)
         return false;
     if (!n->snapshot_is_damaged && !compaction_wants_snapshot(n))

@@ -52,6 +52,7 @@ static struct server servers[SERVERS];
 static struct keyring keys;
 static unsigned snapshot_threshold; /* 0: as in life */
 static unsigned election_timeout_ms = 300;
+static bool recovers; /* a server that is opened makes itself the only one */
 static char last_failure[ERR_MSG_BYTES];
 
 static void pump(void)
@@ -216,6 +217,8 @@ static int server_open(int i, bool bootstrap, struct err *e)
     ck_assert_ptr_nonnull(s->raft);
     if (bootstrap)
         ck_assert_int_eq(raft_node_bootstrap(s->raft, e), 0);
+    if (recovers)
+        ck_assert_int_eq(raft_node_recover(s->raft, e), 0);
     struct listener_options ln = {.stream = {.tls = s->server_tls}};
     /* a new port each time: the last one may be somebody else's by now */
     ck_assert_int_eq(listener_new_tcp(&s->listener, loop, "127.0.0.1", 0, &ln, on_accept, s, e), 0);

@@ -20,6 +20,41 @@ START_TEST(what_was_acknowledged_is_there_after_a_restart)
 }
 END_TEST
 
+static void restart_first(unsigned threshold)
+{
+    server_close(0);
+    snapshot_threshold = threshold;
+    ck_assert_int_eq(server_open(0, false, &(struct err){0}), 0);
+}
+
+static void put_workers(int first, int n)
+{
+    for (int i = first; i < first + n; i++)
+        ck_assert_int_eq(put_node(i, NODE_SPEC__ROLE__WORKER), 0);
+}
+
+START_TEST(a_manager_joins_after_a_recovery_at_which_a_snapshot_was_due)
+{
+    setup();
+    ck_assert_int_eq(server_open(0, true, &(struct err){0}), 0);
+    ck_assert_int_eq(put_node(0, NODE_SPEC__ROLE__MANAGER), 0);
+    restart_first(4);
+    put_workers(10, 10);
+    restart_first(1000);
+    put_workers(20, 40);
+    recovers = true;
+    restart_first(20);
+    recovers = false;
+    put_workers(9, 1);
+    ck_assert_int_eq(server_open(1, false, &(struct err){0}), 0);
+    ck_assert_int_eq(put_node(1, NODE_SPEC__ROLE__MANAGER), 0);
+    until(all_know_node_9);
+    server_close(1);
+    server_close(0);
+    teardown();
+}
+END_TEST
+
 static int read_at(int i)
 {
     answered = 0;
@@ -315,6 +350,7 @@ START_TEST(a_key_in_use_that_is_not_there_is_a_failure)
 END_TEST
 
 UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_restart,
+          a_manager_joins_after_a_recovery_at_which_a_snapshot_was_due,
           an_only_voter_reads_without_writing, one_voter_of_three_reads_nothing_by_itself,
           three_managers_become_three_voters_and_survive_their_leader,
           a_follower_dials_who_was_restarted_before_it_needs_it, a_demoted_manager_leaves_raft,
