@@ -285,7 +285,8 @@ def demote(c, _shop, host):
 
 
 @step(4, lambda c: [] if c.off else [host for host in restartable(c) if c.can_spare(host)], keeps=NONE)
-def switch_off(c, _shop, host):
+def switch_off(c, shop, host):
+    shop.database_host()  # is remembered
     c.power_off(host)
     c.off.add(host)
     c.known[host] = (c.managers if c.old else c.ids.keys()) - {host}  # release 0.2 knows only the managers

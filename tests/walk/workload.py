@@ -20,6 +20,7 @@ class Shop:
 
     def __init__(self, cluster):
         self._cluster = cluster
+        self._database_host = None
         self.image = server_image(cluster.lab)
         postgres.load(cluster.lab, [cluster.a_manager()])
 
@@ -47,13 +48,16 @@ class Shop:
         return [row for row in self._cluster.get("/swarm.v1/volumes")["Volumes"] if row["Name"].startswith(VOLUME)]
 
     def database_host(self):
+        """As last seen, while that host is off: a restored swarm may never have heard of it."""
         def current():
             """one copy of the database's volume is current"""
             copies = self.copies()
             hosts = [row["Node"] for row in copies if (row["Name"], row["State"]) == (VOLUME, "current")]
             assert len(hosts) == 1, copies
             return hosts[0]
-        return self._cluster.wait(current)
+        if self._database_host not in self._cluster.off:
+            self._database_host = self._cluster.wait(current)
+        return self._database_host
 
 
 class Refused(Exception):
