@@ -141,6 +141,7 @@ static void start_helper(struct responder *r, char **users)
     assert((size_t)q->kind < ARRAY_SIZE(verbs));
     TransferResult accepted = TRANSFER_RESULT__INIT;
     accepted.description = r->description != NULL ? r->description : "";
+    accepted.verifies_archives = true;
     accepted.users = users;
     accepted.n_users = strv_len(users);
     channel_accept(r->channel, &accepted);

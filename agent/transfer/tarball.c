@@ -12,6 +12,7 @@
 #include "agent/transfer/omissions.h"
 #include "agent/transfer/sandbox.h"
 #include "agent/transfer/survey.h"
+#include "agent/transfer/tar_digest.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -23,7 +24,7 @@
     "--numeric-owner", "--acls", "--xattrs", "--xattrs-include=user.*",                            \
         "--xattrs-include=trusted.*", "--xattrs-include=security.capability"
 
-struct tar_stdio {
+struct filter_stdio {
     int in, out;
 };
 
@@ -42,20 +43,20 @@ static size_t read_chunk(int fd, uint8_t *p)
 
 static int redirect(void *arg)
 {
-    const struct tar_stdio *io = arg;
+    const struct filter_stdio *io = arg;
     return dup2(io->in, STDIN_FILENO) < 0 || dup2(io->out, STDOUT_FILENO) < 0 ? SANDBOX_FAILED : 0;
 }
 
-/* `*ret_out` is tar's standard output. */
-static pid_t start_tar(struct sandbox tar, int in, int *ret_out, struct err *e)
+/* Starts tar or a decompressor. `*ret_out` is its standard output. */
+static pid_t start_filter(struct sandbox filter, int in, int *ret_out, struct err *e)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
         return err_errno(e, errno, "create a pipe");
-    struct tar_stdio io = {.in = in, .out = ends[1]};
-    tar.run = redirect;
-    tar.arg = &io;
-    pid_t pid = sandbox_start(&tar, e);
+    struct filter_stdio io = {.in = in, .out = ends[1]};
+    filter.run = redirect;
+    filter.arg = &io;
+    pid_t pid = sandbox_start(&filter, e);
     close(ends[1]);
     *ret_out = ends[0];
     return pid;
@@ -82,34 +83,52 @@ static int print_omissions(void *arg)
     return 0;
 }
 
-/* Copies `from` to standard output, except for its last chunk, which is left in `last`. */
-static int copy_all_but_last(int from, struct buf *last, struct err *e)
+/* Copies `from` to standard output, except for its last whole chunk and what follows that. These
+ * are left in `last`, and so include the last header: less than a chunk of zeros comes after it. */
+static int copy_all_but_last(int from, struct tar_digest *digest, struct buf *last, struct err *e)
 {
     CLEANUP(freep) uint8_t *chunk = xmalloc(CHUNK_BYTES);
     for (size_t n; (n = read_chunk(from, chunk)) > 0;) {
-        if (fs_write_all(STDOUT_FILENO, last->data, last->len, e) < 0)
-            return e->code;
-        last->len = 0;
+        if (last->len == 0 && n >= TAR_BLOCK_BYTES) {
+            tar_digest_announce(chunk);
+        } else if (n == CHUNK_BYTES) {
+            tar_digest_add(digest, last->data, last->len);
+            if (fs_write_all(STDOUT_FILENO, last->data, last->len, e) < 0)
+                return e->code;
+            last->len = 0;
+        }
         buf_add(last, chunk, n);
     }
     return 0;
 }
 
 /* tar skips a file that it cannot read, ends the archive as usual, and only then fails. So its last
- * record, which completes the end-of-archive marker, is held back until it has succeeded. */
+ * record, which completes the end-of-archive marker, is held back until it has succeeded. The
+ * volume's directory is archived a second time at the end, for a header that takes the digest. */
 int tarball_pack(const char *dir, struct err *e)
 {
-    const char *const argv[] = {
-        "tar",         "--create",          "--file=-",       "--format=posix", "--sparse",
-        "--sort=name", "--record-size=64K", "--warning=none", TAR_ATTRIBUTES,   ".",
-        NULL};
+    const char *const argv[] = {"tar",
+                                "--create",
+                                "--file=-",
+                                "--format=posix",
+                                "--sparse",
+                                "--sort=name",
+                                "--record-size=64K",
+                                "--warning=none",
+                                TAR_ATTRIBUTES,
+                                ".",
+                                "--no-recursion",
+                                ".",
+                                NULL};
     struct backup_check check = {.omissions.is_backup = true};
     CLEANUP(buf_done) struct buf last = {0};
     CLEANUP(closep) int out = -1;
+    CLEANUP(tar_digest_done) struct tar_digest digest;
+    tar_digest_init(&digest);
     omissions_add_mounts(&check.omissions, dir);
     clock_gettime(CLOCK_REALTIME, &check.omissions.began);
-    pid_t tar = start_tar((struct sandbox){.dir = dir, .argv = argv}, STDIN_FILENO, &out, e);
-    if (tar < 0 || copy_all_but_last(out, &last, e) < 0)
+    pid_t tar = start_filter((struct sandbox){.dir = dir, .argv = argv}, STDIN_FILENO, &out, e);
+    if (tar < 0 || copy_all_but_last(out, &digest, &last, e) < 0)
         return e->code;
     int code = sandbox_wait(tar);
     if (code != 0 && code != TAR_FILE_CHANGED)
@@ -122,30 +141,40 @@ int tarball_pack(const char *dir, struct err *e)
         return checker;
     if (sandbox_wait(checker) != 0)
         return err_set(e, ERR_IO, "the check for what was not copied has failed");
+    tar_digest_finish(&digest, last.data, last.len);
     return fs_write_all(STDOUT_FILENO, last.data, last.len, e);
 }
 
 /* ---- unpack ---- */
 
-/* tar does not detect the compression of a pipe. NULL: none. */
-static const char *decompress_flag(const uint8_t *head, size_t n)
+/* The program for an archive that begins with `head`; NULL: it is not compressed. */
+static const char *decompressor_of(const uint8_t *head, size_t n)
 {
     static const struct {
-        const char *magic, *flag;
-    } formats[] = {{"\x1f\x8b\x08", "--gzip"},
-                   {"\x28\xb5\x2f\xfd", "--zstd"},
-                   {"\xfd\x37\x7a\x58\x5a", "--xz"},
-                   {"BZh", "--bzip2"}};
+        const char *magic, *program;
+    } formats[] = {{"\x1f\x8b\x08", "gzip"},
+                   {"\x28\xb5\x2f\xfd", "zstd"},
+                   {"\xfd\x37\x7a\x58\x5a", "xz"},
+                   {"BZh", "bzip2"}};
     for (size_t i = 0; i < ARRAY_SIZE(formats); i++)
         if (n >= strlen(formats[i].magic) &&
             memcmp(head, formats[i].magic, strlen(formats[i].magic)) == 0)
-            return formats[i].flag;
+            return formats[i].program;
     return NULL;
 }
 
-/* Starts a process that writes the `n` bytes of `chunk`, and then the rest of standard input, into
- * a pipe. `*ret_pipe` is its other end. */
-static pid_t start_feeder(uint8_t *chunk, size_t n, int *ret_pipe, struct err *e)
+/* Writes the `n` bytes of `chunk`, and then the rest of `from`, to `to`. */
+static enum tar_verdict feed(uint8_t *chunk, size_t n, int from, int to)
+{
+    CLEANUP(tar_digest_done) struct tar_digest digest;
+    tar_digest_init(&digest);
+    for (; n > 0 && fs_write_all(to, chunk, n, NULL) == 0; n = read_chunk(from, chunk))
+        tar_digest_add(&digest, chunk, n);
+    return tar_digest_verify(&digest);
+}
+
+/* Starts a process that feeds a pipe, and exits with the verdict. `*ret_pipe` is the other end. */
+static pid_t start_feeder(uint8_t *chunk, size_t n, int from, int *ret_pipe, struct err *e)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
@@ -154,9 +183,7 @@ static pid_t start_feeder(uint8_t *chunk, size_t n, int *ret_pipe, struct err *e
     if (pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         close(ends[0]);
-        while (n > 0 && fs_write_all(ends[1], chunk, n, NULL) == 0)
-            n = read_chunk(STDIN_FILENO, chunk);
-        _exit(0);
+        _exit((int)feed(chunk, n, from, ends[1]));
     }
     int rv = pid < 0 ? err_errno(e, errno, "fork") : pid;
     close(ends[1]);
@@ -199,8 +226,7 @@ static int check_end(struct archive_end end, struct err *e)
     return 0;
 }
 
-/* Takes `in`. */
-static int extract(const char *dir, const char *compression, int in, struct err *e)
+static int extract(const char *dir, int in, struct err *e)
 {
     const char *const argv[] = {"tar",
                                 "--extract",
@@ -212,12 +238,10 @@ static int extract(const char *dir, const char *compression, int in, struct err 
                                 "--warning=no-timestamp",
                                 "--warning=no-unknown-keyword",
                                 TAR_ATTRIBUTES,
-                                compression,
                                 NULL};
     CLEANUP(closep) int out = -1;
     pid_t tar =
-        start_tar((struct sandbox){.dir = dir, .is_writable = true, .argv = argv}, in, &out, e);
-    close(in);
+        start_filter((struct sandbox){.dir = dir, .is_writable = true, .argv = argv}, in, &out, e);
     if (tar < 0)
         return tar;
     FILE *lines = fdopen(out, "r");
@@ -230,6 +254,51 @@ static int extract(const char *dir, const char *compression, int in, struct err 
     return code != 0 ? err_set(e, ERR_IO, "tar exited with code %d", code) : check_end(end, e);
 }
 
+/* Waits for a process that fed the one whose result is `rv`. After a failure it may still be
+ * waiting for input. */
+static int reap(pid_t pid, int rv)
+{
+    if (rv < 0)
+        (void)kill(pid, SIGKILL);
+    return sandbox_wait(pid);
+}
+
+/* Unpacks the `n` bytes of `chunk` and the rest of `from`, which are not compressed. Returns an
+ * error, or an enum tar_verdict. */
+static int unpack_plain(const char *dir, uint8_t *chunk, size_t n, int from, struct err *e)
+{
+    if (n == 0)
+        return check_end((struct archive_end){0}, e);
+    CLEANUP(closep) int archive = -1;
+    pid_t feeder = start_feeder(chunk, n, from, &archive, e);
+    if (feeder < 0)
+        return feeder;
+    int rv = extract(dir, archive, e);
+    int verdict = reap(feeder, rv);
+    if (rv < 0 || verdict == TAR_DIGEST_MATCHES || verdict == TAR_DIGEST_ABSENT)
+        return rv < 0 ? rv : verdict;
+    return err_set(e, ERR_CORRUPT,
+                   "the archive does not match its checksum: it was cut, damaged or edited after "
+                   "the backup; to restore it anyway, unpack it with tar and pack it again");
+}
+
+static int unpack_compressed(const char *dir, const char *program, uint8_t *chunk, size_t n,
+                             struct err *e)
+{
+    const char *const argv[] = {program, "-d", NULL};
+    CLEANUP(closep) int compressed = -1, plain = -1;
+    pid_t feeder = start_feeder(chunk, n, STDIN_FILENO, &compressed, e);
+    if (feeder < 0)
+        return feeder;
+    pid_t filter = start_filter((struct sandbox){.dir = dir, .argv = argv}, compressed, &plain, e);
+    int rv = filter < 0 ? filter : unpack_plain(dir, chunk, read_chunk(plain, chunk), plain, e);
+    int code = filter < 0 ? 0 : reap(filter, rv);
+    if (rv >= 0 && code != 0)
+        rv = err_set(e, ERR_IO, "%s exited with code %d", program, code);
+    (void)reap(feeder, ERR_CANCELED); /* the decompressor has read all that it needs */
+    return rv;
+}
+
 int tarball_unpack(const char *dir, struct err *e)
 {
     /* syncfs() reports the write errors since its descriptor was opened, so that comes first. */
@@ -238,16 +307,15 @@ int tarball_unpack(const char *dir, struct err *e)
         return err_errno(e, errno, "open %s", dir);
     CLEANUP(freep) uint8_t *chunk = xmalloc(CHUNK_BYTES);
     size_t n = read_chunk(STDIN_FILENO, chunk);
-    if (n == 0)
-        return check_end((struct archive_end){0}, e);
-    int archive = -1;
-    pid_t feeder = start_feeder(chunk, n, &archive, e);
-    if (feeder < 0) {
-        closep(&archive);
-        return feeder;
-    }
-    int rv = extract(dir, decompress_flag(chunk, n), archive, e);
-    (void)kill(feeder, SIGKILL); /* if tar has failed, it may still wait for input */
-    (void)sandbox_wait(feeder);
-    return rv == 0 && syncfs(dirfd) < 0 ? err_errno(e, errno, "sync %s", dir) : rv;
+    const char *program = decompressor_of(chunk, n);
+    int verdict = program != NULL ? unpack_compressed(dir, program, chunk, n, e)
+                                  : unpack_plain(dir, chunk, n, STDIN_FILENO, e);
+    if (verdict < 0)
+        return verdict;
+    if (syncfs(dirfd) < 0)
+        return err_errno(e, errno, "sync %s", dir);
+    if (verdict == TAR_DIGEST_ABSENT)
+        dprintf(STDERR_FILENO, "the archive is not a backup of version 0.3 or later and has no "
+                               "checksum, so only its end-of-archive marker was checked\n");
+    return 0;
 }

@@ -11,7 +11,8 @@
 int tarball_pack(const char *dir, struct err *e);
 
 /* From standard input, and on disk after a success. Fails unless the archive, after decompression,
- * has at least one entry, then the end-of-archive marker, and then nothing but padding. */
+ * has at least one entry, then the end-of-archive marker, and then nothing but padding. A backup
+ * of ours must also match its digest (tar_digest.h); any other archive gives a warning. */
 int tarball_unpack(const char *dir, struct err *e);
 
 #endif

@@ -1,5 +1,6 @@
 """Services with local volumes are updated and drained while a manager, then only a worker, runs the release."""
 import os
+import pathlib
 
 from lib.programs import BUILT
 from lib.services import leader, node_id, tasks_of
@@ -82,3 +83,37 @@ def test_data_stays_until_its_node_is_upgraded_and_then_moves(lab):
     update_and_drain(lab, "the swarmd of node h3 is too old to copy volumes")
     upgrade(lab, "h3")
     assert shell(lab, "h2", "cat /data/rows") == "precious\n"
+
+
+def test_archives_are_exchanged_with_0_2_which_replaces_no_files_unverified(lab):
+    def table(host, volume):
+        return pathlib.Path(lab.dir, host, "data", "volumes", volume, "_data", "table")
+
+    def restore(node, volume, archive, *flags):
+        return lab.swarm("h1", "volume", "restore", "--node", node, *flags, volume, archive, check=False)
+
+    def assert_refused(done):
+        assert done.returncode != 0 and "cannot verify that an archive is whole" in done.stderr, done.stderr
+        assert table("h2", "data").read_text() == "later"
+
+    old, new = f"{lab.dir}/old.tar", f"{lab.dir}/new.tar"
+    lab.use_programs(os.environ["LAST_RELEASE_BIN"])
+    lab.up(2)
+    lab.form_cluster(("h1",), ("h2",))
+    lab.swarm("h2", "volume", "create", "data")
+    table("h2", "data").write_text("rows")
+    lab.swarm("h2", "volume", "backup", "data", "-o", old)
+    table("h2", "data").write_text("later")
+
+    lab.use_programs(BUILT)  # only the CLI is new
+    assert_refused(restore("h2", "data", old, "--force"))
+    assert_refused(lab.swarm("h2", "volume", "restore", "--force", "data", old, check=False))
+
+    lab.daemon("h1", "restart")
+    wait_until(lambda: "upgrade it" in restore("h2", "data", old, "--force").stderr, PATIENCE_S, "h2 is back")
+    assert_refused(restore("h2", "data", old, "--force"))
+    assert "has no checksum" in restore("h1", "copy", old).stderr
+    lab.swarm("h1", "volume", "backup", "--node", "h1", "copy", "-o", new)
+    done = restore("h2", "copy", new)
+    assert done.returncode == 0 and "check the restored files" in done.stderr, done.stderr
+    assert table("h2", "copy").read_text() == "rows"

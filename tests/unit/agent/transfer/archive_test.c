@@ -67,8 +67,8 @@ static void back_up(struct two_nodes *w, const char *volume, const char *file)
 enum restore_mode { GENTLY, BY_FORCE, HANGING_UP };
 
 /* `refusal` is a part of the expected error; NULL: it must succeed. */
-static void restore(struct two_nodes *w, const char *volume, const char *file,
-                    enum restore_mode mode, const char *refusal)
+static struct err restore(struct two_nodes *w, const char *volume, const char *file,
+                          enum restore_mode mode, const char *refusal)
 {
     struct client c = {.hangs_up = mode == HANGING_UP};
     ck_assert_int_eq(fs_read_file(AT_FDCWD, file, INT32_MAX, &c.bytes, NULL), 0);
@@ -79,6 +79,7 @@ static void restore(struct two_nodes *w, const char *volume, const char *file,
                                   : c.result.code < 0 && strstr(c.result.msg, refusal) != NULL,
                   "%s: %d %s", file, c.result.code, c.result.msg);
     buf_done(&c.bytes);
+    return c.result;
 }
 
 static struct two_nodes *with_backup(void)
@@ -164,6 +165,44 @@ START_TEST(only_a_whole_archive_is_restored_however_it_is_compressed)
             shell(cut);
             restore(w, "data", file, BY_FORCE, "is unchanged");
         }
+    }
+    two_nodes_free(w);
+}
+END_TEST
+
+START_TEST(a_backup_that_was_padded_or_damaged_does_not_match_its_checksum)
+{
+    struct two_nodes *w = two_nodes_new("true");
+    ck_assert_int_eq(create_volume(&w->a, "data", false), 0);
+    shell("yes | head -c 300000 >table && cp table " DATA);
+    back_up(w, "data", "data.tar");
+    shell("for n in 1024 200000; do head -c $n data.tar >padded.$n && "
+          "truncate -r data.tar padded.$n; done && gzip -k padded.200000 && cp data.tar flipped && "
+          "printf n | dd of=flipped bs=1 seek=9000 conv=notrunc status=none && "
+          "tar -cf foreign.tar table && gzip -k data.tar");
+    const char *const bad[] = {"padded.200000", "padded.200000.gz", "flipped"};
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+        restore(w, "data", bad[i], BY_FORCE, "does not match its checksum");
+    restore(w, "data", "padded.1024", BY_FORCE, "is unchanged");
+    shell("cmp table " DATA "/table");
+    ck_assert(restore(w, "data", "data.tar", BY_FORCE, NULL).msg[0] == '\0');
+    ck_assert(restore(w, "data", "data.tar.gz", BY_FORCE, NULL).msg[0] == '\0');
+    const struct err warning = restore(w, "data", "foreign.tar", BY_FORCE, NULL);
+    ck_assert_ptr_nonnull(strstr(warning.msg, "has no checksum"));
+    two_nodes_free(w);
+}
+END_TEST
+
+/* The last header is at, before and after the end of the first chunk of 128 KiB. */
+START_TEST(the_checksum_is_found_wherever_a_backup_ends)
+{
+    struct two_nodes *w = two_nodes_new("true");
+    ck_assert_int_eq(create_volume(&w->a, "data", false), 0);
+    for (unsigned blocks = 244; blocks <= 249; blocks++) {
+        CLEANUP(freep) char *fill = xasprintf("yes | head -c %u >" DATA "/table", blocks * 512);
+        shell(fill);
+        back_up(w, "data", "data.tar");
+        ck_assert(restore(w, "copy", "data.tar", BY_FORCE, NULL).msg[0] == '\0');
     }
     two_nodes_free(w);
 }
@@ -281,6 +320,8 @@ END_TEST
 UNIT_MAIN("agent/transfer/archive", a_backup_is_a_plain_tar_and_a_restore_brings_back_everything,
           a_restore_that_fails_changes_nothing,
           only_a_whole_archive_is_restored_however_it_is_compressed,
-          a_backup_reports_what_it_cannot_keep, what_a_failed_backup_has_written_cannot_be_restored,
+          a_backup_that_was_padded_or_damaged_does_not_match_its_checksum,
+          the_checksum_is_found_wherever_a_backup_ends, a_backup_reports_what_it_cannot_keep,
+          what_a_failed_backup_has_written_cannot_be_restored,
           a_restore_does_not_delete_the_files_that_a_backup_is_reading,
           an_archive_writes_nothing_outside_its_volume, a_volume_that_is_a_mount_can_be_backed_up)
