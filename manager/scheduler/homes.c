@@ -11,6 +11,7 @@
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
 #include "manager/store/volumes/volume_lineage.h"
+#include "manager/store/volumes/volume_recovery.h"
 #include "manager/store/volumes/volume_wait.h"
 
 #define RIVALS_NAMED_MAX 8u /* in one message */
@@ -264,9 +265,14 @@ static bool waits_among_older(struct homing *h, size_t use, const struct node_li
     }
     CLEANUP(freep)
     char *advice = has_one ? volume_choice_advice(s, h->reports, r, name, (struct id){0}) : NULL;
-    if (advice != NULL)
-        h->why = xasprintf("no suitable node (volume %s has no current copy); %s", name, advice);
-    return advice != NULL;
+    if (advice == NULL)
+        return false;
+    struct buf why = {0};
+    buf_addf(&why, "no suitable node (volume %s has no current copy); ", name);
+    volume_recovery_caution(s, h->reports, name, (struct id){0}, &why);
+    buf_adds(&why, advice);
+    h->why = buf_steal_str(&why);
+    return true;
 }
 
 /* Sets h->homes[use] if one node has the volume's data. False: the task waits, with h->why. */
@@ -525,27 +531,16 @@ static bool waits_for_report(const struct homing *h)
     return false;
 }
 
-/* True, with h->why set, if the slot's copy is not where a restored record has it, and a node that
- * has not returned may have it. */
-static bool waits_for_silent_node(struct homing *h)
+/* True, with h->why set, if the slot's copy is not where a restored record has it. */
+static bool waits_for_missing_copy(struct homing *h)
 {
     const struct store *s = h->set->store;
     for (size_t i = 0; i < h->uses.n; i++) {
         const char *name = h->uses.v[i].name;
-        const VolumeClaim *claim = claim_of(h, i);
-        const struct task *first = claim != NULL ? store_task(s, field_id(claim->only_task)) : NULL;
-        if (h->uses.v[i].is_shared || claim == NULL || (first != NULL && !task_has_run(first)) ||
-            !volume_reports_miss_copy(h->reports, s, record_of(h, i), name, h->homes[i]))
+        if (!volume_may_be_elsewhere(s, h->reports, record_of(h, i), name, h->homes[i]))
             continue;
-        const struct node *silent = volume_reports_silent_since_restore(h->reports, s);
-        if (silent == NULL)
-            return false;
-        const char *host = volume_node_name(s, NULL, silent->id);
         h->why =
-            xasprintf("no suitable node (volume %s is no longer on node %s, and may be on node "
-                      "%s, which has not returned since the restore); bring that node back, "
-                      "or if it is gone for good, run: swarm node rm %s",
-                      name, volume_node_name(s, NULL, h->homes[i]), host, id_text(silent->id).s);
+            volume_wait_for_missing(s, h->reports, h->task, record_of(h, i), name, h->homes[i]);
         return true;
     }
     return false;
@@ -582,10 +577,14 @@ static bool waits_for_superseded(struct homing *h)
         if (h->uses.v[i].is_shared || v->bytes == 0 || is_for_new_volume(s, r, claim, v))
             continue;
         CLEANUP(freep) char *advice = volume_choice_advice(s, h->reports, r, name, (struct id){0});
-        h->why = xasprintf("no suitable node (volume %s has moved from node %s to a node that no "
-                           "longer has it, or is not in the swarm); %s",
-                           name, volume_node_name(s, r, h->homes[i]),
-                           advice != NULL ? advice : "see `swarm volume ls`");
+        struct buf why = {0};
+        buf_addf(&why,
+                 "no suitable node (volume %s has moved from node %s to a node that no "
+                 "longer has it, or is not in the swarm); ",
+                 name, volume_node_name(s, r, h->homes[i]));
+        volume_recovery_caution(s, h->reports, name, h->homes[i], &why);
+        buf_adds(&why, advice != NULL ? advice : "see `swarm volume ls`");
+        h->why = buf_steal_str(&why);
         return true;
     }
     return false;
@@ -646,8 +645,8 @@ static void claim(struct homing *h, size_t use, struct id node)
 
 static struct node_view *decide(struct homing *h)
 {
-    if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h) || waits_for_report(h) ||
-        waits_for_silent_node(h) || waits_for_superseded(h))
+    if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h) || waits_for_missing_copy(h) ||
+        waits_for_report(h) || waits_for_superseded(h))
         return NULL;
     if (evacuate_is_needed(h) && evacuate_start(h))
         return NULL;

@@ -3,9 +3,12 @@
 
 #include <inttypes.h>
 
+#include "common/loop.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "manager/store/rules/recovery.h"
 #include "manager/store/volumes/volume_lineage.h"
+#include "manager/store/volumes/volume_recovery.h"
 
 /* The slot's task, if it is the only one that is wanted, and runs on a node that is ready. */
 static const struct task *settled_task(const struct store *s, const struct service *svc,
@@ -61,8 +64,9 @@ void claims_adopt_slot(struct volume_edits *edits, const struct service *svc, ui
         adopt_task(edits, svc, newest, false);
 }
 
+/* `trouble` completes "the node has ... for 1m". */
 static void release_overdue(struct review *r, const char *name, const VolumeRecord *record,
-                            struct id node)
+                            struct id node, const char *trouble)
 {
     r->depends_on_tasks = true;
     for (size_t i = 0; i < record->n_claims; i++) {
@@ -75,9 +79,9 @@ static void release_overdue(struct review *r, const char *name, const VolumeReco
             continue;
         CLEANUP(freep) char *limit = units_duration_text(limit_ns);
         CLEANUP(freep)
-        char *reason = xasprintf("the node has been down for %s, so %s.%" PRIu64
-                                 " starts elsewhere without its data",
-                                 limit, claim->service, claim->slot);
+        char *reason =
+            xasprintf("the node has %s for %s, so %s.%" PRIu64 " starts elsewhere without its data",
+                      trouble, limit, claim->service, claim->slot);
         volume_edit_release(r->edits, name, claim->service, claim->slot);
         volume_edit_event(r->edits, name, "release", node, (struct id){0}, reason);
     }
@@ -146,6 +150,16 @@ static bool has_been_missing(struct review *r, struct id record, struct id node)
     return review_has_lasted(r, record, CLAIMS_MISSING_MS);
 }
 
+/* Is a missing copy kept in the record, because it may return from another node? For a service
+ * that does not exist, and may be deployed again, only while unknown nodes are admitted. */
+static bool is_awaited(const struct review *r, const char *name, const VolumeRecord *record,
+                       struct id node)
+{
+    return volume_may_be_elsewhere(r->store, r->reports, record, name, node) &&
+           (is_claimed_by_a_service(r->store, record, node) ||
+            store_was_just_restored(r->store, loop_wall_ns(r->edits->loop)));
+}
+
 static void review_copy(struct review *r, const struct resource *resource, const VolumeCopy *copy)
 {
     const char *name = resource->o->name;
@@ -155,7 +169,7 @@ static void review_copy(struct review *r, const struct resource *resource, const
     bool is_current = copy->state == VOLUME_COPY__STATE__CURRENT;
     bool is_committing = copy->move != NULL && copy->move->step == VOLUME_MOVE__STEP__COMMIT;
     if (is_current && !is_committing && volume_node_is_lost(n))
-        release_overdue(r, name, record, node);
+        release_overdue(r, name, record, node, "been down");
     if (copy->move != NULL || volume_is_arriving_at(record, node))
         return; /* moves.c */
     const struct node *host =
@@ -175,11 +189,13 @@ static void review_copy(struct review *r, const struct resource *resource, const
     } else if (is_gone && copy->state == VOLUME_COPY__STATE__ABANDONED) {
         if (n == NULL || !volume_has_task_on(r->store, name, node)) /* or it would be adopted */
             forget_copy(r, name, record, node);
+    } else if (is_awaited(r, name, record, node)) {
+        if (has_been_missing(r, resource->id, node))
+            release_overdue(r, name, record, node, "lacked the volume");
     } else if (is_gone && !is_claimed_by_a_service(r->store, record, node) &&
                (n == NULL || has_been_missing(r, resource->id, node))) {
         volume_edit_remove_copy(r->edits, name, node);
     } else if (volume_reports_miss_copy(r->reports, r->store, record, name, node) &&
-               volume_reports_silent_since_restore(r->reports, r->store) == NULL &&
                has_been_missing(r, resource->id, node)) {
         volume_edit_event(r->edits, name, "release", node, (struct id){0},
                           "the node no longer has the volume");

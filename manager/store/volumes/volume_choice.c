@@ -217,13 +217,8 @@ void volume_choose(struct volume_edits *e, const struct volume_reports *reports,
     if (superseded != NULL && superseded->lineage != NULL &&
         superseded->lineage->generation > chosen->generation)
         chosen->generation = superseded->lineage->generation;
-    if (superseded != NULL && superseded->lineage != NULL) /* it still lacks what came before */
-        chosen->emptied_at = superseded->lineage->emptied_at;
-    const NodeVolume *v = volume_reports_find(reports, to, name, NODE_VOLUME__STATE__CURRENT);
-    if (v != NULL && !has_files(v))
-        volume_lineage_succeed_empty(e, name, from, to);
-    else
-        volume_lineage_succeed(e, name, from, to);
+    /* Nothing proves that the chosen copy has what was written to any other. */
+    volume_lineage_succeed_empty(e, name, from, to);
     chosen->revives = superseded != NULL;
     if (id_is_none(from) && !volume_is_per_node(e->store, name))
         overrule_rivals(e, reports, name, to);
@@ -231,14 +226,17 @@ void volume_choose(struct volume_edits *e, const struct volume_reports *reports,
 
 /* ---- pruning */
 
-/* A copy descends from those that it has replaced, unless it began empty since. A move also keeps
- * the creation time. Older agents report neither: there the marks of the moves show the way. */
+/* A copy descends from those that it has replaced by moves, back to where it began empty or was
+ * chosen. A move also keeps the creation time. Older agents report neither: there the marks of the
+ * moves show the way. */
 static bool descends_from(const struct store *s, const struct volume_reports *reports,
                           const NodeVolume *old, struct id node, const NodeVolume *v)
 {
     const VolumeLineage *before = old->lineage, *now = v->lineage;
+    if (now != NULL && (before != NULL ? before->generation : 0) < now->emptied_at)
+        return false;
     if (before != NULL && now != NULL && id_equal(field_id(before->id), field_id(now->id)) &&
-        before->generation < now->generation && before->generation >= now->emptied_at)
+        before->generation < now->generation)
         return true;
     if (old->created_ns != 0 && v->created_ns != 0)
         return old->created_ns == v->created_ns;

@@ -22,7 +22,8 @@
  * `from` none it was chosen, and stays in its own lineage. */
 void volume_lineage_succeed(struct volume_edits *e, const char *name, struct id from, struct id to);
 
-/* The same for a copy on `to` that begins without the data. */
+/* The same for a copy on `to` that does not get the data: it is empty, or a person has chosen it.
+ */
 void volume_lineage_succeed_empty(struct volume_edits *e, const char *name, struct id from,
                                   struct id to);
 

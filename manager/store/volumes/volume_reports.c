@@ -4,12 +4,12 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/change/change.h"
-#include "manager/store/rules/recovery.h"
 #include "manager/store/volumes/volume_record.h"
 
 #define FIELDS_MAX      400000u
 #define NAME_CHARS_MAX  255u
 #define ERROR_CHARS_MAX 1000u
+#define DELETIONS_MAX   256u /* remembered for one node */
 
 _Static_assert((int)VOLUME_MOVE__STEP__FINAL == (int)VOLUME_ORDER__STEP__FINAL &&
                    (int)VOLUME_MOVE__STEP__COMMIT == (int)VOLUME_ORDER__STEP__COMMIT,
@@ -18,6 +18,8 @@ _Static_assert((int)VOLUME_MOVE__STEP__FINAL == (int)VOLUME_ORDER__STEP__FINAL &
 struct node_report {
     VolumeReport *volumes; /* either may be NULL */
     VolumeMoveReport *moves;
+    char **deleted;     /* names of volumes, as a ring */
+    size_t n_deletions; /* ever */
     bool is_fresh;
 };
 
@@ -48,6 +50,9 @@ static void node_report_free(void *p)
         return;
     object_free(o->volumes);
     object_free(o->moves);
+    for (size_t i = 0; i < o->n_deletions && i < DELETIONS_MAX; i++)
+        free(o->deleted[i]);
+    free(o->deleted);
     free(o);
 }
 
@@ -153,6 +158,24 @@ static int compare_volumes(const void *a, const void *b)
     return by_name != 0 ? by_name : (x->state > y->state) - (x->state < y->state);
 }
 
+/* `before` (may be NULL) is the report that the node's present one has replaced. */
+static void note_deletions(struct volume_reports *r, struct id node, const VolumeReport *before)
+{
+    struct node_report *o = find(r, node);
+    for (size_t i = 0; before != NULL && i < before->n_volumes; i++) {
+        const char *name = before->volumes[i]->name;
+        if (before->volumes[i]->state != NODE_VOLUME__STATE__CURRENT ||
+            !volume_reports_rule_out(r, node, name) ||
+            volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED) != NULL)
+            continue;
+        if (o->deleted == NULL)
+            o->deleted = xcalloc(DELETIONS_MAX, sizeof(char *));
+        char **oldest = &o->deleted[o->n_deletions++ % DELETIONS_MAX];
+        free(*oldest);
+        *oldest = xstrdup(name);
+    }
+}
+
 bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const uint8_t *p,
                                  size_t n)
 {
@@ -172,10 +195,12 @@ bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const
         qsort(said->volumes, said->n_volumes, sizeof(NodeVolume *), compare_volumes);
     struct node_report *o = find_or_add(r, node);
     for_volumes_of(r, node, remove_holder);
-    object_free(o->volumes);
+    VolumeReport *before = o->volumes;
     o->volumes = said;
     for_volumes_of(r, node, add_holder);
     o->is_fresh = true;
+    note_deletions(r, node, before);
+    object_free(before);
     return true;
 }
 
@@ -298,18 +323,13 @@ bool volume_reports_miss_copy(const struct volume_reports *r, const struct store
            !volume_node_is_lost(store_node(s, node)) && !volume_has_task_on(s, name, node);
 }
 
-const struct node *volume_reports_silent_since_restore(const struct volume_reports *r,
-                                                       const struct store *s)
+bool volume_reports_saw_deletion(const struct volume_reports *r, struct id node, const char *name)
 {
-    const Recovery *last = store_cluster(s) != NULL ? store_cluster(s)->recovery : NULL;
-    if (last == NULL || last->backup_at_ns == 0)
-        return NULL;
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
-        if (!n->o->left && n->o->description != NULL && n->o->description->volume_port != 0 &&
-            n->o->down_at_ns <= last->at_ns + RECOVERY_ADMIT_NS &&
-            volume_reports_of(r, n->id) == NULL)
-            return n;
-    return NULL;
+    const struct node_report *o = find(r, node);
+    for (size_t i = 0; o != NULL && i < o->n_deletions && i < DELETIONS_MAX; i++)
+        if (strcmp(o->deleted[i], name) == 0)
+            return true;
+    return false;
 }
 
 struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,

@@ -51,10 +51,9 @@ bool volume_reports_rule_out(const struct volume_reports *r, struct id node, con
  * A node reports a new volume a moment late, so this may hold briefly for one that exists. */
 bool volume_reports_miss_copy(const struct volume_reports *r, const struct store *s,
                               const VolumeRecord *record, const char *name, struct id node);
-/* A node that has not reported since the swarm was restored, and so may have a volume that is
- * missing where the backup has it; NULL: there is none. */
-const struct node *volume_reports_silent_since_restore(const struct volume_reports *r,
-                                                       const struct store *s);
+/* Has this leader seen the node's current volume of that name disappear? Only the latest deletions
+ * are remembered. */
+bool volume_reports_saw_deletion(const struct volume_reports *r, struct id node, const char *name);
 /* The node that the copy on `node` has gone to by moves that its record does not know, as after the
  * restore of an older backup. None: there is no sign of that. */
 struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,

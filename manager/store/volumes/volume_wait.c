@@ -5,6 +5,7 @@
 #include "common/text/units.h"
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_recovery.h"
 
 /* A release gives up all that the task has on the node, so a copy of any of those counts. */
 static char *advice_for_task(const struct store *s, const struct volume_reports *reports,
@@ -23,36 +24,61 @@ static char *advice_for_task(const struct store *s, const struct volume_reports 
     return advice;
 }
 
+/* Adds how the task can go on without its copy on `node`, the way that loses least first. */
+static void add_ways_out(struct buf *out, const struct store *s,
+                         const struct volume_reports *reports, const struct task *t,
+                         const VolumeRecord *r, const char *name, struct id node)
+{
+    const struct service *svc = store_task_service(s, t);
+    int64_t failover_ns = volume_failover_ns(svc);
+    if (failover_ns != VOLUME_FAILOVER_NEVER) {
+        CLEANUP(freep) char *limit = units_duration_text(failover_ns);
+        buf_addf(out, "the limit is %s; ", limit);
+    }
+    volume_recovery_caution(s, reports, name, node, out);
+    bool can_release = store_has_level(s, STORE_LEVEL_VOLUMES);
+    CLEANUP(freep)
+    char *advice = can_release ? advice_for_task(s, reports, t, r, name, node) : NULL;
+    if (advice != NULL)
+        buf_adds(out, advice);
+    else if (can_release)
+        buf_addf(out, "to start elsewhere without its data, run: swarm volume release %s", name);
+    else
+        buf_addf(out,
+                 "to start elsewhere without its data, run: swarm service update --label-add "
+                 "%s=0s %s",
+                 VOLUME_FAILOVER_LABEL, svc->o->spec->name);
+}
+
 char *volume_wait_for_node(const struct store *s, const struct volume_reports *reports,
                            const struct task *t, const VolumeRecord *r, const char *name,
                            struct id node)
 {
-    const struct service *svc = store_task_service(s, t);
     const struct node *n = store_node(s, node);
+    const char *host = volume_node_name(s, r, node);
     const char *state = n == NULL                ? "was removed"
                         : n->o->left             ? "has left the swarm"
                         : volume_node_is_lost(n) ? "is down"
                                                  : "is not ready";
     struct buf out = {0};
-    buf_addf(&out, "waiting for node %s, which holds volume %s and %s; ",
-             volume_node_name(s, r, node), name, state);
-    int64_t failover_ns = volume_failover_ns(svc);
-    if (failover_ns != VOLUME_FAILOVER_NEVER) {
-        CLEANUP(freep) char *limit = units_duration_text(failover_ns);
-        buf_addf(&out, "the limit is %s; ", limit);
+    if (n == NULL && strcmp(host, volume_node_name(s, NULL, node)) == 0) { /* it has no name */
+        buf_addf(&out, "waiting for node %s, which holds volume %s and is not in the swarm; ",
+                 id_text(node).s, name);
+    } else {
+        buf_addf(&out, "waiting for node %s, which holds volume %s and %s; ", host, name, state);
     }
-    bool can_release = store_has_level(s, STORE_LEVEL_VOLUMES);
-    CLEANUP(freep)
-    char *advice = can_release ? advice_for_task(s, reports, t, r, name, node) : NULL;
-    if (advice != NULL)
-        buf_adds(&out, advice);
-    else if (can_release)
-        buf_addf(&out, "to start elsewhere without its data, run: swarm volume release %s", name);
-    else
-        buf_addf(&out,
-                 "to start elsewhere without its data, run: swarm service update --label-add "
-                 "%s=0s %s",
-                 VOLUME_FAILOVER_LABEL, svc->o->spec->name);
+    add_ways_out(&out, s, reports, t, r, name, node);
+    return buf_steal_str(&out);
+}
+
+char *volume_wait_for_missing(const struct store *s, const struct volume_reports *reports,
+                              const struct task *t, const VolumeRecord *r, const char *name,
+                              struct id node)
+{
+    struct buf out = {0};
+    buf_addf(&out, "no suitable node (volume %s is no longer on node %s); ", name,
+             volume_node_name(s, r, node));
+    add_ways_out(&out, s, reports, t, r, name, node);
     return buf_steal_str(&out);
 }
 
@@ -89,10 +115,14 @@ char *volume_move_progress(const struct store *s, const struct volume_reports *r
     if (!is_commit && volume_node_is_lost(store_node(s, source))) {
         const VolumeRecord *r = volume_record(s, name);
         CLEANUP(freep) char *advice = volume_choice_advice(s, reports, r, name, source);
+        struct buf out = {0};
+        buf_addf(&out, "node %s is down; ", volume_node_name(s, r, source));
+        volume_recovery_caution(s, reports, name, source, &out);
         if (advice != NULL)
-            return xasprintf("node %s is down; %s", volume_node_name(s, r, source), advice);
-        return xasprintf("node %s is down; to start without the data, run: swarm volume release %s",
-                         volume_node_name(s, r, source), name);
+            buf_adds(&out, advice);
+        else
+            buf_addf(&out, "to start without the data, run: swarm volume release %s", name);
+        return buf_steal_str(&out);
     }
     const VolumeMoveStatus *sent = volume_reports_status(reports, source, id, move->step);
     const VolumeMoveStatus *got = volume_reports_status(reports, target, id, move->step);

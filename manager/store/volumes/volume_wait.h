@@ -13,6 +13,10 @@
 char *volume_wait_for_node(const struct store *s, const struct volume_reports *reports,
                            const struct task *t, const VolumeRecord *r, const char *name,
                            struct id node);
+/* That node is ready, and volume_may_be_elsewhere() (volume_recovery.h). */
+char *volume_wait_for_missing(const struct store *s, const struct volume_reports *reports,
+                              const struct task *t, const VolumeRecord *r, const char *name,
+                              struct id node);
 
 /* "moving volume db from a to b", or "cannot move ..." if it is stuck; cli/node/node_drain.c looks
  * for these words. With `reports` (may be NULL) the progress or the error follows. */

@@ -22,7 +22,7 @@ def waits_for(lab, service):
                     and task["Spec"]["ContainerSpec"]["Mounts"][0]["Source"] == service)
 
 
-def test_tasks_wait_until_the_nodes_that_may_have_their_data_return_or_are_removed(lab):
+def test_tasks_wait_until_the_node_with_their_data_returns_or_they_are_released(lab):
     lab.run("registry", "start")
     lab.up(3)
     lab.form_cluster(managers=("h1",), workers=("h2", "h3"))
@@ -53,4 +53,7 @@ def test_tasks_wait_until_the_nodes_that_may_have_their_data_return_or_are_remov
     assert not data(lab, "h1", "kept").exists() and (data(lab, "h2", "kept") / "table").read_text() == "rows"
     assert "may be on node h3" in waits_for(lab, "lost")
     lab.swarm("h1", "node", "rm", "h3")
+    wait_until(lambda: "may be on a host that joined after the backup" in waits_for(lab, "lost"), 30, "lost waits on")
+    assert not data(lab, "h1", "lost").exists()
+    lab.swarm("h1", "volume", "release", "lost")
     wait_until(lambda: running(lab, "h1", "lost") == 1, 30, "lost begins again")

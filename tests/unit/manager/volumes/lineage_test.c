@@ -1,6 +1,7 @@
 /* lineage_test.c - which copy of a volume is current, when the store does not know or has forgotten
  * (manager/store/volumes/volume_lineage.c and volume_choice.c). */
 #include "manager/store/volumes/volume_choice.h"
+#include "manager/volumes/claims.h"
 #include "tests/unit/manager/volumes/rig.h"
 
 #define DOWN  NODE__STATE__DOWN
@@ -263,7 +264,144 @@ START_TEST(a_superseded_copy_is_the_last_one_until_its_data_is_within_reach_else
     r = after_move();
     given_files_on(r, "c"); /* restored from a backup */
     choose(r, "b", "c");
+    ck_assert(is_last_copy(r, "a")); /* the backup may be older */
+    rig_free(r);
+}
+END_TEST
+
+static void given_node_d(struct rig *r)
+{
+    set_port(r, given_node_with_id(r->g, "d", (struct id){.b = {1, 3}}), 2378);
+    run_for(r, 1000);
+}
+
+START_TEST(the_choice_of_an_older_copy_keeps_the_later_ones_from_a_prune)
+{
+    struct rig *r = after_move();
+    set_availability(r, "b", NODE_SPEC__AVAILABILITY__DRAIN);
+    then_moved(r, "data", "b", "c");
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    ck_assert(!is_last_copy(r, "b"));
+    choose(r, "c", "a");
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    ck_assert(is_last_copy(r, "b"));
+
+    given_node_d(r);
+    set_availability(r, "c", NODE_SPEC__AVAILABILITY__PAUSE);
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    then_moved(r, "data", "a", "d");
+    ck_assert(is_last_copy(r, "b"));
     ck_assert(!is_last_copy(r, "a"));
+    rig_free(r);
+}
+END_TEST
+
+#define UNKNOWN_HOST "may be on a host that joined after the backup: start that host"
+
+static void given_recovery(struct rig *r)
+{
+    Recovery recovery = RECOVERY__INIT;
+    recovery.at_ns = loop_wall_ns(r->g->loop);
+    recovery.backup_at_ns = GIVEN_WALL_NS;
+    Cluster *cluster = cluster_copy(store_cluster(r->g->store));
+    cluster->recovery = message_copy(&recovery.base);
+    Change *c = given_change(r->g);
+    change_put_cluster(c, cluster);
+    given_update(r->g, c);
+}
+
+/* db ran on a, and was backed up. Then it moved to d, which the restored store does not know. */
+static struct rig *after_move_to_unknown_node(void (*meanwhile)(struct rig *r))
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    Resource *backup = back_up(r);
+    given_node_d(r);
+    set_availability(r, "b", NODE_SPEC__AVAILABILITY__PAUSE);
+    set_availability(r, "c", NODE_SPEC__AVAILABILITY__PAUSE);
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    then_moved(r, "data", "a", "d");
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    scale_to_zero(r);
+    set_state(r, "d", DOWN);
+    Change *c = given_change(r->g);
+    change_remove_node(c, the_node(r->g, "d")->id);
+    given_update(r->g, c);
+    meanwhile(r);
+    given_recovery(r);
+    restore(r, backup);
+    run_for(r, 2 * CLAIMS_MISSING_MS);
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    assert_contains(error_of(r, "db"), UNKNOWN_HOST);
+    return r;
+}
+
+static void keep_a(struct rig *r)
+{
+    ck_assert(host(r, "a")->volumes[0].is_superseded);
+}
+
+static void prune_a(struct rig *r)
+{
+    host(r, "a")->volumes[0].exists = false;
+    run_for(r, 100);
+}
+
+static void lose_a(struct rig *r)
+{
+    set_state(r, "a", DOWN);
+}
+
+static void prune_a_and_leave_files_on_b(struct rig *r)
+{
+    prune_a(r);
+    given_files_on(r, "b");
+}
+
+START_TEST(a_restored_slot_waits_for_a_holder_that_the_backup_lacks)
+{
+    void (*const histories[])(struct rig * r) = {keep_a, prune_a, lose_a,
+                                                 prune_a_and_leave_files_on_b};
+    for (size_t i = 0; i < ARRAY_SIZE(histories); i++) {
+        struct rig *r = after_move_to_unknown_node(histories[i]);
+        uint64_t origins = r->hosts.origins;
+        assert_contains(strstr(error_of(r, "db"), UNKNOWN_HOST), "swarm volume release");
+        given_node_d(r);
+        ck_assert_str_eq(nodes_of(r, "db"), "d");
+        ck_assert_uint_eq(r->hosts.origins, origins);
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(it_starts_empty_when_it_is_released_or_its_failover_time_is_over)
+{
+    for (int has_limit = 0; has_limit <= 1; has_limit++) {
+        struct rig *r = after_move_to_unknown_node(prune_a);
+        if (has_limit)
+            deploy(r, with_label(database(), VOLUME_FAILOVER_LABEL, "1s"));
+        else
+            release_slot(r, "data", "db");
+        run_for(r, 2000);
+        ck_assert_str_eq(nodes_of(r, "db"), "a");
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(a_restored_swarm_does_not_wait_for_a_volume_that_it_saw_deleted)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    given_recovery(r);
+    restore(r, back_up(r));
+    scale_to_zero(r);
+    data_on(r, "a")->exists = false;
+    run_for(r, 100);
+    deploy(r, database());
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    set_state(r, "a", DOWN);
+    assert_contains(error_of(r, "db"), "is down; to start elsewhere without its data");
     rig_free(r);
 }
 END_TEST
@@ -321,8 +459,7 @@ START_TEST(a_revived_copy_that_began_empty_does_not_stand_in_for_earlier_data)
     set_state(r, "b", DOWN);
     release_slot(r, "data", "db");
     ck_assert_str_eq(nodes_of(r, "db"), "c");
-    set_port(r, given_node_with_id(r->g, "d", (struct id){.b = {1, 3}}), 2378);
-    run_for(r, 1000);
+    given_node_d(r);
     set_availability(r, "c", NODE_SPEC__AVAILABILITY__DRAIN);
     then_moved(r, "data", "c", "d");
     set_availability(r, "c", NODE_SPEC__AVAILABILITY__ACTIVE);
@@ -372,6 +509,10 @@ UNIT_MAIN("manager/volumes/lineage", a_restore_does_not_bring_back_the_abandoned
           replicas_and_their_readers_rightly_have_a_copy_on_each_node,
           records_of_the_last_release_get_lineages_and_no_task_waits,
           a_superseded_copy_is_the_last_one_until_its_data_is_within_reach_elsewhere,
+          the_choice_of_an_older_copy_keeps_the_later_ones_from_a_prune,
+          a_restored_slot_waits_for_a_holder_that_the_backup_lacks,
+          it_starts_empty_when_it_is_released_or_its_failover_time_is_over,
+          a_restored_swarm_does_not_wait_for_a_volume_that_it_saw_deleted,
           a_superseded_copy_is_advised_and_can_be_chosen,
           no_task_starts_empty_while_the_target_of_a_forgotten_move_is_silent,
           nor_if_the_backup_is_from_the_time_of_the_first_task,

@@ -1,0 +1,23 @@
+/* volume_recovery.h - what a store cannot know about volumes after a restore or `recover`.
+ *
+ * Such a store lacks the moves and failovers that came after its state, and the nodes that joined
+ * since. Copies that are within reach correct it (volume_lineage.h). If the only current copy is on
+ * a host that is off, nothing does: the store then sees only that its own copy is missing. */
+#ifndef MANAGER_STORE_VOLUME_RECOVERY_H
+#define MANAGER_STORE_VOLUME_RECOVERY_H
+
+#include "manager/store/volumes/volume_record.h"
+#include "manager/store/volumes/volume_reports.h"
+
+/* Is the record's copy missing on `node`, and may it have moved away rather than been deleted? Then
+ * the slots that are bound to it wait, as for a node that is down. */
+bool volume_may_be_elsewhere(const struct store *s, const struct volume_reports *reports,
+                             const VolumeRecord *record, const char *name, struct id node);
+
+/* Adds to `out` which nodes may have a later copy than any that is known, and how to bring them
+ * back; the caller continues the sentence with the advice that gives that copy up. `holder` is the
+ * node that the store expects the volume on, or none. Adds nothing if no such node can exist. */
+void volume_recovery_caution(const struct store *s, const struct volume_reports *reports,
+                             const char *name, struct id holder, struct buf *out);
+
+#endif
