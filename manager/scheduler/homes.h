@@ -37,6 +37,22 @@ struct homing {
     bool has_moved;    /* the views have changed, as when a move was started */
 };
 
+static inline const char *homing_service_name(const struct homing *h)
+{
+    return h->svc->o->spec->name;
+}
+
+/* With the edits so far; NULL: none. `use` is an index into h->uses. */
+static inline const VolumeRecord *homing_record(const struct homing *h, size_t use)
+{
+    return volume_edits_read(h->edits, h->uses.v[use].name);
+}
+
+static inline const VolumeClaim *homing_claim(const struct homing *h, size_t use)
+{
+    return volume_claim_of(homing_record(h, use), homing_service_name(h), h->task->slot);
+}
+
 /* The task's node, or NULL. */
 struct node_view *homes_place(struct homing *h);
 
