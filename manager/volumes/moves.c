@@ -7,6 +7,7 @@
 #include "manager/store/volumes/volume_group.h"
 #include "manager/store/volumes/volume_lineage.h"
 #include "manager/store/volumes/volume_pause.h"
+#include "manager/store/volumes/volume_recovery.h"
 #include "manager/store/volumes/volume_wait.h"
 
 struct member {
@@ -97,7 +98,9 @@ static bool drops_missing(struct review *r, const struct group *g)
             is_in_use(r, m) || !review_has_lasted(r, g->id, MOVES_FAILURE_MS))
             continue;
         volume_edit_abort(r->edits, g->id, "the source has no such volume");
-        volume_lineage_detach(r->edits, m->name, m->source, VOLUME_COPY__STATE__ABANDONED);
+        if (!volume_may_be_elsewhere(r->store, r->reports, volume_edits_read(r->edits, m->name),
+                                     m->name, m->source))
+            volume_lineage_detach(r->edits, m->name, m->source, VOLUME_COPY__STATE__ABANDONED);
         return true;
     }
     return false;

@@ -118,6 +118,43 @@ static const VolumeLineage *said_by(const struct volume_reports *reports, struct
     return has_one ? v->lineage : NULL;
 }
 
+/* The record's copy, if it has moved away since and the node has set it aside as NAME.old-N: a
+ * container has asked for the name there, and got a new volume. Else NULL. */
+static const NodeVolume *set_aside_copy(const struct volume_reports *reports,
+                                        const VolumeCopy *copy, const char *name)
+{
+    size_t n_former;
+    (void)volume_reports_former_holders(reports, name, &n_former);
+    if (n_former == 0 || copy == NULL || copy->state != VOLUME_COPY__STATE__CURRENT)
+        return NULL;
+    const VolumeReport *said = volume_reports_of(reports, field_id(copy->node_id));
+    for (size_t i = 0; i < said->n_volumes; i++) {
+        const NodeVolume *v = said->volumes[i];
+        CLEANUP(freep) char *former = volume_reports_former_name(v);
+        if (v->state == NODE_VOLUME__STATE__SUPERSEDED && strcmp(former, name) == 0 &&
+            v->lineage != NULL && copy->lineage.len > 0 && is_in(copy, field_id(v->lineage->id)) &&
+            v->lineage->generation >= copy->generation && v->lineage->generation < INT64_MAX)
+            return v;
+    }
+    return NULL;
+}
+
+/* As said_by(). A new volume that only has the name of the record's copy counts as abandoned in
+ * favour of the node that the copy has moved to; that lineage is written into `room`. */
+static const VolumeLineage *implied_by(const struct volume_reports *reports, const VolumeRecord *r,
+                                       struct id node, const char *name, VolumeLineage *room)
+{
+    const VolumeLineage *said = said_by(reports, node, name);
+    const NodeVolume *old = set_aside_copy(reports, volume_copy_on(r, node), name);
+    if (old == NULL || (said != NULL && said->generation > old->lineage->generation))
+        return said;
+    *room = *old->lineage;
+    room->generation++;
+    room->is_abandoned = true;
+    room->successor = old->moved_to;
+    return room;
+}
+
 static bool is_member(const struct store *s, struct id node)
 {
     const struct node *n = store_node(s, node);
@@ -283,8 +320,10 @@ bool volume_lineage_learn(struct volume_edits *e, const struct volume_reports *r
     if (!has_lineages(e) || n_holders == 0 || is_committing(volume_edits_read(e, name)))
         return false;
     CLEANUP(freep) struct news *all = xcalloc(n_holders, sizeof(*all));
+    CLEANUP(freep) VolumeLineage *room = xcalloc(n_holders, sizeof(*room));
     for (size_t i = 0; i < n_holders; i++) {
-        all[n] = (struct news){holders[i], said_by(reports, holders[i], name)};
+        all[n] = (struct news){holders[i], implied_by(reports, volume_edits_read(e, name),
+                                                      holders[i], name, &room[i])};
         n += all[n].said != NULL && is_member(e->store, holders[i]);
     }
     qsort(all, n, sizeof(*all), compare_news);

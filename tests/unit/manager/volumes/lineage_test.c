@@ -2,6 +2,7 @@
  * (manager/store/volumes/volume_lineage.c and volume_choice.c). */
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/volumes/claims.h"
+#include "manager/volumes/moves.h"
 #include "tests/unit/manager/volumes/rig.h"
 
 #define DOWN  NODE__STATE__DOWN
@@ -358,10 +359,19 @@ static void prune_a_and_leave_files_on_b(struct rig *r)
     given_files_on(r, "b");
 }
 
+/* As when a global service mounts the volume. */
+static void ask_for_the_name_on_a(struct rig *r)
+{
+    struct host_volume *moved = &host(r, "a")->volumes[0];
+    snprintf(moved->name, sizeof(moved->name), "data.old-1");
+    (void)volume_host_create(&r->hosts, host(r, "a"), "data");
+    run_for(r, 100);
+}
+
 START_TEST(a_restored_slot_waits_for_a_holder_that_the_backup_lacks)
 {
-    void (*const histories[])(struct rig * r) = {keep_a, prune_a, lose_a,
-                                                 prune_a_and_leave_files_on_b};
+    void (*const histories[])(struct rig * r) = {
+        keep_a, prune_a, lose_a, prune_a_and_leave_files_on_b, ask_for_the_name_on_a};
     for (size_t i = 0; i < ARRAY_SIZE(histories); i++) {
         struct rig *r = after_move_to_unknown_node(histories[i]);
         uint64_t origins = r->hosts.origins;
@@ -386,6 +396,28 @@ START_TEST(it_starts_empty_when_it_is_released_or_its_failover_time_is_over)
         ck_assert_str_eq(nodes_of(r, "db"), "a");
         rig_free(r);
     }
+}
+END_TEST
+
+START_TEST(a_restored_move_whose_source_has_no_copy_does_not_free_the_slot)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    host(r, "b")->is_slow = true;
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    Resource *backup = back_up(r);
+    host(r, "b")->is_slow = false;
+    run_for(r, 2000);
+    then_moved(r, "data", "a", "b");
+    scale_to_zero(r);
+    prune_a(r);
+    data_on(r, "b")->exists = false; /* it has moved on */
+    given_recovery(r);
+    restore(r, backup);
+    run_for(r, 2 * (MOVES_FAILURE_MS + CLAIMS_MISSING_MS));
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    assert_contains(error_of(r, "db"), UNKNOWN_HOST);
+    rig_free(r);
 }
 END_TEST
 
@@ -512,6 +544,7 @@ UNIT_MAIN("manager/volumes/lineage", a_restore_does_not_bring_back_the_abandoned
           the_choice_of_an_older_copy_keeps_the_later_ones_from_a_prune,
           a_restored_slot_waits_for_a_holder_that_the_backup_lacks,
           it_starts_empty_when_it_is_released_or_its_failover_time_is_over,
+          a_restored_move_whose_source_has_no_copy_does_not_free_the_slot,
           a_restored_swarm_does_not_wait_for_a_volume_that_it_saw_deleted,
           a_superseded_copy_is_advised_and_can_be_chosen,
           no_task_starts_empty_while_the_target_of_a_forgotten_move_is_silent,
