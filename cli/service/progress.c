@@ -142,8 +142,10 @@ struct slot_view {
 static bool is_given_up(const struct slot_view *v)
 {
     static const char *const ended[] = {"complete", "failed", "rejected", NULL};
+    static const char interrupted[] = "interrupted:"; /* manager/store/rules/loss.h */
     return v->current == NULL && !v->has_undismissed &&
-           strv_has(ended, spec_text(v->newest, "Status.State"));
+           (strv_has(ended, spec_text(v->newest, "Status.State")) ||
+            strncmp(spec_text(v->newest, "Status.Err"), interrupted, strlen(interrupted)) == 0);
 }
 
 static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, int64_t number,
@@ -515,7 +517,9 @@ static enum progress_verdict judge_health(struct progress *p, int64_t now_ms, co
     const json_t *health = spec_get(service, "ServiceStatus.Health");
     bool keeps_crashing = p->looping_since_ms >= 0 && p->n_done < p->n_slots &&
                           now_ms - p->looping_since_ms >= PROGRESS_CRASH_LOOP_MS;
-    if (!keeps_crashing && (p->job || p->renews || !has_health(service, "failed")))
+    /* An update under way may yet replace the task that has failed. */
+    bool has_failed = has_health(service, "failed") && !update_is_running(service);
+    if (!keeps_crashing && (p->job || p->renews || !has_failed))
         return PROGRESS_WAIT;
     set_message(p, spec_text(health, "Message"));
     keep_text(&p->failed_task, spec_text(health, "Task"));

@@ -99,6 +99,10 @@ static bool look_at_task(struct sim_jobs *j, const struct store *s, const struct
              cell->has_completed ? "has completed, and runs again"
                                  : "is tried more often than its policy allows");
     struct task_book *b = load_book(&j->tasks, t->id.b, ID_BYTES, sizeof(*b));
+    if (task_is_interrupted(t) && cell->failures == 0) {
+        cell->failures = 1;
+        cell->is_settled = true;
+    }
     if (b->is_over)
         return false;
     const struct node *n = store_node(s, t->node_id);

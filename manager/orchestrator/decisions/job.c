@@ -75,6 +75,8 @@ static struct records go_through(struct deciding *d, const struct cell *cell)
 /* Nothing works in the cell and nothing has completed: `last` failed, or we stopped it. */
 static enum standing try_again(struct deciding *d, const struct cell *cell, const struct task *last)
 {
+    if (outage_forbids_repeat(d, cell, last))
+        return SETTLED;
     struct restart r = restart_take_over(last, d->now_ns);
     r.attempt = last->attempt;
     if (restart_ended_by_itself(last))

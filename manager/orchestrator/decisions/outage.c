@@ -3,8 +3,11 @@
 
 #include "manager/orchestrator/decisions/decision_log.h"
 #include "manager/orchestrator/decisions/node_fit.h"
+#include "manager/orchestrator/decisions/restart.h"
+#include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
 #include "manager/store/rules/loss.h"
+#include "proto/task_state.h"
 
 #define GIVEN_UP_ERROR "lost: its node is unreachable and was given up, so its outcome is unknown"
 
@@ -86,6 +89,44 @@ bool outage_ends_lost(struct deciding *d, const struct cell *cell, const struct 
     decision_log(d->log, LOG_WARN, cell, "%s -> failed", why);
     change_advance_task(d->change, t->id, TASK_STATE__FAILED, "lost", why);
     change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, NULL);
+    return true;
+}
+
+/* A global service's task is also stopped without a successor by its service's constraints, or for
+ * work on its volume, and then it is meant to come back. If its node was the cause, the node has
+ * changed since, or no task would be wanted there now. */
+static bool was_stopped_on_request(const struct deciding *d, const struct cell *cell,
+                                   const struct task *t)
+{
+    const struct node *n = store_node(d->store, t->node_id);
+    return t->slot == 0 && t->spec->spec->job == NULL && t->desired > TASK_STATE__COMPLETE &&
+           n != NULL &&
+           (n->o->updated_at_ns < t->updated_at_ns ||
+            cell->svc->o->updated_at_ns > t->updated_at_ns);
+}
+
+bool outage_forbids_repeat(struct deciding *d, const struct cell *cell, const struct task *last)
+{
+    bool is_repeat =
+        last->spec == cell->svc->spec || last->spec == update_spec_for_others(d->store, cell->svc);
+    if (!is_repeat || !task_is_never_restarted(last) || restart_ended_by_itself(last))
+        return false;
+    if (task_is_interrupted(last))
+        return true;
+    bool is_over = task_state_is_over(task_state(last));
+    bool may_have_run =
+        is_over ? task_has_container(last) || last->state == TASK_STATE__ORPHANED
+                : last->state >= TASK_STATE__ASSIGNED && last->desired != TASK_STATE__READY;
+    if (!may_have_run || was_stopped_on_request(d, cell, last))
+        return false;
+    if (is_over) {
+        decision_log(d->log, LOG_WARN, cell, "was interrupted -> not restarted");
+        change_advance_task(d->change, last->id, task_state(last), last->message,
+                            INTERRUPTED_ERROR);
+        change_desire(d->change, last->id, TASK_STATE__SHUTDOWN, NULL);
+    } else if (fit_cache_get(d->fits, d->store, last)->fit >= NODE_DOWN) {
+        change_advance_task(d->change, last->id, TASK_STATE__FAILED, "lost", GIVEN_UP_ERROR);
+    }
     return true;
 }
 

@@ -2,6 +2,7 @@
 #include "manager/store/rules/loss.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "manager/store/rules/node_status.h"
 #include "proto/task_state.h"
@@ -10,6 +11,12 @@ bool task_is_never_restarted(const struct task *t)
 {
     const RestartPolicy *policy = t->spec->spec->restart;
     return policy != NULL && policy->condition == RESTART_POLICY__CONDITION__NONE;
+}
+
+bool task_is_interrupted(const struct task *t)
+{
+    static const char word[] = "interrupted:";
+    return strncmp(t->error, word, strlen(word)) == 0;
 }
 
 bool task_must_not_be_repeated(const struct task *t)

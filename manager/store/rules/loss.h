@@ -11,8 +11,16 @@
 #define LOSS_AFTER_NS (INT64_C(60) * 1000000000)
 /* cli/service/progress.c looks for the first word. */
 #define LOSS_ERROR "lost: its node has been down for over a minute, so its outcome is unknown"
+/* The same file looks for the first word of this one. */
+#define INTERRUPTED_ERROR                                                                          \
+    "interrupted: its node was drained, shut down or excluded, and its restart condition is "      \
+    "none; to run it again, use `swarm service update --force`"
 
 bool task_is_never_restarted(const struct task *t);
+
+/* Has the orchestrator recorded, with INTERRUPTED_ERROR, that the stopped task `t` gets no
+ * successor? That counts as a failure. */
+bool task_is_interrupted(const struct task *t);
 
 /* Is `t` such a task, wanted and not over, and may its agent have started it? The agent may have
  * done so without a report reaching us. */

@@ -380,6 +380,10 @@ START_TEST(a_service_whose_tasks_have_ended_is_not_waited_for)
     ck_assert_int_eq(step(&p, 0, WITH_HEALTH("scheduled"), "[]", false), PROGRESS_CONVERGED);
     ck_assert_int_eq(step(&p, 0, WITH_HEALTH("completed"), "[]", false), PROGRESS_CONVERGED);
     ck_assert_int_eq(step(&p, 0, WITH_HEALTH("failed"), "[]", false), PROGRESS_TASK_FAILED);
+    static const char is_being_repaired[] =
+        "{\"UpdateStatus\":{\"State\":\"updating\"},"
+        "\"ServiceStatus\":{\"Health\":{\"State\":\"failed\"}}}";
+    ck_assert_int_eq(step(&p, 0, is_being_repaired, "[]", false), PROGRESS_WAIT);
     progress_done(&p);
 }
 END_TEST
