@@ -10,6 +10,8 @@
 #include "manager/store/rules/loss.h"
 #include "manager/store/rules/periodic.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/rules/succession.h"
+#include "proto/task_state.h"
 
 #define SECOND_NS     INT64_C(1000000000)
 #define PROVEN_NS     (5 * SECOND_NS)   /* so long a task must run after a single crash */
@@ -17,6 +19,7 @@
 #define FAST_LOOP_NS  (60 * SECOND_NS)  /* a second crash within this time makes a loop */
 #define SLOW_LOOP_NS  (600 * SECOND_NS) /* so does a third one within this time */
 #define START_NS_MAX  (600 * SECOND_NS) /* a task that makes no progress for longer is missing */
+#define GAP_NS_MAX    (30 * SECOND_NS)  /* so is an update's, after its check's start period */
 
 /* clang-format off */
 static const struct {
@@ -50,7 +53,10 @@ struct slot {
     bool serves;                 /* one of its tasks runs well on a node that is up */
     const struct task *crashed;  /* the last of the crashes in a row; NULL: there is none */
     unsigned n_crashes;
-    int64_t life_ns_max; /* of those crashes but the first, which may end a life of any length */
+    bool is_stopping;      /* a task that is no longer wanted has not ended, on a node that is up */
+    bool has_served;       /* an earlier task had a node, and did not exit with 0 */
+    int64_t vacated_at_ns; /* when a task was last created or ended */
+    int64_t life_ns_max;   /* of those crashes but the first, which may end a life of any length */
 };
 
 /* How many slots are in each state, and for each a task that shows why. */
@@ -61,6 +67,10 @@ struct tally {
     uint64_t slots[ARRAY_SIZE(states)];
     const struct task *causes[ARRAY_SIZE(states)];
     uint64_t n_slots, n_serving;
+    /* A gap is a slot that serves nobody while its next task starts. */
+    uint64_t n_gaps, n_taken_down; /* the latter: gaps that have served */
+    const struct task *gap;        /* the task that explains the oldest; NULL: there is none */
+    int64_t gap_ns_max;            /* its age, which begins when the old task has ended */
     struct service_health *health; /* gets the loops */
 };
 
@@ -88,7 +98,13 @@ static void slot_add(struct slot *slot, const struct store *s, const struct task
 {
     bool is_oldest = slot->newest == NULL;
     slot->previous = !is_oldest && slot->newest->spec == t->spec ? slot->newest : NULL;
+    slot->has_served |= !is_oldest && !id_is_none(slot->newest->node_id) &&
+                        slot->newest->state != TASK_STATE__COMPLETE;
     slot->newest = t;
+    slot->is_stopping |= t->desired > TASK_STATE__COMPLETE &&
+                         task_state_holds_resources(task_state(t)) && !task_is_on_down_node(s, t);
+    int64_t at_ns = task_state_is_over(task_state(t)) ? t->updated_at_ns : t->created_at_ns;
+    slot->vacated_at_ns = at_ns > slot->vacated_at_ns ? at_ns : slot->vacated_at_ns;
     slot->serves |=
         t->desired <= TASK_STATE__COMPLETE && task_runs_well(t) && !task_is_on_down_node(s, t);
     if (slot->previous == NULL || slot->previous != slot->crashed) {
@@ -134,7 +150,8 @@ static enum health_state judge_live(const struct tally *y, const struct slot *sl
     bool is_late = waited_ns > START_NS_MAX;
     if (task_is_on_down_node(y->store, t))
         return slot->serves ? HEALTH_HEALTHY : HEALTH_DEGRADED;
-    if (t->state <= TASK_STATE__PENDING && t->error[0] != '\0' && !slot->serves)
+    bool gets_room = slot->is_stopping && rollout_is_under_way(y->svc->o);
+    if (t->state <= TASK_STATE__PENDING && t->error[0] != '\0' && !slot->serves && !gets_room)
         return HEALTH_PENDING;
     if (!spec_is_job(y->svc->o->spec) && is_crash_loop(slot, y->now_ns))
         return HEALTH_CRASH_LOOP;
@@ -173,7 +190,8 @@ static enum health_state judge_slot(const struct tally *y, const struct slot *sl
     bool is_current = task_is_of_run(t, y->svc);
     if (is_current && t->state == TASK_STATE__COMPLETE)
         return HEALTH_COMPLETED;
-    if (is_current && (t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED))
+    if (is_current && (t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED ||
+                       task_is_interrupted(t)))
         return HEALTH_FAILED;
     if (t->slot == 0)
         return HEALTH_STOPPED;
@@ -181,6 +199,16 @@ static enum health_state judge_slot(const struct tally *y, const struct slot *sl
 }
 
 /* ---- all slots ---- */
+
+static void tally_gap(struct tally *y, const struct slot *slot, const struct task *cause)
+{
+    int64_t age_ns = slot->is_stopping ? 0 : y->now_ns - slot->vacated_at_ns;
+    y->n_taken_down += slot->has_served && !is_periodic(slot->newest);
+    if (y->n_gaps++ == 0 || age_ns > y->gap_ns_max) {
+        y->gap = cause;
+        y->gap_ns_max = age_ns;
+    }
+}
 
 static void tally_slot(struct tally *y, const struct slot *slot)
 {
@@ -197,6 +225,8 @@ static void tally_slot(struct tally *y, const struct slot *slot)
         y->health->loops[y->health->n_loops - 1] = cause;
     if (y->slots[state]++ == 0 || cause->status_at_ns > y->causes[state]->status_at_ns)
         y->causes[state] = cause;
+    if (!slot->serves && (state == HEALTH_STARTING || state == HEALTH_RESTARTING))
+        tally_gap(y, slot, cause);
     y->n_slots++;
     y->n_serving += slot->serves;
 }
@@ -236,10 +266,14 @@ static bool do_counts_tell_all(const struct service *svc, struct service_counts 
     const ServiceSpec *spec = svc->o->spec;
     const uint32_t *in = svc->tasks_in_state;
     if (spec_is_job(spec) || svc->tasks_running != svc->tasks_wanted ||
+        rollout_step(svc->o) != NULL ||
         now_ns - svc->restart_status_ns_max < SLOW_LOOP_NS + FAST_LOOP_NS)
         return false;
     bool has_ended =
         in[TASK_STATE__COMPLETE] + in[TASK_STATE__FAILED] + in[TASK_STATE__REJECTED] > 0;
+    const RestartPolicy *policy = spec->task->restart;
+    if (policy != NULL && policy->condition == RESTART_POLICY__CONDITION__NONE)
+        has_ended |= in[TASK_STATE__SHUTDOWN] > 0; /* it may have been interrupted */
     return spec_is_global(spec) ? !has_ended : counts.wanted == spec->replicas;
 }
 
@@ -275,6 +309,30 @@ static enum health_state judge_job(const struct tally *y)
     return spec_is_global(spec) || spec->max_concurrent > 0 ? HEALTH_RUNNING : HEALTH_STOPPED;
 }
 
+/* How many serving slots the update under way may take out of service at a time. */
+static uint64_t gaps_allowed(const struct service *svc)
+{
+    const Service *o = svc->o;
+    const UpdateConfig *config = rollout_is_rollback(o) ? o->spec->rollback : o->spec->update;
+    bool may_stop_first = !rollout_starts_first(o) || succession_needs_room(o->spec->task) ||
+                          svc->spec->n_networks > 0; /* for lack of room or of an address */
+    if (rollout_step(o) != NULL || !may_stop_first)
+        return 0;
+    return config == NULL ? 1 : config->parallelism == 0 ? UINT64_MAX : config->parallelism;
+}
+
+/* Is the service in an update that does not explain its gaps? */
+static bool lacks_tasks_in_update(const struct tally *y)
+{
+    if (!rollout_is_under_way(y->svc->o))
+        return rollout_is_paused(y->svc->o) && y->n_gaps > 0;
+    const ContainerSpec *c = y->svc->o->spec->task->container;
+    int64_t start_period_ns = c != NULL && c->health != NULL ? c->health->start_period_ns : 0;
+    bool is_late = y->n_serving == 0 ? y->gap_ns_max > PROVEN_NS
+                                     : y->gap_ns_max - GAP_NS_MAX > start_period_ns;
+    return is_late || y->n_taken_down > gaps_allowed(y->svc);
+}
+
 static enum health_state judge_service(const struct tally *y)
 {
     static const enum health_state order[] = {HEALTH_FAILED,     HEALTH_PENDING,   HEALTH_DEGRADED,
@@ -284,14 +342,18 @@ static enum health_state judge_service(const struct tally *y)
     enum health_state state = first_found(y, order);
     if (y->slots[HEALTH_CRASH_LOOP] > 0)
         return HEALTH_CRASH_LOOP;
-    if (rollout_is_under_way(o)) /* it ends by itself, at the latest at its deadline */
-        return rollout_is_rollback(o) ? HEALTH_ROLLING_BACK : HEALTH_UPDATING;
     bool is_replicated = !spec_is_global(o->spec);
+    enum health_state updating =
+        rollout_is_under_way(o) && rollout_is_rollback(o) ? HEALTH_ROLLING_BACK : HEALTH_UPDATING;
     if (is_replicated &&
         y->n_slots > o->spec->replicas) /* the troubled slots may be the ones to go */
-        return HEALTH_UPDATING;
+        return updating;
     if (states[state].level == HEALTH_ERROR)
         return state;
+    if (lacks_tasks_in_update(y))
+        return HEALTH_DEGRADED;
+    if (rollout_is_under_way(o))
+        return state == HEALTH_RESTARTING && updating == HEALTH_UPDATING ? state : updating;
     if (rollout_is_paused(o))
         return rollout_is_rollback(o) ? HEALTH_ROLLBACK_PAUSED : HEALTH_UPDATE_PAUSED;
     bool lacks_slots = is_replicated && y->n_slots < o->spec->replicas;
@@ -309,7 +371,7 @@ struct service_health service_health(const struct store *s, const struct service
     else
         tally_tasks(&y);
     h.state = is_job ? judge_job(&y) : judge_service(&y);
-    h.cause = y.causes[h.state];
+    h.cause = h.state == HEALTH_DEGRADED && y.slots[h.state] == 0 ? y.gap : y.causes[h.state];
     if (h.state == HEALTH_DEGRADED && y.n_serving == 0)
         h.state = HEALTH_DOWN;
     h.level = states[h.state].level;

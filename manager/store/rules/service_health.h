@@ -7,7 +7,10 @@
  * A task has crashed if it failed, or if it exited with 0 within seconds and is restarted without a
  * period (see periodic.h). A slot is in a crash loop after two crashes in a row, the second within
  * a minute, or after three, the later ones within ten minutes each. The loop ends with another
- * spec, or when a task has clearly outlived those that crashed. A job has no crash loops. */
+ * spec, or when a task has clearly outlived those that crashed. A job has no crash loops.
+ *
+ * An update excuses as many slots without a serving task as its settings take out of service, and
+ * only for the time that a start should take. A paused update excuses none. */
 #ifndef MANAGER_STORE_RULES_SERVICE_HEALTH_H
 #define MANAGER_STORE_RULES_SERVICE_HEALTH_H
 

@@ -1,8 +1,10 @@
 /* outage_test.c - what becomes of tasks while their node is down, and when its host shuts down. */
+#include "manager/orchestrator/decisions/cell.h"
 #include "manager/orchestrator/decisions/move.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/loss.h"
 #include "manager/store/rules/node_status.h"
+#include "manager/store/rules/service_health.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"
 #include "tests/unit/manager/orchestrator/leading.h"
@@ -286,6 +288,89 @@ START_TEST(a_restart_delay_outlasts_the_leader_and_the_node_of_the_task_that_wai
 }
 END_TEST
 
+static void when_its_container_has_stopped(struct id task)
+{
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__SHUTDOWN;
+    status.container_id = (char *)"c1";
+    Change *c = given_change(g);
+    change_report_task(c, task, the_node(g, "a")->id, &status);
+    given_update(g, c);
+    given_wait(g, 50);
+}
+
+START_TEST(what_is_never_restarted_is_not_repeated_after_a_drain_a_shutdown_or_a_power_cut)
+{
+    enum { DRAIN, SHUTDOWN, POWER_CUT };
+    for (int cause = DRAIN; cause <= POWER_CUT; cause++) {
+        for (ServiceSpec__Mode mode = 0; mode <= SERVICE_SPEC__MODE__GLOBAL_JOB; mode++) {
+            struct id task = begin_once(mode);
+            if (cause == DRAIN)
+                given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+            if (cause == SHUTDOWN)
+                when_a_is(NODE__STATE__SUSPECT, NODE_MESSAGE_SHUTTING_DOWN);
+            given_wait(g, 50);
+            ck_assert(task_is_live(store_task(g->store, task)) == (cause == POWER_CUT));
+            when_its_container_has_stopped(task);
+            given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+            when_a_is(NODE__STATE__READY, "");
+            lead_for(g, 200);
+            when_leader_changes();
+            lead_for(g, 200);
+            then_alone(task, TASK_STATE__SHUTDOWN);
+            const struct service *svc = the_service(g, "web");
+            struct service_health h =
+                service_health(g->store, svc, service_counts(g->store, svc), loop_wall_ns(g->loop));
+            ck_assert_int_eq(h.state, HEALTH_FAILED);
+            ck_assert_str_eq(h.cause->error, INTERRUPTED_ERROR);
+
+            ServiceSpec *forced = service_spec_copy(svc->o->spec);
+            forced->task->force_update++;
+            if (spec_is_job(forced))
+                job_begin_run(forced, svc->o->spec, loop_wall_ns(g->loop));
+            given_update_service(g, forced);
+            lead_for(g, 500);
+            ck_assert_uint_eq(the_service(g, "web")->tasks_running, 1);
+            end();
+        }
+    }
+}
+END_TEST
+
+START_TEST(it_is_replaced_after_a_drain_if_it_never_had_a_container)
+{
+    struct id task = begin_once(SERVICE_SPEC__MODE__REPLICATED);
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_wait(g, 60000);
+    then_alone(task, TASK_STATE__RUNNING);
+    lead_for(g, 300); /* these agents report no container */
+    then_tasks(g, "web.1 shutdown a -> shutdown\n"
+                  "web.1 running b\n");
+    end();
+}
+END_TEST
+
+START_TEST(a_global_service_that_is_never_restarted_starts_again_after_it_was_stopped_on_purpose)
+{
+    struct id task = begin_once(SERVICE_SPEC__MODE__GLOBAL);
+    ServiceSpec *running = service_spec_copy(the_service(g, "web")->o->spec);
+    ServiceSpec *stopped = service_spec_copy(running);
+    char *constraint = (char *)"node.id==stopped";
+    Placement placement = PLACEMENT__INIT;
+    placement.constraints = &constraint;
+    placement.n_constraints = 1;
+    stopped->task->placement = message_copy(&placement.base);
+    given_update_service(g, stopped);
+    given_wait(g, 50);
+    when_its_container_has_stopped(task);
+    when_a_is(NODE__STATE__READY, "another message");
+    given_update_service(g, running);
+    lead_for(g, 500);
+    ck_assert_uint_eq(the_service(g, "web")->tasks_running, 1);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/outage", nothing_is_replaced_until_there_is_another_node,
           a_successor_that_does_not_run_yet_is_given_up_when_the_node_returns,
           a_successor_without_room_replaces_nothing,
@@ -297,4 +382,7 @@ UNIT_MAIN("manager/orchestrator/outage", nothing_is_replaced_until_there_is_anot
           a_lone_node_shuts_down_without_waiting_and_gets_its_task_back_after_the_boot,
           what_is_never_restarted_outlasts_a_silence_and_is_lost_after_a_long_one,
           it_is_lost_at_once_when_its_node_is_removed,
-          a_restart_delay_outlasts_the_leader_and_the_node_of_the_task_that_waits)
+          a_restart_delay_outlasts_the_leader_and_the_node_of_the_task_that_waits,
+          what_is_never_restarted_is_not_repeated_after_a_drain_a_shutdown_or_a_power_cut,
+          it_is_replaced_after_a_drain_if_it_never_had_a_container,
+          a_global_service_that_is_never_restarted_starts_again_after_it_was_stopped_on_purpose)

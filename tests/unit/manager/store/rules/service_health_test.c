@@ -244,6 +244,85 @@ START_TEST(a_steady_service_is_not_walked)
 }
 END_TEST
 
+/* Each of `replicas` slots runs on a when an update with a parallelism of 1 begins. */
+static void begin_update(uint64_t replicas, UpdateConfig__Order order, struct id *ret_old)
+{
+    begin(given_spec("web", replicas));
+    for (uint64_t slot = 1; slot <= replicas; slot++)
+        ret_old[slot - 1] = given_task(g, "web", slot, TASK_STATE__RUNNING, "a");
+    given_wait(g, 3600000);
+    ServiceSpec *spec = spec_with_delay(1);
+    spec->replicas = replicas;
+    spec->update = xmalloc(sizeof(*spec->update));
+    update_config__init(spec->update);
+    spec->update->parallelism = 1;
+    spec->update->order = order;
+    given_update_service(g, spec);
+}
+
+static void when_replaced(struct id old)
+{
+    uint64_t slot = store_task(g->store, old)->slot;
+    given_desired(g, old, TASK_STATE__SHUTDOWN);
+    given_report(g, old, TASK_STATE__SHUTDOWN);
+    task = given_task(g, "web", slot, TASK_STATE__STARTING, "a");
+}
+
+START_TEST(an_update_excuses_no_more_missing_tasks_than_its_settings_explain)
+{
+    struct id old[3];
+    begin_update(3, UPDATE_CONFIG__ORDER__STOP_FIRST, old);
+    when_replaced(old[0]);
+    then_health("updating");
+    when_replaced(old[1]);
+    then_health("degraded");
+    given_report(g, task, TASK_STATE__RUNNING);
+    then_health("updating");
+    given_node_state(g, "a", NODE__STATE__DOWN);
+    then_health("down");
+    given_free(g);
+
+    begin_update(3, UPDATE_CONFIG__ORDER__START_FIRST, old);
+    given_task(g, "web", 2, TASK_STATE__STARTING, "a");
+    given_wait(g, 300000);
+    then_health("updating");
+    when_replaced(old[0]);
+    then_health("degraded");
+    given_free(g);
+}
+END_TEST
+
+START_TEST(an_update_that_stalls_or_is_paused_with_a_task_missing_is_an_error)
+{
+    struct id old[2];
+    for (uint64_t replicas = 1; replicas <= 2; replicas++) {
+        begin_update(replicas, UPDATE_CONFIG__ORDER__STOP_FIRST, old);
+        given_desired(g, old[0], TASK_STATE__SHUTDOWN);
+        task = given_task(g, "web", 1, TASK_STATE__READY, "a");
+        given_wait(g, 60000); /* the old task's stop grace period */
+        then_health("updating");
+        given_report(g, old[0], TASK_STATE__SHUTDOWN);
+        given_wait(g, replicas == 1 ? 4000 : 29000);
+        then_health("updating");
+        given_wait(g, 2000);
+        then_health(replicas == 1 ? "down" : "degraded");
+        ck_assert(health().level == HEALTH_ERROR && id_equal(health().cause->id, task));
+        given_free(g);
+    }
+    begin_update(2, UPDATE_CONFIG__ORDER__STOP_FIRST, old);
+    when_replaced(old[0]);
+    UpdateStatus status = *the_service(g, "web")->o->update_status;
+    status.state = UPDATE_STATUS__STATE__PAUSED;
+    Change *c = given_change(g);
+    change_update_status(c, the_service(g, "web")->id, &status);
+    given_update(g, c);
+    then_health("degraded");
+    given_report(g, task, TASK_STATE__RUNNING);
+    then_health("update-paused");
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/store/rules/service_health",
           a_second_crash_is_a_loop_until_a_task_has_outlived_it,
           slow_crashes_take_three_and_rare_ones_are_no_loop, another_spec_ends_a_loop_at_once,
@@ -252,4 +331,6 @@ UNIT_MAIN("manager/store/rules/service_health",
           a_job_has_no_loop_and_its_failure_is_a_warning, each_node_of_a_global_service_is_a_slot,
           a_global_job_has_not_completed_while_a_run_is_on_a_down_node_or_lost,
           tasks_that_are_rejected_stuck_or_on_a_down_node_are_missing,
-          a_steady_service_is_not_walked)
+          a_steady_service_is_not_walked,
+          an_update_excuses_no_more_missing_tasks_than_its_settings_explain,
+          an_update_that_stalls_or_is_paused_with_a_task_missing_is_an_error)
