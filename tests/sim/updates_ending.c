@@ -64,6 +64,11 @@ static void judge_given_up(struct sim_updates *u, const struct service_book *b,
     int64_t deadline_ns = o->spec->strategy->deadline_ns;
     switch (is->cause) {
     case UPDATE_STATUS__CAUSE__TASK_FAILED:
+        if (strstr(is->message, "lack of room") != NULL) {
+            if (rollout_step(o) == NULL || rollout_awaits_promotion(o))
+                updates_harm(u, svc, "is given up for lack of room, though no step needs any");
+            break;
+        }
         if (config->failure_action == UPDATE_CONFIG__FAILURE_ACTION__CONTINUE)
             updates_harm(u, svc, "is given up for a task, though it shall continue");
         if (!ever(u, b->may_have_failed_too_often) && u->sim->skew_ms_max == 0)

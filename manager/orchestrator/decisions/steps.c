@@ -2,10 +2,17 @@
 #include "manager/orchestrator/decisions/steps.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "common/mem.h"
 #include "manager/orchestrator/decisions/update_status.h"
+#include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/rules/succession.h"
+#include "manager/store/volumes/volume_record.h"
+#include "proto/task_state.h"
+
+#define ROOM_PATIENCE_NS INT64_C(5000000000)
 
 int64_t steps_pause_end_ns(const struct service *svc)
 {
@@ -72,4 +79,52 @@ size_t steps_decide(struct deciding *d, const struct update *u)
     else if (!rollout_awaits_promotion(u->svc->o) && status_passes_gate(d, u->svc, u->running))
         leave(d, u, status->steps_left - 1);
     return 0;
+}
+
+/* Is a task of `svc` being stopped, or was it a moment ago? */
+static bool frees_room(const struct deciding *d, const struct service *svc)
+{
+    for (const struct task *t = store_service_tasks(d->store, svc); t != NULL;
+         t = store_next_of_service(d->store, t)) {
+        bool is_stopping = t->desired > TASK_STATE__COMPLETE &&
+                           task_state_holds_resources(task_state(t)) &&
+                           !task_is_on_down_node(d->store, t);
+        if (is_stopping ||
+            (t->state == TASK_STATE__SHUTDOWN && d->now_ns - t->updated_at_ns < ROOM_PATIENCE_NS))
+            return true;
+    }
+    return false;
+}
+
+/* The scheduler's reason is temporary, a task that holds room is stopping, or a node is undecided:
+ * it will soon be ready or down. */
+static bool may_get_room(const struct deciding *d, const struct service *own, const struct task *t)
+{
+    static const char waits[] = "waiting for task"; /* the scheduler's words, about volumes */
+    const struct store *s = d->store;
+    const VolumeMove *move = task_volume_move(s, t);
+    if ((move != NULL && !move->is_stuck) || strncmp(t->error, waits, strlen(waits)) == 0)
+        return true;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (n->o->state == NODE__STATE__SUSPECT || n->o->state == NODE__STATE__UNKNOWN)
+            return true;
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        if ((svc == own || succession_needs_room(svc->spec->spec)) && frees_room(d, svc))
+            return true;
+    return false;
+}
+
+const struct task *steps_task_without_room(struct deciding *d, const struct update *u)
+{
+    const struct task *t = store_task(d->store, u->unplaced);
+    if (rollout_step(u->svc->o) == NULL || t == NULL || !task_is_live(t) || !task_has_no_room(t))
+        return NULL;
+    int64_t resumed_at_ns = u->svc->o->update_status->resumed_at_ns;
+    int64_t due_ns =
+        (t->status_at_ns > resumed_at_ns ? t->status_at_ns : resumed_at_ns) + ROOM_PATIENCE_NS;
+    if (d->now_ns >= due_ns && !may_get_room(d, u->svc, t))
+        return t;
+    deciding_wake_at(d, d->now_ns < due_ns ? due_ns : d->now_ns + ROOM_PATIENCE_NS);
+    return NULL;
 }

@@ -14,5 +14,8 @@
 size_t steps_decide(struct deciding *d, const struct update *u);
 /* When the step's pause ends by itself; 0 if it has not begun, or waits for nothing but people. */
 int64_t steps_pause_end_ns(const struct service *svc);
+/* A step stops no old task, so it frees no room. Returns a new task that has had none for some
+ * seconds, in which nothing else was about to make any; otherwise NULL, and asks to be woken. */
+const struct task *steps_task_without_room(struct deciding *d, const struct update *u);
 
 #endif

@@ -331,6 +331,18 @@ bool update_decide_end(struct deciding *d, const struct update *u)
         give_up(d, u, UPDATE_STATUS__CAUSE__GATE_FAILED, field_id(status->failed_task), why);
         return true;
     }
+    /* A step that awaits its promotion was reached, and waits for people, not for room. */
+    const struct task *t =
+        rollout_awaits_promotion(u->svc->o) ? NULL : steps_task_without_room(d, u);
+    if (t != NULL) {
+        CLEANUP(freep)
+        char *why =
+            xasprintf("lack of room for task %s beside the old tasks: %s; make room, or set "
+                      "the label swarm.update.strategy=rolling",
+                      id_text(t->id).s, t->error);
+        give_up(d, u, UPDATE_STATUS__CAUSE__TASK_FAILED, t->id, why);
+        return true;
+    }
     return minds_deadline(d, u, &config);
 }
 

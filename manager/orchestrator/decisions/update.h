@@ -21,6 +21,7 @@
  *     a new task finds no room in a cell that served nobody before     the cell is *set aside*: it
  *                                                                      is not busy
  *     every busy cell's successor needs the old task's address         one old task is stopped
+ *     a step's new task finds no room beside the old tasks             the update fails (steps.h)
  *
  * The monitor time is waited for at the end. Who names one above the default, or asks for a
  * rollback, has it twice: the first batch stays alone until a task of it has run so long.
@@ -52,6 +53,7 @@ struct update {
     size_t n_outdated, cap_outdated, n_first, n_last;
     uint64_t set_aside;
     struct id aside;        /* the new task of one such cell; may be none */
+    struct id unplaced;     /* a new task that finds no room and is not set aside; may be none */
     uint64_t unaddressed;   /* busy cells that serve nobody, and whose new task lacks an address */
     uint64_t starved;       /* waiting cells whose successor needs the old task's address */
     struct id starving;     /* one of those old tasks; may be none */

@@ -8,6 +8,7 @@
 #include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/update_status.h"
 #include "manager/store/change/renewal.h"
+#include "manager/store/rules/loss.h"
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
@@ -39,7 +40,8 @@ static bool has_failed(const struct task *t)
 {
     if (t->state == TASK_STATE__COMPLETE)
         return restart_decide(t, t->spec->spec).allowed && !restart_ends_period(t);
-    return t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED;
+    return t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED ||
+           task_is_interrupted(t);
 }
 
 const struct task *update_failed_in(const struct cell *cell)
@@ -130,6 +132,8 @@ static void count_new(struct update *u, const struct task *t)
     u->begun++;
     u->running += has_come_up(t);
     u->on_trial += task_is_live(t);
+    if (task_is_live(t) && task_has_no_room(t))
+        u->unplaced = t->id;
     if (is_late(t))
         u->late = t->id;
     if (has_come_up(t) && (u->first_since_ns == 0 || t->status_at_ns < u->first_since_ns))
@@ -295,6 +299,7 @@ struct update update_sum(const struct update *a, const struct update *b)
                            .n_last = a->n_last + b->n_last,
                            .set_aside = a->set_aside + b->set_aside,
                            .aside = id_is_none(b->aside) ? a->aside : b->aside,
+                           .unplaced = id_is_none(b->unplaced) ? a->unplaced : b->unplaced,
                            .unaddressed = a->unaddressed + b->unaddressed,
                            .starved = a->starved + b->starved,
                            .starving = id_is_none(a->starving) ? b->starving : a->starving,

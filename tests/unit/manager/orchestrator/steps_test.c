@@ -488,6 +488,56 @@ START_TEST(a_node_that_catches_up_and_fails_takes_no_other_back)
 }
 END_TEST
 
+static ServiceSpec *reserving(ServiceSpec *spec, int64_t cpus)
+{
+    Resources r = RESOURCES__INIT;
+    r.nano_cpus = cpus * SECOND_NS;
+    spec->task->reservations = message_copy(&r.base);
+    return spec;
+}
+
+/* Two tasks reserve all of the node's 4 CPUs. */
+static void given_full_node(void)
+{
+    g = given_new();
+    given_node(g, "a");
+    given_resources(g, "a", 4, INT64_C(1) << 32);
+    given_service_of(g, reserving(going_back("old", 2), 2));
+    l = leader_of(g);
+    lead_for(g, 300);
+}
+
+START_TEST(a_step_without_room_fails_within_seconds_and_says_why)
+{
+    for (uint32_t percent = 50; percent <= 100; percent += 50) {
+        given_full_node();
+        given_update_service(g, with_step(reserving(going_back("new", 2), 2), percent, 0, 0));
+        lead_for(g, 3000);
+        another_leads();
+        lead_for(g, 3000);
+        then(2, 0, ROLLOUT_EVENLY);
+        ck_assert_int_eq(rollout_state(web()), STATE(ROLLBACK_COMPLETED));
+        ck_assert_ptr_nonnull(strstr(web()->update_status->rolled_back_for, "lack of room"));
+        ck_assert_ptr_nonnull(
+            strstr(web()->update_status->rolled_back_for, "insufficient resources"));
+        done();
+    }
+}
+END_TEST
+
+START_TEST(a_step_waits_for_room_that_a_stopping_task_frees)
+{
+    given_full_node();
+    given_update_service(g, with_step(reserving(going_back("new", 1), 2), 100, 0, 0));
+    given_wait(g, 30000); /* the task of the second slot takes its time to stop */
+    ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
+    lead_for(g, 10000);
+    then(1, 1, 0);
+    ck_assert(rollout_awaits_promotion(web()));
+    done();
+}
+END_TEST
+
 /* ---- over seeds ---- */
 
 static uint64_t dice;
@@ -588,4 +638,6 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           a_failure_counts_also_when_the_history_has_no_room_for_it,
           a_node_that_catches_up_and_fails_takes_no_other_back,
           an_old_task_s_stop_grace_is_not_held_against_the_update,
+          a_step_without_room_fails_within_seconds_and_says_why,
+          a_step_waits_for_room_that_a_stopping_task_frees,
           every_update_ends_and_never_takes_more_away_than_its_parallelism)
