@@ -73,6 +73,31 @@ static void print_workers(struct app *a, const struct opts *o, const json_t *nod
                   count, a->prog, app_swarm(a), addr, opts_text(o, "grace"));
 }
 
+/* What was unfinished at the backup continues from there, unless a node reports the rest. */
+static int print_unfinished_work(struct app *a, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *services = NULL;
+    CLEANUP(buf_done) struct buf names = {0};
+    if (app_get(a, "/services?status=true", &services, e) < 0)
+        return err_wrap(e, "the swarm is restored, but its jobs cannot be listed");
+    for (size_t i = 0; i < json_array_size(services); i++) {
+        const json_t *s = json_array_get(services, i);
+        if (json_get(s, "JobStatus") != NULL &&
+            !spec_says(s, "ServiceStatus.Health.State", "completed"))
+            buf_addf(&names, " %s", spec_text(s, "Spec.Name"));
+    }
+    if (names.len == 0)
+        return 0;
+    CLEANUP(freep) char *text = app_escaped(buf_str(&names));
+    (void)fprintf(
+        a->out,
+        "\nThese jobs had not completed at the backup, and may run again:%s\n"
+        "A task is not repeated if its node returns in time and still has it. To rule out "
+        "a second run,\nremove the job now with `%s service rm`.\n",
+        text, a->prog);
+    return 0;
+}
+
 static int print_next_steps(struct app *a, const struct opts *o, const struct backup_input *in,
                             struct err *e)
 {
@@ -93,7 +118,7 @@ static int print_next_steps(struct app *a, const struct opts *o, const struct ba
         if (addr[0] != '\0')
             print_workers(a, o, nodes, addr);
     }
-    return 0;
+    return print_unfinished_work(a, e);
 }
 
 static int swarm_restore(struct app *a, const struct opts *o, struct err *e)

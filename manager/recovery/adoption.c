@@ -11,11 +11,13 @@
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/constraint.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
 #include "manager/store/rules/recovery.h"
 #include "proto/network/network_address.h"
 #include "proto/spec/spec_digest.h"
 
 #define ENDED "ended after the backup was taken"
+#define LOST  "lost: it " ENDED ", and its outcome is unknown"
 
 struct address_key {
     struct id network;
@@ -53,6 +55,28 @@ static bool is_newer_and_live(const struct store *s, const RunningTask *r)
 {
     struct id id = field_id(r->id);
     return !id_is_none(id) && r->state <= TASK_STATE__RUNNING && store_task(s, id) == NULL;
+}
+
+static bool has_spec_of(const RunningTask *r, const struct spec_version *spec)
+{
+    uint8_t digest[SPEC_DIGEST_BYTES];
+    spec_digest(spec->spec, digest);
+    return r->spec_digest.len == sizeof(digest) &&
+           memcmp(r->spec_digest.data, digest, sizeof(digest)) == 0;
+}
+
+/* An agent names the service of an ended task only if its slot must not run again. */
+static bool is_newer_and_final(const struct store *s, const RunningTask *r)
+{
+    struct id id = field_id(r->id);
+    return !id_is_none(id) && r->state > TASK_STATE__RUNNING && r->service_id.len > 0 &&
+           store_task(s, id) == NULL;
+}
+
+/* The slot in the store. An agent counts those of a replicated job from 0. */
+static uint64_t slot_of(const struct service *svc, const RunningTask *r)
+{
+    return r->slot + (svc->o->spec->mode == SERVICE_SPEC__MODE__REPLICATED_JOB ? 1 : 0);
 }
 
 /* ---------------------------------------------------------------- addresses */
@@ -157,16 +181,24 @@ static bool holds_slot(const struct decision *d, const struct task *t)
            (t->slot != 0 || id_equal(t->node_id, d->node));
 }
 
+/* Is `t` the task that has completed its slot in the job's present run? */
+static bool has_completed(const struct decision *d, const struct service *svc, const struct task *t)
+{
+    return task_is_of_run(t, svc) && (t->slot != 0 || id_equal(t->node_id, d->node)) &&
+           spec_is_job(svc->o->spec) && t->state == TASK_STATE__COMPLETE;
+}
+
 static bool slot_is_open(const struct decision *d, const struct service *svc, uint64_t slot)
 {
     const struct slot_key key = {svc->id, slot};
     bool is_global = spec_is_global(svc->o->spec);
     if (is_global != (slot == 0) || map_get(&d->slots, &key, sizeof(key)) != NULL)
         return false;
-    bool exists = is_global || slot <= svc->o->spec->replicas;
+    bool exists = is_global || slot <= (spec_is_job(svc->o->spec) ? svc->o->spec->total_completions
+                                                                  : svc->o->spec->replicas);
     for (const struct task *t = store_slot_tasks(d->store, svc, slot); t != NULL;
          t = store_next_of_slot(d->store, t)) {
-        if (holds_slot(d, t) && is_adopted(d, t))
+        if ((holds_slot(d, t) && is_adopted(d, t)) || has_completed(d, svc, t))
             return false;
         exists |= holds_slot(d, t);
     }
@@ -218,42 +250,68 @@ static bool may_receive_secrets(const struct decision *d, const TaskSpec *spec)
 static const char *obstacle(const struct decision *d, const struct service *svc,
                             const RunningTask *r)
 {
-    uint8_t digest[SPEC_DIGEST_BYTES];
     if (svc == NULL || service_is_deleted(svc) || service_is_attachment(svc))
         return "the service is not in the backup";
-    spec_digest(svc->spec->spec, digest);
-    if (r->spec_digest.len != sizeof(digest) ||
-        memcmp(r->spec_digest.data, digest, sizeof(digest)) != 0)
+    if (!has_spec_of(r, svc->spec))
         return "the service has another spec in the backup";
-    if (spec_is_job(svc->o->spec))
-        return "the job continues from the backup";
     if (store_node(d->store, d->node)->o->left)
         return "the node had left the swarm before the backup";
     if (!may_receive_secrets(d, svc->spec->spec))
         return "it has secrets or configs, and the backup does not allow it on this node";
-    if (!slot_is_open(d, svc, r->slot))
+    if (!slot_is_open(d, svc, slot_of(svc, r)))
         return "the service has fewer replicas in the backup";
-    return addresses_fit(d, svc, r) ? NULL : "its address is in use in the backup";
+    bool fits = r->state > TASK_STATE__RUNNING || addresses_fit(d, svc, r);
+    return fits ? NULL : "its address is in use in the backup";
+}
+
+/* The record of a task that has ended. Only a completed one holds its slot, so a failed one keeps
+ * no other from being adopted. */
+static void record_end(const struct decision *d, const RunningTask *r, struct new_task *task)
+{
+    bool is_success = r->state == TASK_STATE__COMPLETE;
+    task->node_id = d->node;
+    task->state = is_success ? TASK_STATE__COMPLETE : TASK_STATE__FAILED;
+    task->desired = is_success ? task->desired : TASK_STATE__SHUTDOWN;
+    task->message = ENDED;
+    task->error = is_success ? NULL : "it failed or was stopped after the backup was taken";
+    change_create_task(d->change, task);
 }
 
 static void adopt(struct decision *d, const struct service *svc, const RunningTask *r)
 {
-    const struct slot_key key = {svc->id, r->slot};
-    const struct new_task task = {.id = field_id(r->id),
-                                  .service_id = svc->id,
-                                  .slot = r->slot,
-                                  .state = TASK_STATE__NEW,
-                                  .desired = TASK_STATE__RUNNING,
-                                  .created_at_ns = d->restored_at_ns};
-    take_addresses(d, svc, r);
-    for (const struct task *t = store_slot_tasks(d->store, svc, r->slot); t != NULL;
+    const struct slot_key key = {svc->id, slot_of(svc, r)};
+    bool is_live = r->state <= TASK_STATE__RUNNING;
+    struct new_task task = {.id = field_id(r->id),
+                            .service_id = svc->id,
+                            .slot = key.slot,
+                            .state = TASK_STATE__NEW,
+                            .desired = spec_is_job(svc->o->spec) ? TASK_STATE__COMPLETE
+                                                                 : TASK_STATE__RUNNING,
+                            .created_at_ns = d->restored_at_ns};
+    if (is_live)
+        take_addresses(d, svc, r);
+    for (const struct task *t = store_slot_tasks(d->store, svc, key.slot); t != NULL;
          t = store_next_of_slot(d->store, t))
         if (holds_slot(d, t))
             change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, ENDED);
+    (void)map_set(&d->slots, &key, sizeof(key), (void *)r);
+    if (!is_live) {
+        record_end(d, r, &task);
+        return;
+    }
     change_create_task(d->change, &task);
     change_allocate_task(d->change, task.id, r->addresses, r->n_addresses, "adopted");
     change_assign(d->change, task.id, d->node); /* the agent's next status makes it RUNNING */
-    (void)map_set(&d->slots, &key, sizeof(key), (void *)r);
+}
+
+/* A task that was pending at the backup would be scheduled a second time. Its record is removed, so
+ * that the next decision adopts it. */
+static void forget_if_pending(const struct decision *d, const RunningTask *r)
+{
+    const struct task *t = store_task(d->store, field_id(r->id));
+    if (t != NULL && t->state < TASK_STATE__ASSIGNED && !task_is_attachment(t) &&
+        has_spec_of(r, t->spec))
+        change_remove_task(d->change, t->id);
 }
 
 /* Otherwise the agent would start them again. */
@@ -263,8 +321,12 @@ static void end_missing(const struct decision *d)
          t != NULL && change_bytes(d->change) < CHANGE_BYTES_GOOD;
          t = store_next_of_node(d->store, t))
         if (task_state(t) >= TASK_STATE__ASSIGNED && !task_state_is_over(task_state(t)) &&
-            !task_is_attachment(t) && map_get(&d->reported, t->id.b, ID_BYTES) == NULL)
-            change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, ENDED, "");
+            !task_is_attachment(t) && map_get(&d->reported, t->id.b, ID_BYTES) == NULL) {
+            bool is_lost = task_is_never_restarted(t) && task_must_not_be_repeated(t);
+            change_advance_task(d->change, t->id,
+                                is_lost ? TASK_STATE__FAILED : TASK_STATE__SHUTDOWN, ENDED,
+                                is_lost ? LOST : "");
+        }
 }
 
 struct adoption
@@ -288,7 +350,8 @@ adoption_decide(const struct store *s, struct id node, const RunningTasks *repor
         find_owners(&d);
     for (size_t i = 0; i < report->n_tasks && change_bytes(c) < CHANGE_BYTES_GOOD; i++) {
         const RunningTask *r = report->tasks[i];
-        if (!is_newer_and_live(s, r))
+        forget_if_pending(&d, r);
+        if (!is_newer_and_live(s, r) && !is_newer_and_final(s, r))
             continue;
         const struct service *svc = store_service(s, field_id(r->service_id));
         const char *why = obstacle(&d, svc, r);
@@ -297,6 +360,8 @@ adoption_decide(const struct store *s, struct id node, const RunningTasks *repor
             result.adopted++;
             continue;
         }
+        if (r->state > TASK_STATE__RUNNING)
+            continue;
         on_dropped(arg, r, why);
         result.dropped++;
         if (svc != NULL && r->stop_grace_ns > result.stop_grace_ns)

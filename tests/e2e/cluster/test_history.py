@@ -5,6 +5,7 @@ import pytest
 
 from lib.backups import nodes, processes, wait_for_end_of_grace, write_passphrase
 from lib.history import power_cut, wait_for_managers, write_until_snapshot
+from lib.services import tasks_of
 from lib.wait import wait_until
 
 
@@ -62,9 +63,18 @@ def test_nodes_return_to_a_backup_from_before_a_root_rotation_with_their_contain
     used.swarm("h1", "node", "rm", "--force", "h4", "h5")
     before, passphrase, backup = processes(used, "h2", "web"), write_passphrase(used), f"{used.dir}/old.backup"
     used.swarm("h1", "ca", "--rotate", "--quiet")
+    used.swarm("h1", "service", "create", "-d", "--name", "batch", "--mode", "replicated-job", "--replicas", "2",
+               "--max-concurrent", "1", "--constraint", "node.labels.go==yes", "--entrypoint", "true", image)
     used.swarm("h1", "backup", "--passphrase-file", passphrase, backup)
+    used.swarm("h1", "node", "update", "--label-add", "go=yes", "h2")
+
+    def runs():
+        return sorted((t["Status"]["State"], t["ID"]) for t in tasks_of(used, "h1", "batch", desired=None))
+    wait_until(lambda: [state for state, _ in runs()] == ["complete"] * 2, 30, "the job runs after the backup")
+    done = runs()
     used.swarm("h1", "ca", "--rotate", "--quiet")
-    used.swarm("h1", "restore", "--force", "--passphrase-file", passphrase, backup)
+    said = used.swarm("h1", "restore", "--force", "--passphrase-file", passphrase, backup).stdout
+    assert "may run again: batch\n" in said
 
     wait_until(lambda: "swarm rejoin" in error_of(used, "h2"), 20, "h2 says what helps")
     refused = used.swarm("h2", "rejoin", used.ip("h1"), check=False)
@@ -75,5 +85,16 @@ def test_nodes_return_to_a_backup_from_before_a_root_rotation_with_their_contain
     wait_for_end_of_grace(used, "h1")
     assert nodes(used, "h1") == {"h1": "Ready Leader", "h2": "Ready", "h3": "Ready"}
     assert before and processes(used, "h2", "web") == before
+    assert runs() == done
     used.daemon("h2", "restart")
     wait_until(lambda: used.swarm("h1", "exec", "web", "true", check=False).returncode == 0, 20, "h2 has kept it")
+
+
+def test_a_drain_does_not_repeat_a_task_that_is_never_restarted(used):
+    used.swarm("h1", "service", "create", "--name", "once", "--restart-condition", "none", "--stop-grace-period", "0s",
+               "--constraint", "node.hostname!=h2", "--update-monitor", "100ms", used.image("web:v1", "/www/index.html=hello"))
+    (task,) = tasks_of(used, "h1", "once")
+    drained = used.swarm("h1", "node", "update", "--availability", "drain", "--wait", task["NodeID"])
+    assert "a task of once is stopped and not replaced" in drained.stderr
+    wait_until(lambda: [t["Status"].get("Err", "")[:12] for t in tasks_of(used, "h1", "once", desired=None)]
+               == ["interrupted:"], 20, "it is reported, and has no successor")

@@ -5,6 +5,7 @@
 #include "common/mem.h"
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/store/change/change.h"
+#include "manager/store/rules/job.h"
 #include "manager/store/rules/recovery.h"
 #include "proto/recovery.pb-c.h"
 #include "proto/spec/spec_digest.h"
@@ -73,13 +74,15 @@ struct newer {
     uint32_t address;
     bool has_other_spec;
     uint32_t network_key;
+    TaskState ended_as; /* 0: it runs */
+    struct id id;       /* none: a new one */
 };
 
 /* The node has lost its task of the backup, and runs a newer one. */
 static void when_it_returns(const char *host, struct newer newer)
 {
     const struct service *web = the_service(g, "web");
-    struct id id = id_new(g->loop);
+    struct id id = id_is_none(newer.id) ? id_new(g->loop) : newer.id;
     struct id service = web->id;
     uint8_t digest[SPEC_DIGEST_BYTES];
     uint8_t packed[256];
@@ -90,8 +93,8 @@ static void when_it_returns(const char *host, struct newer newer)
     t.id = (ProtobufCBinaryData){ID_BYTES, id.b};
     t.service_id = (ProtobufCBinaryData){ID_BYTES, service.b};
     t.spec_digest = (ProtobufCBinaryData){sizeof(digest), digest};
-    t.slot = newer.slot;
-    t.state = TASK_STATE__RUNNING;
+    t.slot = newer.slot - (spec_is_job(web->o->spec) ? 1 : 0);
+    t.state = newer.ended_as != 0 ? newer.ended_as : TASK_STATE__RUNNING;
     t.addresses = &newer.address;
     t.n_addresses = 1;
     t.stop_grace_ns = INT64_C(20) * 1000000000;
@@ -103,7 +106,7 @@ static void when_it_returns(const char *host, struct newer newer)
     q.reports_tasks = true;
     q.running_tasks = (ProtobufCBinaryData){running_tasks__pack(&report, packed), packed};
     for (int tries = 0; returns_on_session(returns, the_node(g, host)->id, &q, NULL) < 0; tries++) {
-        ck_assert_int_lt(tries, 2);
+        ck_assert_int_lt(tries, id_is_none(newer.id) ? 2 : 3);
         given_settle(g);
     }
     given_node_state(g, host, NODE__STATE__READY);
@@ -242,8 +245,71 @@ START_TEST(a_task_with_secrets_is_adopted_only_where_the_backup_allows_it)
 }
 END_TEST
 
+/* A job of three slots. At the backup the third had not begun. */
+static void given_restored_job(RestartPolicy__Condition condition)
+{
+    ServiceSpec *spec = given_spec("web", 0);
+    RestartPolicy policy = RESTART_POLICY__INIT;
+    policy.condition = condition;
+    spec->task->restart = message_copy(&policy.base);
+    spec->mode = SERVICE_SPEC__MODE__REPLICATED_JOB;
+    spec->max_concurrent = spec->total_completions = 3;
+    job_begin_run(spec, NULL, GIVEN_WALL_NS);
+    given_restored_with(spec);
+}
+
+/* The number of the slot's tasks, once the orchestrator has decided. */
+static size_t tasks_after_grace(uint64_t slot)
+{
+    struct orchestrator *o = orchestrator_new(g->loop, g->store);
+    given_wait(g, RETURNS_GRACE_MS_MIN + 1000);
+    ck_assert(!store_is_in_grace(g->store));
+    orchestrator_free(o);
+    size_t n = 0;
+    for (const struct task *t = store_slot_tasks(g->store, the_service(g, "web"), slot); t != NULL;
+         t = store_next_of_slot(g->store, t))
+        n++;
+    return n;
+}
+
+START_TEST(a_run_that_its_node_knows_of_is_not_repeated)
+{
+    const TaskState states[] = {0, TASK_STATE__COMPLETE, TASK_STATE__FAILED, TASK_STATE__SHUTDOWN};
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(states); i++) {
+        TaskState state = states[i / 2];
+        bool was_pending = i % 2 == 1;
+        given_restored_job(state > TASK_STATE__COMPLETE ? RESTART_POLICY__CONDITION__NONE
+                                                        : RESTART_POLICY__CONDITION__ANY);
+        struct id id =
+            was_pending ? given_task(g, "web", 3, TASK_STATE__NEW, NULL) : id_new(g->loop);
+        when_it_returns("a", (struct newer){.slot = 3, .address = 12, .ended_as = state, .id = id});
+        when_it_returns("b", (struct newer){0});
+        ck_assert_uint_eq(tasks_after_grace(3), 1);
+        const struct task *t = store_task(g->store, id);
+        ck_assert(t != NULL && t->slot == 3 && id_equal(t->node_id, the_node(g, "a")->id));
+        ck_assert_uint_eq(job_count(g->store, the_service(g, "web")).completed,
+                          state == TASK_STATE__COMPLETE);
+        finish();
+    }
+}
+END_TEST
+
+START_TEST(a_run_that_its_node_has_forgotten_is_repeated_only_if_its_policy_allows)
+{
+    for (int may = 0; may <= 1; may++) {
+        given_restored_job(may ? RESTART_POLICY__CONDITION__ANY : RESTART_POLICY__CONDITION__NONE);
+        when_it_returns("a", (struct newer){0});
+        when_it_returns("b", (struct newer){0});
+        ck_assert_uint_eq(tasks_after_grace(1), may ? 2 : 1);
+        finish();
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/recovery/returns", a_newer_task_with_the_same_spec_takes_its_slot_and_address,
           a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip,
           nothing_is_replaced_until_the_missing_node_has_had_its_time,
           a_node_that_joined_later_is_admitted_paused_and_only_for_a_day,
-          a_task_with_secrets_is_adopted_only_where_the_backup_allows_it)
+          a_task_with_secrets_is_adopted_only_where_the_backup_allows_it,
+          a_run_that_its_node_knows_of_is_not_repeated,
+          a_run_that_its_node_has_forgotten_is_repeated_only_if_its_policy_allows)
