@@ -181,7 +181,7 @@ static void on_payload(void *arg, enum frame_stream stream, const char *p, size_
     struct log_reader *r = arg;
     FILE *to = stream == FRAME_STDERR || stream == FRAME_SYSTEM_ERROR ? r->app->err : r->app->out;
     r->has_gaps |= stream == FRAME_SYSTEM_ERROR;
-    if (r->names == NULL) {
+    if (r->names == NULL || stream == FRAME_SYSTEM_ERROR) {
         (void)fwrite(p, 1, n, to);
         return;
     }
@@ -232,7 +232,7 @@ static int read_logs(struct log_reader *r, const char *path, struct err *e)
     }
     json_decref(rv >= 0 ? r->headers : NULL);
     client_free(streaming);
-    return rv;
+    return rv == 0 && r->has_gaps ? EXIT_ERROR : rv;
 }
 
 static int add_moment(struct query *q, const struct opts *o, const char *flag, struct err *e)
@@ -263,6 +263,14 @@ static int add_shared(struct query *q, const struct opts *o, struct err *e)
     return add_moment(q, o, "since", e);
 }
 
+/* The leader then marks missing logs, which makes the command fail. A follower goes on instead: the
+ * lines come when their node is back. */
+static void ask_for_gaps(struct query *q, const struct opts *o)
+{
+    if (!opts_switch(o, "follow"))
+        query_add(q, "remarksApart", "end");
+}
+
 int logs_service(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *service = NULL, *names = json_object();
@@ -281,6 +289,7 @@ int logs_service(struct app *a, const struct opts *o, struct err *e)
             (void)err_set(e, rv, "%s", not_service.msg);
     }
     query_add(&q, "details", "1");
+    ask_for_gaps(&q, o);
     if (rv == 0)
         rv = add_shared(&q, o, e);
     if (rv == 0)
@@ -306,12 +315,14 @@ static int read_source(struct app *a, const struct opts *o, enum log_source sour
         query_add(&q, "details", "1");
     if (source == OF_TASK)
         query_add(&q, "remarksApart", "1");
+    if (source == OF_SERVICE)
+        ask_for_gaps(&q, o);
     int rv = add_shared(&q, o, e);
     if (rv == 0)
         rv = add_moment(&q, o, "until", e);
     if (rv == 0)
         rv = read_logs(&r, query_path(&q), e);
-    return rv == 0 && source == OF_TASK && r.has_gaps ? EXIT_ERROR : rv;
+    return rv;
 }
 
 /* By its name, or by enough of its ID. The caller frees the ID. */
@@ -361,6 +372,7 @@ int logs_stack(struct app *a, const struct opts *o, struct err *e)
     struct log_reader r = {.app = a, .opts = o, .names = names, .as_json = opts_switch(o, "json")};
     query_init(&q, "/swarm.v1/stacks/%s/logs", o->args[0]);
     query_add(&q, "details", "1");
+    ask_for_gaps(&q, o);
     if (r.as_json && !opts_switch(o, "timestamps"))
         query_add(&q, "timestamps", "1");
     return add_shared(&q, o, e) < 0 ? e->code : read_logs(&r, query_path(&q), e);

@@ -8,6 +8,8 @@
  *
  * What we have to say ourselves (whose logs are missing) is a line of stderr, for docker gives up
  * at a frame of stream 3. With `remarksApart=1` it goes there, and a TTY's lines are frames, too.
+ * Otherwise a log that is incomplete and not followed ends with one such frame, as Docker's does.
+ * `remarksApart=end` asks for that with a TTY as well, whose lines then are frames.
  *
  * /swarm.v1/tasks/{id}/health reads the results of a task's health check through the same broker,
  * so the store holds none of them, and answers with one JSON object.
@@ -39,6 +41,7 @@ struct log_stream {
     void *handle;            /* the broker's */
     struct id service, task; /* what was asked for; `task` may be none, and both for a stack */
     bool is_raw, with_details, with_timestamps, has_remarks_apart, is_paused;
+    bool follows, has_gaps;
     json_t *health; /* the answer that is being gathered; NULL: lines are streamed */
     struct list link;
 };
@@ -155,9 +158,18 @@ static const struct task *task_for_remark(const struct log_stream *ls, struct id
     return store_service_tasks(s, svc);
 }
 
+/* Its node or its container was removed (agent/executor/log_server.c), so no later request would
+ * get it either. The log of what exists is complete without it. */
+static bool is_log_gone(const struct store *s, struct id node, const char *why)
+{
+    const struct node *n = store_node(s, node);
+    return (n == NULL ? !id_is_none(node) : n->o->left) || strstr(why, "has no container") != NULL;
+}
+
 static void on_source_error(void *sink_arg, struct id task, struct id node, const char *why)
 {
     struct log_stream *ls = sink_arg;
+    ls->has_gaps |= !is_log_gone(ls->api->store, node, why);
     CLEANUP(freep) char *who = task_words(ls->api->store, task, node);
     const char *mark = ls->has_remarks_apart ? "" : "error: ";
     CLEANUP(freep)
@@ -171,7 +183,14 @@ static void on_source_error(void *sink_arg, struct id task, struct id node, cons
 
 static void on_end(void *sink_arg)
 {
-    end_stream(sink_arg);
+    static const char incomplete[] = "incomplete log stream: some logs are missing, see above\n";
+    static const uint8_t head[8] = {FRAME_SYSTEM_ERROR, [7] = sizeof(incomplete) - 1};
+    struct log_stream *ls = sink_arg;
+    if (ls->has_gaps && !ls->follows && !ls->is_raw && !ls->has_remarks_apart) {
+        (void)http_reply_chunk(ls->http, head, sizeof(head)); /* nothing follows that could wait */
+        (void)http_reply_chunk(ls->http, incomplete, sizeof(incomplete) - 1);
+    }
+    end_stream(ls);
 }
 
 static const struct logs_sink sink = {
@@ -271,10 +290,11 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
     const struct task *only = store_task(a->store, lq->task_id);
     ls->api = a;
     ls->task = lq->task_id;
+    ls->follows = lq->follow;
     ls->service = only != NULL ? only->spec->service_id : lq->service_id;
-    ls->has_remarks_apart = request_flag(q, "remarksApart");
-    ls->is_raw =
-        !ls->has_remarks_apart && spec != NULL && spec->container != NULL && spec->container->tty;
+    bool is_framed = request_flag(q, "remarksApart");
+    ls->has_remarks_apart = is_framed && strcmp(request_param(q, "remarksApart"), "end") != 0;
+    ls->is_raw = !is_framed && spec != NULL && spec->container != NULL && spec->container->tty;
     ls->with_details = request_flag(q, "details");
     ls->with_timestamps = request_flag(q, "timestamps");
     ls->health = lq->health_checks ? json_pack("{s[]}", "Log") : NULL;

@@ -335,3 +335,6 @@ def test_docker_prints_the_logs_of_the_other_nodes_and_says_what_is_missing(swar
     swarm.swarm("h1", "service", "update", "-d", "--constraint-rm=node.hostname==h3", "other")
     wait_until(lambda: "hello from 1" in (done := swarm.docker("h2", "service", "logs", "other", check=False)).stdout
                and "logs of node h3 are missing: it is down" in done.stderr, 60)
+    for client in (swarm.docker, swarm.swarm):
+        done = client("h2", "service", "logs", "other", check=False)
+        assert done.returncode == 1 and "hello from 1" in done.stdout and "incomplete log stream" in done.stderr, done

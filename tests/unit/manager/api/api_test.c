@@ -209,10 +209,33 @@ START_TEST(our_remarks_have_a_stream_of_their_own_if_asked_even_with_a_terminal)
 }
 END_TEST
 
+START_TEST(an_incomplete_log_ends_with_an_error_frame)
+{
+    static const char expected[] = "\1\0\0\0\0\0\0\3hi\n"
+                                   "\2\0\0\0\0\0\0\x2f"
+                                   "error: logs of node h3 are missing: it is down\n"
+                                   "\3\0\0\0\0\0\0\x38"
+                                   "incomplete log stream: some logs are missing, see above\n";
+    struct world *w = given_two_managers();
+    ask(w, 0, "POST", "/services/create", WEB);
+    ask(w, 0, "POST", "/services/create",
+        "{\"Name\":\"tty\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"x\",\"TTY\":true}}}");
+    const char *paths[] = {"/services/web/logs?stdout=1&stderr=1",
+                           "/services/tty/logs?stdout=1&stderr=1&remarksApart=end"};
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        ask(w, 0, "GET", paths[i], NULL);
+        ck_assert_uint_eq(w->body.len, sizeof(expected) - 1);
+        ck_assert_mem_eq(w->body.data, expected, w->body.len);
+    }
+    done(w);
+}
+END_TEST
+
 UNIT_MAIN("manager/api/api", registry_credentials_go_with_their_spec_and_are_never_shown,
           a_stored_image_that_is_now_refused_does_not_block_its_service,
           what_is_local_is_answered_without_a_leader,
           events_say_what_something_was_before_and_what_it_is_now,
           what_is_left_open_makes_no_node_active, a_placement_is_explained_by_the_leader,
           logs_come_in_frames_and_say_what_is_missing,
-          our_remarks_have_a_stream_of_their_own_if_asked_even_with_a_terminal)
+          our_remarks_have_a_stream_of_their_own_if_asked_even_with_a_terminal,
+          an_incomplete_log_ends_with_an_error_frame)
