@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "proto/admission/rules.h"
 #include "proto/message.h"
+#include "proto/spec/lsm.h"
 #include "proto/trust/policy_values.h"
 
 #define PATH_CHARS_MAX   4096
@@ -76,6 +77,24 @@ static int read_limit(const char *text, char **ret, struct err *e)
     return read_word(text, words, ret, e);
 }
 
+static int read_profile(const char *text, char **ret, struct err *e)
+{
+    static const char *const prefixes[] = {"apparmor=", "label=type:"};
+    static const char *const defaults[] = {"", LSM_UNCONFINED, LSM_DEFAULT_PROFILE,
+                                           LSM_DOCKER_PROFILE, NULL};
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++) {
+        size_t n = strlen(prefixes[i]);
+        if (strncmp(text, prefixes[i], n) == 0 && !strv_has(defaults, text + n) &&
+            strlen(text + n) <= LSM_NAME_BYTES_MAX) {
+            *ret = xstrdup(text);
+            return 0;
+        }
+    }
+    return err_set(e, ERR_INVALID,
+                   "\"%.80s\" is not apparmor=NAME with a profile of your own, or label=type:TYPE",
+                   text);
+}
+
 static const struct {
     const char *key; /* NULL: the rule has only a mode */
     policy_text_reader *read;
@@ -84,6 +103,7 @@ static const struct {
     [ADMISSION_RULE__KIND__NO_HOST_MOUNTS] = {"allow", read_path},
     [ADMISSION_RULE__KIND__NO_HOST_NAMESPACES] = {"allow", read_namespace},
     [ADMISSION_RULE__KIND__REQUIRE_LIMITS] = {"limits", read_limit},
+    [ADMISSION_RULE__KIND__REQUIRE_PROFILE] = {"allow", read_profile},
 };
 
 /* ---- reading ---- */
@@ -118,6 +138,9 @@ static int read_rule(json_t *value, AdmissionRule *r, struct err *e)
         return e->code;
     if (is_limits && r->n_values == 0)
         return err_set(e, ERR_INVALID, "limits is empty: name one, or turn the rule off");
+    if (r->kind == ADMISSION_RULE__KIND__REQUIRE_PROFILE && r->n_values == 0 &&
+        r->mode != ADMISSION_RULE__MODE__OFF)
+        return err_set(e, ERR_INVALID, "allow is empty: name a profile, or turn the rule off");
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/path.h"
+#include "proto/spec/lsm.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/userns.h"
 
@@ -96,6 +97,21 @@ static void find_profiles(struct risks *all, const ContainerSpec *c)
         add(all, RISK_SYSTEM_PATHS, "", "systempaths=unconfined");
     if (c->writable_cgroups)
         add(all, RISK_SYSTEM_PATHS, "", "writable cgroups");
+}
+
+/* Only a profile or a type counts without which no node runs the container. */
+static void find_chosen_profile(struct risks *all, const ContainerSpec *c)
+{
+    const char *profile = lsm_required_profile(c);
+    bool has_type = lsm_requires_selinux(c) && c->selinux->type[0] != '\0';
+    if (profile == NULL && !has_type) {
+        add(all, RISK_PROFILE, "", "no AppArmor profile or SELinux type of its own");
+        return;
+    }
+    CLEANUP(freep)
+    char *option = profile != NULL ? xasprintf("apparmor=%s", profile)
+                                   : xasprintf("label=type:%s", c->selinux->type);
+    add(all, RISK_PROFILE, option, "%.300s", option);
 }
 
 /* ---- mounts ---- */
@@ -283,4 +299,5 @@ void risks_find(struct risks *all, const struct risk_subject *s)
     find_host_ids(all, s);
     find_user(all, s);
     find_limits(all, t);
+    find_chosen_profile(all, t->container);
 }

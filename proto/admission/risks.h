@@ -37,6 +37,7 @@ enum risk_kind {
     RISK_NO_PIDS_LIMIT,
     RISK_NEW_PRIVILEGES,       /* the spec leaves it open */
     RISK_NEW_PRIVILEGES_ASKED, /* it says no-new-privileges=false */
+    RISK_PROFILE, /* always there, for require_profile: "apparmor=NAME", "label=type:TYPE" or "" */
     RISK_KINDS,
 };
 

@@ -15,6 +15,7 @@ const char *const admission_rule_names[ADMISSION_RULE_KINDS + 1] = {
     [ADMISSION_RULE__KIND__NO_ROOT_USER] = "no_root_user",
     [ADMISSION_RULE__KIND__REQUIRE_LIMITS] = "require_limits",
     [ADMISSION_RULE__KIND__NO_NEW_PRIVILEGES] = "no_new_privileges",
+    [ADMISSION_RULE__KIND__REQUIRE_PROFILE] = "require_profile",
 };
 
 AdmissionPolicies *admission_policies_unpack(ProtobufCBinaryData packed)
@@ -74,6 +75,8 @@ AdmissionRule__Kind admission_rule_for(enum risk_kind risk)
     case RISK_NEW_PRIVILEGES:
     case RISK_NEW_PRIVILEGES_ASKED:
         return ADMISSION_RULE__KIND__NO_NEW_PRIVILEGES;
+    case RISK_PROFILE:
+        return ADMISSION_RULE__KIND__REQUIRE_PROFILE;
     default:
         return ADMISSION_RULE__KIND__NO_PRIVILEGED;
     }

@@ -83,6 +83,11 @@ int policies_read(const struct store *s, const json_t *body, AdmissionPolicies *
         return err_set(e, ERR_INVALID, "the body has no Policy");
     if (admission_document_read(json_get(body, "Policy"), stack, mode, &policy, e) < 0)
         return e->code;
+    if (json_object_get(json_get(body, "Policy"), "require_profile") != NULL &&
+        !store_has_level(s, STORE_LEVEL_LIFETIME))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm supports require_profile yet: upgrade all "
+                       "managers (the leader's log lists the outdated ones)");
     CLEANUP(message_freep) AdmissionPolicies *old = present(s);
     CLEANUP(message_freep) AdmissionPolicies *next = admission_policies_with(old, stack, policy);
     if (admission_policies__get_packed_size(next) > POLICIES_BYTES_MAX)

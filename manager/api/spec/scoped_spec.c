@@ -13,6 +13,8 @@
 #include "manager/api/spec/confine.h"
 #include "manager/api/spec/lsm_spec.h"
 #include "manager/store/versions.h"
+#include "proto/admission/rules.h"
+#include "proto/message.h"
 #include "proto/spec/stack_label.h"
 
 static bool is_unscoped(const struct request *q)
@@ -240,13 +242,37 @@ static bool has_confinement_already(const struct request *q, const ContainerSpec
     return false;
 }
 
+static bool policy_lists_profile(const struct store *s, const ServiceSpec *spec)
+{
+    CLEANUP(message_freep)
+    AdmissionPolicies *all = admission_policies_unpack(store_cluster(s)->admission_policies);
+    const struct admission_rules rules = admission_rules_of(all, scoped_stack_of(spec));
+    CLEANUP(risks_done) struct risks risks = {0};
+    risks_find(&risks, &(struct risk_subject){.task = spec->task});
+    for (size_t i = 0; i < risks.n; i++)
+        if (risks.items[i].kind == RISK_PROFILE)
+            return rules.of[ADMISSION_RULE__KIND__REQUIRE_PROFILE] != NULL &&
+                   admission_broken_rule(&rules, &risks.items[i]) == NULL;
+    return false;
+}
+
+/* An admin has chosen a profile that require_profile lists. The rule says nothing of a level, which
+ * could be that of another stack's files, or of a type beside a profile. */
+static bool is_confined_as_required(const struct request *q, const ServiceSpec *spec)
+{
+    const ContainerSpec *c = spec->task->container;
+    bool has_more = c->selinux != NULL && (c->selinux->level[0] != '\0' ||
+                                           (c->selinux->type[0] != '\0' && c->apparmor[0] != '\0'));
+    return !has_more && lsm_spec_way_out(c) == NULL && policy_lists_profile(q->api->store, spec);
+}
+
 static int check_confinement(const struct request *q, const ServiceSpec *spec, struct err *e)
 {
     const struct service *old = store_service_named(q->api->store, spec->name);
     const ContainerSpec *c = spec->task->container;
     const char *way = lsm_spec_way_out(c);
     if (!lsm_spec_may_weaken(old != NULL ? old->o->spec->task->container : NULL, c) ||
-        (old == NULL && has_confinement_already(q, c)))
+        (old == NULL && has_confinement_already(q, c)) || is_confined_as_required(q, spec))
         return 0;
     return err_set(e, ERR_DENIED,
                    "service %s would have %s: a token that is limited to stacks may not change how "

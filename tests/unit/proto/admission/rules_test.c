@@ -251,7 +251,34 @@ START_TEST(a_mistake_in_a_policy_is_named)
 }
 END_TEST
 
-UNIT_MAIN("proto/admission/rules", every_kind_of_privilege_counts_unless_it_is_allowed,
+START_TEST(a_required_profile_is_one_of_those_listed)
+{
+    given_policy("", "{'require_profile': {'allow': ['apparmor=strict', 'label=type:web_t']}}");
+    given_plain_container();
+    then_refused("no AppArmor profile or SELinux type of its own (require_profile)");
+    container.apparmor = "lax";
+    then_refused("apparmor=lax (require_profile)");
+    container.apparmor = "strict";
+    then_admitted();
+
+    given_plain_container();
+    SELinuxOptions label = SELINUX_OPTIONS__INIT;
+    label.type = "web_t";
+    container.selinux = &label;
+    then_admitted();
+    label.disable = true;
+    then_refused("(require_profile)");
+
+    AdmissionPolicy *policy = NULL;
+    ck_assert_int_eq(read_policy("", "{'require_profile': 'enforce'}", &policy), ERR_INVALID);
+    ck_assert_int_eq(
+        read_policy("", "{'require_profile': {'allow': 'apparmor=unconfined'}}", &policy),
+        ERR_INVALID);
+}
+END_TEST
+
+UNIT_MAIN("proto/admission/rules", a_required_profile_is_one_of_those_listed,
+          every_kind_of_privilege_counts_unless_it_is_allowed,
           an_allowed_path_covers_what_is_below_it_and_nothing_beside_it,
           only_its_own_name_allows_the_api_socket, a_local_volume_is_judged_by_its_options,
           namespaces_ids_and_root_are_refused,
