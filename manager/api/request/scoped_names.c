@@ -202,11 +202,19 @@ struct volume_labels {
     const char *own,
         *foreign; /* a stack inside the scope, and one outside; NULL: no copy has one */
     bool has_unlabelled;
+    bool has_unknown; /* a copy is on a node that runs version 0.2, or has not reported */
 };
 
 static const struct volume_reports *reports_of(const struct api *a)
 {
     return a->ops->volume_reports != NULL ? a->ops->volume_reports(a->arg) : NULL;
+}
+
+/* Version 0.3 has added both a volume's label and its lineage to the report. */
+static bool reports_labels(const struct api *a, struct id node)
+{
+    const VolumeReport *said = volume_reports_of(reports_of(a), node);
+    return said != NULL && said->keeps_lineages;
 }
 
 static struct volume_labels labels_of(const struct scope *scope, const struct api *a,
@@ -222,19 +230,43 @@ static struct volume_labels labels_of(const struct scope *scope, const struct ap
             if (v != NULL && v->stack[0] != '\0')
                 *(scope_has_stack(scope, v->stack) ? &labels.own : &labels.foreign) = v->stack;
             else if (v != NULL)
-                labels.has_unlabelled = true;
+                *(reports_labels(a, n->id) ? &labels.has_unlabelled : &labels.has_unknown) = true;
         }
+    const VolumeRecord *r = volume_record(a->store, name);
+    for (size_t i = 0; r != NULL && i < r->n_copies; i++) {
+        const struct node *n = store_node(a->store, field_id(r->copies[i]->node_id));
+        labels.has_unknown |= n != NULL && volume_reports_of(reports_of(a), n->id) == NULL;
+    }
     return labels;
 }
 
-/* Every copy must be the caller's: it can make one with its own label on another node. */
+/* Was the volume used, and only by services whose names can be of no other stack? */
+static bool had_only_own_users(const struct scope *scope, const struct store *s, const char *volume)
+{
+    const VolumeRecord *r = volume_record(s, volume);
+    for (size_t i = 0; r != NULL && i < r->n_claims; i++) {
+        const struct name user = name_in(scope, r->claims[i]->service, true);
+        if (user.stack_chars == 0 || strchr(user.text + user.stack_chars + 1, '_') != NULL)
+            return false;
+    }
+    return r != NULL && r->n_claims > 0;
+}
+
+/* Every copy must be the caller's: it can make one with its own label on another node. An unknown
+ * label could be any stack's, so the name is not enough then. */
 bool scoped_owns_volume(const struct scope *scope, const struct api *a, const char *name)
 {
     if (!scope_is_limited(scope))
         return true;
     const struct volume_labels labels = labels_of(scope, a, name);
-    return labels.foreign == NULL && ((labels.own != NULL && !labels.has_unlabelled) ||
-                                      owns_volume_name(scope, a->store, name, true));
+    if (labels.foreign != NULL)
+        return false;
+    const struct name whole = {.text = name, .is_whole = true};
+    if (labels.has_unknown && !own_service_mounts(scope, a->store, &whole) &&
+        !had_only_own_users(scope, a->store, name))
+        return false;
+    return (labels.own != NULL && !labels.has_unlabelled) ||
+           owns_volume_name(scope, a->store, name, true);
 }
 
 const char *scoped_stack_of_volume(const struct scope *scope, const struct api *a, const char *name)
@@ -252,8 +284,10 @@ static bool may_mean_foreign_volume(const struct scope *scope, const struct api 
         const VolumeReport *said = volume_reports_of(reports_of(a), n->id);
         for (size_t i = 0; said != NULL && i < said->n_volumes; i++) {
             const NodeVolume *v = said->volumes[i];
-            if (begins_with(v->name, known) && v->stack[0] != '\0' &&
-                !scope_has_stack(scope, v->stack))
+            if (!begins_with(v->name, known))
+                continue;
+            if (said->keeps_lineages ? v->stack[0] != '\0' && !scope_has_stack(scope, v->stack)
+                                     : !scoped_owns_volume(scope, a, v->name))
                 return true;
         }
     }

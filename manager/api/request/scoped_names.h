@@ -1,10 +1,12 @@
 /* scoped_names.h - which names, and so which volumes, belong to the stacks of a scope.
  *
  * A volume belongs to the stack in its label, which each node reports for its copy. A volume that
- * does not exist yet, or whose label is missing or not reported, goes by its name, STACK_NAME. A
+ * does not exist yet, or whose label is missing, goes by its name, STACK_NAME. A
  * stack's name may contain '_' too. Then shop_eu_data is not shop's if the stack `shop_eu` exists
  * or a service shop_eu_* has used the volume, unless a service of shop declares it. A stack exists
  * while it has a service, a network, a secret or a config, or a token or an OIDC rule names it.
+ * A node of version 0.2 reports no labels. A copy there, or on a node that has not reported, is the
+ * caller's only if its services mount the volume too, or were the only ones to use it.
  * Without a scope everything is true. */
 #ifndef MANAGER_API_REQUEST_SCOPED_NAMES_H
 #define MANAGER_API_REQUEST_SCOPED_NAMES_H

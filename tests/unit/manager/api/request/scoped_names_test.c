@@ -1,0 +1,116 @@
+/* scoped_names_test.c - whose a volume is whose label the leader does not know. */
+#include "manager/api/request/scoped_names.h"
+
+#include "manager/store/volumes/volume_edit.h"
+#include "manager/store/volumes/volume_reports.h"
+#include "tests/unit/manager/api/two_managers.h"
+
+static struct world *w;
+static struct volume_reports *reports;
+static struct id node;
+static const struct scope shop = {"shop"};
+
+static void given_one_node(void)
+{
+    w = given_two_managers();
+    w->reports = reports = volume_reports_new();
+    node = id_new(w->loop);
+    NodeSpec spec = NODE_SPEC__INIT;
+    Node n = NODE__INIT;
+    n.id = (ProtobufCBinaryData){ID_BYTES, node.b};
+    n.spec = &spec;
+    n.state = NODE__STATE__READY;
+    Change *c = change_new(loop_wall_ns(w->loop));
+    change_put_node(c, message_copy(&n.base));
+    store_update(w->store, c, NULL, NULL);
+    while (store_node(w->store, node) == NULL)
+        uv_run(&w->uv, UV_RUN_NOWAIT);
+}
+
+/* With `stack` NULL the node runs version 0.2. */
+static void given_report(const char *name, const char *stack)
+{
+    NodeVolume volume = NODE_VOLUME__INIT, *list = &volume;
+    VolumeReport report = VOLUME_REPORT__INIT;
+    uint8_t packed[128];
+    volume.name = (char *)name;
+    volume.stack = (char *)(stack != NULL ? stack : "");
+    report.volumes = &list;
+    report.n_volumes = 1;
+    report.keeps_lineages = stack != NULL;
+    ck_assert(
+        volume_reports_take_volumes(reports, node, packed, volume_report__pack(&report, packed)));
+}
+
+static void given_former_user(const char *volume, const char *service)
+{
+    struct volume_edits edits;
+    volume_edits_init(&edits, w->store, w->loop);
+    (void)volume_edit_claim(&edits, volume, service, 1, node);
+    Change *c = change_new(loop_wall_ns(w->loop));
+    volume_edits_commit(&edits, c);
+    volume_edits_done(&edits);
+    store_update(w->store, c, NULL, NULL);
+    while (volume_claim_of(volume_record(w->store, volume), service, 1) == NULL)
+        uv_run(&w->uv, UV_RUN_NOWAIT);
+}
+
+static bool is_shops(const char *volume)
+{
+    return scoped_owns_volume(&shop, w->managers[0].api, volume);
+}
+
+static void finish(void)
+{
+    done(w);
+    volume_reports_free(reports);
+}
+
+START_TEST(the_name_is_not_enough_until_the_node_reports_labels)
+{
+    given_one_node();
+    given_report("shop_eu_data", NULL);
+    ck_assert(!is_shops("shop_eu_data"));
+    ck_assert(!scoped_may_mount(&shop, w->managers[0].api, "shop_db", "shop_{{.Node.ID}}"));
+    ck_assert(is_shops("shop_new"));
+
+    given_report("shop_eu_data", "shop");
+    ck_assert(is_shops("shop_eu_data"));
+    given_report("shop_data", "");
+    ck_assert(is_shops("shop_data"));
+    finish();
+}
+END_TEST
+
+START_TEST(without_a_label_the_services_that_used_it_decide)
+{
+    given_one_node();
+    given_former_user("shop_lent", "bank_db");
+    ck_assert(!is_shops("shop_lent")); /* its node has not reported */
+
+    given_report("shop_data", NULL);
+    given_former_user("shop_data", "shop_db");
+    ck_assert(is_shops("shop_data"));
+    given_former_user("shop_data", "shop_eu_db");
+    ck_assert(!is_shops("shop_data"));
+    finish();
+}
+END_TEST
+
+START_TEST(a_stack_keeps_the_volume_that_it_mounts_on_an_old_node)
+{
+    given_one_node();
+    ask(w, 0, "POST", "/services/create",
+        "{\"Name\":\"shop_main_db\",\"Labels\":{\"" SCOPE_STACK_LABEL "\":\"shop\"},"
+        "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"db\",\"Mounts\":[{\"Type\":\"volume\","
+        "\"Source\":\"shop_data\",\"Target\":\"/v\"}]}}}");
+    ck_assert_int_eq(w->status, 201);
+    given_report("shop_data", NULL);
+    ck_assert(is_shops("shop_data"));
+    finish();
+}
+END_TEST
+
+UNIT_MAIN("manager/api/scoped_names", the_name_is_not_enough_until_the_node_reports_labels,
+          without_a_label_the_services_that_used_it_decide,
+          a_stack_keeps_the_volume_that_it_mounts_on_an_old_node)
