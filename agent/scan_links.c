@@ -88,7 +88,7 @@ static void on_platforms(void *arg, int rv, const struct err *why, const json_t 
     struct err e = rv < 0 ? *why : (struct err){ERR_NOT_FOUND, "it has no variant for Linux"};
     CLEANUP(freep) char *platform = r->agent->closing ? NULL : first_platform(result);
     const struct image_pull_args args = {
-        .reference = r->order->image, .platform = platform, .auth = r->login};
+        .reference = r->order->image, .platform = platform, .auth = r->login, .needs_proof = true};
     if (platform == NULL || image_pull(r->agent->images, &args, NULL, on_pulled, r, &e) == NULL)
         on_pulled(r, e.code, &e, NULL);
 }

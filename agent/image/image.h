@@ -144,6 +144,7 @@ struct image_pull_args {
     const char *platform;    /* "linux/arm64", NULL or "": this host's */
     const char *auth;        /* JSON text {"username","password"|"identitytoken"}, NULL or "" */
     bool untagged_means_all; /* a bare name is every tag, not `latest`; the result is {} then */
+    bool needs_proof;        /* a token with a scope may have chosen the registry: proven.h */
 };
 
 /* Starts or joins a pull. Progress may be NULL. NULL if the arguments are wrong: then no callback

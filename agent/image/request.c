@@ -8,6 +8,7 @@
 #include "agent/image/errand.h"
 #include "agent/image/job.h"
 #include "agent/image/manifest.h"
+#include "agent/image/proven.h"
 #include "agent/image/selection.h"
 #include "agent/image/store.h"
 #include "common/json.h"
@@ -407,6 +408,9 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
         defer_call(&r->defer);
         return r;
     }
+    if (args->needs_proof)
+        json_object_set_new(spec, "details",
+                            json_pack("{s:o}", "proven", image_proven_digests(s, full)));
     errand = errand_begin(s, PULL, spec, e);
     if (errand == NULL) {
         reference_done(&ref);

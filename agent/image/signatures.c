@@ -2,6 +2,7 @@
 #include "agent/image/signatures.h"
 
 #include "agent/image/errand.h"
+#include "agent/image/proven.h"
 #include "common/api/base64_header.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
@@ -18,8 +19,8 @@ struct image_request *image_signatures(struct image_store *s, const char *refere
     CLEANUP(freep) char *name = reference_name(&ref);
     CLEANUP(freep)
     char *full = ref.digest != NULL ? xasprintf("%s@%s", name, ref.digest) : reference_tagged(&ref);
-    json_t *spec =
-        json_pack("{s:s, s:{s:b}}", "reference", full, "details", "digest_only", digest_only);
+    json_t *spec = json_pack("{s:s, s:{s:b, s:o}}", "reference", full, "details", "digest_only",
+                             digest_only, "proven", image_proven_digests(s, full));
     CLEANUP(freep) char *login = base64_header_text(registry_auth);
     struct err unreadable;
     (void)errand_add_auth(spec, login, &unreadable); /* a pull goes on without it, too */

@@ -256,7 +256,8 @@ static void pull(struct acquisition *a)
         run_out_of_sources(a);
         return;
     }
-    const struct image_pull_args args = {.reference = a->reference, .auth = a->auth};
+    const struct image_pull_args args = {
+        .reference = a->reference, .auth = a->auth, .needs_proof = true};
     a->job = image_pull(a->peers->opt.images, &args, on_progress, on_pulled, a, &e);
     if (a->job != NULL)
         timer_start(&a->renewal, RENEW_MS);

@@ -6,7 +6,7 @@
 
 /* Every refusal contains this, in an API response and in a task's error: "<this> IMAGE: why". */
 #define TRUST_REFUSAL       "the image policy refuses"
-#define SCOPE_IMAGE_REFUSAL "this token may not run image"
+#define SCOPE_IMAGE_REFUSAL "this token may not use image"
 #define TRUST_WARNING       "the image policy would refuse" /* the same in warn mode */
 
 /* With status 503, to a request with an Idempotency-Key that has waited long. The scan goes on. */

@@ -234,6 +234,7 @@ struct line {
     bool is_refused;
     bool is_only_if_refused;
     char *attempt; /* the same in the requests of one command; NULL: the caller has no scope */
+    size_t command_chars; /* the part of `attempt` before its object */
     /* While it is held back: */
     struct list link;
     struct api_stream in_api;
@@ -350,11 +351,27 @@ static bool is_list(const struct route *route)
             strcmp(route->pattern, "/configs") == 0);
 }
 
-/* What clients ask before they act on an object: a list, or a GET by its name. */
+static bool is_image_lookup(const struct route *route)
+{
+    return route != NULL && strcmp(route->pattern, "/distribution/**/json") == 0;
+}
+
+/* What clients ask before they act on an object: a list, a GET by its name, or a digest. */
 static bool is_lookup(const struct route *route)
 {
-    return is_list(route) || (route != NULL && strcmp(route->method, "GET") == 0 &&
-                              strcmp(strrchr(route->pattern, '/'), "/*") == 0);
+    return is_list(route) || is_image_lookup(route) ||
+           (route != NULL && strcmp(route->method, "GET") == 0 &&
+            strcmp(strrchr(route->pattern, '/'), "/*") == 0);
+}
+
+/* After the look-up of an image, a command goes on with another object, such as a service. */
+static bool goes_on_from(const struct line *l, const struct line *held)
+{
+    if (held->route == l->route)
+        return false;
+    return is_image_lookup(held->route)
+               ? strncmp(held->attempt, l->attempt, held->command_chars) == 0
+               : strcmp(held->attempt, l->attempt) == 0;
 }
 
 /* One command is one attempt, also if it looks its object up, and goes on although that was
@@ -363,7 +380,7 @@ static void write_refusal(struct line *l)
 {
     struct audit *log = l->log;
     LIST_FOR_EACH(held, &log->lookups, struct line, link)
-        if (held->route != l->route && strcmp(held->attempt, l->attempt) == 0)
+        if (goes_on_from(l, held))
             line_free(stop_holding(held));
     if (!is_lookup(l->route) || log->n_lookups == LOOKUPS_HELD_MAX || log->api->closing) {
         write_line(l, &log->books[REFUSALS]);
@@ -495,6 +512,7 @@ void audit_follow(struct audit *log, struct http_request *r, const struct caller
         const char *command = http_header_get(&r->headers, AUDIT_COMMAND_HEADER);
         l->attempt = xasprintf("%s %.100s %.300s", caller->who,
                                command != NULL ? command : caller->from, object);
+        l->command_chars = strlen(l->attempt) - strnlen(object, 300);
         if (command != NULL && is_only_if_refused)
             set_command(l->entry, command, request);
     }

@@ -6,7 +6,9 @@
  *       └─ an image ────────────────────────────────────────────────┴► its id as the digest
  *
  * Only a manager asks the leader. If the registry refuses, it asks once more, and marks the error
- * as "Missing" if no node has the image or could pull it with the same login. */
+ * as "Missing" if no node has the image or could pull it with the same login.
+ * To a caller with a scope, another stack's held image is "no such image". */
+#include "agent/api/images/image_right.h"
 #include "agent/api/images/images.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/image.h"
@@ -69,7 +71,7 @@ static void finish(struct resolution *q, const struct err *e, json_t *answer)
 
 /* The digest is that of the image's config. A node before version 0.3 does not report its length.
  */
-static void answer_held(struct resolution *q)
+static void describe_held(struct resolution *q)
 {
     const NodeImage *image = q->held->image;
     json_t *platforms = json_array();
@@ -89,6 +91,26 @@ static void go_on(struct resolution *q, enum step step, uint64_t delay_ms)
     q->step = step;
     q->request = NULL;
     timer_start(&q->timer, delay_ms);
+}
+
+static void on_right(void *arg, const json_t *answer)
+{
+    struct resolution *q = arg;
+    struct err e = {0};
+    int rv = image_right_read(q->r, q->reference, answer, &e);
+    if (rv == ERR_DENIED)
+        go_on(q, ASK_REGISTRY, 0);
+    else if (rv < 0)
+        finish(q, &e, NULL);
+    else
+        describe_held(q);
+}
+
+static void answer_held(struct resolution *q)
+{
+    q->request = NULL;
+    if (!image_right_ask(q->api, q->r, q->reference, on_right, q))
+        describe_held(q);
 }
 
 static bool is_loopback(const char *domain)

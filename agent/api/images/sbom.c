@@ -1,5 +1,6 @@
 /* sbom.c - GET /swarm.v1/sbom: the inventory of an image as syft writes it. syft writes nothing
  * before it has finished, so its failures are plain errors. */
+#include "agent/api/images/image_right.h"
 #include "agent/api/images/images.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/scan/scan_job.h"
@@ -17,6 +18,12 @@ struct sbom {
     struct peers_request *pull; /* one of these two runs */
     struct image_visit *job;
     bool has_begun, is_gone;
+};
+
+/* A request of a caller with a scope, until the leader has answered. */
+struct waiting {
+    struct api *api;
+    struct http_request *r;
 };
 
 static void on_done(void *arg, int rv, const struct err *e, const json_t *result)
@@ -114,14 +121,13 @@ static int check_request(const struct api *a, const char *image, const char *for
     return 0;
 }
 
-void api_image_sbom(struct api *a, struct http_request *r, const char *name)
+static void begin(struct api *a, struct http_request *r)
 {
     static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_drained};
     struct err e = {0};
     const char *image = http_param_get(&r->query, "image");
     bool may_pull = a->ops->peers != NULL && http_param_bool(&r->query, "pull", false);
     struct peers *peers = may_pull ? a->ops->peers(a->ops_arg) : NULL;
-    (void)name;
     if (check_request(a, image, http_param_get(&r->query, "format"), &e) < 0) {
         api_reply_err(r, &e);
         return;
@@ -141,4 +147,26 @@ void api_image_sbom(struct api *a, struct http_request *r, const char *name)
         peers_get(peers, &(struct peers_get_args){.reference = image, .auth = login}, on_pulled, s);
     if (login != NULL)
         mem_wipe(login, strlen(login));
+}
+
+static void on_right(void *arg, const json_t *answer)
+{
+    CLEANUP(freep) struct waiting *w = arg;
+    struct err e = {0};
+    if (image_right_read(w->r, http_param_get(&w->r->query, "image"), answer, &e) < 0)
+        api_reply_err(w->r, &e);
+    else
+        begin(w->api, w->r);
+}
+
+void api_image_sbom(struct api *a, struct http_request *r, const char *name)
+{
+    const char *image = http_param_get(&r->query, "image");
+    struct waiting *w = xmalloc(sizeof(*w));
+    *w = (struct waiting){a, r};
+    (void)name;
+    if (image != NULL && image[0] != '\0' && image_right_ask(a, r, image, on_right, w))
+        return;
+    free(w);
+    begin(a, r);
 }

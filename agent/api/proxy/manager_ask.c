@@ -104,7 +104,7 @@ static void on_too_late(struct timer *t)
 static void name_caller(struct http_fields *headers, const struct http_fields *client)
 {
     static const char *const names[] = {API_CALLER_HEADER, API_CLIENT_HEADER, API_IDENTITY_HEADER,
-                                        API_SCOPE_HEADER};
+                                        API_SCOPE_HEADER, "X-Registry-Auth"};
     http_header_set(headers, API_CALLER_HEADER, "swarmd");
     for (size_t i = 0; client != NULL && i < ARRAY_SIZE(names); i++)
         if (http_header_get(client, names[i]) != NULL)

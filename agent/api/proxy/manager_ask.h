@@ -23,8 +23,8 @@ void manager_ask_within(struct api *a, const char *target, unsigned timeout_ms, 
 /* As manager_ask(), with a client's request that has no body, in the client's name. */
 void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, void *arg);
 
-/* As manager_ask(), in the name of the client of `r`, and within its scope. If the leader
- * refuses the client or does not know the object, the answer is JSON's null. */
+/* As manager_ask(), in the name of the client of `r`, with its scope and registry login. If the
+ * leader refuses the client or does not know the object, the answer is JSON's null. */
 void manager_ask_for(struct api *a, struct http_request *r, const char *target, manager_ask_cb cb,
                      void *arg);
 

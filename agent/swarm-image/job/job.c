@@ -165,6 +165,12 @@ void job_wipe_secrets(struct job *j)
     wipe(&j->registry_token);
 }
 
+bool job_may_reuse(const struct job *j, const struct digest *d)
+{
+    const json_t *proven = json_object_get(j->details, "proven");
+    return proven == NULL || json_object_get(proven, digest_text(d).s) != NULL;
+}
+
 void job_done(struct job *j)
 {
     job_wipe_secrets(j);

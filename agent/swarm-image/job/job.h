@@ -55,4 +55,8 @@ int job_read(struct job *ret, int fd, struct err *e);
 void job_done(struct job *j); /* wipes the secrets */
 void job_wipe_secrets(struct job *j);
 
+/* May the store's copy of a document, a blob or a layer (by chain id) serve for a download? With
+ * the detail "proven", an object, only if the digest is among its keys (agent/image/proven.h). */
+bool job_may_reuse(const struct job *j, const struct digest *d);
+
 #endif

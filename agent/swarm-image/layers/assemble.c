@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -73,11 +74,31 @@ static void show(struct layer *l, const char *status, int64_t current, bool done
     out_progress(l->label, status, current, l->blob.size);
 }
 
+/* A registry does not check that it has a blob for which the manifest gives a URL. */
+static bool may_reuse_blob(const struct assembly *a, size_t i)
+{
+    const struct layer *l = &a->layers[i];
+    bool has_url = a->manifest != NULL && manifest_layer_url(a->manifest, i, 0) != NULL;
+    return job_may_reuse(a->job, &l->blob.digest) && (!has_url || job_may_reuse(a->job, &l->chain));
+}
+
+/* The stored layer's layer.json, or NULL. A proven blob counts only for the layer made from it. */
+static json_t *find_reusable(const struct assembly *a, size_t i)
+{
+    const struct layer *l = &a->layers[i];
+    CLEANUP(json_decrefp) json_t *meta = layer_find_whole(a->job, &l->chain);
+    const char *blob = json_string_value(json_object_get(meta, "blob"));
+    bool has_same_blob = blob != NULL && strcmp(blob, digest_text(&l->blob.digest).s) == 0;
+    if (job_may_reuse(a->job, &l->chain) || (has_same_blob && may_reuse_blob(a, i)))
+        return STEAL(meta);
+    return NULL;
+}
+
 static void find_existing(struct assembly *a)
 {
     for (size_t i = 0; i < a->len; i++) {
         struct layer *l = &a->layers[i];
-        l->meta = layer_find_whole(a->job, &l->chain);
+        l->meta = find_reusable(a, i);
         if (l->meta != NULL) {
             l->state = LAYER_KEPT;
             json_object_set_new(l->meta, "chain", json_string(digest_text(&l->chain).s));
@@ -126,7 +147,7 @@ static int begin_fetches(struct assembly *a, struct err *e)
         struct layer *l = &a->layers[i];
         if (l->state != LAYER_WAIT || is_being_fetched(a, &l->blob.digest))
             continue;
-        if (open_blob(a, l, e) == 0)
+        if (may_reuse_blob(a, i) && open_blob(a, l, e) == 0)
             continue; /* another layer, image or attempt has brought it */
         if (a->fetcher == NULL ||
             download_start(&l->download, a->job, a->fetcher, a->manifest, i, e) < 0)
@@ -208,7 +229,7 @@ static int step_unpack(const struct assembly *a, struct layer *l, struct err *e)
     return 0;
 }
 
-static int keep(struct assembly *a, size_t i, struct err *e)
+static int store_layer(struct assembly *a, size_t i, struct err *e)
 {
     struct layer *l = &a->layers[i];
     CLEANUP(freep) char *dir = layer_tmp(a, l);
@@ -225,6 +246,16 @@ static int keep(struct assembly *a, size_t i, struct err *e)
         (json_int_t)l->unpack.entries, "opaque_root", opaque_root);
     if (layer_keep(a->job, dir, &l->chain, json_incref(l->meta), e) < 0)
         return err_wrap(e, "layer %zu", i);
+    return 0;
+}
+
+/* A stored layer that was unpacked again only as a proof stays as it is, with its own blob. */
+static int keep(struct assembly *a, size_t i, struct err *e)
+{
+    struct layer *l = &a->layers[i];
+    l->meta = job_may_reuse(a->job, &l->chain) ? NULL : layer_find_whole(a->job, &l->chain);
+    if (l->meta == NULL && store_layer(a, i, e) < 0)
+        return e->code;
     json_object_set_new(l->meta, "chain", json_string(digest_text(&l->chain).s));
     unpack_done(&l->unpack);
     if (!a->loading)

@@ -32,12 +32,12 @@ static int fetch(struct fetcher *f, const struct fetch_request *r, int file,
     return 0;
 }
 
-/* False unless `name` is a digest, and the store has these bytes undamaged. */
+/* False unless `name` is a digest, the job may reuse it, and the store has it undamaged. */
 static bool read_stored(const struct job *job, const char *name, struct document *d)
 {
     struct err e;
     struct digest want;
-    if (!digest_parse(name, &want))
+    if (!digest_parse(name, &want) || !job_may_reuse(job, &want))
         return false;
     CLEANUP(freep) char *path = xasprintf("%s/blobs/sha256/%s", job->store, want.hex);
     if (fs_read_file(AT_FDCWD, path, MANIFEST_BYTES_MAX, &d->bytes, &e) == 0) {

@@ -4,6 +4,7 @@
 #include "common/api/image_reference.h"
 #include "common/mem.h"
 #include "manager/api/request/scoped.h"
+#include "manager/api/trust/scoped_images.h"
 #include "manager/store/images/image_table.h"
 #include "manager/store/images/spec_images.h"
 
@@ -169,18 +170,37 @@ static void add_used(void *arg, const char *reference)
         json_object_set_new(used->ids, pinned + 1, json_true());
 }
 
-/* A caller with a scope sees the images of its services. */
-static json_t *visible_images(const struct request *q)
+/* Without `reference`, a caller with a scope sees the images of its services. */
+static json_t *visible_images(const struct request *q, const char *reference)
 {
     const struct store *s = q->api->store;
-    if (!scope_is_limited(&q->scope))
+    if (reference == NULL && !scope_is_limited(&q->scope))
         return NULL;
     struct used_images used = {index_of(q), json_object()};
+    if (reference != NULL) {
+        add_used(&used, reference);
+        return used.ids;
+    }
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
         if (scoped_sees_service(&q->scope, svc))
             spec_images_of_service(svc, add_used, &used);
     return used.ids;
+}
+
+/* False: the request was answered or postponed. The check may call the registry that is named. */
+static bool admit_reference(struct request *q, const char *reference)
+{
+    struct err e = {0};
+    const char *login = http_header_get(&q->http->headers, "X-Registry-Auth");
+    int rv = q->role >= ROLE_DEPLOY
+                 ? scoped_images_check_name(q, reference, login, &e)
+                 : err_set(&e, ERR_DENIED, "the parameter reference requires the role deploy");
+    if (rv < 0)
+        reply_error(q, &e);
+    else if (rv > 0)
+        request_postpone_or_end(q);
+    return rv == 0;
 }
 
 void swarm_images_list(struct request *q)
@@ -193,12 +213,15 @@ void swarm_images_list(struct request *q)
         reply_verdict(q, ERR_UNAVAILABLE, "this manager has stopped leading; try again");
         return;
     }
+    const char *reference = request_param(q, "reference");
+    if (reference != NULL && !admit_reference(q, reference))
+        return;
     bool only_missing = request_flag(q, "missing");
     const struct image_held *held;
     const struct image_entry *entry;
     struct ids *ids = xcalloc(1, sizeof(*ids));
     ids->v = xcalloc(ix->entries.len + ix->held.len + 1, sizeof(*ids->v));
-    ids->visible = visible_images(q);
+    ids->visible = visible_images(q, reference);
     struct listing *l = listing_new(q, &kind, ids);
     for (size_t it = 0; (held = map_next(&ix->held, &it, NULL, NULL)) != NULL;)
         if (!only_missing || image_held_is_short(held))

@@ -6,6 +6,7 @@
 #include "manager/api/request/scoped.h"
 #include "manager/api/scans/scan_json.h"
 #include "manager/api/scans/scan_routes.h"
+#include "manager/api/trust/scoped_images.h"
 #include "manager/api/trust/verification.h"
 #include "manager/store/rules/login.h"
 #include "manager/store/scans/scan_record.h"
@@ -87,7 +88,10 @@ static int scan(struct request *q, const json_t *body, struct json_writer *w, st
         return err_set(e, ERR_INVALID, "no image is specified: set Image");
     if (service != NULL && login_of_service(q, service, image, &login, e) < 0)
         return e->code;
-    int rv = pin(q, image, login, &pinned, e);
+    int rv = scoped_images_check_name(q, image, login, e);
+    if (rv != 0)
+        return rv;
+    rv = pin(q, image, login, &pinned, e);
     question.image = pinned;
     question.registry_auth = login;
     if (rv == 0)

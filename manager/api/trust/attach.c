@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "manager/api/trust/lookups.h"
+#include "manager/api/trust/scoped_images.h"
 #include "manager/api/trust/trust.h"
 #include "manager/api/trust/verification.h"
 #include "manager/store/images/image_index.h"
@@ -72,6 +73,10 @@ static int verify(const struct request *q, const struct attachment_request *a, b
 /* Nodes look signatures up by image id. */
 static int complete(struct request *q, struct attachment_request *a, struct err *e)
 {
+    const char *auth = http_header_get(&q->http->headers, "X-Registry-Auth");
+    int rv = scoped_images_check_name(q, a->reference, auth, e);
+    if (rv != 0)
+        return rv;
     struct image_match held;
     bool is_held = verification_find_held(q, a->reference, &held);
     if (verify(q, a, is_held, e) < 0)
@@ -80,9 +85,8 @@ static int complete(struct request *q, struct attachment_request *a, struct err 
         signed_image_add_id(a->image, a->image->digest);
         return 0;
     }
-    const char *auth = http_header_get(&q->http->headers, "X-Registry-Auth");
     const SignedImage *fetched = NULL;
-    int rv = lookups_fetch(q, a->reference, auth != NULL ? auth : "", false, &fetched, e);
+    rv = lookups_fetch(q, a->reference, auth != NULL ? auth : "", false, &fetched, e);
     if (rv < 0)
         return err_wrap(e, "no node has %s, and its registry does not serve it", a->reference);
     for (size_t i = 0; rv == 0 && i < fetched->n_image_ids; i++)

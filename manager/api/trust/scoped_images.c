@@ -19,6 +19,7 @@ enum image_right { IMAGE_UNKNOWN, IMAGE_ALLOWED, IMAGE_NEEDS_REGISTRY, IMAGE_FOR
 struct use_search {
     const char *reference;  /* by this text */
     const NodeImage *image; /* or by any name of this one; may be NULL */
+    bool needs_origin;      /* but by a registry's digest only in a repository that it came from */
     bool is_found;
 };
 
@@ -40,6 +41,18 @@ static bool has_name(const NodeImage *image, const char *name)
     return has;
 }
 
+/* Anybody can write a digest after the name of a registry of their own. */
+static bool is_true_name(const NodeImage *image, const char *reference, const char *name)
+{
+    CLEANUP(freep) char *named = repository_of(reference);
+    bool is = strchr(reference, '@') == NULL || strcmp(image->id, name) == 0;
+    for (size_t i = 0; !is && named != NULL && i < image->n_digests; i++) {
+        CLEANUP(freep) char *origin = repository_of(image->digests[i]);
+        is = origin != NULL && strcmp(origin, named) == 0;
+    }
+    return is;
+}
+
 static void on_reference(void *arg, const char *reference)
 {
     struct use_search *search = arg;
@@ -48,7 +61,8 @@ static void on_reference(void *arg, const char *reference)
         return;
     }
     CLEANUP(freep) char *name = image_table_name(reference);
-    search->is_found = name != NULL && has_name(search->image, name);
+    search->is_found = name != NULL && has_name(search->image, name) &&
+                       (!search->needs_origin || is_true_name(search->image, reference, name));
 }
 
 enum side { INSIDE_SCOPE, OUTSIDE_SCOPE };
@@ -56,6 +70,7 @@ enum side { INSIDE_SCOPE, OUTSIDE_SCOPE };
 static bool service_uses(const struct request *q, enum side side, struct use_search search)
 {
     const struct store *s = q->api->store;
+    search.needs_origin = side == INSIDE_SCOPE;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL && !search.is_found;
          svc = store_next_service(s, svc))
         if (scoped_sees_service(&q->scope, svc) == (side == INSIDE_SCOPE))
@@ -207,6 +222,20 @@ int scoped_images_check(struct request *q, const ServiceSpec *spec, const struct
         return 0; /* a plan: the login may come only with the changes, which are checked again */
     return ask_registry(q, reference,
                         registry_auth != NULL ? registry_auth : stored_login(old, spec), e);
+}
+
+int scoped_images_check_name(struct request *q, const char *reference, const char *registry_auth,
+                             struct err *e)
+{
+    enum image_right right = scope_is_limited(&q->scope) ? right_to(q, reference) : IMAGE_ALLOWED;
+    if (right == IMAGE_ALLOWED)
+        return 0;
+    int rv = right == IMAGE_FOREIGN
+                 ? refuse_foreign(q, reference, e)
+                 : ask_registry(q, reference, registry_auth != NULL ? registry_auth : "", e);
+    if (rv < 0)
+        subject_set(q, reference, (ProtobufCBinaryData){0});
+    return rv;
 }
 
 int scoped_images_check_held(const struct request *q, const ServiceSpec *spec, struct err *e)

@@ -1,4 +1,4 @@
-/* scoped_images.h - which images a caller with a scope may run.
+/* scoped_images.h - which images a caller with a scope may run or look into.
  *
  * A node runs what it has, whoever brought it there. So the caller must show a right to the image:
  *
@@ -17,6 +17,9 @@
 /* Takes its arguments and returns as admission_check(). */
 int scoped_images_check(struct request *q, const ServiceSpec *spec, const struct service *old,
                         const char *registry_auth, struct err *e);
+/* For a request about one image, such as a scan. `registry_auth` may be NULL. Returns likewise. */
+int scoped_images_check_name(struct request *q, const char *reference, const char *registry_auth,
+                             struct err *e);
 /* For a revision, which comes without logins: ERR_DENIED only for another stack's held image. */
 int scoped_images_check_held(const struct request *q, const ServiceSpec *spec, struct err *e);
 

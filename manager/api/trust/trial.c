@@ -8,6 +8,7 @@
 #include "manager/api/request/scoped.h"
 #include "manager/api/trust/admission.h"
 #include "manager/api/trust/lookups.h"
+#include "manager/api/trust/scoped_images.h"
 #include "manager/api/trust/trust.h"
 #include "manager/store/rules/attachment.h"
 #include "proto/trust/policy.h"
@@ -76,7 +77,12 @@ static int try_images(struct trial *t, const json_t *images, struct err *e)
         CLEANUP(reference_done) struct reference parsed = {0};
         if (reference_parse(&parsed, reference, e) < 0)
             return err_wrap(e, "%.200s", reference);
-        try_image(t, NULL, reference, auth);
+        int rv = scoped_images_check_name(t->q, reference, auth, e);
+        if (rv < 0)
+            return rv;
+        t->must_wait |= rv == ADMISSION_WAIT;
+        if (rv == 0)
+            try_image(t, NULL, reference, auth);
     }
     return 0;
 }

@@ -56,6 +56,31 @@ def test_a_pull_brings_manifest_config_layers_and_progress(store, registry):
         "Pulling fs layer", "Verifying Checksum", "Download complete", "Pull complete"]
 
 
+def test_stored_content_serves_only_as_far_as_it_is_proven(store, registry):
+    image, junk = image_of(), image_of("junk")
+    registry.serve("app", "1", image)
+    before = pull(store, registry).image["layers"]
+    blobs = [layer["digest"] for layer in image.manifest["layers"]]
+
+    def pull_with(*proven):
+        return pull(store, registry, "copy", details={"proven": dict.fromkeys(proven, True)})
+
+    registry.serve("copy", "1", image)
+    registry.route(f"/v2/copy/blobs/{image.id}")
+    assert "image config" in pull_with().error
+    registry.route(f"/v2/copy/blobs/{blobs[0]}")
+    assert pull_with(image.id).error is not None
+    assert pull_with(image.id, *blobs).error is None
+    assert pull_with(image.id, *image.chain_ids()).error is None
+
+    junk.manifest["config"] = image.manifest["config"]  # its own blobs for the other's layers
+    registry.serve("copy", "1", junk)
+    assert "unpacks to diff id" in pull_with(image.id, *junk.blobs).error
+
+    registry.serve("copy", "1", image_of(pack=zstd, layer_type=OCI_ZSTD))
+    assert pull_with().image["layers"] == before
+
+
 def test_a_registry_that_always_stops_halfway_is_given_up(store, registry):
     image = image_of()
     registry.serve("app", "1", image)

@@ -11,6 +11,7 @@ import os
 import re
 import ssl
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -24,6 +25,10 @@ from lib.lab import Lab
 from lib.routes import ROUTES
 from lib.services import quote, running, tasks_of
 from lib.wait import wait_until
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "lib"))
+import hostile_registry as hr  # noqa: E402
+from image_tools import OCI_MANIFEST, Image, tar  # noqa: E402
 
 LABEL = "com.docker.stack.namespace"
 STACK = """version: "3.8"
@@ -339,6 +344,20 @@ def test_the_profile_that_an_admin_has_chosen_stays(swarm: Swarm) -> None:
         swarm.lab.api("h1").delete("/services/shop_copy")
 
 
+def test_a_policy_keeps_the_profile_of_a_service_that_is_created_again(swarm: Swarm) -> None:
+    def create(profile: str) -> Answer:
+        privileges = {"AppArmor": {"Mode": "custom", "Profile": profile}} if profile else {}
+        return swarm.as_shop("POST", "/services/create", spec(swarm, Privileges=privileges))
+
+    swarm.lab.swarm("h1", "policy", "set", "--stack", "shop", "-", stdin="require_profile: {allow: [apparmor=pinned]}")
+    try:
+        assert "(require_profile)" in create("").text
+        assert [create(profile).status for profile in ("lax", "pinned")] == [403, 201]
+    finally:
+        swarm.lab.swarm("h1", "policy", "rm", "--stack", "shop")
+        swarm.lab.api("h1").delete("/services/shop_new")
+
+
 def test_the_config_of_an_unconfined_service_cannot_be_set(swarm: Swarm) -> None:
     api = swarm.lab.api("h1")
     config = {"Name": "shop_script", "Labels": {LABEL: "shop"}, "Data": "b25l"}
@@ -359,6 +378,81 @@ def status_of_create(swarm: Swarm, image: str, *headers: str, token: str = "") -
                                    spec(swarm, Image=image), *headers)
     swarm.lab.api("h1").delete("/services/shop_new")
     return answer.status
+
+
+def refusals_to_look_into(swarm: Swarm, image: str) -> list[bool]:
+    answers = [swarm.as_shop("POST", "/swarm.v1/scans", {"Image": image}),
+               swarm.as_shop("GET", f"/swarm.v1/sbom?format=none&image={image}"),
+               swarm.as_shop("GET", f"/swarm.v1/images?reference={image}"),
+               swarm.as_shop("POST", "/swarm.v1/trust/check", {"Images": [{"Image": image}]})]
+    return [answer.status == 403 and "may not use image" in answer.text for answer in answers]
+
+
+def test_another_stacks_held_image_cannot_be_looked_into(swarm: Swarm) -> None:
+    api = swarm.lab.api("h1")
+    theirs, own = "127.0.0.1:1/bank:1", "127.0.0.1:1/shop:1"
+    ids = {name: swarm.lab.swarm("h1", "import", "--change", f"LABEL {LABEL}={stack}", "-", name,
+                                 stdin="\0" * 1024).stdout.strip() for name, stack in ((theirs, "bank"), (own, "shop"))}
+    wait_until(lambda: all(made in api.get("/swarm.v1/images").text for made in ids.values()), 30, "both are reported")
+    assert api.post("/swarm.v1/trust", {"Policy": {"mode": "warn", "keys": [], "rules": []}}).status == 204
+    try:
+        for image in (theirs, f"{theirs}@{ids[theirs]}"):
+            assert refusals_to_look_into(swarm, image) == [True] * 4, image
+        for image in (ids[theirs], ids[theirs][:19]):
+            assert swarm.as_shop("GET", f"/swarm.v1/sbom?format=spdx-json&image={image}").status == 403
+        assert refusals_to_look_into(swarm, own) == [False] * 4
+    finally:
+        api.delete("/swarm.v1/trust")
+    payload = {"critical": {"identity": {"docker-reference": "127.0.0.1:1/bank"},
+                            "type": "cosign container image signature",
+                            "image": {"docker-manifest-digest": ids[theirs]}}}
+    assert "may not use image" in swarm.as_shop("POST", "/swarm.v1/trust/signatures", {
+        "Payload": base64.b64encode(json.dumps(payload).encode()).decode(), "Signature": "c2ln"}).text
+    assert ids[own] in swarm.as_shop("GET", f"/distribution/{own}/json").text
+
+    with contextlib.closing(hr.Registry(server=hr.bind_in(
+            f"/proc/{swarm.lab.init_pid('h2')}/ns/net", ("127.0.0.1", 1)))):  # it has no image
+        swarm.lab.run(*swarm.command("looks", "swarm", "token", "login"),
+                      stdin=swarm.token("looks", "deploy", Stacks=["shop"]))
+        for args in (("image", "scan", theirs), ("image", "scan", "--sbom", "spdx-json", theirs),
+                     ("service", "create", "--name", "shop_new", "--label", f"{LABEL}=shop", theirs)):
+            assert "may not use image" in swarm.lab.run(*swarm.command("looks", "swarm", *args), check=False).stderr
+        token = swarm.token("asks", "deploy", Stacks=["shop"])
+        hidden = swarm.ports["h2"].ask(token, "GET", f"/distribution/{theirs}/json")
+        assert hidden.status == 404 and ids[theirs] not in hidden.text
+    filters = quote({"who": ["looks", "asks"], "result": ["refused"]})
+    lines = swarm.lab.api("h2").get(f"/swarm.v1/audit?filters={filters}")
+    assert [(line["Action"], line["Object"]) for line in lines.json] == [
+        ("image.scan", theirs), ("image.sbom", theirs), ("service.create", "shop_new"),
+        (f"GET /distribution/{theirs}/json", theirs)]
+
+
+def test_a_registry_gets_no_image_of_a_node_by_naming_its_digests(swarm: Swarm) -> None:
+    api, image = swarm.lab.api("h1"), Image(tar(("ledger", "of the bank")))
+    with contextlib.ExitStack() as stack:
+        banks, shops = (stack.enter_context(contextlib.closing(hr.Registry(server=hr.bind_in(
+            f"/proc/{swarm.lab.init_pid('h1')}/ns/net", ("127.0.0.1", port))))) for port in (5555, 5556))
+        stack.callback(api.delete, "/services/shop_new")
+        top = banks.serve("app", "1", image)
+        swarm.lab.swarm("h1", "pull", f"{banks.host}/app:1")
+        copy = f"{shops.host}/app@{top}"
+        for name in ("1", top):
+            shops.route(f"/v2/app/manifests/{name}", hr.ok(b"{}", OCI_MANIFEST, **{"Docker-Content-Digest": top}))
+        assert [status_of_create(swarm, name) for name in (copy, f"{shops.host}/app:1")] == [403, 403]
+        assert swarm.as_shop("POST", "/swarm.v1/scans", {"Image": copy}).status == 403
+
+        shops.serve("app", "1", image)
+        shops.route(layer := "/v2/app/blobs/" + image.manifest["layers"][0]["digest"])
+        task: dict[str, object] = {"Placement": {"Constraints": ["node.hostname==h1"]},
+                                   "RestartPolicy": {"Condition": "none"}}
+        body = {**spec(swarm, task=task, Image=copy, Command=["/x"]), "Mode": {"Replicated": {"Replicas": 1}}}
+        assert swarm.as_shop("POST", "/services/create", body).status == 201
+        wait_until(lambda: any(t["Status"].get("Err") for t in tasks_of(swarm.lab, "h1", "shop_new", "")),
+                   30, "the task ends")
+        assert shops.asked(layer) and api.get(f"/images/{copy}/json").status == 404
+        banks.routes.clear()
+        answer = swarm.as_shop("POST", "/services/create", spec(swarm, "shop_two", Image=f"{banks.host}/app@{top}"))
+        assert answer.status == 403, "a service that merely names the digest gives no right to the image"
 
 
 def test_another_stacks_held_image_cannot_be_run(swarm: Swarm) -> None:
