@@ -10,7 +10,7 @@
 # program's by now; a cgroup cannot be.
 
 cgroup_mounts() {
-    awk '$3 == "cgroup" || $3 == "cgroup2" { print $2 }' /proc/mounts | sort -u
+    awk '($3 == "cgroup" || $3 == "cgroup2") && !seen[$2]++ { print $2 }' /proc/mounts
 }
 
 # Makes $1, a path below the lab's root, in every hierarchy, ready to take processes.
@@ -46,7 +46,7 @@ cgroup_copy_cpuset() {
     local file
     [[ -e $1/cpuset.cpus && -e $1/cgroup.clone_children ]] || return 0
     for file in cpuset.cpus cpuset.mems; do
-        [[ -n $(<"$1/$file") ]] || cat "${1%/*}/$file" >"$1/$file"
+        [[ -n $(<"$1/$file") ]] || printf '%s\n' "$(<"${1%/*}/$file")" >"$1/$file"
     done
 }
 
@@ -62,22 +62,25 @@ cgroup_enter() {
 
 # True if process $1 is one of $2's (a path below the lab's root).
 cgroup_holds() {
-    [[ -n $1 && -r /proc/$1/cgroup ]] && grep -q ":$LAB_CGROUP/$2\(/\|\$\)" "/proc/$1/cgroup" 2>/dev/null
+    local lines=()
+    [[ -n $1 ]] && mapfile -t lines 2>/dev/null <"/proc/$1/cgroup" &&
+        [[ "${lines[*]} " = *":$LAB_CGROUP/$2"[/\ ]* ]]
 }
 
 # Those of containers go while they are being listed.
 cgroup_dirs() {
-    local mount
+    local mount roots=()
     for mount in $(cgroup_mounts); do
-        [[ ! -d $mount$LAB_CGROUP ]] || find "$mount$LAB_CGROUP" -depth -type d 2>/dev/null || true
+        [[ ! -d $mount$LAB_CGROUP ]] || roots+=("$mount$LAB_CGROUP")
     done
+    [[ ${#roots[@]} -eq 0 ]] || find "${roots[@]}" -depth -type d 2>/dev/null || true
 }
 
 # Kills what runs in the lab until nothing does; what forks meanwhile is met in the next round.
 cgroup_kill_all() {
     local pids round
     for ((round = 0; round < 200; round++)); do
-        pids=$(cgroup_dirs | while read -r dir; do cat "$dir/cgroup.procs" 2>/dev/null || true; done | sort -u)
+        pids=$(cgroup_dirs | sed 's|$|/cgroup.procs|' | { xargs -r -d '\n' cat 2>/dev/null || true; } | sort -u)
         [[ -n $pids ]] || return 0
         # shellcheck disable=SC2086 # a list of numbers
         kill -KILL $pids 2>/dev/null || true # some are gone already

@@ -30,12 +30,11 @@ host_count() { host_names | grep -c '^h' || true; }
 host_known() {
     [[ $1 =~ ^h[1-9][0-9]*$ || $1 = "$REGISTRY_HOST" ]] ||
         misused "'$1' is not a host name: hosts are h1, h2, ... and $REGISTRY_HOST"
-    [[ -d $(host_dir "$1") ]] || die "there is no host $1 in lab '$LAB_PREFIX': deploy/lab list"
+    [[ -d $LAB_DIR/$1 ]] || die "there is no host $1 in lab '$LAB_PREFIX': deploy/lab list"
 }
 
 host_init_pid() {
-    local pid='' file
-    file=$(host_dir "$1")/init.pid
+    local pid='' file=$LAB_DIR/$1/init.pid
     [[ ! -e $file ]] || read -r pid <"$file"
     cgroup_holds "$pid" "$1" || return 1
     echo "$pid"
@@ -120,12 +119,14 @@ host_swarm() {
     shift
     host_running "$name" || die "$name is not running: deploy/lab restart $name"
     [[ -x $LAB_BIN/swarm ]] || die "no CLI at $LAB_BIN/swarm: build first (cmake --build build)"
-    exec env -u SWARM_HOST -u DOCKER_HOST "$LAB_BIN/swarm" -H "unix://$(host_socket "$name")" "$@"
+    unset SWARM_HOST DOCKER_HOST
+    exec "$LAB_BIN/swarm" -H "unix://$(host_socket "$name")" "$@"
 }
 
 host_docker() {
     local name=$1
     shift
     host_running "$name" || die "$name is not running: deploy/lab restart $name"
-    exec env -u DOCKER_CONTEXT docker -H "unix://$(host_socket "$name")" "$@"
+    unset DOCKER_CONTEXT
+    exec docker -H "unix://$(host_socket "$name")" "$@"
 }

@@ -29,12 +29,25 @@ class Lab:
 
     def run(self, *args, check=True, timeout_s=120, stdin=None):
         """Runs `deploy/lab ARGS...`; gives subprocess's CompletedProcess, with text."""
-        done = subprocess.run([LAB, *map(str, args)], env=self._env, text=True, input=stdin or "",
+        args = [str(arg) for arg in args]
+        command, env = self._client_command(*args) or ([LAB, *args], self._env)
+        done = subprocess.run(command, env=env, text=True, input=stdin or "", umask=0o022,
                               capture_output=True, timeout=timeout_s, check=False)
         if check and done.returncode != 0:
-            raise AssertionError(f"deploy/lab {' '.join(map(str, args))} -> exit code {done.returncode}\n"
+            raise AssertionError(f"deploy/lab {' '.join(args)} -> exit code {done.returncode}\n"
                                  f"{done.stdout}{done.stderr}")
         return done
+
+    def _client_command(self, client=None, host=None, *args):
+        """The command and environment that `deploy/lab swarm|docker HOST` would run; None for anything else, and
+        if the host has no socket. Tests call these in every poll, and the script costs more than our CLI does."""
+        if client not in ("swarm", "docker") or not os.path.exists(self.socket(host)):
+            return None
+        programs = self._env.get("LAB_BIN") or os.path.join(ROOT, "build", "bin")
+        program, unset = {"swarm": (os.path.join(programs, "swarm"), ("SWARM_HOST", "DOCKER_HOST")),
+                          "docker": ("docker", ("DOCKER_CONTEXT",))}[client]
+        env = {name: value for name, value in self._env.items() if name not in unset}
+        return [program, "-H", f"unix://{self.socket(host)}", *args], env
 
     def popen(self, *args, **kwargs):
         """The same, left running: for what is talked to meanwhile. The caller waits for it."""
