@@ -42,3 +42,16 @@ def test_each_tool_reports_its_kind_of_fault(tmp_path, path, text, finding):
     (tmp_path / path).write_text(text)
     output = "".join(lint.findings(tmp_path, [path]))
     assert finding in output if finding else output == ""
+
+
+def test_each_of_many_c_files_is_checked_after_others_have_failed(tmp_path):
+    faults = {"unix.Malloc": "#include <stdlib.h>\nvoid f(void) { void *p = malloc(1); free(p); free(p); }\n",
+              "NullDereference": "int f(void) { int *p = 0; return *p; }\n",
+              "branch-clone": "int f(int a) { if (a) return 1; else return 1; }\n",
+              "clang-diagnostic-error": "int f(void) { return unknown; }\n"}
+    expected = {f"{finding}-{n}.c": finding for finding in faults for n in range(5)}
+    for path, finding in expected.items():
+        (tmp_path / path).write_text(faults[finding])
+    lines = "\n".join(lint.findings(tmp_path, list(expected))).splitlines()
+    for path, finding in expected.items():
+        assert any(f"{path}:" in line and finding in line.rpartition("[")[2] for line in lines), path
