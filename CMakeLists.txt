@@ -16,12 +16,13 @@ option(FUZZ "build the libFuzzer targets in tests/fuzz (needs clang)" OFF)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
-# Asserts stay in release builds: no NDEBUG. With sanitizers optimising takes most of the build's
-# time, and their reports need no more than line tables.
+# Asserts stay in release builds: no NDEBUG. Backtraces and sanitizers' reports need no more than line
+# tables; full debug information (-DCMAKE_BUILD_TYPE=Debug) takes a quarter of the compiler's time.
+# With sanitizers optimising takes most of the build's time.
 if(SANITIZE OR THREAD_SANITIZE OR FUZZ)
-  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-Og -g1")
+  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-Og -g1 -pipe")
 else()
-  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g")
+  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1 -pipe")
 endif()
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)

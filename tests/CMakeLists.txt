@@ -5,6 +5,12 @@ if(HAVE_GOLD)
   add_link_options(-fuse-ld=gold)
 endif()
 
+# The limit ends a test that hangs. Sanitizers make TLS handshakes and starting a helper several times as slow.
+set(unit_timeout_s 120)
+if(SANITIZE)
+  set(unit_timeout_s 300)
+endif()
+
 # tests/unit/<folder>/<file>_test.c tests <folder>/<file>.c: one program each, run by ctest.
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*_test.c)
 file(GLOB lib_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/lib/*.c)
@@ -33,7 +39,7 @@ foreach(t ${unit_tests})
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   add_test(NAME unit/${name} COMMAND ${name})
-  set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT 120 ENVIRONMENT SWARM_MONITOR=1s)
+  set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT ${unit_timeout_s} ENVIRONMENT SWARM_MONITOR=1s)
 endforeach()
 target_compile_definitions(manager_recovery_restored_test PRIVATE SOURCE_ROOT="${CMAKE_SOURCE_DIR}")
 configure_file(unit/agent/swarm-build/files/source_server.py ${CMAKE_BINARY_DIR}/tests/ COPYONLY)
