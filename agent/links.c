@@ -125,6 +125,13 @@ static void on_manager(void *arg, const char *manager_addr)
     session_start(g->session);
 }
 
+static void on_founded(void *arg)
+{
+    struct agent *g = arg;
+    if (g->session != NULL)
+        session_forget(g->session);
+}
+
 static void on_rejoin(void *arg, struct id manager, const char *addr)
 {
     struct agent *g = arg;
@@ -146,6 +153,7 @@ const struct node_ops agent_node_ops = {
     .on_locked = on_locked,
     .on_left = on_left,
     .on_manager = on_manager,
+    .on_founded = on_founded,
     .on_rejoin = on_rejoin,
     .call = call,
 };

@@ -64,6 +64,9 @@ struct node_ops {
     void (*on_left)(void *arg);
     /* The manager process came or has a new address (the advertised one), or went (NULL). */
     void (*on_manager)(void *arg, const char *manager_addr);
+    /* By init, recovery or restore this node is the swarm's only manager: forget all others. One
+     * that still runs would make it a worker again. on_manager() and on_identity() follow. */
+    void (*on_founded)(void *arg);
     /* Begin a new session, first at `manager`, which is at `addr`; NULL: at those that are known.
      */
     void (*on_rejoin)(void *arg, struct id manager, const char *addr);

@@ -195,6 +195,7 @@ static void on_certificate_given(void *arg, int rv, const struct err *e)
     n->n_managers = 1;
     node_become(n, NODE_ACTIVE);
     renew_schedule(n);
+    n->ops->on_founded(n->arg);
     n->ops->on_manager(n->arg, n->addresses.advertise);
     node_publish_identity(n);
     /* A manager that died meanwhile has its papers when it is up again. */

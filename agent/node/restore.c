@@ -154,10 +154,8 @@ static void on_answered(void *arg, int rv, const struct err *e)
 {
     struct node *n = arg;
     CLEANUP(freep) struct restore *r = STEAL(n->restore);
-    if (rv == 0 && !n->closing) {
+    if (rv == 0)
         n->error = (struct err){0};
-        n->ops->on_rejoin(n->arg, n->id.node_id, n->addresses.advertise); /* not the old leader */
-    }
     mem_wipe(r->file_key, sizeof(r->file_key));
     free(r->file);
     free(r->aside);

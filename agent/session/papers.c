@@ -29,12 +29,16 @@ bool papers_have_ended(const struct papers *p)
     return loop_wall_ns(p->loop) > p->ends_ns;
 }
 
-/* A manager that was restored from the backup of one that we know. */
+/* A manager that was restored from the backup of one that we know, after our list was made. A
+ * restored store's index begins at the endorsement's time in milliseconds
+ * (manager/recovery/restored.c). So the manager of an earlier restore cannot take back a node that
+ * has met a later one. */
 static bool is_endorsed(const struct papers *p, const X509 *leaf, struct id id)
 {
     struct endorsement by;
     return endorsement_of_certificate(leaf, id, &by) &&
            by.at_ns > loop_wall_ns(p->loop) - ENDORSEMENT_LIFE_NS &&
+           (uint64_t)(by.at_ns / 1000000) > p->managers->index &&
            managers_trust(p->managers, p->addr, by.signer, false);
 }
 

@@ -127,7 +127,24 @@ END_TEST
 
 enum signer { LISTED_MANAGER, ANOTHER_NODE };
 
-static void given_restored_manager(struct manager *m, enum signer signer, int64_t age_ns)
+/* The node starts with a list of that index, which has `id` at the manager's address. */
+static void restart_with_list(struct manager *m, struct id id, uint64_t index)
+{
+    struct managers list;
+    manager_start(m);
+    managers_init(&list, dir);
+    ck_assert(managers_replace(&list, &(struct manager_entry){id, m->addr}, 1, index));
+    managers_done(&list);
+    close_session();
+    session = session_new(loop, dir, &ops, NULL);
+    ck_assert_int_eq(
+        session_set_certificate(session, node_cert.pem, node_cert.key_pem, root.pem, NULL), 0);
+    session_start(session);
+}
+
+/* `list_index`: 0 if the list has no date. */
+static void given_restored_manager(struct manager *m, enum signer signer, int64_t age_ns,
+                                   uint64_t list_index)
 {
     given_session();
     struct cert listed = cert_in_unit(NULL, X509_UNIT_MANAGER, &root, -3600, 3600);
@@ -140,7 +157,9 @@ static void given_restored_manager(struct manager *m, enum signer signer, int64_
     ck_assert_int_gt(X509_sign(restored.x, root.key, EVP_sha256()), 0);
     free(restored.pem);
     ck_assert_int_eq(x509_to_pem(restored.x, &restored.pem, NULL), 0);
-    given_shown(m, &restored, &root, named(&listed));
+    tls_ctx_unref(server_tls);
+    server_tls = shows(&restored, &root);
+    restart_with_list(m, named(&listed), list_index);
     buf_done(&bytes);
     cert_done(&restored);
     cert_done(&listed);
@@ -149,7 +168,7 @@ static void given_restored_manager(struct manager *m, enum signer signer, int64_
 START_TEST(one_that_a_listed_manager_has_endorsed_is_obeyed)
 {
     struct manager m = {0};
-    given_restored_manager(&m, LISTED_MANAGER, 0);
+    given_restored_manager(&m, LISTED_MANAGER, 0, 100);
     run_until(attached == 1);
     close_session();
     manager_stop(&m);
@@ -160,7 +179,17 @@ END_TEST
 START_TEST(an_endorsement_by_another_node_does_not_count)
 {
     struct manager m = {.refuse = ERR_DENIED};
-    given_restored_manager(&m, ANOTHER_NODE, 0);
+    given_restored_manager(&m, ANOTHER_NODE, 0, 0);
+    then_not_obeyed(&m);
+    done();
+}
+END_TEST
+
+START_TEST(the_manager_of_an_earlier_restore_is_not_obeyed)
+{
+    struct manager m = {.refuse = ERR_DENIED};
+    given_restored_manager(&m, LISTED_MANAGER, 60 * INT64_C(1000000000),
+                           (uint64_t)time(NULL) * 1000);
     then_not_obeyed(&m);
     done();
 }
@@ -169,7 +198,7 @@ END_TEST
 START_TEST(an_old_endorsement_does_not_count)
 {
     struct manager m = {.refuse = ERR_DENIED};
-    given_restored_manager(&m, LISTED_MANAGER, ENDORSEMENT_LIFE_NS);
+    given_restored_manager(&m, LISTED_MANAGER, ENDORSEMENT_LIFE_NS, 0);
     then_not_obeyed(&m);
     done();
 }
@@ -197,7 +226,6 @@ static void issue(struct cert *c, const struct cert *leader, uint64_t index)
 static void given_third_manager(struct manager *m, uint64_t first_index)
 {
     struct cert c[3];
-    struct managers list;
     given_session();
     for (size_t i = 0; i < ARRAY_SIZE(c); i++)
         c[i] = cert_in_unit(NULL, X509_UNIT_MANAGER, &root, -3600, 3600);
@@ -208,15 +236,7 @@ static void given_third_manager(struct manager *m, uint64_t first_index)
     ck_assert_uint_eq(endorsement_chain_of(c[2].x).len, 2);
     tls_ctx_unref(server_tls);
     server_tls = shows(&c[2], &root);
-    manager_start(m);
-    managers_init(&list, dir);
-    ck_assert(managers_replace(&list, &(struct manager_entry){named(&c[0]), m->addr}, 1, 100));
-    managers_done(&list);
-    close_session();
-    session = session_new(loop, dir, &ops, NULL);
-    ck_assert_int_eq(
-        session_set_certificate(session, node_cert.pem, node_cert.key_pem, root.pem, NULL), 0);
-    session_start(session);
+    restart_with_list(m, named(&c[0]), 100);
     for (size_t i = 0; i < ARRAY_SIZE(c); i++)
         cert_done(&c[i]);
 }
@@ -356,6 +376,7 @@ UNIT_MAIN("agent/session/papers", somebody_with_another_root_cannot_make_a_node_
           the_roots_key_makes_nobody_a_manager_that_is_listed,
           one_who_is_listed_is_obeyed_though_its_certificate_still_says_worker,
           one_that_a_listed_manager_has_endorsed_is_obeyed,
+          the_manager_of_an_earlier_restore_is_not_obeyed,
           an_endorsement_by_another_node_does_not_count, an_old_endorsement_does_not_count,
           a_manager_that_succeeded_a_listed_one_since_is_obeyed,
           a_removed_manager_cannot_endorse_another,
