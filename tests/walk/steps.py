@@ -138,7 +138,7 @@ def drain(c, _shop, host):
     c.set_availability(host, "active")
 
 
-@step(2, lambda c: c.up)
+@step(2, lambda c: sorted(set(c.up) - c.old))  # release 0.2 cannot verify an archive
 def restore_volume(c, shop, host):
     """Backs the database up while it is stopped, and restores it: in place, or on another node."""
     source, archive = shop.database_host(), f"{c.lab.dir}/volume.tar"
@@ -161,8 +161,9 @@ def prune_volumes(c, shop, _host):
         c.attempt(c.a_manager(), "volume", "prune", "--superseded", "--force")
         return
     c.swarm("volume", "prune", "--superseded", "--force")
-    c.wait(lambda: all(row["State"] != "superseded" for row in shop.copies() if row["NodeState"] == "ready"),
-           "no superseded copy is listed")
+    c.wait(lambda: all(row["State"] != "superseded" or row.get("IsLastCopy") for row in shop.copies()
+                       if row["NodeState"] == "ready"),
+           "no superseded copy is listed, except those that the current copy does not descend from")
 
 
 # ---- Keys and tokens
