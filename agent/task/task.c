@@ -570,11 +570,12 @@ static executor_step *step_to_repeat(const struct executor *x, TaskState state,
     return NULL;
 }
 
-/* It is never restarted: a second task would repeat what this one has done. */
+/* A job that is never restarted: a second task would repeat what this one has done. */
 static bool is_only_run(const struct task *t)
 {
     const TaskSpec *spec = t->identity.spec->spec;
-    return spec->restart != NULL && spec->restart->condition == RESTART_POLICY__CONDITION__NONE;
+    return spec->job != NULL && spec->restart != NULL &&
+           spec->restart->condition == RESTART_POLICY__CONDITION__NONE;
 }
 
 static void on_adopted(struct executor_req *req, int rv, const struct err *e)

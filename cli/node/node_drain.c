@@ -127,28 +127,6 @@ static bool begins_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-static bool is_never_restarted(const json_t *task)
-{
-    return spec_says(task, "Spec.RestartPolicy.Condition", "none");
-}
-
-static void warn_of_last_runs(struct app *a, const json_t *before)
-{
-    CLEANUP(json_decrefp) json_t *names = json_object();
-    size_t i;
-    json_t *t;
-    json_array_foreach((json_t *)before, i, t) {
-        if (!is_never_restarted(t) || !spec_says(t, "Status.State", "running"))
-            continue;
-        CLEANUP(freep)
-        char *name = app_escaped(task_list_name(a, names, "services", spec_text(t, "ServiceID")));
-        (void)fprintf(a->err,
-                      "warning: a task of %s is stopped and not replaced, because its restart "
-                      "condition is none; to run it again: %s service update --force %s\n",
-                      name, a->prog, name);
-    }
-}
-
 /* Notes the replicas that do not run elsewhere yet, and puts their ids into `noted`. */
 static int look_at_replicas(struct app *a, const json_t *node, const json_t *before, json_t *known,
                             json_t *noted, struct left *left, struct err *e)
@@ -157,7 +135,7 @@ static int look_at_replicas(struct app *a, const json_t *node, const json_t *bef
     json_t *t;
     json_array_foreach((json_t *)before, i, t) {
         const json_t *service;
-        if (slot_of(t) == 0 || json_get(t, "JobIteration") != NULL || is_never_restarted(t) ||
+        if (slot_of(t) == 0 || json_get(t, "JobIteration") != NULL ||
             !spec_says(t, "Status.State", "running"))
             continue;
         int rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
@@ -235,7 +213,6 @@ int node_drain_wait(struct app *a, const char *node, const json_t *before, int64
     CLEANUP(freep) char *told = NULL;
     int64_t began_ms = app_monotonic_ms(), moved_ms = began_ms; /* when not all was stuck */
     int64_t copying_ms = began_ms - PROGRESS_MS;
-    warn_of_last_runs(a, before);
     for (;; (void)poll(NULL, 0, POLL_MS)) {
         struct left left = {0};
         int rv = look(a, node, before, &left, e);

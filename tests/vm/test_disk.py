@@ -61,7 +61,7 @@ def test_a_swarm_that_was_made_is_a_swarm(node):
 
 
 def test_the_log_of_a_task_that_power_ended_can_be_read(node):
-    node.service("talker", "echo last words; sleep 100000", "--restart-condition on-failure")
+    node.service("talker", "echo last words; sleep 100000", "--restart-condition none")
     wait_until(lambda: "last words" in node.logs("talker"), 60)
     before = node.running("talker")[0]["ID"]
     node.machine.check("sync")  # as the kernel does by itself within half a minute
@@ -72,7 +72,7 @@ def test_the_log_of_a_task_that_power_ended_can_be_read(node):
         assert ended["CurrentState"].startswith("Shutdown"), ended
         assert "went down with its host" in ended["Error"], ended
         return True
-    # It is no failure of its own, and another one runs.
+    # It is no failure of its own: another one runs, in spite of the restart policy.
     wait_until(has_ended, 60)
     wait_until(lambda: node.running("talker"), 60, "another task runs")
     assert node.logs(before).strip() == "last words"

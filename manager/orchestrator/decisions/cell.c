@@ -18,7 +18,6 @@
 #include "manager/orchestrator/decisions/volume_fit.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/rules/job.h"
-#include "manager/store/rules/loss.h"
 #include "manager/store/rules/relocation.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
@@ -88,8 +87,6 @@ static bool serves_on(const struct deciding *d, const struct cell *cell, const s
 {
     if (fit == NODE_DOWN)
         return outage_awaits_successor(d, t);
-    if (task_is_never_restarted(t))
-        return false; /* it gets no successor to wait for */
     if (fit == NODE_SHUTTING_DOWN && task_holds_volume(d->store, t))
         return false; /* its successor will run on this node, after the boot */
     return move_starts_first(cell->svc, t, fit) || volume_fit_serves_on(d->store, t, fit);
@@ -238,7 +235,7 @@ static void keep_pair(struct deciding *d, const struct cell *cell, struct cell_v
     const struct task *last = NULL;
     for (size_t i = 0; i < cell->n; i++)
         last = cell->tasks[i]->spec == proven ? cell->tasks[i] : last;
-    if (proven == cell->svc->spec || last == NULL || outage_forbids_repeat(d, cell, last))
+    if (proven == cell->svc->spec || last == NULL)
         return;
     struct restart r = restart_ended_by_itself(last) ? restart_decide(last, proven->spec)
                                                      : restart_take_over(last, d->now_ns);
@@ -275,11 +272,6 @@ static void replace(struct deciding *d, const struct cell *cell, enum node_fit l
                     TaskState desired, struct cell_view *v)
 {
     const struct task *newest = cell->n > 0 ? last_to_end(cell) : NULL;
-    /* Whoever moves a volume asks for its task to follow. */
-    if (newest != NULL && lost != NODE_LOSES_VOLUME && outage_forbids_repeat(d, cell, newest)) {
-        v->finished = true;
-        return;
-    }
     struct restart r = {.allowed = true};
     if (newest != NULL && newest->spec == update_spec_for_others(d->store, cell->svc))
         r = restart_take_over(newest, d->now_ns);

@@ -6,8 +6,7 @@
  * successor to leave its node (move.h), which counts as gone already, or is being moved on request.
  * Whoever stops a task of ours puts its successor into the same change; so if a cell that should
  * have a live task has none, its newest record tells why: it ended by itself and the restart policy
- * says what follows, or it was lost or stopped and is replaced at once, unless it must not be
- * repeated (outage.h). */
+ * says what follows, or it was lost or stopped and is replaced at once. */
 #ifndef MANAGER_ORCHESTRATOR_DECISIONS_CELL_H
 #define MANAGER_ORCHESTRATOR_DECISIONS_CELL_H
 

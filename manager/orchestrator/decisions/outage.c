@@ -4,7 +4,6 @@
 #include "manager/orchestrator/decisions/decision_log.h"
 #include "manager/orchestrator/decisions/node_fit.h"
 #include "manager/orchestrator/decisions/restart.h"
-#include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
 #include "manager/store/rules/loss.h"
 #include "proto/task_state.h"
@@ -92,24 +91,10 @@ bool outage_ends_lost(struct deciding *d, const struct cell *cell, const struct 
     return true;
 }
 
-/* A global service's task is also stopped without a successor by its service's constraints, or for
- * work on its volume, and then it is meant to come back. If its node was the cause, the node has
- * changed since, or no task would be wanted there now. */
-static bool was_stopped_on_request(const struct deciding *d, const struct cell *cell,
-                                   const struct task *t)
-{
-    const struct node *n = store_node(d->store, t->node_id);
-    return t->slot == 0 && t->spec->spec->job == NULL && t->desired > TASK_STATE__COMPLETE &&
-           n != NULL &&
-           (n->o->updated_at_ns < t->updated_at_ns ||
-            cell->svc->o->updated_at_ns > t->updated_at_ns);
-}
-
 bool outage_forbids_repeat(struct deciding *d, const struct cell *cell, const struct task *last)
 {
-    bool is_repeat =
-        last->spec == cell->svc->spec || last->spec == update_spec_for_others(d->store, cell->svc);
-    if (!is_repeat || !task_is_never_restarted(last) || restart_ended_by_itself(last))
+    if (last->spec != cell->svc->spec || !task_is_never_restarted(last) ||
+        restart_ended_by_itself(last))
         return false;
     if (task_is_interrupted(last))
         return true;
@@ -117,7 +102,7 @@ bool outage_forbids_repeat(struct deciding *d, const struct cell *cell, const st
     bool may_have_run =
         is_over ? task_has_container(last) || last->state == TASK_STATE__ORPHANED
                 : last->state >= TASK_STATE__ASSIGNED && last->desired != TASK_STATE__READY;
-    if (!may_have_run || was_stopped_on_request(d, cell, last))
+    if (!may_have_run)
         return false;
     if (is_over) {
         decision_log(d->log, LOG_WARN, cell, "was interrupted -> not restarted");

@@ -42,7 +42,7 @@ bool outage_spares(const struct deciding *d, const struct cell *cell, const stru
  * lost. */
 bool outage_ends_lost(struct deciding *d, const struct cell *cell, const struct task *t);
 
-/* `last` has left its slot empty without ending by itself. True: the slot gets no successor,
+/* `last` has left a job's slot empty without ending by itself. True: the slot gets no successor,
  * because `last` is never restarted and may have run. Once that is certain, it is written into its
  * error. One that ends without having had a container is replaced. */
 bool outage_forbids_repeat(struct deciding *d, const struct cell *cell, const struct task *last);

@@ -8,7 +8,6 @@
 #include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/update_status.h"
 #include "manager/store/change/renewal.h"
-#include "manager/store/rules/loss.h"
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
@@ -40,8 +39,7 @@ static bool has_failed(const struct task *t)
 {
     if (t->state == TASK_STATE__COMPLETE)
         return restart_decide(t, t->spec->spec).allowed && !restart_ends_period(t);
-    return t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED ||
-           task_is_interrupted(t);
+    return t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED;
 }
 
 const struct task *update_failed_in(const struct cell *cell)

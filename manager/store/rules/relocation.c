@@ -30,9 +30,6 @@ char *relocation_hindrance(const struct service *svc)
     const ServiceSpec *spec = svc->o->spec;
     if (spec_is_job(spec))
         return xstrdup("it is a job: a moved task would start its work again");
-    if (spec->task->restart != NULL &&
-        spec->task->restart->condition == RESTART_POLICY__CONDITION__NONE)
-        return xstrdup("its restart condition is none: a moved task would start its work again");
     if (spec_is_global(spec))
         return xstrdup("it is global: each task belongs to its node");
     if (rollout_is_under_way(svc->o) || rollout_is_paused(svc->o))

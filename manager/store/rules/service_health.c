@@ -271,9 +271,6 @@ static bool do_counts_tell_all(const struct service *svc, struct service_counts 
         return false;
     bool has_ended =
         in[TASK_STATE__COMPLETE] + in[TASK_STATE__FAILED] + in[TASK_STATE__REJECTED] > 0;
-    const RestartPolicy *policy = spec->task->restart;
-    if (policy != NULL && policy->condition == RESTART_POLICY__CONDITION__NONE)
-        has_ended |= in[TASK_STATE__SHUTDOWN] > 0; /* it may have been interrupted */
     return spec_is_global(spec) ? !has_ended : counts.wanted == spec->replicas;
 }
 

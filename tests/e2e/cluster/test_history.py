@@ -90,11 +90,11 @@ def test_nodes_return_to_a_backup_from_before_a_root_rotation_with_their_contain
     wait_until(lambda: used.swarm("h1", "exec", "web", "true", check=False).returncode == 0, 20, "h2 has kept it")
 
 
-def test_a_drain_does_not_repeat_a_task_that_is_never_restarted(used):
-    used.swarm("h1", "service", "create", "--name", "once", "--restart-condition", "none", "--stop-grace-period", "0s",
-               "--constraint", "node.hostname!=h2", "--update-monitor", "100ms", used.image("web:v1", "/www/index.html=hello"))
-    (task,) = tasks_of(used, "h1", "once")
-    drained = used.swarm("h1", "node", "update", "--availability", "drain", "--wait", task["NodeID"])
-    assert "a task of once is stopped and not replaced" in drained.stderr
+def test_a_drain_does_not_repeat_a_job_that_is_never_restarted(used):
+    used.swarm("h1", "service", "create", "-d", "--name", "once", "--mode", "replicated-job", "--restart-condition",
+               "none", "--stop-grace-period", "0s", used.image("web:v1", "/www/index.html=hello"))
+    (task,) = wait_until(lambda: [t for t in tasks_of(used, "h1", "once", desired=None)
+                                  if t["Status"]["State"] == "running"], 20, "it runs")
+    used.swarm("h1", "node", "update", "--availability", "drain", "--wait", task["NodeID"])
     wait_until(lambda: [t["Status"].get("Err", "")[:12] for t in tasks_of(used, "h1", "once", desired=None)]
                == ["interrupted:"], 20, "it is reported, and has no successor")

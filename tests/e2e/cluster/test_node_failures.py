@@ -218,7 +218,7 @@ def test_a_reboot_of_the_leader_loses_no_request_and_stops_a_database_cleanly(sw
         swarm.swarm("h1", "node", "update", "--role", "manager", "--availability", "pause", host)
     database = service_spec("db", swarm.counted, 1, ["sh", "-c", DATABASE], StopSignal="SIGINT")
     database["TaskTemplate"]["ContainerSpec"]["Mounts"] = [{"Type": "volume", "Source": "db", "Target": "/data"}]
-    database["TaskTemplate"]["RestartPolicy"] = {"Condition": "on-failure"}  # a reboot is no exit with 0
+    database["TaskTemplate"]["RestartPolicy"] = {"Condition": "none"}  # a reboot is no restart
     for spec in (database, server(swarm, "single", 8082)):
         create(swarm, "h1", spec)
     logs = [run_database(swarm, "h1", "standalone"), log_of(swarm, "h1", "db")]

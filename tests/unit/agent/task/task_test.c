@@ -375,10 +375,12 @@ START_TEST(adoption_goes_on_where_it_was)
 }
 END_TEST
 
-START_TEST(a_task_that_is_never_restarted_fails_if_it_went_down_with_its_host)
+START_TEST(a_job_that_is_never_restarted_fails_if_it_went_down_with_its_host)
 {
+    static JobRun run = JOB_RUN__INIT;
     static RestartPolicy never = RESTART_POLICY__INIT;
     never.condition = RESTART_POLICY__CONDITION__NONE;
+    task_spec.job = &run;
     task_spec.restart = &never;
     adopted(TASK_STATE__RUNNING, FOUND_LOST);
     then("failed ", "adopt ");
@@ -586,5 +588,5 @@ UNIT_MAIN("agent/task/task", a_restart_delay_from_a_clock_that_was_ahead_is_not_
           a_shutdown_ends_the_waiting_for_the_delay, a_failed_shutdown_is_tried_until_it_works,
           a_forgotten_task_leaves_nothing, an_ended_task_is_removed_when_it_is_forgotten,
           a_desired_state_never_falls, adoption_goes_on_where_it_was,
-          a_task_that_is_never_restarted_fails_if_it_went_down_with_its_host,
+          a_job_that_is_never_restarted_fails_if_it_went_down_with_its_host,
           an_adopted_task_that_is_to_end_is_not_begun_again)

@@ -145,21 +145,21 @@ START_TEST(one_that_fails_is_restarted_by_the_policy_and_not_waited_for_long)
 }
 END_TEST
 
-START_TEST(one_that_ends_for_good_leaves_as_much_time_to_call_the_drain_off)
+START_TEST(one_that_fails_for_good_leaves_as_much_time_to_call_the_drain_off)
 {
     ServiceSpec *spec = one_that_starts_first();
-    RestartPolicy *policy = spec->task->restart = xmalloc(sizeof(*policy));
-    restart_policy__init(policy);
-    policy->condition = RESTART_POLICY__CONDITION__ON_FAILURE;
+    RestartPolicy *never = spec->task->restart = xmalloc(sizeof(*never));
+    restart_policy__init(never);
+    never->condition = RESTART_POLICY__CONDITION__NONE;
     begin(spec);
     drain_to("b");
-    given_report(g, task_in(g, "web", 1), TASK_STATE__COMPLETE);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__FAILED);
     given_wait(g, PATIENCE_MS - 1000);
     then_tasks(g, "web.1 running a\n"
-                  "web.1 complete b -> shutdown\n");
+                  "web.1 failed b -> shutdown\n");
     given_wait(g, 1000);
     then_tasks(g, "web.1 running a -> shutdown\n"
-                  "web.1 complete b -> shutdown\n");
+                  "web.1 failed b -> shutdown\n");
     end();
 }
 END_TEST
@@ -360,6 +360,6 @@ UNIT_MAIN("manager/orchestrator/move",
           the_node_is_emptied_also_if_a_successor_fits_nowhere_and_by_the_next_leader,
           a_successor_that_is_on_its_way_is_waited_for_until_the_deadline,
           one_that_fails_is_restarted_by_the_policy_and_not_waited_for_long,
-          one_that_ends_for_good_leaves_as_much_time_to_call_the_drain_off,
+          one_that_fails_for_good_leaves_as_much_time_to_call_the_drain_off,
           a_drain_that_is_called_off_leaves_the_task_where_it_is,
           the_limit_per_node_counts_each_version_by_itself_where_the_new_one_starts_first)

@@ -299,11 +299,12 @@ static void when_its_container_has_stopped(struct id task)
     given_wait(g, 50);
 }
 
-START_TEST(what_is_never_restarted_is_not_repeated_after_a_drain_a_shutdown_or_a_power_cut)
+START_TEST(a_job_that_is_never_restarted_is_not_repeated_after_a_drain_a_shutdown_or_a_power_cut)
 {
     enum { DRAIN, SHUTDOWN, POWER_CUT };
     for (int cause = DRAIN; cause <= POWER_CUT; cause++) {
-        for (ServiceSpec__Mode mode = 0; mode <= SERVICE_SPEC__MODE__GLOBAL_JOB; mode++) {
+        for (ServiceSpec__Mode mode = SERVICE_SPEC__MODE__REPLICATED_JOB;
+             mode <= SERVICE_SPEC__MODE__GLOBAL_JOB; mode++) {
             struct id task = begin_once(mode);
             if (cause == DRAIN)
                 given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
@@ -326,8 +327,7 @@ START_TEST(what_is_never_restarted_is_not_repeated_after_a_drain_a_shutdown_or_a
 
             ServiceSpec *forced = service_spec_copy(svc->o->spec);
             forced->task->force_update++;
-            if (spec_is_job(forced))
-                job_begin_run(forced, svc->o->spec, loop_wall_ns(g->loop));
+            job_begin_run(forced, svc->o->spec, loop_wall_ns(g->loop));
             given_update_service(g, forced);
             lead_for(g, 500);
             ck_assert_uint_eq(the_service(g, "web")->tasks_running, 1);
@@ -339,34 +339,13 @@ END_TEST
 
 START_TEST(it_is_replaced_after_a_drain_if_it_never_had_a_container)
 {
-    struct id task = begin_once(SERVICE_SPEC__MODE__REPLICATED);
+    struct id task = begin_once(SERVICE_SPEC__MODE__REPLICATED_JOB);
     given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
     given_wait(g, 60000);
     then_alone(task, TASK_STATE__RUNNING);
     lead_for(g, 300); /* these agents report no container */
     then_tasks(g, "web.1 shutdown a -> shutdown\n"
                   "web.1 running b\n");
-    end();
-}
-END_TEST
-
-START_TEST(a_global_service_that_is_never_restarted_starts_again_after_it_was_stopped_on_purpose)
-{
-    struct id task = begin_once(SERVICE_SPEC__MODE__GLOBAL);
-    ServiceSpec *running = service_spec_copy(the_service(g, "web")->o->spec);
-    ServiceSpec *stopped = service_spec_copy(running);
-    char *constraint = (char *)"node.id==stopped";
-    Placement placement = PLACEMENT__INIT;
-    placement.constraints = &constraint;
-    placement.n_constraints = 1;
-    stopped->task->placement = message_copy(&placement.base);
-    given_update_service(g, stopped);
-    given_wait(g, 50);
-    when_its_container_has_stopped(task);
-    when_a_is(NODE__STATE__READY, "another message");
-    given_update_service(g, running);
-    lead_for(g, 500);
-    ck_assert_uint_eq(the_service(g, "web")->tasks_running, 1);
     end();
 }
 END_TEST
@@ -383,6 +362,5 @@ UNIT_MAIN("manager/orchestrator/outage", nothing_is_replaced_until_there_is_anot
           what_is_never_restarted_outlasts_a_silence_and_is_lost_after_a_long_one,
           it_is_lost_at_once_when_its_node_is_removed,
           a_restart_delay_outlasts_the_leader_and_the_node_of_the_task_that_waits,
-          what_is_never_restarted_is_not_repeated_after_a_drain_a_shutdown_or_a_power_cut,
-          it_is_replaced_after_a_drain_if_it_never_had_a_container,
-          a_global_service_that_is_never_restarted_starts_again_after_it_was_stopped_on_purpose)
+          a_job_that_is_never_restarted_is_not_repeated_after_a_drain_a_shutdown_or_a_power_cut,
+          it_is_replaced_after_a_drain_if_it_never_had_a_container)
