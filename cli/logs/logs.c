@@ -176,12 +176,21 @@ static void print_line(struct log_reader *r, FILE *to, const char *line, size_t 
 
 /* ---- the stream ---- */
 
+/* A leader of version 0.2 sends no such line, but puts every remark into its stream, also the
+ * harmless ones (manager/api/services/logs.c). */
+static bool says_incomplete(enum frame_stream stream, const struct buf *line)
+{
+    static const char words[] = "incomplete log stream";
+    return stream == FRAME_SYSTEM_ERROR && line->len >= strlen(words) &&
+           memcmp(line->data, words, strlen(words)) == 0;
+}
+
 static void on_payload(void *arg, enum frame_stream stream, const char *p, size_t n)
 {
     struct log_reader *r = arg;
     FILE *to = stream == FRAME_STDERR || stream == FRAME_SYSTEM_ERROR ? r->app->err : r->app->out;
-    r->has_gaps |= stream == FRAME_SYSTEM_ERROR;
-    if (r->names == NULL || stream == FRAME_SYSTEM_ERROR) {
+    if (r->names == NULL) {
+        r->has_gaps |= stream == FRAME_SYSTEM_ERROR;
         (void)fwrite(p, 1, n, to);
         return;
     }
@@ -191,7 +200,12 @@ static void on_payload(void *arg, enum frame_stream stream, const char *p, size_
         size_t take = newline != NULL ? (size_t)(newline - p) + 1 : n;
         buf_add(line, p, take);
         if (newline != NULL || line->len > LINE_BYTES_MAX) {
-            print_line(r, to, (const char *)line->data, line->len);
+            if (says_incomplete(stream, line)) {
+                r->has_gaps = true;
+                (void)fwrite(line->data, 1, line->len, to);
+            } else {
+                print_line(r, to, (const char *)line->data, line->len);
+            }
             line->len = 0;
         }
         p += take;
