@@ -17,9 +17,12 @@ static void append(const RunningTasks *m, struct buf *out)
     out->len += running_tasks__pack(m, buf_reserve(out, n + 1));
 }
 
-/* Is the task's end, in this state, one after which its slot must not run again? */
+/* Is the task's end, in this state, one after which its slot must not run again? A service's task
+ * that a drain or a reboot has shut down is replaced whatever its restart condition. */
 static bool is_final(const TaskSpec *spec, const TaskStatus *status)
 {
+    if (spec->job == NULL && status->state == TASK_STATE__SHUTDOWN)
+        return false;
     if (spec->restart != NULL && spec->restart->condition == RESTART_POLICY__CONDITION__NONE)
         return task_state_is_over(status->state) && status->container_id[0] != '\0';
     return spec->job != NULL && status->state == TASK_STATE__COMPLETE;
