@@ -82,6 +82,17 @@ static bool may_reuse_blob(const struct assembly *a, size_t i)
     return job_may_reuse(a->job, &l->blob.digest) && (!has_url || job_may_reuse(a->job, &l->chain));
 }
 
+/* This repository has sent the layer to an earlier pull, which may have failed before it had an
+ * image. */
+static bool is_proven_by_repository(const struct job *job, const json_t *meta)
+{
+    const char *repository = json_string_value(json_object_get(meta, "proven_by"));
+    if (repository == NULL)
+        return false;
+    CLEANUP(freep) char *name = reference_name(&job->ref);
+    return strcmp(repository, name) == 0;
+}
+
 /* The stored layer's layer.json, or NULL. A proven blob counts only for the layer made from it. */
 static json_t *find_reusable(const struct assembly *a, size_t i)
 {
@@ -89,7 +100,8 @@ static json_t *find_reusable(const struct assembly *a, size_t i)
     CLEANUP(json_decrefp) json_t *meta = layer_find_whole(a->job, &l->chain);
     const char *blob = json_string_value(json_object_get(meta, "blob"));
     bool has_same_blob = blob != NULL && strcmp(blob, digest_text(&l->blob.digest).s) == 0;
-    if (job_may_reuse(a->job, &l->chain) || (has_same_blob && may_reuse_blob(a, i)))
+    if (job_may_reuse(a->job, &l->chain) || (has_same_blob && may_reuse_blob(a, i)) ||
+        is_proven_by_repository(a->job, meta))
         return STEAL(meta);
     return NULL;
 }
@@ -244,6 +256,10 @@ static int store_layer(struct assembly *a, size_t i, struct err *e)
         i > 0 ? digest_text(&parents[i - 1]).s : "", "blob", digest_text(&l->blob.digest).s,
         "blob_size", (json_int_t)l->blob.size, "size", (json_int_t)l->unpack.bytes, "entries",
         (json_int_t)l->unpack.entries, "opaque_root", opaque_root);
+    if (!job_may_reuse(a->job, &l->chain)) {
+        CLEANUP(freep) char *name = reference_name(&a->job->ref);
+        json_object_set_new(l->meta, "proven_by", json_string(name));
+    }
     if (layer_keep(a->job, dir, &l->chain, json_incref(l->meta), e) < 0)
         return err_wrap(e, "layer %zu", i);
     return 0;

@@ -5,6 +5,7 @@
  * a layer does not describe takes its attributes from the layers below.
  *
  * layer.json: {"diff_id","parent" (chain id),"blob","blob_size","size","entries","opaque_root"}.
+ * A pull that needs proof (agent/image/proven.h) adds "proven_by", its repository.
  * opaque_root: nothing of the layers below is to be seen. Overlayfs heeds its opaque mark on any
  * directory but the root, hence whoever lists layers stops after such a one. */
 #ifndef AGENT_SWARM_IMAGE_LAYER_H

@@ -81,6 +81,17 @@ def test_stored_content_serves_only_as_far_as_it_is_proven(store, registry):
     assert pull_with().image["layers"] == before
 
 
+def test_a_pull_that_needs_proof_continues_with_the_layers_that_its_repository_has_sent(store, registry):
+    image = image_of()
+    for repository in ("app", "copy"):
+        registry.serve(repository, "1", image)
+    assert pull(store, registry, details={"proven": {}}).error is None
+    for repository in ("app", "copy"):
+        registry.route(f"/v2/{repository}/blobs/{image.manifest['layers'][0]['digest']}")
+    assert pull(store, registry, details={"proven": {}}).error is None
+    assert pull(store, registry, "copy", details={"proven": {}}).error is not None
+
+
 def test_a_registry_that_always_stops_halfway_is_given_up(store, registry):
     image = image_of()
     registry.serve("app", "1", image)
