@@ -345,7 +345,7 @@ START_TEST(it_is_replaced_after_a_drain_if_it_never_had_a_container)
     then_alone(task, TASK_STATE__RUNNING);
     lead_for(g, 300); /* these agents report no container */
     then_tasks(g, "web.1 shutdown a -> shutdown\n"
-                  "web.1 running b\n");
+                  "web.1 running b -> complete\n");
     end();
 }
 END_TEST
