@@ -137,7 +137,9 @@ def check_doctor(c, has_database):
         errors = [finding for finding in json.loads(done.stdout)["Findings"] if finding["Level"] == "error"]
         if errors and not c.off:
             c.note(f"  doctor: {errors}")
-        assert all(map(is_explained, errors)) and c.off <= {error["Node"] for error in errors}, errors
+        listed = {node["ID"] for node in c.get("/nodes")}  # a restored swarm lacks those that joined after its backup
+        missed = {host for host in c.off if c.ids[host] in listed} - {error["Node"] for error in errors}
+        assert all(map(is_explained, errors)) and not missed, errors
         assert done.returncode == bool(errors), done
         return True
     c.wait(is_right)
