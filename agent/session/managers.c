@@ -13,6 +13,7 @@
 #include "proto/port.h"
 
 #define FALLBACK_TURNS 64 /* even: the first one is the fallback's */
+#define REPEATS_MAX    8  /* some 7 s, with the backoff */
 #define FILE_VERSION   2
 #define FILE_BYTES_MAX (64u * 1024)
 
@@ -181,6 +182,7 @@ void managers_keep_trying(struct managers *m, const char *addr)
 {
     (void)snprintf(m->fallback, sizeof(m->fallback), "%s", addr);
     m->fallback_turns = FALLBACK_TURNS;
+    m->repeats_left = REPEATS_MAX;
 }
 
 bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n,
@@ -209,7 +211,7 @@ bool managers_replace(struct managers *m, const struct manager_entry *entries, s
 
 void managers_clear(struct managers *m)
 {
-    m->fallback_turns = 0;
+    m->fallback_turns = m->repeats_left = 0;
     m->index = 0;
     drop_entries(m);
     drop_hosts(m);
@@ -260,4 +262,14 @@ void managers_blame(struct managers *m, const char *addr)
     for (size_t i = 0; i < m->len; i++)
         if (strcmp(m->entries[i].addr, addr) == 0)
             m->next = (i + 1) % m->len;
+}
+
+void managers_ask_again(struct managers *m, const char *addr)
+{
+    if (m->repeats_left == 0 || strcmp(addr, m->fallback) != 0)
+        return;
+    m->repeats_left--;
+    for (size_t i = 0; i < m->len; i++)
+        if (strcmp(m->entries[i].addr, addr) == 0)
+            m->next = i;
 }

@@ -32,6 +32,7 @@ struct managers {
     bool unsaved;                  /* somebody was added since the file was written */
     char fallback[HOST_BYTES + 8]; /* managers_keep_trying() */
     unsigned fallback_turns;
+    unsigned repeats_left;           /* managers_ask_again() */
     uint64_t index;                  /* of the store when the list was read from it; 0: not known */
     bool has_saved_index;            /* since managers_init() */
     char *hosts[MANAGERS_HOSTS_MAX]; /* other nodes' IP addresses, which may manage one day */
@@ -67,6 +68,10 @@ const char *managers_take(struct managers *m);
 void managers_skip(struct managers *m, size_t n); /* the next `n` lose their turn */
 /* Asks this one last: it has just failed. */
 void managers_blame(struct managers *m, const char *addr);
+/* The manager at `addr` has answered "not yet". If it is that of managers_keep_trying(), it is
+ * asked next, for some seconds. A restored manager answers so while it admits a node, and the
+ * others of the list may be from before the restore. */
+void managers_ask_again(struct managers *m, const char *addr);
 
 /* The text for the file, the caller's to free; and the way back (pure; ERR_CORRUPT). */
 char *managers_text(const struct managers *m);

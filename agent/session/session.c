@@ -388,7 +388,10 @@ static void on_call_failed(struct session *s, int rv, const struct err *e)
     search_on_failure(&s->search,
                       s->wants_leader ? SEARCH_NO_ANSWER : search_failure_of(s->conn, rv), s->addr,
                       why);
+    bool is_not_yet = rv == ERR_UNAVAILABLE && is_answer(s);
     lose(s, why);
+    if (is_not_yet)
+        managers_ask_again(&s->managers, s->addr);
 }
 
 /* A manager's list may be older than ours, since its store may lag. One without a date is believed

@@ -38,6 +38,24 @@ START_TEST(a_follower_sends_it_to_the_leader)
 }
 END_TEST
 
+START_TEST(a_rejoin_waits_for_a_restored_manager_and_does_not_return_to_the_former_leader)
+{
+    struct manager former = {0}, restored = {.refuse = ERR_UNAVAILABLE};
+    given_attached(&former);
+    manager_start(&restored);
+    session_rejoin(session, (struct id){0}, restored.addr);
+    run_until(restored.n_sessions == 3 || former.n_sessions > 1);
+    ck_assert_uint_eq(former.n_sessions, 1);
+    restored.refuse = 0;
+    run_until(attached == 2);
+    ck_assert_uint_eq(former.n_sessions, 1);
+    close_session();
+    manager_stop(&restored);
+    manager_stop(&former);
+    done();
+}
+END_TEST
+
 START_TEST(a_dead_manager_is_passed_over)
 {
     struct manager dead = {0}, m = {0};
@@ -396,6 +414,7 @@ UNIT_MAIN("agent/session/session", a_session_attaches_beats_and_says_goodbye,
           assignments_that_do_not_fit_lead_to_a_new_session,
           endpoints_go_to_who_keeps_them_and_the_next_session_says_what_is_here,
           an_interface_with_another_address_is_told_in_a_new_session,
+          a_rejoin_waits_for_a_restored_manager_and_does_not_return_to_the_former_leader,
           a_removed_node_does_not_come_back, calls_go_over_the_session_or_fail_at_once,
           a_call_on_a_lost_line_is_answered_once_and_before_the_next_session,
           a_call_on_a_line_that_we_give_up_is_answered_once,
