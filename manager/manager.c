@@ -98,7 +98,7 @@ static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
     return p;
 }
 
-static void reply_who_leads(void *arg, struct rpc *conn, uint64_t call_id)
+void manager_reply_who_leads(void *arg, struct rpc *conn, uint64_t call_id)
 {
     struct manager *m = arg;
     const char *leader = manager_leader_addr(m);
@@ -122,7 +122,7 @@ static uint64_t current_term(void *arg)
 }
 
 static const struct leader_wait_ops leader_wait_ops = {
-    .leader_addr = current_leader_addr, .term = current_term, .answer = reply_who_leads};
+    .leader_addr = current_leader_addr, .term = current_term, .answer = manager_reply_who_leads};
 
 static void note_kept_keys(struct manager *m, struct rpc *conn, struct id node, uint64_t call_id,
                            const uint8_t *p, size_t n)

@@ -63,6 +63,8 @@ bool manager_has_caught_up(const struct manager *m);
 const char *manager_addr_of(const struct manager *m, uint64_t raft_id);
 /* NULL: this manager leads. "": nobody that we know of. */
 const char *manager_leader_addr(const struct manager *m);
+/* Answers WHO_LEADS at once. `arg` is the manager. */
+void manager_reply_who_leads(void *arg, struct rpc *conn, uint64_t call_id);
 
 /* Opens everything in order of dependence, once the start order is prepared. A failure must end the
  * process. */

@@ -203,14 +203,25 @@ static int receive_node(struct manager *m, X509 *certificate, struct id caller, 
     return rv;
 }
 
+/* The gate would refuse a node that joined after the backup, although the leader admits it. */
+static bool must_ask_leader(const struct manager *m, X509 *certificate)
+{
+    const struct node *node = NULL;
+    int64_t now_ns = loop_wall_ns(m->loop);
+    return m->leader == NULL && store_was_just_restored(m->store, now_ns) &&
+           ca_identify(m->store, certificate, now_ns, &node, NULL) == ERR_NOT_FOUND &&
+           ca_check_age(certificate, now_ns, NULL) == 0;
+}
+
 bool recovery_intercept(void *arg, struct rpc *conn, uint16_t method, uint64_t call_id,
                         const uint8_t *p, size_t n)
 {
     struct manager *m = arg;
     const Cluster *c = store_cluster(m->store);
     bool is_of_manager = method == METHOD__PEER_STATUS || method == METHOD__SUPERSEDE;
-    bool is_arrival = (method == METHOD__WHO_LEADS || method == METHOD__SESSION) && c != NULL &&
-                      c->recovery != NULL && m->leader != NULL;
+    bool is_arrival =
+        (method == METHOD__WHO_LEADS || (method == METHOD__SESSION && m->leader != NULL)) &&
+        c != NULL && c->recovery != NULL;
     if (m->closing || (!is_of_manager && !is_arrival && m->recovery.successor_addr == NULL))
         return false;
     X509 *certificate = rpc_stream(conn) != NULL ? stream_peer_certificate(rpc_stream(conn)) : NULL;
@@ -224,6 +235,8 @@ bool recovery_intercept(void *arg, struct rpc *conn, uint16_t method, uint64_t c
         on_supersede(m, conn, call_id, caller, p, n);
     else if (m->recovery.successor_addr != NULL)
         refer_to_successor(m, conn, method, call_id, caller);
+    else if (must_ask_leader(m, certificate))
+        manager_reply_who_leads(m, conn, call_id);
     else if (receive_node(m, certificate, caller, method, p, n, &e) < 0)
         rpc_fail(conn, call_id, e.code, e.msg);
     else
