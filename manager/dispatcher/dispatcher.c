@@ -310,8 +310,10 @@ void dispatcher_on_note(struct dispatcher *d, void *conn, struct id node, uint16
 void dispatcher_on_closed(struct dispatcher *d, void *conn, struct id node)
 {
     struct peer *p = dispatcher_peer(d, node);
-    if (p != NULL && p->conn == conn)
-        peer_end_session(p, "connection closed");
+    if (p == NULL || p->conn != conn)
+        return;
+    p->has_hung_up = !peer_is_silent(p);
+    peer_end_session(p, "connection closed");
 }
 
 size_t dispatcher_sessions(const struct dispatcher *d)

@@ -25,6 +25,7 @@ static void on_look(struct timer *timer)
              dispatcher_name_of(p->dispatcher, p->id), (double)silent_ms / 1000);
     goodbye_end(p);
     p->excused_until_ms = 0;
+    p->has_hung_up = false;
     peer_arm(p);
 }
 

@@ -67,8 +67,9 @@ struct peer {
     const char *held_message;
     bool is_counted; /* in dispatcher.window_suspects, if it turned suspect within the window */
     bool suspect_told, down_told;
-    bool is_away;        /* in dispatcher.returns */
-    bool is_stalled;     /* when it was declared down its host answered, and swarmd did not */
+    bool is_away;     /* in dispatcher.returns */
+    bool has_hung_up; /* its connection closed before it fell silent, which takes a live kernel */
+    bool is_stalled;  /* when it was declared down its host answered, and swarmd did not */
     uint64_t suspect_ms; /* when: from suspect to down takes its time even if we were stalled */
     struct registration registration;
     char *complaint; /* what a node that is READY should know of itself; "": all is well */

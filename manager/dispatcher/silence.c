@@ -240,8 +240,9 @@ static char *down_text(const struct peer *p)
 static void report_down(struct peer *p)
 {
     if (!p->down_told)
-        p->is_stalled =
-            p->conn != NULL && p->wire->is_delivered != NULL && p->wire->is_delivered(p->conn);
+        p->is_stalled = p->conn == NULL
+                            ? p->has_hung_up
+                            : p->wire->is_delivered != NULL && p->wire->is_delivered(p->conn);
     CLEANUP(freep) char *why = down_text(p);
     if (!p->down_told)
         turn_down(p, why);
@@ -333,7 +334,7 @@ void peer_heard(struct peer *p)
     note_back(p);
     p->heard_ms = loop_now_ms(d->loop);
     p->excused_until_ms = p->held_until_ms = 0;
-    p->down_told = false;
+    p->down_told = p->has_hung_up = false;
     if (p->suspect_told) {
         p->suspect_told = false;
         throttle_log(lines(d, &d->resumes), p->heard_ms, LOG_INFO,

@@ -296,6 +296,22 @@ START_TEST(a_node_whose_swarmd_is_stalled_is_down_but_not_lost)
 }
 END_TEST
 
+START_TEST(a_node_whose_swarmd_has_crashed_is_down_but_not_lost)
+{
+    begin(6);
+    for (int i = 0; i < 6; i++)
+        attach(i);
+    dispatcher_on_closed(d, &agents[4], agents[4].node);
+    pass_ms(2000, "abcd");
+    dispatcher_on_closed(d, &agents[5], agents[5].node); /* by a timeout */
+    pass_ms(3000, "abcd");
+    then_node(4, NODE__STATE__DOWN);
+    ck_assert(!node_is_lost(the_node(g, "e")));
+    ck_assert(node_is_lost(the_node(g, "f")));
+    end();
+}
+END_TEST
+
 START_TEST(a_host_that_has_forgotten_the_connection_keeps_its_time)
 {
     host_silent_ms = HOST_WATCH_UNKNOWN;
@@ -386,6 +402,7 @@ UNIT_MAIN("manager/dispatcher/silence", other_messages_and_unread_ones_are_signs
           a_host_that_dies_after_its_goodbye_is_not_waited_for,
           a_host_that_lives_on_without_its_swarmd_is_down_in_the_end_but_not_lost,
           a_node_whose_swarmd_is_stalled_is_down_but_not_lost,
+          a_node_whose_swarmd_has_crashed_is_down_but_not_lost,
           a_host_that_has_forgotten_the_connection_keeps_its_time,
           a_shutdown_is_in_the_store_until_the_node_has_booted_and_is_no_mass_silence,
           a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop,
