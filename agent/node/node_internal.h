@@ -159,6 +159,7 @@ void renew_stop(struct node *n);
 /* roots.c: follows the leader to another root. `w` is borrowed, and may be NULL. */
 void roots_init(struct node *n);
 void roots_on_wanted(struct node *n, const RootsWanted *w);
+bool roots_are_wanted(const struct node *n); /* the leader has not named others than ours */
 void roots_on_renewed(struct node *n);
 void roots_stop(struct node *n);
 

@@ -236,7 +236,8 @@ void rejoin_on_session(struct node *n)
     if (!n->rejoin.awaits_session)
         return;
     /* Managers from before the restore that still have a quorum hand out their own root again. */
-    if (n->rejoin.root_pem != NULL && strcmp(n->rejoin.root_pem, n->id.root_pem) != 0)
+    if (n->rejoin.root_pem != NULL &&
+        (strcmp(n->rejoin.root_pem, n->id.root_pem) != 0 || !roots_are_wanted(n)))
         finish(n,
                err_set(&e, ERR_UNAVAILABLE,
                        "this node did not rejoin: a leader has given it another root CA meanwhile. "

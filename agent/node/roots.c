@@ -20,6 +20,11 @@ static bool has_wanted(const struct node *n)
     return memcmp(ours, n->roots->digest.data, sizeof(ours)) == 0;
 }
 
+bool roots_are_wanted(const struct node *n)
+{
+    return n->roots == NULL || has_wanted(n);
+}
+
 static void on_told(void *arg, int rv, const uint8_t *p, size_t len, const struct err *e)
 {
     struct node *n = arg;

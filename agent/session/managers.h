@@ -32,7 +32,7 @@ struct managers {
     bool unsaved;                  /* somebody was added since the file was written */
     char fallback[HOST_BYTES + 8]; /* managers_keep_trying() */
     unsigned fallback_turns;
-    unsigned repeats_left;           /* managers_ask_again() */
+    unsigned repeats_left;           /* of managers_ask_again(); 0 once there is a session */
     uint64_t index;                  /* of the store when the list was read from it; 0: not known */
     bool has_saved_index;            /* since managers_init() */
     char *hosts[MANAGERS_HOSTS_MAX]; /* other nodes' IP addresses, which may manage one day */

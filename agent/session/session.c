@@ -510,6 +510,7 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
         s->period_ms = PERIOD_MS_DEFAULT;
         set_period(s, r->heartbeat_period_ns);
         search_stop(&s->search);
+        s->managers.repeats_left = 0;
         managers_set_hosts(&s->managers, r->hosts, r->n_hosts);
         own_manager_take_list(&s->own, &s->managers, r->managers, r->n_managers, r->managers_index);
         beat(s);
@@ -654,8 +655,11 @@ void session_set_own_manager(struct session *s, struct id node_id, const char *a
                              const char *local_addr)
 {
     own_manager_set(&s->own, node_id, addr, local_addr);
-    if (s->own.addr[0] != '\0' &&
-        (managers_add(&s->managers, node_id, addr) || s->phase == WAITING))
+    if (s->own.addr[0] == '\0')
+        return;
+    bool is_news = managers_add(&s->managers, node_id, addr);
+    bool is_rejoining = s->managers.repeats_left > 0; /* away from this one, perhaps */
+    if (!is_rejoining && (is_news || s->phase == WAITING))
         session_rejoin(s, node_id, addr);
 }
 
