@@ -40,18 +40,20 @@ END_TEST
 
 START_TEST(a_rejoin_waits_for_a_restored_manager_and_does_not_return_to_the_former_leader)
 {
-    struct manager former = {0}, restored = {.refuse = ERR_UNAVAILABLE};
+    struct manager former = {0}, own = {0}, restored = {.refuse = ERR_UNAVAILABLE};
     given_attached(&former);
     manager_start(&restored);
     session_rejoin(session, (struct id){0}, restored.addr);
     run_until(restored.n_sessions == 2 || former.n_sessions > 1);
-    session_set_own_manager(session, (struct id){0}, former.addr, former.addr); /* it has started */
-    run_until(restored.n_sessions == 4 || former.n_sessions > 1 || former.n_asked > 1);
-    ck_assert_uint_eq(former.n_asked, 1);
+    manager_start(&own);
+    session_set_own_manager(session, (struct id){0}, own.addr, own.addr);
+    run_until(restored.n_sessions == 4 || attached > 1);
+    ck_assert_uint_eq(former.n_asked + own.n_asked, 1);
     restored.refuse = 0;
     run_until(attached == 2);
     ck_assert_uint_eq(former.n_sessions, 1);
     close_session();
+    manager_stop(&own);
     manager_stop(&restored);
     manager_stop(&former);
     done();
