@@ -28,8 +28,7 @@ static void finish(struct node *n, int rv, const struct err *e)
 {
     hang_up(n);
     address_choice_done(&n->rejoin.choice);
-    free(STEAL(n->rejoin.root_pem));
-    n->rejoin.awaits_session = false;
+    n->rejoin.awaits_session = n->rejoin.is_certified = false;
     node_answer(n, rv, e);
 }
 
@@ -70,8 +69,7 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t len, const 
         bool may_be_root = rv == ERR_DENIED && (r->conn == NULL || rpc_stream(r->conn) == NULL);
         (void)err_set(
             &why, ERR_UNAVAILABLE, "cannot rejoin at %s (%s): %s%s", r->addr,
-            r->root_pem != NULL ? "this node has its new certificate" : "nothing was changed",
-            e->msg,
+            r->is_certified ? "this node has its new certificate" : "nothing was changed", e->msg,
             may_be_root ? ". If this swarm was restored from before a root rotation, add "
                           "--token with what `swarm join-token -q worker` prints on its manager"
                         : "");
@@ -164,7 +162,7 @@ static void on_certified(void *arg, int rv, struct identity *issued, const struc
         finish(n, why.code, &why);
         return;
     }
-    n->rejoin.root_pem = xstrdup(n->id.root_pem);
+    n->rejoin.is_certified = true;
 }
 
 static int ask_for_certificate(struct node *n, const struct node_rejoin_request *q, struct err *e)
@@ -236,11 +234,10 @@ void rejoin_on_session(struct node *n)
     if (!n->rejoin.awaits_session)
         return;
     /* Managers from before the restore that still have a quorum hand out their own root again. */
-    if (n->rejoin.root_pem != NULL &&
-        (strcmp(n->rejoin.root_pem, n->id.root_pem) != 0 || !roots_are_wanted(n)))
+    if (n->rejoin.is_certified && !roots_are_wanted(n))
         finish(n,
                err_set(&e, ERR_UNAVAILABLE,
-                       "this node did not rejoin: a leader has given it another root CA meanwhile. "
+                       "this node did not rejoin: a leader with another root CA has taken it back. "
                        "If managers from before the restore still run, stop swarmd on them or "
                        "rejoin them too. Then run the command again"),
                &e);
@@ -279,6 +276,5 @@ void rejoin_stop(struct node *n)
     hang_up(n);
     node_drop_join(n);
     address_choice_done(&n->rejoin.choice);
-    free(n->rejoin.root_pem);
     n->rejoin = (struct rejoin){0};
 }

@@ -31,7 +31,7 @@ struct rejoin {
     bool awaits_session, has_leader; /* the second: as that manager said */
     struct id found;                 /* the manager that answered last; none: there was none */
     char found_addr[HOST_BYTES + 8];
-    char *root_pem; /* that the token has led to; NULL: the request has none */
+    bool is_certified; /* by a token, during this request */
 };
 
 /* The leader has this node's session. */

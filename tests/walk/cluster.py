@@ -218,7 +218,7 @@ class Cluster:
         token = ("--token", self.swarm("join-token", "-q", "worker")) if host in self.under_other_root else ()
         command = ("rejoin", *token, self.address(self.a_manager()))
         done = self.attempt(host, *command)
-        if "another root CA meanwhile" in done.stderr:  # the former managers had a quorum for a moment
+        if "another root CA has taken it back" in done.stderr:  # the former managers had a quorum for a moment
             self.on(host, *command)
         else:
             assert done.returncode == 0, f"{host}$ swarm rejoin -> exit code {done.returncode}\n{done.stderr}"
