@@ -25,7 +25,7 @@ install(PROGRAMS as-docker DESTINATION lib/swarmd)
 get_filename_component(top .. ABSOLUTE)
 file(GLOB_RECURSE pages CONFIGURE_DEPENDS RELATIVE "${top}" "${top}/docs/*.md" "${top}/docs/*.svg"
      "${top}/docs/*.png")
-list(APPEND pages README.md CHANGELOG.md deploy/stacks/voting/README.md)
+list(APPEND pages README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md deploy/stacks/voting/README.md)
 foreach(example Jenkinsfile deploy.sh github-actions.yml gitlab-ci.yml pre-receive)
   list(APPEND pages deploy/ci/${example})
 endforeach()
