@@ -47,16 +47,38 @@ def dead_page_names(root):
     return problems
 
 
+def dead_paths(root):
+    """The files and folders that the pages for contributors name in backticks."""
+    folders = {name.split("/")[0] for name in texts(root) if "/" in name}
+    return [f"{page}: {path}" for page in ("CONTRIBUTING.md", "SECURITY.md")
+            for path in re.findall(r"`([\w-]+/[\w/.-]*)[` ]", texts(root)[page])
+            if path.split("/")[0] not in folders or not (root / path).exists()]
+
+
+def manual(root):
+    """The pages in docs/ and at the top, without the README."""
+    return [page for page in pages(root) if page.is_relative_to(root / "docs") or
+            page.parent == root and page.name != "README.md"]
+
+
 def unlisted_pages(root):
     listed = {target for _, target, _ in links(root / "docs/README.md")} | {root / "docs/README.md"}
     return [f"docs/README.md does not link to {page.relative_to(root)}"
-            for page in pages(root, "docs/") if page not in listed]
+            for page in manual(root) if page not in listed]
+
+
+def old_versions(root):
+    """Only the changelog tells releases apart. The performance page says which one it has measured."""
+    return [f"{page.relative_to(root)}: {mention}"
+            for page in manual(root) if page.name not in ("CHANGELOG.md", "performance.md")
+            for mention in re.findall(r"\b(?:[Vv]ersions?|[Rr]eleases?|swarmd)\s0\.\d+",
+                                      page.read_text(encoding="utf-8"))]
 
 
 def references_to_sources(root):
-    """The manual states its facts itself. Only the architecture page may name source files."""
+    """The manual states its facts itself. Only the pages for contributors may name source files."""
     return [f"{page.relative_to(root)}: {source}"
-            for page in pages(root, "docs/") if page.name != "architecture.md"
+            for page in manual(root) if page.name not in ("architecture.md", "CONTRIBUTING.md")
             for source in re.findall(rf"[`(]({SOURCE_FILE})[`)#:]", page.read_text(encoding="utf-8"))]
 
 

@@ -36,6 +36,22 @@ def test_the_index_lists_every_page(tree):
     assert checks.unlisted_pages(root) == ["docs/README.md does not link to docs/reference/b.md"]
 
 
+def test_the_index_lists_the_pages_at_the_top(tree):
+    root = tree({"docs/README.md": "[a](../CHANGELOG.md)", "CHANGELOG.md": "", "SECURITY.md": "", "cli/README.md": ""})
+    assert checks.unlisted_pages(root) == ["docs/README.md does not link to SECURITY.md"]
+
+
+def test_a_path_that_contributors_are_sent_to_exists(tree):
+    root = tree({"cli/x.c": "", "CONTRIBUTING.md": "`cli/x.c`, `cli/`, `cli/gone.c`, `GET /swarm.v1/x`",
+                 "SECURITY.md": "`gone/run --long`"})
+    assert checks.dead_paths(root) == ["CONTRIBUTING.md: cli/gone.c", "SECURITY.md: gone/run"]
+
+
+def test_only_the_changelog_names_an_old_version(tree):
+    root = tree({"CHANGELOG.md": "Version 0.1", "docs/a.md": "After 0.5 s, a node of version 0.2 fails."})
+    assert checks.old_versions(root) == ["docs/a.md: version 0.2"]
+
+
 def test_the_manual_sends_nobody_into_the_sources(tree):
     root = tree({"docs/a.md": "See `store.h`, [this](../cli/x.c) and `nginx.conf`.", "docs/architecture.md": "`x.h`"})
     assert checks.references_to_sources(root) == ["docs/a.md: store.h", "docs/a.md: ../cli/x.c"]

@@ -14,7 +14,8 @@ def expect_none(problems):
     assert not problems, "\n" + "\n".join(problems)
 
 
-@pytest.mark.parametrize("check", [checks.dead_links, checks.dead_page_names, checks.unlisted_pages,
+@pytest.mark.parametrize("check", [checks.dead_links, checks.dead_page_names, checks.dead_paths,
+                                   checks.unlisted_pages, checks.old_versions,
                                    checks.references_to_sources, checks.source_map_differences,
                                    checks.label_differences, checks.wrong_limits])
 def test_the_pages_have_no(check):
