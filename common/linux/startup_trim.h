@@ -1,9 +1,7 @@
-/* startup_trim.h - gives back, once, the memory that a daemon needed only to start.
+/* startup_trim.h - returns to the kernel, once, the heap that a daemon needed only to start.
  *
- * Loading libraries, initialising OpenSSL and making keys maps megabytes of code that may never run
- * again. Unmapped, those pages stay in the page cache, where the kernel can reclaim them cheaply;
- * one that is needed again comes back by a minor fault. Nothing is repeated later, so what the
- * daemon then has resident is what it uses. */
+ * By itself glibc shrinks a heap only at its end. malloc_trim() also returns the free pages that
+ * lie between allocations. */
 #ifndef COMMON_LINUX_STARTUP_TRIM_H
 #define COMMON_LINUX_STARTUP_TRIM_H
 

@@ -19,7 +19,7 @@ plot $sizes using 1:3 linestyle 1 title "all tasks run", \
      $sizes using 1:2 linestyle 2 title "all nodes join", \
      $sizes using 1:4 linestyle 3 title "all are back after a failover"
 
-set ylabel "RSS of the leader, MB"
+set ylabel "PSS of the leader, MB"
 plot $sizes using 1:5 linestyle 1 title "with the tasks", \
      $sizes using 1:6 linestyle 2 title "without tasks"
 unset multiplot

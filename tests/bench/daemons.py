@@ -149,14 +149,6 @@ class Cluster:
                     found[pid] = comm
         return found
 
-    def memory_kb(self, name, what):
-        """The sum of Rss or Pss over daemon_pids()."""
-        total = 0
-        for pid in self.daemon_pids(name):
-            with contextlib.suppress(OSError), open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as f:
-                total += sum(int(line.split()[1]) for line in f if line.startswith(what + ":"))
-        return total
-
     def cpu_ns(self, name):
         path = f"/sys/fs/cgroup/cpuacct/swarm-lab-{self.hosts.prefix}/{name}/cpuacct.usage"
         with open(path, encoding="ascii") as f:

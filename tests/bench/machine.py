@@ -1,5 +1,6 @@
 """What a bench makes on this machine, and takes away again: a directory on disk, a network namespace
 of its own, a group of cgroups, processes."""
+import collections
 import contextlib
 import glob
 import os
@@ -11,6 +12,8 @@ import time
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 BUILD = os.path.abspath(os.environ.get("BENCH_BUILD", os.path.join(ROOT, "build")))
+
+Memory = collections.namedtuple("Memory", "pss anonymous")
 
 
 def rounds(default):
@@ -25,6 +28,15 @@ def program(name):
         if os.path.exists(path):
             return path
     raise RuntimeError(f"{BUILD} has no {name}: build it (cmake --build), or set BENCH_BUILD")
+
+
+def memory_kb(pids):
+    """The PSS of these processes, and its anonymous part. A process that has ended counts as 0."""
+    total = collections.Counter()
+    for pid in pids:
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as f:
+            total.update({name: int(kb) for name, kb, *_ in map(str.split, f) if name.startswith("Pss")})
+    return Memory(total["Pss:"], total["Pss_Anon:"])
 
 
 @contextlib.contextmanager

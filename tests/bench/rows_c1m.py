@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from daemons import drained_managers
 from lib.fleet import Fleet, fleet_service, metrics
-from machine import wait_for
+from machine import memory_kb, wait_for
 from table import Row, Series
 
 SIZES = [int(n) for n in os.environ.get("BENCH_NODES", "500,1000,2500,5000").split(",")]
@@ -86,9 +86,11 @@ class Cluster:
         return next(pid for pid, name in self.swarm.daemon_pids(self.leader).items()
                     if "swarm-manager".startswith(name))
 
-    def rss_bytes(self):
-        with open(f"/proc/{self.leader_pid()}/statm", encoding="ascii") as f:
-            return int(f.read().split()[1]) * os.sysconf("SC_PAGESIZE")
+    def note_memory(self, when):
+        """The leader's, in bytes."""
+        memory = memory_kb([self.leader_pid()])
+        self.note(f"PSS {when}", memory.pss * 1024)
+        self.note(f"anonymous {when}", memory.anonymous * 1024)
 
     def cpu_s(self):
         with open(f"/proc/{self.leader_pid()}/stat", encoding="ascii") as f:
@@ -227,14 +229,14 @@ def _measure(nodes):
         with cluster.phase("join"):
             cluster.fleet = stack.enter_context(Fleet(swarm.hosts, "h4", cluster.leader, nodes, os.cpu_count()))
             cluster.fleet.await_all(whole=nodes)
-        cluster.note("RSS without tasks", cluster.rss_bytes())
+        cluster.note_memory("without tasks")
         _load(cluster, "many", cluster.tasks // REPLICAS)
-        cluster.note("RSS", cluster.rss_bytes())
+        cluster.note_memory("with tasks")
         if is_largest:
             with cluster.phase("settle"):
                 time.sleep(SETTLE_S)
             _idle(cluster)
-            cluster.note("RSS later", cluster.rss_bytes())
+            cluster.note_memory("later")
             _small_services(cluster)
             _list_tasks(cluster)
             _reconnect(cluster)
@@ -263,12 +265,14 @@ def _rows(clusters):
     rows += [
         Row("time until all run", "s", Series([phases["many"].seconds]), Series([least.phases["many"].seconds]),
             peer, "12 ×"),
-        Row("RSS of the leader", "MB", Series([figures["RSS"] / 1e6]), Series([least.figures["RSS"] / 1e6]),
-            peer, "12 ×"),
-        _row("… added per task, when the last one runs", "bytes",
-             (figures["RSS"] - figures["RSS without tasks"]) / tasks),
+        Row("PSS of the leader", "MB", Series([figures["PSS with tasks"] / 1e6]),
+            Series([least.figures["PSS with tasks"] / 1e6]), peer, "12 ×"),
+        Row("… its anonymous part", "MB", Series([figures["anonymous with tasks"] / 1e6]),
+            Series([least.figures["anonymous with tasks"] / 1e6]), peer, ""),
+        _row("PSS added per task, when the last one runs", "bytes",
+             (figures["PSS with tasks"] - figures["PSS without tasks"]) / tasks),
         _row("… seconds later, when the log is compacted", "bytes",
-             (figures["RSS later"] - figures["RSS without tasks"]) / tasks, "400"),
+             (figures["PSS later"] - figures["PSS without tasks"]) / tasks, "400"),
         _row("idle CPU of the leader", "% of a core", figures["idle CPU"], "25"),
         Row("a small service is created, until its node has the task", "ms", figures["small"], None, "", "20",
             percent=99),
@@ -295,8 +299,8 @@ def _rows(clusters):
 
 def _plot(clusters, path):
     data = "\n".join(f"{c.nodes} {c.phases['join'].seconds:.2f} {c.phases['many'].seconds:.2f} "
-                     f"{c.phases['failover'].seconds:.2f} {c.figures['RSS'] / 1e6:.0f} "
-                     f"{c.figures['RSS without tasks'] / 1e6:.0f}" for c in clusters)
+                     f"{c.phases['failover'].seconds:.2f} {c.figures['PSS with tasks'] / 1e6:.0f} "
+                     f"{c.figures['PSS without tasks'] / 1e6:.0f}" for c in clusters)
     with open(os.path.join(os.path.dirname(__file__), "c1m.gnuplot"), encoding="utf-8") as f:
         script = f"$sizes << END\n{data}\nEND\n{f.read()}"
     with open(path, "wb") as out:

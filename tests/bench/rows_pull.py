@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from daemons import KINDS, Swarm, elapsed
-from machine import rounds, wait_for
+from machine import Memory, memory_kb, rounds, wait_for
 from table import Row, Series
 
 ROUNDS = rounds(3)
@@ -107,30 +107,23 @@ def _remove(host: Swarm, image_id: str) -> None:
     subprocess.run(["sync", "-f", host.hosts.dir], check=True)
 
 
-def _peak_mb(host: Swarm) -> float:
+def _peak_kb(host: Swarm) -> Memory:
     """The highest PSS of the daemons and their children during a pull, without the registry's."""
-    def pss_kb(pid: int) -> int:
-        try:
-            lines = pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
-        except OSError:  # it has ended
-            return 0
-        return sum(int(line.split()[1]) for line in lines if line.startswith("Pss:"))
-
-    peak = 0
+    peak = Memory(0, 0)
     with ThreadPoolExecutor(1) as pool:
         pulling = pool.submit(_pull, host)
         while not pulling.done():
             own, sandboxed = host.daemon_pids("h1"), host.container_pids("h1")
             pids = [pid for pid, name in own.items() if name != "docker-registry"] + sandboxed
-            peak = max(peak, sum(map(pss_kb, pids)))
+            peak = max(peak, memory_kb(pids))
         pulling.result()
-    return peak / 1000
+    return peak
 
 
 def pull() -> list[Row]:
     hosts = {kind: Swarm(kind, 1) for kind in KINDS}
     seconds: dict[str, list[float]] = {kind: [] for kind in KINDS}
-    peak = {}
+    pss, anonymous = {}, {}
     try:
         for host in hosts.values():
             host.hosts.up(1)
@@ -138,7 +131,7 @@ def pull() -> list[Row]:
         image_id = publish(root / "docker/registry/v2", layers_of([size * MB for size in LAYERS_MB]))
         for kind, host in hosts.items():  # which also warms the registry up
             _serve(host, root)
-            peak[kind] = Series([_peak_mb(host)])
+            pss[kind], anonymous[kind] = (Series([kb / 1000]) for kb in _peak_kb(host))
             _remove(host, image_id)
         for _ in range(ROUNDS):
             for kind, host in hosts.items():
@@ -149,7 +142,8 @@ def pull() -> list[Row]:
             host.hosts.down()
     return [Row(f"cold pull of {sum(LAYERS_MB)} MB in {len(LAYERS_MB)} layers", "s", Series(seconds["ours"]),
                 Series(seconds["docker"]), "Docker", "0.6 ×"),
-            Row("… peak PSS of the daemons and their children", "MB", peak["ours"], peak["docker"], "Docker", "")]
+            Row("… peak PSS of the daemons and their children", "MB", pss["ours"], pss["docker"], "Docker", ""),
+            Row("… its anonymous part", "MB", anonymous["ours"], anonymous["docker"], "Docker", "")]
 
 
 ROWS = {"pull": pull}

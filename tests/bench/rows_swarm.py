@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from daemons import elapsed, peer_rows
-from machine import program, rounds, wait_for
+from machine import memory_kb, program, rounds, wait_for
 from nomad import swarms_and_nomad
 
 SETTLE_S, IDLE_S = 10, 20
@@ -59,29 +59,32 @@ def _settle(cluster):
 
 def scale(replicas=50):
     """0 → 50 on one host, and what the daemons hold in memory with and without the containers."""
-    rate, pss, cpu = (collections.defaultdict(list) for _ in range(3))
+    rate, pss, anonymous, cpu = (collections.defaultdict(list) for _ in range(4))
     with swarms_and_nomad(1) as clusters:
         for _, kind, cluster in _turns(clusters, 5, 2):
             cluster.create("web", 0)
-            before, cpu_before = cluster.memory_kb("h1", "Pss"), cluster.cpu_ns("h1")
+            before, cpu_before = memory_kb(cluster.daemon_pids("h1")), cluster.cpu_ns("h1")
 
             def scale_and_wait(cluster=cluster):
                 cluster.scale("web", replicas)
                 cluster.await_running("web", replicas, interval_s=0.05)
             rate[kind].append(replicas / elapsed(scale_and_wait))
             cpu[kind].append((cluster.cpu_ns("h1") - cpu_before) / 1e6 / replicas)
-            pss[kind].append((cluster.memory_kb("h1", "Pss") - before) / replicas)
+            after = memory_kb(cluster.daemon_pids("h1"))
+            pss[kind].append((after.pss - before.pss) / replicas)
+            anonymous[kind].append((after.anonymous - before.anonymous) / replicas)
             _check_processes(cluster, replicas)
             cluster.remove("web")
             _settle(cluster)
     return [*peer_rows("containers started, 0 → 50 on one host", "1/s", rate, "≥ 5 ×"),
             *peer_rows("… CPU time of the host per container", "ms", cpu, ""),
-            *peer_rows("PSS of the daemons and shims per container", "KB", pss, "100 KB")]
+            *peer_rows("PSS of the daemons and shims per container", "KB", pss, "100 KB"),
+            *peer_rows("… its anonymous part", "KB", anonymous, "")]
 
 
 def idle():
     """Three managers with nothing to do: the leader's host, all clusters at the same time."""
-    cpu, rss = {}, {}
+    cpu, pss, anonymous = {}, {}, {}
     with swarms_and_nomad(3) as clusters:
         leaders = {kind: cluster.leader() for kind, cluster in clusters.items()}
         time.sleep(SETTLE_S)
@@ -90,11 +93,14 @@ def idle():
         for kind, cluster in clusters.items():
             used = cluster.cpu_ns(leaders[kind]) - before[kind]
             cpu[kind] = [used / 1e7 / (time.monotonic() - begin)]
-            rss[kind] = [cluster.memory_kb(leaders[kind], "Rss") / 1024]
-            found = set(cluster.daemon_pids(leaders[kind]).values())
+            daemons = cluster.daemon_pids(leaders[kind])
+            memory = memory_kb(daemons)
+            pss[kind], anonymous[kind] = [memory.pss / 1024], [memory.anonymous / 1024]
+            found = set(daemons.values())
             if found != DAEMONS[kind]:
                 raise RuntimeError(f"{kind}: weighed {found}, not {DAEMONS[kind]}")
-    return [*peer_rows("RSS of the daemons on an idle leader's host", "MB", rss, "0.11 ×"),
+    return [*peer_rows("PSS of the daemons on an idle leader's host", "MB", pss, ""),
+            *peer_rows("… its anonymous part", "MB", anonymous, ""),
             *peer_rows(f"idle CPU of a leader's host over {IDLE_S} s", "% of a CPU", cpu, "0.3 ×")]
 
 
