@@ -30,6 +30,8 @@ static bool is_external(struct entry entry)
     return memchr(entry.p, ':', entry.n) != NULL;
 }
 
+/* Not wildcard_matches(), which would grant more: here a '*' is special only at the end of a
+ * pattern, and never alone. */
 static bool matches(struct entry pattern, const char *name)
 {
     if (pattern.n > 1 && pattern.p[pattern.n - 1] == '*')

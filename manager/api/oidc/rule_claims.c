@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/mem.h"
+#include "common/text/wildcard.h"
 
 #define GITHUB "https://token.actions.githubusercontent.com"
 #define GITLAB "https://gitlab.com"
@@ -37,27 +38,6 @@ static const struct owner_claim {
 
 /* ---- matching */
 
-static bool pattern_matches(const char *pattern, const char *text)
-{
-    const char *after_star = NULL;
-    const char *retry = NULL;
-    while (*text != '\0') {
-        if (*pattern == '*') {
-            after_star = ++pattern;
-            retry = text;
-        } else if (*pattern == *text) {
-            pattern++;
-            text++;
-        } else if (after_star != NULL) {
-            pattern = after_star;
-            text = ++retry;
-        } else {
-            return false;
-        }
-    }
-    return pattern[strspn(pattern, "*")] == '\0';
-}
-
 /* Longer values match nothing, which bounds the work for a token that is not verified yet. */
 #define VALUE_BYTES_MAX 1024
 #define ITEMS_MAX       256
@@ -72,7 +52,7 @@ static bool scalar_matches(const OidcClaim *claim, const json_t *value)
     if (text == NULL || strlen(text) > VALUE_BYTES_MAX)
         return false;
     for (size_t i = 0; i < claim->n_patterns; i++)
-        if (pattern_matches(claim->patterns[i], text))
+        if (wildcard_matches(claim->patterns[i], strlen(claim->patterns[i]), text, strlen(text)))
             return true;
     return false;
 }
