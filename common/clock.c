@@ -5,7 +5,8 @@
 #include <string.h>
 #include <time.h>
 
-#define SECOND_NS   INT64_C(1000000000)
+#include "common/time_units.h"
+
 #define SECONDS_MAX INT64_C(9000000000) /* nanoseconds still fit */
 
 struct time_text time_rfc3339(int64_t ns)

@@ -4,10 +4,9 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "common/utf8.h"
 #include "proto/gate/probe_target.h"
-
-#define MS_NS INT64_C(1000000)
 
 const char *health_state_name(enum health_state s)
 {

@@ -15,8 +15,8 @@
 #include "agent/container/waiter.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
-#define MS_NS             INT64_C(1000000)
 #define SHUTDOWN_GRACE_NS (INT64_C(600) * 1000000000) /* for `--stop-timeout -1` */
 
 static void enter_pulling(struct container *c);

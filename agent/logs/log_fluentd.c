@@ -5,8 +5,8 @@
 #include "agent/logs/log_formats.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
+#include "common/time_units.h"
 
-#define SECOND_NS      1000000000
 #define EXT_EVENT_TIME 0
 
 static int on_packed(void *out, const char *p, size_t n)

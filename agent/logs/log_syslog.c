@@ -9,8 +9,7 @@
 
 #include "agent/logs/log_formats.h"
 #include "common/mem.h"
-
-#define SECOND_NS 1000000000
+#include "common/time_units.h"
 
 static void add_rfc5424_time(struct buf *b, const struct tm *t, int64_t ns, bool with_micros)
 {

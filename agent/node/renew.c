@@ -16,9 +16,9 @@
 #include "common/crypto/x509.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "proto/message.h"
 
-#define MS_NS           UINT64_C(1000000)
 #define RETRY_MS_MIN    5000
 #define RETRY_MS_MAX    (UINT64_C(3600) * 1000)
 #define CALL_TIMEOUT_MS 10000

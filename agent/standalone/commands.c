@@ -12,10 +12,10 @@
 #include "agent/standalone/links.h"
 #include "agent/standalone/supervisor.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "proto/message.h"
 #include "proto/spec/spec_json.h"
 
-#define SECOND_NS   INT64_C(1000000000)
 #define GRACE_S_MAX (INT64_MAX / SECOND_NS)
 
 /* ---------------------------------------------------------------- what they share */

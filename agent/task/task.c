@@ -6,11 +6,11 @@
 #include "agent/task/status.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "proto/spec/generic.h"
 #include "proto/spec/userns.h"
 #include "proto/task_state.h"
 
-#define MS_NS             INT64_C(1000000)
 #define CLOCKS_APART_NS   (INT64_C(600) * 1000000000)
 #define WAIT_MS_MAX       (UINT64_C(3600) * 1000) /* a timer longer than this looks again */
 #define REMOVE_WAIT_MS    1000                    /* until a removal that failed is tried again */

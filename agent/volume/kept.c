@@ -8,10 +8,10 @@
 
 #include "agent/volume/plugin_record.h"
 #include "common/log.h"
+#include "common/time_units.h"
 
 #define UNWRITTEN_LABEL "swarm.kept.unwritten"
 #define FILLED_FILE     "filled" /* beside _data; only its modification time matters */
-#define SECOND_NS       INT64_C(1000000000)
 
 /* The image's files were copied into the volume between these two times. */
 struct fill_period {

@@ -8,8 +8,8 @@
 #include "cli/base/format.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/time_units.h"
 
-#define NS_PER_S  INT64_C(1000000000)
 #define ALGORITHM "sha256:"
 
 enum row_detail row_detail_of(const struct opts *o)
@@ -37,7 +37,7 @@ void row_set_id(json_t *row, const char *field, const char *id, enum row_detail 
 
 void row_set_age(json_t *row, const char *field, int64_t unix_s)
 {
-    CLEANUP(freep) char *ago = units_ago_text(app_now_ns() / NS_PER_S - unix_s);
+    CLEANUP(freep) char *ago = units_ago_text(app_now_ns() / SECOND_NS - unix_s);
     row_setf(row, field, "%s ago", ago);
 }
 

@@ -7,8 +7,7 @@
 #include "common/clock.h"
 #include "common/mem.h"
 #include "common/text/units.h"
-
-#define SECOND_NS INT64_C(1000000000)
+#include "common/time_units.h"
 
 char *node_down_since(const json_t *node, int64_t now_ns)
 {

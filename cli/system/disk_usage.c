@@ -13,8 +13,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
-
-#define NS_PER_S INT64_C(1000000000)
+#include "common/time_units.h"
 
 /* ---- the summary ---- */
 
@@ -161,7 +160,7 @@ static json_t *row_of_cache(json_t *record, enum row_detail detail)
     for (size_t i = 0; i < ARRAY_SIZE(times); i++) {
         int64_t ns;
         if (time_parse_rfc3339(spec_text(record, times[i][1]), &ns))
-            row_set_age(row, times[i][0], ns / NS_PER_S);
+            row_set_age(row, times[i][0], ns / SECOND_NS);
         else
             row_set(row, times[i][0], "");
     }

@@ -14,8 +14,8 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/time_units.h"
 
-#define SECOND_NS INT64_C(1000000000)
 #define RECENT_NS (600 * SECOND_NS)
 
 /* ---- finding ---- */

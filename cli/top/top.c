@@ -13,12 +13,12 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/time_units.h"
 
 #define ROWS_MAX        5000 /* the API's limit */
 #define LIVE_ROWS       200  /* more than a screen has */
 #define INTERVAL_MS_MIN 1000
 #define INTERVAL_MS_MAX 3600000
-#define MS_NS           1000000
 #define SILENCE_MS      15000
 #define CTRL_D          4
 

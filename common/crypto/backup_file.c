@@ -11,6 +11,7 @@
 
 #include "common/crypto/x509_internal.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
 /* Offsets in the header. Numbers are little-endian. Every later format keeps the first two fields
  * and the checksum at the end. */
@@ -37,7 +38,6 @@ enum {
 #define FLAG_WITHOUT_QUORUM 1U
 #define SCRYPT_R            8
 #define STEP_BYTES          ((size_t)1 << 24) /* OpenSSL counts in int */
-#define SECOND_NS           INT64_C(1000000000)
 #define TAR_MAGIC_AT        257
 #define USE_ANOTHER         "; use another copy, or an earlier backup"
 #define NAME_TIME           "%Y%m%dT%H%M%SZ"

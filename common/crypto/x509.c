@@ -20,8 +20,7 @@
 #include "common/ip.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
-
-#define SECOND_NS INT64_C(1000000000)
+#include "common/time_units.h"
 
 int x509_error(struct err *e, int code, const char *what)
 {

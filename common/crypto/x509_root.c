@@ -10,9 +10,8 @@
 #include "common/clock.h"
 #include "common/crypto/x509_internal.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
-#define SECOND_NS    INT64_C(1000000000)
-#define DAY_NS       (86400 * SECOND_NS)
 #define RSA_BITS_MIN 2048
 #define RSA_BITS_MAX 4096 /* the leader signs on its loop */
 

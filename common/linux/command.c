@@ -14,9 +14,9 @@
 
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
 #define READ_BYTES 65536
-#define NS_PER_MS  1000000
 
 static char *find_program(const char *name)
 {
@@ -61,9 +61,9 @@ static int collect(const struct command *c, pid_t pid, int output_fd, struct buf
     if (pidfd < 0)
         return err_errno(e, errno, "wait for %s", name);
     struct pollfd fds[] = {{c->cancel_fd, POLLIN, 0}, {output_fd, POLLIN, 0}, {pidfd, POLLIN, 0}};
-    int64_t deadline_ms = (int64_t)(uv_hrtime() / NS_PER_MS) + c->timeout_ms;
+    int64_t deadline_ms = (int64_t)(uv_hrtime() / MS_NS) + c->timeout_ms;
     for (;;) {
-        int64_t left_ms = deadline_ms - (int64_t)(uv_hrtime() / NS_PER_MS);
+        int64_t left_ms = deadline_ms - (int64_t)(uv_hrtime() / MS_NS);
         if (left_ms <= 0)
             return err_set(e, ERR_TIMEOUT, "%s did not finish within %d ms", name, c->timeout_ms);
         if (poll(fds, ARRAY_SIZE(fds), (int)left_ms) <= 0)

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#define NS_PER_S UINT64_C(1000000000)
+#include "common/time_units.h"
 
 static const struct bound {
     uint64_t us;
@@ -48,7 +48,7 @@ static void add_series(struct buf *out, const struct metric *m, const char *suff
 
 static void add_seconds(struct buf *out, uint64_t ns)
 {
-    buf_addf(out, " %" PRIu64 ".%09" PRIu64 "\n", ns / NS_PER_S, ns % NS_PER_S);
+    buf_addf(out, " %" PRIu64 ".%09" PRIu64 "\n", ns / SECOND_NS, ns % SECOND_NS);
 }
 
 void metric_begin(struct buf *out, const struct metric *m)
@@ -106,5 +106,5 @@ uint64_t metrics_now_ns(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+    return (uint64_t)now.tv_sec * SECOND_NS + (uint64_t)now.tv_nsec;
 }

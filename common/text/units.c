@@ -11,15 +11,14 @@
 
 #include "common/clock.h"
 #include "common/mem.h"
-
-#define NS_PER_S INT64_C(1000000000)
+#include "common/time_units.h"
 
 static const struct {
     const char *name;
     int64_t ns;
 } time_units[] = {
-    {"ns", 1},         {"us", 1000},         {"µs", 1000},           {"ms", 1000000},
-    {"s", 1000000000}, {"m", 60 * NS_PER_S}, {"h", 3600 * NS_PER_S},
+    {"ns", 1},        {"us", 1000},     {"µs", 1000},   {"ms", MS_NS},
+    {"s", SECOND_NS}, {"m", MINUTE_NS}, {"h", HOUR_NS},
 };
 
 static int64_t unit_ns(const char *s, size_t n)
@@ -183,9 +182,9 @@ int units_parse_bool(const char *s, bool *ret, struct err *e)
 
 static char *moment_text(int64_t ns)
 {
-    if (ns % NS_PER_S == 0)
-        return xasprintf("%" PRId64, ns / NS_PER_S);
-    return xasprintf("%" PRId64 ".%09" PRId64, ns / NS_PER_S, ns % NS_PER_S);
+    if (ns % SECOND_NS == 0)
+        return xasprintf("%" PRId64, ns / SECOND_NS);
+    return xasprintf("%" PRId64 ".%09" PRId64, ns / SECOND_NS, ns % SECOND_NS);
 }
 
 int units_parse_moment(const char *s, int64_t now_ns, char **ret, struct err *e)
@@ -205,7 +204,7 @@ int units_parse_moment(const char *s, int64_t now_ns, char **ret, struct err *e)
         return 0;
     }
     if (units_parse_duration(s, &ns, NULL) == 0) {
-        *ret = xasprintf("%" PRId64, (now_ns - ns) / NS_PER_S);
+        *ret = xasprintf("%" PRId64, (now_ns - ns) / SECOND_NS);
         return 0;
     }
     return err_set(
@@ -234,15 +233,15 @@ char *units_duration_text(int64_t ns)
     uint64_t u = ns < 0 ? -(uint64_t)ns : (uint64_t)ns;
     if (u == 0)
         return xstrdup("0s");
-    if (u < NS_PER_S) {
+    if (u < SECOND_NS) {
         static const char *const names[] = {"ns", "µs", "ms"};
         int unit = u < 1000 ? 0 : u < 1000000 ? 1 : 2;
         CLEANUP(freep) char *n = short_decimal((double)u / pow(1000, unit), unit * 3);
         return xasprintf("%s%s%s", sign, n, names[unit]);
     }
-    uint64_t s = u / NS_PER_S;
+    uint64_t s = u / SECOND_NS;
     CLEANUP(freep)
-    char *rest = short_decimal((double)(s % 60) + (double)(u % NS_PER_S) / 1e9, 9);
+    char *rest = short_decimal((double)(s % 60) + (double)(u % SECOND_NS) / 1e9, 9);
     if (s >= 3600)
         return xasprintf("%s%" PRIu64 "h%" PRIu64 "m%ss", sign, s / 3600, s / 60 % 60, rest);
     if (s >= 60)

@@ -9,13 +9,11 @@
 #include "common/crypto/x509.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "common/tls/tls.h"
 #include "manager/store/rules/roots.h"
 #include "manager/store/store.h"
 #include "proto/node/join_token.h"
-
-#define DAY_NS  (INT64_C(86400) * 1000000000)
-#define YEAR_NS (365 * DAY_NS)
 
 char *ca_text(ProtobufCBinaryData pem)
 {

@@ -8,6 +8,7 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/leader/swarm_benchmark.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/store.h"
@@ -25,7 +26,6 @@
 #define TASKS_ASKED_MAX   8192 /* on one node */
 #define TASKS_PER_TURN    10000
 #define RECHECK_MS        100
-#define MS_NS             1000000
 
 struct asked {
     struct id node;

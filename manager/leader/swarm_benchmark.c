@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/ca/ca.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/store.h"
@@ -12,7 +13,6 @@
 #include "proto/message.h"
 #include "proto/trust/policy.h"
 
-#define DAY_NS       (INT64_C(86400) * 1000000000)
 #define MANAGERS_MAX 7
 
 static void check_policies(const struct benchmark_subject *s, const Cluster *c)

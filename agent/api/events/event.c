@@ -5,8 +5,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-
-#define NS INT64_C(1000000000)
+#include "common/time_units.h"
 
 json_t *event_json(const char *type, const char *action, const char *id,
                    const char *const *attributes, int64_t now_ns)
@@ -16,7 +15,7 @@ json_t *event_json(const char *type, const char *action, const char *id,
         json_object_set_new(map, attributes[i], json_string(attributes[i + 1]));
     json_t *j = json_pack("{s:s s:s s:{s:s s:o} s:s s:I s:I}", "Type", type, "Action", action,
                           "Actor", "ID", id, "Attributes", map, "scope", "local", "time",
-                          (json_int_t)(now_ns / NS), "timeNano", (json_int_t)now_ns);
+                          (json_int_t)(now_ns / SECOND_NS), "timeNano", (json_int_t)now_ns);
     if (strcmp(type, "container") == 0 || strcmp(type, "image") == 0) {
         json_object_set_new(j, "status", json_string(action));
         json_object_set_new(j, "id", json_string(id));

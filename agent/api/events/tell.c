@@ -10,8 +10,7 @@
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
-
-#define SECOND_NS INT64_C(1000000000)
+#include "common/time_units.h"
 
 /* ---- networks and volumes ---- */
 

@@ -13,10 +13,10 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "common/utf8.h"
 #include "proto/spec/mount.h"
 
-#define SECOND        INT64_C(1000000000)
 #define NO_TIME       "0001-01-01T00:00:00Z"
 #define SUMMARY_CHARS 4096 /* of the command, in a list */
 
@@ -24,7 +24,7 @@
 
 void container_duration(struct buf *out, int64_t ns)
 {
-    int64_t s = ns / SECOND, m = s / 60, h = (s + 1800) / 3600;
+    int64_t s = ns / SECOND_NS, m = s / 60, h = (s + 1800) / 3600;
     if (s < 1)
         buf_adds(out, "Less than a second");
     else if (s == 1)
@@ -333,7 +333,7 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
     json_t *j = json_pack(
         "{s:s s:[s] s:s s:s s:s s:I s:o s:o s:s s:s s:{s:s} s:{s:o} s:o}", "Id", v->id, "Names",
         slashed, "Image", v->image, "ImageID", v->image_id, "Command", command, "Created",
-        (json_int_t)(v->created_ns / SECOND), "Ports", ports, "Labels",
+        (json_int_t)(v->created_ns / SECOND_NS), "Ports", ports, "Labels",
         host_config_pairs(v->labels, v->n_labels), "State", container_state_word(v), "Status",
         buf_str(&status), "HostConfig", "NetworkMode", network_json_of_mode(v->network_mode),
         "NetworkSettings", "Networks", endpoints_json(v), "Mounts", mounts_json(v, asked));
@@ -423,7 +423,7 @@ static json_t *config_json(const struct container_view *v)
     const ContainerSpec *c = v->task->container;
     if (c->has_stop_grace_period)
         json_object_set_new(j, "StopTimeout",
-                            json_integer((json_int_t)(c->stop_grace_period_ns / SECOND)));
+                            json_integer((json_int_t)(c->stop_grace_period_ns / SECOND_NS)));
     if (c->health != NULL)
         json_object_set_new(j, "Healthcheck", healthcheck_json(c->health));
     if (v->task->n_host_ports > 0)

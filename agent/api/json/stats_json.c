@@ -7,8 +7,8 @@
 
 #include "common/clock.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
-#define SECOND  UINT64_C(1000000000)
 #define NO_TIME "0001-01-01T00:00:00Z"
 
 void stats_read_links(const char *text, struct stats_sample *ret)
@@ -40,7 +40,7 @@ uint64_t stats_read_system(const char *text, unsigned ticks)
         sum += v;
         text += n;
     }
-    return sum * (SECOND / ticks);
+    return sum * ((uint64_t)SECOND_NS / ticks);
 }
 
 static json_t *number(uint64_t n)

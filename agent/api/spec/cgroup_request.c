@@ -4,10 +4,10 @@
 #include <strings.h>
 
 #include "common/json.h"
+#include "common/time_units.h"
 #include "proto/message.h"
 #include "proto/spec/spec_json.h"
 
-#define SECOND_NS     INT64_C(1000000000)
 #define CPU_PERIOD_US 100000
 #define DISKS_MAX     64 /* in each list */
 #define IO_WEIGHT_MIN 10

@@ -10,12 +10,12 @@
 #include "common/api/fields.h"
 #include "common/ip.h"
 #include "common/json.h"
+#include "common/time_units.h"
 #include "proto/logs/log_config.h"
 #include "proto/message.h"
 #include "proto/spec/lsm.h"
 #include "proto/spec/spec_json.h"
 
-#define SECOND_NS          INT64_C(1000000000)
 #define CPU_PERIOD_DEFAULT 100000 /* µs, as the next two */
 #define CPU_PERIOD_MAX     1000000
 #define CPU_US_MIN         1000

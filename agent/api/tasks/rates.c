@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SECOND_NS UINT64_C(1000000000)
+#include "common/time_units.h"
 
 /* The columns of /proc/stat; guest time is part of USER. */
 enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, BUSY_COLUMNS };
@@ -48,7 +48,7 @@ uint64_t rates_read_busy_ns(const char *text, unsigned ticks)
         busy += column == IDLE || column == IOWAIT ? 0 : value;
         text = end;
     }
-    return busy * (SECOND_NS / ticks);
+    return busy * ((uint64_t)SECOND_NS / ticks);
 }
 
 static uint64_t read_kib(const char *text, const char *key)

@@ -10,11 +10,11 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/text/metrics.h"
+#include "common/time_units.h"
 #include "proto/message.h"
 
 #define SAMPLES_PER_TURN 20 /* of some 100 microseconds each */
 #define REQUESTS_MAX     128
-#define MS_NS            UINT64_C(1000000)
 
 struct sampled_task {
     struct id id, service;
@@ -65,7 +65,7 @@ static void add_if_new(void *arg, const struct container_view *v)
         return;
     struct sampled_task *t = xmalloc(sizeof(*t));
     int64_t age_ns = loop_wall_ns(s->api->loop) - v->started_ns;
-    uint64_t least_ns = SAMPLER_PERIOD_MS * MS_NS;
+    uint64_t least_ns = SAMPLER_PERIOD_MS * (uint64_t)MS_NS;
     *t = (struct sampled_task){.id = id, .service = service};
     t->counters.at_ns =
         metrics_now_ns() - (age_ns > (int64_t)least_ns ? (uint64_t)age_ns : least_ns);

@@ -19,12 +19,12 @@
 #include "common/fs.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
 #define REQUESTS_MAX     32          /* in flight; so few never fill a socket's buffer */
 #define GROWTH_BYTES_MAX (64u << 20) /* of a file that is written to while it is sent */
 #define SPARE_BYTES      (64u << 20) /* that stay free on the disk */
 #define RESENT_BYTES_MAX (1 << 20)
-#define NS_PER_S         1000000000
 
 struct entry {
     Bk__FileStat *stat;
@@ -141,8 +141,8 @@ static int remove_unlisted(struct receiver *r, const struct entry *dir, struct e
 
 static struct timespec time_of(const struct entry *f)
 {
-    struct timespec t = {f->stat->mtime_ns / NS_PER_S, f->stat->mtime_ns % NS_PER_S};
-    return t.tv_nsec >= 0 ? t : (struct timespec){t.tv_sec - 1, t.tv_nsec + NS_PER_S};
+    struct timespec t = {f->stat->mtime_ns / SECOND_NS, f->stat->mtime_ns % SECOND_NS};
+    return t.tv_nsec >= 0 ? t : (struct timespec){t.tv_sec - 1, t.tv_nsec + SECOND_NS};
 }
 
 static dev_t device_of(const struct entry *f)

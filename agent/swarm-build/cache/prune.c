@@ -4,9 +4,9 @@
 #include "agent/swarm-build/cache/snapshots.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
-#define GIB    (INT64_C(1) << 30)
-#define DAY_NS (INT64_C(86400) * 1000000000)
+#define GIB (INT64_C(1) << 30)
 
 static int64_t number_of(const json_t *j, const char *key)
 {

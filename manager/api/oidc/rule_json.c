@@ -10,11 +10,11 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/api/oidc/rule_claims.h"
 #include "proto/message.h"
 #include "proto/oidc/key_set.h"
 
-#define MINUTE_NS       (INT64_C(60) * 1000000000)
 #define LIFE_NS_DEFAULT (30 * MINUTE_NS)
 #define LIFE_NS_MAX     (720 * MINUTE_NS)
 #define NAME_CHARS_MAX  40 /* the name of its tokens is longer */

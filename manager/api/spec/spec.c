@@ -9,6 +9,7 @@
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/api/json/json_write.h"
 #include "manager/api/spec/labels.h"
 #include "manager/api/spec/ports.h"
@@ -17,8 +18,6 @@
 #include "proto/message.h"
 #include "proto/port.h"
 #include "proto/spec/task_template.h"
-
-#define SECOND_NS INT64_C(1000000000)
 
 /* ---------------------------------------------------------------- reading */
 

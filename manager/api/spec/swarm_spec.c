@@ -8,11 +8,10 @@
 #include "common/api/fields.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/node_status.h"
 
-#define SECOND_NS             INT64_C(1000000000)
-#define MS_NS                 INT64_C(1000000)
 #define CERT_EXPIRY_NS        (90 * 24 * 3600 * SECOND_NS)
 #define CERT_EXPIRY_NS_MIN    (3600 * SECOND_NS)
 #define CERT_EXPIRY_HOURS_MAX (20 * 365 * 24) /* the life of the root, see manager/ca/ca.h */

@@ -6,13 +6,12 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
+#include "common/time_units.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
 #include "manager/api/swarm/tokens.h"
 #include "proto/spec/spec_json.h"
 
-#define HOUR_NS        (INT64_C(3600) * 1000000000)
-#define YEAR_NS        (365 * 24 * HOUR_NS)
 #define LIFE_NS_MAX    (10 * YEAR_NS)
 #define SERVER_LIFE_NS (7 * 24 * HOUR_NS) /* swarmd asks anew every minute */
 #define NAME_CHARS_MAX 63

@@ -6,11 +6,11 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
+#include "common/time_units.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/swarm/clients.h"
 #include "proto/spec/spec_json.h"
 
-#define DAY_NS          (INT64_C(86400) * 1000000000)
 #define LIFE_NS_DEFAULT (90 * DAY_NS)
 #define LIFE_NS_MAX     (3650 * DAY_NS)
 

@@ -6,6 +6,7 @@
 #include "common/buf.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/loss.h"
 #include "manager/store/rules/periodic.h"
@@ -13,7 +14,6 @@
 #include "manager/store/rules/succession.h"
 #include "proto/task_state.h"
 
-#define SECOND_NS     INT64_C(1000000000)
 #define PROVEN_NS     (5 * SECOND_NS)   /* so long a task must run after a single crash */
 #define EARLY_EXIT_NS (10 * SECOND_NS)  /* an exit with 0 within this time is a crash */
 #define FAST_LOOP_NS  (60 * SECOND_NS)  /* a second crash within this time makes a loop */
