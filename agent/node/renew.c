@@ -103,8 +103,8 @@ static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const st
     RenewReply *r = rv == 0 ? renew_reply__unpack(NULL, len, p) : NULL;
     if (rv == 0 && r == NULL)
         rv = err_set(&why, ERR_CORRUPT, "an unreadable response");
-    if (rv == 0 &&
-        n->rejoin.is_certified) /* the answer may be that of the leader which it is leaving */
+    /* During a rejoin the answer may come from the former leader, under the former root CA. */
+    if (rv == 0 && n->rejoin.is_certified)
         rv = err_set(&why, ERR_UNAVAILABLE, "this node is rejoining");
     if (rv == 0)
         rv = take(n, r, &why);

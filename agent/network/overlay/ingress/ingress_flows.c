@@ -57,7 +57,7 @@ static int compare(const void *a, const void *b)
     return ip_compare(*(const struct ip *)a, *(const struct ip *)b);
 }
 
-/* As nearly all are. The next SYN begins anew by itself. */
+/* A closed connection needs no deleting: the next SYN from its port starts a new flow. */
 static bool is_over(const struct conntrack_flow *f)
 {
     return f->proto == IPPROTO_TCP &&
