@@ -1,4 +1,4 @@
-# Hundreds of programs, each with most of the product in it: gold links them in half the time.
+# Dozens of programs, each with most of the product in it: gold links them in half the time.
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=gold HAVE_GOLD)
 if(HAVE_GOLD)
@@ -11,42 +11,47 @@ if(SANITIZE)
   set(unit_timeout_s 300)
 endif()
 
-# tests/unit/<folder>/<file>_test.c tests <folder>/<file>.c: one program each, run by ctest.
-file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*_test.c)
 file(GLOB lib_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/lib/*.c)
 add_library(testlib STATIC ${lib_sources})
 target_link_libraries(testlib PUBLIC PkgConfig::CHECK proto common)
-foreach(t ${unit_tests})
-  file(RELATIVE_PATH rel ${CMAKE_CURRENT_SOURCE_DIR}/unit ${t})
+
+# tests/unit/<folder>/<file>_test.c tests <folder>/<file>.c, and is one test to ctest. The files in and below
+# common/, proto/, cli/ and each folder of agent/ and manager/ share a program, such as manager_store_tests.
+# A file that replaces functions of the product or of libc is a program of its own, named by its path.
+set(replaces_functions
+    "agent/api/access/journal" "agent/container/(connect|lifecycle)" "agent/executor/(prepare|task_executor)"
+    "agent/logs/log_sender" "agent/network/network_close" "agent/network/overlay/(change|overlay|protection|restart)"
+    "agent/network/overlay/(dataplane/fabric_seats|dataplane/publish|table/forwards|vxlan/esp_twins)"
+    "agent/swarm-image/files/pack" "common/linux/startup_trim" "manager/raft/log/acknowledged")
+list(JOIN replaces_functions "|" replaces_functions)
+file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/unit unit/*_test.c)
+foreach(rel ${unit_tests})
   string(REGEX REPLACE "\\.c$" "" name ${rel})
   string(REPLACE "/" "_" name ${name})
-  add_executable(${name} ${t})
-  target_link_libraries(${name} PRIVATE testlib)
-  # Optimising the tests themselves would take a quarter of the whole build.
-  target_compile_options(${name} PRIVATE -O0 -g1 -U_FORTIFY_SOURCE)
-  if(rel MATCHES "^agent/swarm-image/")
-    target_link_libraries(${name} PRIVATE swarm_image)
-  elseif(rel MATCHES "^agent/swarm-build/")
-    target_link_libraries(${name} PRIVATE swarm_build)
-  elseif(rel MATCHES "^manager/")
-    target_link_libraries(${name} PRIVATE manager)
-  elseif(rel MATCHES "^agent/")
-    target_link_libraries(${name} PRIVATE agent)
-  elseif(rel MATCHES "^common/console/")
-    target_link_libraries(${name} PRIVATE common_console)
-  elseif(rel MATCHES "^cli/")
-    target_link_libraries(${name} PRIVATE cli)
+  set(program ${name})
+  if(NOT rel MATCHES "^(${replaces_functions})_test")
+    string(REGEX MATCH "^((agent|manager)/[^/]+/|[^/]+/)" folder ${rel})
+    string(REPLACE "/" "_" program ${folder}tests)
   endif()
-  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-  add_test(NAME unit/${name} COMMAND ${name})
+  if(NOT TARGET ${program})
+    add_executable(${program})
+    set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+    # Optimising the tests themselves would take a quarter of the whole build.
+    target_compile_options(${program} PRIVATE -O0 -g1 -U_FORTIFY_SOURCE)
+    string(REGEX MATCH "^(agent/swarm-(image|build)|[^/]+)" library ${rel})
+    string(REPLACE "agent/swarm-" "swarm_" library ${library})
+    string(REPLACE "common" "common_console" library ${library})
+    target_link_libraries(${program} PRIVATE testlib ${library})
+  endif()
+  target_sources(${program} PRIVATE unit/${rel})
+  add_test(NAME unit/${name} COMMAND ${program} unit/${rel})
   set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT ${unit_timeout_s} ENVIRONMENT SWARM_MONITOR=1s)
 endforeach()
-target_compile_definitions(manager_recovery_restored_test PRIVATE SOURCE_ROOT="${CMAKE_SOURCE_DIR}")
+set_source_files_properties(unit/manager/recovery/restored_test.c unit/agent/swarm-image/scan/findings_test.c
+                            unit/agent/swarm-image/scan/inventory_test.c
+                            PROPERTIES COMPILE_DEFINITIONS SOURCE_ROOT="${CMAKE_SOURCE_DIR}")
 configure_file(unit/agent/swarm-build/files/source_server.py ${CMAKE_BINARY_DIR}/tests/ COPYONLY)
 file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/trust/fixtures ${CMAKE_BINARY_DIR}/tests/signatures SYMBOLIC)
-foreach(name findings inventory)
-  target_compile_definitions(agent_swarm-image_scan_${name}_test PRIVATE SOURCE_ROOT="${CMAKE_SOURCE_DIR}")
-endforeach()
 foreach(sub sim fuzz api bench)
   add_subdirectory(${sub})
 endforeach()

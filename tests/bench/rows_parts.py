@@ -154,12 +154,13 @@ def proposals():
 def store():
     """What tests/unit/manager/store/memory_test.c tells of itself."""
     def told(tasks):
-        done = subprocess.run([program("manager_store_memory_test")], env={**os.environ, "STORE_TASKS": str(tasks)},
+        done = subprocess.run([program("manager_store_tests"), "store/memory_test.c"],
+                              env={**os.environ, "STORE_TASKS": str(tasks)},
                               capture_output=True, text=True, timeout=300, check=False)
         m = re.search(r"(\d+) bytes a task in memory .* (\d+) in a snapshot of (\d+) MB;\s*frozen in ([0-9.]+) ms, "
                       r"encoded in ([0-9.]+) s, restored in ([0-9.]+) s", done.stdout)
         if not m or done.returncode != 0:
-            raise RuntimeError("manager_store_memory_test: " + done.stdout[-400:] + done.stderr[-400:])
+            raise RuntimeError("store/memory_test.c: " + done.stdout[-400:] + done.stderr[-400:])
         return [float(x) for x in m.groups()]
 
     small, large = told(100_000), told(1_000_000)

@@ -6,10 +6,10 @@ import pytest
 
 from conftest import KERNELS
 
-PROGRAMS = ("netlink_sockdiag", "ports_listeners", "ports_publisher",
-            "overlay_balancer_balancer", "overlay_balancer_flows",
-            "overlay_vxlan_device", "overlay_vxlan_device_rows", "overlay_vxlan_esp", "overlay_vxlan_guard",
-            "overlay_vxlan_member", "overlay_ingress_held_port", "overlay_ingress_ingress", "overlay_ingress_way_back")
+PROGRAMS = ("netlink/sockdiag", "ports/listeners", "ports/publisher",
+            "overlay/balancer/balancer", "overlay/balancer/flows",
+            "overlay/vxlan/device", "overlay/vxlan/device_rows", "overlay/vxlan/esp", "overlay/vxlan/guard",
+            "overlay/vxlan/member", "overlay/ingress/held_port", "overlay/ingress/ingress", "overlay/ingress/way_back")
 
 
 @pytest.fixture(scope="module", params=KERNELS)
@@ -22,6 +22,7 @@ def machine(machines, request):
 
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_unit_tests_of_the_network_pass(machine, program):
-    done = machine.run(f"SWARM_TEST_ESP=1 CK_TIMEOUT_MULTIPLIER=20 /swarm/tests/agent_network_{program}_test", 600)
+    done = machine.run(f"SWARM_TEST_ESP=1 CK_TIMEOUT_MULTIPLIER=20 /swarm/tests/agent_network_tests "
+                       f"network/{program}_test.c", 600)
     assert done.code == 0, done.out
     assert "100%: " in done.out and " Checks: 0," not in done.out
