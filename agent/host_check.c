@@ -14,7 +14,7 @@
 #include "common/crypto/x509.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 #include "proto/message.h"
 #include "proto/node/host_finding.h"
 
@@ -101,7 +101,7 @@ void agent_check_host(void *agent, host_check_cb *cb, void *cb_arg)
     c->waiters[c->n_waiters].cb = cb;
     c->waiters[c->n_waiters].arg = cb_arg;
     if (c->n_waiters++ == 0)
-        thread_work_start(g->loop, survey, on_surveyed, c);
+        work_start(g->loop, WORK_THREAD, survey, on_surveyed, c);
 }
 
 bool host_check_is_running(const struct host_check *c)
@@ -181,7 +181,7 @@ static bool begin_security_check(const struct agent *g, struct security_check wa
     s->host = (struct benchmark_subject){benchmark_new(), "node", "", g->hostname};
     security_paths_init(&s->paths, g->options);
     s->check->n_security_checks++;
-    thread_work_start(g->loop, check_files, on_files_checked, s);
+    work_start(g->loop, WORK_THREAD, check_files, on_files_checked, s);
     return true;
 }
 
@@ -290,7 +290,7 @@ void agent_on_host_check(void *agent, const HostCheck *request)
         .received_at_ns = loop_wall_ns(g->loop),
         .parts_running = 2};
     g->host_check->is_answering = true;
-    thread_work_start(g->loop, check_peers, on_part_done, q);
+    work_start(g->loop, WORK_THREAD, check_peers, on_part_done, q);
     agent_check_host(g, on_host_checked, q);
 }
 

@@ -11,7 +11,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 #include "proto/message.h"
 #include "proto/node/description.h"
 #include "proto/spec/lsm.h"
@@ -139,7 +139,7 @@ static void on_timer(struct timer *t)
     if (w->closed == NULL) {
         w->is_stale = false;
         w->is_refreshing = true;
-        thread_work_start(w->loop, refresh, on_refreshed, w);
+        work_start(w->loop, WORK_THREAD, refresh, on_refreshed, w);
     } else if (w->revision_fd >= 0) {
         uv_close((uv_handle_t *)&w->poll, on_poll_closed);
     } else {

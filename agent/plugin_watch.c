@@ -5,7 +5,7 @@
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 
 #define CHECK_PERIOD_MS 2000
 
@@ -72,7 +72,7 @@ static void on_timer(struct timer *t)
         finish_close(w);
     } else if (w->engine->n_volume_plugins > 0 || volumes_have_plugin_files(w->volumes)) {
         w->is_refreshing = true;
-        thread_work_start(w->loop, refresh, on_refreshed, w);
+        work_start(w->loop, WORK_THREAD, refresh, on_refreshed, w);
     } else {
         timer_start_beat(&w->timer, CHECK_PERIOD_MS);
     }

@@ -3,7 +3,7 @@
  * A path that comes from outside (an image, a container, a spec) is resolved once, below a
  * directory descriptor, with openat2(RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS): see
  * fs_open_in_root(). Writing is atomic: a reader sees the old file or the new one, also after a
- * power cut. All of these block: call them at start-up, in a child, or in a uv_queue_work() worker;
+ * power cut. All of these block: call them at start-up, in a child, or in a work_start() worker;
  * small files on a local disk may be read from a loop. */
 #ifndef COMMON_FS_H
 #define COMMON_FS_H

@@ -7,7 +7,7 @@
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 #include "manager/raft/log_tail.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/attachment.h"
@@ -144,5 +144,5 @@ void backup_start(const struct backup_source *from, const struct backup_recipien
         job->tail = log_tail_new(from->raft, &job->error);
     else
         (void)describe(job, from->store, &job->error);
-    thread_work_start(from->loop, run, on_done, job);
+    work_start(from->loop, WORK_THREAD, run, on_done, job);
 }

@@ -6,7 +6,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/metrics.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 #include "manager/parts.h"
 #include "manager/raft/log_tail.h"
 #include "manager/raft/membership.h"
@@ -251,7 +251,7 @@ void recovery_report_backups(void *arg, report_cb done, void *done_arg)
     s->add_status = add_backup_status;
     s->dir = (struct backup_dir){m->start.backup_dir, m->start.cluster_id};
     s->now_ns = loop_wall_ns(m->loop);
-    thread_work_start(m->loop, run_list, on_listed, s);
+    work_start(m->loop, WORK_THREAD, run_list, on_listed, s);
 }
 
 void recovery_write_metrics(const struct manager *m, struct buf *out)

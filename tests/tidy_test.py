@@ -114,6 +114,11 @@ def test_a_banned_call_is_a_complaint_and_its_name_in_a_comment_is_not():
     assert not found(tidy.check_banned, '    /* unlike atoi(s) */ log("strcpy(x)"); my_system(); t->system();')
 
 
+def test_only_common_work_queues_on_the_pool_of_libuv():
+    assert found(tidy.check_banned, "    uv_queue_work(uv, &req, run, done);", "common/disk/id_files.c")
+    assert not found(tidy.check_banned, "    uv_queue_work(uv, &req, run, done);", "common/work.c")
+
+
 def test_work_for_later_is_a_complaint():
     assert found(tidy.check_later, "/* TO" "DO: free it */")
 

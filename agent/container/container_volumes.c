@@ -13,7 +13,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
 
@@ -93,17 +93,6 @@ static void on_job_done(void *arg)
     container_unref(c);
 }
 
-static void run_in_pool(uv_work_t *w)
-{
-    run_job(CONTAINER_OF(w, struct container, volumes.work));
-}
-
-static void on_pool_done(uv_work_t *w, int status)
-{
-    (void)status;
-    on_job_done(CONTAINER_OF(w, struct container, volumes.work));
-}
-
 static void begin_job(struct container *c, struct volume_job job)
 {
     if (c->volumes.job.run != NULL) {
@@ -116,12 +105,8 @@ static void begin_job(struct container *c, struct volume_job job)
         host_paths_begin(c);
     c->runner->n_working++;
     container_ref(c);
-    if (spec_of(c)->n_mounts > 0) {
-        thread_work_start(c->runner->loop, run_job, on_job_done, c);
-        return;
-    }
-    int rv = uv_queue_work(loop_uv(c->runner->loop), &c->volumes.work, run_in_pool, on_pool_done);
-    assert(rv == 0);
+    enum work_lane lane = spec_of(c)->n_mounts > 0 ? WORK_THREAD : WORK_POOL;
+    work_start(c->runner->loop, lane, run_job, on_job_done, c);
 }
 
 /* ---- mounting, in a job ---- */

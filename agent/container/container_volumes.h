@@ -9,7 +9,6 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
-#include <uv.h>
 
 #include "agent/container/containers.h"
 #include "common/buf.h"
@@ -25,7 +24,6 @@ struct volume_job {
 /* Embedded in the container; all zero at first. */
 struct container_volumes {
     struct volume_job job, next;
-    uv_work_t work;
     struct err error;   /* of the job */
     struct buf changed; /* name, NUL, driver, NUL: the job has made or removed them */
     enum volumes_mode mode;

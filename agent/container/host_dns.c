@@ -9,6 +9,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 #define HOST_PATH      "/etc/resolv.conf"
 #define UPSTREAM_PATH  "/run/systemd/resolve/resolv.conf" /* systemd-resolved.service(8) */
@@ -16,8 +17,8 @@
 #define POLL_MS        2000
 
 static void on_poll(struct timer *t);
-static void read_again(uv_work_t *w);
-static void on_read(uv_work_t *w, int status);
+static void read_again(void *arg);
+static void on_read(void *arg);
 
 void host_dns_init(struct runner *r, const struct dns_defaults *defaults, host_dns_cb *cb)
 {
@@ -67,22 +68,20 @@ static void on_poll(struct timer *t)
     struct runner *r = CONTAINER_OF(t, struct runner, dns.poll);
     r->dns.is_reading = true;
     r->n_working++;
-    int rv = uv_queue_work(loop_uv(r->loop), &r->dns.work, read_again, on_read);
-    assert(rv == 0);
+    work_start(r->loop, WORK_POOL, read_again, on_read, r);
 }
 
-static void read_again(uv_work_t *w)
+static void read_again(void *arg)
 {
-    struct host_dns *d = CONTAINER_OF(w, struct host_dns, work);
-    d->next = host_dns_read(d, NET_PRIVATE);
+    struct runner *r = arg;
+    r->dns.next = host_dns_read(&r->dns, NET_PRIVATE);
 }
 
 /* A file without servers is being rewritten, or the link is down: the old servers stay. */
-static void on_read(uv_work_t *w, int status)
+static void on_read(void *arg)
 {
-    struct runner *r = CONTAINER_OF(w, struct runner, dns.work);
+    struct runner *r = arg;
     CLEANUP(freep) char *text = STEAL(r->dns.next);
-    (void)status;
     r->dns.is_reading = false;
     bool is_usable = !r->closing && resolv_conf_has_servers(text);
     if (is_usable) {

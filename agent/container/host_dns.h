@@ -6,8 +6,6 @@
 #ifndef AGENT_CONTAINER_HOST_DNS_H
 #define AGENT_CONTAINER_HOST_DNS_H
 
-#include <uv.h>
-
 #include "agent/container/spec/resolv_conf.h"
 #include "agent/runtime/spec/container_spec.h"
 #include "common/loop.h"
@@ -23,7 +21,6 @@ struct host_dns {
     char *next;                   /* the worker's */
     host_dns_cb *on_read;
     struct timer poll;
-    uv_work_t work;
     bool is_reading;
 };
 

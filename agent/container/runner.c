@@ -17,6 +17,7 @@
 #include "common/disk/reach.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 #include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- adoption */
@@ -114,9 +115,9 @@ static void reconcile_network(struct runner *r)
 
 /* Their volumes are in use again, and what was cut off is cleaned up; in a worker, before anything
  * else may happen. */
-static void on_open_work(uv_work_t *w)
+static void on_open_work(void *arg)
 {
-    struct runner *r = CONTAINER_OF(w, struct runner, work);
+    struct runner *r = arg;
     fill_sweep(r->data_root);
     host_dns_open(&r->dns);
     LIST_FOR_EACH(c, &r->containers, struct container, link)
@@ -125,21 +126,20 @@ static void on_open_work(uv_work_t *w)
         volumes_unmount_unused(r->volumes);
 }
 
-static void on_sweep_work(uv_work_t *w)
+/* Deletes what removed volumes left. Only runner_close() waits for it. */
+static void on_sweep_work(void *arg)
 {
-    volumes_sweep(CONTAINER_OF(w, struct runner, sweep)->volumes);
+    volumes_sweep(((struct runner *)arg)->volumes);
 }
 
-static void on_swept(uv_work_t *w, int status)
+static void on_swept(void *arg)
 {
-    (void)status;
-    runner_work_done(CONTAINER_OF(w, struct runner, sweep));
+    runner_work_done(arg);
 }
 
-static void on_open_worked(uv_work_t *w, int status)
+static void on_open_worked(void *arg)
 {
-    (void)status;
-    struct runner *r = CONTAINER_OF(w, struct runner, work);
+    struct runner *r = arg;
     runner_work_done(r);
     if (r->closing)
         return;
@@ -148,8 +148,7 @@ static void on_open_worked(uv_work_t *w, int status)
         return;
     }
     r->n_working++;
-    int rv = uv_queue_work(loop_uv(r->loop), &r->sweep, on_sweep_work, on_swept);
-    assert(rv == 0);
+    work_start(r->loop, WORK_POOL, on_sweep_work, on_swept, r);
     LIST_FOR_EACH(c, &r->containers, struct container, link) {
         container_volumes_adopt_end(c);
         container_advance(c); /* it may have ended meanwhile */
@@ -175,8 +174,7 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
     LIST_FOR_EACH(c, &r->containers, struct container, link)
         container_volumes_adopt_begin(c);
     r->n_working++;
-    int rv = uv_queue_work(loop_uv(r->loop), &r->work, on_open_work, on_open_worked);
-    assert(rv == 0);
+    work_start(r->loop, WORK_POOL, on_open_work, on_open_worked, r);
 }
 
 void runner_sweep(struct runner *r)

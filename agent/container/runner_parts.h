@@ -78,9 +78,7 @@ struct runner {
     void (*on_other_event)(void *arg, const struct runner_event *event);
     void *on_other_event_arg;
 
-    uv_work_t work;  /* of runner_open() */
-    uv_work_t sweep; /* deletes what removed volumes left; nobody waits for it but the end */
-    size_t n_again;  /* containers that are not yet adopted on the swarm's networks */
+    size_t n_again; /* containers that are not yet adopted on the swarm's networks */
     void (*opened)(void *arg, int rv, const struct err *e);
     void *opened_arg;
     struct err not_opened;

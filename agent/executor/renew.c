@@ -1,11 +1,11 @@
 /* renew.c - see renew.h. */
 #include "agent/executor/renew.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "agent/executor/task_container.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 struct renewal {
     struct task_executor *executor;
@@ -17,7 +17,6 @@ struct renewal {
     struct files files;
     struct container_mount *mounts;
     struct resolve_node node; /* for the worker, as the next two */
-    uv_work_t work;
     struct err error;
 };
 
@@ -54,18 +53,17 @@ static void on_step(void *arg, int rv, const struct err *e)
         advance(k);
 }
 
-static void on_work(uv_work_t *w)
+static void on_work(void *arg)
 {
-    struct renewal *k = CONTAINER_OF(w, struct renewal, work);
+    struct renewal *k = arg;
     const ContainerSpec *resolved = k->container->record.spec->spec->container; /* for {{env}} */
     if (files_fill(&k->files, k->task, &k->node, resolved, &k->error) == 0)
         k->error = (struct err){0};
 }
 
-static void on_worked(uv_work_t *w, int status)
+static void on_worked(void *arg)
 {
-    struct renewal *k = CONTAINER_OF(w, struct renewal, work);
-    (void)status;
+    struct renewal *k = arg;
     on_step(k, k->error.code, &k->error);
 }
 
@@ -78,8 +76,7 @@ static void fill(struct renewal *k)
     }
     k->req->renewed = k->task->renewals;
     k->node = k->runner->node;
-    rv = uv_queue_work(loop_uv(k->runner->loop), &k->work, on_work, on_worked);
-    assert(rv == 0);
+    work_start(k->runner->loop, WORK_POOL, on_work, on_worked, k);
 }
 
 static void swap(struct renewal *k)

@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 /* A set of names is a map whose values mean nothing: each is the map itself. */
 static void keep_id(struct map *names, const char *id)
@@ -91,9 +92,9 @@ static bool drop_hidden(struct image_store *s)
 }
 
 /* Everything in tmp/: no job runs while this does. */
-static void delete_in_worker(uv_work_t *w)
+static void delete_in_worker(void *arg)
 {
-    struct image_store *s = CONTAINER_OF(w, struct image_store, delete_work);
+    struct image_store *s = arg;
     CLEANUP(freep) char *tmp = xasprintf("%s/tmp", s->root);
     DIR *d = opendir(tmp);
     if (d == NULL)
@@ -109,10 +110,9 @@ static void delete_in_worker(uv_work_t *w)
     closedir(d);
 }
 
-static void on_deleted(uv_work_t *w, int status)
+static void on_deleted(void *arg)
 {
-    struct image_store *s = CONTAINER_OF(w, struct image_store, delete_work);
-    (void)status;
+    struct image_store *s = arg;
     s->deleting = false;
     if (!s->saving && s->save_err.code < 0 && s->has_freed && !s->closing)
         image_store_save(s, NULL, NULL); /* the disk may have been full */
@@ -124,7 +124,7 @@ static void on_deleted(uv_work_t *w, int status)
 static void delete_begin(struct image_store *s)
 {
     s->deleting = true;
-    uv_queue_work(loop_uv(s->loop), &s->delete_work, delete_in_worker, on_deleted);
+    work_start(s->loop, WORK_POOL, delete_in_worker, on_deleted, s);
 }
 
 static void on_collect(struct defer *d)

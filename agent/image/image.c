@@ -16,6 +16,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 #include "proto/node/image_key.h"
 
 #define RECORDS_BYTES_MAX (64u << 20)
@@ -221,19 +222,18 @@ enum image_use image_store_use(const struct image_store *s, const struct image *
 
 static void save_begin(struct image_store *s);
 
-static void save_in_worker(uv_work_t *w)
+static void save_in_worker(void *arg)
 {
-    struct image_store *s = CONTAINER_OF(w, struct image_store, save_work);
+    struct image_store *s = arg;
     CLEANUP(freep) char *path = xasprintf("%s/images.json", s->root);
     s->save_err = (struct err){0};
     (void)checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, s->save_text, strlen(s->save_text),
                               &s->save_err);
 }
 
-static void on_saved(uv_work_t *w, int status)
+static void on_saved(void *arg)
 {
-    struct image_store *s = CONTAINER_OF(w, struct image_store, save_work);
-    (void)status; /* never canceled */
+    struct image_store *s = arg;
     freep(&s->save_text);
     s->save_text = NULL;
     struct list told;
@@ -261,7 +261,7 @@ static void save_begin(struct image_store *s)
     CLEANUP(json_decrefp) json_t *j = records_json(&s->records);
     s->save_text = json_text(j);
     s->saving = true;
-    uv_queue_work(loop_uv(s->loop), &s->save_work, save_in_worker, on_saved);
+    work_start(s->loop, WORK_POOL, save_in_worker, on_saved, s);
 }
 
 void image_store_save(struct image_store *s, image_done_cb done, void *arg)

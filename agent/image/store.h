@@ -36,7 +36,6 @@ struct image_store {
     /* The saver: one write of images.json at a time; who waits is told by the write that began
      * after their change. */
     struct list wait_next, wait_now; /* struct save_waiter */
-    uv_work_t save_work;
     bool saving;
     char *save_text;
     struct err save_err;
@@ -46,7 +45,6 @@ struct image_store {
     size_t gc_suspensions; /* swarm/exchange.h */
     bool deleting;         /* a worker is */
     bool has_freed;        /* the last collection found something */
-    uv_work_t delete_work;
 
     bool closing;
     struct defer finish_close;

@@ -2,7 +2,7 @@
  * and so on to the oldest.
  *
  * The writer renames them while we read, so a file is known by its inode, and "the next one" is
- * looked up by it. Blocks: for uv_queue_work() workers. */
+ * looked up by it. Blocks: for work_start() workers. */
 #ifndef AGENT_LOGS_LOG_FILES_H
 #define AGENT_LOGS_LOG_FILES_H
 

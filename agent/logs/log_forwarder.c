@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <uv.h>
 
 #include "agent/logs/log_feed.h"
 #include "agent/logs/log_sender.h"
@@ -43,7 +44,6 @@ struct forwarder {
     struct list orphan_link;
 
     struct log_feed feed; /* the worker's while `is_working` */
-    struct work work;
     int rv;
     struct err error;
     struct log_sender *sender; /* NULL until there is something to send */
@@ -83,24 +83,24 @@ static void on_watch_closed(uv_handle_t *h)
         defer_call(&all->finish_close);
 }
 
-static void tidy_up(struct work *w)
+static void tidy_up(void *arg)
 {
-    struct forwarder *f = CONTAINER_OF(w, struct forwarder, work);
+    struct forwarder *f = arg;
     if (f->deletes && fs_remove_tree(AT_FDCWD, f->feed.dir, &f->error) < 0)
         log_warn("container %.12s: %s; the next start of swarmd tries again", f->id, f->error.msg);
     if (!f->deletes && !f->is_sending)
         log_feed_save(&f->feed);
 }
 
-static void on_tidied_up(struct work *w)
+static void on_tidied_up(void *arg)
 {
-    uv_close((uv_handle_t *)&CONTAINER_OF(w, struct forwarder, work)->watch, on_watch_closed);
+    uv_close((uv_handle_t *)&((struct forwarder *)arg)->watch, on_watch_closed);
 }
 
 static void on_sender_closed(void *arg)
 {
     struct forwarder *f = arg;
-    work_start(&f->work, f->all->loop, tidy_up, on_tidied_up);
+    work_start(f->all->loop, WORK_LIMITED, tidy_up, on_tidied_up, f);
 }
 
 static void leave_orphans(struct forwarder *f)
@@ -129,9 +129,9 @@ static void end(struct forwarder *f)
 
 /* ---- reading and sending ---- */
 
-static void step(struct work *w)
+static void step(void *arg)
 {
-    struct forwarder *f = CONTAINER_OF(w, struct forwarder, work);
+    struct forwarder *f = arg;
     f->rv = log_feed_step(&f->feed, &f->error);
 }
 
@@ -151,9 +151,9 @@ static void send_batch(struct forwarder *f)
     log_sender_send(f->sender, &f->feed.batch, on_delivered, f);
 }
 
-static void on_stepped(struct work *w)
+static void on_stepped(void *arg)
 {
-    struct forwarder *f = CONTAINER_OF(w, struct forwarder, work);
+    struct forwarder *f = arg;
     bool is_absent = f->rv == ERR_NOT_FOUND && f->writer == LOG_WRITER_REMOVED; /* never made */
     f->is_working = false;
     if (f->rv < 0 && !f->has_failed && !is_absent)
@@ -178,7 +178,7 @@ static void start_step(struct forwarder *f)
     f->feed.is_stale = f->feed.is_stale || f->has_new_run;
     f->may_have_more = f->has_new_run = false;
     f->is_working = true;
-    work_start(&f->work, f->all->loop, step, on_stepped);
+    work_start(f->all->loop, WORK_LIMITED, step, on_stepped, f);
 }
 
 /* More attempts cannot help where the directory does not say where its log is to go. */

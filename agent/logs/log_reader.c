@@ -9,6 +9,7 @@
 #include "agent/logs/log_scan.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 /* How long a line may lie unnoticed where the kernel tells us nothing of changes. */
 #define POLL_MS 1000
@@ -16,8 +17,7 @@
 struct log_reader {
     struct loop *loop;
     struct log_scan scan; /* the worker's while `busy` */
-    uv_work_t work;
-    uv_fs_event_t watch; /* of the directory: writes and rotations */
+    uv_fs_event_t watch;  /* of the directory: writes and rotations */
     struct timer poll;
     struct defer soon;
 
@@ -99,18 +99,17 @@ void log_reader_close(struct log_reader *r, void (*closed)(void *arg), void *arg
 
 /* --- the worker ------------------------------------------------------------------------------ */
 
-static void step(uv_work_t *w)
+static void step(void *arg)
 {
-    struct log_reader *r = CONTAINER_OF(w, struct log_reader, work);
+    struct log_reader *r = arg;
     r->rv = log_scan_step(&r->scan, &r->err);
 }
 
 /* --- the loop -------------------------------------------------------------------------------- */
 
-static void on_stepped(uv_work_t *w, int status)
+static void on_stepped(void *arg)
 {
-    struct log_reader *r = CONTAINER_OF(w, struct log_reader, work);
-    assert(status == 0); /* we never cancel the work itself */
+    struct log_reader *r = arg;
     r->busy = false;
     r->stepped = true;
     r->next = 0;
@@ -122,8 +121,7 @@ static void start_step(struct log_reader *r)
     r->poked = false;
     r->last_look = !r->scan.options.follow || r->writer_gone;
     r->busy = true;
-    int rv = uv_queue_work(loop_uv(r->loop), &r->work, step, on_stepped);
-    assert(rv == 0);
+    work_start(r->loop, WORK_POOL, step, on_stepped, r);
 }
 
 /* False if something stopped us before all were handed out. */

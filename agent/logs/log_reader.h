@@ -1,6 +1,6 @@
 /* log_reader.h - reads a container's log, from a point in it to its end or for as long as it grows.
  *
- * One reader serves one `docker logs`. The disk is read in uv_queue_work() workers, a quarter of a
+ * One reader serves one `docker logs`. The disk is read in work_start() workers, a quarter of a
  * megabyte at a time; records come one by one from the loop, oldest first. A consumer that cannot
  * take more pauses the reader: then at most one such piece waits in memory.
  *

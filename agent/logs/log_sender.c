@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "agent/logs/log_dial.h"
 #include "common/disk/reach.h"
@@ -14,6 +13,7 @@
 #include "common/mem.h"
 #include "common/net/stream.h"
 #include "common/tls/tls.h"
+#include "common/work.h"
 
 #define RETRY_MS_FIRST   100
 #define RETRY_MS_MAX     5000
@@ -42,7 +42,6 @@ struct log_sender {
     void (*delivered)(void *arg);
     void *arg;
 
-    uv_work_t work;
     atomic_bool cancels_lookup;
     bool is_looking_up; /* the worker owns the next four */
     struct log_targets targets;
@@ -138,18 +137,17 @@ static int resolve_cancelably(struct log_sender *s)
     return s->lookup_error.code;
 }
 
-static void look_up(uv_work_t *w)
+static void look_up(void *arg)
 {
-    struct log_sender *s = CONTAINER_OF(w, struct log_sender, work);
+    struct log_sender *s = arg;
     s->lookup_rv = resolve_cancelably(s);
     if (s->lookup_rv == 0 && s->config->address.transports == LOG_TRANSPORT_TLS && s->tls == NULL)
         s->lookup_rv = log_dial_tls(s->config, &s->tls, &s->lookup_error);
 }
 
-static void on_looked_up(uv_work_t *w, int status)
+static void on_looked_up(void *arg)
 {
-    struct log_sender *s = CONTAINER_OF(w, struct log_sender, work);
-    (void)status; /* never canceled */
+    struct log_sender *s = arg;
     s->is_looking_up = s->lookups->is_busy = false;
     if (s->lookup_rv < 0 && s->closed == NULL) {
         s->targets.count = 0;
@@ -176,8 +174,7 @@ static void find_targets(struct log_sender *s)
         if (s->lookups->reach == NULL)
             s->lookups->reach = reach_new();
         s->is_looking_up = s->lookups->is_busy = true;
-        int rv = uv_queue_work(loop_uv(s->loop), &s->work, look_up, on_looked_up);
-        assert(rv == 0);
+        work_start(s->loop, WORK_POOL, look_up, on_looked_up, s);
     }
 }
 

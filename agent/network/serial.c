@@ -7,17 +7,17 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 struct serial {
     const struct serial_ops *ops;
     void *arg;
-    uv_thread_t thread;
-    uv_async_t woken; /* the thread has put something into `done`, or has ended */
+    uv_async_t woken; /* the thread has put something into `done` */
 
     uv_mutex_t mutex;
     uv_cond_t work;
-    struct list waiting, done; /* these and the next two are under the mutex */
-    bool closing, ended;
+    struct list waiting, done; /* these and `closing` are under the mutex */
+    bool closing;
 
     void (*closed)(void *arg);
     void *closed_arg;
@@ -33,12 +33,12 @@ static void run_thread(void *arg)
 {
     struct serial *s = arg;
     uv_mutex_lock(&s->mutex);
-    while (!s->ended) {
+    for (bool closing = false; !closing;) {
         while (list_empty(&s->waiting) && !s->closing)
             uv_cond_wait(&s->work, &s->mutex);
         struct list jobs;
         list_init(&jobs);
-        bool closing = s->closing;
+        closing = s->closing;
         if (s->ops->singly && !closing) {
             struct list *first = s->waiting.next; /* there is one: it was waited for */
             list_remove(first);
@@ -55,7 +55,6 @@ static void run_thread(void *arg)
 
         uv_mutex_lock(&s->mutex);
         list_splice(&s->done, &jobs);
-        s->ended = closing;
         uv_async_send(&s->woken);
     }
     uv_mutex_unlock(&s->mutex);
@@ -81,17 +80,19 @@ static void on_woken(uv_async_t *a)
     list_init(&done);
     uv_mutex_lock(&s->mutex);
     list_splice(&done, &s->done);
-    bool ended = s->ended;
     uv_mutex_unlock(&s->mutex);
 
     LIST_FOR_EACH(j, &done, struct serial_job, link) {
         list_remove(&j->link);
         s->ops->done(s->arg, j);
     }
-    if (ended && !uv_is_closing((uv_handle_t *)a)) {
-        uv_thread_join(&s->thread);
-        uv_close((uv_handle_t *)a, on_handle_closed);
-    }
+}
+
+static void on_thread_ended(void *arg)
+{
+    struct serial *s = arg;
+    on_woken(&s->woken); /* closing the handle would drop a wake-up that is still pending */
+    uv_close((uv_handle_t *)&s->woken, on_handle_closed);
 }
 
 /* ---- the front door ---- */
@@ -104,9 +105,9 @@ struct serial *serial_new(struct loop *loop, const struct serial_ops *ops, void 
     list_init(&s->waiting);
     list_init(&s->done);
     if (uv_mutex_init(&s->mutex) != 0 || uv_cond_init(&s->work) != 0 ||
-        uv_async_init(loop_uv(loop), &s->woken, on_woken) != 0 ||
-        uv_thread_create(&s->thread, run_thread, s) != 0)
+        uv_async_init(loop_uv(loop), &s->woken, on_woken) != 0)
         fail_stop("network: cannot start a thread");
+    work_start(loop, WORK_THREAD, run_thread, on_thread_ended, s);
     return s;
 }
 

@@ -1,10 +1,11 @@
-/* serial.h - one thread that works beside the loop, on one job after the other.
+/* serial.h - a queue of jobs for one WORK_THREAD (common/work.h), which lasts until it is closed.
  *
  *     loop:    serial_submit() -> waiting -> [thread: run(all that waits)] -> done() for each
  *
  * What blocks on the kernel runs there, with sockets that stay open, and whatever belongs to the
  * thread needs no lock. It is in the network namespace of who made it. All that waits is taken at
- * once, in the order in which it came, so that jobs may share what is slow. */
+ * once, in the order in which it came, so that jobs may share what is slow. The next job starts
+ * without waiting for a turn of the loop. */
 #ifndef AGENT_NETWORK_SERIAL_H
 #define AGENT_NETWORK_SERIAL_H
 

@@ -13,9 +13,9 @@
 #include "agent/runtime/setup/user.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 struct opening {
-    uv_work_t work;
     struct request *request;
     struct instance *container; /* stays: the caller removes nothing meanwhile */
     const struct container_spec *spec;
@@ -162,9 +162,9 @@ static int find_user(const struct opening *k, int root, struct err *e)
     return 0;
 }
 
-static void open_all(uv_work_t *w)
+static void open_all(void *arg)
 {
-    struct opening *k = CONTAINER_OF(w, struct opening, work);
+    struct opening *k = arg;
     struct access *a = k->a;
     struct err *e = &k->e;
     CLEANUP(closep) int living_root = -1;
@@ -202,10 +202,9 @@ static void take_new(struct opening *k)
     instance_free(c);
 }
 
-static void on_opened(uv_work_t *w, int status)
+static void on_opened(void *arg)
 {
-    CLEANUP(freep) struct opening *k = CONTAINER_OF(w, struct opening, work);
-    (void)status; /* never canceled */
+    CLEANUP(freep) struct opening *k = arg;
     if (k->is_new)
         take_new(k);
     request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
@@ -255,5 +254,5 @@ void runtime_access(struct runtime *rt, const struct container_spec *spec, unsig
                           .pid = info.pid,
                           .is_new = is_new,
                           .a = ret};
-    uv_queue_work(loop_uv(rt->loop), &k->work, open_all, on_opened);
+    work_start(rt->loop, WORK_POOL, open_all, on_opened, k);
 }

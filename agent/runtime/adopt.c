@@ -35,6 +35,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 #define ANSWER_MS     2000 /* for all shims together */
 #define DEATH_MS      500  /* for all that have lost theirs: the node's other tasks wait for us */
@@ -55,7 +56,6 @@ struct found {
 };
 
 struct adopt {
-    uv_work_t work;
     struct request *request;
     struct runtime *rt;
     struct list found;
@@ -365,9 +365,9 @@ static void scan(struct adopt *a, const char *root)
     closedir(dir);
 }
 
-static void run(uv_work_t *w)
+static void run(void *arg)
 {
-    struct adopt *a = CONTAINER_OF(w, struct adopt, work);
+    struct adopt *a = arg;
     scan(a, a->rt->env.data_root);
     if (a->rv == 0)
         scan(a, a->rt->env.exec_root); /* run directories without data: half-made */
@@ -439,11 +439,10 @@ static void take_over(struct runtime *rt, struct found *f)
         kill_begin(c);
 }
 
-static void on_run(uv_work_t *w, int status)
+static void on_run(void *arg)
 {
-    struct adopt *a = CONTAINER_OF(w, struct adopt, work);
+    struct adopt *a = arg;
     struct runtime *rt = a->rt;
-    (void)status;
     while (!list_empty(&a->found)) {
         struct found *f = LIST_FIRST(&a->found, struct found, link);
         list_remove(&f->link);
@@ -463,5 +462,5 @@ void runtime_adopt_all(struct runtime *rt, runtime_cb cb, void *arg)
     a->rt = rt;
     a->request = request_new(rt, cb, arg);
     list_init(&a->found);
-    uv_queue_work(loop_uv(rt->loop), &a->work, run, on_run);
+    work_start(rt->loop, WORK_POOL, run, on_run, a);
 }

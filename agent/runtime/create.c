@@ -12,9 +12,9 @@
 #include "agent/shim/libc/sys.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 struct create {
-    uv_work_t work;
     struct request *request;
     struct instance *container;
     const struct setup_env *env;
@@ -46,9 +46,9 @@ static int check_ids(struct create *k, const struct container_spec *spec)
 
 /* Mounts are checked only after a failure, so a container that can have its own ids pays nothing.
  */
-static void prepare(uv_work_t *w)
+static void prepare(void *arg)
 {
-    struct create *k = CONTAINER_OF(w, struct create, work);
+    struct create *k = arg;
     CLEANUP(cdi_container_done) struct cdi_container with = {0};
     const struct container_spec *spec = &with.spec;
     k->rv = cdi_inject(&with, k->env->cdi_dirs, k->spec, &k->e);
@@ -96,11 +96,10 @@ static void on_created(void *arg, int rv, const struct shim_reply *reply, const 
     }
 }
 
-static void on_prepared(uv_work_t *w, int status)
+static void on_prepared(void *arg)
 {
-    struct create *k = CONTAINER_OF(w, struct create, work);
+    struct create *k = arg;
     struct instance *c = k->container;
-    (void)status; /* never canceled: see prepare() */
     if (k->host_ids_reason != NULL)
         create_use_host_ids(c, STEAL(k->host_ids_reason));
     if (k->rv < 0) {
@@ -235,5 +234,5 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     k->container->phase = PHASE_MAKING;
     instance_take_spec(k->container, spec);
     k->record = k->container->record;
-    uv_queue_work(loop_uv(rt->loop), &k->work, prepare, on_prepared);
+    work_start(rt->loop, WORK_POOL, prepare, on_prepared, k);
 }

@@ -11,9 +11,9 @@
 #include "agent/runtime/setup/idmap.h"
 #include "agent/shim/protocol/report.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 struct exec {
-    uv_work_t work;
     struct runtime *rt;
     char *id;
     struct runtime_exec want; /* what it points to is the caller's, until the callback */
@@ -47,9 +47,9 @@ static void finish(struct exec *x, int rv, const struct runtime_exec_result *res
     runtime_unref(rt);
 }
 
-static void prepare(uv_work_t *w)
+static void prepare(void *arg)
 {
-    struct exec *x = CONTAINER_OF(w, struct exec, work);
+    struct exec *x = arg;
     CLEANUP(freep) char *path = xasprintf("/proc/%d/root", (int)x->pid);
     CLEANUP(closep) int root = -1;
     if (x->rv < 0)
@@ -99,11 +99,10 @@ static void on_reply(void *arg, int rv, const struct shim_reply *reply, const st
     finish(x, rv, &result, e);
 }
 
-static void on_prepared(uv_work_t *w, int status)
+static void on_prepared(void *arg)
 {
-    struct exec *x = CONTAINER_OF(w, struct exec, work);
+    struct exec *x = arg;
     struct instance *c = x->rv == 0 ? instance_find(x->rt, x->id, &x->e) : NULL;
-    (void)status;
     if (x->rv == 0 && (c == NULL || c->shim == NULL || c->phase != PHASE_RUNNING))
         x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is not running", x->id);
     else if (x->rv == 0 && c->paused)
@@ -170,5 +169,5 @@ void runtime_exec(struct runtime *rt, const char *id, const struct runtime_exec 
         x->pid = c->status.pid;
         take_stdio(x);
     }
-    uv_queue_work(loop_uv(rt->loop), &x->work, prepare, on_prepared);
+    work_start(rt->loop, WORK_POOL, prepare, on_prepared, x);
 }

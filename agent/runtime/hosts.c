@@ -12,12 +12,12 @@
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 #define HOSTNAME_FILE_MAX 4096
 #define HOSTS_FILE_MAX    (1u << 20)
 
 struct naming {
-    uv_work_t work;
     struct runtime *rt;
     struct request *request;
     char *data_dir, *ip, *domain;
@@ -108,19 +108,18 @@ static int move_host(const char *data_dir, const char *names, const char *ip, st
     return ftruncate(fd, (off_t)now.len) < 0 ? err_errno(e, errno, "cut %s", path) : 0;
 }
 
-static void run(uv_work_t *w)
+static void run(void *arg)
 {
-    struct naming *n = CONTAINER_OF(w, struct naming, work);
+    struct naming *n = arg;
     n->rv = n->resolv_conf != NULL ? overwrite(n->data_dir, n->resolv_conf, &n->e)
             : n->names != NULL     ? move_host(n->data_dir, n->names, n->ip, &n->e)
                                    : append(n->data_dir, n->ip, n->domain, &n->e);
 }
 
-static void on_run(uv_work_t *w, int status)
+static void on_run(void *arg)
 {
-    struct naming *n = CONTAINER_OF(w, struct naming, work);
+    struct naming *n = arg;
     struct runtime *rt = n->rt;
-    (void)status;
     request_finish(n->request, n->rv, n->rv < 0 ? &n->e : NULL);
     free(n->data_dir);
     free(n->ip);
@@ -152,7 +151,7 @@ void runtime_name_address(struct runtime *rt, const char *id, const char *ip, ru
                          .ip = xstrdup(ip),
                          .domain = xstrdup(c->domainname != NULL ? c->domainname : "")};
     rt->pending++;
-    uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
+    work_start(rt->loop, WORK_POOL, run, on_run, n);
 }
 
 void runtime_move_host(struct runtime *rt, const char *id, const char *names, const char *ip,
@@ -172,7 +171,7 @@ void runtime_move_host(struct runtime *rt, const char *id, const char *names, co
                          .ip = xstrdup(ip),
                          .names = xstrdup(names)};
     rt->pending++;
-    uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
+    work_start(rt->loop, WORK_POOL, run, on_run, n);
 }
 
 void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *text, runtime_cb cb,
@@ -189,5 +188,5 @@ void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *tex
     *n = (struct naming){
         .rt = rt, .request = r, .data_dir = xstrdup(c->data_dir), .resolv_conf = xstrdup(text)};
     rt->pending++;
-    uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
+    work_start(rt->loop, WORK_POOL, run, on_run, n);
 }

@@ -55,7 +55,6 @@ struct runtime {
     void *on_exit_arg;
 
     bool trash_running, trash_again;
-    uv_work_t trash_work;
 
     size_t pending; /* workers and closing clients that still refer to us */
     bool closing;

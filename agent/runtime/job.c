@@ -3,21 +3,21 @@
 
 #include "agent/runtime/instance.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 static void begin(struct job *j);
 
-static void on_work(uv_work_t *w)
+static void on_work(void *arg)
 {
-    struct job *j = CONTAINER_OF(w, struct job, work);
+    struct job *j = arg;
     j->run(j);
 }
 
-static void on_worked(uv_work_t *w, int status)
+static void on_worked(void *arg)
 {
-    struct job *j = CONTAINER_OF(w, struct job, work);
+    struct job *j = arg;
     struct runtime *rt = j->rt;
     CLEANUP(freep) char *id = STEAL(j->id);
-    (void)status; /* never canceled */
     map_dels(&rt->jobs, id);
     if (j->next != NULL)
         begin(j->next);
@@ -28,7 +28,7 @@ static void on_worked(uv_work_t *w, int status)
 static void begin(struct job *j)
 {
     map_sets(&j->rt->jobs, j->id, j);
-    uv_queue_work(loop_uv(j->rt->loop), &j->work, on_work, on_worked);
+    work_start(j->rt->loop, WORK_POOL, on_work, on_worked, j);
 }
 
 void job_queue(struct runtime *rt, const char *id, struct job *j, void (*run)(struct job *j),

@@ -4,13 +4,11 @@
 #define AGENT_RUNTIME_JOB_H
 
 #include <stddef.h>
-#include <uv.h>
 
 struct runtime;
 
 /* Embedded in its owner. */
 struct job {
-    uv_work_t work;
     struct runtime *rt;
     char *id;
     struct job *next;

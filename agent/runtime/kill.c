@@ -9,11 +9,11 @@
 #include "agent/runtime/instance.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 #define CLEAR_MS 10000
 
 struct killing {
-    uv_work_t work;
     struct runtime *rt;
     char *id, *cgroup_path;
     struct shim_client *shim; /* who waits for its answers hears them after the end, too; NULL: it
@@ -22,9 +22,9 @@ struct killing {
     struct err e;
 };
 
-static void run(uv_work_t *w)
+static void run(void *arg)
 {
-    struct killing *k = CONTAINER_OF(w, struct killing, work);
+    struct killing *k = arg;
     k->rv = cgroup_clear(k->rt->env.cgroups, k->cgroup_path, CLEAR_MS, &k->e);
 }
 
@@ -39,12 +39,11 @@ static void set_exited(struct instance *c, const struct killing *k)
     instance_set_exited(c);
 }
 
-static void on_run(uv_work_t *w, int status)
+static void on_run(void *arg)
 {
-    struct killing *k = CONTAINER_OF(w, struct killing, work);
+    struct killing *k = arg;
     struct runtime *rt = k->rt;
     struct instance *c = map_gets(&rt->containers, k->id);
-    (void)status;
     if (k->shim != NULL)
         shim_client_close(k->shim, runtime_client_closed, rt);
     /* It may be on its way out meanwhile, or gone. If we are, the next runtime finds it dead. */
@@ -67,5 +66,5 @@ void kill_begin(struct instance *c)
                           .cgroup_path = xstrdup(c->cgroup_path),
                           .shim = STEAL(c->shim)};
     c->rt->pending++;
-    uv_queue_work(loop_uv(c->rt->loop), &k->work, run, on_run);
+    work_start(c->rt->loop, WORK_POOL, run, on_run, k);
 }

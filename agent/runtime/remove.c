@@ -19,6 +19,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 #define GROUP_TRIES 2000 /* ms, with the pauses below */
 
@@ -102,9 +103,9 @@ int remove_run(const struct setup_env *env, const char *id, int shim_pidfd, stru
     return rv == 0 ? remove_run_dir(env, id, e) : rv;
 }
 
-static void empty(uv_work_t *w)
+static void empty(void *arg)
 {
-    struct runtime *rt = CONTAINER_OF(w, struct runtime, trash_work);
+    struct runtime *rt = arg;
     struct err e;
     CLEANUP(freep) char *path = xasprintf("%s/trash", rt->env.data_root);
     DIR *dir = opendir(path);
@@ -121,10 +122,9 @@ static void empty(uv_work_t *w)
 /* ---- on the loop ------------------------------------------------------------------------------
  */
 
-static void on_emptied(uv_work_t *w, int status)
+static void on_emptied(void *arg)
 {
-    struct runtime *rt = CONTAINER_OF(w, struct runtime, trash_work);
-    (void)status;
+    struct runtime *rt = arg;
     rt->trash_running = false;
     if (rt->trash_again && !rt->closing)
         trash_empty(rt);
@@ -139,11 +139,10 @@ void trash_empty(struct runtime *rt)
         return;
     rt->trash_running = true;
     rt->pending++;
-    uv_queue_work(loop_uv(rt->loop), &rt->trash_work, empty, on_emptied);
+    work_start(rt->loop, WORK_POOL, empty, on_emptied, rt);
 }
 
 struct removal {
-    uv_work_t work;
     struct instance *container;
     struct request *request; /* NULL: nobody waits */
     int pidfd;
@@ -153,21 +152,20 @@ struct removal {
     struct err remove_error;
 };
 
-static void run(uv_work_t *w)
+static void run(void *arg)
 {
-    struct removal *k = CONTAINER_OF(w, struct removal, work);
+    struct removal *k = arg;
     k->removed =
         remove_all(&k->container->rt->env, k->container->record.id, k->pidfd, &k->remove_error);
     if (k->removed == 0 && k->container->record.run > 0) /* no power cut brings it back */
         k->removed = state_sync_list(k->container->data_dir, &k->remove_error);
 }
 
-static void on_run(uv_work_t *w, int status)
+static void on_run(void *arg)
 {
-    struct removal *k = CONTAINER_OF(w, struct removal, work);
+    struct removal *k = arg;
     struct instance *c = k->container;
     struct runtime *rt = c->rt;
-    (void)status;
     closep(&k->pidfd);
     if (k->removed < 0)
         log_warn("container %s: not fully removed: %s -> the next start tries again", c->record.id,
@@ -198,7 +196,7 @@ void remove_begin(struct instance *c, struct request *r, int rv, const struct er
     if (c->shim != NULL)
         k->pidfd = fcntl(shim_client_pidfd(c->shim), F_DUPFD_CLOEXEC, 3);
     c->rt->pending++;
-    uv_queue_work(loop_uv(c->rt->loop), &k->work, run, on_run);
+    work_start(c->rt->loop, WORK_POOL, run, on_run, k);
 }
 
 void runtime_remove(struct runtime *rt, const char *id, runtime_cb cb, void *arg)

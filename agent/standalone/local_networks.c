@@ -2,7 +2,6 @@
  * time, in a worker; what changes meanwhile goes with the next. */
 #include "agent/standalone/local_networks.h"
 
-#include <assert.h>
 #include <fcntl.h>
 
 #include "agent/network/overlay/gateway/host_destinations.h"
@@ -13,6 +12,7 @@
 #include "common/disk/checksum.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 #include "proto/message.h"
 #include "proto/network/network_driver.h"
 
@@ -112,7 +112,6 @@ void locals_done(struct standalones *set)
 }
 
 struct writing {
-    uv_work_t work;
     struct standalones *set;
     char *path;
     struct buf bytes;
@@ -124,19 +123,18 @@ struct writing {
 
 static void save(struct standalones *set);
 
-static void write_file(uv_work_t *work)
+static void write_file(void *arg)
 {
-    struct writing *w = CONTAINER_OF(work, struct writing, work);
+    struct writing *w = arg;
     w->rv = checksum_write_file(AT_FDCWD, w->path, CHECKSUM_PROTOBUF, w->bytes.data, w->bytes.len,
                                 &w->e);
 }
 
-static void on_written(uv_work_t *work, int status)
+static void on_written(void *arg)
 {
-    CLEANUP(freep) struct writing *w = CONTAINER_OF(work, struct writing, work);
+    CLEANUP(freep) struct writing *w = arg;
     struct standalones *set = w->set;
     struct locals *l = &set->locals;
-    (void)status; /* nobody cancels it */
     for (size_t i = 0; i < w->n_new; i++) {
         if (w->rv < 0) {
             drop(l, l->n_made);
@@ -173,8 +171,7 @@ static void save(struct standalones *set)
         &file, buf_reserve(&w->bytes, local_networks__get_packed_size(&file) + 1));
     l->is_saving = true;
     set->runner->n_working++;
-    int rv = uv_queue_work(loop_uv(set->runner->loop), &w->work, write_file, on_written);
-    assert(rv == 0);
+    work_start(set->runner->loop, WORK_POOL, write_file, on_written, w);
 }
 
 int local_networks_await(struct standalones *set, struct waiter *w)

@@ -11,6 +11,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 #include "proto/message.h"
 #include "proto/spec/spec_json.h"
 
@@ -126,7 +127,6 @@ int standalone_load_all(struct standalones *set,
 /* ---------------------------------------------------------------- writing */
 
 struct writing {
-    uv_work_t work;
     struct container *container;
     char *dir;
     struct buf bytes;
@@ -134,9 +134,9 @@ struct writing {
     struct err e;
 };
 
-static void write_file(uv_work_t *work)
+static void write_file(void *arg)
 {
-    struct writing *w = CONTAINER_OF(work, struct writing, work);
+    struct writing *w = arg;
     CLEANUP(freep) char *path = xasprintf("%s/%s", w->dir, w->container->id);
     if (fs_mkdirs(w->dir, 0700, &w->e) == 0 &&
         checksum_write_file(AT_FDCWD, path, CHECKSUM_PROTOBUF, w->bytes.data, w->bytes.len,
@@ -144,9 +144,9 @@ static void write_file(uv_work_t *work)
         w->e.code = 0;
 }
 
-static void delete_file(uv_work_t *work)
+static void delete_file(void *arg)
 {
-    struct writing *w = CONTAINER_OF(work, struct writing, work);
+    struct writing *w = arg;
     CLEANUP(closep) int dir = open(w->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir >= 0 && unlinkat(dir, w->container->id, 0) == 0)
         (void)fs_sync_dir(dir, &w->e); /* `e` tells */
@@ -170,12 +170,11 @@ static void saved(struct standalone *s, const struct err *e)
     standalone_advance(s);
 }
 
-static void on_written(uv_work_t *work, int status)
+static void on_written(void *arg)
 {
-    struct writing *w = CONTAINER_OF(work, struct writing, work);
+    struct writing *w = arg;
     struct container *c = w->container;
     struct runner *r = c->runner; /* it stays while it has work */
-    (void)status;                 /* nobody cancels it */
     if (w->deleted == NULL)
         saved(standalone_of(c), &w->e); /* also while the runner closes, which waits for the next */
     else if (!container_is_dead(c))
@@ -187,14 +186,13 @@ static void on_written(uv_work_t *work, int status)
     container_unref(c);
 }
 
-static void begin(struct standalone *s, struct writing *w, uv_work_cb run)
+static void begin(struct standalone *s, struct writing *w, void (*run)(void *arg))
 {
     struct runner *r = s->container->runner;
     w->container = container_ref(s->container);
     w->dir = dir_of(r);
     r->n_working++;
-    int rv = uv_queue_work(loop_uv(r->loop), &w->work, run, on_written);
-    assert(rv == 0);
+    work_start(r->loop, WORK_POOL, run, on_written, w);
 }
 
 void standalone_save(struct standalone *s)

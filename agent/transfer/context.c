@@ -6,7 +6,7 @@
 #include "agent/volume/volume.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 
 struct held_work {
     struct transfer_context *context;
@@ -53,7 +53,7 @@ void context_work(struct transfer_context *c, void (*run)(void *arg), void (*don
     struct held_work *w = xmalloc(sizeof(*w));
     *w = (struct held_work){c, run, done, arg};
     context_hold(c);
-    thread_work_start(c->opt.loop, run_work, on_work_done, w);
+    work_start(c->opt.loop, WORK_THREAD, run_work, on_work_done, w);
 }
 
 static void sweep(void *volumes)

@@ -10,6 +10,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/work.h"
 #include "proto/admission/rules.h"
 #include "proto/message.h"
 #include "proto/trust/policy.h"
@@ -95,9 +96,9 @@ static int write_file(int dirfd, const char *name, const struct buf *content, st
     return fs_sync_dir(dirfd, e);
 }
 
-static void write_files(struct work *w)
+static void write_files(void *arg)
 {
-    struct trust_storage *s = CONTAINER_OF(w, struct trust_storage, work);
+    struct trust_storage *s = arg;
     struct err *e = &s->write_error;
     *e = (struct err){0};
     if (fs_mkdirs(s->dir, 0700, e) < 0)
@@ -112,9 +113,9 @@ static void write_files(struct work *w)
 
 static void advance(struct trust_storage *s);
 
-static void on_written(struct work *w)
+static void on_written(void *arg)
 {
-    struct trust_storage *s = CONTAINER_OF(w, struct trust_storage, work);
+    struct trust_storage *s = arg;
     s->is_writing = false;
     buf_done(&s->policy_to_write);
     buf_done(&s->evidence_to_write);
@@ -139,7 +140,7 @@ static void advance(struct trust_storage *s)
         if (s->packed_admission.len > 0)
             buf_add(&s->admission_to_write, s->packed_admission.data, s->packed_admission.len);
         message_pack(&s->evidence->base, &s->evidence_to_write);
-        work_start(&s->work, s->loop, write_files, on_written);
+        work_start(s->loop, WORK_LIMITED, write_files, on_written, s);
     } else if (s->closed != NULL) {
         timer_stop(&s->retry);
         message_freep(&s->policy);

@@ -11,7 +11,6 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "common/loop.h"
-#include "common/work.h"
 #include "proto/admission.pb-c.h"
 #include "proto/trust.pb-c.h"
 
@@ -30,7 +29,6 @@ struct trust_storage {
     struct buf packed_policy, packed_admission;
     bool is_dirty, is_writing;
     struct timer retry;
-    struct work work;
     struct buf policy_to_write, evidence_to_write,
         admission_to_write; /* these four are the worker's */
     struct err write_error;

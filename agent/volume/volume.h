@@ -12,7 +12,7 @@
  *
  * Nearly every call blocks, and may come from any thread. No lock is held while a server or a
  * plugin is waited for. Calls that take `cancel` may wait for minutes: run them on a thread of
- * their own (common/thread_work.h). They return ERR_CANCELED soon after it is set; NULL is allowed.
+ * their own (WORK_THREAD). They return ERR_CANCELED soon after it is set; NULL is allowed.
  */
 #ifndef AGENT_VOLUME_VOLUME_H
 #define AGENT_VOLUME_VOLUME_H

@@ -31,22 +31,21 @@ struct gateway {
 /* A request that waits for a new connection. Connecting blocks, so it runs in the pool, whose
  * threads stay: ssh ends with the thread that started it. */
 struct dial {
-    struct work work;
     struct gateway *gateway;
     struct http_request *request;
     int fd, rv;
     struct err err;
 };
 
-static void dial(struct work *w)
+static void dial(void *arg)
 {
-    struct dial *d = CONTAINER_OF(w, struct dial, work);
+    struct dial *d = arg;
     d->rv = client_dial(d->gateway->client, &d->fd, &d->err);
 }
 
-static void on_dialed(struct work *w)
+static void on_dialed(void *arg)
 {
-    CLEANUP(freep) struct dial *d = CONTAINER_OF(w, struct dial, work);
+    CLEANUP(freep) struct dial *d = arg;
     struct gateway *g = d->gateway;
     if (d->rv < 0) {
         http_reply_error(d->request, 503, d->err.msg);
@@ -82,7 +81,7 @@ static void on_request(struct http_request *r, void *arg)
     }
     struct dial *d = xmalloc(sizeof(*d));
     *d = (struct dial){.gateway = g, .request = r, .fd = -1};
-    work_start(&d->work, g->loop, dial, on_dialed);
+    work_start(g->loop, WORK_LIMITED, dial, on_dialed, d);
 }
 
 /* The port is not compared: it differs behind `ssh -L`. */

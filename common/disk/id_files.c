@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "common/disk/checksum.h"
 #include "common/fs.h"
@@ -16,6 +15,7 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/work.h"
 
 #define RETRY_MS   1000
 #define NAME_BYTES 64
@@ -37,7 +37,6 @@ struct id_files {
     struct list waiting;
     struct list working; /* the worker's alone while it works */
     struct err error;    /* of the first that failed */
-    uv_work_t work;
     bool is_working;
     struct timer retry;
 
@@ -89,8 +88,9 @@ static void make_name(char ret[NAME_BYTES], struct id id, const char *suffix)
 /* ---------------------------------------------------------------- writing */
 
 /* In the worker: touches nothing but the jobs in `working`. */
-static void work(struct id_files *f)
+static void work(void *arg)
 {
+    struct id_files *f = arg;
     f->error = (struct err){0};
     LIST_FOR_EACH(j, &f->working, struct job, link) {
         struct err e = {0};
@@ -108,8 +108,9 @@ static void work(struct id_files *f)
 static void advance(struct id_files *f);
 
 /* Back in the loop: what failed waits again, unless newer content has come for it. */
-static void on_worked(struct id_files *f)
+static void on_worked(void *arg)
 {
+    struct id_files *f = arg;
     f->is_working = false;
     LIST_FOR_EACH(j, &f->working, struct job, link) {
         if (j->rv == 0 || f->last_try || map_gets(&f->by_name, j->name) != NULL) {
@@ -129,17 +130,6 @@ static void on_worked(struct id_files *f)
     }
 }
 
-static void on_work(uv_work_t *w)
-{
-    work(CONTAINER_OF(w, struct id_files, work));
-}
-
-static void on_work_done(uv_work_t *w, int status)
-{
-    (void)status; /* never cancelled */
-    on_worked(CONTAINER_OF(w, struct id_files, work));
-}
-
 static void advance(struct id_files *f)
 {
     if (f->is_working || timer_running(&f->retry))
@@ -153,10 +143,8 @@ static void advance(struct id_files *f)
     map_done(&f->by_name, NULL);
     map_init(&f->by_name, 0);
     f->is_working = true;
-    uv_loop_t *uv = loop_uv(f->loop);
-    if (uv != NULL) {
-        int rv = uv_queue_work(uv, &f->work, on_work, on_work_done);
-        assert(rv == 0);
+    if (loop_uv(f->loop) != NULL) {
+        work_start(f->loop, WORK_POOL, work, on_worked, f);
     } else {
         work(f);
         on_worked(f);

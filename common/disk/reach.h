@@ -5,7 +5,7 @@
  * his patience; who asks for the same path while that thread is still away finds no new patience
  * and loses no other thread. libuv's pool has few, and everybody's files wait for them.
  *
- * Blocks: call it in a worker. From any thread. */
+ * Blocks: call it in a run() of work.h, which itself is never abandoned. From any thread. */
 #ifndef COMMON_REACH_H
 #define COMMON_REACH_H
 

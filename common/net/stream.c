@@ -222,16 +222,15 @@ void stream_connected(struct stream *s)
  * millisecond, and after a failover all agents come at once. The session is the worker's until
  * on_shaken(); meanwhile nothing is read from the peer. */
 struct handshake {
-    struct work work;
     struct stream *stream;
     struct tls_session *tls;
     int rv;
     struct err e;
 };
 
-static void on_shake(struct work *w)
+static void on_shake(void *arg)
 {
-    struct handshake *h = CONTAINER_OF(w, struct handshake, work);
+    struct handshake *h = arg;
     h->rv = tls_session_handshake(h->tls, &h->e);
 }
 
@@ -246,9 +245,9 @@ static void handshake_took_a_step(struct stream *s, int rv, const struct err *e)
     }
 }
 
-static void on_shaken(struct work *w)
+static void on_shaken(void *arg)
 {
-    struct handshake *h = CONTAINER_OF(w, struct handshake, work);
+    struct handshake *h = arg;
     struct stream *s = h->stream;
     s->shaking = NULL;
     if (s->state == STREAM_HANDSHAKING) /* else it was closed meanwhile */
@@ -270,7 +269,7 @@ static void handshake(struct stream *s)
     s->shaking = xcalloc(1, sizeof(*s->shaking));
     s->shaking->stream = s;
     s->shaking->tls = s->tls;
-    work_start_short(&s->shaking->work, s->loop, on_shake, on_shaken);
+    work_start(s->loop, WORK_SHORT, on_shake, on_shaken, s->shaking);
 }
 
 void stream_advance(struct stream *s)

@@ -7,7 +7,7 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 #include "manager/store/store.h"
 
 #define CATCH_UP_MS  2000  /* after a start or an election, until the store is current */
@@ -104,7 +104,7 @@ static void on_encoded(void *arg, int rv, struct buf *file, const struct err *e)
     b->job.file = *file;
     *file = (struct buf){0};
     b->step = WRITING;
-    thread_work_start(b->loop, run_write, on_written, b);
+    work_start(b->loop, WORK_THREAD, run_write, on_written, b);
 }
 
 static void begin_backup(struct backup_schedule *b, const BackupSchedule *s)
@@ -175,7 +175,7 @@ static void on_timer(struct timer *t)
     b->job.now_ns = loop_wall_ns(b->loop);
     b->job.error = (struct err){0};
     b->step = LISTING;
-    thread_work_start(b->loop, run_list, on_listed, b);
+    work_start(b->loop, WORK_THREAD, run_list, on_listed, b);
 }
 
 static void on_reset(struct store_watcher *w)

@@ -205,7 +205,7 @@ struct listeners {
     HostPorts *now;
     struct timer timer;
 
-    struct work work; /* what follows is its own while it looks */
+    /* The worker's while `is_looking`. */
     uint64_t sum;
     HostPorts *news;
     int rv;
@@ -217,9 +217,9 @@ struct listeners {
     void *closed_arg;
 };
 
-static void look(struct work *w)
+static void look(void *arg)
 {
-    struct listeners *l = CONTAINER_OF(w, struct listeners, work);
+    struct listeners *l = arg;
     l->rv = listeners_read(l->cgroup_parent, &l->sum, &l->news, &l->e);
 }
 
@@ -235,9 +235,9 @@ static bool is_same(const HostPorts *a, const HostPorts *b)
     return memcmp(pa, pb, n) == 0;
 }
 
-static void on_looked(struct work *w)
+static void on_looked(void *arg)
 {
-    struct listeners *l = CONTAINER_OF(w, struct listeners, work);
+    struct listeners *l = arg;
     HostPorts *news = STEAL(l->news);
     l->is_looking = false;
     if (l->rv < 0 && !l->has_failed)
@@ -264,7 +264,7 @@ static void on_timer(struct timer *t)
     if (l->is_looking)
         return;
     l->is_looking = true;
-    work_start(&l->work, l->loop, look, on_looked);
+    work_start(l->loop, WORK_LIMITED, look, on_looked, l);
 }
 
 static void on_finish(struct defer *d)

@@ -56,9 +56,8 @@ struct manager_process {
     void (*keys_cb)(void *arg, int rv, const struct err *e);
     void (*stopped)(void *arg);
 
-    size_t n_alive;    /* connections and a process that libuv still holds */
-    struct work sweep; /* of directories that were moved aside before the last one */
-    bool sweeping;
+    size_t n_alive; /* connections and a process that libuv still holds */
+    bool sweeping;  /* directories that were moved aside before the last one */
     bool keeps_as_damaged;
 
     bool closing;
@@ -590,14 +589,14 @@ void manager_process_close(struct manager_process *m, void (*closed)(void *arg),
 
 /* --- moving the raft directory aside ---------------------------------------------------------- */
 
-static void sweep_run(struct work *w)
+static void sweep_run(void *arg)
 {
-    aside_sweep(CONTAINER_OF(w, struct manager_process, sweep)->state_dir);
+    aside_sweep(((struct manager_process *)arg)->state_dir);
 }
 
-static void sweep_done(struct work *w)
+static void sweep_done(void *arg)
 {
-    struct manager_process *m = CONTAINER_OF(w, struct manager_process, sweep);
+    struct manager_process *m = arg;
     m->sweeping = false;
     m->n_alive--;
     manager_process_finish_close(m);
@@ -620,7 +619,7 @@ int manager_process_move_aside(struct manager_process *m, struct err *e)
     if (!m->sweeping) { /* else what it misses goes the next time */
         m->sweeping = true;
         m->n_alive++;
-        work_start(&m->sweep, m->loop, sweep_run, sweep_done);
+        work_start(m->loop, WORK_LIMITED, sweep_run, sweep_done, m);
     }
     return 0;
 }

@@ -10,7 +10,7 @@
 #include "agent/swarm-build/buildkit/sync.h"
 #include "agent/swarm-build/buildkit/tunnel.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 
 /* clang-format off */
 static const struct kind {
@@ -95,7 +95,7 @@ struct transfer *transfer_start(struct loop *loop, struct grpc_conn *session,
                            .arg = arg};
     t->tunnel = tunnel_start(loop, session, t->kind->method, metadata, fds[0], t->kind->mode,
                              on_tunnel_done, t);
-    thread_work_start(loop, run, on_thread_done, t);
+    work_start(loop, WORK_THREAD, run, on_thread_done, t);
     return t;
 }
 

@@ -18,8 +18,8 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
 #include "common/utf8.h"
+#include "common/work.h"
 
 #define INDEX_VERSION         1
 #define DESCRIPTION_CHARS_MAX 200
@@ -217,7 +217,7 @@ void cache_save(struct cache *c)
             json_array_append_new(w->records, cache_record_json(r));
     c->is_saving = true;
     c->is_touched = false;
-    thread_work_start(c->loop, write_index, on_index_written, w);
+    work_start(c->loop, WORK_THREAD, write_index, on_index_written, w);
 }
 
 bool cache_flush(struct cache *c, uint64_t version)
@@ -405,7 +405,7 @@ static void delete_next(struct cache *c)
     *b = (struct dir_batch){.cache = c, .paths = STEAL(c->trash)};
     c->n_trash = 0;
     c->is_deleting = true;
-    thread_work_start(c->loop, delete_dirs, on_deleted, b);
+    work_start(c->loop, WORK_THREAD, delete_dirs, on_deleted, b);
 }
 
 /* Without its name a half-deleted directory cannot be taken for a whole one after a crash. */
@@ -462,7 +462,7 @@ void cache_measure(struct cache *c)
     }
     c->is_measuring = n > 0;
     if (c->is_measuring)
-        thread_work_start(c->loop, measure_dirs, on_measured, b);
+        work_start(c->loop, WORK_THREAD, measure_dirs, on_measured, b);
     else
         batch_free(b);
 }

@@ -8,7 +8,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 
 /* True: the build's operation is over, and went well. */
 static bool has_succeeded(struct build *b)
@@ -147,7 +147,7 @@ static void on_config_written(void *arg)
 void result_write_config(struct build *b)
 {
     operation_begin(&b->op, NULL);
-    thread_work_start(b->engine->loop, write_config, on_config_written, b);
+    work_start(b->engine->loop, WORK_THREAD, write_config, on_config_written, b);
 }
 
 static void record(struct build *b, json_t *layers)

@@ -10,7 +10,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
+#include "common/work.h"
 
 #define FDS_MAX         3
 #define REMOVE_ATTEMPTS 20
@@ -191,7 +191,7 @@ static void on_removed(void *arg)
 void files_workspace_advance(struct files_workspace *w)
 {
     if (w->is_closing && list_empty(&w->ops))
-        thread_work_start(w->loop, remove_in_thread, on_removed, w);
+        work_start(w->loop, WORK_THREAD, remove_in_thread, on_removed, w);
 }
 
 void files_workspace_close(struct files_workspace *w, void (*closed)(void *arg), void *arg)

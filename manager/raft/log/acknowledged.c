@@ -9,10 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/work.h"
 #include "manager/raft/log/segment.h"
 
 #define MAGIC          UINT64_C(0x314b434154464152) /* "RAFTACK1" */
@@ -87,7 +87,6 @@ static int sync_record(struct acknowledged_io *a)
 
 /* May outlive its owner, and so has its own descriptor. */
 struct record_sync {
-    uv_work_t req;
     struct acknowledged_io *a; /* NULL: gone */
     int fd;
 };
@@ -103,15 +102,14 @@ static void note_change(struct acknowledged_io *a)
         timer_start(&a->sync_timer, SYNC_DELAY_MS);
 }
 
-static void run_sync(uv_work_t *req)
+static void run_sync(void *arg)
 {
-    (void)fdatasync(CONTAINER_OF(req, struct record_sync, req)->fd); /* an older record is valid */
+    (void)fdatasync(((struct record_sync *)arg)->fd); /* an older record is valid */
 }
 
-static void on_synced(uv_work_t *req, int status)
+static void on_synced(void *arg)
 {
-    (void)status; /* it is never canceled */
-    CLEANUP(freep) struct record_sync *sync = CONTAINER_OF(req, struct record_sync, req);
+    CLEANUP(freep) struct record_sync *sync = arg;
     closep(&sync->fd);
     if (sync->a == NULL)
         return;
@@ -120,7 +118,7 @@ static void on_synced(uv_work_t *req, int status)
         note_change(sync->a);
 }
 
-/* Not work_start(): this must not wait behind computations. */
+/* Not WORK_LIMITED: this must not wait behind computations. */
 static void on_sync_timer(struct timer *t)
 {
     struct acknowledged_io *a = CONTAINER_OF(t, struct acknowledged_io, sync_timer);
@@ -133,8 +131,7 @@ static void on_sync_timer(struct timer *t)
     a->is_dirty = false;
     a->sync = xmalloc(sizeof(*a->sync));
     *a->sync = (struct record_sync){.a = a, .fd = fd};
-    int rv = uv_queue_work(loop_uv(t->loop), &a->sync->req, run_sync, on_synced);
-    assert(rv == 0);
+    work_start(t->loop, WORK_POOL, run_sync, on_synced, a->sync);
 }
 
 /* Takes the last command of `entries`, whose first has the index `first`, as the marked one. */

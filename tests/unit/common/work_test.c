@@ -12,9 +12,9 @@ static pthread_t loop_thread;
 static atomic_uint running, most, ran;
 static unsigned done_count, done_elsewhere;
 
-static void run(struct work *w)
+static void run(void *arg)
 {
-    (void)w;
+    (void)arg;
     unsigned now = atomic_fetch_add(&running, 1) + 1, seen = atomic_load(&most);
     while (now > seen && !atomic_compare_exchange_weak(&most, &seen, now))
         continue;
@@ -24,20 +24,19 @@ static void run(struct work *w)
     atomic_fetch_sub(&running, 1);
 }
 
-static void done(struct work *w)
+static void done(void *arg)
 {
-    (void)w;
+    (void)arg;
     done_count++;
     done_elsewhere += !pthread_equal(pthread_self(), loop_thread);
 }
 
 START_TEST(works_run_on_other_threads_few_at_a_time_and_end_on_the_loop)
 {
-    static struct work works[WORKS];
     net_start();
     loop_thread = pthread_self();
     for (size_t i = 0; i < WORKS; i++)
-        work_start(&works[i], loop, run, done);
+        work_start(loop, WORK_LIMITED, run, done, NULL);
     ck_assert_uint_eq(done_count, 0); /* never from inside the call */
     run_until(done_count == WORKS);
     ck_assert_uint_eq(atomic_load(&ran), WORKS);
@@ -47,18 +46,22 @@ START_TEST(works_run_on_other_threads_few_at_a_time_and_end_on_the_loop)
 }
 END_TEST
 
-static void free_and_count(struct work *w)
+static void free_and_count(void *arg)
 {
-    free(w);
+    free(arg);
     done_count++;
 }
 
-START_TEST(a_work_may_be_freed_by_its_done)
+START_TEST(in_every_lane_done_may_free_the_argument)
 {
+    static const enum work_lane lanes[] = {WORK_POOL, WORK_LIMITED, WORK_SHORT, WORK_SHORT,
+                                           WORK_THREAD};
     net_start();
     for (size_t i = 0; i < WORKS; i++)
-        work_start(xcalloc(1, sizeof(struct work)), loop, run, free_and_count);
+        work_start(loop, lanes[i % (sizeof(lanes) / sizeof(lanes[0]))], run, free_and_count,
+                   xmalloc(1));
     run_until(done_count == WORKS);
+    ck_assert_uint_eq(atomic_load(&ran), WORKS);
     net_stop();
 }
 END_TEST
@@ -68,7 +71,7 @@ START_TEST(short_works_need_far_fewer_turns_than_they_are)
     unsigned busy_turns = 0;
     net_start();
     for (size_t i = 0; i < WORKS; i++)
-        work_start_short(xcalloc(1, sizeof(struct work)), loop, run, free_and_count);
+        work_start(loop, WORK_SHORT, run, done, NULL);
     while (done_count < WORKS) {
         unsigned before = done_count;
         uv_run(&uv, UV_RUN_ONCE);
@@ -80,5 +83,29 @@ START_TEST(short_works_need_far_fewer_turns_than_they_are)
 }
 END_TEST
 
+static void wait_for_post(void *semaphore)
+{
+    uv_sem_wait(semaphore);
+}
+
+START_TEST(the_pool_is_free_while_limited_work_and_threads_wait)
+{
+    uv_sem_t go;
+    net_start();
+    ck_assert_int_eq(uv_sem_init(&go, 0), 0);
+    for (size_t i = 0; i < WORKS; i++)
+        work_start(loop, i % 2 == 0 ? WORK_LIMITED : WORK_THREAD, wait_for_post, done, &go);
+    work_start(loop, WORK_POOL, run, done, NULL);
+    run_until(done_count == 1);
+    ck_assert_uint_eq(atomic_load(&ran), 1);
+    for (size_t i = 0; i < WORKS; i++)
+        uv_sem_post(&go);
+    run_until(done_count == WORKS + 1);
+    uv_sem_destroy(&go);
+    net_stop();
+}
+END_TEST
+
 UNIT_MAIN("common/work", works_run_on_other_threads_few_at_a_time_and_end_on_the_loop,
-          a_work_may_be_freed_by_its_done, short_works_need_far_fewer_turns_than_they_are)
+          in_every_lane_done_may_free_the_argument, short_works_need_far_fewer_turns_than_they_are,
+          the_pool_is_free_while_limited_work_and_threads_wait)
