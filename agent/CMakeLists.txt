@@ -3,6 +3,7 @@
 # static (musl), without malloc.
 set(D ${CMAKE_CURRENT_SOURCE_DIR})
 folder(agent_runtime ${D}/runtime LINK proto common PkgConfig::SECCOMP PkgConfig::CAPNG)
+folder(agent_sandbox ${D}/sandbox LINK common PkgConfig::SECCOMP)
 add_subdirectory(swarm-image)
 add_subdirectory(swarm-build)
 add_subdirectory(probe)
@@ -22,7 +23,7 @@ folder(agent_container ${D}/container
 folder(agent_executor ${D}/executor LINK agent_container agent_secret agent_task proto common)
 folder(agent_standalone ${D}/standalone LINK agent_container agent_task proto common)
 folder(agent_builder ${D}/builder LINK agent_standalone proto common)
-folder(agent_transfer ${D}/transfer LINK agent_volume proto common PkgConfig::SECCOMP)
+folder(agent_transfer ${D}/transfer LINK agent_sandbox agent_volume proto common)
 folder(agent_peers ${D}/peers LINK agent_image agent_transfer proto common)
 folder(agent_task ${D}/task LINK proto common)
 folder(agent_session ${D}/session LINK proto common)

@@ -1,18 +1,39 @@
 /* main.c - swarm-probe: one check of one container. report.h says how it is run. */
 #include <errno.h>
+#include <sched.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/probe/confine.h"
 #include "agent/probe/knock.h"
 #include "agent/probe/reply.h"
+#include "agent/sandbox/sandbox.h"
 #include "common/mem.h"
 #include "proto/gate/probe_target.h"
 
 #define USAGE                                                                                      \
     "Usage: swarm-probe URL REACH PATIENCE_MS [EXPRESSION]\n\nChecks a port of a container for "   \
     "swarmd, which starts it; do not run it by hand.\n"
+
+static int confine_to_network(int netns_fd, struct err *e)
+{
+    pid_t parent = getppid();
+    if (setns(netns_fd, CLONE_NEWNET) < 0)
+        return err_errno(e, errno, "enter the container's network namespace");
+    if (close_range(STDERR_FILENO + 1, ~0u, 0) < 0)
+        return err_errno(e, errno, "close_range");
+    if (sandbox_drop_rights(SANDBOX_PROBE, e) < 0)
+        return e->code;
+    return getppid() == parent ? 0 : err_set(e, ERR_CANCELED, "swarmd is gone");
+}
+
+/* Afterwards the connection is SANDBOX_FIRST_FD, the only descriptor that can be read. */
+static int confine_to_connection(int fd, struct err *e)
+{
+    if (dup2(fd, SANDBOX_FIRST_FD) < 0 || close_range(SANDBOX_FIRST_FD + 1, ~0u, 0) < 0)
+        return err_errno(e, errno, "move the connection");
+    return sandbox_filter_calls(SANDBOX_PROBE, e);
+}
 
 static int send_request(int fd, const struct probe_target *t, bool wants_metrics, struct err *e)
 {
@@ -63,7 +84,7 @@ static enum probe_outcome probe(char **argv, struct probe_report *report, struct
     enum probe_outcome outcome = PROBE_SILENT;
     if (send_request(fd, &target, wants_metrics, words) == 0 &&
         confine_to_connection(fd, words) == 0)
-        outcome = read_reply(fd, wants_metrics ? &expr : NULL, report, words);
+        outcome = read_reply(SANDBOX_FIRST_FD, wants_metrics ? &expr : NULL, report, words);
     err_wrap(words, "GET http://%s%s", k.where, target.path);
     return outcome;
 }

@@ -16,9 +16,9 @@
 #include <unistd.h>
 
 #include "agent/transfer/omissions.h"
-#include "agent/transfer/sandbox.h"
 #include "agent/transfer/survey.h"
 #include "agent/transfer/tarball.h"
+#include "agent/transfer/volume_child.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -57,25 +57,25 @@ static bool has_word(const struct call *c, const char *word)
     return false;
 }
 
-static int run_sandbox(const struct sandbox *s)
+static int run_sandbox(const struct volume_child *s)
 {
     struct err e = {0};
-    pid_t pid = sandbox_start(s, &e);
-    return pid < 0 ? fail(&e) : sandbox_wait(pid);
+    pid_t pid = volume_child_start(s, &e);
+    return pid < 0 ? fail(&e) : volume_child_wait(pid);
 }
 
 /* The disk writes while the data arrives, which leaves little for the sync at the end. */
-static int run_sandbox_and_flush(const struct sandbox *s)
+static int run_sandbox_and_flush(const struct volume_child *s)
 {
     struct err e = {0};
-    pid_t pid = sandbox_start(s, &e);
+    pid_t pid = volume_child_start(s, &e);
     if (pid < 0)
         return fail(&e);
     CLEANUP(closep) int ended = (int)syscall(SYS_pidfd_open, pid, 0);
     CLEANUP(closep) int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     while (ended >= 0 && poll(&(struct pollfd){.fd = ended, .events = POLLIN}, 1, FLUSH_MS) == 0)
         (void)syncfs(dir); /* the last sync reports the errors */
-    return sandbox_wait(pid);
+    return volume_child_wait(pid);
 }
 
 /* syncfs() reports the write errors since its descriptor was opened, so that comes first. */
@@ -119,7 +119,7 @@ static int verb_survey(const struct call *c)
         if (fs.f_type == TMPFS_MAGIC || syncfs(fd) < 0)
             opt.settled_s = INT64_MIN;
     }
-    return run_sandbox(&(struct sandbox){.dir = c->dir, .run = write_survey, .arg = &opt});
+    return run_sandbox(&(struct volume_child){.dir = c->dir, .run = write_survey, .arg = &opt});
 }
 
 struct survey_files {
@@ -193,7 +193,7 @@ static int verb_compare(const struct call *c)
     if (next < 0)
         return fail_errno("write in", c->dir);
     struct survey_files files = {synced, next};
-    return run_sandbox(&(struct sandbox){
+    return run_sandbox(&(struct volume_child){
         .dir = data, .is_writable = true, .run = compare_with_survey, .arg = &files});
 }
 
@@ -207,7 +207,7 @@ static int verb_send(const struct call *c)
         has_word(c, "compress") ? "-lHogDtpAXXrze.iLsfxCIv" : "-lHogDtpAXXre.iLsfxCIv";
     const char *const argv[] = {"rsync",     "--server", "--sender", flags, "--numeric-ids",
                                 "--inplace", ".",        "./",       NULL};
-    int code = run_sandbox(&(struct sandbox){.dir = c->dir, .argv = argv});
+    int code = run_sandbox(&(struct volume_child){.dir = c->dir, .argv = argv});
     /* The receiver learns of those two from rsync itself. */
     return code == 0 || code == RSYNC_PARTIAL || code == RSYNC_VANISHED ? HELPER_DONE
                                                                         : HELPER_FAILED;
@@ -241,7 +241,7 @@ static int verb_receive(const struct call *c)
     if (dir < 0)
         return fail_errno("open", c->dir);
     int code = run_sandbox_and_flush(
-        &(struct sandbox){.dir = data, .is_writable = true, .run = move_socket, .argv = argv});
+        &(struct volume_child){.dir = data, .is_writable = true, .run = move_socket, .argv = argv});
     if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
         return HELPER_FAILED;
     /* rsync sets the time of a file only once its checksum is right, so the others stay stale. */

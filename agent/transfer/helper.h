@@ -12,7 +12,7 @@
  *
  * The data goes over one socket, which is standard input and output. Standard error has the reason
  * of a failure, the result of `compare`, or a warning (omissions.h). The work is done in a sandbox
- * (sandbox.h), and what it has written is on disk when the helper exits with HELPER_DONE or
+ * (volume_child.h), and what it has written is on disk when the helper exits with HELPER_DONE or
  * HELPER_PARTIAL. */
 #ifndef AGENT_TRANSFER_HELPER_H
 #define AGENT_TRANSFER_HELPER_H

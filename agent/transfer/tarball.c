@@ -9,10 +9,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/transfer/omissions.h"
-#include "agent/transfer/sandbox.h"
 #include "agent/transfer/survey.h"
 #include "agent/transfer/tar_digest.h"
+#include "agent/transfer/volume_child.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -48,7 +49,7 @@ static int redirect(void *arg)
 }
 
 /* Starts tar or a decompressor. `*ret_out` is its standard output. */
-static pid_t start_filter(struct sandbox filter, int in, int *ret_out, struct err *e)
+static pid_t start_filter(struct volume_child filter, int in, int *ret_out, struct err *e)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
@@ -56,7 +57,7 @@ static pid_t start_filter(struct sandbox filter, int in, int *ret_out, struct er
     struct filter_stdio io = {.in = in, .out = ends[1]};
     filter.run = redirect;
     filter.arg = &io;
-    pid_t pid = sandbox_start(&filter, e);
+    pid_t pid = volume_child_start(&filter, e);
     close(ends[1]);
     *ret_out = ends[0];
     return pid;
@@ -127,19 +128,20 @@ int tarball_pack(const char *dir, struct err *e)
     tar_digest_init(&digest);
     omissions_add_mounts(&check.omissions, dir);
     clock_gettime(CLOCK_REALTIME, &check.omissions.began);
-    pid_t tar = start_filter((struct sandbox){.dir = dir, .argv = argv}, STDIN_FILENO, &out, e);
+    pid_t tar =
+        start_filter((struct volume_child){.dir = dir, .argv = argv}, STDIN_FILENO, &out, e);
     if (tar < 0 || copy_all_but_last(out, &digest, &last, e) < 0)
         return e->code;
-    int code = sandbox_wait(tar);
+    int code = volume_child_wait(tar);
     if (code != 0 && code != TAR_FILE_CHANGED)
         return err_set(e, ERR_IO, "tar exited with code %d", code);
     clock_gettime(CLOCK_REALTIME, &check.omissions.ended);
     check.has_tar_seen_change = code == TAR_FILE_CHANGED;
-    pid_t checker =
-        sandbox_start(&(struct sandbox){.dir = dir, .run = print_omissions, .arg = &check}, e);
+    pid_t checker = volume_child_start(
+        &(struct volume_child){.dir = dir, .run = print_omissions, .arg = &check}, e);
     if (checker < 0)
         return checker;
-    if (sandbox_wait(checker) != 0)
+    if (volume_child_wait(checker) != 0)
         return err_set(e, ERR_IO, "the check for what was not copied has failed");
     tar_digest_finish(&digest, last.data, last.len);
     return fs_write_all(STDOUT_FILENO, last.data, last.len, e);
@@ -240,8 +242,8 @@ static int extract(const char *dir, int in, struct err *e)
                                 TAR_ATTRIBUTES,
                                 NULL};
     CLEANUP(closep) int out = -1;
-    pid_t tar =
-        start_filter((struct sandbox){.dir = dir, .is_writable = true, .argv = argv}, in, &out, e);
+    pid_t tar = start_filter((struct volume_child){.dir = dir, .is_writable = true, .argv = argv},
+                             in, &out, e);
     if (tar < 0)
         return tar;
     FILE *lines = fdopen(out, "r");
@@ -250,7 +252,7 @@ static int extract(const char *dir, int in, struct err *e)
     out = -1;
     const struct archive_end end = read_end(lines);
     (void)fclose(lines); /* it was only read */
-    int code = sandbox_wait(tar);
+    int code = volume_child_wait(tar);
     return code != 0 ? err_set(e, ERR_IO, "tar exited with code %d", code) : check_end(end, e);
 }
 
@@ -260,7 +262,7 @@ static int reap(pid_t pid, int rv)
 {
     if (rv < 0)
         (void)kill(pid, SIGKILL);
-    return sandbox_wait(pid);
+    return volume_child_wait(pid);
 }
 
 /* Unpacks the `n` bytes of `chunk` and the rest of `from`, which are not compressed. Returns an
@@ -290,7 +292,8 @@ static int unpack_compressed(const char *dir, const char *program, uint8_t *chun
     pid_t feeder = start_feeder(chunk, n, STDIN_FILENO, &compressed, e);
     if (feeder < 0)
         return feeder;
-    pid_t filter = start_filter((struct sandbox){.dir = dir, .argv = argv}, compressed, &plain, e);
+    pid_t filter =
+        start_filter((struct volume_child){.dir = dir, .argv = argv}, compressed, &plain, e);
     int rv = filter < 0 ? filter : unpack_plain(dir, chunk, read_chunk(plain, chunk), plain, e);
     int code = filter < 0 ? 0 : reap(filter, rv);
     if (rv >= 0 && code != 0)

@@ -2,16 +2,13 @@
 #include "cli/console/sandbox.h"
 
 #include <errno.h>
-#include <grp.h>
 #include <sched.h>
-#include <signal.h>
 #include <sys/mount.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "common/linux/capabilities.h"
+#include "common/linux/privileges.h"
 
 /* Debian reserves this id, so no process of the host has it. Many run as nobody, 65534. */
 #define SANDBOX_ID   65533
@@ -31,23 +28,10 @@ static int enter_empty_root(struct err *e)
     return 0;
 }
 
-static int drop_privileges(struct err *e)
-{
-    if (capabilities_bound(0, e) < 0)
-        return e->code;
-    if (setgroups(0, NULL) < 0 || setresgid(SANDBOX_ID, SANDBOX_ID, SANDBOX_ID) < 0 ||
-        setresuid(SANDBOX_ID, SANDBOX_ID, SANDBOX_ID) < 0)
-        return err_errno(e, errno, "change to user %d", SANDBOX_ID);
-    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 || prctl(PR_SET_DUMPABLE, 0) < 0 ||
-        prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
-        return err_errno(e, errno, "prctl");
-    return capabilities_keep(0, e);
-}
-
 int command_sandbox_enter(int socket_fd, struct err *e)
 {
     const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = COMMAND_SANDBOX_SOCKET};
-    if (enter_empty_root(e) < 0 || drop_privileges(e) < 0)
+    if (enter_empty_root(e) < 0 || privileges_drop(&(struct privileges){.id = SANDBOX_ID}, e) < 0)
         return e->code;
     environ[0] = NULL; /* clearenv() would leave no list to read */
     if (bind(socket_fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||

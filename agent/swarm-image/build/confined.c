@@ -89,7 +89,7 @@ static int mount_bind(const struct confined_mount *m, const char *at, struct err
     static const unsigned long flags[] = {
         [CONFINED_READ] = INERT | MS_RDONLY,
         [CONFINED_WRITE] = INERT,
-        [CONFINED_EXECUTE] = MS_NOSUID | MS_NODEV | MS_RDONLY,
+        [CONFINED_EXECUTE] = MS_NOSUID | MS_NODEV | MS_RDONLY | MS_REC,
         [CONFINED_DEVICE] = MS_NOSUID | MS_NOEXEC,
     };
     struct stat st;
@@ -97,11 +97,7 @@ static int mount_bind(const struct confined_mount *m, const char *at, struct err
         return err_errno(e, errno, "open %s", m->source);
     if (make_mount_point(at, S_ISDIR(st.st_mode), e) < 0)
         return e->code;
-    unsigned long deep = m->access == CONFINED_EXECUTE ? MS_REC : 0;
-    if (mount(m->source, at, NULL, MS_BIND | deep, NULL) < 0 ||
-        mount(NULL, at, NULL, MS_BIND | MS_REMOUNT | flags[m->access], NULL) < 0)
-        return err_errno(e, errno, "mount %s", m->source);
-    return 0;
+    return sandbox_bind(m->source, at, flags[m->access], e);
 }
 
 /* By descriptor: 128 paths do not fit into the options, and a path may have a comma. */
@@ -173,8 +169,7 @@ int confined_enter(const struct confined *c, struct err *e)
     CLEANUP(freep) char *root = xasprintf("%s/root", c->job->tmp);
     if (fs_mkdirs(root, 0700, e) < 0)
         return e->code;
-    if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
-        mount("tmpfs", root, "tmpfs", INERT, "size=64k,mode=755") < 0)
+    if (mount("tmpfs", root, "tmpfs", INERT, "size=64k,mode=755") < 0)
         return err_errno(e, errno, "mount %s", root);
     for (size_t i = 0; i < c->mounts_len; i++) {
         const struct confined_mount *m = &c->mounts[i];
@@ -210,9 +205,7 @@ static pid_t start(struct child *child, struct err *e)
     uint64_t bytes_max = c->job->limits.layer_bytes;
     if (c->kind == SANDBOX_FETCH)
         return sandbox_spawn(SANDBOX_FETCH, NULL, &c->fd, n, bytes_max, on_run, child, e);
-    if (c->kind == SANDBOX_PROGRAM)
-        return sandbox_spawn_program(&c->fd, n, bytes_max, on_enter, on_run, child, e);
-    return sandbox_spawn_inside(&c->fd, n, bytes_max, on_enter, on_run, child, e);
+    return sandbox_spawn_entering(c->kind, &c->fd, n, bytes_max, on_enter, on_run, child, e);
 }
 
 /* Returns when the child has ended, or when the disk is too full for it to go on. */

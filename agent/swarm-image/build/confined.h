@@ -8,8 +8,8 @@
 
 #include <stdbool.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/job/job.h"
-#include "agent/swarm-image/sandbox/sandbox.h"
 
 #define CONFINED_FD SANDBOX_FIRST_FD
 

@@ -14,10 +14,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/build/operations.h"
 #include "agent/swarm-image/commands/verbs.h"
 #include "agent/swarm-image/job/out.h"
-#include "agent/swarm-image/sandbox/sandbox.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

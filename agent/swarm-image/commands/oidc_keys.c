@@ -6,10 +6,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/commands/verbs.h"
 #include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/registry/http.h"
-#include "agent/swarm-image/sandbox/sandbox.h"
 #include "agent/swarm-image/scan/report_text.h"
 #include "common/fs.h"
 #include "common/json.h"

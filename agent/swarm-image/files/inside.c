@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/swarm-image/sandbox/sandbox.h"
+#include "agent/sandbox/sandbox.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/linux/mount_attr.h"
@@ -75,8 +75,7 @@ static int put_together(const struct job *job, struct err *e)
     const json_t *d = job->details, *mounts = json_object_get(d, "mounts");
     uid_t base = (uid_t)json_integer_value(json_object_get(d, "id_base"));
     int root = fd_of(d, "root");
-    if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
-        move_mount(root, "", AT_FDCWD, job->tmp, MOVE_MOUNT_F_EMPTY_PATH) < 0 || fchdir(root) < 0)
+    if (move_mount(root, "", AT_FDCWD, job->tmp, MOVE_MOUNT_F_EMPTY_PATH) < 0 || fchdir(root) < 0)
         return err_errno(e, errno, "attach the container's root");
     /* Mount points are made in the name of the container's root. */
     if (prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP) < 0)
@@ -164,8 +163,8 @@ int inside_start(struct inside *in, int stream, struct err *e)
                        fd_of(in->job->details, "upper")};
     struct child c = {.in = in, .error_fd = ends[1]};
     sandbox_load_host_files();
-    in->pid = sandbox_spawn_inside(fds, fds[2] >= 0 ? 4 : 2, in->job->limits.layer_bytes, on_enter,
-                                   on_run, &c, e);
+    in->pid = sandbox_spawn_entering(SANDBOX_INSIDE, fds, fds[2] >= 0 ? 4 : 2,
+                                     in->job->limits.layer_bytes, on_enter, on_run, &c, e);
     close(ends[1]);
     in->error_fd = ends[0];
     if (in->pid < 0)

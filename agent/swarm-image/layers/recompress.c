@@ -10,9 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/layers/inflate.h"
-#include "agent/swarm-image/sandbox/sandbox.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

@@ -11,8 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/layers/inflate.h"
-#include "agent/swarm-image/sandbox/sandbox.h"
 #include "common/disk/disk_space.h"
 #include "common/fs.h"
 #include "common/mem.h"

@@ -8,8 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/registry/fetch_child.h"
-#include "agent/swarm-image/sandbox/sandbox.h"
 #include "common/mem.h"
 
 int fetcher_start(struct fetcher *f, const struct job *job, struct err *e)

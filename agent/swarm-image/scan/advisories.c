@@ -9,8 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/registry/http.h"
-#include "agent/swarm-image/sandbox/sandbox.h"
 #include "agent/swarm-image/scan/report_text.h"
 #include "agent/swarm-image/scan/scanner.h"
 #include "common/disk/disk_space.h"

@@ -254,9 +254,10 @@ static int start_and_watch(struct run *r, int output[2], int result, struct err 
     pid_t reader =
         sandbox_spawn(SANDBOX_INFLATE, r->job->tmp, (int[]){output[0], result}, 2, COPY_BYTES_MAX,
                       r->reader != NULL ? parse_output : copy_output, r, e);
-    pid_t scanner = reader < 0 ? reader
-                               : sandbox_spawn_scanner((int[]){output[1], complaints[1]}, 2,
-                                                       FILE_BYTES_MAX, enter, execute, r, e);
+    pid_t scanner = reader < 0
+                        ? reader
+                        : sandbox_spawn_entering(SANDBOX_SCANNER, (int[]){output[1], complaints[1]},
+                                                 2, FILE_BYTES_MAX, enter, execute, r, e);
     closep(&output[0]);
     closep(&output[1]);
     close(complaints[1]);
