@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -94,17 +93,6 @@ static int take_lock(struct agent *g, struct err *e)
     return 0;
 }
 
-char *agent_program(const char *name)
-{
-    char self[PATH_MAX];
-    ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-    if (n <= 0)
-        return xstrdup(name);
-    self[n] = '\0';
-    *strrchr(self, '/') = '\0';
-    return below(self, name);
-}
-
 /* ---- opening ---- */
 
 static int open_runtime(struct agent *g, struct err *e)
@@ -149,15 +137,6 @@ static int open_overlay(struct agent *g, struct err *e)
     CLEANUP(freep) char *dir = below(g->options->data_root, "network/overlay");
     struct overlay_options opt = {.state_dir = dir, .bridge = g->options->bridge};
     return overlay_open(&g->overlay, g->loop, &opt, &agent_overlay_ops, g, e);
-}
-
-json_t *agent_image_limits(const struct options *o)
-{
-    struct disk_threshold full = o->disk_limits.full;
-    return json_pack("{s:I, s:I, s:I, s:I}", "reserve_percent", (json_int_t)full.percent,
-                     "reserve_bytes", (json_int_t)(full.bytes < INT64_MAX ? full.bytes : INT64_MAX),
-                     "parallel_downloads", (json_int_t)o->parallel_downloads, "download_attempts",
-                     (json_int_t)o->download_attempts);
 }
 
 static int open_images(struct agent *g, struct err *e)

@@ -1,5 +1,6 @@
-/* agent_internal.h - swarmd's parts, for agent.c (opens and closes them) and links.c (who tells
- * whom). */
+/* agent_internal.h - swarmd's parts, and the files that connect them. Calls go one way:
+ *
+ *     agent.c ──► links.c ──► *_links.c, host_check.c, shutdown.c ──► agent_internal.c */
 #ifndef AGENT_AGENT_INTERNAL_H
 #define AGENT_AGENT_INTERNAL_H
 
@@ -17,7 +18,6 @@
 #include "proto/volume.pb-c.h"
 
 struct runner_event;
-struct channel;
 struct disk_collector;
 struct findings;
 struct firewall;
@@ -113,10 +113,18 @@ struct agent {
     void *closed_arg;
 };
 
+/* agent_internal.c */
 /* The path of a program of ours, which lie side by side; the caller's to free. */
 char *agent_program(const char *name);
 /* The overrides of swarm-image's limits; the caller's. */
 json_t *agent_image_limits(const struct options *o);
+/* Both send to the leader. Without a session the message is dropped: nobody waits for an answer any
+ * more, and the next session begins with fresh reports. */
+void agent_note(void *arg, uint16_t method, const void *p, size_t n);
+void agent_send_answer(struct agent *g, uint16_t method, const ProtobufCMessage *m);
+void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
+                              uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);
+void agent_on_description(void *arg);
 
 /* build_links.c */
 void agent_open_builder(struct agent *g);
@@ -127,13 +135,8 @@ extern const struct session_ops agent_session_ops;
 extern const struct api_ops agent_api_ops;
 extern const struct overlay_ops agent_overlay_ops;
 extern const struct resolver_ops agent_resolver_ops;
-/* An answer to the leader; without a session nobody waits for it any more. */
-void agent_send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m);
 void agent_on_listeners(void *arg);
-void agent_on_description(void *arg);
 int agent_send_logs(void *arg, const void *p, size_t n);
-void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
-                              uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);
 void agent_on_container_event(void *arg, const struct container_view *v, const char *action,
                               const char *const *more);
 void agent_on_other_event(void *arg, const struct runner_event *event);
@@ -144,16 +147,11 @@ void agent_on_image_removed(void *arg, const char *image_id);
 bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
                      void *cb_arg);
 
-/* peer_links.c */
-void agent_open_peers(struct agent *g);
-void agent_on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q);
-
 /* oidc_links.c */
 void agent_on_oidc_keys_fetch(void *arg, const OidcKeysFetch *q);
 
 /* scan_links.c */
 void agent_on_scan_order(struct agent *g, const ScanOrder *order);
-struct peers *agent_peers(void *arg); /* NULL while swarmd stops */
 
 /* task_links.c */
 void agent_on_task_stream(void *arg, struct stream *s);
@@ -174,6 +172,8 @@ void agent_on_volume_note(void *arg, const ProtobufCMessage *m);
 struct transfers *agent_transfers(void *arg); /* NULL while swarmd stops */
 
 /* image_links.c */
+void agent_open_peers(struct agent *g);
+struct peers *agent_peers(void *arg); /* NULL while swarmd stops */
 void agent_open_image_links(struct agent *g);
 void agent_images_on_session(struct agent *g, const SessionReply *reply); /* NULL: it has ended */
 void agent_on_image_note(void *arg, const ProtobufCMessage *m);

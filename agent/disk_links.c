@@ -7,8 +7,7 @@ static void on_full_changed(void *arg)
 {
     struct agent *g = arg;
     g->description.disk_full = g->disk.is_full;
-    if (g->session != NULL)
-        session_renew(g->session);
+    agent_on_description(g);
 }
 
 void agent_on_image_removed(void *arg, const char *image_id)

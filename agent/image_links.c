@@ -1,8 +1,24 @@
 /* image_links.c - connects the image store with the session and with other nodes. */
 #include "agent/agent_internal.h"
+#include "agent/container/runner.h"
 #include "agent/image/swarm/inventory.h"
 #include "agent/image/swarm/keeper.h"
 #include "agent/peers/peers.h"
+
+void agent_open_peers(struct agent *g)
+{
+    static const struct peers_ops ops = {
+        .transfers = agent_transfers, .note = agent_note, .call = agent_call_for_container};
+    g->peers = peers_new(
+        &(struct peers_options){.loop = g->loop, .images = g->images, .ops = &ops, .arg = g});
+    runner_set_peers(g->runner, g->peers);
+}
+
+struct peers *agent_peers(void *arg)
+{
+    const struct agent *g = arg;
+    return g->closing ? NULL : g->peers;
+}
 
 static int send_report(void *arg, const void *p, size_t n)
 {

@@ -6,7 +6,6 @@
  *                          ├─files──► secrets ──► runner
  *                          └─endpoints─► overlay ──what is set──► session ◄──ports── listeners
  *                             resolver ──names──► overlay */
-#include <assert.h>
 #include <string.h>
 
 #include "agent/agent_internal.h"
@@ -27,7 +26,6 @@
 #include "agent/resolver/resolver.h"
 #include "agent/secret/secrets.h"
 #include "agent/shutdown.h"
-#include "agent/standalone/leader_calls.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/transfer/transfers.h"
@@ -199,11 +197,8 @@ static void tell_ports(struct agent *g)
     if (of_programs == NULL || g->session == NULL)
         return;
     HostPorts *ports = used_ports(of_programs, g->runner);
-    size_t n = host_ports__get_packed_size(ports);
-    CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
-    host_ports__pack(ports, packed);
+    agent_send_answer(g, METHOD__HOST_PORTS, &ports->base); /* or when it is attached */
     host_ports__free_unpacked(ports, NULL);
-    (void)session_note(g->session, METHOD__HOST_PORTS, packed, n); /* or when it is attached */
 }
 
 void agent_on_listeners(void *arg)
@@ -300,15 +295,6 @@ static void on_network_probe(void *arg, const NetworkProbe *q)
     overlay_probe(g->overlay, q);
 }
 
-void agent_send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m)
-{
-    size_t n = protobuf_c_message_get_packed_size(m);
-    CLEANUP(freep) uint8_t *packed = xmalloc(n);
-    protobuf_c_message_pack(m, packed);
-    if (g->session != NULL)
-        (void)session_note(g->session, method, packed, n);
-}
-
 static void on_gate_tried(void *arg, const GateAnswer *a)
 {
     agent_send_answer(arg, METHOD__GATE_ANSWER, &a->base);
@@ -389,28 +375,14 @@ const struct session_ops agent_session_ops = {
 /* Without a session nobody waits for it: the next one begins with what is set. */
 static void on_endpoints_set(void *arg, const EndpointsSet *s)
 {
-    struct agent *g = arg;
-    uint8_t packed[64];
-    size_t n = endpoints_set__get_packed_size(s);
-    assert(n <= sizeof(packed)); /* an id and two numbers */
-    endpoints_set__pack(s, packed);
-    if (g->session != NULL)
-        (void)session_note(g->session, METHOD__ENDPOINTS_SET, packed, n);
+    agent_send_answer(arg, METHOD__ENDPOINTS_SET, &s->base);
 }
 
 static void on_esp_life(void *arg, uint32_t life)
 {
     struct agent *g = arg;
     g->description.esp_life = life;
-    if (g->session != NULL)
-        session_renew(g->session);
-}
-
-void agent_on_description(void *arg)
-{
-    struct agent *g = arg;
-    if (g->session != NULL)
-        session_renew(g->session);
+    agent_on_description(g);
 }
 
 static void on_network_probed(void *arg, const NetworkProbed *p)
@@ -560,11 +532,8 @@ static unsigned network_mtu(void *arg, struct id network)
 static void agent_restore(void *arg, const struct node_restore_request *q, node_cb cb, void *cb_arg)
 {
     const struct agent *g = arg;
-    struct err e = {0};
-    if (g->node != NULL)
+    if (!is_closing(g, cb, cb_arg))
         node_restore(g->node, q, cb, cb_arg);
-    else
-        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), &e);
 }
 
 const struct api_ops agent_api_ops = {
@@ -594,22 +563,7 @@ const struct api_ops agent_api_ops = {
     .call_leader = agent_call_for_container,
 };
 
-/* ---- the runner asks, and tells ---- */
-
-void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
-                              uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg)
-{
-    struct agent *g = arg;
-    struct err e;
-    if (g->session == NULL || g->node == NULL)
-        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), NULL, 0, &e);
-    else if (node_state(g->node) == NODE_LOCKED)
-        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, NODE_LOCKED_WORDS), NULL, 0, &e);
-    else if (node_state(g->node) == NODE_INACTIVE)
-        cb(cb_arg, err_set(&e, ERR_NOT_FOUND, LEADER_CALL_NO_SWARM), NULL, 0, &e);
-    else
-        session_call(g->session, method, p, n, timeout_ms, cb, cb_arg);
-}
+/* ---- the runner tells ---- */
 
 void agent_on_container_event(void *arg, const struct container_view *v, const char *action,
                               const char *const *more)

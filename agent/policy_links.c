@@ -20,7 +20,7 @@ void agent_probe_network_policy(struct agent *g)
 
 void agent_report_refused(void *arg)
 {
-    const struct agent *g = arg;
+    struct agent *g = arg;
     const struct tally *t = overlay_refused(g->overlay);
     PolicyRefusal *rows[TALLY_ROWS_MAX];
     PolicyRefusals m = POLICY_REFUSALS__INIT;

@@ -20,7 +20,7 @@ struct scan_run {
 static void on_done(void *arg, int rv, const struct err *e, const json_t *result)
 {
     struct scan_run *r = arg;
-    const struct agent *g = r->agent;
+    struct agent *g = r->agent;
     (void)result;
     if (rv < 0) {
         ScanAnswer failure = SCAN_ANSWER__INIT;
@@ -29,9 +29,8 @@ static void on_done(void *arg, int rv, const struct err *e, const json_t *result
         failure.error = (char *)e->msg;
         if (!g->closing) /* else the leader sees the session end, and asks another manager */
             agent_send_answer(g, METHOD__SCAN_ANSWER, &failure.base);
-    } else if (g->session != NULL) {
-        (void)session_note(g->session, METHOD__SCAN_ANSWER, r->answer.data,
-                           r->answer.len); /* likewise */
+    } else {
+        agent_note(g, METHOD__SCAN_ANSWER, r->answer.data, r->answer.len);
     }
     if (r->login != NULL)
         mem_wipe(r->login, strlen(r->login));
@@ -119,10 +118,4 @@ void agent_on_scan_order(struct agent *g, const ScanOrder *order)
     r->login = base64_header_text(order->registry_auth);
     (void)peers_get(g->peers, &(struct peers_get_args){.reference = order->image, .auth = r->login},
                     on_pulled_for_host, r);
-}
-
-struct peers *agent_peers(void *arg)
-{
-    const struct agent *g = arg;
-    return g->closing ? NULL : g->peers;
 }

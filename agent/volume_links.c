@@ -1,7 +1,9 @@
-/* volume_links.c - connects agent/transfer with the session, the containers and the API. */
+/* volume_links.c - connects agent/transfer with the session, the containers, the peers and the API.
+ */
 #include "agent/agent_internal.h"
 #include "agent/node/identity/identity.h"
 #include "agent/options/options.h"
+#include "agent/peers/peers.h"
 #include "agent/transfer/transfers.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -32,19 +34,18 @@ static void each_user(void *arg, volume_user_cb each, void *each_arg)
     containers_each(g->runner, visit_container, &(struct user_visit){each, each_arg});
 }
 
-static void note(void *arg, uint16_t method, const void *p, size_t n)
+static void on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q)
 {
-    struct agent *g = arg;
-    if (g->session != NULL)
-        (void)session_note(g->session, method, p, n); /* or when it is attached */
+    const struct agent *g = arg;
+    peers_on_request(g->peers, c, from, q);
 }
 
 void agent_open_transfers(struct agent *g)
 {
     static const struct transfers_ops ops = {.each_user = each_user,
-                                             .note = note,
+                                             .note = agent_note,
                                              .call = agent_call_for_container,
-                                             .on_image_request = agent_on_image_request};
+                                             .on_image_request = on_image_request};
     /* This very program, also after an upgrade has replaced its file. */
     g->transfers = transfers_new(&(struct transfers_options){.loop = g->loop,
                                                              .volumes = g->volumes,

@@ -182,6 +182,13 @@ def test_a_cycle_is_a_complaint_for_the_folders_in_it(root):
     assert not list(tidy.check_cycles(["common/mem.c"]))
 
 
+def test_a_cycle_between_files_is_a_complaint_only_in_the_wiring(root):
+    links, peers = f"{tidy.WIRING}/links.c", f"{tidy.WIRING}/peer_links.c"
+    build(root, {links: "links peers", peers: "peers links", "agent/node/a.c": "a b", "agent/node/b.c": "b a"})
+    (complaint,) = tidy.check_cycles([links, "agent/node/a.c"])
+    assert f"cycle between {links}, {peers}" in complaint[2]
+
+
 def test_without_a_build_cycles_are_reported_as_unchecked(root):
     (complaint,) = tidy.check_cycles(["cli/base/app.c"])
     assert "not checked" in complaint[2] and "tests/run build" in complaint[3]
