@@ -3,6 +3,7 @@
 
 #include <archive.h>
 #include <archive_entry.h>
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -120,15 +121,16 @@ static bool is_cut_before(const struct untar *u, int64_t position)
     return u->is_padded && position > u->stream_bytes;
 }
 
-static int write_content(struct untar *u, int fd, const char *path, struct err *e)
+/* A sparse file may end with a hole, and its map may reach beyond the `size` that it claims. */
+static int write_content(struct untar *u, int fd, int64_t size, const char *path, struct err *e)
 {
     const void *block;
     size_t n;
-    la_int64_t offset, end = 0, position = archive_filter_bytes(u->a, 0);
+    la_int64_t offset, position = archive_filter_bytes(u->a, 0);
     int rv;
     while ((rv = archive_read_data_block(u->a, &block, &n, &offset)) == ARCHIVE_OK ||
            rv == ARCHIVE_WARN) {
-        if (offset < 0 || (uint64_t)offset + n > u->job->limits.layer_bytes)
+        if (offset < 0 || (uint64_t)offset + n > u->job->limits.layer_bytes - u->bytes)
             return err_set(e, ERR_LIMIT, "%s is too large", path);
         position += (la_int64_t)n;
         if (is_cut_before(u, position))
@@ -141,12 +143,13 @@ static int write_content(struct untar *u, int fd, const char *path, struct err *
                 return err_errno(e, errno, "write %s", path);
             done += (size_t)w;
         }
-        end = offset + (la_int64_t)n;
+        size = offset + (int64_t)n > size ? offset + (int64_t)n : size;
     }
     if (rv != ARCHIVE_EOF)
         return err_set(e, ERR_CORRUPT, "%s: %s", path, archive_error_string(u->a));
-    /* a hole at the end */
-    return ftruncate(fd, end) < 0 ? err_errno(e, errno, "truncate %s", path) : 0;
+    u->bytes += (uint64_t)size;
+    assert(u->bytes <= u->job->limits.layer_bytes);
+    return ftruncate(fd, size) < 0 ? err_errno(e, errno, "truncate %s", path) : 0;
 }
 
 static int make_file(struct untar *u, struct archive_entry *ae, const struct tree_place *at,
@@ -156,22 +159,13 @@ static int make_file(struct untar *u, struct archive_entry *ae, const struct tre
     if (size < 0 || (uint64_t)size > u->job->limits.layer_bytes - u->bytes)
         return err_set(e, ERR_LIMIT, "the layer unpacks to more than %llu bytes",
                        (unsigned long long)u->job->limits.layer_bytes);
-    u->bytes += (uint64_t)size;
     CLEANUP(closep)
     int fd =
         openat(at->dirfd, at->name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(e, errno, "create %s", path);
-    if (write_content(u, fd, path, e) < 0)
+    if (write_content(u, fd, size, path, e) < 0)
         return e->code;
-    /* sparse maps may claim a small size and reach far */
-    struct stat st;
-    if (fstat(fd, &st) < 0)
-        return err_errno(e, errno, "stat %s", path);
-    if (st.st_size > size)
-        u->bytes += (uint64_t)(st.st_size - size);
-    if (st.st_size < size && ftruncate(fd, size) < 0)
-        return err_errno(e, errno, "truncate %s", path);
     struct timespec times[2];
     times_of(ae, times);
     if (set_owner_and_mode(fd, ae, path, e) < 0 || set_xattrs(u, fd, ae, path, e) < 0)
@@ -394,10 +388,10 @@ static int do_entry(struct untar *u, struct archive_entry *ae, struct err *e)
     }
 }
 
-/* Deepest last, so that the parents' times stay; the last word on a path wins. */
+/* In the archive's order, so that of two entries for one directory the later one counts. */
 static int finish_dirs(struct untar *u, struct err *e)
 {
-    for (size_t i = u->late_len; i-- > 0;) {
+    for (size_t i = 0; i < u->late_len; i++) {
         const struct late_dir *d = &u->late[i];
         CLEANUP(closep)
         int fd = fs_open_in_root(u->tree.rootfd, d->path[0] != '\0' ? d->path : ".",
