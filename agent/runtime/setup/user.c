@@ -108,7 +108,7 @@ static int add_memberships(struct user *u, const char *group, const char *name, 
             continue;
         for (const char *m = en.field[3]; *m != '\0';) {
             size_t n = strcspn(m, ",");
-            if (n == strlen(name) && memcmp(m, name, n) == 0 && add_group(u, gid, id_limit, e) < 0)
+            if (strncmp(m, name, n) == 0 && name[n] == '\0' && add_group(u, gid, id_limit, e) < 0)
                 return ERR_INVALID;
             m += n + (m[n] == ',');
         }

@@ -4,6 +4,7 @@
 
 #include <signal.h>
 #include <sys/wait.h>
+#include <time.h>
 
 #include "common/mem.h"
 #include "tests/lib/scratch.h"
@@ -128,5 +129,23 @@ START_TEST(what_is_no_regular_file_is_not_even_opened)
 }
 END_TEST
 
+/* The image chooses both files, so the work must not grow with the product of their sizes. */
+START_TEST(a_long_name_and_many_members_take_little_time)
+{
+    const int n = 1000000;
+    CLEANUP(freep) char *long_name = xasprintf("%0*d:x:0:0::/:\n", n, 1);
+    CLEANUP(freep) char *many_members = xasprintf("g:x:5:%*s", n, "");
+    memset(many_members + strlen("g:x:5:"), ',', (size_t)n);
+    struct user u;
+    struct err e;
+    clock_t start = clock();
+    ck_assert_int_eq(user_lookup(&u, long_name, many_members, "0", NULL, 65536, &e), 0);
+    ck_assert_int_lt(clock() - start, 2 * CLOCKS_PER_SEC); /* CPU time */
+    ck_assert_uint_eq(u.group_count, 1);
+    user_done(&u);
+}
+END_TEST
+
 UNIT_MAIN("agent/runtime/setup/user", names_and_numbers_are_found, what_is_neither_is_refused,
-          ids_beyond_the_container_s_range_are_refused, what_is_no_regular_file_is_not_even_opened)
+          ids_beyond_the_container_s_range_are_refused, what_is_no_regular_file_is_not_even_opened,
+          a_long_name_and_many_members_take_little_time)
