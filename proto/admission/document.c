@@ -42,7 +42,8 @@ static int read_privilege(const char *text, char **ret, struct err *e)
     else if (cdi_name_is_valid(text) ||
              strncmp(text, CDI_ANY_GPU "=", strlen(CDI_ANY_GPU "=")) == 0)
         *ret = xstrdup(text);
-    else if (capability[0] != '\0' && capability[strspn(capability, CAPABILITY_CHARS)] == '\0')
+    else if (capability[0] != '\0' && capability[strspn(capability, CAPABILITY_CHARS)] == '\0' &&
+             strncmp(capability, "CAP_", 4) != 0)
         *ret = STEAL(capability);
     else if (read_word(text, words, ret, e) < 0)
         return err_wrap(e, "expected a capability, a device or a keyword");

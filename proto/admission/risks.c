@@ -157,8 +157,8 @@ void risks_of_path(struct risks *all, const char *what, const char *path, bool i
 static const char *find_word(const char *o, const char *prefix)
 {
     while (strncmp(o, prefix, strlen(prefix)) != 0) {
-        o = strchr(o, ',');
-        if (o++ == NULL)
+        o = strchrnul(o, ',');
+        if (*o++ == '\0')
             return NULL;
     }
     return o + strlen(prefix);

@@ -237,6 +237,7 @@ START_TEST(a_mistake_in_a_policy_is_named)
         {"{'no_priviledged': 'warn'}", "did you mean \"no_privileged\""},
         {"{'no_root_user': 'true'}", "no_root_user: \"true\" is not a mode"},
         {"{'no_root_user': {'allow': ['0']}}", "unknown key \"allow\""},
+        {"{'no_privileged': {'allow': ['CAP_CAP_SYS_ADMIN']}}", "expected a capability"},
         {"{'no_host_mounts': {'allow': ['srv']}}", "not an absolute path"},
         {"{'no_host_mounts': {'allow': ['/srv/*']}}", "not an absolute path"},
         {"{'no_host_namespaces': {'allow': ['net']}}", "is not network, pid, ipc, uts or cgroup"},
