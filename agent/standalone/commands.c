@@ -1,6 +1,7 @@
 /* commands.c - see commands.h. */
 #include "agent/standalone/commands.h"
 
+#include <assert.h>
 #include <signal.h>
 #include <stdio.h>
 
@@ -40,7 +41,7 @@ static struct standalone *command_find(struct standalones *set, const char *ref,
                 "cannot %s container %s: it belongs to a task of service %s, which the swarm "
                 "manages; update the service, or `kill` the container to have it replaced",
                 verb, c->record.name, c->record.spec->service_name);
-    else if (standalone_of(c)->must_remove)
+    else if (standalone_of(c)->order == ORDER_REMOVE)
         err_set(e, ERR_EXISTS, "cannot %s container %s: its removal is already in progress", verb,
                 c->record.name);
     else
@@ -152,7 +153,10 @@ int command_create(struct standalones *set, Standalone *asked, char ret_id[65], 
 
 static int want_running(struct standalone *s, struct waiter *w)
 {
-    s->o->is_wanted = s->by_command = true;
+    assert(s->order != ORDER_REMOVE);
+    if (s->order != ORDER_RESTART)
+        s->order = ORDER_START;
+    s->o->is_wanted = true;
     s->o->was_stopped = s->container->stop.is_kill = false;
     s->o->restarts = 0;
     s->delay_ms = 0;
@@ -194,7 +198,9 @@ static void halt(struct container *c, struct halt how)
 static void want_rest(struct standalone *s)
 {
     struct err e;
-    s->o->is_wanted = s->by_command = s->is_restart = false;
+    if (standalone_start_is_ordered(s))
+        s->order = ORDER_NONE;
+    s->o->is_wanted = false;
     s->o->was_stopped = true;
     timer_stop(&s->delay);
     err_set(&e, ERR_CANCELED, "the container was stopped before it had started");
@@ -240,7 +246,7 @@ int command_restart(struct standalones *set, const char *ref, struct halt how, s
         return e->code;
     if (container_is_running(s->container))
         halt(s->container, how);
-    s->is_restart = true;
+    s->order = ORDER_RESTART;
     return want_running(s, w);
 }
 
@@ -308,7 +314,7 @@ int command_remove(struct standalones *set, const char *ref, unsigned flags, str
         return e->code;
     if (standalone_of(c) == NULL)
         return remove_of_task(c, flags, w, e);
-    if (standalone_of(c)->must_remove)
+    if (standalone_of(c)->order == ORDER_REMOVE)
         return command_await(c, w, UNTIL_REMOVED); /* `rm -f` of one that removes itself */
     struct standalone *s = command_find(set, ref, "remove", e);
     if (s == NULL)
@@ -319,7 +325,7 @@ int command_remove(struct standalones *set, const char *ref, unsigned flags, str
                            : has_process(s) ? "running"
                                             : "restarting",
                            e);
-    s->must_remove = true;
+    s->order = ORDER_REMOVE;
     c->volumes.keeps_anonymous = (flags & REMOVE_VOLUMES) == 0;
     want_rest(s);
     if (has_process(s))
@@ -331,7 +337,8 @@ int command_remove(struct standalones *set, const char *ref, unsigned flags, str
 static bool is_clearing_away(const struct standalone *s)
 {
     const struct lifecycle *l = &s->container->life;
-    return s->is_releasing || (!l->is_alive && l->state >= LIFE_RUNNING && l->state < LIFE_STOPPED);
+    return s->state == STANDALONE_RELEASING ||
+           (!l->is_alive && l->state >= LIFE_RUNNING && l->state < LIFE_STOPPED);
 }
 
 int command_wait(struct standalones *set, const char *ref, enum wait_for what, struct waiter *w,
@@ -403,7 +410,8 @@ int command_attach(struct standalones *set, const char *ref, const struct runtim
     if (is_paused(c))
         return err_set(e, ERR_EXISTS, "container %s is paused, unpause the container before attach",
                        c->record.name);
-    if (container_has_process(c) || (standalone_of(c) != NULL && !standalone_of(c)->must_remove))
+    if (container_has_process(c) ||
+        (standalone_of(c) != NULL && standalone_of(c)->order != ORDER_REMOVE))
         container_event(c, "attach");
     w->logged_until_ns = loop_wall_ns(set->runner->loop);
     if (container_has_process(c)) {
@@ -414,7 +422,7 @@ int command_attach(struct standalones *set, const char *ref, const struct runtim
         runtime_attach(set->runner->runtime, c->id, &ours, relay_on_answer, p);
         return 0;
     }
-    if (standalone_of(c) == NULL || standalone_of(c)->must_remove)
+    if (standalone_of(c) == NULL || standalone_of(c)->order == ORDER_REMOVE)
         return not_running(c, e);
     return standalone_keep_joiner(standalone_of(c), stdio, e) < 0 ? e->code
                                                                   : command_await(c, w, 0);

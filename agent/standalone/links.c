@@ -295,7 +295,7 @@ struct standalone *links_remove(struct runner *r, const char *name, struct err *
     CLEANUP(freep) char *linking = xstrndup(name, (size_t)(slash - name));
     const struct container *c = container_by_ref(r, linking, NULL);
     struct standalone *s = c != NULL ? standalone_of(c) : NULL;
-    for (size_t i = 0; s != NULL && !s->must_remove && i < s->o->n_links; i++)
+    for (size_t i = 0; s != NULL && s->order != ORDER_REMOVE && i < s->o->n_links; i++)
         if (strcmp(s->o->links[i]->alias, slash + 1) == 0) {
             drop_link(s->o, i);
             return s;

@@ -100,10 +100,10 @@ static void drop_stale(struct standalone *s)
     for (size_t i = s->o->n_places; i-- > 0;) {
         Place *p = s->o->places[i];
         bool is_known = local_network_find(s->set, p->network_id) != NULL;
-        if (p->number != 0 || (is_known && !standalone_is_idle(s)))
+        if (p->number != 0 || (is_known && s->state != STANDALONE_IDLE))
             continue;
         place_free(s, p);
-        s->is_dirty |= standalone_is_idle(s);
+        s->is_dirty |= s->state == STANDALONE_IDLE;
     }
 }
 

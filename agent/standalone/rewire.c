@@ -144,7 +144,8 @@ void rewire_take_in(struct standalone *s)
         if (strcmp(o->spec->networks[i]->target, o->rewiring) == 0)
             remove_at(s, i);
     field_set(&o->rewiring, "");
-    s->is_dirty |= standalone_is_idle(s); /* else the file says the same, until its next change */
+    if (s->state == STANDALONE_IDLE) /* else the file says the same, until its next change */
+        s->is_dirty = true;
 }
 
 static int add_to_spec(struct standalone *s, const NetworkAttachment *to, struct err *e)
@@ -336,7 +337,7 @@ static void take_step(struct standalone *s, struct rewiring *r)
         mend_way_out(s, r, WAY_OUT);
         return;
     case WAY_OUT:
-        if (standalone_is_idle(s)) {
+        if (s->state == STANDALONE_IDLE) {
             release(s, r);
         } else if (runs(s) && places_are_for(r->which->target) && !find_network(s, r)) {
             err_set(&r->failure, ERR_UNAVAILABLE, "the swarm has released the container's address");
@@ -372,8 +373,8 @@ static void take_step(struct standalone *s, struct rewiring *r)
 bool rewire_advance(struct standalone *s)
 {
     struct rewiring *r = first(s);
-    if (r == NULL ||
-        (r->step == NEW && !standalone_is_idle(s) && (!runs(s) || s->container->net.is_taking_in)))
+    if (r == NULL || (r->step == NEW && s->state != STANDALONE_IDLE &&
+                      (!runs(s) || s->container->net.is_taking_in)))
         return false;
     if (r->step == ASKING && s->is_saving)
         return true; /* the next swarmd must know of the address */

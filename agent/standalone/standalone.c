@@ -34,14 +34,12 @@ void standalone_stop_timers(struct standalone *s)
     timer_stop(&s->save_again);
 }
 
-bool standalone_is_idle(const struct standalone *s)
+bool standalone_start_is_ordered(const struct standalone *s)
 {
-    const struct container *c = s->container;
-    return c->life.state == LIFE_STOPPED && c->life.is_listed && !s->is_releasing &&
-           !container_is_removing(c);
+    return s->order == ORDER_START || s->order == ORDER_RESTART;
 }
 
 bool standalone_is_active(const struct standalone *s)
 {
-    return s->o->is_wanted || s->container->life.state < LIFE_STOPPED || s->is_releasing;
+    return s->o->is_wanted || (s->state >= STANDALONE_STARTING && s->state <= STANDALONE_RELEASING);
 }

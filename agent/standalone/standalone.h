@@ -1,7 +1,7 @@
 /* standalone.h - a container that a person has made, as the files of this folder share it.
  *
- * Its state is that of its container (agent/container/lifecycle.h), which it keeps over many runs.
- * Commands only say what is wanted, and add a waiter; supervisor.c gets there. */
+ * It keeps its container (agent/container/lifecycle.h) over many runs. Commands only give an order
+ * and add a waiter; supervisor.c moves the state. */
 #ifndef AGENT_STANDALONE_STANDALONE_H
 #define AGENT_STANDALONE_STANDALONE_H
 
@@ -52,6 +52,21 @@ struct claim {
     uint64_t released;         /* its number, while the leader has not been told; 0: none */
 };
 
+/* supervisor.c has the table of moves, and is the only writer. */
+enum standalone_state {
+    STANDALONE_MAKING,    /* its volumes are made, then its file; clients do not see it yet */
+    STANDALONE_IDLE,      /* between two runs, with nothing left to do about the last one */
+    STANDALONE_STARTING,  /* a run has begun, and its process has not been started */
+    STANDALONE_RUNNING,   /* its process has been started */
+    STANDALONE_ENDING,    /* the run is over, and leaves its networks */
+    STANDALONE_RELEASING, /* its volumes are unmounted, and the leader may have to be told */
+    STANDALONE_REMOVING,
+    STANDALONE_GONE,
+};
+
+/* What a command has asked for, until it is done. With none, the restart policy decides. */
+enum standalone_order { ORDER_NONE, ORDER_START, ORDER_RESTART, ORDER_REMOVE };
+
 struct standalone {
     struct container *container; /* which frees us */
     struct standalones *set;     /* valid unless the container is dead */
@@ -60,13 +75,11 @@ struct standalone {
     bool busy;                   /* a step of our own is on its way, and brings us back */
     struct err failure;          /* of that step, until the supervisor has dealt with it */
     int64_t began_ns;            /* when it set out for this run */
-    bool is_releasing;           /* a run is over, and the leader may have to be told */
 
     struct transient *transient; /* transient.h; NULL for a person's container */
 
-    bool by_command; /* the next or present start is a person's, not the policy's */
-    bool is_restart; /* and that person has said `restart` */
-    bool must_remove;
+    enum standalone_state state;
+    enum standalone_order order;
     struct timer delay; /* before the policy's next start */
     uint64_t delay_ms;
 
@@ -107,8 +120,8 @@ void standalone_advance(struct standalone *s); /* the supervisor looks at it soo
 void standalone_step_done(struct standalone *s, const struct err *failure);
 container_cb standalone_on_step; /* the same */
 void standalone_stop_timers(struct standalone *s);
-/* Between two runs, with nothing left to do about the last one. */
-bool standalone_is_idle(const struct standalone *s);
+/* The next or present start is a command's, not the restart policy's. */
+bool standalone_start_is_ordered(const struct standalone *s);
 /* It runs, or is about to again. */
 bool standalone_is_active(const struct standalone *s);
 

@@ -201,7 +201,7 @@ void standalone_save(struct standalone *s)
     if (s->is_saving || container_is_removing(s->container))
         return;
     s->o->is_halting = s->container->stop.is_requested;
-    s->o->is_restarting = s->container->stop.is_requested && s->by_command;
+    s->o->is_restarting = s->container->stop.is_requested && standalone_start_is_ordered(s);
     s->o->keeps_resolver = s->container->net.keeps_resolver;
     s->o->chooses_gateway = !s->container->net.keeps_default_gateway;
     s->o->keeps_way_out = s->container->net.keeps_way_out;

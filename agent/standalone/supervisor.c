@@ -1,7 +1,8 @@
-/* supervisor.c - see supervisor.h. on_moved() records what happens to the container. advance()
- * runs from the loop, and asks the life cycle for what commands and the restart policy want. */
+/* supervisor.c - see supervisor.h. The table `states` has the moves. advance() makes those that
+ * commands and the restart policy want, and on_moved() those that follow the life cycle. */
 #include "agent/standalone/supervisor.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "agent/container/admission/admit.h"
@@ -60,7 +61,9 @@ static int admit_visit(const struct container *c, struct err *e)
     const struct standalone *s = c->owner;
     if (s->o->is_wanted && c->life.state == LIFE_STOPPED && !timer_running(&s->delay))
         return CONTAINER_WAIT; /* its start has waited longer */
-    return s->must_remove ? err_set(e, ERR_EXISTS, "container %s is being removed", s->o->name) : 0;
+    return s->order == ORDER_REMOVE
+               ? err_set(e, ERR_EXISTS, "container %s is being removed", s->o->name)
+               : 0;
 }
 
 /* The runtime knows of the present run, if there is one; of the others its own record tells. */
@@ -86,19 +89,35 @@ static void describe(const struct container *c, struct container_view *v)
     v->error = o->error;
 }
 
-/* ---------------------------------------------------------------- what the life cycle reports */
+/* ---------------------------------------------------------------- entering a state */
 
-static void on_started(struct standalone *s)
+static void enter_idle(struct standalone *s, enum standalone_state from)
 {
     struct container *c = s->container;
-    bool wants_next_run = c->stop.is_requested && s->by_command; /* a start came after a stop */
-    if (!wants_next_run) {
-        s->by_command = false;
-        waiters_settle(&c->waiters, UNTIL_STARTED, 0, NULL);
+    if (from == STANDALONE_MAKING) {
+        container_list(c);
+        c->volumes.keeps_anonymous = true;
+        container_event(c, "create");
+        waiters_settle(&c->waiters, UNTIL_MADE, 0, NULL);
+        container_advance(c);                 /* unmounts the volumes */
+    } else if (from == STANDALONE_REMOVING) { /* the removal has failed, and may be repeated */
+        waiters_settle(&c->waiters, UNTIL_REMOVED, s->o->exit_code, &c->life.failure);
+        s->order = ORDER_NONE;
     }
-    if (s->is_restart && !s->by_command) {
-        s->is_restart = false;
-        container_event(c, "restart");
+    standalone_advance(s);
+}
+
+static void enter_running(struct standalone *s, enum standalone_state from)
+{
+    struct container *c = s->container;
+    assert(from == STANDALONE_STARTING);
+    const enum standalone_order order = s->order;
+    bool wants_next_run = c->stop.is_requested && standalone_start_is_ordered(s);
+    if (!wants_next_run) { /* else a start came after a stop, and this run is not its answer */
+        s->order = order == ORDER_REMOVE ? ORDER_REMOVE : ORDER_NONE;
+        waiters_settle(&c->waiters, UNTIL_STARTED, 0, NULL);
+        if (order == ORDER_RESTART)
+            container_event(c, "restart");
     }
     attachment_on_running(s);
     links_on_started(s);
@@ -112,14 +131,6 @@ static void take_end(struct standalone *s, const struct container_info *info)
     s->o->exit_code = info->exit_code;
     s->o->oom_killed = info->oom_killed;
     field_set(&s->o->error, error);
-}
-
-static void note_end(struct standalone *s)
-{
-    const struct container_info info = container_runtime_info(s->container);
-    take_end(s, &info);
-    if (s->is_restart)
-        container_event(s->container, "stop");
 }
 
 static void note_not_started(struct standalone *s)
@@ -137,210 +148,226 @@ static void note_not_started(struct standalone *s)
         return; /* by a command, which has seen to the rest */
     waiters_settle(&c->waiters, UNTIL_STARTED, s->o->exit_code, &c->life.failure);
     standalone_drop_joiners(s);
-    if (s->by_command)
-        s->o->is_wanted = s->by_command = s->is_restart = false;
+    if (standalone_start_is_ordered(s)) {
+        s->order = ORDER_NONE;
+        s->o->is_wanted = false;
+    }
 }
 
-/* Whether another run follows this one, and when. */
-static void plan_next(struct standalone *s)
+/* Records how the run has ended, and decides whether another follows, and when. */
+static void enter_ending(struct standalone *s, enum standalone_state from)
 {
+    struct container *c = s->container;
     Standalone *o = s->o;
-    if (s->by_command)
+    if (from == STANDALONE_RUNNING) {
+        const struct container_info info = container_runtime_info(c);
+        take_end(s, &info);
+        if (s->order == ORDER_RESTART)
+            container_event(c, "stop");
+    } else {
+        note_not_started(s);
+    }
+    if (standalone_start_is_ordered(s))
         return;
     o->is_wanted = restart_after_exit(o);
     if (!o->is_wanted || s->set->holds_restarts)
         return;
     o->restarts++;
-    s->delay_ms = restart_delay_ms(
-        s->delay_ms, s->container->life.failure.code == 0 ? o->finished_ns - o->started_ns : 0);
+    s->delay_ms = restart_delay_ms(s->delay_ms,
+                                   c->life.failure.code == 0 ? o->finished_ns - o->started_ns : 0);
     timer_start(&s->delay, s->delay_ms);
-    log_info("container %.12s: ended with %d -> started again in %llu ms", s->container->id,
-             o->exit_code, (unsigned long long)s->delay_ms);
+    log_info("container %.12s: ended with %d -> started again in %llu ms", c->id, o->exit_code,
+             (unsigned long long)s->delay_ms);
 }
 
 /* It keeps its addresses if another run follows. */
-static void begin_releasing(struct standalone *s)
+static void enter_releasing(struct standalone *s, enum standalone_state from)
 {
-    s->is_releasing = true;
+    struct container *c = s->container;
+    if (from == STANDALONE_ENDING) {
+        container_forget_addresses(c);
+        c->net.keeps_default_gateway = c->net.keeps_resolver = c->net.keeps_way_out = false;
+    }
     if (!s->o->is_wanted)
         attachment_release_all(s);
 }
 
-static void on_gone(struct standalone *s)
+static void enter_removing(struct standalone *s, enum standalone_state from)
+{
+    assert(from == STANDALONE_MAKING ||
+           s->order == ORDER_REMOVE); /* it stays until it is removed */
+    assert(!s->is_saving);
+    timer_stop(&s->save_again);
+    standalone_drop_joiners(s);
+    container_remove(s->container);
+}
+
+static void enter_gone(struct standalone *s, enum standalone_state from)
 {
     struct list *waiters = &s->container->waiters;
+    assert(from == STANDALONE_REMOVING);
     waiters_settle(waiters, UNTIL_MADE, 0, &s->failure);
     waiters_settle(waiters, UNTIL_REMOVED | UNTIL_EXIT | UNTIL_AT_REST, s->o->exit_code, NULL);
     standalone_stop_timers(s);
     s->set->count--;
 }
 
+/* ---------------------------------------------------------------- moving */
+
+#define TO(state) (1U << STANDALONE_##state)
+
+/* The life of a standalone container.
+ *
+ *                ┌──────────── stopped between two runs ────────────┐
+ *                │                ┌──── not started ────┐           ▼
+ *     MAKING ─► IDLE ───────► STARTING ─► RUNNING ─► ENDING ─► RELEASING ─► IDLE
+ *        │       ▲▼
+ *        └───► REMOVING ─► GONE
+ *
+ * Adoption takes a container from IDLE straight to STARTING or RUNNING. RELEASING leads to STARTING
+ * only if container_hold() has delayed a start until after a stop. */
+static const struct {
+    void (*enter)(struct standalone *s, enum standalone_state from); /* NULL: nothing to do */
+    uint32_t next;
+} states[] = {
+    /* clang-format off */
+    [STANDALONE_MAKING]    = {NULL,            TO(IDLE) | TO(REMOVING)},
+    [STANDALONE_IDLE]      = {enter_idle,      TO(STARTING) | TO(RUNNING) | TO(RELEASING) | TO(REMOVING)},
+    [STANDALONE_STARTING]  = {NULL,            TO(RUNNING) | TO(ENDING)},
+    [STANDALONE_RUNNING]   = {enter_running,   TO(ENDING)},
+    [STANDALONE_ENDING]    = {enter_ending,    TO(RELEASING)},
+    [STANDALONE_RELEASING] = {enter_releasing, TO(IDLE) | TO(STARTING)},
+    [STANDALONE_REMOVING]  = {enter_removing,  TO(GONE) | TO(IDLE)},
+    [STANDALONE_GONE]      = {enter_gone,      0},
+    /* clang-format on */
+};
+
+/* Called directly only for a state that an earlier swarmd has entered. */
+static void move(struct standalone *s, enum standalone_state to)
+{
+    assert((states[s->state].next & (1U << to)) != 0);
+    s->state = to;
+}
+
+static void enter(struct standalone *s, enum standalone_state to)
+{
+    const enum standalone_state from = s->state;
+    move(s, to);
+    if (states[to].enter != NULL)
+        states[to].enter(s, from);
+}
+
+/* These moves cannot wait for advance(): the life cycle goes on as soon as this returns. */
 static void on_moved(struct container *c, enum life_state from)
 {
+    /* STANDALONE_MAKING, the zero: no move. */
+    static const enum standalone_state follows[LIFE_GONE + 1] = {
+        [LIFE_PULLING] = STANDALONE_STARTING,
+        [LIFE_RUNNING] = STANDALONE_RUNNING,
+        [LIFE_DISCONNECTING] = STANDALONE_ENDING,
+        [LIFE_UNMOUNTING] = STANDALONE_RELEASING,
+        [LIFE_GONE] = STANDALONE_GONE,
+    };
     struct standalone *s = c->owner;
     if (s->transient != NULL)
         transient_on_moved(s->transient, from);
-    switch (c->life.state) {
-    case LIFE_RUNNING:
-        on_started(s);
-        return;
-    case LIFE_DISCONNECTING:
-        if (from == LIFE_RUNNING)
-            note_end(s);
-        else
-            note_not_started(s);
-        plan_next(s);
-        return;
-    case LIFE_UNMOUNTING:
-        container_forget_addresses(c);
-        c->net.keeps_default_gateway = false;
-        c->net.keeps_resolver = c->net.keeps_way_out = false;
-        begin_releasing(s);
-        return;
-    case LIFE_STOPPED:
-        if (from == LIFE_REMOVING) { /* it stays, and may be removed again */
-            waiters_settle(&c->waiters, UNTIL_REMOVED, s->o->exit_code, &c->life.failure);
-            s->must_remove = false;
-        }
-        return;
-    case LIFE_GONE:
-        on_gone(s);
-        return;
-    default:
-        return;
-    }
+    if (follows[c->life.state] != STANDALONE_MAKING)
+        enter(s, follows[c->life.state]);
+    else if (from == LIFE_REMOVING)
+        enter(s, STANDALONE_IDLE);
 }
 
-static void on_changed(struct container *c)
-{
-    standalone_advance(c->owner);
-}
-
-/* ---------------------------------------------------------------- advancing */
-
-static void remove_now(struct standalone *s)
-{
-    timer_stop(&s->save_again);
-    standalone_drop_joiners(s);
-    container_remove(s->container);
-}
-
-/* Its volumes are made, then its file is written. Nobody sees it yet. */
-static void advance_new(struct standalone *s)
+/* The run's addresses are released: answers those who wait for its end. */
+static void finish_run(struct standalone *s)
 {
     struct container *c = s->container;
-    container_free_draft(c);
-    if (s->is_saving)
-        return;
-    if (s->failure.code != 0) {
-        remove_now(s);
-    } else if (s->is_dirty) {
-        standalone_save(s);
-    } else {
-        container_list(c);
-        c->volumes.keeps_anonymous = true;
-        container_event(c, "create");
-        waiters_settle(&c->waiters, UNTIL_MADE, 0, NULL);
-        container_advance(c); /* unmounts the volumes */
-        standalone_advance(s);
-    }
-}
-
-/* The next swarmd must know that it runs, at which addresses, and with which name server. */
-static void advance_up(struct standalone *s)
-{
-    struct container *c = s->container;
-    if (c->net.keeps_resolver && !s->o->keeps_resolver)
-        standalone_save(s);
-    if (c->life.state == LIFE_PREPARING) {
-        container_advance(c);
-    } else if (c->life.state == LIFE_CREATED && !s->is_saving) {
-        standalone_join_all(s);
-        container_start(c);
-    }
-}
-
-static void come_to_rest(struct standalone *s)
-{
-    struct container *c = s->container;
-    if (s->o->auto_remove) {
-        s->must_remove = true;
+    if (!s->o->is_wanted && s->o->auto_remove) {
+        s->order = ORDER_REMOVE;
         c->volumes.keeps_anonymous = false;
     }
-    if (!s->must_remove)
+    if (!s->o->is_wanted && s->order != ORDER_REMOVE)
         container_event(c, s->o->was_stopped && !c->stop.is_kill ? "stop" : RUNNER_AT_REST);
-}
-
-static void advance_releasing(struct standalone *s)
-{
-    struct container *c = s->container;
-    if (!attachment_tell_released(s))
-        return;
-    if (!s->o->is_wanted)
-        come_to_rest(s);
     waiters_settle(&c->waiters, UNTIL_EXIT, s->o->exit_code, NULL);
     LIST_FOR_EACH(w, &c->waiters, struct waiter, link)
         w->until = w->until == UNTIL_LATER_EXIT ? UNTIL_EXIT : w->until;
-    if (!s->must_remove)
+    if (s->order != ORDER_REMOVE)
         standalone_save(s);
-    s->is_releasing = false;
-    standalone_advance(s);
-}
-
-static void advance_idle(struct standalone *s)
-{
-    struct container *c = s->container;
-    if (!s->o->is_wanted && s->o->n_places > 0) { /* stopped between two runs */
-        begin_releasing(s);
-        standalone_advance(s);
-    } else if (s->must_remove && !s->is_saving) {
-        remove_now(s);
-    } else if (!s->o->is_wanted) {
-        waiters_settle(&c->waiters, UNTIL_AT_REST, s->o->exit_code, NULL);
-    } else if (!timer_running(&s->delay) && !container_is_visited(c) &&
-               (s->by_command || !s->set->holds_restarts)) {
-        s->began_ns = loop_wall_ns(c->runner->loop);
-        container_create(c, NULL);
-    }
-}
-
-/* A step that has failed was part of a change of its networks, or else of the run. */
-static void pass_failure_on(struct standalone *s)
-{
-    const struct err why = s->failure;
-    s->failure.code = 0;
-    if (!rewire_fail(s, &why))
-        container_cancel(s->container, &why);
 }
 
 /* Does what can be done now, starts at most one step, and returns. */
 static void advance(struct standalone *s)
 {
-    struct container *c = container_ref(s->container);
-    if (s->failure.code != 0 && c->life.is_listed)
-        pass_failure_on(s);
-    if (s->busy || container_is_removing(c) || rewire_advance(s)) {
-        /* only answers may go out */
-    } else if (!c->life.is_listed) {
-        advance_new(s);
-    } else if (c->life.state <= LIFE_CREATED) {
-        advance_up(s);
-    } else if (c->life.state == LIFE_STOPPED && s->is_releasing) {
-        advance_releasing(s);
-    } else if (c->life.state == LIFE_STOPPED) {
-        advance_idle(s);
+    struct container *c = s->container;
+    switch (s->state) {
+    case STANDALONE_MAKING: /* its volumes have been made */
+        container_free_draft(c);
+        if (s->is_saving)
+            return;
+        if (s->failure.code == 0 && s->is_dirty)
+            standalone_save(s);
+        else
+            enter(s, s->failure.code == 0 ? STANDALONE_IDLE : STANDALONE_REMOVING);
+        return;
+    case STANDALONE_IDLE:
+        assert(c->life.state == LIFE_STOPPED);
+        if (!s->o->is_wanted && s->o->n_places > 0) { /* stopped between two runs */
+            enter(s, STANDALONE_RELEASING);
+            standalone_advance(s);
+        } else if (s->order == ORDER_REMOVE && !s->is_saving) {
+            enter(s, STANDALONE_REMOVING);
+        } else if (!s->o->is_wanted) {
+            waiters_settle(&c->waiters, UNTIL_AT_REST, s->o->exit_code, NULL);
+        } else if (!timer_running(&s->delay) && !container_is_visited(c) &&
+                   (standalone_start_is_ordered(s) || !s->set->holds_restarts)) {
+            s->began_ns = loop_wall_ns(c->runner->loop);
+            container_create(c, NULL);
+        }
+        return;
+    case STANDALONE_STARTING: /* the file must name its addresses and name server before it runs */
+        if (c->life.state <= LIFE_CREATED && c->net.keeps_resolver && !s->o->keeps_resolver)
+            standalone_save(s);
+        if (c->life.state == LIFE_PREPARING) {
+            container_advance(c);
+        } else if (c->life.state == LIFE_CREATED && !s->is_saving) {
+            standalone_join_all(s);
+            container_start(c);
+        }
+        return;
+    case STANDALONE_RELEASING:
+        if (c->life.state == LIFE_STOPPED && attachment_tell_released(s)) {
+            finish_run(s);
+            enter(s, STANDALONE_IDLE);
+        }
+        return;
+    default: /* on_moved() makes the next move */
+        return;
     }
+}
+
+/* A change of its networks goes before advance(). No answer goes out before it is on disk. */
+static void on_kick(struct defer *d)
+{
+    struct standalone *s = CONTAINER_OF(d, struct standalone, kick);
+    if (container_is_dead(s->container) || !s->set->is_resumed)
+        return;
+    struct container *c = container_ref(s->container);
+    if (s->failure.code != 0 && c->life.is_listed) { /* of that change, or else of the run */
+        const struct err why = s->failure;
+        s->failure.code = 0;
+        if (!rewire_fail(s, &why))
+            container_cancel(c, &why);
+    }
+    if (!s->busy && s->state < STANDALONE_REMOVING && !rewire_advance(s))
+        advance(s);
     if (!s->is_saving)
         waiters_release(&c->waiters);
     container_wake_visits(c);
     container_unref(c);
 }
 
-static void on_kick(struct defer *d)
+static void on_changed(struct container *c)
 {
-    struct standalone *s = CONTAINER_OF(d, struct standalone, kick);
-    if (!container_is_dead(s->container) && s->set->is_resumed)
-        advance(s);
+    standalone_advance(c->owner);
 }
 
 static void on_delay(struct timer *t)
@@ -415,7 +442,8 @@ struct standalone *supervisor_create_transient(struct standalones *set, Standalo
     struct standalone *s = standalone_new(set, o);
     s->transient = t;
     s->container->is_transient = true;
-    o->is_wanted = s->by_command = true;
+    s->order = ORDER_START;
+    o->is_wanted = true;
     standalone_advance(s);
     return s;
 }
@@ -424,7 +452,9 @@ struct standalone *supervisor_create_transient(struct standalones *set, Standalo
 
 void supervisor_load(struct standalones *set, Standalone *o)
 {
-    struct container *c = standalone_new(set, o)->container;
+    struct standalone *s = standalone_new(set, o);
+    struct container *c = s->container;
+    move(s, STANDALONE_IDLE);
     c->volumes.keeps_anonymous = true;
     container_list(c);
     container_hold(c);
@@ -435,10 +465,12 @@ void supervisor_adopt(struct standalone *s, const struct container_info *info)
     struct err why;
     container_adopt(s->container, info);
     if (info->state == CONTAINER_RUNNING) {
+        move(s, STANDALONE_RUNNING);
         s->container->net.keeps_default_gateway = !s->o->chooses_gateway;
         if (!info->paused)
             health_check_begin(s->container);
     } else if (info->state == CONTAINER_CREATED) { /* nobody was told that it runs */
+        move(s, STANDALONE_STARTING);
         err_set(&why, ERR_UNAVAILABLE, "swarmd was stopped while it started the container");
         container_cancel(s->container, &why);
     } else if (info->lost ? s->o->is_wanted : info->finished_ns > s->o->finished_ns) {
@@ -452,9 +484,9 @@ static void resume_stopped(struct standalone *s)
 {
     struct container *c = s->container;
     Standalone *o = s->o;
-    bool is_wanted = s->by_command || restart_with_daemon(o);
+    bool is_wanted = standalone_start_is_ordered(s) || restart_with_daemon(o);
     if (o->auto_remove && o->finished_ns != 0 && !is_wanted) {
-        s->must_remove = true;
+        s->order = ORDER_REMOVE;
         c->volumes.keeps_anonymous = false;
     }
     if (is_wanted)
@@ -471,7 +503,7 @@ static void resume_stopped(struct standalone *s)
 void supervisor_resume(struct standalone *s)
 {
     struct container *c = s->container;
-    s->by_command = s->o->is_restarting;
+    s->order = s->o->is_restarting ? ORDER_START : ORDER_NONE;
     if (c->life.state == LIFE_RUNNING) {
         if (s->o->is_halting)
             container_stop(c, container_stop_signal(c), container_grace_ns(c));

@@ -56,8 +56,8 @@ void transient_remove(struct transient *t)
     struct standalone *s = t->standalone;
     struct container *c = s->container;
     struct err why;
-    s->must_remove = true;
-    s->o->is_wanted = s->by_command = false;
+    s->order = ORDER_REMOVE;
+    s->o->is_wanted = false;
     t->removal.cb = on_removed;
     waiter_add(&c->waiters, &t->removal, c->runner->loop, UNTIL_REMOVED);
     err_set(&why, ERR_CANCELED, "its build step was canceled");
@@ -84,7 +84,7 @@ void transient_configure(struct transient *t, struct launch *l)
 void transient_on_moved(struct transient *t, enum life_state from)
 {
     struct container *c = t->standalone->container;
-    if (t->standalone->must_remove)
+    if (t->standalone->order == ORDER_REMOVE)
         return;
     if (c->life.state == LIFE_RUNNING) {
         t->started(t);

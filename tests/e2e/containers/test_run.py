@@ -1,6 +1,7 @@
 """Containers that a person makes on one host, which is in no swarm: docker run and all that follows it."""
 import concurrent.futures
 import os
+import random
 import socket
 import subprocess
 import time
@@ -249,6 +250,33 @@ def test_events_tell_its_life(docker):
     told = docker("events", "--since", since, "--until", f"{time.time():.6f}", "--filter", "container=told",
                   "--format", "{{.Action}}")
     assert told.split() == ["create", "attach", "start", "die", "destroy"]
+
+
+def test_a_restart_is_told_once_and_a_start_not_at_all(docker):
+    docker.start("box", FOR_EVER)
+    since = f"{time.time():.6f}"
+    docker("restart", "-t", 0, "box")
+    docker("stop", "-t", 0, "box")
+    docker("start", "box")
+    told = docker("events", "--since", since, "--until", f"{time.time():.6f}", "--filter", "container=box",
+                  "--format", "{{.Action}}")
+    assert [action for action in told.split() if action != "kill"] == \
+        ["die", "stop", "start", "restart", "die", "stop", "start"]
+
+
+def test_commands_that_cross_each_other_are_all_answered(docker):
+    daemon = of_daemon(docker.lab, "echo $p")
+    docker("network", "create", "crossed")
+    commands = [("start", "box"), ("stop", "-t", 0, "box"), ("restart", "-t", 0, "box"), ("kill", "box"),
+                ("network", "connect", "crossed", "box"), ("network", "disconnect", "crossed", "box"),
+                ("rm", "-f", "box"), ("run", "-d", "--name", "box", "--restart", "always", docker.image, "true"),
+                ("run", "-d", "--name", "box", "--rm", docker.image, "sleep", 1000)]
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:  # many are refused, for the state that they find
+        list(pool.map(lambda words: docker.attempt(*words), random.Random(1).choices(commands, k=200)))
+    docker.attempt("rm", "-f", "box")  # it may have removed itself
+    assert docker("ps", "-aq") == ""
+    docker("network", "rm", "crossed")  # refused if an address were left
+    assert of_daemon(docker.lab, "kill -0 $p && echo $p") == daemon
 
 
 def test_prune_takes_those_that_do_not_run(docker):
