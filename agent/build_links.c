@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
+#include "proto/message.h"
 
 static int read_container(void *arg, json_t *body, Standalone **ret, struct err *e)
 {
@@ -45,18 +46,23 @@ static void image_event(void *arg, const char *action, const char *reference)
         tell_image(g->api, action, reference);
 }
 
-static json_t *settings(void *arg)
+static BuildSettings *settings(void *arg)
 {
     const struct agent *g = arg;
     const struct options *o = g->options;
     struct err checked_at_start;
-    CLEANUP(freep) char *swarm_image = agent_program("swarm-image");
-    return json_pack("{s:s s:s s:s s:{s:s s:s s:s} s:o s:s s:b s:o}", "host_gateway",
-                     g->runner->node.gateway, "data_root", o->data_root, "swarm_image", swarm_image,
-                     "proxies", "http", o->http_proxy, "https", o->https_proxy, "no_proxy",
-                     o->no_proxy, "limits", agent_image_limits(o), "log_level", o->log_level,
-                     "log_json", strcmp(o->log_format, "json") == 0, "builder",
-                     builder_settings_read(o->builder, &checked_at_start));
+    BuildSettings *s = builder_settings_read(o->builder, &checked_at_start);
+    CLEANUP(json_decrefp)
+    json_t *job =
+        json_pack("{s:{s:s s:s s:s} s:o}", "proxies", "http", o->http_proxy, "https",
+                  o->https_proxy, "no_proxy", o->no_proxy, "limits", agent_image_limits(o));
+    s->image_job = json_text(job);
+    s->swarm_image = agent_program("swarm-image");
+    field_set(&s->data_root, o->data_root);
+    field_set(&s->host_gateway, g->runner->node.gateway);
+    field_set(&s->log_level, o->log_level);
+    s->log_json = strcmp(o->log_format, "json") == 0;
+    return s;
 }
 
 void agent_open_builder(struct agent *g)

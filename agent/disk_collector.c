@@ -199,9 +199,10 @@ static void on_cache_pruned(void *arg, const json_t *records, const struct err *
 static void prune_build_cache(struct disk_collector *d)
 {
     uint64_t wanted = d->o.status->space.free_bytes + missing_bytes(d) + 1;
-    CLEANUP(json_decrefp) json_t *request = json_pack("{s:I}", "min_free", (json_int_t)wanted);
+    BuildCacheRule rule = BUILD_CACHE_RULE__INIT;
+    rule.min_free_bytes = (int64_t)wanted;
     d->phase = ASKING;
-    builder_prune(d->o.builder, request, on_cache_pruned, d);
+    builder_prune(d->o.builder, &rule, on_cache_pruned, d);
 }
 
 /* How much a failed pull needs is not known: each attempt gets twice the room of the last. */

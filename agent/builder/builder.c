@@ -12,8 +12,8 @@
 #include "agent/builder/call.h"
 #include "agent/image/holds.h"
 #include "agent/image/image.h"
+#include "common/clock.h"
 #include "common/fs.h"
-#include "common/json.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
@@ -113,29 +113,25 @@ static void on_channel_closed(struct rpc *channel, void *arg, int rv, const stru
 
 /* ---- its calls ---- */
 
-static void wipe_text(char **text)
+void builder_call_note(struct builder_call *c, BuildMethod method, const char *line)
 {
-    mem_wipe(*text, strlen(*text));
-    free(*text);
-}
-
-void builder_call_note(struct builder_call *c, enum builder_method method, json_t *note)
-{
-    json_object_set_new(note, "call", json_integer((json_int_t)c->id));
-    CLEANUP(freep) char *text = json_text(note);
-    json_decref(note);
+    BuildNote note = {
+        .base.descriptor = &build_note__descriptor, .call = c->id, .line = (char *)line};
+    CLEANUP(buf_done) struct buf packed = {0};
+    message_pack(&note.base, &packed);
     if (c->process->channel != NULL) /* a note that does not fit the queue is only progress */
-        (void)rpc_note(c->process->channel, method, text, strlen(text));
+        (void)rpc_note(c->process->channel, method, packed.data, packed.len);
 }
 
-void builder_call_answer(struct builder_call *c, json_t *answer)
+void builder_call_answer(struct builder_call *c, const ProtobufCMessage *answer)
 {
     assert(!c->is_answered);
-    CLEANUP(wipe_text) char *text = json_text(answer);
-    json_decref(answer);
+    CLEANUP(buf_done) struct buf packed = {0};
+    if (answer != NULL)
+        message_pack(answer, &packed);
     c->is_answered = true;
     if (c->process->channel != NULL)
-        rpc_reply(c->process->channel, c->id, text, strlen(text));
+        rpc_reply(c->process->channel, c->id, buf_str(&packed), packed.len);
 }
 
 void builder_call_end(struct builder_call *c, const struct err *e)
@@ -144,22 +140,25 @@ void builder_call_end(struct builder_call *c, const struct err *e)
         rpc_fail(c->process->channel, c->id, e->code, e->msg);
     list_remove(&c->link);
     defer_call(&c->process->check_end);
-    json_decref(c->request);
+    message_wipe_free(c->request);
     free(c);
 }
 
 static void on_call(struct rpc *channel, void *arg, uint16_t method, uint64_t id,
                     const uint8_t *payload, size_t n)
 {
-    static builder_handler *const handlers[] = {[BUILDER_RESOLVE] = builder_resolve,
-                                                [BUILDER_RUN] = builder_run,
-                                                [BUILDER_RECORD] = builder_record,
-                                                [BUILDER_PUSH] = builder_push,
-                                                [BUILDER_IMAGE_LAYERS] = builder_image_layers};
+    static const struct {
+        const ProtobufCMessageDescriptor *request;
+        builder_handler *handle;
+    } calls[] = {[BUILD_METHOD__RESOLVE] = {&build_reference__descriptor, builder_resolve},
+                 [BUILD_METHOD__RUN] = {&build_run__descriptor, builder_run},
+                 [BUILD_METHOD__RECORD] = {&build_image__descriptor, builder_record},
+                 [BUILD_METHOD__PUSH] = {&build_reference__descriptor, builder_push},
+                 [BUILD_METHOD__IMAGE_LAYERS] = {&build_chains__descriptor, builder_image_layers}};
     struct builder_process *p = arg;
-    json_t *request = json_parse((const char *)payload, n, NULL);
-    if (request == NULL || method >= ARRAY_SIZE(handlers) || handlers[method] == NULL) {
-        json_decref(request);
+    bool is_known = method < ARRAY_SIZE(calls) && calls[method].handle != NULL;
+    void *request = is_known ? protocol_unpack(calls[method].request, payload, n, NULL) : NULL;
+    if (request == NULL) {
         rpc_fail(channel, id, ERR_UNIMPLEMENTED,
                  "swarmd and swarm-build are of different versions: restart swarmd");
         return;
@@ -168,25 +167,26 @@ static void on_call(struct rpc *channel, void *arg, uint16_t method, uint64_t id
     *c = (struct builder_call){
         .process = p, .options = &p->builder->o, .id = id, .request = request};
     list_add_tail(&p->calls, &c->link);
-    handlers[method](c);
+    calls[method].handle(c);
 }
 
 static void on_note(struct rpc *channel, void *arg, uint16_t method, const uint8_t *payload,
                     size_t n)
 {
     struct builder_process *p = arg;
-    CLEANUP(json_decrefp) json_t *note = json_parse((const char *)payload, n, NULL);
-    uint64_t id = (uint64_t)json_integer_value(json_object_get(note, "call"));
+    CLEANUP(message_freep)
+    BuildNote *note = protocol_unpack(&build_note__descriptor, payload, n, NULL);
     (void)channel;
-    if (method == BUILDER_COLLECT)
+    if (note == NULL)
+        return;
+    if (method == BUILD_METHOD__COLLECT)
         image_gc(p->builder->o.images);
-    if (method == BUILDER_IDLE &&
-        json_integer_value(json_object_get(note, "received")) == p->n_sent)
+    if (method == BUILD_METHOD__IDLE && note->received == p->n_sent)
         stop(p);
-    if (method != BUILDER_CANCEL)
+    if (method != BUILD_METHOD__CANCEL)
         return;
     LIST_FOR_EACH(c, &p->calls, struct builder_call, link)
-        if (c->id == id)
+        if (c->id == note->call)
             cancel_call(c);
 }
 
@@ -195,12 +195,15 @@ static void on_note(struct rpc *channel, void *arg, uint16_t method, const uint8
 /* They hold a proxy's password, so they are no arguments. */
 static int open_settings(const struct builder *b, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *settings = b->o.ops->settings(b->o.arg);
-    CLEANUP(wipe_text) char *text = json_text(settings);
+    BuildSettings *settings = b->o.ops->settings(b->o.arg);
+    CLEANUP(buf_wipe) struct buf packed = {0};
+    field_set(&settings->version, SWARM_VERSION);
+    message_pack(&settings->base, &packed);
+    message_wipe_free(settings);
     int fd = memfd_create("swarm-build-settings", MFD_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "memfd_create");
-    if (fs_write_all(fd, text, strlen(text), e) == 0 && lseek(fd, 0, SEEK_SET) == 0)
+    if (fs_write_all(fd, packed.data, packed.len, e) == 0 && lseek(fd, 0, SEEK_SET) == 0)
         return fd;
     close(fd);
     return err_set(e, ERR_IO, "cannot write the settings of swarm-build");
@@ -307,20 +310,6 @@ struct builder *builder_new(struct loop *loop, const struct builder_options *o)
     return b;
 }
 
-static bool send_descriptor(int socket, int fd)
-{
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(fd))] = {0};
-    struct msghdr m = {.msg_iov = &(struct iovec){"c", 1},
-                       .msg_iovlen = 1,
-                       .msg_control = control,
-                       .msg_controllen = sizeof(control)};
-    struct cmsghdr *c = CMSG_FIRSTHDR(&m);
-    *c = (struct cmsghdr){
-        .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS, .cmsg_len = CMSG_LEN(sizeof(fd))};
-    memcpy(CMSG_DATA(c), &fd, sizeof(fd));
-    return sendmsg(socket, &m, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
-}
-
 /* After a failed send. The process may have died a moment ago. */
 static bool send_to_successor(struct builder *b, int fd, struct err *e)
 {
@@ -328,7 +317,7 @@ static bool send_to_successor(struct builder *b, int fd, struct err *e)
         stop(b->current);
         if (start(b, e) < 0)
             return false;
-        if (send_descriptor(b->current->connections_fd, fd))
+        if (protocol_send_fds(b->current->connections_fd, &fd, 1))
             return true;
     }
     err_set(e, ERR_UNAVAILABLE, "swarm-build does not accept the request (%s): try again",
@@ -342,7 +331,8 @@ struct stream *builder_connect(struct builder *b, struct err *e)
     CLEANUP(closep) int theirs = -1;
     if (start(b, e) < 0 || open_pair(&ours, &theirs, e) < 0)
         return NULL;
-    if (!send_descriptor(b->current->connections_fd, theirs) && !send_to_successor(b, theirs, e)) {
+    if (!protocol_send_fds(b->current->connections_fd, &theirs, 1) &&
+        !send_to_successor(b, theirs, e)) {
         close(ours);
         return NULL;
     }
@@ -355,12 +345,24 @@ struct records_request {
     void *arg;
 };
 
+static json_t *record_json(const BuildRecord *r)
+{
+    return json_pack("{s:s s:s s:s s:b s:b s:I s:s s:s s:I}", "ID", r->id, "Type", r->type,
+                     "Description", r->description, "InUse", r->is_in_use, "Shared", r->is_shared,
+                     "Size", (json_int_t)r->size, "CreatedAt", time_rfc3339(r->created_ns).s,
+                     "LastUsedAt", time_rfc3339(r->used_ns).s, "UsageCount", (json_int_t)r->uses);
+}
+
 static void on_records(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
 {
     CLEANUP(freep) struct records_request *q = arg;
     struct err why = rv < 0 ? *e : (struct err){0};
-    CLEANUP(json_decrefp) json_t *answer = rv == 0 ? json_parse((const char *)p, n, &why) : NULL;
-    q->cb(q->arg, json_object_get(answer, "records"), &why);
+    CLEANUP(message_freep)
+    BuildRecords *answer = rv == 0 ? protocol_unpack(&build_records__descriptor, p, n, &why) : NULL;
+    CLEANUP(json_decrefp) json_t *records = answer != NULL ? json_array() : NULL;
+    for (size_t i = 0; answer != NULL && i < answer->n_records; i++)
+        json_array_append_new(records, record_json(answer->records[i]));
+    q->cb(q->arg, records, &why);
 }
 
 /* A cache, or what a crash has left. */
@@ -371,7 +373,7 @@ static bool has_files(const struct builder *b)
     return access(index, F_OK) == 0 || has_tmp(b);
 }
 
-static void ask_for_records(struct builder *b, enum builder_method method, const char *request,
+static void ask_for_records(struct builder *b, BuildMethod method, const BuildCacheRule *rule,
                             builder_records_cb cb, void *arg)
 {
     struct err e = {0};
@@ -382,21 +384,22 @@ static void ask_for_records(struct builder *b, enum builder_method method, const
         cb(arg, NULL, &e);
     } else {
         assert(b->current != NULL);
+        CLEANUP(buf_done) struct buf packed = {0};
+        message_pack(&rule->base, &packed);
         b->current->n_sent++;
-        rpc_call(b->current->channel, method, request, strlen(request), 0, on_records,
+        rpc_call(b->current->channel, method, packed.data, packed.len, 0, on_records,
                  xmemdup(&(struct records_request){cb, arg}, sizeof(struct records_request)));
     }
 }
 
 void builder_disk_usage(struct builder *b, builder_records_cb cb, void *arg)
 {
-    ask_for_records(b, BUILDER_USAGE, "{}", cb, arg);
+    ask_for_records(b, BUILD_METHOD__USAGE, &(BuildCacheRule)BUILD_CACHE_RULE__INIT, cb, arg);
 }
 
-void builder_prune(struct builder *b, const json_t *request, builder_records_cb cb, void *arg)
+void builder_prune(struct builder *b, const BuildCacheRule *rule, builder_records_cb cb, void *arg)
 {
-    CLEANUP(freep) char *text = json_text(request);
-    ask_for_records(b, BUILDER_PRUNE, text, cb, arg);
+    ask_for_records(b, BUILD_METHOD__PRUNE, rule, cb, arg);
 }
 
 void builder_close(struct builder *b, void (*closed)(void *arg), void *arg)

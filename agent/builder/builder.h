@@ -10,6 +10,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "proto/build.pb-c.h"
 #include "proto/standalone.pb-c.h"
 
 struct builder;
@@ -26,8 +27,7 @@ struct builder_ops {
     bool (*check_image)(void *arg, const char *image_id, const char *reference, const char *auth,
                         void (*cb)(void *cb_arg, int rv, const struct err *e), void *cb_arg);
     void (*image_event)(void *arg, const char *action, const char *reference);
-    /* The content of BUILDER_SETTINGS_FD (protocol.h), the caller's. */
-    json_t *(*settings)(void *arg);
+    BuildSettings *(*settings)(void *arg); /* the caller's */
 };
 
 /* All borrowed but `program`. */
@@ -49,8 +49,8 @@ struct stream *builder_connect(struct builder *b, struct err *e);
  * inside the call if swarm-build cannot start or there is no cache. */
 typedef void (*builder_records_cb)(void *arg, const json_t *records, const struct err *e);
 void builder_disk_usage(struct builder *b, builder_records_cb cb, void *arg);
-/* `request` is as for BUILDER_PRUNE; the records are those that were removed. */
-void builder_prune(struct builder *b, const json_t *request, builder_records_cb cb, void *arg);
+/* The records are those that were removed. */
+void builder_prune(struct builder *b, const BuildCacheRule *rule, builder_records_cb cb, void *arg);
 
 /* Ends all builds and removes their containers, then calls `closed` from the loop. */
 void builder_close(struct builder *b, void (*closed)(void *arg), void *arg);

@@ -3,7 +3,7 @@
 #define AGENT_BUILDER_CALL_H
 
 #include "agent/builder/builder.h"
-#include "agent/builder/protocol.h"
+#include "agent/swarm-build/protocol/protocol.h"
 #include "common/list.h"
 
 struct builder_process;
@@ -13,7 +13,7 @@ struct builder_call {
     struct builder_process *process;
     const struct builder_options *options;
     uint64_t id;
-    json_t *request;
+    void *request; /* the message of its method */
     bool is_answered, is_canceled;
     /* Set by the handler; may be NULL. Comes at most once: swarm-build has asked for it, or is
      * gone. The handler still has to end the call. */
@@ -21,10 +21,10 @@ struct builder_call {
     void *work; /* the handler's */
 };
 
-/* Takes `note`, and adds "call" to it. */
-void builder_call_note(struct builder_call *c, enum builder_method method, json_t *note);
-/* Takes `answer`. The call goes on until it is ended. */
-void builder_call_answer(struct builder_call *c, json_t *answer);
+/* `line` may be NULL. */
+void builder_call_note(struct builder_call *c, BuildMethod method, const char *line);
+/* NULL is an empty answer. The call goes on until it is ended. */
+void builder_call_answer(struct builder_call *c, const ProtobufCMessage *answer);
 /* Frees the call. If it has no answer yet, that is `e`. */
 void builder_call_end(struct builder_call *c, const struct err *e);
 

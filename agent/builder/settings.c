@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "agent/swarm-build/protocol/protocol.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/json.h"
@@ -32,7 +33,7 @@ static void add_term(struct buf *terms, const char *key, const char *value)
     buf_adds(terms, "\"");
 }
 
-int builder_settings_add_filters(json_t *prune, const json_t *filters, int64_t now_ns,
+int builder_settings_add_filters(BuildCacheRule *rule, const json_t *filters, int64_t now_ns,
                                  struct err *e)
 {
     CLEANUP(buf_done) struct buf terms = {0};
@@ -53,16 +54,16 @@ int builder_settings_add_filters(json_t *prune, const json_t *filters, int64_t n
             return err_set(e, ERR_INVALID, "the filter %s takes a duration such as 24h, not %.40s",
                            key, value);
         else
-            json_object_set_new(prune, "unused_for_ns", json_integer(now_ns - until_ns));
+            rule->unused_for_ns = now_ns - until_ns;
     }
     if (terms.len > 0)
-        json_object_set_new(prune, "filters", json_pack("[s]", buf_str(&terms)));
+        protocol_append(&rule->filters, &rule->n_filters, xstrdup(buf_str(&terms)));
     return 0;
 }
 
 /* ---- daemon.json ---- */
 
-static int read_size(const json_t *from, const char *key, json_t *to, const char *as, struct err *e)
+static int read_size(const json_t *from, const char *key, int64_t *ret, struct err *e)
 {
     const char *text = "";
     int64_t bytes = 0;
@@ -72,7 +73,8 @@ static int read_size(const json_t *from, const char *key, json_t *to, const char
         return 0;
     if (units_parse_size(text, &bytes, e) < 0)
         return err_wrap(e, "%s", key);
-    return json_object_set_new(to, as, json_integer(bytes > 0 ? bytes : 0));
+    *ret = bytes > 0 ? bytes : 0;
+    return 0;
 }
 
 /* ["type=source.local", "unused-for=48h"], or as the API's filters: {"type": {"regular": true}}. */
@@ -97,45 +99,46 @@ static json_t *read_rule_filters(const json_t *written)
     return filters;
 }
 
-static int read_rule(const json_t *written, json_t *policy, struct err *e)
+static int read_rule(const json_t *written, BuildCacheRule *rule, struct err *e)
 {
-    json_t *rule = json_object();
     bool all = false;
-    json_array_append_new(policy, rule);
     if (!json_is_object(written))
         return err_set(e, ERR_INVALID, "must be an object");
     CLEANUP(json_decrefp) json_t *filters = read_rule_filters(json_get(written, "filter"));
     if (json_get_bool(written, "all", &all, e) < 0 ||
-        read_size(written, "keepStorage", rule, "reserved", e) < 0 ||
-        read_size(written, "reservedSpace", rule, "reserved", e) < 0 ||
-        read_size(written, "maxUsedSpace", rule, "max_used", e) < 0 ||
-        read_size(written, "minFreeSpace", rule, "min_free", e) < 0 ||
+        read_size(written, "keepStorage", &rule->reserved_bytes, e) < 0 ||
+        read_size(written, "reservedSpace", &rule->reserved_bytes, e) < 0 ||
+        read_size(written, "maxUsedSpace", &rule->max_used_bytes, e) < 0 ||
+        read_size(written, "minFreeSpace", &rule->min_free_bytes, e) < 0 ||
         builder_settings_add_filters(rule, filters, INT64_MAX / 2, e) < 0)
         return e->code;
-    return json_object_set_new(rule, "all", json_boolean(all));
+    rule->all = all;
+    return 0;
 }
 
-static int read_gc(const json_t *gc, json_t *to, struct err *e)
+static int read_gc(const json_t *gc, BuildSettings *to, struct err *e)
 {
+    BuildCacheRule *sizes = to->default_policy = protocol_new(&build_cache_rule__descriptor);
     json_t *rules = NULL, *rule;
     bool enabled = true;
     size_t i;
     if (json_get_bool(gc, "enabled", &enabled, e) < 0 ||
-        read_size(gc, "defaultKeepStorage", to, "reserved", e) < 0 ||
-        read_size(gc, "defaultReservedSpace", to, "reserved", e) < 0 ||
-        read_size(gc, "defaultMaxUsedSpace", to, "max_used", e) < 0 ||
-        read_size(gc, "defaultMinFreeSpace", to, "min_free", e) < 0 ||
+        read_size(gc, "defaultKeepStorage", &sizes->reserved_bytes, e) < 0 ||
+        read_size(gc, "defaultReservedSpace", &sizes->reserved_bytes, e) < 0 ||
+        read_size(gc, "defaultMaxUsedSpace", &sizes->max_used_bytes, e) < 0 ||
+        read_size(gc, "defaultMinFreeSpace", &sizes->min_free_bytes, e) < 0 ||
         json_get_array(gc, "policy", &rules, e) < 0)
         return e->code;
-    json_object_set_new(to, "gc", json_boolean(enabled));
-    json_object_set_new(to, "policy", json_array());
-    json_array_foreach(rules, i, rule)
-        if (read_rule(rule, json_object_get(to, "policy"), e) < 0)
+    to->gc = enabled;
+    json_array_foreach(rules, i, rule) {
+        protocol_append(&to->policy, &to->n_policy, protocol_new(&build_cache_rule__descriptor));
+        if (read_rule(rule, to->policy[i], e) < 0)
             return err_wrap(e, "policy %zu", i + 1);
+    }
     return 0;
 }
 
-json_t *builder_settings_read(const char *text, struct err *e)
+BuildSettings *builder_settings_read(const char *text, struct err *e)
 {
     CLEANUP(json_decrefp)
     json_t *written = text[0] != '\0' ? json_parse(text, strlen(text), e) : json_object();
@@ -151,9 +154,10 @@ json_t *builder_settings_read(const char *text, struct err *e)
         json_get_bool(entitlements, "security-insecure", &insecure, e) < 0 ||
         json_get_bool(entitlements, "device", &devices, e) < 0)
         return NULL;
-    CLEANUP(json_decrefp)
-    json_t *settings = json_pack("{s:b s:b s:b}", "host_network", host_network, "insecure",
-                                 insecure, "devices", devices);
+    CLEANUP(message_freep) BuildSettings *settings = protocol_new(&build_settings__descriptor);
+    settings->allows_host_network = host_network;
+    settings->allows_insecure = insecure;
+    settings->allows_devices = devices;
     if (read_gc(gc, settings, e) == 0)
         return STEAL(settings);
     err_wrap(e, "gc");

@@ -6,15 +6,14 @@
 #include <jansson.h>
 
 #include "common/err.h"
+#include "proto/build.pb-c.h"
 
-/* `text` is the key's value, or "". Returns {"gc": whether it is on, "policy": BUILDER_PRUNE
- * requests, "reserved","max_used","min_free": for the default policy, 0 if not set,
- * "host_network","insecure","devices": the entitlements}. */
-json_t *builder_settings_read(const char *text, struct err *e);
+/* `text` is the key's value, or "". Sets only the members that come from it. */
+BuildSettings *builder_settings_read(const char *text, struct err *e);
 
-/* Sets "unused_for_ns" and "filters" of a BUILDER_PRUNE request from Docker's filters, an object of
- * arrays of strings. `now_ns` is for an `until` that is a moment. */
-int builder_settings_add_filters(json_t *prune, const json_t *filters, int64_t now_ns,
+/* Sets the age and the filters of `rule`, a message on the heap, from Docker's filters: an object
+ * of arrays of strings. `now_ns` is for an `until` that is a moment. */
+int builder_settings_add_filters(BuildCacheRule *rule, const json_t *filters, int64_t now_ns,
                                  struct err *e);
 
 #endif

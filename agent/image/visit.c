@@ -157,11 +157,11 @@ void image_visit_cancel(struct image_visit *v)
 }
 
 int image_record_built(struct image_store *s, const json_t *built, char *const *names,
-                       image_done_cb done, void *arg, struct err *e)
+                       size_t n_names, image_done_cb done, void *arg, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *tags = json_array();
-    for (char *const *name = names; name != NULL && *name != NULL; name++)
-        if (add_tag(tags, *name, e) < 0)
+    for (size_t i = 0; i < n_names; i++)
+        if (add_tag(tags, names[i], e) < 0)
             return ERR_INVALID;
     const char *id = "";
     if (json_get_string(built, "id", &id, e) < 0)

@@ -54,6 +54,6 @@ void image_visit_cancel(struct image_visit *v);
  * Returns 0 if `done` follows once the records are on disk, 1 if they did not change, or an error.
  */
 int image_record_built(struct image_store *s, const json_t *built, char *const *names,
-                       image_done_cb done, void *arg, struct err *e);
+                       size_t n_names, image_done_cb done, void *arg, struct err *e);
 
 #endif

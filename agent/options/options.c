@@ -468,7 +468,8 @@ int options_check(struct options *o, struct err *e)
         rv = err_set(e, ERR_INVALID, "--volume-port %.40s: must be a number from 1 to 65535",
                      o->volume_port_text);
     o->volume_port = (uint16_t)port;
-    CLEANUP(json_decrefp) json_t *builder = rv == 0 ? builder_settings_read(o->builder, e) : NULL;
+    CLEANUP(message_freep)
+    BuildSettings *builder = rv == 0 ? builder_settings_read(o->builder, e) : NULL;
     if (rv == 0 && builder == NULL)
         rv = err_wrap(e, "builder");
     if (rv == 0)

@@ -1,5 +1,5 @@
 /* main.c - swarm-build: builds images for swarmd, which starts it on demand and stops it when it is
- * idle. It takes no arguments; agent/builder/protocol.h has its descriptors. */
+ * idle. It takes no arguments; protocol/protocol.h has its descriptors. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -10,11 +10,11 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "agent/builder/protocol.h"
 #include "agent/swarm-build/buildkit/buildkit.h"
 #include "agent/swarm-build/classic/classic.h"
 #include "agent/swarm-build/engine/engine.h"
 #include "agent/swarm-build/engine/service.h"
+#include "agent/swarm-build/protocol/protocol.h"
 #include "common/fs.h"
 #include "common/http/http_server.h"
 #include "common/json.h"
@@ -69,55 +69,45 @@ static void on_head(struct http_request *r, void *arg)
 static void on_connection(uv_poll_t *poll, int status, int events)
 {
     struct program *p = poll->data;
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
-    char byte;
-    struct msghdr m = {.msg_iov = &(struct iovec){&byte, 1},
-                       .msg_iovlen = 1,
-                       .msg_control = control,
-                       .msg_controllen = sizeof(control)};
+    int fd;
     (void)status, (void)events;
-    ssize_t n = recvmsg(BUILDER_CONNECTIONS_FD, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+    ssize_t n = protocol_receive_fds(BUILDER_CONNECTIONS_FD, MSG_DONTWAIT, &fd, 1);
+    if (n < 0 && errno == EAGAIN)
         return;
     if (n <= 0)
         quit();
-    const struct cmsghdr *c = CMSG_FIRSTHDR(&m);
-    struct stream *s = NULL;
-    if (c != NULL && c->cmsg_len == CMSG_LEN(sizeof(int))) { /* else we are out of descriptors */
-        int fd;
-        memcpy(&fd, CMSG_DATA(c), sizeof(fd));
-        s = stream_from_fd(p->loop, fd, NULL, NULL, NULL);
-    }
+    /* Without `fd` we are out of descriptors. */
+    struct stream *s = fd >= 0 ? stream_from_fd(p->loop, fd, NULL, NULL, NULL) : NULL;
     engine_add_connection(p->engine, s);
     if (s != NULL)
         http_server_add(p->server, s);
 }
 
-/* NULL: it was not started by swarmd. */
-static json_t *read_settings(void)
+static BuildSettings *read_settings(int argc, const char *program, struct err *e)
 {
-    CLEANUP(buf_wipe) struct buf text = {0};
-    enum log_level level;
-    if (fcntl(BUILDER_CHANNEL_FD, F_SETFD, FD_CLOEXEC) < 0 ||
+    CLEANUP(buf_wipe) struct buf packed = {0};
+    if (argc != 1 || fcntl(BUILDER_CHANNEL_FD, F_SETFD, FD_CLOEXEC) < 0 ||
         fcntl(BUILDER_CONNECTIONS_FD, F_SETFD, FD_CLOEXEC) < 0 ||
-        fs_read_fd(BUILDER_SETTINGS_FD, SETTINGS_BYTES_MAX, &text, NULL) < 0)
+        fs_read_fd(BUILDER_SETTINGS_FD, SETTINGS_BYTES_MAX, &packed, NULL) < 0) {
+        err_set(e, ERR_INVALID, "%s is started by swarmd. To build an image, run `swarm build`.",
+                program);
         return NULL;
+    }
     close(BUILDER_SETTINGS_FD);
-    json_t *settings = json_parse(buf_str(&text), text.len, NULL);
-    const char *word = json_string_value(json_object_get(settings, "log_level"));
-    if (word != NULL && log_level_parse(word, &level))
-        log_set_level(level);
-    log_set_json(json_is_true(json_object_get(settings, "log_json")));
-    log_detect_journal();
-    return settings;
+    BuildSettings *s = protocol_unpack(&build_settings__descriptor, packed.data, packed.len, NULL);
+    if (s != NULL && strcmp(s->version, SWARM_VERSION) == 0)
+        return s;
+    /* An upgrade replaces this program before it restarts swarmd. */
+    message_wipe_free(s);
+    err_set(e, ERR_UNIMPLEMENTED,
+            "swarmd and swarm-build are of different versions: restart swarmd");
+    return NULL;
 }
 
-static int open_parts(struct program *p, json_t *settings, struct err *e)
+static int open_parts(struct program *p, const BuildSettings *settings, struct err *e)
 {
     static const struct http_server_ops ops = {.on_head = on_head};
-    CLEANUP(freep)
-    char *run_dir =
-        xasprintf("%s/" BUILDER_SSH_DIR, json_string_value(json_object_get(settings, "data_root")));
+    CLEANUP(freep) char *run_dir = xasprintf("%s/" BUILDER_SSH_DIR, settings->data_root);
     p->engine = engine_new(p->loop, settings,
                            stream_from_fd(p->loop, BUILDER_CHANNEL_FD, NULL, NULL, NULL), quit, e);
     if (p->engine == NULL || fs_remove_tree(AT_FDCWD, run_dir, e) < 0 ||
@@ -138,12 +128,16 @@ int main(int argc, char **argv)
     struct err e;
     prctl(PR_SET_DUMPABLE, 0); /* no core file: secrets and logins are in our memory */
     json_wipe_freed();
-    json_t *settings = argc == 1 ? read_settings() : NULL;
+    const BuildSettings *settings = read_settings(argc, argv[0], &e);
     if (settings == NULL) {
-        fprintf(stderr, "%s is started by swarmd. To build an image, run `swarm build`.\n",
-                argv[0]);
+        fprintf(stderr, "%s\n", e.msg);
         return 2;
     }
+    enum log_level level;
+    if (log_level_parse(settings->log_level, &level))
+        log_set_level(level);
+    log_set_json(settings->log_json);
+    log_detect_journal();
     signal(SIGPIPE, SIG_IGN);
     umask(0022);
     uv_loop_init(&p.uv);

@@ -4,6 +4,7 @@
 #include "agent/api/request/reply.h"
 #include "agent/builder/builder.h"
 #include "agent/builder/settings.h"
+#include "agent/swarm-build/protocol/protocol.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -47,21 +48,22 @@ static void on_pruned(void *arg, const json_t *records, const struct err *e)
                    json_pack("{s:o? s:I}", "CachesDeleted", ids, "SpaceReclaimed", bytes));
 }
 
-static int read_sizes(const struct http_request *r, json_t *request, struct err *e)
+static int read_sizes(const struct http_request *r, BuildCacheRule *rule, struct err *e)
 {
-    static const struct {
-        const char *param, *key;
-    } sizes[] = {{"keep-storage", "reserved"},
-                 {"reserved-space", "reserved"},
-                 {"max-used-space", "max_used"},
-                 {"min-free-space", "min_free"}};
+    const struct {
+        const char *param;
+        int64_t *bytes;
+    } sizes[] = {{"keep-storage", &rule->reserved_bytes},
+                 {"reserved-space", &rule->reserved_bytes},
+                 {"max-used-space", &rule->max_used_bytes},
+                 {"min-free-space", &rule->min_free_bytes}};
     for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
         const char *text = http_param_get(&r->query, sizes[i].param);
         int64_t bytes = 0;
         if (text != NULL && text[0] != '\0' && units_parse_int(text, 0, INT64_MAX, &bytes, e) < 0)
             return err_wrap(e, "%s", sizes[i].param);
         if (bytes > 0)
-            json_object_set_new(request, sizes[i].key, json_integer(bytes));
+            *sizes[i].bytes = bytes;
     }
     return 0;
 }
@@ -76,13 +78,13 @@ void api_build_prune(struct api *a, struct http_request *r, const char *name)
     (void)name;
     if (!api_filters(r, known, &f))
         return;
-    CLEANUP(json_decrefp)
-    json_t *request = json_pack("{s:b}", "all", http_param_bool(&r->query, "all", false));
-    if (read_sizes(r, request, &e) < 0 ||
-        builder_settings_add_filters(request, f.keys, loop_wall_ns(a->loop), &e) < 0) {
+    CLEANUP(message_freep) BuildCacheRule *rule = protocol_new(&build_cache_rule__descriptor);
+    rule->all = http_param_bool(&r->query, "all", false);
+    if (read_sizes(r, rule, &e) < 0 ||
+        builder_settings_add_filters(rule, f.keys, loop_wall_ns(a->loop), &e) < 0) {
         api_reply_err(r, &e);
         return;
     }
-    builder_prune(a->builder, request, on_pruned,
+    builder_prune(a->builder, rule, on_pruned,
                   xmemdup(&(struct build_prune){a, r}, sizeof(struct build_prune)));
 }

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/builder/protocol.h"
 #include "agent/image/holds.h"
+#include "agent/swarm-build/protocol/protocol.h"
 #include "common/disk/checksum.h"
 #include "common/disk/tree_size.h"
 #include "common/fs.h"

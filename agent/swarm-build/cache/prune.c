@@ -2,16 +2,12 @@
 #include "agent/swarm-build/cache/prune.h"
 
 #include "agent/swarm-build/cache/snapshots.h"
+#include "agent/swarm-build/protocol/protocol.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/time_units.h"
 
 #define GIB (INT64_C(1) << 30)
-
-static int64_t number_of(const json_t *j, const char *key)
-{
-    return json_integer_value(json_object_get(j, key));
-}
 
 static int64_t smaller(int64_t a, int64_t b)
 {
@@ -23,42 +19,40 @@ static bool is_in_use(const struct cache *c, const struct cache_record *r)
     return r->n_users > 0 || (r->has_layer && snapshots_use(c->snapshots, &r->layer.chain));
 }
 
-static bool is_shared(const struct cache_record *r, const json_t *image_layers)
+static bool is_shared(const struct cache_record *r, const struct map *image_layers)
 {
-    return r->has_layer && json_object_get(image_layers, r->layer.chain.hex) != NULL;
+    return r->has_layer && map_gets(image_layers, r->layer.chain.hex) != NULL;
 }
 
-/* NULL if the filters do not select it. */
-static json_t *select_view(const struct cache *c, const struct cache_record *r,
-                           const json_t *filters, const json_t *image_layers)
+/* False if the rule's filters do not select it. */
+static bool add_selected(BuildRecords *to, const struct cache *c, const struct cache_record *r,
+                         const BuildCacheRule *rule, const struct map *image_layers)
 {
-    json_t *view = cache_record_view(r, is_in_use(c, r), is_shared(r, image_layers));
-    if (cache_record_matches(view, filters, NULL) == 1)
-        return view;
-    json_decref(view);
-    return NULL;
+    const BuildRecord view = cache_record_view(r, is_in_use(c, r), is_shared(r, image_layers));
+    if (cache_record_matches(&view, rule, NULL) != 1)
+        return false;
+    protocol_append(&to->records, &to->n_records, message_copy(&view.base));
+    return true;
 }
 
-json_t *cache_list(const struct cache *c, const json_t *filters, const json_t *image_layers)
+BuildRecords *cache_list(const struct cache *c, const BuildCacheRule *rule,
+                         const struct map *image_layers)
 {
-    json_t *views = json_array();
-    LIST_FOR_EACH(r, &c->records, struct cache_record, link) {
-        json_t *view = select_view(c, r, filters, image_layers);
-        if (view != NULL)
-            json_array_append_new(views, view);
-    }
-    return views;
+    BuildRecords *list = protocol_new(&build_records__descriptor);
+    LIST_FOR_EACH(r, &c->records, struct cache_record, link)
+        add_selected(list, c, r, rule, image_layers);
+    return list;
 }
 
 /* ---- pruning ---- */
 
 struct pruning {
     struct cache *cache;
-    const json_t *image_layers;
+    const struct map *image_layers;
     struct cache_record **order; /* NULL where one was removed */
     size_t n;
     int64_t bytes, free_bytes; /* without shared layers */
-    json_t *removed;
+    BuildRecords *removed;
 };
 
 /* The steps of one build were used at the same moment. The last goes first, because it is of no use
@@ -72,86 +66,80 @@ static int by_last_use(const void *a, const void *b)
     return (x->created_ns < y->created_ns) - (x->created_ns > y->created_ns);
 }
 
-static bool is_satisfied(const struct pruning *p, const json_t *rule)
+static bool is_satisfied(const struct pruning *p, const BuildCacheRule *rule)
 {
-    int64_t reserved = number_of(rule, "reserved"), max_used = number_of(rule, "max_used");
-    int64_t min_free = number_of(rule, "min_free"), max_records = number_of(rule, "max_records");
-    if (max_records > 0)
-        return p->cache->n_records <= (size_t)max_records;
-    if (reserved > 0 && p->bytes <= reserved)
+    int64_t max_used = rule->max_used_bytes, min_free = rule->min_free_bytes;
+    if (rule->max_records > 0)
+        return p->cache->n_records <= rule->max_records;
+    if (rule->reserved_bytes > 0 && p->bytes <= rule->reserved_bytes)
         return true;
     return (max_used > 0 || min_free > 0) && (max_used == 0 || p->bytes <= max_used) &&
            p->free_bytes >= min_free;
 }
 
-static void apply(struct pruning *p, const json_t *rule)
+static void apply(struct pruning *p, const BuildCacheRule *rule)
 {
-    int64_t unused_for_ns = number_of(rule, "unused_for_ns");
     int64_t now_ns = loop_wall_ns(p->cache->loop);
     for (size_t i = 0; i < p->n && !is_satisfied(p, rule); i++) {
         const struct cache_record *r = p->order[i];
         if (r == NULL || is_in_use(p->cache, r) ||
-            (unused_for_ns > 0 && now_ns - r->used_ns < unused_for_ns))
+            (rule->unused_for_ns > 0 && now_ns - r->used_ns < rule->unused_for_ns))
             continue;
         bool frees_space = !is_shared(r, p->image_layers);
-        json_t *view =
-            frees_space || json_is_true(json_object_get(rule, "all"))
-                ? select_view(p->cache, r, json_object_get(rule, "filters"), p->image_layers)
-                : NULL;
-        if (view == NULL)
+        if (!(frees_space || rule->all) ||
+            !add_selected(p->removed, p->cache, r, rule, p->image_layers))
             continue;
-        json_array_append_new(p->removed, view);
         p->bytes -= frees_space ? r->bytes : 0;
         p->free_bytes += frees_space ? r->bytes : 0;
         cache_remove(p->cache, STEAL(p->order[i]));
     }
 }
 
-json_t *cache_prune(struct cache *c, const json_t *rules, const json_t *image_layers,
-                    int64_t free_bytes)
+/* Shaped like Docker's: what is cheap to get again goes after two days, the rest after sixty, and
+ * then whatever exceeds the limits. */
+static void apply_default_policy(struct pruning *p, BuildCacheRule sizes, int64_t disk_bytes)
+{
+    if (sizes.reserved_bytes == 0 && sizes.max_used_bytes == 0 && sizes.min_free_bytes == 0) {
+        sizes.reserved_bytes = smaller(disk_bytes / 10, 10 * GIB);
+        sizes.max_used_bytes = smaller(disk_bytes / 10 * 8, 100 * GIB);
+        sizes.min_free_bytes = disk_bytes / 5;
+    }
+    int64_t reserved = sizes.reserved_bytes;
+    apply(p, &(BuildCacheRule){.filters = (char *[]){"type==source.local", "type==exec.cachemount"},
+                               .n_filters = 2,
+                               .unused_for_ns = 2 * DAY_NS,
+                               .max_used_bytes = reserved > 0 ? reserved : GIB / 2});
+    apply(p, &(BuildCacheRule){.unused_for_ns = 60 * DAY_NS, .reserved_bytes = reserved});
+    apply(p, &sizes);
+}
+
+static void apply_limits(struct pruning *p, const BuildSettings *settings, int64_t disk_bytes)
+{
+    if (settings->gc && settings->n_policy == 0)
+        apply_default_policy(p, *settings->default_policy, disk_bytes);
+    for (size_t i = 0; settings->gc && i < settings->n_policy; i++)
+        apply(p, settings->policy[i]);
+    apply(p, &(BuildCacheRule){.all = true, .max_records = CACHE_RECORDS_MAX});
+}
+
+BuildRecords *cache_prune(struct cache *c, const BuildCacheRule *rule,
+                          const BuildSettings *settings, const struct map *image_layers,
+                          const struct disk_space *disk)
 {
     struct pruning p = {.cache = c,
                         .image_layers = image_layers,
                         .order = xcalloc(c->n_records + 1, sizeof(*p.order)),
-                        .free_bytes = free_bytes,
-                        .removed = json_array()};
+                        .free_bytes = (int64_t)disk->free_bytes,
+                        .removed = protocol_new(&build_records__descriptor)};
     LIST_FOR_EACH(r, &c->records, struct cache_record, link) {
         p.order[p.n++] = r;
         p.bytes += is_shared(r, image_layers) ? 0 : r->bytes;
     }
     qsort(p.order, p.n, sizeof(*p.order), by_last_use);
-    for (size_t i = 0; i < json_array_size(rules); i++)
-        apply(&p, json_array_get(rules, i));
+    if (rule != NULL)
+        apply(&p, rule);
+    else
+        apply_limits(&p, settings, (int64_t)disk->bytes);
     free(p.order);
     return p.removed;
-}
-
-/* Shaped like Docker's: what is cheap to get again goes after two days, the rest after sixty, and
- * then whatever exceeds the limits. */
-static json_t *default_rules(const json_t *settings, const struct disk_space *disk)
-{
-    json_int_t reserved = number_of(settings, "reserved");
-    json_int_t max_used = number_of(settings, "max_used");
-    json_int_t min_free = number_of(settings, "min_free");
-    if (reserved == 0 && max_used == 0 && min_free == 0) {
-        reserved = smaller((int64_t)disk->bytes / 10, 10 * GIB);
-        max_used = smaller((int64_t)disk->bytes / 10 * 8, 100 * GIB);
-        min_free = (int64_t)disk->bytes / 5;
-    }
-    return json_pack("[{s:[s s] s:I s:I} {s:I s:I} {s:I s:I s:I}]", "filters", "type==source.local",
-                     "type==exec.cachemount", "unused_for_ns", (json_int_t)(2 * DAY_NS), "max_used",
-                     (json_int_t)(reserved > 0 ? reserved : GIB / 2), "unused_for_ns",
-                     (json_int_t)(60 * DAY_NS), "reserved", reserved, "reserved", reserved,
-                     "max_used", max_used, "min_free", min_free);
-}
-
-json_t *cache_gc_rules(const json_t *settings, const struct disk_space *disk)
-{
-    json_t *policy = json_object_get(settings, "policy");
-    json_t *rules = !json_is_true(json_object_get(settings, "gc")) ? json_array()
-                    : json_array_size(policy) > 0                  ? json_copy(policy)
-                                                                   : default_rules(settings, disk);
-    json_array_append_new(rules,
-                          json_pack("{s:b s:i}", "all", true, "max_records", CACHE_RECORDS_MAX));
-    return rules;
 }

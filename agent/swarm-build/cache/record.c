@@ -5,7 +5,6 @@
 
 #include "agent/image/records.h"
 #include "common/buf.h"
-#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -61,13 +60,18 @@ struct cache_record *cache_record_parse(const json_t *j)
     return xmemdup(&r, sizeof(r));
 }
 
-json_t *cache_record_view(const struct cache_record *r, bool is_in_use, bool is_shared)
+BuildRecord cache_record_view(const struct cache_record *r, bool is_in_use, bool is_shared)
 {
-    return json_pack("{s:s s:s s:s s:b s:b s:I s:s s:s s:I}", "ID", r->id.s, "Type",
-                     type_names[r->type], "Description", r->description, "InUse", is_in_use,
-                     "Shared", is_shared, "Size", (json_int_t)r->bytes, "CreatedAt",
-                     time_rfc3339(r->created_ns).s, "LastUsedAt", time_rfc3339(r->used_ns).s,
-                     "UsageCount", (json_int_t)r->uses);
+    return (BuildRecord){.base.descriptor = &build_record__descriptor,
+                         .id = (char *)r->id.s,
+                         .type = (char *)type_names[r->type],
+                         .description = r->description,
+                         .is_in_use = is_in_use,
+                         .is_shared = is_shared,
+                         .size = r->bytes,
+                         .created_ns = r->created_ns,
+                         .used_ns = r->used_ns,
+                         .uses = r->uses};
 }
 
 /* ---- filters: FIELD[(==|!=|~=)VALUE], joined by commas ---- */
@@ -78,20 +82,21 @@ static const char *truth(bool is_so)
 }
 
 /* NULL: there is no such field. */
-static const char *field_of(const json_t *view, const char *name)
+static const char *field_of(const BuildRecord *view, const char *name)
 {
-    static const char *const texts[] = {"ID", "Type", "Description", "Parent", "Parents"};
-    const char *type = json_string_value(json_object_get(view, "Type"));
-    bool is_step = type != NULL && strcmp(type, type_names[CACHE_STEP]) == 0;
-    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
-        const char *text = json_string_value(json_object_get(view, texts[i]));
-        if (strcasecmp(name, texts[i]) == 0)
-            return text != NULL ? text : "";
-    }
+    const char *const texts[][2] = {{"id", view->id},
+                                    {"type", view->type},
+                                    {"description", view->description},
+                                    {"parent", ""},
+                                    {"parents", ""}};
+    bool is_step = strcmp(view->type, type_names[CACHE_STEP]) == 0;
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        if (strcasecmp(name, texts[i][0]) == 0)
+            return texts[i][1];
     if (strcmp(name, "inuse") == 0)
-        return truth(json_is_true(json_object_get(view, "InUse")));
+        return truth(view->is_in_use);
     if (strcmp(name, "shared") == 0 || strcmp(name, "private") == 0)
-        return truth(json_is_true(json_object_get(view, "Shared")) == (name[0] == 's'));
+        return truth(view->is_shared == (name[0] == 's'));
     if (strcmp(name, "immutable") == 0 || strcmp(name, "mutable") == 0)
         return truth(is_step == (name[0] == 'i'));
     return NULL;
@@ -125,7 +130,7 @@ static int compare(const char *field, char sign, const char *value)
     return matches;
 }
 
-static int match_term(const json_t *view, const char **at)
+static int match_term(const BuildRecord *view, const char **at)
 {
     CLEANUP(freep) char *name = xstrndup(*at, strcspn(*at, "=!~,"));
     CLEANUP(buf_done) struct buf value = {0};
@@ -140,7 +145,7 @@ static int match_term(const json_t *view, const char **at)
     return compare(field, *sign, buf_str(&value));
 }
 
-static int match_filter(const json_t *view, const char *at)
+static int match_filter(const BuildRecord *view, const char *at)
 {
     int matches = 1;
     if (strlen(at) > FILTER_CHARS_MAX)
@@ -155,11 +160,11 @@ static int match_filter(const json_t *view, const char *at)
     return matches;
 }
 
-int cache_record_matches(const json_t *view, const json_t *filters, struct err *e)
+int cache_record_matches(const BuildRecord *view, const BuildCacheRule *rule, struct err *e)
 {
-    int matches = json_array_size(filters) == 0;
-    for (size_t i = 0; i < json_array_size(filters); i++) {
-        const char *text = json_string_value(json_array_get(filters, i));
+    int matches = rule->n_filters == 0;
+    for (size_t i = 0; i < rule->n_filters; i++) {
+        const char *text = rule->filters[i];
         int rv = match_filter(view, text);
         if (rv < 0)
             return err_set(e, ERR_INVALID,

@@ -5,6 +5,7 @@
 #include "agent/image/image.h"
 #include "common/id.h"
 #include "common/list.h"
+#include "proto/build.pb-c.h"
 
 enum cache_type {
     CACHE_STEP,    /* the result of a step */
@@ -39,11 +40,10 @@ void cache_record_free(struct cache_record *r);
 json_t *cache_record_json(const struct cache_record *r);
 struct cache_record *cache_record_parse(const json_t *j);
 
-/* The Engine API's BuildCache object. */
-json_t *cache_record_view(const struct cache_record *r, bool is_in_use, bool is_shared);
+/* What clients see of it. Borrows from `r`. */
+BuildRecord cache_record_view(const struct cache_record *r, bool is_in_use, bool is_shared);
 
-/* `filters` is an array as engine.h describes them; NULL or empty selects all. Returns 1 if they
- * select `view`, 0 if not, or ERR_INVALID. With `view` NULL they are only checked. */
-int cache_record_matches(const json_t *view, const json_t *filters, struct err *e);
+/* Returns 1 if the filters of `rule` select `view`, 0 if not, or ERR_INVALID for any view. */
+int cache_record_matches(const BuildRecord *view, const BuildCacheRule *rule, struct err *e);
 
 #endif

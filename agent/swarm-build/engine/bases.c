@@ -15,27 +15,29 @@ void credentials_ask(struct operation *op, const char *reference)
 }
 
 /* As in Docker, a credential helper that fails does not keep public images from being pulled. */
-const char *credentials_of(struct operation *op)
+char *credentials_of(struct operation *op)
 {
-    return op->error.code == 0 && op->answer.len > 0 ? buf_str(&op->answer) : NULL;
+    return op->error.code == 0 && op->answer.len > 0 ? (char *)buf_str(&op->answer) : NULL;
 }
 
 static void resolve(struct base *base, const struct plan_image *image, bool pull)
 {
     const struct platform_text platform = platform_text(&image->platform);
-    operation_call(&base->op, BUILDER_RESOLVE,
-                   json_pack("{s:s s:s* s:b s:s*}", "reference", image->reference, "platform",
-                             image->is_platform_given ? platform.s : NULL, "pull", pull, "auth",
-                             pull ? credentials_of(&base->op) : NULL));
+    const BuildReference request = {.base.descriptor = &build_reference__descriptor,
+                                    .reference = (char *)image->reference,
+                                    .platform =
+                                        image->is_platform_given ? (char *)platform.s : NULL,
+                                    .pull = pull,
+                                    .auth = pull ? credentials_of(&base->op) : NULL};
+    operation_call(&base->op, BUILD_METHOD__RESOLVE, &request.base, &build_image__descriptor);
 }
 
 static int take_layers(struct build *b, struct base *base, struct err *e)
 {
-    size_t i;
-    json_t *item;
-    json_array_foreach(json_object_get(base->op.reply, "layers"), i, item) {
+    const BuildImage *image = base->op.reply;
+    for (size_t i = 0; i < image->n_layers; i++) {
         struct image_layer layer;
-        if (image_layer_from_json(&layer, item, e) < 0)
+        if (protocol_read_layer(image->layers[i], &layer, e) < 0)
             return e->code;
         struct snapshot *below = base->top;
         base->top = snapshot_find(b->engine->snapshots, below, &layer);
@@ -50,9 +52,8 @@ static int take_layers(struct build *b, struct base *base, struct err *e)
 static int take_image(struct build *b, size_t index, struct err *e)
 {
     struct base *base = b->bases[index];
-    const char *id = "";
     struct digest digest;
-    if (json_get_string(base->op.reply, "id", &id, e) < 0 || !digest_parse(id, &digest))
+    if (!digest_parse(((BuildImage *)base->op.reply)->id, &digest))
         return err_set(e, ERR_CORRUPT, "swarmd sent no image id");
     CLEANUP(freep) char *path = xasprintf("%s/blobs/sha256/%s", b->engine->store, digest.hex);
     if (take_layers(b, base, e) < 0 ||

@@ -19,19 +19,9 @@
 #define IDLE_MS           5000
 #define EXECUTING_PER_CPU 4 /* many steps wait for the network */
 
-const char *engine_setting(const struct engine *en, const char *key)
-{
-    return json_string_value(json_object_get(en->settings, key));
-}
-
-bool engine_allows(const struct engine *en, const char *entitlement)
-{
-    return json_is_true(json_object_get(json_object_get(en->settings, "builder"), entitlement));
-}
-
 const char *engine_host_gateway(const struct engine *en)
 {
-    return engine_setting(en, "host_gateway");
+    return en->settings->host_gateway;
 }
 
 /* ---- the loop ---- */
@@ -71,7 +61,7 @@ static void on_idle(struct timer *t)
         cache_save(en->cache);
     } else {
         (void)rmdir(en->cache->tmp_path); /* if it stays, the next start empties it */
-        engine_note(en, BUILDER_IDLE, json_pack("{s:I}", "received", (json_int_t)en->n_received));
+        engine_note(en, BUILD_METHOD__IDLE, (BuildNote){.received = en->n_received});
     }
 }
 
@@ -96,11 +86,12 @@ void engine_add_connection(struct engine *en, struct stream *s)
 
 /* ---- the channel ---- */
 
-void engine_note(struct engine *en, enum builder_method method, json_t *note)
+void engine_note(struct engine *en, BuildMethod method, BuildNote note)
 {
-    CLEANUP(freep) char *text = json_text(note);
-    json_decref(note);
-    if (rpc_note(en->channel, method, text, strlen(text)) < 0)
+    CLEANUP(buf_done) struct buf packed = {0};
+    note.base.descriptor = &build_note__descriptor;
+    message_pack(&note.base, &packed);
+    if (rpc_note(en->channel, method, packed.data, packed.len) < 0)
         rpc_close(en->channel, false); /* swarmd would keep a container for ever */
 }
 
@@ -109,34 +100,40 @@ struct records_call {
     uint64_t id;
 };
 
-static void on_records(void *arg, const json_t *records, const struct err *e)
+static void on_records(void *arg, const BuildRecords *records, const struct err *e)
 {
     CLEANUP(freep) struct records_call *c = arg;
     if (records == NULL) {
         rpc_fail(c->engine->channel, c->id, e->code, e->msg);
         return;
     }
-    CLEANUP(json_decrefp) json_t *answer = json_pack("{s:O}", "records", records);
-    CLEANUP(freep) char *text = json_text(answer);
-    rpc_reply(c->engine->channel, c->id, text, strlen(text));
+    CLEANUP(buf_done) struct buf packed = {0};
+    message_pack(&records->base, &packed);
+    rpc_reply(c->engine->channel, c->id, packed.data, packed.len);
 }
 
 static void on_call(struct rpc *channel, void *arg, uint16_t method, uint64_t id, const uint8_t *p,
                     size_t n)
 {
     struct engine *en = arg;
-    CLEANUP(json_decrefp) json_t *request = json_parse((const char *)p, n, NULL);
-    (void)channel;
+    struct err e;
+    CLEANUP(message_freep)
+    BuildCacheRule *rule = protocol_unpack(&build_cache_rule__descriptor, p, n, &e);
     en->n_received++;
-    upkeep_add(en, method, request, on_records,
-               xmemdup(&(struct records_call){en, id}, sizeof(struct records_call)));
+    engine_wake(en);
+    if (rule == NULL)
+        rpc_fail(channel, id, e.code, e.msg);
+    else
+        engine_upkeep(en, method, rule, on_records,
+                      xmemdup(&(struct records_call){en, id}, sizeof(struct records_call)));
 }
 
 static void on_note(struct rpc *channel, void *arg, uint16_t method, const uint8_t *p, size_t n)
 {
-    CLEANUP(json_decrefp) json_t *note = json_parse((const char *)p, n, NULL);
+    CLEANUP(message_freep) BuildNote *note = protocol_unpack(&build_note__descriptor, p, n, NULL);
     (void)channel;
-    operation_on_note(arg, method, note);
+    if (note != NULL)
+        operation_on_note(arg, method, note);
 }
 
 static void on_channel_closed(struct rpc *channel, void *arg, int rv, const struct err *e)
@@ -145,7 +142,7 @@ static void on_channel_closed(struct rpc *channel, void *arg, int rv, const stru
     ((struct engine *)arg)->disconnected();
 }
 
-struct engine *engine_new(struct loop *loop, json_t *settings, struct stream *channel,
+struct engine *engine_new(struct loop *loop, const BuildSettings *settings, struct stream *channel,
                           void (*disconnected)(void), struct err *e)
 {
     static const struct rpc_ops ops = {
@@ -157,23 +154,24 @@ struct engine *engine_new(struct loop *loop, json_t *settings, struct stream *ch
                           .settings = settings,
                           .disconnected = disconnected,
                           .executing_max = (size_t)uv_available_parallelism() * EXECUTING_PER_CPU};
-    CLEANUP(freep) char *store = xasprintf("%s/image", engine_setting(en, "data_root"));
+    CLEANUP(freep) char *store = xasprintf("%s/image", en->settings->data_root);
     if (snapshots_open(&en->snapshots, store, wake, en, e) < 0)
         return NULL;
     en->store = STEAL(store);
+    en->image_job = json_parse(settings->image_job, strlen(settings->image_job), NULL);
     list_init(&en->builds);
     list_init(&en->operations);
     list_init(&en->upkeep);
     map_init(&en->executing, 0);
     defer_init(&en->wake, loop, on_wake);
     timer_init(&en->idle, loop, on_idle);
-    en->files = files_new(loop, engine_setting(en, "swarm_image"));
+    en->files = files_new(loop, en->settings->swarm_image);
     CLEANUP(buf_done) struct buf boot_id = {0};
     /* Without it no context is kept. */
     (void)fs_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", BOOT_ID_BYTES_MAX, &boot_id,
                        NULL);
-    en->cache = cache_open(loop, engine_setting(en, "data_root"), buf_str(&boot_id), en->snapshots,
-                           wake, en);
+    en->cache =
+        cache_open(loop, en->settings->data_root, buf_str(&boot_id), en->snapshots, wake, en);
     en->channel = rpc_new(channel, &limits, &ops, en);
     engine_wake(en);
     return STEAL(en);
@@ -185,8 +183,8 @@ struct files_workspace *engine_workspace_at(struct engine *en, const char *dir, 
 {
     const struct files_workspace_options o = {.store = en->store,
                                               .dir = dir,
-                                              .proxies = json_object_get(en->settings, "proxies"),
-                                              .limits = json_object_get(en->settings, "limits")};
+                                              .proxies = json_object_get(en->image_job, "proxies"),
+                                              .limits = json_object_get(en->image_job, "limits")};
     struct files_workspace *w = NULL;
     return files_workspace_open(&w, en->files, &o, e) == 0 ? w : NULL;
 }

@@ -18,6 +18,7 @@
 
 #include "common/api/api_version.h"
 #include "common/err.h"
+#include "proto/build.pb-c.h"
 
 struct build;
 struct engine;
@@ -199,25 +200,12 @@ void engine_dir_release(struct engine_dir *d); /* NULL is fine */
 
 /* ---- the cache ---- */
 
-/* An array of the Engine API's BuildCache objects: ID, Parents, Type, Description, InUse, Shared,
- * Size, CreatedAt, LastUsedAt, UsageCount. Borrowed for the call; NULL on failure. */
-typedef void (*engine_records_cb)(void *arg, const json_t *records, const struct err *e);
+/* `records` are borrowed for the call; NULL on failure. */
+typedef void (*engine_records_cb)(void *arg, const BuildRecords *records, const struct err *e);
 
-struct engine_prune {
-    bool all; /* also records whose layers belong to an image */
-    /* Stop once the cache is down to `reserved_bytes`. With either of the other two, remove only
-     * while the cache is larger, or the disk has less free space. 0: not set. */
-    int64_t reserved_bytes, max_used_bytes, min_free_bytes;
-    int64_t unused_for_ns;
-    /* BuildKit's: "type==regular", "id~=^ab", "description!=x", "shared", "private", "inuse".
-     * Those joined by commas must all hold; any one entry selects a record. NULL: all. */
-    char *const *filters;
-};
-
-/* `filters` as above. Both copy their arguments, and call back once. */
-void engine_disk_usage(struct engine *en, char *const *filters, engine_records_cb cb, void *arg);
-/* The records are those that were removed. */
-void engine_prune(struct engine *en, const struct engine_prune *what, engine_records_cb cb,
-                  void *arg);
+/* `method` is USAGE or PRUNE. Copies `rule`; NULL stands for the limits of daemon.json. Calls back
+ * once. */
+void engine_upkeep(struct engine *en, BuildMethod method, const BuildCacheRule *rule,
+                   engine_records_cb cb, void *arg);
 
 #endif

@@ -85,68 +85,61 @@ bool inputs_describe_unhashed(const struct step *s, struct buf *text)
     return has_others;
 }
 
-/* ---- as files.h wants them ---- */
+/* ---- as a request to swarm-image ---- */
 
-static struct files_source source_of(struct step *s, const struct plan_source *source)
+static FilesSource *source_of(struct step *s, const struct plan_source *source)
 {
-    if (source->kind == PLAN_SOURCE_TEXT)
-        return (struct files_source){
-            .path = source->name, .content = source->text, .content_len = strlen(source->text)};
-    if (source->kind == PLAN_SOURCE_PATH)
-        return (struct files_source){.tree = origin_tree(s->build, &s->plan->copy.from),
-                                     .path = source->name,
-                                     .unpack = source->unpacks};
-    const struct source *fetched = source_of_url(s->build, s->plan, source->name);
-    return (struct files_source){.tree.context = fetched->path,
-                                 .path = fetched->file_name != NULL ? fetched->file_name : "/",
-                                 .is_literal = true,
-                                 .unpack = source->unpacks};
+    FilesSource *m;
+    if (source->kind == PLAN_SOURCE_TEXT) {
+        m = files_source(NULL, source->name);
+        m->has_content = true;
+        m->content.len = strlen(source->text);
+        m->content.data = xmemdup(source->text, m->content.len);
+        return m;
+    }
+    if (source->kind == PLAN_SOURCE_PATH) {
+        m = origin_source(s->build, &s->plan->copy.from, source->name);
+        m->is_literal = false;
+    } else {
+        const struct source *fetched = source_of_url(s->build, s->plan, source->name);
+        m = files_source(NULL, fetched->file_name != NULL ? fetched->file_name : "/");
+        field_set(&m->context, fetched->path);
+    }
+    m->unpack = source->unpacks;
+    return m;
 }
 
-static struct files_selection select_inputs(struct step *s)
+static FilesRequest *select_inputs(struct step *s, FilesOperation operation)
 {
-    struct files_source *sources = xcalloc(count_sources(s) + count_mounts(s), sizeof(*sources));
-    size_t n = 0;
+    const struct plan_copy *copy = &s->plan->copy;
+    FilesRequest *r = files_request(operation, NULL);
     for (size_t i = 0; i < count_sources(s); i++)
-        sources[n++] = source_of(s, &s->plan->copy.sources[i]);
+        protocol_append(&r->sources, &r->n_sources, source_of(s, &copy->sources[i]));
     for (size_t i = 0; i < count_mounts(s); i++) {
         const struct plan_mount *m = &s->plan->run.mounts[i];
         if (is_hashed(m))
-            sources[n++] = (struct files_source){
-                .tree = origin_tree(s->build, &m->from), .path = m->source, .is_literal = true};
+            protocol_append(&r->sources, &r->n_sources,
+                            origin_source(s->build, &m->from, m->source));
     }
-    return (struct files_selection){.sources = sources,
-                                    .sources_len = n,
-                                    .excludes = s->plan->copy.excludes,
-                                    .parents = s->plan->copy.keeps_parents};
-}
-
-static void selection_done(struct files_selection *selection)
-{
-    struct files_source *sources = (struct files_source *)selection->sources;
-    for (size_t i = 0; i < selection->sources_len; i++)
-        origin_tree_done(&sources[i].tree);
-    free(sources);
+    for (size_t i = 0; i < strv_len(copy->excludes); i++)
+        protocol_append(&r->excludes, &r->n_excludes, xstrdup(copy->excludes[i]));
+    r->parents = copy->keeps_parents;
+    return r;
 }
 
 void inputs_checksum(struct step *s)
 {
-    CLEANUP(selection_done) struct files_selection selection = select_inputs(s);
-    operation_files(&s->op,
-                    files_checksum(s->build->workspace, &selection, operation_on_files, &s->op));
+    operation_request(&s->op, select_inputs(s, FILES_OPERATION__CHECKSUM), operation_on_files);
 }
 
 void inputs_copy(struct step *s)
 {
     const struct plan_copy *plan = &s->plan->copy;
-    struct files_copy copy = {.base = step_base(s),
-                              .selection = select_inputs(s),
-                              .destination = plan->destination,
-                              .chown = plan->chown,
-                              .chmod = plan->chmod,
-                              .link = plan->is_link,
-                              .replaces = s->build->options.is_classic};
-    operation_files(&s->op, files_copy(s->build->workspace, &copy, operation_on_layer, &s->op));
-    selection_done(&copy.selection);
-    strv_free((char **)copy.base.layers);
+    FilesRequest *r = select_inputs(s, FILES_OPERATION__COPY);
+    field_set(&r->destination, plan->destination);
+    field_set(&r->chown, plan->chown);
+    field_set(&r->chmod, plan->chmod);
+    r->link = plan->is_link;
+    r->replaces = s->build->options.is_classic;
+    step_make_layer(s, r);
 }

@@ -10,7 +10,6 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/text/base64.h"
 
 /* ---- cache directories ---- */
 
@@ -79,6 +78,7 @@ int mounts_open(struct mounts *m, struct step *s, struct err *e)
     const struct plan_run *run = &s->plan->run;
     *m = (struct mounts){
         .step = s, .v = xcalloc(run->mounts_len + 1, sizeof(*m->v)), .env = json_array()};
+    m->request = protocol_new(&build_run__descriptor);
     operation_init(&m->op, s->build->engine, s->build);
     for (size_t i = 0; i < run->mounts_len; i++)
         if (run->mounts[i].type == PLAN_MOUNT_CACHE && acquire(m, i, e) < 0)
@@ -88,11 +88,10 @@ int mounts_open(struct mounts *m, struct step *s, struct err *e)
 
 void mounts_done(struct mounts *m)
 {
-    for (size_t i = 0; i < m->step->plan->run.mounts_len; i++) {
+    for (size_t i = 0; i < m->step->plan->run.mounts_len; i++)
         if (m->v[i].owns_record)
             cache_dir_release(m->step->build->engine->cache, m->v[i].record);
-        json_decref(m->v[i].request);
-    }
+    message_wipe_free(m->request);
     operation_done(&m->op);
     json_decref(m->env);
     free(m->v);
@@ -110,17 +109,15 @@ static bool needs_copy(const struct mounts *m, const struct plan_mount *plan)
 
 static void start_copy(struct mounts *m, const struct plan_mount *plan)
 {
-    struct build *b = m->step->build;
-    CLEANUP(origin_tree_done)
-    struct files_tree root = {.layers = snapshot_dirs(m->step->stage->top)};
-    CLEANUP(origin_tree_done) struct files_tree origin = origin_tree(b, &plan->from);
-    const struct files_export copy = {.tree = plan->copies_up ? root : origin,
-                                      .path = plan->copies_up                   ? plan->target
-                                              : plan->from.kind == PLAN_SCRATCH ? "/"
-                                                                                : plan->source,
-                                      .chown = owner_of(m->step, plan),
-                                      .user_layers = root.layers};
-    operation_files(&m->op, files_export_tree(b->workspace, &copy, operation_on_files, &m->op));
+    const struct step *s = m->step;
+    const char *path = plan->from.kind == PLAN_SCRATCH ? "/" : plan->source;
+    FilesSource *source = plan->copies_up ? files_source(snapshot_dirs(s->stage->top), plan->target)
+                                          : origin_source(s->build, &plan->from, path);
+    FilesRequest *r = files_request(FILES_OPERATION__EXPORT, source);
+    field_set(&r->chown, owner_of(s, plan));
+    r->base_layers = snapshot_dirs(s->stage->top);
+    r->n_base_layers = strv_len(r->base_layers);
+    operation_request(&m->op, r, operation_on_files);
 }
 
 /* False: not now. */
@@ -140,11 +137,19 @@ static bool ask(struct mounts *m, const struct plan_mount *plan)
     return true;
 }
 
-static json_t *request_for(const struct plan_mount *plan, const char *type, const char *source)
+static BuildMount *add_mount(struct mounts *m, const struct plan_mount *plan, BuildMount__Type type,
+                             const char *source)
 {
-    return json_pack("{s:s s:s s:s* s:b s:b s:b s:b}", "type", type, "target", plan->target,
-                     "source", source, "read_only", plan->is_read_only, "no_suid", plan->no_suid,
-                     "no_dev", plan->no_dev, "no_exec", plan->no_exec);
+    BuildMount *mount = protocol_append(&m->request->mounts, &m->request->n_mounts,
+                                        protocol_new(&build_mount__descriptor));
+    mount->type = type;
+    field_set(&mount->target, plan->target);
+    field_set(&mount->source, source);
+    mount->read_only = plan->is_read_only;
+    mount->no_suid = plan->no_suid;
+    mount->no_dev = plan->no_dev;
+    mount->no_exec = plan->no_exec;
+    return mount;
 }
 
 static int take_cache(struct mounts *m, const struct plan_mount *plan, struct err *e)
@@ -152,7 +157,7 @@ static int take_cache(struct mounts *m, const struct plan_mount *plan, struct er
     struct cache *cache = m->step->build->engine->cache;
     struct mount *mount = &m->v[m->next];
     CLEANUP(freep) char *path = cache_dir_path(cache, mount->record);
-    mount->request = request_for(plan, "directory", path);
+    add_mount(m, plan, BUILD_MOUNT__TYPE__DIRECTORY, path);
     if (mount->record->is_ready)
         return 0;
     if ((m->op.path != NULL ? rename(m->op.path, path) < 0
@@ -165,9 +170,9 @@ static int take_cache(struct mounts *m, const struct plan_mount *plan, struct er
 
 static void take_tmpfs(struct mounts *m, const struct plan_mount *plan)
 {
-    json_t *request = m->v[m->next].request = request_for(plan, "tmpfs", NULL);
-    json_object_set_new(request, "size", json_integer(plan->size_bytes));
-    json_object_set_new(request, "mode", json_integer(plan->mode));
+    BuildMount *mount = add_mount(m, plan, BUILD_MOUNT__TYPE__TMPFS, NULL);
+    mount->size = (uint64_t)plan->size_bytes;
+    mount->mode = plan->mode;
 }
 
 /* A tmpfs that starts with the files that it covers is a copy of them, on disk. */
@@ -176,9 +181,8 @@ static int take_copied_tmpfs(struct mounts *m, const struct plan_mount *plan, st
     CLEANUP(closep) int dir = open(m->op.path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (dir < 0 || fchmod(dir, plan->mode) < 0)
         return err_errno(e, errno, "mount %s", plan->target);
-    struct plan_mount restricted = *plan;
-    restricted.no_suid = restricted.no_dev = true;
-    m->v[m->next].request = request_for(&restricted, "directory", m->op.path);
+    BuildMount *mount = add_mount(m, plan, BUILD_MOUNT__TYPE__DIRECTORY, m->op.path);
+    mount->no_suid = mount->no_dev = true;
     return 0;
 }
 
@@ -191,13 +195,12 @@ static int take_secret(struct mounts *m, const struct plan_mount *plan, struct e
         return err_set(e, ERR_INVALID, "secret %s is not text: mount it as a file", plan->id);
     if (plan->target == NULL)
         return 0;
-    CLEANUP(buf_wipe) struct buf encoded = {0};
-    base64_format((char *)buf_reserve(&encoded, BASE64_SIZE(secret->len)), buf_str(secret),
-                  secret->len);
-    m->v[m->next].request =
-        json_pack("{s:s s:s s:s s:I s:I s:I}", "type", "file", "target", plan->target, "data",
-                  (char *)encoded.data, "uid", (json_int_t)plan->uid, "gid", (json_int_t)plan->gid,
-                  "mode", (json_int_t)plan->mode);
+    BuildMount *file =
+        add_mount(m, &(struct plan_mount){.target = plan->target}, BUILD_MOUNT__TYPE__FILE, NULL);
+    file->data = (ProtobufCBinaryData){secret->len, xmemdup(secret->data, secret->len)};
+    file->uid = plan->uid;
+    file->gid = plan->gid;
+    file->mode = plan->mode;
     return 0;
 }
 
@@ -218,7 +221,7 @@ static int take_agent(struct mounts *m, const struct plan_mount *plan, struct er
     const char *path = buf_str(&m->op.answer);
     if (chown(path, plan->uid, plan->gid) < 0 || chmod(path, plan->mode) < 0)
         return err_errno(e, errno, "SSH agent %s: set the owner and mode of its socket", plan->id);
-    m->v[m->next].request = request_for(plan, "socket", path);
+    add_mount(m, plan, BUILD_MOUNT__TYPE__SOCKET, path);
     if (!has_variable(m->step->plan->run.env, m->env, "SSH_AUTH_SOCK="))
         json_array_append_new(m->env, json_sprintf("SSH_AUTH_SOCK=%s", plan->target));
     return 0;
@@ -233,7 +236,7 @@ static int take_script(struct mounts *m, const struct plan_mount *plan, struct e
     CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0 || fchmod(fd, plan->mode) < 0)
         return err_errno(e, errno, "create %s", path);
-    m->v[m->next].request = request_for(plan, "directory", path);
+    add_mount(m, plan, BUILD_MOUNT__TYPE__DIRECTORY, path);
     return fs_write_all(fd, plan->text, strlen(plan->text), e);
 }
 
@@ -263,7 +266,9 @@ static int take(struct mounts *m, const struct plan_mount *plan, struct err *e)
     switch (plan->type) {
     case PLAN_MOUNT_BIND:
         if (m->op.path != NULL)
-            m->v[m->next].request = request_for(plan, "directory", m->op.path);
+            add_mount(m, plan, BUILD_MOUNT__TYPE__DIRECTORY, m->op.path);
+        else
+            m->v[m->next].of_layers = add_mount(m, plan, BUILD_MOUNT__TYPE__LAYERS, NULL);
         return 0;
     case PLAN_MOUNT_CACHE:
         return take_cache(m, plan, e);
@@ -299,42 +304,30 @@ int mounts_advance(struct mounts *m, struct err *e)
 /* ---- the request ---- */
 
 /* A context is mounted as an image of one layer, so that its links cannot lead out of it. */
-static json_t *layers_of(const struct build *b, const struct files_tree *tree, struct err *e)
+static int add_layers(const struct build *b, const FilesSource *from, char ***layers, size_t *n,
+                      struct err *e)
 {
-    if (tree->context != NULL)
-        return json_pack("[s]", tree->context);
-    if (tree->layers[0] != NULL)
-        return json_strings(tree->layers);
-    CLEANUP(freep) char *empty = xasprintf("%s/empty", b->dir);
-    return fs_mkdirs(empty, 0755, e) == 0 ? json_pack("[s]", empty) : NULL;
+    if (from->context[0] != '\0')
+        protocol_append(layers, n, xstrdup(from->context));
+    for (size_t i = 0; i < from->n_layers; i++)
+        protocol_append(layers, n, xstrdup(from->layers[i]));
+    return *n > 0 ? 0
+                  : fs_mkdirs(protocol_append(layers, n, xasprintf("%s/empty", b->dir)), 0755, e);
 }
 
-json_t *mounts_root(const struct mounts *m, struct err *e)
+int mounts_add_layers(struct mounts *m, struct err *e)
 {
-    CLEANUP(origin_tree_done)
-    struct files_tree tree = {.layers = snapshot_dirs(m->step->stage->top)};
-    return layers_of(m->step->build, &tree, e);
-}
-
-json_t *mounts_request(const struct mounts *m, struct err *e)
-{
-    const struct plan_run *run = &m->step->plan->run;
-    CLEANUP(json_decrefp) json_t *all = json_array();
-    for (size_t i = 0; i < run->mounts_len; i++) {
-        const struct plan_mount *plan = &run->mounts[i];
-        if (m->v[i].request != NULL)
-            json_array_append(all, m->v[i].request);
-        if (m->v[i].request != NULL || plan->type != PLAN_MOUNT_BIND)
+    const struct step *s = m->step;
+    for (size_t i = 0; i < s->plan->run.mounts_len; i++) {
+        const struct plan_mount *plan = &s->plan->run.mounts[i];
+        BuildMount *mount = m->v[i].of_layers;
+        if (mount == NULL)
             continue;
-        CLEANUP(origin_tree_done) struct files_tree tree = origin_tree(m->step->build, &plan->from);
-        json_t *layers = layers_of(m->step->build, &tree, e);
-        if (layers == NULL)
-            return NULL;
-        json_t *request = request_for(plan, "layers", NULL);
-        json_object_set_new(request, "layers", layers);
-        if (plan->source[1] != '\0')
-            json_object_set_new(request, "subpath", json_string(plan->source + 1));
-        json_array_append_new(all, request);
+        CLEANUP(message_freep) FilesSource *from = origin_source(s->build, &plan->from, "/");
+        field_set(&mount->subpath, plan->source + 1);
+        if (add_layers(s->build, from, &mount->layers, &mount->n_layers, e) < 0)
+            return e->code;
     }
-    return STEAL(all);
+    CLEANUP(message_freep) FilesSource *root = files_source(snapshot_dirs(s->stage->top), "/");
+    return add_layers(s->build, root, &m->request->layers, &m->request->n_layers, e);
 }

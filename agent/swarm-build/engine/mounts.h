@@ -7,15 +7,16 @@
 struct mount {
     struct cache_record *record; /* of a cache mount */
     bool owns_record;            /* else an earlier mount of the step has the same */
-    json_t *request;             /* for BUILDER_RUN; NULL: it is left out, or is made of layers */
+    BuildMount *of_layers;       /* in the request, if its layers are still to be added */
 };
 
 struct mounts {
     struct step *step;
     struct mount *v;
     size_t next;
-    bool has_asked; /* for the next one */
-    json_t *env;    /* variables that mounts add */
+    bool has_asked;    /* for the next one */
+    json_t *env;       /* variables that mounts add */
+    BuildRun *request; /* has the mounts that are prepared */
     struct operation op;
 };
 
@@ -24,9 +25,8 @@ bool mounts_are_available(const struct step *s);
 int mounts_open(struct mounts *m, struct step *s, struct err *e);
 /* Returns 1 when all are prepared, 0 if it has to wait, or an error. */
 int mounts_advance(struct mounts *m, struct err *e);
-/* These two after operation_enter(): "mounts" and "layers" of BUILDER_RUN. NULL on failure. */
-json_t *mounts_request(const struct mounts *m, struct err *e);
-json_t *mounts_root(const struct mounts *m, struct err *e);
+/* After operation_enter(): adds the directories of layers to the request, the root's too. */
+int mounts_add_layers(struct mounts *m, struct err *e);
 void mounts_done(struct mounts *m);
 
 #endif

@@ -23,7 +23,7 @@ void operation_done(struct operation *op)
     free(STEAL(op->path));
     free(STEAL(op->name));
     snapshot_unref(STEAL(op->snapshot));
-    json_decref(STEAL(op->reply));
+    message_freep(&op->reply);
     json_decref(STEAL(op->aux));
     buf_wipe(&op->answer);
     op->error.code = 0;
@@ -96,6 +96,11 @@ void operation_files(struct operation *op, struct files_op *files)
     op->files = files;
 }
 
+void operation_request(struct operation *op, FilesRequest *request, files_cb done)
+{
+    operation_files(op, files_start(op->build->workspace, request, done, op));
+}
+
 void operation_on_files(void *arg, int rv, const struct err *e, const struct files_result *result)
 {
     struct operation *op = arg;
@@ -125,7 +130,8 @@ static void on_reply(void *arg, int rv, const uint8_t *p, size_t n, const struct
 {
     struct operation *op = arg;
     struct err unreadable;
-    if (rv == 0 && (op->reply = json_parse((const char *)p, n, &unreadable)) == NULL)
+    if (rv == 0 && op->reply_type != NULL &&
+        (op->reply = protocol_unpack(op->reply_type, p, n, &unreadable)) == NULL)
         operation_end(op, &unreadable);
     else
         end_with(op, rv, e);
@@ -134,45 +140,47 @@ static void on_reply(void *arg, int rv, const uint8_t *p, size_t n, const struct
 /* swarmd answers once it has cleaned up. */
 static void cancel_call(struct operation *op)
 {
-    engine_note(op->engine, BUILDER_CANCEL, json_pack("{s:I}", "call", (json_int_t)op->call));
+    engine_note(op->engine, BUILD_METHOD__CANCEL, (BuildNote){.call = op->call});
 }
 
-void operation_call(struct operation *op, enum builder_method method, json_t *request)
+void operation_call(struct operation *op, BuildMethod method, const ProtobufCMessage *request,
+                    const ProtobufCMessageDescriptor *reply_type)
 {
     struct err e;
+    CLEANUP(buf_wipe) struct buf packed = {0};
+    /* First, because the request may borrow from the last outcome, which the begin frees. */
+    bool is_packed = request != NULL && protocol_pack(request, &packed);
     operation_begin(op, cancel_call);
-    if (request == NULL) {
+    if (!is_packed) {
         err_set(&e, ERR_INVALID, "an argument, a variable or a path is not valid UTF-8");
         operation_end(op, &e);
         return;
     }
-    CLEANUP(freep) char *text = json_text(request);
-    json_decref(request);
-    op->call = rpc_call(op->engine->channel, method, text, strlen(text), 0, on_reply, op);
-    mem_wipe(text, strlen(text));
+    op->reply_type = reply_type;
+    op->call = rpc_call(op->engine->channel, method, packed.data, packed.len, 0, on_reply, op);
 }
 
-static void on_progress(struct operation *op, const json_t *line)
+static void on_progress(struct operation *op, const char *text)
 {
     const struct build *b = op->build;
+    CLEANUP(json_decrefp) json_t *line = json_parse(text, strlen(text), NULL);
     if (json_object_get(line, "aux") != NULL) {
         json_decref(op->aux);
         op->aux = json_incref(json_object_get(line, "aux"));
-    } else if (b->ops->progress != NULL) {
+    } else if (line != NULL && b->ops->progress != NULL) {
         b->ops->progress(b->arg, op->step_id, line);
     }
 }
 
-void operation_on_note(struct engine *en, enum builder_method method, const json_t *note)
+void operation_on_note(struct engine *en, BuildMethod method, const BuildNote *note)
 {
-    uint64_t call = (uint64_t)json_integer_value(json_object_get(note, "call"));
     LIST_FOR_EACH(op, &en->operations, struct operation, link) {
-        if (op->call != call)
+        if (op->call != note->call)
             continue;
-        if (method == BUILDER_STARTED)
+        if (method == BUILD_METHOD__STARTED)
             leave(op);
         else
-            on_progress(op, json_object_get(note, "line"));
+            on_progress(op, note->line);
         return;
     }
 }

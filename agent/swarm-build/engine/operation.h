@@ -7,9 +7,9 @@
 #ifndef AGENT_SWARM_BUILD_ENGINE_OPERATION_H
 #define AGENT_SWARM_BUILD_ENGINE_OPERATION_H
 
-#include "agent/builder/protocol.h"
 #include "agent/swarm-build/cache/snapshots.h"
 #include "agent/swarm-build/engine/engine.h"
+#include "agent/swarm-build/protocol/protocol.h"
 
 struct operation {
     struct engine *engine;
@@ -21,6 +21,7 @@ struct operation {
     void (*cancel)(struct operation *op);
     struct files_op *files;
     uint64_t call;
+    const ProtobufCMessageDescriptor *reply_type;
     struct build_query *query;
     struct snapshot *base; /* borrowed */
 
@@ -30,7 +31,8 @@ struct operation {
     struct digest digest;
     uint64_t matches;
     struct snapshot *snapshot; /* of operation_on_layer(): `base`, or one more layer */
-    json_t *reply, *aux;       /* of a call; the last "aux" of its progress */
+    void *reply;               /* of a call: a message of `reply_type` */
+    json_t *aux;               /* the last "aux" of its progress */
     struct buf answer;
 };
 
@@ -46,15 +48,18 @@ void operation_cancel(struct operation *op);
  * paths are good until it ends, or until its container has started. */
 bool operation_enter(struct operation *op);
 
+/* Takes `request`. `done` gets `op`, and ends it. */
+void operation_request(struct operation *op, FilesRequest *request, files_cb done);
 /* operation_files(op, files_x(..., operation_on_files, op)) */
 void operation_files(struct operation *op, struct files_op *files);
 void operation_on_files(void *arg, int rv, const struct err *e, const struct files_result *result);
 /* The same for a layer on top of `op->base`. */
 void operation_on_layer(void *arg, int rv, const struct err *e, const struct files_result *result);
 
-/* Takes `request`, which is NULL if a text in it was not UTF-8. */
-void operation_call(struct operation *op, enum builder_method method, json_t *request);
-void operation_on_note(struct engine *en, enum builder_method method, const json_t *note);
+/* `request` is NULL if a text was not UTF-8, and `reply_type` is NULL if the reply is empty. */
+void operation_call(struct operation *op, BuildMethod method, const ProtobufCMessage *request,
+                    const ProtobufCMessageDescriptor *reply_type);
+void operation_on_note(struct engine *en, BuildMethod method, const BuildNote *note);
 
 /* Begins a question, which the caller passes to the front end. */
 struct build_query *operation_query(struct operation *op);

@@ -18,12 +18,20 @@ static bool has_succeeded(struct build *b)
     return !b->op.is_busy && b->op.error.code == 0;
 }
 
-json_t *result_layers(const struct build *b, json_t *(*describe)(const struct image_layer *l))
+static void add_layers(BuildImage *image, const struct snapshot *top)
 {
-    json_t *layers = json_array();
-    for (const struct snapshot *s = b->top; s != NULL; s = s->parent)
-        json_array_insert_new(layers, 0, describe(&s->layer));
-    return layers;
+    if (top == NULL)
+        return;
+    add_layers(image, top->parent);
+    protocol_add_layer(image, &top->layer, NULL);
+}
+
+BuildImage *result_image(const struct build *b)
+{
+    BuildImage *image = protocol_new(&build_image__descriptor);
+    field_set(&image->id, b->id_text.s);
+    add_layers(image, b->top);
+    return image;
 }
 
 /* ---- squashing: a copy of all files is committed onto nothing ---- */
@@ -35,23 +43,17 @@ bool result_squash(struct build *b)
     if (!has_succeeded(b) || (b->round < 2 && !operation_enter(&b->op)))
         return false;
     if (b->round == 0) {
-        CLEANUP(origin_tree_done) struct files_tree tree = {.layers = snapshot_dirs(b->top)};
-        const struct files_export all = {.tree = tree, .path = "/"};
-        operation_files(&b->op, files_export_tree(b->workspace, &all, operation_on_files, &b->op));
+        FilesSource *all = files_source(snapshot_dirs(b->top), "/");
+        operation_request(&b->op, files_request(FILES_OPERATION__EXPORT, all), operation_on_files);
     } else if (b->round == 1) {
-        const struct files_upper upper = {.dir = b->op.path, .mount_points = (char *[]){NULL}};
-        operation_files(&b->op,
-                        files_commit_upper(b->workspace, &upper, operation_on_layer, &b->op));
+        FilesRequest *r = files_request(FILES_OPERATION__COMMIT, NULL);
+        field_set(&r->dir, b->op.path);
+        operation_request(&b->op, r, operation_on_layer);
     } else {
         snapshot_unref(b->top);
         b->top = STEAL(b->op.snapshot);
     }
     return b->round++ == 2;
-}
-
-static json_t *diff_id_of(const struct image_layer *l)
-{
-    return json_string(digest_text(&l->diff_id).s);
 }
 
 static void squash_config(const struct build *b, json_t *config)
@@ -66,9 +68,11 @@ static void squash_config(const struct build *b, json_t *config)
                               json_pack("{s:O* s:s}", "created", json_object_get(config, "created"),
                                         "comment", "all layers squashed"));
     json_object_set_new(config, "history", history);
-    json_object_set_new(
-        config, "rootfs",
-        json_pack("{s:s s:o}", "type", "layers", "diff_ids", result_layers(b, diff_id_of)));
+    json_t *diff_ids = json_array();
+    for (const struct snapshot *s = b->top; s != NULL; s = s->parent)
+        json_array_insert_new(diff_ids, 0, json_string(digest_text(&s->layer.diff_id).s));
+    json_object_set_new(config, "rootfs",
+                        json_pack("{s:s s:o}", "type", "layers", "diff_ids", diff_ids));
 }
 
 /* ---- storing ---- */
@@ -150,11 +154,13 @@ void result_write_config(struct build *b)
     work_start(b->engine->loop, WORK_THREAD, write_config, on_config_written, b);
 }
 
-static void record(struct build *b, json_t *layers)
+static void record(struct build *b, bool is_named_only)
 {
-    operation_call(&b->op, BUILDER_RECORD,
-                   json_pack("{s:{s:s s:o*} s:o}", "image", "id", b->id_text.s, "layers", layers,
-                             "tags", json_strings(b->options.tags)));
+    CLEANUP(message_freep) BuildImage *image = result_image(b);
+    image->is_named_only = is_named_only;
+    for (char *const *tag = b->options.tags; *tag != NULL; tag++)
+        protocol_append(&image->tags, &image->n_tags, xstrdup(*tag));
+    operation_call(&b->op, BUILD_METHOD__RECORD, &image->base, NULL);
 }
 
 /* An image that the store has already is only named, so an unchanged build writes nothing. */
@@ -169,11 +175,11 @@ bool result_record(struct build *b)
     if (b->options.skips_image)
         return true;
     if (b->round == NEW) {
-        record(b, NULL);
+        record(b, /* is_named_only */ true);
     } else if (b->round == NAMING && !b->op.is_busy && b->op.error.code == ERR_NOT_FOUND) {
         result_write_config(b);
     } else if (b->round == WRITING && has_succeeded(b)) {
-        record(b, result_layers(b, image_layer_json));
+        record(b, /* is_named_only */ false);
     } else {
         if (!has_succeeded(b))
             return false;
@@ -208,9 +214,10 @@ bool result_push(struct build *b)
             b->op.step_id = b->export_progress.step.id;
             credentials_ask(&b->op, tag);
         } else if (b->round == ASKING) {
-            operation_call(
-                &b->op, BUILDER_PUSH,
-                json_pack("{s:s s:s*}", "reference", tag, "auth", credentials_of(&b->op)));
+            const BuildReference request = {.base.descriptor = &build_reference__descriptor,
+                                            .reference = tag,
+                                            .auth = credentials_of(&b->op)};
+            operation_call(&b->op, BUILD_METHOD__PUSH, &request.base, NULL);
         } else if (has_succeeded(b)) {
             take_digest(b);
             step_report_end(b, &b->export_progress, BUILD_STEP_DONE, b->top);

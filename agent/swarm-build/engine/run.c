@@ -14,10 +14,10 @@ struct run {
 
 /* ---- the container ---- */
 
-static int check_entitlement(const struct build *b, bool is_allowed, const char *setting,
-                             const char *in_config, const char *flag, struct err *e)
+static int check_entitlement(bool is_allowed_on_host, bool is_allowed, const char *in_config,
+                             const char *flag, struct err *e)
 {
-    if (!engine_allows(b->engine, setting))
+    if (!is_allowed_on_host)
         return err_set(e, ERR_DENIED,
                        "%s is not allowed on this host: set builder.entitlements.%s in daemon.json",
                        flag, in_config);
@@ -48,18 +48,19 @@ static int check_entitlements(const struct step *s, struct err *e)
 {
     const struct build *b = s->build;
     const struct plan_run *run = &s->plan->run;
+    const BuildSettings *host = b->engine->settings;
     const char *asked = json_string_value(json_get(b->options.host_config, "NetworkMode"));
     bool is_asked = asked != NULL && strcmp(asked, "host") == 0;
     if (strcmp(network_of(s), "host") == 0 && !(is_asked && b->options.is_classic) &&
-        check_entitlement(b, is_asked || b->options.allows_host_network, "host_network",
+        check_entitlement(host->allows_host_network, is_asked || b->options.allows_host_network,
                           "network-host", "network.host", e) < 0)
         return e->code;
-    if (run->is_insecure && check_entitlement(b, b->options.allows_insecure, "insecure",
+    if (run->is_insecure && check_entitlement(host->allows_insecure, b->options.allows_insecure,
                                               "security-insecure", "security.insecure", e) < 0)
         return e->code;
-    return wants_devices(s)
-               ? check_entitlement(b, b->options.allows_devices, "devices", "device", "device", e)
-               : 0;
+    return wants_devices(s) ? check_entitlement(host->allows_devices, b->options.allows_devices,
+                                                "device", "device", e)
+                            : 0;
 }
 
 static json_t *host_config_of(const struct step *s)
@@ -121,17 +122,19 @@ static void start(struct step *s)
 {
     struct run *r = s->run;
     struct err e;
-    CLEANUP(json_decrefp) json_t *layers = mounts_root(&r->mounts, &e);
-    CLEANUP(json_decrefp) json_t *mounts = layers != NULL ? mounts_request(&r->mounts, &e) : NULL;
-    if (mounts == NULL || output_open(&r->output, s->build, s->progress.step.id, &e) < 0) {
+    if (mounts_add_layers(&r->mounts, &e) < 0 ||
+        output_open(&r->output, s->build, s->progress.step.id, &e) < 0) {
         operation_begin(&r->container, NULL);
         operation_end(&r->container, &e);
         return;
     }
-    operation_call(&r->container, BUILDER_RUN,
-                   json_pack("{s:o s:O s:O s:s s:s}", "container", container_of(s), "layers",
-                             layers, "mounts", mounts, "stdout", r->output.paths[0], "stderr",
-                             r->output.paths[1]));
+    BuildRun *request = r->mounts.request;
+    CLEANUP(json_decrefp) json_t *container = container_of(s);
+    request->container = json_text(container);
+    field_set(&request->stdout_fifo, r->output.paths[0]);
+    field_set(&request->stderr_fifo, r->output.paths[1]);
+    operation_call(&r->container, BUILD_METHOD__RUN, container != NULL ? &request->base : NULL,
+                   &build_exit__descriptor);
 }
 
 /* ---- its end ---- */
@@ -139,37 +142,29 @@ static void start(struct step *s)
 static int check_exit(struct step *s, struct err *e)
 {
     struct build *b = s->build;
-    const json_t *end = s->run->container.reply;
-    int code = (int)json_integer_value(json_object_get(end, "exit_code"));
-    if (code == 0)
+    const BuildExit *end = s->run->container.reply;
+    if (end->code == 0)
         return 0;
-    b->result.exit_code = code;
+    b->result.exit_code = end->code;
     output_last_lines(&s->run->output, &b->last_output);
-    return err_set(e, ERR_UNKNOWN, "exit code %d%s", code,
-                   json_is_true(json_object_get(end, "oom_killed")) ? " (out of memory)" : "");
+    return err_set(e, ERR_UNKNOWN, "exit code %d%s", end->code,
+                   end->oom_killed ? " (out of memory)" : "");
 }
 
 static void commit(struct step *s)
 {
     static const char *const always[] = {"/proc",      "/sys",          "/dev",
                                          "/etc/hosts", "/etc/hostname", "/etc/resolv.conf"};
-    const struct plan_run *run = &s->plan->run;
-    const json_t *end = s->run->container.reply;
-    CLEANUP(freep)
-    const char **points = xcalloc(ARRAY_SIZE(always) + run->mounts_len + 1, sizeof(*points));
-    size_t n = ARRAY_SIZE(always);
-    memcpy(points, always, sizeof(always));
-    for (size_t i = 0; i < run->mounts_len; i++)
-        if (s->run->mounts.v[i].request != NULL || run->mounts[i].type == PLAN_MOUNT_BIND)
-            points[n++] = run->mounts[i].target;
-    const struct files_upper upper = {
-        .base = step_base(s),
-        .dir = json_string_value(json_object_get(end, "upper")),
-        .id_base = (uint32_t)json_integer_value(json_object_get(end, "id_base")),
-        .mount_points = (char *const *)points};
-    operation_files(&s->op,
-                    files_commit_upper(s->build->workspace, &upper, operation_on_layer, &s->op));
-    strv_free((char **)upper.base.layers);
+    const BuildRun *run = s->run->mounts.request;
+    const BuildExit *end = s->run->container.reply;
+    FilesRequest *r = files_request(FILES_OPERATION__COMMIT, NULL);
+    field_set(&r->dir, end->upper);
+    r->id_base = end->id_base;
+    for (size_t i = 0; i < ARRAY_SIZE(always); i++)
+        protocol_append(&r->mount_points, &r->n_mount_points, xstrdup(always[i]));
+    for (size_t i = 0; i < run->n_mounts; i++)
+        protocol_append(&r->mount_points, &r->n_mount_points, xstrdup(run->mounts[i]->target));
+    step_make_layer(s, r);
 }
 
 /* ---- the interface ---- */
@@ -232,8 +227,7 @@ void run_free(struct step *s)
     if (r == NULL)
         return;
     if (r->container.reply != NULL) /* swarmd has kept the container for its upper directory */
-        engine_note(s->build->engine, BUILDER_CANCEL,
-                    json_pack("{s:I}", "call", (json_int_t)r->container.call));
+        engine_note(s->build->engine, BUILD_METHOD__CANCEL, (BuildNote){.call = r->container.call});
     operation_done(&r->container);
     output_done(&r->output);
     mounts_done(&r->mounts);

@@ -2,17 +2,16 @@
 #ifndef AGENT_SWARM_BUILD_ENGINE_SERVICE_H
 #define AGENT_SWARM_BUILD_ENGINE_SERVICE_H
 
-#include <jansson.h>
-
 #include "common/err.h"
+#include "proto/build.pb-c.h"
 
 struct engine;
 struct loop;
 struct stream;
 
-/* `settings` and `channel` are those of agent/builder/protocol.h; it takes both. `disconnected` is
+/* Borrows `settings` for ever, and takes `channel`, the one to swarmd. `disconnected` is
  * called when the channel closes, and must end the process: the engine has no other end. */
-struct engine *engine_new(struct loop *loop, json_t *settings, struct stream *channel,
+struct engine *engine_new(struct loop *loop, const BuildSettings *settings, struct stream *channel,
                           void (*disconnected)(void), struct err *e);
 
 /* Counts a client's connection until it closes; `s` is NULL if it was lost on the way. Without any,

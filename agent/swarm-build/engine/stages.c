@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "agent/swarm-build/engine/step.h"
-#include "common/json.h"
 #include "common/mem.h"
 
 /* FROM a context is a COPY of all of it onto nothing. */
@@ -28,17 +27,15 @@ struct snapshot *origin_snapshot(const struct build *b, const struct plan_origin
                                    : NULL;
 }
 
-struct files_tree origin_tree(struct build *b, const struct plan_origin *o)
+FilesSource *origin_source(struct build *b, const struct plan_origin *o, const char *path)
 {
-    if (o->kind != PLAN_CONTEXT)
-        return (struct files_tree){.layers = snapshot_dirs(origin_snapshot(b, o))};
-    const struct source *s = source_of_context(b, o->context);
-    return (struct files_tree){.context = s->path, .digest_cache = s->digests};
-}
-
-void origin_tree_done(struct files_tree *t)
-{
-    strv_free((char **)t->layers);
+    FilesSource *source = files_source(snapshot_dirs(origin_snapshot(b, o)), path);
+    if (o->kind == PLAN_CONTEXT) {
+        const struct source *context = source_of_context(b, o->context);
+        field_set(&source->context, context->path);
+        field_set(&source->digest_cache, context->digests);
+    }
+    return source;
 }
 
 /* ---- progress ---- */

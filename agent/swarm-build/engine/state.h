@@ -14,7 +14,8 @@
 
 struct engine {
     struct loop *loop;
-    json_t *settings;
+    const BuildSettings *settings;
+    json_t *image_job; /* parsed from them */
     char *store;
     struct rpc *channel;
     void (*disconnected)(void);
@@ -137,21 +138,16 @@ struct build {
     enum build_export export_kind;
     build_export_cb export_cb; /* NULL: none is wanted */
     void *export_arg;
-    struct image_export *image_export;
     char **exports; /* their paths */
     size_t n_exports;
 };
 
 /* engine.c */
 void engine_wake(struct engine *en);
-const char *engine_setting(const struct engine *en, const char *key);
-bool engine_allows(const struct engine *en, const char *entitlement);
-void engine_note(struct engine *en, enum builder_method method, json_t *note); /* takes it */
+void engine_note(struct engine *en, BuildMethod method, BuildNote note);
 struct files_workspace *engine_workspace_at(struct engine *en, const char *dir, struct err *e);
 
-/* upkeep.c: listing, pruning and bounding the cache. `request` is borrowed. */
-void upkeep_add(struct engine *en, enum builder_method method, const json_t *request,
-                engine_records_cb cb, void *arg);
+/* upkeep.c: listing, pruning and bounding the cache. */
 void upkeep_collect(struct engine *en);
 void upkeep_advance(struct engine *en);
 
@@ -194,7 +190,7 @@ bool bases_advance(struct build *b);
 void bases_free(struct build *b);
 /* The first asks the front end; the second returns its answer for a request, or NULL. */
 void credentials_ask(struct operation *op, const char *reference);
-const char *credentials_of(struct operation *op);
+char *credentials_of(struct operation *op);
 
 /* stages.c. True: all are done. */
 bool stages_advance(struct build *b);
@@ -203,9 +199,8 @@ void stages_free(struct build *b);
 
 bool origin_is_ready(struct build *b, const struct plan_origin *o);
 struct snapshot *origin_snapshot(const struct build *b, const struct plan_origin *o);
-/* Between operation_enter() and the operation's begin; for origin_tree_done(). */
-struct files_tree origin_tree(struct build *b, const struct plan_origin *o);
-void origin_tree_done(struct files_tree *t);
+/* Between operation_enter() and the operation's begin. As files_source(). */
+FilesSource *origin_source(struct build *b, const struct plan_origin *o, const char *path);
 
 /* result.c. Each is true once its phase is over. */
 bool result_squash(struct build *b);
@@ -214,8 +209,8 @@ bool result_record(struct build *b);
 bool result_push(struct build *b);
 void result_write_config(struct build *b); /* begins `b->op` */
 char *result_tag(const char *written);     /* normalised; the caller's */
-/* Its layers, lowest first: each as `describe` returns it. */
-json_t *result_layers(const struct build *b, json_t *(*describe)(const struct image_layer *l));
+/* Its id and its layers; the caller's. */
+BuildImage *result_image(const struct build *b);
 
 /* export.c */
 void export_advance(struct build *b);

@@ -34,11 +34,14 @@ void step_free(struct step *s)
     free(s);
 }
 
-struct files_base step_base(struct step *s)
+void step_make_layer(struct step *s, FilesRequest *request)
 {
     s->op.base = s->stage->top;
-    return (struct files_base){.layers = snapshot_dirs(s->op.base),
-                               .chain = snapshot_chain(s->op.base)};
+    request->base_layers = snapshot_dirs(s->op.base);
+    request->n_base_layers = strv_len(request->base_layers);
+    if (s->op.base != NULL)
+        field_set(&request->base_chain, digest_text(&s->op.base->layer.chain).s);
+    operation_request(&s->op, request, operation_on_layer);
 }
 
 /* ---- the cache ---- */
@@ -166,10 +169,10 @@ static bool take_key(struct step *s)
 
 static void make_directory(struct step *s)
 {
-    struct files_base base = step_base(s);
-    operation_files(&s->op, files_mkdir(s->build->workspace, &base, s->plan->workdir, s->plan->user,
-                                        operation_on_layer, &s->op));
-    strv_free((char **)base.layers);
+    FilesRequest *r = files_request(FILES_OPERATION__MKDIR, NULL);
+    field_set(&r->destination, s->plan->workdir);
+    field_set(&r->chown, s->plan->user);
+    step_make_layer(s, r);
 }
 
 /* If another build is executing the same step, this one waits and then finds it in the cache;

@@ -27,7 +27,8 @@ struct step *step_new(struct stage *stage, struct plan_step *plan);
 bool step_advance(struct step *s);
 void step_free(struct step *s);
 bool step_ignores_cache(const struct step *s);
-struct files_base step_base(struct step *s); /* after operation_enter(); strv_free() its layers */
+/* After operation_enter(): begins `s->op`, a layer on top of the stage. Takes `request`. */
+void step_make_layer(struct step *s, FilesRequest *request);
 
 /* stages.c */
 void stage_begin_progress(struct stage *stage, struct progress *p, const struct plan_step *step);

@@ -6,87 +6,26 @@
 #include "agent/swarm-build/files/git_url.h"
 #include "agent/swarm-build/files/operation.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/mem.h"
-#include "common/text/base64.h"
 
-/* These return NULL for a text that is not UTF-8, and json_pack() passes that on. */
-
-static json_t *strings_json(char *const *v)
+FilesSource *files_source(char **layers, const char *path)
 {
-    CLEANUP(json_decrefp) json_t *array = json_array();
-    for (; v != NULL && *v != NULL; v++)
-        if (json_array_append_new(array, json_string(*v)) < 0)
-            return NULL;
-    return STEAL(array);
+    FilesSource *source = protocol_new(&files_source__descriptor);
+    source->layers = layers;
+    source->n_layers = strv_len(layers);
+    field_set(&source->path, path);
+    source->is_literal = true;
+    return source;
 }
 
-/* null for NULL or "". */
-static json_t *option_json(const char *text)
+FilesRequest *files_request(FilesOperation operation, FilesSource *source)
 {
-    return text != NULL && text[0] != '\0' ? json_string(text) : json_null();
-}
-
-static json_t *bytes_json(const void *p, size_t n)
-{
-    CLEANUP(freep) char *text = base64_encode(n > 0 ? p : "", n);
-    return json_string(text);
-}
-
-static json_t *tree_json(const struct files_tree *t)
-{
-    if (t->context != NULL)
-        return json_pack("{s:s, s:s*}", "context", t->context, "digest_cache", t->digest_cache);
-    return json_pack("{s:o}", "layers", strings_json(t->layers));
-}
-
-static json_t *source_json(const struct files_source *s)
-{
-    if (s->content != NULL)
-        return json_pack("{s:s, s:o}", "path", s->path, "content",
-                         bytes_json(s->content, s->content_len));
-    return json_pack("{s:o, s:s, s:b, s:b}", "tree", tree_json(&s->tree), "path", s->path,
-                     "literal", s->is_literal, "unpack", s->unpack);
-}
-
-static json_t *selection_json(const struct files_selection *s)
-{
-    CLEANUP(json_decrefp) json_t *sources = json_array();
-    for (size_t i = 0; i < s->sources_len; i++)
-        if (json_array_append_new(sources, source_json(&s->sources[i])) < 0)
-            return NULL;
-    return json_pack("{s:O, s:o, s:b}", "sources", sources, "excludes", strings_json(s->excludes),
-                     "parents", s->parents);
-}
-
-static json_t *base_json(const struct files_base *b)
-{
-    return json_pack("{s:o, s:s, s:o*}", "layers", strings_json(b->layers), "chain",
-                     digest_is_none(&b->chain) ? "" : digest_text(&b->chain).s, "time_max",
-                     b->clamps_times ? json_integer(b->time_max_s) : NULL);
-}
-
-static json_t *layer_json(const struct files_layer *f)
-{
-    const struct image_layer *l = &f->layer;
-    return json_pack("{s:s, s:s, s:s, s:I, s:I, s:b, s:s}", "chain", digest_text(&l->chain).s,
-                     "diff_id", digest_text(&l->diff_id).s, "blob", digest_text(&l->blob).s,
-                     "blob_size", (json_int_t)l->blob_size, "size", (json_int_t)l->size,
-                     "opaque_root", l->opaque_root, "dir", f->dir);
-}
-
-/* Takes both. */
-static json_t *merge(json_t *a, json_t *b)
-{
-    if (json_object_update_new(a, b) == 0)
-        return a;
-    json_decref(a);
-    return NULL;
-}
-
-struct files_op *files_unpack_context(struct files_workspace *w, void (*drained)(void *arg),
-                                      files_cb done, void *arg)
-{
-    return files_op_start(w, "context", json_object(), drained, done, arg);
+    FilesRequest *r = protocol_new(&files_request__descriptor);
+    r->operation = operation;
+    if (source != NULL)
+        protocol_append(&r->sources, &r->n_sources, source);
+    return r;
 }
 
 enum files_remote_kind files_remote_kind(const char *text, bool is_context)
@@ -104,12 +43,16 @@ static struct files_op *clone_repository(struct files_workspace *w, const struct
     struct err e = {0};
     if (git_url_parse(&u, r->url, r->checksum, &e) < 0)
         return files_op_fail(w, &e, done, arg);
-    json_t *details = json_pack(
-        "{s:s, s:o, s:o, s:o, s:b, s:b, s:o, s:o}", "url", u.remote, "ref", option_json(u.ref),
-        "subdir", option_json(u.subdir), "checksum", option_json(u.checksum), "keep_git_dir",
-        u.keeps_git_dir || r->keep_git_dir, "submodules", !u.skips_submodules, "authorization",
-        option_json(r->authorization), "ssh_agent", option_json(r->ssh_agent));
-    return files_op_start(w, "clone", details, NULL, done, arg);
+    FilesRequest *request = files_request(FILES_OPERATION__CLONE, NULL);
+    field_set(&request->url, u.remote);
+    field_set(&request->ref, u.ref);
+    field_set(&request->subdir, u.subdir);
+    field_set(&request->checksum, u.checksum);
+    field_set(&request->authorization, r->authorization);
+    field_set(&request->ssh_agent, r->ssh_agent);
+    request->keep_git_dir = u.keeps_git_dir || r->keep_git_dir;
+    request->submodules = !u.skips_submodules;
+    return files_start(w, request, done, arg);
 }
 
 struct files_op *files_fetch(struct files_workspace *w, const struct files_remote *remote,
@@ -126,10 +69,12 @@ struct files_op *files_fetch(struct files_workspace *w, const struct files_remot
         return files_op_fail(w, &e, done, arg);
     if (kind == FILES_REMOTE_GIT)
         return clone_repository(w, remote, done, arg);
-    json_t *details = json_pack("{s:s, s:b, s:o, s:o}", "url", remote->url, "is_context",
-                                remote->is_context, "checksum", option_json(remote->checksum),
-                                "authorization", option_json(remote->authorization));
-    return files_op_start(w, "download", details, NULL, done, arg);
+    FilesRequest *r = files_request(FILES_OPERATION__DOWNLOAD, NULL);
+    field_set(&r->url, remote->url);
+    field_set(&r->checksum, remote->checksum);
+    field_set(&r->authorization, remote->authorization);
+    r->is_context = remote->is_context;
+    return files_start(w, r, done, arg);
 }
 
 int files_read(const char *context_dir, const char *path, size_t bytes_max, struct buf *ret,
@@ -154,61 +99,19 @@ int files_read(const char *context_dir, const char *path, size_t bytes_max, stru
 struct files_op *files_apply_ignore(struct files_workspace *w, const char *context_dir,
                                     const struct buf *dockerignore, files_cb done, void *arg)
 {
-    json_t *details = json_pack("{s:s, s:o}", "context", context_dir, "patterns",
-                                bytes_json(dockerignore->data, dockerignore->len));
-    return files_op_start(w, "ignore", details, NULL, done, arg);
-}
-
-struct files_op *files_checksum(struct files_workspace *w, const struct files_selection *selection,
-                                files_cb done, void *arg)
-{
-    return files_op_start(w, "checksum", selection_json(selection), NULL, done, arg);
-}
-
-struct files_op *files_copy(struct files_workspace *w, const struct files_copy *copy, files_cb done,
-                            void *arg)
-{
-    json_t *details =
-        json_pack("{s:o, s:s, s:o, s:o, s:b, s:b}", "base", base_json(&copy->base), "destination",
-                  copy->destination, "chown", option_json(copy->chown), "chmod",
-                  option_json(copy->chmod), "link", copy->link, "replaces", copy->replaces);
-    return files_op_start(w, "copy", merge(details, selection_json(&copy->selection)), NULL, done,
-                          arg);
-}
-
-struct files_op *files_mkdir(struct files_workspace *w, const struct files_base *base,
-                             const char *path, const char *owner, files_cb done, void *arg)
-{
-    json_t *details = json_pack("{s:o, s:s, s:o}", "base", base_json(base), "destination", path,
-                                "chown", option_json(owner));
-    return files_op_start(w, "mkdir", details, NULL, done, arg);
-}
-
-struct files_op *files_commit_upper(struct files_workspace *w, const struct files_upper *upper,
-                                    files_cb done, void *arg)
-{
-    json_t *details = json_pack("{s:o, s:s, s:I, s:o}", "base", base_json(&upper->base), "dir",
-                                upper->dir, "id_base", (json_int_t)upper->id_base, "mount_points",
-                                strings_json(upper->mount_points));
-    return files_op_start(w, "commit", details, NULL, done, arg);
+    FilesRequest *r = files_request(FILES_OPERATION__IGNORE, NULL);
+    field_set(&r->dir, context_dir);
+    r->dockerignore.data = xmemdup(dockerignore->data, dockerignore->len);
+    r->dockerignore.len = dockerignore->len;
+    return files_start(w, r, done, arg);
 }
 
 struct files_op *files_publish(struct files_workspace *w, const struct files_layer *layers,
                                size_t n, files_cb done, void *arg)
 {
-    json_t *array = json_array();
+    FilesRequest *r = files_request(FILES_OPERATION__PUBLISH, NULL);
+    r->image = protocol_new(&build_image__descriptor);
     for (size_t i = 0; i < n; i++)
-        json_array_append_new(array, layer_json(&layers[i]));
-    return files_op_start(w, "publish", json_pack("{s:o}", "layers", array), NULL, done, arg);
-}
-
-struct files_op *files_export_tree(struct files_workspace *w, const struct files_export *what,
-                                   files_cb done, void *arg)
-{
-    const struct files_source source = {.tree = what->tree, .path = what->path, .is_literal = true};
-    json_t *details =
-        merge(json_pack("{s:b, s:o, s:o}", "tar", what->format == FILES_TAR, "chown",
-                        option_json(what->chown), "user_layers", strings_json(what->user_layers)),
-              selection_json(&(struct files_selection){&source, 1, NULL, false}));
-    return files_op_start(w, "export", details, NULL, done, arg);
+        protocol_add_layer(r->image, &layers[i].layer, layers[i].dir);
+    return files_start(w, r, done, arg);
 }

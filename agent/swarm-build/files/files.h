@@ -1,8 +1,8 @@
 /* files.h - everything that a build does with files: contexts, checksums, COPY, layers, exports.
  *
  * Each operation runs in a process that one long-lived `swarm-image build` forks for it, so none
- * blocks the loop or pays for a program start. An operation copies its arguments. Its callback
- * comes once, from the loop, also after a cancel or a close (with ERR_CANCELED); the
+ * blocks the loop or pays for a program start. An operation does not borrow its arguments. Its
+ * callback comes once, from the loop, also after a cancel or a close (with ERR_CANCELED); the
  * `struct files_op *` is valid until then. Operations of one workspace may run at the same time.
  *
  * A new layer is *staged* in the build's workspace, where later steps can use it at once.
@@ -18,6 +18,7 @@
 #include "agent/image/image.h"
 #include "common/buf.h"
 #include "common/err.h"
+#include "proto/build_files.pb-c.h"
 
 struct files;
 struct files_workspace;
@@ -114,85 +115,15 @@ int files_read(const char *context_dir, const char *path, size_t bytes_max, stru
 struct files_op *files_apply_ignore(struct files_workspace *w, const char *context_dir,
                                     const struct buf *dockerignore, files_cb done, void *arg);
 
-/* ---- sources ---- */
+/* ---- checksums, layers and exports: see proto/build_files.proto ---- */
 
-/* Files to read, which must not change while an operation uses them. Zeroed: `scratch`. */
-struct files_tree {
-    const char *context; /* a plain directory, whose files count as root's; or else */
-    char *const *layers; /* lower directories, topmost first, NULL-terminated */
-    /* For a context that outlives the build: a file, outside it, in which files_checksum() keeps
-     * the digests of unchanged files. Created if missing; delete it with the context. Or NULL. */
-    const char *digest_cache;
-};
-
-struct files_source {
-    struct files_tree tree;
-    const char *path;    /* from the tree's root; for a here-document, its name */
-    bool is_literal;     /* `path` has no wildcards, and --parents does not apply */
-    bool unpack;         /* a tar archive is unpacked, as by ADD */
-    const char *content; /* a here-document instead of a tree; else NULL */
-    size_t content_len;
-};
-
-struct files_selection {
-    const struct files_source *sources;
-    size_t sources_len;
-    char *const *excludes; /* --exclude; NULL or NULL-terminated */
-    bool parents;          /* --parents */
-};
-
-/* Sets `digest`, over the names, contents, modes, owners, links and extended attributes of what is
- * selected, but not the times; and `matches`, the number of paths that the sources matched. A
- * source without wildcards that does not exist is ERR_NOT_FOUND. Layers never change, so for them
- * the caller may remember the answer by chain id and selection. */
-struct files_op *files_checksum(struct files_workspace *w, const struct files_selection *selection,
-                                files_cb done, void *arg);
-
-/* ---- layers ----
- *
- * These three set `layers` to one staged layer, or `layers_len` to 0 if nothing changed. */
-
-/* What a new layer goes on top of. Zeroed: `scratch`. */
-struct files_base {
-    char *const *layers; /* lower directories, topmost first, NULL-terminated */
-    struct digest chain; /* of the topmost layer */
-    bool clamps_times;   /* no file of the new layer is newer than `time_max_s` */
-    int64_t time_max_s;
-};
-
-struct files_copy {
-    struct files_base base;
-    struct files_selection selection;
-    const char
-        *destination;  /* absolute; ends in "/" if it was written with "/" or "/." or as "." */
-    const char *chown; /* "user[:group]", names or numbers; NULL or "": unchanged */
-    const char *chmod; /* octal or symbolic; NULL or "": unchanged */
-    bool link;         /* --link */
-    bool replaces;     /* below a copied directory, files and directories replace each other */
-};
-
-struct files_op *files_copy(struct files_workspace *w, const struct files_copy *copy, files_cb done,
-                            void *arg);
-
-/* WORKDIR: creates the missing directories of `path`, owned by `owner` (as `chown` above), or by
- * root if there is no such user. */
-struct files_op *files_mkdir(struct files_workspace *w, const struct files_base *base,
-                             const char *path, const char *owner, files_cb done, void *arg);
-
-struct files_upper {
-    struct files_base base;
-    /* The upper directory of a RUN, on the store's file system, no longer mounted. It is moved
-     * away. Mount it with redirect_dir=off,metacopy=off,index=off, and with `volatile`, without
-     * which the unmount syncs the whole file system. */
-    const char *dir;
-    uint32_t id_base; /* the host's id of the container's root; 0 without a user namespace */
-    /* Every target that something was mounted on (/proc, /dev, /etc/hosts, RUN --mount, ...),
-     * absolute, NULL-terminated. What was created only to mount on is left out. */
-    char *const *mount_points;
-};
-
-struct files_op *files_commit_upper(struct files_workspace *w, const struct files_upper *upper,
-                                    files_cb done, void *arg);
+/* These two make messages on the heap. The first takes `layers`, NULL or a NULL-terminated vector,
+ * and makes `path` literal. The second takes `source`, which may be NULL. */
+FilesSource *files_source(char **layers, const char *path);
+FilesRequest *files_request(FilesOperation operation, FilesSource *source);
+/* Takes `request`. */
+struct files_op *files_start(struct files_workspace *w, FilesRequest *request, files_cb done,
+                             void *arg);
 
 /* Moves staged layers and their blobs into the store, durably; layers that are there already are
  * passed through. No operation or container may be using their old `dir`. Sets `layers`, in the
@@ -200,22 +131,5 @@ struct files_op *files_commit_upper(struct files_workspace *w, const struct file
  * keeps the store's collector from them. */
 struct files_op *files_publish(struct files_workspace *w, const struct files_layer *layers,
                                size_t n, files_cb done, void *arg);
-
-/* ---- exports ---- */
-
-enum files_format { FILES_DIRECTORY, FILES_TAR };
-
-struct files_export {
-    struct files_tree tree;
-    const char *path; /* in the tree; "/" for all of it */
-    enum files_format format;
-    const char *chown;        /* as that of a copy; only for FILES_DIRECTORY */
-    char *const *user_layers; /* whose /etc/passwd and /etc/group have the names in `chown` */
-};
-
-/* Makes a copy, and sets `path` to it: for --output, or as the source of a mount. As
- * FILES_DIRECTORY, the copy of a file is a file. */
-struct files_op *files_export_tree(struct files_workspace *w, const struct files_export *what,
-                                   files_cb done, void *arg);
 
 #endif

@@ -38,45 +38,27 @@ struct chunk {
 
 /* ---------------------------------------------------------------- the end */
 
-static bool read_digest(const json_t *j, const char *key, struct digest *ret)
-{
-    const char *text = json_string_value(json_object_get(j, key));
-    return text != NULL && digest_parse(text, ret);
-}
-
-static bool read_layer(const json_t *j, struct files_layer *ret)
-{
-    ret->dir = json_string_value(json_object_get(j, "dir"));
-    ret->layer.blob_size = json_integer_value(json_object_get(j, "blob_size"));
-    ret->layer.size = json_integer_value(json_object_get(j, "size"));
-    ret->layer.opaque_root = json_is_true(json_object_get(j, "opaque_root"));
-    return ret->dir != NULL && read_digest(j, "chain", &ret->layer.chain) &&
-           read_digest(j, "diff_id", &ret->layer.diff_id) &&
-           read_digest(j, "blob", &ret->layer.blob);
-}
-
 /* `ret` borrows from `answer`, and from *ret_layers, which the caller frees. */
-static int read_answer(const json_t *answer, struct files_result *ret,
+static int read_answer(const FilesResult *answer, struct files_result *ret,
                        struct files_layer **ret_layers, struct err *e)
 {
-    const json_t *error = json_object_get(answer, "error"), *j = json_object_get(answer, "result");
-    const json_t *layers = json_object_get(j, "layers");
-    json_int_t code = json_integer_value(json_object_get(error, "code"));
-    const char *message = json_string_value(json_object_get(error, "message"));
-    if (message != NULL && code <= ERR_INVALID && code >= ERR_UNKNOWN)
-        return err_set(e, (int)code, "%s", message);
-    if (j == NULL)
+    if (answer == NULL || !answer->is_whole || answer->error_code > 0 ||
+        answer->error_code < ERR_UNKNOWN)
         return err_set(e, ERR_INTERNAL, "swarm-image ended without a result; see swarmd's log");
-    ret->path = json_string_value(json_object_get(j, "path"));
-    ret->name = json_string_value(json_object_get(j, "name"));
-    ret->bytes += json_integer_value(json_object_get(j, "bytes"));
-    ret->matches = (uint64_t)json_integer_value(json_object_get(j, "matches"));
-    (void)read_digest(j, "digest", &ret->digest); /* not every result has one */
-    ret->layers_len = json_array_size(layers);
+    if (answer->error_code < 0)
+        return err_set(e, answer->error_code, "%s", answer->error);
+    ret->path = answer->path[0] != '\0' ? answer->path : NULL;
+    ret->name = answer->name[0] != '\0' ? answer->name : NULL;
+    ret->bytes += answer->bytes;
+    ret->matches = answer->matches;
+    (void)digest_parse(answer->digest, &ret->digest); /* not every result has one */
+    ret->layers_len = answer->image != NULL ? answer->image->n_layers : 0;
     ret->layers = *ret_layers = xcalloc(ret->layers_len + 1, sizeof(**ret_layers));
-    for (size_t i = 0; i < ret->layers_len; i++)
-        if (!read_layer(json_array_get(layers, i), &(*ret_layers)[i]))
-            return err_set(e, ERR_INTERNAL, "swarm-image described a layer incompletely");
+    for (size_t i = 0; i < ret->layers_len; i++) {
+        (*ret_layers)[i].dir = answer->image->layers[i]->dir;
+        if (protocol_read_layer(answer->image->layers[i], &(*ret_layers)[i].layer, e) < 0)
+            return e->code;
+    }
     return 0;
 }
 
@@ -85,7 +67,9 @@ static void report(struct files_op *op)
 {
     struct files_result result = {.bytes = op->input_bytes};
     CLEANUP(freep) struct files_layer *layers = NULL;
-    CLEANUP(json_decrefp) json_t *answer = json_parse(buf_str(&op->answer), op->answer.len, NULL);
+    CLEANUP(message_freep)
+    FilesResult *answer =
+        protocol_unpack(&files_result__descriptor, op->answer.data, op->answer.len, NULL);
     struct err e = op->failure;
     int rv = e.code < 0 ? e.code : read_answer(answer, &result, &layers, &e);
     op->done(op->arg, rv, rv < 0 ? &e : NULL, rv < 0 ? NULL : &result);
@@ -250,7 +234,7 @@ static int open_socket(uv_pipe_t *pipe, int *ret_theirs, struct err *e)
     return err_set(e, ERR_IO, "open a socket: %s", uv_strerror(rv));
 }
 
-static int start_process(struct files_op *op, const char *name, struct err *e)
+static int start_process(struct files_op *op, struct err *e)
 {
     CLEANUP(closep) int job = -1;
     CLEANUP(closep) int input = -1;
@@ -265,36 +249,42 @@ static int start_process(struct files_op *op, const char *name, struct err *e)
         (op->has_input && open_socket(&op->input, &input, e) < 0))
         return e->code;
     const int fds[] = {job, cancel, input};
-    return files_server_send(op->workspace->files, name, fds, op->has_input ? 3 : 2, e);
+    return files_server_send(op->workspace->files, fds, op->has_input ? 3 : 2, e);
 }
 
-static void write_job(struct files_op *op, json_t *details)
+static int pack_request(struct files_workspace *w, FilesRequest *request, struct buf *out,
+                        struct err *e)
 {
-    struct files_workspace *w = op->workspace;
-    CLEANUP(json_decrefp) json_t *job = json_copy(w->job);
-    json_object_set_new(job, "tmp", json_sprintf("%s/%" PRIu64, w->dir, ++w->ops_started));
-    json_object_set(job, "details", details);
-    CLEANUP(freep) char *text = json_text(job);
-    write_to(&op->job, text, strlen(text));
-    mem_wipe(text, strlen(text));
-    shut_down(&op->job);
+    json_object_set_new(w->job, "tmp", json_sprintf("%s/%" PRIu64, w->dir, ++w->ops_started));
+    request->job = json_text(w->job);
+    if (protocol_pack(&request->base, out))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "a path or an option is not valid UTF-8; save the Dockerfile as UTF-8");
 }
 
-struct files_op *files_op_start(struct files_workspace *w, const char *name, json_t *details,
-                                void (*drained)(void *arg), files_cb done, void *arg)
+struct files_op *files_start(struct files_workspace *w, FilesRequest *request, files_cb done,
+                             void *arg)
 {
-    CLEANUP(json_decrefp) json_t *owned = details;
+    CLEANUP(buf_wipe) struct buf packed = {0};
     struct files_op *op = op_new(w, done, arg);
-    op->drained = drained;
-    op->has_input = strcmp(name, "context") == 0;
-    if (details == NULL)
-        err_set(&op->failure, ERR_INVALID,
-                "a path or an option is not valid UTF-8; save the Dockerfile as UTF-8");
-    if (details == NULL || start_process(op, name, &op->failure) < 0) {
+    op->has_input = request->operation == FILES_OPERATION__CONTEXT;
+    int rv = pack_request(w, request, &packed, &op->failure);
+    message_wipe_free(request);
+    if (rv < 0 || start_process(op, &op->failure) < 0) {
         finish(op);
         return op;
     }
     uv_read_start((uv_stream_t *)&op->job, on_alloc, on_read);
-    write_job(op, owned);
+    write_to(&op->job, packed.data, packed.len);
+    shut_down(&op->job);
+    return op;
+}
+
+struct files_op *files_unpack_context(struct files_workspace *w, void (*drained)(void *arg),
+                                      files_cb done, void *arg)
+{
+    struct files_op *op = files_start(w, files_request(FILES_OPERATION__CONTEXT, NULL), done, arg);
+    op->drained = drained;
     return op;
 }

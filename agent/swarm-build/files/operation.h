@@ -1,12 +1,11 @@
-/* operation.h - sends one request to `swarm-image build`; for the files of this folder alone.
- *
- * The requests are described in agent/swarm-image/build/operations.h. */
+/* operation.h - sends one request to `swarm-image build`; for the files of this folder alone. */
 #ifndef AGENT_SWARM_BUILD_FILES_OPERATION_H
 #define AGENT_SWARM_BUILD_FILES_OPERATION_H
 
 #include <uv.h>
 
 #include "agent/swarm-build/files/files.h"
+#include "agent/swarm-build/protocol/protocol.h"
 #include "common/list.h"
 #include "common/loop.h"
 
@@ -22,11 +21,6 @@ struct files_workspace {
     void *closed_arg;
 };
 
-/* Takes `details`. NULL stands for a request that JSON cannot hold, and the operation fails. With
- * the name "context" it has an input stream. */
-struct files_op *files_op_start(struct files_workspace *w, const char *name, json_t *details,
-                                void (*drained)(void *arg), files_cb done, void *arg);
-
 /* An operation that only reports `e`. */
 struct files_op *files_op_fail(struct files_workspace *w, const struct err *e, files_cb done,
                                void *arg);
@@ -35,8 +29,8 @@ void files_op_cancel_all(struct files_workspace *w);
 
 /* ---- workspace.c ---- */
 
-/* Has the server fork a process for the operation `name`, with copies of `fds`. */
-int files_server_send(struct files *f, const char *name, const int *fds, size_t n, struct err *e);
+/* Has the server fork a process for an operation, with copies of `fds`. */
+int files_server_send(struct files *f, const int *fds, size_t n, struct err *e);
 /* An operation has left w->ops. */
 void files_workspace_advance(struct files_workspace *w);
 

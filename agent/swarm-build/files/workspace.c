@@ -12,7 +12,6 @@
 #include "common/mem.h"
 #include "common/work.h"
 
-#define FDS_MAX         3
 #define REMOVE_ATTEMPTS 20
 #define REMOVE_PAUSE_NS 50000000
 
@@ -110,37 +109,17 @@ void files_close(struct files *f, void (*closed)(void *arg), void *arg)
     defer_call(&f->finish);
 }
 
-static bool send_request(int socket, const char *name, const int *fds, size_t n)
-{
-    union {
-        char bytes[CMSG_SPACE(FDS_MAX * sizeof(int))];
-        struct cmsghdr align;
-    } control = {{0}};
-    assert(n <= FDS_MAX);
-    struct iovec iov = {.iov_base = (void *)name, .iov_len = strlen(name)};
-    struct msghdr msg = {.msg_iov = &iov,
-                         .msg_iovlen = 1,
-                         .msg_control = control.bytes,
-                         .msg_controllen = CMSG_SPACE(n * sizeof(int))};
-    struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
-    c->cmsg_level = SOL_SOCKET;
-    c->cmsg_type = SCM_RIGHTS;
-    c->cmsg_len = CMSG_LEN(n * sizeof(int));
-    memcpy(CMSG_DATA(c), fds, n * sizeof(int));
-    return sendmsg(socket, &msg, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
-}
-
-int files_server_send(struct files *f, const char *name, const int *fds, size_t n, struct err *e)
+int files_server_send(struct files *f, const int *fds, size_t n, struct err *e)
 {
     assert(!f->is_closing);
-    if (f->socket >= 0 && send_request(f->socket, name, fds, n))
+    if (f->socket >= 0 && protocol_send_fds(f->socket, fds, n))
         return 0;
     if (f->socket >= 0 && errno == EAGAIN)
         return err_set(e, ERR_LIMIT,
                        "too many file operations at once; run fewer builds at a time");
     if (start_server(f, e) < 0)
         return e->code;
-    return send_request(f->socket, name, fds, n) ? 0 : err_errno(e, errno, "send to swarm-image");
+    return protocol_send_fds(f->socket, fds, n) ? 0 : err_errno(e, errno, "send to swarm-image");
 }
 
 /* ---------------------------------------------------------------- a workspace */

@@ -7,7 +7,6 @@
 #include "agent/swarm-image/build/digest_cache.h"
 #include "agent/swarm-image/build/operations.h"
 #include "agent/swarm-image/build/sources.h"
-#include "agent/swarm-image/job/out.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -135,13 +134,11 @@ static int sum_in_child(void *selection, struct confined_result *ret, struct err
 
 /* Records name their device, so the first cache serves every source. *ret_fd stays if none has one.
  */
-static int open_digest_cache(const json_t *selection, int *ret_fd, struct err *e)
+static int open_digest_cache(const FilesRequest *selection, int *ret_fd, struct err *e)
 {
-    const json_t *sources = json_object_get(selection, "sources");
-    for (size_t i = 0; i < json_array_size(sources); i++) {
-        const json_t *tree = json_object_get(json_array_get(sources, i), "tree");
-        const char *path = json_string_value(json_object_get(tree, "digest_cache"));
-        if (path == NULL)
+    for (size_t i = 0; i < selection->n_sources; i++) {
+        const char *path = selection->sources[i]->digest_cache;
+        if (path[0] == '\0')
             continue;
         *ret_fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         return *ret_fd < 0 ? err_errno(e, errno, "open %s", path) : 0;
@@ -149,16 +146,16 @@ static int open_digest_cache(const json_t *selection, int *ret_fd, struct err *e
     return 0;
 }
 
-int operation_checksum(struct job *job, struct err *e)
+int operation_checksum(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
 {
     CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_INSIDE};
     CLEANUP(closep) int cache = -1;
-    if (open_digest_cache(job->details, &cache, e) < 0 || sources_mount(&c, job->details, e) < 0)
+    if (open_digest_cache(r, &cache, e) < 0 || sources_mount(&c, r, e) < 0)
         return e->code;
     c.fd = cache;
-    if (confined_run(&c, sum_in_child, job->details, e) < 0)
+    if (confined_run(&c, sum_in_child, r, e) < 0)
         return e->code;
-    out_line("result", json_pack("{s:s, s:I}", "digest", digest_text(&c.result.digest).s, "matches",
-                                 (json_int_t)c.result.number));
+    field_set(&ret->digest, digest_text(&c.result.digest).s);
+    ret->matches = (uint64_t)c.result.number;
     return 0;
 }

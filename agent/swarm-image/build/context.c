@@ -7,17 +7,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/swarm-image/build/confined.h"
-#include "agent/swarm-image/build/operations.h"
+#include "agent/swarm-image/files/confined.h"
 #include "agent/swarm-image/files/pack.h"
-#include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/layers/inflate.h"
 #include "agent/swarm-image/layers/unpack.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/text/base64.h"
 #include "common/text/dockerignore.h"
 
 #define HEAD_BYTES           512
@@ -41,31 +38,28 @@ static int receive_dockerfile(const struct job *job, struct err *e)
     return fd < 0 ? fd : fs_write_all(fd, text.data, text.len, e);
 }
 
-json_t *context_receive(const struct job *job, struct err *e)
+int context_receive(const struct job *job, FilesResult *ret, struct err *e)
 {
     CLEANUP(freep) char *dir = xasprintf("%s/context", job->tmp);
     char head[HEAD_BYTES];
     ssize_t n = pread(STDIN_FILENO, head, sizeof(head), 0);
     if (n < 0 && errno == ESPIPE)
         n = recv(STDIN_FILENO, head, sizeof(head), MSG_PEEK);
-    if (n < 0) {
-        err_errno(e, errno, "read the context");
-        return NULL;
-    }
+    if (n < 0)
+        return err_errno(e, errno, "read the context");
     bool is_tar = is_archive(head, (size_t)n);
     if (fs_mkdirs(dir, 0755, e) < 0 ||
         (is_tar ? unpack_stdin(job, dir, e) : receive_dockerfile(job, e)) < 0)
-        return NULL;
-    return json_pack("{s:s, s:s*}", "path", dir, "name", is_tar ? NULL : "Dockerfile");
+        return e->code;
+    field_set(&ret->path, dir);
+    field_set(&ret->name, is_tar ? NULL : "Dockerfile");
+    return 0;
 }
 
-int operation_context(struct job *job, struct err *e)
+int operation_context(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
 {
-    json_t *result = context_receive(job, e);
-    if (result == NULL)
-        return e->code;
-    out_line("result", result);
-    return 0;
+    (void)r;
+    return context_receive(job, ret, e);
 }
 
 /* ---------------------------------------------------------------- .dockerignore */
@@ -105,24 +99,21 @@ static int prune_children(const struct dockerignore *ignore, int dir, const char
     return rv;
 }
 
-static int prune_in_child(void *details, struct confined_result *ret, struct err *e)
+static int prune_in_child(void *arg, struct confined_result *ret, struct err *e)
 {
-    size_t n = 0;
-    CLEANUP(freep) char *text = (char *)base64_decode(operation_text(details, "patterns"), &n);
+    const ProtobufCBinaryData *text = arg;
     CLEANUP(dockerignore_freep) struct dockerignore *ignore = NULL;
     (void)ret;
-    if (dockerignore_parse(&ignore, text != NULL ? text : "", n, e) < 0)
+    if (dockerignore_parse(&ignore, text->len > 0 ? (char *)text->data : "", text->len, e) < 0)
         return err_wrap(e, ".dockerignore");
     CLEANUP(closep) int root = open(CONTEXT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return root < 0 ? err_errno(e, errno, "open the context") : prune_children(ignore, root, "", e);
 }
 
-int operation_ignore(struct job *job, struct err *e)
+int operation_ignore(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
 {
     CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_INSIDE};
-    confined_bind(&c, CONTEXT, operation_text(job->details, "context"), CONFINED_WRITE);
-    if (confined_run(&c, prune_in_child, job->details, e) < 0)
-        return e->code;
-    out_line("result", json_object());
-    return 0;
+    (void)ret;
+    confined_bind(&c, CONTEXT, r->dir, CONFINED_WRITE);
+    return confined_run(&c, prune_in_child, &r->dockerignore, e);
 }

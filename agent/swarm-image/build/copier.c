@@ -271,7 +271,7 @@ static int enter(void *arg, const struct source_file *f, struct err *e)
     return S_ISDIR(f->st.st_mode) ? enter_dir(c, f, t, e) : copy_file(c, f, t, e);
 }
 
-int copier_run(const struct copier_options *options, const json_t *selection, struct err *e)
+int copier_run(const struct copier_options *options, const FilesRequest *selection, struct err *e)
 {
     CLEANUP(freep) struct copier *c = xcalloc(1, sizeof(*c));
     CLEANUP(closep) int root = open_dir(AT_FDCWD, options->root);

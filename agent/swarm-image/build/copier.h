@@ -7,12 +7,12 @@
 #ifndef AGENT_SWARM_IMAGE_COPIER_H
 #define AGENT_SWARM_IMAGE_COPIER_H
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <sys/types.h>
 
 #include "agent/swarm-image/job/limits.h"
 #include "common/err.h"
+#include "proto/build_files.pb-c.h"
 
 struct copier_options {
     const char *root;        /* the tree */
@@ -27,6 +27,6 @@ struct copier_options {
 };
 
 /* Without a selection, only creates the destination as a directory. */
-int copier_run(const struct copier_options *options, const json_t *selection, struct err *e);
+int copier_run(const struct copier_options *options, const FilesRequest *selection, struct err *e);
 
 #endif

@@ -2,10 +2,10 @@
 #ifndef AGENT_SWARM_IMAGE_EXPORT_H
 #define AGENT_SWARM_IMAGE_EXPORT_H
 
-#include "agent/swarm-image/job/job.h"
+#include "agent/swarm-image/build/operations.h"
 
-/* Copies the one source of `selection` (SELECTION in operations.h) with its attributes. Returns the
+/* Copies the one source of `selection` with its attributes. Returns the
  * path of the copy, the caller's to free; NULL on failure. */
-char *export_files(const struct job *job, json_t *selection, struct err *e);
+char *export_files(const struct job *job, FilesRequest *selection, struct err *e);
 
 #endif

@@ -10,10 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/swarm-image/build/confined.h"
 #include "agent/swarm-image/build/export.h"
 #include "agent/swarm-image/build/operations.h"
-#include "agent/swarm-image/job/out.h"
+#include "agent/swarm-image/files/confined.h"
 #include "agent/swarm-image/registry/http.h"
 #include "common/fs.h"
 #include "common/mem.h"
@@ -30,15 +29,11 @@
 
 struct checkout {
     const struct job *job;
+    const FilesRequest *request;
     char *url;         /* without a login */
     char *no_proxy;    /* a variable of the environment */
     struct buf output; /* of the last command */
 };
-
-static bool is_set(const struct checkout *c, const char *key)
-{
-    return json_is_true(json_object_get(c->job->details, key));
-}
 
 /* ---------------------------------------------------------------- git's configuration */
 
@@ -74,7 +69,7 @@ static void configure_http(struct checkout *c, CURLU *url, struct buf *config)
     CLEANUP(freep) char *login = xasprintf("%s:%s", user, password);
     CLEANUP(freep) char *encoded = base64_encode(login, strlen(login));
     CLEANUP(freep) char *section = xasprintf("http \"%s://%s:%s/\"", scheme, host, port);
-    const char *given = operation_text(c->job->details, "authorization");
+    const char *given = c->request->authorization;
     const char *proxy = proxies_choose(&proxies, scheme, host, port);
     CLEANUP(freep)
     char *header = login[1] != '\0' ? xasprintf("Authorization: Basic %s", encoded)
@@ -104,7 +99,7 @@ static int configure(struct checkout *c, struct err *e)
     add_setting(&config, "http", "lowSpeedTime", stall_s);
     add_setting(&config, "http", "proxy", proxies.https); /* for submodules on other servers */
     c->no_proxy = xasprintf("no_proxy=%s", proxies.no_proxy);
-    c->url = xstrdup(operation_text(c->job->details, "url"));
+    c->url = xstrdup(c->request->url);
     CURLU *url = curl_url();
     bool is_http = strncmp(c->url, "http://", 7) == 0 || strncmp(c->url, "https://", 8) == 0;
     bool is_valid = !is_http || curl_url_set(url, CURLUPART_URL, c->url, 0) == CURLUE_OK;
@@ -205,7 +200,7 @@ static int keep_ref_name(struct checkout *c, const char *fetch_head, struct err 
 static int check_commit(const struct checkout *c, const char *commit, const char *fetch_head,
                         struct err *e)
 {
-    const char *wanted = operation_text(c->job->details, "checksum");
+    const char *wanted = c->request->checksum;
     if (strncmp(commit, wanted, strlen(wanted)) == 0 ||
         strncmp(fetch_head, wanted, strlen(wanted)) == 0)
         return 0;
@@ -215,7 +210,7 @@ static int check_commit(const struct checkout *c, const char *commit, const char
 
 static int update_submodules(struct checkout *c, struct err *e)
 {
-    if (!is_set(c, "submodules") || access(".gitmodules", F_OK) < 0)
+    if (!c->request->submodules || access(".gitmodules", F_OK) < 0)
         return 0;
     int rv = run_git(c, GIT("submodule", "update", "-q", "--init", "--recursive", "--depth=1"), e);
     return rv == 0 ? 0 : run_git(c, GIT("submodule", "update", "-q", "--init", "--recursive"), e);
@@ -224,7 +219,7 @@ static int update_submodules(struct checkout *c, struct err *e)
 /* Reports the digest of the commit's id. */
 static int check_out(struct checkout *c, struct confined_result *ret, struct err *e)
 {
-    const char *ref = operation_text(c->job->details, "ref"), *revision;
+    const char *ref = c->request->ref, *revision;
     CLEANUP(buf_done) struct buf head = {0};
     CLEANUP(buf_done) struct buf fetch_head = {0};
     if (mkdir(WORK "/repository", 0755) < 0 || chdir(WORK "/repository") < 0 ||
@@ -239,19 +234,19 @@ static int check_out(struct checkout *c, struct confined_result *ret, struct err
          fs_read_file(AT_FDCWD, ".git/FETCH_HEAD", PATH_MAX, &fetch_head, e) < 0))
         return e->code;
     if (check_commit(c, buf_str(&head), buf_str(&fetch_head), e) < 0 ||
-        (is_set(c, "keep_git_dir") && keep_ref_name(c, buf_str(&fetch_head), e) < 0))
+        (c->request->keep_git_dir && keep_ref_name(c, buf_str(&fetch_head), e) < 0))
         return e->code;
     ret->digest = digest_of(head.data, head.len);
     return update_submodules(c, e);
 }
 
-static int check_out_in_child(void *job, struct confined_result *ret, struct err *e)
+static int check_out_in_child(void *arg, struct confined_result *ret, struct err *e)
 {
-    struct checkout c = {.job = job};
-    int rv = check_out(&c, ret, e);
-    free(c.url);
-    free(c.no_proxy);
-    buf_done(&c.output);
+    struct checkout *c = arg;
+    int rv = check_out(c, ret, e);
+    free(c->url);
+    free(c->no_proxy);
+    buf_done(&c->output);
     return rv;
 }
 
@@ -274,10 +269,11 @@ static void add_host_files(struct confined *c)
     }
 }
 
-static int run_checkout(struct job *job, const char *work, struct digest *ret, struct err *e)
+static int run_checkout(struct job *job, const FilesRequest *r, const char *work,
+                        struct digest *ret, struct err *e)
 {
     CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_PROGRAM};
-    const char *agent = operation_text(job->details, "ssh_agent");
+    const char *agent = r->ssh_agent;
     if (mkdir(work, 0700) < 0 || chown(work, SANDBOX_UID, SANDBOX_UID) < 0)
         return err_errno(e, errno, "create %s", work);
     add_host_files(&c);
@@ -285,52 +281,52 @@ static int run_checkout(struct job *job, const char *work, struct digest *ret, s
     confined_tmpfs(&c, HOME, HOME_OPTIONS);
     if (agent[0] != '\0')
         confined_bind(&c, SSH_AGENT, agent, CONFINED_WRITE);
-    if (confined_run(&c, check_out_in_child, job, e) < 0)
+    if (confined_run(&c, check_out_in_child, &(struct checkout){.job = job, .request = r}, e) < 0)
         return e->code;
     *ret = c.result.digest;
     return 0;
 }
 
 /* Copying gives the files to root, and resolves the subdirectory inside the repository. */
-static char *take_files(const struct job *job, const char *work, struct err *e)
+static char *take_files(const struct job *job, const FilesRequest *r, const char *work,
+                        struct err *e)
 {
-    const char *subdir = operation_text(job->details, "subdir");
     CLEANUP(freep) char *repository = xasprintf("%s/repository", work);
-    CLEANUP(json_decrefp)
-    json_t *selection = json_pack("{s:[{s:{s:s}, s:s, s:b}]}", "sources", "tree", "context",
-                                  repository, "path", subdir, "literal", true);
+    CLEANUP(message_freep) FilesRequest *selection = protocol_new(&files_request__descriptor);
+    FilesSource *source = protocol_append(&selection->sources, &selection->n_sources,
+                                          protocol_new(&files_source__descriptor));
+    field_set(&source->context, repository);
+    field_set(&source->path, r->subdir);
+    source->is_literal = true;
     struct stat st;
     if (lstat(repository, &st) < 0 || !S_ISDIR(st.st_mode)) {
         err_set(e, ERR_INVALID, "git left no repository");
         return NULL;
     }
-    if (!json_is_true(json_object_get(job->details, "keep_git_dir")))
-        json_object_set_new(selection, "excludes", json_pack("[s]", "**/.git"));
+    if (!r->keep_git_dir)
+        protocol_append(&selection->excludes, &selection->n_excludes, xstrdup("**/.git"));
     CLEANUP(freep) char *path = export_files(job, selection, e);
     if (path != NULL ? lstat(path, &st) < 0 || !S_ISDIR(st.st_mode) : e->code == ERR_NOT_FOUND) {
-        err_set(e, ERR_INVALID, "the repository has no directory \"%s\"", subdir);
+        err_set(e, ERR_INVALID, "the repository has no directory \"%s\"", r->subdir);
         return NULL;
     }
     return STEAL(path);
 }
 
-int operation_clone(struct job *job, struct err *e)
+int operation_clone(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
 {
-    const json_t *d = job->details;
-    bool keeps_git_dir = json_is_true(json_object_get(d, "keep_git_dir"));
     CLEANUP(freep) char *work = xasprintf("%s/checkout", job->tmp);
     CLEANUP(freep) char *path = NULL;
     struct digest commit = {0};
-    if (run_checkout(job, work, &commit, e) < 0 || (path = take_files(job, work, e)) == NULL ||
-        fs_remove_tree(AT_FDCWD, work, e) < 0)
-        return err_wrap(e, "clone %s", http_url_text(operation_text(d, "url")).s);
+    if (run_checkout(job, r, work, &commit, e) < 0 ||
+        (path = take_files(job, r, work, e)) == NULL || fs_remove_tree(AT_FDCWD, work, e) < 0)
+        return err_wrap(e, "clone %s", http_url_text(r->url).s);
     CLEANUP(freep)
     char *identity =
-        xasprintf("%s %d %d %s %s:%s", commit.hex, keeps_git_dir,
-                  json_is_true(json_object_get(d, "submodules")),
-                  keeps_git_dir ? operation_text(d, "url") : "",
-                  keeps_git_dir ? operation_text(d, "ref") : "", operation_text(d, "subdir"));
+        xasprintf("%s %d %d %s %s:%s", commit.hex, r->keep_git_dir, r->submodules,
+                  r->keep_git_dir ? r->url : "", r->keep_git_dir ? r->ref : "", r->subdir);
     const struct digest digest = digest_of(identity, strlen(identity));
-    out_line("result", json_pack("{s:s, s:s}", "path", path, "digest", digest_text(&digest).s));
+    field_set(&ret->digest, digest_text(&digest).s);
+    ret->path = STEAL(path);
     return 0;
 }

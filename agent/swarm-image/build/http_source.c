@@ -5,10 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/swarm-image/build/confined.h"
 #include "agent/swarm-image/build/context.h"
 #include "agent/swarm-image/build/operations.h"
-#include "agent/swarm-image/job/out.h"
+#include "agent/swarm-image/files/confined.h"
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/registry/http.h"
 #include "common/fs.h"
@@ -20,6 +19,11 @@
 #define UNNAMED  "__unnamed__" /* BuildKit's name for a URL without one */
 
 /* ---------------------------------------------------------------- in the child */
+
+struct download {
+    const struct job *job;
+    const FilesRequest *request;
+};
 
 struct response {
     CURL *curl;
@@ -39,9 +43,8 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
 /* Reports the file's Last-Modified, or 0. */
 static int get_in_child(void *arg, struct confined_result *ret, struct err *e)
 {
-    const struct job *job = arg;
-    const char *url = operation_text(job->details, "url");
-    const char *authorization = operation_text(job->details, "authorization");
+    const struct download *d = arg;
+    const char *url = d->request->url, *authorization = d->request->authorization;
     const struct endpoint verified = {0};
     CLEANUP(http_call_done) struct http_call call = {0};
     CLEANUP(freep) char *line = xasprintf("Authorization: %s", authorization);
@@ -50,7 +53,7 @@ static int get_in_child(void *arg, struct confined_result *ret, struct err *e)
     CURLcode code;
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return err_set(e, ERR_INTERNAL, "curl_global_init failed");
-    http_call_aim(&call, job, &verified, url);
+    http_call_aim(&call, d->job, &verified, url);
     do {
         curl_off_t modified = -1;
         r.curl = http_call_begin(&call);
@@ -87,33 +90,32 @@ static char *file_name(const char *url)
     return utf8_mend(name[0] != '\0' ? name : UNNAMED);
 }
 
-static json_t *keep_as_file(const struct job *job, int fd, int64_t modified_s, struct err *e)
+static int keep_as_file(const struct job *job, const char *url, int fd, int64_t modified_s,
+                        FilesResult *ret, struct err *e)
 {
     const struct timespec times[] = {{.tv_sec = modified_s}, {.tv_sec = modified_s}};
-    CLEANUP(freep) char *name = file_name(operation_text(job->details, "url"));
+    CLEANUP(freep) char *name = file_name(url);
     CLEANUP(freep) char *dir = xasprintf("%s/files", job->tmp);
     CLEANUP(freep) char *from = xasprintf("%s/" DOWNLOAD, job->tmp);
     CLEANUP(freep) char *to = xasprintf("%s/%s", dir, name);
-    if (futimens(fd, times) < 0 || mkdir(dir, 0755) < 0 || rename(from, to) < 0) {
-        err_errno(e, errno, "save the download as \"%s\"", name);
-        return NULL;
-    }
-    return json_pack("{s:s, s:s}", "path", dir, "name", name);
+    if (futimens(fd, times) < 0 || mkdir(dir, 0755) < 0 || rename(from, to) < 0)
+        return err_errno(e, errno, "save the download as \"%s\"", name);
+    ret->path = STEAL(dir);
+    ret->name = STEAL(name);
+    return 0;
 }
 
-static json_t *keep_as_context(const struct job *job, int fd, struct err *e)
+static int keep_as_context(const struct job *job, int fd, FilesResult *ret, struct err *e)
 {
     CLEANUP(freep) char *path = xasprintf("%s/" DOWNLOAD, job->tmp);
-    if (lseek(fd, 0, SEEK_SET) < 0 || dup2(fd, STDIN_FILENO) < 0 || unlink(path) < 0) {
-        err_errno(e, errno, "read %s", path);
-        return NULL;
-    }
-    return context_receive(job, e);
+    if (lseek(fd, 0, SEEK_SET) < 0 || dup2(fd, STDIN_FILENO) < 0 || unlink(path) < 0)
+        return err_errno(e, errno, "read %s", path);
+    return context_receive(job, ret, e);
 }
 
-static int download(struct job *job, struct err *e)
+static int download(struct job *job, const FilesRequest *r, FilesResult *ret, struct err *e)
 {
-    const char *checksum = operation_text(job->details, "checksum");
+    const char *checksum = r->checksum;
     struct digest wanted = {0};
     if (checksum[0] != '\0' && !digest_parse(checksum, &wanted))
         return err_set(e, ERR_INVALID,
@@ -122,7 +124,7 @@ static int download(struct job *job, struct err *e)
     CLEANUP(closep) int fd = blob_tmp(job, DOWNLOAD, e);
     CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_FETCH, .fd = fd};
     CLEANUP(hasher_freep) struct hasher *h = hasher_new();
-    if (fd < 0 || confined_run(&c, get_in_child, job, e) < 0)
+    if (fd < 0 || confined_run(&c, get_in_child, &(struct download){job, r}, e) < 0)
         return e->code;
     int64_t size = lseek(fd, 0, SEEK_END);
     if (hash_range(h, fd, 0, size, e) < 0)
@@ -131,20 +133,15 @@ static int download(struct job *job, struct err *e)
     if (checksum[0] != '\0' && !digest_equal(&got, &wanted))
         return err_set(e, ERR_INVALID, "checksum mismatch: the file has %s, --checksum expects %s",
                        digest_text(&got).s, checksum);
-    json_t *result = json_is_true(json_object_get(job->details, "is_context"))
-                         ? keep_as_context(job, fd, e)
-                         : keep_as_file(job, fd, c.result.number, e);
-    if (result == NULL)
-        return e->code;
-    json_object_set_new(result, "digest", json_string(digest_text(&got).s));
-    json_object_set_new(result, "bytes", json_integer(size));
-    out_line("result", result);
-    return 0;
+    field_set(&ret->digest, digest_text(&got).s);
+    ret->bytes = size;
+    return r->is_context ? keep_as_context(job, fd, ret, e)
+                         : keep_as_file(job, r->url, fd, c.result.number, ret, e);
 }
 
-int operation_download(struct job *job, struct err *e)
+int operation_download(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
 {
-    if (download(job, e) < 0)
-        return err_wrap(e, "download %s", http_url_text(operation_text(job->details, "url")).s);
+    if (download(job, r, ret, e) < 0)
+        return err_wrap(e, "download %s", http_url_text(r->url).s);
     return 0;
 }

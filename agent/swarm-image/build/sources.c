@@ -8,14 +8,12 @@
 #include <unistd.h>
 
 #include "agent/swarm-image/build/layer_stack.h"
-#include "agent/swarm-image/build/operations.h"
 #include "agent/swarm-image/files/pack.h"
 #include "agent/swarm-image/files/tree.h"
 #include "agent/swarm-image/files/untar.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/text/base64.h"
 #include "common/text/dockerignore.h"
 #include "common/text/path.h"
 
@@ -43,11 +41,10 @@ struct frame {
 /* ---------------------------------------------------------------- in the main process */
 
 /* Makes the source an ordinary file in a context of its own. */
-static int write_here_document(const struct job *job, json_t *source, size_t index, struct err *e)
+static int write_here_document(const struct job *job, FilesSource *source, size_t index,
+                               struct err *e)
 {
-    size_t n = 0;
-    CLEANUP(freep) uint8_t *content = base64_decode(operation_text(source, "content"), &n);
-    CLEANUP(freep) char *clean = path_clean(operation_text(source, "path"));
+    CLEANUP(freep) char *clean = path_clean(source->path);
     CLEANUP(freep) char *dir = xasprintf("%s/text-%zu", job->tmp, index);
     const char *name = strrchr(clean, '/') + 1;
     CLEANUP(freep) char *path = xasprintf("%s/%s", dir, name);
@@ -56,30 +53,34 @@ static int write_here_document(const struct job *job, json_t *source, size_t ind
     CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     if (fd < 0)
         return err_errno(e, errno, "create the here-document \"%s\"", name);
-    json_object_set_new(source, "tree", json_pack("{s:s}", "context", dir));
-    json_object_set_new(source, "path", json_string(name));
-    json_object_set_new(source, "literal", json_true());
-    return fs_write_all(fd, content, n, e);
+    field_set(&source->context, dir);
+    field_set(&source->path, name);
+    source->is_literal = true;
+    return fs_write_all(fd, source->content.data, source->content.len, e);
 }
 
-int sources_mount(struct confined *c, json_t *selection, struct err *e)
+static bool is_same_tree(const FilesSource *a, const FilesSource *b)
 {
-    const json_t *sources = json_object_get(selection, "sources"), *last = NULL;
-    for (size_t i = 0; i < json_array_size(sources); i++) {
-        json_t *source = json_array_get(sources, i);
-        if (json_object_get(source, "content") != NULL &&
-            write_here_document(c->job, source, i, e) < 0)
+    bool is_same = strcmp(a->context, b->context) == 0 && a->n_layers == b->n_layers;
+    for (size_t i = 0; is_same && i < a->n_layers; i++)
+        is_same = strcmp(a->layers[i], b->layers[i]) == 0;
+    return is_same;
+}
+
+int sources_mount(struct confined *c, FilesRequest *selection, struct err *e)
+{
+    for (size_t i = 0; i < selection->n_sources; i++) {
+        FilesSource *source = selection->sources[i];
+        if (source->has_content && write_here_document(c->job, source, i, e) < 0)
             return e->code;
-        const json_t *tree = json_object_get(source, "tree");
-        if (last == NULL || !json_equal(tree, last)) {
+        if (i == 0 || !is_same_tree(source, selection->sources[i - 1])) {
             CLEANUP(freep) char *target = xasprintf("/source-%zu", i);
-            if (json_object_get(tree, "context") != NULL)
-                confined_bind(c, target, operation_text(tree, "context"), CONFINED_READ);
+            if (source->context[0] != '\0')
+                confined_bind(c, target, source->context, CONFINED_READ);
             else
-                confined_overlay(c, target, json_object_get(tree, "layers"), NULL);
+                confined_overlay(c, target, source->layers, source->n_layers, NULL);
         }
-        json_object_set_new(source, "root", json_string(c->mounts[c->mounts_len - 1].target));
-        last = tree;
+        field_set(&source->root, c->mounts[c->mounts_len - 1].target);
     }
     return 0;
 }
@@ -289,41 +290,37 @@ static int visit_with_parents(struct walk *w, const char *written, struct err *e
     return rv;
 }
 
-static int walk_source(struct walk *w, const json_t *selection, size_t index, struct err *e)
+static int walk_source(struct walk *w, const FilesRequest *selection, size_t index, struct err *e)
 {
-    const json_t *source = json_array_get(json_object_get(selection, "sources"), index);
-    const json_t *tree = json_object_get(source, "tree");
-    CLEANUP(freep) char *path = path_clean(operation_text(source, "path"));
-    CLEANUP(closep)
-    int root = open(operation_text(source, "root"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const FilesSource *source = selection->sources[index];
+    CLEANUP(freep) char *path = path_clean(source->path);
+    CLEANUP(closep) int root = open(source->root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (root < 0)
         return err_errno(e, errno, "open the source of %s", path);
     w->root = root;
-    w->is_context = json_object_get(tree, "context") != NULL;
+    w->is_context = source->context[0] != '\0';
     w->common = (struct source_file){
         .source = index,
-        .may_unpack = json_is_true(json_object_get(source, "unpack")),
-        .has_digest_cache = json_object_get(tree, "digest_cache") != NULL,
+        .may_unpack = source->unpack,
+        .has_digest_cache = source->digest_cache[0] != '\0',
     };
-    if (json_is_true(json_object_get(source, "literal")))
+    if (source->is_literal)
         return visit_plain(w, path, e);
-    if (json_is_true(json_object_get(selection, "parents")))
-        return visit_with_parents(w, operation_text(source, "path"), e);
+    if (selection->parents)
+        return visit_with_parents(w, source->path, e);
     return visit_pattern(w, path, e);
 }
 
-int sources_walk(const json_t *selection, const struct source_visitor *visitor, struct err *e)
+int sources_walk(const FilesRequest *selection, const struct source_visitor *visitor, struct err *e)
 {
     CLEANUP(dockerignore_freep) struct dockerignore *excludes = NULL;
-    char **patterns = NULL;
-    int rv = json_get_strings(selection, "excludes", &patterns, e);
-    if (rv == 0)
-        rv = dockerignore_new(&excludes, patterns, e);
-    strv_free(patterns);
-    if (rv < 0)
+    CLEANUP(freep) char **patterns = xcalloc(selection->n_excludes + 1, sizeof(*patterns));
+    for (size_t i = 0; i < selection->n_excludes; i++)
+        patterns[i] = selection->excludes[i];
+    if (dockerignore_new(&excludes, patterns, e) < 0)
         return err_wrap(e, "--exclude");
     struct walk w = {.visitor = visitor, .excludes = excludes};
-    for (size_t i = 0; i < json_array_size(json_object_get(selection, "sources")); i++)
+    for (size_t i = 0; i < selection->n_sources; i++)
         if (walk_source(&w, selection, i, e) < 0)
             return e->code;
     return 0;

@@ -11,7 +11,8 @@
 
 #include <sys/stat.h>
 
-#include "agent/swarm-image/build/confined.h"
+#include "agent/swarm-image/build/operations.h"
+#include "agent/swarm-image/files/confined.h"
 
 /* A match, or something below it. */
 struct source_file {
@@ -34,12 +35,13 @@ struct source_visitor {
     void *arg;
 };
 
-/* In the main process: adds the trees of `selection` (SELECTION in operations.h) to the child's
+/* In the main process: adds the trees of `selection` to the child's
  * mounts, and notes in it where they are. */
-int sources_mount(struct confined *c, json_t *selection, struct err *e);
+int sources_mount(struct confined *c, FilesRequest *selection, struct err *e);
 
 /* In the child. */
-int sources_walk(const json_t *selection, const struct source_visitor *visitor, struct err *e);
+int sources_walk(const FilesRequest *selection, const struct source_visitor *visitor,
+                 struct err *e);
 
 /* Opens a regular file or a directory of the walk to read it. */
 int source_open(const struct source_file *f, struct err *e);

@@ -6,12 +6,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/swarm-image/build/confined.h"
+#include "agent/image/records.h"
 #include "agent/swarm-image/build/layer_stack.h"
-#include "agent/swarm-image/build/operations.h"
 #include "agent/swarm-image/build/upper.h"
+#include "agent/swarm-image/files/confined.h"
 #include "agent/swarm-image/files/pack.h"
-#include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/layers/layer.h"
 #include "common/disk/checksum.h"
@@ -104,91 +103,72 @@ static int write_meta(const struct job *job, const json_t *meta, struct err *e)
     return fd < 0 ? fd : fs_write_all(fd, file.data, file.len, e);
 }
 
-/* Takes `meta`. */
-static json_t *describe(json_t *meta, const struct digest *chain, const char *dir)
+int staging_finish(const struct job *job, const FilesRequest *r, FilesResult *ret, struct err *e)
 {
-    json_object_set_new(meta, "chain", json_string(digest_text(chain).s));
-    json_object_set_new(meta, "dir", json_string(dir));
-    return meta;
-}
-
-int staging_finish(const struct job *job, struct err *e)
-{
-    const json_t *base = json_object_get(job->details, "base");
-    const json_t *time_max = json_object_get(base, "time_max");
     CLEANUP(freep) char *diff = xasprintf("%s/layer/diff", job->tmp);
     CLEANUP(upper_done)
     struct upper u = {
         .dir = diff,
-        .layers = json_object_get(base, "layers"),
-        .mount_points = json_object_get(job->details, "mount_points"),
-        .id_base = (uint32_t)json_integer_value(json_object_get(job->details, "id_base")),
-        .time_max_s = time_max != NULL ? json_integer_value(time_max) : INT64_MAX,
+        .layers = r->base_layers,
+        .n_layers = r->n_base_layers,
+        .mount_points = r->mount_points,
+        .n_mount_points = r->n_mount_points,
+        .has_run = r->operation == FILES_OPERATION__COMMIT,
+        .id_base = r->id_base,
+        .time_max_s = r->clamps_times ? r->time_max_s : INT64_MAX,
         .limits = job->limits,
     };
     struct descriptor blob = {0};
     struct digest parent = {0};
-    const char *parent_text = operation_text(base, "chain");
-    if (parent_text[0] != '\0' && !digest_parse(parent_text, &parent))
+    if (r->base_chain[0] != '\0' && !digest_parse(r->base_chain, &parent))
         return err_set(e, ERR_INVALID, "the base has no valid chain id");
     if (upper_normalize(&u, e) < 0 || (u.entries > 0 && write_blob(job, &u, &blob, e) < 0))
         return e->code;
-    if (u.entries == 0) {
-        out_line("result", json_pack("{s:[]}", "layers"));
+    if (u.entries == 0)
         return 0;
-    }
-    const struct digest chain = digest_chain(&parent, &blob.digest);
+    const struct image_layer layer = {.chain = digest_chain(&parent, &blob.digest),
+                                      .diff_id = blob.digest,
+                                      .blob = blob.digest,
+                                      .blob_size = blob.size,
+                                      .size = (int64_t)u.bytes};
+    protocol_add_layer(ret->image, &layer, diff);
     CLEANUP(json_decrefp)
     json_t *meta = json_pack(
         "{s:s, s:s, s:s, s:I, s:I, s:I, s:b}", "diff_id", digest_text(&blob.digest).s, "parent",
-        parent_text, "blob", digest_text(&blob.digest).s, "blob_size", (json_int_t)blob.size,
+        r->base_chain, "blob", digest_text(&blob.digest).s, "blob_size", (json_int_t)blob.size,
         "size", (json_int_t)u.bytes, "entries", (json_int_t)u.entries, "opaque_root", false);
-    if (write_meta(job, meta, e) < 0)
-        return e->code;
-    out_line("result", json_pack("{s:[o]}", "layers", describe(STEAL(meta), &chain, diff)));
-    return 0;
+    return write_meta(job, meta, e);
 }
 
-int operation_commit(struct job *job, struct err *e)
+int operation_commit(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
 {
-    const char *upper = operation_text(job->details, "dir");
     CLEANUP(freep) char *diff = staging_directory(job, e);
     if (diff == NULL)
         return e->code;
-    if (rename(upper, diff) < 0)
-        return err_errno(e, errno, "move %s to %s", upper, diff);
-    return staging_finish(job, e);
+    if (rename(r->dir, diff) < 0)
+        return err_errno(e, errno, "move %s to %s", r->dir, diff);
+    return staging_finish(job, r, ret, e);
 }
 
 /* ---------------------------------------------------------------- publishing */
 
-/* The store has a layer of that name, whose blob or layer.json is gone. */
-static int repair(const struct job *job, const char *dir, const struct digest *chain,
-                  const json_t *layer, struct err *e)
-{
-    json_t *meta = json_deep_copy(layer);
-    json_object_del(meta, "chain");
-    json_object_del(meta, "dir");
-    return layer_keep(job, dir, chain, meta, e);
-}
-
-static int move_into_store(const struct job *job, const json_t *layer, const struct digest *chain,
+static int move_into_store(const struct job *job, const struct image_layer *layer, const char *diff,
                            struct err *e)
 {
-    struct digest blob;
-    if (!digest_parse(operation_text(layer, "blob"), &blob))
-        return err_set(e, ERR_INVALID, "a staged layer has no valid blob");
-    CLEANUP(freep) char *dir = path_resolve(operation_text(layer, "dir"), "..");
+    CLEANUP(freep) char *dir = path_resolve(diff, "..");
     CLEANUP(freep) char *blob_from = path_resolve(dir, "../blob");
-    CLEANUP(freep) char *blob_to = xasprintf("%s/blobs/sha256/%s", job->store, blob.hex);
-    CLEANUP(freep) char *to = xasprintf("%s/layers/%s", job->store, chain->hex);
+    CLEANUP(freep) char *blob_to = xasprintf("%s/blobs/sha256/%s", job->store, layer->blob.hex);
+    CLEANUP(freep) char *to = xasprintf("%s/layers/%s", job->store, layer->chain.hex);
     if (rename(blob_from, blob_to) < 0)
         return err_errno(e, errno, "move %s to %s", blob_from, blob_to);
     if (rename(dir, to) == 0)
         return 0;
     if (errno != EEXIST && errno != ENOTEMPTY)
         return err_errno(e, errno, "move %s to %s", dir, to);
-    return repair(job, dir, chain, layer, e);
+    /* The store has a layer of that name, whose blob or layer.json is gone. */
+    json_t *meta = image_layer_json(layer);
+    json_object_del(meta, "chain");
+    return layer_keep(job, dir, &layer->chain, meta, e);
 }
 
 static int sync_in_store(const struct job *job, const char *name, int (*sync_fn)(int),
@@ -199,30 +179,31 @@ static int sync_in_store(const struct job *job, const char *name, int (*sync_fn)
     return fd < 0 || sync_fn(fd) < 0 ? err_errno(e, errno, "sync %s", path) : 0;
 }
 
-int operation_publish(struct job *job, struct err *e)
+int operation_publish(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
 {
-    const json_t *layers = json_object_get(job->details, "layers");
-    CLEANUP(json_decrefp) json_t *published = json_array();
     bool has_synced = false;
-    for (size_t i = 0; i < json_array_size(layers); i++) {
-        const json_t *layer = json_array_get(layers, i);
-        struct digest chain;
-        if (!digest_parse(operation_text(layer, "chain"), &chain))
-            return err_set(e, ERR_INVALID, "layer %zu has no valid chain id", i);
-        CLEANUP(freep) char *dir = xasprintf("%s/layers/%s/diff", job->store, chain.hex);
-        json_t *meta = layer_find_whole(job, &chain);
-        if (meta == NULL && strcmp(dir, operation_text(layer, "dir")) != 0) {
+    for (size_t i = 0; i < r->image->n_layers; i++) {
+        const char *staged = r->image->layers[i]->dir;
+        struct image_layer layer;
+        if (protocol_read_layer(r->image->layers[i], &layer, e) < 0)
+            return e->code;
+        CLEANUP(freep) char *dir = xasprintf("%s/layers/%s/diff", job->store, layer.chain.hex);
+        CLEANUP(json_decrefp) json_t *stored = layer_find_whole(job, &layer.chain);
+        if (stored != NULL) {
+            json_object_set_new(stored, "chain", json_string(r->image->layers[i]->chain));
+            layer = (struct image_layer){0};
+            if (image_layer_from_json(&layer, stored, e) < 0)
+                return err_wrap(e, "%s", dir);
+        } else if (strcmp(dir, staged) != 0) {
             if ((!has_synced && sync_in_store(job, ".", syncfs, e) < 0) ||
-                move_into_store(job, layer, &chain, e) < 0)
+                move_into_store(job, &layer, staged, e) < 0)
                 return e->code;
             has_synced = true;
         }
-        json_array_append_new(published,
-                              describe(meta != NULL ? meta : json_deep_copy(layer), &chain, dir));
+        protocol_add_layer(ret->image, &layer, dir);
     }
     if (has_synced && (sync_in_store(job, "blobs/sha256", fsync, e) < 0 ||
                        sync_in_store(job, "layers", fsync, e) < 0))
         return e->code;
-    out_line("result", json_pack("{s:O}", "layers", published));
     return 0;
 }

@@ -7,12 +7,12 @@
 #ifndef AGENT_SWARM_IMAGE_STAGING_H
 #define AGENT_SWARM_IMAGE_STAGING_H
 
-#include "agent/swarm-image/job/job.h"
+#include "agent/swarm-image/build/operations.h"
 
 /* Creates the empty diff/ and returns its path, the caller's to free; NULL on failure. */
 char *staging_directory(const struct job *job, struct err *e);
 
-/* Makes a layer of diff/, an upper directory on the job's BASE, and answers with LAYERS. */
-int staging_finish(const struct job *job, struct err *e);
+/* Makes a layer of diff/, an upper directory on the base of `r`, and adds it to `ret`. */
+int staging_finish(const struct job *job, const FilesRequest *r, FilesResult *ret, struct err *e);
 
 #endif

@@ -79,10 +79,8 @@ static void remove_runtime_files(const struct normalizer *n)
         strcmp(target, mounts) == 0 && layer_stack_stat(n->lower, "/etc/mtab", &st) < 0)
         (void)unlinkat(n->roots[0], "etc/mtab", 0); /* else it stays, and does no harm */
     remove_mount_point(n, "/.dockerenv");
-    for (size_t i = 0; i < json_array_size(n->u->mount_points); i++) {
-        const char *path = json_string_value(json_array_get(n->u->mount_points, i));
-        remove_mount_point(n, path != NULL ? path : "/");
-    }
+    for (size_t i = 0; i < n->u->n_mount_points; i++)
+        remove_mount_point(n, n->u->mount_points[i]);
     remove_mount_point(n, "/etc");
 }
 
@@ -227,16 +225,14 @@ static int normalize_children(struct normalizer *n, int dir, const char *path, u
 
 static int open_roots(struct normalizer *n, struct err *e)
 {
-    size_t layers = json_array_size(n->u->layers);
+    size_t layers = n->u->n_layers;
     if (layers > MANIFEST_LAYERS_MAX)
         return err_set(e, ERR_LIMIT, "an image can have %d layers; combine some steps",
                        MANIFEST_LAYERS_MAX);
     for (n->merged.roots = n->roots; n->merged.len <= layers; n->merged.len++) {
         size_t i = n->merged.len;
-        const char *path =
-            i == 0 ? n->u->dir : json_string_value(json_array_get(n->u->layers, i - 1));
-        n->roots[i] =
-            open(path != NULL ? path : "", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        const char *path = i == 0 ? n->u->dir : n->u->layers[i - 1];
+        n->roots[i] = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         if (n->roots[i] < 0)
             return err_errno(e, errno, "open a layer");
     }
@@ -259,7 +255,7 @@ int upper_normalize(struct upper *u, struct err *e)
     map_init(&u->opaque, 0);
     map_init(&n->seen, 0);
     int rv = open_roots(n, e);
-    if (rv == 0 && u->mount_points != NULL)
+    if (rv == 0 && u->has_run)
         remove_runtime_files(n);
     if (rv == 0)
         rv = reset_root(n, e);

@@ -7,7 +7,6 @@
 #ifndef AGENT_SWARM_IMAGE_UPPER_H
 #define AGENT_SWARM_IMAGE_UPPER_H
 
-#include <jansson.h>
 #include <stdint.h>
 
 #include "agent/swarm-image/job/limits.h"
@@ -16,9 +15,11 @@
 
 struct upper {
     const char *dir;
-    const json_t *layers;       /* below it, topmost first */
-    const json_t *mount_points; /* of a container; NULL if none has run on it */
-    uint32_t id_base;           /* of that container's ids (agent/runtime/setup/idmap.h) */
+    char *const *layers;       /* below it, topmost first */
+    char *const *mount_points; /* of a container */
+    size_t n_layers, n_mount_points;
+    bool has_run;     /* a container has run on it */
+    uint32_t id_base; /* of that container's ids (agent/runtime/setup/idmap.h) */
     int64_t time_max_s;
     struct limits limits;
     /* results */

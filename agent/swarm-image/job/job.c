@@ -9,8 +9,6 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define JOB_BYTES_MAX (16u << 20) /* a build is told of every image */
-
 static int read_string(const json_t *j, const char *key, char **ret, struct err *e)
 {
     const char *s = NULL;
@@ -135,19 +133,20 @@ static int parse(struct job *job, const json_t *j, struct err *e)
 
 int job_read(struct job *ret, int fd, struct err *e)
 {
-    struct buf text = {0};
+    CLEANUP(buf_wipe) struct buf text = {0};
+    if (fs_read_fd(fd, JOB_BYTES_MAX, &text, e) < 0)
+        return err_wrap(e, "read the job");
+    return job_parse(ret, (const char *)text.data, text.len, e);
+}
+
+int job_parse(struct job *ret, const char *text, size_t n, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *j = json_parse(text, n, e);
     *ret = (struct job){0};
-    int rv = fs_read_fd(fd, JOB_BYTES_MAX, &text, e);
-    json_t *j = rv == 0 ? json_parse((const char *)text.data, text.len, e) : NULL;
-    if (j == NULL || parse(ret, j, e) < 0)
-        rv = err_wrap(e, "read the job");
-    json_decref(j);
-    if (text.data != NULL)
-        mem_wipe(text.data, text.len);
-    buf_done(&text);
-    if (rv < 0)
-        job_done(ret);
-    return rv;
+    if (j != NULL && parse(ret, j, e) == 0)
+        return 0;
+    job_done(ret);
+    return err_wrap(e, "read the job");
 }
 
 static void wipe(char **secret)

@@ -27,7 +27,8 @@
 #include "agent/swarm-image/job/limits.h"
 #include "common/api/image_reference.h"
 
-#define JOB_FD 3
+#define JOB_FD        3
+#define JOB_BYTES_MAX (16u << 20)
 
 enum purpose { TO_PULL, TO_PUSH, TO_LOG_IN };
 
@@ -52,6 +53,7 @@ struct job {
 };
 
 int job_read(struct job *ret, int fd, struct err *e);
+int job_parse(struct job *ret, const char *text, size_t n, struct err *e);
 void job_done(struct job *j); /* wipes the secrets */
 void job_wipe_secrets(struct job *j);
 

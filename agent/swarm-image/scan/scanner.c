@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/swarm-image/build/confined.h"
+#include "agent/swarm-image/files/confined.h"
 #include "agent/swarm-image/scan/report_text.h"
 #include "common/fs.h"
 #include "common/mem.h"
@@ -132,7 +132,13 @@ static int plan_root(struct run *r, struct err *e)
     confined_bind(&r->root, "/dev/null", "/dev/null", CONFINED_DEVICE);
     confined_tmpfs(&r->root, "/tmp", TMP_OPTIONS);
     if (s->layers != NULL) {
-        confined_overlay(&r->root, SCANNER_IMAGE, s->layers, NULL);
+        size_t n = json_array_size(s->layers);
+        CLEANUP(freep) const char **layers = xcalloc(n + 1, sizeof(*layers));
+        for (size_t i = 0; i < n; i++) {
+            const json_t *dir = json_array_get(s->layers, i);
+            layers[i] = json_is_string(dir) ? json_string_value(dir) : "";
+        }
+        confined_overlay(&r->root, SCANNER_IMAGE, (char **)layers, n, NULL);
         return 0;
     }
     CLEANUP(freep) char *packages = xasprintf("%s" SCANNER_PACKAGES, r->job->tmp);

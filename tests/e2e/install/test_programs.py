@@ -66,3 +66,14 @@ def test_a_manager_takes_no_format_that_it_does_not_have():
     manager = os.path.join(BIN, "swarm-manager")
     assert subprocess.run([manager, "--control-fd", "3", "--log-format", "xml"], capture_output=True,
                           check=False).returncode == 2
+
+
+# Release 0.2 sends JSON, and later ones a BuildSettings (proto/build.proto) that begins with their version.
+@pytest.mark.parametrize("settings", [b'{"data_root":"data","builder":{"gc":true}}\n', b"\x0a\x059.9.9\x12\x04data"])
+def test_swarm_build_refuses_the_swarmd_of_another_release(tmp_path, settings):
+    (tmp_path / "settings").write_bytes(settings)
+    script = 'exec "$0" 3</dev/null 4</dev/null 5<settings'
+    done = subprocess.run(["sh", "-c", script, os.path.join(BIN, "swarm-build")],
+                          cwd=tmp_path, capture_output=True, text=True, timeout=10, start_new_session=True, check=False)
+    assert (done.returncode, done.stderr) == (2, "swarmd and swarm-build are of different versions: restart swarmd\n")
+    assert os.listdir(tmp_path) == ["settings"]

@@ -13,6 +13,7 @@
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "proto/message.h"
 #include "tests/lib/unit.h"
 
 static struct {
@@ -102,15 +103,18 @@ static struct cache_record *given_mount(enum cache_sharing sharing)
 }
 
 /* The image store has the layer "shared", and the disk has 1000 bytes free. */
-static void then_prunes(const char *rule, const char *expected)
+static void then_prunes(BuildCacheRule rule, const char *expected)
 {
-    CLEANUP(json_decrefp) json_t *rules = json_pack("[o]", json_parse(rule, strlen(rule), NULL));
-    CLEANUP(json_decrefp) json_t *shared = json_pack("{s:b}", key_of("shared").hex, true);
-    CLEANUP(json_decrefp) json_t *removed = cache_prune(rig.cache, rules, shared, 1000);
+    struct map shared;
+    map_init(&shared, 0);
+    map_sets(&shared, key_of("shared").hex, &rig);
+    CLEANUP(message_freep)
+    BuildRecords *removed =
+        cache_prune(rig.cache, &rule, NULL, &shared, &(struct disk_space){.free_bytes = 1000});
+    map_done(&shared, NULL);
     CLEANUP(buf_done) struct buf names = {0};
-    for (size_t i = 0; i < json_array_size(removed); i++)
-        buf_addf(&names, "%s%s", i > 0 ? " " : "",
-                 json_string_value(json_object_get(json_array_get(removed, i), "Description")));
+    for (size_t i = 0; i < removed->n_records; i++)
+        buf_addf(&names, "%s%s", i > 0 ? " " : "", removed->records[i]->description);
     ck_assert_str_eq(buf_str(&names), expected);
 }
 
@@ -139,15 +143,18 @@ START_TEST(the_least_recently_used_go_until_the_rule_is_met)
     given_step("b", 4);
     given_step("new", loop_wall_ns(rig.loop));
 
-    then_prunes("{\"max_used\":500}", "");
-    then_prunes("{\"max_used\":499}", "a");
-    then_prunes("{\"min_free\":1000}", "");
-    then_prunes("{\"min_free\":9999,\"reserved\":300}", "b");
-    then_prunes("{\"unused_for_ns\":3600000000000}", "c");
-    then_prunes("{\"all\":true,\"filters\":[\"shared,description~=^sh\"]}", "shared");
-    then_prunes("{\"all\":true}", "new");
+    then_prunes((BuildCacheRule){.max_used_bytes = 500}, "");
+    then_prunes((BuildCacheRule){.max_used_bytes = 499}, "a");
+    then_prunes((BuildCacheRule){.min_free_bytes = 1000}, "");
+    then_prunes((BuildCacheRule){.min_free_bytes = 9999, .reserved_bytes = 300}, "b");
+    then_prunes((BuildCacheRule){.unused_for_ns = 3600000000000}, "c");
+    then_prunes((BuildCacheRule){.all = true,
+                                 .filters = (char *[]){"shared,description~=^sh"},
+                                 .n_filters = 1},
+                "shared");
+    then_prunes((BuildCacheRule){.all = true}, "new");
     snapshot_unref(s);
-    then_prunes("{}", "used");
+    then_prunes((BuildCacheRule){0}, "used");
     stop();
 }
 END_TEST
@@ -162,11 +169,12 @@ START_TEST(filters_select_records_or_are_refused)
                  {"type==regular,shared", 0},  {"description==\"a,\\\"b\"", 1},
                  {"colour==red", ERR_INVALID}, {"id~=(", ERR_INVALID},
                  {"id=x", ERR_INVALID},        {"id==\"open\\", ERR_INVALID}};
-    CLEANUP(json_decrefp)
-    json_t *view = cache_record_view(&(struct cache_record){.description = "a,\"b"}, true, false);
+    const struct cache_record record = {.description = "a,\"b"};
+    const BuildRecord view = cache_record_view(&record, true, false);
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        CLEANUP(json_decrefp) json_t *filters = json_pack("[s]", cases[i].filter);
-        ck_assert_msg(cache_record_matches(view, filters, NULL) == cases[i].outcome, "%s",
+        const BuildCacheRule rule = {.filters = (char *[]){(char *)cases[i].filter},
+                                     .n_filters = 1};
+        ck_assert_msg(cache_record_matches(&view, &rule, NULL) == cases[i].outcome, "%s",
                       cases[i].filter);
     }
 }
@@ -184,10 +192,10 @@ START_TEST(a_directory_is_shared_locked_or_doubled)
     cache_dir_release(rig.cache, first);
     ck_assert_ptr_eq(given_mount(CACHE_LOCKED), first);
     ck_assert(!cache_dir_is_available(rig.cache, &key, CACHE_SHARED));
-    then_prunes("{}", "");
+    then_prunes((BuildCacheRule){0}, "");
     cache_dir_release(rig.cache, first);
     cache_dir_release(rig.cache, second);
-    then_prunes("{}", "m m");
+    then_prunes((BuildCacheRule){0}, "m m");
     settle();
     ck_assert_int_eq(rmdir("build/cache"), 0);
     stop();
@@ -226,7 +234,7 @@ START_TEST(a_layer_is_held_by_the_index_or_by_a_living_build)
     const struct image_layer layer = given_step("a", 1);
     settle();
     ck_assert(is_held("a"));
-    then_prunes("{}", "a");
+    then_prunes((BuildCacheRule){0}, "a");
     settle();
     ck_assert(!is_held("a"));
 

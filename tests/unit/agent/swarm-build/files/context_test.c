@@ -15,14 +15,14 @@ static int send_file(const char *path, size_t piece)
     return finish(op);
 }
 
-static struct digest checksum(struct files_source source)
+static struct digest checksum(FilesSource source)
 {
-    const struct files_selection s = {&source, 1, (char *[]){"*.log", NULL}, false};
-    SUCCEEDS(finish(files_checksum(rig.w, &s, on_result, NULL)));
+    const FilesRequest r = {.excludes = (char *[]){"*.log"}, .n_excludes = 1};
+    SUCCEEDS(run_files(FILES_OPERATION__CHECKSUM, r, &source));
     return rig.digest;
 }
 
-static bool changes_checksum(struct files_source source, const char *script)
+static bool changes_checksum(FilesSource source, const char *script)
 {
     struct digest before = checksum(source);
     CLEANUP(freep) char *line = xasprintf("cd ctx; %s", script);
@@ -76,7 +76,7 @@ END_TEST
 START_TEST(a_checksum_covers_what_would_be_copied_and_nothing_else)
 {
     rig_start("mkdir d; echo 1 >d/a; echo 1 >d/b; ln -s a d/link; ln -s d to-d");
-    const struct files_source s = in_context("to-d");
+    const FilesSource s = in_context("to-d");
     ck_assert(!changes_checksum(s, "touch -d @1 d d/a; chown 5 d/a; touch other d/x.log"));
     ck_assert(changes_checksum(s, "echo 2 >d/a; echo 2 >d/b"));
     ck_assert(changes_checksum(s, "ln -f d/a d/b"));
@@ -97,7 +97,7 @@ START_TEST(a_checksum_of_layers_sees_through_them)
     struct digest first = checksum(in_image("/d"));
     SUCCEEDS(copy("other", "/elsewhere"));
     ck_assert(!changes_checksum(in_image("/d"), "true") && digest_equal(&first, &rig.digest));
-    SUCCEEDS(copy_with(in_context("d/a"), "/d/a", (struct files_copy){.chown = "1"}));
+    SUCCEEDS(copy_with(in_context("d/a"), "/d/a", (FilesRequest){.chown = "1"}));
     checksum(in_image("/d"));
     ck_assert(!digest_equal(&first, &rig.digest));
     rig_stop();
@@ -108,10 +108,10 @@ START_TEST(the_digest_cache_does_not_hide_a_change)
 {
     rig_start("head -c 2000000 /dev/zero >big; touch -d @1 big");
     CLEANUP(freep) char *cache = xasprintf("%s/digests", rig.dir);
-    struct files_source s = in_context(".");
+    FilesSource s = in_context(".");
     struct stat st = {0};
     struct digest uncached = checksum(s);
-    s.tree.digest_cache = cache;
+    s.digest_cache = cache;
     while (st.st_size == 0) { /* a file of this very clock tick is not cached yet */
         checksum(s);
         ck_assert_int_eq(stat(cache, &st), 0);
@@ -139,14 +139,33 @@ START_TEST(an_operation_ends_when_it_or_its_workspace_is_cancelled)
 }
 END_TEST
 
-START_TEST(a_server_that_has_died_is_started_again)
+static pid_t first_child_of(pid_t parent)
 {
     CLEANUP(buf_done) struct buf children = {0};
-    rig_start("touch a");
-    CLEANUP(freep) char *path = xasprintf("/proc/self/task/%d/children", getpid());
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/task/%d/children", parent, parent);
     SUCCEEDS(fs_read_file(AT_FDCWD, path, 100, &children, &rig.e));
-    pid_t server = (pid_t)strtol(buf_str(&children), NULL, 10);
-    ck_assert(server > 0 && kill(server, SIGKILL) == 0);
+    pid_t child = (pid_t)strtol(buf_str(&children), NULL, 10);
+    ck_assert_int_gt(child, 0);
+    return child;
+}
+
+/* No bytes at all are a valid message, too. */
+START_TEST(an_operation_that_is_killed_has_not_succeeded)
+{
+    rig_start("touch a");
+    struct files_op *op = files_unpack_context(rig.w, NULL, on_result, NULL);
+    SUCCEEDS(copy("a", "/")); /* so the server has forked for `op`, which waits for input */
+    ck_assert_int_eq(kill(first_child_of(first_child_of(getpid())), SIGKILL), 0);
+    FAILS(finish(op), ERR_INTERNAL, "without a result");
+    rig_stop();
+}
+END_TEST
+
+START_TEST(a_server_that_has_died_is_started_again)
+{
+    rig_start("touch a");
+    pid_t server = first_child_of(getpid());
+    ck_assert_int_eq(kill(server, SIGKILL), 0);
     ck_assert_int_eq(waitid(P_PID, (id_t)server, &(siginfo_t){0}, WEXITED | WNOWAIT), 0);
     SUCCEEDS(copy("a", "/"));
     rig_stop();
@@ -170,4 +189,5 @@ UNIT_MAIN("agent/swarm-build/files/context", a_context_is_a_tar_or_a_dockerfile,
           a_checksum_covers_what_would_be_copied_and_nothing_else,
           a_checksum_of_layers_sees_through_them, the_digest_cache_does_not_hide_a_change,
           an_operation_ends_when_it_or_its_workspace_is_cancelled,
-          a_server_that_has_died_is_started_again, a_full_disk_fails_the_step_and_says_so)
+          an_operation_that_is_killed_has_not_succeeded, a_server_that_has_died_is_started_again,
+          a_full_disk_fails_the_step_and_says_so)

@@ -1,4 +1,4 @@
-/* Tests of COPY, ADD and WORKDIR: files_copy(), files_mkdir() and files_export_tree(). */
+/* Tests of COPY, ADD and WORKDIR, and of exports. */
 #include <sys/xattr.h>
 
 #include "tests/unit/agent/swarm-build/files/rig.h"
@@ -72,12 +72,12 @@ START_TEST(a_context_belongs_to_root_and_a_stage_keeps_its_owners)
     const char *const owners[] = {"app", "app:staff", "1000", "5:staff", "root:6"};
     for (size_t i = 0; i < ARRAY_SIZE(owners); i++) {
         CLEANUP(freep) char *to = xasprintf("/d/%zu/sub", i);
-        SUCCEEDS(copy_with(in_context("d"), to, (struct files_copy){.chown = owners[i]}));
+        SUCCEEDS(copy_with(in_context("d"), to, (FilesRequest){.chown = (char *)owners[i]}));
     }
-    SUCCEEDS(copy_with(in_image("/d/1/sub/f"), "/d/kept", (struct files_copy){0}));
+    SUCCEEDS(copy_with(in_image("/d/1/sub/f"), "/d/kept", (FilesRequest){0}));
     then_image("/d", "stat -c %u:%g . f 0 0/sub/f 1/sub/f 2/sub/f 3/sub/f 4/sub/f kept",
                "0:0 0:0 1000:2000 1000:2000 1000:50 1000:1000 5:50 0:6 1000:50");
-    FAILS(copy_with(in_context("d"), "/", (struct files_copy){.chown = "nobody"}), ERR_INVALID,
+    FAILS(copy_with(in_context("d"), "/", (FilesRequest){.chown = "nobody"}), ERR_INVALID,
           "unable to find user nobody");
     rig_stop();
 }
@@ -86,11 +86,11 @@ END_TEST
 START_TEST(chmod_changes_what_is_copied_but_not_the_parents)
 {
     rig_start("mkdir -p d/sub; touch d/plain d/tool; chmod 600 d/plain; chmod 700 d/tool d/sub");
-    SUCCEEDS(copy_with(in_context("d"), "/s", (struct files_copy){.chmod = "u=rwX,go=rX"}));
-    SUCCEEDS(copy_with(in_context("d/tool"), "/o/f",
-                       (struct files_copy){.chmod = "4710", .chown = "1"}));
+    SUCCEEDS(copy_with(in_context("d"), "/s", (FilesRequest){.chmod = "u=rwX,go=rX"}));
+    SUCCEEDS(
+        copy_with(in_context("d/tool"), "/o/f", (FilesRequest){.chmod = "4710", .chown = "1"}));
     then_image("/", "stat -c %a s/plain s/tool s/sub o o/f", "644 755 755 755 4710");
-    FAILS(copy_with(in_context("d"), "/", (struct files_copy){.chmod = "888"}), ERR_INVALID,
+    FAILS(copy_with(in_context("d"), "/", (FilesRequest){.chmod = "888"}), ERR_INVALID,
           "invalid --chmod=888");
     rig_stop();
 }
@@ -102,7 +102,7 @@ START_TEST(hard_links_times_and_capabilities_are_kept)
     uint32_t got[6];
     rig_start("echo 1 >a; ln a b; mkfifo pipe; mkdir d; touch -d @1234567890.5 a d");
     ck_assert_int_eq(setxattr("ctx/a", "security.capability", caps, sizeof(caps), 0), 0);
-    SUCCEEDS(copy_with(in_context("."), "/", (struct files_copy){.chown = "3"}));
+    SUCCEEDS(copy_with(in_context("."), "/", (FilesRequest){.chown = "3"}));
     then_image("/", "stat -c %h b; stat -c %.1Y a d; stat -c %F pipe",
                "2 1234567890.0 1234567890.0 fifo");
     CLEANUP(freep) char *path = xasprintf("%s/b", rig.path);
@@ -114,7 +114,7 @@ END_TEST
 
 START_TEST(parents_keeps_the_path_from_the_pivot_on)
 {
-    const struct files_copy parents = {.selection.parents = true};
+    const FilesRequest parents = {.parents = true};
     rig_start("mkdir -p x/a/deep x/b y; touch x/a/p.json x/a/deep/q.json x/b/other y/p.json");
     SUCCEEDS(copy_with(in_context("x/*/p.json"), "/1/", parents));
     SUCCEEDS(copy_with(in_context("./x/./**/*.json"), "/2/", parents));
@@ -132,8 +132,8 @@ END_TEST
 
 START_TEST(excludes_are_relative_to_the_source)
 {
-    const struct files_copy options = {.selection.excludes =
-                                           (char *[]){"*.md", "doc", "!doc/keep", NULL}};
+    const FilesRequest options = {.excludes = (char *[]){"*.md", "doc", "!doc/keep"},
+                                  .n_excludes = 3};
     rig_start("mkdir -p s/doc s/sub; touch s/a.md s/a.c s/sub/b.md s/doc/keep s/doc/drop");
     SUCCEEDS(copy_with(in_context("s"), "/1", options));
     SUCCEEDS(copy_with(in_context("s/a*"), "/2/", options));
@@ -145,7 +145,7 @@ END_TEST
 
 START_TEST(a_linked_layer_does_not_depend_on_its_base)
 {
-    const struct files_copy linked = {.link = true, .chown = "app"};
+    const FilesRequest linked = {.link = true, .chown = "app"};
     rig_start(USERS "mkdir -m 700 d; touch d/old f");
     SUCCEEDS(copy(".", "/"));
     SUCCEEDS(copy_with(in_context("f"), "/d/", linked));
@@ -161,18 +161,18 @@ START_TEST(add_unpacks_archives_by_their_content)
         "tar -C t -cJf x.tar.xz d; echo text | gzip >text.tar.gz; : >empty.tar;"
         "head -c 50000 /dev/urandom >t/big; tar -C t -cf cut.tar big; truncate -s 9000 cut.tar");
     const char *const names[] = {"no-suffix", "text.tar.gz", "empty.tar", "x.tar.xz", "cut.tar"};
-    struct files_source s[ARRAY_SIZE(names)];
+    FilesSource s[ARRAY_SIZE(names)];
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         s[i] = in_context(names[i]);
         s[i].unpack = true;
     }
     for (size_t i = 0; i < 3; i++)
-        SUCCEEDS(copy_with(s[i], "/a", (struct files_copy){0}));
-    SUCCEEDS(copy_with(s[3], "/", (struct files_copy){.chown = "4"}));
+        SUCCEEDS(copy_with(s[i], "/a", (FilesRequest){0}));
+    SUCCEEDS(copy_with(s[3], "/", (FilesRequest){.chown = "4"}));
     SUCCEEDS(copy("x.tar.xz", "/"));
     then_image("/a", NAMES "; stat -c %u:%h d/f", "d d/f d/g empty.tar text.tar.gz 9:2");
     then_image("/", "ls; stat -c %u d/f", "a d x.tar.xz 4");
-    FAILS(copy_with(s[4], "/", (struct files_copy){0}), ERR_INVALID, "unpack /cut.tar");
+    FAILS(copy_with(s[4], "/", (FilesRequest){0}), ERR_INVALID, "unpack /cut.tar");
     rig_stop();
 }
 END_TEST
@@ -180,13 +180,12 @@ END_TEST
 START_TEST(here_documents_mix_with_other_sources)
 {
     rig_start("echo 1 >a");
-    const struct files_source sources[] = {
-        in_context("a"),
-        {.path = "EOF", .content = "\xff\n", .content_len = 2},
-        {.path = "none", .content = ""},
-    };
-    const struct files_copy c = {.selection = {sources, 3, NULL, false}, .destination = "/d/"};
-    SUCCEEDS(finish(files_copy(rig.w, &c, on_result, NULL)));
+    FilesSource file = in_context("a"), text = source_at("EOF"), empty = source_at("none");
+    text.has_content = empty.has_content = true;
+    text.content = (ProtobufCBinaryData){2, (uint8_t *)"\xff\n"};
+    const FilesRequest r = {
+        .sources = (FilesSource *[]){&file, &text, &empty}, .n_sources = 3, .destination = "/d/"};
+    SUCCEEDS(run_files(FILES_OPERATION__COPY, r, NULL));
     then_image("/d", "stat -c %n:%a:%s EOF a none", "EOF:644:2 a:644:2 none:644:0");
     rig_stop();
 }
@@ -196,10 +195,11 @@ START_TEST(workdir_makes_a_layer_only_if_something_is_missing)
 {
     rig_start(USERS "ln -s /etc link");
     SUCCEEDS(copy(".", "/"));
-    struct files_base base = top();
-    SUCCEEDS(finish(files_mkdir(rig.w, &base, "/link", "unknown", on_result, NULL)));
+    SUCCEEDS(run_files(FILES_OPERATION__MKDIR,
+                       (FilesRequest){.destination = "/link", .chown = "unknown"}, NULL));
     ck_assert_uint_eq(rig.len, 1);
-    SUCCEEDS(finish(files_mkdir(rig.w, &base, "/link/a/b", "app", on_result, NULL)));
+    SUCCEEDS(run_files(FILES_OPERATION__MKDIR,
+                       (FilesRequest){.destination = "/link/a/b", .chown = "app"}, NULL));
     then_image("/etc", "stat -c %u . a a/b", "0 1000 1000");
     rig_stop();
 }
@@ -210,14 +210,10 @@ START_TEST(an_image_is_exported_as_a_tar)
     rig_start("mkdir d; echo 1 >d/f; ln -s d/f link");
     SUCCEEDS(copy("d", "/d"));
     SUCCEEDS(copy("link", "/g"));
-    const struct files_tree image = {.layers = rig.dirs};
-    SUCCEEDS(finish(files_export_tree(
-        rig.w, &(struct files_export){.tree = image, .path = "/", .format = FILES_TAR}, on_result,
-        NULL)));
+    SUCCEEDS(export_with(in_image("/"), (FilesRequest){.as_tar = true}));
     CLEANUP(freep) char *list = xasprintf("tar -tf %s", rig.path);
     then_prints(".", list, "d/ d/f g");
-    SUCCEEDS(
-        finish(files_export_tree(rig.w, &(struct files_export){.path = "/"}, on_result, NULL)));
+    SUCCEEDS(export_with(source_at("/"), (FilesRequest){0}));
     then_prints(rig.path, NAMES "; echo end", "end");
     rig_stop();
 }

@@ -1,4 +1,4 @@
-/* Tests of a build's layers: files_commit_upper() and files_publish(). */
+/* Tests of a build's layers: COMMIT and PUBLISH. */
 #include <sys/xattr.h>
 
 #include "tests/unit/agent/swarm-build/files/rig.h"
@@ -25,13 +25,11 @@ static void run_in_overlay(const char *script)
     shell(line);
 }
 
-static int commit(struct files_upper upper)
+static int commit(FilesRequest upper)
 {
     CLEANUP(freep) char *dir = xasprintf("%s/upper", rig.dir);
-    upper.base.layers = top().layers;
-    upper.base.chain = top().chain;
     upper.dir = dir;
-    return finish(files_commit_upper(rig.w, &upper, on_result, NULL));
+    return run_files(FILES_OPERATION__COMMIT, upper, NULL);
 }
 
 START_TEST(a_layer_equals_what_its_blob_unpacks_to)
@@ -45,7 +43,7 @@ START_TEST(a_layer_equals_what_its_blob_unpacks_to)
         "chmod 4755 kept/old; touch new/$(printf '%0150d') new/gr\xc3\xbc\xc3\x9f new/\xff");
     ck_assert_int_eq(setxattr("upper/new/hard", "user.note", "1", 1, 0), 0);
     ck_assert_int_eq(setxattr("upper/new/hard", "trusted.note", "1", 1, 0), 0);
-    SUCCEEDS(commit((struct files_upper){0}));
+    SUCCEEDS(commit((FilesRequest){0}));
     SUCCEEDS(publish());
     then_image("/", "ls -d * kept/* replaced/*", "kept kept/old new replaced replaced/new");
 
@@ -71,7 +69,7 @@ START_TEST(the_same_files_give_the_same_layer)
     for (int i = 0; i < 2; i++) {
         run_in_overlay(i == 0 ? "mkdir d; touch d/a d/$(printf '%0150d') d/b; rm f"
                               : "rm f; mkdir d; touch d/b d/a d/$(printf '%0150d')");
-        SUCCEEDS(commit((struct files_upper){.base = {.clamps_times = true, .time_max_s = 1000}}));
+        SUCCEEDS(commit((FilesRequest){.clamps_times = true, .time_max_s = 1000}));
         then_image("/", "stat -c %Y d d/a", "1000 1000");
         if (i == 0)
             first = rig.layers[1].layer.diff_id;
@@ -85,9 +83,10 @@ END_TEST
 
 START_TEST(what_was_made_only_to_mount_on_is_left_out)
 {
-    const struct files_upper upper = {.mount_points = (char *[]){"/proc", "/etc/hosts", "/tmp",
-                                                                 "/var/run/secrets/key",
-                                                                 "/root/.cache/go", NULL}};
+    const FilesRequest upper = {
+        .mount_points =
+            (char *[]){"/proc", "/etc/hosts", "/tmp", "/var/run/secrets/key", "/root/.cache/go"},
+        .n_mount_points = 5};
     const char *const stubs =
         "mkdir -p proc run/secrets root/.cache/go; ln -s /proc/mounts etc/mtab;"
         "touch .dockerenv etc/hosts run/secrets/key";
@@ -114,7 +113,7 @@ START_TEST(the_ids_of_a_user_namespace_are_shifted_back)
               "chown -h 1048576:1048581 tool link; chmod 4755 tool; chown 2148466689 high");
     ck_assert_int_eq(
         setxattr("upper/tool", "security.capability", namespaced, sizeof(namespaced), 0), 0);
-    SUCCEEDS(commit((struct files_upper){.id_base = ID_BASE}));
+    SUCCEEDS(commit((FilesRequest){.id_base = ID_BASE}));
     then_image("/", "stat -c %u:%g:%a tool link high", "0:5:4755 0:5:777 1048577:0:644");
     CLEANUP(freep) char *path = xasprintf("%s/tool", rig.dirs[0]);
     ck_assert_int_eq(getxattr(path, "security.capability", got, sizeof(got)), sizeof(plain));

@@ -11,6 +11,7 @@
 
 #include "agent/swarm-build/files/files.h"
 #include "common/loop.h"
+#include "proto/message.h"
 #include "tests/lib/scratch.h"
 #include "tests/lib/unit.h"
 
@@ -131,37 +132,57 @@ static inline void rig_stop(void)
     scratch_freep(&rig.dir);
 }
 
-static inline struct files_base top(void)
+/* Runs `r` with the image as its base, and with `source` unless that is NULL. */
+static inline int run_files(FilesOperation operation, FilesRequest r, FilesSource *source)
 {
-    struct files_base base = {.layers = rig.dirs};
-    if (rig.len > 0)
-        base.chain = rig.layers[rig.len - 1].layer.chain;
-    return base;
+    struct digest_text chain = digest_text(&rig.layers[rig.len > 0 ? rig.len - 1 : 0].layer.chain);
+    r.base.descriptor = &files_request__descriptor;
+    r.operation = operation;
+    r.base_layers = rig.dirs;
+    r.n_base_layers = rig.len;
+    r.base_chain = rig.len > 0 ? chain.s : NULL;
+    if (source != NULL) {
+        r.sources = &source;
+        r.n_sources = 1;
+    }
+    return finish(files_start(rig.w, message_copy(&r.base), on_result, NULL));
 }
 
-static inline struct files_source in_context(const char *path)
+static inline FilesSource source_at(const char *path)
 {
-    return (struct files_source){.tree.context = rig.context, .path = path};
+    return (FilesSource){.base.descriptor = &files_source__descriptor, .path = (char *)path};
 }
 
-static inline struct files_source in_image(const char *path)
+static inline FilesSource in_context(const char *path)
 {
-    return (struct files_source){.tree.layers = rig.dirs, .path = path};
+    FilesSource source = source_at(path);
+    source.context = rig.context;
+    return source;
 }
 
-static inline int copy_with(struct files_source source, const char *destination,
-                            struct files_copy options)
+static inline FilesSource in_image(const char *path)
 {
-    options.base = top();
-    options.selection.sources = &source;
-    options.selection.sources_len = 1;
-    options.destination = destination;
-    return finish(files_copy(rig.w, &options, on_result, NULL));
+    FilesSource source = source_at(path);
+    source.layers = rig.dirs;
+    source.n_layers = rig.len;
+    return source;
+}
+
+static inline int copy_with(FilesSource source, const char *destination, FilesRequest options)
+{
+    options.destination = (char *)destination;
+    return run_files(FILES_OPERATION__COPY, options, &source);
+}
+
+static inline int export_with(FilesSource source, FilesRequest options)
+{
+    source.is_literal = true;
+    return run_files(FILES_OPERATION__EXPORT, options, &source);
 }
 
 static inline int copy(const char *path, const char *destination)
 {
-    return copy_with(in_context(path), destination, (struct files_copy){0});
+    return copy_with(in_context(path), destination, (FilesRequest){0});
 }
 
 static inline int publish(void)
@@ -188,9 +209,7 @@ static inline void then_prints(const char *dir, const char *script, const char *
 /* The same in a copy of `path` of the image. */
 static inline void then_image(const char *path, const char *script, const char *expected)
 {
-    const struct files_tree image = {.layers = rig.dirs};
-    SUCCEEDS(finish(files_export_tree(rig.w, &(struct files_export){.tree = image, .path = path},
-                                      on_result, NULL)));
+    SUCCEEDS(export_with(in_image(path), (FilesRequest){0}));
     then_prints(rig.path, script, expected);
 }
 

@@ -1,5 +1,5 @@
 /* confined.c - see confined.h. */
-#include "agent/swarm-image/build/confined.h"
+#include "agent/swarm-image/files/confined.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -48,11 +48,12 @@ void confined_bind(struct confined *c, const char *target, const char *source,
     m->access = access;
 }
 
-void confined_overlay(struct confined *c, const char *target, const json_t *layers,
+void confined_overlay(struct confined *c, const char *target, char *const *layers, size_t n_layers,
                       const char *upper)
 {
     struct confined_mount *m = add_mount(c, target);
-    m->layers = layers;
+    m->layers = xmemdup(layers, n_layers * sizeof(*layers));
+    m->n_layers = n_layers;
     m->upper = upper != NULL ? xstrdup(upper) : NULL;
 }
 
@@ -66,6 +67,7 @@ void confined_done(struct confined *c)
     for (size_t i = 0; i < c->mounts_len; i++) {
         free(c->mounts[i].target);
         free(c->mounts[i].source);
+        free(c->mounts[i].layers);
         free(c->mounts[i].upper);
     }
     free(c->mounts);
@@ -126,17 +128,15 @@ static int mount_overlay(const struct job *job, const struct confined_mount *m, 
     CLEANUP(close_all) struct buf fds = {0};
     CLEANUP(freep) char *empty = xasprintf("%s/empty", job->tmp);
     CLEANUP(freep) char *work = xasprintf("%s/work", job->tmp);
-    size_t n = json_array_size(m->layers);
+    size_t n = m->n_layers;
     if (make_mount_point(at, true, e) < 0 || fs_mkdirs(empty, 0755, e) < 0)
         return e->code;
     if (n == 0 && m->upper == NULL)
         return mount_bind(&(struct confined_mount){.source = empty}, at, e);
     buf_adds(&options, "index=off,metacopy=off,redirect_dir=off,lowerdir=");
-    for (size_t i = 0; i < n; i++) {
-        const char *layer = json_string_value(json_array_get(m->layers, i));
-        if (add_directory(&options, &fds, i > 0 ? ":" : "", layer != NULL ? layer : "", e) < 0)
+    for (size_t i = 0; i < n; i++)
+        if (add_directory(&options, &fds, i > 0 ? ":" : "", m->layers[i], e) < 0)
             return e->code;
-    }
     /* Overlayfs needs two directories. */
     if (n + (m->upper != NULL) < 2 && add_directory(&options, &fds, n > 0 ? ":" : "", empty, e) < 0)
         return e->code;

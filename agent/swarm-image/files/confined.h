@@ -1,5 +1,4 @@
-/* confined.h - runs a function of a build in a sandbox whose root has only the mounts that it
- * needs.
+/* confined.h - runs a function in a sandbox whose root has only the mounts that it needs.
  *
  * The mounts exist in the child's own mount namespace, and end with it. While the child runs, the
  * main process watches the free disk space. */
@@ -17,8 +16,9 @@ enum confined_access { CONFINED_READ, CONFINED_WRITE, CONFINED_EXECUTE, CONFINED
 
 struct confined_mount {
     char *target;
-    char *source;              /* a path to bind; NULL for an overlay */
-    const json_t *layers;      /* of an overlay, topmost first; NULL or empty: none */
+    char *source;  /* a path to bind; NULL for an overlay */
+    char **layers; /* of an overlay, topmost first */
+    size_t n_layers;
     char *upper;               /* of an overlay, which is read-only without one */
     const char *tmpfs_options; /* not NULL: it is a tmpfs instead */
     enum confined_access access;
@@ -41,10 +41,10 @@ struct confined {
     struct confined_result result;
 };
 
-/* Both copy the texts; `layers` is borrowed. */
+/* Both copy their arguments, except for the texts in `layers`. */
 void confined_bind(struct confined *c, const char *target, const char *source,
                    enum confined_access access);
-void confined_overlay(struct confined *c, const char *target, const json_t *layers,
+void confined_overlay(struct confined *c, const char *target, char *const *layers, size_t n_layers,
                       const char *upper);
 /* Borrows `options`. */
 void confined_tmpfs(struct confined *c, const char *target, const char *options);
