@@ -12,7 +12,6 @@
 
 #include "agent/agent_internal.h"
 #include "agent/api_sockets.h"
-#include "agent/builder/builder.h"
 #include "agent/container/runner.h"
 #include "agent/container/spec/launch.h"
 #include "agent/disk_collector.h"
@@ -39,6 +38,7 @@
 #include "agent/secret/secrets.h"
 #include "agent/shutdown.h"
 #include "agent/standalone/standalones.h"
+#include "agent/swarm-build/in-swarmd/builder.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/transfer/transfers.h"

@@ -4,10 +4,10 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/builder/builder.h"
 #include "agent/executor/reclaim.h"
 #include "agent/image/reclaim.h"
 #include "agent/image/swarm/exchange.h"
+#include "agent/swarm-build/in-swarmd/builder.h"
 #include "common/json.h"
 #include "common/list.h"
 #include "common/log.h"

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/builder/settings.h"
 #include "agent/options/options_table.h"
+#include "agent/swarm-build/in-swarmd/settings.h"
 #include "common/fs.h"
 #include "common/ip.h"
 #include "common/json.h"

@@ -1,5 +1,5 @@
 # swarm-image: the only program that links libcurl and libarchive.
 folder(swarm_image ${CMAKE_CURRENT_SOURCE_DIR}
-       LINK build_protocol agent_image agent_runtime agent_sandbox common PkgConfig::CURL PkgConfig::ARCHIVE)
+       LINK agent_image agent_runtime agent_sandbox common PkgConfig::CURL PkgConfig::ARCHIVE)
 add_executable(swarm-image main.c)
-target_link_libraries(swarm-image PRIVATE swarm_image)
+target_link_libraries(swarm-image PRIVATE swarm_image build_in_swarm_image)

@@ -4,7 +4,7 @@
  *     swarm-image fetch | serve | signatures
  *     swarm-image stat | get | put | export | diff | commit
  *     swarm-image scan | sbom | oidc-keys
- *     swarm-image build              a server for swarm-build: see build/server.c
+ *     swarm-image build              a server for swarm-build: see its folder in-swarm-image/
  *
  * Started by swarmd for one job and gone after it. The job is read from descriptor 3 (job.h), an
  * archive comes or goes by descriptor 0, progress and result go to stdout (out.h). Exit 0: done, 1:
@@ -15,6 +15,7 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
+#include "agent/swarm-build/in-swarm-image/operations.h"
 #include "agent/swarm-image/commands/verbs.h"
 #include "agent/swarm-image/job/out.h"
 #include "common/mem.h"
@@ -63,7 +64,7 @@ int main(int argc, char **argv)
     prctl(PR_SET_DUMPABLE, 0);
     umask(022);
     if (is_build)
-        return verb_build();
+        return operations_serve();
     int rv = job_read(&job, JOB_FD, &e);
     if (rv == 0) {
         rv = verbs[v].run(&job, &e);

@@ -79,9 +79,4 @@ int verb_sbom(struct job *job, struct err *e);
 /* Descriptor 0 gets the key set of details.issuer, unparsed. details.ca has further authorities. */
 int verb_oidc_keys(struct job *job, struct err *e);
 
-/* ---- for swarm-build ---- */
-
-/* Reads no job: it serves requests until descriptor 3 ends, and returns the exit code. */
-int verb_build(void);
-
 #endif

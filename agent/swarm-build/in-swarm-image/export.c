@@ -1,0 +1,93 @@
+/* export.c - see export.h; the same as a tar; and an image as an archive. */
+#include "agent/swarm-build/in-swarm-image/export.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "agent/swarm-build/in-swarm-image/copier.h"
+#include "agent/swarm-build/in-swarm-image/owner.h"
+#include "agent/swarm-build/in-swarm-image/sources.h"
+#include "agent/swarm-image/commands/verbs.h"
+#include "agent/swarm-image/files/pack.h"
+#include "agent/swarm-image/layers/blobs.h"
+#include "common/fs.h"
+#include "common/mem.h"
+
+#define TARGET "/target"
+#define USERS  "/users"
+#define COPY   "/files"
+#define TAR    "export.tar"
+
+static int copy_in_child(void *selection, struct confined_result *ret, struct err *e)
+{
+    struct copier_options o = {.root = TARGET, .destination = COPY, .keeps_top = true};
+    const char *owner = ((FilesRequest *)selection)->chown;
+    (void)ret;
+    if (owner[0] != '\0' && owner_find(USERS, owner, &o, e) < 0)
+        return e->code;
+    return copier_run(&o, selection, e);
+}
+
+char *export_files(const struct job *job, FilesRequest *selection, struct err *e)
+{
+    CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_INSIDE};
+    CLEANUP(freep) char *dir = xasprintf("%s/export", job->tmp);
+    confined_bind(&c, TARGET, dir, CONFINED_WRITE);
+    if (selection->chown[0] != '\0')
+        confined_overlay(&c, USERS, selection->base_layers, selection->n_base_layers, NULL);
+    if (fs_mkdirs(dir, 0755, e) < 0 || sources_mount(&c, selection, e) < 0 ||
+        confined_run(&c, copy_in_child, selection, e) < 0)
+        return NULL;
+    return xasprintf("%s" COPY, dir);
+}
+
+static int pack_file(void *pack, const struct source_file *f, struct err *e)
+{
+    if (f->path[0] != '\0')
+        return pack_entry(pack, f->dir, f->name, &f->st, f->path, e);
+    if (S_ISDIR(f->st.st_mode))
+        return 0;
+    return pack_entry(pack, f->dir, f->name, &f->st, strrchr(f->match, '/') + 1, e);
+}
+
+static int pack_in_child(void *selection, struct confined_result *ret, struct err *e)
+{
+    struct pack *p = pack_new(CONFINED_FD);
+    const struct source_visitor visitor = {.enter = pack_file, .arg = p};
+    (void)ret;
+    return pack_finish(p, sources_walk(selection, &visitor, e), e);
+}
+
+static char *export_tar(const struct job *job, FilesRequest *selection, struct err *e)
+{
+    CLEANUP(closep) int fd = blob_tmp(job, TAR, e);
+    CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_INSIDE, .fd = fd};
+    if (fd < 0 || sources_mount(&c, selection, e) < 0 ||
+        confined_run(&c, pack_in_child, selection, e) < 0)
+        return NULL;
+    return xasprintf("%s/" TAR, job->tmp);
+}
+
+int operation_export(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
+{
+    CLEANUP(freep) char *path = r->as_tar ? export_tar(job, r, e) : export_files(job, r, e);
+    field_set(&ret->path, path);
+    return path != NULL ? 0 : e->code;
+}
+
+/* verb_save() also reports to descriptor 1, which here leads nowhere. */
+int operation_save(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
+{
+    json_t *blobs = json_array(), *tags = json_array();
+    for (size_t i = 0; i < r->image->n_layers; i++)
+        json_array_append_new(blobs, json_string(r->image->layers[i]->blob));
+    for (size_t i = 0; i < r->image->n_tags; i++)
+        json_array_append_new(tags, json_string(r->image->tags[i]));
+    job->images = json_pack("[{s:s s:s s:o s:o}]", "id", r->image->id, "manifest", "", "layers",
+                            blobs, "tags", tags);
+    ret->path = xasprintf("%s/" TAR, job->tmp);
+    CLEANUP(closep) int fd = blob_tmp(job, TAR, e);
+    if (fd < 0)
+        return fd;
+    return dup2(fd, STDIN_FILENO) < 0 ? err_errno(e, errno, "dup2") : verb_save(job, e);
+}

@@ -1,0 +1,332 @@
+/* git_source.c - checks out a repository for an ADD or as a context, by running git in a sandbox.
+ *
+ * git sees the host's programs and /etc, read-only, and one directory of its own as /tmp. Logins
+ * are in a configuration file in memory, not on disk or in its arguments or environment. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agent/swarm-build/in-swarm-image/export.h"
+#include "agent/swarm-build/in-swarm-image/operations.h"
+#include "agent/swarm-image/files/confined.h"
+#include "agent/swarm-image/registry/http.h"
+#include "common/fs.h"
+#include "common/mem.h"
+#include "common/text/base64.h"
+#include "common/text/path.h"
+
+#define WORK             "/tmp"
+#define HOME             "/home"
+#define HOME_OPTIONS     "size=4m,mode=1777"
+#define SSH_AGENT        "/ssh-agent"
+#define SEARCH_PATH      "/usr/local/bin:/usr/bin:/bin"
+#define HEX_DIGITS       "0123456789abcdef"
+#define OUTPUT_BYTES_MAX 600 /* its end is kept, for the error message */
+
+struct checkout {
+    const struct job *job;
+    const FilesRequest *request;
+    char *url;         /* without a login */
+    char *no_proxy;    /* a variable of the environment */
+    struct buf output; /* of the last command */
+};
+
+/* ---------------------------------------------------------------- git's configuration */
+
+static void add_setting(struct buf *config, const char *section, const char *key, const char *value)
+{
+    buf_addf(config, "[%s]\n%s = \"", section, key);
+    for (; *value != '\0'; value++) {
+        if (*value == '"' || *value == '\\')
+            buf_adds(config, "\\");
+        if (*value != '\n' && *value != '\r')
+            buf_add(config, value, 1);
+    }
+    buf_adds(config, "\"\n");
+}
+
+static char *url_part(CURLU *url, CURLUPart which, unsigned flags)
+{
+    char *part = NULL;
+    char *copy = xstrdup(curl_url_get(url, which, &part, flags) == CURLUE_OK ? part : "");
+    curl_free(part);
+    return copy;
+}
+
+/* Moves the login out of an HTTP URL, and sets it and the proxy for that server alone. */
+static void configure_http(struct checkout *c, CURLU *url, struct buf *config)
+{
+    const struct proxies proxies = proxies_resolve(&c->job->proxies);
+    CLEANUP(freep) char *scheme = url_part(url, CURLUPART_SCHEME, 0);
+    CLEANUP(freep) char *host = url_part(url, CURLUPART_HOST, 0);
+    CLEANUP(freep) char *port = url_part(url, CURLUPART_PORT, CURLU_DEFAULT_PORT);
+    CLEANUP(freep) char *user = url_part(url, CURLUPART_USER, CURLU_URLDECODE);
+    CLEANUP(freep) char *password = url_part(url, CURLUPART_PASSWORD, CURLU_URLDECODE);
+    CLEANUP(freep) char *login = xasprintf("%s:%s", user, password);
+    CLEANUP(freep) char *encoded = base64_encode(login, strlen(login));
+    CLEANUP(freep) char *section = xasprintf("http \"%s://%s:%s/\"", scheme, host, port);
+    const char *given = c->request->authorization;
+    const char *proxy = proxies_choose(&proxies, scheme, host, port);
+    CLEANUP(freep)
+    char *header = login[1] != '\0' ? xasprintf("Authorization: Basic %s", encoded)
+                                    : xasprintf("Authorization: %s", given);
+    if (login[1] != '\0' || given[0] != '\0')
+        add_setting(config, section, "extraHeader", header);
+    add_setting(config, section, "proxy", proxy != NULL ? proxy : "");
+    curl_url_set(url, CURLUPART_USER, NULL, 0);
+    curl_url_set(url, CURLUPART_PASSWORD, NULL, 0);
+    free(c->url);
+    c->url = url_part(url, CURLUPART_URL, 0);
+}
+
+static int configure(struct checkout *c, struct err *e)
+{
+    const struct proxies proxies = proxies_resolve(&c->job->proxies);
+    CLEANUP(buf_wipe) struct buf config = {0};
+    CLEANUP(freep) char *stall_s = xasprintf("%d", (int)(c->job->limits.stall_ms / 1000 + 1));
+    add_setting(&config, "core", "logAllRefUpdates", "false");
+    add_setting(&config, "core", "fsync", "none");
+    add_setting(&config, "core", "sshCommand",
+                "ssh -o BatchMode=yes -o ConnectTimeout=30 -o StrictHostKeyChecking=accept-new "
+                "-o UserKnownHostsFile=" HOME "/known_hosts");
+    add_setting(&config, "gc", "auto", "0");
+    add_setting(&config, "maintenance", "auto", "false");
+    add_setting(&config, "http", "lowSpeedLimit", "1");
+    add_setting(&config, "http", "lowSpeedTime", stall_s);
+    add_setting(&config, "http", "proxy", proxies.https); /* for submodules on other servers */
+    c->no_proxy = xasprintf("no_proxy=%s", proxies.no_proxy);
+    c->url = xstrdup(c->request->url);
+    CURLU *url = curl_url();
+    bool is_http = strncmp(c->url, "http://", 7) == 0 || strncmp(c->url, "https://", 8) == 0;
+    bool is_valid = !is_http || curl_url_set(url, CURLUPART_URL, c->url, 0) == CURLUE_OK;
+    if (is_http && is_valid)
+        configure_http(c, url, &config);
+    curl_url_cleanup(url);
+    if (!is_valid)
+        return err_set(e, ERR_INVALID, "the URL is not valid");
+    CLEANUP(closep) int fd = open(HOME "/.gitconfig", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    return fd < 0 ? err_errno(e, errno, "create git's configuration")
+                  : fs_write_all(fd, config.data, config.len, e);
+}
+
+/* ---------------------------------------------------------------- running it, in the child */
+
+static void read_output(struct checkout *c, int fd)
+{
+    c->output.len = 0;
+    for (ssize_t n; (n = read(fd, buf_reserve(&c->output, PIPE_BUF), PIPE_BUF)) > 0;) {
+        c->output.len += (size_t)n;
+        if (c->output.len > OUTPUT_BYTES_MAX)
+            buf_consume(&c->output, c->output.len - OUTPUT_BYTES_MAX);
+    }
+    for (size_t i = 0; i < c->output.len; i++)
+        if (c->output.data[i] < ' ' || c->output.data[i] == 0x7f)
+            c->output.data[i] = ' ';
+    while (c->output.len > 0 && c->output.data[c->output.len - 1] == ' ')
+        c->output.len--;
+}
+
+/* `argv` begins with "git" and ends with NULL. */
+static int run_git(struct checkout *c, const char *const *argv, struct err *e)
+{
+    char *const env[] = {"PATH=" SEARCH_PATH,
+                         "HOME=" HOME,
+                         "SSH_AUTH_SOCK=" SSH_AGENT,
+                         "GIT_TERMINAL_PROMPT=0",
+                         "GIT_ALLOW_PROTOCOL=http:https:git:ssh",
+                         c->no_proxy,
+                         NULL};
+    posix_spawn_file_actions_t actions;
+    int ends[2], status = -1;
+    pid_t pid;
+    if (pipe2(ends, O_CLOEXEC) < 0)
+        return err_errno(e, errno, "pipe");
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
+    int failure = posix_spawnp(&pid, "git", &actions, NULL, (char *const *)argv, env);
+    posix_spawn_file_actions_destroy(&actions);
+    close(ends[1]);
+    read_output(c, ends[0]);
+    close(ends[0]);
+    if (failure == ENOENT)
+        return err_set(e, ERR_PRECONDITION, "git is not installed on this node; install it");
+    if (failure != 0)
+        return err_errno(e, failure, "start git");
+    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+        ;
+    return status == 0 ? 0 : err_set(e, ERR_INVALID, "git %s: %s", argv[1], buf_str(&c->output));
+}
+
+#define GIT(...) ((const char *const[]){"git", __VA_ARGS__, NULL})
+
+/* Sets *ret_revision to what names the result. A plain file server has no shallow fetch, and a
+ * server need not give out a commit by its id, least of all by a short one. */
+static int fetch(struct checkout *c, const char *ref, const char **ret_revision, struct err *e)
+{
+    *ret_revision = "FETCH_HEAD";
+    int rv = run_git(c, GIT("fetch", "-q", "--depth=1", "--no-tags", "--", "origin", ref), e);
+    if (rv == ERR_INVALID && strstr(buf_str(&c->output), "shallow") != NULL)
+        rv = run_git(c, GIT("fetch", "-q", "--no-tags", "--", "origin", ref), e);
+    if (rv != ERR_INVALID || ref[strspn(ref, HEX_DIGITS)] != '\0')
+        return rv;
+    *ret_revision = ref;
+    return run_git(c, GIT("fetch", "-q", "--tags", "origin"), e);
+}
+
+/* Gives the fetched tag or branch its name, for `git describe` in a later step. */
+static int keep_ref_name(struct checkout *c, const char *fetch_head, struct err *e)
+{
+    static const struct {
+        const char *mark, *prefix;
+    } kinds[] = {{"\t\ttag '", "refs/tags/"}, {"\t\tbranch '", "refs/heads/"}};
+    const char *after_id = fetch_head + strspn(fetch_head, HEX_DIGITS);
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        if (strncmp(after_id, kinds[i].mark, strlen(kinds[i].mark)) != 0)
+            continue;
+        const char *name = after_id + strlen(kinds[i].mark), *end = strstr(name, "' of ");
+        CLEANUP(freep)
+        char *ref = xasprintf("%s%.*s", kinds[i].prefix, end != NULL ? (int)(end - name) : 0, name);
+        return run_git(c, GIT("update-ref", ref, "FETCH_HEAD"), e);
+    }
+    return 0;
+}
+
+/* The id of an annotated tag is accepted as well as that of its commit. */
+static int check_commit(const struct checkout *c, const char *commit, const char *fetch_head,
+                        struct err *e)
+{
+    const char *wanted = c->request->checksum;
+    if (strncmp(commit, wanted, strlen(wanted)) == 0 ||
+        strncmp(fetch_head, wanted, strlen(wanted)) == 0)
+        return 0;
+    return err_set(e, ERR_INVALID, "checksum mismatch: the commit is %.*s, --checksum expects %s",
+                   (int)strspn(commit, HEX_DIGITS), commit, wanted);
+}
+
+static int update_submodules(struct checkout *c, struct err *e)
+{
+    if (!c->request->submodules || access(".gitmodules", F_OK) < 0)
+        return 0;
+    int rv = run_git(c, GIT("submodule", "update", "-q", "--init", "--recursive", "--depth=1"), e);
+    return rv == 0 ? 0 : run_git(c, GIT("submodule", "update", "-q", "--init", "--recursive"), e);
+}
+
+/* Reports the digest of the commit's id. */
+static int check_out(struct checkout *c, struct confined_result *ret, struct err *e)
+{
+    const char *ref = c->request->ref, *revision;
+    CLEANUP(buf_done) struct buf head = {0};
+    CLEANUP(buf_done) struct buf fetch_head = {0};
+    if (mkdir(WORK "/repository", 0755) < 0 || chdir(WORK "/repository") < 0 ||
+        setenv("PATH", SEARCH_PATH, 1) < 0)
+        return err_errno(e, errno, "create the repository");
+    if (configure(c, e) < 0 || run_git(c, GIT("init", "-q", "--template="), e) < 0 ||
+        run_git(c, GIT("remote", "add", "--", "origin", c->url), e) < 0 ||
+        fetch(c, ref[0] != '\0' ? ref : "HEAD", &revision, e) < 0 ||
+        run_git(c, GIT("checkout", "-q", "--detach", revision), e) < 0 ||
+        fs_read_file(AT_FDCWD, ".git/HEAD", PATH_MAX, &head, e) < 0 ||
+        (revision != ref &&
+         fs_read_file(AT_FDCWD, ".git/FETCH_HEAD", PATH_MAX, &fetch_head, e) < 0))
+        return e->code;
+    if (check_commit(c, buf_str(&head), buf_str(&fetch_head), e) < 0 ||
+        (c->request->keep_git_dir && keep_ref_name(c, buf_str(&fetch_head), e) < 0))
+        return e->code;
+    ret->digest = digest_of(head.data, head.len);
+    return update_submodules(c, e);
+}
+
+static int check_out_in_child(void *arg, struct confined_result *ret, struct err *e)
+{
+    struct checkout *c = arg;
+    int rv = check_out(c, ret, e);
+    free(c->url);
+    free(c->no_proxy);
+    buf_done(&c->output);
+    return rv;
+}
+
+/* ---------------------------------------------------------------- in the main process */
+
+static void add_host_files(struct confined *c)
+{
+    static const char *const dirs[] = {"/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc"};
+    char link[PATH_MAX] = "";
+    for (size_t i = 0; i < ARRAY_SIZE(dirs); i++)
+        if (access(dirs[i], F_OK) == 0)
+            confined_bind(c, dirs[i], dirs[i], CONFINED_EXECUTE);
+    confined_bind(c, "/dev/null", "/dev/null", CONFINED_DEVICE);
+    confined_bind(c, "/dev/urandom", "/dev/urandom", CONFINED_DEVICE);
+    /* systemd-resolved and NetworkManager make it a link into /run. */
+    if (readlink("/etc/resolv.conf", link, sizeof(link) - 1) > 0) {
+        CLEANUP(freep) char *target = path_resolve("/etc", link);
+        if (access(target, F_OK) == 0)
+            confined_bind(c, target, target, CONFINED_READ);
+    }
+}
+
+static int run_checkout(struct job *job, const FilesRequest *r, const char *work,
+                        struct digest *ret, struct err *e)
+{
+    CLEANUP(confined_done) struct confined c = {.job = job, .kind = SANDBOX_PROGRAM};
+    const char *agent = r->ssh_agent;
+    if (mkdir(work, 0700) < 0 || chown(work, SANDBOX_UID, SANDBOX_UID) < 0)
+        return err_errno(e, errno, "create %s", work);
+    add_host_files(&c);
+    confined_bind(&c, WORK, work, CONFINED_WRITE);
+    confined_tmpfs(&c, HOME, HOME_OPTIONS);
+    if (agent[0] != '\0')
+        confined_bind(&c, SSH_AGENT, agent, CONFINED_WRITE);
+    if (confined_run(&c, check_out_in_child, &(struct checkout){.job = job, .request = r}, e) < 0)
+        return e->code;
+    *ret = c.result.digest;
+    return 0;
+}
+
+/* Copying gives the files to root, and resolves the subdirectory inside the repository. */
+static char *take_files(const struct job *job, const FilesRequest *r, const char *work,
+                        struct err *e)
+{
+    CLEANUP(freep) char *repository = xasprintf("%s/repository", work);
+    CLEANUP(message_freep) FilesRequest *selection = protocol_new(&files_request__descriptor);
+    FilesSource *source = protocol_append(&selection->sources, &selection->n_sources,
+                                          protocol_new(&files_source__descriptor));
+    field_set(&source->context, repository);
+    field_set(&source->path, r->subdir);
+    source->is_literal = true;
+    struct stat st;
+    if (lstat(repository, &st) < 0 || !S_ISDIR(st.st_mode)) {
+        err_set(e, ERR_INVALID, "git left no repository");
+        return NULL;
+    }
+    if (!r->keep_git_dir)
+        protocol_append(&selection->excludes, &selection->n_excludes, xstrdup("**/.git"));
+    CLEANUP(freep) char *path = export_files(job, selection, e);
+    if (path != NULL ? lstat(path, &st) < 0 || !S_ISDIR(st.st_mode) : e->code == ERR_NOT_FOUND) {
+        err_set(e, ERR_INVALID, "the repository has no directory \"%s\"", r->subdir);
+        return NULL;
+    }
+    return STEAL(path);
+}
+
+int operation_clone(struct job *job, FilesRequest *r, FilesResult *ret, struct err *e)
+{
+    CLEANUP(freep) char *work = xasprintf("%s/checkout", job->tmp);
+    CLEANUP(freep) char *path = NULL;
+    struct digest commit = {0};
+    if (run_checkout(job, r, work, &commit, e) < 0 ||
+        (path = take_files(job, r, work, e)) == NULL || fs_remove_tree(AT_FDCWD, work, e) < 0)
+        return err_wrap(e, "clone %s", http_url_text(r->url).s);
+    CLEANUP(freep)
+    char *identity =
+        xasprintf("%s %d %d %s %s:%s", commit.hex, r->keep_git_dir, r->submodules,
+                  r->keep_git_dir ? r->url : "", r->keep_git_dir ? r->ref : "", r->subdir);
+    const struct digest digest = digest_of(identity, strlen(identity));
+    field_set(&ret->digest, digest_text(&digest).s);
+    ret->path = STEAL(path);
+    return 0;
+}

@@ -1,0 +1,224 @@
+/* images.c - swarm-build's calls that concern the image store: base images, built images, pushes.
+ */
+#include "agent/image/manifest.h"
+#include "agent/image/records.h"
+#include "agent/image/visit.h"
+#include "agent/swarm-build/in-swarmd/call.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+static const char *or_null(const char *text)
+{
+    return text[0] != '\0' ? text : NULL;
+}
+
+static void end_with(struct builder_call *c, const ProtobufCMessage *answer)
+{
+    builder_call_answer(c, answer);
+    builder_call_end(c, NULL);
+}
+
+static void fail(struct builder_call *c, int rv, const struct err *e)
+{
+    struct err why = *e;
+    why.code = rv;
+    builder_call_end(c, &why);
+}
+
+static void send_event(const struct builder_call *c, const char *action, const char *reference)
+{
+    c->options->ops->image_event(c->options->arg, action, reference);
+}
+
+static void on_progress(void *arg, const char *line)
+{
+    builder_call_note(arg, BUILD_METHOD__PROGRESS, line);
+}
+
+static void cancel_request(struct builder_call *c)
+{
+    image_request_cancel(c->work);
+}
+
+/* ---- base images ---- */
+
+static void end_checked(struct builder_call *c, const char *image_id, int rv, const struct err *e)
+{
+    struct err why = rv < 0 ? *e : (struct err){0};
+    const struct image *image = rv == 0 ? image_resolve(c->options->images, image_id, &why) : NULL;
+    if (image == NULL) {
+        fail(c, rv < 0 ? rv : why.code, &why);
+        return;
+    }
+    CLEANUP(message_freep) BuildImage *answer = protocol_new(&build_image__descriptor);
+    field_set(&answer->id, image->id);
+    for (size_t i = 0; i < image->layers_len; i++)
+        protocol_add_layer(answer, &image->layers[i], NULL);
+    end_with(c, &answer->base);
+}
+
+/* A check may wait long for a registry and cannot be canceled, so it can outlive its call. */
+struct check {
+    struct builder_call *call; /* NULL: it has ended */
+    char *image_id;
+};
+
+static void on_checked(void *arg, int rv, const struct err *e)
+{
+    CLEANUP(freep) struct check *k = arg;
+    if (k->call != NULL)
+        end_checked(k->call, k->image_id, rv, e);
+    free(k->image_id);
+}
+
+static void abandon_check(struct builder_call *c)
+{
+    struct check *k = c->work;
+    k->call = NULL;
+    builder_call_end(c, &(struct err){ERR_CANCELED, "canceled"});
+}
+
+static void check(struct builder_call *c, const char *image_id)
+{
+    const struct builder_options *o = c->options;
+    const BuildReference *r = c->request;
+    c->work = xmemdup(&(struct check){c, xstrdup(image_id)}, sizeof(struct check));
+    c->cancel = abandon_check;
+    if (!o->ops->check_image(o->arg, image_id, r->reference, or_null(r->auth), on_checked, c->work))
+        on_checked(c->work, 0, NULL);
+    else if (c->is_canceled) /* as its pull ended */
+        abandon_check(c);
+}
+
+static void on_pulled(void *arg, int rv, const struct err *e, const json_t *result)
+{
+    struct builder_call *c = arg;
+    c->cancel = NULL;
+    if (rv < 0) {
+        fail(c, rv, e);
+        return;
+    }
+    send_event(c, "pull", ((BuildReference *)c->request)->reference);
+    check(c, json_string_value(json_object_get(result, "id")));
+}
+
+static bool is_for_platform(const struct image_config *config, const char *text)
+{
+    struct platform want;
+    if (text == NULL || platform_parse(text, &want, NULL) < 0)
+        return true;
+    return strcmp(config->os, want.os) == 0 &&
+           strcmp(config->architecture, want.architecture) == 0 &&
+           (config->variant[0] == '\0' || want.variant[0] == '\0' ||
+            strcmp(config->variant, want.variant) == 0);
+}
+
+static int resolve(struct builder_call *c, struct err *e)
+{
+    const BuildReference *r = c->request;
+    const struct image_pull_args args = {
+        .reference = r->reference, .platform = or_null(r->platform), .auth = or_null(r->auth)};
+    if (r->pull) {
+        c->cancel = cancel_request;
+        c->work = image_pull(c->options->images, &args, on_progress, on_pulled, c, e);
+        return c->work != NULL ? 0 : e->code;
+    }
+    const struct image *image = image_resolve(c->options->images, args.reference, e);
+    if (image == NULL)
+        return e->code;
+    if (!is_for_platform(image->config, args.platform))
+        return err_set(e, ERR_NOT_FOUND, "the local image is for %s/%s", image->config->os,
+                       image->config->architecture);
+    check(c, image->id);
+    return 0;
+}
+
+void builder_resolve(struct builder_call *c)
+{
+    struct err e;
+    if (resolve(c, &e) < 0)
+        builder_call_end(c, &e);
+}
+
+/* ---- built images ---- */
+
+static void on_recorded(void *arg, int rv, const struct err *e)
+{
+    struct builder_call *c = arg;
+    const BuildImage *image = c->request;
+    if (rv < 0) {
+        fail(c, rv, e);
+        return;
+    }
+    for (size_t i = 0; i < image->n_tags; i++)
+        send_event(c, "tag", image->tags[i]);
+    end_with(c, NULL);
+}
+
+static int record(struct builder_call *c, struct err *e)
+{
+    const BuildImage *image = c->request;
+    CLEANUP(json_decrefp) json_t *layers = image->is_named_only ? NULL : json_array();
+    for (size_t i = 0; i < image->n_layers; i++) {
+        struct image_layer layer;
+        if (protocol_read_layer(image->layers[i], &layer, e) < 0)
+            return e->code;
+        json_array_append_new(layers, image_layer_json(&layer));
+    }
+    CLEANUP(json_decrefp)
+    json_t *built = json_pack("{s:s s:O*}", "id", image->id, "layers", layers);
+    return image_record_built(c->options->images, built, image->tags, image->n_tags, on_recorded, c,
+                              e);
+}
+
+void builder_record(struct builder_call *c)
+{
+    struct err e;
+    int rv = record(c, &e);
+    if (rv != 0)
+        on_recorded(c, rv < 0 ? rv : 0, &e);
+}
+
+static void on_pushed(void *arg, int rv, const struct err *e, const json_t *result)
+{
+    struct builder_call *c = arg;
+    (void)result;
+    if (rv < 0) {
+        fail(c, rv, e);
+        return;
+    }
+    send_event(c, "push", ((BuildReference *)c->request)->reference);
+    end_with(c, NULL);
+}
+
+void builder_push(struct builder_call *c)
+{
+    const BuildReference *r = c->request;
+    struct err e;
+    c->cancel = cancel_request;
+    c->work = image_push(c->options->images, r->reference, or_null(r->auth), on_progress, on_pushed,
+                         c, &e);
+    if (c->work == NULL)
+        builder_call_end(c, &e);
+}
+
+void builder_image_layers(struct builder_call *c)
+{
+    struct image_store *store = c->options->images;
+    CLEANUP(json_decrefp) json_t *list = image_list_json(store, NULL, NULL);
+    CLEANUP(message_freep) BuildChains *answer = protocol_new(&build_chains__descriptor);
+    struct map seen;
+    json_t *item;
+    size_t i;
+    map_init(&seen, 0);
+    json_array_foreach(list, i, item) {
+        const struct image *image =
+            image_resolve(store, json_string_value(json_object_get(item, "Id")), NULL);
+        for (size_t k = 0; image != NULL && k < image->layers_len; k++)
+            if (map_sets(&seen, image->layers[k].chain.hex, c) == NULL)
+                protocol_append(&answer->chains, &answer->n_chains,
+                                xstrdup(image->layers[k].chain.hex));
+    }
+    map_done(&seen, NULL);
+    end_with(c, &answer->base);
+}
