@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
-#include <http_parser.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,13 +20,12 @@
 #include "common/audit/chain.h"
 #include "common/fs.h"
 #include "common/http/heartbeat.h"
-#include "common/http/http_message.h"
+#include "common/http/http_exchange.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/tls/tls.h"
 
 #define READ_BYTES         65536
-#define HEADER_BYTES_MAX   65536 /* all names and values of one answer */
 #define ERROR_BODY_MAX     65536
 #define HTTP_FIRST_FAILURE 400
 
@@ -45,18 +43,16 @@ struct client {
 
 /* One answer being read. */
 struct reader {
-    http_parser parser;
+    struct http_reader http;
+    const struct client *client;
+    int fd;
     struct response *response;
     client_body_cb cb; /* NULL: gather */
     void *arg;
-    struct err *err;
     json_t **ret_headers;
-    struct buf name, value;
-    size_t header_bytes;
-    bool in_value, complete, any_bytes, is_silent, is_hijack, is_head;
+    bool any_bytes, is_silent, is_hijack;
     bool head_is_enough; /* unless it tells of a failure */
     int silence_ms;
-    int failed; /* a code from a callback */
 };
 
 int client_new(struct client **ret, const char *host, struct err *e)
@@ -199,85 +195,6 @@ void response_done(struct response *r)
     *r = (struct response){0};
 }
 
-/* ---- what the parser tells ---- */
-
-static void end_header(struct reader *rd)
-{
-    if (rd->name.len > 0) {
-        char *name = buf_steal_str(&rd->name);
-        for (char *p = name; *p != '\0'; p++)
-            *p = (char)tolower((unsigned char)*p);
-        /* Bytes that are no UTF-8 are no header we use. */
-        (void)json_object_set_new(rd->response->headers, name, json_string(buf_str(&rd->value)));
-        free(name);
-    }
-    rd->name.len = rd->value.len = 0;
-    rd->in_value = false;
-}
-
-static int count_header(struct reader *rd, size_t n)
-{
-    rd->header_bytes += n;
-    if (rd->header_bytes <= HEADER_BYTES_MAX)
-        return 0;
-    rd->failed = err_set(rd->err, ERR_LIMIT, "the response has too many headers");
-    return -1;
-}
-
-static int on_header_name(http_parser *p, const char *at, size_t n)
-{
-    struct reader *rd = p->data;
-    if (rd->in_value)
-        end_header(rd);
-    buf_add(&rd->name, at, n);
-    return count_header(rd, n);
-}
-
-static int on_header_value(http_parser *p, const char *at, size_t n)
-{
-    struct reader *rd = p->data;
-    rd->in_value = true;
-    buf_add(&rd->value, at, n);
-    return count_header(rd, n);
-}
-
-static int on_headers_complete(http_parser *p)
-{
-    struct reader *rd = p->data;
-    end_header(rd);
-    rd->response->status = p->status_code;
-    if (rd->ret_headers != NULL)
-        *rd->ret_headers = rd->response->headers;
-    return rd->is_head; /* 1: no body follows, whatever the head says */
-}
-
-static int on_body(http_parser *p, const char *at, size_t n)
-{
-    struct reader *rd = p->data;
-    struct response *r = rd->response;
-    if (rd->cb != NULL && r->status < HTTP_FIRST_FAILURE) {
-        int rv = rd->cb(rd->arg, at, n, rd->err);
-        rd->failed = rv < 0 ? rv : 0;
-        return rv < 0 ? -1 : 0;
-    }
-    size_t max = r->status < HTTP_FIRST_FAILURE ? CLIENT_BODY_BYTES_MAX : ERROR_BODY_MAX;
-    if (r->body.len + n > max) {
-        rd->failed = err_set(rd->err, ERR_LIMIT, "the response is larger than %zu bytes", max);
-        return -1;
-    }
-    buf_add(&r->body, at, n);
-    return 0;
-}
-
-static int on_complete(http_parser *p)
-{
-    struct reader *rd = p->data;
-    end_header(rd); /* the last trailer */
-    rd->complete = true;
-    http_parser_pause(p, 1); /* nothing may follow: we never pipeline */
-    return 0;
-}
-
 /* ---- reading ---- */
 
 static int wait_readable(const struct client *c, int fd, int silence_ms, struct err *e)
@@ -297,47 +214,84 @@ static int wait_readable(const struct client *c, int fd, int silence_ms, struct 
     }
 }
 
-static bool has_enough(const struct reader *rd)
+static ssize_t receive(void *arg, void *p, size_t n, struct err *e)
 {
-    int status = rd->response->status;
-    return rd->complete || (rd->head_is_enough && status != 0 && status < HTTP_FIRST_FAILURE);
+    struct reader *rd = arg;
+    int rv = wait_readable(rd->client, rd->fd, rd->silence_ms, e);
+    rd->is_silent = rv == ERR_UNAVAILABLE;
+    if (rv < 0)
+        return rv;
+    /* What follows the head of a hijack is not ours. */
+    ssize_t got = TEMP_FAILURE_RETRY(recv(rd->fd, p, rd->is_hijack ? 1 : n, 0));
+    if (got < 0)
+        return err_set(e, ERR_UNAVAILABLE, "read from %s: %s", rd->client->address.text,
+                       strerror(errno));
+    rd->any_bytes = rd->any_bytes || got > 0;
+    return got;
+}
+
+/* Moves the headers, or the trailers, into the response. */
+static void take_fields(struct reader *rd)
+{
+    struct http_fields *f = &rd->http.parse.headers;
+    for (size_t i = 0; i < f->n; i++) {
+        for (char *p = f->v[i].name; *p != '\0'; p++)
+            *p = (char)tolower((unsigned char)*p);
+        /* Bytes that are no UTF-8 are no header we use. */
+        (void)json_object_set_new(rd->response->headers, f->v[i].name, json_string(f->v[i].value));
+    }
+    http_fields_done(f);
+    rd->response->status = rd->http.parse.status;
+    if (rd->ret_headers != NULL)
+        *rd->ret_headers = rd->response->headers;
+}
+
+static int take_body(struct reader *rd, struct err *e)
+{
+    const struct http_parse *m = &rd->http.parse;
+    struct response *r = rd->response;
+    if (rd->cb != NULL && r->status < HTTP_FIRST_FAILURE)
+        return rd->cb(rd->arg, (const char *)m->body, m->body_len, e);
+    size_t max = r->status < HTTP_FIRST_FAILURE ? CLIENT_BODY_BYTES_MAX : ERROR_BODY_MAX;
+    if (r->body.len + m->body_len > max)
+        return err_set(e, ERR_LIMIT, "the response is larger than %zu bytes", max);
+    buf_add(&r->body, m->body, m->body_len);
+    return 0;
+}
+
+static int explain_bad_response(const struct reader *rd, int code, struct err *e)
+{
+    const char *host = rd->client->address.text;
+    if (code == ERR_LIMIT)
+        return err_set(e, ERR_LIMIT, "the response has too many headers");
+    if (code == ERR_EOF)
+        return err_set(e, ERR_UNAVAILABLE,
+                       "%s closed the connection before the response was complete", host);
+    return err_set(e, ERR_CORRUPT, "%s did not send a valid HTTP response: %s", host,
+                   rd->http.parse.flaw);
 }
 
 /* Reads until the answer is complete. */
-static int read_response(const struct client *c, int fd, struct reader *rd, struct err *e)
+static int read_response(struct reader *rd, struct err *e)
 {
-    static const http_parser_settings settings = {.on_header_field = on_header_name,
-                                                  .on_header_value = on_header_value,
-                                                  .on_headers_complete = on_headers_complete,
-                                                  .on_body = on_body,
-                                                  .on_message_complete = on_complete};
-    CLEANUP(freep) char *chunk = xmalloc(READ_BYTES);
-    while (!has_enough(rd)) {
-        int rv = wait_readable(c, fd, rd->silence_ms, e);
-        rd->is_silent = rv == ERR_UNAVAILABLE;
-        if (rv < 0)
-            return rv;
-        /* What follows the head of a hijack is not ours. */
-        ssize_t n = recv(fd, chunk, rd->is_hijack ? 1 : READ_BYTES, 0);
-        if (n < 0 && errno == EINTR)
+    struct err why = {0}; /* `e` may be NULL */
+    for (;;) {
+        int event = http_reader_wait(&rd->http, receive, rd, &why);
+        if (event < 0)
+            return err_set(e, event, "%s", why.msg);
+        if (event == HTTP_EVENT_BAD)
+            return explain_bad_response(rd, why.code, e);
+        if (event == HTTP_EVENT_BODY) {
+            int rv = take_body(rd, e);
+            if (rv < 0)
+                return rv;
             continue;
-        if (n < 0)
-            return err_set(e, ERR_UNAVAILABLE, "read from %s: %s", c->address.text,
-                           strerror(errno));
-        rd->any_bytes = rd->any_bytes || n > 0;
-        (void)http_parser_execute(&rd->parser, &settings, chunk, (size_t)n); /* its errno tells */
-        if (rd->failed < 0)
-            return rd->failed;
-        enum http_errno http_error = HTTP_PARSER_ERRNO(&rd->parser);
-        if (n > 0 && http_error != HPE_OK && http_error != HPE_PAUSED)
-            return err_set(e, ERR_CORRUPT, "%s did not send a valid HTTP response: %s",
-                           c->address.text, http_errno_description(http_error));
-        if (n == 0 && !rd->complete)
-            return err_set(e, ERR_UNAVAILABLE,
-                           "%s closed the connection before the response was complete",
-                           c->address.text);
+        }
+        take_fields(rd);
+        if (event == HTTP_EVENT_END ||
+            (rd->head_is_enough && rd->response->status < HTTP_FIRST_FAILURE))
+            return 0;
     }
-    return 0;
 }
 
 /* ---- writing ---- */
@@ -376,67 +330,55 @@ static int send_upload(int sock, int from, struct err *e)
     }
 }
 
-/* Larger build secrets start the body: proxies take only short headers. */
-#define SECRETS_HEADER_BYTES_MAX 4096
-
-static int send_request(const struct client *c, int fd, const struct request *r, struct err *e)
-{
-    struct buf b = {0};
-    CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
-    size_t secrets_bytes = r->build_secrets != NULL ? strlen(r->build_secrets) : 0;
-    assert(secrets_bytes == 0 || body == NULL);
-    const char *version = strncmp(r->path, "/v1.", 4) == 0 ? "" : "/v" API_VERSION_DEFAULT;
-    buf_addf(&b, "%s %s%s HTTP/1.1\r\n", r->method, version, r->path);
-    CLEANUP(http_fields_done) struct http_fields own = {0};
-    client_set_headers(c, &own);
-    http_fields_write(&own, &b);
-    buf_adds(&b, "User-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
-    if (r->registry_auth != NULL)
-        buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);
-    if (r->registry_config != NULL)
-        buf_addf(&b, "X-Registry-Config: %s\r\n", r->registry_config);
-    if (secrets_bytes > SECRETS_HEADER_BYTES_MAX) {
-        buf_addf(&b, "X-Build-Secrets-Length: %zu\r\n", secrets_bytes);
-        body = r->upload ? xasprintf("%zx\r\n%s\r\n", secrets_bytes, r->build_secrets)
-                         : xstrdup(r->build_secrets);
-    } else if (secrets_bytes > 0) {
-        buf_addf(&b, "X-Build-Secrets: %s\r\n", r->build_secrets);
-    }
-    if (r->name != NULL || r->key != NULL)
-        buf_addf(&b, "%s: %s\r\n", r->name != NULL ? API_NAME_HEADER : API_KEY_HEADER,
-                 r->name != NULL ? r->name : r->key);
-    if (r->hijack)
-        buf_adds(&b, "Connection: Upgrade\r\nUpgrade: tcp\r\n");
-    if (r->upload)
-        buf_adds(&b, "Content-Type: application/x-tar\r\nTransfer-Encoding: chunked\r\n");
-    else if (body != NULL)
-        buf_addf(&b, "Content-Type: application/json\r\nContent-Length: %zu\r\n", strlen(body));
-    else if (strcmp(r->method, "GET") != 0 && strcmp(r->method, "HEAD") != 0)
-        buf_adds(&b, "Content-Length: 0\r\n");
-    buf_adds(&b, "\r\n");
-    if (body != NULL)
-        buf_adds(&b, body);
-    int rv = send_all(fd, b.data, b.len, e);
-    buf_done(&b);
-    return rv == 0 && r->upload ? send_upload(fd, r->upload_fd, e) : rv;
-}
-
-/* ---- one request ---- */
-
 static bool is_repeatable(const struct request *r)
 {
     return strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0;
 }
 
-static void reader_init(struct reader *rd, struct response *ret, bool head, struct err *e)
+/* Larger build secrets start the body: proxies take only short headers. */
+#define SECRETS_HEADER_BYTES_MAX 4096
+
+static int send_request(const struct client *c, int fd, const struct request *r, struct err *e)
 {
-    *ret = (struct response){.headers = json_object()};
-    rd->response = ret;
-    rd->err = e;
-    http_parser_init(&rd->parser, HTTP_RESPONSE);
-    rd->parser.data = rd;
-    rd->is_head = head;
+    CLEANUP(buf_done) struct buf b = {0};
+    CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
+    size_t secrets_bytes = r->build_secrets != NULL ? strlen(r->build_secrets) : 0;
+    assert(secrets_bytes == 0 || body == NULL);
+    const char *version = strncmp(r->path, "/v1.", 4) == 0 ? "" : "/v" API_VERSION_DEFAULT;
+    CLEANUP(freep) char *target = xasprintf("%s%s", version, r->path);
+    CLEANUP(http_fields_done) struct http_fields h = {0};
+    client_set_headers(c, &h);
+    http_fields_add(&h, "User-Agent", "Swarm-Client/" SWARM_VERSION);
+    if (r->registry_auth != NULL)
+        http_fields_add(&h, "X-Registry-Auth", r->registry_auth);
+    if (r->registry_config != NULL)
+        http_fields_add(&h, "X-Registry-Config", r->registry_config);
+    if (secrets_bytes > SECRETS_HEADER_BYTES_MAX) {
+        CLEANUP(freep) char *length = xasprintf("%zu", secrets_bytes);
+        http_fields_add(&h, "X-Build-Secrets-Length", length);
+        body = r->upload ? xasprintf("%zx\r\n%s\r\n", secrets_bytes, r->build_secrets)
+                         : xstrdup(r->build_secrets);
+    } else if (secrets_bytes > 0) {
+        http_fields_add(&h, "X-Build-Secrets", r->build_secrets);
+    }
+    if (r->name != NULL || r->key != NULL)
+        http_fields_add(&h, r->name != NULL ? API_NAME_HEADER : API_KEY_HEADER,
+                        r->name != NULL ? r->name : r->key);
+    if (r->upload || body != NULL)
+        http_fields_add(&h, "Content-Type", r->upload ? "application/x-tar" : "application/json");
+    struct http_client_request q = {.method = r->method, .target = target, .headers = &h};
+    q.keep_alive = true;
+    q.upgrade = r->hijack ? "tcp" : NULL;
+    q.body = body;
+    q.body_len = body != NULL ? strlen(body) : 0;
+    q.stream_body = r->upload || !is_repeatable(r); /* so that an empty body has a length too */
+    q.content_length = r->upload ? -1 : (int64_t)q.body_len;
+    http_request_write(&q, &b);
+    int rv = send_all(fd, b.data, b.len, e);
+    return rv == 0 && r->upload ? send_upload(fd, r->upload_fd, e) : rv;
 }
+
+/* ---- one request ---- */
 
 /* Sends and reads on `fd`. A request whose sending failed may have been answered all the same: the
  * answer then tells more than "broken pipe". */
@@ -444,11 +386,16 @@ static int exchange(const struct client *c, int fd, const struct request *r, str
                     struct err *e)
 {
     struct err send_error = {0};
+    rd->client = c;
+    rd->fd = fd;
     rd->silence_ms = r->silence_ms;
+    rd->is_hijack = r->hijack;
+    *rd->response = (struct response){.headers = json_object()};
+    http_reader_start(&rd->http, r->method);
     int sent = send_request(c, fd, r, &send_error);
     if (sent < 0 && r->upload)
         (void)shutdown(fd, SHUT_WR); /* so that the server stops waiting for the rest */
-    int rv = read_response(c, fd, rd, e);
+    int rv = read_response(rd, e);
     if (rv < 0 && sent < 0 && rd->response->status == 0)
         return err_set(e, sent, "%s", send_error.msg);
     if (rv == 0 && sent < 0 && rd->response->status < HTTP_FIRST_FAILURE)
@@ -456,8 +403,7 @@ static int exchange(const struct client *c, int fd, const struct request *r, str
     return rv;
 }
 
-static int run(struct client *c, const struct request *r, struct reader *rd, struct response *ret,
-               struct err *e)
+static int run(struct client *c, const struct request *r, struct reader *rd, struct err *e)
 {
     CLEANUP(closep) int fd = -1;
     bool kept = c->fd >= 0 && is_repeatable(r);
@@ -473,18 +419,15 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
     }
     c->has_sent = true;
     int rv = exchange(c, fd, r, rd, e);
-    buf_done(&rd->name);
-    buf_done(&rd->value);
+    http_reader_done(&rd->http);
     if (rv < 0 && kept && !rd->any_bytes && !rd->is_silent && rv != ERR_CANCELED) {
         /* The server closed the kept connection: ask again on a new one. */
-        struct reader again = {.cb = rd->cb, .arg = rd->arg, .ret_headers = rd->ret_headers};
-        response_done(ret);
-        reader_init(&again, ret, strcmp(r->method, "HEAD") == 0, e);
-        return run(c, r, &again, ret, e);
+        response_done(rd->response);
+        return run(c, r, rd, e);
     }
     if (rv < 0)
         return rv;
-    if (rd->complete && http_should_keep_alive(&rd->parser)) {
+    if (rd->http.parse.keep_alive) {
         c->fd = fd;
         fd = -1;
     }
@@ -513,10 +456,9 @@ bool client_pause(const struct client *c, int ms)
 
 int client_call_once(struct client *c, const struct request *r, struct response *ret, struct err *e)
 {
-    struct reader rd = {0};
+    *ret = (struct response){0};
     c->has_sent = false;
-    reader_init(&rd, ret, strcmp(r->method, "HEAD") == 0, e);
-    int rv = run(c, r, &rd, ret, e);
+    int rv = run(c, r, &(struct reader){.response = ret}, e);
     if (rv < 0)
         response_done(ret);
     return rv;
@@ -525,10 +467,9 @@ int client_call_once(struct client *c, const struct request *r, struct response 
 int client_stream(struct client *c, const struct request *r, client_body_cb cb, void *arg,
                   json_t **ret_headers, struct err *e)
 {
-    CLEANUP(response_done) struct response response;
-    struct reader rd = {.cb = cb, .arg = arg, .ret_headers = ret_headers};
-    reader_init(&rd, &response, false, e);
-    int rv = run(c, r, &rd, &response, e);
+    CLEANUP(response_done) struct response response = {0};
+    struct reader rd = {.response = &response, .cb = cb, .arg = arg, .ret_headers = ret_headers};
+    int rv = run(c, r, &rd, e);
     if (rv == 0 && response.status >= HTTP_FIRST_FAILURE)
         rv = response_error(&response, e);
     if (ret_headers != NULL)
@@ -558,51 +499,21 @@ int client_json(struct client *c, const char *method, const char *path, const js
     return *ret != NULL ? 0 : err_wrap(e, "%s %s", method, path);
 }
 
-int client_hijack(struct client *c, const char *path, const json_t *body, int *ret_fd,
-                  bool *ret_has_heartbeats, struct err *e)
-{
-    CLEANUP(closep) int fd = -1;
-    CLEANUP(response_done) struct response response = {0};
-    const struct request r = {.method = "POST", .path = path, .body = body, .hijack = true};
-    struct reader rd = {.is_hijack = true};
-    int rv = client_dial(c, &fd, e);
-    if (rv < 0)
-        return rv;
-    reader_init(&rd, &response, false, e);
-    rv = exchange(c, fd, &r, &rd, e);
-    buf_done(&rd.name);
-    buf_done(&rd.value);
-    if (rv < 0)
-        return rv;
-    if (response.status >= HTTP_FIRST_FAILURE)
-        return response_error(&response, e);
-    if (response.status != 101)
-        return err_set(e, ERR_CORRUPT, "%s did not upgrade the connection (status %d)",
-                       c->address.text, response.status);
-    *ret_has_heartbeats = json_object_get(response.headers, HEARTBEAT_HEADER) != NULL;
-    *ret_fd = fd;
-    fd = -1;
-    return 0;
-}
-
 /* ---- an answer in two halves ---- */
 
 struct question {
-    int fd;
     struct reader reader;
     struct response response;
 };
 
-int client_ask(struct client *c, const char *path, struct question **ret, struct err *e)
+/* Sends `r` on a new connection, and reads the head of the answer. */
+static int ask(struct client *c, const struct request *r, struct question **ret, struct err *e)
 {
-    const struct request r = {.method = "POST", .path = path};
     CLEANUP(question_freep) struct question *q = xcalloc(1, sizeof(*q));
-    q->fd = -1;
-    q->reader.head_is_enough = true;
-    reader_init(&q->reader, &q->response, false, e);
-    int rv = client_dial(c, &q->fd, e);
+    q->reader = (struct reader){.fd = -1, .response = &q->response, .head_is_enough = true};
+    int rv = client_dial(c, &q->reader.fd, e);
     if (rv == 0)
-        rv = exchange(c, q->fd, &r, &q->reader, e);
+        rv = exchange(c, q->reader.fd, r, &q->reader, e);
     if (rv < 0)
         return rv;
     if (q->response.status >= HTTP_FIRST_FAILURE)
@@ -611,11 +522,33 @@ int client_ask(struct client *c, const char *path, struct question **ret, struct
     return 0;
 }
 
+int client_hijack(struct client *c, const char *path, const json_t *body, int *ret_fd,
+                  bool *ret_has_heartbeats, struct err *e)
+{
+    CLEANUP(question_freep) struct question *q = NULL;
+    const struct request r = {.method = "POST", .path = path, .body = body, .hijack = true};
+    int rv = ask(c, &r, &q, e);
+    if (rv < 0)
+        return rv;
+    if (q->response.status != 101)
+        return err_set(e, ERR_CORRUPT, "%s did not upgrade the connection (status %d)",
+                       c->address.text, q->response.status);
+    *ret_has_heartbeats = json_object_get(q->response.headers, HEARTBEAT_HEADER) != NULL;
+    *ret_fd = q->reader.fd;
+    q->reader.fd = -1;
+    return 0;
+}
+
+int client_ask(struct client *c, const char *path, struct question **ret, struct err *e)
+{
+    return ask(c, &(struct request){.method = "POST", .path = path}, ret, e);
+}
+
 int client_answer(struct client *c, struct question *q, json_t **ret, struct err *e)
 {
     q->reader.head_is_enough = false;
-    q->reader.err = e;
-    int rv = read_response(c, q->fd, &q->reader, e);
+    q->reader.client = c;
+    int rv = read_response(&q->reader, e);
     if (rv < 0)
         return rv;
     *ret = json_parse(buf_str(&q->response.body), q->response.body.len, e);
@@ -628,9 +561,8 @@ void question_freep(struct question **q)
 {
     if (*q == NULL)
         return;
-    closep(&(*q)->fd);
-    buf_done(&(*q)->reader.name);
-    buf_done(&(*q)->reader.value);
+    closep(&(*q)->reader.fd);
+    http_reader_done(&(*q)->reader.http);
     response_done(&(*q)->response);
     free(STEAL(*q));
 }

@@ -10,11 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/buf.h"
+#include "common/http/http_exchange.h"
 #include "common/mem.h"
 
-#define PING           "HEAD /_ping HTTP/1.1\r\nHost: docker\r\n\r\n"
-#define HEAD_BYTES_MAX 65536
 #define EXIT_NOT_FOUND 127
 
 /* Ctrl-C is ours to handle: `run` passes it on through this connection. */
@@ -54,19 +52,20 @@ static void reap_later(pid_t pid)
     pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
+static ssize_t receive(void *fd, void *p, size_t n, struct err *e)
+{
+    ssize_t got = TEMP_FAILURE_RETRY(recv(*(int *)fd, p, n, 0));
+    return got < 0 ? err_errno(e, errno, "read from ssh") : got;
+}
+
 /* So that a refused login is a failure to connect, and not a lost response that is retried. */
 static bool answers_ping(int fd)
 {
-    CLEANUP(buf_done) struct buf head = {0};
-    char c;
-    if (send(fd, PING, strlen(PING), MSG_NOSIGNAL) < 0)
-        return false;
-    while (head.len < HEAD_BYTES_MAX && TEMP_FAILURE_RETRY(recv(fd, &c, 1, 0)) == 1) {
-        buf_add(&head, &c, 1);
-        if (head.len >= 4 && memcmp(head.data + head.len - 4, "\r\n\r\n", 4) == 0)
-            return strncmp(buf_str(&head), "HTTP/", 5) == 0;
-    }
-    return false;
+    static const char ping[] = "HEAD /_ping HTTP/1.1\r\nHost: docker\r\n\r\n";
+    CLEANUP(http_reader_done) struct http_reader reader = {0};
+    http_reader_start(&reader, "HEAD");
+    return send(fd, ping, strlen(ping), MSG_NOSIGNAL) >= 0 &&
+           http_reader_wait(&reader, receive, &fd, NULL) == HTTP_EVENT_HEAD;
 }
 
 int ssh_connect(const struct address *a, int *ret_fd, struct err *e)

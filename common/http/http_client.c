@@ -2,26 +2,22 @@
 #include "common/http/http_client.h"
 
 #include <assert.h>
-#include <strings.h>
 
 #include "common/buf.h"
-#include "common/http/http_parse.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
 
 struct http_client {
     struct stream *stream; /* NULL when closed or hijacked */
-    struct buf in;         /* read; the first `at` bytes of it are parsed */
-    size_t at;
+    struct http_reader reader;
     struct defer kick;
 
     bool asked; /* a request is in hand, until its on_end() */
     const struct http_client_ops *ops;
     void *arg;
-    struct http_parse parse;
     struct http_response resp;
-    bool is_head, head_told, paused, ended;
+    bool head_told, paused;
     bool chunked, body_sent; /* of the request */
     bool keep_alive;         /* by the words of both sides */
 
@@ -52,33 +48,16 @@ void http_client_request(struct http_client *c, const struct http_client_request
     c->asked = true;
     c->ops = ops;
     c->arg = arg;
-    c->is_head = strcasecmp(q->method, "HEAD") == 0;
     c->chunked = q->stream_body && q->content_length < 0;
     c->body_sent = !q->stream_body;
     c->keep_alive = q->keep_alive;
-    http_parse_start(&c->parse, false, c->is_head, HTTP_CLIENT_MAX_HEAD_BYTES);
+    http_reader_start(&c->reader, q->method);
     defer_call(&c->kick);
     if (c->stream == NULL)
         return; /* told in on_end() */
 
     struct buf out = {0};
-    buf_addf(&out, "%s %s HTTP/1.1\r\n", q->method, q->target);
-    if (q->headers == NULL || http_header_get(q->headers, "Host") == NULL)
-        buf_adds(&out, "Host: localhost\r\n");
-    if (q->headers != NULL)
-        http_fields_write(q->headers, &out);
-    if (c->chunked)
-        buf_adds(&out, "Transfer-Encoding: chunked\r\n");
-    else if (q->stream_body)
-        buf_addf(&out, "Content-Length: %lld\r\n", (long long)q->content_length);
-    else if (q->body_len > 0 || strcasecmp(q->method, "POST") == 0)
-        buf_addf(&out, "Content-Length: %zu\r\n", q->body_len);
-    if (q->upgrade != NULL)
-        buf_addf(&out, "Connection: Upgrade\r\nUpgrade: %s\r\n", q->upgrade);
-    else if (!q->keep_alive)
-        buf_adds(&out, "Connection: close\r\n");
-    buf_adds(&out, "\r\n");
-    buf_add(&out, q->body, q->body_len);
+    http_request_write(q, &out);
     (void)stream_write_take(c->stream, out.data, out.len);
 }
 
@@ -111,7 +90,7 @@ static void tell_end(struct http_client *c, int rv, const struct err *e)
 {
     assert(c->asked);
     c->asked = false;
-    http_parse_done(&c->parse);
+    http_parse_done(&c->reader.parse);
     http_fields_done(&c->resp.headers);
     if (c->ops->on_end != NULL)
         c->ops->on_end(c, c->arg, rv, e);
@@ -119,32 +98,14 @@ static void tell_end(struct http_client *c, int rv, const struct err *e)
 
 static void on_head(struct http_client *c)
 {
-    struct http_parse *m = &c->parse;
+    struct http_parse *m = &c->reader.parse;
     c->resp = (struct http_response){
         .status = m->status, .headers = m->headers, .until_eof = m->until_eof};
     m->headers = (struct http_fields){0};
     c->head_told = true;
-    c->keep_alive &= m->keep_alive;
+    c->keep_alive &= m->keep_alive && !m->until_eof;
     if (c->ops->on_head != NULL)
         c->ops->on_head(c, c->arg, &c->resp);
-}
-
-/* At the head the parser stops before the last byte of it. It is taken at once, for who hijacks the
- * stream must not find it there; a message without body ends with it. */
-static bool take_last_byte(struct http_client *c, struct err *e)
-{
-    size_t used;
-    assert(c->at < c->in.len);
-    enum http_event event = http_parse_step(&c->parse, c->in.data + c->at, 1, &used, e);
-    c->at += used;
-    c->ended = event == HTTP_EVENT_END && c->parse.status / 100 != 1;
-    return event != HTTP_EVENT_BAD;
-}
-
-static void restart(struct http_client *c)
-{
-    http_parse_done(&c->parse);
-    http_parse_start(&c->parse, false, c->is_head, HTTP_CLIENT_MAX_HEAD_BYTES);
 }
 
 static void fail(struct http_client *c, int rv, const struct err *e)
@@ -158,30 +119,20 @@ static void fail(struct http_client *c, int rv, const struct err *e)
 static bool parse_some(struct http_client *c)
 {
     struct err e = {0};
-    size_t used;
-    if (!c->asked || c->ended || c->paused || c->at == c->in.len || c->closing)
+    if (!c->asked || c->reader.ended || c->paused || c->closing)
         return false;
-    enum http_event event =
-        http_parse_step(&c->parse, c->in.data + c->at, c->in.len - c->at, &used, &e);
-    c->at += used;
-    switch (event) {
+    switch (http_reader_next(&c->reader, &e)) {
     case HTTP_EVENT_MORE:
         return false;
     case HTTP_EVENT_HEAD:
-        if (!take_last_byte(c, &e))
-            break;
-        if (c->parse.status / 100 == 1 && c->parse.status != 101)
-            restart(c); /* 100 Continue and its kin come before the response itself */
-        else
-            on_head(c);
+        on_head(c);
         return true;
     case HTTP_EVENT_BODY:
         if (c->ops->on_data != NULL)
-            c->ops->on_data(c, c->arg, c->parse.body, c->parse.body_len);
+            c->ops->on_data(c, c->arg, c->reader.parse.body, c->reader.parse.body_len);
         return true;
     case HTTP_EVENT_END:
-        c->ended = true;
-        return true;
+        return false;
     case HTTP_EVENT_BAD:
         break;
     }
@@ -196,8 +147,9 @@ static void take_end(struct http_client *c)
     struct err e = {0};
     if (c->closing) {
         (void)err_set(&e, ERR_CANCELED, "closed");
-    } else if (c->eof && c->parse.begun && http_parse_eof(&c->parse, &e) == HTTP_EVENT_END) {
-        c->ended = true;
+    } else if (c->eof && c->reader.parse.begun &&
+               http_parse_eof(&c->reader.parse, &e) == HTTP_EVENT_END) {
+        c->reader.ended = true;
         return;
     } else if (c->stream == NULL && c->rv != ERR_EOF) {
         e = c->why;
@@ -213,7 +165,7 @@ static void free_if_done(struct http_client *c)
     if (!c->closing || c->stream != NULL || c->asked)
         return;
     defer_cancel(&c->kick);
-    buf_wipe(&c->in);
+    http_reader_done(&c->reader);
     free(c);
 }
 
@@ -221,12 +173,13 @@ static void advance(struct http_client *c)
 {
     while (parse_some(c))
         ;
-    buf_consume(&c->in, c->at);
-    c->at = 0;
+    buf_consume(&c->reader.in, c->reader.at);
+    c->reader.at = 0;
     bool over = c->closing || c->eof || c->stream == NULL;
-    if (c->asked && !c->ended && over && (c->closing || (c->in.len == 0 && !c->paused)))
+    if (c->asked && !c->reader.ended && over &&
+        (c->closing || (c->reader.in.len == 0 && !c->paused)))
         take_end(c);
-    if (c->asked && c->ended)
+    if (c->asked && c->reader.ended)
         tell_end(c, 0, NULL);
     free_if_done(c);
 }
@@ -240,11 +193,11 @@ static void on_stream_data(struct stream *s, void *arg, const uint8_t *p, size_t
 {
     struct http_client *c = arg;
     (void)s;
-    if (c->ended) { /* behind the answer: nobody's */
+    if (c->reader.ended) { /* behind the answer: nobody's */
         c->keep_alive = false;
         return;
     }
-    buf_add(&c->in, p, n);
+    buf_add(&c->reader.in, p, n);
     advance(c);
 }
 
@@ -302,12 +255,12 @@ struct stream *http_client_hijack(struct http_client *c, const struct stream_ops
     struct stream *s = STEAL(c->stream);
     if (s != NULL) {
         stream_set_ops(s, ops, arg);
-        stream_unread(s, c->in.data + c->at, c->in.len - c->at);
+        stream_unread(s, c->reader.in.data + c->reader.at, c->reader.in.len - c->reader.at);
         stream_resume_read(s);
     }
     c->asked = false; /* no on_end(): the exchange has become the stream */
     c->closing = true;
-    http_parse_done(&c->parse);
+    http_parse_done(&c->reader.parse);
     http_fields_done(&c->resp.headers);
     defer_call(&c->kick); /* frees it */
     return s;
@@ -329,8 +282,8 @@ void http_client_close(struct http_client *c)
 
 struct stream *http_client_release(struct http_client *c, const struct stream_ops *ops, void *arg)
 {
-    assert(c->ended && !c->asked);
-    bool is_fit = c->keep_alive && c->body_sent && !c->eof && c->in.len == 0;
+    assert(c->reader.ended && !c->asked);
+    bool is_fit = c->keep_alive && c->body_sent && !c->eof && c->reader.in.len == 0;
     struct stream *s = is_fit ? STEAL(c->stream) : NULL;
     if (s != NULL) {
         stream_set_ops(s, ops, arg);

@@ -10,13 +10,11 @@
 #include <stdint.h>
 
 #include "common/err.h"
-#include "common/http/http_message.h"
+#include "common/http/http_exchange.h"
 
 struct http_client;
 struct stream;
 struct stream_ops;
-
-#define HTTP_CLIENT_MAX_HEAD_BYTES (64 * 1024)
 
 /* Valid from on_head() to on_end(). */
 struct http_response {
@@ -35,25 +33,13 @@ struct http_client_ops {
     void (*on_drain)(struct http_client *c, void *arg); /* of a streamed request body */
 };
 
-struct http_client_request {
-    const char *method, *target;
-    const struct http_fields *headers; /* borrowed for the call; NULL: none. Host: is added if
-                                          missing; the length headers are ours */
-    const void *body;
-    size_t body_len;
-    bool stream_body;       /* the body follows by http_client_body(), chunked ... */
-    int64_t content_length; /* ... or, if not negative, with this length (only with stream_body) */
-    const char *upgrade;    /* NULL, or "tcp": ask for it */
-    bool keep_alive;        /* the stream is wanted back: http_client_release() */
-};
-
 /* Takes `s`, open or connecting. */
 struct http_client *http_client_new(struct stream *s);
 
 /* Once. A failed connection is told in on_end(). `ops` is borrowed. */
 void http_client_request(struct http_client *c, const struct http_client_request *q,
                          const struct http_client_ops *ops, void *arg);
-/* False: the queue is full, stop until on_drain(). */
+/* The rest of the body, with q->stream_body. False: the queue is full, stop until on_drain(). */
 bool http_client_body(struct http_client *c, const void *p, size_t n);
 void http_client_body_end(struct http_client *c);
 

@@ -37,8 +37,8 @@ static void end_field(struct http_parse *m)
 static int on_header_field(http_parser *p, const char *at, size_t n)
 {
     struct http_parse *m = message_of(p);
-    if (m->head_done)
-        return 0; /* a trailer: nobody asked for it */
+    if (m->head_done && p->type == HTTP_REQUEST)
+        return 0; /* a request's trailer: nobody asked for it */
     if (m->in_value)
         end_field(m);
     buf_add(&m->name, at, n);
@@ -48,7 +48,7 @@ static int on_header_field(http_parser *p, const char *at, size_t n)
 static int on_header_value(http_parser *p, const char *at, size_t n)
 {
     struct http_parse *m = message_of(p);
-    if (m->head_done)
+    if (m->head_done && p->type == HTTP_REQUEST)
         return 0;
     m->in_value = true;
     buf_add(&m->value, at, n);
@@ -115,6 +115,7 @@ static int on_body(http_parser *p, const char *at, size_t n)
 
 static int on_message_complete(http_parser *p)
 {
+    end_field(message_of(p)); /* the last trailer */
     stop_at(message_of(p), HTTP_EVENT_END);
     return 0;
 }
@@ -155,10 +156,9 @@ static enum http_event bad(struct http_parse *m, struct err *e)
         (void)err_set(e, ERR_LIMIT, "the headers are longer than %zu bytes", m->max_head_bytes);
     } else {
         m->status = 400;
-        (void)err_set(e, ERR_INVALID, "malformed HTTP: %s",
-                      m->head_done && length_is_doubtful(m)
-                          ? "the length of the message is ambiguous"
-                          : http_errno_description(why));
+        m->flaw = m->head_done && length_is_doubtful(m) ? "the length of the message is ambiguous"
+                                                        : http_errno_description(why);
+        (void)err_set(e, ERR_INVALID, "malformed HTTP: %s", m->flaw);
     }
     return HTTP_EVENT_BAD;
 }

@@ -23,7 +23,7 @@ enum http_event {
 struct http_parse {
     /* of the head */
     struct buf target;
-    struct http_fields headers;
+    struct http_fields headers; /* a response's trailers are added at its end */
     const char *method;
     int status;      /* of a response, or of HTTP_EVENT_BAD */
     bool keep_alive; /* the sender allows another message after this one */
@@ -31,7 +31,8 @@ struct http_parse {
 
     const uint8_t *body;
     size_t body_len;
-    bool begun; /* a byte of the message has been seen */
+    const char *flaw; /* of HTTP_EVENT_BAD with ERR_INVALID: what is malformed */
+    bool begun;       /* a byte of the message has been seen */
 
     /* inside */
     http_parser parser;

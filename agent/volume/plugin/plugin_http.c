@@ -10,14 +10,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "common/http/http_parse.h"
+#include "common/http/http_exchange.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/tls/ca_bundle.h"
 #include "common/utf8.h"
 
 #define MEDIA_TYPE      "application/vnd.docker.plugins.v1.2+json"
-#define HEAD_BYTES_MAX  (64 * 1024)
 #define BODY_BYTES_MAX  (64 << 20) /* a List of 200,000 volumes */
 #define ERROR_BYTES_MAX 800
 #define SILENCE_S_MAX   150 /* longer than any caller waits; it ends abandoned threads */
@@ -113,56 +112,45 @@ static int open_connection(const struct plugin_address *a, BIO **connection, str
 static int send_request(BIO *connection, const char *method, const char *body, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf request = {0};
-    buf_addf(&request,
-             "POST /%s HTTP/1.1\r\nHost: plugin\r\nAccept: " MEDIA_TYPE
-             "\r\nContent-Type: " MEDIA_TYPE
-             "\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
-             method, strlen(body), body);
+    CLEANUP(freep) char *target = xasprintf("/%s", method);
+    struct http_field fields[] = {
+        {"Host", "plugin"}, {"Accept", MEDIA_TYPE}, {"Content-Type", MEDIA_TYPE}};
+    const struct http_fields headers = {.v = fields, .n = ARRAY_SIZE(fields)};
+    const struct http_client_request q = {"POST", target, &headers, body, .body_len = strlen(body)};
+    http_request_write(&q, &request);
     for (size_t at = 0, n = 0; at < request.len; at += n)
         if (BIO_write_ex(connection, request.data + at, request.len - at, &n) != 1)
             return err_errno(e, errno, "send the request");
     return 0;
 }
 
-/* Feeds `n` bytes to the parser, and returns its last event. */
-static enum http_event parse_some(struct http_parse *parser, const uint8_t *bytes, size_t n,
-                                  struct buf *body, struct err *e)
+/* A failure counts as the connection's end, and the parser tells whether the answer is whole. */
+static ssize_t receive(void *connection, void *p, size_t n, struct err *e)
 {
-    for (;;) {
-        size_t used = 0;
-        enum http_event event = http_parse_step(parser, bytes, n, &used, e);
-        bytes += used;
-        n -= used;
-        if (event == HTTP_EVENT_BODY)
-            buf_add(body, parser->body, parser->body_len);
-        else if (event != HTTP_EVENT_HEAD)
-            return event;
-    }
+    size_t got = 0;
+    (void)e;
+    do
+        errno = 0;
+    while (BIO_read_ex(connection, p, n, &got) != 1 && errno == EINTR);
+    return (ssize_t)got;
 }
 
 static int receive_answer(BIO *connection, json_t **ret, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf body = {0};
-    struct http_parse parser = {0};
+    CLEANUP(http_reader_done) struct http_reader reader = {0};
     struct err why = {0};
-    enum http_event event = HTTP_EVENT_MORE;
-    http_parse_start(&parser, false, false, HEAD_BYTES_MAX);
-    while (event == HTTP_EVENT_MORE && body.len <= BODY_BYTES_MAX) {
-        uint8_t bytes[16384];
-        size_t n = 0;
-        errno = 0;
-        if (BIO_read_ex(connection, bytes, sizeof(bytes), &n) == 1)
-            event = parse_some(&parser, bytes, n, &body, &why);
-        else if (errno != EINTR)
-            event = http_parse_eof(&parser, &why);
+    http_reader_start(&reader, "POST");
+    while (!reader.ended) {
+        int event = http_reader_wait(&reader, receive, connection, &why);
+        if (event == HTTP_EVENT_BODY)
+            buf_add(&body, reader.parse.body, reader.parse.body_len);
+        if (event == HTTP_EVENT_BAD || body.len > BODY_BYTES_MAX)
+            return err_set(e, ERR_IO, "incomplete answer: %s",
+                           event == HTTP_EVENT_BAD ? why.msg : "it is larger than 64 MiB");
     }
-    int status = parser.status;
-    http_parse_done(&parser);
-    if (event != HTTP_EVENT_END)
-        return err_set(e, ERR_IO, "incomplete answer: %s",
-                       event == HTTP_EVENT_MORE ? "it is larger than 64 MiB" : why.msg);
     const char *text = buf_str(&body);
-    return plugin_http_read_answer(status, text, body.len, ret, e);
+    return plugin_http_read_answer(reader.parse.status, text, body.len, ret, e);
 }
 
 int plugin_http_post(const struct plugin_address *a, const char *method, const char *body,
