@@ -188,8 +188,7 @@ static inline void wait_for(int fd)
     uint64_t until = uv_hrtime() + UINT64_C(1000000) * WAIT_MS;
     while (poll(&p, 1, 0) == 0) {
         ck_assert_msg(uv_hrtime() < until, "waited %d ms for a message that did not come", WAIT_MS);
-        uv_run(&uv, UV_RUN_NOWAIT);
-        (void)poll(&p, 1, 1);
+        idle_clock_turn(1);
     }
 }
 

@@ -17,9 +17,10 @@
 #include "common/net/listener.h"
 #include "common/net/stream.h"
 #include "common/tls/tls.h"
+#include "tests/lib/idle_clock.h"
 #include "tests/lib/unit.h"
 
-/* ---- The loop ---- */
+/* ---- The loop. Its time passes only while it is idle: see idle_clock.h ---- */
 
 static uv_loop_t uv;
 static struct loop *loop;
@@ -29,6 +30,7 @@ static inline void net_start(void)
     signal(SIGPIPE, SIG_IGN);
     ck_assert_int_eq(uv_loop_init(&uv), 0);
     loop = loop_uv_new(&uv);
+    idle_clock_start(loop);
 }
 
 static inline void net_on_too_late(struct timer *t)
@@ -42,39 +44,24 @@ static inline void net_on_too_late(struct timer *t)
     do {                                                                                           \
         struct timer too_late_;                                                                    \
         timer_init(&too_late_, loop, net_on_too_late);                                             \
-        uv_update_time(&uv);                                                                       \
         timer_start(&too_late_, 10000);                                                            \
         while (!(cond))                                                                            \
-            ck_assert_msg(uv_run(&uv, UV_RUN_ONCE) != 0 || (cond),                                 \
+            ck_assert_msg(idle_clock_turn(100) || (cond),                                          \
                           "nothing is left that could make it true: " #cond);                      \
         timer_stop(&too_late_);                                                                    \
     } while (0)
 
-static inline void net_mark(struct timer *t)
-{
-    t->cb = NULL;
-}
-
 /* Turns the loop for a while, to see that something does not happen. */
 static inline void run_for(unsigned ms)
 {
-    struct timer t;
-    uv_timer_t awake; /* a struct timer alone does not keep libuv waiting */
-    timer_init(&t, loop, net_mark);
-    uv_update_time(&uv);
-    timer_start(&t, ms);
-    uv_timer_init(&uv, &awake);
-    uv_timer_start(&awake, (uv_timer_cb)(void *)uv_stop, ms * 2 + 1000, 0);
-    while (t.cb != NULL)
-        uv_run(&uv, UV_RUN_ONCE);
-    uv_close((uv_handle_t *)&awake, NULL);
-    uv_run(&uv, UV_RUN_NOWAIT);
+    idle_clock_pass(ms);
 }
 
 /* Everything must be closed by now: nothing may keep the loop alive. */
 static inline void net_stop(void)
 {
     uv_run(&uv, UV_RUN_NOWAIT);
+    idle_clock_stop();
     loop_free(loop);
     ck_assert_int_eq(uv_loop_close(&uv), 0);
 }

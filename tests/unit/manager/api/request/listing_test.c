@@ -111,7 +111,6 @@ static void given(size_t length, unsigned cost_of_one)
     ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, fd), 0);
     http_server_add(server, stream_from_fd(loop, fd[0], NULL, NULL, NULL));
     client = http_client_new(stream_from_fd(loop, fd[1], NULL, NULL, NULL));
-    defer_call(&other);
     const struct http_client_request q = {.method = "GET", .target = "/"};
     http_client_request(client, &q, &client_ops, NULL);
 }
@@ -128,8 +127,8 @@ static void end(void)
         http_client_close(client);
     http_server_close(server, on_server_closed, NULL);
     run_until(server_closed);
-    run_for(1);
     defer_cancel(&other);
+    run_for(1);
     ck_assert(list_empty(&api.requests));
     ck_assert_uint_eq(n_freed, 1);
     listings_done(&api.listings);
@@ -171,6 +170,7 @@ END_TEST
 START_TEST(a_long_list_takes_many_turns_and_is_whole)
 {
     given(LONG_LIST, 1);
+    defer_call(&other);
     run_until(answer.done);
     ck_assert_str_eq(answer.length, "");
     ck_assert_uint_eq(count("Number"), LONG_LIST / 10 * 9);
@@ -184,6 +184,7 @@ END_TEST
 START_TEST(what_costs_more_comes_in_smaller_slices)
 {
     given(1000, 16);
+    defer_call(&other);
     run_until(answer.done);
     ck_assert_uint_eq(count("Number"), 900);
     ck_assert_uint_le(most_in_a_turn, LISTING_TURN_COST / 16);

@@ -1,0 +1,29 @@
+/* idle_clock.h - a clock for a loop over libuv that advances only while the loop has nothing to do.
+ *
+ * For tests that need both real descriptors and timers. Work takes no time on this clock, and
+ * neither does a stall of the machine. A timer therefore fires only after the loop has handled all
+ * that was ready, and in the same order on a busy machine as on an idle one. The clock is never
+ * faster than the real one, so threads and child processes lose no time by it.
+ *
+ * One loop at a time has this clock. It stands still in a plain uv_run(), and while a deferred
+ * call keeps deferring itself. */
+#ifndef TESTS_LIB_IDLE_CLOCK_H
+#define TESTS_LIB_IDLE_CLOCK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct loop;
+
+/* Call it before any timer is started. Borrows `l` until idle_clock_stop(). */
+void idle_clock_start(struct loop *l);
+void idle_clock_stop(void);
+
+/* One turn of the loop, like UV_RUN_ONCE, but it waits `wait_ms_max` at most. Returns false if no
+ * handle keeps the loop alive. */
+bool idle_clock_turn(uint64_t wait_ms_max);
+
+/* Turns the loop until it has been idle for `ms` in all. */
+void idle_clock_pass(uint64_t ms);
+
+#endif
