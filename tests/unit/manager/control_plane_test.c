@@ -268,6 +268,20 @@ START_TEST(tasks_of_a_lost_node_run_elsewhere_and_end_when_it_is_back)
 }
 END_TEST
 
+START_TEST(a_killed_task_is_replaced_within_a_second)
+{
+    begin_well(1, 1);
+    agents_failures(agents, 0, 1000);
+    while (agent_running(agents, 0) == 1)
+        run_ms(STEP_MS);
+    agents_failures(agents, 0, 0);
+    run_ms(1000 - STEP_MS);
+    ck_assert_uint_eq(agent_running(agents, 0), 1);
+    ck_assert(all_is_well());
+    end();
+}
+END_TEST
+
 START_TEST(a_silence_of_one_and_a_half_seconds_moves_nothing)
 {
     begin_well(4, 8);
@@ -507,6 +521,7 @@ END_TEST
 
 UNIT_MAIN("manager/control_plane", a_service_is_started_over_all_nodes,
           tasks_of_a_lost_node_run_elsewhere_and_end_when_it_is_back,
+          a_killed_task_is_replaced_within_a_second,
           a_silence_of_one_and_a_half_seconds_moves_nothing,
           when_half_fall_silent_for_ten_seconds_nothing_moves,
           when_half_are_gone_for_good_their_tasks_run_elsewhere_in_the_end,

@@ -4,6 +4,7 @@
 #include "agent/network/host_watch.h"
 #include "agent/network/nftables/nft.h"
 #include "common/buf.h"
+#include "tests/lib/idle_clock.h"
 #include "tests/lib/shell.h"
 #include "tests/lib/unit.h"
 
@@ -42,21 +43,14 @@ static void given(struct scene *s)
           "ip link set eth0 up");
     ck_assert_int_eq(uv_loop_init(&s->uv), 0);
     s->loop = loop_uv_new(&s->uv);
+    idle_clock_start(s->loop);
     ck_assert_msg(host_watch_new(&s->watch, s->loop, &ops, NULL, &e) == 0, "%s", e.msg);
     n_looks = 0;
 }
 
-static void turn(struct scene *s, uint64_t ms)
+static void then_heard(const char *expected)
 {
-    for (uint64_t end = uv_hrtime() + ms * 1000000; uv_hrtime() < end;) {
-        uv_run(&s->uv, UV_RUN_NOWAIT);
-        (void)poll(NULL, 0, 1);
-    }
-}
-
-static void then_heard(struct scene *s, const char *expected)
-{
-    turn(s, 10);
+    idle_clock_pass(10);
     ck_assert_str_eq(heard.len == 0 ? "" : buf_str(&heard), expected);
     buf_done(&heard);
 }
@@ -64,6 +58,7 @@ static void then_heard(struct scene *s, const char *expected)
 static void end(struct scene *s)
 {
     host_watch_close(s->watch);
+    idle_clock_stop();
     loop_free(s->loop);
     ck_assert_int_eq(uv_loop_close(&s->uv), 0);
 }
@@ -73,19 +68,19 @@ START_TEST(what_others_do_is_heard)
     struct scene s;
     given(&s);
     shell("nft add table bridge theirs");
-    then_heard(&s, "table theirs; ");
+    then_heard("table theirs; ");
     shell("nft flush ruleset");
-    then_heard(&s, "table theirs; ");
+    then_heard("table theirs; ");
     shell("ip route add 10.7.0.0/16 dev eth0; ip -6 route add fd77::/64 dev eth0"); /* no default */
-    then_heard(&s, "");
+    then_heard("");
     shell("ip route add default via 10.99.0.2");
-    then_heard(&s, "uplink ; ");
+    then_heard("uplink ; ");
     shell("ip route del default");
-    then_heard(&s, "uplink ; ");
+    then_heard("uplink ; ");
     shell("ip address add 10.98.0.1/24 dev eth0");
-    then_heard(&s, "up eth0; ");
+    then_heard("up eth0; ");
     shell("ip link add x type veth peer name y; ip link del x");
-    then_heard(&s, "down y; down x; ");
+    then_heard("down y; down x; ");
     end(&s);
 }
 END_TEST
@@ -99,9 +94,9 @@ START_TEST(what_we_do_to_nftables_is_not)
     struct nft_tx *tx = nft_tx_begin(ours);
     nft_tx_chain(tx, "c", NULL);
     ck_assert_int_eq(nft_tx_commit(tx, NULL), 0);
-    then_heard(&s, "");
+    then_heard("");
     shell("nft delete table inet swarm");
-    then_heard(&s, "table swarm; ");
+    then_heard("table swarm; ");
     nft_free(ours);
     end(&s);
 }
@@ -109,22 +104,17 @@ END_TEST
 
 START_TEST(who_changes_rules_in_a_loop_makes_nobody_spin)
 {
+    static const uint64_t pauses_ms[] = {20, 40, 80, 160, 320, 640, 1000};
     struct scene s;
     given(&s);
-    shell("nft add table inet theirs");
-    turn(&s, 100);
-    ck_assert_uint_eq(n_looks, 1); /* soon */
-    pid_t pid = fork();
-    if (pid == 0) {
-        execl("/bin/sh", "sh", "-c", "while :; do nft 'flush ruleset; add table inet theirs'; done",
-              (char *)NULL);
-        _exit(127);
+    for (size_t i = 0; i < ARRAY_SIZE(pauses_ms); i++) {
+        for (int change = 0; change < 4; change++) {
+            ck_assert_uint_eq(n_looks, i);
+            shell("nft 'flush ruleset; add table inet theirs'");
+            idle_clock_pass(pauses_ms[i] / 4);
+        }
+        ck_assert_uint_eq(n_looks, i + 1);
     }
-    turn(&s, 3000);
-    ck_assert_int_eq(kill(pid, SIGKILL), 0);
-    ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
-    ck_assert_uint_ge(n_looks, 5);
-    ck_assert_uint_le(n_looks, 9); /* after 40, 80, 160, 320, 640, 1000 ms */
     end(&s);
 }
 END_TEST

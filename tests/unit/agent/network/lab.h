@@ -233,6 +233,21 @@ static inline void lab_on_done(void *arg, int rv, const struct err *e)
     lab_on_attached(arg, rv, NULL, e);
 }
 
+/* Waits for the repairs that the network begins within `ms` of hearing what was changed, however
+ * long its thread then takes. */
+static inline void lab_await_repair(struct lab *lab, uint64_t ms)
+{
+    uv_run(&lab->uv, UV_RUN_NOWAIT); /* it hears of the change before the time counts */
+    lab_turn(lab, ms);
+    uv_run(&lab->uv, UV_RUN_NOWAIT); /* a timer that became due during a stall fires */
+    /* The thread answers in order. The end of one check may queue a second. */
+    for (int i = 0; i < 2; i++) {
+        struct outcome o = {0};
+        network_unpublish(lab->net, "nobody", lab_on_done, &o);
+        lab_wait(lab, &o.fired);
+    }
+}
+
 static inline struct outcome lab_publish(struct lab *lab, const char *id, struct port_target to,
                                          const struct network_port *ports, size_t n)
 {

@@ -140,7 +140,7 @@ START_TEST(the_host_s_way_out_may_come_later)
     given_host(&lab, "0"); /* as far as it knows there are guests behind the bridge `lan` */
     ck_assert(talks(&lab, lab.outside_ns, SOCK_STREAM, "10.98.2.2", 80, server, NULL));
     shell("ip route add default via " OUTSIDE_IP);
-    lab_turn(&lab, 1300);
+    lab_await_repair(&lab, 1100);
     ck_assert(!talks(&lab, lab.outside_ns, SOCK_STREAM, "10.98.2.2", 80, server, NULL));
     close(server);
     close(b);

@@ -69,13 +69,13 @@ START_TEST(rules_that_somebody_flushes_come_back_at_once)
     then_all_works(&s);
     shell("nft flush ruleset");
     ck_assert(!is_published(&s)); /* our loop stands still meanwhile */
-    lab_turn(&s.lab, 400);
+    lab_await_repair(&s.lab, 400);
     then_all_works(&s);
     shell("nft delete table bridge swarm_ports");
-    lab_turn(&s.lab, 400);
+    lab_await_repair(&s.lab, 400);
     shell("nft list set bridge swarm_ports sources | grep -q swv-ac110002");
     shell("nft flush chain inet swarm bridge_postrouting");
-    lab_turn(&s.lab, 400);
+    lab_await_repair(&s.lab, 400);
     then_all_works(&s);
     end(&s);
 }
@@ -100,7 +100,7 @@ START_TEST(a_connection_and_a_udp_client_outlive_a_flush)
     shell("nft delete table inet swarm");
     ck_assert_int_eq(send(client, "ping", 4, 0), 4);
     ck_assert_int_eq(send(udp, "ping", 4, 0), 4);
-    lab_turn(&s.lab, 400);
+    lab_await_repair(&s.lab, 400);
 
     ck_assert(readable(conn, 1000) && recv(conn, got, 4, 0) == 4);
     while (readable(s.outside, 0))
@@ -122,10 +122,10 @@ START_TEST(nothing_is_written_when_all_is_right)
     given(&s);
     uint32_t before = generation(&s);
     shell("nft add table inet swarm_of_somebody"); /* it looks */
-    lab_turn(&s.lab, 400);
+    lab_await_repair(&s.lab, 400);
     ck_assert_uint_eq(generation(&s), before + 1);
     shell("nft add rule inet swarm bridge_forward accept");
-    lab_turn(&s.lab, 400);
+    lab_await_repair(&s.lab, 400);
     ck_assert_uint_eq(generation(&s), before + 3);
     lab_close_network(&s.lab); /* nor by the next swarmd */
     ck_assert_int_eq(lab_open_network(&s.lab, NULL, NULL), 0);
@@ -134,7 +134,7 @@ START_TEST(nothing_is_written_when_all_is_right)
 }
 END_TEST
 
-START_TEST(interfaces_that_somebody_takes_away_come_back_within_seconds)
+START_TEST(interfaces_that_somebody_takes_away_come_back_within_two_seconds)
 {
     static const char *const acts[] = {
         "ip link del swarm0",
@@ -149,11 +149,12 @@ START_TEST(interfaces_that_somebody_takes_away_come_back_within_seconds)
     for (size_t i = 0; i < ARRAY_SIZE(acts); i++) {
         shell(acts[i]);
         ck_assert_msg(!gets_out(&s), "%s breaks nothing", acts[i]);
-        lab_turn(&s.lab, 1600);
-        for (int k = 0; k < 5 && !gets_out(&s); k++) /* a busy machine needs longer */
-            lab_turn(&s.lab, 1000);
-        ck_assert_msg(is_published(&s) && gets_out(&s), "%s is not mended", acts[i]);
-        lab_turn(&s.lab, 1200); /* the look at our own mending would find the next */
+        lab_await_repair(&s.lab, 1010);
+        lab_await_repair(&s.lab, 1010); /* the look at our own mending would find the next */
+        /* The kernel opens a port late on a busy machine. Our loop stands still meanwhile. */
+        for (int tries = 1; !gets_out(&s); tries++)
+            ck_assert_msg(tries < 20, "%s is not mended", acts[i]);
+        ck_assert_msg(is_published(&s), "%s is not mended", acts[i]);
     }
     end(&s);
 }
@@ -161,4 +162,4 @@ END_TEST
 
 UNIT_MAIN("agent/network/bridge/bridge_mend", rules_that_somebody_flushes_come_back_at_once,
           a_connection_and_a_udp_client_outlive_a_flush, nothing_is_written_when_all_is_right,
-          interfaces_that_somebody_takes_away_come_back_within_seconds)
+          interfaces_that_somebody_takes_away_come_back_within_two_seconds)

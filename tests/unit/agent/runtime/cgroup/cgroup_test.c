@@ -48,6 +48,8 @@ START_TEST(a_group_is_made_and_removed_everywhere)
     ck_assert_int_eq(cgroup_open(cg, path, &fds, &e), 0);
     ck_assert_uint_eq(fds.tasks_count, cg->v1_count);
     /* Somebody in it keeps it from being removed; killing it helps. */
+    int joined[2];
+    ck_assert_int_eq(pipe2(joined, O_CLOEXEC), 0);
     pid_t pid = fork();
     if (pid == 0) {
         for (size_t i = 0; i < fds.tasks_count; i++)
@@ -55,14 +57,13 @@ START_TEST(a_group_is_made_and_removed_everywhere)
                 _exit(1);
         CLEANUP(freep) char *procs = cgroup_file(cg->v2, path, "cgroup.procs");
         int fd = open(procs, O_WRONLY | O_CLOEXEC);
-        _exit(write(fd, "0", 1) == 1 ? pause() : 1);
+        _exit(write(fd, "0", 1) == 1 && write(joined[1], "", 1) == 1 ? pause() : 1);
     }
+    close(joined[1]);
+    ck_assert_int_eq(read(joined[0], &(char){0}, 1), 1);
+    close(joined[0]);
     struct cgroup_stats st = {0};
-    for (int i = 0; i < 2000 && st.pids == 0; i++) {
-        usleep(1000);
-        ck_assert_int_eq(cgroup_stats(cg, path, &st, &e), 0);
-    }
-    usleep(20000);
+    ck_assert_int_eq(cgroup_stats(cg, path, &st, &e), 0);
     ck_assert_int_eq(cgroup_remove(cg, path, &e), ERR_PRECONDITION);
     ck_assert_int_eq(cgroup_kill(cg, path, &e), 0);
     int status;
