@@ -4,6 +4,7 @@ import re
 import threading
 import time
 from collections import Counter
+from datetime import datetime
 
 import pytest
 
@@ -241,12 +242,14 @@ def test_what_cannot_be_prepared_is_tried_again_at_the_pace_of_its_restart_polic
     spec = service_spec("missing", "10.77.0.250:5000/missing:v1", 1)
     spec["TaskTemplate"]["RestartPolicy"]["Delay"] = 2_000_000_000
     create(swarm, "h1", spec)
-    wait_until(lambda: any(t["Status"]["State"] == "rejected"
-                           for t in tasks_of(swarm, "h1", "missing", desired=None)), 20, "a rejected task")
-    time.sleep(9)
-    tries = len(tasks_of(swarm, "h1", "missing", desired=None))
-    # the first, one at once, then one per two seconds; none at all would be a task that was given up
-    assert 3 <= tries <= 8, tries
+
+    def three_rejections():
+        ends = sorted(datetime.fromisoformat(t["Status"]["Timestamp"]).timestamp()
+                      for t in tasks_of(swarm, "h1", "missing", desired=None) if t["Status"]["State"] == "rejected")
+        return len(ends) >= 3 and ends
+    ends = wait_until(three_rejections, 30)
+    # The second attempt is made at once. The third waits for the delay, unless the second itself took that long.
+    assert ends[2] - ends[0] > 1.99, ends
     assert swarm.api("h1").delete("/v1.47/services/missing").status == 200
 
 

@@ -15,6 +15,7 @@ import hostile_registry as hr  # noqa: E402
 from image_tools import (OCI_INDEX, OCI_MANIFEST, OCI_TAR, OCI_ZSTD, Image, Store,  # noqa: E402
                          digest, directory, tar, zstd)
 from lib.lab import Lab  # noqa: E402
+from lib.wait import wait_until  # noqa: E402
 
 QUICK = {"stall_ms": 1000, "backoff_ms": 10}
 
@@ -499,16 +500,13 @@ def docker_registry(tmp_path):
     config.write_text(f"version: 0.1\nlog: {{level: error}}\nstorage: {{filesystem: "
                       f"{{rootdirectory: {tmp_path}/registry}}}}\nhttp: {{addr: 127.0.0.1:{port}}}\n")
     process = subprocess.Popen(["docker-registry", "serve", config], stderr=subprocess.DEVNULL)
-    for _ in range(100):
-        try:
-            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
-                f"http://127.0.0.1:{port}/v2/")
-            break
-        except OSError:
-            time.sleep(0.05)
-    yield f"127.0.0.1:{port}"
-    process.terminate()
-    process.wait()
+    try:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        wait_until(lambda: opener.open(f"http://127.0.0.1:{port}/v2/", timeout=10), 60, "the registry answers")
+        yield f"127.0.0.1:{port}"
+    finally:
+        process.terminate()
+        process.wait()
 
 
 def test_a_real_registry_filled_by_skopeo(store, docker_registry, tmp_path):

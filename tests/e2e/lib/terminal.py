@@ -16,9 +16,9 @@ class Terminal:
     def __init__(self, argv, rows=33, cols=99):
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
-            time.sleep(0.2)  # until the window has its size
+            self.fd = pty.STDIN_FILENO
+            self.resize(rows, cols)  # before the program can ask
             os.execvp(argv[0], argv)
-        self.resize(rows, cols)
         self.said = ""
         self.decoder = codecs.getincrementaldecoder("utf-8")()  # a read may end inside a character
 

@@ -1,4 +1,5 @@
 """Somebody's firewall tool throws all rules of a host away, ours too, while the host is busy."""
+import contextlib
 import time
 
 import pytest
@@ -9,22 +10,38 @@ from lib.wait import wait_until
 CLIENT = "h3"  # no node of the swarm
 SERVE = "mkdir -p /tmp/w; echo hello >/tmp/w/index.html; exec httpd -f -p 80 -h /tmp/w"
 OUTSIDE = 9000
-HEALS_S = 4  # two seconds, and a stall of the machine; the periodic check takes 30
+# The periodic check takes 30 s. This leaves room for a stall of the machine: host_watch_test.c and bridge_mend_test.c
+# assert the documented times, on the loop's clock.
+HEALS_S = 4
 
-# Calls until its input ends; then how many calls were answered, and when the last began that was not.
+# Calls in a loop. Says "ready" after 25 answers, and is then told a moment. Ends after 25 more answers to calls that
+# began after that moment, or says how much later one began that was lost.
 LOAD = """
 import select, socket, sys, time
-answered, lost = 0, 0.0
-while not select.select([sys.stdin], [], [], 0.01)[0]:
-    began = time.monotonic()
+def answered():
     try:
         with socket.create_connection((sys.argv[1], int(sys.argv[2])), 3) as s:
             s.sendall(b"GET / HTTP/1.0\\r\\n\\r\\n")
-            assert b" 200 " in s.recv(1000)
-        answered += 1
-    except (OSError, AssertionError):
-        lost = began
-print(answered, lost)
+            return b" 200 " in s.recv(1000)
+    except OSError:
+        return False
+count, give_up = 0, time.monotonic() + 30
+while count < 25:
+    assert time.monotonic() < give_up, "no answers before the rules were touched"
+    count += answered()
+print("ready", flush=True)
+while not select.select([sys.stdin], [], [], 0.01)[0]:
+    answered()
+limit, count = float(input()), 0
+while count < 25:
+    late = time.monotonic() - limit
+    if not answered() and late > 0:
+        print(f"lost a call {late:.2f} s after the limit")
+        break
+    count += late > 0
+    time.sleep(0.01)
+else:
+    print("answered")
 """
 
 ACTS = {
@@ -72,17 +89,14 @@ def ways(lab):
 
 @pytest.mark.parametrize("act", ACTS)
 def test_all_answers_again_before_the_periodic_check(lab, ways, act):
-    calling = {what: lab.popen("exec", *command, stdin=-1, stdout=-1) for what, command in ways.items()}
-    time.sleep(2)
-    lab.exec("h1", "sh", "-c", ACTS[act])
-    broken = time.monotonic()
-    time.sleep(HEALS_S + 4)  # longer than a call's timeout, so that one begins after the limit
-    late = {}
-    for what, load in calling.items():
-        answered, lost = load.communicate("\n", 10)[0].split()
-        assert int(answered) > 50, (what, answered, lost)
-        print(f"{act}: {what}: {answered} calls answered, {max(0, float(lost) - broken):.2f} s")
-        if float(lost) > broken + HEALS_S:
-            late[what] = float(lost) - broken
-    assert not late
+    with contextlib.ExitStack() as stack:
+        calling = {what: stack.enter_context(lab.popen("exec", *command, stdin=-1, stdout=-1))
+                   for what, command in ways.items()}
+        for what, load in calling.items():
+            assert load.stdout.readline() == "ready\n", what
+        lab.exec("h1", "sh", "-c", ACTS[act])
+        limit = time.monotonic() + HEALS_S
+        for load in calling.values():
+            print(limit, file=load.stdin, flush=True)
+        assert {what: load.stdout.read() for what, load in calling.items()} == dict.fromkeys(ways, "answered\n")
     assert "No differences found" in lab.swarm("h1", "net", "verify").stdout
