@@ -156,8 +156,8 @@ static void mark_slots_of_ready_nodes(struct volumes *v, const Change *c)
     }
 }
 
-/* Adopts the slots of v->resume's service from its slot on. False: the pass is full. */
-static bool adopt_service(struct volumes *v, struct volume_edits *edits, const Change *c)
+/* Adopts the slots of v->resume's service from its slot on, until the pass is full. */
+static void adopt_service(struct volumes *v, struct volume_edits *edits, const Change *c)
 {
     const struct service *svc = store_service(v->store, v->resume.service);
     while (svc != NULL && !service_is_deleted(svc)) {
@@ -165,13 +165,12 @@ static bool adopt_service(struct volumes *v, struct volume_edits *edits, const C
         if (t == NULL)
             break;
         if (is_full(v, edits, c))
-            return false;
+            return;
         claims_adopt_slot(edits, svc, t->slot);
         v->resume.slot = t->slot;
     }
     (void)map_del(&v->slots, &(struct slot_key){v->resume.service, 0}, sizeof(struct slot_key));
     v->resume = (struct slot_key){0};
-    return true;
 }
 
 static void adopt_marked(struct volumes *v, struct volume_edits *edits, const Change *c)
@@ -180,15 +179,15 @@ static void adopt_marked(struct volumes *v, struct volume_edits *edits, const Ch
         map_done(&v->slots, NULL);
         v->resume = (struct slot_key){0};
     }
-    if (!id_is_none(v->resume.service) && !adopt_service(v, edits, c))
-        return;
+    if (!id_is_none(v->resume.service))
+        adopt_service(v, edits, c);
     const void *p;
     for (size_t it = 0; !is_full(v, edits, c) && map_next(&v->slots, &it, &p, NULL) != NULL;) {
         struct slot_key key;
         memcpy(&key, p, sizeof(key));
         if (key.slot == 0) {
             v->resume = key;
-            (void)adopt_service(v, edits, c);
+            adopt_service(v, edits, c);
             continue;
         }
         const struct service *svc = store_service(v->store, key.service);
