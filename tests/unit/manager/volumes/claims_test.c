@@ -268,9 +268,7 @@ START_TEST(a_removed_holder_is_waited_for_and_followed_when_its_host_joins_again
 {
     struct rig *r = with_database(database());
     struct host_volume data = *volume_host_find(host(r, "a"), "data");
-    Change *c = given_change(r->g);
-    change_remove_node(c, the_node(r->g, "a")->id);
-    given_update(r->g, c);
+    remove_node(r, "a");
     run_for(r, 1000);
     ck_assert_str_eq(nodes_of(r, "db"), "-");
     assert_contains(error_of(r, "db"), "node a, which holds volume data and was removed");
@@ -388,6 +386,33 @@ START_TEST(a_new_service_prefers_the_copy_with_files_to_empty_ones)
 }
 END_TEST
 
+START_TEST(a_record_goes_with_its_last_node_and_service)
+{
+    struct rig *r = with_database(database());
+    remove_node(r, "a");
+    run_for(r, 500);
+    ck_assert_ptr_nonnull(volume_record(r->g->store, "data"));
+    remove_service(r, "db");
+    run_for(r, 500);
+    ck_assert_ptr_null(volume_record(r->g->store, "data"));
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_released_claim_goes_with_its_service)
+{
+    struct rig *r = with_database(database());
+    deploy(r, with_volume(given_spec("db", 0), "data"));
+    volume_host_find(host(r, "a"), "data")->exists = false;
+    run_for(r, CLAIMS_MISSING_MS + 500);
+    ck_assert(volume_claim_of(volume_record(r->g->store, "data"), "db", 1)->is_released);
+    remove_service(r, "db");
+    run_for(r, 500);
+    ck_assert_ptr_null(volume_record(r->g->store, "data"));
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           updates_in_either_order_stay_on_the_node,
           so_do_restarts_and_scaling_to_zero_without_any_history,
@@ -406,4 +431,5 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           scaling_down_keeps_the_lowest_slots_also_while_they_wait,
           a_deleted_volume_binds_nothing_and_a_restored_one_takes_its_place,
           a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted,
-          a_new_service_prefers_the_copy_with_files_to_empty_ones)
+          a_new_service_prefers_the_copy_with_files_to_empty_ones,
+          a_record_goes_with_its_last_node_and_service, a_released_claim_goes_with_its_service)

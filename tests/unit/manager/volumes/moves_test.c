@@ -355,6 +355,51 @@ START_TEST(the_commit_waits_until_the_store_knows_that_the_task_has_ended)
 }
 END_TEST
 
+/* Node a is drained, and the move to b has just begun that step. */
+static struct rig *moving_in(VolumeMove__Step step)
+{
+    struct rig *r = with_database();
+    given_availability(r->g, "a", DRAIN);
+    given_wait(r->g, 50);
+    for (int i = 0; i < 12 && move_from(r, "a")->step != step; i++)
+        run_for(r, 50);
+    ck_assert_int_eq(move_from(r, "a")->step, step);
+    return r;
+}
+
+START_TEST(the_removal_of_its_source_ends_a_copy_but_not_a_commit)
+{
+    for (int is_commit = 0; is_commit <= 1; is_commit++) {
+        struct rig *r = moving_in(is_commit ? VOLUME_MOVE__STEP__COMMIT : VOLUME_MOVE__STEP__COPY);
+        struct id source = the_node(r->g, "a")->id;
+        host(r, "a")->is_reachable = false;
+        remove_node(r, "a");
+        given_wait(r->g, 50); /* the target has not reported the step as done */
+        ck_assert_int_eq(volume_move_from(volume_record(r->g->store, "data"), source) != NULL,
+                         is_commit);
+        run_for(r, 1000);
+        ck_assert_str_eq(nodes_of(r, "db"), is_commit ? "b" : "-");
+        ck_assert_uint_eq(r->hosts.origins, 1);
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(a_target_that_is_removed_at_any_step_is_replaced_at_once)
+{
+    static const VolumeMove__Step steps[] = {VOLUME_MOVE__STEP__COPY, VOLUME_MOVE__STEP__FINAL,
+                                             VOLUME_MOVE__STEP__COMMIT};
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        struct rig *r = moving_in(steps[i]);
+        remove_node(r, "b");
+        run_for(r, 1000);
+        ck_assert_str_eq(nodes_of(r, "db"), "c");
+        then_moved(r, "data", "a", "c");
+        rig_free(r);
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/moves", a_store_restored_from_before_a_move_follows_the_volume,
           the_task_runs_while_its_volume_is_copied_however_long_that_takes,
           a_change_of_constraints_moves_it_and_outlasts_the_update_s_deadline,
@@ -373,4 +418,6 @@ UNIT_MAIN("manager/volumes/moves", a_store_restored_from_before_a_move_follows_t
           the_task_is_not_stopped_while_another_container_uses_the_volume,
           a_volume_that_was_deleted_holds_up_no_drain,
           the_target_s_room_is_kept_while_the_volume_is_copied,
-          the_commit_waits_until_the_store_knows_that_the_task_has_ended)
+          the_commit_waits_until_the_store_knows_that_the_task_has_ended,
+          the_removal_of_its_source_ends_a_copy_but_not_a_commit,
+          a_target_that_is_removed_at_any_step_is_replaced_at_once)

@@ -257,6 +257,13 @@ static inline void remove_service(struct rig *r, const char *name)
     given_update(r->g, c);
 }
 
+static inline void remove_node(struct rig *r, const char *name)
+{
+    Change *c = given_change(r->g);
+    change_remove_node(c, the_node(r->g, name)->id);
+    given_update(r->g, c);
+}
+
 static inline void set_state(struct rig *r, const char *node, Node__State state)
 {
     given_node_state(r->g, node, state);
