@@ -1,5 +1,7 @@
 /* steps_test.c - canary and blue-green, the gate and the deadline; and, over seeds, what every
  * update keeps to whatever happens. */
+#include <stdio.h>
+
 #include "manager/store/rules/rollout.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"
@@ -538,6 +540,148 @@ START_TEST(a_step_waits_for_room_that_a_stopping_task_frees)
 }
 END_TEST
 
+static ServiceSpec *pausing(const char *image, uint64_t replicas)
+{
+    return spec_of(image, replicas, UPDATE_CONFIG__FAILURE_ACTION__PAUSE);
+}
+
+static void put_service(Service *take)
+{
+    Change *c = given_change(g);
+    change_put_service(c, take);
+    given_update(g, c);
+}
+
+static void resume(void)
+{
+    Service *o = service_copy(web());
+    rollout_resume(o, loop_wall_ns(g->loop));
+    put_service(o);
+}
+
+START_TEST(a_step_that_failed_has_no_share_until_it_is_resumed_and_reached_again)
+{
+    given_running(2);
+    given_update_service(g, with_step(pausing("new", 2), 100, 30, 0));
+    lead_for(g, 1000);
+    then(2, 2, 30);
+    given_report(g, one_of("new"), TASK_STATE__FAILED);
+    lead_for(g, 1000);
+    ck_assert_int_eq(rollout_state(web()), STATE(PAUSED));
+    then(2, 1, 0);
+    resume();
+    then(2, 1, 0);
+    lead_for(g, 1000);
+    then(2, 2, 30);
+    done();
+}
+END_TEST
+
+START_TEST(a_step_that_is_paused_by_hand_keeps_its_share)
+{
+    given_running(2);
+    given_update_service(g, with_step(pausing("new", 2), 100, 30, 0));
+    lead_for(g, 1000);
+    Service *o = service_copy(web());
+    rollout_pause(o, "ann");
+    put_service(o);
+    lead_for(g, 1000);
+    ck_assert_str_eq(web()->update_status->message, "update paused by ann");
+    then(2, 2, 30);
+    resume();
+    then(2, 2, 30);
+    done();
+}
+END_TEST
+
+START_TEST(each_revision_remembers_how_its_own_update_ended)
+{
+    given_running(1);
+    given_update_service(g, going_back("new", 1));
+    lead_for(g, 6000);
+    given_update_service(g, going_back("newer", 1));
+    given_update_service(g, going_back("newest", 1));
+    Revision *const *last = web()->revisions + web()->n_revisions - 3;
+    ck_assert_str_eq(last[0]->outcome, "update completed");
+    ck_assert_str_eq(last[1]->outcome, "superseded");
+    ck_assert_str_eq(last[2]->outcome, "");
+    done();
+}
+END_TEST
+
+/* A client that has read the service can still update it. */
+START_TEST(the_progress_of_an_update_leaves_the_service_s_version_alone)
+{
+    given_running(2);
+    given_update_service(g, with_step(going_back("new", 2), 50, 50, 1));
+    uint64_t version = web()->version;
+    lead_for(g, 8000);
+    ck_assert_int_eq(rollout_state(web()), STATE(COMPLETED));
+    ck_assert_uint_eq(web()->version, version);
+    done();
+}
+END_TEST
+
+static void then_paused_because(const char *words)
+{
+    ck_assert_int_eq(rollout_state(web()), STATE(PAUSED));
+    ck_assert_int_eq(web()->update_status->cause, UPDATE_STATUS__CAUSE__DEADLINE);
+    const char *message = web()->update_status->message;
+    ck_assert_msg(strstr(message, words) != NULL, "%s", message);
+    done();
+}
+
+START_TEST(the_deadline_names_the_task_that_is_late_or_has_failed)
+{
+    for (int has_failed = 0; has_failed <= 1; has_failed++) {
+        given_running(1);
+        ServiceSpec *spec = spec_of("new", 1, UPDATE_CONFIG__FAILURE_ACTION__CONTINUE);
+        given_update_service(g, watched_for(spec, 5));
+        given_wait(g, 50);
+        struct id task = task_in(g, "web", 1);
+        if (has_failed)
+            given_report(g, task, TASK_STATE__FAILED);
+        given_wait(g, 11000);
+        char words[96];
+        snprintf(words, sizeof(words), ", and task %s %s", id_text(task).s,
+                 has_failed ? "has failed" : "is assigned");
+        then_paused_because(words);
+    }
+}
+END_TEST
+
+START_TEST(the_deadline_names_a_gate_that_is_silent_or_cannot_decide)
+{
+    for (int is_silent = 0; is_silent <= 1; is_silent++) {
+        given_running(2);
+        given_update_service(g, with_gate(watched_for(pausing("new", 2), 5)));
+        lead_for(g, 1000);
+        if (!is_silent)
+            gate_says(UPDATE_STATUS__GATE__ASKED);
+        lead_for(g, 20000);
+        then_paused_because(is_silent ? ", and the gate does not respond"
+                                      : ", and the gate cannot decide: too many errors");
+    }
+}
+END_TEST
+
+START_TEST(the_grace_of_an_old_task_that_has_stopped_does_not_extend_the_deadline)
+{
+    given_running(1);
+    ServiceSpec *spec = pausing("new", 1);
+    spec->strategy->deadline_ns = 3 * SECOND_NS;
+    given_update_service(g, spec);
+    given_wait(g, 50);
+    agents_work(g); /* the new task is ready */
+    given_wait(g, 2000);
+    given_report(g, one_of("old"), TASK_STATE__SHUTDOWN);
+    given_wait(g, 2500);
+    ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
+    given_wait(g, 1000);
+    then_paused_because("is ready");
+}
+END_TEST
+
 /* ---- over seeds ---- */
 
 static uint64_t dice;
@@ -640,4 +784,11 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           an_old_task_s_stop_grace_is_not_held_against_the_update,
           a_step_without_room_fails_within_seconds_and_says_why,
           a_step_waits_for_room_that_a_stopping_task_frees,
+          a_step_that_failed_has_no_share_until_it_is_resumed_and_reached_again,
+          a_step_that_is_paused_by_hand_keeps_its_share,
+          each_revision_remembers_how_its_own_update_ended,
+          the_progress_of_an_update_leaves_the_service_s_version_alone,
+          the_deadline_names_the_task_that_is_late_or_has_failed,
+          the_deadline_names_a_gate_that_is_silent_or_cannot_decide,
+          the_grace_of_an_old_task_that_has_stopped_does_not_extend_the_deadline,
           every_update_ends_and_never_takes_more_away_than_its_parallelism)

@@ -336,6 +336,156 @@ START_TEST(slots_that_an_update_gives_up_leave_no_trace)
 }
 END_TEST
 
+static void leave_alone(struct given *g)
+{
+    (void)g;
+}
+
+START_TEST(an_update_is_rolled_back_to_a_network_that_still_exists)
+{
+    struct given *g = given_new();
+    ServiceSpec *spec = spec_of("one", 1, STOP_FIRST, ROLLBACK);
+    given_attached(spec, given_network(g, "net", "10.0.1.0/24"));
+    fail_an_update(g, spec, leave_alone);
+    ck_assert_str_eq(the_service(g, "web")->o->spec->task->container->image, "one");
+    given_free(g);
+}
+END_TEST
+
+static ServiceSpec *with_secret(struct given *g, ServiceSpec *spec)
+{
+    struct id id = id_new(g->loop);
+    Resource secret = RESOURCE__INIT;
+    FileReference file = FILE_REFERENCE__INIT;
+    secret.id = file.id = (ProtobufCBinaryData){ID_BYTES, id.b};
+    secret.name = file.name = file.target = (char *)"key";
+    secret.kind = RESOURCE__KIND__SECRET;
+    Change *c = given_change(g);
+    change_put_resource(c, message_copy(&secret.base));
+    given_update(g, c);
+    ContainerSpec *container = spec->task->container;
+    container->secrets = xcalloc(1, sizeof(FileReference *));
+    container->secrets[container->n_secrets++] = message_copy(&file.base);
+    return spec;
+}
+
+static void remove_its_secret(struct given *g)
+{
+    Change *c = given_change(g);
+    change_remove_resource(c, store_resource_named(g->store, RESOURCE__KIND__SECRET, "key")->id);
+    given_update(g, c);
+}
+
+START_TEST(neither_a_rollback_nor_a_restart_returns_to_a_spec_whose_secret_is_gone)
+{
+    struct given *g = given_new();
+    fail_an_update(g, with_secret(g, spec_of("one", 1, STOP_FIRST, ROLLBACK)), remove_its_secret);
+    then_paused(g, "it cannot be rolled back: resource");
+    struct leader l = leader_of(g);
+    lead_for(g, 6000);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__FAILED);
+    lead_for(g, 6000);
+    ck_assert_uint_eq(of_current_spec(g), 1);
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
+static ServiceSpec *never_restarted(ServiceSpec *spec)
+{
+    RestartPolicy policy = RESTART_POLICY__INIT;
+    policy.condition = RESTART_POLICY__CONDITION__NONE;
+    spec->task->restart = message_copy(&policy.base);
+    return spec;
+}
+
+START_TEST(an_exit_with_0_fails_an_update_only_if_the_task_is_restarted_for_it)
+{
+    for (int i = 0; i < 4; i++) {
+        bool restarts = i / 2 == 1, exits_with_0 = i % 2 == 1;
+        struct given *g = given_new();
+        given_node(g, "a");
+        given_service_of(g, spec_of("one", 1, STOP_FIRST, PAUSE));
+        struct leader l = leader_of(g);
+        lead_for(g, 200);
+        ServiceSpec *spec = spec_of("two", 1, STOP_FIRST, PAUSE);
+        given_update_service(g, restarts ? spec : never_restarted(spec));
+        lead_for(g, 1000);
+        given_report(g, task_in(g, "web", 1),
+                     exits_with_0 ? TASK_STATE__COMPLETE : TASK_STATE__FAILED);
+        lead_for(g, 6000);
+        ck_assert_int_eq(status_of(g), exits_with_0 && !restarts ? UPDATE_STATUS__STATE__COMPLETED
+                                                                 : UPDATE_STATUS__STATE__PAUSED);
+        leader_done(&l);
+        given_free(g);
+    }
+}
+END_TEST
+
+START_TEST(an_update_starts_a_slot_again_whose_task_was_not_restarted)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_service_of(g, never_restarted(spec_of("one", 1, STOP_FIRST, PAUSE)));
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__COMPLETE);
+    lead_for(g, 200);
+    ck_assert_uint_eq(the_service(g, "web")->tasks_running, 0);
+    given_update_service(g, never_restarted(spec_of("two", 1, STOP_FIRST, PAUSE)));
+    lead_for(g, 1000);
+    ck_assert_uint_eq(the_service(g, "web")->tasks_running, 1);
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
+START_TEST(an_update_is_monitored_until_its_health_check_could_have_failed_unless_that_is_off)
+{
+    for (int is_off = 0; is_off <= 1; is_off++) {
+        struct given *g = given_new();
+        given_node(g, "a");
+        given_service_of(g, spec_of("one", 1, STOP_FIRST, PAUSE));
+        struct leader l = leader_of(g);
+        lead_for(g, 200);
+        char *test = (char *)(is_off ? "NONE" : "CMD");
+        HealthConfig health = HEALTH_CONFIG__INIT;
+        health.test = &test;
+        health.n_test = 1;
+        ServiceSpec *spec = spec_of("two", 1, STOP_FIRST, PAUSE);
+        spec->task->container->health = message_copy(&health.base);
+        given_update_service(g, spec);
+        lead_for(g, 1000);
+        given_wait(g, is_off ? 3000 : 88000); /* of 5 s, or of three checks 30 s apart */
+        ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__UPDATING);
+        given_wait(g, 2000);
+        ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__COMPLETED);
+        leader_done(&l);
+        given_free(g);
+    }
+}
+END_TEST
+
+START_TEST(an_update_that_continues_does_not_wait_for_a_task_that_is_not_restarted)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_service_of(g, spec_of("one", 2, STOP_FIRST, PAUSE));
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    given_update_service(
+        g, never_restarted(spec_of("two", 2, STOP_FIRST, UPDATE_CONFIG__FAILURE_ACTION__CONTINUE)));
+    agents_work(g);
+    agents_work(g);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__FAILED);
+    lead_for(g, 6000);
+    ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__COMPLETED);
+    ck_assert_uint_eq(the_service(g, "web")->tasks_running, 1);
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/update",
           who_asks_for_a_rollback_loses_one_batch_only_to_a_version_that_dies_after_3_s,
           a_new_spec_rolls_out_one_at_a_time_and_never_stops_two,
@@ -348,4 +498,11 @@ UNIT_MAIN("manager/orchestrator/update",
           an_update_that_fails_rolls_back_where_asked_to,
           an_update_is_not_rolled_back_to_a_port_that_another_has_now,
           nor_to_a_network_that_is_gone, scaling_is_no_update,
-          slots_that_an_update_gives_up_leave_no_trace)
+          slots_that_an_update_gives_up_leave_no_trace,
+          an_update_is_rolled_back_to_a_network_that_still_exists,
+          neither_a_rollback_nor_a_restart_returns_to_a_spec_whose_secret_is_gone,
+
+          an_exit_with_0_fails_an_update_only_if_the_task_is_restarted_for_it,
+          an_update_starts_a_slot_again_whose_task_was_not_restarted,
+          an_update_is_monitored_until_its_health_check_could_have_failed_unless_that_is_off,
+          an_update_that_continues_does_not_wait_for_a_task_that_is_not_restarted)
