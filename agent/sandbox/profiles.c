@@ -39,10 +39,10 @@ static const char computing[] =
 static const char making_files[] =
     "openat openat2 mkdirat mknodat linkat symlinkat unlinkat fchown fchownat fchmod fchmodat "
     "utimensat fsetxattr fremovexattr flistxattr ftruncate pwrite64 getdents64 getcwd fchdir dup "
-    "fcntl readlinkat statx";
+    "fcntl readlinkat statx renameat2";
 
 /* qsort() calls sysinfo. */
-static const char reading_files[] = "fstatfs fgetxattr sysinfo renameat renameat2";
+static const char reading_files[] = "fstatfs fgetxattr sysinfo renameat";
 
 /* A resolver and a TLS library need many calls, and other ones with each C library. So the profiles
  * that use them list what they refuse. */

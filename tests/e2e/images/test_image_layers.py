@@ -77,6 +77,7 @@ CASES = [
     ("symlink to the canary", tar(symlink("s", "/../../../canary"), ("s", "dead")), {"s": "dead"}),
     ("file then directory", tar(("x", "1"), directory("x"), ("x/y", "2")), {"x/y": "2"}),
     ("directory then file", tar(directory("x"), ("x/y", "1"), ("x", "2")), {"x": "2"}),
+    ("deep directory then file", tar(("x/" + DEEP[:199], "1"), ("x", "2")), {"x": "2"}),
     ("file as a parent", tar(("x", "1"), ("x/y", "2")), {"x/y": "2"}),
     ("duplicates", tar(("x", "1"), ("x", "2"), ("x", "3")), {"x": "3"}),
     ("root as a file", tar(("./", "1")), None),
