@@ -58,6 +58,16 @@ static bool is_action(const json_t *word, uint32_t verdict)
     return false;
 }
 
+static bool has_name(const json_t *entry, const char *name)
+{
+    const json_t *names = json_get(entry, "names");
+    CLEANUP(json_decrefp) json_t *wanted = json_string(name);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (json_equal(json_array_get(names, i), wanted))
+            return true;
+    return json_equal(json_get(entry, "name"), wanted);
+}
+
 static bool has_no_condition(const json_t *entry)
 {
     return json_get(entry, "args") == NULL && json_get(entry, "includes") == NULL &&
@@ -74,10 +84,9 @@ static void check_call(const json_t *profile, const struct buf *filter, const ch
     bool is_given = false, may_be_default = true;
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
-        const char *first = json_string_value(json_array_get(json_get(entry, "names"), 0));
         CLEANUP(freep) char *text = json_text(entry);
         is_given |= strstr(text, name) != NULL && is_action(json_get(entry, "action"), verdict);
-        if (first != NULL && strcmp(first, name) == 0 && has_no_condition(entry) &&
+        if (has_name(entry, name) && has_no_condition(entry) &&
             !json_equal(json_get(entry, "action"), json_get(profile, "defaultAction")))
             may_be_default = false;
     }
