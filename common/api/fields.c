@@ -1,4 +1,5 @@
-/* fields.c - see fields.h. The tables follow docker's api/types.
+/* fields.c - see fields.h. The tables follow docker's api/types. A service's are in
+ * service_fields.def.
  *
  * A row without STORED, IGNORED or REFUSED promises that the field works. deploy/make-reference
  * reads this file: write one row a line. Each table below a heading is a section of the page. */
@@ -7,69 +8,19 @@
 #include "common/api/json_shape_table.h"
 
 #define WINDOWS_ONLY "it is a setting for Windows"
-#define IF_SELINUX                                                                                 \
-    "the tasks run only on nodes with SELinux labels, unless the type is an unconfined one"
-#define NO_KMEM     "kernel memory counts towards Memory"
-#define IF_KERNEL   "discarded with a warning where the kernel lacks it"
-#define IF_V1       "discarded with a warning on cgroups v2, as in Docker"
-#define NOT_UPDATED "an update cannot change it; create the container again"
-#define OF_ITS_TYPE "on another type of mount: refused for a container, a warning for a service"
-#define OWN_RAFT    "the managers choose their Raft settings themselves"
-#define FOR_BUILDS  "only image builds read it"
-#define FOR_CLIENTS "only clients read it"
-#define REPORTED    "the daemon reports it; a request cannot set it"
+#define NO_KMEM      "kernel memory counts towards Memory"
+#define IF_KERNEL    "discarded with a warning where the kernel lacks it"
+#define IF_V1        "discarded with a warning on cgroups v2, as in Docker"
+#define NOT_UPDATED  "an update cannot change it; create the container again"
+#define OWN_RAFT     "the managers choose their Raft settings themselves"
+#define FOR_BUILDS   "only image builds read it"
+#define FOR_CLIENTS  "only clients read it"
+#define REPORTED     "the daemon reports it; a request cannot set it"
 
 // clang-format off
 const struct shape driver_shape[] = {
     TEXT("Name"),
     LABELS("Options"),
-    {0}};
-const struct shape health_shape[] = {
-    TEXTS("Test"),
-    INT("Interval"),
-    INT("Timeout"),
-    INT("StartPeriod"),
-    INT("StartInterval"),
-    INT("Retries"),
-    {0}};
-static const struct shape ulimit[] = {
-    TEXT("Name", ALWAYS),
-    INT("Hard", ALWAYS),
-    INT("Soft", ALWAYS),
-    {0}};
-static const struct shape bind_options[] = {
-    TEXT("Propagation"),
-    BOOL("NonRecursive"),
-    BOOL("CreateMountpoint"),
-    BOOL("ReadOnlyNonRecursive"),
-    BOOL("ReadOnlyForceRecursive", WORKS("the default, on every supported kernel")),
-    {0}};
-static const struct shape volume_options[] = {
-    BOOL("NoCopy"),
-    LABELS("Labels"),
-    TEXT("Subpath"),
-    OBJECT("DriverConfig", driver_shape),
-    {0}};
-static const struct shape tmpfs_options[] = {
-    INT("SizeBytes"),
-    UINT32("Mode"),
-    WORD_LISTS("Options", WORKS("`exec` and `noexec`, as in Docker")),
-    {0}};
-static const struct shape image_options[] = {
-    TEXT("Subpath"),
-    {0}};
-static const struct shape mount[] = {
-    TEXT("Type", WORKS("`bind`, `volume`, `tmpfs` and `image`; another type is refused for a container, and keeps a service's tasks pending with a warning")),
-    TEXT("Source"),
-    TEXT("Target"),
-    BOOL("ReadOnly"),
-    TEXT("Consistency", STORED("it is a setting for macOS")),
-    TEXT("Relabel", WORKS("not in Docker; `shared`, `private` or `none`, for nodes with SELinux labels")),
-    OBJECT("BindOptions", bind_options, WORKS(OF_ITS_TYPE)),
-    OBJECT("VolumeOptions", volume_options, WORKS(OF_ITS_TYPE)),
-    OBJECT("TmpfsOptions", tmpfs_options, WORKS(OF_ITS_TYPE)),
-    OBJECT("ImageOptions", image_options, WORKS(OF_ITS_TYPE)),
-    OBJECT("ClusterOptions", NULL, STORED("it has no fields")),
     {0}};
 
 static const struct shape log_config[] = {
@@ -106,7 +57,7 @@ static const struct shape device_rate[] = {
     {0}};
 const struct shape host_config_shape[] = {
     TEXTS("Binds", ALWAYS),
-    OBJECTS("Mounts", mount),
+    OBJECTS("Mounts", mount_shape),
     LABELS("Tmpfs"),
     TEXT("VolumeDriver", ALWAYS, WORKS("also for the volumes in `Mounts` that name no driver")),
     TEXTS("VolumesFrom", ALWAYS),
@@ -164,7 +115,7 @@ const struct shape host_config_shape[] = {
     INT("KernelMemory", IGNORED(NO_KMEM)),
     INT("KernelMemoryTCP", IGNORED(NO_KMEM)),
     INT("PidsLimit", ALWAYS, EVEN_ZERO),
-    OBJECTS("Ulimits", ulimit, ALWAYS),
+    OBJECTS("Ulimits", ulimit_shape, ALWAYS),
     UINT16("BlkioWeight", ALWAYS, WORKS(IF_KERNEL)),
     OBJECTS("BlkioWeightDevice", device_weight, ALWAYS, WORKS(IF_KERNEL)),
     OBJECTS("BlkioDeviceReadBps", device_rate, ALWAYS, WORKS(IF_KERNEL)),
@@ -254,7 +205,7 @@ const struct shape container_update_shape[] = {
     INT("KernelMemory", IGNORED(NO_KMEM)),
     INT("KernelMemoryTCP", IGNORED(NO_KMEM)),
     INT("PidsLimit", EVEN_ZERO),
-    OBJECTS("Ulimits", ulimit, IGNORED(NOT_UPDATED)),
+    OBJECTS("Ulimits", ulimit_shape, IGNORED(NOT_UPDATED)),
     UINT16("BlkioWeight", WORKS(IF_KERNEL)),
     OBJECTS("BlkioWeightDevice", device_weight, IGNORED(NOT_UPDATED)),
     OBJECTS("BlkioDeviceReadBps", device_rate, IGNORED(NOT_UPDATED)),
@@ -317,201 +268,6 @@ const struct shape volume_shape[] = {
     TEXT("Driver"),
     LABELS("DriverOpts", WORKS("the local driver's option `size` is refused")),
     OBJECT("ClusterVolumeSpec", NULL, REFUSED("cluster (CSI) volumes are not supported: use a local volume or a volume plugin")),
-    {0}};
-
-static const struct shape file[] = {
-    TEXT("Name", EVEN_ZERO),
-    TEXT("UID", EVEN_ZERO),
-    TEXT("GID", EVEN_ZERO),
-    UINT32("Mode", EVEN_ZERO),
-    {0}};
-static const struct shape secret[] = {
-    OBJECT("File", file),
-    TEXT("SecretID", ALWAYS),
-    TEXT("SecretName", ALWAYS),
-    {0}};
-static const struct shape config[] = {
-    OBJECT("File", file),
-    OBJECT("Runtime", NULL, WORKS("the config is not mounted")),
-    TEXT("ConfigID", ALWAYS),
-    TEXT("ConfigName", ALWAYS),
-    {0}};
-static const struct shape dns[] = {
-    TEXTS("Nameservers"),
-    TEXTS("Search"),
-    TEXTS("Options"),
-    {0}};
-static const struct shape credential[] = {
-    TEXT("Config", ALWAYS),
-    TEXT("File", ALWAYS),
-    TEXT("Registry", ALWAYS),
-    {0}};
-static const struct shape selinux[] = {
-    BOOL("Disable", ALWAYS),
-    TEXT("User", ALWAYS, WORKS(IF_SELINUX)),
-    TEXT("Role", ALWAYS, WORKS(IF_SELINUX)),
-    TEXT("Type", ALWAYS, WORKS(IF_SELINUX)),
-    TEXT("Level", ALWAYS, WORKS(IF_SELINUX)),
-    {0}};
-static const struct shape seccomp[] = {
-    TEXT("Mode"),
-    BASE64("Profile", WORKS("causes a warning unless `Mode` is `custom`")),
-    {0}};
-static const struct shape apparmor[] = {
-    TEXT("Mode", WORKS("`default`, `disabled`, or `custom`, which is not in Docker")),
-    TEXT("Profile", WORKS("not in Docker; the name of a profile, for `Mode` `custom`")),
-    {0}};
-static const struct shape privileges[] = {
-    OBJECT("CredentialSpec", credential, ALWAYS, IGNORED(WINDOWS_ONLY)),
-    OBJECT("SELinuxContext", selinux, ALWAYS),
-    OBJECT("Seccomp", seccomp),
-    OBJECT("AppArmor", apparmor),
-    BOOL("NoNewPrivileges", ALWAYS),
-    {0}};
-static const struct shape container_spec[] = {
-    TEXT("Image"),
-    LABELS("Labels"),
-    TEXTS("Command"),
-    TEXTS("Args"),
-    TEXT("Hostname"),
-    TEXTS("Env"),
-    TEXT("Dir"),
-    TEXT("User"),
-    TEXTS("Groups"),
-    OBJECT("Privileges", privileges),
-    BOOL("Init", EVEN_ZERO),
-    TEXT("StopSignal"),
-    BOOL("TTY"),
-    BOOL("OpenStdin"),
-    BOOL("ReadOnly"),
-    OBJECTS("Mounts", mount),
-    INT("StopGracePeriod", EVEN_ZERO),
-    OBJECT("Healthcheck", health_shape),
-    TEXTS("Hosts"),
-    OBJECT("DNSConfig", dns),
-    OBJECTS("Secrets", secret),
-    OBJECTS("Configs", config),
-    TEXT("Isolation", IGNORED(WINDOWS_ONLY), EXCEPT("default")),
-    LABELS("Sysctls"),
-    TEXTS("CapabilityAdd"),
-    TEXTS("CapabilityDrop"),
-    OBJECTS("Ulimits", ulimit),
-    INT("OomScoreAdj"),
-    BOOL("Privileged", EVEN_ZERO, WORKS("not in Docker")),
-    TEXT("UsernsMode", EVEN_ZERO, WORKS("not in Docker")),
-    {0}};
-static const struct shape named_resource[] = {
-    TEXT("Kind"),
-    TEXT("Value"),
-    {0}};
-static const struct shape discrete_resource[] = {
-    TEXT("Kind"),
-    INT("Value"),
-    {0}};
-static const struct shape generic_resource[] = {
-    OBJECT("NamedResourceSpec", named_resource, WORKS("keeps the tasks pending, with a warning")),
-    OBJECT("DiscreteResourceSpec", discrete_resource),
-    {0}};
-static const struct shape limits[] = {
-    INT("NanoCPUs"),
-    INT("MemoryBytes"),
-    INT("Pids"),
-    OBJECTS("GenericResources", generic_resource, IGNORED("generic resources belong in Reservations")),
-    {0}};
-static const struct shape reservations[] = {
-    INT("NanoCPUs"),
-    INT("MemoryBytes"),
-    INT("Pids", IGNORED("a number of processes belongs in Limits")),
-    OBJECTS("GenericResources", generic_resource),
-    {0}};
-static const struct shape resources[] = {
-    OBJECT("Limits", limits),
-    OBJECT("Reservations", reservations),
-    INT("SwapBytes", EVEN_ZERO),
-    INT("MemorySwappiness", EVEN_ZERO, WORKS("only on nodes with cgroups v1, as in Docker")),
-    {0}};
-static const struct shape restart[] = {
-    TEXT("Condition"),
-    INT("Delay", EVEN_ZERO),
-    UINT("MaxAttempts", ALWAYS),
-    INT("Window", EVEN_ZERO),
-    {0}};
-static const struct shape spread[] = {
-    TEXT("SpreadDescriptor", EVEN_ZERO),
-    {0}};
-static const struct shape preference[] = {
-    OBJECT("Spread", spread),
-    {0}};
-static const struct shape platform[] = {
-    TEXT("Architecture"),
-    TEXT("OS"),
-    {0}};
-static const struct shape placement[] = {
-    TEXTS("Constraints", WORKS("an unknown node attribute is refused")),
-    OBJECTS("Preferences", preference),
-    UINT("MaxReplicas"),
-    OBJECTS("Platforms", platform),
-    {0}};
-static const struct shape attachment[] = {
-    TEXT("Target"),
-    TEXTS("Aliases", WORKS("an alias that is not a DNS name causes a warning")),
-    LABELS("DriverOpts", WORKS("`com.docker.network.endpoint.sysctls` and `.ifname`; as in Docker, other options are only stored")),
-    {0}};
-static const struct shape task[] = {
-    OBJECT("ContainerSpec", container_spec),
-    OBJECT("PluginSpec", NULL, REFUSED("plugin services are not supported")),
-    OBJECT("NetworkAttachmentSpec", NULL, REFUSED("network attachments are not supported")),
-    OBJECT("Resources", resources),
-    OBJECT("RestartPolicy", restart),
-    OBJECT("Placement", placement),
-    OBJECTS("Networks", attachment),
-    OBJECT("LogDriver", driver_shape, WORKS("an unsupported driver or option causes a warning")),
-    UINT("ForceUpdate", ALWAYS),
-    TEXT("Runtime", WORKS("a runtime other than `container` is refused")),
-    {0}};
-static const struct shape replicated[] = {
-    UINT("Replicas", EVEN_ZERO),
-    {0}};
-static const struct shape replicated_job[] = {
-    UINT("MaxConcurrent", EVEN_ZERO),
-    UINT("TotalCompletions", EVEN_ZERO),
-    {0}};
-static const struct shape mode[] = {
-    OBJECT("Replicated", replicated),
-    OBJECT("Global", NULL),
-    OBJECT("ReplicatedJob", replicated_job),
-    OBJECT("GlobalJob", NULL),
-    {0}};
-static const struct shape update[] = {
-    UINT("Parallelism", ALWAYS),
-    INT("Delay"),
-    TEXT("FailureAction"),
-    INT("Monitor"),
-    FLOAT32("MaxFailureRatio", ALWAYS),
-    TEXT("Order"),
-    {0}};
-static const struct shape port[] = {
-    TEXT("Name", STORED(FOR_CLIENTS)),
-    TEXT("Protocol"),
-    UINT32("TargetPort"),
-    UINT32("PublishedPort"),
-    TEXT("PublishMode"),
-    {0}};
-static const struct shape endpoint_spec[] = {
-    TEXT("Mode"),
-    OBJECTS("Ports", port),
-    {0}};
-
-/* ---- Service: POST /services/create, POST /services/{name}/update ---- */
-const struct shape service_shape[] = {
-    TEXT("Name"),
-    LABELS("Labels"),
-    OBJECT("TaskTemplate", task),
-    OBJECT("Mode", mode),
-    OBJECT("UpdateConfig", update),
-    OBJECT("RollbackConfig", update),
-    OBJECTS("Networks", attachment, WORKS("as in Docker, only without `TaskTemplate.Networks`")),
-    OBJECT("EndpointSpec", endpoint_spec),
     {0}};
 
 static const struct shape orchestration[] = {

@@ -8,6 +8,8 @@
 extern const struct shape container_shape[]; /* create, commit */
 extern const struct shape host_config_shape[];
 extern const struct shape health_shape[];
+extern const struct shape mount_shape[];
+extern const struct shape ulimit_shape[];
 extern const struct shape container_update_shape[];
 extern const struct shape network_shape[];
 extern const struct shape subnet_shape[]; /* one of its IPAM.Config */

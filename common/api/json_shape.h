@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/err.h"
 
@@ -46,7 +47,9 @@ struct shape {
     const struct shape *inner; /* of a SHAPE_OBJECT; NULL: any members will do */
     bool is_always_shown;      /* Docker returns it also when it is zero or was not sent */
     bool zero_is_a_value;      /* which differs from leaving it out */
+    uint8_t since_minor;       /* the first API version that has it; 0: all */
     enum field_effect effect;
+    const char *fallback; /* the word that Docker returns when none was sent; or NULL */
     const char *note; /* why it is ignored or refused; for the others, a remark in the reference */
     const char *except; /* the values that are neither, with spaces between them; or NULL */
 };
@@ -70,11 +73,13 @@ json_t *json_parse_request_up_to(const char *text, size_t len, size_t values_max
  * shape does not know are kept: an update is a read-modify-write of a whole spec by the client. */
 json_t *shape_normalise(const json_t *j, const struct shape *shape);
 
-/* These three change a normalised object in place, at every depth. The first removes the zero
- * values that Docker leaves out, and the second adds those that it always shows. */
+/* These change a normalised object in place, at every depth. The first removes the zero values that
+ * Docker leaves out, and the second adds the zeros and default words that it always shows. */
 void shape_omit_zeros(json_t *j, const struct shape *shape);
 void shape_fill_zeros(json_t *j, const struct shape *shape);
 void shape_drop_unknown(json_t *j, const struct shape *shape);
+/* Drops what a client of API 1.`minor` cannot mean (moby's adjustForAPIVersion). */
+void shape_drop_newer(json_t *j, const struct shape *shape, unsigned minor);
 
 /* NULL, null, false, 0, "", [] or {}. */
 bool shape_is_zero(const json_t *v);

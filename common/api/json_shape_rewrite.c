@@ -120,6 +120,8 @@ static void fill_in(json_t *object, const struct shape *shape, void *arg)
         json_t *v = json_object_get(object, s->key);
         if (v != NULL)
             shape_each_object(v, s, fill_in, arg);
+        else if (s->fallback != NULL)
+            json_object_set_new(object, s->key, json_string(s->fallback));
         else if (s->is_always_shown)
             json_object_set_new(object, s->key, zero_of(s));
     }
@@ -148,4 +150,18 @@ static void drop_unknown_in(json_t *object, const struct shape *shape, void *arg
 void shape_drop_unknown(json_t *j, const struct shape *shape)
 {
     drop_unknown_in(j, shape, NULL);
+}
+
+static void drop_newer_in(json_t *object, const struct shape *shape, void *minor)
+{
+    for (const struct shape *s = shape; s->key != NULL; s++) {
+        if (s->since_minor > *(unsigned *)minor)
+            json_object_del(object, s->key);
+        shape_each_object(json_object_get(object, s->key), s, drop_newer_in, minor);
+    }
+}
+
+void shape_drop_newer(json_t *j, const struct shape *shape, unsigned minor)
+{
+    drop_newer_in(j, shape, &minor);
 }

@@ -9,6 +9,7 @@
 #include "common/text/path.h"
 #include "proto/spec/lsm.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/spec_fields.h"
 #include "proto/spec/userns.h"
 
 static const char *const default_capabilities[] = {
@@ -61,10 +62,9 @@ char *risk_capability(const char *name)
     return upper;
 }
 
-static void find_privileges(struct risks *all, const ContainerSpec *c)
+static void find_privileges(struct risks *all, const struct risk_subject *s)
 {
-    if (c->privileged)
-        add(all, RISK_PRIVILEGED, "", "privileged mode");
+    const ContainerSpec *c = s->task->container;
     for (size_t i = 0; i < c->n_cap_add; i++) {
         CLEANUP(freep) char *name = risk_capability(c->cap_add[i]);
         if (!strv_has(default_capabilities, name))
@@ -79,8 +79,9 @@ static void find_privileges(struct risks *all, const ContainerSpec *c)
         add(all, RISK_OOM_SCORE, "oom-score", "a negative oom score adjustment");
 }
 
-static void find_profiles(struct risks *all, const ContainerSpec *c)
+static void find_profiles(struct risks *all, const struct risk_subject *s)
 {
+    const ContainerSpec *c = s->task->container;
     const SELinuxOptions *label = c->selinux;
     if (strcmp(c->seccomp, "unconfined") == 0)
         add(all, RISK_NO_SECCOMP, "", "seccomp=unconfined");
@@ -100,8 +101,9 @@ static void find_profiles(struct risks *all, const ContainerSpec *c)
 }
 
 /* Only a profile or a type counts without which no node runs the container. */
-static void find_chosen_profile(struct risks *all, const ContainerSpec *c)
+static void find_chosen_profile(struct risks *all, const struct risk_subject *s)
 {
+    const ContainerSpec *c = s->task->container;
     const char *profile = lsm_required_profile(c);
     bool has_type = lsm_requires_selinux(c) && c->selinux->type[0] != '\0';
     if (profile == NULL && !has_type) {
@@ -209,8 +211,9 @@ bool risk_bind_is_read_only(const Mount *m)
     return m->read_only && !m->read_only_non_recursive && strstr(m->propagation, "shared") == NULL;
 }
 
-static void find_mounts(struct risks *all, const ContainerSpec *c)
+static void find_mounts(struct risks *all, const struct risk_subject *s)
 {
+    const ContainerSpec *c = s->task->container;
     for (size_t i = 0; i < c->n_mounts; i++) {
         const Mount *m = c->mounts[i];
         CLEANUP(freep) char *plugin = mount_plugin_name(m->driver);
@@ -224,8 +227,18 @@ static void find_mounts(struct risks *all, const ContainerSpec *c)
 
 /* ---- namespaces and users ---- */
 
-static void find_standalone(struct risks *all, const Standalone *o)
+static void find_host_network(struct risks *all, const struct risk_subject *s)
 {
+    for (size_t i = 0; i < s->task->n_networks; i++)
+        if (strcmp(s->task->networks[i]->target, "host") == 0)
+            add(all, RISK_HOST_NETWORK, "network", "the host's network");
+}
+
+static void find_standalone(struct risks *all, const struct risk_subject *s)
+{
+    const Standalone *o = s->standalone;
+    if (o == NULL)
+        return;
     if (o->has_host_pids)
         add(all, RISK_HOST_PIDS, "pid", "the host's PID namespace");
     if (o->has_host_ipc)
@@ -268,8 +281,9 @@ static void find_user(struct risks *all, const struct risk_subject *s)
             user[0] == '\0' ? ", from its image" : "");
 }
 
-static void find_limits(struct risks *all, const TaskSpec *t)
+static void find_limits(struct risks *all, const struct risk_subject *s)
 {
+    const TaskSpec *t = s->task;
     static const Resources none = RESOURCES__INIT;
     const Resources *limits = t->limits != NULL ? t->limits : &none;
     const ContainerSpec *c = t->container;
@@ -285,19 +299,30 @@ static void find_limits(struct risks *all, const TaskSpec *t)
         add(all, RISK_NEW_PRIVILEGES, "", "no-new-privileges unset");
 }
 
+/* ---- all of them ---- */
+
+/* In the order in which messages list the risks. */
+// clang-format off
+#define JUDGES(X) \
+    X(find_privileges) X(find_profiles) X(find_mounts) X(find_host_network) X(find_standalone) \
+    X(find_host_ids) X(find_user) X(find_limits) X(find_chosen_profile)
+#define NUMBER(function) JUDGE_##function,
+#define CALL(function)   function(all, s);
+enum { JUDGES(NUMBER) };
+
+/* A row of the table compiles only if risks_find() calls the function that its JUDGED names. */
+#define FOR_JUDGE(function)     _Static_assert(JUDGE_##function >= 0, "");
+#define MEMBER_ROW(member, ...) __VA_ARGS__
+#include "common/api/service_fields.def"
+// clang-format on
+
+static void on_field_set(const struct spec_field *f, void *all)
+{
+    add(all, f->risk, "", "%s", f->risk_text);
+}
+
 void risks_find(struct risks *all, const struct risk_subject *s)
 {
-    const TaskSpec *t = s->task;
-    find_privileges(all, t->container);
-    find_profiles(all, t->container);
-    find_mounts(all, t->container);
-    for (size_t i = 0; i < t->n_networks; i++)
-        if (strcmp(t->networks[i]->target, "host") == 0)
-            add(all, RISK_HOST_NETWORK, "network", "the host's network");
-    if (s->standalone != NULL)
-        find_standalone(all, s->standalone);
-    find_host_ids(all, s);
-    find_user(all, s);
-    find_limits(all, t);
-    find_chosen_profile(all, t->container);
+    spec_fields_each_risk(s->task, on_field_set, all);
+    JUDGES(CALL)
 }

@@ -1,8 +1,8 @@
 /* risks.h - everything by which a container is less confined than it could be.
  *
  * The admission policies (rules.h), the limits of the role deploy (manager/api/spec/confine.h) and
- * `swarm doctor --security` all judge this one list. A new field of a spec that gives access to the
- * host must be named in risks.c. Pure. */
+ * `swarm doctor --security` all judge this one list. Each field of a spec names its risk in
+ * common/api/service_fields.def. Pure. */
 #ifndef PROTO_ADMISSION_RISKS_H
 #define PROTO_ADMISSION_RISKS_H
 

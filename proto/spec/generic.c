@@ -19,11 +19,6 @@ static GenericResource *add(Resources *to)
     return to->generic[to->n_generic++] = SPEC_HEAP(GenericResource, generic_resource);
 }
 
-static int refuse_so_many(struct err *e)
-{
-    return err_set(e, ERR_INVALID, "more than %d generic resources", GENERIC_KINDS_MAX);
-}
-
 /* Returns 1, for generic_add_text(). */
 static int leave_out(const char *why, struct err *e)
 {
@@ -73,40 +68,6 @@ int generic_add_text(Resources *to, const char *text, struct err *e)
     return generic_check(to, e);
 }
 
-static int read_one(const json_t *j, GenericResource *g, struct err *e)
-{
-    json_t *counted = NULL, *named = NULL;
-    if (json_get_object(j, "DiscreteResourceSpec", &counted, e) < 0 ||
-        json_get_object(j, "NamedResourceSpec", &named, e) < 0 ||
-        spec_text(counted != NULL ? counted : named, "Kind", &g->kind, e) < 0)
-        return e->code;
-    if ((counted == NULL) == (named == NULL))
-        return err_set(
-            e, ERR_INVALID,
-            "a generic resource must have a DiscreteResourceSpec or a NamedResourceSpec");
-    if (counted != NULL)
-        return json_get_int64(counted, "Value", &g->count, e);
-    g->count = 1;
-    if (spec_text(named, "Value", &g->name, e) < 0)
-        return e->code;
-    return g->name[0] != '\0'
-               ? 0
-               : err_set(e, ERR_INVALID, "generic resource %.100s: its name is missing", g->kind);
-}
-
-int generic_read(const json_t *j, Resources *to, struct err *e)
-{
-    json_t *list = NULL;
-    if (json_get_array(j, "GenericResources", &list, e) < 0)
-        return e->code;
-    if (json_array_size(list) > GENERIC_KINDS_MAX)
-        return refuse_so_many(e);
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (read_one(json_array_get(list, i), add(to), e) < 0)
-            return e->code;
-    return generic_check(to, e);
-}
-
 static bool is_kind(const char *kind)
 {
     size_t n = 0;
@@ -118,7 +79,7 @@ static bool is_kind(const char *kind)
 int generic_check(const Resources *r, struct err *e)
 {
     if (r->n_generic > GENERIC_KINDS_MAX)
-        return refuse_so_many(e);
+        return err_set(e, ERR_INVALID, "more than %d generic resources", GENERIC_KINDS_MAX);
     for (size_t i = 0; i < r->n_generic; i++) {
         const GenericResource *g = r->generic[i];
         if (!is_kind(g->kind))

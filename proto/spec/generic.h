@@ -23,11 +23,9 @@
 
 /* Adds "licence=2" or "gpu=A" to `to`, on the heap. 1: it was left out, and `e` says why. */
 int generic_add_text(Resources *to, const char *text, struct err *e);
-/* Adds the member GenericResources of `j`; as spec_json.h reads. */
-int generic_read(const json_t *j, Resources *to, struct err *e);
 /* ERR_INVALID: too many, a count out of range, a kind twice or unfit for a variable's name. */
 int generic_check(const Resources *r, struct err *e);
-/* Frees what the two above have added. */
+/* Frees what generic_add_text() has added. */
 void generic_clear(Resources *r);
 
 /* Docker's GenericResources; NULL if there are none, or `r` is NULL. */

@@ -60,18 +60,6 @@ int spec_values(const json_t *j, const char *key, size_t *n, KeyValue ***field, 
     return 0;
 }
 
-int spec_duration(const json_t *j, const char *key, int64_t *field, const char *what, struct err *e)
-{
-    int64_t v = *field;
-    int rv = json_get_int64(j, key, &v, e);
-    if (rv < 0)
-        return rv;
-    if (v < 0)
-        return err_set(e, ERR_INVALID, "%s cannot be negative", what);
-    *field = v;
-    return 0;
-}
-
 int spec_word(const json_t *j, const char *key, const char *const *words, const char *what,
               int *ret, struct err *e)
 {

@@ -16,6 +16,9 @@
 #define SPEC_MEMORY_BYTES_MIN (INT64_C(4) << 20)
 #define SPEC_NANO_CPUS_MIN    INT64_C(1000000)
 #define SPEC_SWAPPINESS_UNSET (-1)
+#define SPEC_REPLICAS_MAX     UINT64_C(1000000)
+#define SPEC_NAME_CHARS_MAX   63
+#define SPEC_NETWORKS_MAX     (TASK_NETWORKS_MAX - 1) /* the ingress network may join them */
 
 /* A new, empty message. */
 #define SPEC_HEAP(type, prefix)                                                                    \
@@ -28,9 +31,6 @@ int spec_text(const json_t *j, const char *key, char **field, struct err *e);
 int spec_texts(const json_t *j, const char *key, size_t *n, char ***field, struct err *e);
 /* {"a":"1"} sorted by key. */
 int spec_values(const json_t *j, const char *key, size_t *n, KeyValue ***field, struct err *e);
-/* A duration in nanoseconds that must not be negative; `what` says in words which one. */
-int spec_duration(const json_t *j, const char *key, int64_t *field, const char *what,
-                  struct err *e);
 /* The index of the word, in any case, in `words` (NULL at the end); `ret` unchanged if it is absent
  * or "". */
 int spec_word(const json_t *j, const char *key, const char *const *words, const char *what,
@@ -38,19 +38,16 @@ int spec_word(const json_t *j, const char *key, const char *const *words, const 
 /* Docker's port lists, also of other objects. */
 extern const char *const spec_protocols[4]; /* by PortConfig.Protocol; NULL at the end */
 
-/* ---- members of `j` by their names: Healthcheck; Mounts; Ulimits; MemorySwappiness; Privileged
- * and UsernsMode */
-
-int spec_read_health(const json_t *j, ContainerSpec *o, struct err *e);
-int spec_read_mounts(const json_t *j, ContainerSpec *o, struct err *e);
-int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e);
+/* The members MemorySwappiness of `j`; and Privileged and UsernsMode, into a ContainerSpec. */
 int spec_read_swappiness(const json_t *j, ContainerSpec *o, struct err *e);
-int spec_read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e);
+int spec_read_user_namespace(const json_t *j, void *message, struct err *e);
 
 /* The key of options that a mount's JSON sets for another type than `type`; NULL: there are none.
  */
 const char *spec_misplaced_mount_options(const json_t *mount, Mount__Type type);
 
+/* A DNS name component of at most 63 characters. */
+int spec_check_name(const char *name, struct err *e);
 int spec_check_container(const ContainerSpec *o, struct err *e); /* environment, capabilities */
 int spec_check_resources(const Resources *o, struct err *e);
 

@@ -5,107 +5,34 @@
 #include "common/json.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/spec_irregular.h"
 #include "proto/spec/spec_json.h"
 
-#define HEALTH_NS_MIN  INT64_C(1000000) /* 1 ms */
 #define SWAPPINESS_MAX 100
 
-static int read_health_duration(const json_t *j, const char *key, int64_t *field, struct err *e)
-{
-    int rv = json_get_int64(j, key, field, e);
-    if (rv == 0 && *field != 0 && *field < HEALTH_NS_MIN)
-        return err_set(e, ERR_INVALID, "ContainerSpec: %s in HealthConfig cannot be less than 1ms",
-                       key);
-    return rv;
-}
-
-static int read_health(const json_t *j, HealthConfig *o, struct err *e)
-{
-    uint64_t retries = 0;
-    if (spec_texts(j, "Test", &o->n_test, &o->test, e) < 0 ||
-        read_health_duration(j, "Interval", &o->interval_ns, e) < 0 ||
-        read_health_duration(j, "Timeout", &o->timeout_ns, e) < 0 ||
-        read_health_duration(j, "StartPeriod", &o->start_period_ns, e) < 0 ||
-        read_health_duration(j, "StartInterval", &o->start_interval_ns, e) < 0)
-        return e->code;
-    if (json_get_uint64(j, "Retries", &retries, NULL) < 0 || retries > UINT32_MAX)
-        return err_set(e, ERR_INVALID, "ContainerSpec: Retries in HealthConfig cannot be negative");
-    o->retries = (uint32_t)retries;
-    return 0;
-}
-
-int spec_read_health(const json_t *j, ContainerSpec *o, struct err *e)
-{
-    json_t *health = NULL;
-    int rv = json_get_object(j, "Healthcheck", &health, e);
-    if (rv < 0 || health == NULL)
-        return rv;
-    o->health = SPEC_HEAP(HealthConfig, health_config);
-    return read_health(health, o->health, e);
-}
-
-static int read_bind_options(const json_t *j, Mount *o, struct err *e)
+int spec_check_bind(const json_t *j, void *message, struct err *e)
 {
     static const char *const known[] = {"rprivate", "private", "rshared", "shared",
                                         "rslave",   "slave",   NULL};
-    json_t *opt = NULL;
-    int propagation = 0;
-    bool non_recursive = false, create = false, only_top = false, whole_tree = false;
-    if (json_get_object(j, "BindOptions", &opt, e) < 0 || opt == NULL)
+    const Mount *o = message;
+    if (spec_word(j, "Propagation", known, "invalid MountPropagation", &(int){0}, e) < 0)
         return e->code;
-    if (spec_word(opt, "Propagation", known, "invalid MountPropagation", &propagation, e) < 0 ||
-        spec_text(opt, "Propagation", &o->propagation, e) < 0 ||
-        json_get_bool(opt, "NonRecursive", &non_recursive, e) < 0 ||
-        json_get_bool(opt, "CreateMountpoint", &create, e) < 0 ||
-        json_get_bool(opt, "ReadOnlyNonRecursive", &only_top, e) < 0 ||
-        json_get_bool(opt, "ReadOnlyForceRecursive", &whole_tree, e) < 0)
-        return e->code;
-    if (only_top && whole_tree)
+    if (o->read_only_non_recursive && json_is_true(json_get(j, "ReadOnlyForceRecursive")))
         return err_set(e, ERR_INVALID,
                        "mount options conflict at %.200s: set only one of ReadOnlyNonRecursive and "
                        "ReadOnlyForceRecursive",
                        o->target);
-    o->read_only_non_recursive = only_top;
-    o->non_recursive = non_recursive;
-    o->create_source = create;
     return 0;
 }
 
-static int read_volume_options(const json_t *j, Mount *o, struct err *e)
+int spec_read_tmpfs_options(const json_t *j, void *message, struct err *e)
 {
-    json_t *opt = NULL, *driver = NULL;
-    bool no_copy = false;
-    if (json_get_object(j, "VolumeOptions", &opt, e) < 0 || opt == NULL)
-        return e->code;
-    if (json_get_bool(opt, "NoCopy", &no_copy, e) < 0 ||
-        spec_text(opt, "Subpath", &o->subpath, e) < 0 ||
-        spec_values(opt, "Labels", &o->n_labels, &o->labels, e) < 0 ||
-        json_get_object(opt, "DriverConfig", &driver, e) < 0)
-        return e->code;
-    o->no_copy = no_copy;
-    if (driver == NULL)
-        return 0;
-    if (spec_text(driver, "Name", &o->driver, e) < 0 ||
-        spec_values(driver, "Options", &o->n_driver_options, &o->driver_options, e) < 0)
-        return e->code;
-    return 0;
-}
-
-static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
-{
-    json_t *opt = NULL;
-    uint64_t mode = 0;
-    if (json_get_object(j, "TmpfsOptions", &opt, e) < 0 || opt == NULL)
-        return e->code;
-    if (json_get_int64(opt, "SizeBytes", &o->tmpfs_size_bytes, e) < 0 ||
-        json_get_uint64(opt, "Mode", &mode, e) < 0)
-        return e->code;
-    if (o->tmpfs_size_bytes < 0 || mode > 07777)
+    Mount *o = message;
+    if (o->tmpfs_size_bytes < 0 || o->tmpfs_mode > 07777)
         return err_set(e, ERR_INVALID, "invalid tmpfs options for mount target %s", o->target);
-    o->tmpfs_mode = (uint32_t)mode;
     json_t *options = NULL, *option; /* [["noexec"], ...] */
     size_t i;
-    if (json_get_array(opt, "Options", &options, e) < 0)
+    if (json_get_array(j, "Options", &options, e) < 0)
         return e->code;
     json_array_foreach(options, i, option) {
         const char *word = json_string_value(json_array_get(option, 0));
@@ -121,6 +48,13 @@ static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
         o->tmpfs_options[o->n_tmpfs_options++] = xstrdup("exec");
     }
     return 0;
+}
+
+void spec_write_tmpfs_options(const void *message, json_t *j)
+{
+    const Mount *m = message;
+    if (m->no_exec || m->n_tmpfs_options > 0) /* a service's only option is exec */
+        json_object_set_new(j, "Options", json_pack("[[s]]", m->no_exec ? "noexec" : "exec"));
 }
 
 /* By its words alone: where its links lead only the host that has the volume can see. */
@@ -184,8 +118,9 @@ static int check_mount(const Mount *o, struct err *e)
     return o->subpath[0] != '\0' ? check_subpath(o, e) : 0;
 }
 
-static int read_relabel(const json_t *j, Mount *o, struct err *e)
+int spec_read_relabel(const json_t *j, void *message, struct err *e)
 {
+    Mount *o = message;
     static const char *const words[] = {"none", "shared", "private", NULL};
     int relabel = MOUNT__RELABEL__UNSET;
     if (spec_word(j, "Relabel", words, "invalid Relabel", &relabel, e) < 0)
@@ -198,22 +133,38 @@ static int read_relabel(const json_t *j, Mount *o, struct err *e)
                    o->target);
 }
 
-static int read_mount(const json_t *j, Mount *o, struct err *e)
+void spec_write_relabel(const void *message, json_t *j)
+{
+    const Mount *m = message;
+    const char *word = m->relabel == MOUNT__RELABEL__SHARED ? "shared" : "private";
+    if (m->relabel != MOUNT__RELABEL__UNSET)
+        json_object_set_new(j, "Relabel", json_string(word));
+}
+
+int spec_read_mount_type(const json_t *j, void *message, struct err *e)
 {
     int type = MOUNT__TYPE__VOLUME;
-    bool read_only = false;
-    if (spec_word(j, "Type", mount_types, "invalid MountType", &type, e) < 0)
-        return e->code;
-    o->type = (Mount__Type)type;
-    if (spec_text(j, "Source", &o->source, e) < 0 || spec_text(j, "Target", &o->target, e) < 0 ||
-        json_get_bool(j, "ReadOnly", &read_only, e) < 0 || read_bind_options(j, o, e) < 0 ||
-        read_volume_options(j, o, e) < 0 || read_tmpfs_options(j, o, e) < 0 ||
-        read_relabel(j, o, e) < 0)
-        return e->code;
-    o->read_only = read_only;
+    int rv = spec_word(j, "Type", mount_types, "invalid MountType", &type, e);
+    ((Mount *)message)->type = (Mount__Type)type;
+    return rv;
+}
+
+int spec_finish_mount(const json_t *j, void *message, struct err *e)
+{
+    Mount *o = message;
     if (check_mount(o, e) < 0)
         return e->code;
     return o->type == MOUNT__TYPE__IMAGE ? read_image_options(j, o, e) : 0;
+}
+
+/* A volume and an image keep their subpath in the same member. */
+void spec_write_image_options(const void *message, json_t *j)
+{
+    const Mount *m = message;
+    if (m->type != MOUNT__TYPE__IMAGE || m->subpath[0] == '\0')
+        return;
+    json_object_del(j, "VolumeOptions");
+    json_object_set_new(j, "ImageOptions", json_pack("{ss}", "Subpath", m->subpath));
 }
 
 const char *spec_misplaced_mount_options(const json_t *mount, Mount__Type type)
@@ -232,39 +183,15 @@ const char *spec_misplaced_mount_options(const json_t *mount, Mount__Type type)
     return NULL;
 }
 
-int spec_read_mounts(const json_t *j, ContainerSpec *o, struct err *e)
+int spec_check_mounts(const json_t *j, void *message, struct err *e)
 {
-    json_t *list = NULL;
-    int rv = json_get_array(j, "Mounts", &list, e);
-    if (rv < 0 || json_array_size(list) == 0)
-        return rv;
-    o->mounts = xcalloc(json_array_size(list), sizeof(*o->mounts));
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        Mount *m = o->mounts[o->n_mounts++] = SPEC_HEAP(Mount, mount);
-        if (read_mount(json_array_get(list, i), m, e) < 0)
-            return e->code;
+    const ContainerSpec *o = message;
+    (void)j;
+    for (size_t i = 0; i < o->n_mounts; i++)
         for (size_t k = 0; k < i; k++)
-            if (strcmp(o->mounts[k]->target, m->target) == 0)
+            if (strcmp(o->mounts[k]->target, o->mounts[i]->target) == 0)
                 return err_set(e, ERR_INVALID, "ContainerSpec: duplicate mount point: %s",
-                               m->target);
-    }
-    return 0;
-}
-
-int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e)
-{
-    json_t *list = NULL;
-    int rv = json_get_array(j, "Ulimits", &list, e);
-    if (rv < 0 || json_array_size(list) == 0)
-        return rv;
-    o->ulimits = xcalloc(json_array_size(list), sizeof(*o->ulimits));
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *v = json_array_get(list, i);
-        Ulimit *u = o->ulimits[o->n_ulimits++] = SPEC_HEAP(Ulimit, ulimit);
-        if (spec_text(v, "Name", &u->name, e) < 0 || json_get_int64(v, "Soft", &u->soft, e) < 0 ||
-            json_get_int64(v, "Hard", &u->hard, e) < 0)
-            return e->code;
-    }
+                               o->mounts[i]->target);
     return 0;
 }
 
@@ -282,8 +209,9 @@ int spec_read_swappiness(const json_t *j, ContainerSpec *o, struct err *e)
     return 0;
 }
 
-int spec_read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e)
+int spec_read_user_namespace(const json_t *j, void *message, struct err *e)
 {
+    ContainerSpec *o = message;
     static const char *const known[] = {"private", "host", "auto", NULL};
     int mode = -1;
     bool privileged = false;

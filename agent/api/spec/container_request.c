@@ -14,6 +14,7 @@
 #include "proto/logs/log_config.h"
 #include "proto/message.h"
 #include "proto/spec/lsm.h"
+#include "proto/spec/spec_fields.h"
 #include "proto/spec/spec_json.h"
 
 #define CPU_PERIOD_DEFAULT 100000 /* µs, as the next two */
@@ -145,7 +146,8 @@ static int read_process(const json_t *j, ContainerSpec *c, struct err *e)
         spec_values(j, "Labels", &c->n_labels, &c->labels, e) < 0 ||
         read_flag(j, "Tty", &c->tty, e) < 0 || read_flag(j, "OpenStdin", &c->open_stdin, e) < 0 ||
         spec_text(j, "StopSignal", &c->stop_signal, e) < 0 ||
-        json_get_int64(j, "StopTimeout", &grace_s, e) < 0 || spec_read_health(j, c, e) < 0)
+        json_get_int64(j, "StopTimeout", &grace_s, e) < 0 ||
+        spec_fields_read_one(j, "Healthcheck", &c->base, e) < 0)
         return e->code;
     c->has_stop_grace_period = json_get(j, "StopTimeout") != NULL;
     c->stop_grace_period_ns = grace_s < 0 || grace_s > INT32_MAX ? -SECOND_NS : grace_s * SECOND_NS;
@@ -223,7 +225,8 @@ static int read_walls(const json_t *host, ContainerSpec *c, struct err *e)
         spec_texts(host, "CapDrop", &c->n_cap_drop, &c->cap_drop, e) < 0 ||
         spec_texts(host, "GroupAdd", &c->n_groups, &c->groups, e) < 0 ||
         spec_values(host, "Sysctls", &c->n_sysctls, &c->sysctls, e) < 0 ||
-        spec_read_ulimits(host, c, e) < 0 || json_get_strings(host, "SecurityOpt", &options, e) < 0)
+        spec_fields_read_one(host, "Ulimits", &c->base, e) < 0 ||
+        json_get_strings(host, "SecurityOpt", &options, e) < 0)
         return e->code;
     const json_t *masked = json_get(host, "MaskedPaths"); /* how docker's CLI says systempaths */
     c->unmask_paths = json_is_array(masked) && json_array_size(masked) == 0;

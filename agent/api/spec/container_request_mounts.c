@@ -10,6 +10,7 @@
 #include "common/text/path.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/spec_fields.h"
 #include "proto/spec/spec_json.h"
 
 #define MOUNTS_MAX        180 /* as many as the runtime takes */
@@ -174,7 +175,8 @@ int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct e
     char **binds = NULL;
     if (json_array_size(json_get(host, "Mounts")) > MOUNTS_MAX)
         return err_set(e, ERR_INVALID, "more than %d mounts", MOUNTS_MAX);
-    if (spec_read_mounts(host, c, e) < 0 || check_types(json_get(host, "Mounts"), c, e) < 0 ||
+    if (spec_fields_read_one(host, "Mounts", &c->base, e) < 0 ||
+        check_types(json_get(host, "Mounts"), c, e) < 0 ||
         json_get_object(host, "Tmpfs", &tmpfs, e) < 0 ||
         json_get_object(body, "Volumes", &volumes, e) < 0 ||
         json_get_strings(host, "Binds", &binds, e) < 0)

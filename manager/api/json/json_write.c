@@ -210,12 +210,6 @@ void jw_opt_values(struct json_writer *w, const char *key, KeyValue *const *v, s
         jw_key_values(w, key, v, n);
 }
 
-void jw_opt_strings(struct json_writer *w, const char *key, char *const *v, size_t n)
-{
-    if (n > 0)
-        jw_key_strings(w, key, v, n);
-}
-
 void jw_meta(struct json_writer *w, ProtobufCBinaryData id, uint64_t version, int64_t created_ns,
              int64_t updated_ns)
 {

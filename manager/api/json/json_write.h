@@ -46,7 +46,6 @@ void jw_opt_string(struct json_writer *w, const char *key, const char *s);
 void jw_opt_int(struct json_writer *w, const char *key, int64_t v);
 void jw_opt_true(struct json_writer *w, const char *key, bool v);
 void jw_opt_values(struct json_writer *w, const char *key, KeyValue *const *v, size_t n);
-void jw_opt_strings(struct json_writer *w, const char *key, char *const *v, size_t n);
 
 /* ID, Version, CreatedAt, UpdatedAt: how every object begins. */
 void jw_meta(struct json_writer *w, ProtobufCBinaryData id, uint64_t version, int64_t created_ns,

@@ -14,8 +14,17 @@
 #include "proto/spec/mount.h"
 #include "proto/spec/userns.h"
 
-/* The risks that are root on a host, or a step from it. Turning off AppArmor or SELinux is not: a
- * node without them gives the same. Only a scope forbids that (scoped_spec.c). */
+/* The risks that the role may take; every other kind, also a new one, is refused. A node without
+ * AppArmor or SELinux gives the same as turning them off: only a scope forbids that
+ * (scoped_spec.c). The host's ids are judged in way_to_host(). */
+static const bool is_allowed[RISK_KINDS] = {
+    [RISK_NO_APPARMOR] = true,    [RISK_NO_SELINUX] = true,
+    [RISK_PROFILE] = true,        [RISK_HOST_IDS] = true,
+    [RISK_ROOT_USER] = true,      [RISK_NO_MEMORY_LIMIT] = true,
+    [RISK_NO_CPU_LIMIT] = true,   [RISK_NO_PIDS_LIMIT] = true,
+    [RISK_NEW_PRIVILEGES] = true, [RISK_NEW_PRIVILEGES_ASKED] = true,
+};
+
 static const char *const ways[RISK_KINDS] = {
     [RISK_PRIVILEGED] = "privileged containers",
     [RISK_CAPABILITY] = "capabilities beyond the default ones",
@@ -50,8 +59,11 @@ static const char *way_to_host(const TaskSpec *t)
     CLEANUP(risks_done) struct risks risks = {0};
     const char *way = way_by_mount(t->container);
     risks_find(&risks, &(struct risk_subject){.task = t});
-    for (size_t i = 0; way == NULL && i < risks.n; i++)
-        way = ways[risks.items[i].kind];
+    for (size_t i = 0; way == NULL && i < risks.n; i++) {
+        enum risk_kind kind = risks.items[i].kind;
+        if (!is_allowed[kind])
+            way = ways[kind] != NULL ? ways[kind] : "an option that reaches into the host";
+    }
     if (way == NULL && log_driver_names_host_path(t->log_driver))
         return "a log option that names a socket or a file of the host";
     if (way == NULL && strcmp(t->container->userns_mode, "host") == 0)

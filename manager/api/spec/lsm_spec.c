@@ -12,46 +12,10 @@
 
 #define MINOR_WITH_PROFILES 44
 
-static const struct {
-    const char *member, *option;
-} label_parts[] = {{"User", "user"}, {"Role", "role"}, {"Type", "type"}, {"Level", "level"}};
-
 static const char *text_of(const json_t *j, const char *key)
 {
     const char *text = json_string_value(json_get(j, key));
     return text != NULL ? text : "";
-}
-
-/* As in Docker, an unknown mode is the default; warnings.c says so. */
-static int read_apparmor(const json_t *j, ContainerSpec *c, struct err *e)
-{
-    const char *mode = text_of(j, "Mode"), *profile = text_of(j, "Profile");
-    if (strcmp(mode, "disabled") == 0)
-        return lsm_set_apparmor(c, LSM_UNCONFINED, e);
-    if (strcmp(mode, "custom") != 0)
-        return 0;
-    if (profile[0] == '\0')
-        return err_set(e, ERR_INVALID, "AppArmor mode \"custom\" needs the name of a Profile");
-    return lsm_set_apparmor(c, profile, e);
-}
-
-static int read_selinux(const json_t *j, ContainerSpec *c, struct err *e)
-{
-    int rv = json_is_true(json_get(j, "Disable")) ? lsm_set_label(c, "disable", e) : 0;
-    for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(label_parts); i++) {
-        const char *value = text_of(j, label_parts[i].member);
-        if (value[0] == '\0')
-            continue;
-        CLEANUP(freep) char *option = xasprintf("%s:%s", label_parts[i].option, value);
-        rv = lsm_set_label(c, option, e);
-    }
-    return rv;
-}
-
-int lsm_spec_read(const json_t *privileges, ContainerSpec *c, struct err *e)
-{
-    int rv = read_apparmor(json_get(privileges, "AppArmor"), c, e);
-    return rv < 0 ? rv : read_selinux(json_get(privileges, "SELinuxContext"), c, e);
 }
 
 static json_t *container_of(const json_t *spec)
@@ -106,10 +70,11 @@ void lsm_spec_inherit(const ServiceSpec *old, ContainerSpec *c)
         return;
     CLEANUP(json_decrefp) json_t *j = json_parse(old->json, strlen(old->json), NULL);
     const json_t *context = json_get(json_get(container_of(j), "Privileges"), "SELinuxContext");
+    static const char *const parts[] = {"User", "Role", "Type", "Level"};
     const char *const now[] = {o->user, o->role, o->type, o->level};
     o->is_optional = o->disable == json_is_true(json_get(context, "Disable"));
-    for (size_t i = 0; i < ARRAY_SIZE(label_parts); i++)
-        if (strcmp(text_of(context, label_parts[i].member), now[i]) != 0)
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+        if (strcmp(text_of(context, parts[i]), now[i]) != 0)
             o->is_optional = false;
 }
 

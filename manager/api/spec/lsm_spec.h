@@ -11,9 +11,6 @@
 
 struct store;
 
-/* Reads AppArmor and SELinuxContext of a ContainerSpec's Privileges, which may be NULL. */
-int lsm_spec_read(const json_t *privileges, ContainerSpec *c, struct err *e);
-
 /* Docker's clients send a spec back without the members that they, or API version 1.`minor`, do
  * not know. Copies those that confine from `old` into the normalised spec `j`. */
 void lsm_spec_keep(const ServiceSpec *old, json_t *j, unsigned minor);

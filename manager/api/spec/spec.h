@@ -14,10 +14,6 @@
 #include "proto/network/network_address.h"
 #include "proto/spec/spec_json.h"
 
-#define SPEC_REPLICAS_MAX   UINT64_C(1000000)
-#define SPEC_NAME_CHARS_MAX 63
-#define SPEC_NETWORKS_MAX   (TASK_NETWORKS_MAX - 1) /* the ingress network may join them */
-
 /* Reads a spec whose keys are normalised (shape.h) and trimmed (spec_trim). The text is kept whole
  * in `json`. The caller's: service_spec__free_unpacked(). */
 int spec_read(const json_t *j, ServiceSpec **ret, struct err *e);
@@ -32,18 +28,7 @@ void spec_trim(json_t *j, unsigned minor);
  * `insert_defaults` also those that a client left open. */
 json_t *spec_json(const ServiceSpec *spec, bool insert_defaults);
 
-/* ---- the parts, in files of their own */
-
-int spec_read_task(const json_t *j, TaskSpec *o, struct err *e);
-int spec_read_log_driver(const json_t *j, TaskSpec *o, struct err *e);
-int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e);
-int spec_read_networks(const json_t *j, TaskSpec *o, struct err *e);
-
-/* ---- what they share */
-
 /* "node.labels.zone == a" is well-formed, and its key names something that nodes have. */
 int spec_check_constraint(const char *text, struct err *e);
-/* A DNS name component of at most 63 characters. */
-int spec_check_name(const char *name, struct err *e);
 
 #endif

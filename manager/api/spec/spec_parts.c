@@ -1,29 +1,9 @@
-/* spec_parts.c - the small things that all parts of a spec are read with. See spec.h. */
-#include <ctype.h>
-#include <stdlib.h>
+/* spec_parts.c - the check of a placement constraint. See spec.h. */
 #include <string.h>
 
-#include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/spec/spec.h"
-#include "manager/store/change/change.h"
 #include "manager/store/rules/constraint.h"
-
-int spec_check_name(const char *name, struct err *e)
-{
-    size_t n = strlen(name);
-    if (n == 0)
-        return err_set(e, ERR_INVALID, "meta: name must be provided");
-    for (size_t i = 0; i < n; i++) {
-        unsigned char c = (unsigned char)name[i];
-        bool inside = i > 0 && i + 1 < n;
-        if (!isalnum(c) && !(inside && (c == '-' || c == '_')))
-            return err_set(e, ERR_INVALID, "name must be valid as a DNS name component");
-    }
-    if (n > SPEC_NAME_CHARS_MAX)
-        return err_set(e, ERR_INVALID, "name must be %d characters or fewer", SPEC_NAME_CHARS_MAX);
-    return 0;
-}
 
 static bool names_a_property(const char *key)
 {

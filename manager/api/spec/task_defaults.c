@@ -8,6 +8,7 @@
 #include "manager/store/change/change.h"
 #include "manager/store/change/renewal.h"
 #include "proto/message.h"
+#include "proto/spec/spec_fields.h"
 
 /* Makes `c` what version 0.1 read from the same request. */
 static void use_earlier_defaults(ContainerSpec *c)
@@ -63,7 +64,7 @@ static void apply_log_driver(const Cluster *c, const TaskSpec *old, TaskSpec *ta
     }
     CLEANUP(json_decrefp) json_t *swarm = swarm_spec_json(c);
     struct err e = {0};
-    if (spec_read_log_driver(json_get(swarm, "TaskDefaults"), task, &e) < 0)
+    if (spec_fields_read_one(json_get(swarm, "TaskDefaults"), "LogDriver", &task->base, &e) < 0)
         object_free(STEAL(task->log_driver)); /* an earlier version has stored it unread */
 }
 
