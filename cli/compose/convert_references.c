@@ -12,21 +12,6 @@
 #define FILE_MODE_DEFAULT 0444
 
 /* clang-format off */
-static const struct member of_attachment[] = {
-    {"aliases",     "Aliases",    MEMBER_UNLESS_ZERO},
-    {"driver_opts", "DriverOpts", MEMBER_PAIRS},
-    {0}};
-static const struct member of_mount[] = {
-    {"type",             "Type",                    MEMBER_UNLESS_ZERO},
-    {"source",           "Source",                  MEMBER_UNLESS_ZERO},
-    {"target",           "Target",                  MEMBER_UNLESS_ZERO},
-    {"read_only",        "ReadOnly",                MEMBER_UNLESS_ZERO},
-    {"consistency",      "Consistency",             MEMBER_UNLESS_ZERO},
-    {"bind.propagation", "BindOptions.Propagation", MEMBER_UNLESS_ZERO},
-    {"tmpfs.size",       "TmpfsOptions.SizeBytes",  MEMBER_UNLESS_ZERO},
-    {"tmpfs.mode",       "TmpfsOptions.Mode",       MEMBER_UNLESS_ZERO},
-    {"image.subpath",    "ImageOptions.Subpath",    MEMBER_UNLESS_ZERO},
-    {0}};
 static const struct member of_named_mount[] = {
     {"volume.nocopy",  "NoCopy",  MEMBER_UNLESS_ZERO},
     {"volume.subpath", "Subpath", MEMBER_UNLESS_ZERO},
@@ -50,7 +35,7 @@ static int add_network(struct convert *v, const char *service, const char *key, 
         return ERR_INVALID;
     json_t *attachment = json_pack("{so}", "Target", convert_name(v, "networks", key));
     json_array_append_new(spec_array(task, "Networks"), attachment);
-    convert_members(of_attachment, how, attachment);
+    convert_attachment(how, attachment);
     if (!wanted_is_node_network(spec_text(attachment, "Target")))
         json_array_append_new(spec_array(attachment, "Aliases"), json_string(service));
     return convert_charge(v, attachment, e);
@@ -103,7 +88,7 @@ static int add_mounts(struct convert *v, const json_t *mounts, json_t *container
             (void)spec_object(made, "BindOptions");
         if (json_get(mount, "tmpfs") != NULL)
             (void)spec_object(made, "TmpfsOptions");
-        convert_members(of_mount, mount, made);
+        convert_mount(mount, made);
         if (strcmp(spec_text(mount, "type"), "volume") == 0 && json_get(made, "Source") != NULL &&
             name_volume(v, mount, made, e) < 0)
             return ERR_INVALID;

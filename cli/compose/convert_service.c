@@ -7,6 +7,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
+#include "cli/compose/schema.h"
 #include "cli/compose/wanted.h"
 #include "cli/spec/security_opt.h"
 #include "cli/spec/spec.h"
@@ -16,68 +17,20 @@
 #include "common/text/units.h"
 
 /* clang-format off */
-static const struct member of_container[] = {
-    {"entrypoint",                 "Command",                            MEMBER_UNLESS_ZERO},
-    {"command",                    "Args",                               MEMBER_UNLESS_ZERO},
-    {"hostname",                   "Hostname",                           MEMBER_UNLESS_ZERO},
-    {"working_dir",                "Dir",                                MEMBER_UNLESS_ZERO},
-    {"user",                       "User",                               MEMBER_UNLESS_ZERO},
-    {"init",                       "Init",                               MEMBER_ALWAYS},
-    {"tty",                        "TTY",                                MEMBER_UNLESS_ZERO},
-    {"stdin_open",                 "OpenStdin",                          MEMBER_UNLESS_ZERO},
-    {"read_only",                  "ReadOnly",                           MEMBER_UNLESS_ZERO},
-    {"stop_signal",                "StopSignal",                         MEMBER_UNLESS_ZERO},
-    {"stop_grace_period",          "StopGracePeriod",                    MEMBER_DURATION},
-    {"isolation",                  "Isolation",                          MEMBER_UNLESS_ZERO},
-    {"userns_mode",                "UsernsMode",                         MEMBER_UNLESS_ZERO},
-    {"sysctls",                    "Sysctls",                            MEMBER_PAIRS},
-    {"oom_score_adj",              "OomScoreAdj",                        MEMBER_UNLESS_ZERO},
-    {"dns",                        "DNSConfig.Nameservers",              MEMBER_UNLESS_ZERO},
-    {"dns_search",                 "DNSConfig.Search",                   MEMBER_UNLESS_ZERO},
-    {"healthcheck.test",           "Healthcheck.Test",                   MEMBER_UNLESS_ZERO},
-    {"healthcheck.interval",       "Healthcheck.Interval",               MEMBER_DURATION_UNLESS_ZERO},
-    {"healthcheck.timeout",        "Healthcheck.Timeout",                MEMBER_DURATION_UNLESS_ZERO},
-    {"healthcheck.start_period",   "Healthcheck.StartPeriod",            MEMBER_DURATION_UNLESS_ZERO},
-    {"healthcheck.start_interval", "Healthcheck.StartInterval",          MEMBER_DURATION_UNLESS_ZERO},
-    {"healthcheck.retries",        "Healthcheck.Retries",                MEMBER_UNLESS_ZERO},
-    {"credential_spec.file",       "Privileges.CredentialSpec.File",     MEMBER_UNLESS_ZERO},
-    {"credential_spec.registry",   "Privileges.CredentialSpec.Registry", MEMBER_UNLESS_ZERO},
-    {0}};
-static const struct member of_task[] = {
-    {"logging.driver",                         "LogDriver.Name",                     MEMBER_UNLESS_ZERO},
-    {"logging.options",                        "LogDriver.Options",                  MEMBER_PAIRS},
-    {"deploy.resources.limits.cpus",           "Resources.Limits.NanoCPUs",          MEMBER_CPUS},
-    {"deploy.resources.limits.memory",         "Resources.Limits.MemoryBytes",       MEMBER_UNLESS_ZERO},
-    {"deploy.resources.limits.pids",           "Resources.Limits.Pids",              MEMBER_UNLESS_ZERO},
-    {"deploy.resources.reservations.cpus",     "Resources.Reservations.NanoCPUs",    MEMBER_CPUS},
-    {"deploy.resources.reservations.memory",   "Resources.Reservations.MemoryBytes", MEMBER_UNLESS_ZERO},
-    {"deploy.restart_policy.condition",        "RestartPolicy.Condition",            MEMBER_UNLESS_ZERO},
-    {"deploy.restart_policy.delay",            "RestartPolicy.Delay",                MEMBER_DURATION},
-    {"deploy.restart_policy.max_attempts",     "RestartPolicy.MaxAttempts",          MEMBER_ALWAYS},
-    {"deploy.restart_policy.window",           "RestartPolicy.Window",               MEMBER_DURATION},
-    {"deploy.placement.constraints",           "Placement.Constraints",              MEMBER_UNLESS_ZERO},
-    {"deploy.placement.max_replicas_per_node", "Placement.MaxReplicas",              MEMBER_UNLESS_ZERO},
-    {0}};
-static const struct member of_update[] = {
-    {"parallelism",       "Parallelism",     MEMBER_ALWAYS},
-    {"delay",             "Delay",           MEMBER_DURATION_UNLESS_ZERO},
-    {"monitor",           "Monitor",         MEMBER_DURATION_UNLESS_ZERO},
-    {"failure_action",    "FailureAction",   MEMBER_UNLESS_ZERO},
-    {"max_failure_ratio", "MaxFailureRatio", MEMBER_ALWAYS},
-    {"order",             "Order",           MEMBER_ALWAYS},
-    {0}};
-static const struct member of_port[] = {
-    {"protocol",  "Protocol",      MEMBER_UNLESS_ZERO},
-    {"target",    "TargetPort",    MEMBER_UNLESS_ZERO},
-    {"published", "PublishedPort", MEMBER_UNLESS_ZERO},
-    {"mode",      "PublishMode",   MEMBER_UNLESS_ZERO},
-    {0}};
-static const struct member of_generic[] = {
-    {"discrete_resource_spec.kind",  "DiscreteResourceSpec.Kind",  MEMBER_UNLESS_ZERO},
-    {"discrete_resource_spec.value", "DiscreteResourceSpec.Value", MEMBER_UNLESS_ZERO},
-    {0}};
-static const struct member of_preference[] = {{"spread", "Spread.SpreadDescriptor", MEMBER_ALWAYS}, {0}};
-static const struct member of_endpoint[] = {{"deploy.endpoint_mode", "EndpointSpec.Mode", MEMBER_UNLESS_ZERO}, {0}};
+/* A row of common/api/service_fields.def, as far as a compose file needs it. */
+struct compose_row {
+    const char *key; /* NULL ends a table */
+    const struct compose_row *inner;
+    const char *from; /* a path in the service; NULL: no key sets the field */
+    enum shape shape;
+    bool keeps_zero;
+};
+
+#define TABLE(name)                         static const struct compose_row name##_rows[] = {
+#define ROW(k, type, of, member, ...)       {.key = (k), .inner = (of), __VA_ARGS__},
+#define END(...)                            {0}};
+#define FOR_COMPOSE(in, key, of, zero, ...) .from = in key, .shape = (of), .keeps_zero = (zero),
+#include "common/api/service_fields.def"
 
 /* What is there in the spec, if only empty, when it is there in the model. */
 static const struct {
@@ -108,13 +61,55 @@ static json_t *image_of(const char *image)
     return json_string(familiar);
 }
 
-static void add_list(const struct member *table, const json_t *items, json_t *to, const char *path)
+static void convert_rows(const struct compose_row *row, const json_t *from, json_t *to)
+{
+    for (; row->key != NULL; row++) {
+        struct member m[2] = {{row->from, row->key, MEMBER_UNLESS_ZERO}};
+        if (row->shape == SHAPE_DURATION)
+            m->how = row->keeps_zero ? MEMBER_DURATION : MEMBER_DURATION_UNLESS_ZERO;
+        else if (row->shape == SHAPE_PAIRS || row->shape == SHAPE_CPUS)
+            m->how = row->shape == SHAPE_PAIRS ? MEMBER_PAIRS : MEMBER_CPUS;
+        else if (row->keeps_zero)
+            m->how = MEMBER_ALWAYS;
+        convert_members(m, from, to);
+        if (row->inner == NULL)
+            continue;
+        json_t *there = json_get(to, row->key);
+        CLEANUP(json_decrefp) json_t *inside = there != NULL ? json_incref(there) : json_object();
+        convert_rows(row->inner, from, inside);
+        if (json_object_size(inside) > 0)
+            json_object_set(to, row->key, inside);
+    }
+}
+
+/* The rows know the item as the member "LIST[]" of a service. */
+static void convert_item(const struct compose_row *rows, const char *list, const json_t *item,
+                         json_t *to)
+{
+    CLEANUP(freep) char *path = xasprintf("%s[]", list);
+    CLEANUP(json_decrefp) json_t *service = json_object();
+    spec_set(service, path, json_incref((json_t *)item));
+    convert_rows(rows, service, to);
+}
+
+void convert_mount(const json_t *mount, json_t *to)
+{
+    convert_item(mount_rows, "volumes", mount, to);
+}
+
+void convert_attachment(const json_t *attachment, json_t *to)
+{
+    convert_item(attachment_rows, "networks", attachment, to);
+}
+
+static void add_list(const struct compose_row *rows, const json_t *service, const char *list,
+                     json_t *to, const char *path)
 {
     size_t i;
     json_t *item;
-    json_array_foreach(items, i, item) {
+    json_array_foreach(spec_get(service, list), i, item) {
         json_t *made = json_object();
-        convert_members(table, item, made);
+        convert_item(rows, list, item, made);
         json_array_append_new(spec_array(to, path), made);
     }
 }
@@ -269,19 +264,13 @@ int convert_service(struct convert *v, const char *name, const json_t *service, 
             spec_set(spec, frames[i].to, json_loads(frames[i].with, 0, NULL));
 
     json_t *task = json_get(spec, "TaskTemplate"), *container = json_get(task, "ContainerSpec");
-    convert_members(of_container, service, container);
-    convert_members(of_task, service, task);
-    convert_members(of_endpoint, service, spec);
-    convert_members(of_update, spec_get(service, "deploy.update_config"),
-                    json_get(spec, "UpdateConfig"));
-    convert_members(of_update, spec_get(service, "deploy.rollback_config"),
-                    json_get(spec, "RollbackConfig"));
+    convert_rows(service_rows, service, spec);
     add_container_lists(service, container);
-    add_list(of_preference, spec_get(service, "deploy.placement.preferences"), task,
+    add_list(preference_rows, service, "deploy.placement.preferences", task,
              "Placement.Preferences");
-    add_list(of_generic, spec_get(service, "deploy.resources.reservations.generic_resources"), task,
-             "Resources.Reservations.GenericResources");
-    add_list(of_port, json_get(service, "ports"), spec, "EndpointSpec.Ports");
+    add_list(generic_resource_rows, service, "deploy.resources.reservations.generic_resources",
+             task, "Resources.Reservations.GenericResources");
+    add_list(port_rows, service, "ports", spec, "EndpointSpec.Ports");
     compose_sort(spec_get(spec, "EndpointSpec.Ports"), "PublishedPort");
 
     const char *wrong = set_health(service, container, e) < 0        ? "healthcheck"

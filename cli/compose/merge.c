@@ -62,7 +62,7 @@ static bool driver_changes(const json_t *logging, const json_t *later)
 
 static void merge_keys(const struct key *table, json_t *object, json_t *later)
 {
-    for (const struct key *row = table; row->name != NULL; row++) {
+    for (const struct key *row = NULL; (row = schema_next(table, row)) != NULL;) {
         const struct key *k = row->with_build != NULL ? row->with_build : row;
         json_t *have = json_object_get(object, k->name), *comes = json_object_get(later, k->name);
         if (comes == NULL)

@@ -9,6 +9,16 @@
 #include "common/mem.h"
 
 /* clang-format off */
+static const struct key field_keys[] = {
+#define FOR_COMPOSE(in, key, of, keeps_zero, ...) {.parent = (in), .name = (key), .shape = (of), __VA_ARGS__},
+#include "common/api/service_fields.def"
+    {0}};
+#undef CHOICE
+#undef OBJECT
+#undef IGNORED
+#undef REFUSED
+
+#define FIELDS_IN(path)     {.name = "", .parent = (path)}
 #define KEY(key, of)        {.name = key, .shape = SHAPE_##of}
 #define WITH(key, of, ...)  {.name = key, .shape = SHAPE_##of, __VA_ARGS__}
 #define CHOICE(key, list)   WITH(key, CHOICE, .words = list)
@@ -19,62 +29,48 @@
 #define A_RESOURCE(key)     REFUSED(key, "set limits in deploy.resources")
 #define AN_ADDRESS(key)     IGNORED(key, "the swarm assigns the addresses")
 
-static const struct key update[] = {
-    KEY("parallelism", COUNT), KEY("delay", DURATION), KEY("monitor", DURATION),
-    CHOICE("failure_action", "continue, pause, rollback"), KEY("max_failure_ratio", RATIO),
-    CHOICE("order", "start-first, stop-first"), {0}};
-static const struct key limits[] = {KEY("cpus", CPUS), KEY("memory", SIZE), KEY("pids", INTEGER), {0}};
-static const struct key discrete[] = {KEY("kind", TEXT), KEY("value", COUNT), {0}};
+static const struct key update[] = {FIELDS_IN("deploy.update_config."), {0}};
+static const struct key rollback[] = {FIELDS_IN("deploy.rollback_config."), {0}};
+static const struct key limits[] = {FIELDS_IN("deploy.resources.limits."), {0}};
+static const struct key discrete[] = {FIELDS_IN("deploy.resources.reservations.generic_resources[].discrete_resource_spec."), {0}};
 static const struct key generic[] = {OBJECT("discrete_resource_spec", discrete), {0}};
 static const struct key reservations[] = {
-    KEY("cpus", CPUS), KEY("memory", SIZE), WITH("generic_resources", LIST, .inside = generic),
+    FIELDS_IN("deploy.resources.reservations."), WITH("generic_resources", LIST, .inside = generic),
     REFUSED("devices", "request them in generic_resources"), {0}};
 static const struct key resources[] = {OBJECT("limits", limits), OBJECT("reservations", reservations), {0}};
-static const struct key restart_policy[] = {
-    CHOICE("condition", "none, on-failure, any"), KEY("delay", DURATION), KEY("max_attempts", COUNT),
-    KEY("window", DURATION), {0}};
-static const struct key preference[] = {KEY("spread", TEXT), {0}};
-static const struct key placement[] = {
-    KEY("constraints", TEXTS), WITH("preferences", LIST, .inside = preference),
-    KEY("max_replicas_per_node", COUNT), {0}};
+static const struct key restart_policy[] = {FIELDS_IN("deploy.restart_policy."), {0}};
+static const struct key preference[] = {FIELDS_IN("deploy.placement.preferences[]."), {0}};
+static const struct key placement[] = {FIELDS_IN("deploy.placement."), WITH("preferences", LIST, .inside = preference), {0}};
 static const struct key deploy[] = {
-    CHOICE("mode", "replicated, global, replicated-job, global-job"), KEY("replicas", COUNT),
-    CHOICE("endpoint_mode", "vip, dnsrr"), KEY("labels", PAIRS), OBJECT("update_config", update),
-    OBJECT("rollback_config", update), OBJECT("resources", resources),
-    OBJECT("restart_policy", restart_policy), OBJECT("placement", placement), {0}};
+    FIELDS_IN("deploy."), CHOICE("mode", "replicated, global, replicated-job, global-job"), KEY("replicas", COUNT),
+    KEY("labels", PAIRS), OBJECT("update_config", update), OBJECT("rollback_config", rollback),
+    OBJECT("resources", resources), OBJECT("restart_policy", restart_policy), OBJECT("placement", placement), {0}};
 
-static const struct key healthcheck[] = {
-    WITH("test", COMMAND, .short_form = forms_shell_test), KEY("interval", DURATION),
-    KEY("timeout", DURATION), KEY("retries", COUNT), KEY("start_period", DURATION),
-    KEY("start_interval", DURATION), KEY("disable", BOOL), {0}};
+static const struct key healthcheck[] = {FIELDS_IN("healthcheck."), KEY("disable", BOOL), {0}};
 static const struct key port[] = {
-    KEY("target", COUNT), KEY("published", COUNT), CHOICE("protocol", "tcp, udp, sctp"),
-    CHOICE("mode", "ingress, host"), IGNORED("name", "ports have no names"),
+    FIELDS_IN("ports[]."), IGNORED("name", "ports have no names"),
     IGNORED("app_protocol", "ports are forwarded regardless of the application protocol"),
     REFUSED("host_ip", "a service listens on all addresses, unless the label swarm.port.PORT/PROTOCOL.listen restricts it"),
     {0}};
 static const struct key bind[] = {
-    CHOICE("propagation", "private, rprivate, shared, rshared, slave, rslave"),
-    IGNORED("create_host_path", "the path must already exist on the node"), KEY("selinux", TEXT), {0}};
+    FIELDS_IN("volumes[].bind."), IGNORED("create_host_path", "the path must already exist on the node"), KEY("selinux", TEXT), {0}};
 static const struct key of_volume[] = {KEY("nocopy", BOOL), KEY("subpath", TEXT), KEY("selinux", TEXT), {0}};
-static const struct key of_image[] = {KEY("subpath", TEXT), {0}};
-static const struct key tmpfs[] = {KEY("size", SIZE), KEY("mode", COUNT), {0}};
+static const struct key of_image[] = {FIELDS_IN("volumes[].image."), {0}};
+static const struct key tmpfs[] = {FIELDS_IN("volumes[].tmpfs."), {0}};
 static const struct key mount[] = {
-    CHOICE("type", "volume, bind, tmpfs, image, npipe, cluster"), KEY("source", TEXT), KEY("target", TEXT),
-    KEY("read_only", BOOL), KEY("consistency", TEXT), OBJECT("bind", bind), OBJECT("volume", of_volume),
-    OBJECT("tmpfs", tmpfs), OBJECT("image", of_image), {0}};
+    FIELDS_IN("volumes[]."), OBJECT("bind", bind), OBJECT("volume", of_volume), OBJECT("tmpfs", tmpfs), OBJECT("image", of_image), {0}};
 static const struct key reference[] = {
     KEY("source", TEXT), KEY("target", TEXT), KEY("uid", TEXT), KEY("gid", TEXT), KEY("mode", COUNT), {0}};
 static const struct key attachment[] = {
-    KEY("aliases", TEXTS), KEY("driver_opts", PAIRS), AN_ADDRESS("ipv4_address"), AN_ADDRESS("ipv6_address"),
+    FIELDS_IN("networks[]."), AN_ADDRESS("ipv4_address"), AN_ADDRESS("ipv6_address"),
     AN_ADDRESS("link_local_ips"), AN_ADDRESS("mac_address"), NO_SERVICE_HAS("priority"), {0}};
 static const struct key dependency[] = {
     CHOICE("condition", "service_started, service_healthy, service_completed_successfully"),
     KEY("restart", BOOL), KEY("required", BOOL), {0}};
 static const struct key ulimit[] = {KEY("soft", INTEGER), KEY("hard", INTEGER), {0}};
-static const struct key logging[] = {KEY("driver", TEXT), KEY("options", PAIRS), {0}};
+static const struct key logging[] = {FIELDS_IN("logging."), {0}};
 static const struct key credential_spec[] = {
-    KEY("file", TEXT), KEY("registry", TEXT), REFUSED("config", "it applies only to Windows nodes"), {0}};
+    FIELDS_IN("credential_spec."), REFUSED("config", "it applies only to Windows nodes"), {0}};
 
 static const struct key build_secret[] = {KEY("source", TEXT), KEY("target", TEXT), {0}};
 static const struct key build_keys[] = {
@@ -94,16 +90,10 @@ static const struct key build_keys[] = {
 static const struct key build = WITH("build", OBJECT, .inside = build_keys, .short_form = forms_build);
 
 static const struct key service[] = {
-    KEY("image", TEXT), KEY("hostname", TEXT), KEY("user", TEXT), KEY("working_dir", TEXT),
-    KEY("stop_signal", TEXT), KEY("stop_grace_period", DURATION), KEY("isolation", TEXT),
-    KEY("init", BOOL), KEY("read_only", BOOL), KEY("stdin_open", BOOL), KEY("tty", BOOL),
-    KEY("environment", PAIRS), KEY("env_file", TEXTS), KEY("labels", PAIRS), KEY("sysctls", PAIRS),
-    KEY("cap_add", TEXTS), KEY("cap_drop", TEXTS), KEY("dns", TEXTS), KEY("dns_search", TEXTS),
-    KEY("extra_hosts", HOSTS), KEY("oom_score_adj", INTEGER), KEY("userns_mode", TEXT),
+    FIELDS_IN(""), KEY("image", TEXT), KEY("environment", PAIRS), KEY("env_file", TEXTS), KEY("labels", PAIRS),
+    KEY("cap_add", TEXTS), KEY("cap_drop", TEXTS), KEY("extra_hosts", HOSTS),
     OBJECT("deploy", deploy), OBJECT("healthcheck", healthcheck), OBJECT("logging", logging),
     OBJECT("credential_spec", credential_spec),
-    WITH("command",    COMMAND, .short_form = forms_words),
-    WITH("entrypoint", COMMAND, .short_form = forms_words),
     WITH("ports",      LIST,  .inside = port, .short_form = forms_port, .finish = forms_finish_port, .identity = forms_port_identity),
     WITH("volumes",    LIST,  .inside = mount, .short_form = forms_mount, .finish = forms_finish_mount, .identity = forms_target),
     WITH("secrets",    LIST,  .inside = reference, .short_form = forms_reference, .finish = forms_finish_reference, .identity = forms_source),
@@ -171,17 +161,30 @@ static const struct key file[] = {
 const struct key schema_file = OBJECT("", file);
 /* clang-format on */
 
+const struct key *schema_next(const struct key *table, const struct key *k)
+{
+    if (table->parent != NULL && (k == NULL || k->parent != NULL)) {
+        for (k = k != NULL ? k + 1 : field_keys; k->name != NULL; k++)
+            if (strcmp(k->parent, table->parent) == 0)
+                return k;
+        k = table;
+    }
+    k = k != NULL ? k + 1 : table;
+    return k->name != NULL ? k : NULL;
+}
+
 const struct key *schema_find(const struct key *table, const char *name)
 {
-    while (table->name != NULL && strcmp(table->name, name) != 0)
-        table++;
-    return table->name != NULL ? table : NULL;
+    const struct key *k = schema_next(table, NULL);
+    while (k != NULL && strcmp(k->name, name) != 0)
+        k = schema_next(table, k);
+    return k;
 }
 
 /* `replicas` belongs into `deploy`: it is spelled right, and lacks its indentation. */
 static void offer_inner_keys(struct suggestion *s, const char *path, const struct key *table)
 {
-    for (const struct key *k = table; k->name != NULL; k++) {
+    for (const struct key *k = NULL; (k = schema_next(table, k)) != NULL;) {
         if (k->shape != SHAPE_OBJECT)
             continue;
         CLEANUP(freep) char *inner = xasprintf("%s%s.", path, k->name);
@@ -194,7 +197,7 @@ static void offer_inner_keys(struct suggestion *s, const char *path, const struc
 struct suggestion schema_hint(const struct key *table, const char *name)
 {
     struct suggestion s = {.word = name};
-    for (const struct key *k = table; k->name != NULL; k++)
+    for (const struct key *k = NULL; (k = schema_next(table, k)) != NULL;)
         suggestion_offer_longer(&s, "", k->name);
     if (s.text[0] == '\0' || s.distance > 1)
         offer_inner_keys(&s, "", table);

@@ -37,6 +37,9 @@ enum shape {
 
 struct key {
     const char *name; /* NULL ends a table */
+    /* Of a table's first row: it stands for the keys of common/api/service_fields.def that have
+     * this parent. */
+    const char *parent;
     enum shape shape;
     const struct key *inside;
     /* Of SHAPE_CHOICE: "a, b, c". Of any other: what the user is told on meeting the key. */
@@ -55,6 +58,8 @@ struct key {
 
 extern const struct key schema_file; /* the whole of one */
 
+/* The key of `table` after `k`, or its first for NULL. NULL after the last. */
+const struct key *schema_next(const struct key *table, const struct key *k);
 const struct key *schema_find(const struct key *table, const char *name); /* NULL: none */
 
 /* For a key that `table` lacks: the one that it may have meant, here or further inside, or else how

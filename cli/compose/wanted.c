@@ -7,16 +7,11 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
 #include "cli/spec/spec.h"
+#include "common/api/json_shape.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "common/text/units.h"
-
-static bool is_zero(const json_t *v)
-{
-    return !json_is_true(v) && json_number_value(v) == 0 && json_string_length(v) == 0 &&
-           json_array_size(v) == 0 && json_object_size(v) == 0;
-}
 
 static json_t *pairs_of(const json_t *pairs)
 {
@@ -44,7 +39,7 @@ void convert_members(const struct member *table, const json_t *from, json_t *to)
                                          : units_parse_duration)(json_string_value(have), &n, NULL);
             value = json_integer(n);
         }
-        if (m->how == MEMBER_ALWAYS || m->how == MEMBER_DURATION || !is_zero(value))
+        if (m->how == MEMBER_ALWAYS || m->how == MEMBER_DURATION || !shape_is_zero(value))
             spec_set(to, m->to, STEAL(value));
     }
 }

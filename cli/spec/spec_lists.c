@@ -1,6 +1,6 @@
 /* spec_lists.c - the flags that come several times: --env on create, --env-add and --env-rm on
- * update. One table says where each list lives, how an item is read, and which items are the same
- * thing (so that adding replaces). Removing comes before adding. */
+ * update. common/api/service_fields.def says where each list lives, how an item is read, and which
+ * items are the same thing (so that adding replaces). Removing comes before adding. */
 #include "cli/spec/spec_lists.h"
 
 #include <ctype.h>
@@ -19,90 +19,22 @@
 #define T "TaskTemplate."
 #define C "TaskTemplate.ContainerSpec."
 
-#define BOTH(name, arg, add_help, rm_help)                                                         \
-    {name "-add", 0, FLAG_LIST, arg, add_help, NULL},                                              \
-    {                                                                                              \
-        name "-rm", 0, FLAG_LIST, "list", rm_help, NULL                                            \
-    }
-
-const struct flag spec_create_flags[] = {
-    /* clang-format off */
-    {"config", 0, FLAG_LIST, "config", "Configs: NAME or source=NAME,target=PATH,uid=,gid=,mode=", NULL},
-    {"constraint", 0, FLAG_LIST, "list", "Placement constraints", NULL},
-    {"container-label", 0, FLAG_LIST, "list", "Container labels", NULL},
-    {"dns", 0, FLAG_LIST, "list", "DNS servers", NULL},
-    {"dns-option", 0, FLAG_LIST, "list", "DNS options", NULL},
-    {"dns-search", 0, FLAG_LIST, "list", "DNS search domains", NULL},
-    {"env", 'e', FLAG_LIST, "list", "Set environment variables: NAME=VALUE, or NAME to pass on the current value", NULL},
-    {"env-file", 0, FLAG_LIST, "list", "Read environment variables from files", NULL},
-    {"generic-resource", 0, FLAG_LIST, "list", "Generic resources to reserve: KIND=NUMBER", NULL},
-    {"group", 0, FLAG_LIST, "list", "Supplementary groups", NULL},
-    {"host", 0, FLAG_LIST, "list", "Add /etc/hosts entries: NAME:IP", NULL},
-    {"label", 'l', FLAG_LIST, "list", "Service labels", NULL},
-    {"mode", 0, FLAG_TEXT, "string", "Mode: replicated, global, replicated-job or global-job (default replicated)", "replicated"},
-    {"mount", 0, FLAG_LIST, "mount", "Mounts: type=bind|volume|tmpfs,source=,target=,...", NULL},
-    {"name", 0, FLAG_TEXT, "string", "Service name", NULL},
-    {"network", 0, FLAG_LIST, "network", "Networks: NAME or name=NAME,alias=...", NULL},
-    {"placement-pref", 0, FLAG_LIST, "pref", "Placement preferences: spread=node.labels.dc", NULL},
-    {"publish", 'p', FLAG_LIST, "port", "Publish ports: [PUBLISHED:]TARGET[/PROTOCOL], or published=,target=,protocol=,mode=,allow_from=,listen=", NULL},
-    {"secret", 0, FLAG_LIST, "secret", "Secrets: NAME or source=NAME,target=,uid=,gid=,mode=", NULL},
-    {"sysctl", 0, FLAG_LIST, "list", "Kernel parameters: NAME=VALUE", NULL},
-    {"ulimit", 0, FLAG_LIST, "ulimit", "Resource limits: NAME=SOFT[:HARD]", NULL},
-    {0},
-    /* clang-format on */
+/* A row of common/api/service_fields.def, as far as flags need it. */
+struct flag_row {
+    const char *key; /* NULL ends a table */
+    const struct flag_row *inner;
+    struct spec_value value; /* these two are without their paths */
+    struct spec_list list;
 };
 
-const struct flag spec_update_flags[] = {
-    /* clang-format off */
-    {"args", 0, FLAG_TEXT, "command", "Arguments of the service's command", NULL},
-    BOTH("config", "config", "Add or replace a config", "Remove a config"),
-    BOTH("constraint", "list", "Add a placement constraint", "Remove a placement constraint"),
-    BOTH("container-label", "list", "Add or replace a container label", "Remove a container label by key"),
-    BOTH("dns", "list", "Add a DNS server", "Remove a DNS server"),
-    BOTH("dns-option", "list", "Add a DNS option", "Remove a DNS option"),
-    BOTH("dns-search", "list", "Add a DNS search domain", "Remove a DNS search domain"),
-    BOTH("env", "list", "Add or replace an environment variable", "Remove an environment variable by name"),
-    {"force", 0, FLAG_SWITCH, NULL, "Replace the tasks even if nothing changes", NULL},
-    BOTH("generic-resource", "list", "Add a generic resource", "Remove a generic resource by kind"),
-    BOTH("group", "list", "Add a supplementary group", "Remove a supplementary group"),
-    BOTH("host", "list", "Add an /etc/hosts entry (NAME:IP)", "Remove an /etc/hosts entry (NAME:IP)"),
-    {"image", 0, FLAG_TEXT, "string", "Image and tag", NULL},
-    BOTH("label", "list", "Add or replace a service label", "Remove a service label by key"),
-    BOTH("mount", "mount", "Add or replace a mount", "Remove a mount by its target"),
-    BOTH("network", "network", "Add a network", "Remove a network"),
-    BOTH("placement-pref", "pref", "Add a placement preference", "Remove a placement preference"),
-    BOTH("publish", "port", "Add or replace a published port", "Remove a published port by its target"),
-    {"rollback", 0, FLAG_SWITCH, NULL, "Roll back to the previous specification", NULL},
-    BOTH("secret", "secret", "Add or replace a secret", "Remove a secret"),
-    {"security-opt-rm", 0, FLAG_LIST, "list", "Reset a security option: apparmor, label, seccomp or no-new-privileges", NULL},
-    BOTH("sysctl", "list", "Add or replace a kernel parameter", "Remove a kernel parameter"),
-    BOTH("ulimit", "ulimit", "Add or replace a ulimit", "Remove a ulimit by name"),
-    {0},
-    /* clang-format on */
-};
-
-static const struct spec_list lists[] = {
-    /* clang-format off */
-    {"label",            "Labels",                    &item_pair},
-    {"container-label",  C "Labels",                  &item_pair},
-    {"sysctl",           C "Sysctls",                 &item_pair},
-    {"env",              C "Env",                     &item_env},
-    {"group",            C "Groups",                  &item_word},
-    {"mount",            C "Mounts",                  &item_mount},
-    {"host",             C "Hosts",                   &item_host},
-    {"dns",              C "DNSConfig.Nameservers",   &item_address},
-    {"dns-search",       C "DNSConfig.Search",        &item_word},
-    {"dns-option",       C "DNSConfig.Options",       &item_word},
-    {"secret",           C "Secrets",                 &item_secret},
-    {"config",           C "Configs",                 &item_config},
-    {"ulimit",           C "Ulimits",                 &item_ulimit},
-    {"constraint",       T "Placement.Constraints",   &item_constraint},
-    {"placement-pref",   T "Placement.Preferences",   &item_preference},
-    {"network",          T "Networks",                &item_network},
-    {"generic-resource", T "Resources.Reservations.GenericResources", &item_resource},
-    {"publish",          "EndpointSpec.Ports",        &item_port},
-    /* clang-format on */
-};
+/* clang-format off */
+#define TABLE(name)                                static const struct flag_row name##_rows[] = {
+#define ROW(k, type, of, member, ...)              {.key = (k), .inner = (of), __VA_ARGS__},
+#define END(...)                                   {0}};
+#define FOR_FLAG(name, letter, kind, choices, ...) .value = {name, NULL, kind, choices},
+#define FOR_LIST_FLAG(name, letter, item, ...)     .list = {name, NULL, &(item)},
+/* clang-format on */
+#include "common/api/service_fields.def"
 
 static int remove_matching(json_t *items, const struct item_kind *kind, const char *text,
                            const struct spec_names *names, struct err *e)
@@ -233,12 +165,32 @@ int spec_lists_add(json_t *spec, const struct opts *o, const struct spec_list *t
     return rv;
 }
 
-static int apply_lists(json_t *spec, const struct opts *o, const struct spec_names *names,
-                       struct err *e)
+/* `prefix` is the path of the table's object, with a dot at its end. */
+static int apply_rows(json_t *spec, const struct opts *o, const struct flag_row *row,
+                      const char *prefix, const struct spec_names *names, struct err *e)
 {
-    int rv = spec_lists_env_files(spec, o, C "Env", e);
-    for (size_t i = 0; i < ARRAY_SIZE(lists) && rv == 0; i++)
-        rv = apply_list(spec, o, &lists[i], names, e);
+    int rv = 0;
+    for (; rv == 0 && row != NULL && row->key != NULL; row++) {
+        CLEANUP(freep) char *path = xasprintf("%s%s", prefix, row->key);
+        CLEANUP(freep) char *inside = xasprintf("%s.", path);
+        struct flag_row placed = *row;
+        placed.value.path = placed.list.path = path;
+        rv = row->value.flag != NULL  ? spec_values_set(spec, o, &placed.value, 1, e)
+             : row->list.flag != NULL ? apply_list(spec, o, &placed.list, names, e)
+                                      : apply_rows(spec, o, row->inner, inside, names, e);
+    }
+    return rv;
+}
+
+int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *names, struct err *e)
+{
+    int rv = security_opt_apply(spec, o, e);
+    if (rv == 0)
+        rv = spec_lists_env_files(spec, o, C "Env", e);
+    if (rv == 0)
+        rv = apply_rows(spec, o, service_rows, "", names, e);
+    if (rv == 0)
+        rv = spec_apply_values(spec, o, e);
     if (rv < 0)
         return rv;
     ports_label(spec);
@@ -248,12 +200,4 @@ static int apply_lists(json_t *spec, const struct opts *o, const struct spec_nam
     spec_lists_capabilities(spec, o, "cap-drop", C "CapabilityDrop", C "CapabilityAdd");
     static const struct spec_list log_options = {"log-opt", T "LogDriver.Options", &item_pair};
     return edit_list(spec, o, &log_options, "log-opt", add_items, names, e);
-}
-
-int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *names, struct err *e)
-{
-    int rv = spec_apply_values(spec, o, e);
-    if (rv == 0)
-        rv = security_opt_apply(spec, o, e);
-    return rv == 0 ? apply_lists(spec, o, names, e) : rv;
 }

@@ -1,4 +1,4 @@
-/* spec_values.c - the flags that set one value of a service's spec: a table from flag to path. */
+/* spec_values.c - the flags that set one value of a service's spec. */
 #include "cli/spec/spec_values.h"
 
 #include <string.h>
@@ -11,118 +11,6 @@
 
 #define T "TaskTemplate."
 #define C "TaskTemplate.ContainerSpec."
-
-#define ACTIONS "pause|continue|rollback"
-#define ORDERS  "stop-first|start-first"
-
-const struct flag spec_flags[] = {
-    /* clang-format off */
-    {"cap-add", 0, FLAG_LIST, "list", "Add Linux capabilities", NULL},
-    {"cap-drop", 0, FLAG_LIST, "list", "Drop Linux capabilities", NULL},
-    {"endpoint-mode", 0, FLAG_TEXT, "string", "Endpoint mode: vip for a virtual IP, or dnsrr for DNS round robin (default vip)", NULL},
-    {"entrypoint", 0, FLAG_TEXT, "command", "Replace the image's ENTRYPOINT", NULL},
-    {"health-cmd", 0, FLAG_TEXT, "string", "Health check command", NULL},
-    {"health-interval", 0, FLAG_TEXT, "duration", "Time between health checks", NULL},
-    {"health-retries", 0, FLAG_TEXT, "int", "Consecutive failed checks that make the container unhealthy", NULL},
-    {"health-start-interval", 0, FLAG_TEXT, "duration", "Time between health checks during the start period", NULL},
-    {"health-start-period", 0, FLAG_TEXT, "duration", "Start period, during which failed checks do not count", NULL},
-    {"health-timeout", 0, FLAG_TEXT, "duration", "Timeout of one health check", NULL},
-    {"hostname", 0, FLAG_TEXT, "string", "Hostname of the container", NULL},
-    {"init", 0, FLAG_SWITCH, NULL, "Run an init process that reaps processes and forwards signals", NULL},
-    {"isolation", 0, FLAG_TEXT, "string", "Isolation mode (stored, without effect)", NULL},
-    {"limit-cpu", 0, FLAG_TEXT, "decimal", "CPU limit, as a number of CPUs", NULL},
-    {"limit-memory", 0, FLAG_TEXT, "bytes", "Memory limit", NULL},
-    {"limit-pids", 0, FLAG_TEXT, "int", "Process limit (0 or -1 = each node's default)", NULL},
-    {"log-driver", 0, FLAG_TEXT, "string", "Logging driver", NULL},
-    {"log-opt", 0, FLAG_LIST, "list", "Logging driver options", NULL},
-    {"max-concurrent", 0, FLAG_TEXT, "uint", "Number of job tasks that run at the same time (default: --replicas)", NULL},
-    {"memory-swap", 0, FLAG_TEXT, "bytes", "Swap on top of the memory limit (-1 = unlimited)", NULL},
-    {"memory-swappiness", 0, FLAG_TEXT, "int", "Tendency to swap (0 to 100; -1 = the node's)", NULL},
-    {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Disable the image's HEALTHCHECK", NULL},
-    {"no-resolve-image", 0, FLAG_SWITCH, NULL, "Do not ask the registry for the image's digest", NULL},
-    {"oom-score-adj", 0, FLAG_TEXT, "int", "OOM score adjustment (-1000 to 1000)", NULL},
-    {"privileged", 0, FLAG_SWITCH, NULL, "Grant all capabilities and devices, and the host's user IDs (not in Docker)", NULL},
-    {"read-only", 0, FLAG_SWITCH, NULL, "Mount the root file system read-only", NULL},
-    {"replicas", 0, FLAG_TEXT, "uint", "Number of tasks", NULL},
-    {"replicas-max-per-node", 0, FLAG_TEXT, "uint", "Maximum number of tasks per node (0 = unlimited)", NULL},
-    {"reserve-cpu", 0, FLAG_TEXT, "decimal", "CPUs to reserve for each task", NULL},
-    {"reserve-memory", 0, FLAG_TEXT, "bytes", "Memory to reserve for each task", NULL},
-    {"restart-condition", 0, FLAG_TEXT, "string", "Restart condition: none, on-failure or any (default any)", NULL},
-    {"restart-delay", 0, FLAG_TEXT, "duration", "Time between restarts (default 5s)", NULL},
-    {"restart-max-attempts", 0, FLAG_TEXT, "uint", "Maximum number of restarts", NULL},
-    {"restart-window", 0, FLAG_TEXT, "duration", "Time window in which restarts are counted", NULL},
-    {"rollback-delay", 0, FLAG_TEXT, "duration", "Delay between batches of a rollback", NULL},
-    {"rollback-failure-action", 0, FLAG_TEXT, "string", "Action when a rollback fails: pause or continue (default pause)", NULL},
-    {"rollback-max-failure-ratio", 0, FLAG_TEXT, "float", "Fraction of tasks that may fail during a rollback", NULL},
-    {"rollback-monitor", 0, FLAG_TEXT, "duration", "Time to monitor each rolled-back task for failure (default 5s)", NULL},
-    {"rollback-order", 0, FLAG_TEXT, "string", "Order: start-first or stop-first (default stop-first)", NULL},
-    {"rollback-parallelism", 0, FLAG_TEXT, "uint", "Tasks rolled back at once (0 = all; default 1)", NULL},
-    {"security-opt", 0, FLAG_LIST, "list", "Security options: apparmor=PROFILE, label=PART:VALUE, seccomp=FILE, no-new-privileges (not in Docker)", NULL},
-    {"stop-grace-period", 0, FLAG_TEXT, "duration", "Time between the stop signal and SIGKILL (default 10s)", NULL},
-    {"stop-signal", 0, FLAG_TEXT, "string", "Signal that stops the container", NULL},
-    {"tty", 't', FLAG_SWITCH, NULL, "Allocate a terminal (TTY)", NULL},
-    {"update-delay", 0, FLAG_TEXT, "duration", "Delay between batches of an update", NULL},
-    {"update-failure-action", 0, FLAG_TEXT, "string", "Action when an update fails: pause, continue or rollback (default pause)", NULL},
-    {"update-max-failure-ratio", 0, FLAG_TEXT, "float", "Fraction of tasks that may fail during an update", NULL},
-    {"update-monitor", 0, FLAG_TEXT, "duration", "Time to monitor each updated task for failure (default 5s); above the default or with rollback, the first batch is monitored before others start", NULL},
-    {"update-order", 0, FLAG_TEXT, "string", "Order: start-first or stop-first (default stop-first)", NULL},
-    {"update-parallelism", 0, FLAG_TEXT, "uint", "Tasks updated at once (0 = all; default 1)", NULL},
-    {"userns", 0, FLAG_TEXT, "string", "User namespace mode: auto, private or host (not in Docker)", NULL},
-    {"user", 'u', FLAG_TEXT, "string", "User: NAME|UID[:GROUP|GID]", NULL},
-    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry credentials to the nodes", NULL},
-    {"workdir", 'w', FLAG_TEXT, "string", "Working directory in the container", NULL},
-    {0},
-    /* clang-format on */
-};
-
-static const struct spec_value values[] = {
-    /* clang-format off */
-    {"entrypoint",                 C "Command",                        K_WORDS,    NULL},
-    {"hostname",                   C "Hostname",                       K_TEXT,     NULL},
-    {"workdir",                    C "Dir",                            K_TEXT,     NULL},
-    {"user",                       C "User",                           K_TEXT,     NULL},
-    {"init",                       C "Init",                           K_SWITCH_KEPT, NULL},
-    {"stop-signal",                C "StopSignal",                     K_TEXT,     NULL},
-    {"tty",                        C "TTY",                            K_SWITCH,   NULL},
-    {"read-only",                  C "ReadOnly",                       K_SWITCH,   NULL},
-    {"stop-grace-period",          C "StopGracePeriod",                K_DURATION, NULL},
-    {"privileged",                 C "Privileged",                     K_SWITCH,   NULL},
-    {"userns",                     C "UsernsMode",                     K_CHOICE,   "auto|private|host"},
-    {"isolation",                  C "Isolation",                      K_TEXT,     NULL},
-    {"oom-score-adj",              C "OomScoreAdj",                    K_INT,      NULL},
-    {"health-interval",            C "Healthcheck.Interval",           K_DURATION, NULL},
-    {"health-timeout",             C "Healthcheck.Timeout",            K_DURATION, NULL},
-    {"health-start-period",        C "Healthcheck.StartPeriod",        K_DURATION, NULL},
-    {"health-start-interval",      C "Healthcheck.StartInterval",      K_DURATION, NULL},
-    {"health-retries",             C "Healthcheck.Retries",            K_UINT,     NULL},
-    {"limit-cpu",                  T "Resources.Limits.NanoCPUs",      K_CPUS,     NULL},
-    {"limit-memory",               T "Resources.Limits.MemoryBytes",   K_SIZE,     NULL},
-    {"limit-pids",                 T "Resources.Limits.Pids",          K_LIMIT,    NULL},
-    {"memory-swap",                T "Resources.SwapBytes",            K_SIZE_LIMIT, NULL},
-    {"memory-swappiness",          T "Resources.MemorySwappiness",     K_LIMIT,    NULL},
-    {"reserve-cpu",                T "Resources.Reservations.NanoCPUs", K_CPUS,    NULL},
-    {"reserve-memory",             T "Resources.Reservations.MemoryBytes", K_SIZE, NULL},
-    {"restart-condition",          T "RestartPolicy.Condition",        K_CHOICE,   "none|on-failure|any"},
-    {"restart-delay",              T "RestartPolicy.Delay",            K_DURATION, NULL},
-    {"restart-max-attempts",       T "RestartPolicy.MaxAttempts",      K_UINT,     NULL},
-    {"restart-window",             T "RestartPolicy.Window",           K_DURATION, NULL},
-    {"replicas-max-per-node",      T "Placement.MaxReplicas",          K_UINT,     NULL},
-    {"log-driver",                 T "LogDriver.Name",                 K_TEXT,     NULL},
-    {"update-parallelism",         "UpdateConfig.Parallelism",         K_UINT,     NULL},
-    {"update-delay",               "UpdateConfig.Delay",               K_DURATION, NULL},
-    {"update-failure-action",      "UpdateConfig.FailureAction",       K_CHOICE,   ACTIONS},
-    {"update-monitor",             "UpdateConfig.Monitor",             K_DURATION, NULL},
-    {"update-max-failure-ratio",   "UpdateConfig.MaxFailureRatio",     K_RATIO,    NULL},
-    {"update-order",               "UpdateConfig.Order",               K_CHOICE,   ORDERS},
-    {"rollback-parallelism",       "RollbackConfig.Parallelism",       K_UINT,     NULL},
-    {"rollback-delay",             "RollbackConfig.Delay",             K_DURATION, NULL},
-    {"rollback-failure-action",    "RollbackConfig.FailureAction",     K_CHOICE,   "pause|continue"},
-    {"rollback-monitor",           "RollbackConfig.Monitor",           K_DURATION, NULL},
-    {"rollback-max-failure-ratio", "RollbackConfig.MaxFailureRatio",   K_RATIO,    NULL},
-    {"rollback-order",             "RollbackConfig.Order",             K_CHOICE,   ORDERS},
-    {"endpoint-mode",              "EndpointSpec.Mode",                K_CHOICE,   "vip|dnsrr"},
-    /* clang-format on */
-};
 
 static const char update_defaults[] =
     "{\"Parallelism\":1,\"FailureAction\":\"pause\",\"Monitor\":5000000000,"
@@ -237,7 +125,7 @@ static int apply_value(json_t *spec, const struct opts *o, const struct spec_val
                        struct err *e)
 {
     json_t *json;
-    const char *text = v->kind == K_SWITCH || v->kind == K_SWITCH_KEPT
+    const char *text = SPEC_VALUE_FLAG_KIND(v->kind) == FLAG_SWITCH
                            ? (opts_switch(o, v->flag) ? "true" : "false")
                            : opts_text(o, v->flag);
     int rv = make_value(v, text, &json, e);
@@ -318,8 +206,6 @@ int spec_values_set(json_t *spec, const struct opts *o, const struct spec_value 
 
 int spec_apply_values(json_t *spec, const struct opts *o, struct err *e)
 {
-    int rv = spec_values_set(spec, o, values, ARRAY_SIZE(values), e);
-    if (rv == 0)
-        rv = spec_values_health(spec, o, C "Healthcheck", e);
+    int rv = spec_values_health(spec, o, C "Healthcheck", e);
     return rv < 0 ? rv : apply_replicas(spec, o, e);
 }

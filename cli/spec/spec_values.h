@@ -23,6 +23,9 @@ enum spec_value_kind {
     K_WORDS
 };
 
+#define SPEC_VALUE_FLAG_KIND(kind)                                                                 \
+    ((kind) == K_SWITCH || (kind) == K_SWITCH_KEPT ? FLAG_SWITCH : FLAG_TEXT)
+
 struct spec_value {
     const char *flag;
     const char *path; /* as spec_set() takes it */
@@ -37,7 +40,7 @@ int spec_values_set(json_t *spec, const struct opts *o, const struct spec_value 
 /* --health-cmd and --no-healthcheck, into the check at `path`; after the other --health flags. */
 int spec_values_health(json_t *spec, const struct opts *o, const char *path, struct err *e);
 
-/* The part of spec_apply() that sets the single values of a service's spec. */
+/* The part of spec_apply() for the health check's command and the number of tasks. */
 int spec_apply_values(json_t *spec, const struct opts *o, struct err *e);
 
 #endif

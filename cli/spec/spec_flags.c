@@ -1,0 +1,40 @@
+/* spec_flags.c - the flags of `service create` and `service update`: those of
+ * common/api/service_fields.def, and here the ones that do more than set one field. See spec.h. */
+#include "cli/spec/spec.h"
+#include "cli/spec/spec_values.h"
+
+/* clang-format off */
+const struct flag spec_flags[] = {
+    {"cap-add", 0, FLAG_LIST, "list", "Add Linux capabilities", NULL},
+    {"cap-drop", 0, FLAG_LIST, "list", "Drop Linux capabilities", NULL},
+    {"health-cmd", 0, FLAG_TEXT, "string", "Health check command", NULL},
+    {"max-concurrent", 0, FLAG_TEXT, "uint", "Number of job tasks that run at the same time (default: --replicas)", NULL},
+    {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Disable the image's HEALTHCHECK", NULL},
+    {"no-resolve-image", 0, FLAG_SWITCH, NULL, "Do not ask the registry for the image's digest", NULL},
+    {"replicas", 0, FLAG_TEXT, "uint", "Number of tasks", NULL},
+    {"security-opt", 0, FLAG_LIST, "list", "Security options: apparmor=PROFILE, label=PART:VALUE, seccomp=FILE, no-new-privileges (not in Docker)", NULL},
+    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry credentials to the nodes", NULL},
+#define FOR_FLAG(name, letter, kind, choices, arg, help) {name, letter, SPEC_VALUE_FLAG_KIND(kind), arg, help, NULL},
+#include "common/api/service_fields.def"
+    {"log-opt", 0, FLAG_LIST, "list", "Logging driver options", NULL},
+    {0}};
+
+const struct flag spec_create_flags[] = {
+#define FOR_LIST_FLAG(name, letter, item, arg, help, add, rm) {name, letter, FLAG_LIST, arg, help, NULL},
+#include "common/api/service_fields.def"
+    {"env-file", 0, FLAG_LIST, "list", "Read environment variables from files", NULL},
+    {"mode", 0, FLAG_TEXT, "string", "Mode: replicated, global, replicated-job or global-job (default replicated)", "replicated"},
+    {"name", 0, FLAG_TEXT, "string", "Service name", NULL},
+    {0}};
+
+const struct flag spec_update_flags[] = {
+#define FOR_LIST_FLAG(name, letter, item, arg, help, add, rm) \
+    {name "-add", 0, FLAG_LIST, arg, add, NULL}, {name "-rm", 0, FLAG_LIST, "list", rm, NULL},
+#include "common/api/service_fields.def"
+    {"args", 0, FLAG_TEXT, "command", "Arguments of the service's command", NULL},
+    {"force", 0, FLAG_SWITCH, NULL, "Replace the tasks even if nothing changes", NULL},
+    {"image", 0, FLAG_TEXT, "string", "Image and tag", NULL},
+    {"rollback", 0, FLAG_SWITCH, NULL, "Roll back to the previous specification", NULL},
+    {"security-opt-rm", 0, FLAG_LIST, "list", "Reset a security option: apparmor, label, seccomp or no-new-privileges", NULL},
+    {0}};
+/* clang-format on */
