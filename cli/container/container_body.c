@@ -19,167 +19,115 @@
 #define H "HostConfig."
 
 /* clang-format off */
+/* Flags that set one value: name, letter, value's name, path, kind, choices, help. */
+#define LIMITS(X) \
+    X("blkio-weight", 0, "int", "BlkioWeight", K_UINT, NULL, "Relative I/O weight (10 to 1000)") \
+    X("cpu-period", 0, "int", "CpuPeriod", K_UINT, NULL, "Period of --cpu-quota, in microseconds (default 100000)") \
+    X("cpu-quota", 0, "int", "CpuQuota", K_LIMIT, NULL, "CPU time per period, in microseconds (-1 = unlimited)") \
+    X("cpu-rt-period", 0, "int", "CpuRealtimePeriod", K_UINT, NULL, "Period of --cpu-rt-runtime, in microseconds") \
+    X("cpu-rt-runtime", 0, "int", "CpuRealtimeRuntime", K_LIMIT, NULL, "Real-time CPU time per period, in microseconds") \
+    X("cpu-shares", 'c', "int", "CpuShares", K_UINT, NULL, "Relative CPU weight (default 1024)") \
+    X("cpus", 0, "decimal", "NanoCpus", K_CPUS, NULL, "CPU limit, as a number of CPUs") \
+    X("cpuset-cpus", 0, "string", "CpusetCpus", K_TEXT, NULL, "CPUs that the container may use, such as 0-3 or 0,1") \
+    X("cpuset-mems", 0, "string", "CpusetMems", K_TEXT, NULL, "Memory nodes that the container may use, such as 0-3 or 0,1") \
+    X("memory", 'm', "bytes", "Memory", K_SIZE, NULL, "Memory limit") \
+    X("memory-reservation", 0, "bytes", "MemoryReservation", K_SIZE, NULL, "Memory that the container keeps under memory pressure") \
+    X("memory-swap", 0, "bytes", "MemorySwap", K_SIZE_LIMIT, NULL, "Limit of memory plus swap (-1 = unlimited)") \
+    X("pids-limit", 0, "int", "PidsLimit", K_LIMIT, NULL, "Process limit (-1 = unlimited)")
+#define VALUES(X) \
+    X("hostname", 'h', "string", "Hostname", K_TEXT, NULL, "Hostname of the container") \
+    X("domainname", 0, "string", "Domainname", K_TEXT, NULL, "NIS domain name of the container") \
+    X("user", 'u', "string", "User", K_TEXT, NULL, "User: NAME|UID[:GROUP|GID]") \
+    X("workdir", 'w', "string", "WorkingDir", K_TEXT, NULL, "Working directory in the container") \
+    X("tty", 't', NULL, "Tty", K_SWITCH, NULL, "Allocate a terminal (TTY)") \
+    X("interactive", 'i', NULL, "OpenStdin", K_SWITCH, NULL, "Keep standard input open and attach to it") \
+    X("stop-signal", 0, "string", "StopSignal", K_TEXT, NULL, "Signal that stops the container") \
+    X("stop-timeout", 0, "int", "StopTimeout", K_LIMIT, NULL, "Seconds between the stop signal and SIGKILL (-1 = never kill)") \
+    X("health-interval", 0, "duration", "Healthcheck.Interval", K_DURATION, NULL, "Time between health checks") \
+    X("health-timeout", 0, "duration", "Healthcheck.Timeout", K_DURATION, NULL, "Timeout of one health check") \
+    X("health-start-period", 0, "duration", "Healthcheck.StartPeriod", K_DURATION, NULL, "Start period, during which failed checks do not count") \
+    X("health-start-interval", 0, "duration", "Healthcheck.StartInterval", K_DURATION, NULL, "Time between health checks during the start period") \
+    X("health-retries", 0, "int", "Healthcheck.Retries", K_UINT, NULL, "Consecutive failed checks that make the container unhealthy") \
+    X("rm", 0, NULL, H "AutoRemove", K_SWITCH, NULL, "Remove the container and its anonymous volumes when it exits") \
+    X("init", 0, NULL, H "Init", K_SWITCH_KEPT, NULL, "Run an init process that reaps processes and forwards signals") \
+    X("privileged", 0, NULL, H "Privileged", K_SWITCH, NULL, "Grant all capabilities and devices") \
+    X("publish-all", 'P', NULL, H "PublishAllPorts", K_SWITCH, NULL, "Publish every exposed port on a free host port") \
+    X("read-only", 0, NULL, H "ReadonlyRootfs", K_SWITCH, NULL, "Mount the root file system read-only") \
+    X("shm-size", 0, "bytes", H "ShmSize", K_SIZE, NULL, "Size of /dev/shm") \
+    X("oom-score-adj", 0, "int", H "OomScoreAdj", K_INT, NULL, "OOM score adjustment (-1000 to 1000)") \
+    X("userns", 0, "string", H "UsernsMode", K_CHOICE, "auto|private|host", "User namespace mode: auto, private or host") \
+    X("pid", 0, "string", H "PidMode", K_TEXT, NULL, "PID namespace: host or container:NAME") \
+    X("ipc", 0, "string", H "IpcMode", K_TEXT, NULL, "IPC namespace: private, shareable, none, host or container:NAME") \
+    X("uts", 0, "string", H "UTSMode", K_TEXT, NULL, "UTS namespace: host shares the host's hostname") \
+    X("cgroupns", 0, "string", H "CgroupnsMode", K_CHOICE, "private|host", "Cgroup namespace: private or host") \
+    X("cgroup-parent", 0, "string", H "CgroupParent", K_TEXT, NULL, "Parent of the container's cgroup") \
+    X("memory-swappiness", 0, "int", H "MemorySwappiness", K_LIMIT, NULL, "Tendency to swap (0 to 100; -1 = the host's)") \
+    X("oom-kill-disable", 0, NULL, H "OomKillDisable", K_SWITCH, NULL, "Disable the OOM killer") \
+    X("isolation", 0, "string", H "Isolation", K_TEXT, NULL, "Isolation technology; Linux has only default") \
+    X("runtime", 0, "string", H "Runtime", K_TEXT, NULL, "Container runtime") \
+    X("volume-driver", 0, "string", H "VolumeDriver", K_TEXT, NULL, "Driver of the volumes that are created for the container") \
+    X("log-driver", 0, "string", H "LogConfig.Type", K_TEXT, NULL, "Logging driver")
+/* Flags that add to a list: name, letter, value's name, path, kind of item, help. */
+#define LISTS(X) \
+    X("label", 'l', "list", "Labels", &item_pair, "Labels: KEY=VALUE") \
+    X("sysctl", 0, "list", H "Sysctls", &item_pair, "Kernel parameters: NAME=VALUE") \
+    X("log-opt", 0, "list", H "LogConfig.Config", &item_pair, "Logging driver options") \
+    X("group-add", 0, "list", H "GroupAdd", &item_word, "Supplementary groups") \
+    X("dns", 0, "list", H "Dns", &item_address, "DNS servers") \
+    X("dns-search", 0, "list", H "DnsSearch", &item_word, "DNS search domains") \
+    X("dns-option", 0, "list", H "DnsOptions", &item_word, "DNS options") \
+    X("dns-opt", 0, "list", H "DnsOptions", &item_word, "Alias of --dns-option") \
+    X("ulimit", 0, "ulimit", H "Ulimits", &item_ulimit, "Resource limits: NAME=SOFT[:HARD]") \
+    X("volumes-from", 0, "list", H "VolumesFrom", &item_word, "Mount the volumes and bind mounts of other containers: NAME[:ro]") \
+    X("annotation", 0, "list", H "Annotations", &item_pair, "Annotations for the runtime: KEY=VALUE") \
+    X("storage-opt", 0, "list", H "StorageOpt", &item_pair, "Storage driver options: KEY=VALUE") \
+    X("device-cgroup-rule", 0, "list", H "DeviceCgroupRules", &item_word, "Allow access to devices, such as 'c 188:* rwm'") \
+    X("blkio-weight-device", 0, "list", H "BlkioWeightDevice", &devices_weight, "Relative I/O weight on a device: PATH:WEIGHT") \
+    X("device-read-bps", 0, "list", H "BlkioDeviceReadBps", &devices_byte_rate, "Limit the bytes read from a device per second: PATH:SIZE") \
+    X("device-write-bps", 0, "list", H "BlkioDeviceWriteBps", &devices_byte_rate, "Limit the bytes written to a device per second: PATH:SIZE") \
+    X("device-read-iops", 0, "list", H "BlkioDeviceReadIOps", &devices_io_rate, "Limit the reads from a device per second: PATH:NUMBER") \
+    X("device-write-iops", 0, "list", H "BlkioDeviceWriteIOps", &devices_io_rate, "Limit the writes to a device per second: PATH:NUMBER")
+/* Flags whose values a function adds: name, letter, value's name, function, help. */
+#define ITEMS(X) \
+    X("attach", 'a', "list", add_stream, "Attach only to these streams: stdin, stdout, stderr") \
+    X("env", 'e', "list", container_add_env, "Set environment variables: NAME=VALUE, or NAME to pass on the current value") \
+    X("volume", 'v', "list", container_add_volume, "Volumes and bind mounts: [NAME|PATH:]TARGET[:OPTIONS]") \
+    X("mount", 0, "mount", container_add_mount, "Mounts: type=bind|volume|tmpfs,source=,target=,...") \
+    X("tmpfs", 0, "list", container_add_tmpfs, "Mount tmpfs file systems: TARGET[:OPTIONS]") \
+    X("gpus", 0, "list", devices_add_gpus, "Add GPUs: all, a number, or device=ID") \
+    X("device", 0, "list", devices_add, "Add devices: PATH[:TARGET][:rwm], or a CDI name, VENDOR/CLASS=NAME") \
+    X("add-host", 0, "list", container_add_host, "Add /etc/hosts entries: NAME:IP") \
+    X("security-opt", 0, "list", container_add_security, "Security options: apparmor=PROFILE, label=PART:VALUE, seccomp=FILE, no-new-privileges, ...") \
+    X("publish", 'p', "list", bindings_publish, "Publish ports: [[ADDRESS:]HOST_PORT:]PORT[/PROTOCOL]") \
+    X("expose", 0, "list", bindings_expose, "Expose ports in addition to the image's: PORT[-PORT][/PROTOCOL]")
+
+#define VALUE_FLAG(name, letter, arg, path, kind, choices, help) {name, letter, SPEC_VALUE_FLAG_KIND(kind), arg, help, NULL},
+#define VALUE_ROW(name, letter, arg, path, kind, choices, help)  {name, path, kind, choices},
+#define LIST_FLAG(name, letter, arg, path, item, help)           {name, letter, FLAG_LIST, arg, help, NULL},
+#define LIST_ROW(name, letter, arg, path, item, help)            {name, path, item},
+#define ITEM_FLAG(name, letter, arg, add, help)                  {name, letter, FLAG_LIST, arg, help, NULL},
+#define ITEM_ROW(name, letter, arg, add, help)                   {name, add},
+
 const struct flag container_body_flags[] = {
-    {"add-host", 0, FLAG_LIST, "list", "Add /etc/hosts entries: NAME:IP", NULL},
-    {"annotation", 0, FLAG_LIST, "list", "Annotations for the runtime: KEY=VALUE", NULL},
-    {"attach", 'a', FLAG_LIST, "list", "Attach only to these streams: stdin, stdout, stderr", NULL},
-    {"blkio-weight-device", 0, FLAG_LIST, "list", "Relative I/O weight on a device: PATH:WEIGHT", NULL},
+    {"health-cmd", 0, FLAG_TEXT, "string", "Health check command", NULL},
+    ITEMS(ITEM_FLAG) LISTS(LIST_FLAG) VALUES(VALUE_FLAG)
     {"cap-add", 0, FLAG_LIST, "list", "Add Linux capabilities", NULL},
     {"cap-drop", 0, FLAG_LIST, "list", "Drop Linux capabilities", NULL},
-    {"cgroup-parent", 0, FLAG_TEXT, "string", "Parent of the container's cgroup", NULL},
-    {"cgroupns", 0, FLAG_TEXT, "string", "Cgroup namespace: private or host", NULL},
-    {"device", 0, FLAG_LIST, "list", "Add devices: PATH[:TARGET][:rwm], or a CDI name, VENDOR/CLASS=NAME", NULL},
-    {"device-cgroup-rule", 0, FLAG_LIST, "list", "Allow access to devices, such as 'c 188:* rwm'", NULL},
-    {"device-read-bps", 0, FLAG_LIST, "list", "Limit the bytes read from a device per second: PATH:SIZE", NULL},
-    {"device-read-iops", 0, FLAG_LIST, "list", "Limit the reads from a device per second: PATH:NUMBER", NULL},
-    {"device-write-bps", 0, FLAG_LIST, "list", "Limit the bytes written to a device per second: PATH:SIZE", NULL},
-    {"device-write-iops", 0, FLAG_LIST, "list", "Limit the writes to a device per second: PATH:NUMBER", NULL},
-    {"dns", 0, FLAG_LIST, "list", "DNS servers", NULL},
-    {"dns-opt", 0, FLAG_LIST, "list", "Alias of --dns-option", NULL},
-    {"dns-option", 0, FLAG_LIST, "list", "DNS options", NULL},
-    {"dns-search", 0, FLAG_LIST, "list", "DNS search domains", NULL},
-    {"domainname", 0, FLAG_TEXT, "string", "NIS domain name of the container", NULL},
     {"entrypoint", 0, FLAG_TEXT, "string", "Replace the image's ENTRYPOINT with this program", NULL},
-    {"env", 'e', FLAG_LIST, "list", "Set environment variables: NAME=VALUE, or NAME to pass on the current value", NULL},
     {"env-file", 0, FLAG_LIST, "list", "Read environment variables from files", NULL},
-    {"expose", 0, FLAG_LIST, "list", "Expose ports in addition to the image's: PORT[-PORT][/PROTOCOL]", NULL},
-    {"gpus", 0, FLAG_LIST, "list", "Add GPUs: all, a number, or device=ID", NULL},
-    {"group-add", 0, FLAG_LIST, "list", "Supplementary groups", NULL},
-    {"health-cmd", 0, FLAG_TEXT, "string", "Health check command", NULL},
-    {"health-interval", 0, FLAG_TEXT, "duration", "Time between health checks", NULL},
-    {"health-retries", 0, FLAG_TEXT, "int", "Consecutive failed checks that make the container unhealthy", NULL},
-    {"health-start-interval", 0, FLAG_TEXT, "duration", "Time between health checks during the start period", NULL},
-    {"health-start-period", 0, FLAG_TEXT, "duration", "Start period, during which failed checks do not count", NULL},
-    {"health-timeout", 0, FLAG_TEXT, "duration", "Timeout of one health check", NULL},
-    {"hostname", 'h', FLAG_TEXT, "string", "Hostname of the container", NULL},
-    {"init", 0, FLAG_SWITCH, NULL, "Run an init process that reaps processes and forwards signals", NULL},
-    {"interactive", 'i', FLAG_SWITCH, NULL, "Keep standard input open and attach to it", NULL},
-    {"ipc", 0, FLAG_TEXT, "string", "IPC namespace: private, shareable, none, host or container:NAME", NULL},
-    {"isolation", 0, FLAG_TEXT, "string", "Isolation technology; Linux has only default", NULL},
-    {"label", 'l', FLAG_LIST, "list", "Labels: KEY=VALUE", NULL},
     {"label-file", 0, FLAG_LIST, "list", "Read labels from files", NULL},
-    {"log-driver", 0, FLAG_TEXT, "string", "Logging driver", NULL},
-    {"log-opt", 0, FLAG_LIST, "list", "Logging driver options", NULL},
-    {"memory-swappiness", 0, FLAG_TEXT, "int", "Tendency to swap (0 to 100; -1 = the host's)", NULL},
-    {"mount", 0, FLAG_LIST, "mount", "Mounts: type=bind|volume|tmpfs,source=,target=,...", NULL},
     {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Disable the image's HEALTHCHECK", NULL},
-    {"oom-kill-disable", 0, FLAG_SWITCH, NULL, "Disable the OOM killer", NULL},
-    {"oom-score-adj", 0, FLAG_TEXT, "int", "OOM score adjustment (-1000 to 1000)", NULL},
-    {"pid", 0, FLAG_TEXT, "string", "PID namespace: host or container:NAME", NULL},
-    {"privileged", 0, FLAG_SWITCH, NULL, "Grant all capabilities and devices", NULL},
-    {"publish", 'p', FLAG_LIST, "list", "Publish ports: [[ADDRESS:]HOST_PORT:]PORT[/PROTOCOL]", NULL},
-    {"publish-all", 'P', FLAG_SWITCH, NULL, "Publish every exposed port on a free host port", NULL},
-    {"read-only", 0, FLAG_SWITCH, NULL, "Mount the root file system read-only", NULL},
-    {"rm", 0, FLAG_SWITCH, NULL, "Remove the container and its anonymous volumes when it exits", NULL},
-    {"runtime", 0, FLAG_TEXT, "string", "Container runtime", NULL},
-    {"security-opt", 0, FLAG_LIST, "list", "Security options: apparmor=PROFILE, label=PART:VALUE, seccomp=FILE, no-new-privileges, ...", NULL},
-    {"shm-size", 0, FLAG_TEXT, "bytes", "Size of /dev/shm", NULL},
-    {"stop-signal", 0, FLAG_TEXT, "string", "Signal that stops the container", NULL},
-    {"stop-timeout", 0, FLAG_TEXT, "int", "Seconds between the stop signal and SIGKILL (-1 = never kill)", NULL},
-    {"storage-opt", 0, FLAG_LIST, "list", "Storage driver options: KEY=VALUE", NULL},
-    {"sysctl", 0, FLAG_LIST, "list", "Kernel parameters: NAME=VALUE", NULL},
-    {"tmpfs", 0, FLAG_LIST, "list", "Mount tmpfs file systems: TARGET[:OPTIONS]", NULL},
-    {"tty", 't', FLAG_SWITCH, NULL, "Allocate a terminal (TTY)", NULL},
-    {"ulimit", 0, FLAG_LIST, "ulimit", "Resource limits: NAME=SOFT[:HARD]", NULL},
-    {"user", 'u', FLAG_TEXT, "string", "User: NAME|UID[:GROUP|GID]", NULL},
-    {"userns", 0, FLAG_TEXT, "string", "User namespace mode: auto, private or host", NULL},
-    {"uts", 0, FLAG_TEXT, "string", "UTS namespace: host shares the host's hostname", NULL},
-    {"volume", 'v', FLAG_LIST, "list", "Volumes and bind mounts: [NAME|PATH:]TARGET[:OPTIONS]", NULL},
-    {"volume-driver", 0, FLAG_TEXT, "string", "Driver of the volumes that are created for the container", NULL},
-    {"volumes-from", 0, FLAG_LIST, "list", "Mount the volumes and bind mounts of other containers: NAME[:ro]", NULL},
-    {"workdir", 'w', FLAG_TEXT, "string", "Working directory in the container", NULL},
     {0},
 };
 
 const struct flag container_limit_flags[] = {
-    {"blkio-weight", 0, FLAG_TEXT, "int", "Relative I/O weight (10 to 1000)", NULL},
-    {"cpu-period", 0, FLAG_TEXT, "int", "Period of --cpu-quota, in microseconds (default 100000)", NULL},
-    {"cpu-quota", 0, FLAG_TEXT, "int", "CPU time per period, in microseconds (-1 = unlimited)", NULL},
-    {"cpu-rt-period", 0, FLAG_TEXT, "int", "Period of --cpu-rt-runtime, in microseconds", NULL},
-    {"cpu-rt-runtime", 0, FLAG_TEXT, "int", "Real-time CPU time per period, in microseconds", NULL},
-    {"cpu-shares", 'c', FLAG_TEXT, "int", "Relative CPU weight (default 1024)", NULL},
-    {"cpus", 0, FLAG_TEXT, "decimal", "CPU limit, as a number of CPUs", NULL},
-    {"cpuset-cpus", 0, FLAG_TEXT, "string", "CPUs that the container may use, such as 0-3 or 0,1", NULL},
-    {"cpuset-mems", 0, FLAG_TEXT, "string", "Memory nodes that the container may use, such as 0-3 or 0,1", NULL},
-    {"memory", 'm', FLAG_TEXT, "bytes", "Memory limit", NULL},
-    {"memory-reservation", 0, FLAG_TEXT, "bytes", "Memory that the container keeps under memory pressure", NULL},
-    {"memory-swap", 0, FLAG_TEXT, "bytes", "Limit of memory plus swap (-1 = unlimited)", NULL},
-    {"pids-limit", 0, FLAG_TEXT, "int", "Process limit (-1 = unlimited)", NULL},
+    LIMITS(VALUE_FLAG)
     {"restart", 0, FLAG_TEXT, "string", "Restart policy: no, always, unless-stopped or on-failure[:TIMES] (default no)", NULL},
     {0},
 };
 
-static const struct spec_value limits[] = {
-    {"blkio-weight",       "BlkioWeight",       K_UINT,  NULL},
-    {"cpu-period",         "CpuPeriod",         K_UINT,  NULL},
-    {"cpu-quota",          "CpuQuota",          K_LIMIT, NULL},
-    {"cpu-rt-period",      "CpuRealtimePeriod", K_UINT,  NULL},
-    {"cpu-rt-runtime",     "CpuRealtimeRuntime", K_LIMIT, NULL},
-    {"cpu-shares",         "CpuShares",         K_UINT,  NULL},
-    {"cpus",               "NanoCpus",          K_CPUS,  NULL},
-    {"cpuset-cpus",        "CpusetCpus",        K_TEXT,  NULL},
-    {"cpuset-mems",        "CpusetMems",        K_TEXT,  NULL},
-    {"memory",             "Memory",            K_SIZE,  NULL},
-    {"memory-reservation", "MemoryReservation", K_SIZE,  NULL},
-    {"memory-swap",        "MemorySwap",        K_SIZE_LIMIT, NULL},
-    {"pids-limit",         "PidsLimit",         K_LIMIT, NULL},
-};
-
-static const struct spec_value values[] = {
-    {"hostname",              "Hostname",                  K_TEXT,        NULL},
-    {"domainname",            "Domainname",                K_TEXT,        NULL},
-    {"user",                  "User",                      K_TEXT,        NULL},
-    {"workdir",               "WorkingDir",                K_TEXT,        NULL},
-    {"tty",                   "Tty",                       K_SWITCH,      NULL},
-    {"interactive",           "OpenStdin",                 K_SWITCH,      NULL},
-    {"stop-signal",           "StopSignal",                K_TEXT,        NULL},
-    {"stop-timeout",          "StopTimeout",               K_LIMIT,       NULL},
-    {"health-interval",       "Healthcheck.Interval",      K_DURATION,    NULL},
-    {"health-timeout",        "Healthcheck.Timeout",       K_DURATION,    NULL},
-    {"health-start-period",   "Healthcheck.StartPeriod",   K_DURATION,    NULL},
-    {"health-start-interval", "Healthcheck.StartInterval", K_DURATION,    NULL},
-    {"health-retries",        "Healthcheck.Retries",       K_UINT,        NULL},
-    {"rm",                    H "AutoRemove",              K_SWITCH,      NULL},
-    {"init",                  H "Init",                    K_SWITCH_KEPT, NULL},
-    {"privileged",            H "Privileged",              K_SWITCH,      NULL},
-    {"publish-all",           H "PublishAllPorts",         K_SWITCH,      NULL},
-    {"read-only",             H "ReadonlyRootfs",          K_SWITCH,      NULL},
-    {"shm-size",              H "ShmSize",                 K_SIZE,        NULL},
-    {"oom-score-adj",         H "OomScoreAdj",             K_INT,         NULL},
-    {"userns",                H "UsernsMode",              K_CHOICE,      "auto|private|host"},
-    {"pid",                   H "PidMode",                 K_TEXT,        NULL},
-    {"ipc",                   H "IpcMode",                 K_TEXT,        NULL},
-    {"uts",                   H "UTSMode",                 K_TEXT,        NULL},
-    {"cgroupns",              H "CgroupnsMode",            K_CHOICE,      "private|host"},
-    {"cgroup-parent",         H "CgroupParent",            K_TEXT,        NULL},
-    {"memory-swappiness",     H "MemorySwappiness",        K_LIMIT,       NULL},
-    {"oom-kill-disable",      H "OomKillDisable",          K_SWITCH,      NULL},
-    {"isolation",             H "Isolation",               K_TEXT,        NULL},
-    {"runtime",               H "Runtime",                 K_TEXT,        NULL},
-    {"volume-driver",         H "VolumeDriver",            K_TEXT,        NULL},
-    {"log-driver",            H "LogConfig.Type",          K_TEXT,        NULL},
-};
-
-static const struct spec_list lists[] = {
-    {"label",      "Labels",             &item_pair},
-    {"sysctl",     H "Sysctls",          &item_pair},
-    {"log-opt",    H "LogConfig.Config", &item_pair},
-    {"group-add",  H "GroupAdd",         &item_word},
-    {"dns",        H "Dns",              &item_address},
-    {"dns-search", H "DnsSearch",        &item_word},
-    {"dns-option", H "DnsOptions",       &item_word},
-    {"dns-opt",    H "DnsOptions",       &item_word},
-    {"ulimit",     H "Ulimits",          &item_ulimit},
-    {"volumes-from", H "VolumesFrom",    &item_word},
-    {"annotation",          H "Annotations",          &item_pair},
-    {"storage-opt",         H "StorageOpt",           &item_pair},
-    {"device-cgroup-rule",  H "DeviceCgroupRules",    &item_word},
-    {"blkio-weight-device", H "BlkioWeightDevice",    &devices_weight},
-    {"device-read-bps",     H "BlkioDeviceReadBps",   &devices_byte_rate},
-    {"device-write-bps",    H "BlkioDeviceWriteBps",  &devices_byte_rate},
-    {"device-read-iops",    H "BlkioDeviceReadIOps",  &devices_io_rate},
-    {"device-write-iops",   H "BlkioDeviceWriteIOps", &devices_io_rate},
-};
+static const struct spec_value limits[] = {LIMITS(VALUE_ROW)}, values[] = {VALUES(VALUE_ROW)};
+static const struct spec_list lists[] = {LISTS(LIST_ROW)};
 /* clang-format on */
 
 static int add_stream(json_t *body, const char *text, struct err *e)
@@ -194,21 +142,7 @@ static int add_stream(json_t *body, const char *text, struct err *e)
 static const struct {
     const char *flag;
     int (*add)(json_t *body, const char *text, struct err *e);
-} items[] = {
-    /* clang-format off */
-    {"attach",       add_stream},
-    {"env",          container_add_env},
-    {"volume",       container_add_volume},
-    {"mount",        container_add_mount},
-    {"tmpfs",        container_add_tmpfs},
-    {"gpus",         devices_add_gpus},
-    {"device",       devices_add},
-    {"add-host",     container_add_host},
-    {"security-opt", container_add_security},
-    {"publish",      bindings_publish},
-    {"expose",       bindings_expose},
-    /* clang-format on */
-};
+} items[] = {ITEMS(ITEM_ROW)};
 
 static int add_items(json_t *body, const struct opts *o, struct err *e)
 {
