@@ -1,9 +1,11 @@
-/* scoped_names_test.c - whose a volume is whose label the leader does not know. */
+/* scoped_names_test.c - whose a volume is where no label decides: old nodes, names, templates. */
 #include "manager/api/request/scoped_names.h"
 
 #include "manager/store/volumes/volume_edit.h"
 #include "manager/store/volumes/volume_reports.h"
 #include "tests/unit/manager/api/two_managers.h"
+
+#define DECLARED_BY_SHOP ",\"VolumeOptions\":{\"Labels\":{\"" SCOPE_STACK_LABEL "\":\"shop\"}}"
 
 static struct world *w;
 static struct volume_reports *reports;
@@ -55,6 +57,19 @@ static void given_former_user(const char *volume, const char *service)
         uv_run(&w->uv, UV_RUN_NOWAIT);
 }
 
+/* A service that mounts `volume`. `options`: further members of the mount. */
+static void given_user(const char *stack, const char *service, const char *volume,
+                       const char *options)
+{
+    CLEANUP(freep)
+    char *body = xasprintf("{\"Name\":\"%s\",\"Labels\":{\"" SCOPE_STACK_LABEL "\":\"%s\"},"
+                           "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"db\",\"Mounts\":[{"
+                           "\"Type\":\"volume\",\"Source\":\"%s\",\"Target\":\"/v\"%s}]}}}",
+                           service, stack, volume, options);
+    ask(w, 0, "POST", "/services/create", body);
+    ck_assert_int_eq(w->status, 201);
+}
+
 static bool is_shops(const char *volume)
 {
     return scoped_owns_volume(&shop, w->managers[0].api, volume);
@@ -100,17 +115,46 @@ END_TEST
 START_TEST(a_stack_keeps_the_volume_that_it_mounts_on_an_old_node)
 {
     given_one_node();
-    ask(w, 0, "POST", "/services/create",
-        "{\"Name\":\"shop_main_db\",\"Labels\":{\"" SCOPE_STACK_LABEL "\":\"shop\"},"
-        "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"db\",\"Mounts\":[{\"Type\":\"volume\","
-        "\"Source\":\"shop_data\",\"Target\":\"/v\"}]}}}");
-    ck_assert_int_eq(w->status, 201);
+    given_user("shop", "shop_main_db", "shop_data", "");
     given_report("shop_data", NULL);
     ck_assert(is_shops("shop_data"));
     finish();
 }
 END_TEST
 
+START_TEST(a_longer_stack_does_not_take_a_volume_that_the_shorter_one_declares)
+{
+    given_one_node();
+    given_user("shop", "shop_a", "shop_eu_declared", DECLARED_BY_SHOP);
+    given_user("shop", "shop_b", "shop_eu_borrowed", "");
+    ck_assert(is_shops("shop_eu_borrowed"));
+
+    given_user("shop_eu", "shop_eu_db", "shop_eu_data", DECLARED_BY_SHOP);
+
+    ck_assert(is_shops("shop_eu_declared"));
+    ck_assert(!is_shops("shop_eu_borrowed"));
+    ck_assert(!is_shops("shop_eu_data"));
+    finish();
+}
+END_TEST
+
+START_TEST(a_template_is_refused_only_if_it_could_mean_a_foreign_volume)
+{
+    given_one_node();
+    const struct api *a = w->managers[0].api;
+    given_report("bank_data", "bank");
+    ck_assert(scoped_may_mount(&shop, a, "shop_db", "shop_{{.Task.Slot}}"));
+
+    given_report("shop_1", "bank");
+    ck_assert(!scoped_may_mount(&shop, a, "shop_db", "shop_{{.Task.Slot}}"));
+    ck_assert(!scoped_may_mount(&shop, a, "shop_db", "{{.Node.ID}}"));
+    ck_assert(scoped_may_mount(&(struct scope){0}, a, "shop_db", "{{.Node.ID}}"));
+    finish();
+}
+END_TEST
+
 UNIT_MAIN("manager/api/scoped_names", the_name_is_not_enough_until_the_node_reports_labels,
           without_a_label_the_services_that_used_it_decide,
-          a_stack_keeps_the_volume_that_it_mounts_on_an_old_node)
+          a_stack_keeps_the_volume_that_it_mounts_on_an_old_node,
+          a_longer_stack_does_not_take_a_volume_that_the_shorter_one_declares,
+          a_template_is_refused_only_if_it_could_mean_a_foreign_volume)
