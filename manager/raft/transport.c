@@ -293,12 +293,12 @@ static void on_greeting(struct link *k, const RaftHello *h)
     if (t->ops->on_hello != NULL)
         t->ops->on_hello(t->arg, k->peer, h);
     send_hello(k, NULL, h);
-    t->unproven--;
     struct uv_stream_s *stream = open_pump(k);
     if (stream == NULL) {
         link_close(k);
         return;
     }
+    t->unproven--;
     char address[32];
     member_address(k->peer, address);
     t->accept_cb(&t->raft, k->peer, address, stream);
@@ -307,9 +307,7 @@ static void on_greeting(struct link *k, const RaftHello *h)
 static void on_tls_open(struct stream *s, void *arg)
 {
     (void)s;
-    struct link *k = arg;
-    if (k->state == LINK_DIALLING)
-        send_hello(k, NULL, NULL);
+    send_hello(arg, NULL, NULL); /* we have dialled: an accepted stream is open already */
 }
 
 static void pass_to_libraft(void *arg, const uint8_t *p, size_t n)

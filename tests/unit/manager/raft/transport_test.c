@@ -4,6 +4,7 @@
 
 #include <raft.h>
 #include <raft/uv.h>
+#include <sys/resource.h>
 
 #include "common/crypto/x509.h"
 #include "proto/node.pb-c.h"
@@ -16,7 +17,7 @@ static struct transport *transport;
 static struct raft_uv_transport *r;
 static struct listener *listener;
 static struct cert root, own;
-static struct tls_ctx *server_tls;
+static struct tls_ctx *server_tls, *client_tls;
 static uint64_t removed; /* raft id; 0: nobody */
 static uint32_t needed_level;
 
@@ -65,16 +66,19 @@ static void on_raft_accept(struct raft_uv_transport *t, raft_id id, const char *
 
 /* ---- The manager's side ---- */
 
+/* The transport can dial only itself. */
 static bool resolve(void *arg, uint64_t raft_id, char *host, uint16_t *port)
 {
-    (void)arg, (void)raft_id, (void)host, (void)port;
-    return false;
+    (void)arg;
+    memcpy(host, "127.0.0.1", sizeof("127.0.0.1"));
+    *port = listener_port(listener);
+    return raft_id == SELF;
 }
 
-static struct tls_ctx *no_tls(void *arg)
+static struct tls_ctx *own_tls(void *arg)
 {
     (void)arg;
-    return NULL;
+    return client_tls;
 }
 
 /* Servers may speak, others not; the node is called by its number. */
@@ -122,12 +126,29 @@ static void keys_give(void *arg, uint64_t raft_id, const RaftHello *asked, RaftH
     answer->n_data_keys = 1;
 }
 
+static void keys_ask(void *arg, RaftHello *hello)
+{
+    (void)arg;
+    hello->data_key_ids = xmemdup(&(uint32_t){1}, sizeof(uint32_t));
+    hello->n_data_key_ids = 1;
+}
+
+static uint32_t taken_key; /* 0: none */
+
+static void keys_take(void *arg, uint64_t raft_id, const RaftHello *answer)
+{
+    (void)arg, (void)raft_id;
+    taken_key = answer->n_data_keys == 1 ? answer->data_keys[0]->id : 0;
+}
+
 static const struct transport_ops ops = {.resolve = resolve,
-                                         .tls = no_tls,
+                                         .tls = own_tls,
                                          .identify = identify,
                                          .check_peer = check_peer,
                                          .check_level = check_level,
-                                         .keys_give = keys_give};
+                                         .keys_ask = keys_ask,
+                                         .keys_give = keys_give,
+                                         .keys_take = keys_take};
 
 static void on_accept(struct listener *ln, void *arg, struct stream *s)
 {
@@ -471,9 +492,56 @@ START_TEST(many_that_say_nothing_have_a_limit_too)
 }
 END_TEST
 
+static void on_connected(struct raft_uv_connect *req, struct uv_stream_s *stream, int status)
+{
+    ck_assert_int_eq(status, 0);
+    req->data = stream;
+}
+
+START_TEST(a_manager_that_dials_gets_the_data_key_that_it_lacks)
+{
+    struct raft_uv_connect req = {0};
+    setup();
+    client_tls = ctx_of(false, &own, &root);
+
+    ck_assert_int_eq(r->connect(r, &req, SELF, "node:1", on_connected), 0);
+    run_until(req.data != NULL);
+
+    ck_assert_uint_eq(taken_key, 2);
+    uv_close(req.data, on_freed);
+    tls_ctx_unref(client_tls);
+    teardown();
+}
+END_TEST
+
+START_TEST(without_free_descriptors_a_peer_is_dropped_and_may_come_again)
+{
+    setup();
+    struct cert two = paper_of(2);
+    struct heard h;
+    struct rlimit usual;
+    dial(&h, &two);
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, usual.rlim_max}), 0);
+
+    say_hello(&h, 2, SELF, 1);
+    run_until(has_ended(&h));
+
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
+    ck_assert_uint_eq(n_accepted, 0);
+    heard_done(&h);
+    come_in(&h, &two, 2);
+    heard_done(&h);
+    cert_done(&two);
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("manager/raft/transport", a_peer_that_is_removed_while_connected_is_cut,
           data_keys_are_for_those_who_are_welcome, each_wrong_hello_is_refused_in_its_own_words,
           junk_behind_a_good_hello_ends_the_connection_and_nothing_else,
           one_peer_that_says_nothing_does_not_fill_the_house,
           a_peer_with_many_certificates_is_still_one,
-          who_may_not_speak_takes_no_room_of_those_who_may, many_that_say_nothing_have_a_limit_too)
+          who_may_not_speak_takes_no_room_of_those_who_may, many_that_say_nothing_have_a_limit_too,
+          a_manager_that_dials_gets_the_data_key_that_it_lacks,
+          without_free_descriptors_a_peer_is_dropped_and_may_come_again)
