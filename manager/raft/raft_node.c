@@ -50,7 +50,6 @@ static void on_election_barrier(struct raft_barrier *req, int status)
 {
     struct barrier *b = CONTAINER_OF(req, struct barrier, req);
     struct raft_node *n = b->node;
-    n->barriers_in_flight--;
     if (status == 0 && n->raft.state == RAFT_LEADER && n->raft.current_term == b->term)
         n->ready_term = b->term;
     free(b);
@@ -69,9 +68,7 @@ static void begin_leadership(struct raft_node *n)
     if (rv != 0) {
         n->barrier_term = 0;
         free(b);
-        return;
     }
-    n->barriers_in_flight++;
 }
 
 void raft_node_append_barrier(struct raft_node *n)

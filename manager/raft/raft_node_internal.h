@@ -53,10 +53,9 @@ struct raft_node {
     struct defer look;
     bool is_leader;
     uint64_t leads_since_ms;
-    uint64_t had_leader_ms; /* when a leader was last heard, or this one stepped down; 0: never */
-    raft_term barrier_term; /* for which a barrier was sent */
-    raft_term ready_term;   /* for which it came back */
-    size_t barriers_in_flight;
+    uint64_t had_leader_ms;  /* when a leader was last heard, or this one stepped down; 0: never */
+    raft_term barrier_term;  /* for which a barrier was sent */
+    raft_term ready_term;    /* for which it came back */
     char *refusal;           /* the disk's reason not to take proposals, or NULL */
     uint64_t handed_over_ms; /* when leadership was last given away because of it; 0: never */
 

@@ -190,8 +190,6 @@ static void on_recv(struct raft_io *inner, struct raft_message *m)
 
 static void pass_tick(struct raft_shim *s)
 {
-    if (s->failed)
-        return;
     if (!shim_s6_installing(s)) {
         shim_s12_raise_term_of_only_voter(s);
         if (s->failed)

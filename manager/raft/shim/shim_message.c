@@ -36,9 +36,7 @@ bool shim_log_is_referenced(const struct raft_log *log, raft_index index, raft_t
     if (log->refs == NULL)
         return false;
     const struct raft_entry_ref *ref = &log->refs[(index - 1) % log->refs_size];
-    if (ref->count == 0)
-        return false; /* the first of a bucket stays in place when it is unused */
-    for (; ref != NULL; ref = ref->next)
+    for (; ref != NULL; ref = ref->next) /* the first of a bucket stays when it is unused */
         if (ref->index == index && ref->term == term && ref->count > 0)
             return true;
     return false;

@@ -1,6 +1,7 @@
 /* raft_node_test.c - tests manager/raft/raft_node.c over real files and real TLS connections. */
 #include <glob.h>
 
+#include "manager/raft/raft_node_internal.h"
 #include "tests/unit/manager/raft/raft_node_rig.h"
 
 START_TEST(what_was_acknowledged_is_there_after_a_restart)
@@ -349,6 +350,55 @@ START_TEST(a_key_in_use_that_is_not_there_is_a_failure)
 }
 END_TEST
 
+START_TEST(a_leader_hands_over_when_its_disk_fills_and_not_when_it_has_room_again)
+{
+    setup();
+    form_cluster();
+    struct raft_node *n = servers[leader()].raft;
+
+    raft_node_refuse(n, NULL);
+    ck_assert(!n->transferring);
+    raft_node_refuse(n, "the disk is full");
+    ck_assert(n->transferring);
+    end_cluster();
+}
+END_TEST
+
+static bool leader_has_recorded_three_voters(void)
+{
+    const struct store *s = servers[leader()].store;
+    for (int i = 0; i < SERVERS; i++)
+        if (store_node(s, NODE(i))->o->membership != NODE__MEMBERSHIP__VOTER)
+            return false;
+    return true;
+}
+
+static uint64_t committed_before;
+
+static bool has_committed_more(void)
+{
+    return raft_node_numbers(servers[leader()].raft).commit_index > committed_before;
+}
+
+START_TEST(a_barrier_that_is_refused_during_a_transfer_follows_when_that_has_failed)
+{
+    setup();
+    form_cluster();
+    until(leader_has_recorded_three_voters);
+    int gone = (leader() + 1) % SERVERS;
+    server_close(gone);
+    struct raft_node *n = servers[leader()].raft;
+    committed_before = raft_node_numbers(n).commit_index;
+
+    transfer_to(n, (raft_id)gone + 1);
+    raft_node_append_barrier(n);
+
+    until(has_committed_more);
+    ck_assert_int_eq(server_open(gone, false, &(struct err){0}), 0);
+    end_cluster();
+}
+END_TEST
+
 UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_restart,
           a_manager_joins_after_a_recovery_at_which_a_snapshot_was_due,
           an_only_voter_reads_without_writing, one_voter_of_three_reads_nothing_by_itself,
@@ -360,4 +410,6 @@ UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_resta
           a_key_in_use_that_is_not_there_is_a_failure,
           a_leader_replaces_a_damaged_snapshot_instead_of_sending_it,
           a_flipped_byte_in_the_log_is_refused_in_words_and_nothing_is_dropped,
-          a_quiet_manager_starts_after_more_rotations_than_its_ring_holds)
+          a_quiet_manager_starts_after_more_rotations_than_its_ring_holds,
+          a_leader_hands_over_when_its_disk_fills_and_not_when_it_has_room_again,
+          a_barrier_that_is_refused_during_a_transfer_follows_when_that_has_failed)

@@ -1,6 +1,7 @@
 /* ticks_test.c - tests manager/raft/ticks.c */
 #include "manager/raft/ticks.h"
 
+#include "manager/raft/raft_node_internal.h"
 #include "tests/lib/unit.h"
 
 #define HEARTBEAT_MS 150
@@ -53,8 +54,48 @@ START_TEST(a_time_out_that_passed_without_effect_does_not_spin)
 }
 END_TEST
 
+static raft_time loop_time(struct raft_io *io)
+{
+    return loop_now_ms(io->impl);
+}
+
+/* When libraft will check for a quorum, in ms from the start of a leader that sends a bulk entry
+ * after 1 ms, as of `elapsed_ms`. The shim was not started, so no tick reaches libraft. */
+static raft_time quorum_check_at(uint64_t elapsed_ms)
+{
+    struct loop *loop = loop_manual_new(1, 0);
+    struct raft_io io = {.impl = loop, .time = loop_time};
+    const raft_time start = loop_now_ms(loop);
+    struct raft_node n = {.loop = loop,
+                          .heartbeat_ms = HEARTBEAT_MS,
+                          .started = true,
+                          .raft = {.io = &io,
+                                   .state = RAFT_LEADER,
+                                   .election_timeout = ELECTION_MS,
+                                   .election_timer_start = start}};
+    n.shim = raft_shim_new(&n.raft, &io, &(struct raft_shim_options){.owner_ticks = true});
+    ticks_init(&n);
+    ticks_look(&n);
+    loop_manual_advance(loop, 1);
+    n.bulk_sent_ms = loop_now_ms(loop);
+    loop_manual_advance(loop, elapsed_ms - 1);
+    ticks_done(&n);
+    raft_shim_free(n.shim);
+    loop_free(loop);
+    return n.raft.election_timer_start + ELECTION_MS - start;
+}
+
+START_TEST(a_bulk_entry_puts_off_the_quorum_check_for_a_while_and_never_brings_it_forward)
+{
+    ck_assert_uint_eq(quorum_check_at(HEARTBEAT_MS), ELECTION_MS);
+    ck_assert_uint_gt(quorum_check_at(900), 900);
+    ck_assert_uint_le(quorum_check_at(1050), 1050); /* the first tick after two timeouts */
+}
+END_TEST
+
 UNIT_MAIN("manager/raft/ticks", a_leader_ticks_once_per_heartbeat,
           a_follower_ticks_when_its_own_time_out_ends,
           a_follower_sleeps_no_longer_than_a_timeout_begun_meanwhile,
           a_candidate_has_a_time_out_of_its_own,
-          a_time_out_that_passed_without_effect_does_not_spin)
+          a_time_out_that_passed_without_effect_does_not_spin,
+          a_bulk_entry_puts_off_the_quorum_check_for_a_while_and_never_brings_it_forward)
