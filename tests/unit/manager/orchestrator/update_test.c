@@ -486,6 +486,26 @@ START_TEST(an_update_that_continues_does_not_wait_for_a_task_that_is_not_restart
 }
 END_TEST
 
+START_TEST(start_first_stops_no_old_task_for_a_successor_that_is_only_ready)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_service_of(g, spec_of("one", 1, START_FIRST, PAUSE));
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    given_update_service(g, spec_of("two", 1, START_FIRST, PAUSE));
+    given_wait(g, 50);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__READY);
+    leader_done(&l); /* the report alone wakes nobody */
+    l = leader_of(g);
+    given_wait(g, 1000);
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 ready a\n");
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/update",
           who_asks_for_a_rollback_loses_one_batch_only_to_a_version_that_dies_after_3_s,
           a_new_spec_rolls_out_one_at_a_time_and_never_stops_two,
@@ -505,4 +525,5 @@ UNIT_MAIN("manager/orchestrator/update",
           an_exit_with_0_fails_an_update_only_if_the_task_is_restarted_for_it,
           an_update_starts_a_slot_again_whose_task_was_not_restarted,
           an_update_is_monitored_until_its_health_check_could_have_failed_unless_that_is_off,
-          an_update_that_continues_does_not_wait_for_a_task_that_is_not_restarted)
+          an_update_that_continues_does_not_wait_for_a_task_that_is_not_restarted,
+          start_first_stops_no_old_task_for_a_successor_that_is_only_ready)
