@@ -133,6 +133,12 @@ def test_a_test_that_hangs_is_ended_and_has_failed():
     assert not result.passed and "stopped after" in result.output
 
 
+def test_a_file_without_tests_has_not_passed(tmp_path, capsys):
+    (tmp_path / "test_none.py").write_text("def misnamed():\n    assert False\n")
+    assert suite.conclude([suite.report(suite.run(suite.pytest_test(str(tmp_path))))]) == 1
+    assert "not run: " in capsys.readouterr().out
+
+
 def test_the_report_adds_files_up_by_folder():
     files = coverage.parse_lcov(
         f"SF:{suite.ROOT}/manager/raft/log/a.c\nDA:1,5\nDA:2,0\nBRDA:1,0,0,5\nBRDA:1,0,1,0\nBRDA:2,0,0,-\n"

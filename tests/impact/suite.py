@@ -35,6 +35,7 @@ class Result(NamedTuple):
     passed: bool
     seconds: float
     output: str
+    is_empty: bool = False  # a pytest file in which no test ran has neither passed nor failed
 
 
 def output_of(*command: str | os.PathLike[str]) -> str:
@@ -81,8 +82,8 @@ def run(test: Test, limit_s: float = 1800, binds: Sequence[tuple[pathlib.Path, p
         in_time = _wait_or_end(child, limit_s, grace_s=60 if test.is_pytest else 2)
         log.seek(0)
         output = log.read().decode(errors="replace") + ("" if in_time else f"\nstopped after {limit_s:.0f} s")
-    passed = in_time and (child.returncode == 0 or (test.is_pytest and child.returncode == NO_TESTS_COLLECTED))
-    return Result(test, passed, time.monotonic() - started, output)
+    return Result(test, in_time and child.returncode == 0, time.monotonic() - started, output,
+                  test.is_pytest and child.returncode == NO_TESTS_COLLECTED)
 
 
 def _wait_or_end(child: subprocess.Popen[bytes], limit_s: float, grace_s: float) -> bool:
@@ -97,9 +98,20 @@ def _wait_or_end(child: subprocess.Popen[bytes], limit_s: float, grace_s: float)
     return then_send == signal.SIGINT
 
 
-def report(result: Result) -> None:
+def report(result: Result) -> Result:
     """Prints a line for a test that was slow, and the end of the output of one that failed."""
-    if not result.passed:
-        print(result.output[-6000:])
-    if not result.passed or result.seconds >= 5:
-        print(f"{'passed' if result.passed else 'FAILED'} {result.test.name} in {result.seconds:.0f} s", flush=True)
+    if result.is_empty:
+        print(f"not run: {result.test.name} has no tests, or only some for --long")
+    elif not result.passed:
+        print(f"{result.output[-6000:]}\nFAILED {result.test.name} in {result.seconds:.0f} s", flush=True)
+    elif result.seconds >= 5:
+        print(f"passed {result.test.name} in {result.seconds:.0f} s", flush=True)
+    return result
+
+
+def conclude(results: list[Result]) -> int:
+    """Prints the last line, and returns the exit code: a run without a test is a failure."""
+    passed = sum(result.passed for result in results)
+    failed = sum(not result.passed and not result.is_empty for result in results)
+    print(f"{passed} passed, {failed} failed")
+    return 0 if passed > 0 and failed == 0 else 1
