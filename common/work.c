@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <uv.h>
 
+#include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
 
@@ -106,6 +107,7 @@ static void on_thread_ended(uv_async_t *handle)
 
 static void on_no_thread(uv_handle_t *handle)
 {
+    log_warn("cannot start a thread -> the work takes one of the pool's");
     start_in_pool(handle->data);
 }
 
