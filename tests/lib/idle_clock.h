@@ -5,8 +5,8 @@
  * that was ready, and in the same order on a busy machine as on an idle one. The clock is never
  * faster than the real one, so threads and child processes lose no time by it.
  *
- * One loop at a time has this clock. It stands still in a plain uv_run(), and while a deferred
- * call keeps deferring itself. */
+ * One loop at a time has this clock. It stands still in a plain uv_run(), while a deferred call
+ * keeps deferring itself, and while events come so often that no wait runs to its end. */
 #ifndef TESTS_LIB_IDLE_CLOCK_H
 #define TESTS_LIB_IDLE_CLOCK_H
 

@@ -185,9 +185,10 @@ static inline void done(void)
 static inline void wait_for(int fd)
 {
     struct pollfd p = {.fd = fd, .events = POLLIN};
-    uint64_t until = uv_hrtime() + UINT64_C(1000000) * WAIT_MS;
+    uint64_t until = loop_now_ms(loop) + WAIT_MS;
     while (poll(&p, 1, 0) == 0) {
-        ck_assert_msg(uv_hrtime() < until, "waited %d ms for a message that did not come", WAIT_MS);
+        ck_assert_msg(loop_now_ms(loop) < until, "waited %d ms for a message that did not come",
+                      WAIT_MS);
         idle_clock_turn(1);
     }
 }
