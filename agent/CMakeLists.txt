@@ -1,14 +1,14 @@
 # task/ knows only executor.h; executor/ sits on runtime, image, network, resolver, volume, logs and
 # secret, which know only proto and common. swarm-image alone links libcurl and libarchive; swarm-shim is
 # static (musl), without malloc.
-set(D ${CMAKE_CURRENT_SOURCE_DIR})
+set(D ${CMAKE_CURRENT_SOURCE_DIR}/swarmd)
 folder(agent_runtime ${D}/runtime LINK proto common PkgConfig::SECCOMP PkgConfig::CAPNG)
-folder(agent_sandbox ${D}/sandbox LINK common PkgConfig::SECCOMP)
+folder(agent_sandbox ${CMAKE_CURRENT_SOURCE_DIR}/sandbox LINK common PkgConfig::SECCOMP)
 add_subdirectory(swarm-image)
 add_subdirectory(swarm-build)
-add_subdirectory(probe)
-add_subdirectory(shim)
-folder(agent_image ${D}/image LINK proto common)
+add_subdirectory(swarm-probe)
+add_subdirectory(swarm-shim)
+folder(agent_image ${CMAKE_CURRENT_SOURCE_DIR}/image LINK proto common)
 folder(agent_trust ${D}/trust LINK agent_image proto common)
 folder(agent_overlay ${D}/network/overlay LINK agent_network proto common)
 folder(agent_firewall ${D}/network/firewall LINK agent_network common)
@@ -30,6 +30,6 @@ folder(agent_node ${D}/node LINK proto common)
 folder(agent_api ${D}/api LINK build_in_swarmd agent_peers agent_standalone agent_session agent_node agent_transfer common_console
                                proto common ${WSLAY})
 folder(agent ${D} LINK agent_firewall agent_api agent_node agent_session agent_task agent_executor proto common)
-add_executable(swarmd main.c)
+add_executable(swarmd swarmd/main.c)
 target_link_libraries(swarmd PRIVATE agent)
 add_dependencies(swarmd swarm swarm-probe swarm-image swarm-build)

@@ -12,7 +12,7 @@
 /* The last column is every way out; tests/tidy checks that the files of the one before it exist.
  *
  *   NEW -> PENDING -> ASSIGNED -> ACCEPTED -> PREPARING -> READY -> STARTING -> RUNNING -> COMPLETE
- *          allocator  scheduler   agent/task/task.c from here on
+ *          allocator  scheduler   agent/swarmd/task/task.c from here on
  *
  * The agent reports only what is news: a status may skip states on its way to the manager, so there
  * "grows" is what is checked.
@@ -35,15 +35,15 @@ static const struct step {
     [S(NEW)]       = {"new",       "manager/orchestrator/decisions/task_new.c", TO(PENDING) | ENDS},
     [S(PENDING)]   = {"pending",   "manager/allocator/allocator.c",             TO(ASSIGNED) | ENDS},
     [S(ASSIGNED)]  = {"assigned",  "manager/scheduler/scheduler.c",             TO(ACCEPTED) | ENDS},
-    [S(ACCEPTED)]  = {"accepted",  "agent/task/task.c",                         TO(PREPARING) | ENDS},
-    [S(PREPARING)] = {"preparing", "agent/task/task.c",                         TO(READY) | ENDS},
-    [S(READY)]     = {"ready",     "agent/task/task.c",                         TO(STARTING) | ENDS},
-    [S(STARTING)]  = {"starting",  "agent/task/task.c",                         TO(RUNNING) | TO(COMPLETE) | ENDS},
-    [S(RUNNING)]   = {"running",   "agent/task/task.c",                         TO(COMPLETE) | ENDS},
-    [S(COMPLETE)]  = {"complete",  "agent/task/task.c",                         0},
-    [S(SHUTDOWN)]  = {"shutdown",  "agent/task/task.c",                         0},
-    [S(FAILED)]    = {"failed",    "agent/task/task.c",                         0},
-    [S(REJECTED)]  = {"rejected",  "agent/task/task.c",                         0},
+    [S(ACCEPTED)]  = {"accepted",  "agent/swarmd/task/task.c",                  TO(PREPARING) | ENDS},
+    [S(PREPARING)] = {"preparing", "agent/swarmd/task/task.c",                  TO(READY) | ENDS},
+    [S(READY)]     = {"ready",     "agent/swarmd/task/task.c",                  TO(STARTING) | ENDS},
+    [S(STARTING)]  = {"starting",  "agent/swarmd/task/task.c",                  TO(RUNNING) | TO(COMPLETE) | ENDS},
+    [S(RUNNING)]   = {"running",   "agent/swarmd/task/task.c",                  TO(COMPLETE) | ENDS},
+    [S(COMPLETE)]  = {"complete",  "agent/swarmd/task/task.c",                  0},
+    [S(SHUTDOWN)]  = {"shutdown",  "agent/swarmd/task/task.c",                  0},
+    [S(FAILED)]    = {"failed",    "agent/swarmd/task/task.c",                  0},
+    [S(REJECTED)]  = {"rejected",  "agent/swarmd/task/task.c",                  0},
     [S(REMOVE)]    = {"remove",    "manager/orchestrator/decisions/cell.c",     0}, /* desired only */
     [S(ORPHANED)]  = {"orphaned",  "manager/orchestrator/decisions/reaper.c",   0},
 };

@@ -15,22 +15,24 @@ file(GLOB lib_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/lib/*.c)
 add_library(testlib STATIC ${lib_sources})
 target_link_libraries(testlib PUBLIC PkgConfig::CHECK proto common)
 
-# tests/unit/<folder>/<file>_test.c tests <folder>/<file>.c, and is one test to ctest. The files in and below
-# common/, proto/, cli/ and each folder of agent/ and manager/ share a program, such as manager_store_tests.
-# A file that replaces functions of the product or of libc is a program of its own, named by its path.
+# tests/unit/<folder>/<file>_test.c tests <folder>/<file>.c, and is one test to ctest. The files in and below common/,
+# proto/, cli/ and each folder of manager/, agent/ and agent/swarmd/ share a program, such as manager_store_tests or
+# agent_task_tests. A file that replaces functions of the product or of libc is a program of its own, named by its path.
 set(replaces_functions
-    "agent/api/access/journal" "agent/container/(connect|lifecycle)" "agent/executor/(prepare|task_executor)"
-    "agent/logs/log_sender" "agent/network/network_close" "agent/network/overlay/(change|overlay|protection|restart)"
-    "agent/network/overlay/(dataplane/fabric_seats|dataplane/publish|table/forwards|vxlan/esp_twins)"
+    "agent/swarmd/api/access/journal" "agent/swarmd/container/(connect|lifecycle)"
+    "agent/swarmd/executor/(prepare|task_executor)" "agent/swarmd/logs/log_sender" "agent/swarmd/network/network_close"
+    "agent/swarmd/network/overlay/(change|overlay|protection|restart)"
+    "agent/swarmd/network/overlay/(dataplane/fabric_seats|dataplane/publish|table/forwards|vxlan/esp_twins)"
     "agent/swarm-image/files/pack" "common/linux/startup_trim" "manager/raft/log/acknowledged")
 list(JOIN replaces_functions "|" replaces_functions)
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/unit unit/*_test.c)
 foreach(rel ${unit_tests})
   string(REGEX REPLACE "\\.c$" "" name ${rel})
+  string(REPLACE "/swarmd/" "/" name ${name})
+  string(REGEX MATCH "^((agent|manager)/[^/]+/|[^/]+/)" folder ${name})
   string(REPLACE "/" "_" name ${name})
   set(program ${name})
   if(NOT rel MATCHES "^(${replaces_functions})_test")
-    string(REGEX MATCH "^((agent|manager)/[^/]+/|[^/]+/)" folder ${rel})
     string(REPLACE "/" "_" program ${folder}tests)
   endif()
   if(NOT TARGET ${program})

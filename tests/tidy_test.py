@@ -69,16 +69,16 @@ def test_what_cannot_change_or_is_no_variable_is_fine(source):
     ("manager/raft/a.c", "manager/ca/ca.h"),
     ("manager/store/a.c", "manager/raft/raft_node.h"),
     ("manager/ca/a.c", "manager/manager.h"),
-    ("manager/manager.c", "agent/agent.h"),
-    ("agent/task/a.c", "agent/executor/container.h"),
-    ("agent/executor/a.c", "agent/task/task.h"),
-    ("agent/container/a.c", "agent/executor/files.h"),
-    ("agent/container/a.c", "agent/standalone/standalone.h"),
-    ("agent/executor/a.c", "agent/standalone/standalone.h"),
-    ("agent/standalone/a.c", "agent/executor/files.h"),
-    ("agent/session/a.c", "agent/task/task.h"),
-    ("agent/api/a.c", "agent/task/task.h"),
-    ("agent/network/a.c", "agent/image/image.h"),
+    ("manager/manager.c", "agent/swarmd/agent.h"),
+    ("agent/swarmd/task/a.c", "agent/swarmd/executor/container.h"),
+    ("agent/swarmd/executor/a.c", "agent/swarmd/task/task.h"),
+    ("agent/swarmd/container/a.c", "agent/swarmd/executor/files.h"),
+    ("agent/swarmd/container/a.c", "agent/swarmd/standalone/standalone.h"),
+    ("agent/swarmd/executor/a.c", "agent/swarmd/standalone/standalone.h"),
+    ("agent/swarmd/standalone/a.c", "agent/swarmd/executor/files.h"),
+    ("agent/swarmd/session/a.c", "agent/swarmd/task/task.h"),
+    ("agent/swarmd/api/a.c", "agent/swarmd/task/task.h"),
+    ("agent/swarmd/network/a.c", "agent/image/image.h"),
 ])
 def test_an_include_against_the_layers_is_a_complaint(path, header):
     assert tidy.may_include(path, header)
@@ -94,11 +94,11 @@ def test_an_include_against_the_layers_is_a_complaint(path, header):
     ("manager/raft/log/a.c", "manager/store/change/a.h"),
     ("manager/raft/a.c", "manager/store/store.h"),
     ("manager/manager.c", "manager/ca/ca.h"),
-    ("agent/container/a.c", "agent/network/network.h"),
-    ("agent/container/a.c", "agent/resolver/resolver.h"),
-    ("agent/executor/a.c", "agent/task/executor.h"),
+    ("agent/swarmd/container/a.c", "agent/swarmd/network/network.h"),
+    ("agent/swarmd/container/a.c", "agent/swarmd/resolver/resolver.h"),
+    ("agent/swarmd/executor/a.c", "agent/swarmd/task/executor.h"),
     ("agent/swarm-image/files/a.c", "agent/image/digest.h"),
-    ("agent/main.c", "agent/task/task.h"),
+    ("agent/swarmd/main.c", "agent/swarmd/task/task.h"),
 ])
 def test_an_include_along_the_layers_is_fine(path, header):
     assert tidy.may_include(path, header) is None
@@ -130,12 +130,12 @@ def test_a_file_of_601_lines_is_too_long():
 
 def test_the_table_of_states_names_files_that_are_there():
     row = '    [S(READY)] = {"ready", "%s", TO(STARTING)},'
-    assert found(tidy.check_made_by, row % "agent/task/nowhere.c", "proto/task_state.c")
-    assert not found(tidy.check_made_by, row % "agent/task/task.c", "proto/task_state.c")
+    assert found(tidy.check_made_by, row % "agent/swarmd/task/nowhere.c", "proto/task_state.c")
+    assert not found(tidy.check_made_by, row % "agent/swarmd/task/task.c", "proto/task_state.c")
 
 
 @pytest.mark.parametrize("path, definition, routed", [
-    ("agent/api/system/a.c", "void %s(struct api *a, struct http_request *r, const char *name)\n{\n}", "api_ping"),
+    ("agent/swarmd/api/system/a.c", "void %s(struct api *a, struct http_request *r, const char *name)\n{\n}", "api_ping"),
     ("manager/api/nodes/a.c", "void %s(struct request *q)\n{\n}", "nodes_list"),
 ])
 def test_a_handler_has_a_row_in_the_table_of_routes(path, definition, routed):
@@ -184,8 +184,8 @@ def test_a_cycle_is_a_complaint_for_the_folders_in_it(root):
 
 def test_a_cycle_between_files_is_a_complaint_only_in_the_wiring(root):
     links, peers = f"{tidy.WIRING}/links.c", f"{tidy.WIRING}/peer_links.c"
-    build(root, {links: "links peers", peers: "peers links", "agent/node/a.c": "a b", "agent/node/b.c": "b a"})
-    (complaint,) = tidy.check_cycles([links, "agent/node/a.c"])
+    build(root, {links: "links peers", peers: "peers links", "agent/swarmd/node/a.c": "a b", "agent/swarmd/node/b.c": "b a"})
+    (complaint,) = tidy.check_cycles([links, "agent/swarmd/node/a.c"])
     assert f"cycle between {links}, {peers}" in complaint[2]
 
 

@@ -6,8 +6,8 @@
  *
  * Resources with names (`gpu=A`, `gpu=B`) are one entry of the node's: count 2, name "A,B". So
  * managers of every version count them like any other. The node chooses which of them a task gets
- * (agent/executor/named_resources.h), and reports that. A task that reserves one by name waits, as
- * in Docker. */
+ * (agent/swarmd/executor/named_resources.h), and reports that. A task that reserves one by name
+ * waits, as in Docker. */
 #ifndef PROTO_GENERIC_H
 #define PROTO_GENERIC_H
 

@@ -14,9 +14,9 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "agent/network/netlink/netns.h"
-#include "agent/network/netlink/rtnl.h"
-#include "agent/network/overlay/overlay.h"
+#include "agent/swarmd/network/netlink/netns.h"
+#include "agent/swarmd/network/netlink/rtnl.h"
+#include "agent/swarmd/network/overlay/overlay.h"
 #include "common/fs.h"
 #include "common/loop.h"
 #include "common/mem.h"

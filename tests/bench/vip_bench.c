@@ -21,8 +21,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/network/netlink/rtnl.h"
-#include "agent/network/overlay/balancer/balancer.h"
+#include "agent/swarmd/network/netlink/rtnl.h"
+#include "agent/swarmd/network/overlay/balancer/balancer.h"
 #include "common/mem.h"
 
 #define TASKS       3

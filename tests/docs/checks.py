@@ -83,8 +83,9 @@ def references_to_sources(root):
 
 
 def source_map_differences(root):
-    """The architecture page lists the top folders, and those directly below agent/ and manager/."""
-    in_tree = {match[0] for name in texts(root) if (match := re.match(r"(agent|manager)/[\w-]+/|\w+/", name))}
+    """The architecture page lists the top folders, and those directly below agent/, agent/swarmd/ and manager/."""
+    in_tree = {match[0] for name in texts(root)
+               if (match := re.match(r"(agent/swarmd|agent|manager)/[\w-]+/|\w+/", name))}
     on_page = set(re.findall(r"^\| `(\S+/)` ", texts(root)["docs/architecture.md"], re.MULTILINE))
     return [f"{folder} is {'missing from' if folder in in_tree else 'gone, but listed in'} docs/architecture.md"
             for folder in sorted(in_tree ^ on_page)]

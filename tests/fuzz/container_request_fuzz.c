@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/api/json/container_json.h"
-#include "agent/api/spec/container_request.h"
+#include "agent/swarmd/api/json/container_json.h"
+#include "agent/swarmd/api/spec/container_request.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/message.h"

@@ -1,11 +1,11 @@
 /* firewall_rules_fuzz.c - the output of iptables-save and of nft: parsed, traced and reported. */
 #include <assert.h>
 
-#include "agent/network/firewall/diagnose.h"
-#include "agent/network/firewall/forward_chain.h"
-#include "agent/network/firewall/nftables_parse.h"
+#include "agent/swarmd/network/firewall/diagnose.h"
+#include "agent/swarmd/network/firewall/forward_chain.h"
+#include "agent/swarmd/network/firewall/nftables_parse.h"
 #include "common/utf8.h"
-#include "tests/unit/agent/network/firewall/given.h"
+#include "tests/unit/agent/swarmd/network/firewall/given.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

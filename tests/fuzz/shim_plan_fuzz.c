@@ -6,7 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "agent/shim/protocol/plan.h"
+#include "agent/swarm-shim/protocol/plan.h"
 #include "common/mem.h"
 
 #define FDS 4

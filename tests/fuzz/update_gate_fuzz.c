@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/probe/reply.h"
+#include "agent/swarm-probe/reply.h"
 #include "common/mem.h"
 #include "proto/gate/update_gate.h"
 

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/transfer/frame.h"
-#include "agent/transfer/survey.h"
+#include "agent/swarmd/transfer/frame.h"
+#include "agent/swarmd/transfer/survey.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -77,7 +77,7 @@ def program_starts(objects: dict[str, str]) -> list[tuple[str, str]]:
     """(source, main.c) where the source has the name of a helper program in a string, and so may start it."""
     mains = {os.path.basename(os.path.dirname(source)).encode(): source for source in objects.values()
              if source.startswith("agent/swarm-") and source.endswith("/main.c")}
-    mains[b"bin/swarmd"] = "agent/main.c"  # its bare name ends too many messages
+    mains[b"bin/swarmd"] = "agent/swarmd/main.c"  # its bare name ends too many messages
     starts = []
     for built, source in objects.items():
         if source.startswith(("agent/", "tests/unit/agent/")):

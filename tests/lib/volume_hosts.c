@@ -221,7 +221,7 @@ static void receive(struct volume_hosts *all, struct volume_host *h, const Volum
     }
 }
 
-/* As take_lineage() of agent/volume/volume_move.c. */
+/* As take_lineage() of agent/swarmd/volume/volume_move.c. */
 static void take_lineages(struct volume_host *h)
 {
     for (struct host_volume *v = h->volumes; v->name[0] != '\0'; v++)

@@ -4,8 +4,8 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "agent/runtime/setup/user.h"
 #include "agent/swarm-build/in-swarm-image/copier.h"
+#include "agent/swarmd/runtime/setup/user.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

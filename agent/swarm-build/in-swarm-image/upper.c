@@ -11,11 +11,11 @@
 #include <unistd.h>
 
 #include "agent/image/manifest.h"
-#include "agent/runtime/setup/idmap.h"
 #include "agent/swarm-build/in-swarm-image/layer_stack.h"
 #include "agent/swarm-image/files/pack.h"
 #include "agent/swarm-image/files/tree.h"
 #include "agent/swarm-image/files/untar.h"
+#include "agent/swarmd/runtime/setup/idmap.h"
 #include "common/json.h"
 #include "common/mem.h"
 

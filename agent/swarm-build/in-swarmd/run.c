@@ -2,8 +2,8 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "agent/standalone/transient.h"
 #include "agent/swarm-build/in-swarmd/call.h"
+#include "agent/swarmd/standalone/transient.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -39,7 +39,7 @@ static bool is_in_use(const struct wanted *w, const struct resource *r)
     return map_get(&w->in_use, r->id.b, ID_BYTES) != NULL;
 }
 
-/* As agent/api/json/network_json.c, which answers for the others in the same list. */
+/* As agent/swarmd/api/json/network_json.c, which answers for the others in the same list. */
 static bool fits(const void *what, const char *key, const char *value)
 {
     const struct candidate *c = what;

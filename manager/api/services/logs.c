@@ -158,8 +158,9 @@ static const struct task *task_for_remark(const struct log_stream *ls, struct id
     return store_service_tasks(s, svc);
 }
 
-/* Its node or its container was removed, or its log driver is "none" (agent/executor/log_server.c),
- * so no later request would get it either. The log of what exists is complete without it. */
+/* Its node or its container was removed, or its log driver is "none"
+ * (agent/swarmd/executor/log_server.c), so no later request would get it either. The log of what
+ * exists is complete without it. */
 static bool is_log_gone(const struct store *s, struct id node, const char *why)
 {
     const struct node *n = store_node(s, node);

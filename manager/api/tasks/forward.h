@@ -1,5 +1,5 @@
 /* forward.h - the routes /swarm.v1/tasks/{name}/...: the leader decides which task is meant and
- * whether the caller may enter it, and the task's node does the rest (agent/api/tasks). */
+ * whether the caller may enter it, and the task's node does the rest (agent/swarmd/api/tasks). */
 #ifndef MANAGER_API_TASKS_FORWARD_H
 #define MANAGER_API_TASKS_FORWARD_H
 

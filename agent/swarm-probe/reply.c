@@ -1,0 +1,90 @@
+/* reply.c - see reply.h. */
+#include "agent/swarm-probe/reply.h"
+
+#include "common/mem.h"
+
+static bool has_good_status(const struct probe_reply *r)
+{
+    return r->status == 200 || (r->metrics.expr == NULL && r->status > 200 && r->status < 400);
+}
+
+/* Returns what stops the parser. */
+static int decide(struct probe_reply *r, enum probe_outcome outcome)
+{
+    r->outcome = outcome;
+    r->is_over = true;
+    return -1;
+}
+
+static int decide_by_status(struct probe_reply *r)
+{
+    err_set(&r->words, ERR_OK, "%u %s%s%s", r->status, http_status_str((enum http_status)r->status),
+            r->n_quoted > 0 ? ": " : "", r->quoted);
+    return decide(r, has_good_status(r) ? PROBE_GOOD : PROBE_BAD);
+}
+
+static int on_head(http_parser *parser)
+{
+    struct probe_reply *r = CONTAINER_OF(parser, struct probe_reply, parser);
+    if (parser->status_code >= 200 || parser->status_code == 101) /* else another follows */
+        r->status = parser->status_code;
+    return 0;
+}
+
+static int on_body(http_parser *parser, const char *p, size_t n)
+{
+    struct probe_reply *r = CONTAINER_OF(parser, struct probe_reply, parser);
+    if (has_good_status(r))
+        return r->metrics.expr != NULL && metric_text_feed(&r->metrics, p, n, &r->words) < 0
+                   ? decide(r, PROBE_BAD)
+                   : 0;
+    size_t room = PROBE_QUOTED_BYTES - r->n_quoted;
+    memcpy(r->quoted + r->n_quoted, p, n < room ? n : room);
+    r->n_quoted += n < room ? n : room;
+    return r->n_quoted == PROBE_QUOTED_BYTES ? decide_by_status(r) : 0;
+}
+
+static int on_end(http_parser *parser)
+{
+    struct probe_reply *r = CONTAINER_OF(parser, struct probe_reply, parser);
+    if (r->status == 0)
+        return 0;
+    if (r->metrics.expr != NULL && metric_text_end(&r->metrics, &r->words) < 0)
+        return decide(r, PROBE_BAD);
+    return decide_by_status(r);
+}
+
+static const http_parser_settings settings = {
+    .on_headers_complete = on_head, .on_body = on_body, .on_message_complete = on_end};
+
+void probe_reply_init(struct probe_reply *r, const struct metric_expr *expr)
+{
+    memset(r, 0, sizeof(*r));
+    r->metrics.expr = expr;
+    http_parser_init(&r->parser, HTTP_RESPONSE);
+}
+
+bool probe_reply_feed(struct probe_reply *r, const char *p, size_t n)
+{
+    bool is_health = r->metrics.expr == NULL;
+    size_t bytes_max = is_health ? PROBE_HEALTH_BYTES_MAX : PROBE_METRIC_BYTES_MAX;
+    (void)http_parser_execute(&r->parser, &settings, p, n); /* how far it came is of no use */
+    r->bytes += n;
+    if (r->is_over)
+        return true;
+    if (n == 0) {
+        err_set(&r->words, ERR_EOF, "the connection ended %s",
+                r->bytes == 0 ? "without a reply" : "in the middle of the reply");
+        (void)decide(r, PROBE_SILENT);
+    } else if (r->parser.http_errno != HPE_OK) {
+        err_set(&r->words, ERR_CORRUPT, "the reply is not HTTP: %s",
+                http_errno_description(HTTP_PARSER_ERRNO(&r->parser)));
+        (void)decide(r, PROBE_BAD);
+    } else if (r->bytes > bytes_max && is_health && r->status != 0) {
+        (void)decide_by_status(r);
+    } else if (r->bytes > bytes_max) {
+        err_set(&r->words, ERR_LIMIT, "the reply is longer than %zu KiB", bytes_max >> 10);
+        (void)decide(r, PROBE_BAD);
+    }
+    return r->is_over;
+}

@@ -1,0 +1,481 @@
+/* agent.c - see agent.h. */
+#include "agent/swarmd/agent.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/image/image.h"
+#include "agent/image/swarm/inventory.h"
+#include "agent/image/swarm/keeper.h"
+#include "agent/swarm-build/in-swarmd/builder.h"
+#include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/api_sockets.h"
+#include "agent/swarmd/container/runner.h"
+#include "agent/swarmd/container/spec/launch.h"
+#include "agent/swarmd/disk_collector.h"
+#include "agent/swarmd/executor/log_server.h"
+#include "agent/swarmd/executor/task_executor.h"
+#include "agent/swarmd/host/netns_lock.h"
+#include "agent/swarmd/host/roots.h"
+#include "agent/swarmd/host_check.h"
+#include "agent/swarmd/host_description.h"
+#include "agent/swarmd/lsm_watch.h"
+#include "agent/swarmd/network/firewall/firewall.h"
+#include "agent/swarmd/network/neighbour_limits.h"
+#include "agent/swarmd/network/network.h"
+#include "agent/swarmd/network/overlay/overlay.h"
+#include "agent/swarmd/network/ports/listeners.h"
+#include "agent/swarmd/options/options.h"
+#include "agent/swarmd/peers/peers.h"
+#include "agent/swarmd/plugin_watch.h"
+#include "agent/swarmd/resolver/resolver.h"
+#include "agent/swarmd/runtime/runtime.h"
+#include "agent/swarmd/secret/secrets.h"
+#include "agent/swarmd/shutdown.h"
+#include "agent/swarmd/standalone/standalones.h"
+#include "agent/swarmd/task/reporter.h"
+#include "agent/swarmd/task/tasks.h"
+#include "agent/swarmd/transfer/transfers.h"
+#include "agent/swarmd/trust/trust.h"
+#include "agent/swarmd/volume/volume.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+#define CERTS_DIR        "/etc/swarm/certs.d"
+#define DOCKER_CERTS_DIR "/etc/docker/certs.d"
+
+/* ---- directories and their lock ---- */
+
+static char *below(const char *dir, const char *name)
+{
+    return xasprintf("%s/%s", dir, name);
+}
+
+static int make_dirs(const struct options *o, struct err *e)
+{
+    CLEANUP(freep) char *agent = below(o->data_root, "agent");
+    CLEANUP(freep) char *network = below(o->data_root, "network");
+    /* The roots may be passed through: the manager's user has directories of its own below. */
+    if (fs_mkdirs(o->data_root, 0711, e) < 0 || fs_mkdirs(o->exec_root, 0711, e) < 0 ||
+        fs_mkdirs(agent, 0700, e) < 0 || fs_mkdirs(network, 0700, e) < 0)
+        return e->code;
+    return 0;
+}
+
+/* Two swarmd on one data root would take each other's containers for lost. */
+static int take_lock(struct agent *g, struct err *e)
+{
+    CLEANUP(freep) char *path = below(g->options->data_root, "swarmd.lock");
+    struct buf pid = {0};
+    g->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (g->lock_fd < 0)
+        return err_errno(e, errno, "open %s", path);
+    if (flock(g->lock_fd, LOCK_EX | LOCK_NB) < 0) {
+        (void)fs_read_fd(g->lock_fd, 32, &pid, NULL); /* only to say who */
+        err_set(e, ERR_EXISTS, "%s is in use by another swarmd (pid %s)", g->options->data_root,
+                buf_str(&pid));
+        buf_done(&pid);
+        return e->code;
+    }
+    buf_addf(&pid, "%d", (int)getpid());
+    struct err why = {0};
+    if (ftruncate(g->lock_fd, 0) < 0 || fs_write_all(g->lock_fd, pid.data, pid.len, &why) < 0)
+        log_warn("%s: cannot write the pid (is the disk full?) -> the lock is held anyway", path);
+    buf_done(&pid);
+    return 0;
+}
+
+/* ---- opening ---- */
+
+static int open_runtime(struct agent *g, struct err *e)
+{
+    const struct options *o = g->options;
+    CLEANUP(freep) char *shim = agent_program("swarm-shim");
+    const struct lsm_watch_options lsm = {.wants_selinux = o->selinux_enabled,
+                                          .host = &g->lsm,
+                                          .modules = &g->security,
+                                          .description = &g->description,
+                                          .changed = agent_on_description,
+                                          .arg = g};
+    g->lsm_watch = lsm_watch_new(g->loop, &lsm);
+    struct runtime_options opt = {.data_root = o->data_root,
+                                  .exec_root = o->exec_root,
+                                  .cgroup_parent = o->cgroup_parent,
+                                  .shim_path = shim,
+                                  .cdi_dirs = o->cdi_spec_dirs,
+                                  .lsm = &g->lsm,
+                                  .userns = launch_userns_mode(o->userns_mode)};
+    return runtime_new(&g->runtime, g->loop, &opt, e);
+}
+
+static int open_network(struct agent *g, struct err *e)
+{
+    CLEANUP(freep) char *dir = below(g->options->data_root, "network");
+    CLEANUP(freep) char *subnet = options_subnet(g->options);
+    struct network_options opt = {.state_dir = dir,
+                                  .bridge = g->options->bridge,
+                                  .subnet = subnet,
+                                  .no_icc = g->options->no_icc,
+                                  .mtu = g->options->mtu};
+    struct err why = {0};
+    (void)ip_parse(g->options->ip, &opt.host_ip); /* checked with the options; "" is none */
+    if (neighbour_limits_raise("/proc/sys", &why) < 0)
+        log_warn("network: %s -> with many tasks the neighbour table may overflow", why.msg);
+    return network_open(&g->network, g->loop, &opt, e);
+}
+
+static int open_overlay(struct agent *g, struct err *e)
+{
+    CLEANUP(freep) char *dir = below(g->options->data_root, "network/overlay");
+    struct overlay_options opt = {.state_dir = dir, .bridge = g->options->bridge};
+    return overlay_open(&g->overlay, g->loop, &opt, &agent_overlay_ops, g, e);
+}
+
+static int open_images(struct agent *g, struct err *e)
+{
+    const struct options *o = g->options;
+    CLEANUP(freep) char *swarm_image = agent_program("swarm-image");
+    const char *offline = getenv("DOCKER_SERVICE_PREFER_OFFLINE_IMAGE"); /* as dockerd reads it */
+    CLEANUP(json_decrefp) json_t *limits = agent_image_limits(o);
+    struct image_store_options opt = {
+        .data_root = o->data_root,
+        .swarm_image_path = swarm_image,
+        .insecure_registries = o->insecure_registries,
+        .registry_mirrors = o->registry_mirrors,
+        .certs_dir = CERTS_DIR,
+        .docker_certs_dir = DOCKER_CERTS_DIR,
+        .proxies = {.http = o->http_proxy, .https = o->https_proxy, .no_proxy = o->no_proxy},
+        .limits = limits,
+        .prefers_offline = offline != NULL && strcmp(offline, "1") == 0,
+        .in_use = runner_image_in_use,
+        .in_use_arg = g->runner};
+    return image_store_open(&g->images, g->loop, &opt, e);
+}
+
+/* A default that the kernel cannot keep would fail every container; a service's own limit does. */
+static struct limits possible_limits(const struct agent *g)
+{
+    struct limits l = g->options->limits;
+    l.init = g->options->init;
+    if (l.pids > 0 && !runtime_can_limit_pids(g->runtime)) {
+        log_warn("this host has no pids controller -> --default-pids-limit has no effect");
+        l.pids = 0;
+    }
+    return l;
+}
+
+static struct container_defaults container_defaults_of(const struct agent *g)
+{
+    const struct options *o = g->options;
+    return (struct container_defaults){.ulimits = o->ulimits,
+                                       .n_ulimits = o->n_ulimits,
+                                       .shm_bytes = o->shm_bytes,
+                                       .nvidia = g->host.defaults_to_nvidia,
+                                       .userns_fallback_host = o->userns_fallback_host,
+                                       .no_new_privileges = o->no_new_privileges};
+}
+
+static int open_parts(struct agent *g, struct err *e)
+{
+    const struct options *o = g->options;
+    CLEANUP(freep) char *volumes = below(o->data_root, "volumes");
+    CLEANUP(freep) char *tasks = below(o->data_root, "agent/tasks");
+    CLEANUP(freep) char *agent = below(o->data_root, "agent");
+    CLEANUP(freep) char *audit = below(o->data_root, "audit");
+    if (open_runtime(g, e) < 0)
+        return err_wrap(e, "runtime");
+    if (open_network(g, e) < 0)
+        return err_wrap(e, "network");
+    if (open_overlay(g, e) < 0)
+        return err_wrap(e, "overlay networks");
+    if (agent_open_firewall(g, e) < 0)
+        return err_wrap(e, "firewall");
+    g->description.esp_life = overlay_esp_life(g->overlay);
+    agent_probe_network_policy(g);
+    g->listeners = listeners_new(g->loop, o->cgroup_parent, agent_on_listeners, g);
+    g->resolver = resolver_new(g->loop, &agent_resolver_ops, g);
+    if (volumes_open(&g->volumes, volumes, e) < 0)
+        return err_wrap(e, "volumes");
+    g->secrets = secrets_new();
+    CLEANUP(freep) char *swarm_probe = agent_program("swarm-probe");
+    g->runner = runner_new(g->loop,
+                           &(struct runner_options){.runtime = g->runtime,
+                                                    .network = g->network,
+                                                    .overlay = g->overlay,
+                                                    .resolver = g->resolver,
+                                                    .volumes = g->volumes,
+                                                    .data_root = o->data_root,
+                                                    .api_hosts = o->hosts,
+                                                    .bridge = o->bridge,
+                                                    .resources = &o->generic,
+                                                    .swarm_probe_path = swarm_probe,
+                                                    .make_room = agent_make_room,
+                                                    .make_room_arg = g,
+                                                    .defaults = container_defaults_of(g),
+                                                    .dns = {g->options->dns, g->options->dns_search,
+                                                            g->options->dns_options},
+                                                    .host_gateway = g->options->host_gateway_ip,
+                                                    .limits = possible_limits(g)});
+    if (open_images(g, e) < 0)
+        return err_wrap(e, "images");
+    runner_set_images(g->runner, g->images);
+    agent_open_peers(g);
+    agent_open_trust(g);
+    g->standalones = standalones_new(g->runner, agent_call_for_container, g);
+    standalones_set_address_pools(g->standalones, o->address_pools);
+    struct executor *executor =
+        task_executor_new(g->runner, g->secrets, standalones_attachments(g->standalones));
+    g->reporter = reporter_new(g->loop);
+    if (tasks_new(&g->tasks, g->loop, executor, g->reporter, tasks, e) < 0)
+        return err_wrap(e, "tasks");
+    g->log_server = log_server_new(g->loop, g->runner, agent_send_logs, g);
+    g->session = session_new(g->loop, agent, &agent_session_ops, g);
+    g->host_check = host_check_new(g);
+    g->host.bridge_gateway = network_gateway(g->network);
+    g->host.bridge_has_icc = !g->options->no_icc;
+    g->host.bridge_prefix = network_prefix(g->network);
+    agent_open_builder(g);
+    g->api = api_new(&(struct api_options){.loop = g->loop,
+                                           .ops = &agent_api_ops,
+                                           .ops_arg = g,
+                                           .images = g->images,
+                                           .volumes = g->volumes,
+                                           .runner = g->runner,
+                                           .standalones = g->standalones,
+                                           .builder = g->builder,
+                                           .audit_dir = audit,
+                                           .host = g->host});
+    runner_on_event(g->runner, agent_on_container_event, g);
+    runner_on_other_event(g->runner, agent_on_other_event, g);
+    return 0;
+}
+
+static void on_adopted(void *arg, int rv, const struct err *e);
+
+int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
+               void (*failed)(void *arg, const struct err *e), void *arg, struct err *e)
+{
+    struct agent *g = *ret = xcalloc(1, sizeof(*g));
+    g->loop = loop;
+    g->options = o;
+    g->lock_fd = -1;
+    g->failed = failed;
+    g->failed_arg = arg;
+    startup_trim_init(&g->trim, loop);
+    if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
+        take_lock(g, e) < 0 || netns_lock_take(&g->netns_lock, loop, e) < 0 ||
+        host_description_init(g, e) < 0 || open_parts(g, e) < 0)
+        return e->code;
+    g->shutdown = shutdown_new(g);
+    runtime_adopt_all(g->runtime, on_adopted, g);
+    return 0;
+}
+
+/* ---- opening, on the loop: adopted ─► loaded ─► node ─► listening ---- */
+
+static void on_containers_known(void *arg, int rv, const struct err *e);
+
+static void on_adopted(void *arg, int rv, const struct err *e)
+{
+    struct agent *g = arg;
+    if (g->closing)
+        return;
+    if (rv < 0)
+        g->failed(g->failed_arg, e);
+    else
+        runner_open(g->runner, on_containers_known, g);
+}
+
+static int open_node(struct agent *g, struct err *e)
+{
+    const struct options *o = g->options;
+    CLEANUP(freep) char *manager = agent_program("swarm-manager");
+    struct node_options opt = {.data_root = o->data_root,
+                               .exec_root = o->exec_root,
+                               .manager_path = manager,
+                               .default_advertise_addr = o->default_advertise_addr,
+                               .log_level = o->log_level,
+                               .log_json = strcmp(o->log_format, "json") == 0};
+    if (node_open(&g->node, g->loop, &opt, &agent_node_ops, g, e) < 0)
+        return e->code;
+    if (node_has_no_swarm(g->node)) /* swarmd may have stopped just as it left */
+        agent_drop_trust_policy(g);
+    return 0;
+}
+
+static void on_containers_known(void *arg, int rv, const struct err *e)
+{
+    struct agent *g = arg;
+    struct err failure;
+    if (g->closing)
+        return;
+    if (rv < 0) {
+        g->failed(g->failed_arg, e);
+        return;
+    }
+    agent_open_transfers(g);
+    agent_open_image_links(g);
+    if (tasks_load(g->tasks, &failure) < 0 || open_node(g, &failure) < 0 ||
+        api_sockets_open(g->api, g->options, &failure) < 0) {
+        g->failed(g->failed_arg, &failure);
+        return;
+    }
+    runner_rebind_api_socket(g->runner);
+    runner_sweep(g->runner);
+    agent_open_disk_collector(g);
+    g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_description, g);
+    log_info("swarmd " SWARM_VERSION " on %s: %zu tasks adopted", g->hostname,
+             tasks_count(g->tasks));
+    g->is_serving = true;
+    g->serving_since_ms = loop_now_ms(g->loop);
+}
+
+/* ---- closing: a step at a time, each of parts that do not need each other ---- */
+
+static void on_part_closed(void *arg)
+{
+    struct agent *g = arg;
+    assert(g->parts_closing > 0);
+    if (--g->parts_closing == 0)
+        g->next_step(g);
+}
+
+/* on_part_closed() never comes from inside the calls that close: the one part counted here holds
+ * the step until all of them are under way. */
+static void step_begin(struct agent *g, void (*next)(struct agent *g))
+{
+    g->next_step = next;
+    g->parts_closing = 1;
+}
+
+static void step_go(struct agent *g)
+{
+    on_part_closed(g);
+}
+
+#define CLOSE(g, part, close)                                                                      \
+    do {                                                                                           \
+        if ((g)->part != NULL) {                                                                   \
+            (g)->parts_closing++;                                                                  \
+            close(STEAL((g)->part), on_part_closed, g);                                            \
+        }                                                                                          \
+    } while (0)
+
+static void close_last(struct agent *g)
+{
+    volumes_free(g->volumes);
+    secrets_free(g->secrets);
+    reporter_free(g->reporter);
+    netns_lock_release(g->netns_lock); /* first: a successor waits for the other lock */
+    if (g->lock_fd >= 0)
+        close(g->lock_fd);
+    free(g->engine_id);
+    free(g->labels);
+    free(g->label_ptrs);
+    free(g->label_texts);
+    void (*closed)(void *arg) = g->closed;
+    void *arg = g->closed_arg;
+    free(g);
+    closed(arg);
+}
+
+static void close_runtime(struct agent *g)
+{
+    step_begin(g, close_last);
+    CLOSE(g, runtime, runtime_close);
+    CLOSE(g, lsm_watch, lsm_watch_close);
+    CLOSE(g, network, network_close);
+    CLOSE(g, overlay, overlay_close);
+    CLOSE(g, firewall, firewall_close);
+    CLOSE(g, listeners, listeners_close);
+    step_go(g);
+}
+
+static void close_tasks(struct agent *g)
+{
+    step_begin(g, close_runtime);
+    CLOSE(g, tasks, tasks_close);
+    CLOSE(g, peers, peers_close);
+    CLOSE(g, trust, trust_close);
+    CLOSE(g, images, image_store_close);
+    CLOSE(g, resolver, resolver_close); /* the overlay answers what it waits for */
+    step_go(g);
+}
+
+static void close_runner(struct agent *g)
+{
+    step_begin(g, close_tasks);
+    g->standalones = NULL;
+    CLOSE(g, runner, runner_close);
+    CLOSE(g, plugin_watch, plugin_watch_close);
+    step_go(g);
+}
+
+/* The requests in hand at the API are the node's to answer: both together. */
+static void close_api(struct agent *g)
+{
+    step_begin(g, close_runner);
+    CLOSE(g, api, api_close);
+    CLOSE(g, builder, builder_close);
+    CLOSE(g, transfers, transfers_close);
+    CLOSE(g, log_server, log_server_close);
+    CLOSE(g, node, node_close);
+    step_go(g);
+}
+
+void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
+{
+    assert(!g->closing);
+    g->closing = true;
+    g->closed = closed;
+    g->closed_arg = arg;
+    startup_trim_done(&g->trim);
+    shutdown_free(STEAL(g->shutdown));
+    if (g->peers != NULL)
+        peers_stop(g->peers);
+    image_inventory_free(STEAL(g->image_inventory));
+    step_begin(g, close_api);
+    CLOSE(g, session, session_close);
+    CLOSE(g, host_check, host_check_close);
+    CLOSE(g, image_keeping, image_keeping_close);
+    CLOSE(g, disk_collector, disk_collector_close);
+    step_go(g);
+}
+
+/* --- status ----------------------------------------------------------------------------------- */
+
+#define MANAGER_WAIT_MS 20000 /* after this, the host's own part of the API counts as ready */
+
+char *agent_status(const struct agent *g)
+{
+    if (!g->is_serving || g->closing)
+        return NULL;
+    if (node_is_starting(g->node) && loop_now_ms(g->loop) - g->serving_since_ms < MANAGER_WAIT_MS)
+        return NULL;
+    struct node_info node;
+    node_info(g->node, &node);
+    switch (node.state) {
+    case NODE_INACTIVE:
+        return xstrdup("Not in a swarm");
+    case NODE_PENDING:
+        return xstrdup("Joining a swarm");
+    case NODE_LOCKED:
+        return xstrdup("The swarm is locked: run `swarm unlock`");
+    case NODE_ERROR:
+    case NODE_ACTIVE:
+        break;
+    }
+    if (node.state == NODE_ERROR || node.error[0] != '\0')
+        return xasprintf("Swarm error: %s", node.error);
+    return xasprintf("Swarm %s, %s", node.is_manager ? "manager" : "worker",
+                     session_is_attached(g->session) ? "connected to the leader"
+                                                     : "not connected to a leader");
+}

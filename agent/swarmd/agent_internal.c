@@ -1,0 +1,67 @@
+/* agent_internal.c - what the files that connect swarmd's parts share. It calls none of them. */
+#include "agent/swarmd/agent_internal.h"
+
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/swarmd/options/options.h"
+#include "agent/swarmd/standalone/leader_calls.h"
+#include "common/mem.h"
+
+char *agent_program(const char *name)
+{
+    char self[PATH_MAX];
+    ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
+    if (n <= 0)
+        return xstrdup(name);
+    self[n] = '\0';
+    *strrchr(self, '/') = '\0';
+    return xasprintf("%s/%s", self, name);
+}
+
+json_t *agent_image_limits(const struct options *o)
+{
+    struct disk_threshold full = o->disk_limits.full;
+    return json_pack("{s:I, s:I, s:I, s:I}", "reserve_percent", (json_int_t)full.percent,
+                     "reserve_bytes", (json_int_t)(full.bytes < INT64_MAX ? full.bytes : INT64_MAX),
+                     "parallel_downloads", (json_int_t)o->parallel_downloads, "download_attempts",
+                     (json_int_t)o->download_attempts);
+}
+
+void agent_note(void *arg, uint16_t method, const void *p, size_t n)
+{
+    const struct agent *g = arg;
+    if (g->session != NULL)
+        (void)session_note(g->session, method, p, n); /* fails while it is not attached */
+}
+
+void agent_send_answer(struct agent *g, uint16_t method, const ProtobufCMessage *m)
+{
+    size_t n = protobuf_c_message_get_packed_size(m);
+    CLEANUP(freep) uint8_t *packed = xmalloc(n);
+    protobuf_c_message_pack(m, packed);
+    agent_note(g, method, packed, n);
+}
+
+void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
+                              uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg)
+{
+    struct agent *g = arg;
+    struct err e;
+    if (g->session == NULL || g->node == NULL)
+        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), NULL, 0, &e);
+    else if (node_state(g->node) == NODE_LOCKED)
+        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, NODE_LOCKED_WORDS), NULL, 0, &e);
+    else if (node_state(g->node) == NODE_INACTIVE)
+        cb(cb_arg, err_set(&e, ERR_NOT_FOUND, LEADER_CALL_NO_SWARM), NULL, 0, &e);
+    else
+        session_call(g->session, method, p, n, timeout_ms, cb, cb_arg);
+}
+
+void agent_on_description(void *arg)
+{
+    struct agent *g = arg;
+    if (g->session != NULL)
+        session_renew(g->session);
+}

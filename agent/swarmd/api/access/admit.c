@@ -1,0 +1,130 @@
+/* admit.c - see admit.h. */
+#include "agent/swarmd/api/access/admit.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <sys/socket.h>
+
+#include "agent/swarmd/api/access/audit.h"
+#include "agent/swarmd/api/access/remote.h"
+#include "agent/swarmd/api/request/reply.h"
+#include "common/api/api_version.h"
+#include "common/api/bearer.h"
+#include "common/api/routes.h"
+#include "common/clock.h"
+#include "common/console/console.h"
+#include "common/net/stream.h"
+#include "common/text/hex.h"
+#include "common/utf8.h"
+
+struct caller api_caller(const struct http_request *r)
+{
+    const struct stream *s = http_request_stream(r);
+    struct caller c = {.kind = CALLER_PLAIN_TCP, .role = ROLE_ADMIN, .who = "anybody"};
+    struct ucred peer;
+    assert(s != NULL);
+    if (remote_caller(s) != NULL)
+        return *remote_caller(s);
+    if (stream_peer_cred(s, &peer, NULL) == 0) {
+        c.kind = CALLER_SOCKET;
+        snprintf(c.who, sizeof(c.who), "uid=%u", peer.uid);
+        snprintf(c.from, sizeof(c.from), "pid=%d", peer.pid);
+    } else {
+        snprintf(c.from, sizeof(c.from), "%s", stream_peer_address(s));
+    }
+    return c;
+}
+
+static bool has_name(void *arg, const char *name)
+{
+    return remote_has_name(arg, name);
+}
+
+/* Before authentication of what may be a browser. True: it has been answered. */
+static bool serve_console(struct api *a, struct http_request *r)
+{
+    const struct console_site site = {
+        .scheme = "https",
+        .has_name = has_name,
+        .arg = a->remote,
+        .name_advice = "use a name in its certificate, or add yours to tls-sans in daemon.json"};
+    return console_serve(r, &site);
+}
+
+/* For the manager and our own handlers, whatever the client has sent under these names. */
+static void set_caller_headers(struct http_fields *headers, const struct caller *c)
+{
+    CLEANUP(freep) char *who = hex_text(c->who, strlen(c->who)); /* a name is any bytes */
+    const char *kind = caller_is_local(c)              ? "peer"
+                       : c->kind == CALLER_CERTIFICATE ? "cert"
+                                                       : caller_kind_name(c->kind);
+    CLEANUP(freep) char *identity = xasprintf("%s:%s", kind, who);
+    CLEANUP(freep)
+    char *peer = c->kind == CALLER_SOCKET ? xasprintf("%s %s", c->who, c->from)
+                                          : xasprintf("addr=%s", c->from);
+    bearer_remove(headers);
+    http_header_set(headers, API_CALLER_HEADER, peer);
+    (void)http_header_del(headers, API_CLIENT_HEADER);
+    (void)http_header_del(headers, API_SCOPE_HEADER);
+    http_header_set(headers, API_IDENTITY_HEADER, identity);
+    if (c->key[0] != '\0')
+        http_header_set(headers, API_CLIENT_HEADER, c->key);
+    if (scope_is_limited(&c->scope))
+        http_header_set(headers, API_SCOPE_HEADER, c->scope.text);
+}
+
+static int authorize(const struct caller *c, const struct route *route, const char *object,
+                     struct err *e)
+{
+    if (caller_is_local(c))
+        return 0;
+    int rv = route_check_role(route, c->role, e);
+    return rv < 0 ? rv : route_check_scope(route, object, &c->scope, e);
+}
+
+bool api_admit(struct api *a, struct http_request *r, struct caller *ret)
+{
+    struct stream *s = http_request_stream(r);
+    struct err e;
+    unsigned minor;
+    const char *path;
+    CLEANUP(freep) char *object = NULL;
+    if (remote_takes_tokens(s) && serve_console(a, r))
+        return false;
+    if (api_version_split(r->path, &minor, &path, NULL) < 0)
+        path = NULL; /* told to who is let in, by who would route it */
+    const struct route *route = route_find(r->method, path != NULL ? path : "", &object);
+    int rv = remote_caller(s) != NULL ? remote_authenticate(a->remote, r, &e) : 0;
+    if (rv == REMOTE_POSTPONED)
+        return false;
+    *ret = api_caller(r);
+    if (route != NULL && route->access == ROUTE_ANONYMOUS && rv != ERR_LIMIT)
+        rv = 0;
+    else if (rv == 0 && path != NULL)
+        rv = authorize(ret, route, object, &e);
+    audit_follow(a->audit, r, ret, route, object != NULL ? object : "", rv < 0);
+    if (rv == 0) {
+        set_caller_headers(&r->headers, ret);
+        return true;
+    }
+    if (rv == ERR_UNAUTHENTICATED)
+        http_reply_header(r, "WWW-Authenticate", "Bearer realm=\"swarm\"");
+    api_reply_err(r, &e);
+    if (ret->role == ROLE_NONE)
+        stream_finish(s);
+    return false;
+}
+
+void api_whoami(struct api *a, struct http_request *r, const char *name)
+{
+    const struct caller c = api_caller(r);
+    CLEANUP(freep) char *who = utf8_mend(c.who);
+    json_t *answer = json_pack("{ss ss ss}", "Name", who, "Kind", caller_kind_name(c.kind), "Role",
+                               role_name(c.role));
+    (void)a, (void)name;
+    scope_to_json(&c.scope, answer);
+    json_object_set_new(answer, "ExpiresAt",
+                        c.expires_ns != 0 ? json_string(time_rfc3339(c.expires_ns).s)
+                                          : json_null());
+    api_reply_json(r, 200, answer);
+}

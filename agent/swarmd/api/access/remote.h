@@ -1,0 +1,52 @@
+/* remote.h - the API over TLS: what we show, who is let in, and who is put out.
+ *
+ *     client ══TLS══► swarmd ──"who may come? tell me when that changes"──► manager ──► leader
+ *
+ * With the swarm's CA the leader signs a certificate for this host's names, and tells the list of
+ * clients: at once when it changes, and every few seconds as a sign of life. Whoever drops off it
+ * loses his connections, hijacked ones too. Without word for REMOTE_TRUST_MS everybody does: a
+ * manager that is cut off cannot know who was revoked. A host that is no manager has nothing to
+ * show, and shakes hands with nobody.
+ *
+ * Tokens come with the same list. A certificate belongs to its connection, a token to one request:
+ * a connection without a certificate counts as the caller of its latest request. The handshake
+ * requires a certificate as long as the swarm uses no tokens.
+ *
+ * With a CA of the operator's own there is no list, and no leader is needed.
+ *
+ * Made by api_listen_tls(); lives until the api ends. */
+#ifndef AGENT_API_REMOTE_H
+#define AGENT_API_REMOTE_H
+
+#include "agent/swarmd/api/access/caller.h"
+
+struct api;
+struct http_request;
+struct remote;
+struct stream;
+
+#define REMOTE_TRUST_MS 20000
+
+#define REMOTE_POSTPONED 1
+
+/* The caller of the latest request on a stream of api_listen_tls() or remote_add_as(); NULL for any
+ * other stream. */
+const struct caller *remote_caller(const struct stream *s);
+/* Is it a TLS connection without a certificate? */
+bool remote_takes_tokens(const struct stream *s);
+/* From on_head(), on such a stream: checks who sends `r`, as things are now. Errors as
+ * caller_judge() and caller_judge_token(). REMOTE_POSTPONED: its token may be newer than our list,
+ * and on_head() comes again. */
+int remote_authenticate(struct remote *t, struct http_request *r, struct err *e);
+
+/* Serves `s`, which it takes, as a connection of `caller`: each request is checked again, and the
+ * stream is closed if the caller's credentials are revoked or expire. */
+void remote_add_as(struct api *a, struct stream *s, const struct caller *caller);
+
+/* Is the server certificate valid for this host name or address? */
+bool remote_has_name(const struct remote *t, const char *name);
+
+void remote_close(struct remote *t); /* lets nobody else in; NULL is fine */
+void remote_free(struct remote *t);  /* when its questions are answered; NULL is fine */
+
+#endif

@@ -1,0 +1,105 @@
+/* container_prune.c - POST /containers/prune: the standalone containers that do not run, one after
+ * the other. Those of tasks are the swarm's to remove. */
+#include <string.h>
+
+#include "agent/swarmd/api/containers/containers.h"
+#include "agent/swarmd/api/events/tell.h"
+#include "agent/swarmd/api/request/reply.h"
+#include "agent/swarmd/standalone/commands.h"
+#include "common/clock.h"
+#include "common/disk/tree_size.h"
+#include "common/mem.h"
+#include "proto/filters.h"
+
+struct pruning {
+    struct waiter waiter;
+    struct api *api;
+    struct http_request *r;
+    struct filters filters;
+    int64_t until_ns;   /* 0: not said */
+    json_t *candidates; /* [id, upper directory, bytes] each */
+    size_t next;
+    json_t *deleted;
+    json_int_t bytes;
+};
+
+static void consider(void *arg, const struct container_view *v)
+{
+    struct pruning *p = arg;
+    const char *label;
+    if (v->standalone == NULL || v->state == CONTAINER_RUNNING || v->standalone->is_wanted ||
+        (p->until_ns != 0 && v->created_ns >= p->until_ns) ||
+        !filters_match_labels(&p->filters, "label", v->labels, v->n_labels))
+        return;
+    for (size_t i = 0; (label = filters_next(&p->filters, "label!", &i)) != NULL;)
+        if (filters_is_label(label, v->labels, v->n_labels))
+            return;
+    json_array_append_new(p->candidates, json_pack("[s s]", v->id, v->upper_path));
+}
+
+static void measure(void *arg)
+{
+    const struct pruning *p = arg;
+    size_t i;
+    json_t *one;
+    json_array_foreach(p->candidates, i, one) {
+        int64_t bytes = tree_size_bytes(json_string_value(json_array_get(one, 1)));
+        json_array_append_new(one, json_integer(bytes > 0 ? bytes : 0));
+    }
+}
+
+/* One that was started or removed meanwhile is refused, and passed over. */
+static void advance(void *arg)
+{
+    struct pruning *p = arg;
+    struct err e;
+    while (!p->api->closing && p->next < json_array_size(p->candidates)) {
+        const json_t *id = json_array_get(json_array_get(p->candidates, p->next++), 0);
+        if (command_remove(p->api->standalones, json_string_value(id), 0, &p->waiter, &e) == 0)
+            return;
+    }
+    tell_pruned(p->api, "container", p->bytes);
+    api_reply_json(
+        p->r, 200,
+        json_pack("{s:o s:I}", "ContainersDeleted", p->deleted, "SpaceReclaimed", p->bytes));
+    json_decref(p->candidates);
+    free(p);
+}
+
+static void on_removed(struct waiter *w, int rv, const struct err *e)
+{
+    struct pruning *p = CONTAINER_OF(w, struct pruning, waiter);
+    const json_t *one = json_array_get(p->candidates, p->next - 1);
+    (void)e; /* it is in the log, and the container in no list of the deleted */
+    if (rv == 0) {
+        json_array_append(p->deleted, json_array_get(one, 0));
+        p->bytes += json_integer_value(json_array_get(one, 2));
+    }
+    advance(p);
+}
+
+void api_container_prune(struct api *a, struct http_request *r, const char *name)
+{
+    static const char *const known[] = {"label", "label!", "until", NULL};
+    (void)name;
+    CLEANUP(filters_done) struct filters filters;
+    int64_t until_ns = 0;
+    if (!api_filters(r, known, &filters))
+        return;
+    if (!time_parse_until(filters_first(&filters, "until"), loop_wall_ns(a->loop), &until_ns)) {
+        http_reply_error(r, 400,
+                         "invalid filter 'until': use a timestamp, or a relative time such as 24h");
+        return;
+    }
+    struct pruning *p = xcalloc(1, sizeof(*p));
+    *p = (struct pruning){.waiter.cb = on_removed,
+                          .api = a,
+                          .r = r,
+                          .filters = filters,
+                          .until_ns = until_ns,
+                          .candidates = json_array(),
+                          .deleted = json_array()};
+    containers_each(a->runner, consider, p);
+    p->filters = (struct filters){0}; /* they were borrowed */
+    api_work(a, measure, advance, p);
+}

@@ -1,0 +1,144 @@
+/* container_attach.c - `docker attach`, and that part of `docker run`: a client joined to a
+ * container's first process by three pipes, whose far ends its shim serves. The connection is taken
+ * from HTTP when the container has them, so that a refusal is an ordinary error. With logs=1
+ * its log comes first, up to where the pipes begin; without stream=1 there are no pipes. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/swarmd/api/events/tell.h"
+#include "agent/swarmd/api/exec/attach_log.h"
+#include "agent/swarmd/api/exec/exec.h"
+#include "agent/swarmd/api/request/call.h"
+#include "agent/swarmd/api/request/reply.h"
+#include "common/mem.h"
+
+struct joined {
+    struct api_stream stream;
+    struct api *api;
+    struct attach *attach;
+    struct list link;
+    char container_id[CONTAINER_ID_CHARS + 1];
+};
+
+static void on_gone(void *arg)
+{
+    CLEANUP(freep) struct joined *j = arg;
+    list_remove(&j->stream.link);
+    list_remove(&j->link);
+    api_unref(j->api);
+}
+
+static void on_detached(void *arg)
+{
+    const struct joined *j = arg;
+    tell_container_id(j->api, j->container_id, "detach", NULL);
+}
+
+static void on_api_stops(struct api_stream *stream)
+{
+    attach_close(CONTAINER_OF(stream, struct joined, stream)->attach);
+}
+
+static void answer_attach(struct call *c, int rv, const struct err *e)
+{
+    struct api *a = c->api;
+    if (rv < 0) {
+        api_reply_err(c->r, e);
+        return;
+    }
+    const struct log_reader_options log = {
+        .path = c->log_path,
+        .want_stdout = http_param_bool(&c->r->query, "stdout", false),
+        .want_stderr = http_param_bool(&c->r->query, "stderr", false),
+        .tail = LOG_TAIL_ALL,
+        .until_ns = c->waiter.logged_until_ns};
+    struct joined *j = xcalloc(1, sizeof(*j));
+    j->api = a;
+    j->stream.stop = on_api_stops;
+    j->attach = attach_new(a->loop, c->r, !c->has_terminal, api_minor(c->r), on_gone, j);
+    memcpy(j->container_id, c->container_id, sizeof(j->container_id));
+    if (c->keys.len > 0)
+        attach_detach_on(j->attach, &c->keys, on_detached, j);
+    a->pending++;
+    list_add_tail(&a->streams, &j->stream.link);
+    list_add_tail(&a->joined, &j->link);
+    if (log.path != NULL)
+        attach_log(j->attach, a->loop, &log);
+    attach_relayed(j->attach, c->pipes[0], c->pipes[1], c->pipes[2]);
+    c->pipes[0] = c->pipes[1] = c->pipes[2] = -1;
+}
+
+static int make_pipe(bool is_wanted, int *read_end, int *write_end, struct err *e)
+{
+    int ends[2];
+    if (!is_wanted)
+        return 0;
+    if (pipe2(ends, O_CLOEXEC) < 0)
+        return err_errno(e, errno, "create a pipe");
+    *read_end = ends[0];
+    *write_end = ends[1];
+    return 0;
+}
+
+static int join(struct call *c, const struct container_view *v, struct err *e)
+{
+    const struct http_fields *query = &c->r->query;
+    bool in = v->open_stdin && http_param_bool(query, "stdin", false);
+    bool out = http_param_bool(query, "stdout", false),
+         err = http_param_bool(query, "stderr", false);
+    struct runtime_stdio theirs = {-1, -1, -1, v->standalone != NULL && v->standalone->stdin_once,
+                                   NULL};
+    int rv = make_pipe(in, &theirs.in, &c->pipes[0], e);
+    if (rv == 0)
+        rv = make_pipe(out, &c->pipes[1], &theirs.out, e);
+    if (rv == 0)
+        rv = make_pipe(err && !v->tty, &c->pipes[2], &theirs.err, e);
+    if (rv == 0)
+        rv =
+            command_attach(c->api->standalones, v->id, &theirs, c->log_path != NULL, &c->waiter, e);
+    closep(&theirs.in);
+    closep(&theirs.out);
+    closep(&theirs.err);
+    return rv;
+}
+
+void api_container_attach(struct api *a, struct http_request *r, const char *name)
+{
+    struct container_view v;
+    struct err e;
+    LIST_FOR_EACH(j, &a->joined, struct joined, link)
+        attach_look(j->attach);
+    struct call *c = call_new(a, r, 200);
+    c->answer = answer_attach;
+    struct detach_keys keys;
+    int rv = detach_keys_parse(http_param_get(&r->query, "detachKeys"), &keys, &e);
+    if (rv == 0)
+        rv = containers_find(a->runner, name, &v, &e);
+    if (rv < 0) {
+        call_begun(c, rv, &e);
+        return;
+    }
+    c->has_terminal = v.tty;
+    if (v.tty && v.open_stdin && http_param_bool(&r->query, "stdin", false))
+        c->keys = keys;
+    (void)snprintf(c->container_id, sizeof(c->container_id), "%s", v.id); /* it fits */
+    if (http_param_bool(&r->query, "logs", false) && v.log_path != NULL && v.log_path[0] != '\0')
+        c->log_path = xstrdup(v.log_path);
+    if (http_param_bool(&r->query, "stream", false))
+        call_begun(c, join(c, &v, &e), &e);
+    else
+        c->waiter.cb(&c->waiter, 0, NULL); /* there is nothing to wait for */
+}
+
+void api_container_resize(struct api *a, struct http_request *r, const char *name)
+{
+    uint16_t rows, cols;
+    struct err e;
+    if (!api_terminal_size(r, &rows, &cols))
+        return;
+    struct call *c = call_new(a, r, 200);
+    call_begun(c, command_resize(a->standalones, name, rows, cols, &c->waiter, &e), &e);
+}

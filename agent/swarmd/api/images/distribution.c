@@ -1,0 +1,247 @@
+/* distribution.c - GET /distribution/{name}/json, by which clients pin a service's image.
+ *
+ *     leader ─ no such image ─────────────────────────────► the registry's answer
+ *       ├─ an image, but the registry comes first ─► HEAD ─┤ found
+ *       │                                                  └ fails ─┐
+ *       └─ an image ────────────────────────────────────────────────┴► its id as the digest
+ *
+ * Only a manager asks the leader. If the registry refuses, it asks once more, and marks the error
+ * as "Missing" if no node has the image or could pull it with the same login.
+ * To a caller with a scope, another stack's held image is "no such image". */
+#include "agent/image/image.h"
+#include "agent/swarmd/api/images/image_right.h"
+#include "agent/swarmd/api/images/images.h"
+#include "agent/swarmd/api/request/reply.h"
+#include "common/api/image_reference.h"
+#include "common/ip.h"
+#include "common/mem.h"
+#include "proto/message.h"
+#include "proto/node/image_key.h"
+
+#define LEADER_WAIT_MS  5000 /* for an election, as requests to the manager do */
+#define LEADER_RETRY_MS 50
+
+enum step { ASK_LEADER, LOOK_UP, ASK_REGISTRY, CONFIRM_MISSING };
+
+struct resolution {
+    struct api_stream stream;
+    struct api *api;
+    struct http_request *r;
+    char *reference, *auth;
+    enum step step;
+    struct timer timer;
+    uint64_t leader_until_ms;
+    ImageAnswer *held;             /* the leader's first answer; LOOK_UP: it has an image */
+    struct image_request *request; /* NULL: none runs */
+    struct err refusal;            /* CONFIRM_MISSING: the registry's */
+};
+
+/* For the update that the client sends next: api_proxy(). */
+static void note_failure(const struct resolution *q)
+{
+    struct api *a = q->api;
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference_parse(&r, q->reference, NULL) < 0) /* it is to be a header's value */
+        return;
+    free(a->unresolved);
+    a->unresolved = xstrdup(q->reference);
+    a->unresolved_at_ms = loop_now_ms(a->loop);
+}
+
+/* With both `e` and `answer`, that is the body of the error. */
+static void finish(struct resolution *q, const struct err *e, json_t *answer)
+{
+    struct api *a = q->api;
+    list_remove(&q->stream.link);
+    if (e != NULL)
+        note_failure(q);
+    if (answer != NULL)
+        api_reply_json(q->r, e != NULL ? err_http_status(e->code) : 200, answer);
+    else
+        api_reply_err(q->r, e);
+    if (q->held != NULL)
+        image_answer__free_unpacked(q->held, NULL);
+    if (q->auth != NULL)
+        mem_wipe(q->auth, strlen(q->auth));
+    free(q->auth);
+    free(q->reference);
+    free(q);
+    api_unref(a);
+}
+
+/* The digest is that of the image's config. A node before version 0.3 does not report its length.
+ */
+static void describe_held(struct resolution *q)
+{
+    const NodeImage *image = q->held->image;
+    json_t *platforms = json_array();
+    if (image->architecture[0] != '\0')
+        json_array_append_new(platforms,
+                              json_pack("{s:s, s:s, s:s*}", "architecture", image->architecture,
+                                        "os", image->os, "variant",
+                                        image->variant[0] != '\0' ? image->variant : NULL));
+    finish(q, NULL,
+           json_pack("{s:{s:s, s:s, s:I}, s:o}", "Descriptor", "mediaType",
+                     "application/vnd.oci.image.config.v1+json", "digest", image->id, "size",
+                     (json_int_t)image->config_bytes, "Platforms", platforms));
+}
+
+static void go_on(struct resolution *q, enum step step, uint64_t delay_ms)
+{
+    q->step = step;
+    q->request = NULL;
+    timer_start(&q->timer, delay_ms);
+}
+
+static void on_right(void *arg, const json_t *answer)
+{
+    struct resolution *q = arg;
+    struct err e = {0};
+    int rv = image_right_read(q->r, q->reference, answer, &e);
+    if (rv == ERR_DENIED)
+        go_on(q, ASK_REGISTRY, 0);
+    else if (rv < 0)
+        finish(q, &e, NULL);
+    else
+        describe_held(q);
+}
+
+static void answer_held(struct resolution *q)
+{
+    q->request = NULL;
+    if (!image_right_ask(q->api, q->r, q->reference, on_right, q))
+        describe_held(q);
+}
+
+static bool is_loopback(const char *domain)
+{
+    char host[HOST_BYTES];
+    uint16_t port;
+    struct ip ip;
+    if (host_port_parse(domain, 1, host, &port, NULL) < 0)
+        return false;
+    return strcmp(host, "localhost") == 0 ||
+           (ip_parse(host, &ip) && (ip_is_loopback(ip) || ip_is_unspecified(ip)));
+}
+
+/* Would every node get this answer? Each may have its own registry on loopback, and a registry may
+ * deny access by address; but a denial is how Docker Hub says that a repository does not exist. */
+static bool holds_for_all_nodes(const char *reference, const struct err *refusal)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference_parse(&r, reference, NULL) < 0 || is_loopback(r.domain))
+        return false;
+    return strstr(refusal->msg, "pull access denied") == NULL || strcmp(r.domain, "docker.io") == 0;
+}
+
+static void on_confirmed(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
+{
+    struct resolution *q = arg;
+    ImageAnswer *answer = rv == 0 ? message_unpack(&image_answer__descriptor, n, p) : NULL;
+    bool is_missing = answer != NULL && answer->is_on_no_node &&
+                      (answer->is_only_node || holds_for_all_nodes(q->reference, &q->refusal));
+    (void)e;
+    if (answer != NULL)
+        image_answer__free_unpacked(answer, NULL);
+    finish(q, &q->refusal,
+           is_missing ? json_pack("{s:s, s:b}", "message", q->refusal.msg, "Missing", true) : NULL);
+}
+
+static void on_leader(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
+{
+    struct resolution *q = arg;
+    (void)e;
+    if ((rv == ERR_UNAVAILABLE || rv == ERR_NOT_LEADER) &&
+        loop_now_ms(q->api->loop) < q->leader_until_ms) {
+        go_on(q, ASK_LEADER, LEADER_RETRY_MS);
+        return;
+    }
+    q->held = rv == 0 ? message_unpack(&image_answer__descriptor, n, p) : NULL;
+    if (q->held == NULL || q->held->image == NULL || !node_image_is_valid(q->held->image))
+        go_on(q, ASK_REGISTRY, 0);
+    else if (q->held->asks_registry_first && strchr(q->reference, '@') == NULL)
+        go_on(q, LOOK_UP, 0);
+    else
+        answer_held(q);
+}
+
+static void on_registry(void *arg, int rv, const struct err *e, const json_t *result)
+{
+    struct resolution *q = arg;
+    bool is_refused = rv == ERR_NOT_FOUND || rv == ERR_UNAUTHENTICATED;
+    if (q->step == ASK_REGISTRY && is_refused && q->held != NULL) {
+        q->refusal = *e;
+        go_on(q, CONFIRM_MISSING, 0);
+    } else if (q->step == ASK_REGISTRY || rv == ERR_CANCELED) {
+        finish(q, rv == 0 ? NULL : e, rv == 0 ? json_deep_copy(result) : NULL);
+    } else if (rv < 0) {
+        answer_held(q);
+    } else {
+        go_on(q, ASK_REGISTRY, 0);
+    }
+}
+
+static void ask_leader(struct resolution *q)
+{
+    ImageQuery m = IMAGE_QUERY__INIT;
+    m.reference = q->reference;
+    size_t n = image_query__get_packed_size(&m);
+    CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
+    image_query__pack(&m, packed);
+    q->api->ops->call_leader(q->api->ops_arg, METHOD__IMAGE_RESOLVE, packed, n, LEADER_WAIT_MS,
+                             q->step == ASK_LEADER ? on_leader : on_confirmed, q);
+}
+
+static void advance(struct timer *t)
+{
+    struct resolution *q = CONTAINER_OF(t, struct resolution, timer);
+    struct image_store *images = q->api->images;
+    struct err e = {0};
+    if (q->api->closing) {
+        (void)err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping");
+        finish(q, &e, NULL);
+    } else if (q->step == ASK_LEADER || q->step == CONFIRM_MISSING) {
+        ask_leader(q);
+    } else {
+        q->request = q->step == LOOK_UP
+                         ? image_lookup(images, q->reference, q->auth, on_registry, q, &e)
+                         : image_distribution(images, q->reference, q->auth, on_registry, q, &e);
+        if (q->request == NULL)
+            finish(q, &e, NULL);
+    }
+}
+
+/* A call to the leader ends with the session, and a timer by itself. */
+static void on_stop(struct api_stream *s)
+{
+    struct resolution *q = CONTAINER_OF(s, struct resolution, stream);
+    if (q->request != NULL)
+        image_request_cancel(q->request);
+}
+
+/* A client would append the digest to an image id as if that were a name. */
+static bool may_be_held(const struct api *a, const char *reference)
+{
+    struct node_info info;
+    CLEANUP(freep) char *as_id = xasprintf("sha256:%.65s", reference);
+    if (a->ops->call_leader == NULL || image_is_whole_id(reference) || image_is_whole_id(as_id))
+        return false;
+    a->ops->node_info(a->ops_arg, &info);
+    return info.state == NODE_ACTIVE && info.is_manager;
+}
+
+void api_distribution(struct api *a, struct http_request *r, const char *name)
+{
+    struct resolution *q = xcalloc(1, sizeof(*q));
+    *q = (struct resolution){.stream.stop = on_stop,
+                             .api = a,
+                             .r = r,
+                             .reference = xstrdup(name),
+                             .auth = api_registry_auth(r),
+                             .step = may_be_held(a, name) ? ASK_LEADER : ASK_REGISTRY,
+                             .leader_until_ms = loop_now_ms(a->loop) + LEADER_WAIT_MS};
+    a->pending++;
+    list_add_tail(&a->streams, &q->stream.link);
+    timer_init(&q->timer, a->loop, advance);
+    advance(&q->timer);
+}

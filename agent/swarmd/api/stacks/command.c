@@ -1,0 +1,322 @@
+/* command.c - see command.h. */
+#include "agent/swarmd/api/stacks/command.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "agent/swarmd/api/access/admit.h"
+#include "agent/swarmd/api/access/remote.h"
+#include "agent/swarmd/api/proxy/proxy.h"
+#include "agent/swarmd/api/request/reply.h"
+#include "common/api/json_shape_table.h"
+#include "common/api/stack_command.h"
+#include "common/api/stack_name.h"
+#include "common/fs.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/net/stream.h"
+
+#define COMMANDS_MAX            16
+#define COMMANDS_PER_CALLER_MAX 4
+#define CONNECTIONS_MAX         16 /* of one child */
+#define COMMAND_MS_MAX          (6 * 3600 * 1000ULL)
+
+/* Freed when its process, its output and its listener are closed. */
+struct stack_command {
+    struct api_stream in_api;
+    struct api *api;
+    struct caller caller;
+    struct http_request *request; /* NULL once it has ended */
+    uv_process_t process;
+    bool is_running, has_exited_normally, has_begun;
+    struct stream *output;
+    int socket_fd; /* until `listener` takes it */
+    struct listener *listener;
+    struct timer deadline;
+    unsigned open_parts;
+};
+
+static void end_request(struct stack_command *c)
+{
+    struct http_request *r = STEAL(c->request);
+    if (r == NULL)
+        return;
+    if (!c->has_begun)
+        http_reply_error(r, 503, "the stack command did not start: see the log of swarmd");
+    else if (c->has_exited_normally)
+        http_reply_end(r);
+    else
+        http_drop(r);
+}
+
+static void on_part_closed(void *arg)
+{
+    struct stack_command *c = arg;
+    struct api *a = c->api;
+    if (--c->open_parts > 0)
+        return;
+    end_request(c);
+    list_remove(&c->in_api.link);
+    timer_stop(&c->deadline);
+    closep(&c->socket_fd);
+    free(c);
+    api_unref(a);
+}
+
+static void kill_command(struct stack_command *c)
+{
+    if (c->is_running)
+        (void)uv_process_kill(&c->process, SIGKILL); /* it may have just ended */
+    if (c->output != NULL)
+        stream_close(c->output);
+}
+
+static void on_api_close(struct api_stream *s)
+{
+    kill_command(CONTAINER_OF(s, struct stack_command, in_api));
+}
+
+static void on_deadline(struct timer *t)
+{
+    struct stack_command *c = CONTAINER_OF(t, struct stack_command, deadline);
+    log_warn("API: a stack command of %s has reached its time limit -> killed", c->caller.who);
+    kill_command(c);
+}
+
+/* ---- the child ---- */
+
+static void on_process_closed(uv_handle_t *handle)
+{
+    on_part_closed(handle->data);
+}
+
+static void on_process_exit(uv_process_t *process, int64_t status, int signo)
+{
+    struct stack_command *c = process->data;
+    (void)status; /* it is in the last line of the output */
+    if (signo != 0 && signo != SIGKILL)
+        log_warn("API: a stack command of %s ended with signal %d", c->caller.who, signo);
+    c->is_running = false;
+    c->has_exited_normally = signo == 0;
+    if (c->listener != NULL)
+        listener_close(STEAL(c->listener), on_part_closed, c);
+    uv_close((uv_handle_t *)process, on_process_closed);
+}
+
+static void on_accept(struct listener *ln, void *arg, struct stream *s)
+{
+    const struct stack_command *c = arg;
+    (void)ln;
+    if (c->api->closing) {
+        stream_set_ops(s, NULL, NULL);
+        stream_close(s);
+        return;
+    }
+    remote_add_as(c->api, s, &c->caller);
+}
+
+static void begin(struct stack_command *c)
+{
+    static const struct listener_options options = {.max_streams = CONNECTIONS_MAX};
+    struct err e;
+    c->has_begun = true;
+    if (c->request != NULL)
+        (void)http_reply_begin(c->request, 200, API_JSON);
+    if (!c->is_running)
+        return;
+    int fd = c->socket_fd;
+    c->socket_fd = -1;
+    if (listener_from_fd(&c->listener, c->api->loop, fd, &options, on_accept, c, &e) == 0) {
+        c->open_parts++;
+        return;
+    }
+    log_warn("API: the socket of a stack command: %s -> killed", e.msg);
+    kill_command(c);
+}
+
+static void on_output(struct stream *s, void *arg, const uint8_t *p, size_t n)
+{
+    struct stack_command *c = arg;
+    size_t skipped = c->has_begun ? 0 : 1; /* the line feed that says that it listens */
+    if (!c->has_begun)
+        begin(c);
+    if (c->request != NULL && n > skipped &&
+        !http_reply_chunk(c->request, p + skipped, n - skipped))
+        stream_pause_read(s);
+}
+
+static void on_output_eof(struct stream *s, void *arg)
+{
+    (void)arg;
+    stream_close(s);
+}
+
+static void on_output_closed(struct stream *s, void *arg, int rv, const struct err *e)
+{
+    struct stack_command *c = arg;
+    (void)s, (void)rv, (void)e;
+    c->output = NULL;
+    on_part_closed(c);
+}
+
+/* ---- the client ---- */
+
+static void on_drain(struct http_request *r, void *arg)
+{
+    const struct stack_command *c = arg;
+    (void)r;
+    if (c->output != NULL)
+        stream_resume_read(c->output);
+}
+
+/* The command goes on: a closed browser tab must not leave half a deployment. */
+static void on_abort(struct http_request *r, void *arg)
+{
+    struct stack_command *c = arg;
+    if (http_request_stream(r) != NULL && !c->api->closing)
+        return; /* a half-close: it still reads */
+    http_drop(STEAL(c->request));
+    on_drain(NULL, c);
+}
+
+/* ---- starting ---- */
+
+/* The body holds secrets, so it goes through no file system. */
+static int open_body(const struct http_request *r, struct err *e)
+{
+    int fd = memfd_create("swarm-stack-command", MFD_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "memfd_create");
+    if (fs_write_all(fd, r->body.data, r->body.len, e) == 0 && lseek(fd, 0, SEEK_SET) == 0)
+        return fd;
+    close(fd);
+    return err_set(e, ERR_IO, "cannot pass the request to the stack command: out of memory");
+}
+
+/* It is beside swarmd in a build tree, and in bin/ where swarmd is in sbin/. */
+static char *cli_path(void)
+{
+    char self[PATH_MAX] = "";
+    size_t size = sizeof(self);
+    (void)uv_exepath(self, &size); /* then the spawn fails */
+    const char *dir = dirname(self);
+    CLEANUP(freep) char *beside = xasprintf("%s/swarm", dir);
+    return access(beside, X_OK) == 0 ? STEAL(beside) : xasprintf("%s/../bin/swarm", dir);
+}
+
+static int spawn(struct stack_command *c, const char *stack, int body_fd, int output_fd)
+{
+    CLEANUP(freep) char *program = cli_path(), *name = xstrdup(stack);
+    char *args[] = {program, (char[]){STACK_COMMAND_ARGUMENT}, name, NULL};
+    char *no_environment[] = {NULL};
+    uv_stdio_container_t stdio[] = {
+        [STDIN_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = body_fd},
+        [STDOUT_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = output_fd},
+        [STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
+        [STACK_COMMAND_FD] = {.flags = UV_INHERIT_FD, .data.fd = c->socket_fd}};
+    const uv_process_options_t options = {.exit_cb = on_process_exit,
+                                          .file = args[0],
+                                          .args = args,
+                                          .env = no_environment,
+                                          .flags = UV_PROCESS_DETACHED,
+                                          .stdio = stdio,
+                                          .stdio_count = ARRAY_SIZE(stdio)};
+    c->process.data = c;
+    return uv_spawn(loop_uv(c->api->loop), &c->process, &options);
+}
+
+static int start(struct api *a, struct http_request *r, const char *stack, struct err *e)
+{
+    static const struct http_watch watch = {.on_drain = on_drain, .on_abort = on_abort};
+    static const struct stream_ops output_ops = {
+        .on_data = on_output, .on_eof = on_output_eof, .on_closed = on_output_closed};
+    int ends[2];
+    CLEANUP(closep) int body_fd = open_body(r, e);
+    if (body_fd < 0)
+        return e->code;
+    int socket_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (socket_fd < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0) {
+        int rv = err_errno(e, errno, "create the sockets of a stack command");
+        closep(&socket_fd);
+        return rv;
+    }
+    struct stack_command *c = xmalloc(sizeof(*c));
+    *c = (struct stack_command){.in_api.stop = on_api_close,
+                                .api = a,
+                                .caller = api_caller(r),
+                                .socket_fd = socket_fd,
+                                .open_parts = 2};
+    a->pending++;
+    list_add_tail(&a->streams, &c->in_api.link);
+    timer_init(&c->deadline, a->loop, on_deadline);
+    c->output = stream_from_fd(a->loop, ends[0], NULL, &output_ops, c);
+    int rv = spawn(c, stack, body_fd, ends[1]);
+    close(ends[1]);
+    if (rv < 0) {
+        uv_close((uv_handle_t *)&c->process, on_process_closed);
+        return err_set(e, ERR_IO, "cannot start swarm: %s; install it together with swarmd",
+                       uv_strerror(rv));
+    }
+    c->is_running = true;
+    c->request = r;
+    http_watch(r, &watch, c);
+    timer_start(&c->deadline, COMMAND_MS_MAX);
+    return 0;
+}
+
+static int check_room(struct api *a, const struct http_request *r, struct err *e)
+{
+    const struct caller caller = api_caller(r);
+    unsigned all = 0, own = 0;
+    LIST_FOR_EACH(s, &a->streams, struct api_stream, link) {
+        if (s->stop != on_api_close)
+            continue;
+        all++;
+        own += strcmp(CONTAINER_OF(s, struct stack_command, in_api)->caller.who, caller.who) == 0;
+    }
+    if (all < COMMANDS_MAX && own < COMMANDS_PER_CALLER_MAX)
+        return 0;
+    return err_set(e, ERR_LIMIT,
+                   "this manager runs %u stack commands, %u of them yours: try again when one has "
+                   "ended",
+                   all, own);
+}
+
+static int check_manager(struct api *a, struct err *e)
+{
+    struct node_info info;
+    if (a->closing)
+        return err_set(e, ERR_UNAVAILABLE, "swarmd is stopping: try again when it is back");
+    if (a->ops->manager_socket(a->ops_arg) != NULL)
+        return 0;
+    a->ops->node_info(a->ops_arg, &info);
+    api_no_manager(&info, e);
+    return e->code;
+}
+
+void api_stack_command(struct api *a, struct http_request *r, const char *name)
+{
+    static const struct shape shape[] = {TEXT("Command"),
+                                         ROW("Files", SHAPE_BASE64 | SHAPE_MAP, NULL),
+                                         TEXTS("ComposeFiles"),
+                                         BOOL("Prune"),
+                                         OBJECT("Plan", NULL),
+                                         UINT("Revision"),
+                                         TEXT("Message"),
+                                         BY_NAME("Auths", NULL),
+                                         {0}};
+    struct err e;
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, shape);
+    if (body == NULL)
+        return;
+    if (check_manager(a, &e) < 0 || stack_name_check(name, &e) < 0 || check_room(a, r, &e) < 0 ||
+        start(a, r, name, &e) < 0)
+        api_reply_err(r, &e);
+}

@@ -1,0 +1,11 @@
+/* command.h - POST /swarm.v1/stacks/{name}/command: runs `swarm stack ...` for a client that has no
+ * CLI, and streams its output. The child (common/api/stack_command.h) reaches nothing but a socket,
+ * on which it is served as the request's caller. */
+#ifndef AGENT_API_STACKS_COMMAND_H
+#define AGENT_API_STACKS_COMMAND_H
+
+#include "agent/swarmd/api/request/context.h"
+
+api_handler api_stack_command;
+
+#endif

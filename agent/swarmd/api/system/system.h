@@ -1,0 +1,19 @@
+/* system.h - the handlers that describe the daemon and its host. */
+#ifndef AGENT_API_SYSTEM_SYSTEM_H
+#define AGENT_API_SYSTEM_SYSTEM_H
+
+#include "agent/swarmd/api/request/context.h"
+
+/* ---- system.c ---- */
+
+api_handler api_ping, api_version, api_info, api_plugin_list;
+
+/* ---- disk_usage.c ---- */
+
+api_handler api_disk_usage;
+
+/* ---- doctor.c ---- */
+
+api_handler api_doctor_host, api_doctor_security, api_doctor_data_path;
+
+#endif

@@ -1,0 +1,19 @@
+/* container_log.h - joins containers to their log drivers. */
+#ifndef AGENT_CONTAINER_CONTAINER_LOG_H
+#define AGENT_CONTAINER_CONTAINER_LOG_H
+
+#include "agent/swarmd/container/container.h"
+
+/* After launch_make(): puts the log into `draft.launch`. */
+int container_log_launch(struct container *c, struct err *e);
+
+/* Its container has started or ended. */
+void container_log_update(struct container *c);
+
+/* Its container was removed, or could not be made. */
+void container_log_remove(struct container *c);
+
+/* When the runner opens: forwarding goes on where the last swarmd stopped. */
+void container_log_resume_all(struct runner *r);
+
+#endif

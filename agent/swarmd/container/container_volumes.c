@@ -1,0 +1,436 @@
+/* container_volumes.c - see container_volumes.h. */
+#include "agent/swarmd/container/container_volumes.h"
+
+#include <assert.h>
+#include <limits.h>
+
+#include "agent/swarmd/container/container.h"
+#include "agent/swarmd/container/fill.h"
+#include "agent/swarmd/volume/kept.h"
+#include "agent/swarmd/volume/volume.h"
+#include "common/disk/reach.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/work.h"
+#include "proto/message.h"
+#include "proto/spec/mount.h"
+
+static const ContainerSpec *spec_of(const struct container *c)
+{
+    return c->record.spec->spec->container;
+}
+
+/* False, too, for an anonymous volume that was never made. */
+static bool is_made_volume(const Mount *m)
+{
+    return m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0';
+}
+
+/* An anonymous volume that a task mounts by its name becomes a named one, but a standalone
+ * container only borrows one that is kept. */
+static bool has_own_anonymous_volume(const struct container *c, const Mount *m)
+{
+    return is_made_volume(m) && volume_is_anonymous(c->runner->volumes, m->source) &&
+           (c->ops->is_task || !kept_is_listed(c->runner->volumes, m->source));
+}
+
+static bool is_anonymous_volume_of_task(const struct container *c, const Mount *m)
+{
+    return c->ops->is_task && has_own_anonymous_volume(c, m);
+}
+
+bool container_has_volumes(const struct container *c)
+{
+    for (size_t i = 0; i < spec_of(c)->n_mounts; i++)
+        if (spec_of(c)->mounts[i]->type == MOUNT__TYPE__VOLUME)
+            return true;
+    return false;
+}
+
+/* ---- jobs ---- */
+
+static void begin_job(struct container *c, struct volume_job job);
+static int release_all(struct container *c, struct err *e);
+static int mount_all(struct container *c, struct err *e);
+
+static void run_job(void *arg)
+{
+    struct container *c = arg;
+    struct err e = {0};
+    int rv = c->volumes.job.run(c, &e);
+    c->volumes.error = e;
+    c->volumes.error.code = rv < 0 ? rv : 0;
+}
+
+static void send_events(struct container *c, const char *action)
+{
+    struct buf *changed = &c->volumes.changed;
+    struct runner_event event = {.type = "volume", .action = action};
+    for (size_t at = 0; at < changed->len && !container_is_dead(c);) {
+        event.name = (const char *)changed->data + at;
+        event.driver = event.name + strlen(event.name) + 1;
+        at += strlen(event.name) + strlen(event.driver) + 2;
+        runner_tell(c->runner, &event);
+    }
+    buf_done(changed);
+}
+
+static void on_job_done(void *arg)
+{
+    struct container *c = arg;
+    struct runner *r = c->runner; /* it stays while it has work */
+    const struct volume_job job = c->volumes.job, next = c->volumes.next;
+    c->volumes.job = c->volumes.next = (struct volume_job){0};
+    const struct err e = c->volumes.error;
+    send_events(c, job.run == release_all ? "destroy" : "create");
+    if (next.run != NULL && !container_is_dead(c))
+        begin_job(c, next);
+    if (job.done != NULL && !container_is_dead(c))
+        job.done(c, e.code, &e);
+    runner_work_done(r);
+    container_unref(c);
+}
+
+static void begin_job(struct container *c, struct volume_job job)
+{
+    if (c->volumes.job.run != NULL) {
+        assert(c->volumes.next.run == NULL);
+        c->volumes.next = job;
+        return;
+    }
+    c->volumes.job = job;
+    if (job.run == mount_all)
+        host_paths_begin(c);
+    c->runner->n_working++;
+    container_ref(c);
+    enum work_lane lane = spec_of(c)->n_mounts > 0 ? WORK_THREAD : WORK_POOL;
+    work_start(c->runner->loop, lane, run_job, on_job_done, c);
+}
+
+/* ---- mounting, in a job ---- */
+
+static json_t *object_of(KeyValue *const *pairs, size_t n)
+{
+    json_t *o = json_object();
+    for (size_t i = 0; i < n; i++)
+        json_object_set_new(o, pairs[i]->key, json_string(pairs[i]->value));
+    return o;
+}
+
+static struct volume_spec volume_spec_of(struct container *c, const Mount *m)
+{
+    return (struct volume_spec){.name = m->source,
+                                .driver = m->driver,
+                                .options = object_of(m->driver_options, m->n_driver_options),
+                                .labels = object_of(m->labels, m->n_labels),
+                                .is_of_task = c->ops->is_task && c->volumes.mode == VOLUMES_FILL,
+                                .by_deploy_role = spec_of(c)->by_deploy_role,
+                                .cancel = &c->volumes.cancel};
+}
+
+static void volume_spec_done(struct volume_spec *spec)
+{
+    json_decref((json_t *)spec->options);
+    json_decref((json_t *)spec->labels);
+}
+
+static void note_change(struct container *c, const char *name, const char *driver)
+{
+    buf_add(&c->volumes.changed, name, strlen(name) + 1);
+    buf_add(&c->volumes.changed, driver, strlen(driver) + 1);
+}
+
+static int check_all(struct container *c, struct err *e)
+{
+    const ContainerSpec *cs = spec_of(c);
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        if (!is_made_volume(cs->mounts[i]))
+            continue;
+        CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, cs->mounts[i]);
+        if (volume_check(c->runner->volumes, &spec, e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
+    }
+    return 0;
+}
+
+/* Makes or finds the volume. While nobody can see the container yet, the mount gets the name of an
+ * anonymous volume, and the driver of a plugin's. */
+static int hold_volume(struct container *c, Mount *m, struct err *e)
+{
+    struct volumes *vs = c->runner->volumes;
+    CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, m);
+    CLEANUP(buf_done) struct buf name = {0};
+    bool is_new = !volume_exists(vs, m->source);
+    int rv = volume_create(vs, &spec, loop_wall_ns(c->runner->loop), &name, e);
+    if (rv < 0)
+        return rv;
+    if (m->source[0] == '\0')
+        field_set(&m->source, buf_str(&name));
+    else if (spec.is_of_task && kept_make_named(vs, m->source, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *driver = volume_driver(vs, m->source);
+    if (is_new)
+        note_change(c, m->source, driver);
+    if (c->volumes.mode == VOLUMES_FILL && strcmp(driver, "local") != 0)
+        field_set(&m->driver, driver);
+    return volume_hold(vs, m->source, c->id, e);
+}
+
+static int attach_volume(struct container *c, size_t index, struct err *e)
+{
+    const Mount *m = spec_of(c)->mounts[index];
+    char **path = &c->volumes.paths[index];
+    CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, m);
+    free(STEAL(*path));
+    if (host_paths_check_volume(c, index, e) < 0)
+        return e->code;
+    int rv = volume_attach(c->runner->volumes, &spec, c->id, path, e);
+    if (rv < 0)
+        return rv;
+    c->volumes.is_attached |= rv > 0;
+    if (host_paths_confirm_volume(c, index, *path, e) < 0)
+        return e->code;
+    const struct fill fill = {.data_root = c->runner->data_root,
+                              .container_id = c->id,
+                              .layers = (const char *const *)c->draft.layers,
+                              .volume = m->source,
+                              .target = m->target,
+                              .cancel = &c->volumes.cancel};
+    if (m->no_copy || m->subpath[0] != '\0' || c->volumes.mode != VOLUMES_FILL)
+        return 0;
+    return fill_volume(c->runner->volumes, &fill, e);
+}
+
+static int mount_volumes(struct container *c, struct err *e)
+{
+    const ContainerSpec *cs = spec_of(c);
+    struct container_volumes *v = &c->volumes;
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (cs->mounts[i]->type == MOUNT__TYPE__VOLUME && hold_volume(c, cs->mounts[i], e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
+    if (v->paths == NULL) {
+        v->paths = xcalloc(cs->n_mounts + 1, sizeof(*v->paths));
+        v->n_paths = cs->n_mounts;
+    }
+    assert(v->n_paths == cs->n_mounts);
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (is_made_volume(cs->mounts[i]) && attach_volume(c, i, e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
+    for (size_t i = 0; v->mode == VOLUMES_FILL && i < cs->n_mounts; i++) {
+        if (!is_anonymous_volume_of_task(c, cs->mounts[i]))
+            continue;
+        kept_mark_filled(c->runner->volumes, cs->mounts[i]->source);
+        v->is_attached = true; /* detach_all() lists it */
+    }
+    return 0;
+}
+
+static int make_bind_source(struct container *c, const Mount *m, struct err *e)
+{
+    struct runner *r = c->runner;
+    CLEANUP(closep) int fd = -1;
+    if (docker_paths_is_api_socket(&r->docker_paths, m->source))
+        return 0; /* it is there before any container is created */
+    CLEANUP(freep) char *source = docker_paths_resolve(&r->docker_paths, m->source);
+    int rv = reach_open_cancelable(r->reach, source, REACH_PATIENCE_MS, &c->volumes.cancel, &fd, e);
+    if (rv == 0)
+        return 0;
+    if (rv == ERR_TIMEOUT || rv == ERR_CANCELED || rv == ERR_LIMIT)
+        return err_wrap(e, "mount %s", m->target);
+    if (m->create_source)
+        return fs_mkdirs(source, 0755, e);
+    return err_set(e, ERR_INVALID,
+                   "invalid mount config for type \"bind\": bind source path does not exist: %s",
+                   m->source);
+}
+
+/* Judged before a missing source is made, and again as what is there then. */
+static int prepare_bind(struct container *c, size_t index, struct err *e)
+{
+    const Mount *m = spec_of(c)->mounts[index];
+    if (c->host_paths.rule == NULL)
+        return make_bind_source(c, m, e);
+    CLEANUP(freep) char *source = docker_paths_resolve(&c->runner->docker_paths, m->source);
+    if (host_paths_check_bind(c, index, source, e) < 0 || make_bind_source(c, m, e) < 0)
+        return e->code;
+    return c->host_paths.inodes[index].number == HOST_INODE_MISSING
+               ? host_paths_check_bind(c, index, source, e)
+               : 0;
+}
+
+static int mount_all(struct container *c, struct err *e)
+{
+    const ContainerSpec *cs = spec_of(c);
+    int rv = 0;
+    for (size_t i = 0; i < cs->n_mounts && rv == 0; i++)
+        if (cs->mounts[i]->type == MOUNT__TYPE__BIND)
+            rv = prepare_bind(c, i, e);
+    if (rv == 0)
+        rv = mount_volumes(c, e);
+    if (rv == 0 && c->volumes.mode == VOLUMES_FILL && c->ops->render != NULL)
+        rv = c->ops->render(c, e);
+    c->draft.host_resolv = host_dns_read(&c->runner->dns, c->volumes.net);
+    return rv;
+}
+
+static void begin_mounting(struct container *c, enum volumes_mode mode, struct volume_job job)
+{
+    c->volumes.mode = mode;
+    c->volumes.net = launch_net(c->record.spec);
+    c->volumes.cancel = false;
+    begin_job(c, job);
+}
+
+void container_volumes_check(struct container *c, container_cb *done)
+{
+    begin_mounting(c, VOLUMES_FILL, (struct volume_job){check_all, done});
+}
+
+void container_volumes_mount(struct container *c, enum volumes_mode mode, container_cb *done)
+{
+    begin_mounting(c, mode, (struct volume_job){mount_all, done});
+}
+
+char *const *container_volumes_sources(struct container *c)
+{
+    const ContainerSpec *cs = spec_of(c);
+    struct container_volumes *v = &c->volumes;
+    char *const *shown = container_mount_sources(c);
+    v->sources = xreallocarray(v->sources, cs->n_mounts + 1, sizeof(*v->sources));
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        char *path = i < v->n_paths ? v->paths[i] : NULL;
+        CLEANUP(freep) char *plugin = mount_plugin_name(cs->mounts[i]->driver);
+        if (path != NULL && plugin != NULL) { /* inspect shows a plugin's path as the Source */
+            free(c->view.mount_sources[i]);
+            c->view.mount_sources[i] = xstrdup(path);
+        }
+        v->sources[i] = path != NULL ? path : shown[i];
+    }
+    v->sources[cs->n_mounts] = NULL;
+    return v->sources;
+}
+
+/* ---- unmounting ---- */
+
+static void remove_volume(struct container *c, const char *name)
+{
+    CLEANUP(freep) char *driver = volume_driver(c->runner->volumes, name);
+    struct err e = {0};
+    int rv = volume_remove(c->runner->volumes, name, VOLUME_REMOVE, &c->runner->cancel, &e);
+    if (rv == 0)
+        note_change(c, name, driver);
+    else if (rv != ERR_EXISTS && rv != ERR_NOT_FOUND) /* another container has it, or had it */
+        log_warn("container %.12s: %s", c->id, e.msg);
+}
+
+/* "db.1:/data" for the container db.1.TASK_ID. The caller frees it. */
+static char *slot_and_target(const struct container *c, const Mount *m)
+{
+    const char *name = c->record.name, *dot = strrchr(name, '.');
+    return xasprintf("%.*s:%s", dot != NULL ? (int)(dot - name) : INT_MAX, name, m->target);
+}
+
+static void keep_last_written(struct container *c, const Mount *m)
+{
+    CLEANUP(freep) char *from = slot_and_target(c, m);
+    const struct id_text service = id_text(c->record.service_id);
+    const struct kept_owner owner = {.service_id = service.s,
+                                     .from = from,
+                                     .has_run = c->volumes.has_run,
+                                     .keeps_unwritten = c->volumes.keeps_anonymous};
+    char **unwanted = kept_offer(c->runner->volumes, m->source, &owner);
+    for (char **at = unwanted; *at != NULL; at++)
+        remove_volume(c, *at);
+    strv_free(unwanted);
+}
+
+static int release_all(struct container *c, struct err *e)
+{
+    const ContainerSpec *cs = spec_of(c);
+    c->volumes.is_attached = false;
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        const Mount *m = cs->mounts[i];
+        if (!is_made_volume(m))
+            continue;
+        if (volume_release(c->runner->volumes, m->source, c->id, &c->runner->cancel, e) < 0)
+            log_warn("container %.12s: %s", c->id, e->msg);
+        else if (is_anonymous_volume_of_task(c, m))
+            keep_last_written(c, m);
+        else if (has_own_anonymous_volume(c, m) && !c->volumes.keeps_anonymous)
+            remove_volume(c, m->source);
+    }
+    return 0;
+}
+
+void container_volumes_release(struct container *c, container_cb *done)
+{
+    begin_job(c, (struct volume_job){release_all, done});
+}
+
+static int detach_all(struct container *c, struct err *e)
+{
+    const ContainerSpec *cs = spec_of(c);
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        if (is_made_volume(cs->mounts[i]) &&
+            volume_detach(c->runner->volumes, cs->mounts[i]->source, c->id, &c->runner->cancel, e) <
+                0)
+            log_warn("container %.12s: %s", c->id, e->msg);
+        if (is_anonymous_volume_of_task(c, cs->mounts[i])) {
+            CLEANUP(freep) char *from = slot_and_target(c, cs->mounts[i]);
+            kept_list(c->runner->volumes, cs->mounts[i]->source, from);
+        }
+    }
+    return 0;
+}
+
+static bool visits_use_volumes(const struct container *c)
+{
+    LIST_FOR_EACH(v, &c->visits, struct container_visit, link)
+        if (v->uses_volumes)
+            return true;
+    return false;
+}
+
+void container_volumes_detach(struct container *c, container_cb *done)
+{
+    if (c->volumes.job.run != NULL || !c->volumes.is_attached || container_is_dead(c) ||
+        visits_use_volumes(c))
+        return;
+    c->volumes.is_attached = false;
+    begin_job(c, (struct volume_job){.run = detach_all, .done = done});
+}
+
+bool container_volumes_are_detaching(const struct container *c)
+{
+    return c->volumes.job.run == detach_all && c->volumes.job.done != NULL;
+}
+
+/* ---- after a restart of swarmd ---- */
+
+void container_volumes_adopt_begin(struct container *c)
+{
+    c->volumes.is_kept_mounted = c->life.is_alive;
+}
+
+void container_volumes_adopt(struct container *c)
+{
+    const ContainerSpec *cs = spec_of(c);
+    bool is_alive = c->volumes.is_kept_mounted;
+    c->volumes.is_kept_mounted = false;
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        struct err e = {0};
+        if (cs->mounts[i]->type != MOUNT__TYPE__VOLUME)
+            continue;
+        int rv = volume_adopt(c->runner->volumes, cs->mounts[i]->source, c->id, is_alive, &e);
+        if (rv < 0)
+            log_warn("container %.12s: %s", c->id, e.msg);
+        c->volumes.is_kept_mounted |= rv > 0 || is_anonymous_volume_of_task(c, cs->mounts[i]);
+    }
+}
+
+void container_volumes_adopt_end(struct container *c)
+{
+    c->volumes.is_attached = c->volumes.is_kept_mounted;
+}

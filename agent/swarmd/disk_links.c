@@ -1,0 +1,40 @@
+/* disk_links.c - connects the disk collector to the runner, the session and the API's events. */
+#include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/disk_collector.h"
+#include "agent/swarmd/options/options.h"
+
+static void on_full_changed(void *arg)
+{
+    struct agent *g = arg;
+    g->description.disk_full = g->disk.is_full;
+    agent_on_description(g);
+}
+
+void agent_on_image_removed(void *arg, const char *image_id)
+{
+    const struct agent *g = arg;
+    api_event(g->api, "image", "delete", image_id, (const char *const[]){"name", image_id, NULL});
+}
+
+void agent_open_disk_collector(struct agent *g)
+{
+    const struct disk_collector_options o = {.path = g->options->data_root,
+                                             .limits = g->options->disk_limits,
+                                             .images = g->images,
+                                             .builder = g->builder,
+                                             .runner = g->runner,
+                                             .status = &g->disk,
+                                             .call_leader = agent_call_for_container,
+                                             .on_full_changed = on_full_changed,
+                                             .on_image_removed = agent_on_image_removed,
+                                             .arg = g};
+    g->disk_collector = disk_collector_new(g->loop, &o);
+}
+
+bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
+                     void *cb_arg)
+{
+    const struct agent *g = arg;
+    return g->disk_collector != NULL &&
+           disk_collector_make_room(g->disk_collector, why, cb, cb_arg);
+}

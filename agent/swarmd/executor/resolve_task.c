@@ -1,0 +1,96 @@
+/* resolve_task.c - see resolve_task.h. */
+#include "agent/swarmd/executor/resolve_task.h"
+
+#include <stdio.h>
+
+#include "common/mem.h"
+#include "proto/message.h"
+#include "proto/spec/generic.h"
+
+char *resolve_name(const struct executor_task *t, struct id node_id)
+{
+    if (t->slot != 0)
+        return xasprintf("%s.%llu.%s", t->spec->service_name, (unsigned long long)t->slot,
+                         id_text(t->id).s);
+    return xasprintf("%s.%s.%s", t->spec->service_name, id_text(node_id).s, id_text(t->id).s);
+}
+
+static void label_task(ContainerSpec *c, const struct executor_task *t, struct id node_id)
+{
+    CLEANUP(freep) char *name = resolve_name(t, node_id);
+    struct id_text node = id_text(node_id), service = id_text(t->service_id), task = id_text(t->id);
+    const struct {
+        const char *key, *value;
+    } ours[] = {{"com.docker.swarm.node.id", node.s},
+                {"com.docker.swarm.service.id", service.s},
+                {"com.docker.swarm.service.name", t->spec->service_name},
+                {"com.docker.swarm.task", ""},
+                {"com.docker.swarm.task.id", task.s},
+                {"com.docker.swarm.task.name", name}};
+    for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
+        resolve_set_label(c, ours[i].key, ours[i].value);
+}
+
+void resolve_facts_init(struct resolve_facts *f, const struct executor_task *t,
+                        const struct resolve_node *node)
+{
+    *f = (struct resolve_facts){.node_id = id_text(node->id),
+                                .service_id = id_text(t->service_id),
+                                .task_id = id_text(t->id),
+                                .name = resolve_name(t, node->id)};
+    snprintf(f->slot, sizeof(f->slot), "%llu", (unsigned long long)t->slot);
+    f->facts = (struct task_facts){.node_id = f->node_id.s,
+                                   .node_hostname = node->hostname,
+                                   .node_os = "linux",
+                                   .node_architecture = node->architecture,
+                                   .service_id = f->service_id.s,
+                                   .service_name = t->spec->service_name,
+                                   .service_labels = t->spec->service_labels,
+                                   .n_service_labels = t->spec->n_service_labels,
+                                   .task_id = f->task_id.s,
+                                   .task_name = f->name,
+                                   .task_slot = t->slot != 0 ? f->slot : f->node_id.s};
+}
+
+void resolve_facts_done(struct resolve_facts *f)
+{
+    free(f->name);
+}
+
+static int fill_templates(ContainerSpec *c, const struct executor_task *t,
+                          const struct resolve_node *node, struct err *e)
+{
+    struct resolve_facts f;
+    resolve_facts_init(&f, t, node);
+    int rv = task_template_expand_spec(c, &f.facts, e);
+    resolve_facts_done(&f);
+    return rv;
+}
+
+static void tell_generic(ContainerSpec *c, const Resources *reserved)
+{
+    for (size_t i = 0; reserved != NULL && i < reserved->n_generic; i++) {
+        CLEANUP(freep) char *variable = generic_variable(reserved->generic[i]);
+        resolve_set_variable(c, variable);
+    }
+}
+
+int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
+                 const struct image_config *image, AssignedSpec **ret, struct err *e)
+{
+    AssignedSpec public = *t->spec; /* a shallow copy */
+    public.registry_auth = (char *)"";
+    AssignedSpec *s = message_copy(&public.base);
+
+    int rv = fill_templates(s->spec->container, t, node, e);
+    if (rv == 0)
+        rv = resolve_with_image(s->spec, node, image, e);
+    if (rv < 0) {
+        assigned_spec__free_unpacked(s, NULL);
+        return rv;
+    }
+    label_task(s->spec->container, t, node->id);
+    tell_generic(s->spec->container, s->spec->reservations);
+    *ret = s;
+    return 0;
+}

@@ -1,0 +1,384 @@
+/* task_container.c - see task_container.h. */
+#include "agent/swarmd/executor/task_container.h"
+
+#include <stdio.h>
+
+#include "agent/image/reclaim.h"
+#include "agent/swarmd/container/image_mounts.h"
+#include "agent/swarmd/container/spec/launch_log.h"
+#include "agent/swarmd/container/spec/nvidia.h"
+#include "agent/swarmd/container/waiter.h"
+#include "agent/swarmd/executor/named_resources.h"
+#include "agent/swarmd/executor/resolve_task.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "proto/gate/probe_target.h"
+#include "proto/spec/generic.h"
+
+struct task_container *task_container_of(const struct container *c)
+{
+    return c->ops->is_task ? c->owner : NULL;
+}
+
+struct task_container *task_container_find(struct runner *r, struct id task_id)
+{
+    LIST_FOR_EACH(c, &r->containers, struct container, link)
+        if (id_equal(c->record.task_id, task_id) && c->ops->is_task)
+            return c->owner;
+    return NULL;
+}
+
+void task_container_answer(struct task_container *t, struct executor_req **req, int rv,
+                           const struct err *e)
+{
+    struct executor_req *answered = STEAL(*req);
+    const struct container *c = t->container;
+    if (answered == NULL)
+        return;
+    CLEANUP(freep)
+    char *names =
+        c->record.spec != NULL ? generic_names_text(c->record.spec->spec->reservations) : NULL;
+    answered->named_resources = names;
+    if (c->life.state != LIFE_GONE) {
+        const struct container_info info = container_runtime_info(c);
+        snprintf(answered->container_id, sizeof(answered->container_id), "%s", c->id);
+        answered->pid = info.pid;
+        answered->host_ids_reason = info.host_ids_reason;
+        answered->ports = c->net.ports;
+        answered->n_ports = c->net.n_ports;
+    }
+    answers_send(&t->executor->answers, answered, rv, e);
+}
+
+void task_container_stop(struct task_container *t)
+{
+    struct container *c = t->container;
+    if (!c->stop.is_requested)
+        container_stop(c, container_stop_signal(c), container_grace_ns(c));
+}
+
+/* ---------------------------------------------------------------- what the task provides */
+
+/* A task that replaces one that serves must fail rather than let an update complete on an image
+ * that is known to be out of date. Any other task is better than none. */
+static bool replaces_a_task(const struct container *c)
+{
+    const struct executor_task *task = task_container_of(c)->task;
+    if (task->is_held)
+        return true;
+    LIST_FOR_EACH(other, &c->runner->containers, struct container, link)
+        if (container_is_running(other) && other->ops->is_task &&
+            id_equal(other->record.service_id, task->service_id) &&
+            other->record.spec->spec_version < task->spec->spec_version)
+            return true;
+    return false;
+}
+
+/* Host ports, named volumes and named resources may be its predecessor's until the task is
+ * released. */
+static bool waits_for_release(const struct task_container *t)
+{
+    const TaskSpec *spec = t->container->record.spec->spec;
+    bool is_exclusive = spec->n_host_ports > 0 || named_resources_are_needed(t->container);
+    for (size_t i = 0; i < spec->container->n_mounts; i++) {
+        const Mount *m = spec->container->mounts[i];
+        is_exclusive = is_exclusive || (m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0');
+    }
+    for (size_t i = 0; i < spec->n_networks; i++) /* the node's range may have one address */
+        is_exclusive = is_exclusive || spec->networks[i]->node_local != NULL;
+    return is_exclusive && t->task->is_held;
+}
+
+static void on_volumes_checked(struct container *c, int rv, const struct err *e)
+{
+    if (rv < 0)
+        container_cancel(c, e);
+    container_release(c);
+}
+
+static int collect_files(struct task_container *t, struct err *e)
+{
+    struct container *c = t->container;
+    const ContainerSpec *spec =
+        t->task->renewed_spec != NULL ? t->task->renewed_spec : c->record.spec->spec->container;
+    int rv = files_collect(&t->files, t->executor->secrets, spec, e);
+    t->renewals = t->task->renewals;
+    t->node = c->runner->node;
+    if (rv <= 0)
+        return rv;
+    log_warn("container %.12s: %s -> waiting for it", c->id, e->msg);
+    return CONTAINER_WAIT;
+}
+
+/* They are all that it gets, although CUDA's images ask for every GPU. */
+static bool has_named_gpus(const TaskSpec *spec)
+{
+    const Resources *r = spec->reservations;
+    for (size_t i = 0; r != NULL && i < r->n_generic; i++)
+        if (r->generic[i]->name[0] != '\0' && strcasestr(r->generic[i]->kind, "gpu") != NULL)
+            return true;
+    return false;
+}
+
+static int prepare(struct container *c, struct err *e)
+{
+    struct task_container *t = c->owner;
+    if (c->record.spec == NULL) {
+        if (resolve_spec(t->task, &c->runner->node, c->draft.image->config, &c->record.spec, e) < 0)
+            return e->code;
+        container_pin_image_mounts(c, c->record.spec->spec->container);
+        if (image_mounts_resolve(c->runner->images, c->record.spec->spec->container, e) < 0)
+            return e->code;
+        launch_log_defaults(c->record.spec->spec, c->runner->limits.log_driver);
+    }
+    if (!waits_for_release(t)) {
+        int rv = named_resources_take(c, e);
+        if (rv == 0 && c->runner->ipam != NULL)
+            rv = c->runner->ipam->take(c->runner->ipam, c, e);
+        if (rv == 0 && c->runner->node.defaults.nvidia && !has_named_gpus(c->record.spec->spec))
+            rv = nvidia_add_devices(c->record.spec->spec->container, NULL, e);
+        return rv != 0 ? rv : collect_files(t, e);
+    }
+    if (!t->has_checked_volumes && container_has_volumes(c)) {
+        t->has_checked_volumes = true;
+        container_hold(c);
+        container_volumes_check(c, on_volumes_checked);
+    } else {
+        t->step->on_paused(t->step);
+    }
+    return CONTAINER_WAIT;
+}
+
+static int render(struct container *c, struct err *e)
+{
+    struct task_container *t = c->owner;
+    int rv = files_fill(&t->files, t->task, &t->node, c->record.spec->spec->container, e);
+    t->file_mounts = files_mounts(&t->files);
+    c->draft.files = (struct launch_files){t->file_mounts, t->files.n};
+    return rv;
+}
+
+static int configure(struct container *c, struct container_spec *spec, struct err *e)
+{
+    struct task_container *t = c->owner;
+    (void)e;
+    if (c->life.state == LIFE_CREATING) {
+        c->record.has_resolver = resolv_conf_needs_resolver(c->record.spec, c->draft.host_resolv);
+        spec->note = t->note = record_text(&c->record);
+    }
+    return 0;
+}
+
+static void free_inputs(struct task_container *t)
+{
+    files_done(&t->files);
+    free(STEAL(t->file_mounts));
+    free(STEAL(t->note));
+}
+
+static void on_free(struct container *c)
+{
+    free_inputs(c->owner);
+    free(c->owner);
+}
+
+/* ---------------------------------------------------------------- what the task is told */
+
+static int unhealthy_error(const struct container *c, struct err *e)
+{
+    if (probe_url_of(c->record.spec->spec->container->health) == NULL)
+        return err_set(e, ERR_UNAVAILABLE, "task: unhealthy container");
+    return err_set(e, ERR_UNAVAILABLE, "task: unhealthy container: %s",
+                   c->health.log[c->health.n_log - 1].output);
+}
+
+/* One that has served is stopped by its task, once it is out of the load balancers. */
+static void give_up(struct task_container *t)
+{
+    struct container *c = t->container;
+    struct err why = {0};
+    t->is_unhealthy = true;
+    health_stop(&c->health);
+    if (t->step != NULL && t->step_kind == STEP_WAIT && t->step->on_unhealthy != NULL) {
+        (void)unhealthy_error(c, &why); /* only the message is wanted */
+        t->step->on_unhealthy(t->step, why.msg);
+        return;
+    }
+    log_warn("container %.12s: unhealthy -> stopped", c->id);
+    task_container_stop(t);
+}
+
+static bool is_starting(const struct task_container *t)
+{
+    return t->step != NULL && t->step_kind == STEP_START;
+}
+
+/* Of the start or the wait that the end of the container answers. */
+static int end_result(const struct task_container *t, const struct container_info *info,
+                      struct err *e)
+{
+    const struct container *c = t->container;
+    if (t->is_unhealthy)
+        return unhealthy_error(c, e);
+    if (!is_starting(t))
+        return 0;
+    if (c->life.failure.code != 0) { /* its program is missing, or the like */
+        *e = c->life.failure;
+        return err_wrap(e, "starting container failed");
+    }
+    if (t->end != NULL)
+        return err_set(e, ERR_CANCELED, "shut down");
+    return err_set(e, ERR_UNAVAILABLE, "task: non-zero exit (%d): it ended before it was healthy",
+                   info->id != NULL ? info->exit_code : -1);
+}
+
+static void answer_end(struct task_container *t)
+{
+    const struct container_info info = container_runtime_info(t->container);
+    struct err e = {0};
+    int rv = end_result(t, &info, &e);
+    if (t->step != NULL) {
+        t->step->exit_code = info.exit_code;
+        t->step->oom_killed = info.oom_killed;
+    }
+    task_container_answer(t, &t->step, rv, &e);
+    task_container_answer(t, &t->end, 0, NULL);
+}
+
+/* Those who wait through the API: `docker wait`, `docker stop`. */
+static void settle_waiters(struct container *c, unsigned events)
+{
+    waiters_settle(&c->waiters, events, container_runtime_info(c).exit_code, NULL);
+    waiters_release(&c->waiters);
+}
+
+static void on_gone(struct task_container *t)
+{
+    struct container *c = t->container;
+    struct err canceled = {0};
+    if (c->life.is_listed)
+        image_mark_used(c->runner->images, c->record.image_id);
+    settle_waiters(c, UNTIL_EXIT | UNTIL_REMOVED);
+    if (c->life.failure.code != 0)
+        task_container_answer(t, &t->step, c->life.failure.code, &c->life.failure);
+    else if (t->end != NULL)
+        task_container_answer(t, &t->step, err_set(&canceled, ERR_CANCELED, "shut down"),
+                              &canceled);
+    task_container_answer(t, &t->end, 0, NULL);
+    if (t->step != NULL) /* it was in the way of that prepare */
+        task_container_begin(t->executor, t->task, STEAL(t->step));
+}
+
+/* Its named resources are free. From the loop: this container is in the middle of a move. */
+static void wake_waiting(struct task_container *t)
+{
+    const AssignedSpec *spec = t->container->record.spec;
+    if (spec != NULL && spec->spec->reservations != NULL && spec->spec->reservations->n_generic > 0)
+        defer_call(&t->executor->on_freed);
+}
+
+static void on_moved(struct container *c, enum life_state from)
+{
+    struct task_container *t = c->owner;
+    const struct err *failure = &c->life.failure;
+    if (from < LIFE_DISCONNECTING && c->life.state >= LIFE_DISCONNECTING &&
+        c->record.spec != NULL && c->runner->ipam != NULL)
+        c->runner->ipam->release(c->runner->ipam, c);
+    switch (c->life.state) {
+    case LIFE_CREATED:
+        free_inputs(t);
+        t->step->renewed = t->renewals;
+        task_container_answer(t, &t->step, 0, NULL);
+        return;
+    case LIFE_RUNNING:
+        if (!c->life.is_alive) /* the wait will say how it has ended */
+            task_container_answer(t, &t->step, 0, NULL);
+        return;
+    case LIFE_DISCONNECTING:
+        wake_waiting(t);
+        settle_waiters(c, UNTIL_EXIT);
+        if (from == LIFE_RUNNING && c->stop.is_requested)
+            container_event(c, c->stop.is_kill ? RUNNER_AT_REST : "stop");
+        return;
+    case LIFE_STOPPED:
+        if (from == LIFE_REMOVING) { /* the task asks again */
+            waiters_settle(&c->waiters, UNTIL_REMOVED, 0, failure);
+            task_container_answer(t, &t->step, failure->code, failure);
+            task_container_answer(t, &t->end, failure->code, failure);
+        }
+        return;
+    case LIFE_GONE:
+        wake_waiting(t);
+        on_gone(t);
+        return;
+    default:
+        return;
+    }
+}
+
+static void on_changed(struct container *c)
+{
+    struct task_container *t = c->owner;
+    enum health_state health = c->health.state;
+    waiters_release(&c->waiters);
+    if (container_is_running(c)) {
+        if (health == HEALTH_UNHEALTHY && !t->is_unhealthy)
+            give_up(t);
+        else if (is_starting(t) && t->end == NULL &&
+                 (health == HEALTH_NONE || health == HEALTH_HEALTHY))
+            task_container_answer(t, &t->step, 0, NULL);
+    } else if (container_has_ended(c) && !container_volumes_are_detaching(c)) {
+        answer_end(t); /* not earlier: its successor may need a volume on another node */
+        if (c->removes_after_end) {
+            c->removes_after_end = false;
+            container_remove(c);
+        }
+    }
+}
+
+/* ---------------------------------------------------------------- making one */
+
+static struct task_container *task_container_new(struct task_executor *x, const char *id)
+{
+    static const struct container_ops ops = {.is_task = true,
+                                             .prepare = prepare,
+                                             .render = render,
+                                             .configure = configure,
+                                             .moved = on_moved,
+                                             .changed = on_changed,
+                                             .free = on_free};
+    struct task_container *t = xcalloc(1, sizeof(*t));
+    t->executor = x;
+    t->container = container_new(x->runner, id, &ops, t);
+    return t;
+}
+
+void task_container_begin(struct task_executor *x, const struct executor_task *task,
+                          struct executor_req *req)
+{
+    struct task_container *t = task_container_new(x, NULL);
+    t->container->record = (struct record){
+        .task_id = task->id,
+        .service_id = task->service_id,
+        .slot = task->slot,
+        .name = resolve_name(task, x->runner->node.id),
+        .addresses = xmemdup(task->addresses, task->n_addresses * sizeof(*task->addresses)),
+        .n_addresses = task->n_addresses};
+    t->is_claimed = true;
+    t->task = task;
+    t->step = req;
+    t->step_kind = STEP_PREPARE;
+    const struct image_source source = {.reference = task->spec->spec->container->image,
+                                        .mounts_of = task->spec->spec->container,
+                                        .registry_auth = task->spec->registry_auth,
+                                        .must_be_current = replaces_a_task};
+    container_create(t->container, &source);
+}
+
+void task_container_adopt(struct task_executor *x, const struct container_info *info,
+                          const struct record *record)
+{
+    struct container *c = task_container_new(x, info->id)->container;
+    c->record = *record;
+    container_adopt(c, info);
+}

@@ -1,0 +1,63 @@
+/* task_container.h - the owner of one task's container: gives the life cycle what the task has, and
+ * answers the task's requests as the container moves. For agent/swarmd/executor alone. */
+#ifndef AGENT_EXECUTOR_TASK_CONTAINER_H
+#define AGENT_EXECUTOR_TASK_CONTAINER_H
+
+#include "agent/swarmd/container/lifecycle.h"
+#include "agent/swarmd/executor/files.h"
+#include "agent/swarmd/task/answers.h"
+
+struct task_executor {
+    struct executor verbs;
+    struct runner_owner owner;
+    struct runner *runner;
+    struct secrets *secrets;
+    struct answers answers;
+    struct defer on_freed; /* asks those that wait for named resources again */
+};
+
+enum task_step { STEP_PREPARE, STEP_START, STEP_WAIT };
+
+struct task_container {
+    struct container *container; /* which frees us */
+    struct task_executor *executor;
+    bool is_claimed; /* a task has asked for it */
+
+    /* The task's requests that have not been answered. */
+    struct executor_req *step; /* while it is removed: the prepare that comes after that */
+    enum task_step step_kind;
+    const struct executor_task *task; /* during a prepare */
+    struct executor_req *end;         /* shutdown or remove */
+
+    /* Until it is CREATED. */
+    bool has_checked_volumes;
+    struct files files;
+    struct container_mount *file_mounts;
+    uint32_t renewals;        /* the task's, when the files were collected */
+    struct resolve_node node; /* a copy for the worker that renders them */
+    char *note;
+
+    bool is_unhealthy;
+    bool is_at_gate; /* gate_try.h */
+};
+
+/* NULL: it is not a task's. */
+struct task_container *task_container_of(const struct container *c);
+/* NULL: the task has none. */
+struct task_container *task_container_find(struct runner *r, struct id task_id);
+
+/* Makes a container for the task; `req` is its prepare. */
+void task_container_begin(struct task_executor *x, const struct executor_task *task,
+                          struct executor_req *req);
+/* Takes `record`. */
+void task_container_adopt(struct task_executor *x, const struct container_info *info,
+                          const struct record *record);
+
+/* Answers the request at `*req`, if there is one, with what is known of the container; clears it.
+ */
+void task_container_answer(struct task_container *t, struct executor_req **req, int rv,
+                           const struct err *e);
+/* Stop signal, grace period, SIGKILL; once. */
+void task_container_stop(struct task_container *t);
+
+#endif

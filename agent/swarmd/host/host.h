@@ -1,0 +1,19 @@
+/* host.h - what this machine is: kernel, system, processors, memory. */
+#ifndef AGENT_HOST_H
+#define AGENT_HOST_H
+
+#include <stddef.h>
+
+#include "agent/swarmd/api/api.h"
+
+/* Asks the kernel and reads /etc/os-release. Cannot fail: what is not known stays empty. */
+void host_facts_read(struct host_facts *ret);
+
+/* PRETTY_NAME and VERSION_ID of an os-release file's text (os-release(5)). Pure; leaves what it
+ * does not find alone. */
+void host_os_release(const char *text, struct host_facts *ret);
+
+/* The architecture as images name it: x86_64 is "amd64". Pure. */
+const char *host_image_arch(const char *machine);
+
+#endif

@@ -1,0 +1,123 @@
+/* host_description.c - see host_description.h. */
+#include "agent/swarmd/host_description.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/container/spec/nvidia.h"
+#include "agent/swarmd/host/host.h"
+#include "agent/swarmd/options/options.h"
+#include "common/disk/checksum.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "proto/logs/log_config.h"
+#include "proto/node/description.h"
+
+static int read_engine_id(struct agent *g, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/agent/engine-id", g->options->data_root);
+    struct buf text = {0};
+    struct id id = {0};
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_TEXT, 64, &text, e);
+    bool is_damaged = rv == ERR_CORRUPT || (rv == 0 && !id_parse(buf_str(&text), &id));
+    if (is_damaged) {
+        log_warn("%s is damaged -> kept as engine-id.bad; this host gets a new engine ID", path);
+        checksum_keep_damaged(AT_FDCWD, path);
+    }
+    if (rv == ERR_NOT_FOUND || is_damaged) {
+        id = id_new(g->loop);
+        rv = checksum_write_file(AT_FDCWD, path, CHECKSUM_TEXT, id_text(id).s, ID_CHARS, e);
+    }
+    buf_done(&text);
+    g->engine_id = xstrdup(id_text(id).s);
+    return rv;
+}
+
+void host_description_set_labels(struct agent *g)
+{
+    free(g->label_texts);
+    free(g->labels);
+    free(g->label_ptrs);
+    size_t n = strv_len(g->options->labels), bytes = 1;
+    for (size_t i = 0; i < n; i++)
+        bytes += strlen(g->options->labels[i]) + 1;
+    char *text = g->label_texts = xcalloc(bytes, 1);
+    g->labels = xcalloc(n + 1, sizeof(*g->labels));
+    g->label_ptrs = xcalloc(n + 1, sizeof(*g->label_ptrs));
+    for (size_t i = 0; i < n; i++) {
+        const char *label = g->options->labels[i];
+        size_t key_len = strcspn(label, "=");
+        g->labels[i] = (KeyValue)KEY_VALUE__INIT;
+        g->labels[i].key = memcpy(text, label, key_len); /* the NUL is there already */
+        g->labels[i].value = g->options->labels[i] + key_len + 1;
+        text += key_len + 1;
+        g->label_ptrs[i] = &g->labels[i];
+    }
+    g->engine.labels = g->label_ptrs;
+    g->engine.n_labels = n;
+}
+
+int host_description_init(struct agent *g, struct err *e)
+{
+    const struct options *o = g->options;
+    const bool defaults_to_nvidia = strcmp(o->default_runtime, NVIDIA_RUNTIME) == 0;
+    if (gethostname(g->hostname, sizeof(g->hostname) - 1) < 0)
+        return err_errno(e, errno, "gethostname");
+    if (read_engine_id(g, e) < 0)
+        return e->code;
+    g->host = (struct api_host){
+        .name = g->hostname,
+        .id = g->engine_id,
+        .data_root = o->data_root,
+        .log_driver = o->limits.log_driver->name,
+        .labels = o->labels,
+        .resources = &g->resources,
+        .address_pools = o->address_pools,
+        .cdi_spec_dirs = o->cdi_spec_dirs,
+        .defaults_to_nvidia = defaults_to_nvidia,
+        .engine = &g->engine,
+        .security = &g->security,
+        .disk = &g->disk,
+        .insecure_registries = o->insecure_registries,
+        .registry_mirrors = o->registry_mirrors,
+        .proxies = {.http = o->http_proxy, .https = o->https_proxy, .no_proxy = o->no_proxy},
+        .no_new_privileges = o->no_new_privileges,
+        .debug = o->debug};
+    struct host_facts *f = &g->host.facts;
+    host_facts_read(f);
+    g->platform = (Platform)PLATFORM__INIT;
+    g->platform.architecture = f->arch;
+    g->platform.os = "linux";
+    g->resources = (Resources)RESOURCES__INIT;
+    g->resources.nano_cpus = (int64_t)f->cpus * 1000000000;
+    g->resources.memory_bytes = (int64_t)f->memory_bytes;
+    g->resources.generic = o->generic.generic;
+    g->resources.n_generic = o->generic.n_generic;
+    g->engine = (EngineDescription)ENGINE_DESCRIPTION__INIT;
+    g->engine.version = SWARM_VERSION;
+    g->engine.log_drivers = (char **)log_driver_names;
+    g->engine.n_log_drivers = strv_len(g->engine.log_drivers);
+    host_description_set_labels(g);
+    g->description = (NodeDescription)NODE_DESCRIPTION__INIT;
+    g->description.hostname = g->hostname;
+    g->description.platform = &g->platform;
+    g->description.resources = &g->resources;
+    g->description.engine = &g->engine;
+    g->description.defers_host_ports = true;
+    g->description.node_local_networks = true;
+    g->description.routes_ingress_subnets = true;
+    g->description.mounts_images = true;
+    g->description.changes_keys = true;
+    g->description.serves_tasks = true;
+    if (!defaults_to_nvidia && strcmp(o->default_runtime, "runc") != 0)
+        log_warn("default-runtime %s is not supported -> containers use the built-in runtime",
+                 o->default_runtime);
+    struct err too_much; /* for a swarm; alone it may say what it likes */
+    if (description_check(&g->description, &too_much) < 0)
+        log_warn("%s -> this host cannot join a swarm", too_much.msg);
+    return 0;
+}

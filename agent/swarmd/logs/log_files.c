@@ -1,0 +1,173 @@
+/* log_files.c - see log_files.h. */
+#include "agent/swarmd/logs/log_files.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+
+#define BLOCK_BYTES (64 * 1024)
+#define RACE_TRIES  100
+
+static void numbered(const char *name, unsigned n, char *out, size_t size)
+{
+    if (n == 0)
+        snprintf(out, size, "%s", name);
+    else
+        snprintf(out, size, "%s.%u", name, n);
+}
+
+static int open_number(int dirfd, const char *name, unsigned n, struct log_file *ret, struct err *e)
+{
+    char path[300];
+    struct stat st;
+    numbered(name, n, path, sizeof(path));
+    ret->fd = openat(dirfd, path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (ret->fd < 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "open log %s", path);
+    if (fstat(ret->fd, &st) < 0 || !S_ISREG(st.st_mode)) {
+        closep(&ret->fd);
+        ret->fd = -1;
+        return err_set(e, ERR_CORRUPT, "log %s is not a regular file", path);
+    }
+    ret->dev = st.st_dev;
+    ret->ino = st.st_ino;
+    return 0;
+}
+
+/* Is there a file of that number, and is it `f` (if given)? */
+static bool is_number(int dirfd, const char *name, unsigned n, const struct log_file *f)
+{
+    char path[300];
+    struct stat st;
+    numbered(name, n, path, sizeof(path));
+    if (fstatat(dirfd, path, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        return false;
+    return f == NULL || (st.st_dev == f->dev && st.st_ino == f->ino);
+}
+
+int log_files_newest(int dirfd, const char *name, struct log_file *ret, struct err *e)
+{
+    return open_number(dirfd, name, 0, ret, e);
+}
+
+int log_files_oldest(int dirfd, const char *name, struct log_file *ret, struct err *e)
+{
+    unsigned n = 0;
+    while (n < LOG_FILES_MAX && is_number(dirfd, name, n + 1, NULL))
+        n++;
+    int rv = open_number(dirfd, name, n, ret, e);
+    /* A rotation has just moved the only one on: it is the first of the numbered now. */
+    return rv == 0 && ret->fd < 0 && n == 0 ? open_number(dirfd, name, 1, ret, e) : rv;
+}
+
+/* Upwards, as rotation moves them: one that is moved meanwhile is still found. */
+int log_files_find(int dirfd, const char *name, ino_t inode, struct log_file *ret, struct err *e)
+{
+    unsigned missing = 0; /* within a rotation one number is */
+    for (unsigned n = 0; n <= LOG_FILES_MAX && missing < 2; n++) {
+        int rv = open_number(dirfd, name, n, ret, e);
+        if (rv < 0 || (ret->fd >= 0 && ret->ino == inode))
+            return rv;
+        missing = ret->fd < 0 ? missing + 1 : 0;
+        closep(&ret->fd);
+    }
+    ret->fd = -1;
+    return 0;
+}
+
+/* The number under which the file is known now, -1 if it is gone. */
+static int number_of(int dirfd, const char *name, const struct log_file *f)
+{
+    for (unsigned n = 0; n <= LOG_FILES_MAX; n++) {
+        if (is_number(dirfd, name, n, f))
+            return (int)n;
+        if (n > 0 && !is_number(dirfd, name, n, NULL))
+            return -1; /* number 0 is missing for a moment within a rotation: go on to 1 */
+    }
+    return -1;
+}
+
+int log_files_step(int dirfd, const char *name, const struct log_file *from,
+                   enum log_files_step step, struct log_file *ret, struct err *e)
+{
+    for (int tries = 0; tries < RACE_TRIES; tries++) {
+        int n = number_of(dirfd, name, from);
+        ret->fd = -1;
+        if (n < 0)
+            return step == LOG_FILES_NEWER ? log_files_oldest(dirfd, name, ret, e) : 0;
+        if (n == 0 && step == LOG_FILES_NEWER)
+            return 0;
+        unsigned want = step == LOG_FILES_NEWER ? (unsigned)n - 1 : (unsigned)n + 1;
+        int rv = open_number(dirfd, name, want, ret, e);
+        if (rv < 0 || is_number(dirfd, name, (unsigned)n, from))
+            return rv;
+        closep(&ret->fd); /* rotated meanwhile: what we opened may be one further on */
+    }
+    ret->fd = -1;
+    return err_set(e, ERR_UNAVAILABLE, "log %s is rotated faster than it can be read", name);
+}
+
+/* Scans one file backwards until `*lines` + 1 newlines were seen: true, and *ret_offset is behind
+ * the last of these. False at the file's beginning, with *lines less by what the file has. */
+static int scan_back(const struct log_file *f, int64_t *lines, const atomic_bool *cancel,
+                     bool *ret_found, off_t *ret_offset, struct err *e)
+{
+    CLEANUP(freep) char *block = xmalloc(BLOCK_BYTES);
+    struct stat st;
+    if (fstat(f->fd, &st) < 0)
+        return err_errno(e, errno, "stat log");
+    int64_t seen = 0;
+    for (off_t end = st.st_size; end > 0;) {
+        if (atomic_load(cancel))
+            return err_set(e, ERR_CANCELED, "reading of a log canceled");
+        size_t want = end < BLOCK_BYTES ? (size_t)end : BLOCK_BYTES;
+        off_t start = end - (off_t)want;
+        ssize_t n = pread(f->fd, block, want, start);
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return err_errno(e, errno, "read log");
+        const char *at = block + n;
+        while ((at = memrchr(block, '\n', (size_t)(at - block))) != NULL)
+            if (++seen > *lines) {
+                *ret_found = true;
+                *ret_offset = start + (at - block) + 1;
+                return 0;
+            }
+        end = start;
+    }
+    *ret_found = false;
+    *lines -= seen;
+    return 0;
+}
+
+int log_files_tail(int dirfd, const char *name, int64_t lines, const atomic_bool *cancel,
+                   struct log_file *ret, off_t *ret_offset, struct err *e)
+{
+    assert(lines >= 0);
+    *ret_offset = 0;
+    int rv = log_files_newest(dirfd, name, ret, e);
+    while (rv == 0 && ret->fd >= 0) {
+        bool found = false;
+        rv = scan_back(ret, &lines, cancel, &found, ret_offset, e);
+        if (rv < 0 || found || lines == 0)
+            break;
+        struct log_file older = {.fd = -1};
+        rv = log_files_step(dirfd, name, ret, LOG_FILES_OLDER, &older, e);
+        if (rv < 0 || older.fd < 0)
+            break;
+        close(ret->fd);
+        *ret = older;
+    }
+    if (rv < 0)
+        closep(&ret->fd);
+    if (rv < 0)
+        ret->fd = -1;
+    return rv;
+}

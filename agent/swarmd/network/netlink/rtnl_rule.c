@@ -1,0 +1,137 @@
+/* rtnl_rule.c - routes that are chosen by something else than the destination; see rtnl.h. */
+#include <net/if.h> /* before the kernel's own */
+
+#include <errno.h>
+#include <linux/fib_rules.h>
+#include <linux/rtnetlink.h>
+
+#include "agent/swarmd/network/netlink/attrs.h"
+#include "agent/swarmd/network/netlink/rtnl_message.h"
+#include "common/mem.h"
+
+#define LAST 4096 /* of routes to one address: lo's has 0 and stays the first */
+
+int rtnl_rule_add(struct rtnl *r, const struct rtnl_rule *rule, struct err *e)
+{
+    struct nlmsghdr *nlh = rtnl_begin(r, RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL);
+    struct fib_rule_hdr *h = mnl_nlmsg_put_extra_header(nlh, sizeof(*h));
+    h->family = rule->family;
+    h->action = FR_ACT_TO_TBL;
+    mnl_attr_put_u32(nlh, FRA_PRIORITY, rule->priority);
+    mnl_attr_put_u32(nlh, FRA_TABLE, rule->table);
+    if (rule->mark != 0)
+        mnl_attr_put_u32(nlh, FRA_FWMARK, rule->mark);
+    if (rule->proto != 0)
+        mnl_attr_put_u8(nlh, FRA_IP_PROTO, rule->proto);
+    int error = rtnl_talk_acked(r, nlh);
+    return error == 0 || error == EEXIST
+               ? 0
+               : err_errno(e, error, "add a rule for routing table %u", rule->table);
+}
+
+int rtnl_table_route_set(struct rtnl *r, uint32_t table, unsigned index, struct ip gateway,
+                         struct err *e)
+{
+    struct nlmsghdr *nlh = rtnl_begin(r, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE);
+    struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
+    rtm->rtm_family = gateway.family;
+    rtm->rtm_protocol = RTPROT_STATIC;
+    rtm->rtm_scope = RT_SCOPE_UNIVERSE;
+    rtm->rtm_type = RTN_UNICAST;
+    rtm->rtm_flags = RTNH_F_ONLINK;
+    mnl_attr_put_u32(nlh, RTA_TABLE, table);
+    mnl_attr_put_u32(nlh, RTA_OIF, index);
+    rtnl_put_ip(nlh, RTA_GATEWAY, gateway);
+    int error = rtnl_talk_acked(r, nlh);
+    return error == 0 ? 0
+                      : err_errno(e, error, "set the default route of table %u to %s", table,
+                                  ip_text(gateway).s);
+}
+
+/* The kernel looks for a way to ::1 among those of the link that a packet came by. */
+int rtnl_take_loopback_ipv6(struct rtnl *r, unsigned index, struct err *e)
+{
+    const struct ip loopback = {AF_INET6, {[15] = 1}};
+    struct nlmsghdr *nlh = rtnl_begin(r, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE);
+    struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
+    rtm->rtm_family = AF_INET6;
+    rtm->rtm_dst_len = 128;
+    rtm->rtm_table = RT_TABLE_LOCAL;
+    rtm->rtm_protocol = RTPROT_STATIC;
+    rtm->rtm_type = RTN_LOCAL;
+    rtnl_put_ip(nlh, RTA_DST, loopback);
+    mnl_attr_put_u32(nlh, RTA_OIF, index);
+    mnl_attr_put_u32(nlh, RTA_PRIORITY, LAST);
+    int error = rtnl_talk_acked(r, nlh);
+    return error == 0 ? 0 : err_errno(e, error, "route to ::1 via interface %u", index);
+}
+
+/* --- reading --------------------------------------------------------------------------------- */
+
+static int on_rule(const struct nlmsghdr *nlh, void *arg)
+{
+    const struct fib_rule_hdr *h = mnl_nlmsg_get_payload(nlh);
+    struct attrs t = attrs_of(nlh, sizeof(*h));
+    const struct nlattr *proto = attrs_get(&t, FRA_IP_PROTO, MNL_TYPE_U8);
+    struct rtnl_rule *rule = rtnl_gather_add(arg);
+    rule->family = h->family;
+    rule->proto = proto != NULL ? mnl_attr_get_u8(proto) : 0;
+    rule->table = h->table;
+    (void)attrs_u32(&t, FRA_PRIORITY, &rule->priority);
+    (void)attrs_u32(&t, FRA_FWMARK, &rule->mark);
+    (void)attrs_u32(&t, FRA_TABLE, &rule->table);
+    return MNL_CB_OK;
+}
+
+static int on_route(const struct nlmsghdr *nlh, void *arg)
+{
+    const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
+    struct attrs t = attrs_of(nlh, sizeof(*rtm));
+    if (rtm->rtm_type != RTN_UNICAST)
+        return MNL_CB_OK;
+    struct rtnl_route *route = rtnl_gather_add(arg);
+    route->to = (struct cidr){rtnl_ip_of(t.by_type[RTA_DST]), rtm->rtm_dst_len};
+    route->to.ip.family = rtm->rtm_family; /* the default route names no address */
+    route->gateway = rtnl_ip_of(t.by_type[RTA_GATEWAY]);
+    route->table = rtm->rtm_table;
+    (void)attrs_u32(&t, RTA_TABLE, &route->table);
+    (void)attrs_u32(&t, RTA_OIF, &route->index);
+    return MNL_CB_OK;
+}
+
+/* Of both families. `header_bytes`: of what the table's requests begin with, and that with the
+ * family. */
+static int read_all(struct rtnl *r, uint16_t type, size_t header_bytes, mnl_cb_t cb,
+                    struct rtnl_gather *g, struct err *e)
+{
+    const uint8_t families[] = {AF_INET, AF_INET6};
+    for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
+        struct nlmsghdr *nlh = rtnl_begin(r, type, NLM_F_DUMP);
+        uint8_t *family = mnl_nlmsg_put_extra_header(nlh, header_bytes);
+        *family = families[i];
+        int rv = rtnl_dump(r, nlh, cb, g, e);
+        if (rv < 0) {
+            free(STEAL(g->items));
+            return rv;
+        }
+    }
+    return 0;
+}
+
+int rtnl_rules(struct rtnl *r, struct rtnl_rule **ret, size_t *ret_n, struct err *e)
+{
+    struct rtnl_gather g = {.item_size = sizeof(struct rtnl_rule)};
+    int rv = read_all(r, RTM_GETRULE, sizeof(struct fib_rule_hdr), on_rule, &g, e);
+    *ret = (struct rtnl_rule *)g.items;
+    *ret_n = rv < 0 ? 0 : g.len;
+    return rv < 0 ? err_wrap(e, "list routing rules") : 0;
+}
+
+int rtnl_routes(struct rtnl *r, struct rtnl_route **ret, size_t *ret_n, struct err *e)
+{
+    struct rtnl_gather g = {.item_size = sizeof(struct rtnl_route)};
+    int rv = read_all(r, RTM_GETROUTE, sizeof(struct rtmsg), on_route, &g, e);
+    *ret = (struct rtnl_route *)g.items;
+    *ret_n = rv < 0 ? 0 : g.len;
+    return rv < 0 ? err_wrap(e, "list routes") : 0;
+}

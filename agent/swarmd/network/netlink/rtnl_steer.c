@@ -1,0 +1,121 @@
+/* rtnl_steer.c - a BPF program that finishes the destination of frames; see rtnl.h.
+ *
+ * It hangs on the link's egress side, behind everything else, where `tc filter show dev eth1
+ * egress` shows it. With r6 the packet and r10 the end of the stack it reads:
+ *
+ *     if (packet->mark != MARK) return TC_ACT_OK;
+ *     tail = packet->priority;
+ *     packet->priority = 0;                       else traffic control takes it for a class
+ *     bpf_skb_store_bytes(packet, 2, &tail, 4, 0);
+ *     return TC_ACT_OK; */
+#include <errno.h>
+#include <linux/bpf.h>
+#include <linux/if_ether.h>
+#include <linux/pkt_cls.h>
+#include <linux/pkt_sched.h>
+#include <linux/rtnetlink.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "agent/swarmd/network/netlink/rtnl_message.h"
+#include "common/mem.h"
+
+#define NAME        "swarm_steer"
+#define PREFERENCE  1
+#define TAIL_OFFSET 2 /* of the four bytes in the frame */
+#define TAIL_BYTES  4
+
+/* BPF_REG_..., from the kernel's header, but 4 bits wide */
+static struct bpf_insn insn(int code, unsigned dst, unsigned src, int off, int32_t imm)
+{
+    return (struct bpf_insn){.code = (uint8_t)code,
+                             .dst_reg = (uint8_t)(dst & 15),
+                             .src_reg = (uint8_t)(src & 15),
+                             .off = (int16_t)off,
+                             .imm = imm};
+}
+
+static int load_program(uint32_t mark, struct err *e)
+{
+    enum { R0, R1, R2, R3, R4, R5, R6, R10 = 10 };
+    enum {
+        MOVE = BPF_ALU64 | BPF_MOV | BPF_X,
+        SET = BPF_ALU64 | BPF_MOV | BPF_K,
+        ADD = BPF_ALU64 | BPF_ADD | BPF_K,
+        LOAD = BPF_LDX | BPF_MEM | BPF_W,
+        STORE = BPF_STX | BPF_MEM | BPF_W,
+        JUMP_UNLESS = BPF_JMP32 | BPF_JNE | BPF_K,
+    };
+    const int marks = offsetof(struct __sk_buff, mark), prio = offsetof(struct __sk_buff, priority);
+    const struct bpf_insn program[] = {
+        insn(MOVE, R6, R1, 0, 0),
+        insn(LOAD, R0, R6, marks, 0),
+        insn(JUMP_UNLESS, R0, 0, 11, (int32_t)mark), /* to the last two */
+        insn(LOAD, R1, R6, prio, 0),
+        insn(STORE, R10, R1, -TAIL_BYTES, 0),
+        insn(SET, R1, 0, 0, 0),
+        insn(STORE, R6, R1, prio, 0),
+        insn(MOVE, R1, R6, 0, 0),
+        insn(SET, R2, 0, 0, TAIL_OFFSET),
+        insn(MOVE, R3, R10, 0, 0),
+        insn(ADD, R3, 0, 0, -TAIL_BYTES),
+        insn(SET, R4, 0, 0, TAIL_BYTES),
+        insn(SET, R5, 0, 0, 0),
+        insn(BPF_JMP | BPF_CALL, 0, 0, 0, BPF_FUNC_skb_store_bytes),
+        insn(SET, R0, 0, 0, TC_ACT_OK),
+        insn(BPF_JMP | BPF_EXIT, 0, 0, 0, 0),
+    };
+    union bpf_attr attr;
+    memset(&attr, 0, sizeof(attr));
+    attr.prog_type = BPF_PROG_TYPE_SCHED_CLS;
+    attr.insns = (uint64_t)(uintptr_t)program;
+    attr.insn_cnt = ARRAY_SIZE(program);
+    attr.license = (uint64_t)(uintptr_t) "GPL";
+    int fd = (int)syscall(SYS_bpf, BPF_PROG_LOAD, &attr, sizeof(attr));
+    return fd >= 0 ? fd : err_errno(e, errno, "load a BPF program");
+}
+
+static struct nlmsghdr *begin(struct rtnl *r, uint16_t type, uint16_t flags, unsigned index,
+                              uint32_t handle, uint32_t parent)
+{
+    struct nlmsghdr *nlh = rtnl_begin(r, type, flags);
+    struct tcmsg *tc = mnl_nlmsg_put_extra_header(nlh, sizeof(*tc));
+    tc->tcm_ifindex = (int)index;
+    tc->tcm_handle = handle;
+    tc->tcm_parent = parent;
+    return nlh;
+}
+
+static struct nlmsghdr *begin_filter(struct rtnl *r, uint16_t type, uint16_t flags, unsigned index)
+{
+    struct nlmsghdr *nlh = begin(r, type, flags, index, 1, TC_H_MAKE(TC_H_CLSACT, TC_H_MIN_EGRESS));
+    struct tcmsg *tc = mnl_nlmsg_get_payload(nlh);
+    tc->tcm_info = TC_H_MAKE(PREFERENCE << 16, htons(ETH_P_ALL));
+    mnl_attr_put_strz(nlh, TCA_KIND, "bpf");
+    return nlh;
+}
+
+int rtnl_steer(struct rtnl *r, unsigned index, uint32_t mark, struct err *e)
+{
+    if (rtnl_talk_acked(r, begin_filter(r, RTM_GETTFILTER, 0, index)) == 0)
+        return 0; /* it is there */
+    CLEANUP(closep) int fd = load_program(mark, e);
+    if (fd < 0)
+        return fd;
+    struct nlmsghdr *nlh = begin(r, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, index,
+                                 TC_H_MAKE(TC_H_CLSACT, 0), TC_H_CLSACT);
+    mnl_attr_put_strz(nlh, TCA_KIND, "clsact");
+    int error = rtnl_talk_acked(r, nlh);
+    if (error != 0 && error != EEXIST)
+        return err_errno(e, error, "add traffic control to interface %u", index);
+    nlh = begin_filter(r, RTM_NEWTFILTER, NLM_F_CREATE | NLM_F_EXCL, index);
+    struct nlattr *options = mnl_attr_nest_start(nlh, TCA_OPTIONS);
+    mnl_attr_put_u32(nlh, TCA_BPF_FD, (uint32_t)fd);
+    mnl_attr_put_strz(nlh, TCA_BPF_NAME, NAME);
+    mnl_attr_put_u32(nlh, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
+    mnl_attr_nest_end(nlh, options);
+    error = rtnl_talk_acked(r, nlh);
+    return error == 0 ? 0 : err_errno(e, error, "attach a BPF program to interface %u", index);
+}

@@ -1,0 +1,158 @@
+/* sockdiag.c - see sockdiag.h. */
+#include "agent/swarmd/network/netlink/sockdiag.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <linux/inet_diag.h>
+#include <linux/sock_diag.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "agent/swarmd/network/netlink/attrs.h"
+#include "agent/swarmd/network/netlink/netlink.h"
+#include "common/mem.h"
+
+struct sockdiag {
+    struct mnl_socket *socket;
+    uint32_t seq;
+};
+
+int sockdiag_open(struct sockdiag **ret, struct err *e)
+{
+    struct mnl_socket *socket = NULL;
+    int rv = netlink_open(&socket, NETLINK_SOCK_DIAG, "sock_diag", e);
+    if (rv < 0)
+        return rv;
+    struct sockdiag *s = xcalloc(1, sizeof(*s));
+    s->socket = socket;
+    *ret = s;
+    return 0;
+}
+
+void sockdiag_free(struct sockdiag *s)
+{
+    if (s == NULL)
+        return;
+    mnl_socket_close(s->socket);
+    free(s);
+}
+
+static int on_socket(const struct nlmsghdr *nlh, void *arg)
+{
+    if (mnl_nlmsg_get_payload_len(nlh) >= sizeof(struct inet_diag_msg))
+        memcpy(arg, mnl_nlmsg_get_payload(nlh), sizeof(struct inet_diag_msg));
+    return MNL_CB_OK;
+}
+
+/* `type` is SOCK_DIAG_BY_FAMILY to look, SOCK_DESTROY to end. */
+static int ask(struct sockdiag *s, uint16_t type, uint8_t family, const struct inet_diag_sockid *id,
+               struct inet_diag_msg *ret)
+{
+    union {
+        struct nlmsghdr align;
+        uint8_t b[256];
+    } out;
+    struct nlmsghdr *nlh = mnl_nlmsg_put_header(out.b);
+    nlh->nlmsg_type = type;
+    nlh->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
+    nlh->nlmsg_seq = ++s->seq;
+    struct inet_diag_req_v2 *req = mnl_nlmsg_put_extra_header(nlh, sizeof(*req));
+    req->sdiag_family = family;
+    req->sdiag_protocol = IPPROTO_TCP;
+    req->idiag_states = UINT32_MAX;
+    req->id = *id;
+    return netlink_ask(s->socket, nlh, ret == NULL ? NULL : on_socket, ret);
+}
+
+bool sockdiag_end(struct sockdiag *s, struct ip local, uint16_t local_port, struct ip remote,
+                  uint16_t remote_port)
+{
+    struct inet_diag_msg found = {0};
+    struct inet_diag_sockid id = {
+        .idiag_sport = htons(local_port),
+        .idiag_dport = htons(remote_port),
+        .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE},
+    };
+    memcpy(id.idiag_src, local.b, sizeof(local.b));
+    memcpy(id.idiag_dst, remote.b, sizeof(remote.b));
+    /* Where there is no such connection any more the kernel finds the socket that listens on the
+     * local port: so look first, and end what was seen, by its cookie. */
+    if (ask(s, SOCK_DIAG_BY_FAMILY, local.family, &id, &found) != 0 ||
+        found.idiag_state == TCP_LISTEN || found.idiag_state == TCP_TIME_WAIT)
+        return false;
+    memcpy(id.idiag_cookie, found.id.idiag_cookie, sizeof(id.idiag_cookie));
+    return ask(s, SOCK_DESTROY, local.family, &id, NULL) == 0;
+}
+
+struct listing {
+    void (*each)(void *arg, const struct sockdiag_listener *l);
+    void *arg;
+};
+
+static int on_listener(const struct nlmsghdr *nlh, void *arg)
+{
+    const struct listing *l = arg;
+    struct inet_diag_msg m;
+    if (mnl_nlmsg_get_payload_len(nlh) < sizeof(m))
+        return MNL_CB_OK;
+    memcpy(&m, mnl_nlmsg_get_payload(nlh), sizeof(m));
+    struct sockdiag_listener found = {.ip = {.family = m.idiag_family},
+                                      .port = ntohs(m.id.idiag_sport),
+                                      .inode = m.idiag_inode,
+                                      .backlog = m.idiag_wqueue,
+                                      .uid = m.idiag_uid};
+    memcpy(found.ip.b, m.id.idiag_src, m.idiag_family == AF_INET ? 4 : sizeof(found.ip.b));
+    const struct nlattr *options = attrs_of(nlh, sizeof(m)).by_type[INET_DIAG_SOCKOPT];
+    if (options != NULL && mnl_attr_get_payload_len(options) >= sizeof(struct inet_diag_sockopt))
+        found.has_bind_address_no_port =
+            ((const struct inet_diag_sockopt *)mnl_attr_get_payload(options))->bind_address_no_port;
+    l->each(l->arg, &found);
+    return MNL_CB_OK;
+}
+
+int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
+                       void (*each)(void *arg, const struct sockdiag_listener *l), void *arg,
+                       struct err *e)
+{
+    static const uint8_t families[] = {AF_INET, AF_INET6};
+    struct listing l = {each, arg};
+    int error = 0;
+    for (size_t i = 0; error == 0 && i < ARRAY_SIZE(families); i++) {
+        union {
+            struct nlmsghdr align;
+            uint8_t b[256];
+        } out;
+        struct nlmsghdr *nlh = mnl_nlmsg_put_header(out.b);
+        nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
+        nlh->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
+        nlh->nlmsg_seq = ++s->seq;
+        struct inet_diag_req_v2 *req = mnl_nlmsg_put_extra_header(nlh, sizeof(*req));
+        req->sdiag_family = families[i];
+        req->sdiag_protocol = proto;
+        req->idiag_states = 1U << (proto == IPPROTO_TCP ? TCP_LISTEN : TCP_CLOSE);
+        error = netlink_ask(s->socket, nlh, on_listener, &l);
+    }
+    return error == 0 ? 0 : err_errno(e, error, "list the listening sockets");
+}
+
+bool sockdiag_can_end(void)
+{
+    struct sockdiag *s = NULL;
+    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t len = sizeof(sa);
+    CLEANUP(closep) int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || bind(fd, (struct sockaddr *)&sa, len) < 0 || listen(fd, 1) < 0 ||
+        getsockname(fd, (struct sockaddr *)&sa, &len) < 0 || sockdiag_open(&s, NULL) < 0)
+        return false;
+    struct inet_diag_sockid id = {
+        .idiag_sport = sa.sin_port,
+        .idiag_src = {sa.sin_addr.s_addr},
+        .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE},
+    };
+    bool can = ask(s, SOCK_DESTROY, AF_INET, &id, NULL) == 0;
+    sockdiag_free(s);
+    return can;
+}

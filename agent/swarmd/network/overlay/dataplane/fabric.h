@@ -1,0 +1,133 @@
+/* fabric.h - the overlay networks in this host's kernel: what the overlay thread does, one call at
+ * a time.
+ *
+ *     struct fabric_change ─► a copy of what should be ─┬─► bridge, VXLAN, rows     device.h
+ *                                     ▲                 ├─► VIPs of each container  balancer.h
+ *                                     │                 └─► published ports         ingress.h
+ *                             fabric_check() compares, and mends
+ *
+ * The copy has address numbers alone (proto/network/network_address.h), and networks that have
+ * containers on this host. A change that the kernel refuses is in the copy all the same: the next
+ * check makes up for it. Every call blocks for round trips to the kernel. */
+#ifndef AGENT_NETWORK_OVERLAY_FABRIC_H
+#define AGENT_NETWORK_OVERLAY_FABRIC_H
+
+#include "agent/swarmd/network/overlay/ingress/ingress.h"
+#include "agent/swarmd/network/overlay/overlay.h"
+#include "agent/swarmd/network/overlay/policy/enforcer.h"
+#include "agent/swarmd/network/overlay/table/forwards.h"
+#include "agent/swarmd/network/overlay/vxlan/device.h"
+#include "common/id.h"
+#include "proto/objects.pb-c.h"
+
+/* Addresses of one network whose flows are reset; the oldest give way. */
+#define FABRIC_GONE_MAX 1024
+
+struct esp;
+struct fabric;
+struct guest;
+struct listing;
+
+/* For the network namespace of the calling thread, which the overlay thread must be in, too. */
+int fabric_open(struct fabric **ret, const struct overlay_options *opt, struct err *e);
+void fabric_free(struct fabric *f); /* leaves all in the kernel */
+struct esp *fabric_esp(struct fabric *f);
+struct guest *fabric_guest(const struct fabric *f, const char *container_id); /* or NULL */
+
+/* Containers of this host send no VXLAN to this port of others, whether a network is here or not;
+ * from the beginning none to GUARD_PORT. */
+int fabric_guard(struct fabric *f, uint16_t port, struct err *e);
+
+/* A task's address, or a node's on the ingress network. */
+struct fabric_task {
+    uint32_t address;
+    bool exists, is_node;
+    bool is_lost;   /* a node of which no manager hears: its tasks may be there still */
+    struct ip host; /* none: this one */
+    struct id node;
+    struct endpoint_addresses *addresses; /* NULL: all follow from `address` */
+};
+
+/* A service's virtual address, and the tasks that it leads to. */
+struct fabric_service {
+    uint32_t vip;
+    bool exists;
+    uint32_t *tasks; /* in turn; one may have several turns: share.h */
+    size_t n_tasks;
+    struct ingress_port *ports; /* published on every node: on the ingress network */
+    size_t n_ports;
+    uint32_t *here; /* there: all its tasks on this host, also those that it does not lead to */
+    size_t n_here;
+};
+
+struct fabric_policy {
+    char *container_id;
+    struct policy_update update;
+};
+
+/* What of a network is another now; all of it when its first container comes. */
+struct fabric_change {
+    struct id network_id;
+    bool only_adds; /* it is older than what is in the kernel, perhaps, which keeps all that it has:
+                       until a change comes without this, which makes up for it */
+    Network *network; /* NULL: it is as before, and so are the next three */
+    uint16_t port;
+    struct ip local;
+    uint32_t home; /* this host's own number there: it lets clients in; 0: none */
+    bool is_large; /* containers know the services alone that they were told of: fabric_tell() */
+    struct fabric_task *tasks;
+    size_t n_tasks;
+    struct fabric_service *services;
+    size_t n_services;
+    struct forwards forwards;       /* always all of them */
+    struct fabric_policy *policies; /* of the containers that the change concerns */
+    size_t n_policies;
+};
+
+/* Nothing happens to a network that is not here and does not come with this. */
+int fabric_change(struct fabric *f, const struct fabric_change *c, struct err *e);
+/* Its last container has gone: all of it goes. */
+int fabric_remove(struct fabric *f, struct id network_id, struct err *e);
+
+/* Connects a container, and writes its interfaces but for what the loop knows. `c` gets the sockets
+ * that it lacks, which are the caller's, also after a failure; that undoes all but what was there
+ * before. */
+int fabric_attach(struct fabric *f, struct overlay_container *c, const struct policy_update *policy,
+                  struct overlay_interface *ret, struct err *e);
+int fabric_detach(struct fabric *f, const char *container_id, struct err *e); /* unknown: 0 */
+/* One network more for a container that is attached, and one less (unknown: 0). Its other
+ * interfaces and their flows are not touched. */
+int fabric_join(struct fabric *f, const char *container_id, const struct overlay_place *place,
+                struct overlay_interface *ret, struct err *e);
+int fabric_part(struct fabric *f, const char *container_id, struct id network_id, struct err *e);
+/* See overlay_set_routes(); an unknown container is no error. */
+int fabric_set_routes(struct fabric *f, const char *container_id,
+                      const struct overlay_route routes[OVERLAY_ROUTES], enum overlay_routing how,
+                      struct err *e);
+/* It has got another interface: see overlay_look_again(). */
+int fabric_look_again(struct fabric *f, const char *container_id, struct err *e);
+/* After some were detached, here or elsewhere: their interfaces go together, for that takes 20 ms,
+ * and clients who wait for them are told. `ret_wait_ms`: as of ingress_settle(). */
+int fabric_settle(struct fabric *f, uint64_t *ret_wait_ms, struct err *e);
+
+/* The service works in this container from now on. */
+int fabric_tell(struct fabric *f, const char *container_id, struct id network_id, uint32_t vip,
+                struct err *e);
+
+/* Makes the kernel's side of a network what it should be; logs what was not. */
+int fabric_check(struct fabric *f, struct id network_id, struct err *e);
+/* The gateways of bridge networks (bridges.h): once after a run of changes, or of checks. */
+int fabric_apply_bridges(struct fabric *f, struct err *e);
+int fabric_check_bridges(struct fabric *f, struct err *e);
+/* Published ports that programs of this host had: are they free? */
+int fabric_look_at_ports(struct fabric *f, struct err *e);
+/* Takes away what an earlier swarmd has left and nobody asked for. */
+int fabric_sweep(struct fabric *f, struct err *e);
+/* The same as a check, of more, and it says what it found: `all` is what the network's table says
+ * at this moment, whatever was told before, and gets what is in the copy and not in the table.
+ * `before` and `after` are what the kernel had and has now. Without a network: those that nobody
+ * asked for. */
+int fabric_verify(struct fabric *f, struct fabric_change *all, struct listing *before,
+                  struct listing *after, struct err *e);
+
+#endif

@@ -1,0 +1,498 @@
+/* ingress_table.c - see ingress_table.h. */
+#include "agent/swarmd/network/overlay/ingress/ingress_table.h"
+
+#include <net/if.h> /* before the kernel's own */
+
+#include <arpa/inet.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_conntrack_tuple_common.h>
+#include <linux/netfilter/nf_nat.h>
+#include <linux/netfilter_ipv4.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/swarmd/network/bridge/host.h"
+#include "agent/swarmd/network/bridge/rules.h"
+#include "agent/swarmd/network/nftables/nft.h"
+#include "agent/swarmd/network/nftables/nft_expr.h"
+#include "agent/swarmd/network/nftables/nft_read.h"
+#include "agent/swarmd/network/nftables/nft_rule.h"
+#include "agent/swarmd/network/nftables/nft_set.h"
+#include "agent/swarmd/network/nudge.h"
+#include "agent/swarmd/network/overlay/ingress/held_port.h"
+#include "agent/swarmd/network/overlay/ingress/ingress.h"
+#include "agent/swarmd/network/ports/clients.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+#define TASK   "task"
+#define REFUSE "refuse"
+
+#define READ_TRIES 3
+
+#define ENTRANCE "entrance"
+
+enum { PORTS, PORTS4, PORTS6, TARGETS, TASKS4, TASKS6, SETS };
+
+static const struct nft_set sets[SETS] = {
+    [PORTS] = {.name = "ports",
+               .key_type = NFT_CONCAT(NFT_TYPE_PROTO, NFT_TYPE_PORT),
+               .key_bytes = 8,
+               .value_type = NFT_TYPE_CHAIN},
+    [PORTS4] = {.name = "ports4",
+                .key_type = NFT_CONCAT(NFT_CONCAT(NFT_TYPE_PROTO, NFT_TYPE_PORT), NFT_TYPE_IPV4),
+                .key_bytes = 12,
+                .value_type = NFT_TYPE_CHAIN},
+    [PORTS6] = {.name = "ports6",
+                .key_type = NFT_CONCAT(NFT_CONCAT(NFT_TYPE_PROTO, NFT_TYPE_PORT), NFT_TYPE_IPV6),
+                .key_bytes = 24,
+                .value_type = NFT_TYPE_CHAIN},
+    [TARGETS] = {.name = "targets",
+                 .key_type = NFT_CONCAT(NFT_TYPE_PROTO, NFT_TYPE_PORT),
+                 .key_bytes = 8,
+                 .value_type = NFT_TYPE_PORT,
+                 .value_bytes = 2},
+    [TASKS4] = {.name = "tasks4",
+                .key_type = NFT_TYPE_MARK,
+                .key_bytes = 4,
+                .value_type = NFT_TYPE_IPV4,
+                .value_bytes = 4},
+    [TASKS6] = {.name = "tasks6",
+                .key_type = NFT_TYPE_MARK,
+                .key_bytes = 4,
+                .value_type = NFT_TYPE_IPV6,
+                .value_bytes = 16},
+};
+
+/* --- rules ----------------------------------------------------------------------------------- */
+
+struct writer {
+    struct nft_tx *tx;
+    const char *chain;
+    struct nftnl_rule *rule; /* the open one */
+    size_t n;
+};
+
+static struct nftnl_rule *next(struct writer *w)
+{
+    w->rule = rule_new(INGRESS_TABLE, w->chain);
+    w->n++;
+    return w->rule;
+}
+
+static void then(struct writer *w, void (*verdict)(struct nftnl_rule *r))
+{
+    if (verdict != NULL)
+        verdict(w->rule);
+    nft_tx_rule(w->tx, w->rule);
+}
+
+static void begin_chain(struct writer *w, const char *name, const struct nft_hook *hook)
+{
+    w->chain = name;
+    nft_tx_chain(w->tx, name, hook);
+}
+
+/* Where the key of `ports` and `targets` begins in a register: protocol, then port. */
+static void load_port(struct nftnl_rule *r, uint32_t reg)
+{
+    expr_meta(r, NFT_META_L4PROTO, reg);
+    expr_payload(r, NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2, reg + 1);
+}
+
+static void put_entrance(struct writer *w)
+{
+    begin_chain(w, ENTRANCE, NULL);
+    load_port(next(w), NFT_REG32_00);
+    expr_look_up(w->rule, sets[PORTS].name, NFT_REG_VERDICT);
+    then(w, NULL);
+    rule_if_ipv4(next(w));
+    load_port(w->rule, NFT_REG32_00);
+    expr_payload(w->rule, NFT_PAYLOAD_NETWORK_HEADER, 16, 4, NFT_REG32_02);
+    expr_look_up(w->rule, sets[PORTS4].name, NFT_REG_VERDICT);
+    then(w, NULL);
+    rule_if_ipv6(next(w));
+    load_port(w->rule, NFT_REG32_00);
+    expr_payload(w->rule, NFT_PAYLOAD_NETWORK_HEADER, 24, 16, NFT_REG32_02);
+    expr_look_up(w->rule, sets[PORTS6].name, NFT_REG_VERDICT);
+    then(w, NULL);
+}
+
+static void to_entrance(struct writer *w)
+{
+    rule_if_to_this_host(next(w));
+    rule_goto(w->rule, ENTRANCE);
+    then(w, NULL);
+}
+
+/* To the task whose number the packet's priority is, and to the port that this one leads to. */
+static void put_dnat(struct writer *w)
+{
+    static const struct {
+        void (*if_family)(struct nftnl_rule *r);
+        int tasks;
+        uint32_t nfproto;
+    } families[] = {{rule_if_ipv4, TASKS4, NFPROTO_IPV4}, {rule_if_ipv6, TASKS6, NFPROTO_IPV6}};
+    for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
+        families[i].if_family(next(w));
+        load_port(w->rule, NFT_REG32_00);
+        expr_look_up(w->rule, sets[TARGETS].name, NFT_REG32_08);
+        expr_meta(w->rule, NFT_META_PRIORITY, EXPR_REG);
+        expr_look_up(w->rule, sets[families[i].tasks].name, EXPR_REG);
+        expr_dnat(w->rule, families[i].nfproto, NFT_REG32_08);
+        then(w, NULL);
+    }
+}
+
+static void put_ways_in(struct writer *w, const struct ingress_base *b)
+{
+    begin_chain(w, REFUSE, NULL);
+    rule_if_proto(next(w), IPPROTO_TCP);
+    rule_reject(w->rule, RULE_TCP_RESET);
+    then(w, NULL);
+    rule_reject(next(w), RULE_PORT_UNREACHABLE);
+    then(w, NULL);
+
+    begin_chain(w, TASK, NULL);
+    put_dnat(w);
+    /* While a service changes a packet may bring a number from before and meet the tasks from
+     * after, which are fewer: the first of them takes it. */
+    expr_meta(next(w), NFT_META_PRIORITY, EXPR_REG);
+    expr_mask(w->rule, 0xffff0000U);
+    expr_set_meta(w->rule, NFT_META_PRIORITY, EXPR_REG);
+    then(w, NULL);
+    put_dnat(w);
+    next(w); /* let go, its flow would lead nowhere for ever; dropped, it is sent again */
+    then(w, rule_drop);
+
+    put_entrance(w);
+    begin_chain(w, "prerouting", &(struct nft_hook){"nat", NF_INET_PRE_ROUTING, NF_IP_PRI_NAT_DST});
+    rule_if_in(next(w), b->bridge);
+    then(w, rule_accept);
+    to_entrance(w);
+    begin_chain(w, "output", &(struct nft_hook){"nat", NF_INET_LOCAL_OUT, NF_IP_PRI_NAT_DST});
+    to_entrance(w);
+}
+
+static void snat_to_called_address(struct writer *w, uint32_t ct_key, uint32_t nfproto)
+{
+    expr_ct(w->rule, ct_key, IP_CT_DIR_ORIGINAL, EXPR_REG);
+    expr_snat(w->rule, nfproto, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
+    then(w, NULL);
+}
+
+static void put_sources(struct writer *w, const struct ingress_base *b)
+{
+    static const struct subnet loopback = {.base = 127U << 24, .prefix = 8};
+    const struct in6_addr loopback6 = IN6ADDR_LOOPBACK_INIT;
+    const uint32_t none = 0;
+    begin_chain(w, "postrouting",
+                &(struct nft_hook){"nat", NF_INET_POST_ROUTING, NF_IP_PRI_NAT_SRC - 1});
+    rule_if_out(next(w), RULE_IS_NOT, b->bridge);
+    then(w, rule_accept);
+    expr_value(next(w), EXPR_REG, &none,
+               sizeof(none)); /* traffic control would take it for a class */
+    expr_set_meta(w->rule, NFT_META_PRIORITY, EXPR_REG);
+    then(w, NULL);
+
+    rule_if_ipv4(next(w));
+    rule_if_source(w->rule, loopback);
+    then(w, rule_masquerade);
+    rule_if_ipv6(next(w));
+    expr_payload(w->rule, NFT_PAYLOAD_NETWORK_HEADER, 8, sizeof(loopback6), EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_EQ, &loopback6, sizeof(loopback6));
+    then(w, rule_masquerade);
+
+    rule_if_in(next(w), b->containers);
+    rule_if_ipv4(w->rule);
+    snat_to_called_address(w, NFT_CT_DST_IP, NFPROTO_IPV4);
+    rule_if_in_group(next(w), RULE_IS, HOST_BRIDGE_GROUP);
+    rule_if_ipv4(w->rule);
+    snat_to_called_address(w, NFT_CT_DST_IP, NFPROTO_IPV4);
+    rule_if_in_group(next(w), RULE_IS, HOST_BRIDGE_GROUP);
+    rule_if_ipv6(w->rule);
+    snat_to_called_address(w, NFT_CT_DST_IP6, NFPROTO_IPV6);
+}
+
+static void put_filters(struct writer *w, const struct ingress_base *b)
+{
+    const uint32_t mark = NUDGE_MARK;
+    static const struct subnet loopback = {.base = 127U << 24, .prefix = 8};
+    begin_chain(w, "forward", &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
+    rule_if_in(next(w), b->bridge);
+    rule_if_known_flow(w->rule);
+    then(w, rule_accept);
+    rule_if_in(next(w), b->bridge);
+    then(w, rule_drop);
+    rule_if_out(next(w), RULE_IS, b->bridge);
+    rule_if_dnated(w->rule);
+    then(w, rule_accept);
+    rule_if_out(next(w), RULE_IS, b->bridge);
+    then(w, rule_drop);
+    if (b->is_no_ipv6_router)
+        w->n += rules_no_router(w->tx, INGRESS_TABLE, w->chain, rule_if_ipv6);
+
+    begin_chain(w, "input", &(struct nft_hook){"filter", NF_INET_LOCAL_IN, NF_IP_PRI_FILTER});
+    rule_if_not_in(next(w), b->bridge);
+    then(w, rule_accept);
+    rule_if_known_flow(next(w));
+    then(w, rule_accept);
+    rule_if_proto(next(w), IPPROTO_ICMPV6);
+    then(w, rule_accept);
+    next(w);
+    then(w, rule_drop);
+
+    begin_chain(w, "raw", &(struct nft_hook){"filter", NF_INET_PRE_ROUTING, NF_IP_PRI_RAW});
+    rule_if_not_in(next(w), "lo");
+    rule_if_ipv4(w->rule);
+    rule_if_destination(w->rule, loopback);
+    then(w, rule_drop);
+    rule_if_in(next(w), b->bridge);
+    rule_if_ipv4(w->rule);
+    rule_if_tells_mtu(w->rule, AF_INET);
+    then(w, rule_drop);
+    rule_if_in(next(w), b->bridge);
+    rule_if_ipv6(w->rule);
+    rule_if_tells_mtu(w->rule, AF_INET6);
+    then(w, rule_drop);
+    begin_chain(w, "nudge", &(struct nft_hook){"filter", NF_INET_LOCAL_OUT, NF_IP_PRI_RAW});
+    expr_meta(next(w), NFT_META_MARK, EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_EQ, &mark, sizeof(mark));
+    expr_new(w->rule, "notrack");
+    then(w, NULL);
+}
+
+size_t ingress_table_put_base(struct nft_tx *tx, const struct ingress_base *b)
+{
+    struct writer w = {.tx = tx};
+    for (size_t i = 0; i < SETS; i++)
+        nft_tx_set(tx, &sets[i]);
+    put_ways_in(&w, b);
+    put_sources(&w, b);
+    put_filters(&w, b);
+    return w.n + clients_put_base(tx, INGRESS_TABLE, b->containers);
+}
+
+/* --- services -------------------------------------------------------------------------------- */
+
+struct chain {
+    char name[24];
+};
+
+static struct chain chain_of(uint16_t slot)
+{
+    struct chain c;
+    snprintf(c.name, sizeof(c.name), "service_%u", slot);
+    return c;
+}
+
+static uint32_t number_of(uint16_t slot, size_t i)
+{
+    return (uint32_t)slot << 16 | (uint32_t)i;
+}
+
+/* A task counts wherever among its service's it stands. */
+static uint64_t hash_of_task(uint16_t slot, const void *ip, size_t n)
+{
+    return hash_bytes(ip, n, slot);
+}
+
+static uint64_t hash_of_port(const void *key, size_t key_bytes, const void *value, size_t n)
+{
+    return hash_bytes(key, key_bytes, hash_bytes(value, n, 1));
+}
+
+static void put_chain(struct nft_tx *tx, uint16_t slot, size_t n_tasks)
+{
+    struct chain c = chain_of(slot);
+    nft_tx_chain(tx, c.name, NULL);
+    struct nftnl_rule *r = rule_new(INGRESS_TABLE, c.name);
+    if (n_tasks > 0) {
+        struct nftnl_expr *x = expr_new(r, "numgen");
+        nftnl_expr_set_u32(x, NFTNL_EXPR_NG_TYPE, NFT_NG_INCREMENTAL);
+        nftnl_expr_set_u32(x, NFTNL_EXPR_NG_MODULUS, (uint32_t)n_tasks);
+        nftnl_expr_set_u32(x, NFTNL_EXPR_NG_OFFSET, number_of(slot, 0));
+        nftnl_expr_set_u32(x, NFTNL_EXPR_NG_DREG, EXPR_REG);
+        expr_set_meta(r, NFT_META_PRIORITY, EXPR_REG);
+    }
+    rule_goto(r, n_tasks > 0 ? TASK : REFUSE);
+    nft_tx_rule(tx, r);
+}
+
+uint64_t ingress_table_put(struct nft_tx *tx, uint16_t slot, const struct ingress_service *s,
+                           uint32_t first)
+{
+    const struct ip *const tasks[] = {s->tasks4, s->tasks6};
+    uint64_t sum = 0;
+    put_chain(tx, slot, s->n_tasks);
+    for (size_t k = 0; k < ARRAY_SIZE(tasks); k++) {
+        const struct nft_set *set = &sets[TASKS4 + k];
+        struct nft_entries w;
+        nft_entries_add(&w, tx, set->name);
+        for (size_t i = 0; tasks[k] != NULL && i < s->n_tasks; i++) {
+            uint32_t number = number_of(slot, i);
+            const struct ip *task = &tasks[k][(first + i) % s->n_tasks];
+            nft_entries_put(&w, &(struct nft_entry){.key = &number,
+                                                    .key_bytes = sizeof(number),
+                                                    .value = task->b,
+                                                    .value_bytes = set->value_bytes});
+            sum += hash_of_task(slot, task->b, set->value_bytes);
+        }
+        nft_entries_end(&w);
+    }
+    return sum;
+}
+
+void ingress_table_remove_tasks(struct nft_tx *tx, uint16_t slot, size_t n, bool has_ipv6)
+{
+    for (size_t k = 0; k < (has_ipv6 ? 2 : 1); k++) {
+        struct nft_entries w;
+        nft_entries_delete(&w, tx, sets[TASKS4 + k].name);
+        for (size_t i = 0; i < n; i++) {
+            uint32_t number = number_of(slot, i);
+            nft_entries_put(&w, &(struct nft_entry){.key = &number, .key_bytes = sizeof(number)});
+        }
+        nft_entries_end(&w);
+    }
+}
+
+void ingress_table_remove(struct nft_tx *tx, uint16_t slot)
+{
+    nft_tx_chain_delete(tx, chain_of(slot).name);
+}
+
+/* --- ports ----------------------------------------------------------------------------------- */
+
+struct port_key {
+    uint8_t proto;
+    uint8_t pad[3];
+    uint16_t port; /* network byte order */
+    uint8_t pad2[2];
+    uint8_t address[16]; /* but in PORTS and TARGETS */
+};
+
+static void put_entry(struct nft_entries *w, const struct nft_entry *en)
+{
+    nft_entries_put(w, en);
+    nft_entries_end(w);
+}
+
+/* The `i`th place at which it is held: the set that is for it. */
+static const struct nft_set *entrance_of(const struct held_port *held, size_t i, struct port_key *k)
+{
+    if (held->is_everywhere)
+        return &sets[PORTS];
+    memcpy(k->address, held->at[i].b, sizeof(k->address));
+    return &sets[held->at[i].family == AF_INET ? PORTS4 : PORTS6];
+}
+
+static struct clients_port limits_of(const struct ingress_port *p, const struct held_port *held)
+{
+    return (struct clients_port){.proto = p->proto,
+                                 .port = p->port,
+                                 .at = held->at,
+                                 .n_at = held->is_everywhere ? 0 : held->n,
+                                 .clients = &p->clients};
+}
+
+uint64_t ingress_table_put_port(struct nft_tx *tx, const struct ingress_port *p,
+                                const struct held_port *held, uint16_t slot)
+{
+    struct port_key key = {.proto = p->proto, .port = htons(p->port)};
+    const struct clients_port limits = limits_of(p, held);
+    struct chain c = chain_of(slot);
+    uint16_t to = htons(p->to);
+    struct nft_entries w;
+    if (held->n == 0) /* this host has no such address */
+        return 0;
+    uint64_t sum = clients_add(tx, &limits);
+    for (size_t i = 0; i < held->n; i++) {
+        const struct nft_set *set = entrance_of(held, i, &key);
+        nft_entries_add(&w, tx, set->name);
+        put_entry(&w,
+                  &(struct nft_entry){.key = &key, .key_bytes = set->key_bytes, .chain = c.name});
+        sum += hash_of_port(&key, set->key_bytes, c.name, strlen(c.name));
+    }
+    const uint32_t key_bytes = sets[TARGETS].key_bytes;
+    nft_entries_add(&w, tx, sets[TARGETS].name);
+    put_entry(&w,
+              &(struct nft_entry){
+                  .key = &key, .key_bytes = key_bytes, .value = &to, .value_bytes = sizeof(to)});
+    return sum + hash_of_port(&key, key_bytes, &to, sizeof(to));
+}
+
+static void remove_entry(struct nft_tx *tx, const struct nft_set *set, const struct port_key *key)
+{
+    struct nft_entries w;
+    nft_entries_delete(&w, tx, set->name);
+    put_entry(&w, &(struct nft_entry){.key = key, .key_bytes = set->key_bytes});
+}
+
+void ingress_table_remove_port(struct nft_tx *tx, const struct ingress_port *p,
+                               const struct held_port *held)
+{
+    struct port_key key = {.proto = p->proto, .port = htons(p->port)};
+    const struct clients_port limits = limits_of(p, held);
+    if (held->n == 0)
+        return;
+    for (size_t i = 0; i < held->n; i++)
+        remove_entry(tx, entrance_of(held, i, &key), &key);
+    remove_entry(tx, &sets[TARGETS], &key);
+    clients_remove(tx, &limits);
+}
+
+/* --- reading --------------------------------------------------------------------------------- */
+
+static void on_entry(void *arg, const struct nft_entry *en)
+{
+    uint64_t *sum = arg;
+    uint32_t number;
+    if (en->key_bytes == sizeof(number) && en->value != NULL) {
+        memcpy(&number, en->key, sizeof(number));
+        *sum += hash_of_task((uint16_t)(number >> 16), en->value, en->value_bytes);
+    } else if (en->chain != NULL) {
+        *sum += hash_of_port(en->key, en->key_bytes, en->chain, strlen(en->chain));
+    } else if (en->key_bytes == sets[TARGETS].key_bytes && en->value != NULL) {
+        *sum += hash_of_port(en->key, en->key_bytes, en->value, en->value_bytes);
+    } else {
+        *sum += 1; /* none of ours */
+    }
+}
+
+int ingress_table_read(struct nft *n, uint64_t *ret_sum, size_t *ret_rules, struct err *e)
+{
+    int rv = ERR_CONFLICT;
+    for (int tries = 0; rv == ERR_CONFLICT && tries < READ_TRIES; tries++) {
+        *ret_sum = 0;
+        rv = nft_read_rules(n, ret_rules, e);
+        for (size_t i = 0; rv == 0 && i < SETS; i++)
+            rv = nft_read_set(n, sets[i].name, on_entry, ret_sum, e);
+        if (rv == 0)
+            rv = clients_sum(n, ret_sum, e);
+    }
+    return rv;
+}
+
+static void on_task(void *arg, const struct nft_entry *en)
+{
+    if (en->value != NULL)
+        *(uint64_t *)arg += hash_of_task(0, en->value, en->value_bytes);
+}
+
+int ingress_table_has_tasks(struct nft *n, const struct ingress_service *services,
+                            size_t n_services, bool *ret, struct err *e)
+{
+    const struct nft_set *set = &sets[TASKS4];
+    uint64_t want = 0, have = 0;
+    int rv = ERR_CONFLICT;
+    for (int tries = 0; rv == ERR_CONFLICT && tries < READ_TRIES; tries++) {
+        have = 0;
+        rv = nft_read_set(n, set->name, on_task, &have, e);
+    }
+    for (const struct ingress_service *s = services; s < services + n_services; s++)
+        for (size_t i = 0; s->n_ports > 0 && i < s->n_tasks; i++)
+            want += hash_of_task(0, s->tasks4[i].b, set->value_bytes);
+    *ret = have == want;
+    return rv;
+}

@@ -1,0 +1,403 @@
+/* way_back.c - see way_back.h. */
+#include "agent/swarmd/network/overlay/ingress/way_back.h"
+
+#include <net/if.h> /* before the kernel's own */
+
+#include <arpa/inet.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_conntrack_tuple_common.h>
+#include <linux/netfilter_ipv4.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/swarmd/network/bridge/host.h"
+#include "agent/swarmd/network/netlink/netns.h"
+#include "agent/swarmd/network/netlink/rtnl_entry.h"
+#include "agent/swarmd/network/nftables/nft.h"
+#include "agent/swarmd/network/nftables/nft_expr.h"
+#include "agent/swarmd/network/nftables/nft_read.h"
+#include "agent/swarmd/network/nftables/nft_rule.h"
+#include "agent/swarmd/network/nftables/nft_set.h"
+#include "agent/swarmd/network/overlay/ingress/ingress.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+#define TABLE   "swarm_ingress"
+#define SOURCES "sources"
+#define OPEN    "open"
+#define RULES   12
+
+/* "swrm": of packets, and of the routing table for those that have it. */
+#define MARK 0x7377726dU
+/* Before what tailscale and others add (5210 and above), and after all that would find a way. */
+#define PRIORITY_FIRST 100
+#define PRIORITY_LAST  40000
+/* ip neigh shows it as "proto" */
+#define OWNER 117
+
+/* Of an Ethernet header: where the four bytes lie that say which node it is. */
+#define SOURCE      6
+#define SOURCE_TAIL 8
+
+/* linux/netfilter/nf_conntrack_common.h of the kernel, not exported: bit (1 + ctinfo) */
+#define STATE_NEW (1U << 3)
+
+void way_back_mac(struct ip node_v4, uint8_t ret[6])
+{
+    ret[0] = WAY_BACK_NODE >> 8;
+    ret[1] = WAY_BACK_NODE & 0xff;
+    memcpy(ret + 2, node_v4.b, 4);
+}
+
+/* --- the rules ------------------------------------------------------------------------------- */
+
+struct writer {
+    struct nft_tx *tx;
+    const char *ifname;
+    const char *chain;
+    struct nftnl_rule *rule; /* the open one */
+};
+
+static struct nftnl_rule *next(struct writer *w)
+{
+    w->rule = rule_new(TABLE, w->chain);
+    return w->rule;
+}
+
+static void then(struct writer *w, void (*verdict)(struct nftnl_rule *r))
+{
+    if (verdict != NULL)
+        verdict(w->rule);
+    nft_tx_rule(w->tx, w->rule);
+}
+
+static void begin_chain(struct writer *w, const char *name, const struct nft_hook *hook)
+{
+    w->chain = name;
+    nft_tx_chain(w->tx, name, hook);
+}
+
+static void set_meta(struct nftnl_rule *r, uint32_t key, uint32_t value)
+{
+    expr_value(r, EXPR_REG, &value, sizeof(value));
+    expr_set_meta(r, key, EXPR_REG);
+}
+
+/* Errors of the way come by ICMP. */
+static void put_open_alone(struct writer *w)
+{
+    const uint8_t others[] = {IPPROTO_ICMP, IPPROTO_ICMPV6};
+    next(w);
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
+        expr_meta(w->rule, NFT_META_L4PROTO, EXPR_REG);
+        expr_compare(w->rule, NFT_CMP_NEQ, &others[i], 1);
+    }
+    expr_meta(w->rule, NFT_META_L4PROTO, NFT_REG32_00);
+    expr_payload(w->rule, NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2, NFT_REG32_01);
+    expr_if_in(w->rule, OPEN, NFT_LOOKUP_F_INV);
+    then(w, rule_drop);
+}
+
+static void put_from_node(struct writer *w)
+{
+    const uint16_t node = htons(WAY_BACK_NODE);
+    begin_chain(w, "from_node", &(struct nft_hook){"filter", NF_INET_PRE_ROUTING, NF_IP_PRI_RAW});
+    rule_if_not_in(next(w), w->ifname);
+    then(w, rule_accept);
+    expr_payload(next(w), NFT_PAYLOAD_LL_HEADER, SOURCE, sizeof(node), EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_NEQ, &node, sizeof(node));
+    then(w, rule_drop);
+    put_open_alone(w);
+    /* Flows by two nodes may have the same ports at both ends: then NAT gives the later one
+     * another. A zone has 16 bits: of two nodes that share one, such flows do not go together. */
+    expr_payload(next(w), NFT_PAYLOAD_LL_HEADER, SOURCE_TAIL + 2, sizeof(uint16_t), EXPR_REG);
+    expr_set_ct(w->rule, NFT_CT_ZONE, IP_CT_DIR_ORIGINAL, EXPR_REG);
+    then(w, NULL);
+    set_meta(next(w), NFT_META_MARK, MARK);
+    then(w, NULL);
+}
+
+static void put_remember(struct writer *w)
+{
+    const uint32_t none = 0;
+    begin_chain(w, "remember", &(struct nft_hook){"filter", NF_INET_PRE_ROUTING, NF_IP_PRI_MANGLE});
+    rule_if_in(next(w), w->ifname);
+    expr_ct(w->rule, NFT_CT_STATE, EXPR_BOTH_WAYS, EXPR_REG);
+    expr_mask(w->rule, STATE_NEW);
+    expr_compare(w->rule, NFT_CMP_NEQ, &none, sizeof(none));
+    expr_payload(w->rule, NFT_PAYLOAD_LL_HEADER, SOURCE_TAIL, sizeof(uint32_t), EXPR_REG);
+    expr_set_ct(w->rule, NFT_CT_MARK, EXPR_BOTH_WAYS, EXPR_REG);
+    then(w, NULL);
+}
+
+/* fib saddr oifname: the interface by which the client would be answered */
+static void load_interface_of_answer(struct nftnl_rule *r)
+{
+    struct nftnl_expr *x = expr_new(r, "fib");
+    nftnl_expr_set_u32(x, NFTNL_EXPR_FIB_RESULT, NFT_FIB_RESULT_OIFNAME);
+    nftnl_expr_set_u32(x, NFTNL_EXPR_FIB_FLAGS, NFTA_FIB_F_SADDR);
+    nftnl_expr_set_u32(x, NFTNL_EXPR_FIB_DREG, EXPR_REG);
+}
+
+static void put_udp(struct writer *w)
+{
+    const uint8_t one_address = 0;
+    begin_chain(w, "udp", &(struct nft_hook){"nat", NF_INET_PRE_ROUTING, NF_IP_PRI_NAT_DST});
+    rule_if_not_in(next(w), w->ifname);
+    then(w, rule_accept);
+    rule_if_proto(next(w), IPPROTO_UDP);
+    struct nftnl_expr *x = expr_new(w->rule, "socket");
+    nftnl_expr_set_u32(x, NFTNL_EXPR_SOCKET_KEY, NFT_SOCKET_WILDCARD);
+    nftnl_expr_set_u32(x, NFTNL_EXPR_SOCKET_DREG, EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_EQ, &one_address, sizeof(one_address));
+    then(w, rule_accept);
+    /* also where nobody listens yet: a client that keeps sending keeps its flow */
+    rule_if_ipv4(next(w));
+    rule_if_proto(w->rule, IPPROTO_UDP);
+    load_interface_of_answer(w->rule);
+    expr_look_up(w->rule, SOURCES, EXPR_REG);
+    expr_dnat(w->rule, NFPROTO_IPV4, EXPR_NO_PORT);
+    then(w, NULL);
+}
+
+static void put_to_node(struct writer *w)
+{
+    const uint8_t reply = IP_CT_DIR_REPLY;
+    const uint32_t none = 0;
+    begin_chain(w, "to_node", &(struct nft_hook){"route", NF_INET_LOCAL_OUT, NF_IP_PRI_MANGLE});
+    expr_ct(next(w), NFT_CT_DIRECTION, EXPR_BOTH_WAYS, EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_EQ, &reply, sizeof(reply));
+    expr_ct(w->rule, NFT_CT_MARK, EXPR_BOTH_WAYS, EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_NEQ, &none, sizeof(none));
+    expr_set_meta(w->rule, NFT_META_PRIORITY, EXPR_REG);
+    set_meta(w->rule, NFT_META_MARK, MARK);
+    then(w, rule_accept);
+
+    rule_if_out(next(w), RULE_IS, w->ifname);
+    rule_if_proto(w->rule, IPPROTO_TCP);
+    rule_reject(w->rule, RULE_TCP_RESET);
+    then(w, NULL);
+    rule_if_out(next(w), RULE_IS, w->ifname);
+    rule_if_proto(w->rule, IPPROTO_UDP);
+    rule_reject(w->rule, RULE_PORT_UNREACHABLE);
+    then(w, NULL);
+}
+
+/* --- the addresses under which UDP servers answer -------------------------------------------- */
+
+struct sources {
+    struct local_address *v;
+    size_t n;
+};
+
+static void sources_done(struct sources *s)
+{
+    free(s->v);
+}
+
+/* The first IPv4 address of each interface: what the kernel takes, too. */
+static bool is_source(const struct sources *s, size_t i, const char *ifname)
+{
+    const struct local_address *a = &s->v[i];
+    if (a->cidr.ip.family != AF_INET || a->loopback || strcmp(a->name, ifname) == 0)
+        return false;
+    for (size_t k = 0; k < i; k++)
+        if (s->v[k].cidr.ip.family == AF_INET && strcmp(s->v[k].name, a->name) == 0)
+            return false;
+    return true;
+}
+
+struct source_key {
+    char ifname[IFNAMSIZ];
+};
+
+static struct source_key key_of(const struct local_address *a)
+{
+    struct source_key k = {0};
+    snprintf(k.ifname, sizeof(k.ifname), "%s", a->name);
+    return k;
+}
+
+static void put_sources(struct nft_tx *tx, const struct sources *s, const char *ifname)
+{
+    struct nft_entries w;
+    nft_tx_set(tx, &(struct nft_set){.name = SOURCES,
+                                     .key_type = NFT_TYPE_IFNAME,
+                                     .key_bytes = IFNAMSIZ,
+                                     .value_type = NFT_TYPE_IPV4,
+                                     .value_bytes = 4});
+    nft_tx_set_clear(tx, SOURCES);
+    nft_entries_add(&w, tx, SOURCES);
+    for (size_t i = 0; i < s->n; i++) {
+        struct source_key k = key_of(&s->v[i]);
+        if (is_source(s, i, ifname))
+            nft_entries_put(&w, &(struct nft_entry){.key = &k,
+                                                    .key_bytes = sizeof(k),
+                                                    .value = s->v[i].cidr.ip.b,
+                                                    .value_bytes = 4});
+    }
+    nft_entries_end(&w);
+}
+
+static uint64_t hash_of(const void *key, const void *value)
+{
+    return hash_bytes(key, IFNAMSIZ, hash_bytes(value, 4, 0));
+}
+
+static void on_entry(void *arg, const struct nft_entry *en)
+{
+    uint64_t *sum = arg;
+    *sum += en->key_bytes == IFNAMSIZ && en->value_bytes == 4 ? hash_of(en->key, en->value) : 1;
+}
+
+/* --- the ports by which it is reached -------------------------------------------------------- */
+
+struct open_key {
+    uint8_t proto;
+    uint8_t pad[3];
+    uint16_t port; /* network byte order */
+    uint8_t pad2[2];
+};
+
+static struct open_key open_key(const struct ingress_port *p)
+{
+    return (struct open_key){.proto = p->proto, .port = htons(p->to)};
+}
+
+/* Two published ports may lead to one. */
+static bool is_first(const struct way_back *b, size_t i)
+{
+    for (size_t k = 0; k < i; k++)
+        if (b->ports[k].proto == b->ports[i].proto && b->ports[k].to == b->ports[i].to)
+            return false;
+    return true;
+}
+
+static void put_open(struct nft_tx *tx, const struct way_back *b)
+{
+    struct nft_entries w;
+    nft_tx_set(tx, &(struct nft_set){.name = OPEN,
+                                     .key_type = NFT_CONCAT(NFT_TYPE_PROTO, NFT_TYPE_PORT),
+                                     .key_bytes = sizeof(struct open_key)});
+    nft_entries_add(&w, tx, OPEN);
+    for (size_t i = 0; i < b->n_ports; i++) {
+        struct open_key k = open_key(&b->ports[i]);
+        if (is_first(b, i))
+            nft_entries_put(&w, &(struct nft_entry){.key = &k, .key_bytes = sizeof(k)});
+    }
+    nft_entries_end(&w);
+}
+
+static void on_open(void *arg, const struct nft_entry *en)
+{
+    uint64_t *sum = arg;
+    *sum += hash_bytes(en->key, en->key_bytes, 1);
+}
+
+/* --- putting it there ------------------------------------------------------------------------ */
+
+/* Sockets that speak of the container's network namespace, and what they see there. */
+struct inside {
+    struct rtnl *rtnl;
+    struct nft *nft;
+    struct sources sources;
+};
+
+static void inside_done(struct inside *in)
+{
+    rtnl_free(in->rtnl);
+    nft_free(in->nft);
+    sources_done(&in->sources);
+}
+
+static int look_inside(struct inside *in, int netns_fd, int home_fd, const char *ifname,
+                       struct err *e)
+{
+    int rv = netns_enter(netns_fd, e);
+    if (rv < 0)
+        return rv;
+    rv =
+        host_answer_by_mark(ifname, e); /* these are files: they show the namespace of the thread */
+    if (rv == 0)
+        rv = ip_local_addresses(&in->sources.v, &in->sources.n, e);
+    if (rv == 0)
+        rv = rtnl_open(&in->rtnl, e);
+    if (rv == 0)
+        rv = nft_open_table(&in->nft, TABLE, e);
+    netns_return(home_fd);
+    return rv;
+}
+
+/* The neighbour to which answers are routed: nobody has its address, and its MAC is but the
+ * beginning of a node's. */
+static int ensure_routes(struct rtnl *r, const char *ifname, bool has_ipv6, struct err *e)
+{
+    const struct ip gateways[] = {{AF_INET, {169, 254, 1, 1}}, {AF_INET6, {0xfe, 0x80, [15] = 1}}};
+    struct rtnl_link link;
+    int rv = rtnl_link_find(r, ifname, &link, e);
+    if (rv == 0)
+        rv = rtnl_steer(r, link.index, MARK, e);
+    for (size_t i = 0; rv == 0 && i < (has_ipv6 ? 2 : 1); i++) {
+        struct rtnl_entry x = {.kind = RTNL_ENTRY_NEIGHBOUR, .owner = OWNER, .ip = gateways[i]};
+        struct rtnl_rule marked = {
+            .family = gateways[i].family, .priority = PRIORITY_FIRST, .mark = MARK, .table = MARK};
+        /* A UDP server needs some way to the client before it is known where the answer goes. TCP
+         * goes by the mark from the beginning. */
+        struct rtnl_rule rest = {.family = gateways[i].family,
+                                 .priority = PRIORITY_LAST,
+                                 .proto = IPPROTO_UDP,
+                                 .table = MARK};
+        way_back_mac((struct ip){AF_INET, {0}}, x.mac);
+        rv = rtnl_entries_put(r, link.index, &x, 1, e);
+        if (rv == 0)
+            rv = rtnl_table_route_set(r, MARK, link.index, gateways[i], e);
+        if (rv == 0)
+            rv = rtnl_rule_add(r, &marked, e);
+        if (rv == 0)
+            rv = rtnl_rule_add(r, &rest, e);
+    }
+    return rv;
+}
+
+static int ensure_rules(const struct inside *in, const struct way_back *b, struct err *e)
+{
+    const char *ifname = b->ifname;
+    uint64_t want = 0, have = 0;
+    size_t rules = 0;
+    for (size_t i = 0; i < b->n_ports; i++) {
+        struct open_key k = open_key(&b->ports[i]);
+        want += is_first(b, i) ? hash_bytes(&k, sizeof(k), 1) : 0;
+    }
+    for (size_t i = 0; i < in->sources.n; i++) {
+        struct source_key k = key_of(&in->sources.v[i]);
+        if (is_source(&in->sources, i, ifname))
+            want += hash_of(&k, in->sources.v[i].cidr.ip.b);
+    }
+    bool has_rules = nft_read_rules(in->nft, &rules, NULL) == 0 && rules == RULES;
+    if (has_rules && b->keeps_rules)
+        return 0;
+    if (has_rules && nft_read_set(in->nft, SOURCES, on_entry, &have, NULL) == 0 &&
+        nft_read_set(in->nft, OPEN, on_open, &have, NULL) == 0 && have == want)
+        return 0;
+    struct writer w = {.tx = nft_tx_begin(in->nft), .ifname = ifname};
+    nft_tx_drop_table(w.tx);
+    put_sources(w.tx, &in->sources, ifname);
+    put_open(w.tx, b);
+    put_from_node(&w);
+    put_remember(&w);
+    put_udp(&w);
+    put_to_node(&w);
+    return nft_tx_commit(w.tx, e);
+}
+
+int way_back_ensure(int netns_fd, int home_fd, const struct way_back *w, struct err *e)
+{
+    CLEANUP(inside_done) struct inside in = {0};
+    int rv = look_inside(&in, netns_fd, home_fd, w->ifname, e);
+    if (rv == 0)
+        rv = ensure_routes(in.rtnl, w->ifname, w->has_ipv6, e);
+    if (rv == 0)
+        rv = ensure_rules(&in, w, e);
+    return rv < 0 ? err_wrap(e, "the return path to clients through %s", w->ifname) : 0;
+}

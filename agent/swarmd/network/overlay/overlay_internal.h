@@ -1,0 +1,230 @@
+/* overlay_internal.h - what overlay.c, change.c, attach.c and their neighbours share: the overlay
+ * networks as the loop sees them, and the jobs that it gives to the overlay thread. */
+#ifndef AGENT_NETWORK_OVERLAY_OVERLAY_INTERNAL_H
+#define AGENT_NETWORK_OVERLAY_OVERLAY_INTERNAL_H
+
+#include "agent/swarmd/network/overlay/dataplane/fabric.h"
+#include "agent/swarmd/network/overlay/overlay.h"
+#include "agent/swarmd/network/overlay/policy/tally.h"
+#include "agent/swarmd/network/overlay/table/names.h"
+#include "agent/swarmd/network/overlay/table/table.h"
+#include "agent/swarmd/network/overlay/vxlan/esp.h"
+#include "agent/swarmd/network/serial.h"
+#include "common/list.h"
+#include "common/loop.h"
+#include "common/map.h"
+
+struct host_watch;
+struct prober;
+struct table_files;
+
+/* So many services of a network are known to each container; beyond it a container knows those that
+ * it has asked for. With 1,000 a container would start 30 ms later, and a change take 0.6 ms for
+ * each container; asking costs 0.1 ms, once. */
+#define SERVICES_EACH_MAX 100
+#define CHECK_MS          30000
+
+/* A host as the newest table says that speaks of it: they come one after the other. */
+struct sealed_host {
+    struct esp_host at;
+    uint64_t version; /* of that table */
+};
+
+/* What encrypted networks need: sealed.c. */
+struct sealed {
+    uint32_t life;  /* of the kernel's ESP; 0: it has none ... */
+    struct err why; /* ... for this reason */
+    struct esp_key keys[ESP_KEYS_MAX];
+    size_t n_keys;
+    struct sealed_host self;
+    struct map hosts; /* struct sealed_host, by node id: those of encrypted networks */
+    bool is_new;      /* since the kernel was told */
+    bool is_open;     /* something may be in the kernel */
+    bool is_set;      /* all that we know is */
+    bool has_failed;  /* the kernel refused */
+};
+
+/* The connections that network policies refuse: refused.c. */
+struct refused {
+    struct tally tally;
+    bool is_watching; /* the timer runs, or a reading is on its way */
+    struct timer timer;
+    uint64_t rests_until_ms;
+    struct map departed; /* ServiceRow, by network and address: callers since the last reading */
+};
+
+struct overlay {
+    struct loop *loop;
+    const struct overlay_ops *ops;
+    void *arg;
+    struct serial *thread;
+    struct fabric *fabric; /* the thread's alone */
+    struct table_files *files;
+    struct id node;
+    struct ip local;       /* this host, as the others know it; none: not heard yet */
+    uint16_t port;         /* UDP, for VXLAN */
+    struct map networks;   /* struct known_network, by id */
+    struct map containers; /* struct attachment, by id */
+    struct sealed sealed;
+    struct refused refused;
+
+    uint64_t n_submitted, n_done; /* jobs; they end in the order in which they began */
+    struct list lookups;          /* that wait for one */
+    struct timer check;           /* compares the kernel with what should be there */
+    struct host_watch *watch;     /* when to do that sooner */
+    char *bridge;                 /* overlay_options.bridge */
+    struct prober *prober;
+    size_t n_checks; /* on their way */
+    uint64_t opened_ms;
+    bool trusts_disk; /* CHECK_MS later: tables that the leader did not speak of count as others */
+    bool settles;     /* fabric_settle() is on its way */
+    struct timer settle; /* for what it has put off */
+
+    EndpointsSet *sets, **set_ptrs; /* overlay_endpoints() */
+
+    bool closing;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+/* A network of which we have heard, or that a container waits for. */
+struct known_network {
+    struct overlay *overlay;
+    struct table *table;
+    uint64_t known_after; /* a job: it and those before are of a network that was forgotten */
+    size_t n_containers;  /* that are on it here, or are being connected: it is in the kernel */
+    uint32_t home;        /* this host's own number on it, which counts as a container; 0: none */
+    bool is_local;        /* of this host alone: nothing of it is for the leader, or for the disk */
+    bool keeps_bridge;    /* a bridge network that exists: that counts as a container, too */
+    bool is_large;        /* more services than each container is told of */
+    struct table_change next; /* for the kernel, while a change before it is on its way */
+    bool has_next;
+    uint64_t change_job;   /* the last change that was submitted */
+    uint64_t services_job; /* every service works in every container once this is done */
+    bool is_broken;        /* the kernel has refused a change: a check has to mend it */
+    bool is_unwanted;      /* the leader says that nobody here is on it */
+    bool is_from_disk;     /* the leader has said nothing of it yet: the kernel may know more */
+    bool is_set;           /* the next two are in the kernel */
+    uint64_t set_version, set_checksum;
+    struct timer save;
+    size_t bytes;  /* on disk */
+    bool is_saved; /* as it is, and that the kernel has it */
+};
+
+enum attachment_state { ATTACHMENT_WAITING, ATTACHMENT_CONNECTING, ATTACHMENT_CONNECTED };
+
+/* A container's network policy, as the overlay thread was last told it: protection.c. */
+struct protection {
+    struct network_policy *policy; /* NULL: none */
+    uint64_t sum;                  /* of its labels */
+    char *service_name;
+    bool is_inherited; /* the kernel keeps an earlier swarmd's rules until the leader speaks */
+};
+
+/* A container on its networks. */
+struct attachment {
+    struct overlay *overlay;
+    struct overlay_container container; /* all ours; descriptors until they are handed on */
+    enum attachment_state state;
+    struct protection protection;
+    char *joins;        /* overlay_join(): whose it becomes; `container` has that place alone */
+    uint32_t parted;    /* bits of places that overlay_part() has named while it was CONNECTING */
+    bool uses_networks; /* overlay_network_use() */
+    bool is_detached;   /* only its job knows it still */
+    struct map *told;   /* for each place of a large network: VIP number -> the job that told it */
+    struct timer patience; /* for its tables; or until the next try */
+    struct err failure;    /* to be told by that timer */
+    overlay_attach_cb cb;
+    void *arg;
+};
+
+/* ---- jobs ---- */
+
+/* Embedded in what it is about. */
+struct overlay_job {
+    struct serial_job base;
+    uint64_t number;
+    const char *what;
+    int (*run)(struct fabric *f, struct overlay_job *j, struct err *e); /* on the thread */
+    void (*done)(struct overlay *o, struct overlay_job *j);             /* on the loop; frees it */
+    int rv;
+    struct err e;
+};
+/* Takes the job; gives its number. `what` is a literal, for the log if it takes long. */
+uint64_t overlay_submit(struct overlay *o, struct overlay_job *j, const char *what);
+
+/* ---- overlay.c ---- */
+
+struct known_network *overlay_network(const struct overlay *o, struct id id); /* or NULL */
+/* A container comes to a network whose table is here, or leaves it: with the first it comes into
+ * the kernel, with the last it goes. */
+void overlay_network_use(struct known_network *n);
+void overlay_network_leave(struct overlay *o, struct id id);
+/* Its table is another, or in the kernel only now: soon the disk knows. */
+void overlay_network_save(struct known_network *n);
+
+/* ---- change.c ---- */
+
+/* Tells the kernel what is true now of what has changed, once it has the change before. The leader
+ * hears when it is there. */
+void change_submit(struct known_network *n, const struct table_change *c);
+/* At once: before a job that relies on it. */
+void change_flush(struct known_network *n);
+void change_on_check(struct timer *t); /* overlay.check */
+/* The kernel has refused something: the next check comes within a second, however often that is
+ * asked for. */
+void change_check_soon(struct overlay *o);
+
+/* ---- sealed.c ---- */
+
+void sealed_init(struct overlay *o); /* the fabric is open */
+void sealed_done(struct overlay *o);
+void sealed_take(struct overlay *o, const Endpoints *m); /* keys, if it has some */
+/* After a network's table has changed: who is on it. */
+void sealed_look(struct known_network *n, const struct table_change *c);
+/* Tells the kernel what is new, before it is told of the network itself. */
+void sealed_submit(struct overlay *o);
+void sealed_check(struct overlay *o); /* with overlay.check; ends what nobody needs */
+void sealed_clear(struct overlay *o); /* the node left the swarm */
+/* A container can be put on an encrypted network. */
+bool sealed_has_keys(const struct overlay *o);
+/* The network's hosts can be spoken with, or need not: the leader may hear that its table is set.
+ */
+bool sealed_is_set(const struct known_network *n);
+
+/* ---- attach.c ---- */
+
+/* Something has come that containers may wait for. */
+void attach_advance_all(struct overlay *o);
+void attach_cancel_all(struct overlay *o); /* the end */
+/* fabric_settle(), behind what waits already: a run of tasks that end shares one. */
+void attach_settle_soon(struct overlay *o);
+void attach_on_settle(struct timer *t);
+
+/* ---- protection.c ---- */
+
+/* Where policies are in use, a new container waits for its own row. Then the table has its policy,
+ * and no longer has an earlier owner of its address. */
+bool protection_is_ready(const struct attachment *a, const struct known_network *n,
+                         uint32_t address);
+/* For fabric_attach(); its `callers` are the caller's to free. */
+struct policy_update protection_begin(struct attachment *a);
+/* Adds what a change of the network means for the policies of its containers. */
+void protection_add_updates(struct fabric_change *to, const struct known_network *n,
+                            const struct table_change *c);
+void protection_done(struct protection *p);
+
+/* ---- refused.c ---- */
+
+void refused_init(struct overlay *o);
+void refused_done(struct overlay *o);
+void refused_watch(struct overlay *o); /* a container has a policy */
+void refused_before_change(const struct known_network *n, const Endpoints *m);
+void refused_before_detach(const struct attachment *a);
+
+/* ---- lookup.c ---- */
+
+void lookup_advance_all(struct overlay *o); /* a job is done */
+void lookup_cancel_all(struct overlay *o);
+
+#endif

@@ -1,0 +1,141 @@
+/* idmap.c - see idmap.h. Kernel: mount_setattr(2), "ID-mapped mounts". */
+#include "agent/swarmd/runtime/setup/idmap.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/swarm-shim/libc/sys.h"
+#include "agent/swarmd/runtime/setup/idrange.h"
+#include "agent/swarmd/runtime/spawn/vfork.h"
+#include "common/buf.h"
+#include "common/fs.h"
+#include "common/linux/mount_attr.h"
+#include "common/mem.h"
+
+#define HIGH_COUNT    (IDMAP_ID_LIMIT - IDRANGE_SIZE)
+#define HIGH_ON_HOST  0x80000000u
+#define TOP_FIRST     0xffff0000u
+#define TOP_COUNT     0xffffu
+#define MAP_BYTES_MAX 4096
+
+uint32_t idmap_host_id(uint32_t base, uint32_t id)
+{
+    if (base == 0)
+        return id;
+    assert(id < IDMAP_ID_LIMIT);
+    return id < IDRANGE_SIZE ? base + id : HIGH_ON_HOST + (id - IDRANGE_SIZE);
+}
+
+uint32_t idmap_container_id(uint32_t base, uint32_t host_id)
+{
+    if (base == 0)
+        return host_id;
+    if (host_id - base < IDRANGE_SIZE)
+        return host_id - base;
+    if (host_id - HIGH_ON_HOST < HIGH_COUNT)
+        return host_id - HIGH_ON_HOST + IDRANGE_SIZE;
+    return host_id - IDRANGE_END < TOP_COUNT ? host_id - IDRANGE_END + TOP_FIRST : host_id;
+}
+
+uint32_t idmap_id_limit(pid_t pid)
+{
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/uid_map", (int)pid);
+    CLEANUP(buf_done) struct buf map = {0};
+    if (fs_read_file(AT_FDCWD, path, MAP_BYTES_MAX, &map, NULL) < 0)
+        return IDMAP_ID_LIMIT;
+    const char *count = strrchr(buf_str(&map), ' '); /* of the last line */
+    return count != NULL && strtoul(count, NULL, 10) == IDRANGE_SIZE ? IDRANGE_SIZE
+                                                                     : IDMAP_ID_LIMIT;
+}
+
+struct idmap_text idmap_text(uint32_t base)
+{
+    struct idmap_text t;
+    snprintf(t.s, sizeof(t.s), "0 %" PRIu32 " %u\n%u %u %u\n%u %u %u\n", base, IDRANGE_SIZE,
+             IDRANGE_SIZE, HIGH_ON_HOST, HIGH_COUNT, TOP_FIRST, IDRANGE_END, TOP_COUNT);
+    return t;
+}
+
+static int write_map(pid_t pid, const char *file, const char *text, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/%s", (int)pid, file);
+    CLEANUP(closep) int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0 || write(fd, text, strlen(text)) != (ssize_t)strlen(text))
+        return err_errno(e, errno, "write %s", path);
+    return 0;
+}
+
+static int map_and_open(pid_t pid, uint32_t base, int *ret_fd, struct err *e)
+{
+    struct idmap_text map = idmap_text(base);
+    if (write_map(pid, "uid_map", map.s, e) < 0 || write_map(pid, "gid_map", map.s, e) < 0)
+        return e != NULL ? e->code : ERR_IO;
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/ns/user", (int)pid);
+    *ret_fd = open(path, O_RDONLY | O_CLOEXEC);
+    return *ret_fd < 0 ? err_errno(e, errno, "open %s", path) : 0;
+}
+
+/* The namespace's only process exits at once. Until it is reaped, /proc still has its maps and its
+ * namespace, but it holds nothing of ours that could outlive us. */
+VFORK_CHILD static int exit_at_once(void *arg)
+{
+    (void)arg;
+    return EXIT_SUCCESS;
+}
+
+int idmap_open(uint32_t base, int *ret_fd, struct err *e)
+{
+    pid_t pid = vfork_run(CLONE_NEWUSER | CLONE_FILES, exit_at_once, NULL);
+    if (pid < 0 && (errno == EINVAL || errno == ENOSPC)) /* not built in; a limit of 0 */
+        return err_set(e, ERR_UNIMPLEMENTED, "create a user namespace: %s", strerrordesc_np(errno));
+    if (pid < 0)
+        return err_errno(e, errno, "create a user namespace");
+    int rv = map_and_open(pid, base, ret_fd, e);
+    vfork_reap(pid);
+    return rv < 0 ? err_wrap(e, "user namespace of ids %u+", base) : 0;
+}
+
+/* `at` AT_FDCWD: of `path`. */
+static int clone_mount(int at, const char *path, int userns_fd, unsigned flags, int *ret_fd,
+                       struct err *e)
+{
+    unsigned at_flags = (flags & IDMAP_RECURSIVE) != 0 ? AT_RECURSIVE : 0;
+    struct mount_attr attr = {.attr_set = (flags & IDMAP_READ_ONLY) != 0 ? MOUNT_ATTR_RDONLY : 0};
+    if (userns_fd >= 0) {
+        attr.attr_set |= MOUNT_ATTR_IDMAP;
+        attr.userns_fd = (unsigned)userns_fd;
+    }
+    CLEANUP(closep)
+    int fd = sys_open_tree(at, at == AT_FDCWD ? path : "",
+                           OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | at_flags |
+                               (at == AT_FDCWD ? 0 : AT_EMPTY_PATH));
+    if (fd < 0)
+        return err_errno(e, errno, "open %s", path);
+    if (userns_fd < 0 && attr.attr_set != 0 &&
+        mount_attr_set(fd, &(struct mount_change){.set = attr.attr_set, .at_flags = at_flags}) < 0)
+        return err_errno(e, errno, "make a copy of %s read-only", path);
+    if (userns_fd >= 0 && sys_mount_setattr(fd, at_flags, &attr) < 0) {
+        if (errno == EINVAL || errno == EPERM || errno == EOPNOTSUPP || errno == ENOSYS)
+            return err_set(e, ERR_UNIMPLEMENTED, "the file system of %s%s cannot be id-mapped",
+                           path, at_flags != 0 ? ", or one mounted below it," : "");
+        return err_errno(e, errno, "id-map %s", path);
+    }
+    *ret_fd = fd;
+    fd = -1; /* handed on */
+    return 0;
+}
+
+int idmap_clone(const char *path, int userns_fd, unsigned flags, int *ret_fd, struct err *e)
+{
+    return clone_mount(AT_FDCWD, path, userns_fd, flags, ret_fd, e);
+}
+
+int idmap_clone_open(int at, const char *name, int userns_fd, unsigned flags, int *ret_fd,
+                     struct err *e)
+{
+    return clone_mount(at, name, userns_fd, flags, ret_fd, e);
+}

@@ -1,0 +1,132 @@
+/* shim_process.c - see shim_process.h. */
+#include "agent/swarmd/runtime/spawn/shim_process.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "agent/swarm-shim/protocol/plan.h"
+#include "agent/swarm-shim/protocol/protocol.h"
+#include "agent/swarmd/runtime/spawn/vfork.h"
+#include "common/buf.h"
+#include "common/fs.h"
+#include "common/mem.h"
+
+#define SHIM_BYTES_MAX (16u << 20)
+
+struct launch {
+    char path[32];
+    const char *argv[3], *env[1];
+    int null_fd, control_fd;
+    int error; /* the child's errno, if it did not get to exec */
+};
+
+int shim_process_load(const char *path, int *ret_fd, struct err *e)
+{
+    struct buf program = {0};
+    int fd = memfd_create("swarm-shim", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (fd < 0)
+        return err_errno(e, errno, "memfd for swarm-shim");
+    int rv = fs_read_file(AT_FDCWD, path, SHIM_BYTES_MAX, &program, e);
+    if (rv == 0)
+        rv = fs_write_all(fd, program.data, program.len, e);
+    buf_done(&program);
+    if (rv == 0 &&
+        fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) < 0)
+        rv = err_errno(e, errno, "seal");
+    if (rv < 0) {
+        close(fd);
+        return err_wrap(e, "load %s", path);
+    }
+    *ret_fd = fd;
+    return 0;
+}
+
+/* Makes `to` a copy of `from` that survives exec. */
+VFORK_CHILD static long inherit(int from, int to)
+{
+    return from == to ? syscall(SYS_fcntl, to, F_SETFD, 0) : syscall(SYS_dup3, from, to, 0);
+}
+
+/* The shim keeps all signals blocked, as they are here. */
+VFORK_CHILD static int become_shim(void *arg)
+{
+    struct launch *l = arg;
+    if (inherit(l->null_fd, STDIN_FILENO) >= 0 && inherit(l->null_fd, STDOUT_FILENO) >= 0 &&
+        inherit(l->null_fd, STDERR_FILENO) >= 0 && inherit(l->control_fd, SHIM_CONTROL_FD) >= 0 &&
+        syscall(SYS_setsid) >= 0)
+        syscall(SYS_execve, l->path, l->argv, l->env);
+    l->error = errno;
+    return EXIT_FAILURE;
+}
+
+int shim_process_start(int program_fd, const char *id, struct shim_process *ret, struct err *e)
+{
+    int ends[2];
+    CLEANUP(closep) int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null_fd < 0)
+        return err_errno(e, errno, "start swarm-shim: open /dev/null");
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) < 0)
+        return err_errno(e, errno, "start swarm-shim: socketpair");
+    struct launch l = {.argv = {"swarm-shim", id}, .null_fd = null_fd, .control_fd = ends[1]};
+    snprintf(l.path, sizeof(l.path), "/proc/self/fd/%d", program_fd);
+    struct shim_process p = {.pidfd = -1, .control_fd = ends[0]};
+    p.pid = vfork_run(SIGCHLD, become_shim, &l);
+    int error = p.pid < 0 ? errno : l.error;
+    close(ends[1]);
+    if (p.pid < 0) {
+        close(ends[0]);
+        return err_errno(e, error, "start swarm-shim");
+    }
+    p.pidfd = error == 0 ? (int)syscall(SYS_pidfd_open, p.pid, 0) : -1;
+    if (p.pidfd < 0) {
+        int rv = err_errno(e, error != 0 ? error : errno, "start swarm-shim");
+        shim_process_discard(&p);
+        return rv;
+    }
+    *ret = p;
+    return 0;
+}
+
+int shim_process_send_plan(const struct shim_process *p, int plan_fd, const int *fds, size_t count,
+                           struct err *e)
+{
+    assert(count <= PLAN_FDS_MAX);
+    union {
+        struct cmsghdr align;
+        char bytes[CMSG_SPACE((PLAN_FDS_MAX + 1) * sizeof(int))];
+    } space = {0};
+    struct shim_request r = {.version = SHIM_PROTOCOL_VERSION, .type = SHIM_PLAN, .tag = 1};
+    struct iovec iov = {.iov_base = &r, .iov_len = sizeof(r)};
+    struct msghdr msg = {.msg_iov = &iov,
+                         .msg_iovlen = 1,
+                         .msg_control = &space,
+                         .msg_controllen = CMSG_SPACE((count + 1) * sizeof(int))};
+    struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
+    c->cmsg_level = SOL_SOCKET;
+    c->cmsg_type = SCM_RIGHTS;
+    c->cmsg_len = CMSG_LEN((count + 1) * sizeof(int));
+    memcpy(CMSG_DATA(c), &plan_fd, sizeof(int));
+    memcpy(CMSG_DATA(c) + sizeof(int), fds, count * sizeof(int));
+    if (sendmsg(p->control_fd, &msg, MSG_NOSIGNAL) < 0)
+        return err_errno(e, errno, "send the plan to swarm-shim");
+    return 0;
+}
+
+void shim_process_discard(struct shim_process *p)
+{
+    if (p->pid == 0)
+        return;
+    (void)kill(p->pid, SIGKILL); /* not reaped yet, so the pid is still its own */
+    vfork_reap(p->pid);
+    closep(&p->pidfd);
+    closep(&p->control_fd);
+    p->pid = 0;
+}

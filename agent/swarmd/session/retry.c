@@ -1,0 +1,52 @@
+/* retry.c - see retry.h. */
+#include "agent/swarmd/session/retry.h"
+
+#include "common/loop.h"
+
+#define CONNECT_TIMEOUT_MS  1000
+#define ELECTION_MS         1200 /* raft's longest election timeout, and the election itself */
+#define SPREAD_AGAIN_MS     400  /* from this backoff on, failures look like overload */
+#define TIMEOUT_STEP_MS     1000
+#define SPREADS_PER_TIMEOUT 4
+
+void retry_reset(struct retry *r)
+{
+    *r = (struct retry){.spread_ms = r->spread_ms, .backoff_ms = RETRY_BACKOFF_MS_MIN};
+}
+
+void retry_set_spread(struct retry *r, uint32_t spread_ms)
+{
+    r->spread_ms = spread_ms < RETRY_SPREAD_MS_MAX ? spread_ms : RETRY_SPREAD_MS_MAX;
+}
+
+uint64_t retry_pause_ms(struct retry *r, struct loop *loop, enum retry_target target)
+{
+    uint64_t ms = r->backoff_ms / 2 + loop_random_below(loop, r->backoff_ms);
+    if (target != RETRY_ANY_MANAGER)
+        return ms;
+    if (!r->has_spread)
+        ms += loop_random_below(loop, r->spread_ms + 1);
+    else if (r->backoff_ms >= SPREAD_AGAIN_MS)
+        ms += loop_random_below(loop, r->spread_ms / 2 + 1);
+    r->has_spread = true;
+    r->backoff_ms =
+        r->backoff_ms * 2 < RETRY_BACKOFF_MS_MAX ? r->backoff_ms * 2 : RETRY_BACKOFF_MS_MAX;
+    return ms;
+}
+
+uint32_t retry_connect_timeout_ms(const struct retry *r)
+{
+    return CONNECT_TIMEOUT_MS + r->spread_ms;
+}
+
+uint32_t retry_timeout_ms(const struct retry *r)
+{
+    uint64_t ms = RETRY_TIMEOUT_MS_MIN + (uint64_t)r->spread_ms * SPREADS_PER_TIMEOUT +
+                  (uint64_t)r->timeouts * TIMEOUT_STEP_MS;
+    return ms < RETRY_TIMEOUT_MS_MAX ? (uint32_t)ms : RETRY_TIMEOUT_MS_MAX;
+}
+
+uint32_t retry_election_ms(const struct retry *r)
+{
+    return ELECTION_MS + r->spread_ms / 2;
+}

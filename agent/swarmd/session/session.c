@@ -1,0 +1,751 @@
+/* session.c - see session.h. */
+#include "agent/swarmd/session/session.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "agent/swarmd/session/calls.h"
+#include "agent/swarmd/session/managers.h"
+#include "agent/swarmd/session/notes.h"
+#include "agent/swarmd/session/own_manager.h"
+#include "agent/swarmd/session/papers.h"
+#include "agent/swarmd/session/parts.h"
+#include "agent/swarmd/session/retry.h"
+#include "agent/swarmd/session/search.h"
+#include "agent/swarmd/session/send.h"
+#include "agent/swarmd/session/task_streams.h"
+#include "common/clock.h"
+#include "common/ip.h"
+#include "common/log.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
+#include "common/tls/tls_hint.h"
+#include "proto/message.h"
+#include "proto/node/assignment_sums.h"
+#include "proto/node/leader_hint.h"
+#include "proto/port.h"
+
+#define LARGE_SWARM_SPREAD_MS 50
+#define PERIOD_MS_DEFAULT     500
+#define PERIOD_MS_MIN         50
+#define PERIOD_MS_MAX         3600000
+#define LINGER_MS             200 /* after GOODBYE the leader keeps its end open, to watch this host */
+#define USER_TIMEOUT_MS       5000
+#define BACK_WITHIN_NS        (INT64_C(30) * 1000000000)
+#define WRONG_CLOCK_MS        60000 /* until the next try, where even a new certificate has ended */
+
+enum phase {
+    IDLE,      /* nobody wants a session, or we have no papers */
+    WAITING,   /* the backoff's timer runs */
+    ASKING,    /* WHO_LEADS is on its way */
+    ATTACHING, /* SESSION is on its way */
+    RENEWING,  /* at the leader; the owner is asked to RENEW over the line */
+    ATTACHED,
+};
+
+/* What becomes of the last known leader when there is no session. */
+enum last_leader {
+    LEADER_IN_TURN, /* it is asked like any manager */
+    LEADER_TO_TRY,  /* it is asked next */
+    LEADER_FAILED,  /* in turn, and the others are told that we could not reach it */
+};
+
+struct session {
+    struct loop *loop;
+    const struct session_ops *ops;
+    void *arg;
+    struct managers managers;
+    struct papers papers;
+    struct own_manager own;
+    struct search search;
+    char data_addr[HOST_BYTES]; /* as the leader was told */
+    struct id last;             /* session, by its leader's number */
+    bool wants_tasks;           /* the manager asked last: SESSION is to report them */
+
+    enum phase phase;
+    struct rpc *conn;          /* from ASKING on; NULL otherwise, and while an old one is closing */
+    char addr[HOST_BYTES + 8]; /* whom `conn` reaches */
+    bool wants_leader;         /* a follower may refuse `conn` before the handshake */
+    struct retry retry;
+    char leader[HOST_BYTES + 8]; /* the last one that we knew of */
+    enum last_leader leader_is;
+    size_t guesses; /* attempts left, the present one included, that accept only a leader */
+
+    uint64_t period_ms;
+    uint64_t count;      /* heartbeats sent */
+    uint64_t beat_ms;    /* when the last was */
+    unsigned unanswered; /* sent since anything came, before that one */
+    struct timer timer;  /* backoff, then heartbeats */
+    struct parts parts;  /* of a full set whose rest is to come */
+
+    struct calls calls; /* of the owner, on the present line */
+    struct task_streams task_streams;
+    size_t n_conns; /* alive, those that are closing included */
+    bool closing;
+    void (*closed)(void *arg);
+    void *closed_arg;
+    struct defer finish_close;
+};
+
+static void advance(struct session *s);
+static void lose(struct session *s, const char *why);
+static void lose_leader(struct session *s, const char *why);
+
+static bool is_large_swarm(const struct session *s)
+{
+    return s->retry.spread_ms >= LARGE_SWARM_SPREAD_MS;
+}
+
+/* ---------------------------------------------------------------- heartbeats */
+
+/* The period, a tenth more or less: a thousand nodes must not beat as one. */
+static uint64_t jittered(struct session *s, uint64_t ms)
+{
+    uint64_t spread = ms / 5;
+    return ms - spread / 2 + loop_random_below(s->loop, spread + 1);
+}
+
+static void beat(struct session *s)
+{
+    Heartbeat h = HEARTBEAT__INIT;
+    h.count = ++s->count;
+    s->beat_ms = loop_now_ms(s->loop);
+    send_note(s->conn, METHOD__HEARTBEAT, &h.base);
+    timer_start(&s->timer, jittered(s, s->period_ms));
+}
+
+static void set_period(struct session *s, int64_t period_ns)
+{
+    if (period_ns <= 0)
+        return;
+    uint64_t ms = (uint64_t)period_ns / 1000000;
+    s->period_ms = ms < PERIOD_MS_MIN ? PERIOD_MS_MIN : ms > PERIOD_MS_MAX ? PERIOD_MS_MAX : ms;
+}
+
+static const char *data_addr(const struct session *s)
+{
+    const char *given = s->ops->data_addr != NULL ? s->ops->data_addr(s->arg) : "";
+    return given[0] == '\0' && own_manager_is_at(&s->own, s->addr) ? s->own.other_host : given;
+}
+
+/* Whatever comes counts: answers may stand behind a table, on a slow line. Time alone proves
+ * nothing: if our own loop was held up, we have asked nothing, or not yet read the answer. */
+static bool is_leader_silent(struct session *s)
+{
+    uint64_t heard_ms = rpc_heard_ms(s->conn);
+    s->unanswered = heard_ms > s->beat_ms ? 0 : s->unanswered + 1;
+    return s->unanswered >= SESSION_SILENT_PERIODS - 1 &&
+           loop_now_ms(s->loop) - heard_ms > SESSION_SILENT_PERIODS * s->period_ms;
+}
+
+/* The check takes several system calls. A large swarm has the time to wait for a missed answer. */
+static bool has_lost_address(const struct session *s)
+{
+    return (s->unanswered > 0 || !is_large_swarm(s)) && !stream_has_address(rpc_stream(s->conn));
+}
+
+static void on_timer(struct timer *t)
+{
+    struct session *s = CONTAINER_OF(t, struct session, timer);
+    if (s->phase == WAITING) {
+        advance(s);
+    } else if (s->phase == RENEWING) {
+        lose(s, "this node's certificate was not renewed");
+    } else if (s->phase == ATTACHED) {
+        if (is_leader_silent(s))
+            lose_leader(s, "the leader does not respond");
+        else if (has_lost_address(s))
+            lose(s, "this host no longer has the address that it connected from");
+        else if (strcmp(data_addr(s), s->data_addr) != 0)
+            session_renew(s);
+        else
+            beat(s);
+    }
+}
+
+/* ---------------------------------------------------------------- what comes from the leader */
+
+static void on_ack(struct session *s, ProtobufCMessage *m)
+{
+    const HeartbeatAck *a = (const HeartbeatAck *)m;
+    if (a->count > s->count) {
+        lose(s, "the leader answers heartbeats that were never sent");
+        return;
+    }
+    uint64_t before_ms = s->period_ms;
+    s->unanswered = 0;
+    retry_set_spread(&s->retry, a->reconnect_spread_ms);
+    set_period(s, a->period_ns);
+    if (s->period_ms < before_ms) /* the next one would come too late */
+        timer_start(&s->timer, jittered(s, s->period_ms));
+}
+
+static void on_assignments(struct session *s, ProtobufCMessage *m)
+{
+    struct err e = {0};
+    Assignments *part = (Assignments *)m, *whole;
+    int rv = parts_take(&s->parts, part, &whole, &e);
+    if (whole != NULL && s->ops->on_assignments != NULL)
+        rv = s->ops->on_assignments(s->arg, whole, &e);
+    if (whole != NULL && whole != part)
+        assignments__free_unpacked(whole, NULL);
+    if (rv < 0)
+        lose(s, e.msg);
+}
+
+/* The swarm has thrown this node out: no use in asking on. */
+static void removed(struct session *s, const char *why)
+{
+    log_warn("session: %s", why);
+    session_stop(s, false);
+    if (s->ops->on_removed != NULL)
+        s->ops->on_removed(s->arg, why);
+}
+
+static void on_node_changed(struct session *s, ProtobufCMessage *m)
+{
+    const NodeChanged *c = (const NodeChanged *)m;
+    managers_set_hosts(&s->managers, c->hosts, c->n_hosts);
+    own_manager_take_list(&s->own, &s->managers, c->managers, c->n_managers, c->managers_index);
+    if (c->removed)
+        removed(s, "this node was removed from the swarm");
+    else if (s->ops->on_node_changed != NULL)
+        s->ops->on_node_changed(s->arg, c);
+}
+
+static void on_leader_gone(struct session *s, ProtobufCMessage *m)
+{
+    const WhoLeads *w = (const WhoLeads *)m;
+    CLEANUP(freep)
+    char *why = xasprintf("it is no longer the leader%s%s",
+                          w->leader_addr[0] != '\0' ? "; ask " : "", w->leader_addr);
+    lose_leader(s, why);
+    char host[HOST_BYTES];
+    uint16_t port;
+    if (host_port_parse(w->leader_addr, SWARM_PORT, host, &port, NULL) == 0) {
+        snprintf(s->leader, sizeof(s->leader), "%s", w->leader_addr);
+        s->leader_is = LEADER_TO_TRY;
+        s->guesses = 0;
+    }
+}
+
+/* The session's own; notes.c has those that it hands on. */
+static const struct note_kind {
+    uint16_t method;
+    const ProtobufCMessageDescriptor *type;
+    void (*take)(struct session *s, ProtobufCMessage *m);
+} note_kinds[] = {
+    {METHOD__HEARTBEAT, &heartbeat_ack__descriptor, on_ack},
+    {METHOD__ASSIGNMENTS, &assignments__descriptor, on_assignments},
+    {METHOD__NODE_CHANGED, &node_changed__descriptor, on_node_changed},
+    {METHOD__WHO_LEADS, &who_leads__descriptor, on_leader_gone},
+};
+
+static void on_note(struct rpc *conn, void *arg, uint16_t method, const uint8_t *p, size_t n)
+{
+    struct session *s = arg;
+    struct err e = {0};
+    if (conn != s->conn || s->phase != ATTACHED)
+        return; /* of a line that we have given up */
+    for (size_t i = 0; i < ARRAY_SIZE(note_kinds); i++) {
+        if (note_kinds[i].method != method)
+            continue;
+        ProtobufCMessage *m = protobuf_c_message_unpack(note_kinds[i].type, NULL, n, p);
+        if (m == NULL) {
+            lose(s, "an unreadable message");
+            return;
+        }
+        note_kinds[i].take(s, m);
+        message_wipe_free(m); /* data keys, passwords of registries */
+        return;
+    }
+    if (method == METHOD__TASK_CONNECT)
+        task_streams_connect(&s->task_streams, own_manager_route(&s->own, s->addr), s->papers.tls);
+    else if (notes_hand_on(s->ops, s->arg, method, p, n, &e) < 0)
+        lose(s, e.msg);
+}
+
+/* ---------------------------------------------------------------- the line */
+
+/* Did the manager itself answer? What TLS refuses (another root, an expired certificate, somebody
+ * in between) ends the line with ERR_DENIED too, and proves nothing about this node. */
+static bool is_answer(const struct session *s)
+{
+    return s->conn != NULL && rpc_stream(s->conn) != NULL;
+}
+
+static void finish_close_if_done(void *arg)
+{
+    struct session *s = arg;
+    if (s->closing && s->n_conns == 0 && s->search.conn == NULL)
+        defer_call(&s->finish_close);
+}
+
+static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err *e)
+{
+    struct session *s = arg;
+    s->n_conns--;
+    if (conn == s->conn) {
+        s->conn = NULL; /* freed when we return */
+        if (rv == ERR_TIMEOUT)
+            lose_leader(s, e->msg);
+        else
+            lose(s, e->msg);
+    }
+    finish_close_if_done(s);
+}
+
+static const struct rpc_ops rpc_ops = {.on_note = on_note, .on_closed = on_conn_closed};
+
+/* `wants_leader`: a follower may refuse before the handshake. */
+static void dial(struct session *s, const char *addr, bool wants_leader)
+{
+    char host[HOST_BYTES];
+    uint16_t port = SWARM_PORT;
+    if (host_port_parse(own_manager_route(&s->own, addr), SWARM_PORT, host, &port, NULL) < 0)
+        host[0] = '\0'; /* cannot be: it was looked at before; the stream says so then */
+    snprintf(s->addr, sizeof(s->addr), "%s", addr);
+    s->wants_leader = wants_leader;
+    CLEANUP(tls_ctx_unrefp)
+    struct tls_ctx *hinting = wants_leader ? tls_ctx_with_hint(s->papers.tls, LEADER_HINT) : NULL;
+    const struct stream_options opt = {.tls = hinting != NULL ? hinting : s->papers.tls,
+                                       .connect_timeout_ms = retry_connect_timeout_ms(&s->retry),
+                                       .handshake_timeout_ms = retry_timeout_ms(&s->retry),
+                                       .tcp_user_timeout_ms = USER_TIMEOUT_MS,
+                                       .linger_ms = LINGER_MS};
+    static const struct stream_ops none; /* rpc_new() brings its own */
+    struct stream *stream = stream_connect_tcp(s->loop, host, port, &opt, &none, NULL);
+    s->conn = rpc_new(stream, NULL, &rpc_ops, s);
+    s->n_conns++;
+}
+
+/* Lets go of the line, if there is one; whatever it still says goes unheard. */
+static void hang_up(struct session *s, bool flush)
+{
+    struct rpc *conn = STEAL(s->conn);
+    bool was_attached = s->phase == ATTACHED;
+    timer_stop(&s->timer);
+    parts_done(&s->parts);
+    calls_refuse(&s->calls);
+    task_streams_done(&s->task_streams);
+    if (conn != NULL)
+        rpc_close(conn, flush);
+    if (was_attached && s->ops->on_detached != NULL)
+        s->ops->on_detached(s->arg);
+}
+
+/* In a large swarm the other managers are tried once each, from a random one on, with LEADER_HINT.
+ * Otherwise most nodes would pay for a handshake only to hear where the leader is. */
+static void begin_guessing(struct session *s)
+{
+    if (!is_large_swarm(s) || s->managers.len < 2)
+        return;
+    s->guesses = s->managers.len - 1;
+    managers_skip(&s->managers, loop_random_below(s->loop, s->guesses));
+}
+
+/* The line has failed, in whatever phase: another try, a little later. */
+static void retry_later(struct session *s, const char *why, enum retry_target target)
+{
+    if (s->phase == IDLE || s->phase == WAITING)
+        return;
+    if (s->phase == ATTACHED)
+        log_warn("session with %s lost: %s -> looking for the leader", s->addr, why);
+    else
+        log_info("session: %s: %s -> asking another manager", s->addr, why);
+    hang_up(s, false);
+    managers_blame(&s->managers, s->addr);
+    if (target == RETRY_SAME_LEADER) {
+        s->leader_is = LEADER_TO_TRY;
+    } else if (s->guesses > 0) {
+        s->guesses--;
+        target = RETRY_NEXT_GUESS;
+    } else if (strcmp(s->addr, s->leader) == 0 && s->leader_is != LEADER_FAILED) {
+        s->leader_is = LEADER_FAILED;
+        begin_guessing(s);
+    }
+    s->phase = WAITING;
+    timer_start(&s->timer, retry_pause_ms(&s->retry, s->loop, target));
+}
+
+/* A session that merely broke says nothing against its leader. */
+static void lose(struct session *s, const char *why)
+{
+    retry_later(s, why, s->phase == ATTACHED ? RETRY_SAME_LEADER : RETRY_ANY_MANAGER);
+}
+
+static void lose_leader(struct session *s, const char *why)
+{
+    retry_later(s, why, RETRY_ANY_MANAGER);
+}
+
+/* WHO_LEADS or SESSION has failed. */
+static void on_call_failed(struct session *s, int rv, const struct err *e)
+{
+    const char *why = rv < 0 ? e->msg : "an unreadable response";
+    search_on_failure(&s->search,
+                      s->wants_leader ? SEARCH_NO_ANSWER : search_failure_of(s->conn, rv), s->addr,
+                      why);
+    bool is_not_yet = rv == ERR_UNAVAILABLE && is_answer(s);
+    lose(s, why);
+    if (is_not_yet)
+        managers_ask_again(&s->managers, s->addr);
+}
+
+/* A manager's list may be older than ours, since its store may lag. One without a date is believed
+ * only from a manager that has a leader. */
+static void take_list_of(struct session *s, const WhoLeads *w)
+{
+    if (w->managers_index != 0 ? w->managers_index >= s->managers.index : w->leader_addr[0] != '\0')
+        own_manager_take_list(&s->own, &s->managers, w->managers, w->n_managers, w->managers_index);
+}
+
+static void on_found(void *arg, const WhoLeads *w)
+{
+    struct session *s = arg;
+    take_list_of(s, w);
+    snprintf(s->leader, sizeof(s->leader), "%s", w->leader_addr);
+    s->leader_is = LEADER_TO_TRY;
+}
+
+static const struct search_ops search_ops = {.on_found = on_found,
+                                             .on_closed = finish_close_if_done};
+
+static void attach(struct session *s);
+
+static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
+{
+    struct session *s = arg;
+    if (s->phase != ASKING || rv == ERR_CANCELED) /* cancelled: on a line that we gave up */
+        return;
+    if (rv == ERR_DENIED && is_answer(s)) {
+        removed(s, e->msg);
+        return;
+    }
+    s->retry.timeouts += rv == ERR_TIMEOUT;
+    WhoLeads *w = rv == 0 ? who_leads__unpack(NULL, n, p) : NULL;
+    if (w == NULL) {
+        on_call_failed(s, rv, e);
+        return;
+    }
+    s->wants_tasks = w->wants_tasks;
+    if (w->leader_addr[0] != '\0')
+        s->guesses = 0;
+    if (w->leader_addr[0] != '\0' || !own_manager_is_at(&s->own, s->addr)) /* else we know more */
+        take_list_of(s, w);
+    char host[HOST_BYTES];
+    uint16_t port;
+    if (w->leader_addr[0] == '\0') {
+        search_on_failure(&s->search, SEARCH_NO_LEADER, s->addr, "no leader at the moment");
+        lose(s, "no leader at the moment");
+    } else if (strcmp(w->leader_addr, s->addr) == 0) {
+        attach(s); /* the one we asked */
+    } else if (host_port_parse(w->leader_addr, SWARM_PORT, host, &port, NULL) < 0) {
+        lose(s, "a leader without an address");
+    } else {
+        hang_up(s, false);
+        dial(s, w->leader_addr, /* wants_leader */ false);
+        attach(s);
+    }
+    who_leads__free_unpacked(w, NULL);
+}
+
+/* What SESSION said of this node is news too, after an absence. */
+static void tell_node(struct session *s, const SessionReply *r)
+{
+    NodeChanged c = NODE_CHANGED__INIT;
+    c.role = r->role;
+    c.manager = r->manager;
+    c.managers = r->managers;
+    c.n_managers = r->n_managers;
+    c.node_labels = r->node_labels;
+    c.n_node_labels = r->n_node_labels;
+    c.certificate_life_ns = r->certificate_life_ns;
+    c.roots = r->roots;
+    c.is_pending = r->is_pending;
+    c.trust_policy = r->trust_policy;
+    c.admission_policies = r->admission_policies;
+    if (s->phase == ATTACHED && s->ops->on_node_changed != NULL)
+        s->ops->on_node_changed(s->arg, &c);
+}
+
+/* The leader hears nothing else from us before it has given us a new certificate. */
+static void renew_first(struct session *s, const char *why)
+{
+    if (s->ops->on_must_renew == NULL) {
+        lose(s, why);
+        return;
+    }
+    log_warn("session with %s: %s -> renewing it first", s->addr, why);
+    s->phase = RENEWING;
+    timer_start(&s->timer, SESSION_RENEW_MS);
+    s->ops->on_must_renew(s->arg);
+}
+
+static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
+{
+    struct session *s = arg;
+    if (s->phase != ATTACHING || rv == ERR_CANCELED)
+        return;
+    if (rv == ERR_DENIED && is_answer(s)) {
+        removed(s, e->msg);
+        return;
+    }
+    if (rv == ERR_UNAUTHENTICATED && is_answer(s)) {
+        renew_first(s, e->msg);
+        return;
+    }
+    s->retry.timeouts += rv == ERR_TIMEOUT;
+    SessionReply *r = rv == 0 ? session_reply__unpack(NULL, n, p) : NULL;
+    if (r == NULL) {
+        on_call_failed(s, rv, e);
+    } else {
+        log_info("session with %s -> attached", s->addr);
+        s->phase = ATTACHED;
+        (void)id_from_bytes(r->session_id.data, r->session_id.len, &s->last);
+        retry_reset(&s->retry);
+        s->unanswered = 0;
+        s->period_ms = PERIOD_MS_DEFAULT;
+        set_period(s, r->heartbeat_period_ns);
+        search_stop(&s->search);
+        s->managers.repeats_left = 0;
+        managers_set_hosts(&s->managers, r->hosts, r->n_hosts);
+        own_manager_take_list(&s->own, &s->managers, r->managers, r->n_managers, r->managers_index);
+        beat(s);
+        if (s->ops->on_attached != NULL)
+            s->ops->on_attached(s->arg, r);
+        tell_node(s, r);
+    }
+    message_wipe_free(r); /* data keys */
+}
+
+static void attach(struct session *s)
+{
+    static const NodeDescription nobody = NODE_DESCRIPTION__INIT;
+    SessionRequest q = SESSION_REQUEST__INIT;
+    memcpy(s->leader, s->addr, sizeof(s->leader));
+    s->leader_is = LEADER_IN_TURN;
+    if (papers_have_ended(&s->papers)) {
+        renew_first(s, "this node's certificate has expired");
+        return;
+    }
+    q.description =
+        (NodeDescription *)(s->ops->describe != NULL ? s->ops->describe(s->arg) : &nobody);
+    q.takes_more = true;
+    q.shutting_down = s->ops->is_shutting_down != NULL && s->ops->is_shutting_down(s->arg);
+    q.manager_addr = s->own.addr;
+    snprintf(s->data_addr, sizeof(s->data_addr), "%s", data_addr(s));
+    q.data_addr = s->data_addr;
+    q.last_session = (ProtobufCBinaryData){ID_BYTES, s->last.b};
+    if (s->ops->endpoints != NULL)
+        q.endpoints = (EndpointsSet **)s->ops->endpoints(s->arg, &q.n_endpoints);
+    if (s->ops->files != NULL)
+        q.files.data = (uint8_t *)s->ops->files(s->arg, &q.files.len);
+    struct assignment_sums sums = {0};
+    if (s->ops->sum_assignments != NULL) {
+        s->ops->sum_assignments(s->arg, &sums);
+        q.assignment_sums = sums.of_bucket;
+        q.n_assignment_sums = ASSIGNMENT_BUCKETS;
+    }
+    CLEANUP(buf_done) struct buf tasks = {0};
+    q.reports_tasks = s->wants_tasks && s->ops->tasks != NULL && s->ops->tasks(s->arg, &tasks);
+    if (q.reports_tasks)
+        q.running_tasks = (ProtobufCBinaryData){tasks.len, tasks.data};
+    s->phase = ATTACHING;
+    send_call(s->conn, METHOD__SESSION, &q.base, retry_timeout_ms(&s->retry), on_session, s);
+}
+
+/* Begins one try: asks the last leader, or the next manager in turn. */
+static void advance(struct session *s)
+{
+    assert(s->phase == WAITING && s->conn == NULL);
+    const char *addr = s->leader_is == LEADER_TO_TRY ? s->leader : managers_take(&s->managers);
+    if (s->guesses > 0 && addr != NULL && strcmp(addr, s->leader) == 0)
+        addr = managers_take(&s->managers);
+    if (s->leader_is == LEADER_TO_TRY)
+        s->leader_is = LEADER_IN_TURN;
+    if (addr == NULL || s->papers.tls == NULL) {
+        log_warn("session: %s -> waiting",
+                 s->papers.tls == NULL ? "no certificate yet" : "no manager is known");
+        s->phase = IDLE;
+        return;
+    }
+    /* The last leader's process may be back already, as a follower. */
+    dial(s, addr, s->guesses > 0 || (addr == s->leader && is_large_swarm(s)));
+    s->phase = ASKING;
+    WhoLeadsRequest q = WHO_LEADS_REQUEST__INIT;
+    q.wait_ms = retry_election_ms(&s->retry);
+    if (s->leader_is == LEADER_FAILED)
+        q.unreachable_addr = s->leader;
+    send_call(s->conn, METHOD__WHO_LEADS, &q.base, retry_timeout_ms(&s->retry) + q.wait_ms,
+              on_who_leads, s);
+}
+
+/* ---------------------------------------------------------------- the owner's calls */
+
+static void on_finish_close(struct defer *d)
+{
+    struct session *s = CONTAINER_OF(d, struct session, finish_close);
+    void (*closed)(void *arg) = s->closed;
+    void *arg = s->closed_arg;
+    managers_done(&s->managers);
+    papers_done(&s->papers);
+    free(s);
+    closed(arg);
+}
+
+struct session *session_new(struct loop *loop, const char *dir, const struct session_ops *ops,
+                            void *arg)
+{
+    struct session *s = xcalloc(1, sizeof(*s));
+    s->loop = loop;
+    s->ops = ops;
+    s->arg = arg;
+    retry_reset(&s->retry);
+    s->period_ms = PERIOD_MS_DEFAULT;
+    calls_init(&s->calls, loop);
+    task_streams_init(&s->task_streams, loop, ops->on_task_stream, arg);
+    managers_init(&s->managers, dir);
+    papers_init(&s->papers, loop, &s->managers, s->addr);
+    search_init(&s->search, loop, &s->managers, &s->papers, &search_ops, s);
+    timer_init(&s->timer, loop, on_timer);
+    defer_init(&s->finish_close, loop, on_finish_close);
+    return s;
+}
+
+/* With what is new of us: a certificate, mostly. */
+static void come_again(struct session *s)
+{
+    uint64_t pause_ms = 0;
+    if (papers_have_ended(&s->papers)) {
+        log_error("session: a newly issued certificate has already expired by this host's clock, "
+                  "which says %s -> trying again in %d s",
+                  time_rfc3339(loop_wall_ns(s->loop)).s, WRONG_CLOCK_MS / 1000);
+        pause_ms = WRONG_CLOCK_MS;
+    }
+    hang_up(s, true);
+    s->leader_is = LEADER_TO_TRY;
+    s->phase = WAITING;
+    timer_start(&s->timer, pause_ms);
+}
+
+int session_set_certificate(struct session *s, const char *certificate_pem, const char *key_pem,
+                            const char *root_pem, struct err *e)
+{
+    int rv = papers_set(&s->papers, certificate_pem, key_pem, root_pem, e);
+    if (rv == 0 && s->phase == RENEWING)
+        come_again(s);
+    return rv;
+}
+
+void session_renew(struct session *s)
+{
+    if (s->phase == ATTACHING || s->phase == ATTACHED)
+        come_again(s);
+}
+
+void session_add_manager(struct session *s, struct id node_id, const char *addr)
+{
+    (void)managers_add(&s->managers, node_id, addr); /* written with the leader's own list */
+}
+
+void session_set_own_manager(struct session *s, struct id node_id, const char *addr,
+                             const char *local_addr)
+{
+    own_manager_set(&s->own, node_id, addr, local_addr);
+    if (s->own.addr[0] == '\0')
+        return;
+    bool is_news = managers_add(&s->managers, node_id, addr);
+    bool is_rejoining = s->managers.repeats_left > 0; /* away from this one, perhaps */
+    if (!is_rejoining && (is_news || s->phase == WAITING))
+        session_rejoin(s, node_id, addr);
+}
+
+void session_rejoin(struct session *s, struct id node_id, const char *addr)
+{
+    if (addr != NULL)
+        managers_prefer(&s->managers, node_id, addr);
+    if (addr != NULL && !own_manager_is_at(&s->own, addr))
+        managers_keep_trying(&s->managers, addr);
+    session_stop(s, false);
+    s->leader_is = LEADER_IN_TURN;
+    if (s->papers.tls != NULL)
+        session_start(s);
+}
+
+void session_start(struct session *s)
+{
+    assert(!s->closing);
+    if (s->phase != IDLE)
+        return;
+    s->phase = WAITING;
+    retry_reset(&s->retry);
+    timer_start(&s->timer, 0);
+}
+
+void session_stop(struct session *s, bool will_be_back)
+{
+    if (s->phase == ATTACHED && will_be_back) {
+        Goodbye g = GOODBYE__INIT;
+        g.back_within_ns = BACK_WITHIN_NS;
+        send_note(s->conn, METHOD__GOODBYE, &g.base);
+    }
+    if (s->phase == ATTACHED)
+        s->leader_is = LEADER_TO_TRY;
+    s->guesses = 0;
+    search_stop(&s->search);
+    hang_up(s, true);
+    s->phase = IDLE;
+}
+
+void session_forget(struct session *s)
+{
+    session_stop(s, false);
+    s->leader_is = LEADER_IN_TURN;
+    retry_set_spread(&s->retry, 0);
+    managers_clear(&s->managers);
+    papers_done(&s->papers);
+}
+
+bool session_is_attached(const struct session *s)
+{
+    return s->phase == ATTACHED;
+}
+
+const char *session_error(const struct session *s)
+{
+    return search_text(&s->search);
+}
+
+void session_call(struct session *s, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
+                  rpc_reply_cb cb, void *arg)
+{
+    bool is_heard = s->phase == ATTACHED || (s->phase == RENEWING && method == METHOD__RENEW);
+    calls_make(&s->calls, is_heard ? s->conn : NULL, method, p, n, timeout_ms, cb, arg);
+}
+
+int session_note(struct session *s, uint16_t method, const void *p, size_t n)
+{
+    return s->phase == ATTACHED ? rpc_note(s->conn, method, p, n) : ERR_UNAVAILABLE;
+}
+
+size_t session_managers(const struct session *s, struct session_manager *out, size_t max)
+{
+    size_t n = 0;
+    for (; n < s->managers.len && n < max; n++)
+        out[n] =
+            (struct session_manager){s->managers.entries[n].node_id, s->managers.entries[n].addr};
+    return n;
+}
+
+void session_close(struct session *s, void (*closed)(void *arg), void *arg)
+{
+    assert(!s->closing);
+    session_stop(s, true);
+    s->closing = true;
+    s->closed = closed;
+    s->closed_arg = arg;
+    finish_close_if_done(s);
+}

@@ -1,0 +1,277 @@
+/* shutdown.c - see shutdown.h. */
+#include "agent/swarmd/shutdown.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/container/runner.h"
+#include "agent/swarmd/host/shutdown_command.h"
+#include "agent/swarmd/options/options.h"
+#include "agent/swarmd/standalone/shutdown.h"
+#include "agent/swarmd/task/reporter.h"
+#include "agent/swarmd/task/tasks.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/net/listener.h"
+#include "common/net/stream.h"
+
+#define LOOK_MS     50
+#define PROGRESS_MS 1000
+#define CLIENTS_MAX 8
+/* Without a session for so long, no leader is waited for: an election and a backoff take less. */
+#define NO_LEADER_MS 5000
+
+enum phase { SERVING, STARTING, MOVING, STOPPING, REPORTING, HANDING_OVER, DONE };
+
+static const struct {
+    const char *text;
+    uint64_t limit_ms;
+} phases[] = {
+    [STARTING] = {"waiting for swarmd to adopt its containers", 60000},
+    /* The leader waits 30 s for a successor, and 5 s for the load balancers. */
+    [MOVING] = {"waiting for the leader to move or stop this node's tasks", 40000},
+    [STOPPING] = {"stopping containers", 10000}, /* beyond the longest grace period */
+    [REPORTING] = {"reporting to the leader", 3000},
+    [HANDING_OVER] = {"stopping the manager", 15000},
+};
+
+struct client {
+    struct list link;
+    struct shutdown *shutdown;
+    struct stream *stream;
+    size_t matched; /* bytes of SHUTDOWN_REQUEST */
+};
+
+struct shutdown {
+    struct agent *agent;
+    struct listener *listener; /* NULL: the socket could not be made */
+    struct list clients;
+    struct timer timer;
+
+    enum phase phase;
+    uint64_t until_ms;    /* of the phase */
+    uint64_t attached_ms; /* when there was a session last */
+    uint64_t progress_ms; /* when the clients got their last line */
+    enum { LEADER_NOT_ASKED, LEADER_ACTS, LEADER_IS_OLDER } leader;
+    const char *failure; /* NULL: none */
+
+    void (*done)(void *arg, bool is_complete);
+    void *done_arg;
+};
+
+/* ---- clients ---- */
+
+static void send_progress(struct shutdown *s)
+{
+    CLEANUP(freep)
+    char *line = s->phase != DONE     ? xasprintf("%s\n", phases[s->phase].text)
+                 : s->failure != NULL ? xasprintf(SHUTDOWN_FAILED ": %s\n", s->failure)
+                                      : xstrdup(SHUTDOWN_DONE ": the host may go down\n");
+    s->progress_ms = loop_now_ms(s->agent->loop);
+    LIST_FOR_EACH(c, &s->clients, struct client, link)
+        if (c->matched == strlen(SHUTDOWN_REQUEST))
+            (void)stream_write(c->stream, line, strlen(line)); /* bounded by the deadlines */
+}
+
+static void enter(struct shutdown *s, enum phase phase)
+{
+    assert(phase > s->phase);
+    s->phase = phase;
+    if (phase != DONE) {
+        s->until_ms = loop_now_ms(s->agent->loop) + phases[phase].limit_ms;
+        log_info("shutdown: %s", phases[phase].text);
+    }
+    send_progress(s);
+}
+
+static void begin(struct shutdown *s)
+{
+    if (s->phase != SERVING) {
+        send_progress(s);
+        return;
+    }
+    standalones_hold_restarts(s->agent->standalones);
+    enter(s, STARTING);
+    timer_start(&s->timer, 0);
+}
+
+static void on_client_data(struct stream *stream, void *arg, const uint8_t *p, size_t n)
+{
+    struct client *c = arg;
+    if (n > strlen(SHUTDOWN_REQUEST) - c->matched ||
+        memcmp(p, &SHUTDOWN_REQUEST[c->matched], n) != 0) {
+        stream_close(stream);
+        return;
+    }
+    c->matched += n;
+    if (c->matched == strlen(SHUTDOWN_REQUEST))
+        begin(c->shutdown);
+}
+
+static void on_client_eof(struct stream *stream, void *arg)
+{
+    (void)arg;
+    stream_close(stream);
+}
+
+static void on_client_closed(struct stream *stream, void *arg, int rv, const struct err *e)
+{
+    (void)stream, (void)rv, (void)e;
+    struct client *c = arg;
+    list_remove(&c->link);
+    free(c);
+}
+
+static void on_accept(struct listener *ln, void *arg, struct stream *stream)
+{
+    static const struct stream_ops ops = {
+        .on_data = on_client_data, .on_eof = on_client_eof, .on_closed = on_client_closed};
+    (void)ln;
+    struct shutdown *s = arg;
+    struct client *c = xmalloc(sizeof(*c));
+    *c = (struct client){.shutdown = s, .stream = stream};
+    list_add_tail(&s->clients, &c->link);
+    stream_set_ops(stream, &ops, c);
+    stream_resume_read(stream);
+}
+
+/* ---- the phases ---- */
+
+/* Why the leader is not waited for any longer; NULL: it is. */
+static const char *why_not_waiting(const struct shutdown *s, uint64_t now_ms)
+{
+    if (s->leader == LEADER_IS_OLDER)
+        return "the leader runs an older version";
+    if (now_ms - s->attached_ms >= NO_LEADER_MS)
+        return "no leader answers";
+    return now_ms >= s->until_ms ? "the leader has not stopped all tasks in time" : NULL;
+}
+
+static bool has_moved(struct shutdown *s, uint64_t now_ms)
+{
+    struct agent *g = s->agent;
+    if (node_state(g->node) != NODE_ACTIVE ||
+        (s->leader == LEADER_ACTS && tasks_count_wanted(g->tasks) == 0))
+        return true;
+    if (session_is_attached(g->session))
+        s->attached_ms = now_ms;
+    const char *why = why_not_waiting(s, now_ms);
+    if (why != NULL)
+        log_warn("shutdown: %s -> stopping tasks without it; requests to them may fail", why);
+    return why != NULL;
+}
+
+static bool has_stopped(struct shutdown *s, uint64_t now_ms)
+{
+    struct agent *g = s->agent;
+    size_t left = tasks_stop_all(g->tasks) + standalones_stop(g->standalones);
+    if (left > 0 && now_ms >= s->until_ms)
+        s->failure = "some containers did not end after their grace period; a file server or a "
+                     "volume plugin may not be answering";
+    return left == 0 || s->failure != NULL;
+}
+
+/* Does what can be done now. True: the phase has changed. */
+static bool advance(struct shutdown *s)
+{
+    struct agent *g = s->agent;
+    uint64_t now_ms = loop_now_ms(g->loop);
+    enum phase before = s->phase;
+    bool is_late = now_ms >= s->until_ms;
+    if (s->phase == STARTING && g->is_serving) {
+        s->attached_ms = now_ms;
+        session_renew(g->session);
+        enter(s, MOVING);
+    } else if (s->phase == STARTING && is_late) {
+        s->failure = "swarmd has not finished starting; see its log";
+        enter(s, DONE);
+    } else if (s->phase == MOVING && has_moved(s, now_ms)) {
+        enter(s, STOPPING);
+        s->until_ms += runner_longest_grace_ms(g->runner);
+    } else if (s->phase == STOPPING && has_stopped(s, now_ms)) {
+        enter(s, REPORTING);
+    } else if (s->phase == REPORTING && (is_late || !session_is_attached(g->session) ||
+                                         reporter_waiting(g->reporter) == 0)) {
+        session_stop(g->session, false);
+        node_stop_manager(g->node);
+        enter(s, HANDING_OVER);
+    } else if (s->phase == HANDING_OVER && (is_late || !node_is_stopping_manager(g->node))) {
+        enter(s, DONE);
+    }
+    return s->phase != before;
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct shutdown *s = CONTAINER_OF(timer, struct shutdown, timer);
+    bool has_advanced = advance(s);
+    if (s->phase != DONE) {
+        if (loop_now_ms(timer->loop) - s->progress_ms >= PROGRESS_MS)
+            send_progress(s);
+        timer_start(timer, has_advanced ? 0 : LOOK_MS);
+        return;
+    }
+    if (s->failure != NULL)
+        log_error("shutdown: %s", s->failure);
+    log_info("shutdown: finished; if the host stays up, restart swarmd to use it again");
+    if (s->done != NULL)
+        s->done(s->done_arg, s->failure == NULL);
+}
+
+/* ---- the front door ---- */
+
+struct shutdown *shutdown_new(struct agent *g)
+{
+    struct shutdown *s = xcalloc(1, sizeof(*s));
+    struct err e = {0};
+    s->agent = g;
+    list_init(&s->clients);
+    timer_init(&s->timer, g->loop, on_timer);
+    CLEANUP(freep) char *path = xasprintf("%s/" SHUTDOWN_SOCKET, g->options->exec_root);
+    const struct listener_options opt = {.max_streams = CLIENTS_MAX};
+    if (listener_new_unix(&s->listener, g->loop, path, &opt, on_accept, s, &e) < 0)
+        log_warn("%s -> `swarmd --shutdown` will have to kill this process first", e.msg);
+    return s;
+}
+
+void shutdown_free(struct shutdown *s)
+{
+    if (s == NULL)
+        return;
+    timer_stop(&s->timer);
+    LIST_FOR_EACH(c, &s->clients, struct client, link) {
+        stream_set_ops(c->stream, NULL, NULL);
+        stream_close(c->stream);
+        free(c);
+    }
+    if (s->listener != NULL)
+        listener_close(s->listener, NULL, NULL);
+    free(s);
+}
+
+void agent_shut_down(struct agent *g, void (*done)(void *arg, bool is_complete), void *arg)
+{
+    assert(g->shutdown->phase == SERVING);
+    g->shutdown->done = done;
+    g->shutdown->done_arg = arg;
+    begin(g->shutdown);
+}
+
+bool agent_is_shutting_down(void *arg)
+{
+    const struct agent *g = arg;
+    return g->shutdown != NULL && g->shutdown->phase != SERVING;
+}
+
+void shutdown_on_attached(struct shutdown *s, const SessionReply *reply)
+{
+    /* A session that was asked for before the shutdown began is renewed when MOVING begins. */
+    if (s != NULL && s->phase == MOVING)
+        s->leader = reply->shutting_down ? LEADER_ACTS : LEADER_IS_OLDER;
+}
+
+bool shutdown_ignores_assignments(const struct shutdown *s)
+{
+    return s != NULL && s->phase >= STOPPING;
+}

@@ -1,0 +1,664 @@
+/* task.c - see task.h. */
+#include "agent/swarmd/task/task.h"
+
+#include <assert.h>
+
+#include "agent/swarmd/task/status.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/time_units.h"
+#include "proto/spec/generic.h"
+#include "proto/spec/userns.h"
+#include "proto/task_state.h"
+
+#define CLOCKS_APART_NS   (INT64_C(600) * 1000000000)
+#define WAIT_MS_MAX       (UINT64_C(3600) * 1000) /* a timer longer than this looks again */
+#define REMOVE_WAIT_MS    1000                    /* until a removal that failed is tried again */
+#define RENEW_WAIT_MS     500                     /* the same for a renewal; it doubles */
+#define RENEW_WAIT_MS_MAX 60000
+
+struct task {
+    struct list link;
+    struct loop *loop;
+    struct executor *executor;
+    const struct task_ops *ops;
+    void *arg;
+
+    struct executor_task identity;
+    struct task_spec *spec, *latest; /* as it came; as last renewed */
+    TaskState state, desired;
+    int64_t not_before_ns;
+    bool forgotten;
+    bool is_overdue; /* failing, and the leader's word has not come */
+
+    /* The way up: prepare, start, wait (or adopt before them). */
+    struct executor_req step;
+    bool step_running;
+    bool is_paused;     /* prepare has the image, and waits until the task is released */
+    char *not_prepared; /* why, until it may be told */
+
+    /* Beside the way: other secrets and configs. */
+    struct executor_req renewal;
+    bool renewal_running;
+    uint32_t renewal_begun; /* identity.renewals then */
+    struct timer renewal_timer;
+    uint64_t renewal_wait_ms;
+
+    /* The way down: shutdown, then remove. */
+    struct executor_req end;
+    bool end_running, is_stopped, is_removed;
+
+    struct timer timer;                      /* not_before, or a removal to be repeated */
+    struct timer failing;                    /* until it is overdue */
+    struct defer advance;                    /* what others ask of us is done from the loop */
+    char *host_ids_reason, *named_resources; /* of its container; NULL: none */
+    TaskStatus status;                       /* texts and ports are ours */
+};
+
+char *task_exit_error(int exit_code, bool oom_killed)
+{
+    if (oom_killed)
+        return xasprintf("task: non-zero exit (%d): out of memory: the container was killed for "
+                         "using more than its memory limit",
+                         exit_code);
+    return exit_code != 0 ? xasprintf("task: non-zero exit (%d)", exit_code) : NULL;
+}
+
+/* ---------------------------------------------------------------- making and ending */
+
+static void on_timer(struct timer *timer);
+static void on_renewal_timer(struct timer *timer);
+static void on_overdue(struct timer *timer);
+static void on_advance(struct defer *d);
+
+static void set_latest(struct task *t, uint32_t renewals, struct task_spec *spec)
+{
+    struct task_spec *old = t->latest;
+    t->latest = task_spec_ref(spec);
+    task_spec_unref(old);
+    t->identity.renewals = renewals;
+    t->identity.renewed_spec = renewals > 0 ? spec->spec->spec->container : NULL;
+    t->renewal_wait_ms = RENEW_WAIT_MS;
+}
+
+struct task *task_new(struct loop *loop, struct executor *executor, const struct task_ops *ops,
+                      void *arg, const AssignedTask *a, struct task_spec *spec)
+{
+    struct task *t = xcalloc(1, sizeof(*t));
+    bool ok = id_from_bytes(a->id.data, a->id.len, &t->identity.id);
+    assert(ok); /* tasks.c has looked */
+    (void)id_from_bytes(a->service_id.data, a->service_id.len, &t->identity.service_id);
+    list_init(&t->link);
+    t->loop = loop;
+    t->executor = executor;
+    t->ops = ops;
+    t->arg = arg;
+    t->spec = task_spec_ref(spec);
+    t->identity.slot = a->slot;
+    t->identity.spec = spec->spec;
+    t->identity.addresses = xmemdup(a->addresses, a->n_addresses * sizeof(*a->addresses));
+    t->identity.n_addresses = a->n_addresses;
+    set_latest(t, a->renewals, spec);
+    timer_init(&t->renewal_timer, loop, on_renewal_timer);
+    t->state = TASK_STATE__ASSIGNED;
+    t->desired = a->desired;
+    t->identity.is_held = t->desired < TASK_STATE__RUNNING;
+    t->not_before_ns = a->not_before_ns;
+    timer_init(&t->timer, loop, on_timer);
+    timer_init(&t->failing, loop, on_overdue);
+    defer_init(&t->advance, loop, on_advance);
+    status_init(&t->status);
+    t->status.state = t->state;
+    return t;
+}
+
+void task_free(struct task *t)
+{
+    if (t == NULL)
+        return;
+    timer_stop(&t->timer);
+    timer_stop(&t->failing);
+    defer_cancel(&t->advance);
+    list_remove(&t->link);
+    status_done(&t->status);
+    timer_stop(&t->renewal_timer);
+    task_spec_unref(t->spec);
+    task_spec_unref(t->latest);
+    free((uint32_t *)t->identity.addresses);
+    free(t->not_prepared);
+    free(t->host_ids_reason);
+    free(t->named_resources);
+    free(t);
+}
+
+/* ---------------------------------------------------------------- moving */
+
+static void task_move(struct task *t, TaskState to, const char *message, const char *error)
+{
+    assert(task_state_may_move(t->state, to));
+    if (error[0] != '\0')
+        log_warn("task %s: %s -> %s: %s", id_text(t->identity.id).s, task_state_name(t->state),
+                 task_state_name(to), error);
+    else
+        log_info("task %s: %s -> %s (%s)", id_text(t->identity.id).s, task_state_name(t->state),
+                 task_state_name(to), message);
+    timer_stop(&t->failing);
+    t->state = to;
+    t->status.state = to;
+    t->status.at_ns = loop_wall_ns(t->loop);
+    free(t->status.message);
+    CLEANUP(freep) char *with_names = generic_status_message(message, t->named_resources);
+    t->status.message = userns_status_message(with_names, t->host_ids_reason);
+    status_set_text(&t->status.error, error);
+    t->ops->on_status(t->arg, t);
+}
+
+static void take_results(struct task *t, const struct executor_req *req)
+{
+    status_take_results(&t->status, req);
+    if (req->host_ids_reason != NULL)
+        status_set_text(&t->host_ids_reason, req->host_ids_reason);
+    if (req->named_resources != NULL)
+        status_set_text(&t->named_resources, req->named_resources);
+}
+
+static void task_fail(struct task *t, const char *why)
+{
+    if (t->state < TASK_STATE__STARTING)
+        task_move(t, TASK_STATE__REJECTED, task_state_name(t->state), why);
+    else
+        task_move(t, TASK_STATE__FAILED, task_state_name(t->state), why);
+}
+
+/* In the status, and so on disk: the next agent knows it, too. */
+static bool is_failing(const struct task *t)
+{
+    return task_state_is_failing(t->state, t->status.message);
+}
+
+static void on_unhealthy(struct executor_req *req, const char *why)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    if (t->state != TASK_STATE__RUNNING || is_failing(t))
+        return;
+    log_warn("task %s: %s -> removing it from the load balancers, then stopping it",
+             id_text(t->identity.id).s, why);
+    /* Of two statuses of one state the store takes the later, and clocks are set back. */
+    int64_t now_ns = loop_wall_ns(t->loop);
+    t->status.at_ns = now_ns > t->status.at_ns ? now_ns : t->status.at_ns + 1;
+    status_set_text(&t->status.message, TASK_MESSAGE_FAILING);
+    status_set_text(&t->status.error, why);
+    timer_start(&t->failing, TASK_FAILING_MS);
+    t->ops->on_status(t->arg, t);
+}
+
+static void on_paused(struct executor_req *req)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    t->is_paused = true;
+    defer_call(&t->advance);
+}
+
+static void on_step_done(struct executor_req *req, int rv, const struct err *e);
+static void on_adopted(struct executor_req *req, int rv, const struct err *e);
+static void on_end_done(struct executor_req *req, int rv, const struct err *e);
+static void on_renewed(struct executor_req *req, int rv, const struct err *e);
+
+static struct executor *verbs_of(const struct task *t)
+{
+    return t->identity.spec->spec->attachment != NULL ? t->executor->for_attachments : t->executor;
+}
+
+static void begin(struct task *t, executor_step *step)
+{
+    assert(!t->step_running);
+    t->step_running = true;
+    t->step = (struct executor_req){
+        .cb = on_step_done, .on_unhealthy = on_unhealthy, .on_paused = on_paused};
+    step(verbs_of(t), &t->identity, &t->step);
+}
+
+static void begin_end(struct task *t, executor_step *step)
+{
+    assert(!t->end_running);
+    t->end_running = true;
+    t->end = (struct executor_req){.cb = on_end_done};
+    step(verbs_of(t), &t->identity, &t->end);
+}
+
+/* A wait far longer than the restart delay comes from a clock that was wrong, or is. */
+static bool is_implausible(const struct task *t, int64_t wait_ns)
+{
+    const RestartPolicy *policy = t->identity.spec->spec->restart;
+    int64_t delay_ns = policy != NULL && policy->has_delay ? policy->delay_ns : 0;
+    return wait_ns > CLOCKS_APART_NS && wait_ns - CLOCKS_APART_NS > delay_ns;
+}
+
+/* True once not_before has come; if it has not, the timer brings us back. */
+static bool is_due(struct task *t)
+{
+    int64_t wait_ns = t->not_before_ns - loop_wall_ns(t->loop);
+    if (wait_ns <= 0 || is_implausible(t, wait_ns)) {
+        timer_stop(&t->timer); /* it goes by another clock, and would come into the next step */
+        return true;
+    }
+    uint64_t wait_ms = (uint64_t)((wait_ns + MS_NS - 1) / MS_NS);
+    timer_start(&t->timer, wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX);
+    return false;
+}
+
+/* A task that has to wait before it may start is prepared while it waits. If that fails, it is told
+ * when the wait is over and not before: else each rejected task would be followed at once by the
+ * next, as fast as the managers can write. */
+static void tell_not_prepared(struct task *t)
+{
+    if (!is_due(t))
+        return;
+    CLEANUP(freep) char *why = STEAL(t->not_prepared);
+    task_fail(t, why);
+}
+
+static bool must_wind_down(const struct task *t)
+{
+    return t->forgotten || t->is_overdue || t->desired > TASK_STATE__COMPLETE;
+}
+
+static bool is_renewed(const struct task *t)
+{
+    return !t->renewal_running &&
+           (t->identity.renewals == 0 || t->status.renewed == t->identity.renewals);
+}
+
+/* Not while it is STARTING: a program that is not up yet may not know the signal, and die of it. */
+static void renew_if_due(struct task *t)
+{
+    bool may =
+        t->state == TASK_STATE__RUNNING || (t->state == TASK_STATE__READY && !t->step_running);
+    if (!may || is_renewed(t) || t->renewal_running || timer_running(&t->renewal_timer) ||
+        t->not_prepared != NULL || must_wind_down(t) || is_failing(t))
+        return;
+    t->renewal_running = true;
+    t->renewal_begun = t->identity.renewals;
+    t->renewal = (struct executor_req){.cb = on_renewed};
+    t->executor->renew(t->executor, &t->identity, &t->renewal);
+}
+
+/* The way down, from wherever it was: what runs is stopped, then it is said, then, if nobody wants
+ * to know of the task any more, it is removed. */
+static void wind_down(struct task *t)
+{
+    if (t->end_running || timer_running(&t->timer))
+        return;
+    if (!t->is_stopped) {
+        begin_end(t, verbs_of(t)->shutdown);
+        return;
+    }
+    if (t->step_running || t->renewal_running)
+        return; /* it has been told, and is about to come back */
+    if (is_failing(t))
+        task_fail(t, t->status.error);
+    else if (!task_state_is_over(t->state))
+        task_move(t, TASK_STATE__SHUTDOWN, "shutdown", "");
+    if (!t->forgotten)
+        return; /* its container stays, for its log */
+    if (!t->is_removed)
+        begin_end(t, verbs_of(t)->remove);
+    else
+        t->ops->on_gone(t->arg, t);
+}
+
+/* The only place where a task changes state on its way up. Does what can be done now, starts at
+ * most one operation, and returns; on_step_done() brings us back. */
+static void task_advance(struct task *t)
+{
+    if (must_wind_down(t)) {
+        wind_down(t);
+        return;
+    }
+    assert(!t->step_running);
+    if (t->not_prepared != NULL) {
+        tell_not_prepared(t);
+        return;
+    }
+
+    switch (t->state) {
+    case TASK_STATE__ASSIGNED:
+        task_move(t, TASK_STATE__ACCEPTED, "accepted", "");
+        /* fall through */
+    case TASK_STATE__ACCEPTED:
+        task_move(t, TASK_STATE__PREPARING, "preparing", "");
+        begin(t, verbs_of(t)->prepare);
+        return;
+    case TASK_STATE__PREPARING: /* prepare() came back */
+        task_move(t, TASK_STATE__READY, "prepared", "");
+        /* fall through */
+    case TASK_STATE__READY:
+        renew_if_due(t);
+        if (t->desired < TASK_STATE__RUNNING || !is_due(t) || !is_renewed(t))
+            return; /* a rolling update, a restart delay or a renewal holds us here */
+        if (t->ops->must_wait != NULL && t->ops->must_wait(t->arg, t))
+            return;
+        task_move(t, TASK_STATE__STARTING, "starting", "");
+        begin(t, verbs_of(t)->start);
+        return;
+    case TASK_STATE__STARTING: /* start() came back: started and, if it has a check, healthy */
+        task_move(t, TASK_STATE__RUNNING, "started", "");
+        begin(t, verbs_of(t)->wait);
+        renew_if_due(t);
+        return;
+    case TASK_STATE__RUNNING: { /* wait() came back: the container has ended */
+        CLEANUP(freep) char *error = task_exit_error(t->status.exit_code, t->step.oom_killed);
+        if (is_failing(t))
+            task_fail(t, t->status.error);
+        else if (error != NULL)
+            task_fail(t, error);
+        else
+            task_move(t, TASK_STATE__COMPLETE, "finished", "");
+        return;
+    }
+    default:
+        assert(task_state_is_over(t->state));
+    }
+}
+
+static void on_step_done(struct executor_req *req, int rv, const struct err *e)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    bool waited = t->state == TASK_STATE__RUNNING;
+    t->is_paused = false;
+    t->step_running = false;
+    take_results(t, req);
+    if (waited)
+        t->status.exit_code = req->exit_code;
+    if (rv < 0 && !must_wind_down(t) && t->state >= TASK_STATE__STARTING) {
+        task_fail(t, e->msg);
+        return;
+    }
+    if (rv < 0 && !must_wind_down(t))
+        t->not_prepared = xstrdup(e->msg);
+    task_advance(t); /* a step that was cut off by a shutdown has not failed */
+}
+
+static void on_end_done(struct executor_req *req, int rv, const struct err *e)
+{
+    struct task *t = CONTAINER_OF(req, struct task, end);
+    t->end_running = false;
+    if (rv < 0) {
+        /* The task is not over before nothing of it runs: so this is tried until it works. */
+        log_warn("task %s: %s failed: %s -> trying again", id_text(t->identity.id).s,
+                 t->is_stopped ? "removal" : "shutdown", e->msg);
+        timer_start(&t->timer, REMOVE_WAIT_MS);
+        return;
+    }
+    if (!t->is_stopped)
+        t->is_stopped = true;
+    else
+        t->is_removed = true;
+    task_advance(t);
+}
+
+/* What runs goes on with the files it has, and says why; what does not yet is rejected. */
+static void tell_not_renewed(struct task *t, const struct err *e)
+{
+    CLEANUP(freep) char *why = xasprintf("secrets and configs not renewed: %s", e->msg);
+    if (t->state == TASK_STATE__READY) {
+        t->not_prepared = STEAL(why);
+    } else if (strcmp(why, t->status.error) != 0) {
+        log_warn("task %s: %s -> trying again", id_text(t->identity.id).s, why);
+        status_set_text(&t->status.error, why);
+        t->ops->on_status(t->arg, t);
+    }
+}
+
+static void on_renewed(struct executor_req *req, int rv, const struct err *e)
+{
+    struct task *t = CONTAINER_OF(req, struct task, renewal);
+    bool matters = !must_wind_down(t) && !is_failing(t) && !task_state_is_over(t->state);
+    t->renewal_running = false;
+    if (matters && rv == 0) {
+        log_info("task %s: received new secrets or configs", id_text(t->identity.id).s);
+        t->status.renewed = req->renewed;
+        status_set_text(&t->status.error, "");
+        t->ops->on_status(t->arg, t);
+    } else if (matters && t->renewal_begun == t->identity.renewals) { /* else the next is due */
+        /* That a container which ran is over, wait() tells. */
+        bool is_failure =
+            rv != ERR_UNAVAILABLE && (rv != ERR_CANCELED || t->state == TASK_STATE__READY);
+        if (is_failure)
+            tell_not_renewed(t, e);
+        timer_start(&t->renewal_timer, t->renewal_wait_ms);
+        if (is_failure && t->renewal_wait_ms < RENEW_WAIT_MS_MAX)
+            t->renewal_wait_ms *= 2;
+    }
+    defer_call(&t->advance);
+}
+
+static void on_renewal_timer(struct timer *timer)
+{
+    defer_call(&CONTAINER_OF(timer, struct task, renewal_timer)->advance);
+}
+
+static void on_timer(struct timer *timer)
+{
+    task_advance(CONTAINER_OF(timer, struct task, timer));
+}
+
+static void on_overdue(struct timer *timer)
+{
+    struct task *t = CONTAINER_OF(timer, struct task, failing);
+    if (must_wind_down(t))
+        return;
+    log_warn("task %s: unhealthy; its removal from the load balancers was not confirmed within %d "
+             "ms -> stopping it",
+             id_text(t->identity.id).s, TASK_FAILING_MS);
+    t->is_overdue = true;
+    task_advance(t);
+}
+
+/* ---------------------------------------------------------------- what others ask */
+
+/* READY is what the managers wait for before they stop the predecessor. */
+static void advance_paused(struct task *t)
+{
+    if (t->state == TASK_STATE__PREPARING)
+        task_move(t, TASK_STATE__READY, "image pulled", "");
+    if (t->identity.is_held)
+        return;
+    t->is_paused = false;
+    t->executor->on_renewal(t->executor);
+}
+
+static void on_advance(struct defer *d)
+{
+    struct task *t = CONTAINER_OF(d, struct task, advance);
+    if (!t->step_running || must_wind_down(t))
+        task_advance(t);
+    else if (t->is_paused)
+        advance_paused(t);
+    else
+        renew_if_due(t);
+}
+
+void task_begin(struct task *t)
+{
+    defer_call(&t->advance);
+}
+
+void task_want(struct task *t, TaskState desired, int64_t not_before_ns)
+{
+    if (desired <= t->desired && not_before_ns == t->not_before_ns)
+        return;
+    bool was_winding_down = must_wind_down(t);
+    if (desired > t->desired)
+        t->desired = desired;
+    if (t->desired == TASK_STATE__RUNNING || t->desired == TASK_STATE__COMPLETE)
+        t->identity.is_held = false;
+    t->not_before_ns = not_before_ns;
+    if (!was_winding_down)
+        timer_stop(&t->timer); /* it was not_before's */
+    defer_call(&t->advance);
+}
+
+void task_renew(struct task *t, uint32_t renewals, struct task_spec *spec)
+{
+    if (renewals == t->identity.renewals || verbs_of(t) != t->executor)
+        return;
+    set_latest(t, renewals, spec);
+    timer_stop(&t->renewal_timer);
+    if (t->state == TASK_STATE__RUNNING && !is_failing(t))
+        status_set_text(&t->status.error, ""); /* as the managers have */
+    if (t->state <= TASK_STATE__READY && t->step_running)
+        t->executor->on_renewal(t->executor);
+    defer_call(&t->advance);
+}
+
+void task_forget(struct task *t)
+{
+    if (t->forgotten)
+        return;
+    if (!must_wind_down(t))
+        timer_stop(&t->timer);
+    t->forgotten = true;
+    defer_call(&t->advance);
+}
+
+/* ---------------------------------------------------------------- adopting */
+
+void task_adopt(struct task *t, const TaskStatus *status)
+{
+    t->state = t->status.state = status->state;
+    t->status.at_ns = status->at_ns;
+    t->status.pid = status->pid;
+    t->status.exit_code = status->exit_code;
+    status_set_text(&t->status.message, status->message);
+    t->status.renewed = status->renewed;
+    /* Any other error of a running task is of a renewal, which is tried again. */
+    if (t->state != TASK_STATE__RUNNING || is_failing(t))
+        status_set_text(&t->status.error, status->error);
+    status_set_text(&t->status.container_id, status->container_id);
+    status_copy_ports(&t->status, status->ports, status->n_ports);
+
+    assert(!t->step_running);
+    t->step_running = true;
+    t->step = (struct executor_req){.cb = on_adopted};
+    verbs_of(t)->adopt(verbs_of(t), &t->identity, &t->step);
+}
+
+/* Which step a task goes on with, by where it was and what is left of it. NULL: it goes on by
+ * itself; `ret_lost` says that it cannot. Pure. */
+static executor_step *step_to_repeat(const struct executor *x, TaskState state,
+                                     enum executor_found found, bool *ret_lost)
+{
+    *ret_lost = false;
+    switch (state) {
+    case TASK_STATE__PREPARING:
+        return x->prepare; /* whatever half-made thing is there */
+    case TASK_STATE__READY:
+        return found == FOUND_CREATED || found == FOUND_RUNNING ? NULL : x->prepare;
+    case TASK_STATE__STARTING:
+        if (found == FOUND_NOTHING || found == FOUND_LOST)
+            break;
+        return x->start;
+    case TASK_STATE__RUNNING:
+        if (found == FOUND_NOTHING || found == FOUND_CREATED || found == FOUND_LOST)
+            break;
+        return x->wait;
+    default:
+        return NULL; /* nothing begun, or over */
+    }
+    *ret_lost = true;
+    return NULL;
+}
+
+/* A job that is never restarted: a second task would repeat what this one has done. */
+static bool is_only_run(const struct task *t)
+{
+    const TaskSpec *spec = t->identity.spec->spec;
+    return spec->job != NULL && spec->restart != NULL &&
+           spec->restart->condition == RESTART_POLICY__CONDITION__NONE;
+}
+
+static void on_adopted(struct executor_req *req, int rv, const struct err *e)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    t->step_running = false;
+    take_results(t, req);
+    if (is_failing(t))
+        timer_start(&t->failing, TASK_FAILING_MS);
+    if (must_wind_down(t)) {
+        if (is_failing(t) && !t->is_stopped && !t->end_running &&
+            (req->found == FOUND_RUNNING || req->found == FOUND_EXITED))
+            begin(t, verbs_of(t)->wait); /* for its exit code */
+        task_advance(t);
+        return;
+    }
+    bool lost;
+    executor_step *step = step_to_repeat(verbs_of(t), t->state, req->found, &lost);
+    if (rv < 0 && !task_state_is_over(t->state)) {
+        task_fail(t, e->msg);
+    } else if (lost && is_only_run(t)) {
+        task_fail(t, "lost: the container went down with its host, so its outcome is unknown");
+    } else if (lost) {
+        /* No failure of the task, nor of the host as a place for it: no restart policy applies,
+         * and the scheduler does not hold it against the node. */
+        task_move(t, TASK_STATE__SHUTDOWN, "lost with its host",
+                  "task: the container went down with its host");
+    } else if (step != NULL) {
+        begin(t, step);
+        renew_if_due(t);
+    } else {
+        task_advance(t);
+    }
+}
+
+/* --- accessors -------------------------------------------------------------------------------- */
+
+const struct executor_task *task_identity(const struct task *t)
+{
+    return &t->identity;
+}
+
+const TaskStatus *task_status(const struct task *t)
+{
+    return &t->status;
+}
+
+TaskState task_desired(const struct task *t)
+{
+    return t->desired;
+}
+
+bool task_is_forgotten(const struct task *t)
+{
+    return t->forgotten;
+}
+
+AssignedTask task_assigned(const struct task *t)
+{
+    AssignedTask a = ASSIGNED_TASK__INIT;
+    a.id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->identity.id.b};
+    a.service_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->identity.service_id.b};
+    a.spec_version = t->spec->spec->spec_version;
+    a.slot = t->identity.slot;
+    a.desired = t->desired;
+    a.renewals = t->identity.renewals;
+    a.not_before_ns = t->not_before_ns;
+    a.addresses = (uint32_t *)t->identity.addresses;
+    a.n_addresses = t->identity.n_addresses;
+    return a;
+}
+
+struct task_spec *task_spec_of(const struct task *t)
+{
+    return task_spec_ref(t->latest);
+}
+
+struct list *task_link(struct task *t)
+{
+    return &t->link;
+}
+
+struct task *task_of_link(struct list *link)
+{
+    return CONTAINER_OF(link, struct task, link);
+}

@@ -1,0 +1,283 @@
+/* helper.c - see helper.h. */
+#include "agent/swarmd/transfer/helper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "agent/swarmd/transfer/omissions.h"
+#include "agent/swarmd/transfer/survey.h"
+#include "agent/swarmd/transfer/tarball.h"
+#include "agent/swarmd/transfer/volume_child.h"
+#include "common/fs.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define SURVEY_BYTES_MAX ((SURVEY_ENTRIES_MAX + 1) * sizeof(struct survey_entry))
+#define SETTLE_S         2                    /* a write that began so long ago has ended */
+#define SPARE_BYTES      ((uint64_t)32 << 20) /* stay free on the target */
+#define FLUSH_MS         500
+#define RSYNC_PARTIAL    23
+#define RSYNC_VANISHED   24
+#define SOCKET_FD        3 /* of rsync's "remote shell" */
+
+struct call {
+    const char *dir;
+    char **words; /* NULL-terminated */
+};
+
+static int fail(const struct err *e)
+{
+    dprintf(STDERR_FILENO, "%s\n", e->msg);
+    return HELPER_FAILED;
+}
+
+static int fail_errno(const char *what, const char *path)
+{
+    struct err e;
+    (void)err_errno(&e, errno, "%s %s", what, path);
+    return fail(&e);
+}
+
+static bool has_word(const struct call *c, const char *word)
+{
+    for (char **w = c->words; *w != NULL; w++)
+        if (strcmp(*w, word) == 0)
+            return true;
+    return false;
+}
+
+static int run_sandbox(const struct volume_child *s)
+{
+    struct err e = {0};
+    pid_t pid = volume_child_start(s, &e);
+    return pid < 0 ? fail(&e) : volume_child_wait(pid);
+}
+
+/* The disk writes while the data arrives, which leaves little for the sync at the end. */
+static int run_sandbox_and_flush(const struct volume_child *s)
+{
+    struct err e = {0};
+    pid_t pid = volume_child_start(s, &e);
+    if (pid < 0)
+        return fail(&e);
+    CLEANUP(closep) int ended = (int)syscall(SYS_pidfd_open, pid, 0);
+    CLEANUP(closep) int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    while (ended >= 0 && poll(&(struct pollfd){.fd = ended, .events = POLLIN}, 1, FLUSH_MS) == 0)
+        (void)syncfs(dir); /* the last sync reports the errors */
+    return volume_child_wait(pid);
+}
+
+/* syncfs() reports the write errors since its descriptor was opened, so that comes first. */
+static int open_dir(const char *path)
+{
+    return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* ---- survey and compare ---- */
+
+static int write_survey(void *arg)
+{
+    const struct survey_options *opt = arg;
+    struct err e = {0};
+    if (survey_write(STDOUT_FILENO, opt, &e) < 0)
+        return fail(&e);
+    omissions_print(opt->omissions, STDERR_FILENO);
+    return HELPER_DONE;
+}
+
+/* A write through a mapping moves the change time only if the page was clean. So a live volume is
+ * synced first, and what has changed around that time gets no stamp; in memory, where pages are
+ * never cleaned, nothing does. A reboot may lose data and keep the time: it changes the salt. */
+static int verb_survey(const struct call *c)
+{
+    CLEANUP(buf_done) struct buf salt = {0};
+    struct omissions omissions = {0};
+    struct survey_options opt = {.settled_s = INT64_MAX, .omissions = &omissions};
+    struct err e = {0};
+    if (fs_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 64, &salt, &e) < 0)
+        return fail(&e);
+    buf_adds(&salt, c->words[0] != NULL ? c->words[0] : "");
+    opt.salt = buf_str(&salt);
+    omissions_add_mounts(&omissions, c->dir);
+    if (!has_word(c, "frozen")) {
+        CLEANUP(closep) int fd = open_dir(c->dir);
+        struct statfs fs;
+        opt.settled_s = time(NULL) - SETTLE_S;
+        if (fd < 0 || fstatfs(fd, &fs) < 0)
+            return fail_errno("open", c->dir);
+        if (fs.f_type == TMPFS_MAGIC || syncfs(fd) < 0)
+            opt.settled_s = INT64_MIN;
+    }
+    return run_sandbox(&(struct volume_child){.dir = c->dir, .run = write_survey, .arg = &opt});
+}
+
+struct survey_files {
+    int synced, next; /* `synced` is -1 before the first pass */
+};
+
+static int check_space(const struct survey *source, const struct survey_findings *copy)
+{
+    struct statfs fs;
+    if (source->totals.bytes <= copy->bytes || statfs(".", &fs) < 0)
+        return HELPER_DONE;
+    uint64_t missing = source->totals.bytes - copy->bytes;
+    uint64_t available = fs.f_bavail * (uint64_t)fs.f_bsize;
+    if (available >= SPARE_BYTES && missing <= available - SPARE_BYTES)
+        return HELPER_DONE;
+    CLEANUP(freep) char *needed = units_size_text((int64_t)((missing + SPARE_BYTES) & INT64_MAX));
+    CLEANUP(freep) char *has = units_size_text((int64_t)available);
+    dprintf(STDERR_FILENO,
+            "not enough space on the target: the volume needs %s more, and %s is free; free space "
+            "there, or choose another node\n",
+            needed, has);
+    return HELPER_NO_SPACE;
+}
+
+static int compare_with_survey(void *arg)
+{
+    const struct survey_files *files = arg;
+    CLEANUP(buf_done) struct buf now_bytes = {0};
+    CLEANUP(buf_done) struct buf synced_bytes = {0};
+    struct survey now = {0}, synced = {0};
+    struct survey_findings found = {0};
+    struct err e = {0};
+    if (files->synced >= 0 && fs_read_fd(files->synced, SURVEY_BYTES_MAX, &synced_bytes, NULL) == 0)
+        (void)survey_parse(&synced_bytes, &synced, NULL); /* without it every file is stale */
+    if (fs_read_fd(STDIN_FILENO, SURVEY_BYTES_MAX, &now_bytes, &e) < 0 ||
+        survey_parse(&now_bytes, &now, &e) < 0 || survey_compare(&now, &synced, &found, &e) < 0)
+        return fail(&e);
+    if (check_space(&now, &found) != HELPER_DONE)
+        return HELPER_NO_SPACE;
+    if (fs_write_all(files->next, now_bytes.data, now_bytes.len, &e) < 0)
+        return fail(&e);
+    dprintf(STDERR_FILENO, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s", now.totals.bytes,
+            now.totals.hole_bytes,
+            found.bytes > found.stale_bytes ? found.bytes - found.stale_bytes : 0,
+            found.difference);
+    return HELPER_DONE;
+}
+
+bool helper_parse_comparison(const char *text, struct helper_comparison *ret)
+{
+    uint64_t *const numbers[] = {&ret->bytes, &ret->hole_bytes, &ret->current_bytes};
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        char *end;
+        *numbers[i] = strtoull(text, &end, 10);
+        if (end == text || (*end != ' ' && *end != '\0'))
+            return false;
+        text = end + (*end == ' ');
+    }
+    ret->difference = text;
+    return true;
+}
+
+static int verb_compare(const struct call *c)
+{
+    CLEANUP(freep) char *data = xasprintf("%s/_data", c->dir);
+    if (chdir(c->dir) < 0)
+        return fail_errno("enter", c->dir);
+    CLEANUP(closep) int synced = open(HELPER_SURVEY_FILE, O_RDONLY | O_CLOEXEC);
+    CLEANUP(closep)
+    int next = open(HELPER_NEXT_SURVEY_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (next < 0)
+        return fail_errno("write in", c->dir);
+    struct survey_files files = {synced, next};
+    return run_sandbox(&(struct volume_child){
+        .dir = data, .is_writable = true, .run = compare_with_survey, .arg = &files});
+}
+
+/* ---- rsync ---- */
+
+/* What the client in verb_receive() would ask for, with the capabilities that every rsync has since
+ * 3.2. Nothing in it comes from the other node. */
+static int verb_send(const struct call *c)
+{
+    const char *flags =
+        has_word(c, "compress") ? "-lHogDtpAXXrze.iLsfxCIv" : "-lHogDtpAXXre.iLsfxCIv";
+    const char *const argv[] = {"rsync",     "--server", "--sender", flags, "--numeric-ids",
+                                "--inplace", ".",        "./",       NULL};
+    int code = run_sandbox(&(struct volume_child){.dir = c->dir, .argv = argv});
+    /* The receiver learns of those two from rsync itself. */
+    return code == 0 || code == RSYNC_PARTIAL || code == RSYNC_VANISHED ? HELPER_DONE
+                                                                        : HELPER_FAILED;
+}
+
+static int move_socket(void *arg)
+{
+    (void)arg;
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int high_null = fcntl(null, F_DUPFD_CLOEXEC, SOCKET_FD + 1);
+    if (high_null < 0 || dup2(STDIN_FILENO, SOCKET_FD) < 0 || dup2(high_null, STDIN_FILENO) < 0 ||
+        dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
+        return fail_errno("prepare", "rsync");
+    return HELPER_DONE;
+}
+
+static int verb_receive(const struct call *c)
+{
+    CLEANUP(freep) char *data = xasprintf("%s/_data", c->dir);
+    const char *const argv[] = {
+        "rsync", "-aHAXX", "--numeric-ids", "--delete", "--inplace", "--modify-window=-1",
+        has_word(c, "compress") ? "--compress" : "--no-compress",
+        has_word(c, "sparse") ? "--sparse" : "--no-sparse",
+        /* The extended attributes that survey.c compares; -A copies the ACLs. */
+        "--filter=+x user.*", "--filter=+x trusted.*", "--filter=+x security.capability",
+        "--filter=-x *",
+        /* In place of ssh: the connection is there already. */
+        "--blocking-io", "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'", "source:./", "./",
+        NULL};
+    CLEANUP(closep) int dir = open_dir(c->dir);
+    if (dir < 0)
+        return fail_errno("open", c->dir);
+    int code = run_sandbox_and_flush(
+        &(struct volume_child){.dir = data, .is_writable = true, .run = move_socket, .argv = argv});
+    if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
+        return HELPER_FAILED;
+    /* rsync sets the time of a file only once its checksum is right, so the others stay stale. */
+    if (syncfs(dir) < 0 || renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, HELPER_SURVEY_FILE) < 0 ||
+        fsync(dir) < 0)
+        return fail_errno("sync", c->dir);
+    return code == 0 ? HELPER_DONE : HELPER_PARTIAL;
+}
+
+/* ---- tar ---- */
+
+static int verb_pack(const struct call *c)
+{
+    struct err e = {0};
+    return tarball_pack(c->dir, &e) < 0 ? fail(&e) : HELPER_DONE;
+}
+
+static int verb_unpack(const struct call *c)
+{
+    struct err e = {0};
+    return tarball_unpack(c->dir, &e) < 0 ? fail(&e) : HELPER_DONE;
+}
+
+int helper_main(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        int (*run)(const struct call *c);
+    } verbs[] = {{"survey", verb_survey},   {"compare", verb_compare}, {"send", verb_send},
+                 {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack}};
+    prctl(PR_SET_NAME, HELPER_COMMAND);
+    prctl(PR_SET_DUMPABLE, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    for (size_t i = 0; argc >= 4 && i < ARRAY_SIZE(verbs); i++)
+        if (strcmp(argv[2], verbs[i].name) == 0)
+            return verbs[i].run(&(struct call){.dir = argv[3], .words = argv + 4});
+    dprintf(STDERR_FILENO, "swarmd: " HELPER_COMMAND " is for swarmd's own use\n");
+    return HELPER_FAILED;
+}

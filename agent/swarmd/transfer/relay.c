@@ -1,0 +1,206 @@
+/* relay.c - see relay.h. */
+#include "agent/swarmd/transfer/relay.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "agent/swarmd/transfer/channel.h"
+#include "common/buf.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "common/net/stream.h"
+
+#define WORDS_MAX      8
+#define TEXT_BYTES_MAX 600 /* the first errors are the cause of the others */
+#define SOCKET_BYTES   (1 << 20)
+
+struct relay {
+    uv_process_t process;
+    struct stream *data, *text; /* NULL: closed */
+    struct channel *channel;    /* NULL: gone */
+    struct buf said;
+    bool is_running, has_handle, is_killed, has_input_ended;
+    int64_t exit_code; /* -1: it did not exit by itself */
+    relay_done_cb done;
+    void *arg;
+};
+
+/* File names may hold anything, and the text goes into JSON and the log. */
+static void add_text(struct buf *out, const uint8_t *p, size_t n)
+{
+    for (size_t i = 0; i < n && out->len < TEXT_BYTES_MAX; i++) {
+        if (p[i] == '\n')
+            buf_adds(out, "; ");
+        else if (p[i] < ' ' || p[i] > '~')
+            buf_addf(out, "\\x%02x", p[i]);
+        else
+            buf_add(out, &p[i], 1);
+    }
+}
+
+static int error_code(struct relay *r)
+{
+    const char *said = buf_str(&r->said);
+    if (r->is_killed)
+        return ERR_CANCELED;
+    if (r->exit_code == HELPER_NO_SPACE ||
+        (r->exit_code != HELPER_DONE && strstr(said, "No space left on device") != NULL))
+        return ERR_LIMIT;
+    if (r->exit_code == HELPER_DONE || r->exit_code == HELPER_PARTIAL)
+        return 0;
+    return strstr(said, "install the package") != NULL ? ERR_PRECONDITION : ERR_IO;
+}
+
+static void finish_if_over(struct relay *r)
+{
+    if (r->has_handle || r->data != NULL || r->text != NULL)
+        return;
+    while (r->said.len > 0 && strchr("; ", r->said.data[r->said.len - 1]) != NULL)
+        r->said.len--;
+    struct relay_result result = {.is_partial = r->exit_code == HELPER_PARTIAL};
+    (void)err_set(&result.error, error_code(r), "%s",
+                  r->said.len > 0 || r->exit_code == HELPER_DONE
+                      ? buf_str(&r->said)
+                      : "the copying process was killed");
+    r->done(r->arg, &result);
+    buf_done(&r->said);
+    free(r);
+}
+
+static void on_handle_closed(uv_handle_t *handle)
+{
+    struct relay *r = CONTAINER_OF(handle, struct relay, process);
+    r->has_handle = false;
+    finish_if_over(r);
+}
+
+static void on_process_exit(uv_process_t *process, int64_t exit_status, int term_signal)
+{
+    struct relay *r = CONTAINER_OF(process, struct relay, process);
+    r->is_running = false;
+    r->exit_code = term_signal == 0 ? exit_status : -1;
+    uv_close((uv_handle_t *)process, on_handle_closed);
+}
+
+static void on_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
+{
+    struct relay *r = arg;
+    if (s == r->text)
+        add_text(&r->said, p, n);
+    else if (r->channel != NULL && !channel_send(r->channel, p, n))
+        stream_pause_read(s);
+}
+
+static void on_eof(struct stream *s, void *arg)
+{
+    (void)arg;
+    stream_close(s);
+}
+
+static void on_drain(struct stream *s, void *arg)
+{
+    struct relay *r = arg;
+    (void)s;
+    if (r->channel != NULL)
+        channel_resume(r->channel);
+}
+
+static void on_closed(struct stream *s, void *arg, int rv, const struct err *e)
+{
+    struct relay *r = arg;
+    (void)rv, (void)e; /* the exit code tells */
+    if (s == r->text) {
+        r->text = NULL;
+    } else {
+        r->data = NULL;
+        on_drain(s, r);
+    }
+    finish_if_over(r);
+}
+
+static const struct stream_ops stream_ops = {
+    .on_data = on_data, .on_eof = on_eof, .on_drain = on_drain, .on_closed = on_closed};
+
+/* Returns the helper's end, or -1. */
+static int open_stream(struct relay *r, struct loop *loop, struct stream **ret)
+{
+    const int bytes = SOCKET_BYTES;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
+        return -1;
+    for (size_t i = 0; i < ARRAY_SIZE(ends); i++) /* fewer context switches; optional */
+        (void)setsockopt(ends[i], SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof(bytes));
+    *ret = stream_from_fd(loop, ends[0], NULL, &stream_ops, r);
+    return ends[1];
+}
+
+struct relay *relay_start(struct loop *loop, const char *program, const char *const *words,
+                          struct channel *c, relay_done_cb done, void *arg)
+{
+    const char *args[WORDS_MAX + 3] = {"swarmd", HELPER_COMMAND};
+    for (size_t i = 0; words[i] != NULL; i++) {
+        assert(i < WORDS_MAX);
+        args[i + 2] = words[i];
+    }
+    struct relay *r = xcalloc(1, sizeof(*r));
+    *r =
+        (struct relay){.channel = c, .done = done, .arg = arg, .exit_code = -1, .has_handle = true};
+    CLEANUP(closep) int data = open_stream(r, loop, &r->data);
+    CLEANUP(closep) int text = open_stream(r, loop, &r->text);
+    uv_stdio_container_t stdio[] = {{.flags = UV_INHERIT_FD, .data.fd = data},
+                                    {.flags = UV_INHERIT_FD, .data.fd = data},
+                                    {.flags = UV_INHERIT_FD, .data.fd = text}};
+    const uv_process_options_t options = {.exit_cb = on_process_exit,
+                                          .file = program,
+                                          .args = (char **)args,
+                                          .stdio = stdio,
+                                          .stdio_count = ARRAY_SIZE(stdio)};
+    int rv = uv_spawn(loop_uv(loop), &r->process, &options); /* refuses a descriptor of -1 */
+    r->is_running = rv == 0;
+    if (rv < 0) {
+        buf_addf(&r->said, "start %s: %s", program, uv_strerror(rv));
+        uv_close((uv_handle_t *)&r->process, on_handle_closed);
+    }
+    return r;
+}
+
+void relay_feed(struct relay *r, const uint8_t *p, size_t n)
+{
+    assert(!r->has_input_ended);
+    if (r->data != NULL && !stream_write(r->data, p, n) && r->channel != NULL)
+        channel_pause(r->channel);
+}
+
+void relay_feed_end(struct relay *r)
+{
+    r->has_input_ended = true;
+    if (r->data != NULL)
+        stream_shutdown_write(r->data);
+}
+
+void relay_drained(struct relay *r)
+{
+    if (r->data != NULL)
+        stream_resume_read(r->data);
+}
+
+void relay_detach(struct relay *r)
+{
+    r->channel = NULL;
+    relay_feed_end(r);
+    relay_drained(r);
+}
+
+void relay_kill(struct relay *r)
+{
+    r->channel = NULL;
+    r->is_killed = true;
+    if (r->is_running) /* its sandbox follows; then `text` ends */
+        (void)uv_process_kill(&r->process, SIGKILL);
+    if (r->data != NULL)
+        stream_close(r->data);
+}

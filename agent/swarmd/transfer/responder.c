@@ -1,0 +1,291 @@
+/* responder.c - see responder.h. */
+#include "agent/swarmd/transfer/responder.h"
+
+#include <assert.h>
+
+#include "agent/swarmd/transfer/channel.h"
+#include "agent/swarmd/transfer/context.h"
+#include "agent/swarmd/transfer/relay.h"
+#include "agent/swarmd/volume/volume_move.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "proto/message.h"
+
+/* What was begun last. An error, or the channel's end, skips to CLEANING_UP. */
+enum stage { AWAITS_REQUEST, ADMITTED, OPENING, COPYING, COMMITTING, CLEANING_UP };
+
+struct responder {
+    struct responder_client client;
+    struct transfer_context *context;
+    const struct responder_ops *ops;
+    void *arg;
+    enum stage stage;
+    struct channel *channel; /* NULL: closed */
+    struct relay *relay;
+    bool is_working, has_all_input;
+    atomic_bool is_canceled;
+    struct id ticket;
+    VolumeOrder *order; /* of a move */
+    int64_t now_ns;
+    struct err warning; /* the helper's, with code 0 */
+    /* A thread's while is_working. */
+    struct err error;
+    char *path, *description; /* of the opened volume */
+};
+
+static void advance(struct responder *r);
+
+static bool is_restore(const struct responder *r)
+{
+    return r->client.request->kind == TRANSFER_REQUEST__KIND__RESTORE;
+}
+
+/* ---- on a thread ---- */
+
+static struct volume_restore restore_of(const struct responder *r)
+{
+    const TransferRequest *q = r->client.request;
+    return (struct volume_restore){
+        .name = q->volume, .ticket = r->ticket, .replaces = q->replaces, .now_ns = r->now_ns};
+}
+
+static void open_volume(void *arg)
+{
+    struct responder *r = arg;
+    struct volumes *vs = r->context->opt.volumes;
+    const TransferRequest *q = r->client.request;
+    const struct volume_restore restore = restore_of(r);
+    if (is_restore(r))
+        (void)volume_restore_begin(vs, &restore, &r->path, &r->error);
+    else if (r->order == NULL)
+        (void)volume_backup_begin(vs, q->volume, r->ticket, &r->is_canceled, &r->path, &r->error);
+    else if (volume_move_check(vs, r->order, q->is_final, &r->description, &r->error) == 0)
+        r->path = volumes_path(vs, q->volume);
+}
+
+static void commit(void *arg)
+{
+    struct responder *r = arg;
+    const struct volume_restore restore = restore_of(r);
+    (void)volume_restore_commit(r->context->opt.volumes, &restore, &r->error);
+}
+
+static void clean_up(void *arg)
+{
+    struct responder *r = arg;
+    const struct volume_restore restore = restore_of(r);
+    if (is_restore(r))
+        volume_restore_end(r->context->opt.volumes, &restore);
+    else
+        volume_backup_end(r->context->opt.volumes, restore.name, r->ticket,
+                          &r->context->is_closing);
+}
+
+static void on_work_done(void *arg)
+{
+    struct responder *r = arg;
+    r->is_working = false;
+    advance(r);
+}
+
+static void work(struct responder *r, enum stage stage, void (*run)(void *arg))
+{
+    r->stage = stage;
+    r->is_working = true;
+    context_work(r->context, run, on_work_done, r);
+}
+
+/* ---- the steps ---- */
+
+static int check_users(struct responder *r, char *const *users)
+{
+    const TransferRequest *q = r->client.request;
+    if (users[0] != NULL && is_restore(r))
+        return err_set(
+            &r->error, ERR_EXISTS,
+            "volume %s is in use by container %s: stop it, or scale its service to 0, first",
+            q->volume, users[0]);
+    if (users[0] != NULL && r->order != NULL && q->is_final)
+        return err_set(
+            &r->error, ERR_UNAVAILABLE,
+            "container %s still uses volume %s on the source; the move waits until it stops",
+            users[0], q->volume);
+    return 0;
+}
+
+static void on_copied(void *arg, const struct relay_result *result)
+{
+    struct responder *r = arg;
+    r->relay = NULL;
+    if (result->error.code < 0)
+        r->error = result->error;
+    else if (r->client.request->kind != TRANSFER_REQUEST__KIND__RSYNC)
+        r->warning = result->error;
+    if (r->error.code == 0 && is_restore(r) && !r->has_all_input)
+        (void)err_set(&r->error, ERR_INVALID, "the archive is incomplete");
+    if (is_restore(r) && r->error.code == ERR_IO) {
+        r->error.code = ERR_INVALID;
+        (void)err_wrap(&r->error, "cannot unpack the archive; volume %s is unchanged",
+                       r->client.request->volume);
+    }
+    advance(r);
+}
+
+static void start_helper(struct responder *r, char **users)
+{
+    static const char *const verbs[] = {[TRANSFER_REQUEST__KIND__SURVEY] = "survey",
+                                        [TRANSFER_REQUEST__KIND__RSYNC] = "send",
+                                        [TRANSFER_REQUEST__KIND__BACKUP] = "pack",
+                                        [TRANSFER_REQUEST__KIND__RESTORE] = "unpack"};
+    const TransferRequest *q = r->client.request;
+    assert((size_t)q->kind < ARRAY_SIZE(verbs));
+    TransferResult accepted = TRANSFER_RESULT__INIT;
+    accepted.description = r->description != NULL ? r->description : "";
+    accepted.verifies_archives = true;
+    accepted.users = users;
+    accepted.n_users = strv_len(users);
+    channel_accept(r->channel, &accepted);
+    const struct id_text salt = id_text(r->ticket);
+    const char *const words[] = {verbs[q->kind],
+                                 r->path,
+                                 salt.s,
+                                 q->is_final ? "frozen" : "live",
+                                 q->compresses ? "compress" : NULL,
+                                 NULL};
+    r->stage = COPYING;
+    r->relay =
+        relay_start(r->context->opt.loop, r->context->opt.program, words, r->channel, on_copied, r);
+}
+
+/* Returns whether it has begun something. */
+static bool begin_next_step(struct responder *r)
+{
+    char **users = context_users(r->context, r->client.request->volume);
+    if (r->stage == ADMITTED)
+        work(r, OPENING, open_volume);
+    else if (r->stage == OPENING && check_users(r, users) == 0)
+        start_helper(r, users);
+    else if (r->stage == COPYING && is_restore(r) && check_users(r, users) == 0)
+        work(r, COMMITTING, commit);
+    strv_free(users);
+    return r->is_working || r->relay != NULL;
+}
+
+static void responder_free(struct responder *r)
+{
+    list_remove(&r->client.link);
+    transfer_request__free_unpacked(r->client.request, NULL);
+    volume_order__free_unpacked(r->order, NULL);
+    free(r->path);
+    free(r->description);
+    context_release(r->context);
+    free(r);
+}
+
+static void advance(struct responder *r)
+{
+    if (r->is_working || r->relay != NULL)
+        return;
+    if (r->stage != CLEANING_UP && r->stage != AWAITS_REQUEST) {
+        if (r->error.code == 0 && !r->is_canceled && begin_next_step(r))
+            return;
+        if (r->stage == COMMITTING && r->error.code == 0) {
+            log_info("volume %s: restored from an archive", r->client.request->volume);
+            r->ops->on_restored(r->arg, r->client.request->volume);
+        }
+        if (r->error.code == 0 && r->order == NULL && r->warning.msg[0] != '\0')
+            log_warn("volume %s: %s", r->client.request->volume, r->warning.msg);
+        if (r->channel != NULL)
+            channel_finish(r->channel, r->error.code < 0 ? &r->error : &r->warning);
+        r->stage = CLEANING_UP;
+        if (r->path != NULL && r->order == NULL) {
+            work(r, CLEANING_UP, clean_up);
+            return;
+        }
+    }
+    if (r->channel == NULL)
+        responder_free(r);
+}
+
+/* ---- the channel ---- */
+
+static void on_request(void *arg, const TransferRequest *q)
+{
+    struct responder *r = arg;
+    const VolumeOrder *order = NULL;
+    if (q->kind == TRANSFER_REQUEST__KIND__IMAGE) {
+        const struct transfers_options *opt = &r->context->opt;
+        opt->ops->on_image_request(opt->arg, STEAL(r->channel), r->client.node, q);
+        responder_free(r);
+        return;
+    }
+    r->client.request = message_copy(&q->base);
+    r->stage = ADMITTED;
+    r->now_ns = loop_wall_ns(r->context->opt.loop);
+    if (r->ops->admit(r->arg, &r->client, &order, &r->error) == 0) {
+        bool is_valid = id_from_bytes(q->ticket.data, q->ticket.len, &r->ticket);
+        assert(is_valid);
+        r->order = order != NULL ? message_copy(&order->base) : NULL;
+    }
+    advance(r);
+}
+
+static void on_data(void *arg, const uint8_t *p, size_t n)
+{
+    struct responder *r = arg;
+    if (r->relay != NULL)
+        relay_feed(r->relay, p, n);
+}
+
+static void on_end(void *arg)
+{
+    struct responder *r = arg;
+    r->has_all_input = true;
+    if (r->relay != NULL)
+        relay_feed_end(r->relay);
+}
+
+static void on_drain(void *arg)
+{
+    struct responder *r = arg;
+    if (r->relay != NULL)
+        relay_drained(r->relay);
+}
+
+static void on_closed(void *arg, int rv, const struct err *e)
+{
+    struct responder *r = arg;
+    (void)rv, (void)e; /* the client reports it */
+    r->channel = NULL;
+    responder_cancel(&r->client);
+    advance(r);
+}
+
+static const struct channel_ops channel_ops = {.on_request = on_request,
+                                               .on_data = on_data,
+                                               .on_end = on_end,
+                                               .on_drain = on_drain,
+                                               .on_closed = on_closed};
+
+struct responder_client *responder_new(struct transfer_context *c, struct stream *s,
+                                       const struct responder_ops *ops, void *arg)
+{
+    struct responder *r = xcalloc(1, sizeof(*r));
+    list_init(&r->client.link);
+    r->context = c;
+    r->ops = ops;
+    r->arg = arg;
+    r->channel = channel_serve(s, &channel_ops, r);
+    context_hold(c);
+    return &r->client;
+}
+
+void responder_cancel(struct responder_client *client)
+{
+    struct responder *r = CONTAINER_OF(client, struct responder, client);
+    r->is_canceled = true;
+    if (r->relay != NULL)
+        relay_kill(r->relay);
+    if (r->channel != NULL)
+        channel_close(r->channel);
+}

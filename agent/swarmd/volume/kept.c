@@ -1,0 +1,170 @@
+/* kept.c - see kept.h. */
+#include "agent/swarmd/volume/kept.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <sys/stat.h>
+
+#include "agent/swarmd/volume/plugin_record.h"
+#include "common/log.h"
+#include "common/time_units.h"
+
+#define UNWRITTEN_LABEL "swarm.kept.unwritten"
+#define FILLED_FILE     "filled" /* beside _data; only its modification time matters */
+
+/* The image's files were copied into the volume between these two times. */
+struct fill_period {
+    int64_t begin_ns, end_ns;
+};
+
+static bool was_written(struct volumes *vs, const char *name);
+static int save(const struct volumes *vs, const struct volume *v, struct err *e);
+static char **list_replaced(const struct volumes *vs, const struct volume *kept);
+
+void kept_mark_filled(struct volumes *vs, const char *name)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" FILLED_FILE, name);
+    (void)mknodat(vs->dirfd, path, S_IFREG | 0600, 0); /* a plugin's volume has no directory */
+}
+
+void kept_list(struct volumes *vs, const char *name, const char *from)
+{
+    if (kept_is_listed(vs, name) || !was_written(vs, name))
+        return;
+    struct err e = {0};
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    if (v != NULL && json_object_set_new(v->labels, KEPT_FROM_LABEL, json_string(from)) == 0 &&
+        save(vs, v, &e) < 0)
+        log_warn("volume %s: its labels were not saved: %s", name, e.msg);
+}
+
+char **kept_offer(struct volumes *vs, const char *name, const struct kept_owner *owner)
+{
+    bool is_written = owner->has_run && was_written(vs, name);
+    struct err e = {0};
+    LOCKED(vs);
+    struct volume *v = volume_set_find(vs, name);
+    if (v == NULL || (!is_written && !owner->keeps_unwritten)) {
+        char **only_this = xcalloc(2, sizeof(*only_this));
+        only_this[0] = v != NULL ? xstrdup(name) : NULL;
+        return only_this;
+    }
+    json_object_set_new(v->labels, KEPT_SERVICE_LABEL, json_string(owner->service_id));
+    json_object_set_new(v->labels, KEPT_FROM_LABEL, json_string(owner->from));
+    if (!is_written)
+        json_object_set_new(v->labels, UNWRITTEN_LABEL, json_string(""));
+    if (save(vs, v, &e) < 0)
+        log_warn("volume %s: its labels were not saved: %s", name, e.msg);
+    log_info("volume %s: anonymous volume of %s -> kept", name, owner->from);
+    return list_replaced(vs, v);
+}
+
+bool kept_is_listed(struct volumes *vs, const char *name)
+{
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    return v != NULL && json_object_get(v->labels, KEPT_FROM_LABEL) != NULL;
+}
+
+int kept_make_named(struct volumes *vs, const char *name, struct err *e)
+{
+    static const char *const labels[] = {VOLUME_ANONYMOUS_LABEL, KEPT_SERVICE_LABEL,
+                                         KEPT_FROM_LABEL, UNWRITTEN_LABEL};
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    bool has_changed = false;
+    for (size_t i = 0; v != NULL && i < ARRAY_SIZE(labels); i++)
+        has_changed |= json_object_del(v->labels, labels[i]) == 0;
+    return has_changed ? save(vs, v, e) : 0;
+}
+
+static int64_t nanoseconds(struct timespec t)
+{
+    return t.tv_sec * SECOND_NS + t.tv_nsec;
+}
+
+/* No program can set a change time. One before the period means that the clock was set back. A
+ * file system that stores whole seconds cannot tell the image's files from the first writes. */
+static bool is_from_image(const struct stat *st, struct fill_period fill)
+{
+    int64_t changed_ns = nanoseconds(st->st_ctim);
+    return st->st_ctim.tv_nsec != 0 && changed_ns >= fill.begin_ns && changed_ns <= fill.end_ns;
+}
+
+/* Reads no content, and stops at the first change. What cannot be read counts as changed. */
+static bool has_changes(char *dir, struct fill_period fill)
+{
+    FTS *tree = fts_open((char *const[]){dir, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+    if (tree == NULL)
+        return true;
+    const FTSENT *f;
+    do {
+        errno = 0;
+        f = fts_read(tree);
+    } while (f != NULL && f->fts_errno == 0 && is_from_image(f->fts_statp, fill));
+    bool is_changed = f != NULL || errno != 0;
+    fts_close(tree);
+    return is_changed;
+}
+
+/* A plugin's volume cannot be read without mounting it, so it counts as written. Removing a local
+ * volume with mount options deletes no data, so there is nothing to keep. */
+static bool was_written(struct volumes *vs, const char *name)
+{
+    struct fill_period fill = {.end_ns = INT64_MIN};
+    {
+        LOCKED(vs);
+        const struct volume *v = volume_set_find(vs, name);
+        if (v != NULL && v->driver != NULL)
+            return true;
+        if (v == NULL || v->options != NULL || !volume_set_has_files(vs, v))
+            return false;
+        fill.begin_ns = v->created_ns - SECOND_NS; /* the kernel's file times lag its clock */
+    }
+    CLEANUP(freep) char *filled = xasprintf("%s/" FILLED_FILE, name);
+    CLEANUP(freep) char *data = volumes_path(vs, name);
+    struct stat st;
+    if (fstatat(vs->dirfd, filled, &st, AT_SYMLINK_NOFOLLOW) == 0)
+        fill.end_ns = nanoseconds(st.st_mtim);
+    return has_changes(data, fill);
+}
+
+static int save(const struct volumes *vs, const struct volume *v, struct err *e)
+{
+    volume_set_changed(vs, v);
+    return v->driver != NULL ? plugin_record_save(vs, v, e) : volume_set_save_in(vs, v, v->name, e);
+}
+
+static bool has_same_label(const struct volume *a, const struct volume *b, const char *label)
+{
+    return json_equal(json_object_get(a->labels, label), json_object_get(b->labels, label));
+}
+
+static bool is_of_same_mount(const struct volume *v, const struct volume *kept)
+{
+    return has_same_label(v, kept, VOLUME_ANONYMOUS_LABEL) &&
+           has_same_label(v, kept, KEPT_SERVICE_LABEL) && has_same_label(v, kept, KEPT_FROM_LABEL);
+}
+
+/* Containers are removed in any order, so the volume that was offered last may be the older one. */
+static bool replaces(const struct volume *v, const struct volume *other)
+{
+    bool is_written = json_object_get(v->labels, UNWRITTEN_LABEL) == NULL;
+    bool is_other_written = json_object_get(other->labels, UNWRITTEN_LABEL) == NULL;
+    return is_written != is_other_written ? is_written : v->created_ns > other->created_ns;
+}
+
+static char **list_replaced(const struct volumes *vs, const struct volume *kept)
+{
+    const struct volume *best = kept, *v;
+    for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
+        if (is_of_same_mount(v, kept) && replaces(v, best))
+            best = v;
+    char **names = xcalloc(vs->by_name.len + 1, sizeof(*names));
+    for (size_t it = 0, n = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
+        if (is_of_same_mount(v, kept) && v != best)
+            names[n++] = xstrdup(v->name);
+    return names;
+}

@@ -1,0 +1,140 @@
+/* volume_archive.c - see volume_move.h: the directories that a backup reads and a restore fills. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "agent/swarmd/volume/volume_marks.h"
+#include "common/fs.h"
+#include "common/log.h"
+
+#define RESTORING_DIR ".restoring"
+
+/* A backup holds the volume as a container does. */
+static char *holder_of(struct id ticket)
+{
+    return xasprintf(VOLUME_BACKUP_HOLDER "%s", id_text(ticket).s);
+}
+
+static bool needs_mount(struct volumes *vs, const char *name)
+{
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    return v != NULL && (v->driver != NULL || v->options != NULL);
+}
+
+int volume_backup_begin(struct volumes *vs, const char *name, struct id ticket,
+                        const atomic_bool *cancel, char **ret_path, struct err *e)
+{
+    CLEANUP(freep) char *holder = holder_of(ticket);
+    const struct volume_spec spec = {.name = name, .cancel = cancel};
+    int rv = volume_hold(vs, name, holder, e);
+    if (rv < 0)
+        return rv;
+    if (!needs_mount(vs, name)) {
+        *ret_path = volumes_path(vs, name);
+        return 0;
+    }
+    rv = volume_attach(vs, &spec, holder, ret_path, e);
+    if (rv < 0)
+        volume_backup_end(vs, name, ticket, cancel);
+    return rv < 0 ? rv : 0;
+}
+
+void volume_backup_end(struct volumes *vs, const char *name, struct id ticket,
+                       const atomic_bool *cancel)
+{
+    CLEANUP(freep) char *holder = holder_of(ticket);
+    struct err e = {0};
+    if (volume_release(vs, name, holder, cancel, &e) < 0)
+        log_warn("volume %s: after its backup: %s", name, e.msg);
+}
+
+static char *staging_dir(const struct volume_restore *r)
+{
+    return xasprintf(RESTORING_DIR "/%s", id_text(r->ticket).s);
+}
+
+static int check_replaceable(const struct volumes *vs, const struct volume *v,
+                             const struct volume_restore *r, struct err *e)
+{
+    if (v == NULL)
+        return 0;
+    if (v->driver != NULL || v->options != NULL)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "volume %s has a driver or mount options, so its files cannot be replaced in "
+            "one step: restore under another name, or unpack the archive with tar in a "
+            "container",
+            v->name);
+    if (v->mark.state == MARK_FROZEN)
+        return err_set(e, ERR_EXISTS, "volume %s is being moved to node %s: restore it there",
+                       v->name, v->mark.peer_name);
+    if (volume_is_being_backed_up(v)) /* tar would skip the deleted files, and succeed */
+        return err_set(e, ERR_EXISTS,
+                       "volume %s is being backed up: restore it when that has ended", v->name);
+    if (!r->replaces && volume_set_has_files(vs, v))
+        return err_set(e, ERR_EXISTS,
+                       "volume %s has files: use --force to replace them, or restore under another "
+                       "name",
+                       v->name);
+    return 0;
+}
+
+int volume_restore_begin(struct volumes *vs, const struct volume_restore *r, char **ret_path,
+                         struct err *e)
+{
+    if (volume_check_name(r->name, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *dir = staging_dir(r);
+    CLEANUP(freep) char *path = xasprintf("%s/%s/_data", vs->dir, dir);
+    LOCKED(vs);
+    if (check_replaceable(vs, volume_set_find_on_disk(vs, r->name), r, e) < 0 ||
+        fs_mkdirs(path, 0700, e) < 0)
+        return e->code;
+    if (chmod(path, 0755) < 0) /* as a new volume, for an archive without an entry for "." */
+        return err_errno(e, errno, "chmod %s", path);
+    *ret_path = STEAL(path);
+    return 0;
+}
+
+static int commit_as_new(struct volumes *vs, const struct volume_restore *r, struct err *e)
+{
+    CLEANUP(freep) char *dir = staging_dir(r);
+    struct volume *v = volume_new(r->name, r->now_ns, NULL, NULL);
+    int rv = volume_set_save_in(vs, v, dir, e);
+    volume_free(v);
+    if (rv < 0)
+        return rv;
+    if (renameat2(vs->dirfd, dir, vs->dirfd, r->name, RENAME_NOREPLACE) < 0)
+        return err_errno(e, errno, "rename %s to %s in %s", dir, r->name, vs->dir);
+    (void)volume_set_find_on_disk(vs, r->name); /* takes it in */
+    return fs_sync_dir(vs->dirfd, e);
+}
+
+int volume_restore_commit(struct volumes *vs, const struct volume_restore *r, struct err *e)
+{
+    LOCKED(vs);
+    struct volume *v = volume_set_find_on_disk(vs, r->name);
+    if (v == NULL)
+        return commit_as_new(vs, r, e);
+    if (check_replaceable(vs, v, r, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *dir = staging_dir(r);
+    CLEANUP(freep) char *unpacked = xasprintf("%s/_data", dir);
+    CLEANUP(freep) char *data = volumes_path(vs, v->name);
+    if (renameat2(vs->dirfd, unpacked, AT_FDCWD, data, RENAME_EXCHANGE) < 0)
+        return err_errno(e, errno, "replace %s", data);
+    return volume_set_mark(vs, v, (struct move_mark){0}, e); /* syncs the exchange, too */
+}
+
+void volume_restore_end(struct volumes *vs, const struct volume_restore *r)
+{
+    CLEANUP(freep) char *dir = staging_dir(r);
+    volume_set_delete(vs, dir);
+}
+
+void volumes_discard_restores(struct volumes *vs)
+{
+    free(volume_set_discard(vs, RESTORING_DIR, NULL)); /* or the next start tries again */
+}

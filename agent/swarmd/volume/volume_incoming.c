@@ -1,0 +1,189 @@
+/* volume_incoming.c - see volume_move.h: the target of a move. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "agent/swarmd/volume/mount/volume_mount.h"
+#include "agent/swarmd/volume/volume_marks.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/log.h"
+
+static char *relative_dir(const char *name)
+{
+    return xasprintf(VOLUME_INCOMING_DIR "/%s", name);
+}
+
+char *volume_incoming_dir(const struct volumes *vs, const char *name)
+{
+    return xasprintf("%s/" VOLUME_INCOMING_DIR "/%s", vs->dir, name);
+}
+
+enum volume_arrival volume_incoming_state(struct volumes *vs, const VolumeOrder *order)
+{
+    CLEANUP(freep) char *dir = relative_dir(order->volume);
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, order->volume);
+    if (v != NULL && volume_mark_is(&v->mark, order, MARK_ARRIVED))
+        return ARRIVAL_COMMITTED;
+    struct move_mark mark = move_mark_read(vs->dirfd, dir);
+    return volume_mark_is(&mark, order, MARK_ARRIVED) ? ARRIVAL_COMPLETE : ARRIVAL_PARTIAL;
+}
+
+/* May the incoming volume take the name from `v`, which may be NULL? */
+static int check_name_is_free(const struct volumes *vs, const struct volume *v,
+                              const VolumeOrder *order, bool is_in_use, struct err *e)
+{
+    if (v == NULL)
+        return 0;
+    CLEANUP(freep) char *data = volumes_path(vs, v->name);
+    const char *why = NULL;
+    if (is_in_use)
+        why = "a container uses it";
+    else if (v->driver != NULL || v->options != NULL || volume_mount_is_there(data))
+        why = "it is a mount";
+    else if (v->mark.state == MARK_FROZEN)
+        why = "it is being moved";
+    else if (v->mark.state != MARK_SUPERSEDED && !order->sets_aside && volume_set_has_files(vs, v))
+        why = "it has files";
+    if (why == NULL)
+        return 0;
+    return err_set(e, ERR_EXISTS,
+                   "the target has another volume named %s, and %s: remove that volume, or choose "
+                   "another node",
+                   v->name, why);
+}
+
+/* The description comes from another node. */
+static struct volume *volume_of_description(const char *name, const char *description,
+                                            struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *o = json_parse(description, strlen(description), e);
+    json_t *labels = NULL, *value;
+    int64_t created_ns = 0;
+    const char *key;
+    if (o == NULL || json_get_int64(o, "created_ns", &created_ns, e) < 0 ||
+        json_get_object(o, "labels", &labels, e) < 0)
+        return NULL;
+    json_object_foreach(labels, key, value) {
+        if (!json_is_string(value)) {
+            (void)err_set(e, ERR_INVALID, "label %s is not a string", key);
+            return NULL;
+        }
+    }
+    return volume_new(name, created_ns, labels, NULL);
+}
+
+static int sync_both_dirs(const struct volumes *vs, struct err *e)
+{
+    CLEANUP(closep)
+    int fd = openat(vs->dirfd, VOLUME_INCOMING_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "open " VOLUME_INCOMING_DIR);
+    int rv = fs_sync_dir(fd, e);
+    return rv < 0 ? rv : fs_sync_dir(vs->dirfd, e);
+}
+
+static int make_dir(const struct volumes *vs, const char *path, mode_t mode, struct err *e)
+{
+    return mkdirat(vs->dirfd, path, mode) < 0 && errno != EEXIST
+               ? err_errno(e, errno, "make %s/%s", vs->dir, path)
+               : 0;
+}
+
+static int prepare(struct volumes *vs, const VolumeOrder *order, const struct volume *wanted,
+                   bool is_in_use, struct err *e)
+{
+    CLEANUP(freep) char *dir = relative_dir(wanted->name);
+    CLEANUP(freep) char *data = xasprintf("%s/_data", dir);
+    LOCKED(vs);
+    const struct volume *v = volume_set_find_on_disk(vs, wanted->name);
+    if (check_name_is_free(vs, v, order, is_in_use, e) < 0 ||
+        make_dir(vs, VOLUME_INCOMING_DIR, 0700, e) < 0)
+        return e->code;
+    volume_set_changed(vs, wanted);
+    if (make_dir(vs, dir, 0700, e) < 0 || make_dir(vs, data, 0755, e) < 0 ||
+        volume_set_save_in(vs, wanted, dir, e) < 0)
+        return e->code;
+    return sync_both_dirs(vs, e);
+}
+
+int volume_incoming_prepare(struct volumes *vs, const VolumeOrder *order, const char *description,
+                            bool is_in_use, struct err *e)
+{
+    struct volume *wanted = volume_of_description(order->volume, description, e);
+    if (wanted == NULL)
+        return err_wrap(e, "the source's description of volume %s", order->volume);
+    int rv = prepare(vs, order, wanted, is_in_use, e);
+    volume_free(wanted);
+    return rv;
+}
+
+int volume_incoming_complete(struct volumes *vs, const VolumeOrder *order, struct err *e)
+{
+    CLEANUP(freep) char *dir = relative_dir(order->volume);
+    const struct move_mark mark = volume_mark_of_order(order, MARK_ARRIVED);
+    return move_mark_write(vs->dirfd, dir, &mark, e);
+}
+
+static int free_name(struct volumes *vs, struct volume *v, struct err *e)
+{
+    CLEANUP(freep) char *aside = NULL;
+    if (v->users.len > 0 || volume_set_has_files(vs, v))
+        return volume_set_aside(
+            vs, v, v->mark.state == MARK_SUPERSEDED ? v->mark : (struct move_mark){0}, e);
+    int rv = volume_set_take_out(vs, v, &aside, e);
+    if (rv == 0)
+        volume_set_delete(vs, aside); /* two entries */
+    return rv;
+}
+
+int volume_incoming_commit(struct volumes *vs, const VolumeOrder *order, bool is_in_use,
+                           struct err *e)
+{
+    CLEANUP(freep) char *dir = relative_dir(order->volume);
+    LOCKED(vs);
+    struct volume *v = volume_set_find_on_disk(vs, order->volume);
+    if (v != NULL && volume_mark_is(&v->mark, order, MARK_ARRIVED))
+        return sync_both_dirs(vs, e);
+    struct move_mark mark = move_mark_read(vs->dirfd, dir);
+    if (!volume_mark_is(&mark, order, MARK_ARRIVED))
+        return err_set(e, ERR_UNAVAILABLE, "volume %s has not arrived completely", order->volume);
+    if (check_name_is_free(vs, v, order, is_in_use, e) < 0 ||
+        (v != NULL && free_name(vs, v, e) < 0))
+        return e->code;
+    if (renameat2(vs->dirfd, dir, vs->dirfd, order->volume, RENAME_NOREPLACE) < 0)
+        return err_errno(e, errno, "rename %s to %s in %s", dir, order->volume, vs->dir);
+    (void)volume_set_find_on_disk(vs, order->volume); /* takes it in */
+    return sync_both_dirs(vs, e);
+}
+
+bool volumes_discard_incoming(struct volumes *vs, char *const *keep)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" VOLUME_INCOMING_DIR, vs->dir);
+    DIR *list = opendir(path);
+    bool has_discarded = false;
+    for (const struct dirent *d; list != NULL && (d = readdir(list)) != NULL;) {
+        bool is_kept = d->d_name[0] == '.';
+        for (char *const *name = keep; !is_kept && *name != NULL; name++)
+            is_kept = strcmp(*name, d->d_name) == 0;
+        if (is_kept)
+            continue;
+        CLEANUP(freep) char *dir = relative_dir(d->d_name);
+        struct err e = {0};
+        LOCKED(vs);
+        CLEANUP(freep) char *aside = volume_set_discard(vs, dir, &e);
+        if (aside == NULL) {
+            log_warn("volume %s: the incomplete copy stays: %s", d->d_name, e.msg);
+            continue;
+        }
+        log_info("volume %s: its move was aborted -> the incomplete copy is deleted", d->d_name);
+        volume_set_changed(vs, NULL);
+        has_discarded = true;
+    }
+    if (list != NULL)
+        closedir(list);
+    return has_discarded;
+}

@@ -1,0 +1,90 @@
+/* volume_links.c - connects agent/swarmd/transfer with the session, the containers, the peers and
+ * the API.
+ */
+#include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/node/identity/identity.h"
+#include "agent/swarmd/options/options.h"
+#include "agent/swarmd/peers/peers.h"
+#include "agent/swarmd/transfer/transfers.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+struct user_visit {
+    volume_user_cb each;
+    void *arg;
+};
+
+static bool is_named_volume(const Mount *m)
+{
+    return m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0';
+}
+
+static void visit_container(void *arg, const struct container_view *v)
+{
+    const struct user_visit *visit = arg;
+    if (v->state == CONTAINER_EXITED && !v->restarting)
+        return;
+    for (size_t i = 0; i < v->n_mounts; i++)
+        if (is_named_volume(v->mounts[i]))
+            visit->each(visit->arg, v->mounts[i]->source, v->name);
+}
+
+static void each_user(void *arg, volume_user_cb each, void *each_arg)
+{
+    struct agent *g = arg;
+    containers_each(g->runner, visit_container, &(struct user_visit){each, each_arg});
+}
+
+static void on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q)
+{
+    const struct agent *g = arg;
+    peers_on_request(g->peers, c, from, q);
+}
+
+void agent_open_transfers(struct agent *g)
+{
+    static const struct transfers_ops ops = {.each_user = each_user,
+                                             .note = agent_note,
+                                             .call = agent_call_for_container,
+                                             .on_image_request = on_image_request};
+    /* This very program, also after an upgrade has replaced its file. */
+    g->transfers = transfers_new(&(struct transfers_options){.loop = g->loop,
+                                                             .volumes = g->volumes,
+                                                             .program = "/proc/self/exe",
+                                                             .port = g->options->volume_port,
+                                                             .ops = &ops,
+                                                             .arg = g});
+    g->description.volume_port = g->options->volume_port;
+}
+
+void agent_transfers_on_identity(struct agent *g, const struct identity *id)
+{
+    struct err e = {0};
+    if (g->transfers != NULL &&
+        transfers_set_certificate(g->transfers, id->node_id, id->certificate_pem, id->key_pem,
+                                  id->root_pem, &e) < 0)
+        log_error("volumes: cannot be copied to or from other nodes: %s", e.msg);
+}
+
+void agent_transfers_on_container(struct agent *g, const struct container_view *v,
+                                  const char *action)
+{
+    bool has_volume = false;
+    for (size_t i = 0; i < v->n_mounts; i++)
+        has_volume = has_volume || is_named_volume(v->mounts[i]);
+    if (has_volume && strncmp(action, "exec_", strlen("exec_")) != 0 && g->transfers != NULL)
+        transfers_on_users(g->transfers);
+}
+
+void agent_on_volume_note(void *arg, const ProtobufCMessage *m)
+{
+    struct agent *g = arg;
+    if (g->transfers != NULL)
+        transfers_on_note(g->transfers, m);
+}
+
+struct transfers *agent_transfers(void *arg)
+{
+    struct agent *g = arg;
+    return g->transfers;
+}

@@ -1,0 +1,106 @@
+/* process_test.c - tests agent/swarmd/node/supervisor/process.c with real processes: what a program
+ * runs is seen from outside, also after its file was replaced. */
+#include "agent/swarmd/node/supervisor/process.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "common/fs.h"
+#include "tests/unit/common/net/net_fixture.h"
+
+static char dir[] = "/tmp/process-test-XXXXXX";
+static char *program, *other;
+static struct process *process;
+static bool ended;
+
+static void on_exit_of(void *arg, const char *how)
+{
+    (void)arg, (void)how;
+    ended = true;
+}
+
+static void on_closed(void *arg)
+{
+    *(bool *)arg = true;
+}
+
+static void copy_of_sleep(const char *path)
+{
+    struct buf bytes = {0};
+    struct err e = {0};
+    ck_assert_int_eq(fs_read_file(AT_FDCWD, "/bin/sleep", 16 << 20, &bytes, &e), 0);
+    FILE *f = fopen(path, "w");
+    ck_assert_ptr_nonnull(f);
+    ck_assert_uint_eq(fwrite(bytes.data, 1, bytes.len, f), bytes.len);
+    ck_assert_int_eq(fclose(f), 0);
+    ck_assert_int_eq(chmod(path, 0755), 0);
+    buf_done(&bytes);
+}
+
+/* A process of ours that sleeps; `closed` is set once it is let go of. */
+static void given_a_process(bool *closed)
+{
+    struct err e = {0};
+    net_start();
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    program = xasprintf("%s/program", dir);
+    other = xasprintf("%s/other", dir);
+    copy_of_sleep(program);
+    const char *const args[] = {program, "60", NULL};
+    const struct process_spec spec = {.args = args, .control_fd = STDIN_FILENO};
+    ck_assert_msg(process_spawn(&process, loop, &spec, on_exit_of, closed, &e) == 0, "%s", e.msg);
+}
+
+static void end_it(bool *closed)
+{
+    process_kill(process);
+    run_until(ended);
+    process_close(process, on_closed);
+    run_until(*closed);
+    unlink(program);
+    unlink(other);
+    rmdir(dir);
+    free(program);
+    free(other);
+    net_stop();
+}
+
+START_TEST(a_process_runs_the_file_that_it_was_started_from)
+{
+    bool closed = false, same = false;
+    struct err e = {0};
+    given_a_process(&closed);
+    ck_assert_msg(process_runs(process, program, &same, &e) == 0, "%s", e.msg);
+    ck_assert(same);
+    end_it(&closed);
+}
+END_TEST
+
+START_TEST(a_new_file_in_its_place_is_another_program_though_it_has_the_same_bytes)
+{
+    bool closed = false, same = true;
+    struct err e = {0};
+    given_a_process(&closed);
+    copy_of_sleep(other);
+    ck_assert_int_eq(rename(other, program), 0);
+    ck_assert_msg(process_runs(process, program, &same, &e) == 0, "%s", e.msg);
+    ck_assert(!same);
+    end_it(&closed);
+}
+END_TEST
+
+START_TEST(what_cannot_be_seen_is_an_error_and_no_difference)
+{
+    bool closed = false, same = true;
+    struct err e = {0};
+    given_a_process(&closed);
+    ck_assert_int_lt(process_runs(process, other, &same, &e), 0); /* is not there */
+    ck_assert(same);
+    ck_assert_ptr_nonnull(strstr(e.msg, other));
+    end_it(&closed);
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/node/supervisor/process", a_process_runs_the_file_that_it_was_started_from,
+          a_new_file_in_its_place_is_another_program_though_it_has_the_same_bytes,
+          what_cannot_be_seen_is_an_error_and_no_difference)

@@ -1,0 +1,174 @@
+/* start_test.c - many containers, one after the other and side by side: nothing is left behind.
+ *
+ * It also says how long a start takes, from the spec to the exit of busybox `true`, as a median; to
+ * be set beside other runtimes' in the same minute. SWARM_STARTS=N and SWARM_PAUSE_MS=N change how
+ * many and how far apart. */
+#include <sys/wait.h>
+
+#include "tests/unit/agent/swarmd/runtime/rig.h"
+
+static struct rig r;
+
+static double now_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
+}
+
+static int by_value(const void *a, const void *b)
+{
+    double x = *(const double *)a, y = *(const double *)b;
+    return x < y ? -1 : x > y;
+}
+
+static int number(const char *name, int otherwise)
+{
+    const char *s = getenv(name);
+    return s != NULL ? (int)strtol(s, NULL, 10) : otherwise;
+}
+
+static size_t open_descriptors(void)
+{
+    DIR *dir = opendir("/proc/self/fd");
+    size_t n = 0;
+    while (readdir(dir) != NULL)
+        n++;
+    closedir(dir);
+    return n;
+}
+
+/* The trash is emptied beside all this, with descriptors of its own: they go when it is empty. */
+static bool comes_down_to(size_t limit)
+{
+    for (int ms = 0; open_descriptors() > limit; ms += 10) {
+        if (ms >= 10000)
+            return false;
+        uv_run(&r.uv, UV_RUN_NOWAIT);
+        usleep(10000);
+    }
+    return true;
+}
+
+START_TEST(starts_back_to_back_leave_nothing_open)
+{
+    rig_up(&r);
+    const char *const args[] = {"/bin/true", NULL};
+    int n = number("SWARM_STARTS", 60), pause_ms = number("SWARM_PAUSE_MS", 0);
+    CLEANUP(freep) double *run = xcalloc((size_t)n, sizeof(*run));
+    CLEANUP(freep) double *all = xcalloc((size_t)n, sizeof(*all));
+    size_t before = 0;
+    for (int i = 0; i < n; i++) {
+        struct container_spec spec = rig_spec(&r, args);
+        double t0 = now_ms();
+        ok(rig_create(&r, &spec));
+        ok(RIG_DO(&r, runtime_start, spec.id));
+        rig_wait(&r, spec.id);
+        double t1 = now_ms();
+        ck_assert_int_eq(rig_info(&r, spec.id).exit_code, 0);
+        ok(RIG_DO(&r, runtime_remove, spec.id));
+        run[i] = t1 - t0;
+        all[i] = now_ms() - t0;
+        if (i == 20)
+            before = open_descriptors();
+        if (pause_ms > 0)
+            usleep((useconds_t)pause_ms * 1000);
+    }
+    ck_assert(comes_down_to(before + 5));
+    qsort(run, (size_t)n, sizeof(*run), by_value);
+    qsort(all, (size_t)n, sizeof(*all), by_value);
+    printf("start to exit: median %.2f ms (p95 %.2f), with removal %.2f ms, %d times\n", run[n / 2],
+           run[n * 95 / 100], all[n / 2], n);
+    rig_down(&r);
+}
+END_TEST
+
+START_TEST(many_run_side_by_side)
+{
+    rig_up(&r);
+    enum { COUNT = 40 };
+    const char *const args[] = {"sleep", "1000", NULL};
+    struct container_spec specs[COUNT];
+    struct answer created[COUNT] = {0}, started[COUNT] = {0}, removed[COUNT] = {0};
+    for (int i = 0; i < COUNT; i++) {
+        specs[i] = rig_spec(&r, args);
+        runtime_create(r.rt, &specs[i], rig_on_answer, &created[i]);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        rig_run_until(&r, &created[i].done);
+        ok(created[i]);
+        runtime_start(r.rt, specs[i].id, rig_on_answer, &started[i]);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        rig_run_until(&r, &started[i].done);
+        ok(started[i]);
+    }
+    for (int i = 0; i < COUNT; i++)
+        for (int k = 0; k < i; k++)
+            ck_assert_uint_ne(rig_info(&r, specs[i].id).id_base, rig_info(&r, specs[k].id).id_base);
+    for (int i = 0; i < COUNT; i++)
+        runtime_remove(r.rt, specs[i].id, rig_on_answer, &removed[i]);
+    for (int i = 0; i < COUNT; i++) {
+        rig_run_until(&r, &removed[i].done);
+        ok(removed[i]);
+    }
+    rig_down(&r);
+}
+END_TEST
+
+static void expect_no_child(void)
+{
+    ck_assert_int_eq(waitpid(-1, NULL, WNOHANG | __WALL), -1);
+    ck_assert_int_eq(errno, ECHILD);
+}
+
+/* The shim is already running when the mounts or the control groups fail. */
+START_TEST(a_create_that_fails_leaves_no_process_and_nothing_open)
+{
+    rig_up(&r);
+    const char *const args[] = {"/bin/true", NULL}, *const missing[] = {"/nonexistent", NULL};
+    size_t before = open_descriptors();
+    struct container_spec spec = rig_spec(&r, args);
+    spec.layers = missing;
+    ck_assert_int_eq(rig_create(&r, &spec).rv, ERR_NOT_FOUND);
+    expect_no_child();
+
+    spec = rig_spec(&r, args);
+    spec.limits.cpuset_cpus = "8000";
+    ck_assert_ptr_nonnull(strstr(rig_create(&r, &spec).e.msg, "CPUs 8000 are not available"));
+    expect_no_child();
+    ck_assert(comes_down_to(before));
+    rig_down(&r);
+}
+END_TEST
+
+START_TEST(a_shim_that_cannot_be_executed_fails_the_create)
+{
+    rig_up(&r);
+    rig_close(&r);
+    r.options.shim_path = "/etc/passwd";
+    rig_open(&r);
+    const char *const args[] = {"/bin/true", NULL};
+    struct container_spec spec = rig_spec(&r, args);
+    ck_assert_str_eq(rig_create(&r, &spec).e.msg, "start swarm-shim: Exec format error");
+    expect_no_child();
+    rig_down(&r);
+}
+END_TEST
+
+START_TEST(a_container_inherits_no_blocked_or_ignored_signal)
+{
+    rig_up(&r);
+    signal(SIGPIPE, SIG_IGN);
+    const char *const args[] = {"/bin/busybox", "grep", "^Sig[BI]", "/proc/self/status", NULL};
+    struct container_spec spec = rig_spec(&r, args);
+    ck_assert_str_eq(rig_run(&r, &spec).out,
+                     "SigBlk:\t0000000000000000\nSigIgn:\t0000000000000000\n");
+    rig_down(&r);
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/runtime/start", starts_back_to_back_leave_nothing_open,
+          many_run_side_by_side, a_create_that_fails_leaves_no_process_and_nothing_open,
+          a_shim_that_cannot_be_executed_fails_the_create,
+          a_container_inherits_no_blocked_or_ignored_signal)
