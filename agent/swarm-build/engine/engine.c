@@ -91,7 +91,7 @@ void engine_note(struct engine *en, BuildMethod method, BuildNote note)
     CLEANUP(buf_done) struct buf packed = {0};
     note.base.descriptor = &build_note__descriptor;
     message_pack(&note.base, &packed);
-    if (rpc_note(en->channel, method, packed.data, packed.len) < 0)
+    if (rpc_note(en->channel, (uint16_t)method, packed.data, packed.len) < 0)
         rpc_close(en->channel, false); /* swarmd would keep a container for ever */
 }
 

@@ -157,7 +157,8 @@ void operation_call(struct operation *op, BuildMethod method, const ProtobufCMes
         return;
     }
     op->reply_type = reply_type;
-    op->call = rpc_call(op->engine->channel, method, packed.data, packed.len, 0, on_reply, op);
+    op->call =
+        rpc_call(op->engine->channel, (uint16_t)method, packed.data, packed.len, 0, on_reply, op);
 }
 
 static void on_progress(struct operation *op, const char *text)

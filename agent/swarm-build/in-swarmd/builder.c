@@ -120,7 +120,7 @@ void builder_call_note(struct builder_call *c, BuildMethod method, const char *l
     CLEANUP(buf_done) struct buf packed = {0};
     message_pack(&note.base, &packed);
     if (c->process->channel != NULL) /* a note that does not fit the queue is only progress */
-        (void)rpc_note(c->process->channel, method, packed.data, packed.len);
+        (void)rpc_note(c->process->channel, (uint16_t)method, packed.data, packed.len);
 }
 
 void builder_call_answer(struct builder_call *c, const ProtobufCMessage *answer)
@@ -387,7 +387,7 @@ static void ask_for_records(struct builder *b, BuildMethod method, const BuildCa
         CLEANUP(buf_done) struct buf packed = {0};
         message_pack(&rule->base, &packed);
         b->current->n_sent++;
-        rpc_call(b->current->channel, method, packed.data, packed.len, 0, on_records,
+        rpc_call(b->current->channel, (uint16_t)method, packed.data, packed.len, 0, on_records,
                  xmemdup(&(struct records_request){cb, arg}, sizeof(struct records_request)));
     }
 }
