@@ -27,6 +27,29 @@ static const ProtobufCFieldDescriptor *note(const ProtobufCMessageDescriptor *d,
     return field;
 }
 
+/* Whether the code of spec_fields.c can read the row `f` into `field`, without a READ function. */
+static bool is_readable(const struct spec_field *f, const ProtobufCFieldDescriptor *field)
+{
+    bool is_single = field->label != PROTOBUF_C_LABEL_REPEATED;
+    switch (field->type) {
+    case PROTOBUF_C_TYPE_MESSAGE:
+    case PROTOBUF_C_TYPE_STRING:
+        return true;
+    case PROTOBUF_C_TYPE_ENUM:
+        return is_single &&
+               (f->refusal != NULL || field->descriptor == &container_spec__tristate__descriptor);
+    case PROTOBUF_C_TYPE_BOOL:
+    case PROTOBUF_C_TYPE_DOUBLE:
+    case PROTOBUF_C_TYPE_INT32:
+    case PROTOBUF_C_TYPE_INT64:
+    case PROTOBUF_C_TYPE_UINT32:
+    case PROTOBUF_C_TYPE_UINT64:
+        return is_single;
+    default:
+        return false;
+    }
+}
+
 static void note_table(const struct spec_field *f, const ProtobufCMessageDescriptor *d,
                        bool is_in_task)
 {
@@ -36,6 +59,9 @@ static void note_table(const struct spec_field *f, const ProtobufCMessageDescrip
             (void)note(d, f->has);
         ck_assert_msg(f->risk_text == NULL || (is_in_task && field != NULL),
                       "admission cannot see the risk \"%s\"", f->risk_text);
+        ck_assert_msg(f->key == NULL || field == NULL || f->read != NULL || f->inner != NULL ||
+                          is_readable(f, field),
+                      "%s needs READ and WRITE for its member's type, or CHOICE", f->key);
         if (f->inner != NULL && field != NULL && field->type == PROTOBUF_C_TYPE_MESSAGE)
             note_table(f->inner, field->descriptor,
                        is_in_task || field->descriptor == &task_spec__descriptor);
