@@ -14,7 +14,7 @@ BUILD = ROOT / "build"
 # Instrumented programs write here. Each test gets a folder of its own mounted on it, which also reaches
 # the daemons in a lab and the helpers that start with an empty environment.
 COUNTERS = pathlib.Path("/var/tmp/swarm-test-counters")
-PYTEST_FOLDERS = ("tests/api", "tests/e2e", "tests/walk")
+ECOSYSTEM = BUILD / "ecosystem"  # other people's programs, once `tests/run ecosystem` has installed them
 NO_TESTS_COLLECTED = 5  # pytest's exit code for a file whose tests all belong to --long
 
 
@@ -58,13 +58,15 @@ def ctest_tests(build: pathlib.Path) -> list[Test]:
 
 def pytest_test(path: str) -> Test:
     settings = ("-c", "tests/e2e/pytest.ini") if path.startswith(("tests/e2e/", "tests/walk/")) else ()
-    return Test(path, path, ("/usr/bin/python3", "-m", "pytest", "-p", "no:cacheprovider", "-q", *settings, path))
+    return Test(path, path, ("/usr/bin/python3", "-m", "pytest", "-p", "no:cacheprovider", "-q", *settings, path),
+                environment=(f"ECOSYSTEM_BIN={ECOSYSTEM}/bin",))
 
 
 def pytest_files() -> list[Test]:
-    """The levels api, e2e and walk."""
+    """The parts api, e2e and walk, and ecosystem if its programs are installed."""
+    folders = ["tests/api", "tests/e2e", "tests/walk"] + (["tests/ecosystem"] if ECOSYSTEM.exists() else [])
     return [pytest_test(str(path.relative_to(ROOT)))
-            for folder in PYTEST_FOLDERS for path in sorted((ROOT / folder).rglob("test_*.py"))]
+            for folder in folders for path in sorted((ROOT / folder).rglob("test_*.py"))]
 
 
 def run(test: Test, limit_s: float = 1800, binds: Sequence[tuple[pathlib.Path, pathlib.Path]] = ()) -> Result:
@@ -72,7 +74,7 @@ def run(test: Test, limit_s: float = 1800, binds: Sequence[tuple[pathlib.Path, p
     command = ["env", *test.environment, *test.command]
     for source, target in binds:
         target.mkdir(parents=True, exist_ok=True)
-        command = ["sh", "-c", 'mount --bind "$1" "$2" && shift 2 && exec "$@"', "sh", str(source), str(target),
+        command = ["sh", "-c", 'mount --rbind "$1" "$2" && shift 2 && exec "$@"', "sh", str(source), str(target),
                    *command]
     if binds:
         command = ["unshare", "--mount", *command]
