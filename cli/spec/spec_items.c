@@ -154,14 +154,17 @@ int item_read_env_file(const char *path, char ***ret, struct err *e)
     return 0;
 }
 
-/* ---- hosts: "name:ip" here, "ip name" in the API ---- */
+/* ---- hosts: "name:ip" or "name=ip" here, "ip name..." in the API ---- */
 
 static char *host_line(const char *text)
 {
-    const char *colon = strchr(text, ':');
-    if (colon == NULL || colon == text || colon[1] == '\0')
+    size_t name_len = strcspn(text, ":=");
+    if (name_len == 0 || text[name_len] == '\0' || text[name_len + 1] == '\0')
         return NULL;
-    return xasprintf("%s %.*s", colon + 1, (int)(colon - text), text);
+    const char *ip = text + name_len + 1;
+    CLEANUP(freep) char *bare = NULL;
+    (void)item_read_address(ip, &bare, NULL); /* it may be a word, such as host-gateway */
+    return xasprintf("%s %.*s", bare != NULL ? bare : ip, (int)name_len, text);
 }
 
 static int parse_host(const char *text, json_t *items, const struct spec_names *names,
@@ -173,19 +176,31 @@ static int parse_host(const char *text, json_t *items, const struct spec_names *
     return parse_word(line, items, names, e);
 }
 
-static int host_matches(const char *text, const json_t *item, const struct spec_names *names,
-                        struct err *e)
+/* A name without an address is removed whatever its address is. */
+static bool remove_host(const char *text, json_t *item)
 {
-    CLEANUP(freep) char *line = host_line(text);
-    if (line != NULL)
-        return word_matches(line, item, names, e);
-    const char *have = json_string_value(item); /* a name alone removes all its addresses */
-    const char *space = have != NULL ? strchr(have, ' ') : NULL;
-    return space != NULL && strcmp(space + 1, text) == 0;
+    CLEANUP(freep) char *unwanted = host_line(text);
+    CLEANUP(freep) char *words = xstrdup(json_is_string(item) ? json_string_value(item) : "");
+    CLEANUP(buf_done) struct buf kept = {0};
+    bool has_removed = false;
+    char *rest = words;
+    const char *ip = strsep(&rest, " \t");
+    for (const char *name; (name = strsep(&rest, " \t")) != NULL;) {
+        CLEANUP(freep) char *line = xasprintf("%s %s", ip, name);
+        if (unwanted != NULL ? strcmp(line, unwanted) == 0 : strcmp(name, text) == 0)
+            has_removed = true;
+        else if (name[0] != '\0')
+            buf_addf(&kept, " %s", name);
+    }
+    if (has_removed) {
+        CLEANUP(freep) char *line = xasprintf("%s%s", ip, buf_str(&kept));
+        json_string_set(item, line);
+    }
+    return has_removed && kept.len == 0;
 }
 
 const struct item_kind item_host = {
-    .parse = parse_host, .same = same_value, .matches = host_matches};
+    .parse = parse_host, .same = same_value, .remove_from = remove_host};
 
 /* ---- mounts and ports ---- */
 

@@ -19,6 +19,9 @@ struct item_kind {
      */
     int (*matches)(const char *text, const json_t *item, const struct spec_names *names,
                    struct err *e);
+    /* Instead of `matches`, for an item that names several things: removes from it the one that
+     * `text` means. True if that was the last. */
+    bool (*remove_from)(const char *text, json_t *item);
 };
 
 extern const struct item_kind item_pair, item_env, item_word, item_address, item_constraint,

@@ -44,7 +44,9 @@ static int remove_matching(json_t *items, const struct item_kind *kind, const ch
         return 0;
     }
     for (size_t i = json_array_size(items); i > 0; i--) {
-        int match = kind->matches(text, json_array_get(items, i - 1), names, e);
+        json_t *item = json_array_get(items, i - 1);
+        int match = kind->remove_from != NULL ? kind->remove_from(text, item)
+                                              : kind->matches(text, item, names, e);
         if (match < 0)
             return match;
         if (match > 0)

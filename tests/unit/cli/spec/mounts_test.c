@@ -64,5 +64,30 @@ START_TEST(words_are_split_as_a_shell_does)
 }
 END_TEST
 
+START_TEST(bind_recursive_has_dockers_four_values)
+{
+    static const char *const cases[][2] = {
+        {"enabled", "}"},
+        {"disabled", ",\"BindOptions\":{\"NonRecursive\":true}}"},
+        {"writable", ",\"BindOptions\":{\"ReadOnlyNonRecursive\":true}}"},
+        {"readonly", ",\"BindOptions\":{\"ReadOnlyForceRecursive\":true}}"}};
+    struct err e = {0};
+    ck_assert_ptr_null(parsed("type=bind,src=/a,dst=/b,bind-recursive=true", &e));
+    ck_assert_ptr_nonnull(strstr(e.msg, "expected enabled, disabled, writable or readonly"));
+    ck_assert_ptr_null(parsed("type=volume,dst=/b,bind-recursive=enabled", &e));
+    ck_assert_ptr_nonnull(strstr(e.msg, "bind-recursive applies to type=bind"));
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(freep)
+        char *text = xasprintf("type=bind,src=/a,dst=/b,ro,bind-recursive=%s", cases[i][0]);
+        CLEANUP(freep)
+        char *expected =
+            xasprintf("{\"Type\":\"bind\",\"Source\":\"/a\",\"Target\":\"/b\",\"ReadOnly\":true%s",
+                      cases[i][1]);
+        CLEANUP(freep) char *got = parsed(text, NULL);
+        ck_assert_pstr_eq(got, expected);
+    }
+}
+END_TEST
+
 UNIT_MAIN("cli/mounts", a_mount_of_each_type_is_read, mounts_that_cannot_work_are_refused,
-          words_are_split_as_a_shell_does)
+          words_are_split_as_a_shell_does, bind_recursive_has_dockers_four_values)

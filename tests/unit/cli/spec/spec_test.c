@@ -191,9 +191,118 @@ START_TEST(a_health_check_is_either_set_or_off)
 }
 END_TEST
 
+#define CONTAINER "TaskTemplate.ContainerSpec."
+
+/* Updating a service that was created with `before` gives one that was created with `after`. */
+static void then_updated(char **before, char **update, char **after)
+{
+    struct err e = {0};
+    CLEANUP(json_decrefp) json_t *spec = spec_new(), *wanted = spec_new();
+    ck_assert_msg(apply(spec, create_tables, &e, before) == 0, "%s", e.msg);
+    ck_assert_msg(apply(spec, update_tables, &e, update) == 0, "%s", e.msg);
+    ck_assert_msg(apply(wanted, create_tables, &e, after) == 0, "%s", e.msg);
+    CLEANUP(freep) char *expected = json_dumps(wanted, JSON_COMPACT);
+    then_equal(spec, expected);
+}
+
+START_TEST(a_host_is_written_in_any_of_dockers_forms)
+{
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    ck_assert_int_eq(apply(spec, update_tables, NULL,
+                           ARGV("--host-add=a:::1", "--host-add=b=::2", "--host-add=c:[::3]",
+                                "--host-add=d=4.4.4.4", "--host-add=e:host-gateway")),
+                     0);
+    then_equal(spec_get(spec, CONTAINER "Hosts"),
+               "[\"::1 a\",\"::2 b\",\"::3 c\",\"4.4.4.4 d\",\"host-gateway e\"]");
+}
+END_TEST
+
+START_TEST(a_host_is_removed_by_its_name_or_by_name_and_address)
+{
+    char **hosts = ARGV("--host=a:1.1.1.1", "--host=a:::1", "--host=ab:1.1.1.1");
+    then_updated(hosts, ARGV("--host-rm=a"), ARGV("--host=ab:1.1.1.1"));
+    then_updated(hosts, ARGV("--host-rm=a:::1"), ARGV("--host=a:1.1.1.1", "--host=ab:1.1.1.1"));
+    then_updated(hosts, ARGV("--host-rm=a:1.1.1.11", "--host-rm=b", "--host-rm=1.1.1.1"), hosts);
+}
+END_TEST
+
+START_TEST(a_host_is_removed_from_a_line_with_several_names)
+{
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    spec_set(spec, CONTAINER "Hosts", json_pack("[ss]", "1.1.1.1 a b  c", "2.2.2.2\tb a"));
+    ck_assert_int_eq(apply(spec, update_tables, NULL, ARGV("--host-rm=b:2.2.2.2")), 0);
+    then_equal(spec_get(spec, CONTAINER "Hosts"), "[\"1.1.1.1 a b  c\",\"2.2.2.2 a\"]");
+    ck_assert_int_eq(apply(spec, update_tables, NULL, ARGV("--host-rm=a")), 0);
+    then_equal(spec_get(spec, CONTAINER "Hosts"), "[\"1.1.1.1 b c\"]");
+}
+END_TEST
+
+START_TEST(a_removal_that_cannot_be_understood_is_an_error)
+{
+    struct err e = {0};
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    ck_assert_int_eq(
+        apply(spec, create_tables, &e, ARGV("--placement-pref=spread=dc", "--network=a")), 0);
+    ck_assert_int_eq(apply(spec, update_tables, &e, ARGV("--placement-pref-rm=dc")), ERR_INVALID);
+    ck_assert_str_eq(e.msg, "--placement-pref-rm: \"dc\" is not spread=LABEL");
+    ck_assert_int_eq(apply(spec, update_tables, &e, ARGV("--network-rm=none")), ERR_NOT_FOUND);
+    ck_assert_str_eq(e.msg, "--network-rm: network none not found");
+}
+END_TEST
+
+START_TEST(ulimits_resources_and_preferences_are_known_by_their_names)
+{
+    char **ulimits = ARGV("--ulimit=nofile=1:2", "--ulimit=nproc=3");
+    then_updated(ulimits, ARGV("--ulimit-rm=nofile"), ARGV("--ulimit=nproc=3"));
+    then_updated(ulimits, ARGV("--ulimit-add=nofile=5"),
+                 ARGV("--ulimit=nofile=5", "--ulimit=nproc=3"));
+
+    char **resources = ARGV("--generic-resource=gpu=1", "--generic-resource=fpga=2");
+    then_updated(resources, ARGV("--generic-resource-rm=gpu"), ARGV("--generic-resource=fpga=2"));
+    then_updated(resources, ARGV("--generic-resource-add=gpu=3"),
+                 ARGV("--generic-resource=gpu=3", "--generic-resource=fpga=2"));
+
+    then_updated(ARGV("--placement-pref=spread=dc", "--placement-pref=spread=rack"),
+                 ARGV("--placement-pref-rm=spread=dc"), ARGV("--placement-pref=spread=rack"));
+}
+END_TEST
+
+START_TEST(a_network_is_known_by_its_name_or_its_id)
+{
+    char **networks = ARGV("--network=a", "--network=b");
+    then_updated(networks, ARGV("--network-rm=a"), ARGV("--network=b"));
+    then_updated(networks, ARGV("--network-rm=id-of-b"), ARGV("--network=a"));
+    then_updated(networks, ARGV("--network-add=name=a,alias=x"),
+                 ARGV("--network=name=a,alias=x", "--network=b"));
+}
+END_TEST
+
+START_TEST(secrets_and_configs_are_removed_by_source_and_replaced_by_target)
+{
+    char **secrets =
+        ARGV("--secret=src=a,target=x", "--secret=src=a,target=y", "--secret=b", "--config=a");
+    then_updated(secrets, ARGV("--secret-rm=a"), ARGV("--secret=b", "--config=a"));
+    then_updated(secrets, ARGV("--secret-rm=x"), secrets);
+    then_updated(
+        secrets, ARGV("--secret-add=src=c,target=x"),
+        ARGV("--secret=src=c,target=x", "--secret=src=a,target=y", "--secret=b", "--config=a"));
+
+    char **configs = ARGV("--config=src=a,target=/x", "--config=b", "--secret=a");
+    then_updated(configs, ARGV("--config-rm=a"), ARGV("--config=b", "--secret=a"));
+    then_updated(configs, ARGV("--config-add=src=a,target=/y", "--config-rm=a"),
+                 ARGV("--config=b", "--config=src=a,target=/y", "--secret=a"));
+}
+END_TEST
+
 UNIT_MAIN("cli/spec", a_new_spec_is_what_docker_sends,
           the_first_value_of_a_group_brings_dockers_defaults,
           names_become_ids_and_missing_ones_are_errors, an_update_keeps_what_it_does_not_know,
           adding_replaces_and_removing_takes_away, whose_user_ids_a_container_has_can_be_said,
           mistakes_name_their_flag, a_variable_that_is_not_utf8_is_said_and_not_lost,
-          a_health_check_is_either_set_or_off)
+          a_health_check_is_either_set_or_off, a_host_is_written_in_any_of_dockers_forms,
+          a_host_is_removed_by_its_name_or_by_name_and_address,
+          a_host_is_removed_from_a_line_with_several_names,
+          a_removal_that_cannot_be_understood_is_an_error,
+          ulimits_resources_and_preferences_are_known_by_their_names,
+          a_network_is_known_by_its_name_or_its_id,
+          secrets_and_configs_are_removed_by_source_and_replaced_by_target)
