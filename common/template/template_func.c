@@ -333,6 +333,8 @@ static json_t *call_pad(json_t *const *args, size_t n, struct err *e)
         json_integer_value(args[2]) > PRINTF_WIDTH_MAX)
         return wrong(e, "pad expects a string and two small numbers");
     CLEANUP(freep) char *s = text_of(args[0]);
+    if (s[0] == '\0') /* as in Docker */
+        return json_string("");
     return take_string(xasprintf("%*s%s%*s", (int)json_integer_value(args[1]), "", s,
                                  (int)json_integer_value(args[2]), ""));
 }

@@ -55,6 +55,9 @@ START_TEST(what_people_write_gives_what_docker_gives)
         {"{{$x := .N}}{{if eq $x 3}}three{{end}}", "three"},
         {"{{upper .Spec.Name}} {{title \"a b\"}} {{join .L \",\"}} {{truncate .ID 3}}",
          "WEB A B x,y abc"},
+        {"{{lower \"WeB 1\"}} [{{pad .Spec.Name 1 2}}]", "web 1 [ web  ]"},
+        {"[{{pad \"\" 1 2}}]", "[]"},
+        {"{{ne .N 3}} {{ne .N 4}} {{ne .Spec.Name \"web\"}}", "false true false"},
         {"a {{- .N -}} b", "a3b"},
         {"{{(index .L 0)}}{{println .N}}", "x3\n"},
         {"{{.L}} {{.Spec.Labels}} {{.Nil}}", "[x y] map[a.b/c:1 b:2] <no value>"},
@@ -111,6 +114,10 @@ START_TEST(broken_templates_are_errors)
                                       "{{word 3}}",
                                       "{{word \"none\"}}",
                                       "{{join 3 4}}",
+                                      "{{pad .ID -1 0}}",
+                                      "{{pad .ID 0 1000000}}",
+                                      "{{pad .ID \"1\" 0}}",
+                                      "{{ne .N}}",
                                       "{{index .L upper}}",
                                       "{{}}"};
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
