@@ -1,6 +1,7 @@
 #include "tests/unit/manager/allocator/on_networks.h"
 
 #include "manager/allocator/ports.h"
+#include "tests/lib/snapshots.h"
 
 static ServiceSpec *with_port(ServiceSpec *spec, uint32_t published)
 {
@@ -365,9 +366,34 @@ START_TEST(nothing_is_owned_twice_and_nothing_is_lost)
 }
 END_TEST
 
+START_TEST(after_a_snapshot_only_its_addresses_are_in_use)
+{
+    struct given *g = given_new();
+    struct id net = given_network(g, "net", "10.0.1.0/29");
+    given_service_of(g, without_vip(on(given_spec("web", 3), net)));
+    given_tasks(g, "web", 3);
+    struct buf snapshot = given_snapshot(g);
+    struct allocator *a = allocator_new(g->loop, g->store);
+    given_wait(g, 50);
+    given_task(g, "web", 4, TASK_STATE__NEW, NULL);
+    given_wait(g, 50);
+    then_used(a, net, 4, 5);
+
+    when_restored(g, &snapshot);
+    given_wait(g, 50);
+
+    then_in_state(g, "web", TASK_STATE__PENDING, 3);
+    then_used(a, net, 3, 5);
+    then_nothing_is_owned_twice(g);
+    allocator_free(a);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/allocator/allocator", tasks_go_on_to_pending,
           ports_left_to_us_are_chosen_and_never_twice, a_port_that_a_program_has_is_left_to_it,
           an_update_keeps_the_port_it_had, tasks_wait_until_their_service_has_its_ports,
           what_is_given_puts_no_update_out_of_sequence,
           beside_older_managers_services_have_ports_and_no_networks,
-          nothing_is_owned_twice_and_nothing_is_lost)
+          nothing_is_owned_twice_and_nothing_is_lost,
+          after_a_snapshot_only_its_addresses_are_in_use)

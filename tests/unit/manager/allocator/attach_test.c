@@ -284,6 +284,54 @@ START_TEST(a_node_has_so_many_containers_and_no_more)
 }
 END_TEST
 
+static AttachRequest *with_mac(AttachRequest *q, const char *mac)
+{
+    field_set(&q->networks[0]->mac_address, mac);
+    return q;
+}
+
+static AttachRequest *with_link_local(AttachRequest *q, const char *ip)
+{
+    q->networks[0]->link_local_ips = xcalloc(1, sizeof(char *));
+    q->networks[0]->link_local_ips[0] = xstrdup(ip);
+    q->networks[0]->n_link_local_ips = 1;
+    return q;
+}
+
+START_TEST(a_chosen_address_has_one_owner_also_under_the_next_leader)
+{
+    const char *mac = "06:00:00:00:00:01", *ip = "169.254.1.1";
+    begin();
+    then_done(ask("a", with_link_local(with_mac(request(1, 1, "front"), mac), ip)));
+    for (int leader = 0; leader < 2; leader++) {
+        then_refused(ask("b", with_mac(request(2, 1, "front"), mac)), ERR_EXISTS,
+                     "Address already in use: 06:00:00:00:00:01");
+        then_refused(ask("b", with_link_local(request(2, 1, "front"), ip)), ERR_EXISTS,
+                     "Address already in use: 169.254.1.1");
+        given_wait(g, 10);
+        then_used(allocator, front, 1, 253);
+        allocator_free(allocator);
+        allocator = allocator_new(g->loop, g->store);
+    }
+    then_done(ask("a", with_mac(request(1, 2, "front"), mac))); /* it replaces itself */
+    then_done(detach("a", 1, 2));
+    then_done(ask("b", with_link_local(with_mac(request(2, 1, "front"), mac), ip)));
+    end();
+}
+END_TEST
+
+START_TEST(a_mac_that_follows_from_an_ip_address_in_use_is_refused)
+{
+    begin();
+    then_done(attach("a", 1, 1, "front=10.0.1.9"));
+    then_refused(ask("b", with_mac(request(2, 1, "front"), "02:42:0a:00:01:09")), ERR_EXISTS,
+                 "Address already in use: 02:42:0a:00:01:09");
+    then_done(ask("b", with_mac(request(2, 1, "front"), "02:42:0a:00:01:4d")));
+    then_refused(attach("a", 3, 1, "front=10.0.1.77"), ERR_EXISTS, "10.0.1.77");
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/allocator/attach",
           a_container_has_a_task_on_its_node_with_addresses_in_the_order_it_asked,
           networks_that_are_not_for_it_are_refused_with_words,
@@ -295,4 +343,6 @@ UNIT_MAIN("manager/allocator/attach",
           an_address_that_was_given_up_is_not_taken_back_from_who_has_it_now,
           a_network_is_held_until_the_detach_of_that_node_and_number_is_answered,
           older_managers_and_a_node_that_left_are_reasons,
-          what_a_node_says_is_looked_at_and_bounded, a_node_has_so_many_containers_and_no_more)
+          what_a_node_says_is_looked_at_and_bounded, a_node_has_so_many_containers_and_no_more,
+          a_chosen_address_has_one_owner_also_under_the_next_leader,
+          a_mac_that_follows_from_an_ip_address_in_use_is_refused)

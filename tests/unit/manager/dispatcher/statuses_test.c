@@ -276,6 +276,36 @@ START_TEST(a_call_of_two_bytes_a_status_is_not_unpacked)
 }
 END_TEST
 
+START_TEST(room_that_is_reserved_for_silent_agents_goes_to_the_next_in_line)
+{
+    enum { FIT = STATUSES_QUEUE_BYTES / STATUSES_CALL_BYTES, FILLER = FIT + 1 };
+    static uint8_t junk[STATUSES_CALL_BYTES];
+    static struct agent conns[FILLER + 1];
+    static struct status_sender senders[FILLER + 1];
+    memset(junk, 0xff, sizeof(junk));
+    g = given_new();
+    struct statuses *s = statuses_new(g->loop, g->store, NULL, NULL);
+    for (size_t i = 0; i <= FILLER; i++)
+        status_sender_init(&senders[i], s, &wire, &conns[i], id_new(g->loop));
+    for (size_t i = 0; i < FIT; i++)
+        statuses_add(&senders[FILLER], i, junk, sizeof(junk));
+    for (size_t i = 0; i <= FIT; i++)
+        statuses_add(&senders[i], 1, junk, sizeof(junk));
+
+    given_settle(g);
+    given_wait(g, STATUSES_RESERVED_MS - 1);
+    ck_assert_int_eq(conns[FIT - 1].last_code, ERR_LIMIT); /* which asks it to send again */
+    ck_assert_uint_eq(conns[FIT].fails, 0);
+    given_wait(g, 1);
+    ck_assert_int_eq(conns[FIT].last_code, ERR_LIMIT);
+
+    for (size_t i = 0; i <= FILLER; i++)
+        status_sender_done(&senders[i]);
+    statuses_free(s);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/dispatcher/statuses", a_status_that_makes_no_sense_takes_no_other_along,
           a_status_with_ports_of_no_protocol_is_nobodys_news, of_very_many_ports_the_first_are_kept,
           a_failing_task_has_failed_also_if_its_agent_has_forgotten_that,
@@ -285,4 +315,5 @@ UNIT_MAIN("manager/dispatcher/statuses", a_status_that_makes_no_sense_takes_no_o
           a_large_call_has_a_change_for_itself,
           while_changes_wait_for_the_log_calls_stay_as_they_came,
           a_call_that_is_too_large_is_refused_in_words_and_others_are_heard,
-          a_call_of_two_bytes_a_status_is_not_unpacked)
+          a_call_of_two_bytes_a_status_is_not_unpacked,
+          room_that_is_reserved_for_silent_agents_goes_to_the_next_in_line)

@@ -2,6 +2,7 @@
 #include "common/json.h"
 #include "manager/api/stacks/stack.h"
 #include "manager/store/rules/pass.h"
+#include "tests/lib/snapshots.h"
 #include "tests/unit/manager/images/hosts.h"
 
 #define WEB "docker.io/library/web:1"
@@ -355,6 +356,20 @@ START_TEST(a_failover_and_a_reconnect_cost_a_few_bytes_and_visits_for_each_image
 }
 END_TEST
 
+START_TEST(an_image_that_no_service_of_a_snapshot_needs_loses_its_copy)
+{
+    struct host *h = given_hosts(4);
+    build(&h[1], 1, WEB);
+    struct buf snapshot = given_snapshot(t.g);
+    deploy(spec_of("web", "web:1", 1));
+    then_on(1, 2, 2);
+    when_restored(t.g, &snapshot);
+    run_for(COPIES_GRACE_MS + 2 * CATALOG_TICK_MS);
+    then_on(1, 1, 0);
+    hosts_done();
+}
+END_TEST
+
 UNIT_MAIN("manager/images/catalog", a_needed_image_gets_a_second_copy_which_goes_with_the_service,
           a_lost_copy_is_replaced_and_the_tag_outlives_its_builder,
           the_last_copies_outlast_the_removal_of_their_service_by_an_hour,
@@ -370,4 +385,5 @@ UNIT_MAIN("manager/images/catalog", a_needed_image_gets_a_second_copy_which_goes
           an_image_from_a_registry_is_not_copied,
           a_new_leader_waits_for_all_reports_and_changes_nothing,
           a_node_cannot_describe_an_image_wrongly_or_report_junk,
-          a_failover_and_a_reconnect_cost_a_few_bytes_and_visits_for_each_image)
+          a_failover_and_a_reconnect_cost_a_few_bytes_and_visits_for_each_image,
+          an_image_that_no_service_of_a_snapshot_needs_loses_its_copy)

@@ -5,6 +5,7 @@
 #include "common/mem.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/rotation.h"
+#include "manager/store/rules/pass.h"
 #include "manager/store/rules/roots.h"
 #include "tests/lib/given.h"
 #include "tests/lib/many.h"
@@ -161,8 +162,23 @@ START_TEST(the_answer_of_one_node_does_not_cost_a_walk_over_all)
 }
 END_TEST
 
+START_TEST(answers_whose_change_failed_are_written_again)
+{
+    begin();
+    loopback_fail(g->loopback, ERR_NOT_LEADER);
+    when_kept("a", 1);
+    when_kept("b", 1);
+    then_waits(ROOTS_BRINGING, "2 nodes");
+    loopback_fail(g->loopback, 0);
+    given_wait(g, 2 * PASS_RETRY_MS);
+    then_waits(ROOTS_CLEARING, "2 nodes");
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/leader/rotator", each_phase_waits_for_every_node_also_under_another_leader,
           what_was_said_of_a_dropped_root_does_not_count_for_the_next,
           a_node_that_is_down_is_waited_for_until_it_is_removed,
           a_node_that_has_left_is_not_waited_for, older_managers_are_not_given_a_rotation,
-          the_answer_of_one_node_does_not_cost_a_walk_over_all)
+          the_answer_of_one_node_does_not_cost_a_walk_over_all,
+          answers_whose_change_failed_are_written_again)

@@ -1,4 +1,5 @@
 /* subscription_test.c - tests the life of a subscription: following, credit, pauses, its end. */
+#include "tests/lib/snapshots.h"
 #include "tests/unit/manager/logbroker/rig.h"
 
 START_TEST(followed_lines_come_as_they_arrive)
@@ -283,6 +284,27 @@ START_TEST(a_service_followed_through_many_restarts_keeps_only_what_is_there)
 }
 END_TEST
 
+START_TEST(a_task_that_comes_with_a_snapshot_is_followed_and_no_other_twice)
+{
+    begin();
+    struct buf before = given_snapshot(g);
+    tasks[3] = given_task(g, "web", 4, TASK_STATE__ASSIGNED, "a");
+    given_report(g, tasks[3], TASK_STATE__RUNNING);
+    struct buf after = given_snapshot(g);
+    when_restored(g, &before);
+    subscribe(true);
+    ck_assert_uint_eq(n_sent, 3);
+
+    when_restored(g, &after);
+    given_settle(g);
+
+    ck_assert_uint_eq(n_sent, 4);
+    raw_says(0, 3, last_start(3)->stream, "1", false, "");
+    then_told("d1 ");
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/logbroker/subscription", followed_lines_come_as_they_arrive,
           new_tasks_of_a_followed_service_join_by_themselves,
           a_follower_goes_on_after_the_last_line_when_a_node_is_back,
@@ -293,4 +315,5 @@ UNIT_MAIN("manager/logbroker/subscription", followed_lines_come_as_they_arrive,
           why_a_log_ended_is_heard_though_the_credit_is_used_up, many_lines_pass_within_the_credit,
           messages_without_lines_give_their_credit_back, unsubscribing_stops_all_agents,
           unsubscribing_from_inside_a_line_is_allowed, a_removed_node_is_not_waited_for,
-          a_service_followed_through_many_restarts_keeps_only_what_is_there)
+          a_service_followed_through_many_restarts_keeps_only_what_is_there,
+          a_task_that_comes_with_a_snapshot_is_followed_and_no_other_twice)

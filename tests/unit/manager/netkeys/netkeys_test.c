@@ -152,9 +152,30 @@ START_TEST(a_clock_that_was_set_back_only_makes_it_later)
 }
 END_TEST
 
+START_TEST(the_keys_of_a_removed_node_are_replaced_although_a_change_failed)
+{
+    begin();
+    struct id node = given_node(g, "a");
+    given_secret();
+    Change *c = given_change(g);
+    change_remove_node(c, node);
+    answers = 0;
+    given_update(g, c);
+    loopback_fail(g->loopback, ERR_NOT_LEADER);
+    answers = 1000;
+    given_wait(g, 1000);
+    then_keys("1 2");
+    loopback_fail(g->loopback, 0);
+    given_wait(g, 1000);
+    then_keys("3 4 5");
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/netkeys/netkeys", keys_come_with_the_first_encrypted_network,
           another_key_is_made_every_twelve_hours,
           the_next_key_waits_for_who_has_not_the_last_but_not_for_ever,
           a_node_that_is_removed_knows_no_key_a_moment_later,
           the_next_leader_goes_on_where_the_last_one_was_lost,
-          a_clock_that_was_set_back_only_makes_it_later)
+          a_clock_that_was_set_back_only_makes_it_later,
+          the_keys_of_a_removed_node_are_replaced_although_a_change_failed)

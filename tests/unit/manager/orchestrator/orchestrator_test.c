@@ -5,6 +5,7 @@
 
 #include "common/log.h"
 #include "manager/store/rules/succession.h"
+#include "tests/lib/snapshots.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 #define NODES       6
@@ -227,4 +228,24 @@ START_TEST(whatever_happens_it_holds_and_converges)
 }
 END_TEST
 
-UNIT_MAIN("manager/orchestrator/orchestrator", whatever_happens_it_holds_and_converges)
+START_TEST(the_services_of_a_snapshot_get_their_tasks)
+{
+    struct given *g = given_new();
+    given_service(g, "web", 2);
+    struct buf snapshot = given_snapshot(g);
+    struct orchestrator *o = orchestrator_new(g->loop, g->store);
+    given_service(g, "db", 1);
+    given_wait(g, 50);
+    then_tasks(g, "db.1 pending -\nweb.1 pending -\nweb.2 pending -\n");
+
+    when_restored(g, &snapshot);
+    given_wait(g, 50);
+
+    then_tasks(g, "web.1 pending -\nweb.2 pending -\n");
+    orchestrator_free(o);
+    given_free(g);
+}
+END_TEST
+
+UNIT_MAIN("manager/orchestrator/orchestrator", whatever_happens_it_holds_and_converges,
+          the_services_of_a_snapshot_get_their_tasks)

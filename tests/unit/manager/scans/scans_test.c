@@ -6,6 +6,7 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/store/rules/pass.h"
 #include "manager/store/scans/scan_record.h"
 #include "proto/message.h"
 #include "tests/lib/given.h"
@@ -297,6 +298,52 @@ START_TEST(each_request_for_a_download_gets_its_own)
 }
 END_TEST
 
+START_TEST(a_result_that_was_lost_with_the_lead_is_scanned_again_without_another_request)
+{
+    begin();
+    struct scan_question q = {.image = image('a'), .registry_auth = ""};
+    ck_assert_int_eq(scans_ask(scans, &q, &status, &e), SCAN_WAIT);
+    when_hosts_answer();
+    ck_assert_int_eq(scans_ask(scans, &q, &status, &e), SCAN_WAIT);
+    ck_assert_uint_eq(n_sent, 1);
+    loopback_fail(g->loopback, ERR_NOT_LEADER);
+    when_hosts_answer();
+    then_stored("");
+    then_work("m2 scans a; m2 scans a; ");
+    loopback_fail(g->loopback, 0);
+    given_wait(g, PASS_RETRY_MS);
+    then_stored("a2");
+    end();
+}
+END_TEST
+
+START_TEST(a_result_that_the_store_refuses_is_an_error)
+{
+    begin();
+    loopback_fail(g->loopback, ERR_LIMIT);
+    ck_assert_int_eq(when_scanned('a'), ERR_LIMIT);
+    then_work("m2 scans a; ");
+    then_stored("");
+    end();
+}
+END_TEST
+
+START_TEST(a_result_whose_removal_failed_goes_with_a_later_walk)
+{
+    begin();
+    ck_assert_int_eq(when_scanned('a'), 0);
+    size_t proposed = loopback_proposed(g->loopback);
+    loopback_fail(g->loopback, ERR_NOT_LEADER);
+    when_time_passes(8 * DAY_MS);
+    ck_assert_uint_gt(loopback_proposed(g->loopback), proposed);
+    then_stored("a2");
+    loopback_fail(g->loopback, 0);
+    when_time_passes(DAY_MS);
+    then_stored("");
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/scans/scans", an_image_is_scanned_once_where_the_advisories_are_newest,
           another_manager_takes_over_but_older_advisories_replace_no_result,
           a_scan_waits_for_the_only_scanner_to_reconnect,
@@ -304,4 +351,7 @@ UNIT_MAIN("manager/scans/scans", an_image_is_scanned_once_where_the_advisories_a
           a_match_that_fails_is_reported_and_holds_up_no_other,
           only_the_node_that_got_an_order_can_answer_it,
           a_result_that_no_service_needs_goes_after_a_week,
-          each_request_for_a_download_gets_its_own)
+          each_request_for_a_download_gets_its_own,
+          a_result_that_was_lost_with_the_lead_is_scanned_again_without_another_request,
+          a_result_that_the_store_refuses_is_an_error,
+          a_result_whose_removal_failed_goes_with_a_later_walk)

@@ -193,6 +193,80 @@ START_TEST(a_profile_or_a_label_needs_a_node_that_has_it)
 }
 END_TEST
 
+/* The node has no description, so it can do nothing that a task may ask for. */
+static void then_explained(enum filter_id f, const struct wish *w, const char *expected)
+{
+    Node node = NODE__INIT;
+    const struct node_view view = {.node = &(struct node){.o = &node}};
+    CLEANUP(buf_done) struct buf out = {0};
+    ck_assert(filter_refuses(f, &view, w));
+    filter_figures(f, &view, w, &out);
+    ck_assert_str_eq(buf_str(&out), expected);
+}
+
+START_TEST(a_node_that_cannot_enforce_a_policy_says_which)
+{
+    then_explained(FILTER_TRUST, &(struct wish){.needs_trust = true},
+                   "cannot enforce the image policy: upgrade its swarmd");
+    then_explained(FILTER_ADMISSION, &(struct wish){.needs_admission = true},
+                   "cannot enforce the admission policy: upgrade its swarmd");
+    then_explained(FILTER_NETWORK_POLICY, &(struct wish){.has_network_policy = true},
+                   "cannot enforce a network policy: upgrade its swarmd, or see its log");
+    then_explained(FILTER_SELINUX, &(struct wish){.needs_selinux = true},
+                   "does not give containers SELinux labels");
+}
+END_TEST
+
+START_TEST(a_missing_mount_type_driver_or_plugin_is_named)
+{
+    Mount image = {.type = MOUNT__TYPE__IMAGE, .target = "/tools"};
+    Mount pipe = {.type = MOUNT__TYPE__NPIPE, .target = "/pipe"};
+    then_explained(FILTER_MOUNTS, &(struct wish){.image_mount = &image},
+                   "cannot mount an image at /tools: upgrade its swarmd");
+    then_explained(FILTER_MOUNTS, &(struct wish){.image_mount = &image, .foreign_mount = &pipe},
+                   "cannot mount /pipe: mounts of type \"npipe\" are not supported");
+
+    Mount local = {.type = MOUNT__TYPE__VOLUME, .driver = "local"};
+    Mount remote = {.type = MOUNT__TYPE__VOLUME, .driver = "sshfs"};
+    ContainerSpec container = {.mounts = (Mount *[]){&local, &remote}, .n_mounts = 2};
+    TaskSpec task = {.container = &container, .log_driver = &(LogDriver){.name = "gelf"}};
+    const struct wish w = {.spec = &(struct spec_version){.spec = &task}};
+    then_explained(FILTER_LOG_DRIVER, &w, "does not have the log driver gelf: upgrade its swarmd");
+    then_explained(FILTER_PLUGINS, &w, "does not have the volume plugin sshfs");
+
+    NodeLocalNetwork lan = {.name = "lan", .driver = "macvlan"};
+    NetworkAttachment attachment = {.node_local = &lan}, *list[] = {&attachment};
+    task = (TaskSpec){.networks = list, .n_networks = 1};
+    then_explained(FILTER_PLUGINS, &w,
+                   "does not support the swarm-scoped macvlan network lan: upgrade its swarmd");
+}
+END_TEST
+
+START_TEST(another_platform_and_a_full_disk_are_explained)
+{
+    Platform wanted = {.os = "linux", .architecture = "aarch64"};
+    Placement placement = {.platforms = (Platform *[]){&wanted}, .n_platforms = 1};
+    TaskSpec task = {.placement = &placement};
+    const struct wish w = {.spec = &(struct spec_version){.spec = &task}};
+    then_explained(FILTER_PLATFORM, &w, "its platform is unknown");
+
+    NodeDescription description = {.platform =
+                                       &(Platform){.os = "linux", .architecture = "x86_64"}};
+    Node node = {.description = &description};
+    const struct node_view view = {.node = &(struct node){.o = &node}};
+    CLEANUP(buf_done) struct buf platform = {0}, disk = {0};
+    ck_assert(filter_refuses(FILTER_PLATFORM, &view, &w));
+    filter_figures(FILTER_PLATFORM, &view, &w, &platform);
+    ck_assert_str_eq(buf_str(&platform), "is linux/x86_64");
+
+    ck_assert(!filter_refuses(FILTER_DISK, &view, &w));
+    description.disk_full = true;
+    ck_assert(filter_refuses(FILTER_DISK, &view, &w));
+    filter_figures(FILTER_DISK, &view, &w, &disk);
+    ck_assert_str_eq(buf_str(&disk), "its disk is full");
+}
+END_TEST
+
 UNIT_MAIN("manager/scheduler/filter", a_profile_or_a_label_needs_a_node_that_has_it,
           a_task_with_a_network_policy_needs_a_node_that_enforces_it,
           a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network,
@@ -201,4 +275,7 @@ UNIT_MAIN("manager/scheduler/filter", a_profile_or_a_label_needs_a_node_that_has
           a_node_that_is_not_upgraded_takes_no_task_under_an_admission_rule,
           refusals_are_told_in_dockers_words_most_frequent_first,
           a_refusal_can_be_explained_in_figures,
-          a_node_without_esp_takes_nothing_that_is_on_an_encrypted_network)
+          a_node_without_esp_takes_nothing_that_is_on_an_encrypted_network,
+          a_node_that_cannot_enforce_a_policy_says_which,
+          a_missing_mount_type_driver_or_plugin_is_named,
+          another_platform_and_a_full_disk_are_explained)

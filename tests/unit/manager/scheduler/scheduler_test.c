@@ -7,6 +7,7 @@
 #include "common/loop.h"
 #include "manager/scheduler/scheduler.h"
 #include "tests/lib/given.h"
+#include "tests/lib/snapshots.h"
 
 static void given_pending(struct given *g, const char *service, uint64_t from, uint64_t to)
 {
@@ -411,6 +412,27 @@ START_TEST(a_task_with_a_held_successor_counts_for_the_limit_of_its_version)
 }
 END_TEST
 
+START_TEST(the_tasks_of_a_snapshot_are_placed_on_its_nodes)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_service(g, "web", 2);
+    given_pending(g, "web", 1, 2);
+    struct buf snapshot = given_snapshot(g);
+    given_node(g, "b");
+    struct scheduler *s = scheduler_new(g->loop, g->store);
+    given_wait(g, 20);
+    ck_assert_uint_eq(placed_on(g, "web", "b"), 1);
+
+    when_restored(g, &snapshot);
+    given_wait(g, 20);
+
+    then_tasks(g, "web.1 assigned a\nweb.2 assigned a\n");
+    scheduler_free(s);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/scheduler/scheduler",
           a_task_with_a_held_successor_counts_for_the_limit_of_its_version,
           an_older_spec_keeps_its_limit_while_an_update_lifts_it,
@@ -424,4 +446,5 @@ UNIT_MAIN("manager/scheduler/scheduler",
           a_waiting_task_is_placed_when_resources_become_free, a_host_port_is_given_once_per_node,
           a_port_that_a_program_has_is_given_to_no_task,
           a_node_where_the_service_keeps_failing_comes_last,
-          a_hundred_thousand_tasks_find_their_nodes)
+          a_hundred_thousand_tasks_find_their_nodes,
+          the_tasks_of_a_snapshot_are_placed_on_its_nodes)

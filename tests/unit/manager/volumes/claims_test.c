@@ -413,6 +413,22 @@ START_TEST(a_released_claim_goes_with_its_service)
 }
 END_TEST
 
+START_TEST(a_new_slot_waits_ten_seconds_for_nodes_that_do_not_report_their_volumes)
+{
+    struct rig *r = rig_new();
+    given_service_of(r->g, database());
+    given_wait(r->g, 9900); /* unlike in run_for(), no agent reports */
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    given_wait(r->g, 200);
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+
+    given_service_of(r->g, with_volume(given_spec("cache", 1), "other"));
+    given_wait(r->g, 100);
+    ck_assert_str_eq(nodes_of(r, "cache"), "b"); /* the wait does not start again */
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           updates_in_either_order_stay_on_the_node,
           so_do_restarts_and_scaling_to_zero_without_any_history,
@@ -432,4 +448,5 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           a_deleted_volume_binds_nothing_and_a_restored_one_takes_its_place,
           a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted,
           a_new_service_prefers_the_copy_with_files_to_empty_ones,
-          a_record_goes_with_its_last_node_and_service, a_released_claim_goes_with_its_service)
+          a_record_goes_with_its_last_node_and_service, a_released_claim_goes_with_its_service,
+          a_new_slot_waits_ten_seconds_for_nodes_that_do_not_report_their_volumes)

@@ -1,6 +1,7 @@
 /* volumes_test.c - the module without scheduler or orchestrator: which tasks it adopts, what it
  * sends to nodes, and what it does with their notes. */
 #include "manager/store/rules/pass.h"
+#include "tests/lib/snapshots.h"
 #include "tests/unit/manager/volumes/rig.h"
 
 static struct given *g;
@@ -277,6 +278,21 @@ START_TEST(a_removal_fails_at_once_on_a_node_without_a_connection)
 }
 END_TEST
 
+START_TEST(a_task_of_a_snapshot_gets_its_claim)
+{
+    begin();
+    volumes_free(v);
+    (void)run_on("a");
+    struct buf snapshot = given_snapshot(g);
+    v = volumes_new(g->loop, g->store, &ops, NULL);
+    ck_assert(is_bound_to(a));
+    when_restored(g, &snapshot);
+    ck_assert_ptr_null(volume_record(g->store, "data"));
+    ck_assert(is_bound_to(a));
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/volumes",
           a_claim_follows_a_running_task_once_that_is_the_only_one_of_its_slot,
           a_claim_follows_no_task_whose_node_is_down_until_it_is_back,
@@ -288,4 +304,5 @@ UNIT_MAIN("manager/volumes/volumes",
           an_unreadable_note_leaves_the_last_report_in_force,
           a_removal_is_asked_for_once_and_its_answer_is_returned_once,
           only_the_first_answer_of_the_node_that_was_asked_ends_a_removal,
-          a_removal_fails_at_once_on_a_node_without_a_connection)
+          a_removal_fails_at_once_on_a_node_without_a_connection,
+          a_task_of_a_snapshot_gets_its_claim)

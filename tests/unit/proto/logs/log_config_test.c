@@ -70,6 +70,12 @@ START_TEST(an_error_names_its_option)
         {"gelf", "gelf-compression-level", "10"},
         {"fluentd", "fluentd-address", "udp://fluent"},
         {"fluentd", "fluentd-retry-wait", "soon"},
+        {"fluentd", "fluentd-async-reconnect-interval", "-1s"},
+        {"fluentd", "fluentd-write-timeout", "25h"},
+        {"fluentd", "fluentd-sub-second-precision", "perhaps"},
+        {"gelf", "gelf-compression-type", "zstd"},
+        {"gelf", "gelf-tcp-reconnect-delay", "1s"},
+        {"gelf", "gelf-tcp-reconnect-delay", "86401"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct log_config c = config_of(cases[i][0]);
@@ -86,10 +92,12 @@ END_TEST
 
 START_TEST(an_option_without_effect_is_named_in_a_warning)
 {
-    static const char *const cases[][2] = {{"compress", "true"},    {"mode", "blocking"},
-                                           {"tag", "{{.Nope}}"},    {"tag", "{{.Name"},
-                                           {"labels-regex", "("},   {"fluentd-max-retries", "3"},
-                                           {"cache-disabled", "1"}, {"fluentd-buffer-limit", "8"}};
+    static const char *const cases[][2] = {
+        {"compress", "true"},       {"mode", "blocking"},
+        {"tag", "{{.Nope}}"},       {"tag", "{{.Name"},
+        {"labels-regex", "("},      {"fluentd-max-retries", "3"},
+        {"cache-disabled", "1"},    {"fluentd-buffer-limit", "8"},
+        {"fluentd-async", "false"}, {"fluentd-async-connect", "perhaps"}};
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct log_config c = config_of("fluentd");
         CLEANUP(json_decrefp) json_t *warnings = json_array();
@@ -137,7 +145,43 @@ START_TEST(a_node_that_lists_no_drivers_has_the_local_ones)
 }
 END_TEST
 
+static struct log_config config_with(const char *driver, const char *key, const char *value)
+{
+    struct log_config c = config_of(driver);
+    CLEANUP(json_decrefp) json_t *warnings = json_array();
+    ck_assert_int_eq(log_config_set(&c, key, value, warnings, NULL), 0);
+    ck_assert_uint_eq(json_array_size(warnings), 0);
+    return c;
+}
+
+START_TEST(the_options_of_a_connection_are_read_in_their_units)
+{
+    ck_assert_int_eq(config_with("gelf", "gelf-compression-type", "zlib").gelf_compression,
+                     GELF_ZLIB);
+    ck_assert_int_eq(config_with("gelf", "gelf-compression-type", "none").gelf_compression,
+                     GELF_UNCOMPRESSED);
+    ck_assert_uint_eq(config_with("gelf", "gelf-tcp-reconnect-delay", "3").retry_ms, 3000);
+    ck_assert_uint_eq(config_with("fluentd", "fluentd-async-reconnect-interval", "1m").reconnect_ms,
+                      60000);
+    ck_assert_uint_eq(config_with("fluentd", "fluentd-write-timeout", "1.5s").write_timeout_ms,
+                      1500);
+    ck_assert(config_with("fluentd", "fluentd-sub-second-precision", "true").fluentd_sub_second);
+    (void)config_with("fluentd", "fluentd-async", "true"); /* no warning: it always is */
+}
+END_TEST
+
+START_TEST(skip_verify_is_on_unless_it_is_false_or_empty)
+{
+    ck_assert(!config_with("syslog", "syslog-tls-skip-verify", "false").tls_skip_verify);
+    ck_assert(!config_with("syslog", "syslog-tls-skip-verify", "").tls_skip_verify);
+    ck_assert(config_with("syslog", "syslog-tls-skip-verify", "true").tls_skip_verify);
+    ck_assert(config_with("syslog", "syslog-tls-skip-verify", "please").tls_skip_verify);
+}
+END_TEST
+
 UNIT_MAIN("proto/log_config", sizes_are_spelled_as_for_docker, addresses_have_docker_s_defaults,
           an_error_names_its_option, an_option_without_effect_is_named_in_a_warning,
           the_files_hold_at_least_max_buffer_size, sockets_and_files_of_the_host_are_recognised,
-          a_node_that_lists_no_drivers_has_the_local_ones)
+          a_node_that_lists_no_drivers_has_the_local_ones,
+          the_options_of_a_connection_are_read_in_their_units,
+          skip_verify_is_on_unless_it_is_false_or_empty)

@@ -2,6 +2,7 @@
 #include "manager/api/trust/scoped_images.h"
 
 #include "common/api/api_version.h"
+#include "manager/api/stacks/stack.h"
 #include "manager/api/trust/admission.h"
 #include "manager/store/images/image_table.h"
 #include "tests/unit/manager/api/scoped_caller.h"
@@ -207,8 +208,40 @@ START_TEST(a_plan_may_leave_out_the_login_but_not_name_a_foreign_image)
 }
 END_TEST
 
+static void given_revision(const char *name, const char *image)
+{
+    CLEANUP(freep) char *wanted = xasprintf("{\"Image\": \"%s\"}", image);
+    Resource *o =
+        stack_record_new(RESOURCE__KIND__STACK_REVISION, id_new(g->loop), name, json_object());
+    field_set_bytes(&o->data, wanted, strlen(wanted));
+    Change *c = given_change(g);
+    change_put_resource(c, o);
+    given_update(g, c);
+}
+
+START_TEST(an_image_that_is_kept_for_a_rollback_is_of_the_stack_of_that_revision)
+{
+    struct image_held held = {.id = ID, .is_needed = true};
+    given_built_image("");
+    (void)map_sets(&images.held, ID, &held);
+    given_revision("bank@1", ID);
+    given_revision("shopping@1", ID);
+    given_revision("shop@1", "other:1");
+    then_foreign(APP ":1");
+
+    given_revision("shop@2", ID);
+    then_allowed("shop", APP ":1");
+
+    given_service_of(g, spec_running("bank", "bank_app", ID));
+    then_foreign(APP ":1"); /* a revision does not count against a service */
+    (void)map_dels(&images.held, ID);
+    finish_images();
+}
+END_TEST
+
 UNIT_MAIN("manager/api/scoped_images", a_built_image_is_of_the_stack_in_its_label,
           a_built_image_without_a_label_is_of_the_stacks_that_run_it,
           an_image_that_somebody_else_has_pulled_needs_the_callers_own_login,
           a_built_image_is_not_held_under_the_name_of_another_repository,
-          a_plan_may_leave_out_the_login_but_not_name_a_foreign_image)
+          a_plan_may_leave_out_the_login_but_not_name_a_foreign_image,
+          an_image_that_is_kept_for_a_rollback_is_of_the_stack_of_that_revision)
