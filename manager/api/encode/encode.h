@@ -11,7 +11,7 @@
 #include "manager/store/store.h"
 
 /* A TaskTemplate as far as a TaskSpec tells it: for tasks of older versions of their service. */
-void encode_task_spec(struct json_writer *w, const TaskSpec *spec);
+void encode_task_spec(struct json_writer *w, const TaskSpec *t);
 /* The member GenericResources, if there are any; `r` may be NULL. */
 void encode_generic(struct json_writer *w, const Resources *r);
 /* The same for a task, with the names that its status `message` reports. */
