@@ -72,7 +72,7 @@ def pytest_files() -> list[Test]:
 def run(test: Test, limit_s: float = 1800, binds: Sequence[tuple[pathlib.Path, pathlib.Path]] = ()) -> Result:
     """Runs `test`, which fails if it takes longer than `limit_s`. It alone sees the bind mounts (from, onto)."""
     command = ["env", *test.environment, *test.command]
-    for source, target in binds:
+    for source, target in reversed(binds):  # the outermost command runs first
         target.mkdir(parents=True, exist_ok=True)
         command = ["sh", "-c", 'mount --rbind "$1" "$2" && shift 2 && exec "$@"', "sh", str(source), str(target),
                    *command]
