@@ -15,6 +15,8 @@ struct item_kind {
     int (*parse)(const char *text, json_t *items, const struct spec_names *names, struct err *e);
     /* Whether adding b replaces a. */
     bool (*same)(const json_t *a, const json_t *b);
+    /* If set, whether it may: ERR_INVALID if b, read from `text`, lacks something of a. */
+    int (*check_replace)(const json_t *a, const json_t *b, const char *text, struct err *e);
     /* 1 if `text`, behind a -rm flag, means this item; 0 if not; ERR_INVALID if it means nothing.
      */
     int (*matches)(const char *text, const json_t *item, const struct spec_names *names,

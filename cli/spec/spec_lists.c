@@ -70,6 +70,9 @@ static int add_items(json_t *items, const struct item_kind *kind, const char *te
         size_t at = 0;
         while (at < json_array_size(items) && !kind->same(json_array_get(items, at), item))
             at++;
+        if (at < json_array_size(items) && kind->check_replace != NULL &&
+            kind->check_replace(json_array_get(items, at), item, text, e) < 0)
+            return ERR_INVALID;
         if (at < json_array_size(items))
             json_array_set(items, at, item);
         else

@@ -61,6 +61,34 @@ static bool same_network(const json_t *a, const json_t *b)
     return json_equal(json_get(a, "Target"), json_get(b, "Target"));
 }
 
+static bool has_element(const json_t *list, const json_t *element)
+{
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_equal(json_array_get(list, i), element))
+            return true;
+    return false;
+}
+
+/* Docker refuses any network that is attached already. Here only one that would lose a setting. */
+static int check_network_replace(const json_t *a, const json_t *b, const char *text, struct err *e)
+{
+    const char *lost = NULL, *key;
+    json_t *value;
+    size_t i;
+    json_object_foreach(json_get(a, "DriverOpts"), key, value)
+        if (json_object_get(json_get(b, "DriverOpts"), key) == NULL)
+            lost = key;
+    json_array_foreach(json_get(a, "Aliases"), i, value)
+        if (!has_element(json_get(b, "Aliases"), value))
+            lost = json_string_value(value);
+    if (lost == NULL)
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "service is already attached to network %s, with the alias or option \"%s\": "
+                   "repeat that to keep it, or add --network-rm to drop it",
+                   text, lost);
+}
+
 static int network_matches(const char *text, const json_t *item, const struct spec_names *names,
                            struct err *e)
 {
@@ -72,8 +100,10 @@ static int network_matches(const char *text, const json_t *item, const struct sp
     return rv < 0 ? rv : strcmp(target, id) == 0;
 }
 
-const struct item_kind item_network = {
-    .parse = parse_network, .same = same_network, .matches = network_matches};
+const struct item_kind item_network = {.parse = parse_network,
+                                       .same = same_network,
+                                       .check_replace = check_network_replace,
+                                       .matches = network_matches};
 
 /* ---- secrets and configs: NAME or source=NAME,target=T,uid=0,gid=0,mode=0444 ---- */
 

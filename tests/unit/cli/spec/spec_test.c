@@ -274,6 +274,18 @@ START_TEST(a_network_is_known_by_its_name_or_its_id)
     then_updated(networks, ARGV("--network-rm=id-of-b"), ARGV("--network=a"));
     then_updated(networks, ARGV("--network-add=name=a,alias=x"),
                  ARGV("--network=name=a,alias=x", "--network=b"));
+
+    char **named = ARGV("--network=name=a,alias=x,driver-opt=k=v");
+    static const char *const lossy[] = {"--network-add=a", "--network-add=name=a,alias=x",
+                                        "--network-add=name=a,alias=y,driver-opt=k=v"};
+    for (size_t i = 0; i < ARRAY_SIZE(lossy); i++) {
+        struct err e = {0};
+        CLEANUP(json_decrefp) json_t *spec = spec_new();
+        ck_assert_int_eq(apply(spec, create_tables, &e, named), 0);
+        ck_assert_int_eq(apply(spec, update_tables, &e, ARGV((char *)lossy[i])), ERR_INVALID);
+        ck_assert_ptr_nonnull(strstr(e.msg, "service is already attached to network"));
+    }
+    then_updated(named, ARGV("--network-rm=a", "--network-add=a"), ARGV("--network=a"));
 }
 END_TEST
 
