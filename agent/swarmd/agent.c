@@ -241,6 +241,8 @@ static int open_parts(struct agent *g, struct err *e)
     g->host_check = host_check_new(g);
     g->host.bridge_gateway = network_gateway(g->network);
     g->host.bridge_has_icc = !g->options->no_icc;
+    g->host.bridge_name = g->options->bridge;
+    g->host.bridge_mtu = network_bridge_mtu(g->network);
     g->host.bridge_prefix = network_prefix(g->network);
     agent_open_builder(g);
     g->api = api_new(&(struct api_options){.loop = g->loop,

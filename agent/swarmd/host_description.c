@@ -79,6 +79,7 @@ int host_description_init(struct agent *g, struct err *e)
         .address_pools = o->address_pools,
         .cdi_spec_dirs = o->cdi_spec_dirs,
         .defaults_to_nvidia = defaults_to_nvidia,
+        .limits_pids = o->limits.pids > 0,
         .engine = &g->engine,
         .security = &g->security,
         .disk = &g->disk,

@@ -113,6 +113,9 @@ struct api_host {
     struct in_addr bridge_gateway; /* the host's address on the network "bridge" */
     unsigned bridge_prefix;        /* 0 in tests without one */
     bool bridge_has_icc;
+    const char *bridge_name;
+    unsigned bridge_mtu;
+    bool limits_pids; /* default-pids-limit */
     struct host_facts facts;
 };
 

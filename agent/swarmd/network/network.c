@@ -143,6 +143,11 @@ unsigned network_prefix(const struct network *n)
     return bridge_prefix(n->bridge);
 }
 
+unsigned network_bridge_mtu(const struct network *n)
+{
+    return bridge_mtu(n->bridge);
+}
+
 void network_attach(struct network *n, const char *container_id, const char *ifname,
                     const struct endpoint_settings *settings, int netns_fd, network_attach_cb cb,
                     void *arg)

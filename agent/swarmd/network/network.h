@@ -104,6 +104,7 @@ int network_open(struct network **ret, struct loop *loop, const struct network_o
 /* The node's own address on the bridge. */
 struct in_addr network_gateway(const struct network *n);
 unsigned network_prefix(const struct network *n); /* the bits of the bridge's subnet */
+unsigned network_bridge_mtu(const struct network *n);
 
 /* Gives the container an address, an interface called `ifname` and, unless it has one, a default
  * route. A container that has an attachment already gets a new interface with the address it had.

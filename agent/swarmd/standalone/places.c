@@ -19,6 +19,36 @@ Place *place_on(const Standalone *o, const char *target)
     return NULL;
 }
 
+const char *place_last_network_id(const Standalone *o, const char *target)
+{
+    const Place *p = place_on(o, target);
+    if (p != NULL && p->number != 0 && p->network_id[0] != '\0')
+        return p->network_id;
+    for (size_t i = 0; i < o->n_former_places; i++)
+        if (strcmp(o->former_places[i]->target, target) == 0)
+            return o->former_places[i]->network_id;
+    return "";
+}
+
+void places_remember(Standalone *o)
+{
+    Place **known = xcalloc(o->spec->n_networks + 1, sizeof(*known));
+    size_t n = 0;
+    for (size_t i = 0; i < o->spec->n_networks; i++) {
+        const char *target = o->spec->networks[i]->target, *id = place_last_network_id(o, target);
+        if (id[0] == '\0')
+            continue;
+        known[n] = SPEC_HEAP(Place, place);
+        field_set(&known[n]->target, target);
+        field_set(&known[n++]->network_id, id);
+    }
+    for (size_t i = 0; i < o->n_former_places; i++)
+        message_wipe_free(o->former_places[i]);
+    free(o->former_places);
+    o->former_places = known;
+    o->n_former_places = n;
+}
+
 struct endpoint_addresses place_addresses(const Standalone *o, const Place *p)
 {
     struct endpoint_settings settings = {0};
@@ -79,6 +109,7 @@ void place_free(struct standalone *s, Place *p)
 {
     Standalone *o = s->o;
     size_t i = 0;
+    places_remember(o);
     while (o->places[i] != p)
         i++;
     memmove(&o->places[i], &o->places[i + 1], (--o->n_places - i) * sizeof(*o->places));

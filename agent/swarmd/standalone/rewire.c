@@ -107,7 +107,9 @@ static size_t index_of(const struct standalone *s, const char *ref)
         ref = strcmp(c->net.networks[i].name, ref) == 0 ? c->net.networks[i].id.s : ref;
     for (size_t i = 0; i < t->n_networks && strlen(ref) >= PLACE_SHORT_ID_CHARS; i++) {
         const Place *p = place_on(s->o, t->networks[i]->target);
-        if (p != NULL && strncmp(p->network_id, ref, strlen(ref)) == 0)
+        const char *id =
+            p != NULL ? p->network_id : place_last_network_id(s->o, t->networks[i]->target);
+        if (strncmp(id, ref, strlen(ref)) == 0)
             return i;
     }
     return t->n_networks;
@@ -122,6 +124,7 @@ static void remove_at(struct standalone *s, size_t i)
         t->networks[t->n_networks++] = SPEC_HEAP(NetworkAttachment, network_attachment);
         field_set(&t->networks[0]->target, "none");
     }
+    places_remember(s->o);
     attachment_place(s);
 }
 
@@ -148,16 +151,43 @@ void rewire_take_in(struct standalone *s)
         s->is_dirty = true;
 }
 
+/* A second connect before the start: its settings replace those of the same kind, and the others
+ * stay. As those of a create, its addresses are checked at the start. */
+static void amend_spec(struct standalone *s, size_t i, const NetworkAttachment *to)
+{
+    NetworkAttachment *old = s->o->spec->networks[i], both = *to;
+    both.target = old->target;
+    both.ipv4_address = to->ipv4_address[0] != '\0' ? to->ipv4_address : old->ipv4_address;
+    both.ipv6_address = to->ipv6_address[0] != '\0' ? to->ipv6_address : old->ipv6_address;
+    both.mac_address = to->mac_address[0] != '\0' ? to->mac_address : old->mac_address;
+    both.gw_priority = to->gw_priority != 0 ? to->gw_priority : old->gw_priority;
+    if (to->n_aliases == 0) {
+        both.aliases = old->aliases;
+        both.n_aliases = old->n_aliases;
+    }
+    if (to->n_links == 0) {
+        both.links = old->links;
+        both.n_links = old->n_links;
+    }
+    if (to->n_link_local_ips == 0) {
+        both.link_local_ips = old->link_local_ips;
+        both.n_link_local_ips = old->n_link_local_ips;
+    }
+    if (to->n_driver_options == 0) {
+        both.driver_options = old->driver_options;
+        both.n_driver_options = old->n_driver_options;
+    }
+    s->o->spec->networks[i] = message_copy(&both.base);
+    attachment_place(s);
+    message_wipe_free(old);
+}
+
 static int add_to_spec(struct standalone *s, const NetworkAttachment *to, struct err *e)
 {
     TaskSpec *t = s->o->spec;
     if (index_of(s, to->target) < t->n_networks)
         return err_set(e, ERR_DENIED, "endpoint with name %s already exists in network %s",
                        s->o->name, to->target);
-    if (to->n_links > 0 && !places_are_for(to->target))
-        return err_set(e, ERR_INVALID,
-                       "links are only supported for user-defined networks: on the default bridge, "
-                       "create the container with --link");
     if (t->n_networks == 1 && strcmp(t->networks[0]->target, "none") == 0)
         message_wipe_free(t->networks[--t->n_networks]);
     t->networks = xreallocarray(t->networks, t->n_networks + 1, sizeof(*t->networks));
@@ -276,6 +306,17 @@ static int begin(struct standalone *s, struct rewiring *r, struct err *e)
         return err_set(e, ERR_INVALID,
                        "container sharing network namespace with another container or host cannot "
                        "be connected to any other network");
+    if (r->which->n_links > 0 && !places_are_for(target))
+        return err_set(e, ERR_INVALID,
+                       "links are only supported for user-defined networks: on the default bridge, "
+                       "create the container with --link");
+    size_t i = index_of(s, target);
+    if (r->what == REWIRE_CONNECT && i < t->n_networks && !runs(s) &&
+        place_on(s->o, t->networks[i]->target) == NULL) {
+        amend_spec(s, i, r->which);
+        r->step = RELEASING; /* nothing is left but to save and answer */
+        return 0;
+    }
     if (r->what == REWIRE_CONNECT) {
         if (add_to_spec(s, r->which, e) < 0)
             return e->code;
@@ -285,10 +326,9 @@ static int begin(struct standalone *s, struct rewiring *r, struct err *e)
             attachment_ask(s, r->which);
         return 0;
     }
-    size_t i = index_of(s, target);
-    if (i == t->n_networks)
-        return err_set(e, ERR_NOT_FOUND, "container %s is not connected to network %.200s",
-                       s->o->id, target);
+    if (i == t->n_networks) /* Docker has both wordings, and clients match them */
+        return err_set(e, ERR_NOT_FOUND, "container %s is not connected to %snetwork %.200s",
+                       s->o->id, runs(s) ? "" : "the ", target);
     field_set(&r->which->target, t->networks[i]->target);
     field_set(&s->o->rewiring, r->which->target);
     s->container->net.keeps_way_out = false;

@@ -159,6 +159,10 @@ Standalone sharing_with_joined(struct runner *r, const Standalone *o);
 /* places.c: o->places, and what its container sees of them */
 bool places_are_for(const char *target);                  /* it is not bridge, host or none */
 Place *place_on(const Standalone *o, const char *target); /* or NULL */
+/* A stopped container has no places, but clients still name its networks by their ids. */
+const char *place_last_network_id(const Standalone *o, const char *target); /* or "" */
+/* Notes the ids of its present places, and drops those of networks that it is no longer on. */
+void places_remember(Standalone *o);
 /* Those that it asked for there, and the IPv6 address that a local network has given it. */
 struct endpoint_addresses place_addresses(const Standalone *o, const Place *p);
 /* The first of its networks on which it has no address yet; NULL: none. */

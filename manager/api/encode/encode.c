@@ -57,9 +57,11 @@ static void encode_vips(struct json_writer *w, const struct store *s, const Serv
     if (o->n_vips == 0)
         return;
     jw_key_array(w, "VirtualIPs");
-    for (size_t i = 0; i < o->n_vips; i++) {
+    for (size_t k = 0; k < 2 * o->n_vips; k++) { /* twice: as in Docker, ingress comes first */
+        size_t i = k % o->n_vips;
         const struct resource *r = store_resource(s, field_id(o->vips[i]->network_id));
-        if (r == NULL || r->o->network == NULL || o->vips[i]->address == 0)
+        if (r == NULL || r->o->network == NULL || o->vips[i]->address == 0 ||
+            r->o->network->ingress != (k < o->n_vips))
             continue;
         jw_begin(w, '{');
         struct cidr address = network_address(r->o->network, o->vips[i]->address, AF_INET);
@@ -308,13 +310,16 @@ static void encode_plugin(struct json_writer *w, const char *type, const char *n
 
 static void encode_plugins(struct json_writer *w, const NodeDescription *d)
 {
-    static const char *const networks[] = {"bridge", "host", "null", "overlay"};
+    static const char *const networks[] = {"bridge",  "host", "ipvlan",
+                                           "macvlan", "null", "overlay"};
+    bool has_vlans = strncmp(d->engine->version, "0.1.", 4) != 0;
     jw_key_array(w, "Plugins");
     for (const char *const *name = log_driver_names; *name != NULL; name++)
         if (log_driver_is_on_node(*name, d))
             encode_plugin(w, "Log", *name);
     for (size_t i = 0; i < ARRAY_SIZE(networks); i++)
-        encode_plugin(w, "Network", networks[i]);
+        if (has_vlans || strstr(networks[i], "vlan") == NULL)
+            encode_plugin(w, "Network", networks[i]);
     encode_plugin(w, "Volume", "local");
     for (size_t i = 0; i < d->engine->n_volume_plugins; i++)
         encode_plugin(w, "Volume", d->engine->volume_plugins[i]);

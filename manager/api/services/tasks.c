@@ -156,9 +156,11 @@ static void add_networks(struct request *q, const struct task *t, struct json_wr
     size_t n;
     const uint32_t *addresses = task_addresses(t, &n);
     jw_key_array(w, "NetworksAttachments");
-    for (size_t i = 0; i < n && i < spec->n_networks; i++) {
+    n = n < spec->n_networks ? n : spec->n_networks;
+    for (size_t k = 0; k < 2 * n; k++) { /* twice: as in Docker, ingress comes first */
+        size_t i = k % n;
         const struct resource *r = store_resource(q->api->store, spec->networks[i]);
-        if (r == NULL || r->o->network == NULL)
+        if (r == NULL || r->o->network == NULL || r->o->network->ingress != (k < n))
             continue;
         jw_begin(w, '{');
         jw_key_raw(w, "Network", json_cache_attached_network(q->api->cache, r));

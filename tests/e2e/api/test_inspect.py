@@ -6,6 +6,7 @@ import json
 import os
 import random
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
 
 import pytest
 
@@ -32,11 +33,9 @@ INTENDED = [
     ("Addresses", "*", f'"{ABSENT}"', "not in Docker"),
     ("HostConfig.CgroupnsMode", '"private"', '"host"', "Docker's default on cgroup v1 only"),
     ("HostConfig.Runtime", '"swarm-shim"', '"runc"', "the default runtime"),
-    ("HostConfig.UsernsMode", '"private"', '""', "the user ids that the container got"),
-    ("HostConfig.UsernsMode", '"host"', '""', "likewise"),
-    ("HostConfig.UsernsReason", "*", f'"{ABSENT}"', "not in Docker"),
-    ("HostConfig.MaskedPaths", "null", '?"/proc/*', "null stands for the default"),
-    ("HostConfig.ReadonlyPaths", "null", '?"/proc/*', "likewise"),
+    ("HostConfig.*InEffect", "*", f'"{ABSENT}"', "not in Docker"),
+    ("HostConfig.UsernsReason", "*", f'"{ABSENT}"', "likewise"),
+    ("HostConfig.MaskedPaths*", '*"/*', '*"/*', "the default list, which later Docker releases have changed"),
     ("HostConfig.PidsLimit", "null", "0", "no limit, which Docker spells in two ways"),
     ("HostConfig.PidsLimit", "null", "-1", "likewise"),
     ("HostConfig.OomKillDisable", "false", "null", "likewise"),
@@ -147,6 +146,89 @@ def test_containers(daemons):
     rng = random.Random(SEED)
     assert_same(daemons, [bodies.container(rng, IMAGE, "app", f"10.90.1.{i + 1}") for i in range(40 * SCALE)], act,
                 exact=True)
+
+
+def test_a_copy_of_inspect_makes_the_same_container(daemons):
+    ours, rng = daemons[0], random.Random(SEED)
+    for i in range(10 * SCALE):
+        name = ours.post("/containers/create", bodies.container(rng, IMAGE, "app", f"10.90.3.{i + 1}")[0])["Id"]
+        shown, expected = ours.get(f"/containers/{name}/json"), ours.container(name)
+        copy = ours.post("/containers/create", {
+            **shown["Config"], "HostConfig": shown["HostConfig"],
+            "NetworkingConfig": {"EndpointsConfig": shown["NetworkSettings"]["Networks"]}})["Id"]
+        expected["Config"]["Hostname"] = shown["Config"]["Hostname"]  # as in Docker, also a generated one
+        assert ours.container(copy) == expected
+
+
+def test_an_edited_copy_has_no_user_namespace_mode_that_nobody_chose(lab, daemons):
+    ours = daemons[0]
+    name = ours.post("/containers/create", {"Image": IMAGE})["Id"]
+    ours.post(f"/containers/{name}/start")
+    shown = ours.get(f"/containers/{name}/json")
+    root = shown["GraphDriver"]["Data"]["MergedDir"]
+    assert lab.exec("h1", "cat", root + "/etc/hostname").stdout.strip() == name[:12]
+    ours.post(f"/containers/{name}/kill")
+    for edit, script in (({"CapAdd": ["SYS_NICE"]}, "renice -n -1 -p $$"), ({"PidMode": "host"}, "true")):
+        copy = ours.post("/containers/create", {**shown["Config"], "User": "0", "Cmd": ["sh", "-c", script],
+                                                "HostConfig": {**shown["HostConfig"], **edit}})["Id"]
+        ours.post(f"/containers/{copy}/start")
+        assert ours.post(f"/containers/{copy}/wait")["StatusCode"] == 0
+
+
+def test_the_networks_of_a_container_that_is_not_started(daemons):
+    def act(daemon, case):
+        mode, endpoints = case
+        name = daemon.post("/containers/create", {"Image": IMAGE, "HostConfig": {"NetworkMode": mode},
+                                                  "NetworkingConfig": {"EndpointsConfig": endpoints}})["Id"]
+        yield daemon.container(name)
+        for network in ("app", "bridge"):
+            listed = daemon.get("/containers/json?all=1&filters=" + quote(json.dumps({"network": [network]})))
+            yield [c["HostConfig"]["NetworkMode"] for c in listed if c["Id"] == name]
+        answer = daemon.api.post("/networks/bridge/disconnect", {"Container": name})
+        yield answer.text.replace(name, "ID").strip()
+
+    assert_same(daemons, [("app", {}), ("default", {}), ("bridge", {"app": {"Aliases": ["www"]}})], act)
+
+
+def test_network_names_and_scopes(daemons):
+    def act(daemon, name):
+        daemon.post("/networks/create", {"Name": name})
+        for scope in ("", "local", "global", "swarm"):
+            yield daemon.api.get(f"/networks/{quote(name)}?scope={scope}").status
+        box = daemon.post("/containers/create", {"Image": IMAGE, "HostConfig": {"NetworkMode": name}})["Id"]
+        daemon.post(f"/containers/{box}/start")
+        yield list(daemon.container(box)["Networks"])
+        daemon.post(f"/containers/{box}/kill")
+
+    assert_same(daemons, ["_caf\u00e9 & \"bar\""], act)
+
+
+def test_the_host_names_its_bridge_runtimes_and_network_drivers(lab, daemons):
+    ours = daemons[0]
+    ours.post("/containers/create?name=bridged", {"Image": IMAGE, "Cmd": ["true"]})
+    ours.post("/containers/bridged/start")
+    options = ours.get("/networks/bridge")["Options"]
+    mtu = lab.exec("h1", "cat", f"/sys/class/net/{options['com.docker.network.bridge.name']}/mtu").stdout.strip()
+    assert options["com.docker.network.driver.mtu"] == mtu
+    info = ours.get("/info")
+    assert "runc" in info["Runtimes"]
+    plugins = wait_until(lambda: ours.get("/nodes")[0]["Description"]["Engine"]["Plugins"], 20, "the node's report")
+    drivers = [plugin["Name"] for plugin in plugins if plugin["Type"] == "Network"]
+    assert drivers == info["Plugins"]["Network"]
+
+
+def test_ingress_is_the_first_network_of_a_service_and_its_tasks(daemons):
+    def act(daemon, spec):
+        name = daemon.post("/services/create", spec)["ID"]
+        vips = wait_until(lambda: daemon.get("/services/" + name)["Endpoint"].get("VirtualIPs"), 20, "VIPs")
+        yield [vip["NetworkID"] == daemon.overlay["Id"] for vip in vips]
+        attachments = wait_until(lambda: next((task.get("NetworksAttachments") for task in daemon.get("/tasks")
+                                               if task["ServiceID"] == name), None), 20, "the task's addresses")
+        yield [attachment["Network"]["Spec"]["Name"] for attachment in attachments]
+
+    assert_same(daemons, [{"Name": "ordered", "EndpointSpec": {"Ports": [{"TargetPort": 80}]}, "TaskTemplate": {
+        "ContainerSpec": {"Image": IMAGE}, "Networks": [{"Target": "over"}],
+        "Placement": {"Constraints": ["node.hostname==nowhere"]}}}], act)
 
 
 def test_a_container_that_is_connected_started_and_stopped(daemons):

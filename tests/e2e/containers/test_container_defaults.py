@@ -185,7 +185,8 @@ if platform.machine() == "x86_64":
 
 def test_the_defaults_of_daemon_json_hold_where_a_container_has_no_setting(docker):
     config = {"default-ulimits": {"nofile": {"Name": "nofile", "Soft": 500, "Hard": 600}}, "default-shm-size": "5m",
-              "init": True, "no-new-privileges": True, "ip": "127.0.0.1"}
+              "init": True, "no-new-privileges": True, "ip": "127.0.0.1", "default-pids-limit": 5000,
+              "default-runtime": "nvidia"}
     assert "no-new-privileges" not in docker("info")
     config |= json.loads(docker.lab.exec("h1", "cat", "/etc/swarm/daemon.json").stdout)
     docker.lab.exec("h1", "tee", "/etc/swarm/daemon.json", stdin=json.dumps(config))
@@ -197,7 +198,9 @@ def test_the_defaults_of_daemon_json_hold_where_a_container_has_no_setting(docke
 
     assert "no-new-privileges" in docker("info")
     assert docker.once(script) == defaults
-    docker.start("local", "exec sleep 1000", "-p", "8090:80")
+    docker.start("local", "exec sleep 1000", "-p", "8090:80", "--pids-limit", "-1")
+    copied = docker.inspect("local")["HostConfig"]
+    assert (copied["PidsLimit"], copied["Runtime"], copied["SecurityOpt"]) == (-1, "nvidia", None)
     assert docker("port", "local", 80) == "127.0.0.1:8090"
     # Not by `service create`, which always sends Init.
     spec = {"Image": docker.image, "Command": ["sh", "-c", script + "; exec sleep 1000"]}

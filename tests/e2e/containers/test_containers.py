@@ -199,7 +199,7 @@ def test_a_privileged_service_from_the_command_line(boxes):
     assert facts["uids"].split() == ["0", "0", "4294967295"]
     assert int(facts["eff"], 16) & 1 << 21 and (facts["seccomp"], facts["mount"]) == ("0", "yes")
     host = inspect(boxes, "mighty")["HostConfig"]
-    assert (host["Privileged"], host["UsernsMode"], host["CapDrop"]) == (True, "host", ["CAP_MKNOD"])
+    assert (host["Privileged"], host["UsernsInEffect"], host["CapDrop"]) == (True, "host", ["CAP_MKNOD"])
     shown = boxes.lab.swarm("h1", "service", "inspect", "--pretty", "mighty").stdout
     assert re.search(r"Privileged: +true\n", shown), shown
     boxes.lab.swarm("h1", "service", "update", "-d", "--privileged=false", "mighty")

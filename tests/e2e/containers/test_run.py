@@ -348,7 +348,7 @@ def test_limits_bite_and_can_be_changed(docker):
 
 def test_one_that_has_never_run_does_not_claim_the_host_s_ids(docker):
     for asked in ("", "host"):
-        assert docker.inspect(docker("create", "--userns=" + asked, docker.image))["HostConfig"]["UsernsMode"] == asked
+        assert docker.inspect(docker("create", "--userns=" + asked, docker.image))["HostConfig"]["UsernsInEffect"] == asked
 
 
 def test_it_is_confined_as_a_task_is(docker):

@@ -184,7 +184,7 @@ def test_a_sidecar_sees_the_network_and_the_processes_of_another(docker):
                   "ip link set lo mtu 9999; touch /mine; stat -c %u /mine").split() == ["www", "www", "0"]
     shown = docker.inspect("side")
     assert shown["HostConfig"]["NetworkMode"] == shown["HostConfig"]["PidMode"] == "container:" + web
-    assert shown["NetworkSettings"]["Networks"] == {} and shown["HostConfig"]["UsernsMode"] == "private"
+    assert shown["NetworkSettings"]["Networks"] == {} and shown["HostConfig"]["UsernsInEffect"] == "private"
     for options, why in ((["-p", 80], "port publishing"), (["-h", "x"], "hostname"), (["--dns", "10.0.0.1"], "dns and")):
         assert why in docker.refusal("run", "--rm", *net, *options, docker.image, "true")
     listed = json.loads(docker.lab.exec("h1", "curl", "-s", "--unix-socket", "/run/swarm/swarm.sock", "http://h/containers/json").stdout)

@@ -98,7 +98,7 @@ class Furnished:
         state = {kind: {one[LISTS[kind][1]]: one for one in found} for kind, found in state.items()}
         state["containers"] = {id_: self.get(f"/containers/{id_}/json") for id_ in state["containers"]}
         for one in state["containers"].values():  # its root is made when somebody first looks into it
-            del one["GraphDriver"], one["HostConfig"]["UsernsMode"], one["HostsPath"], one["HostnamePath"], one["ResolvConfPath"]
+            del one["GraphDriver"], one["HostConfig"]["UsernsInEffect"], one["HostsPath"], one["HostnamePath"], one["ResolvConfPath"]
         state["stack"] = {"": self.get(STACK)}  # its revision is "in progress" as long as the turn is ours
         state["swarm"] = {"": self.get("/swarm")}
         state["nodes"] = {node["ID"]: node["Spec"] for node in self.get("/nodes")}

@@ -108,6 +108,25 @@ def test_what_cannot_be_connected_says_why_and_changes_nothing(hosts):
     h2("start", "idle")
 
 
+def test_networks_are_set_before_the_start_and_known_by_their_ids_after_a_stop(hosts):
+    """The steps of Terraform's provider, and then those of Portainer's "recreate"."""
+    _, h2 = hosts
+    h2("create", "--name", "box", "--network", "front", "--ip", "10.9.0.88", "-p", "8088:80", "--init", h2.image,
+       "sleep", "1000")
+    assert "is not connected to the network bridge" in h2.refusal("network", "disconnect", "bridge", "box")
+    h2("network", "connect", "--alias", "shop", "front", "box")
+    h2("network", "connect", "front", "box")
+    h2("start", "box")
+    front = h2.networks("box")["front"]
+    assert (front["IPAddress"], front["Aliases"]) == ("10.9.0.88", ["shop"])
+    assert "is not connected to network bridge" in h2.refusal("network", "disconnect", "bridge", "box")
+    assert "port is already allocated" in h2.refusal("run", "-p", "8088:80", h2.image, "true")
+    h2("stop", "box")
+    assert h2.networks("box")["front"]["NetworkID"] == front["NetworkID"]
+    h2("network", "disconnect", "--force", front["NetworkID"], "box")
+    assert "front" not in h2.networks("box")
+
+
 def test_a_workers_own_network_does_not_take_the_name_of_one_in_use(hosts):
     _, h2 = hosts
     h2.start("box", SERVE, "--network", "front")

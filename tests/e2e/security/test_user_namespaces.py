@@ -128,7 +128,7 @@ def test_postgres_keeps_its_data_on_a_fuse_mount(docker):
     assert (docker.disk / "pg" / "PG_VERSION").stat().st_uid == POSTGRES_UID
 
     host_config = docker.inspect(container)["HostConfig"]
-    assert host_config["UsernsMode"] == "host" and str(docker.share) in host_config["UsernsReason"]
+    assert host_config["UsernsInEffect"] == "host" and str(docker.share) in host_config["UsernsReason"]
     line = "1 task has the host's user ids: " + host_config["UsernsReason"]
     assert line in done.stderr
     assert line in docker.lab.swarm("h1", "service", "explain", "db_app").stdout
@@ -150,7 +150,7 @@ def test_a_volume_is_filled_with_owners_above_65535(docker):
     docker("run", "-d", "--init", "--name", "filled", "-v", "filled:/app", "high:1", "sleep", "1000")
     assert docker("exec", "-u", "718322462", "filled",
                   "sh", "-c", "echo >/app/f; stat -c %u:%g /app/f") == "718322462:70000"
-    assert docker.inspect("filled")["HostConfig"]["UsernsMode"] == "private"
+    assert docker.inspect("filled")["HostConfig"]["UsernsInEffect"] == "private"
 
 
 def test_the_mode_survives_docker_s_client(docker):

@@ -6,8 +6,6 @@
 
 #include "agent/swarmd/api/json/container_json.h"
 #include "agent/swarmd/api/json/host_config.h"
-#include "agent/swarmd/api/json/network_json.h"
-#include "agent/swarmd/container/spec/local_id.h"
 #include "common/mem.h"
 
 static bool is_made_from(const struct container_view *v, const char *image)
@@ -28,18 +26,6 @@ static bool has_volume(const struct container_view *v, const char *wanted)
         if (strcmp(v->mounts[i]->source, wanted) == 0 || strcmp(v->mounts[i]->target, wanted) == 0)
             return true;
     return false;
-}
-
-static bool on_network(const struct container_view *v, const char *wanted)
-{
-    const char *name = network_json_of_mode(v->network_mode);
-    for (size_t i = 0; i < v->n_networks; i++)
-        if (strcmp(v->networks[i].name, wanted) == 0 ||
-            (wanted[0] != '\0' &&
-             strncmp(local_id_of(&v->networks[i]).s, wanted, strlen(wanted)) == 0))
-            return true;
-    return strcmp(name, wanted) == 0 ||
-           (wanted[0] != '\0' && strncmp(network_json_id(name), wanted, strlen(wanted)) == 0);
 }
 
 /* `wanted`: "80", "8000-8080/udp". */
@@ -74,15 +60,13 @@ static bool fits(const void *container, const char *key, const char *wanted)
         return v->state == CONTAINER_EXITED && v->exit_code == (int)strtol(wanted, NULL, 10);
     if (strcmp(key, "health") == 0)
         return strcmp(health_state_name(v->health), wanted) == 0;
-    if (strcmp(key, "network") == 0)
-        return on_network(v, wanted);
     if (strcmp(key, "volume") == 0)
         return has_volume(v, wanted);
     if (strcmp(key, "publish") == 0)
         return publishes(v, wanted);
     if (strcmp(key, "is-task") == 0)
         return (v->task_id[0] != '\0') == (strcmp(wanted, "true") == 0);
-    return true; /* before, since, name, expose: compared elsewhere */
+    return true; /* before, since, name, expose, network: compared elsewhere */
 }
 
 const char *const container_filter_keys[] = {"ancestor", "before",  "exited", "expose", "health",
@@ -132,4 +116,19 @@ bool container_filter_exposes(const struct container_filter *f, const json_t *su
                         json_string_value(json_object_get(p, "Type"))))
                 return true;
     return !filters_has(&f->given, "expose");
+}
+
+bool container_filter_is_on_network(const struct container_filter *f, const json_t *summary)
+{
+    json_t *networks = json_object_get(json_object_get(summary, "NetworkSettings"), "Networks");
+    const char *wanted, *name;
+    json_t *endpoint;
+    for (size_t i = 0; (wanted = filters_next(&f->given, "network", &i)) != NULL;)
+        json_object_foreach(networks, name, endpoint) {
+            const char *id = json_string_value(json_object_get(endpoint, "NetworkID"));
+            if (strcmp(name, wanted) == 0 ||
+                (wanted[0] != '\0' && strncmp(id, wanted, strlen(wanted)) == 0))
+                return true;
+        }
+    return !filters_has(&f->given, "network");
 }

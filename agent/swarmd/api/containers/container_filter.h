@@ -21,5 +21,7 @@ int container_filter_check(struct container_filter *f, struct err *e);
 bool container_filter_matches(struct container_filter *f, const struct container_view *v);
 /* The filter `expose`, which the former leaves out: it is of the Ports that `docker ps` shows. */
 bool container_filter_exposes(const struct container_filter *f, const json_t *summary);
+/* Likewise the filter `network`. */
+bool container_filter_is_on_network(const struct container_filter *f, const json_t *summary);
 
 #endif

@@ -161,12 +161,26 @@ void api_container_create(struct api *a, struct http_request *r, const char *nam
 
 /* ---- start ---- */
 
+/* Clients look for them, and then try another port. NULL: `why` is another failure. */
+static const char *dockers_words_for_taken_port(const char *why)
+{
+    if (strstr(why, " is already published by ") != NULL)
+        return "port is already allocated";
+    return strstr(why, " is in use on this host") != NULL ? "bind: address already in use" : NULL;
+}
+
 /* docker's CLI makes its exit codes 126 and 127 of the words that runc has for these. */
 static void answer_start(struct call *c, int rv, const struct err *e)
 {
     int code = c->waiter.exit_code;
     if (rv == 0) {
         api_reply_empty(c->r, 204);
+        return;
+    }
+    const char *taken = dockers_words_for_taken_port(e->msg);
+    if (taken != NULL) {
+        CLEANUP(freep) char *text = xasprintf("%s (%s)", e->msg, taken);
+        http_reply_error(c->r, err_http_status(e->code), text);
         return;
     }
     if (code != 126 && code != 127) {

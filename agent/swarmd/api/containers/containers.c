@@ -6,8 +6,10 @@
 
 #include "agent/swarmd/api/containers/container_filter.h"
 #include "agent/swarmd/api/exec/execs.h"
+#include "agent/swarmd/api/json/container_asked.h"
 #include "agent/swarmd/api/json/container_json.h"
 #include "agent/swarmd/api/request/reply.h"
+#include "agent/swarmd/container/spec/nvidia.h"
 #include "common/api/scope.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -32,11 +34,12 @@ static void list_one(void *arg, const struct container_view *v)
         return;
     json_t *j = container_summary_json(v, l->now_ns);
     api_exposed_list(l->api, j, v);
-    if (!container_filter_exposes(&l->filter, j)) {
+    api_name_networks(l->api, j, v);
+    if (!container_filter_exposes(&l->filter, j) ||
+        !container_filter_is_on_network(&l->filter, j)) {
         json_decref(j);
         return;
     }
-    api_name_networks(l->api, j, v);
     if (l->wants_sizes)
         api_size_ask(l->api, j, v);
     json_array_append_new(l->list, j);
@@ -107,6 +110,22 @@ static void add_execs(struct api *a, json_t *container, const char *id)
         json_object_set(container, "ExecIDs", ids);
 }
 
+/* Without these, a copy would lose its GPUs, or get the limit that the container has opted out of.
+ */
+static void add_host_defaults(const struct api *a, json_t *container,
+                              const struct container_view *v)
+{
+    json_t *host = json_object_get(container, "HostConfig");
+    if (a->host.limits_pids && v->task->limits != NULL && v->task->limits->pids < 0)
+        json_object_set_new(host, "PidsLimit", json_integer(-1));
+    if (!a->host.defaults_to_nvidia)
+        return;
+    CLEANUP(json_decrefp)
+    json_t *asked = v->standalone != NULL ? container_asked_read(v->standalone) : NULL;
+    if (json_object_get(json_object_get(asked, "HostConfig"), "Runtime") == NULL)
+        json_object_set_new(host, "Runtime", json_string(NVIDIA_RUNTIME));
+}
+
 void api_container_inspect(struct api *a, struct http_request *r, const char *name)
 {
     struct container_view v;
@@ -120,6 +139,7 @@ void api_container_inspect(struct api *a, struct http_request *r, const char *na
     api_add_image_volumes(a, j, &v);
     api_name_networks(a, j, &v);
     add_execs(a, j, v.id);
+    add_host_defaults(a, j, &v);
     if (!http_param_bool(&r->query, "size", false)) {
         api_reply_json(r, 200, j);
         return;

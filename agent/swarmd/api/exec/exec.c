@@ -57,6 +57,9 @@ static void tell_command(const struct exec *x, const char *action)
 /* ERR_EXISTS, for Docker's 409. */
 static int check_running(const struct container_view *v, struct err *e)
 {
+    if (v->restarting)
+        return err_set(e, ERR_EXISTS,
+                       "Container %s is restarting, wait until the container is running", v->id);
     if (v->state != CONTAINER_RUNNING)
         return err_set(e, ERR_EXISTS, "container %s is not running", v->id);
     if (v->paused)

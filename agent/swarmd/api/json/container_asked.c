@@ -46,6 +46,8 @@ static json_t *config_of(const json_t *body)
         if (json_is_array(v) && json_array_size(v) == 0)
             json_object_set(config, kept_if_empty[i], v);
     }
+    if (json_is_string(json_object_get(body, "Domainname"))) /* a sysctl may change the spec's */
+        json_object_set(config, "Domainname", json_object_get(body, "Domainname"));
     keep_set(config, body, "ExposedPorts");
     keep_set(config, body, "Volumes");
     return config;
@@ -67,8 +69,8 @@ static json_t *host_config_of(const json_t *given, const ContainerSpec *c)
 {
     /* The daemon completes these, or an update changes them: the spec has their values. */
     static const char *const in_spec[] = {
-        "LogConfig", "RestartPolicy", "UsernsMode",        "Ulimits",   "ConsoleSize", "Init",
-        "Memory",    "PidsLimit",     "MemoryReservation", "CpuShares", "CpusetCpus"};
+        "LogConfig", "RestartPolicy", "Ulimits",           "ConsoleSize", "Init",
+        "Memory",    "PidsLimit",     "MemoryReservation", "CpuShares",   "CpusetCpus"};
     json_t *host = json_is_object(given) ? json_deep_copy(given) : json_object();
     shape_drop_unknown(host, host_config_shape);
     shape_omit_zeros(host, host_config_shape);

@@ -9,6 +9,7 @@
 #include "agent/swarmd/api/json/host_config.h"
 #include "agent/swarmd/api/json/network_json.h"
 #include "agent/swarmd/container/spec/local_id.h"
+#include "agent/swarmd/standalone/standalone.h"
 #include "common/api/fields.h"
 #include "common/clock.h"
 #include "common/json.h"
@@ -140,6 +141,8 @@ struct endpoint {
     unsigned ip_prefix, ip6_prefix;
     json_t *aliases;                /* taken */
     const NetworkAttachment *asked; /* of a standalone container; or NULL */
+    bool is_of_task;                /* on a network that is not predefined */
+    bool is_from_leader;            /* its addresses */
 };
 
 static json_t *ipam_config_json(const NetworkAttachment *asked)
@@ -178,13 +181,13 @@ static void add_name(json_t *names, const char *name)
 }
 
 /* Only user-defined networks have DNS. */
-static json_t *dns_names_json(const struct container_view *v, const NetworkAttachment *asked)
+static json_t *dns_names_json(const struct container_view *v, const struct endpoint *p)
 {
-    size_t i = asked != NULL ? network_json_find(asked->target) : NETWORK_JSON_COUNT;
-    if (asked == NULL || (i < NETWORK_JSON_COUNT && network_json_is_named(i, asked->target)))
+    const NetworkAttachment *asked = p->asked;
+    if (asked != NULL ? !places_are_for(asked->target) : !p->is_of_task)
         return json_null();
     json_t *names = json_pack("[s]", v->name);
-    for (size_t k = 0; k < asked->n_aliases; k++)
+    for (size_t k = 0; asked != NULL && k < asked->n_aliases; k++)
         add_name(names, asked->aliases[k]);
     CLEANUP(freep) char *short_id = xasprintf("%.12s", v->id);
     add_name(names, short_id);
@@ -212,7 +215,11 @@ static json_t *endpoint_json(const struct container_view *v, const struct endpoi
         p->network_id, "EndpointID", v->state == CONTAINER_RUNNING ? v->id : "", "Gateway",
         p->gateway, "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix, "IPv6Gateway",
         ip_text(p->gateway6).s, "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen",
-        (int)p->ip6_prefix, "DNSNames", dns_names_json(v, p->asked));
+        (int)p->ip6_prefix, "DNSNames", dns_names_json(v, p));
+    if (p->is_of_task && p->is_from_leader) /* Docker's executor asks for the task's addresses */
+        json_object_set_new(j, "IPAMConfig",
+                            json_pack("{s:s s:s*}", "IPv4Address", p->ip, "IPv6Address",
+                                      p->ip6[0] != '\0' ? p->ip6 : NULL));
     if (p->asked != NULL)
         add_endpoint_settings(j, p->asked);
     return j;
@@ -233,7 +240,10 @@ static void add_asked_for(json_t *j, const struct container_view *v)
     const TaskSpec *t = v->standalone->spec;
     for (size_t i = 0; i < t->n_networks; i++) {
         const NetworkAttachment *n = t->networks[i];
-        const struct endpoint p = {.network_id = "",
+        const struct endpoint p = {.network_id =
+                                       places_are_for(n->target)
+                                           ? place_last_network_id(v->standalone, n->target)
+                                           : network_json_id(n->target),
                                    .ip = "",
                                    .ip6 = "",
                                    .gateway = "",
@@ -263,6 +273,8 @@ static json_t *endpoints_json(const struct container_view *v)
                                    .ip_prefix = n->ip_prefix,
                                    .ip6_prefix = n->ip6_prefix,
                                    .asked = attachment_of(v->standalone, n->id.s),
+                                   .is_of_task = v->standalone == NULL,
+                                   .is_from_leader = !n->is_local,
                                    .aliases = host_config_texts(n->aliases, n->n_aliases)};
         json_object_set_new(j, n->name, endpoint_json(v, &p));
     }
@@ -325,8 +337,8 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
     struct buf status = {0};
     container_status(&status, v, now_ns);
     CLEANUP(json_decrefp)
-    json_t *asked =
-        v->standalone != NULL && v->n_mounts > 0 ? container_asked_read(v->standalone) : NULL;
+    json_t *asked = v->standalone != NULL ? container_asked_read(v->standalone) : NULL;
+    json_t *mode = json_object_get(json_object_get(asked, "HostConfig"), "NetworkMode");
     json_t *ports = json_array();
     for (size_t i = 0; i < v->n_ports && v->state == CONTAINER_RUNNING; i++)
         add_port_summaries(ports, v->ports[i]);
@@ -341,6 +353,8 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
                         json_pack("{s:s s:i}", "Status",
                                   v->health == HEALTH_NONE ? "none" : health_state_name(v->health),
                                   "FailingStreak", v->failing_streak));
+    if (mode != NULL)
+        json_object_set(json_object_get(j, "HostConfig"), "NetworkMode", mode);
     if (v->standalone != NULL)
         add_mode(json_object_get(j, "HostConfig"), "NetworkMode", false, v->standalone->network_of);
     for (char *const *name = v->link_names; name != NULL && *name != NULL; name++)
@@ -431,14 +445,18 @@ static json_t *config_json(const struct container_view *v)
     return j;
 }
 
+/* The addresses outside Networks are those of the network "bridge". Tools prefer them, so an
+ * address that serves only for outgoing traffic has a key of its own. */
 static json_t *network_settings_json(const struct container_view *v)
 {
     json_t *ports = host_config_ports(v->ports, v->n_ports, true);
-    return json_pack("{s:s s:s s:o s:s s:s s:s s:i s:s s:s s:o}", "Bridge", "", "SandboxID",
+    bool is_egress = v->n_networks > 0 && !network_json_names_bridge(v);
+    return json_pack("{s:s s:s s:o s:s s:s s:s s:i s:s s:s s:s s:o}", "Bridge", "", "SandboxID",
                      v->state == CONTAINER_RUNNING ? v->id : "", "Ports", ports, "Gateway",
-                     v->gateway, "IPAddress", v->ip, "MacAddress", v->mac, "IPPrefixLen",
-                     (int)v->ip_prefix, "IPv6Gateway", "", "GlobalIPv6Address", "", "Networks",
-                     endpoints_json(v));
+                     is_egress ? "" : v->gateway, "IPAddress", is_egress ? "" : v->ip, "MacAddress",
+                     is_egress ? "" : v->mac, "IPPrefixLen", is_egress ? 0 : (int)v->ip_prefix,
+                     "IPv6Gateway", "", "GlobalIPv6Address", "", "EgressIPAddress",
+                     is_egress ? v->ip : "", "Networks", endpoints_json(v));
 }
 
 /* As in Docker: the request's variables, then those of the image that it does not name. */
@@ -473,6 +491,7 @@ static void add_request(json_t *j, const struct container_view *v, const json_t 
         json_object_set_new(config, "Env", env_json(json_object_get(asked_config, "Env"), v->env));
     json_object_del(host, "Mounts");
     json_object_del(host, "PortBindings");
+    json_object_del(host, "SecurityOpt");
     if (json_object_get(host, "Ulimits") != NULL) /* with the daemon's defaults */
         json_object_del(asked_host, "Ulimits");
     if (json_object_get(asked_host, "CpuQuota") != NULL)
@@ -540,6 +559,9 @@ json_t *container_inspect_json(const struct container_view *v)
                   or_empty(v->process_label), "AppArmorProfile", or_empty(v->apparmor),
                   "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
     add_etc_paths(j, v);
+    if (v->state == CONTAINER_RUNNING && v->pid > 0) /* the root is mounted only in its namespace */
+        json_object_set_new(json_inside(json_object_get(j, "GraphDriver"), "Data"), "MergedDir",
+                            json_sprintf("/proc/%d/root", (int)v->pid));
     if (v->standalone != NULL) {
         add_request(j, v, asked);
         add_standalone(j, v->standalone);

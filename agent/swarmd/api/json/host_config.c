@@ -208,19 +208,29 @@ static void add_walls(json_t *j, const struct container_view *v)
 {
     const ContainerSpec *c = v->task->container;
     bool is_made = v->state != CONTAINER_CREATED || v->host_ids_reason != NULL; /* it has its ids */
-    const char *userns = v->id_base != 0 ? "private" : is_made ? "host" : c->userns_mode;
+    const char *in_effect = v->id_base != 0 ? "private" : is_made ? "host" : c->userns_mode;
     json_t *more =
         json_pack("{s:b s:s s:b s:o s:o s:o s:o s:o s:s s:s s:s s:s}", "Privileged",
-                  (int)c->privileged, "UsernsMode", userns, "ReadonlyRootfs", (int)c->read_only,
-                  "CapAdd", host_config_texts(c->cap_add, c->n_cap_add), "CapDrop",
-                  host_config_texts(c->cap_drop, c->n_cap_drop), "SecurityOpt", security_json(c),
-                  "GroupAdd", host_config_texts(c->groups, c->n_groups), "Sysctls",
-                  host_config_pairs(c->sysctls, c->n_sysctls), "IpcMode", "private", "PidMode", "",
-                  "UTSMode", "", "CgroupnsMode", "private");
+                  (int)c->privileged, "UsernsMode", c->userns_mode, "ReadonlyRootfs",
+                  (int)c->read_only, "CapAdd", host_config_texts(c->cap_add, c->n_cap_add),
+                  "CapDrop", host_config_texts(c->cap_drop, c->n_cap_drop), "SecurityOpt",
+                  security_json(c), "GroupAdd", host_config_texts(c->groups, c->n_groups),
+                  "Sysctls", host_config_pairs(c->sysctls, c->n_sysctls), "IpcMode", "private",
+                  "PidMode", "", "UTSMode", "", "CgroupnsMode", "private");
+    json_object_set_new(j, "UsernsInEffect", json_string(in_effect));
+    json_object_set_new(j, "NoNewPrivilegesInEffect", json_boolean(defaults_no_new_privileges(c)));
     if (v->host_ids_reason != NULL)
         json_object_set_new(j, "UsernsReason", json_string(v->host_ids_reason));
     json_object_update(j, more);
     json_decref(more);
+}
+
+static void add_kernel_paths(json_t *j, const char *key, const char *const *defaults,
+                             const ContainerSpec *c)
+{
+    if (!c->privileged)
+        json_object_set_new(j, key,
+                            c->unmask_paths ? json_array() : json_strings((char *const *)defaults));
 }
 
 /* ---- all of it ---- */
@@ -284,6 +294,8 @@ json_t *host_config_json(const struct container_view *v)
     add_limits(j, v->task);
     add_walls(j, v);
     drop_empty(j);
+    add_kernel_paths(j, "MaskedPaths", kernel_paths_masked, c);
+    add_kernel_paths(j, "ReadonlyPaths", kernel_paths_readonly, c);
     if (v->standalone == NULL && json_object_get(j, "PortBindings") == NULL)
         json_object_set_new(j, "PortBindings", json_object()); /* Docker's executor sets it */
     return j;

@@ -11,6 +11,7 @@
 #include "common/api/fields.h"
 #include "common/clock.h"
 #include "common/json.h"
+#include "common/mem.h"
 #include "proto/dns_name.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
@@ -38,14 +39,17 @@ bool local_network_json_is_asked(const json_t *body)
 static int check_name(const char *name, struct err *e)
 {
     size_t i = network_json_find(name);
-    bool is_name = isalnum((unsigned char)name[0]) && strlen(name) <= DNS_NAME_CHARS_MAX;
+    size_t n = strlen(name);
+    bool is_name =
+        n > 0 && n <= DNS_NAME_CHARS_MAX && strchr(" .", name[0]) == NULL && name[n - 1] != ' ';
     for (const char *c = name; *c != '\0'; c++)
-        is_name = is_name && (isalnum((unsigned char)*c) || strchr("_.-", *c) != NULL);
+        is_name = is_name && !iscntrl((unsigned char)*c) && *c != '/' && *c != ':';
     if (!is_name)
-        return err_set(e, ERR_INVALID,
-                       "invalid network name \"%.100s\": only [a-zA-Z0-9][a-zA-Z0-9_.-] are "
-                       "allowed, at most %d of them",
-                       name, DNS_NAME_CHARS_MAX);
+        return err_set(
+            e, ERR_INVALID,
+            "invalid network name \"%.100s\": use 1 to %d bytes, without /, : or control "
+            "characters, a dot at the start or a space at either end",
+            name, DNS_NAME_CHARS_MAX);
     if (strcmp(name, "default") == 0 || (i < NETWORK_JSON_COUNT && network_json_is_named(i, name)))
         return err_set(e, ERR_DENIED, "%s is a pre-defined network and cannot be created", name);
     return 0;
@@ -59,6 +63,18 @@ static int read_definition(const json_t *j, NodeLocalNetwork *d, struct err *e)
     return 0;
 }
 
+static void note_open_gateways(LocalNetwork *o)
+{
+    CLEANUP(json_decrefp) json_t *asked = network_ipam_config_json(o->network, "IPRange");
+    size_t i;
+    json_t *config;
+    o->subnets_without_gateway = xcalloc(json_array_size(asked) + 1, sizeof(char *));
+    json_array_foreach(asked, i, config)
+        if (json_object_get(config, "Gateway") == NULL)
+            o->subnets_without_gateway[o->n_subnets_without_gateway++] =
+                xstrdup(json_string_value(json_object_get(config, "Subnet")));
+}
+
 int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *warning,
                             struct err *e)
 {
@@ -69,8 +85,10 @@ int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *
         *ret = local_config_new(d);
     else if (rv == 0)
         rv = local_config_network(d, ret, warning, e);
-    if (rv == 0)
+    if (rv == 0) {
         (*ret)->omits_ipam_options = json_get(json_get(body, "IPAM"), "Options") == NULL;
+        note_open_gateways(*ret);
+    }
     message_wipe_free(d);
     return rv;
 }
@@ -102,6 +120,17 @@ json_t *local_network_json(const LocalNetwork *o)
                      "ConfigFrom", "Network", o->config_from, "ConfigOnly", o->config_only,
                      "Containers", "Options", host_config_pairs(o->options, o->n_options), "Labels",
                      host_config_pairs(o->labels, o->n_labels));
+}
+
+void local_network_json_omit_gateways(json_t *network, const LocalNetwork *o)
+{
+    size_t i;
+    json_t *config;
+    json_array_foreach(json_object_get(json_object_get(network, "IPAM"), "Config"), i, config)
+        for (size_t k = 0; k < o->n_subnets_without_gateway; k++)
+            if (strcmp(json_string_value(json_object_get(config, "Subnet")),
+                       o->subnets_without_gateway[k]) == 0)
+                json_object_del(config, "Gateway");
 }
 
 struct candidate {

@@ -3,6 +3,7 @@
  * host knows its own containers. */
 #include "agent/swarmd/api/networks/networks.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "agent/swarmd/api/events/tell.h"
@@ -62,6 +63,10 @@ static void describe_bridge(const struct api_host *host, json_t *j)
                                   "true", "com.docker.network.bridge.enable_icc",
                                   host->bridge_has_icc ? "true" : "false",
                                   "com.docker.network.bridge.enable_ip_masquerade", "true"));
+    json_t *options = json_object_get(j, "Options");
+    json_object_set_new(options, "com.docker.network.bridge.name", json_string(host->bridge_name));
+    json_object_set_new(options, "com.docker.network.driver.mtu",
+                        json_sprintf("%u", host->bridge_mtu));
 }
 
 static json_t *local_network(struct api *a, size_t i, bool with_members)
@@ -139,15 +144,19 @@ static bool wants_swarm(const struct http_request *r)
     return scope != NULL && strcmp(scope, "swarm") == 0;
 }
 
-static void proxy_or_not_found(struct api *a, struct http_request *r, const char *name)
+static void reply_not_found(struct http_request *r, const char *name)
 {
-    if (a->ops->manager_socket(a->ops_arg) != NULL) {
-        api_proxy(a, r);
-        return;
-    }
     struct err e;
     err_set(&e, ERR_NOT_FOUND, "network %.200s not found", name);
     api_reply_err(r, &e);
+}
+
+static void proxy_or_not_found(struct api *a, struct http_request *r, const char *name)
+{
+    if (a->ops->manager_socket(a->ops_arg) != NULL)
+        api_proxy(a, r);
+    else
+        reply_not_found(r, name);
 }
 
 /* Takes `network`. */
@@ -196,6 +205,11 @@ static void on_swarm_network(void *arg, const json_t *answer)
  * "b". */
 void api_network_inspect(struct api *a, struct http_request *r, const char *name)
 {
+    const char *scope = http_param_get(&r->query, "scope");
+    if (scope != NULL && scope[0] != '\0' && !wants_swarm(r) && strcmp(scope, "local") != 0) {
+        reply_not_found(r, name);
+        return;
+    }
     size_t i = wants_swarm(r) ? NETWORK_JSON_COUNT : network_json_find(name);
     if (i < NETWORK_JSON_COUNT && network_json_is_named(i, name)) {
         reply_local(r, local_network(a, i, true));
@@ -204,6 +218,8 @@ void api_network_inspect(struct api *a, struct http_request *r, const char *name
     const LocalNetwork *made = wants_swarm(r) ? NULL : find_made(a, name);
     if (made != NULL) {
         json_t *j = local_network_json(made);
+        if (api_is_go_sdk(r) && api_minor(r) < IPAM_STATUS_API_MINOR) /* as before Docker 29 */
+            local_network_json_omit_gateways(j, made);
         a->ops->each_container(a->ops_arg, each_member, j);
         reply_local(r, j);
         return;
@@ -294,9 +310,13 @@ static void create_here(struct api *a, struct http_request *r, const json_t *bod
         api_reply_err(r, &e);
         return;
     }
+    /* The filter matches a part of a name, so the part that needs no escaping will do. */
+    int n = 0;
+    while (isalnum((unsigned char)q.asked->name[n]))
+        n++;
     CLEANUP(freep)
     char *target =
-        xasprintf("/networks?filters=%%7B%%22name%%22:%%5B%%22%s%%22%%5D%%7D", q.asked->name);
+        xasprintf("/networks?filters=%%7B%%22name%%22:%%5B%%22%.*s%%22%%5D%%7D", n, q.asked->name);
     manager_ask(a, target, on_swarm_names, xmemdup(&q, sizeof(q)));
 }
 

@@ -101,7 +101,8 @@ static bool is_same_network(const char *a, const char *b)
     return strcmp(container_request_network_name(a), container_request_network_name(b)) == 0;
 }
 
-/* That of NetworkMode is the first; where it says nothing the first that is named. */
+/* As in Docker, the endpoints of a request are all its networks: NetworkMode only says which is the
+ * first. It may name one that was disconnected before inspect was copied. */
 static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
 {
     const char *mode = "", *name;
@@ -114,10 +115,14 @@ static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
         mode = "none";
         endpoints = NULL;
     }
-    if (json_object_size(endpoints) > 0 && (mode[0] == '\0' || strcmp(mode, "default") == 0))
-        mode = json_object_iter_key(json_object_iter(endpoints));
+    bool is_chosen = mode[0] != '\0' && strcmp(mode, "default") != 0;
     json_object_foreach(endpoints, name, endpoint)
-        first = is_same_network(name, mode) ? endpoint : first;
+        first = is_chosen && is_same_network(name, mode) ? endpoint : first;
+    if (first == NULL && json_object_size(endpoints) > 0 && !is_same_network(mode, "host") &&
+        container_request_other(mode) == NULL) {
+        mode = json_object_iter_key(json_object_iter(endpoints));
+        first = json_object_get(endpoints, mode);
+    }
     t->networks = xcalloc(TASK_NETWORKS_MAX, sizeof(*t->networks));
     if (add_network(t, container_request_other(mode) != NULL ? "none" : mode, first, e) < 0)
         return e->code;

@@ -1,6 +1,7 @@
 /* isolation_request.c - see isolation_request.h. */
 #include "agent/swarmd/api/spec/isolation_request.h"
 
+#include "agent/swarmd/container/spec/defaults.h"
 #include "common/json.h"
 #include "common/text/path.h"
 #include "proto/message.h"
@@ -82,9 +83,13 @@ static int read_device_rules(const json_t *host, Standalone *o, struct err *e)
     return rv;
 }
 
-static int read_paths(const json_t *host, const char *key, PathList **field, struct err *e)
+/* A copy of inspect spells out the default list. That is no list of the container's own, which a
+ * policy may forbid. `defaults` is NULL where the container would have none. */
+static int read_paths(const json_t *host, const char *key, const char *const *defaults,
+                      PathList **field, struct err *e)
 {
-    if (json_get(host, key) == NULL)
+    CLEANUP(json_decrefp) json_t *usual = json_strings((char *const *)defaults);
+    if (json_get(host, key) == NULL || (defaults != NULL && json_equal(json_get(host, key), usual)))
         return 0;
     PathList *list = *field = SPEC_HEAP(PathList, path_list);
     if (spec_texts(host, key, &list->n_paths, &list->paths, e) < 0)
@@ -105,8 +110,11 @@ static int read_paths(const json_t *host, const char *key, PathList **field, str
 
 int isolation_request_read(const json_t *host, Standalone *o, struct err *e)
 {
+    bool has_defaults = !o->spec->container->privileged && !o->spec->container->unmask_paths;
     if (read_cgroup(host, o, e) < 0 || read_device_rules(host, o, e) < 0 ||
-        read_paths(host, "MaskedPaths", &o->masked_paths, e) < 0)
+        read_paths(host, "MaskedPaths", has_defaults ? kernel_paths_masked : NULL, &o->masked_paths,
+                   e) < 0)
         return e->code;
-    return read_paths(host, "ReadonlyPaths", &o->readonly_paths, e);
+    return read_paths(host, "ReadonlyPaths", has_defaults ? kernel_paths_readonly : NULL,
+                      &o->readonly_paths, e);
 }

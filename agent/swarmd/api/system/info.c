@@ -176,6 +176,10 @@ static void add_runtime(json_t *j, const struct info_input *in)
         "ContainerdCommit", "ID", "", "Expected", "", "RuncCommit", "ID", "", "Expected", "",
         "InitCommit", "ID", "", "Expected", "", "SecurityOptions", "name=seccomp,profile=builtin",
         "name=userns", "name=cgroupns", "Isolation", "");
+    static const char *const also_named[] = {"runc", "io.containerd.runc.v2"};
+    for (size_t i = 0; i < ARRAY_SIZE(also_named); i++)
+        json_object_set_new(json_object_get(more, "Runtimes"), also_named[i],
+                            json_pack("{s:s}", "path", "swarm-shim"));
     const EngineDescription *engine = in->host->engine;
     for (size_t i = 0; engine != NULL && i < engine->n_volume_plugins; i++)
         json_array_append_new(json_object_get(json_object_get(more, "Plugins"), "Volume"),

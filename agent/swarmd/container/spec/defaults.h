@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/swarmd/runtime/spec/kernel_paths.h"
 #include "proto/objects.pb-c.h"
 
 struct container_defaults {

@@ -238,6 +238,11 @@ struct in_addr bridge_gateway(const struct bridge *b)
     return (struct in_addr){htonl(addr_pool_gateway(b->pool))};
 }
 
+unsigned bridge_mtu(const struct bridge *b)
+{
+    return b->mtu;
+}
+
 unsigned bridge_prefix(const struct bridge *b)
 {
     return b->records.subnet.prefix;

@@ -37,6 +37,7 @@ int bridge_settle(struct bridge *b, struct err *e);
 bool bridge_has_link(const struct bridge *b, const char *name); /* itself, or a port */
 struct in_addr bridge_gateway(const struct bridge *b); /* the bridge's own; never changes */
 unsigned bridge_prefix(const struct bridge *b);        /* of its subnet; likewise */
+unsigned bridge_mtu(const struct bridge *b);
 const struct ledger *bridge_records(const struct bridge *b);
 void bridge_describe(const struct bridge *b, const struct ledger_record *r,
                      struct network_attachment *ret);

@@ -15,7 +15,9 @@
 #include "agent/swarmd/runtime/setup/rootfs.h"
 #include "agent/swarmd/runtime/setup/shared_shm.h"
 #include "agent/swarmd/runtime/setup/userns.h"
+#include "agent/swarmd/runtime/spec/kernel_paths.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/linux/tmpfs_option.h"
 #include "common/mem.h"
 
@@ -328,8 +330,9 @@ int plan_put_mounts(struct plan_writer *w, const struct plan_mounts *pm, struct 
 }
 
 /* `paths`, and where each CPU says how hot it has been: a virtual one does not. */
-static struct plan_ref put_masked(struct plan_writer *w, const char *const *paths, size_t n)
+static struct plan_ref put_masked(struct plan_writer *w, const char *const *paths)
 {
+    size_t n = strv_len((char *const *)paths);
     glob_t cpus = {0};
     (void)glob("/sys/devices/system/cpu/cpu*/thermal_throttle", 0, NULL, &cpus);
     CLEANUP(freep) const char **all = xcalloc(n + cpus.gl_pathc + 1, sizeof(*all));
@@ -351,22 +354,13 @@ static struct plan_ref put_paths(struct plan_writer *w, const struct container_p
 
 void plan_put_masks(struct plan_writer *w, const struct container_spec *spec)
 {
-    /* What tells of other containers, or of the machine's secrets and heat (GHSA-jq35-85cj-fj4p,
-     * GHSA-6fw5-f8r9-fgfm). */
-    static const char *const masked[] = {
-        "/proc/acpi",       "/proc/asound",      "/proc/interrupts",
-        "/proc/kcore",      "/proc/keys",        "/proc/latency_stats",
-        "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
-        "/proc/scsi",       "/sys/firmware",     "/sys/devices/virtual/powercap"};
-    static const char *const readonly[] = {
-        "/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger", NULL};
     bool has_defaults = !spec->privileged && !spec->unmask_paths;
     if (spec->masked.is_set)
         w->head.masked = put_paths(w, &spec->masked);
     else if (has_defaults)
-        w->head.masked = put_masked(w, masked, ARRAY_SIZE(masked));
+        w->head.masked = put_masked(w, kernel_paths_masked);
     if (spec->readonly.is_set)
         w->head.readonly = put_paths(w, &spec->readonly);
     else if (has_defaults)
-        w->head.readonly = plan_put_list(w, readonly);
+        w->head.readonly = plan_put_list(w, kernel_paths_readonly);
 }

@@ -77,6 +77,42 @@ START_TEST(newer_fields_are_returned)
 }
 END_TEST
 
+START_TEST(what_the_daemon_decided_is_not_shown_as_asked_for)
+{
+    Standalone *o = create("{'Domainname':'','HostConfig':{'UsernsMode':'auto'}}", "[]");
+    o->spec->container->no_new_privileges = true;
+    field_set(&o->spec->container->domainname, "of.a.sysctl");
+    then_shown(o, "HostConfig",
+               "{'UsernsMode':'auto','SecurityOpt':null,'NoNewPrivilegesInEffect':true}");
+    then_shown(o, "Config", "{'Domainname':''}");
+    message_wipe_free(o);
+}
+END_TEST
+
+START_TEST(a_released_record_has_its_user_namespace_mode_in_the_spec)
+{
+    Standalone *o = create("{'HostConfig':{'UsernsMode':'host'}}", "[]");
+    field_set(&o->json, "{\"Format\":2,\"Config\":{},\"HostConfig\":{}}");
+    then_shown(o, "HostConfig", "{'UsernsMode':'host'}");
+    message_wipe_free(o);
+}
+END_TEST
+
+START_TEST(the_default_paths_of_a_copy_are_no_list_of_its_own)
+{
+    static const char paths[] = "{'ReadonlyPaths':['/proc/bus','/proc/fs','/proc/irq','/proc/sys',"
+                                "'/proc/sysrq-trigger']";
+    for (int is_privileged = 0; is_privileged < 2; is_privileged++) {
+        CLEANUP(freep)
+        char *body = xasprintf("{'HostConfig':%s,'Privileged':%s}}", paths,
+                               is_privileged ? "true" : "false");
+        Standalone *o = create(body, "[]");
+        ck_assert_int_eq(o->readonly_paths != NULL, is_privileged);
+        message_wipe_free(o);
+    }
+}
+END_TEST
+
 START_TEST(fields_without_effect_are_named)
 {
     message_wipe_free(create("{'HostConfig':{'CpuCount':2}}", "HostConfig.CpuCount has no effect"));
@@ -127,5 +163,8 @@ START_TEST(a_record_of_format_1_is_completed_from_the_spec)
 END_TEST
 
 UNIT_MAIN("agent/swarmd/api/container_asked", newer_fields_are_returned,
-          fields_without_effect_are_named, an_update_of_the_quota_or_the_period_keeps_the_other,
+          what_the_daemon_decided_is_not_shown_as_asked_for,
+          a_released_record_has_its_user_namespace_mode_in_the_spec,
+          the_default_paths_of_a_copy_are_no_list_of_its_own, fields_without_effect_are_named,
+          an_update_of_the_quota_or_the_period_keeps_the_other,
           a_record_of_format_1_is_completed_from_the_spec)

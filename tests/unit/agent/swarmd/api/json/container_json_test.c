@@ -76,7 +76,8 @@ static bool matches(const struct container_view *v, bool all, const char *text)
     ck_assert_int_eq(filters_parse(text, container_filter_keys, &f.given, NULL), 0);
     ck_assert_int_eq(container_filter_check(&f, NULL), 0);
     json_t *summary = container_summary_json(v, NOW);
-    bool is = container_filter_matches(&f, v) && container_filter_exposes(&f, summary);
+    bool is = container_filter_matches(&f, v) && container_filter_exposes(&f, summary) &&
+              container_filter_is_on_network(&f, summary);
     json_decref(summary);
     name_patterns_done(&f.names);
     filters_done(&f.given);
@@ -199,7 +200,12 @@ START_TEST(the_swarm_s_networks_are_shown_and_the_way_out_is_not_one)
     ck_assert_str_eq(json_string_value(json_object_get(front, "MacAddress")), "02:42:0a:00:01:05");
     ck_assert_str_eq(json_string_value(json_object_get(front, "NetworkID")), nets[0].id.s);
     ck_assert_uint_eq(json_array_size(json_object_get(front, "Aliases")), 1);
-    ck_assert_str_eq(json_string_value(json_object_get(settings, "IPAddress")), "172.30.0.2");
+    ck_assert_str_eq(json_string_value(json_object_get(settings, "IPAddress")), "");
+    then_member(settings, "EgressIPAddress", "\"172.30.0.2\"");
+    then_member(front, "IPAMConfig", "{\"IPv4Address\":\"10.0.1.5\"}");
+    then_member(front, "DNSNames", "[\"web.1.abc\",\"27e63aed62ed\",\"h\"]");
+    ck_assert(matches(&v, false, "{\"network\":[\"024q5\"]}"));
+    ck_assert(!matches(&v, false, "{\"network\":[\"bridge\"]}"));
 
     CLEANUP(json_decrefp)
     json_t *network = json_pack("{s:s s:s}", "Name", "front", "Id", nets[0].id.s);
@@ -256,7 +262,8 @@ START_TEST(what_a_container_may_is_told_under_host_config)
     then_member(host, "CapDrop", "[\"CAP_CHOWN\"]");
     then_member(host, "ReadonlyRootfs", "true");
     then_member(host, "Privileged", "false");
-    then_member(host, "UsernsMode", "\"private\"");
+    then_member(host, "UsernsMode", "\"\"");
+    then_member(host, "UsernsInEffect", "\"private\"");
     then_member(host, "SecurityOpt", "[\"no-new-privileges\"]");
     then_member(host, "LogConfig", "{\"Type\":\"local\",\"Config\":{\"max-size\":\"1m\"}}");
     then_member(host, "RestartPolicy", "{\"Name\":\"no\",\"MaximumRetryCount\":0}");
@@ -281,7 +288,8 @@ START_TEST(the_host_s_user_ids_and_privileges_are_told)
     json_t *j = container_inspect_json(&v);
     json_t *host = json_object_get(j, "HostConfig");
     then_member(host, "Privileged", "true");
-    then_member(host, "UsernsMode", "\"host\"");
+    then_member(host, "UsernsInEffect", "\"host\"");
+    then_member(host, "MaskedPaths", "null");
     then_member(host, "SecurityOpt", "null");
     then_member(host, "PidsLimit", "null");
     then_member(host, "LogConfig", "{\"Type\":\"none\",\"Config\":{}}");

@@ -41,6 +41,8 @@ START_TEST(what_cannot_be_is_refused)
     } cases[] = {
         {"{}", ERR_INVALID},
         {"{'Name':'a/b'}", ERR_INVALID},
+        {"{'Name':'a\\nb'}", ERR_INVALID},
+        {"{'Name':'container:a'}", ERR_INVALID},
         {"{'Name':'host'}", ERR_DENIED},
         {"{'Name':'n','Driver':7}", ERR_INVALID},
         {"{'Name':'n','Labels':{'a':1}}", ERR_INVALID},
