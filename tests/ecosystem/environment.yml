@@ -5,6 +5,8 @@ dependencies:
   - docker-cli=29.5
   - docker-compose=5.5
   - docker-buildx=0.34
+  - opentofu=1.11
+  - terraform-provider-docker=4.2
   - traefik=3
   - cosign=3
   - syft=1.44
