@@ -21,6 +21,7 @@
  *
  *   manager/orchestrator/decisions/task_new.c  PENDING: it needs no allocation
  *   manager/store/rules/relocation.c           NEW: the successor in a move on request
+ *   manager/api/services/resume.c              NEW, COMPLETE or FAILED: a migrated service's tasks
  *   manager/store/rules/attachment.c           NEW to ASSIGNED: a standalone container's task
  *   manager/recovery/adoption.c                NEW to ASSIGNED, and SHUTDOWN: after a restore
  *   manager/orchestrator/decisions/reaper.c    SHUTDOWN: a task that never had a node

@@ -1,6 +1,7 @@
 /* image.c - the store itself: open, close, look up, tag, save. See image.h and store.h. */
 #include "agent/image/image.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -353,6 +354,25 @@ int image_tag(struct image_store *s, const char *reference, const char *new_name
     CLEANUP(freep) char *tagged = reference_tagged(&r);
     reference_done(&r);
     records_tag(&s->records, image, tagged, loop_wall_ns(s->loop));
+    image_store_save(s, done, arg);
+    return 0;
+}
+
+int image_add_digest(struct image_store *s, const char *reference, const char *name_at_digest,
+                     image_done_cb done, void *arg, struct err *e)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    struct image *image = records_resolve(&s->records, reference, e);
+    if (image == NULL || reference_parse(&r, name_at_digest, e) < 0)
+        return e->code;
+    assert(r.digest != NULL);
+    CLEANUP(freep) char *name = reference_name(&r);
+    CLEANUP(freep) char *full = xasprintf("%s@%s", name, r.digest);
+    const struct image *owner = records_by_digest(&s->records, full);
+    if (owner != NULL && owner != image)
+        return err_set(e, ERR_EXISTS, "%s already names the image %.19s: remove that first", full,
+                       owner->id);
+    records_add_digest(image, full);
     image_store_save(s, done, arg);
     return 0;
 }

@@ -222,6 +222,11 @@ void image_request_cancel(struct image_request *r);
 int image_tag(struct image_store *s, const char *reference, const char *new_name,
               image_done_cb done, void *arg, struct err *e);
 
+/* The same for NAME@DIGEST, which `save` does not carry: the image then counts as pulled from that
+ * repository. Nothing verifies the digest. ERR_EXISTS if another image has it. */
+int image_add_digest(struct image_store *s, const char *reference, const char *name_at_digest,
+                     image_done_cb done, void *arg, struct err *e);
+
 /* As DELETE /images/{name}: *ret_records is [{"Untagged":..},{"Deleted":..}], the caller's. Errors
  * (ERR_EXISTS is Docker's 409 conflict) are returned; else `done` follows. */
 int image_remove(struct image_store *s, const char *reference, bool force, json_t **ret_records,

@@ -89,7 +89,9 @@ static void on_task_event(struct volumes *v, const struct store_event *e)
 {
     bool has_ended = e->type == STORE_REMOVED || task_state_is_over(e->state);
     bool is_adopted = e->type == STORE_CREATED && e->state > TASK_STATE__PENDING;
-    if (has_ended || is_adopted || (e->changed & CHANGED_DESIRED) != 0)
+    /* The scheduler claims nothing for a task that was created with its node. */
+    bool is_confirmed = e->state == TASK_STATE__ASSIGNED && (e->changed & CHANGED_NODE) == 0;
+    if (has_ended || is_adopted || is_confirmed || (e->changed & CHANGED_DESIRED) != 0)
         mark_task(v, store_task(v->store, e->id));
     if ((v->depends_on_tasks || v->round.depends_on_tasks) &&
         (has_ended || e->type == STORE_CREATED ||

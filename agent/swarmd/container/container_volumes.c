@@ -8,6 +8,7 @@
 #include "agent/swarmd/container/fill.h"
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/volume.h"
+#include "common/api/resume.h"
 #include "common/disk/reach.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -121,10 +122,12 @@ static json_t *object_of(KeyValue *const *pairs, size_t n)
 
 static struct volume_spec volume_spec_of(struct container *c, const Mount *m)
 {
+    json_t *labels = object_of(m->labels, m->n_labels);
+    json_object_del(labels, RESUME_VOLUME_LABEL); /* no service gives a volume to another */
     return (struct volume_spec){.name = m->source,
                                 .driver = m->driver,
                                 .options = object_of(m->driver_options, m->n_driver_options),
-                                .labels = object_of(m->labels, m->n_labels),
+                                .labels = labels,
                                 .is_of_task = c->ops->is_task && c->volumes.mode == VOLUMES_FILL,
                                 .by_deploy_role = spec_of(c)->by_deploy_role,
                                 .cancel = &c->volumes.cancel};
@@ -155,6 +158,19 @@ static int check_all(struct container *c, struct err *e)
     return 0;
 }
 
+/* "db.1:/data" for the container db.1.TASK_ID. The caller frees it. */
+static char *slot_and_target(const struct container *c, const Mount *m)
+{
+    const char *name = c->record.name, *dot = strrchr(name, '.');
+    return xasprintf("%.*s:%s", dot != NULL ? (int)(dot - name) : INT_MAX, name, m->target);
+}
+
+static char *resumed_volume(struct container *c, const Mount *m)
+{
+    CLEANUP(freep) char *from = slot_and_target(c, m);
+    return kept_resume(c->runner->volumes, from, c->record.spec->spec_version);
+}
+
 /* Makes or finds the volume. While nobody can see the container yet, the mount gets the name of an
  * anonymous volume, and the driver of a plugin's. */
 static int hold_volume(struct container *c, Mount *m, struct err *e)
@@ -162,7 +178,10 @@ static int hold_volume(struct container *c, Mount *m, struct err *e)
     struct volumes *vs = c->runner->volumes;
     CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, m);
     CLEANUP(buf_done) struct buf name = {0};
-    bool is_new = !volume_exists(vs, m->source);
+    CLEANUP(freep)
+    char *resumed = spec.is_of_task && m->source[0] == '\0' ? resumed_volume(c, m) : NULL;
+    spec.name = resumed != NULL ? resumed : spec.name;
+    bool is_new = !volume_exists(vs, spec.name);
     int rv = volume_create(vs, &spec, loop_wall_ns(c->runner->loop), &name, e);
     if (rv < 0)
         return rv;
@@ -323,13 +342,6 @@ static void remove_volume(struct container *c, const char *name)
         note_change(c, name, driver);
     else if (rv != ERR_EXISTS && rv != ERR_NOT_FOUND) /* another container has it, or had it */
         log_warn("container %.12s: %s", c->id, e.msg);
-}
-
-/* "db.1:/data" for the container db.1.TASK_ID. The caller frees it. */
-static char *slot_and_target(const struct container *c, const Mount *m)
-{
-    const char *name = c->record.name, *dot = strrchr(name, '.');
-    return xasprintf("%.*s:%s", dot != NULL ? (int)(dot - name) : INT_MAX, name, m->target);
 }
 
 static void keep_last_written(struct container *c, const Mount *m)

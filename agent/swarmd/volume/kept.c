@@ -4,13 +4,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <inttypes.h>
 #include <sys/stat.h>
 
 #include "agent/swarmd/volume/plugin_record.h"
+#include "common/api/resume.h"
 #include "common/log.h"
 #include "common/time_units.h"
 
 #define UNWRITTEN_LABEL "swarm.kept.unwritten"
+#define RESUMED_LABEL   "swarm.resume.spec"
 #define FILLED_FILE     "filled" /* beside _data; only its modification time matters */
 
 /* The image's files were copied into the volume between these two times. */
@@ -46,6 +49,7 @@ char **kept_offer(struct volumes *vs, const char *name, const struct kept_owner 
     struct err e = {0};
     LOCKED(vs);
     struct volume *v = volume_set_find(vs, name);
+    is_written = is_written || (v != NULL && json_object_get(v->labels, RESUMED_LABEL) != NULL);
     if (v == NULL || (!is_written && !owner->keeps_unwritten)) {
         char **only_this = xcalloc(2, sizeof(*only_this));
         only_this[0] = v != NULL ? xstrdup(name) : NULL;
@@ -61,6 +65,29 @@ char **kept_offer(struct volumes *vs, const char *name, const struct kept_owner 
     return list_replaced(vs, v);
 }
 
+char *kept_resume(struct volumes *vs, const char *from, uint64_t spec_version)
+{
+    CLEANUP(freep)
+    char *of_any_slot = xasprintf("%.*s%s", (int)strcspn(from, ".:"), from, strchrnul(from, ':'));
+    CLEANUP(json_decrefp) json_t *version = json_sprintf("%" PRIu64, spec_version);
+    struct err e = {0};
+    LOCKED(vs);
+    const struct volume *newest = NULL, *v;
+    for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;) {
+        const char *mount = json_string_value(json_object_get(v->labels, RESUME_VOLUME_LABEL));
+        if (mount != NULL && (strcmp(mount, from) == 0 || strcmp(mount, of_any_slot) == 0) &&
+            (newest == NULL || v->created_ns > newest->created_ns))
+            newest = v;
+    }
+    const json_t *served = newest != NULL ? json_object_get(newest->labels, RESUMED_LABEL) : NULL;
+    if (newest == NULL || (served != NULL && !json_equal(served, version)))
+        return NULL;
+    if (served == NULL && json_object_set(newest->labels, RESUMED_LABEL, version) == 0 &&
+        save(vs, newest, &e) < 0)
+        log_warn("volume %s: its labels were not saved: %s", newest->name, e.msg);
+    return xstrdup(newest->name);
+}
+
 bool kept_is_listed(struct volumes *vs, const char *name)
 {
     LOCKED(vs);
@@ -71,7 +98,7 @@ bool kept_is_listed(struct volumes *vs, const char *name)
 int kept_make_named(struct volumes *vs, const char *name, struct err *e)
 {
     static const char *const labels[] = {VOLUME_ANONYMOUS_LABEL, KEPT_SERVICE_LABEL,
-                                         KEPT_FROM_LABEL, UNWRITTEN_LABEL};
+                                         KEPT_FROM_LABEL, UNWRITTEN_LABEL, RESUME_VOLUME_LABEL};
     LOCKED(vs);
     const struct volume *v = volume_set_find(vs, name);
     bool has_changed = false;

@@ -31,6 +31,11 @@ struct kept_owner {
  * those that it replaces. */
 char **kept_offer(struct volumes *vs, const char *name, const struct kept_owner *owner);
 
+/* The name of the volume that a migration has left for this mount (RESUME_VOLUME_LABEL), for the
+ * caller to free; NULL: there is none. It serves the slot's tasks until their spec changes, so a
+ * first start that fails loses nothing. */
+char *kept_resume(struct volumes *vs, const char *from, uint64_t spec_version);
+
 bool kept_is_listed(struct volumes *vs, const char *name);
 
 /* A service has named this volume in a mount. If it is anonymous, it becomes an ordinary named

@@ -2,7 +2,10 @@
  *
  * Clients look both up in the registry. Without them the spec would differ, and every task would be
  * replaced. A bare tag alone says nothing, though: it is also how a client asks for the pin to go.
- * So the digest is kept only if swarmd says that the client's lookup has just failed. */
+ * So the digest is kept only if swarmd says that the client's lookup has just failed.
+ *
+ * Docker does not pin an image that is in no registry, and a deploy here does. A migrated service
+ * therefore stays unpinned until the tag is given to another image. */
 #ifndef MANAGER_API_IMAGES_KEPT_PIN_H
 #define MANAGER_API_IMAGES_KEPT_PIN_H
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/resume.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
@@ -16,6 +17,7 @@
 #include "manager/api/request/subject.h"
 #include "manager/api/services/history.h"
 #include "manager/api/services/rejections.h"
+#include "manager/api/services/resume.h"
 #include "manager/api/services/service_name.h"
 #include "manager/api/services/services.h"
 #include "manager/api/services/warnings.h"
@@ -199,8 +201,8 @@ static void refuse_spec(struct request *q, const struct err *e)
 }
 
 /* The spec in the body, checked against itself and the store; `old` NULL: of a new service. NULL
- * after answering. */
-static ServiceSpec *take_spec(struct request *q, const struct service *old)
+ * after answering. `*ret_resume` is the caller's, also then. */
+static ServiceSpec *take_spec(struct request *q, const struct service *old, json_t **ret_resume)
 {
     CLEANUP(json_decrefp) json_t *body = request_json_as(q, service_shape);
     if (body == NULL)
@@ -210,6 +212,8 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     const ServiceSpec *old_spec = old != NULL ? old->o->spec : NULL;
     ServiceSpec *spec = NULL;
     struct err e = {0};
+    *ret_resume = json_incref(json_object_get(j, RESUME_KEY));
+    json_object_del(j, RESUME_KEY);
     spec_trim(j, q->minor);
     kept_pin_apply(q, old, j);
     if (old == NULL) {
@@ -222,7 +226,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     if (attachments_resolve(q, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
         attachments_complete(s, spec, &e) < 0 || check_spec(q, spec, &e) < 0 ||
         lsm_spec_check_level(s, old_spec, spec->task->container, &e) < 0 ||
-        (old == NULL && rejections_check_new(spec, &e) < 0)) {
+        (old == NULL && *ret_resume == NULL && rejections_check_new(spec, &e) < 0)) {
         object_free(spec);
         refuse_spec(q, &e);
         return NULL;
@@ -294,7 +298,8 @@ void services_create(struct request *q)
     const char *auth;
     if (!take_registry_auth(q, &auth))
         return;
-    ServiceSpec *spec = take_spec(q, NULL);
+    CLEANUP(json_decrefp) json_t *resume = NULL;
+    ServiceSpec *spec = take_spec(q, NULL, &resume);
     if (spec == NULL || !services_check_role(q, spec, NULL) || !check_ports(q, spec, NULL) ||
         !admission_admit(q, spec, NULL, auth))
         return;
@@ -310,9 +315,16 @@ void services_create(struct request *q)
     if (auth != NULL)
         field_set(&o->registry_auth, auth);
     CLEANUP(freep) char *who = caller_name(q);
-    CLEANUP(freep) char *what = xasprintf("created with image %s", spec->task->container->image);
+    CLEANUP(freep)
+    char *what = xasprintf("%s with image %s", resume != NULL ? RESUME_REVISION : "created",
+                           spec->task->container->image);
     rollout_add_revision(o, who, what, loop_wall_ns(q->api->loop));
-    change_put_service(c, o);
+    struct err e = {0};
+    if (resume_put_service(q, resume, o, c, &e) < 0) {
+        change_free(c);
+        reply_error(q, &e);
+        return;
+    }
     propose(q, c, on_created);
 }
 
@@ -428,7 +440,9 @@ void services_update(struct request *q)
         return;
     const ServiceSpec *former =
         goes_back_to_proven(svc->o) ? svc->o->proven_spec : svc->o->previous_spec;
-    ServiceSpec *spec = is_rollback ? services_former_spec(q, svc, former) : take_spec(q, svc);
+    CLEANUP(json_decrefp) json_t *ignored = NULL;
+    ServiceSpec *spec =
+        is_rollback ? services_former_spec(q, svc, former) : take_spec(q, svc, &ignored);
     if (spec == NULL)
         return;
     if (check_update(svc->o->spec, spec, &e) < 0) {

@@ -90,7 +90,7 @@ static uint32_t number_of_subject(const struct node_view *v, const void *arg)
 {
     const struct attribute *a = arg;
     struct column *column = a->column;
-    struct id_text scratch;
+    struct constraint_scratch scratch;
     const char *text = constraint_subject(a->key, v->node->o, &scratch);
     const uint32_t *known = map_gets(&column->numbers, text);
     if (known != NULL)

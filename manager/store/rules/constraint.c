@@ -2,8 +2,10 @@
 #include "manager/store/rules/constraint.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <strings.h>
 
+#include "common/api/resume.h"
 #include "common/id.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -125,7 +127,7 @@ static const char *role_name(const Node *n)
     return n->spec != NULL && n->spec->role == NODE_SPEC__ROLE__MANAGER ? "manager" : "worker";
 }
 
-const char *constraint_subject(const char *key, const Node *n, struct id_text *scratch)
+const char *constraint_subject(const char *key, const Node *n, struct constraint_scratch *scratch)
 {
     const NodeDescription *d = n->description;
     const Platform *platform = d != NULL ? d->platform : NULL;
@@ -144,14 +146,26 @@ const char *constraint_subject(const char *key, const Node *n, struct id_text *s
         return platform != NULL ? platform->architecture : "";
     if (strcasecmp(key, "node.id") != 0)
         return NULL;
-    *scratch = id_text(field_id(n->id));
+    const char *former = node_label(n, NODE_LABELS RESUME_NODE_ID_LABEL);
+    snprintf(scratch->s, sizeof(scratch->s), "%s%s%.*s", id_text(field_id(n->id)).s,
+             former[0] != '\0' ? " " : "", ID_CHARS, former);
     return scratch->s;
+}
+
+/* `ids` is the node's id, and after a space its former one, if it has one. */
+static bool id_matches(const char *value, const char *ids)
+{
+    const char *former = strchr(ids, ' ');
+    return (strlen(value) == ID_CHARS && strncasecmp(ids, value, ID_CHARS) == 0) ||
+           (former != NULL && strcasecmp(former + 1, value) == 0);
 }
 
 bool constraint_accepts(const struct constraint *c, const char *subject)
 {
     if (strcasecmp(c->key, "node.ip") == 0)
         return ip_matches(c, subject);
+    if (strcasecmp(c->key, "node.id") == 0)
+        return id_matches(c->value, subject) != c->negated;
     if (strcasecmp(c->key, "node.platform.arch") == 0)
         return same_architecture(c->value, subject) != c->negated;
     return (strcasecmp(subject, c->value) == 0) != c->negated;
@@ -160,7 +174,7 @@ bool constraint_accepts(const struct constraint *c, const char *subject)
 bool constraint_key_is_known(const char *key)
 {
     const Node blank = NODE__INIT;
-    struct id_text scratch;
+    struct constraint_scratch scratch;
     return constraint_subject(key, &blank, &scratch) != NULL;
 }
 
@@ -172,7 +186,7 @@ bool constraint_key_is_label(const char *key)
 
 bool constraint_matches(const struct constraint *c, const Node *n)
 {
-    struct id_text scratch;
+    struct constraint_scratch scratch;
     const char *subject = constraint_subject(c->key, n, &scratch);
     return subject != NULL && constraint_accepts(c, subject);
 }

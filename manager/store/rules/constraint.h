@@ -6,8 +6,8 @@
  *     value    compared without case; of node.ip an address or a network
  *
  * As swarmkit reads and matches them: a key nobody knows matches no node; a label that a node does
- * not have is "". Here because three read them: the API refuses bad ones, the
- * scheduler and the orchestrator match. */
+ * not have is "". node.id also matches the id that a migrated node had in Docker. Here because
+ * three read them: the API refuses bad ones, the scheduler and the orchestrator match. */
 #ifndef MANAGER_STORE_CONSTRAINT_H
 #define MANAGER_STORE_CONSTRAINT_H
 
@@ -29,9 +29,13 @@ int constraint_parse(const char *text, struct constraint *ret, struct err *e);
 void constraint_done(struct constraint *c);
 bool constraint_matches(const struct constraint *c, const Node *n);
 
+struct constraint_scratch {
+    char s[2 * (ID_CHARS + 1)];
+};
+
 /* The two halves of that, for matching many nodes with few distinct values. What the node has for
  * `key`, which may point into `scratch`; NULL if the key is unknown. */
-const char *constraint_subject(const char *key, const Node *n, struct id_text *scratch);
+const char *constraint_subject(const char *key, const Node *n, struct constraint_scratch *scratch);
 bool constraint_accepts(const struct constraint *c, const char *subject);
 bool constraint_key_is_known(const char *key);
 bool constraint_key_is_label(const char *key);

@@ -205,16 +205,20 @@ void api_image_tag(struct api *a, struct http_request *r, const char *name)
 {
     const char *repo = http_param_get(&r->query, "repo");
     const char *tag = http_param_get(&r->query, "tag");
+    const char *digest = http_param_get(&r->query, "digest");
     struct err e;
     if (repo == NULL || repo[0] == '\0') {
         http_reply_error(r, 400, "repository name is missing");
         return;
     }
     CLEANUP(freep)
-    char *full = tag != NULL && tag[0] != '\0' ? xasprintf("%s:%s", repo, tag) : xstrdup(repo);
+    char *full = digest != NULL                  ? xasprintf("%s@%s", repo, digest)
+                 : tag != NULL && tag[0] != '\0' ? xasprintf("%s:%s", repo, tag)
+                                                 : xstrdup(repo);
     struct image_change *c = change_new(a, r, full);
     if (reference_check_new_name(full, &e) < 0 ||
-        image_tag(a->images, name, full, on_changed, c, &e) < 0) {
+        (digest != NULL ? image_add_digest : image_tag)(a->images, name, full, on_changed, c, &e) <
+            0) {
         change_free(c);
         api_reply_err(r, &e);
     }

@@ -481,6 +481,20 @@ START_TEST(a_list_by_name_shows_no_other_names)
 }
 END_TEST
 
+START_TEST(an_image_can_be_given_a_name_by_digest)
+{
+    struct err e = {0};
+    setup();
+    given_pulled("x:1");
+    ck_assert_int_eq(image_add_digest(t.store, "x:1", "y@sha256:" DIFF, on_saved, NULL, &e), 0);
+    run_until(2);
+    restart_store();
+    ck_assert_ptr_nonnull(image_resolve(t.store, "y:2@sha256:" DIFF, NULL));
+    ck_assert_int_eq(image_add_digest(t.store, "x:1", "y@md5:0", on_saved, NULL, &e), ERR_INVALID);
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("agent/image/image", a_pulled_image_has_its_names_and_survives_a_restart,
           pulls_of_one_thing_share_one_job,
           a_canceled_pull_tells_its_caller_once_and_records_nothing,
@@ -492,4 +506,5 @@ UNIT_MAIN("agent/image/image", a_pulled_image_has_its_names_and_survives_a_resta
           a_renamed_image_remembers_its_origin_until_it_arrives_again,
           an_image_whose_config_is_damaged_keeps_its_layers_until_it_is_pulled_again,
           an_image_in_use_is_not_removed, a_stopped_containers_layers_outlive_its_forced_image,
-          lists_and_inspections_have_dockers_shape, a_list_by_name_shows_no_other_names)
+          lists_and_inspections_have_dockers_shape, a_list_by_name_shows_no_other_names,
+          an_image_can_be_given_a_name_by_digest)

@@ -429,6 +429,30 @@ START_TEST(a_new_slot_waits_ten_seconds_for_nodes_that_do_not_report_their_volum
 }
 END_TEST
 
+START_TEST(a_task_that_is_created_with_its_node_binds_its_slot)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_volume(given_spec("db", 0), "data"));
+    const struct service *svc = the_service(r->g, "db");
+    Service *o = service_copy(svc->o);
+    o->spec->replicas = 1;
+    Change *c = given_change(r->g);
+    change_put_service(c, o);
+    change_create_task(c, &(struct new_task){.id = id_new(r->g->loop),
+                                             .service_id = svc->id,
+                                             .slot = 1,
+                                             .node_id = the_node(r->g, "b")->id,
+                                             .state = TASK_STATE__NEW,
+                                             .desired = TASK_STATE__RUNNING});
+    given_update(r->g, c);
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    const VolumeClaim *claim = volume_claim_of(volume_record(r->g->store, "data"), "db", 1);
+    ck_assert(claim != NULL && volume_claim_binds_to(claim, the_node(r->g, "b")->id));
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           updates_in_either_order_stay_on_the_node,
           so_do_restarts_and_scaling_to_zero_without_any_history,
@@ -449,4 +473,5 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted,
           a_new_service_prefers_the_copy_with_files_to_empty_ones,
           a_record_goes_with_its_last_node_and_service, a_released_claim_goes_with_its_service,
-          a_new_slot_waits_ten_seconds_for_nodes_that_do_not_report_their_volumes)
+          a_new_slot_waits_ten_seconds_for_nodes_that_do_not_report_their_volumes,
+          a_task_that_is_created_with_its_node_binds_its_slot)

@@ -138,6 +138,40 @@ START_TEST(a_volume_that_a_service_mounts_by_its_name_is_never_replaced)
 }
 END_TEST
 
+static void given_a_migrated_volume(const char *name, const char *mount, int64_t created_ns)
+{
+    CLEANUP(buf_done) struct buf made = {0};
+    CLEANUP(json_decrefp)
+    json_t *labels = json_pack("{ss ss}", VOLUME_ANONYMOUS_LABEL, "", "swarm.resume.mount", mount);
+    const struct volume_spec spec = {.name = name, .labels = labels};
+    ck_assert_int_eq(volume_create(vs, &spec, created_ns, &made, NULL), 0);
+}
+
+static void then_resumed(const char *from, uint64_t spec_version, const char *name)
+{
+    CLEANUP(freep) char *resumed = kept_resume(vs, from, spec_version);
+    ck_assert_pstr_eq(resumed, name);
+}
+
+START_TEST(a_migrated_volume_serves_its_slot_until_the_spec_changes)
+{
+    given_a_node();
+    given_a_migrated_volume("stale", "db.1:/data", 1);
+    given_a_migrated_volume("last", "db.1:/data", 2);
+    given_a_migrated_volume("global", "agent:/a.b", 3);
+    then_resumed("db.2:/data", 7, NULL);
+    then_resumed("agent.node:/a.b", 9, "global");
+    then_resumed("db.1:/data", 7, "last");
+    when_released_by((struct name){"last"}, (struct kept_owner){.from = "db.1:/data"});
+    volumes_free(vs);
+    ck_assert_int_eq(volumes_open(&vs, dir, NULL), 0);
+    then_resumed("db.1:/data", 8, NULL);
+    then_resumed("db.1:/data", 7, "last");
+    clean_up();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/volume/kept",
           the_newest_written_volume_of_a_mount_stays_in_any_order_of_removal,
-          a_volume_that_a_service_mounts_by_its_name_is_never_replaced)
+          a_volume_that_a_service_mounts_by_its_name_is_never_replaced,
+          a_migrated_volume_serves_its_slot_until_the_spec_changes)

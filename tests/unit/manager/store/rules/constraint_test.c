@@ -70,5 +70,21 @@ START_TEST(addresses_are_matched_by_network)
 }
 END_TEST
 
+START_TEST(a_migrated_node_answers_to_both_its_ids)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_node_label(g, "a", "swarm.former-id", "xs2fa7y8xdhjr6wcbx41lvl0v");
+    const Node *n = the_node(g, "a")->o;
+    CLEANUP(freep) char *present = xasprintf("node.id == %s", id_text(the_node(g, "a")->id).s);
+    ck_assert(met(n, present));
+    ck_assert(met(n, "node.id == XS2fa7y8xdhjr6wcbx41lvl0v"));
+    ck_assert(!met(n, "node.id != xs2fa7y8xdhjr6wcbx41lvl0v"));
+    ck_assert(!met(n, "node.id == xs2fa7y8"));
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/store/rules/constraint", what_cannot_be_read_is_refused_in_dockers_words,
-          nodes_are_matched_without_regard_to_case, addresses_are_matched_by_network)
+          nodes_are_matched_without_regard_to_case, addresses_are_matched_by_network,
+          a_migrated_node_answers_to_both_its_ids)
