@@ -22,12 +22,13 @@ folder(agent_container ${D}/container
             agent_peers agent_probe agent_trust proto common)
 folder(agent_executor ${D}/executor LINK agent_container agent_secret agent_task proto common)
 folder(agent_standalone ${D}/standalone LINK agent_container agent_task proto common)
+folder(agent_managed ${D}/managed LINK agent_runtime agent_image proto common)
 folder(agent_transfer ${D}/transfer LINK agent_sandbox agent_volume proto common)
 folder(agent_peers ${D}/peers LINK agent_image agent_transfer proto common)
 folder(agent_task ${D}/task LINK proto common)
 folder(agent_session ${D}/session LINK proto common)
 folder(agent_node ${D}/node LINK proto common)
-folder(agent_api ${D}/api LINK build_in_swarmd agent_peers agent_standalone agent_session agent_node agent_transfer common_console
+folder(agent_api ${D}/api LINK build_in_swarmd agent_managed agent_peers agent_standalone agent_session agent_node agent_transfer common_console
                                proto common ${WSLAY})
 folder(agent ${D} LINK agent_firewall agent_api agent_node agent_session agent_task agent_executor proto common)
 add_executable(swarmd swarmd/main.c)

@@ -33,7 +33,7 @@ extern const struct command volume_commands[], login_commands[], prune_commands[
 extern const struct command disk_usage_commands[], inspect_commands[];
 extern const struct command policy_commands[], trust_commands[], scan_commands[],
     advisory_commands[];
-extern const struct command ui_commands[];
+extern const struct command ui_commands[], plugin_commands[];
 extern const struct command oidc_rule_commands[], token_exchange_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
@@ -55,7 +55,8 @@ static const struct command *const tables[] = {
     backup_commands,     restore_commands,    recover_commands,        volume_commands,
     login_commands,      disk_usage_commands, prune_commands,          inspect_commands,
     trust_commands,      policy_commands,     scan_commands,           advisory_commands,
-    ui_commands,         oidc_rule_commands,  token_exchange_commands, help_commands};
+    ui_commands,         oidc_rule_commands,  token_exchange_commands, plugin_commands,
+    help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -74,6 +75,7 @@ static const struct {
     {"builder", "Manage builds on this node", NULL},
     {"container", "Manage containers on this node", NULL},
     {"volume", "Manage volumes and the nodes that hold their data", NULL},
+    {"plugin", "Manage volume and log plugins, on this host or on all nodes", NULL},
     {"advisory", "Manage the vulnerability advisories for image scans", NULL},
     {"trust", "Manage the image policy: allowed registries, signatures and keys", NULL},
     {"token", "Manage API tokens, which have a role and may be limited to stacks", NULL},

@@ -159,6 +159,7 @@ int image_store_open(struct image_store **ret, struct loop *loop,
     image_store_set_registries(s, o->insecure_registries, o->registry_mirrors);
     s->limits = o->limits != NULL ? json_deep_copy(o->limits) : NULL;
     s->prefers_offline = o->prefers_offline;
+    s->holds_plugins = o->holds_plugins;
     s->in_use = o->in_use;
     s->in_use_arg = o->in_use_arg;
     list_init(&s->jobs);

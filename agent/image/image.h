@@ -92,6 +92,9 @@ struct image_store_options {
     json_t *limits; /* overrides of swarm-image's limits (agent/swarm-image/job/job.h), borrowed;
                        NULL: none */
     bool prefers_offline; /* no tag of a local image needs a lookup */
+    /* It pulls plugins, and no images. The results of a pull and of image_distribution() then have
+     * the plugin's "Config". */
+    bool holds_plugins;
 };
 
 typedef void (*image_done_cb)(void *arg, int rv, const struct err *e);

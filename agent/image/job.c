@@ -189,6 +189,8 @@ static void add_store_members(json_t *spec, const struct image_store *s, const c
         json_object_set_new(spec, "certs_dir", json_string(s->certs_dir));
     if (s->docker_certs_dir != NULL)
         json_object_set_new(spec, "docker_certs_dir", json_string(s->docker_certs_dir));
+    if (s->holds_plugins)
+        json_object_set_new(spec, "is_plugin", json_true());
     json_object_set(spec, "proxies", s->proxies);
     if (s->limits != NULL)
         json_object_set(spec, "limits", s->limits);

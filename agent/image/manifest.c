@@ -27,6 +27,7 @@ static const struct {
 
 /* Early registries and tools wrote the last four, and Docker takes them. */
 static const char *const config_types[] = {
+    MANIFEST_PLUGIN_CONFIG,
     "application/vnd.docker.container.image.v1+json",
     "application/vnd.oci.image.config.v1+json",
     "application/octet-stream",

@@ -18,6 +18,8 @@
 #include "agent/image/digest.h"
 #include "common/err.h"
 
+#define MANIFEST_PLUGIN_CONFIG "application/vnd.docker.plugin.v1+json"
+
 #define MANIFEST_BYTES_MAX     (4u << 20)
 #define MANIFEST_LAYERS_MAX    128
 #define MANIFEST_ENTRIES_MAX   1024

@@ -22,7 +22,7 @@ struct image_store {
     char *swarm_image_path, *certs_dir, *docker_certs_dir;
     char **insecure_registries, **registry_mirrors;
     json_t *limits, *proxies;
-    bool prefers_offline;
+    bool prefers_offline, holds_plugins;
     image_in_use_fn in_use;
     void *in_use_arg;
 

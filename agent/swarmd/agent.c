@@ -26,6 +26,7 @@
 #include "agent/swarmd/host_check.h"
 #include "agent/swarmd/host_description.h"
 #include "agent/swarmd/lsm_watch.h"
+#include "agent/swarmd/managed/managed.h"
 #include "agent/swarmd/network/firewall/firewall.h"
 #include "agent/swarmd/network/neighbour_limits.h"
 #include "agent/swarmd/network/network.h"
@@ -157,7 +158,17 @@ static int open_images(struct agent *g, struct err *e)
         .prefers_offline = offline != NULL && strcmp(offline, "1") == 0,
         .in_use = runner_image_in_use,
         .in_use_arg = g->runner};
-    return image_store_open(&g->images, g->loop, &opt, e);
+    const struct managed_options plugins = {.runtime = g->runtime,
+                                            .images = opt,
+                                            .exec_root = o->exec_root,
+                                            .api_hosts = o->hosts,
+                                            .changed = agent_on_plugins,
+                                            .arg = g};
+    if (image_store_open(&g->images, g->loop, &opt, e) < 0 ||
+        managed_open(&g->plugins, g->loop, &plugins, e) < 0)
+        return e->code;
+    agent_on_plugins(g);
+    return 0;
 }
 
 /* A default that the kernel cannot keep would fail every container; a service's own limit does. */
@@ -253,6 +264,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .runner = g->runner,
                                            .standalones = g->standalones,
                                            .builder = g->builder,
+                                           .plugins = g->plugins,
                                            .audit_dir = audit,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
@@ -281,7 +293,7 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     return 0;
 }
 
-/* ---- opening, on the loop: adopted ─► loaded ─► node ─► listening ---- */
+/* ---- opening, on the loop: adopted ─► plugins ─► loaded ─► node ─► listening ---- */
 
 static void on_containers_known(void *arg, int rv, const struct err *e);
 
@@ -313,16 +325,25 @@ static int open_node(struct agent *g, struct err *e)
     return 0;
 }
 
+static void on_plugins_started(void *arg);
+
 static void on_containers_known(void *arg, int rv, const struct err *e)
+{
+    struct agent *g = arg;
+    if (g->closing)
+        return;
+    if (rv < 0)
+        g->failed(g->failed_arg, e);
+    else
+        managed_start(g->plugins, on_plugins_started, g);
+}
+
+static void on_plugins_started(void *arg)
 {
     struct agent *g = arg;
     struct err failure;
     if (g->closing)
         return;
-    if (rv < 0) {
-        g->failed(g->failed_arg, e);
-        return;
-    }
     agent_open_transfers(g);
     agent_open_image_links(g);
     if (tasks_load(g->tasks, &failure) < 0 || open_node(g, &failure) < 0 ||
@@ -379,6 +400,7 @@ static void close_last(struct agent *g)
     netns_lock_release(g->netns_lock); /* first: a successor waits for the other lock */
     if (g->lock_fd >= 0)
         close(g->lock_fd);
+    strv_free(g->engine.log_drivers);
     free(g->engine_id);
     free(g->labels);
     free(g->label_ptrs);
@@ -392,6 +414,7 @@ static void close_last(struct agent *g)
 static void close_runtime(struct agent *g)
 {
     step_begin(g, close_last);
+    CLOSE(g, plugins, managed_close);
     CLOSE(g, runtime, runtime_close);
     CLOSE(g, lsm_watch, lsm_watch_close);
     CLOSE(g, network, network_close);

@@ -28,6 +28,7 @@ struct image_store;
 struct listeners;
 struct log_server;
 struct lsm_watch;
+struct managed;
 struct netns_lock;
 struct network;
 struct options;
@@ -67,6 +68,7 @@ struct agent {
     struct runner *runner;
     struct standalones *standalones; /* the runner frees it */
     struct image_store *images;
+    struct managed *plugins;
     struct trust *trust;
     struct peers *peers;
     struct reporter *reporter;
@@ -149,6 +151,9 @@ bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, boo
 
 /* oidc_links.c */
 void agent_on_oidc_keys_fetch(void *arg, const OidcKeysFetch *q);
+
+/* plugin_links.c */
+void agent_on_plugins(void *arg);
 
 /* scan_links.c */
 void agent_on_scan_order(struct agent *g, const ScanOrder *order);

@@ -14,7 +14,6 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/logs/log_config.h"
 #include "proto/node/description.h"
 
 static int read_engine_id(struct agent *g, struct err *e)
@@ -100,8 +99,6 @@ int host_description_init(struct agent *g, struct err *e)
     g->resources.n_generic = o->generic.n_generic;
     g->engine = (EngineDescription)ENGINE_DESCRIPTION__INIT;
     g->engine.version = SWARM_VERSION;
-    g->engine.log_drivers = (char **)log_driver_names;
-    g->engine.n_log_drivers = strv_len(g->engine.log_drivers);
     host_description_set_labels(g);
     g->description = (NodeDescription)NODE_DESCRIPTION__INIT;
     g->description.hostname = g->hostname;

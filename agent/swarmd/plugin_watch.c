@@ -93,6 +93,12 @@ struct plugin_watch *plugin_watch_new(struct loop *loop, struct volumes *volumes
     return w;
 }
 
+void plugin_watch_check(struct plugin_watch *w)
+{
+    if (!w->is_refreshing)
+        timer_start(&w->timer, 0);
+}
+
 void plugin_watch_close(struct plugin_watch *w, void (*closed)(void *arg), void *arg)
 {
     w->closed = closed;

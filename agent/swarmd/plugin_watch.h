@@ -17,6 +17,9 @@ struct plugin_watch *plugin_watch_new(struct loop *loop, struct volumes *volumes
                                       EngineDescription *engine, void (*changed)(void *arg),
                                       void *arg);
 
+/* A plugin was enabled or disabled: does not wait for the next check. */
+void plugin_watch_check(struct plugin_watch *w);
+
 /* Empties the list, frees the watch, then calls `closed` once, from the loop. */
 void plugin_watch_close(struct plugin_watch *w, void (*closed)(void *arg), void *arg);
 

@@ -7,6 +7,7 @@
 #include "agent/swarmd/agent_internal.h"
 #include "agent/swarmd/container/runner.h"
 #include "agent/swarmd/host_description.h"
+#include "agent/swarmd/managed/managed.h"
 #include "agent/swarmd/options/options_reload.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -21,6 +22,8 @@ static void apply(struct agent *g)
     if (g->node != NULL) /* else it is opened later, with the new level */
         node_set_log_level(g->node, o->log_level);
     image_store_set_registries(g->images, o->insecure_registries, o->registry_mirrors);
+    image_store_set_registries(managed_images(g->plugins), o->insecure_registries,
+                               o->registry_mirrors);
     runner_set_default_shm(g->runner, o->shm_bytes);
     g->host.debug = o->debug;
     g->host.labels = o->labels;

@@ -7,6 +7,7 @@
 #include "agent/swarmd/agent_internal.h"
 #include "agent/swarmd/container/runner.h"
 #include "agent/swarmd/host/shutdown_command.h"
+#include "agent/swarmd/managed/managed.h"
 #include "agent/swarmd/options/options.h"
 #include "agent/swarmd/standalone/shutdown.h"
 #include "agent/swarmd/task/reporter.h"
@@ -166,6 +167,8 @@ static bool has_stopped(struct shutdown *s, uint64_t now_ms)
 {
     struct agent *g = s->agent;
     size_t left = tasks_stop_all(g->tasks) + standalones_stop(g->standalones);
+    if (left == 0) /* the containers' volumes are unmounted by now */
+        left = managed_stop_all(g->plugins);
     if (left > 0 && now_ms >= s->until_ms)
         s->failure = "some containers did not end after their grace period; a file server or a "
                      "volume plugin may not be answering";

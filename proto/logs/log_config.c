@@ -7,6 +7,7 @@
 #include "common/text/units.h"
 #include "common/utf8.h"
 #include "proto/logs/log_fields.h"
+#include "proto/spec/mount.h"
 
 #define SYSLOG_PORT     514
 #define GELF_PORT       12201
@@ -395,9 +396,15 @@ enum log_kind log_kind_of(const char *name)
     return n < 0 ? LOG_KIND_UNSUPPORTED : (enum log_kind)n;
 }
 
+const json_t *log_plugin_find(const json_t *plugins, const char *driver)
+{
+    CLEANUP(freep) char *name = mount_plugin_name(driver);
+    return log_kind_of(driver) == LOG_KIND_UNSUPPORTED ? json_object_get(plugins, name) : NULL;
+}
+
 bool log_kind_is_forwarded(enum log_kind kind)
 {
-    return kind >= LOG_KIND_SYSLOG && kind <= LOG_KIND_FLUENTD;
+    return (kind >= LOG_KIND_SYSLOG && kind <= LOG_KIND_FLUENTD) || kind == LOG_KIND_PLUGIN;
 }
 
 struct log_config log_config_defaults(enum log_kind kind, uint64_t max_bytes, uint32_t max_files)
@@ -433,6 +440,9 @@ int log_config_set(struct log_config *c, const char *key, const char *value, jso
 {
     const struct option *o = find_option(c->kind, key);
     struct err why = {0};
+    if (c->kind == LOG_KIND_PLUGIN &&
+        (o == NULL || (strncmp(key, "cache-", 6) != 0 && strncmp(key, "env", 3) != 0)))
+        return 0; /* the plugin reads it */
     if (o == NULL)
         return 1;
     bool needs_value = o->set == set_max_size || o->set == set_max_file;
@@ -494,12 +504,21 @@ bool log_driver_names_host_path(const LogDriver *d)
     return false;
 }
 
-bool log_driver_is_on_node(const char *name, const NodeDescription *d)
+static bool has_driver(const NodeDescription *d, const char *name)
 {
-    if (!log_kind_is_forwarded(log_kind_of(name)))
-        return true;
     for (size_t i = 0; d != NULL && d->engine != NULL && i < d->engine->n_log_drivers; i++)
         if (strcmp(d->engine->log_drivers[i], name) == 0)
             return true;
     return false;
+}
+
+bool log_driver_is_on_node(const char *name, const NodeDescription *d)
+{
+    return !log_kind_is_forwarded(log_kind_of(name)) || has_driver(d, name);
+}
+
+bool log_plugin_is_on_node(const char *driver, const NodeDescription *d)
+{
+    CLEANUP(freep) char *name = mount_plugin_name(driver);
+    return name != NULL && log_kind_of(name) == LOG_KIND_UNSUPPORTED && has_driver(d, name);
 }

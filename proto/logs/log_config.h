@@ -24,6 +24,7 @@ enum log_kind {
     LOG_KIND_FLUENTD,
     LOG_KIND_NONE,
     LOG_KIND_UNSUPPORTED,
+    LOG_KIND_PLUGIN, /* an unsupported name, on a node that has a log plugin of that name */
 };
 
 enum syslog_format { SYSLOG_UNIX, SYSLOG_RFC3164, SYSLOG_RFC5424, SYSLOG_RFC5424_MICRO };
@@ -53,6 +54,8 @@ struct log_config {
 extern const char *const log_driver_names[];
 
 enum log_kind log_kind_of(const char *name); /* "" is json-file */
+/* The member of `plugins` (may be NULL) that serves a driver which is not built in, or NULL. */
+const json_t *log_plugin_find(const json_t *plugins, const char *driver);
 bool log_kind_is_forwarded(enum log_kind kind);
 
 /* The driver's defaults, with the node's limits for local files. */
@@ -76,5 +79,8 @@ bool log_driver_names_host_path(const LogDriver *d);
 /* Whether a node can run tasks with the driver `name`. A driver that no version has is no reason
  * to refuse a node: such tasks keep their logs on the node. `d` may be NULL. */
 bool log_driver_is_on_node(const char *name, const NodeDescription *d);
+
+/* Whether the node has a log plugin for a driver that is not built in. `d` may be NULL. */
+bool log_plugin_is_on_node(const char *driver, const NodeDescription *d);
 
 #endif

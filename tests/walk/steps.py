@@ -7,6 +7,8 @@ import typing
 
 from cluster import Backup, side_by_side
 from lib.backups import write_passphrase
+from lib.plugin_images import log_plugin
+from lib.registry import push
 from lib.services import tasks_of
 from workload import SECRET, VOLUME
 
@@ -164,6 +166,27 @@ def prune_volumes(c, shop, _host):
     c.wait(lambda: all(row["State"] != "superseded" or row.get("IsLastCopy") for row in shop.copies()
                        if row["NodeState"] == "ready"),
            "no superseded copy is listed, except those that the current copy does not descend from")
+
+
+# ---- Plugins
+
+
+@step(2, lambda c: sorted(set(c.up) - c.old))
+def plugin(c, shop, host):
+    """Installs a log plugin, or upgrades the one that the host's disk has had since an earlier step."""
+    lines = pathlib.Path(c.lab.dir, host, "data", "lines")
+    remote = push(c.lab, log_plugin(str(c.number)), f"logger{c.number}")
+    if lines.exists():
+        assert c.on(host, "plugin", "ls", "--format", "{{.Name}} {{.Enabled}}") == "logger:latest true"
+        c.on(host, "plugin", "disable", "logger")
+        c.on(host, "plugin", "upgrade", "--grant-all-permissions", "logger", remote)
+        c.on(host, "plugin", "enable", "logger")
+    else:
+        c.on(host, "plugin", "install", "--grant-all-permissions", "--alias", "logger", remote, "NAME=lines",
+             f"out.source={lines.parent}")
+    c.on(host, "run", "--rm", "--log-driver", "logger", "--entrypoint", "echo", shop.image, f"step {c.number}")
+    c.wait(lambda: f'"step {c.number}"' in lines.read_text().partition(f'"started": "{c.number}"')[2],
+           "the new version of the plugin receives the line")
 
 
 # ---- Keys and tokens

@@ -245,6 +245,8 @@ static int load_oci_image(struct load *l, const struct descriptor *d, struct err
         rv = manifest_parse(&m, d->media_type, text.data, text.len, e);
     if (rv == 0 && m.kind != MANIFEST_IMAGE)
         rv = err_set(e, ERR_INVALID, "nested image indexes are not supported");
+    if (rv == 0 && strcmp(m.config.media_type, MANIFEST_PLUGIN_CONFIG) == 0)
+        rv = err_set(e, ERR_INVALID, "the archive has a plugin, not a container image");
     if (rv == 0)
         rv = read_blob(l, &m.config, &config, e);
     for (size_t i = 0; rv == 0 && i < m.len; i++) {

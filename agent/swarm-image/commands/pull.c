@@ -94,12 +94,31 @@ static int check_platform(const struct pull *p, const struct manifest *m, struct
                          c->layers_len, m->len);
 }
 
+static int get_config(struct pull *p, const struct manifest *m, struct err *e)
+{
+    bool is_plugin = strcmp(m->config.media_type, MANIFEST_PLUGIN_CONFIG) == 0;
+    if (is_plugin != p->job->is_plugin)
+        return err_set(e, ERR_INVALID,
+                       is_plugin
+                           ? "%s is a plugin, not a container image: use `swarm plugin install`"
+                           : "%s is a container image, not a plugin: check its name",
+                       p->job->ref.path);
+    if (document_get(&p->fetcher, p->job, FETCH_BLOB, &m->config, &p->config, e) < 0)
+        return err_wrap(e, "image config");
+    return 0;
+}
+
+/* NULL for an image. */
+static json_t *plugin_config(const struct pull *p)
+{
+    return p->job->is_plugin ? image_config_json(p->config.bytes.data, p->config.bytes.len, NULL)
+                             : NULL;
+}
+
 /* `m` names the config, and the blobs to download. */
 static int get_parts(struct pull *p, const struct manifest *m, struct err *e)
 {
-    if (document_get(&p->fetcher, p->job, FETCH_BLOB, &m->config, &p->config, e) < 0)
-        return err_wrap(e, "image config");
-    if (check_platform(p, m, e) < 0 ||
+    if (get_config(p, m, e) < 0 || check_platform(p, m, e) < 0 ||
         assembly_init(&p->assembly, p->job, &p->config.bytes, m->entries, m->len, e) < 0)
         return e->code;
     p->assembly.fetcher = &p->fetcher;
@@ -152,8 +171,9 @@ static int with_fetcher(struct pull *p, int (*what)(struct pull *p, struct err *
 /* Takes p->pulled. The tag is left out of a pull's result. */
 static void announce(struct pull *p, const char *key, const char *tag)
 {
-    json_t *names = json_pack("{s:O, s:s, s:s*}", "id", json_object_get(p->pulled, "id"), "digest",
-                              digest_text(&p->named).s, "tag", tag);
+    json_t *names =
+        json_pack("{s:O, s:s, s:s*, s:o*}", "id", json_object_get(p->pulled, "id"), "digest",
+                  digest_text(&p->named).s, "tag", tag, "Config", plugin_config(p));
     out_line("image", STEAL(p->pulled));
     out_line(key, names);
 }
@@ -261,10 +281,10 @@ static json_t *platform_json(const struct platform *p)
 static int single_platform(struct pull *p, json_t *platforms, struct err *e)
 {
     CLEANUP(image_config_freep) struct image_config *c = NULL;
-    const struct descriptor *d = &p->top_manifest.config;
     struct platform platform = {0};
-    if (document_get(&p->fetcher, p->job, FETCH_BLOB, d, &p->config, e) < 0 ||
-        image_config_parse(&c, p->config.bytes.data, p->config.bytes.len, e) < 0)
+    if (get_config(p, &p->top_manifest, e) < 0)
+        return e->code;
+    if (image_config_parse(&c, p->config.bytes.data, p->config.bytes.len, e) < 0)
         return err_wrap(e, "image config");
     snprintf(platform.os, sizeof(platform.os), "%s", c->os);
     snprintf(platform.architecture, sizeof(platform.architecture), "%s", c->architecture);
@@ -290,10 +310,21 @@ static int suggest_tag(struct pull *p, struct err *e)
     return err_set(e, missing.code, "%s%s", missing.msg, near.text);
 }
 
+static int describe_plugin(struct pull *p, struct err *e)
+{
+    const struct manifest *m;
+    if (get_image_manifest(p, &m, e) < 0 || get_config(p, m, e) < 0)
+        return e->code;
+    out_line("result", json_pack("{s:o*}", "Config", plugin_config(p)));
+    return 0;
+}
+
 static int describe(struct pull *p, struct err *e)
 {
     if (document_get_manifest(&p->fetcher, p->job, &p->top, &p->top_manifest, e) < 0)
         return suggest_tag(p, e);
+    if (p->job->is_plugin)
+        return describe_plugin(p, e);
     CLEANUP(json_decrefp) json_t *platforms = json_array();
     if (p->top_manifest.kind == MANIFEST_IMAGE && single_platform(p, platforms, e) < 0)
         return e->code;

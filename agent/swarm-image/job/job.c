@@ -113,6 +113,7 @@ static int parse(struct job *job, const json_t *j, struct err *e)
         json_get_strings(j, "mirrors", &job->mirrors, e) < 0 ||
         json_get_strings(j, "changes", &job->changes, e) < 0 ||
         json_get_array(j, "images", &images, e) < 0 ||
+        json_get_bool(j, "is_plugin", &job->is_plugin, e) < 0 ||
         json_get_bool(j, "all_tags", &job->all_tags, e) < 0 ||
         read_string(j, "mount_from", &job->mount_from, e) < 0 || read_platform(job, j, e) < 0 ||
         read_auth(job, j, e) < 0 || read_limits(&job->limits, j, e) < 0)

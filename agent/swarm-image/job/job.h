@@ -4,6 +4,7 @@
  *      "tmp": "/var/lib/swarm/image/tmp/7",  made by swarmd for this job, removed by it afterwards
  *      "reference": "docker.io/library/alpine:3",
  *      "all_tags": true,                     pull: every tag of that repository
+ *      "is_plugin": true,                    pull, distribution: a plugin is wanted, not an image
  *      "platform": {"os","architecture","variant"}, "platform_asked": true,
  *      "auth": {"username","password","identitytoken","registrytoken"},
  *      "insecure": ["registry:5000","10.0.0.0/8"], "mirrors": ["https://mirror"],
@@ -36,7 +37,7 @@ struct job {
     enum purpose purpose; /* of talking to a registry; the verb says it */
     char *store, *tmp;
     struct reference ref;
-    bool all_tags;
+    bool all_tags, is_plugin;
     struct platform platform;
     bool platform_asked;
     char *username, *password, *identity_token, *registry_token; /* NULL if absent */

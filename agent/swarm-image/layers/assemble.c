@@ -232,7 +232,9 @@ static int step_unpack(const struct assembly *a, struct layer *l, struct err *e)
     closep(&l->fd);
     if (digest_is_none(&l->diff_id))
         l->diff_id = l->chain = l->unpack.diff_id;
-    if (!digest_equal(&l->unpack.diff_id, &l->diff_id))
+    /* Since version 20.10, Docker gives a plugin's layer the digest of its compressed bytes. */
+    bool is_named_by_blob = a->job->is_plugin && digest_equal(&l->blob.digest, &l->diff_id);
+    if (!is_named_by_blob && !digest_equal(&l->unpack.diff_id, &l->diff_id))
         return err_set(e, ERR_CORRUPT,
                        "failed to register layer: layer sha256:%s unpacks to diff id sha256:%s, "
                        "its config says sha256:%s",

@@ -61,12 +61,14 @@ static void add_scopes(struct buf *to, const struct token_request *r, bool is_oa
         return;
     buf_addf(&scope, "repository:%s:%s", job->ref.path,
              job->purpose == TO_PUSH ? "pull,push" : "pull");
-    if (r->mount_from != NULL && !is_oauth) {
+    if ((r->mount_from != NULL || job->is_plugin) && !is_oauth) {
         add_parameter(to, "scope", buf_str(&scope));
         scope.len = 0;
     }
     if (r->mount_from != NULL)
         buf_addf(&scope, "%srepository:%s:pull", is_oauth ? " " : "", r->mount_from);
+    if (job->is_plugin) /* Docker Hub keeps plugins in repositories of another class */
+        buf_addf(&scope, "%srepository(plugin):%s:pull", is_oauth ? " " : "", job->ref.path);
     add_parameter(to, "scope", buf_str(&scope));
 }
 

@@ -36,6 +36,7 @@ struct api *api_new(const struct api_options *o)
     a->runner = o->runner;
     a->standalones = o->standalones;
     a->builder = o->builder;
+    a->plugins = o->plugins;
     a->host = o->host;
     a->audit = o->audit_dir != NULL ? audit_new(a, o->audit_dir) : NULL;
     a->events = json_array();

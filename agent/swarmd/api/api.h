@@ -31,6 +31,7 @@ struct disk_status;
 struct findings;
 struct image_store;
 struct loop;
+struct managed;
 struct node_restore_request;
 struct peers;
 struct stream;
@@ -128,6 +129,7 @@ struct api_options {
     struct runner *runner;      /* likewise: for visits to containers */
     struct standalones *standalones; /* likewise: for commands on them */
     struct builder *builder;         /* likewise: for builds */
+    struct managed *plugins;         /* likewise */
     const char *audit_dir;           /* copied; NULL in tests that need no audit log */
     struct api_host host;
 };

@@ -11,6 +11,7 @@
 #include "agent/swarmd/api/images/images.h"
 #include "agent/swarmd/api/metrics/metrics.h"
 #include "agent/swarmd/api/networks/networks.h"
+#include "agent/swarmd/api/plugins/plugins.h"
 #include "agent/swarmd/api/stacks/command.h"
 #include "agent/swarmd/api/swarm/swarm.h"
 #include "agent/swarmd/api/system/system.h"

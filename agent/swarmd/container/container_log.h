@@ -4,6 +4,10 @@
 
 #include "agent/swarmd/container/container.h"
 
+/* launch_log_defaults() and launch_log_check(), with this host's default driver and plugins. */
+void container_log_defaults(const struct runner *r, TaskSpec *t);
+int container_log_check(const struct runner *r, const TaskSpec *t, struct err *e);
+
 /* After launch_make(): puts the log into `draft.launch`. */
 int container_log_launch(struct container *c, struct err *e);
 

@@ -25,6 +25,9 @@ struct runtime;
 struct trust;
 struct volumes;
 
+/* The runtime's containers whose notes begin so are managed plugins, and not the runner's. */
+#define RUNNER_PLUGIN_NOTE "plugin "
+
 /* A pull has failed with `why`. True if that was for lack of disk space: `cb` comes later, once,
  * from the loop, and says whether another attempt has more. */
 typedef void runner_room_cb(void *arg, bool has_freed);
@@ -104,6 +107,8 @@ void runner_on_other_event(struct runner *r,
 /* For the shutdown of the host: of all containers that have not ended. */
 uint64_t runner_longest_grace_ms(struct runner *r);
 
+/* As log_forwarders_set_plugins(). */
+void runner_set_log_plugins(struct runner *r, json_t *plugins);
 /* As log_forwarders_warning(). */
 char *runner_log_warning(const struct runner *r);
 

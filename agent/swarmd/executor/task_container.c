@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "agent/image/reclaim.h"
+#include "agent/swarmd/container/container_log.h"
 #include "agent/swarmd/container/image_mounts.h"
-#include "agent/swarmd/container/spec/launch_log.h"
 #include "agent/swarmd/container/spec/nvidia.h"
 #include "agent/swarmd/container/waiter.h"
 #include "agent/swarmd/executor/named_resources.h"
@@ -129,7 +129,7 @@ static int prepare(struct container *c, struct err *e)
         container_pin_image_mounts(c, c->record.spec->spec->container);
         if (image_mounts_resolve(c->runner->images, c->record.spec->spec->container, e) < 0)
             return e->code;
-        launch_log_defaults(c->record.spec->spec, c->runner->limits.log_driver);
+        container_log_defaults(c->runner, c->record.spec->spec);
     }
     if (!waits_for_release(t)) {
         int rv = named_resources_take(c, e);

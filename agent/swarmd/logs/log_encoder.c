@@ -47,6 +47,9 @@ void log_encoder_add(struct log_encoder *enc, const struct log_record *r, struct
     case LOG_KIND_GELF:
         log_gelf_add(enc, &m, batch);
         break;
+    case LOG_KIND_PLUGIN:
+        log_plugin_add(&m, batch);
+        break;
     default:
         assert(enc->config->kind == LOG_KIND_FLUENTD);
         log_fluentd_add(enc, &m, batch);

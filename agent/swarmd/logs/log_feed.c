@@ -93,9 +93,14 @@ static int read_config(json_t *description, struct log_config *ret, struct err *
     json_t *options = NULL, *value = NULL;
     if (json_unpack(description, "{s:{s:s s:o}}", "LogConfig", "Type", &driver, "Config",
                     &options) < 0 ||
-        !has_only_texts(options) || !log_kind_is_forwarded(log_kind_of(driver)))
+        !has_only_texts(options))
+        return err_set(e, ERR_CORRUPT, "it names no log driver");
+    bool is_plugin = log_kind_of(driver) == LOG_KIND_UNSUPPORTED;
+    *ret = log_config_defaults(is_plugin ? LOG_KIND_PLUGIN : log_kind_of(driver), 0, 1);
+    if (!log_kind_is_forwarded(ret->kind))
         return err_set(e, ERR_CORRUPT, "it names no log driver that sends logs");
-    *ret = log_config_defaults(log_kind_of(driver), 0, 1);
+    if (is_plugin) /* the receiver's name */
+        (void)snprintf(ret->address.host, sizeof(ret->address.host), "%s", driver);
     json_object_foreach(options, key, value)
         if (log_config_set(ret, key, json_string_value(value), NULL, e) < 0)
             return ERR_CORRUPT;

@@ -23,6 +23,7 @@ void log_journald_add(struct log_encoder *enc, const struct log_message *m,
                       struct log_batch *batch);
 void log_gelf_add(struct log_encoder *enc, const struct log_message *m, struct log_batch *batch);
 void log_fluentd_add(struct log_encoder *enc, const struct log_message *m, struct log_batch *batch);
+void log_plugin_add(const struct log_message *m, struct log_batch *batch);
 
 /* An id that no other message has: `n` bytes, from 8 to LOG_SEED_BYTES. */
 void log_message_id(const struct log_encoder *enc, uint8_t *ret, size_t n);

@@ -145,8 +145,10 @@ static void on_delivered(void *arg)
 
 static void send_batch(struct forwarder *f)
 {
-    if (f->sender == NULL)
+    if (f->sender == NULL) {
         f->sender = log_sender_new(f->all->loop, &f->feed.config, &f->all->lookups, f->id);
+        log_sender_describe(f->sender, f->feed.first);
+    }
     f->is_sending = true;
     log_sender_send(f->sender, &f->feed.batch, on_delivered, f);
 }
@@ -298,6 +300,17 @@ struct log_forwarders *log_forwarders_new(struct loop *loop, const char *data_ro
     list_init(&all->orphans);
     defer_init(&all->finish_close, loop, on_finish_close);
     return all;
+}
+
+void log_forwarders_set_plugins(struct log_forwarders *all, json_t *plugins)
+{
+    json_decref(all->lookups.plugins);
+    all->lookups.plugins = plugins;
+}
+
+const json_t *log_forwarders_plugins(const struct log_forwarders *all)
+{
+    return all != NULL ? all->lookups.plugins : NULL;
 }
 
 bool log_forwarders_owns(const struct log_forwarders *all, const char *log_path)

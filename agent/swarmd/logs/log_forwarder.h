@@ -1,4 +1,5 @@
-/* log_forwarder.h - sends the logs of this host's containers to syslog, journald, GELF and Fluentd.
+/* log_forwarder.h - sends the logs of this host's containers to syslog, journald, GELF, Fluentd
+ * and log plugins.
  *
  *     container ─► shim ─► <data_root>/log-cache/ID/ ─► log_feed ─► log_sender ─► receiver
  *
@@ -9,6 +10,7 @@
 #ifndef AGENT_LOGS_LOG_FORWARDER_H
 #define AGENT_LOGS_LOG_FORWARDER_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 #define LOG_ORPHAN_MS   3600000 /* how long the log of a removed container waits for its receiver */
@@ -29,6 +31,10 @@ char *log_forwarder_file(const char *container_id);
 /* Borrows `loop`. Touches no file. */
 struct log_forwarders *log_forwarders_new(struct loop *loop, const char *data_root,
                                           const char *hostname);
+
+/* Takes the host's log plugins: {name: {Socket, FifoDir}}. */
+void log_forwarders_set_plugins(struct log_forwarders *all, json_t *plugins);
+const json_t *log_forwarders_plugins(const struct log_forwarders *all); /* `all` may be NULL */
 
 /* Whether the log at this absolute path (NULL: none) is a forwarded one. */
 bool log_forwarders_owns(const struct log_forwarders *all, const char *log_path);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/swarmd/logs/log_dial.h"
+#include "agent/swarmd/logs/log_plugin.h"
 #include "common/disk/reach.h"
 #include "common/log.h"
 #include "common/loop.h"
@@ -22,6 +23,7 @@
 #define POLL_MS_MAX      200
 #define WRITE_TIMEOUT_MS 120000
 #define ACK_TIMEOUT_MS   60000
+#define STALL_MS         5000
 /* In TLS 1.3 a server refuses our certificate only after the handshake: time for that to arrive. */
 #define TLS_SETTLE_MS 100
 /* For each millisecond, so that a backlog does not overflow the receiver's socket buffer. */
@@ -50,6 +52,8 @@ struct log_sender {
     struct err lookup_error;
     size_t next_target;
     bool is_tls_stale; /* `tls` serves the remaining targets; the next lookup replaces it */
+
+    struct log_plugin plugin;
 
     struct stream *stream; /* this or `fd`, or neither */
     int fd;
@@ -356,6 +360,34 @@ static void send_on_stream(struct log_sender *s)
     }
 }
 
+/* ---- plugins ---- */
+
+/* A plugin that only stops reading keeps its stream: it may be waiting for its own receiver. */
+static void send_to_plugin(struct log_sender *s)
+{
+    struct log_plugin *p = &s->plugin;
+    struct err e = p->error;
+    int rv = e.code;
+    if (p->file == NULL)
+        rv = log_plugin_start(p, log_plugin_find(s->lookups->plugins, s->config->address.host), &e);
+    else if (rv == 0)
+        rv = log_plugin_write(p, s->batch, &e);
+    uint64_t idle_ms = loop_now_ms(s->loop) - p->progress_ms;
+    if (rv < 0) {
+        if (p->file != NULL)
+            log_plugin_stop(p);
+        fail(s, e.msg);
+    } else if (rv > 0) {
+        s->poll_ms = 0;
+        succeed(s);
+    } else if (!p->is_calling) {
+        if (idle_ms > STALL_MS && s->failure == NULL)
+            s->failure = xasprintf("%s: the plugin does not read", s->config->address.host);
+        s->poll_ms = idle_ms == 0 ? 0 : s->poll_ms;
+        poll_later(s);
+    }
+}
+
 /* ---- the whole ---- */
 
 static void connect_next(struct log_sender *s)
@@ -383,11 +415,13 @@ static void finish_close(struct log_sender *s)
 static void advance(struct log_sender *s)
 {
     uint64_t now = loop_now_ms(s->loop);
-    if (s->is_looking_up || s->is_hanging_up)
+    if (s->is_looking_up || s->is_hanging_up || s->plugin.is_calling)
         return; /* their callbacks bring us back */
     if (s->closed != NULL) {
         if (s->stream != NULL)
             hang_up(s);
+        else if (s->plugin.file != NULL)
+            log_plugin_stop(&s->plugin);
         else
             finish_close(s);
         return;
@@ -400,6 +434,8 @@ static void advance(struct log_sender *s)
         send_datagrams(s);
     else if (now < s->not_before_ms)
         timer_start(&s->timer, s->not_before_ms - now);
+    else if (s->config->kind == LOG_KIND_PLUGIN)
+        send_to_plugin(s);
     else if (s->next_target < s->targets.count)
         connect_next(s);
     else
@@ -414,6 +450,7 @@ static void on_timer(struct timer *t)
 void log_lookups_done(struct log_lookups *l)
 {
     assert(!l->is_busy);
+    json_decref(l->plugins);
     if (l->reach != NULL)
         reach_free(STEAL(l->reach));
 }
@@ -426,6 +463,11 @@ struct log_sender *log_sender_new(struct loop *loop, const struct log_config *co
         .loop = loop, .config = config, .lookups = lookups, .container_id = container_id, .fd = -1};
     timer_init(&s->timer, loop, on_timer);
     return s;
+}
+
+void log_sender_describe(struct log_sender *s, const json_t *description)
+{
+    s->plugin = (struct log_plugin){.description = description, .wake = &s->timer};
 }
 
 void log_sender_send(struct log_sender *s, const struct log_batch *batch,
@@ -453,6 +495,7 @@ void log_sender_close(struct log_sender *s, void (*closed)(void *arg), void *arg
         hang_up(s); /* at once: the receiver is not keeping up */
     s->batch = NULL;
     s->cancels_lookup = true;
+    log_plugin_cancel(&s->plugin);
     s->closed = closed;
     s->closed_arg = arg;
     timer_start(&s->timer, 0);

@@ -1,8 +1,9 @@
 /* log_sender.h - delivers batches to one log receiver, one at a time, and retries until it has.
  *
  * A batch is delivered when the receiver has acknowledged it (fluentd-request-ack), else when the
- * receiver's kernel has it (TCP, TLS), when the receiver has read it (unix), or when it was sent
- * and not refused (datagrams). After a broken connection the batch is sent again from its start.
+ * receiver's kernel has it (TCP, TLS), when the receiver has read it (unix, a plugin's FIFO), or
+ * when it was sent and not refused (datagrams). After a broken connection the batch is sent again
+ * from its start.
  *
  * It connects when the first batch comes. Lives on a libuv loop. */
 #ifndef AGENT_LOGS_LOG_SENDER_H
@@ -19,6 +20,7 @@ struct reach;
 struct log_lookups {
     bool is_busy;
     struct reach *reach; /* NULL: no name was looked up yet */
+    json_t *plugins;     /* log_forwarders_set_plugins() */
 };
 
 /* After the last sender has closed. */
@@ -27,6 +29,9 @@ void log_lookups_done(struct log_lookups *l);
 /* Borrows all that it is given. `container_id` is for swarmd's own log. */
 struct log_sender *log_sender_new(struct loop *loop, const struct log_config *config,
                                   struct log_lookups *lookups, const char *container_id);
+
+/* Before the first batch for a log plugin. Borrows the container's config.v2.json. */
+void log_sender_describe(struct log_sender *s, const json_t *description);
 
 /* Borrows `batch`, which is not empty, until `delivered`: once, from the loop. */
 void log_sender_send(struct log_sender *s, const struct log_batch *batch,

@@ -542,6 +542,7 @@ void options_done(struct options *o)
     options_free_container_defaults(o);
     generic_clear(&o->generic);
     message_wipe_free(o->limits.log_driver);
+    message_wipe_free(o->limits.log_plugin);
     buf_done(&o->warnings);
     *o = (struct options){0};
 }

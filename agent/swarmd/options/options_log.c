@@ -1,5 +1,6 @@
 /* options_log.c - see options_read_log() in options.h. */
 #include "agent/swarmd/options/options.h"
+#include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
 #include "proto/logs/log_config.h"
@@ -39,6 +40,10 @@ static int read_option(struct options *o, struct log_config *c, const char *pair
     int rv = log_config_set(c, key, value, warnings, e);
     if (rv < 0)
         return rv;
+    if (o->limits.log_plugin != NULL)
+        add_option(o->limits.log_plugin, key, value);
+    if (rv > 0 && o->limits.log_plugin != NULL)
+        return 0;
     if (rv > 0) {
         buf_addf(&o->warnings, "log option %s is ignored: the log driver %s does not have it\n",
                  key, o->limits.log_driver->name);
@@ -53,12 +58,23 @@ static int read_option(struct options *o, struct log_config *c, const char *pair
 
 int options_read_log(struct options *o, struct err *e)
 {
+    static const char *const only_in_docker[] = {"awslogs",    "etwlogs", "gcplogs",
+                                                 "logentries", "splunk",  NULL};
     bool is_supported = log_kind_of(o->log_driver) != LOG_KIND_UNSUPPORTED;
-    if (!is_supported)
+    message_wipe_free(STEAL(o->limits.log_plugin));
+    if (!is_supported && !strv_has(only_in_docker, o->log_driver)) {
+        o->limits.log_plugin = SPEC_HEAP(LogDriver, log_driver);
+        field_set(&o->limits.log_plugin->name, o->log_driver);
+        buf_addf(&o->warnings,
+                 "log driver %.100s is not built in; while no log plugin has that name, json-file "
+                 "is used instead\n",
+                 o->log_driver);
+    } else if (!is_supported) {
         buf_addf(&o->warnings,
                  "log driver %.100s is not supported; json-file is used instead, and logs stay on "
                  "this host\n",
                  o->log_driver);
+    }
     message_wipe_free(o->limits.log_driver);
     LogDriver *d = o->limits.log_driver = SPEC_HEAP(LogDriver, log_driver);
     field_set(&d->name, is_supported && o->log_driver[0] != '\0' ? o->log_driver : "json-file");

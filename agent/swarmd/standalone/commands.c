@@ -6,9 +6,9 @@
 #include <stdio.h>
 
 #include "agent/swarmd/container/admission/admit.h"
+#include "agent/swarmd/container/container_log.h"
 #include "agent/swarmd/container/health_check.h"
 #include "agent/swarmd/container/image_mounts.h"
-#include "agent/swarmd/container/spec/launch_log.h"
 #include "agent/swarmd/container/spec/launch_standalone.h"
 #include "agent/swarmd/standalone/links.h"
 #include "agent/swarmd/standalone/supervisor.h"
@@ -114,7 +114,7 @@ static int complete(struct standalones *set, Standalone *o, struct err *e)
                        STANDALONES_MAX);
     if (links_resolve(set->runner, o, e) < 0)
         return e->code;
-    launch_log_defaults(o->spec, set->runner->limits.log_driver);
+    container_log_defaults(set->runner, o->spec);
     const struct image *image = image_resolve(set->runner->images, o->image_id, e);
     set_volume_driver(o, 0);
     if (image == NULL || sharing_resolve(set->runner, o, e) < 0 ||
@@ -122,7 +122,7 @@ static int complete(struct standalones *set, Standalone *o, struct err *e)
         return e->code;
     size_t first_of_image = o->spec->container->n_mounts;
     if (resolve_with_image(o->spec, &set->runner->node, image->config, e) < 0 ||
-        launch_check(o->spec, e) < 0 || launch_log_check(o->spec, e) < 0)
+        launch_check(o->spec, e) < 0 || container_log_check(set->runner, o->spec, e) < 0)
         return e->code;
     set_volume_driver(o, first_of_image);
     if (o->name[0] != '\0')

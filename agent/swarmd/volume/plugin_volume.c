@@ -389,7 +389,9 @@ static int send_mount(const struct name_lock *l, const char *container_id, char 
     }
     const char *path = json_string_value(json_get(answer, "Mountpoint"));
     if (rv == 0 && (path == NULL || path[0] != '/')) {
-        (void)err_set(e, ERR_CORRUPT, "volume plugin \"%s\" returned no absolute Mountpoint",
+        (void)err_set(e, ERR_CORRUPT,
+                      "volume plugin \"%s\" returned no absolute Mountpoint, or one outside its "
+                      "propagatedMount",
                       l->driver);
         rv = ERR_CORRUPT;
     }
@@ -480,6 +482,21 @@ char **volumes_refresh_plugins(struct volumes *vs, const atomic_bool *cancel)
 bool volumes_have_plugin_files(const struct volumes *vs)
 {
     return plugins_have_files(vs->plugins);
+}
+
+void volumes_set_managed_plugins(struct volumes *vs, json_t *managed)
+{
+    plugins_set_managed(vs->plugins, managed);
+}
+
+size_t volumes_count_of_plugin(struct volumes *vs, const char *plugin)
+{
+    const struct volume *v;
+    size_t n = 0;
+    LOCKED(vs);
+    for (size_t i = 0; (v = map_next(&vs->by_name, &i, NULL, NULL)) != NULL;)
+        n += volume_has_driver(v, plugin);
+    return n;
 }
 
 /* ---- removing ---- */

@@ -50,6 +50,12 @@ char **volumes_refresh_plugins(struct volumes *vs, const atomic_bool *cancel);
 /* Does any plugin have a socket or a spec file? Reads small local directories only. */
 bool volumes_have_plugin_files(const struct volumes *vs);
 
+/* Takes the managed volume plugins, which win over others of their names: {name: {Socket,
+ * PropagatedMount, HostMount}}. Does not block. */
+void volumes_set_managed_plugins(struct volumes *vs, json_t *managed);
+/* How many volumes this node has recorded for that plugin. */
+size_t volumes_count_of_plugin(struct volumes *vs, const char *plugin);
+
 /* Where the data of a local volume of that name lies, be it there or not; the caller's to free. The
  * one call that waits for nobody. */
 char *volumes_path(const struct volumes *vs, const char *name);

@@ -317,6 +317,9 @@ static void encode_plugins(struct json_writer *w, const NodeDescription *d)
     for (const char *const *name = log_driver_names; *name != NULL; name++)
         if (log_driver_is_on_node(*name, d))
             encode_plugin(w, "Log", *name);
+    for (size_t i = 0; i < d->engine->n_log_drivers; i++)
+        if (log_kind_of(d->engine->log_drivers[i]) == LOG_KIND_UNSUPPORTED)
+            encode_plugin(w, "Log", d->engine->log_drivers[i]);
     for (size_t i = 0; i < ARRAY_SIZE(networks); i++)
         if (has_vlans || strstr(networks[i], "vlan") == NULL)
             encode_plugin(w, "Network", networks[i]);

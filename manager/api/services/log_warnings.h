@@ -6,7 +6,9 @@
 
 #include "proto/objects.pb-c.h"
 
+struct store;
+
 /* An array of texts, the caller's. `d` may be NULL. */
-json_t *log_warnings(const LogDriver *d);
+json_t *log_warnings(const struct store *s, const LogDriver *d);
 
 #endif

@@ -48,7 +48,8 @@ char *volume_warning(const struct store *s, const Service *service, const Mount 
         return NULL;
     if (!some_node_can_mount(s, m))
         return xasprintf("mount %s: no node has the volume plugin %s, so the tasks stay pending: "
-                         "start it, so that it listens on /run/docker/plugins/%s.sock",
+                         "start it, so that it listens on /run/docker/plugins/%s.sock, or install "
+                         "it with `swarm plugin install --all-nodes`",
                          m->target, plugin, plugin);
     if (was_changed(service->previous_spec, m))
         return xasprintf("volume %s: its options changed, but the plugin %s keeps the old ones for "

@@ -152,9 +152,9 @@ static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
     add_lines(all, lines);
 }
 
-static void add_log(struct warnings *all, const TaskSpec *t)
+static void add_log(struct warnings *all, const struct store *s, const TaskSpec *t)
 {
-    CLEANUP(json_decrefp) json_t *lines = log_warnings(t->log_driver);
+    CLEANUP(json_decrefp) json_t *lines = log_warnings(s, t->log_driver);
     add_lines(all, lines);
 }
 
@@ -177,7 +177,7 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
             add(&all, volume_warning(q->api->store, svc->o, c->mounts[i]));
         add_without_effect(&all, spec);
-        add_log(&all, spec->task);
+        add_log(&all, q->api->store, spec->task);
         add(&all, userns_spec_warning(spec));
         add(&all, lsm_spec_warning(q->api->store, c));
     }

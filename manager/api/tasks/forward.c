@@ -37,7 +37,7 @@ void task_forward_show(struct request *q)
 }
 
 /* A worker must never see a client's credentials, which a WebSocket has among its subprotocols. */
-static void rewrite_headers(struct http_request *r, const struct task *t)
+static void keep_safe_headers(struct http_request *r)
 {
     static const char *const kept[] = {"Content-Type",      "Content-Length",
                                        "Connection",        "Upgrade",
@@ -49,7 +49,6 @@ static void rewrite_headers(struct http_request *r, const struct task *t)
                 http_fields_add(&headers, kept[k], r->headers.v[i].value);
     if (http_header_has_token(&r->headers, "Sec-WebSocket-Protocol", TASK_API_TERMINAL_PROTOCOL))
         http_fields_add(&headers, "Sec-WebSocket-Protocol", TASK_API_TERMINAL_PROTOCOL);
-    http_fields_add(&headers, TASK_API_HEADER, id_text(t->id).s);
     http_fields_done(&r->headers);
     r->headers = headers;
     /* The response is a worker's, and the console is served from the same origin. */
@@ -91,7 +90,8 @@ static void forward(struct request *q, const char *privilege)
         reply_error(q, &e);
         return;
     }
-    rewrite_headers(q->http, t);
+    keep_safe_headers(q->http);
+    http_fields_add(&q->http->headers, TASK_API_HEADER, id_text(id).s);
     node_streams_forward(a->node_streams, n, request_release(q));
 }
 
@@ -128,4 +128,24 @@ void task_forward_terminal(struct request *q)
     }
     err_set(&e, ERR_DENIED, "a page of another origin may not open a terminal");
     reply_error(q, &e);
+}
+
+/* The node pulls the plugin itself, so it gets the registry login. */
+void plugins_forward(struct request *q)
+{
+    struct api *a = q->api;
+    const char *name = request_param(q, "node");
+    const char *header = http_header_get(&q->http->headers, "X-Registry-Auth");
+    const struct node *n = NULL;
+    struct err e = {ERR_INVALID, "the parameter node is missing"};
+    if (name == NULL || name[0] == '\0' || store_find_node(a->store, name, &n, &e) < 0 ||
+        task_node_check(n, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    CLEANUP(buf_wipe) struct buf login = {0};
+    buf_adds(&login, header != NULL ? header : "");
+    keep_safe_headers(q->http);
+    http_fields_add(&q->http->headers, "X-Registry-Auth", buf_str(&login));
+    node_streams_forward_patiently(a->node_streams, n, request_release(q));
 }

@@ -8,4 +8,7 @@
 request_handler task_forward_show, task_forward, task_forward_exec, task_forward_top,
     task_forward_terminal;
 
+/* /swarm.v1/plugins/...?node=NODE, which that node answers as its own /plugins/... */
+request_handler plugins_forward;
+
 #endif

@@ -8,6 +8,8 @@
 #include "common/net/stream.h"
 #include "manager/api/tasks/task_name.h"
 
+#define ASK_AGAIN_MS 250
+
 struct node_streams {
     struct api *api;
     struct list all; /* oldest first */
@@ -23,6 +25,7 @@ struct node_stream {
     struct http_request *waiting;
     struct stream *stream;
     struct timer deadline;
+    unsigned n_asks_left;
 };
 
 static void forget(void *arg)
@@ -48,10 +51,22 @@ static void end(struct node_stream *c, const char *why)
     forget(c);
 }
 
+static bool ask_node(const struct api *a, struct id node)
+{
+    return !a->closing && a->ops->send_note != NULL &&
+           a->ops->send_note(a->arg, node, METHOD__TASK_CONNECT, NULL, 0) >= 0;
+}
+
 static void on_deadline(struct timer *t)
 {
-    end(CONTAINER_OF(t, struct node_stream, deadline),
-        "did not answer in time: try again, or see `swarm node ls`");
+    struct node_stream *c = CONTAINER_OF(t, struct node_stream, deadline);
+    if (c->n_asks_left == 0) {
+        end(c, "did not answer in time: try again, or see `swarm node ls`");
+        return;
+    }
+    c->n_asks_left--;
+    (void)ask_node(c->owner->api, c->node); /* a connection too many is closed */
+    timer_start(t, ASK_AGAIN_MS);
 }
 
 static void on_store_event(struct store_watcher *w, const struct store_event *ev)
@@ -80,9 +95,9 @@ void node_streams_free(struct node_streams *ns)
     free(ns);
 }
 
-static int ask_for_connection(const struct node_streams *ns, const struct node *n, struct err *e)
+static int ask_for_connection(const struct node_streams *ns, const struct node *n,
+                              unsigned n_asks_left, struct err *e)
 {
-    const struct api *a = ns->api;
     size_t of_node = 0;
     LIST_FOR_EACH(c, &ns->all, struct node_stream, link)
         of_node += id_equal(c->node, n->id);
@@ -91,28 +106,39 @@ static int ask_for_connection(const struct node_streams *ns, const struct node *
                        "too many commands and copies are in progress (the limit is %d on a node, "
                        "and %d in the swarm): end some",
                        TASK_API_CONNECTIONS_MAX, NODE_STREAMS_MAX);
-    if (a->closing || a->ops->send_note == NULL ||
-        a->ops->send_note(a->arg, n->id, METHOD__TASK_CONNECT, NULL, 0) < 0)
+    if (!ask_node(ns->api, n->id) && (n_asks_left == 0 || ns->api->closing))
         return err_set(e, ERR_UNAVAILABLE,
                        "node %s is not connected to the leader: try again, or see `swarm node ls`",
                        task_node_hostname(n));
     return 0;
 }
 
-void node_streams_forward(struct node_streams *ns, const struct node *n, struct http_request *r)
+static void forward(struct node_streams *ns, const struct node *n, struct http_request *r,
+                    unsigned n_asks_left)
 {
     struct err e;
-    if (ask_for_connection(ns, n, &e) < 0) {
+    if (ask_for_connection(ns, n, n_asks_left, &e) < 0) {
         http_reply_error(r, err_http_status(e.code), e.msg);
         return;
     }
     struct node_stream *c = xcalloc(1, sizeof(*c));
-    *c = (struct node_stream){.owner = ns, .node = n->id, .waiting = r};
+    *c = (struct node_stream){.owner = ns, .node = n->id, .waiting = r, .n_asks_left = n_asks_left};
     timer_init(&c->deadline, ns->api->loop, on_deadline);
-    timer_start(&c->deadline, NODE_STREAMS_WAIT_MS);
+    timer_start(&c->deadline, n_asks_left > 0 ? ASK_AGAIN_MS : NODE_STREAMS_WAIT_MS);
     list_add_tail(&ns->all, &c->link);
     if (ns->n++ == 0)
         store_watch(ns->api->store, &ns->watcher);
+}
+
+void node_streams_forward(struct node_streams *ns, const struct node *n, struct http_request *r)
+{
+    forward(ns, n, r, 0);
+}
+
+void node_streams_forward_patiently(struct node_streams *ns, const struct node *n,
+                                    struct http_request *r)
+{
+    forward(ns, n, r, NODE_STREAMS_WAIT_MS / ASK_AGAIN_MS);
 }
 
 /* Drops the requests before it whose clients have gone. */

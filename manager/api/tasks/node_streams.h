@@ -17,6 +17,11 @@ void node_streams_free(struct node_streams *ns); /* after node_streams_close() *
 /* Passes the request on to `n`, as it now stands, or answers why that cannot be done. */
 void node_streams_forward(struct node_streams *ns, const struct node *n, struct http_request *r);
 
+/* The same, but it keeps asking a node whose session is being renewed, as happens whenever the
+ * node's plugins have changed. */
+void node_streams_forward_patiently(struct node_streams *ns, const struct node *n,
+                                    struct http_request *r);
+
 /* Takes a connection that `node` has opened. */
 void node_streams_add(struct node_streams *ns, struct stream *s, struct id node);
 

@@ -279,6 +279,17 @@ GOOD = {
     "POST /grpc": Good(400),  # without the upgrade to HTTP/2
     "POST /session": Good(400),
 
+    "GET /plugins/privileges": Good(400),
+    "POST /plugins/pull": Good(400),
+    "GET /plugins/**/json": Good(404, name="nowhere"),
+    **{f"POST /plugins/**/{verb}": Good(404, name="nowhere")
+       for verb in ("set", "enable", "disable", "upgrade", "push")},
+    "DELETE /plugins/**": Good(404, "force=", name="nowhere"),
+    "POST /plugins/create": Good(501),
+    "GET /swarm.v1/plugins": Good(404, "node=nobody"),
+    **{f"{method} /swarm.v1/plugins/**": Good(404, "node=nobody", name="nowhere")
+       for method in ("GET", "POST", "DELETE")},
+
     "GET /swarm.v1/volumes/*/archive": Good(query="node=", name="vol", endless=True),
     "PUT /swarm.v1/volumes/*/archive": Good(204, "node=&force=1", name="vol", body=tar(("file", "x"))),
     "GET /volumes": Good(query=FILTERS),

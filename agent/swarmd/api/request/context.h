@@ -29,6 +29,7 @@ struct api {
     struct runner *runner;
     struct standalones *standalones;
     struct builder *builder;
+    struct managed *plugins;
     struct api_host host;
 
     struct http_fields headers; /* on every response */

@@ -181,6 +181,9 @@ static void add_runtime(json_t *j, const struct info_input *in)
         json_object_set_new(json_object_get(more, "Runtimes"), also_named[i],
                             json_pack("{s:s}", "path", "swarm-shim"));
     const EngineDescription *engine = in->host->engine;
+    if (engine != NULL) /* with the log plugins */
+        json_object_set_new(json_object_get(more, "Plugins"), "Log",
+                            json_strings(engine->log_drivers));
     for (size_t i = 0; engine != NULL && i < engine->n_volume_plugins; i++)
         json_array_append_new(json_object_get(json_object_get(more, "Plugins"), "Volume"),
                               json_string(engine->volume_plugins[i]));

@@ -187,11 +187,3 @@ void api_info(struct api *a, struct http_request *r, const char *name)
     c->r = r;
     api_work(a, read_devices, on_devices, c);
 }
-
-/* ---- what there is not ---- */
-
-void api_plugin_list(struct api *a, struct http_request *r, const char *name)
-{
-    (void)a, (void)name;
-    api_reply_json(r, 200, json_array());
-}

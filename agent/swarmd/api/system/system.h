@@ -6,7 +6,7 @@
 
 /* ---- system.c ---- */
 
-api_handler api_ping, api_version, api_info, api_plugin_list;
+api_handler api_ping, api_version, api_info;
 
 /* ---- disk_usage.c ---- */
 

@@ -6,6 +6,7 @@
 #include "agent/swarmd/api/containers/containers.h"
 #include "agent/swarmd/api/exec/exec.h"
 #include "agent/swarmd/api/exec/execs.h"
+#include "agent/swarmd/api/plugins/plugins.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "common/api/api_version.h"
 #include "common/api/routes.h"
@@ -25,7 +26,7 @@ static void open_terminal(struct api *a, struct http_request *r, const char *con
 }
 
 /* What a handler's `name` is. */
-enum subject { CONTAINER, EXEC };
+enum subject { CONTAINER, EXEC, PLUGIN };
 
 static const struct task_route {
     const char *method, *pattern;
@@ -43,16 +44,28 @@ static const struct task_route {
     {"HEAD", "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_stat},
     {"GET",  "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_get},
     {"PUT",  "/swarm.v1/tasks/*/archive",     SWARMD_HEAD, CONTAINER, api_archive_put},
+    {"GET",    "/plugins",            SWARMD_BODY, PLUGIN, api_plugin_list},
+    {"GET",    "/plugins/privileges", SWARMD_BODY, PLUGIN, api_plugin_privileges},
+    {"POST",   "/plugins/pull",       SWARMD_BODY, PLUGIN, api_plugin_pull},
+    {"GET",    "/plugins/**/json",    SWARMD_BODY, PLUGIN, api_plugin_inspect},
+    {"POST",   "/plugins/**/set",     SWARMD_BODY, PLUGIN, api_plugin_set},
+    {"POST",   "/plugins/**/enable",  SWARMD_BODY, PLUGIN, api_plugin_enable},
+    {"POST",   "/plugins/**/disable", SWARMD_BODY, PLUGIN, api_plugin_disable},
+    {"POST",   "/plugins/**/upgrade", SWARMD_BODY, PLUGIN, api_plugin_upgrade},
+    {"DELETE", "/plugins/**",         SWARMD_BODY, PLUGIN, api_plugin_remove},
     /* clang-format on */
 };
 
-static const struct task_route *find_route(const struct http_request *r)
+/* `ret_name` as for route_find(). /swarm.v1/plugins/... is the node's own /plugins/... */
+static const struct task_route *find_route(const struct http_request *r, char **ret_name)
 {
     const char *path;
     unsigned minor;
     if (api_version_split(r->path, &minor, &path, NULL) < 0)
         return NULL;
-    const struct route *route = route_find(r->method, path, NULL);
+    if (strncmp(path, "/swarm.v1/plugins", strlen("/swarm.v1/plugins")) == 0)
+        path += strlen("/swarm.v1");
+    const struct route *route = route_find(r->method, path, ret_name);
     for (size_t i = 0; route != NULL && i < ARRAY_SIZE(task_routes); i++)
         if (strcmp(task_routes[i].method, route->method) == 0 &&
             strcmp(task_routes[i].pattern, route->pattern) == 0)
@@ -106,7 +119,7 @@ static void dispatch(struct api *a, struct http_request *r, const struct task_ro
 
 static void on_head(struct http_request *r, void *arg)
 {
-    const struct task_route *route = find_route(r);
+    const struct task_route *route = find_route(r, NULL);
     if (route == NULL)
         http_reply_error(r, 501, "the task's node does not know this request: upgrade it");
     else if (route->body == SWARMD_HEAD)
@@ -115,7 +128,12 @@ static void on_head(struct http_request *r, void *arg)
 
 static void on_request(struct http_request *r, void *arg)
 {
-    dispatch(arg, r, find_route(r));
+    CLEANUP(freep) char *name = NULL;
+    const struct task_route *route = find_route(r, &name);
+    if (route->subject == PLUGIN)
+        route->handle(arg, r, name);
+    else
+        dispatch(arg, r, route);
 }
 
 void task_server_add(struct api *a, struct stream *s)

@@ -47,23 +47,25 @@ void launch_log_defaults(TaskSpec *t, const LogDriver *node)
     }
 }
 
-static int read_config(const LogDriver *d, const struct limits *limits, struct log_config *ret,
-                       struct err *e)
+static int read_config(const LogDriver *d, const struct limits *limits, const json_t *plugins,
+                       struct log_config *ret, struct err *e)
 {
-    *ret = log_config_defaults(log_kind_of(d != NULL ? d->name : ""), limits->log_bytes,
-                               limits->log_files);
+    const char *name = d != NULL ? d->name : "";
+    enum log_kind kind =
+        log_plugin_find(plugins, name) != NULL ? LOG_KIND_PLUGIN : log_kind_of(name);
+    *ret = log_config_defaults(kind, limits->log_bytes, limits->log_files);
     int rv = log_config_set_all(ret, d, NULL, e);
     return rv < 0 ? rv : log_config_finish(ret, e);
 }
 
-int launch_log_check(const TaskSpec *t, struct err *e)
+int launch_log_check(const TaskSpec *t, const json_t *plugins, struct err *e)
 {
     struct log_config config;
-    int rv = read_config(t->log_driver, &(struct limits){0}, &config, e);
+    int rv = read_config(t->log_driver, &(struct limits){0}, plugins, &config, e);
     if (rv == 0 && config.kind == LOG_KIND_UNSUPPORTED)
         return err_set(e, ERR_UNIMPLEMENTED,
                        "log driver %s is not supported: use json-file, local, syslog, journald, "
-                       "gelf, fluentd or none",
+                       "gelf, fluentd or none, or install a log plugin of that name",
                        t->log_driver->name);
     return rv;
 }
@@ -181,7 +183,7 @@ int launch_log(struct launch *l, const struct record *r, const struct launch_log
     const LogDriver *d = r->spec->spec->log_driver;
     const ContainerSpec *spec = r->spec->spec->container;
     struct log_config config;
-    int rv = read_config(d, host->limits, &config, e);
+    int rv = read_config(d, host->limits, host->plugins, &config, e);
     if (rv < 0)
         return rv;
     if (config.kind == LOG_KIND_NONE) {

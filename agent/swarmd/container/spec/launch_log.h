@@ -11,12 +11,13 @@
  * options that `t` lacks, if the drivers are the same. `node` may be NULL. */
 void launch_log_defaults(TaskSpec *t, const LogDriver *node);
 
-/* For a standalone container: an error if no start could succeed. */
-int launch_log_check(const TaskSpec *t, struct err *e);
+/* For a standalone container: an error if no start could succeed. `plugins` as in the next. */
+int launch_log_check(const TaskSpec *t, const json_t *plugins, struct err *e);
 
 struct launch_log_host {
     const char *data_root, *hostname;
     const struct limits *limits;
+    const json_t *plugins; /* log_forwarders_plugins() */
 };
 
 /* After launch_make(). A task with a driver that we lack gets json-file. */

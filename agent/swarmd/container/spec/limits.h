@@ -14,6 +14,7 @@ struct limits {
     uint64_t log_bytes;    /* of one file of its log; 0 = it grows for ever */
     uint32_t log_files;    /* the newest included */
     LogDriver *log_driver; /* the default one, with its options; borrowed; NULL = json-file */
+    LogDriver *log_plugin; /* replaces it while the host has that plugin; borrowed; may be NULL */
     bool init; /* not written into a spec: inspect shows Init only as it was asked for */
 };
 

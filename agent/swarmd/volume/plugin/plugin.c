@@ -11,6 +11,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/text/path.h"
 #include "proto/spec/mount.h"
 
 #define RETRY_MS 100
@@ -21,7 +22,8 @@ struct plugins {
     struct reach *reach;
     char *root;
     pthread_mutex_t lock;
-    json_t *kinds; /* name -> enum plugin_kind, of those that were activated */
+    json_t *kinds;   /* name -> enum plugin_kind, of those that were activated */
+    json_t *managed; /* plugins_set_managed() */
 };
 
 struct exchange {
@@ -43,6 +45,7 @@ void plugins_free(struct plugins *ps)
 {
     pthread_mutex_destroy(&ps->lock);
     json_decref(ps->kinds);
+    json_decref(ps->managed);
     free(ps->root);
     free(ps);
 }
@@ -53,6 +56,73 @@ static enum plugin_kind kind_of(struct plugins *ps, const char *name)
     json_int_t kind = json_integer_value(json_object_get(ps->kinds, name));
     pthread_mutex_unlock(&ps->lock);
     return (enum plugin_kind)kind;
+}
+
+/* ---- managed plugins ---- */
+
+void plugins_set_managed(struct plugins *ps, json_t *managed)
+{
+    pthread_mutex_lock(&ps->lock);
+    json_decref(ps->managed);
+    ps->managed = managed;
+    pthread_mutex_unlock(&ps->lock);
+}
+
+/* A copy of that plugin's entry, or of all if `name` is NULL. NULL if there is none. */
+static json_t *copy_managed(struct plugins *ps, const char *name)
+{
+    pthread_mutex_lock(&ps->lock);
+    json_t *copy = json_deep_copy(name != NULL ? json_object_get(ps->managed, name) : ps->managed);
+    pthread_mutex_unlock(&ps->lock);
+    return copy;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Of the plugins that have a file, and of the managed ones; sorted, for strv_free(). */
+static char **all_names(struct plugins *ps)
+{
+    CLEANUP(json_decrefp) json_t *managed = copy_managed(ps, NULL);
+    char **names = plugin_address_names(ps->root);
+    size_t n = strv_len(names);
+    const char *name;
+    json_t *entry;
+    names = xreallocarray(names, n + json_object_size(managed) + 1, sizeof(*names));
+    json_object_foreach(managed, name, entry)
+        if (!strv_has((const char *const *)names, name)) {
+            names[n++] = xstrdup(name);
+            names[n] = NULL;
+        }
+    qsort(names, n, sizeof(*names), compare_names);
+    return names;
+}
+
+/* A managed plugin names paths of its container. The host sees those in its propagated mount. */
+static void translate_path(json_t *volume, const json_t *managed)
+{
+    const char *text = json_string_value(json_get(volume, "Mountpoint"));
+    const char *mount = json_string_value(json_get(managed, "PropagatedMount"));
+    if (text == NULL || text[0] == '\0')
+        return;
+    CLEANUP(freep) char *path = path_clean(text), *inside = path_clean(mount);
+    size_t n = strlen(inside);
+    bool is_seen = strncmp(path, inside, n) == 0 && (path[n] == '/' || path[n] == '\0');
+    json_t *host_path =
+        is_seen ? json_sprintf("%s%s", json_string_value(json_get(managed, "HostMount")), path + n)
+                : json_string("");
+    (void)json_string_set(json_get(volume, "Mountpoint"), json_string_value(host_path));
+    json_decref(host_path);
+}
+
+static void translate_paths(json_t *answer, const json_t *managed)
+{
+    translate_path(answer, managed);
+    translate_path(json_get(answer, "Volume"), managed);
+    for (size_t i = 0; i < json_array_size(json_get(answer, "Volumes")); i++)
+        translate_path(json_array_get(json_get(answer, "Volumes"), i), managed);
 }
 
 /* ---- one request ---- */
@@ -94,7 +164,10 @@ static int post(struct plugins *ps, const char *name, const struct plugin_reques
     x->method = xasprintf("%s.%s", strcmp(q->method, "Activate") == 0 ? "Plugin" : "VolumeDriver",
                           q->method);
     x->body = body_of(q);
-    int rv = plugin_address_find(ps->root, name, &x->address, e);
+    CLEANUP(json_decrefp) json_t *managed = copy_managed(ps, name);
+    if (managed != NULL)
+        x->address.socket_path = xstrdup(json_string_value(json_get(managed, "Socket")));
+    int rv = managed != NULL ? 0 : plugin_address_find(ps->root, name, &x->address, e);
     if (rv < 0) {
         exchange_free(x);
         return rv;
@@ -117,6 +190,8 @@ static int post(struct plugins *ps, const char *name, const struct plugin_reques
                        q->patience_ms / 1000);
     if (rv < 0)
         return rv;
+    if (managed != NULL)
+        translate_paths(x->answer, managed);
     if (x->error.code < 0)
         rv = err_set(e, x->error.code, "%s: %s", q->method, x->error.msg);
     else if (ret != NULL)
@@ -143,11 +218,12 @@ static int activate(struct plugins *ps, const char *name, const atomic_bool *can
     CLEANUP(json_decrefp) json_t *answer = NULL;
     struct plugin_request q = {
         .method = "Activate", .patience_ms = PLUGIN_QUERY_MS, .cancel = cancel};
-    int rv = post(ps, name, &q, &manifest, e);
+    CLEANUP(json_decrefp) json_t *managed = copy_managed(ps, name); /* its config has its type */
+    int rv = managed != NULL ? 0 : post(ps, name, &q, &manifest, e);
     if (rv < 0)
         return rv;
     enum plugin_kind kind = PLUGIN_OTHER;
-    if (implements_volumes(manifest)) {
+    if (managed != NULL || implements_volumes(manifest)) {
         q.method = "Capabilities";
         rv = post(ps, name, &q, &answer, e);
         if (rv < 0 && rv != ERR_UNKNOWN) /* a plugin need not implement it */
@@ -176,9 +252,9 @@ static int ensure_active(struct plugins *ps, const char *name, const atomic_bool
     return rv;
 }
 
-bool plugins_have_files(const struct plugins *ps)
+bool plugins_have_files(struct plugins *ps)
 {
-    char **names = plugin_address_names(ps->root);
+    char **names = all_names(ps);
     bool has_any = names[0] != NULL;
     strv_free(names);
     return has_any;
@@ -198,7 +274,7 @@ static void forget_others(struct plugins *ps, char *const *names)
 
 char **plugins_refresh(struct plugins *ps, const atomic_bool *cancel)
 {
-    char **names = plugin_address_names(ps->root);
+    char **names = all_names(ps);
     size_t n = 0;
     forget_others(ps, names);
     for (char **at = names; *at != NULL; at++) {

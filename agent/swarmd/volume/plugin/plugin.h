@@ -23,8 +23,11 @@ struct reach;
 struct plugins *plugins_new(struct reach *reach, const char *root);
 void plugins_free(struct plugins *ps);
 
-/* Is there any socket or spec file? Asks no plugin. */
-bool plugins_have_files(const struct plugins *ps);
+/* As volumes_set_managed_plugins(). */
+void plugins_set_managed(struct plugins *ps, json_t *managed);
+
+/* Is there any socket, spec file or managed plugin? Asks no plugin. */
+bool plugins_have_files(struct plugins *ps);
 /* Activates new plugins and forgets those without a file. Returns the sorted names of the volume
  * plugins, for strv_free(). */
 char **plugins_refresh(struct plugins *ps, const atomic_bool *cancel);

@@ -176,10 +176,11 @@ int plugin_address_find(const char *root, const char *name, struct plugin_addres
             (void)err_wrap(e, "%s", file);
         return rv;
     }
-    return err_set(e, ERR_NOT_FOUND,
-                   "not found: start it on this node, so that it listens on "
-                   "/run/docker/plugins/%.128s.sock",
-                   name);
+    return err_set(
+        e, ERR_NOT_FOUND,
+        "not found: start it on this node, so that it listens on "
+        "/run/docker/plugins/%.128s.sock, or install and enable it with `swarm plugin install`",
+        name);
 }
 
 void plugin_address_done(struct plugin_address *a)

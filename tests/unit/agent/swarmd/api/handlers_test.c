@@ -98,7 +98,7 @@ START_TEST(an_unknown_path_or_method_is_nothing)
     then_nothing("GET", "/");
     then_nothing("POST", "/info");
     then_nothing("DELETE", "/images/");
-    then_nothing("GET", "/plugins/p/json");
+    then_nothing("GET", "/plugins/p/logs");
     then_nothing("GET", "/servicesx");
 }
 END_TEST

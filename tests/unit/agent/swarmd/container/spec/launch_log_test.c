@@ -31,7 +31,7 @@ static int launch_with(struct launch *l, LogDriver *own, LogDriver *node, struct
     const struct limits limits = {.log_bytes = 1000, .log_files = 5};
     *l = (struct launch){.spec.id = "c1", .args = xcalloc(1, sizeof(char *))};
     launch_log_defaults(&task, node);
-    int rv = launch_log(l, &record, &(struct launch_log_host){"/data", "h1", &limits}, 0, e);
+    int rv = launch_log(l, &record, &(struct launch_log_host){"/data", "h1", &limits, NULL}, 0, e);
     message_wipe_free(task.log_driver);
     message_wipe_free(node);
     return rv;

@@ -1,0 +1,420 @@
+/* managed_plugin.c - brings one plugin's container and files to what its record and its order ask
+ * for. advance() has all decisions; callbacks only bring it news.
+ *
+ *     prepare ─► create ─► start ─► wait for its socket ─► watch ─► stop ─► release ─► erase
+ *        ▲                                                   │
+ *        └───────────────── it ended: wait a while ──────────┘ */
+#include "agent/swarmd/managed/managed_plugin.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "agent/swarmd/container/runner.h"
+#include "agent/swarmd/managed/managed_config.h"
+#include "agent/swarmd/runtime/runtime.h"
+#include "common/disk/checksum.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/linux/docker_paths.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/work.h"
+
+#define POLL_MS        25
+#define WATCH_MS       500
+#define LISTEN_MS      60000
+#define KILL_MS        15000 /* after SIGTERM; then an order stops waiting for the end */
+#define TAIL_BYTES     2048
+#define DELAY_MS_FIRST 250
+#define DELAY_MS_MAX   10000
+
+static void advance(struct timer *t);
+
+struct managed_plugin *managed_plugin_new(struct managed *set, const char *id, json_t *record)
+{
+    struct managed_plugin *p = xcalloc(1, sizeof(*p));
+    p->set = set;
+    p->record = record;
+    (void)snprintf(p->id, sizeof(p->id), "%s", id);
+    managed_dirs_init(&p->dirs, set->options.images.data_root, set->options.exec_root, id);
+    timer_init(&p->timer, set->loop, advance);
+    list_add_tail(&set->plugins, &p->link);
+    return p;
+}
+
+void managed_plugin_free(struct managed_plugin *p)
+{
+    list_remove(&p->link);
+    timer_stop(&p->timer);
+    managed_dirs_done(&p->dirs);
+    json_decref(p->record);
+    json_decref(p->next);
+    free(p);
+}
+
+bool managed_plugin_is_enabled(const struct managed_plugin *p)
+{
+    return json_is_true(json_get(p->record, "Enabled"));
+}
+
+bool managed_plugin_is_alive(const struct managed_plugin *p)
+{
+    struct container_info info;
+    return runtime_inspect(p->set->options.runtime, p->id, &info, NULL) == 0 &&
+           info.state != CONTAINER_EXITED;
+}
+
+char *managed_plugin_socket(const struct managed_plugin *p)
+{
+    const json_t *interface = json_get(json_get(p->record, "Config"), "Interface");
+    return xasprintf("%s/%s", p->dirs.sockets, managed_text(interface, "Socket"));
+}
+
+void managed_plugin_advance(struct managed_plugin *p)
+{
+    timer_start(&p->timer, 0);
+}
+
+void managed_collect(struct managed *set)
+{
+    CLEANUP(json_decrefp) json_t *removed = NULL;
+    if (set->n_pulls == 0 && !set->has_unreadable) /* after a failure the next call tries again */
+        (void)image_prune(set->images, "{\"dangling\":[\"false\"]}", &removed, NULL, NULL, NULL);
+}
+
+/* ---- how steps end ---- */
+
+static void refuse_order(struct managed_plugin *p, const struct err *why)
+{
+    p->refusal = *why;
+    json_decref(STEAL(p->next));
+}
+
+/* Adds the last line of the plugin's output, since a client removes a plugin that fails to start.
+ */
+static void add_output(const struct managed_plugin *p, struct err *e)
+{
+    char tail[TAIL_BYTES];
+    CLEANUP(closep) int fd = open(p->dirs.log, O_RDONLY | O_CLOEXEC);
+    off_t size = fd >= 0 ? lseek(fd, 0, SEEK_END) : 0;
+    ssize_t n = pread(fd, tail, sizeof(tail), size > TAIL_BYTES ? size - TAIL_BYTES : 0);
+    const char *line = n > 1 ? memrchr(tail, '\n', (size_t)n - 1) : NULL;
+    line = line != NULL ? line + 1 : tail;
+    CLEANUP(json_decrefp)
+    json_t *j = n > 1 ? json_parse(line, (size_t)(tail + n - line), NULL) : NULL;
+    const char *text = managed_text(j, "log");
+    const struct err cause = *e;
+    if (text[0] != '\0')
+        (void)err_set(e, cause.code, "%s; the last line of %s is: %.*s", cause.msg, p->dirs.log,
+                      (int)strcspn(text, "\r\n"), text);
+}
+
+static void fail_run(struct managed_plugin *p, const struct err *why)
+{
+    uint64_t now_ms = loop_now_ms(p->set->loop);
+    bool was_steady = p->is_listening && now_ms - p->began_ms > DELAY_MS_MAX;
+    p->has_failed = true;
+    p->holds_start = false;
+    if (p->verb == MANAGED_ENABLE) {
+        refuse_order(p, why);
+        (void)err_wrap(&p->refusal, "plugin %s cannot start", managed_text(p->record, "Name"));
+        return;
+    }
+    p->delay_ms = was_steady || p->delay_ms == 0 ? DELAY_MS_FIRST : 2 * p->delay_ms;
+    p->delay_ms = p->delay_ms < DELAY_MS_MAX ? p->delay_ms : DELAY_MS_MAX;
+    p->not_before_ms = now_ms + p->delay_ms;
+    log_warn("plugin %s: %s -> started again", managed_text(p->record, "Name"), why->msg);
+}
+
+static void on_step(struct managed_plugin *p)
+{
+    p->is_busy = false;
+    p->step_error = (struct err){0};
+    managed_plugin_advance(p);
+}
+
+static void on_run_step(void *arg, int rv, const struct err *e)
+{
+    struct managed_plugin *p = arg;
+    managed_launch_done(&p->launch);
+    if (rv < 0)
+        fail_run(p, e);
+    on_step(p);
+}
+
+/* A container that has just ended takes no signal, and advance() sees either outcome. */
+static void on_signaled(void *arg, int rv, const struct err *e)
+{
+    struct managed_plugin *p = arg;
+    (void)rv, (void)e;
+    p->is_busy = false;
+    timer_start(&p->timer, POLL_MS);
+}
+
+static void finish_order(struct managed_plugin *p)
+{
+    struct managed *set = p->set;
+    struct managed_order *o = STEAL(p->order);
+    if (p->next != NULL)
+        refuse_order(p, &(struct err){ERR_UNAVAILABLE, "the host is shutting down"});
+    struct err why = p->refusal;
+    bool is_gone = p->verb == (why.code < 0 ? MANAGED_INSTALL : MANAGED_REMOVE);
+    p->refusal = (struct err){0};
+    p->verb = MANAGED_NO_VERB;
+    if (is_gone)
+        managed_plugin_free(p);
+    else
+        managed_plugin_advance(p);
+    managed_collect(set);
+    set->options.changed(set->options.arg);
+    if (o != NULL)
+        o->done(o, why.code < 0 ? &why : NULL);
+}
+
+/* ---- steps on files ---- */
+
+/* The file system of a plugin's mount may not answer, so this stays out of the pool. */
+static void begin_work(struct managed_plugin *p, void (*run)(void *arg), void (*done)(void *arg))
+{
+    p->is_busy = true;
+    work_start(p->set->loop, WORK_THREAD, run, done, p);
+}
+
+static void save(void *arg)
+{
+    struct managed_plugin *p = arg;
+    if (fs_mkdirs(p->dirs.data, 0700, &p->step_error) == 0)
+        (void)checksum_write_file(AT_FDCWD, p->dirs.record, CHECKSUM_JSON, p->text, strlen(p->text),
+                                  &p->step_error);
+}
+
+static void on_saved(void *arg)
+{
+    struct managed_plugin *p = arg;
+    mem_wipe(p->text, strlen(p->text));
+    free(STEAL(p->text));
+    if (p->step_error.code < 0) {
+        refuse_order(p, &p->step_error);
+    } else {
+        json_decref(p->record);
+        p->record = STEAL(p->next);
+    }
+    on_step(p);
+}
+
+static void prepare(void *arg)
+{
+    struct managed_plugin *p = arg;
+    (void)managed_dirs_prepare(&p->dirs, &p->step_error);
+}
+
+static void on_prepared(void *arg)
+{
+    struct managed_plugin *p = arg;
+    p->is_prepared = p->step_error.code == 0;
+    p->is_released = false;
+    on_run_step(p, p->step_error.code, &p->step_error);
+}
+
+static void release(void *arg)
+{
+    const struct managed_plugin *p = arg;
+    (void)managed_dirs_release(&p->dirs, NULL); /* the next start or the removal reports it */
+}
+
+static void on_released(void *arg)
+{
+    struct managed_plugin *p = arg;
+    p->is_released = true;
+    p->is_prepared = false;
+    on_step(p);
+}
+
+static void erase(void *arg)
+{
+    struct managed_plugin *p = arg;
+    (void)managed_dirs_remove(&p->dirs, &p->step_error);
+}
+
+static void on_erased(void *arg)
+{
+    struct managed_plugin *p = arg;
+    p->refusal = p->step_error;
+    on_step(p);
+    if (p->set->closed == NULL)
+        finish_order(p);
+}
+
+static void on_removed(void *arg, int rv, const struct err *e)
+{
+    if (rv < 0)
+        refuse_order(arg, e);
+    on_step(arg);
+}
+
+/* ---- steps on the container ---- */
+
+/* The note names the image, so that an upgraded plugin gets a new root file system. */
+static char *note_of(const struct managed_plugin *p)
+{
+    return xasprintf(RUNNER_PLUGIN_NOTE "%s", managed_text(p->record, "Image"));
+}
+
+static void create(struct managed_plugin *p)
+{
+    const struct managed_options *o = &p->set->options;
+    const struct image *image =
+        image_resolve(p->set->images, managed_text(p->record, "Image"), NULL);
+    if (image == NULL) {
+        on_run_step(p, ERR_NOT_FOUND,
+                    &(struct err){ERR_NOT_FOUND, "its files are missing: disable it, and get them "
+                                                 "again with `swarm plugin upgrade`"});
+        return;
+    }
+    const json_t *config = json_get(p->record, "Config");
+    CLEANUP(json_decrefp)
+    json_t *settings = managed_config_settings(config, json_get(p->record, "Values"));
+    struct managed_launch *l = &p->launch;
+    managed_launch_init(l, config, settings, &p->dirs,
+                        &(struct docker_paths){o->images.data_root, o->api_hosts});
+    char **layers = managed_launch_keep(l, image_layer_dirs(p->set->images, image));
+    l->spec.layers = (const char *const *)layers;
+    for (; *layers != NULL; layers++)
+        (void)managed_launch_keep(l, *layers);
+    l->spec.id = p->id;
+    l->spec.note = managed_launch_keep(l, note_of(p));
+    p->is_busy = true;
+    p->is_prepared = false;
+    runtime_create(o->runtime, &l->spec, on_run_step, p);
+}
+
+static bool accepts_connections(const struct managed_plugin *p)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    CLEANUP(freep) char *path = managed_plugin_socket(p);
+    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    (void)snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
+    return fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
+}
+
+static void wait_for_socket(struct managed_plugin *p)
+{
+    struct err why;
+    p->is_listening = accepts_connections(p);
+    if (p->is_listening) {
+        p->holds_start = false;
+        log_info("plugin %s: listening", managed_text(p->record, "Name"));
+        p->set->options.changed(p->set->options.arg);
+    } else if (loop_now_ms(p->set->loop) - p->began_ms > LISTEN_MS) {
+        (void)err_set(&why, ERR_TIMEOUT, "it did not listen on its socket within %d s",
+                      LISTEN_MS / 1000);
+        add_output(p, &why);
+        fail_run(p, &why);
+    }
+    timer_start(&p->timer, p->is_listening ? 0 : POLL_MS);
+}
+
+/* `info` is NULL if it has no container. */
+static void keep_running(struct managed_plugin *p, const struct container_info *info)
+{
+    struct runtime *runtime = p->set->options.runtime;
+    uint64_t now_ms = loop_now_ms(p->set->loop);
+    CLEANUP(freep) char *note = note_of(p);
+    if (p->verb != MANAGED_NO_VERB && p->next == NULL) {
+        finish_order(p);
+    } else if (info != NULL && info->state == CONTAINER_CREATED) {
+        p->is_busy = p->has_run = true;
+        p->began_ms = now_ms;
+        runtime_start(runtime, p->id, on_run_step, p);
+    } else if (info != NULL && info->state == CONTAINER_RUNNING) {
+        if (!p->is_listening)
+            wait_for_socket(p);
+        else
+            timer_start_beat(&p->timer, WATCH_MS);
+    } else if (p->verb == MANAGED_NO_VERB && now_ms < p->not_before_ms) {
+        timer_start(&p->timer, p->not_before_ms - now_ms);
+    } else if (info != NULL && (info->note == NULL || strcmp(info->note, note) != 0)) {
+        p->is_busy = true;
+        runtime_remove(runtime, p->id, on_run_step, p);
+    } else if (!p->is_prepared) {
+        begin_work(p, prepare, on_prepared);
+    } else {
+        create(p);
+    }
+}
+
+static void stop(struct managed_plugin *p)
+{
+    uint64_t now_ms = loop_now_ms(p->set->loop);
+    bool is_first = p->stopping_ms == 0;
+    p->stopping_ms = is_first ? now_ms : p->stopping_ms;
+    if (now_ms - p->stopping_ms > KILL_MS && p->verb != MANAGED_NO_VERB) {
+        refuse_order(p, &(struct err){ERR_TIMEOUT, "its process does not end even after SIGKILL: "
+                                                   "a device or a file server is not answering"});
+        finish_order(p);
+    } else if (is_first || now_ms - p->stopping_ms > MANAGED_STOP_GRACE_MS) {
+        p->is_busy = true;
+        runtime_signal(p->set->options.runtime, p->id, is_first ? SIGTERM : SIGKILL, on_signaled,
+                       p);
+    } else {
+        timer_start(&p->timer, POLL_MS);
+    }
+}
+
+/* ---- the decision ---- */
+
+static bool is_wanted(const struct managed_plugin *p)
+{
+    return !p->set->is_halting && p->verb != MANAGED_REMOVE &&
+           (managed_plugin_is_enabled(p) || (p->verb == MANAGED_ENABLE && p->next != NULL));
+}
+
+/* It does not run. `info` is NULL if it has no container. */
+static void forget_run(struct managed_plugin *p, const struct container_info *info)
+{
+    struct err why;
+    if (p->has_run && !p->has_failed && info != NULL && is_wanted(p)) {
+        (void)err_set(&why, ERR_UNKNOWN, "it ended with exit code %d", info->exit_code);
+        add_output(p, &why);
+        fail_run(p, &why);
+    }
+    p->has_run = p->is_listening = p->has_failed = false;
+    p->stopping_ms = 0;
+}
+
+static void advance(struct timer *t)
+{
+    struct managed_plugin *p = CONTAINER_OF(t, struct managed_plugin, timer);
+    struct runtime *runtime = p->set->options.runtime;
+    if (p->is_busy || p->set->closed != NULL)
+        return;
+    struct container_info found;
+    const struct container_info *info =
+        runtime_inspect(runtime, p->id, &found, NULL) == 0 ? &found : NULL;
+    bool is_alive = info != NULL && info->state != CONTAINER_EXITED;
+    bool is_removing = p->verb == MANAGED_REMOVE && p->refusal.code == 0;
+    if (!is_alive)
+        forget_run(p, info);
+    if (p->next != NULL &&
+        (p->verb != MANAGED_ENABLE || (p->is_listening && p->stopping_ms == 0))) {
+        p->text = json_text(p->next);
+        begin_work(p, save, on_saved);
+    } else if (is_alive && (!is_wanted(p) || p->has_failed || p->stopping_ms != 0)) {
+        stop(p);
+    } else if (is_wanted(p)) {
+        keep_running(p, info);
+    } else if (!p->is_released) {
+        begin_work(p, release, on_released);
+    } else if (is_removing && info != NULL) {
+        p->is_busy = true;
+        runtime_remove(runtime, p->id, on_removed, p);
+    } else if (is_removing) {
+        begin_work(p, erase, on_erased);
+    } else if (p->verb != MANAGED_NO_VERB) {
+        finish_order(p);
+    }
+}

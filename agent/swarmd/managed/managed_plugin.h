@@ -1,0 +1,67 @@
+/* managed_plugin.h - one plugin and the set of them, as the files of this folder share them. */
+#ifndef AGENT_MANAGED_MANAGED_PLUGIN_H
+#define AGENT_MANAGED_MANAGED_PLUGIN_H
+
+#include "agent/swarmd/managed/managed.h"
+#include "agent/swarmd/managed/managed_launch.h"
+#include "common/list.h"
+#include "common/loop.h"
+
+#define MANAGED_RECORD_VERSION 1
+
+struct managed {
+    struct loop *loop;
+    struct managed_options options;
+    struct image_store *images;
+    struct list plugins;
+    size_t n_pulls;
+    bool has_unreadable; /* a record: its image is unknown, so none is removed */
+    bool is_halting;
+
+    struct timer timer; /* waits for the start, and for the close */
+    uint64_t start_until_ms;
+    void (*started)(void *arg), (*closed)(void *arg);
+    void *arg;
+};
+
+struct managed_plugin {
+    struct list link;
+    struct managed *set;
+    char id[65];
+    struct managed_dirs dirs;
+    /* {version, Name, PluginReference, Enabled, Image, Config, Values}; never changed in place */
+    json_t *record;
+
+    enum managed_verb verb;      /* the order in progress */
+    struct managed_order *order; /* NULL: none, or nobody waits for it */
+    json_t *next;                /* the record that the order wants, until it is on disk */
+    struct err refusal;          /* why the order has failed */
+
+    struct timer timer;
+    bool is_busy; /* a step is on its way */
+    struct err step_error;
+    char *text; /* of the record that is being saved */
+    struct managed_launch launch;
+
+    bool is_prepared, is_released; /* its directories */
+    bool has_run, is_listening;
+    bool has_failed;  /* this run, which is therefore stopped */
+    bool holds_start; /* of swarmd */
+    uint64_t began_ms, stopping_ms, not_before_ms, delay_ms;
+};
+
+/* Takes `record`, and joins the set. */
+struct managed_plugin *managed_plugin_new(struct managed *set, const char *id, json_t *record);
+void managed_plugin_free(struct managed_plugin *p);
+
+bool managed_plugin_is_enabled(const struct managed_plugin *p);
+bool managed_plugin_is_alive(const struct managed_plugin *p);
+char *managed_plugin_socket(const struct managed_plugin *p); /* the caller's */
+
+/* Its state is looked at soon, from the loop. */
+void managed_plugin_advance(struct managed_plugin *p);
+
+/* Removes the images that no plugin needs. */
+void managed_collect(struct managed *set);
+
+#endif
