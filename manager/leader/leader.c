@@ -23,6 +23,7 @@
 #include "manager/leader/rebuild.h"
 #include "manager/leader/rotator.h"
 #include "manager/leader/signature_fetches.h"
+#include "manager/leader/slot_start.h"
 #include "manager/leader/trust_query.h"
 #include "manager/leader/volume_access.h"
 #include "manager/logbroker/logbroker.h"
@@ -350,6 +351,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         answer(conn, call_id, rotator_on_kept(l->rotator, node, p, n, &e), e.msg);
     else if (method == METHOD__REBUILD_MANAGER && dispatcher_has_session(l->dispatcher, conn, node))
         answer(conn, call_id, rebuild_on_call(l->loop, l->store, node, p, n, &e), e.msg);
+    else if (method == METHOD__SLOT_START && dispatcher_has_session(l->dispatcher, conn, node))
+        answer(conn, call_id, slot_start_on_call(l->loop, l->store, node, p, n, &e), e.msg);
     else if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
         allocator_on_call(l->allocator, &call, p, n);
     else if (method == METHOD__IMAGES_NEEDED && dispatcher_has_session(l->dispatcher, conn, node))

@@ -69,10 +69,11 @@ static struct task_container *take_step(struct executor *verbs, const struct exe
     return t;
 }
 
-/* The checks of an adopted container begin when its task asks for it. */
+/* The checks of an adopted container begin when its task asks for it, or when it is unpaused. */
 static void watch(struct container *c)
 {
-    if (container_is_running(c) && c->health.state == HEALTH_NONE)
+    if (container_is_running(c) && c->health.state == HEALTH_NONE &&
+        !container_runtime_info(c).paused)
         health_check_begin(c);
     c->ops->changed(c);
 }

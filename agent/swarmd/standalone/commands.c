@@ -12,6 +12,7 @@
 #include "agent/swarmd/container/spec/launch_standalone.h"
 #include "agent/swarmd/standalone/links.h"
 #include "agent/swarmd/standalone/supervisor.h"
+#include "agent/swarmd/standalone/task_start.h"
 #include "common/mem.h"
 #include "common/time_units.h"
 #include "proto/message.h"
@@ -39,7 +40,7 @@ static struct standalone *command_find(struct standalones *set, const char *ref,
     if (standalone_of(c) == NULL)
         err_set(e, ERR_EXISTS,
                 "cannot %s container %s: it belongs to a task of service %s, which the swarm "
-                "manages; update the service, or `kill` the container to have it replaced",
+                "manages; update the service instead",
                 verb, c->record.name, c->record.spec->service_name);
     else if (standalone_of(c)->order == ORDER_REMOVE)
         err_set(e, ERR_EXISTS, "cannot %s container %s: its removal is already in progress", verb,
@@ -47,6 +48,14 @@ static struct standalone *command_find(struct standalones *set, const char *ref,
     else
         return standalone_of(c);
     return NULL;
+}
+
+/* The same for a command that tasks' containers take, too. */
+static struct container *command_find_any(struct standalones *set, const char *ref,
+                                          const char *verb, struct err *e)
+{
+    struct container *c = container_by_ref(set->runner, ref, e);
+    return c == NULL || c->ops->is_task || command_find(set, ref, verb, e) != NULL ? c : NULL;
 }
 
 /* Adds the waiter, and sees to it that it is answered. Returns 0. */
@@ -167,11 +176,14 @@ static int want_running(struct standalone *s, struct waiter *w)
 
 int command_start(struct standalones *set, const char *ref, struct waiter *w, struct err *e)
 {
-    struct standalone *s = command_find(set, ref, "start", e);
-    if (s == NULL)
+    struct container *c = command_find_any(set, ref, "start", e);
+    if (c == NULL)
         return e->code;
-    if (is_paused(s->container))
+    if (is_paused(c))
         return err_set(e, ERR_EXISTS, "cannot start a paused container, try unpause instead");
+    struct standalone *s = standalone_of(c);
+    if (s == NULL)
+        return task_start_begin(set, c, 0, 0, w, e);
     if (!container_is_running(s->container) || s->container->stop.is_requested)
         return want_running(s, w);
     if (!s->o->is_wanted) { /* it has outlived its stop signal: its restart policy holds again */
@@ -184,14 +196,20 @@ int command_start(struct standalones *set, const char *ref, struct waiter *w, st
 
 /* ---------------------------------------------------------------- stop, kill, remove */
 
-static void halt(struct container *c, struct halt how)
+static int halt_signal(const struct container *c, struct halt how)
+{
+    return how.signo != 0 ? how.signo : container_stop_signal(c);
+}
+
+static int64_t halt_grace_ns(const struct container *c, struct halt how)
 {
     int64_t grace_s = how.grace_s < GRACE_S_MAX ? how.grace_s : GRACE_S_MAX;
-    int signo = how.signo != 0 ? how.signo : container_stop_signal(c);
-    container_stop(c, signo,
-                   !how.has_grace ? container_grace_ns(c)
-                   : grace_s < 0  ? -1
-                                  : grace_s * SECOND_NS);
+    return !how.has_grace ? container_grace_ns(c) : grace_s < 0 ? -1 : grace_s * SECOND_NS;
+}
+
+static void halt(struct container *c, struct halt how)
+{
+    container_stop(c, halt_signal(c, how), halt_grace_ns(c, how));
 }
 
 /* No other run follows the present one, and one that has not begun does not. */
@@ -241,9 +259,12 @@ int command_stop(struct standalones *set, const char *ref, struct halt how, stru
 int command_restart(struct standalones *set, const char *ref, struct halt how, struct waiter *w,
                     struct err *e)
 {
-    struct standalone *s = command_find(set, ref, "restart", e);
-    if (s == NULL)
+    struct container *c = command_find_any(set, ref, "restart", e);
+    if (c == NULL)
         return e->code;
+    struct standalone *s = standalone_of(c);
+    if (s == NULL)
+        return task_start_begin(set, c, halt_signal(c, how), halt_grace_ns(c, how), w, e);
     if (container_is_running(s->container))
         halt(s->container, how);
     s->order = ORDER_RESTART;
@@ -375,27 +396,25 @@ static void unpaused(struct container *c)
 
 int command_pause(struct standalones *set, const char *ref, struct waiter *w, struct err *e)
 {
-    struct standalone *s = command_find(set, ref, "pause", e);
-    if (s == NULL)
+    struct container *c = command_find_any(set, ref, "pause", e);
+    if (c == NULL)
         return e->code;
-    if (!container_is_running(s->container))
-        return not_running(s->container, e);
-    if (is_paused(s->container))
-        return err_set(e, ERR_EXISTS, "container %s is already paused", s->o->id);
-    runtime_pause(set->runner->runtime, s->o->id, relay_on_answer,
-                  relay_new(s->container, w, paused));
+    if (!container_is_running(c))
+        return not_running(c, e);
+    if (is_paused(c))
+        return err_set(e, ERR_EXISTS, "container %s is already paused", c->id);
+    runtime_pause(set->runner->runtime, c->id, relay_on_answer, relay_new(c, w, paused));
     return 0;
 }
 
 int command_unpause(struct standalones *set, const char *ref, struct waiter *w, struct err *e)
 {
-    struct standalone *s = command_find(set, ref, "unpause", e);
-    if (s == NULL)
+    struct container *c = command_find_any(set, ref, "unpause", e);
+    if (c == NULL)
         return e->code;
-    if (!is_paused(s->container))
-        return err_set(e, ERR_EXISTS, "Container %s is not paused", s->o->id);
-    runtime_unpause(set->runner->runtime, s->o->id, relay_on_answer,
-                    relay_new(s->container, w, unpaused));
+    if (!is_paused(c))
+        return err_set(e, ERR_EXISTS, "Container %s is not paused", c->id);
+    runtime_unpause(set->runner->runtime, c->id, relay_on_answer, relay_new(c, w, unpaused));
     return 0;
 }
 

@@ -2,9 +2,9 @@
  *
  * A *standalone* container is one that a person has made. It is this host's alone, needs no swarm,
  * and is there until somebody removes it, also after a reboot; it may run many times, with the same
- * files. The container of a task is the swarm's: people may signal it, stop it, wait for it, attach
- * to it and remove it, and nothing else (ERR_EXISTS, Docker's 409, as for all that a state
- * forbids).
+ * files. The container of a task is the swarm's: people may not rename, update or rewire it
+ * (ERR_EXISTS, Docker's 409, as for all that a state forbids), and to start it again is to start a
+ * new task (task_start.h).
  *
  * `ref` is a name, an id or the beginning of one, as for containers_find(). Each call returns
  *

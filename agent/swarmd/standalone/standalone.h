@@ -39,6 +39,8 @@ struct standalones {
     struct executor attachments;
     struct answers answers;
     struct leader_calls leader_calls;
+    struct list task_starts; /* task_start.h */
+    size_t n_task_starts;
     struct locals locals;
     char *const *address_pools; /* borrowed; may be NULL */
     struct runner_ipam ipam;

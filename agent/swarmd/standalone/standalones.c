@@ -5,6 +5,7 @@
 
 #include "agent/swarmd/standalone/standalone.h"
 #include "agent/swarmd/standalone/supervisor.h"
+#include "agent/swarmd/standalone/task_start.h"
 #include "agent/swarmd/standalone/transient.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -68,6 +69,7 @@ static void on_free(struct runner_owner *o)
 {
     struct standalones *set = set_of(o);
     leader_calls_done(&set->leader_calls);
+    task_starts_done(set);
     on_close(o); /* the last writes may have started timers */
     answers_done(&set->answers);
     locals_done(set);
@@ -88,6 +90,7 @@ struct standalones *standalones_new(struct runner *r, leader_call *call_leader, 
                                 .attachments = attachment_executor};
     answers_init(&set->answers, r->loop);
     leader_calls_init(&set->leader_calls, r->loop, call_leader, arg);
+    list_init(&set->task_starts);
     list_init(&set->locals.waiters);
     timer_init(&set->locals.collect, r->loop, swarm_networks_on_collect);
     set->ipam = swarm_networks_ipam;

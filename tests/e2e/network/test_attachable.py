@@ -180,7 +180,7 @@ def test_it_is_back_with_its_host_and_drain_leaves_it_alone(hosts):
 def test_a_task_s_container_may_be_killed_or_removed_and_is_replaced(hosts):
     h1, _, _ = hosts
     task = h1("ps", "-q")
-    assert "belongs to a task of service web" in h1.refusal("pause", task)
+    assert "belongs to a task of service web" in h1.refusal("rename", task, "other")
     assert "container is running" in h1.refusal("rm", task)
     h1("kill", task)
     wait_until(lambda: h1("ps", "-q") not in ("", task), 15, "another has taken its place")

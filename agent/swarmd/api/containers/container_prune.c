@@ -1,5 +1,5 @@
-/* container_prune.c - POST /containers/prune: the standalone containers that do not run, one after
- * the other. Those of tasks are the swarm's to remove. */
+/* container_prune.c - POST /containers/prune: the containers that do not run, one after the other.
+ * That of a task which has still to start stays. */
 #include <string.h>
 
 #include "agent/swarmd/api/containers/containers.h"
@@ -27,8 +27,10 @@ static void consider(void *arg, const struct container_view *v)
 {
     struct pruning *p = arg;
     const char *label;
-    if (v->standalone == NULL || v->state == CONTAINER_RUNNING || v->standalone->is_wanted ||
-        (p->until_ns != 0 && v->created_ns >= p->until_ns) ||
+    bool is_idle = v->standalone != NULL
+                       ? v->state != CONTAINER_RUNNING && !v->standalone->is_wanted
+                       : v->state == CONTAINER_EXITED;
+    if (!is_idle || (p->until_ns != 0 && v->created_ns >= p->until_ns) ||
         !filters_match_labels(&p->filters, "label", v->labels, v->n_labels))
         return;
     for (size_t i = 0; (label = filters_next(&p->filters, "label!", &i)) != NULL;)

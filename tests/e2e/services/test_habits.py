@@ -1,0 +1,87 @@
+"""What scripts and tools do to a Docker swarm's hosts: backups, a nightly prune, fixed addresses, a new name."""
+import pytest
+
+from lib.standalone import Docker
+from lib.wait import wait_until
+
+WRITER = "trap 'exit 0' TERM; echo run >>/data/runs; sleep 999 & wait"
+
+
+@pytest.fixture(scope="module")
+def hosts(lab):
+    lab.run("registry", "start")
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    image = lab.image("box:v1", "/www/index.html=hello")
+    return Docker(lab, "h1", image), Docker(lab, "h2", image)
+
+
+def containers(host, service, *options):
+    return host("ps", "-q", "--filter", f"label=com.docker.swarm.service.name={service}", *options).split()
+
+
+def create(hosts, name, script, *options):
+    """A service on the worker."""
+    hosts[0]("service", "create", "-d", "--name", name, "--constraint", "node.role==worker", "--dns", "127.0.0.1",
+             *options, "--entrypoint", "sh", hosts[0].image, "-c", script)
+
+
+def writer(hosts, service, runs):
+    """The one container of the service, once WRITER has begun so many times."""
+    def found():
+        ids = containers(hosts[1], service)
+        written = hosts[1].attempt("exec", ids[0], "cat", "/data/runs").stdout.split() if len(ids) == 1 else []
+        return ids[0] if len(written) == runs else None
+    return wait_until(found, 30, f"run {runs} of {service}")
+
+
+@pytest.mark.parametrize("name, options, verb", [
+    ("failure", ("--restart-condition", "on-failure"), "stop"),
+    ("never", ("--restart-condition", "none", "--mode", "global"), "kill"),
+    ("hourly", ("--restart-delay", "1h"), "stop"),
+])
+def test_a_stopped_task_is_started_again_once(hosts, name, options, verb):
+    h1, h2 = hosts
+    create(hosts, name, WRITER, "--mount", f"src={name},dst=/data", *options)
+    first = writer(hosts, name, 1)
+    h2(verb, first)
+    h2("start", first)
+    assert len(containers(h2, name)) == 1
+    second = writer(hosts, name, 2)
+    h2("start", first)
+    assert containers(h2, name) == [second]
+    h2("restart", second)
+    assert writer(hosts, name, 3) != second
+    h1("service", "rm", name)
+
+
+def test_a_paused_task_stays_and_a_forced_update_replaces_a_stopped_one(hosts):
+    h1, h2 = hosts
+    create(hosts, "db", WRITER, "--mount", "src=db,dst=/data", "--restart-condition", "on-failure",
+           "--health-cmd", "true", "--health-interval", "100ms")
+    task = writer(hosts, "db", 1)
+    wait_until(lambda: h2.state(task)["Health"]["Status"] == "healthy", 30, "it is healthy")
+    h2("pause", task)
+    assert h2.state(task)["Paused"] and "try unpause" in h2.refusal("start", task)
+    h2("unpause", task)
+    assert writer(hosts, "db", 1) == task
+    h2("stop", task)
+    h1("service", "update", "-d", "--force", "db")
+    writer(hosts, "db", 2)
+    h1("service", "rm", "db")
+
+
+def test_a_job_is_not_started_again_and_a_prune_removes_its_container_but_not_its_data(hosts):
+    h1, h2 = hosts
+    create(hosts, "job", "echo data >/kept/file", "--mode", "replicated-job", "--mount", "dst=/kept")
+    create(hosts, "stays", "exec sleep 999", "--init")
+    ended, = wait_until(lambda: containers(h2, "job", "--filter", "status=exited"), 30, "the job has ended")
+    running = wait_until(lambda: containers(h2, "stays"), 30, "the service runs")
+    volume = h2.inspect(ended)["Mounts"][0]["Name"]
+    assert "belongs to a job" in h2.refusal("start", ended)
+    assert ended in h2("system", "prune", "-f")
+    assert containers(h2, "job", "-a") == [] and containers(h2, "stays") == running
+    assert h2.once("cat /kept/file", "--network", "none", "-v", f"{volume}:/kept") == "data"
+    wait_until(lambda: "Complete" in h1("service", "ps", "job"), 30, "the task is still in the history")
+    h1("service", "logs", "job")
+    h1("service", "rm", "job", "stays")
