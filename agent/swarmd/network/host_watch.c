@@ -155,17 +155,22 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 /* --- opening and closing --------------------------------------------------------------------- */
 
-/* A router may have a million routes: only default ones reach us. */
+/* A router may have a million routes: only default ones reach us, and those in 172.16.0.0/12, which
+ * may need an alias of the host (bridge/host.h). The kernel puts RTA_DST behind RTA_TABLE. */
 static int hear_of_default_routes_alone(int fd)
 {
     const uint32_t type = offsetof(struct nlmsghdr, nlmsg_type),
-                   length = NLMSG_HDRLEN + offsetof(struct rtmsg, rtm_dst_len);
+                   length = NLMSG_HDRLEN + offsetof(struct rtmsg, rtm_dst_len),
+                   destination = NLMSG_SPACE(sizeof(struct rtmsg)) + RTA_SPACE(4) + RTA_LENGTH(0);
     struct sock_filter f[] = {
         BPF_STMT(BPF_LD | BPF_H | BPF_ABS, type), /* big-endian */
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, htons(RTM_NEWROUTE), 1, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, htons(RTM_DELROUTE), 0, 2),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, htons(RTM_DELROUTE), 0, 5),
         BPF_STMT(BPF_LD | BPF_B | BPF_ABS, length),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 0, 1),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 3, 0),
+        BPF_STMT(BPF_LD | BPF_H | BPF_ABS, destination),
+        BPF_STMT(BPF_ALU | BPF_AND | BPF_K, 0xfff0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 172 << 8 | 16, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
         BPF_STMT(BPF_RET | BPF_K, 0),
     };

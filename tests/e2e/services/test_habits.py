@@ -85,3 +85,34 @@ def test_a_job_is_not_started_again_and_a_prune_removes_its_container_but_not_it
     wait_until(lambda: "Complete" in h1("service", "ps", "job"), 30, "the task is still in the history")
     h1("service", "logs", "job")
     h1("service", "rm", "job", "stays")
+
+
+def test_containers_reach_the_host_at_dockers_address_until_a_network_has_it(hosts):
+    h1, h2 = hosts
+    lab = h1.lab
+
+    def has_alias():
+        return "172.18.0.1" in lab.exec("h2", "ip", "route", "show", "table", "local").stdout
+
+    def answers_h1(address):
+        return lab.exec("h1", "busybox", "nc", "-w", 1, address, 9323, "-e", "true", check=False).returncode == 0
+
+    h2.start("exporter", "exec httpd -f -p 9323 -h /www", "--network", "host")
+    h1("service", "create", "-d", "--name", "web", "-p", "8080:80", "--init", "--entrypoint", "sh", h1.image,
+       "-c", "exec httpd -f -p 80 -h /www")
+    h2.start("client", "exec sleep 999", "--dns", "127.0.0.1")
+    for where in ("172.17.0.1:9323", "172.18.0.1:9323", "172.18.0.1:8080"):
+        wait_until(lambda where=where: h2.fetch("client", where) == "hello", 30, f"{where} answers")
+
+    lab.exec("h1", "ip", "route", "add", "172.18.0.1", "via", lab.ip("h2"))
+    wait_until(lambda: "172.18.0.1 dev swarm0" not in lab.exec("h1", "ip", "route", "show", "table", "local").stdout,
+               10, "h1 follows its new route")
+    assert answers_h1(lab.ip("h2")) and not answers_h1("172.18.0.1")
+    lab.exec("h1", "ip", "route", "del", "172.18.0.1")
+
+    lab.exec("h2", "ip", "route", "add", "172.18.5.0/24", "via", lab.ip("h1"))
+    wait_until(lambda: not has_alias(), 10, "the address is left to the other network")
+    lab.exec("h2", "ip", "route", "del", "172.18.5.0/24")
+    wait_until(has_alias, 10, "the address is free again")
+    h1("service", "rm", "web")
+    h2.remove_all()

@@ -30,8 +30,10 @@ struct bridge {
     unsigned mtu;
     struct ip host_ip;
     bool no_icc;
-    unsigned index; /* of the bridge interface */
-    int netns_fd;   /* our own network namespace: the way back */
+    bool wants_aliases;
+    unsigned aliases; /* host.h */
+    unsigned index;   /* of the bridge interface */
+    int netns_fd;     /* our own network namespace: the way back */
     struct rtnl *rtnl;
     struct nft *nft;
     struct conntrack *conntrack;
@@ -75,8 +77,13 @@ static int bridge_ensure_host_side(struct bridge *b, struct err *e)
     int rv = host_ensure_bridge(b->rtnl, b->name, b->records.subnet, b->mtu, &b->index, e);
     if (rv == 0)
         rv = host_note_forwarding(&b->records, b->state_dir, e);
+    if (rv == 0 && b->wants_aliases)
+        rv = host_free_aliases(b->rtnl, b->index, b->records.subnet, &b->aliases, e);
     if (rv == 0)
-        rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, e);
+        rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, b->aliases, e);
+    for (unsigned i = 0; rv == 0 && i < HOST_ALIASES; i++)
+        rv = rtnl_local_route_set(b->rtnl, b->index, ip_from_v4(host_aliases[i]),
+                                  (b->aliases & 1U << i) != 0, e);
     if (rv == 0)
         rv = bridge_port_rules(b->nft, &b->records, b->no_icc, e);
     if (rv == 0)
@@ -115,6 +122,8 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
         return rv;
     b->dirty = b->records.is_version_1 || !b->records.has_subnet ||
                b->records.subnet.base != subnet.base || b->records.subnet.prefix != subnet.prefix;
+    /* Whoever has moved the bridge away from Docker's subnets may have another use for them. */
+    b->wants_aliases = o->subnet == NULL || subnet_contains(subnet, host_aliases[0]);
     b->records.has_subnet = true;
     b->records.subnet = subnet;
     b->pool = addr_pool_new(subnet);
@@ -587,9 +596,11 @@ static int lead_back(struct bridge *b, struct err *e)
 int bridge_check(struct bridge *b, struct err *e)
 {
     uint32_t commits = nft_commits(b->nft);
+    unsigned aliases = b->aliases;
     int rv = bridge_ensure_host_side(b, e);
     if (rv == 0 && nft_commits(b->nft) != commits) {
-        log_warn("network: nftables rules differed from the desired state -> repaired");
+        if (aliases == b->aliases)
+            log_warn("network: nftables rules differed from the desired state -> repaired");
         rv = lead_back(b, e);
     }
     if (rv == 0)

@@ -100,6 +100,27 @@ int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *
     return 0;
 }
 
+/* Those of docker0 and docker_gwbridge. */
+const uint32_t host_aliases[HOST_ALIASES] = {172U << 24 | 17U << 16 | 1,
+                                             172U << 24 | 18U << 16 | 1};
+
+int host_free_aliases(struct rtnl *r, unsigned bridge_index, struct subnet own, unsigned *ret,
+                      struct err *e)
+{
+    CLEANUP(freep) struct subnet *taken = NULL;
+    size_t n = 0;
+    int rv = taken_subnets(r, bridge_index, &taken, &n, e);
+    *ret = 0;
+    for (unsigned i = 0; rv == 0 && i < HOST_ALIASES; i++) {
+        const struct subnet dockers = subnet_of(host_aliases[i], 16);
+        bool is_free = !subnet_overlap(dockers, own);
+        for (size_t k = 0; k < n; k++) /* a VPN's 128.0.0.0/1 stands for the default route */
+            is_free = is_free && (taken[k].prefix < 8 || !subnet_overlap(dockers, taken[k]));
+        *ret |= is_free ? 1U << i : 0;
+    }
+    return rv;
+}
+
 int host_mtu(struct rtnl *r, unsigned *ret, struct err *e)
 {
     CLEANUP(freep) struct rtnl_prefix *routes = NULL;

@@ -17,6 +17,14 @@
 int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *rs,
                        unsigned bridge_index, struct subnet *ret, struct err *e);
 
+/* Aliases: the addresses at which containers reach a Docker host, and which stack files therefore
+ * name. This host answers its containers there while it has no address or route in that /16. Sets
+ * bit i of `ret` if host_aliases[i] is free; `own` is the subnet of our bridge. */
+#define HOST_ALIASES 2
+extern const uint32_t host_aliases[HOST_ALIASES];
+int host_free_aliases(struct rtnl *r, unsigned bridge_index, struct subnet own, unsigned *ret,
+                      struct err *e);
+
 /* The MTU of the interface of the default route, else 1500. */
 int host_mtu(struct rtnl *r, unsigned *ret, struct err *e);
 

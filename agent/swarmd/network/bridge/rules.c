@@ -48,16 +48,21 @@ static void if_not_out(void *r, const char *ifname)
     rule_if_out(r, RULE_IS_NOT, ifname);
 }
 
-size_t rules_no_router(struct nft_tx *tx, const char *table, const char *chain,
-                       void (*if_family)(struct nftnl_rule *r))
+static void accept_from_bridges(struct nft_tx *tx, const char *table, const char *chain)
 {
     struct nftnl_rule *r = rule_new(table, chain);
     rule_if_in_kind(r, "bridge");
     host_each_uplink(if_not_in, r);
     rule_accept(r);
     nft_tx_rule(tx, r);
+}
 
-    r = rule_new(table, chain);
+size_t rules_no_router(struct nft_tx *tx, const char *table, const char *chain,
+                       void (*if_family)(struct nftnl_rule *r))
+{
+    accept_from_bridges(tx, table, chain);
+
+    struct nftnl_rule *r = rule_new(table, chain);
     rule_if_out_kind(r, "bridge");
     host_each_uplink(if_not_out, r);
     rule_accept(r);
@@ -125,8 +130,24 @@ static void put_filters(struct nft_tx *tx, const char *bridge)
     nft_tx_rule(tx, r);
 }
 
+static void put_aliases(struct nft_tx *tx, unsigned aliases)
+{
+    if (aliases != 0)
+        accept_from_bridges(tx, NFT_TABLE, RAW);
+    for (unsigned i = 0; i < HOST_ALIASES; i++) {
+        if ((aliases & 1U << i) == 0)
+            continue;
+        struct nftnl_rule *r = rule_new(NFT_TABLE, RAW);
+        rule_if_not_in(r, "lo");
+        rule_if_ipv4(r);
+        rule_if_destination(r, subnet_of(host_aliases[i], 32));
+        rule_drop(r);
+        nft_tx_rule(tx, r);
+    }
+}
+
 static struct nft_tx *whole_table(struct nft *n, const char *bridge, struct subnet subnet,
-                                  const struct ledger *rs, bool from_scratch)
+                                  const struct ledger *rs, unsigned aliases, bool from_scratch)
 {
     struct nft_tx *tx = nft_tx_begin(n);
     if (from_scratch)
@@ -137,20 +158,21 @@ static struct nft_tx *whole_table(struct nft *n, const char *bridge, struct subn
     nft_tx_chain(tx, FORWARD, &(struct nft_hook){"filter", NF_INET_FORWARD, NF_IP_PRI_FILTER});
     put_masquerade(tx, bridge, subnet);
     put_filters(tx, bridge);
+    put_aliases(tx, aliases);
     if (host_forwards_for_us_only(rs))
         rules_no_router(tx, NFT_TABLE, FORWARD, rule_if_ipv4);
     return tx;
 }
 
 int rules_apply(struct nft *n, const char *bridge, struct subnet subnet, const struct ledger *rs,
-                struct err *e)
+                unsigned aliases, struct err *e)
 {
     if (rs->is_version_1) /* its table has the published ports too, which are in their own now */
-        return nft_tx_commit(whole_table(n, bridge, subnet, rs, true), e);
-    if (nft_tx_ensure(whole_table(n, bridge, subnet, rs, false), e) == 0)
+        return nft_tx_commit(whole_table(n, bridge, subnet, rs, aliases, true), e);
+    if (nft_tx_ensure(whole_table(n, bridge, subnet, rs, aliases, false), e) == 0)
         return 0;
     /* A chain or map of ours has another shape: somebody's change, or an older version's. */
     log_warn("network: table inet %s differs from the desired state (%s) -> recreated", NFT_TABLE,
              e != NULL ? e->msg : "");
-    return nft_tx_commit(whole_table(n, bridge, subnet, rs, true), e);
+    return nft_tx_commit(whole_table(n, bridge, subnet, rs, aliases, true), e);
 }

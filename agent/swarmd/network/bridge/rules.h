@@ -9,6 +9,8 @@
  *         iifname != "lo" ip daddr 127.0.0.0/8 drop
  *         iifname BRIDGE icmp type destination-unreachable icmp code 4 @th,136,8 != 6 drop
  *         iifname BRIDGE meta l4proto esp drop
+ *         iifname != UPLINK meta iifkind bridge accept     these two only with aliases (host.h),
+ *         iifname != "lo" ip daddr ALIAS drop              which neighbours must not reach
  *     }
  *     chain bridge_forward { type filter hook forward priority filter
  *         oifname BRIDGE ct state established,related accept
@@ -41,7 +43,7 @@
  * is replaced in the same instant, and left alone if it is the same. Flows that are known already
  * go on. */
 int rules_apply(struct nft *n, const char *bridge, struct subnet subnet, const struct ledger *rs,
-                struct err *e);
+                unsigned aliases, struct err *e);
 
 /* Where the host was no router before us it does not become one for its neighbours: the last of the
  * rules above, at the end of a chain in the hook `forward`; `if_family` is rule_if_ipv4 or

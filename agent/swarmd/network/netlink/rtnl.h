@@ -158,6 +158,10 @@ struct rtnl_route {
 };
 /* Those that lead on, of either family; the array is the caller's to free. */
 int rtnl_routes(struct rtnl *r, struct rtnl_route **ret, size_t *ret_n, struct err *e);
+/* Makes an IPv4 address the host's, or no longer, by a local route that goes with the link. Unlike
+ * an address of the link it brings no subnet, and is in no list of addresses. */
+int rtnl_local_route_set(struct rtnl *r, unsigned index, struct ip ip, bool is_wanted,
+                         struct err *e);
 /* That table's default route: by a neighbour on the link, whatever subnets the link has. */
 int rtnl_table_route_set(struct rtnl *r, uint32_t table, unsigned index, struct ip gateway,
                          struct err *e);

@@ -66,6 +66,26 @@ int rtnl_take_loopback_ipv6(struct rtnl *r, unsigned index, struct err *e)
     return error == 0 ? 0 : err_errno(e, error, "route to ::1 via interface %u", index);
 }
 
+int rtnl_local_route_set(struct rtnl *r, unsigned index, struct ip ip, bool is_wanted,
+                         struct err *e)
+{
+    struct nlmsghdr *nlh = is_wanted ? rtnl_begin(r, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_EXCL)
+                                     : rtnl_begin(r, RTM_DELROUTE, 0);
+    struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
+    rtm->rtm_family = AF_INET;
+    rtm->rtm_dst_len = 32;
+    rtm->rtm_table = RT_TABLE_LOCAL;
+    rtm->rtm_protocol = RTPROT_STATIC; /* so the kernel's own route is never deleted */
+    rtm->rtm_scope = RT_SCOPE_HOST;
+    rtm->rtm_type = RTN_LOCAL;
+    rtnl_put_ip(nlh, RTA_DST, ip);
+    mnl_attr_put_u32(nlh, RTA_OIF, index);
+    int error = rtnl_talk_acked(r, nlh);
+    return error == 0 || error == (is_wanted ? EEXIST : ESRCH)
+               ? 0
+               : err_errno(e, error, "change the local route to %s", ip_text(ip).s);
+}
+
 /* --- reading --------------------------------------------------------------------------------- */
 
 static int on_rule(const struct nlmsghdr *nlh, void *arg)

@@ -92,7 +92,7 @@ static inline void mesh_own_bridge(struct host *h)
     OK(rtnl_link_up(h->rtnl, link.index, &e));
     ledger_init(&none);
     OK(nft_open(&nft, &e));
-    OK(rules_apply(nft, "swarm0", (struct subnet){.base = 0xac1e0000, .prefix = 16}, &none, &e));
+    OK(rules_apply(nft, "swarm0", (struct subnet){.base = 0xac1e0000, .prefix = 16}, &none, 0, &e));
     OK(host_set_sysctls("swarm0", &e));
     nft_free(nft);
     ledger_done(&none);
