@@ -357,6 +357,7 @@ static void on_plugins_started(void *arg)
     g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_description, g);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks adopted", g->hostname,
              tasks_count(g->tasks));
+    host_description_watch(g);
     g->is_serving = true;
     g->serving_since_ms = loop_now_ms(g->loop);
 }
@@ -448,6 +449,8 @@ static void close_runner(struct agent *g)
 static void close_api(struct agent *g)
 {
     step_begin(g, close_runner);
+    if (g->is_serving)
+        timer_stop(&g->description_check);
     CLOSE(g, api, api_close);
     CLOSE(g, builder, builder_close);
     CLOSE(g, transfers, transfers_close);

@@ -98,6 +98,7 @@ struct agent {
     SecurityModules security;
     struct lsm_host lsm;
     KeyValue *labels, **label_ptrs;
+    struct timer description_check;
     char *label_texts; /* the keys; values point into the options */
 
     /* The leader's last word on the swarm. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/container/runner.h"
 #include "agent/swarmd/container/spec/nvidia.h"
 #include "agent/swarmd/host/host.h"
 #include "agent/swarmd/options/options.h"
@@ -14,7 +15,12 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/utf8.h"
 #include "proto/node/description.h"
+
+#define CHECK_PERIOD_MS 2000
+/* A balloon changes the memory all the time: only more than one such part counts. */
+#define MEMORY_STEPS 32
 
 static int read_engine_id(struct agent *g, struct err *e)
 {
@@ -60,11 +66,63 @@ void host_description_set_labels(struct agent *g)
     g->engine.n_labels = n;
 }
 
+static void set_resources(struct agent *g)
+{
+    g->resources.nano_cpus = (int64_t)g->host.facts.cpus * 1000000000;
+    g->resources.memory_bytes = (int64_t)g->host.facts.memory_bytes;
+}
+
+static bool take_new_name(struct agent *g)
+{
+    char name[sizeof(g->hostname)] = "";
+    if (gethostname(name, sizeof(name)) < 0 || name[0] == '\0' || strcmp(name, g->hostname) == 0)
+        return false;
+    CLEANUP(freep) char *valid = utf8_mend(name);
+    NodeDescription renamed = g->description;
+    renamed.hostname = name;
+    if (strcmp(valid, name) != 0 || description_check(&renamed, &(struct err){0}) < 0)
+        return false; /* the leader would refuse this node's session */
+    log_info("host %s was renamed -> now %s", g->hostname, name);
+    memcpy(g->hostname, name, sizeof(name));
+    runner_set_hostname(g->runner, name);
+    return true;
+}
+
+static bool take_new_resources(struct agent *g)
+{
+    struct host_facts *f = &g->host.facts, now = *f;
+    host_resources_read(&now);
+    int64_t grown_bytes = (int64_t)now.memory_bytes - g->resources.memory_bytes;
+    if (now.cpus == f->cpus && llabs(grown_bytes) <= g->resources.memory_bytes / MEMORY_STEPS)
+        return false;
+    log_info("this host now has %u processors and %llu MiB of memory", now.cpus,
+             (unsigned long long)now.memory_bytes >> 20);
+    *f = now;
+    set_resources(g);
+    api_set_host(g->api, &g->host);
+    return true;
+}
+
+static void on_check(struct timer *t)
+{
+    struct agent *g = CONTAINER_OF(t, struct agent, description_check);
+    bool is_renamed = take_new_name(g);
+    if (take_new_resources(g) || is_renamed)
+        agent_on_description(g);
+    timer_start_beat(t, CHECK_PERIOD_MS);
+}
+
+void host_description_watch(struct agent *g)
+{
+    timer_init(&g->description_check, g->loop, on_check);
+    timer_start_beat(&g->description_check, CHECK_PERIOD_MS);
+}
+
 int host_description_init(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
     const bool defaults_to_nvidia = strcmp(o->default_runtime, NVIDIA_RUNTIME) == 0;
-    if (gethostname(g->hostname, sizeof(g->hostname) - 1) < 0)
+    if (gethostname(g->hostname, sizeof(g->hostname)) < 0)
         return err_errno(e, errno, "gethostname");
     if (read_engine_id(g, e) < 0)
         return e->code;
@@ -93,8 +151,7 @@ int host_description_init(struct agent *g, struct err *e)
     g->platform.architecture = f->arch;
     g->platform.os = "linux";
     g->resources = (Resources)RESOURCES__INIT;
-    g->resources.nano_cpus = (int64_t)f->cpus * 1000000000;
-    g->resources.memory_bytes = (int64_t)f->memory_bytes;
+    set_resources(g);
     g->resources.generic = o->generic.generic;
     g->resources.n_generic = o->generic.n_generic;
     g->engine = (EngineDescription)ENGINE_DESCRIPTION__INIT;

@@ -248,6 +248,11 @@ void runner_set_default_shm(struct runner *r, int64_t bytes)
     r->node.defaults.shm_bytes = bytes;
 }
 
+void runner_set_hostname(struct runner *r, const char *name)
+{
+    snprintf(r->uts.nodename, sizeof(r->uts.nodename), "%s", name);
+}
+
 void runner_set_peers(struct runner *r, struct peers *peers)
 {
     r->peers = peers;

@@ -63,6 +63,8 @@ struct trust *runner_trust(const struct runner *r);
 void runner_set_peers(struct runner *r, struct peers *peers);
 /* The size of /dev/shm for containers made from now on whose spec sets none. */
 void runner_set_default_shm(struct runner *r, int64_t bytes);
+/* For templates, logs and the host's network, in containers made from now on. */
+void runner_set_hostname(struct runner *r, const char *name);
 /* Ours in the swarm: in names and labels of containers made from now on. */
 void runner_set_node(struct runner *r, struct id node_id);
 

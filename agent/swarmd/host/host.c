@@ -56,6 +56,14 @@ static bool file_says(const char *path, const char *word)
     return says;
 }
 
+void host_resources_read(struct host_facts *ret)
+{
+    long cpus = sysconf(_SC_NPROCESSORS_ONLN), pages = sysconf(_SC_PHYS_PAGES);
+    ret->cpus = cpus > 0 ? (unsigned)cpus : 1;
+    if (pages > 0)
+        ret->memory_bytes = (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
 void host_facts_read(struct host_facts *ret)
 {
     *ret = (struct host_facts){.os = "Linux", .image_arch = ""};
@@ -70,9 +78,6 @@ void host_facts_read(struct host_facts *ret)
         fs_read_file(AT_FDCWD, "/usr/lib/os-release", SMALL_FILE_BYTES, &text, NULL) == 0)
         host_os_release(buf_str(&text), ret);
     buf_done(&text);
-    long cpus = sysconf(_SC_NPROCESSORS_ONLN), pages = sysconf(_SC_PHYS_PAGES);
-    ret->cpus = cpus > 0 ? (unsigned)cpus : 1;
-    if (pages > 0)
-        ret->memory_bytes = (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
+    host_resources_read(ret);
     ret->cgroup_version = file_says("/sys/fs/cgroup/cgroup.controllers", "memory") ? 2 : 1;
 }

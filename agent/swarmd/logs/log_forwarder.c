@@ -26,9 +26,10 @@
 
 struct log_forwarders {
     struct loop *loop;
-    char *dir, *hostname;
-    struct map active;   /* by container id */
-    struct list orphans; /* the active ones of removed containers, oldest first */
+    char *dir;
+    const char *hostname; /* borrowed: it changes when the host is renamed */
+    struct map active;    /* by container id */
+    struct list orphans;  /* the active ones of removed containers, oldest first */
     size_t n_orphans;
     size_t n_alive; /* the active ones, and those that are closing */
     struct log_lookups lookups;
@@ -284,7 +285,6 @@ static void on_finish_close(struct defer *d)
     map_done(&all->active, NULL);
     log_lookups_done(&all->lookups);
     free(all->dir);
-    free(all->hostname);
     free(all);
     closed(arg);
 }
@@ -295,7 +295,7 @@ struct log_forwarders *log_forwarders_new(struct loop *loop, const char *data_ro
     struct log_forwarders *all = xcalloc(1, sizeof(*all));
     all->loop = loop;
     all->dir = xasprintf("%s/" CACHE_DIR "/", data_root);
-    all->hostname = xstrdup(hostname);
+    all->hostname = hostname;
     map_init(&all->active, 0);
     list_init(&all->orphans);
     defer_init(&all->finish_close, loop, on_finish_close);

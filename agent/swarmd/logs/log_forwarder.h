@@ -28,7 +28,7 @@ enum log_writer {
 /* Where a forwarded log is to be written, below the data root. The caller frees it. */
 char *log_forwarder_file(const char *container_id);
 
-/* Borrows `loop`. Touches no file. */
+/* Borrows `loop` and `hostname`. Touches no file. */
 struct log_forwarders *log_forwarders_new(struct loop *loop, const char *data_root,
                                           const char *hostname);
 

@@ -116,3 +116,15 @@ def test_containers_reach_the_host_at_dockers_address_until_a_network_has_it(hos
     wait_until(has_alias, 10, "the address is free again")
     h1("service", "rm", "web")
     h2.remove_all()
+
+
+def test_a_renamed_host_has_its_new_name_everywhere(hosts):
+    h1, h2 = hosts
+    h1.lab.exec("h2", "hostname", "web-01")
+    wait_until(lambda: "web-01" in h1("node", "ls", "--format", "{{.Hostname}}").split(), 30, "the node is renamed")
+    assert h2("info", "--format", "{{.Name}}") == "web-01"
+    create(hosts, "named", "exec sleep 999", "--init", "--constraint", "node.hostname==web-01",
+           "-e", "NODE={{.Node.Hostname}}")
+    task, = wait_until(lambda: containers(h2, "named"), 30, "a task runs on it")
+    assert "NODE=web-01" in h2.inspect(task)["Config"]["Env"]
+    h1("service", "rm", "named")
