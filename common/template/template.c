@@ -9,21 +9,24 @@
 #include "common/mem.h"
 #include "common/template/template_ast.h"
 
-#define ITEM_BYTES    32  /* what an item of a list or object counts as */
-#define VARIABLES_MAX 256 /* in scope at once: each is a step of recursion */
+#define TURN_BYTES    32 /* what a turn of a range over a number, or a template's call, counts as */
+#define VARIABLES_MAX 256 /* in scope at once: they are searched one by one */
 
-/* Variables form a chain, innermost first; they live on the stack of the blocks that set them. */
+enum flow { FLOW_BREAK = 1, FLOW_CONTINUE };
+
 struct variable {
     const char *name;
-    json_t *value;
-    struct variable *outer;
+    json_t *value; /* a reference */
 };
 
 struct run {
+    const struct template *template;
     struct buf *out;
     const struct template_use *use;
     size_t work;
-    int variables;
+    int depth;
+    struct variable *variables;         /* a stack, the innermost last */
+    size_t n_variables, first_variable; /* the first of the template that runs: its "$" */
     struct err *err;
 };
 
@@ -36,12 +39,7 @@ static int spend(struct run *r, size_t bytes)
                : err_set(r->err, ERR_LIMIT, "template: it processes more than %zu bytes", max);
 }
 
-static size_t size_of(const json_t *v)
-{
-    return 1 + json_string_length(v) + ITEM_BYTES * (json_array_size(v) + json_object_size(v));
-}
-
-static json_t *eval(struct run *r, const struct expr *x, json_t *dot, const struct variable *vars);
+static json_t *eval(struct run *r, const struct expr *x, json_t *dot);
 
 static json_t *no_such_field(const struct run *r, const json_t *in, const char *name)
 {
@@ -88,26 +86,35 @@ static json_t *look_up(struct run *r, const struct expr *x, const json_t *of)
     return NULL;
 }
 
-static json_t *call(struct run *r, const struct expr *x, json_t *const *args)
+static json_t *call(struct run *r, const struct expr *x, json_t *const *args, size_t n)
 {
     if (x->lookup != NULL)
         return look_up(r, x, args[0]);
     const struct template_function *f = template_function_find(x->name, strlen(x->name));
     assert(f != NULL); /* the parser looked */
-    return f->call(args, x->n_args, r->err);
+    return f->call(args, n, r->err);
 }
 
-static json_t *eval_call(struct run *r, const struct expr *x, json_t *dot,
-                         const struct variable *vars)
+/* `and` and `or` evaluate nothing behind the argument that decides. */
+static bool is_decided(const struct expr *x, const json_t *arg)
+{
+    return strcmp(x->name, template_truth(arg) ? "or" : "and") == 0;
+}
+
+static json_t *eval_call(struct run *r, const struct expr *x, json_t *dot)
 {
     json_t **args = xcalloc(x->n_args + 1, sizeof(json_t *));
     json_t *result = NULL;
-    size_t n = 0, bytes = 0;
-    while (n < x->n_args && (args[n] = eval(r, x->args[n], dot, vars)) != NULL)
-        bytes += size_of(args[n++]);
-    if (n == x->n_args && spend(r, bytes) == 0)
-        result = call(r, x, args);
-    if (result != NULL && spend(r, size_of(result)) < 0)
+    size_t n = 0;
+    bool is_good = true;
+    while (is_good && n < x->n_args && (n == 0 || !is_decided(x, args[n - 1]))) {
+        args[n] = eval(r, x->args[n], dot);
+        is_good = args[n] != NULL && spend(r, template_size_of(args[n])) == 0;
+        n++;
+    }
+    if (is_good)
+        result = call(r, x, args, n);
+    if (result != NULL && spend(r, template_size_of(result)) < 0)
         json_decref(STEAL(result));
     for (size_t i = 0; i < n; i++)
         json_decref(args[i]);
@@ -115,8 +122,17 @@ static json_t *eval_call(struct run *r, const struct expr *x, json_t *dot,
     return result;
 }
 
+static struct variable *find_variable(const struct run *r, const char *name)
+{
+    for (size_t i = r->n_variables; i > r->first_variable; i--)
+        if (strcmp(r->variables[i - 1].name, name) == 0)
+            return &r->variables[i - 1];
+    (void)err_set(r->err, ERR_INVALID, "template: undefined variable %s", name);
+    return NULL;
+}
+
 /* A new reference, or NULL with the error set. */
-static json_t *eval(struct run *r, const struct expr *x, json_t *dot, const struct variable *vars)
+static json_t *eval(struct run *r, const struct expr *x, json_t *dot)
 {
     switch (x->kind) {
     case EXPR_VALUE:
@@ -124,32 +140,62 @@ static json_t *eval(struct run *r, const struct expr *x, json_t *dot, const stru
     case EXPR_FIELD:
         return follow(r, json_incref(dot), x->text);
     case EXPR_GROUP: {
-        json_t *v = eval(r, x->args[0], dot, vars);
+        json_t *v = eval(r, x->args[0], dot);
         return v != NULL ? follow(r, v, x->text) : NULL;
     }
-    case EXPR_VARIABLE:
-        for (; vars != NULL; vars = vars->outer)
-            if (strcmp(vars->name, x->name) == 0)
-                return follow(r, json_incref(vars->value), x->text);
-        (void)err_set(r->err, ERR_INVALID, "template: undefined variable %s", x->name);
-        return NULL;
+    case EXPR_VARIABLE: {
+        const struct variable *v = find_variable(r, x->name);
+        return v != NULL ? follow(r, json_incref(v->value), x->text) : NULL;
+    }
     case EXPR_CALL:
-        return eval_call(r, x, dot, vars);
+        return eval_call(r, x, dot);
     }
     assert(!"unknown expression");
     return NULL;
 }
 
-static int run_list(struct run *r, const struct node *n, json_t *dot, struct variable *vars);
+static int run_list(struct run *r, const struct node *n, json_t *dot);
+
+/* Variables go out of scope. */
+static void drop_variables(struct run *r, size_t keep)
+{
+    while (r->n_variables > keep)
+        json_decref(r->variables[--r->n_variables].value);
+}
+
+static int declare(struct run *r, const char *name, json_t *value)
+{
+    if (r->n_variables - r->first_variable > VARIABLES_MAX)
+        return err_set(r->err, ERR_LIMIT, "template: more than %d variables", VARIABLES_MAX);
+    r->variables = xreallocarray(r->variables, r->n_variables + 1, sizeof(*r->variables));
+    r->variables[r->n_variables++] = (struct variable){name, json_incref(value)};
+    return 0;
+}
+
+/* Gives one of the node's variables a value; `name` may be NULL. */
+static int set(struct run *r, const struct node *n, const char *name, json_t *value)
+{
+    if (name == NULL)
+        return 0;
+    if (!n->assigns)
+        return declare(r, name, value);
+    struct variable *v = find_variable(r, name);
+    if (v == NULL)
+        return r->err->code;
+    json_incref(value);
+    json_decref(v->value);
+    v->value = value;
+    return 0;
+}
 
 /* One turn of a range. */
-static int run_turn(struct run *r, const struct node *n, json_t *key, json_t *item,
-                    struct variable *vars)
+static int run_turn(struct run *r, const struct node *n, json_t *key, json_t *item)
 {
-    struct variable k = {.name = n->key_var, .value = key, .outer = vars};
-    struct variable *outer = n->key_var != NULL ? &k : vars;
-    struct variable v = {.name = n->val_var, .value = item, .outer = outer};
-    return run_list(r, n->body, item, n->val_var != NULL ? &v : outer);
+    const size_t scope = r->n_variables;
+    bool is_set = set(r, n, n->key_var, key) == 0 && set(r, n, n->val_var, item) == 0;
+    int rv = is_set ? run_list(r, n->body, item) : r->err->code;
+    drop_variables(r, scope);
+    return rv;
 }
 
 static int by_text(const void *a, const void *b)
@@ -170,90 +216,111 @@ static const char **sorted_keys(json_t *object)
     return keys;
 }
 
-static int run_range(struct run *r, const struct node *n, json_t *over, json_t *dot,
-                     struct variable *vars)
+static int run_range(struct run *r, const struct node *n, json_t *over, json_t *dot)
 {
-    bool is_map = json_is_object(over);
-    if (!is_map && !json_is_array(over) && !json_is_null(over))
+    bool is_map = json_is_object(over), is_count = json_is_integer(over) && n->key_var == NULL;
+    if (!is_map && !is_count && !json_is_array(over) && !json_is_null(over))
         return err_set(r->err, ERR_INVALID, "template: range can't iterate over this value");
-    size_t count = is_map ? json_object_size(over) : json_array_size(over);
+    size_t count = json_integer_value(over) > 0 ? (size_t)json_integer_value(over)
+                                                : json_object_size(over) + json_array_size(over);
     if (count == 0)
-        return run_list(r, n->otherwise, dot, vars);
-    if (spend(r, size_of(over)) < 0)
+        return set(r, n, n->val_var, over) < 0 ? r->err->code : run_list(r, n->otherwise, dot);
+    if (spend(r, template_size_of(over)) < 0)
         return ERR_LIMIT;
     CLEANUP(freep) const char **keys = is_map ? sorted_keys(over) : NULL;
-    for (size_t i = 0; i < count; i++) {
+    int rv = 0;
+    for (size_t i = 0; i < count && (rv == 0 || rv == FLOW_CONTINUE); i++) {
         CLEANUP(json_decrefp)
         json_t *key = is_map ? json_string(keys[i]) : json_integer((json_int_t)i);
-        json_t *item = is_map ? json_object_get(over, keys[i]) : json_array_get(over, i);
-        int rv = run_turn(r, n, key, item, vars);
-        if (rv < 0)
-            return rv;
+        json_t *item = is_count ? key
+                       : is_map ? json_object_get(over, keys[i])
+                                : json_array_get(over, i);
+        rv = is_count && spend(r, TURN_BYTES) < 0 ? ERR_LIMIT : run_turn(r, n, key, item);
     }
-    return 0;
+    return rv < 0 ? rv : 0;
 }
 
-/* if, with and range. */
-static int run_block(struct run *r, const struct node *n, json_t *dot, struct variable *vars)
+/* A template sees no variable of its caller. */
+static int run_template(struct run *r, const struct node *first, json_t *dot)
 {
-    CLEANUP(json_decrefp) json_t *v = eval(r, n->expr, dot, vars);
-    if (v == NULL)
-        return r->err->code;
-    if (n->kind == NODE_RANGE)
-        return run_range(r, n, v, dot, vars);
-    struct variable own = {.name = n->val_var, .value = v, .outer = vars};
-    struct variable *scope = n->val_var != NULL ? &own : vars;
-    if (!template_truth(v))
-        return run_list(r, n->otherwise, dot, scope);
-    return run_list(r, n->body, n->kind == NODE_WITH ? v : dot, scope);
-}
-
-static int print(struct run *r, const struct node *n, json_t *dot, const struct variable *vars)
-{
-    CLEANUP(json_decrefp) json_t *v = eval(r, n->expr, dot, vars);
-    if (v == NULL)
-        return r->err->code;
-    size_t before = r->out->len;
-    template_add_text(r->out, v);
-    return spend(r, r->out->len - before);
-}
-
-/* `$x := ...` is seen by the rest of its list only. */
-static int run_rest_with(struct run *r, const struct node *n, json_t *dot, struct variable *vars)
-{
-    CLEANUP(json_decrefp) json_t *v = eval(r, n->expr, dot, vars);
-    struct variable own = {.name = n->val_var, .value = v, .outer = vars};
-    if (v == NULL)
-        return r->err->code;
-    if (r->variables == VARIABLES_MAX)
-        return err_set(r->err, ERR_LIMIT, "template: more than %d variables", VARIABLES_MAX);
-    r->variables++;
-    int rv = run_list(r, n->next, dot, &own);
-    r->variables--;
+    const size_t callers = r->first_variable;
+    r->first_variable = r->n_variables;
+    int rv = declare(r, "$", dot) < 0 ? r->err->code : run_list(r, first, dot);
+    drop_variables(r, r->first_variable);
+    r->first_variable = callers;
     return rv;
 }
 
-static int run_list(struct run *r, const struct node *n, json_t *dot, struct variable *vars)
+static int run_defined(struct run *r, const char *name, json_t *dot)
 {
-    for (; n != NULL; n = n->next) {
-        int rv = spend(r, n->kind == NODE_TEXT ? strlen(n->text) : 1);
-        if (rv == 0 && n->kind == NODE_SET)
-            return run_rest_with(r, n, dot, vars);
-        if (rv == 0 && n->kind == NODE_TEXT)
-            buf_adds(r->out, n->text);
-        else if (rv == 0)
-            rv = n->kind == NODE_PRINT ? print(r, n, dot, vars) : run_block(r, n, dot, vars);
-        if (rv < 0)
-            return rv;
+    const struct node *defined = map_gets(&r->template->defined, name);
+    if (defined == NULL)
+        return err_set(r->err, ERR_INVALID, "template: there is no {{define \"%.100s\"}}", name);
+    return spend(r, TURN_BYTES + strlen(name)) < 0 ? ERR_LIMIT
+                                                   : run_template(r, defined->body, dot);
+}
+
+/* if, with and range. */
+static int run_block(struct run *r, const struct node *n, json_t *v, json_t *dot)
+{
+    const size_t scope = r->n_variables;
+    int rv = n->kind == NODE_RANGE ? run_range(r, n, v, dot) : set(r, n, n->val_var, v);
+    if (rv == 0 && n->kind != NODE_RANGE)
+        rv = template_truth(v) ? run_list(r, n->body, n->kind == NODE_WITH ? v : dot)
+                               : run_list(r, n->otherwise, dot);
+    drop_variables(r, scope);
+    return rv;
+}
+
+static int run_node(struct run *r, const struct node *n, json_t *dot)
+{
+    CLEANUP(json_decrefp) json_t *v = n->expr != NULL ? eval(r, n->expr, dot) : json_null();
+    const size_t before = r->out->len;
+    if (v == NULL)
+        return r->err->code;
+    switch (n->kind) {
+    case NODE_TEXT:
+        buf_adds(r->out, n->text);
+        return 0;
+    case NODE_PRINT:
+        template_add_text(r->out, v);
+        return spend(r, r->out->len - before);
+    case NODE_SET:
+        return set(r, n, n->val_var, v);
+    case NODE_TEMPLATE:
+        return run_defined(r, n->text, v);
+    case NODE_BREAK:
+        return FLOW_BREAK;
+    case NODE_CONTINUE:
+        return FLOW_CONTINUE;
+    default:
+        return run_block(r, n, v, dot);
     }
-    return 0;
+}
+
+/* Returns 0, an error, or an enum flow for the range around it. */
+static int run_list(struct run *r, const struct node *n, json_t *dot)
+{
+    if (r->depth > TEMPLATE_BLOCKS_MAX)
+        return err_set(r->err, ERR_LIMIT, "template: templates are nested too deeply");
+    const size_t scope = r->n_variables;
+    int rv = 0;
+    r->depth++;
+    for (; rv == 0 && n != NULL; n = n->next)
+        rv = spend(r, n->kind == NODE_TEXT && n->text[0] != '\0' ? strlen(n->text) : 1) < 0
+                 ? ERR_LIMIT
+                 : run_node(r, n, dot);
+    r->depth--;
+    drop_variables(r, scope);
+    return rv;
 }
 
 int template_run(const struct template *t, const json_t *dot, const struct template_use *use,
                  struct buf *out, struct err *e)
 {
     struct err local; /* our steps look at its code */
-    struct run r = {.out = out, .use = use, .err = e != NULL ? e : &local};
-    struct variable root = {.name = "$", .value = (json_t *)dot};
-    return run_list(&r, t->first, (json_t *)dot, &root);
+    struct run r = {.template = t, .out = out, .use = use, .err = e != NULL ? e : &local};
+    int rv = run_template(&r, t->first, (json_t *)dot);
+    free(r.variables);
+    return rv;
 }

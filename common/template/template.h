@@ -1,10 +1,11 @@
-/* template.h - the part of Go's text/template that people write: behind --format, in the specs of
+/* template.h - Go's text/template: behind --format, in the specs of
  * services, and in configs and secrets that are templates.
  *
  *     {{.Name}} {{.Spec.Name}} {{json .}} {{index .Spec.Labels "k"}} {{len .Ports}} {{println .ID}}
  *     {{range .Mounts}}..{{else}}..{{end}}   {{range $k, $v := .Labels}}   {{if .X}}..{{else if}}..
  *     {{with .X}}   {{.ID | printf "%.12s"}}   {{- trims -}}   $x := , $ , and or not eq ne lt ...
- *     upper lower title join split truncate pad
+ *     {{define "a"}}..{{end}} {{template "a" .}} {{block "b" .}}..{{end}} {{break}} {{continue}}
+ *     slice html js urlquery, and Docker's upper lower title join split truncate pad
  *
  * Values are JSON. A template is parsed once and run for every row; parsing and running are pure.
  * Whoever wrote the template need not be trusted: nesting, variables, and what a run may work

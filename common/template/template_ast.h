@@ -7,9 +7,11 @@
 #include <stddef.h>
 
 #include "common/err.h"
+#include "common/map.h"
 #include "common/template/template.h"
 
-#define TEMPLATE_DEPTH_MAX 32
+#define TEMPLATE_DEPTH_MAX  32  /* of an expression */
+#define TEMPLATE_BLOCKS_MAX 256 /* inside each other; each `else if` and `template` counts */
 
 enum expr_kind {
     EXPR_FIELD,    /* text: ".A.B" of dot; "" is dot itself */
@@ -29,13 +31,24 @@ struct expr {
     const struct template_lookup *lookup; /* EXPR_CALL: the caller's; NULL: one of our functions */
 };
 
-enum node_kind { NODE_TEXT, NODE_PRINT, NODE_SET, NODE_IF, NODE_RANGE, NODE_WITH };
+enum node_kind {
+    NODE_TEXT,
+    NODE_PRINT,
+    NODE_SET,
+    NODE_IF,
+    NODE_RANGE,
+    NODE_WITH,
+    NODE_TEMPLATE,
+    NODE_BREAK,
+    NODE_CONTINUE
+};
 
 struct node {
     enum node_kind kind;
-    char *text;              /* NODE_TEXT */
+    char *text;              /* NODE_TEXT; the name of a NODE_TEMPLATE */
     char *key_var, *val_var; /* "$k", "$v" of `range $k, $v := ...` and of `$v := ...`, or NULL */
-    struct expr *expr;
+    bool assigns;            /* with `=`: the variables exist already */
+    struct expr *expr;       /* a NODE_TEMPLATE may have none */
     struct node *body, *otherwise; /* first of a list */
     struct node *next;
 };
@@ -43,6 +56,7 @@ struct node {
 struct template
 {
     struct node *first;
+    struct map defined; /* by name: a node whose body is that template */
 };
 
 void expr_free(struct expr *x);
@@ -56,6 +70,8 @@ struct template_function {
 };
 const struct template_function *template_function_find(const char *name, size_t len);
 
+/* What it costs to work through a value, in bytes. */
+size_t template_size_of(const json_t *v);
 /* Go's idea of true: not false, 0, "", nil or empty. */
 bool template_truth(const json_t *v);
 /* Appends a value as Go's fmt prints it with %v. */

@@ -1,14 +1,22 @@
 /* template_func.c - the functions that templates call, one table. See template.h. */
 #include <ctype.h>
+#include <locale.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
+#include <wctype.h>
 
 #include "common/buf.h"
 #include "common/mem.h"
 #include "common/template/template_ast.h"
+#include "common/template/template_text.h"
 
-#define PRINTF_WIDTH_MAX 1024
+#define ITEM_BYTES 32 /* what an item of a list or object counts as */
+
+size_t template_size_of(const json_t *v)
+{
+    return 1 + json_string_length(v) + ITEM_BYTES * (json_array_size(v) + json_object_size(v));
+}
 
 bool template_truth(const json_t *v)
 {
@@ -66,7 +74,7 @@ void template_add_text(struct buf *b, const json_t *v)
         buf_addf(b, "%" JSON_INTEGER_FORMAT, json_integer_value(v));
         return;
     case JSON_REAL:
-        buf_addf(b, "%.17g", json_real_value(v));
+        template_add_real(b, json_real_value(v));
         return;
     case JSON_TRUE:
         buf_adds(b, "true");
@@ -87,15 +95,6 @@ static char *text_of(const json_t *v)
     return buf_steal_str(&b);
 }
 
-/* It may be of a secret. */
-static json_t *take_string(char *s)
-{
-    json_t *v = json_string(s);
-    mem_wipe(s, strlen(s));
-    free(s);
-    return v != NULL ? v : json_string(""); /* cut in the middle of a character */
-}
-
 static json_t *wrong(struct err *e, const char *what)
 {
     (void)err_set(e, ERR_INVALID, "template: %s", what);
@@ -105,8 +104,11 @@ static json_t *wrong(struct err *e, const char *what)
 static json_t *call_json(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
-    (void)e;
-    return take_string(json_dumps(args[0], JSON_COMPACT | JSON_ENCODE_ANY));
+    char *text = json_dumps(args[0], JSON_COMPACT | JSON_ENCODE_ANY);
+    if (text == NULL)
+        return wrong(e, "json expects text that is valid UTF-8");
+    return template_take_string(
+        &(struct buf){.data = (uint8_t *)text, .len = strlen(text), .cap = strlen(text) + 1});
 }
 
 static json_t *call_index(json_t *const *args, size_t n, struct err *e)
@@ -120,6 +122,11 @@ static json_t *call_index(json_t *const *args, size_t n, struct err *e)
             if (k < 0 || (size_t)k >= json_array_size(at))
                 return wrong(e, "index out of range");
             at = json_array_get(at, (size_t)k);
+        } else if (json_is_string(at) && json_is_integer(args[i]) && i == n - 1) {
+            size_t k = (size_t)json_integer_value(args[i]);
+            return k < json_string_length(at)
+                       ? json_integer((unsigned char)json_string_value(at)[k])
+                       : wrong(e, "index out of range");
         } else if (!json_is_null(at)) {
             return wrong(e, "index expects an object and a string, or a list and a number");
         }
@@ -149,7 +156,7 @@ static json_t *call_print(json_t *const *args, size_t n, struct err *e)
             buf_adds(&b, " ");
         template_add_text(&b, args[i]);
     }
-    return take_string(buf_steal_str(&b));
+    return template_take_string(&b);
 }
 
 static json_t *call_println(json_t *const *args, size_t n, struct err *e)
@@ -161,122 +168,106 @@ static json_t *call_println(json_t *const *args, size_t n, struct err *e)
         template_add_text(&b, args[i]);
     }
     buf_adds(&b, "\n");
-    return take_string(buf_steal_str(&b));
+    return template_take_string(&b);
 }
 
-struct verb_spec {
-    bool left, zero;
-    int width, precision; /* -1: none */
-    char verb;
-};
-
-static const char *read_number(const char *p, int *ret)
+/* They take their arguments as print does. */
+static json_t *escape(json_t *const *args, size_t n, void (*how)(struct buf *, const struct buf *))
 {
-    for (*ret = 0; isdigit((unsigned char)*p); p++)
-        *ret = *ret < PRINTF_WIDTH_MAX ? *ret * 10 + (*p - '0') : PRINTF_WIDTH_MAX;
-    return p;
-}
-
-static const char *read_verb(const char *p, struct verb_spec *v)
-{
-    *v = (struct verb_spec){.precision = -1};
-    for (; *p == '-' || *p == '0' || *p == '+' || *p == '#' || *p == ' '; p++) {
-        v->left = v->left || *p == '-';
-        v->zero = v->zero || *p == '0';
-    }
-    p = read_number(p, &v->width);
-    if (*p == '.')
-        p = read_number(p + 1, &v->precision);
-    v->verb = *p;
-    return *p != '\0' ? p + 1 : p;
-}
-
-static char *format_verb(const struct verb_spec *v, const json_t *arg)
-{
-    if (v->verb == 'd' && json_is_integer(arg))
-        return xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(arg));
-    if (v->verb == 'x' && json_is_integer(arg))
-        return xasprintf("%llx", (unsigned long long)json_integer_value(arg));
-    if (v->verb == 'f' && json_is_number(arg))
-        return xasprintf("%.*f", v->precision >= 0 ? v->precision : 6, json_number_value(arg));
-    CLEANUP(freep) char *text = text_of(arg);
-    if (v->verb == 'q') {
-        CLEANUP(json_decrefp) json_t *s = json_string(text);
-        return json_dumps(s, JSON_ENCODE_ANY);
-    }
-    if (v->verb == 's' && v->precision >= 0)
-        return xstrndup(text, (size_t)v->precision);
-    return STEAL(text);
-}
-
-static json_t *call_printf(json_t *const *args, size_t n, struct err *e)
-{
-    if (!json_is_string(args[0]))
-        return wrong(e, "printf expects a format first");
+    CLEANUP(json_decrefp) json_t *text = call_print(args, n, NULL);
     struct buf b = {0};
-    size_t next = 1;
-    for (const char *p = json_string_value(args[0]); *p != '\0';) {
-        struct verb_spec v;
-        if (*p != '%') {
-            buf_add(&b, p++, 1);
-            continue;
-        }
-        p = read_verb(p + 1, &v);
-        if (v.verb == '%') {
-            buf_adds(&b, "%");
-            continue;
-        }
-        if (v.verb == '\0' || strchr("sdvqxft", v.verb) == NULL || next >= n) {
-            buf_done(&b);
-            return wrong(e, v.verb != '\0' && next >= n
-                                ? "printf has more verbs than arguments"
-                                : "printf supports %s %d %v %q %x %f and %t");
-        }
-        CLEANUP(freep) char *text = format_verb(&v, args[next++]);
-        if (v.zero && !v.left && v.verb != 's' && strlen(text) < (size_t)v.width)
-            for (size_t i = strlen(text); i < (size_t)v.width; i++)
-                buf_adds(&b, "0");
-        buf_addf(&b, "%*s",
-                 v.zero && !v.left && v.verb != 's' ? 0
-                 : v.left                           ? -v.width
-                                                    : v.width,
-                 text);
-    }
-    return take_string(buf_steal_str(&b));
+    how(&b,
+        &(struct buf){.data = (uint8_t *)json_string_value(text), .len = json_string_length(text)});
+    return template_take_string(&b);
 }
 
-static json_t *map_chars(const json_t *v, int (*fn)(int))
+static json_t *call_html(json_t *const *args, size_t n, struct err *e)
 {
-    char *s = text_of(v);
-    for (char *p = s; *p != '\0'; p++)
-        if ((*p & 0x80) == 0)
-            *p = (char)fn((unsigned char)*p);
-    return take_string(s);
+    (void)e;
+    return escape(args, n, template_escape_html);
+}
+
+static json_t *call_js(json_t *const *args, size_t n, struct err *e)
+{
+    (void)e;
+    return escape(args, n, template_escape_js);
+}
+
+static json_t *call_urlquery(json_t *const *args, size_t n, struct err *e)
+{
+    (void)e;
+    return escape(args, n, template_escape_query);
+}
+
+/* slice X, slice X 1, slice X 1 2; of a list also with a third index, the capacity. */
+static json_t *call_slice(json_t *const *args, size_t n, struct err *e)
+{
+    const bool is_string = json_is_string(args[0]);
+    if (is_string ? n == 4 : !json_is_array(args[0]) && !json_is_null(args[0]))
+        return wrong(e, "slice expects a string and up to two indexes, or a list and up to three");
+    const size_t len = json_string_length(args[0]) + json_array_size(args[0]);
+    size_t at[] = {0, len, len};
+    for (size_t i = 1; i < n; i++)
+        at[i - 1] = json_is_integer(args[i]) ? (size_t)json_integer_value(args[i]) : SIZE_MAX;
+    if (at[0] > at[1] || at[1] > at[2] || at[2] > len)
+        return wrong(e, "slice index out of range");
+    if (is_string)
+        return json_stringn_nocheck(json_string_value(args[0]) + at[0], at[1] - at[0]);
+    json_t *part = json_array();
+    for (size_t i = at[0]; i < at[1]; i++)
+        json_array_append(part, json_array_get(args[0], i));
+    return part;
+}
+
+/* A template that names it in a branch that is never taken is valid. */
+static json_t *call_call(json_t *const *args, size_t n, struct err *e)
+{
+    (void)args;
+    (void)n;
+    return wrong(e, "call expects a function, and no field is one");
+}
+
+enum letter_case { CASE_LOWER, CASE_UPPER, CASE_TITLE };
+
+/* Without the locale only ASCII changes. */
+static json_t *change_case(const json_t *v, enum letter_case to)
+{
+    CLEANUP(json_decrefp) json_t *text = call_print((json_t *[]){(json_t *)v}, 1, NULL);
+    locale_t locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    locale = locale != (locale_t)0 ? locale : newlocale(LC_CTYPE_MASK, "C", (locale_t)0);
+    struct buf b = {0};
+    bool is_in_word = false;
+    for (size_t i = 0, len = json_string_length(text); i < len;) {
+        uint32_t c;
+        i += template_read_rune(json_string_value(text) + i, len - i, &c);
+        template_add_rune(&b, to == CASE_LOWER                  ? towlower_l(c, locale)
+                              : to == CASE_UPPER || !is_in_word ? towupper_l(c, locale)
+                                                                : c);
+        is_in_word = c == '_' || c >= 0x80 || isalnum((int)c);
+    }
+    freelocale(locale);
+    return template_take_string(&b);
 }
 
 static json_t *call_upper(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
     (void)e;
-    return map_chars(args[0], toupper);
+    return change_case(args[0], CASE_UPPER);
 }
 
 static json_t *call_lower(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
     (void)e;
-    return map_chars(args[0], tolower);
+    return change_case(args[0], CASE_LOWER);
 }
 
 static json_t *call_title(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
     (void)e;
-    char *s = text_of(args[0]);
-    for (char *p = s; *p != '\0'; p++)
-        if (p == s || isspace((unsigned char)p[-1]))
-            *p = (char)toupper((unsigned char)*p);
-    return take_string(s);
+    return change_case(args[0], CASE_TITLE);
 }
 
 /* join LIST GAP is docker's, behind --format; join GAP TEXT... that of services. */
@@ -288,24 +279,26 @@ static json_t *call_join(json_t *const *args, size_t n, struct err *e)
         return wrong(e, "join expects a list and a separator, or a separator and strings");
     CLEANUP(freep) char *gap = text_of(args[is_list ? 1 : 0]);
     size_t count = is_list ? json_array_size(args[0]) : n - 1;
+    if (count * strlen(gap) > TEMPLATE_RESULT_MAX)
+        return wrong(e, "join processes more than 8 MiB");
     for (size_t i = 0; i < count; i++) {
         buf_adds(&b, i > 0 ? gap : "");
         template_add_text(&b, is_list ? json_array_get(args[0], i) : args[i + 1]);
     }
-    return take_string(buf_steal_str(&b));
+    return template_take_string(&b);
 }
 
 static json_t *call_split(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
-    if (!json_is_string(args[0]) || !json_is_string(args[1]) || json_string_length(args[1]) == 0)
-        return wrong(e, "split expects a string and a separator");
     const char *gap = json_string_value(args[1]);
+    if (!json_is_string(args[0]) || gap == NULL || gap[0] == '\0')
+        return wrong(e, "split expects a string and a separator");
     json_t *parts = json_array();
     const char *p = json_string_value(args[0]);
     for (const char *hit; (hit = strstr(p, gap)) != NULL; p = hit + strlen(gap))
-        json_array_append_new(parts, json_stringn(p, (size_t)(hit - p)));
-    json_array_append_new(parts, json_string(p));
+        json_array_append_new(parts, json_stringn_nocheck(p, (size_t)(hit - p)));
+    json_array_append_new(parts, json_string_nocheck(p));
     return parts;
 }
 
@@ -322,21 +315,23 @@ static json_t *call_truncate(json_t *const *args, size_t n, struct err *e)
         do
             p++;
         while ((*p & 0xc0) == 0x80);
-    return json_stringn(s, (size_t)(p - s));
+    return json_stringn_nocheck(s, (size_t)(p - s));
 }
 
 static json_t *call_pad(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
     if (!json_is_integer(args[1]) || !json_is_integer(args[2]) || json_integer_value(args[1]) < 0 ||
-        json_integer_value(args[2]) < 0 || json_integer_value(args[1]) > PRINTF_WIDTH_MAX ||
-        json_integer_value(args[2]) > PRINTF_WIDTH_MAX)
+        json_integer_value(args[2]) < 0 || json_integer_value(args[1]) > TEMPLATE_WIDTH_MAX ||
+        json_integer_value(args[2]) > TEMPLATE_WIDTH_MAX)
         return wrong(e, "pad expects a string and two small numbers");
     CLEANUP(freep) char *s = text_of(args[0]);
     if (s[0] == '\0') /* as in Docker */
         return json_string("");
-    return take_string(xasprintf("%*s%s%*s", (int)json_integer_value(args[1]), "", s,
-                                 (int)json_integer_value(args[2]), ""));
+    struct buf b = {0};
+    buf_addf(&b, "%*s%s%*s", (int)json_integer_value(args[1]), "", s,
+             (int)json_integer_value(args[2]), "");
+    return template_take_string(&b);
 }
 
 /* <0, 0, >0; *ret_ok is false where there is no order. */
@@ -390,25 +385,14 @@ static json_t *call_not(json_t *const *args, size_t n, struct err *e)
     return json_boolean(!template_truth(args[0]));
 }
 
-static json_t *call_and(json_t *const *args, size_t n, struct err *e)
+/* and, or: template.c has evaluated the arguments only up to the one that decides. */
+static json_t *call_last(json_t *const *args, size_t n, struct err *e)
 {
     (void)e;
-    for (size_t i = 0; i + 1 < n; i++)
-        if (!template_truth(args[i]))
-            return json_incref(args[i]);
     return json_incref(args[n - 1]);
 }
 
-static json_t *call_or(json_t *const *args, size_t n, struct err *e)
-{
-    (void)e;
-    for (size_t i = 0; i + 1 < n; i++)
-        if (template_truth(args[i]))
-            return json_incref(args[i]);
-    return json_incref(args[n - 1]);
-}
-
-#define MANY 16
+#define MANY 1024
 
 static const struct template_function functions[] = {
     /* clang-format off */
@@ -417,7 +401,12 @@ static const struct template_function functions[] = {
     {"len",      1, 1,    call_len},
     {"print",    0, MANY, call_print},
     {"println",  0, MANY, call_println},
-    {"printf",   1, MANY, call_printf},
+    {"printf",   1, MANY, template_printf},
+    {"html",     0, MANY, call_html},
+    {"js",       0, MANY, call_js},
+    {"urlquery", 0, MANY, call_urlquery},
+    {"slice",    1, 4,    call_slice},
+    {"call",     1, MANY, call_call},
     {"upper",    1, 1,    call_upper},
     {"lower",    1, 1,    call_lower},
     {"title",    1, 1,    call_title},
@@ -432,8 +421,8 @@ static const struct template_function functions[] = {
     {"gt",       2, 2,    call_gt},
     {"ge",       2, 2,    call_ge},
     {"not",      1, 1,    call_not},
-    {"and",      1, MANY, call_and},
-    {"or",       1, MANY, call_or},
+    {"and",      1, MANY, call_last},
+    {"or",       1, MANY, call_last},
     /* clang-format on */
 };
 

@@ -6,12 +6,14 @@
 #include "common/buf.h"
 #include "common/mem.h"
 #include "common/template/template_ast.h"
+#include "common/template/template_text.h"
 
 struct parser {
     const char *start, *p;
-    const char *action_end; /* the "}}" or " -}}" of the action being read */
-    bool trim_next;         /* the action before ended with -}} */
-    int depth;
+    const char *action_end;    /* the "}}" or " -}}" of the action being read */
+    bool trim_next;            /* the action before ended with -}} */
+    int depth, blocks, ranges; /* how many parentheses, blocks and ranges are open */
+    struct map *defined;
     const struct template_lookup *lookups;
     struct err *err;
 };
@@ -54,11 +56,17 @@ static void node_freep(struct node **n)
     node_free(*n);
 }
 
+static void free_definition(void *n)
+{
+    node_free(n);
+}
+
 void template_free(struct template *t)
 {
     if (t == NULL)
         return;
     node_free(t->first);
+    map_done(&t->defined, free_definition);
     free(t);
 }
 
@@ -125,48 +133,15 @@ static void add_arg(struct expr *x, struct expr *arg)
     x->args[x->n_args++] = arg;
 }
 
-static int parse_string(struct parser *ps, struct expr **ret)
+static int parse_literal(struct parser *ps, struct expr **ret)
 {
-    static const char escapes[] = "nt\"\\'r";
-    static const char meanings[] = "\n\t\"\\'\r";
-    char quote = *ps->p++;
-    struct buf b = {0};
-    while (ps->p < ps->action_end && *ps->p != quote) {
-        if (*ps->p == '\\' && quote == '"' && ps->p + 1 < ps->action_end) {
-            const char *known = strchr(escapes, ps->p[1]);
-            if (known == NULL) {
-                buf_done(&b);
-                return bad(ps, "unknown escape in a string");
-            }
-            buf_add(&b, &meanings[known - escapes], 1);
-            ps->p += 2;
-        } else {
-            buf_add(&b, ps->p++, 1);
-        }
-    }
-    if (ps->p >= ps->action_end) {
-        buf_done(&b);
-        return bad(ps, "unterminated string");
-    }
-    ps->p++;
+    const char *why;
+    json_t *literal = template_read_literal(&ps->p, ps->action_end, &why);
+    if (literal == NULL)
+        return bad(ps, why);
     *ret = new_expr(EXPR_VALUE);
-    (*ret)->literal = json_string(buf_str(&b));
-    buf_done(&b);
-    return (*ret)->literal != NULL ? 0 : bad(ps, "a string is not UTF-8");
-}
-
-static int parse_number(struct parser *ps, struct expr **ret)
-{
-    char *end;
-    long long v = strtoll(ps->p, &end, 10);
-    *ret = new_expr(EXPR_VALUE);
-    if (*end == '.') {
-        (*ret)->literal = json_real(strtod(ps->p, &end));
-    } else {
-        (*ret)->literal = json_integer(v);
-    }
-    ps->p = end;
-    return (*ret)->literal != NULL ? 0 : bad(ps, "not a number");
+    (*ret)->literal = literal;
+    return 0;
 }
 
 static int parse_pipeline(struct parser *ps, struct expr **ret);
@@ -219,8 +194,8 @@ static int parse_operand(struct parser *ps, struct expr **ret)
 {
     skip_space(ps);
     char c = *ps->p;
-    if (c == '"' || c == '`')
-        return parse_string(ps, ret);
+    if (strchr("\"`'+-", c) != NULL || isdigit((unsigned char)ps->p[c == '.']))
+        return parse_literal(ps, ret);
     if (c == '(')
         return parse_group(ps, ret);
     if (c == '$') {
@@ -238,8 +213,6 @@ static int parse_operand(struct parser *ps, struct expr **ret)
             ps->p++; /* dot alone */
         return 0;
     }
-    if (isdigit((unsigned char)c) || (c == '-' && isdigit((unsigned char)ps->p[1])))
-        return parse_number(ps, ret);
     if (isalpha((unsigned char)c))
         return parse_name(ps, ret);
     return bad(ps, "unexpected character");
@@ -309,7 +282,7 @@ static int parse_pipeline(struct parser *ps, struct expr **ret)
 
 /* ---- actions ---- */
 
-/* `$k, $v := ` or `$v := ` in front of a pipeline; leaves ps->p alone if there is none. */
+/* `$k, $v := `, `$v := ` or `$v = ` in front of a pipeline; leaves ps->p alone if there is none. */
 static void parse_variables(struct parser *ps, struct node *n)
 {
     const char *from = ps->p;
@@ -326,7 +299,8 @@ static void parse_variables(struct parser *ps, struct node *n)
     skip_space(ps);
     const char *op = ps->p;
     if (count > 0 && op + 1 < ps->action_end && (strncmp(op, ":=", 2) == 0 || *op == '=')) {
-        ps->p += *op == ':' ? 2 : 1;
+        n->assigns = *op == '=';
+        ps->p += n->assigns ? 1 : 2;
         n->key_var = count == 2 ? STEAL(names[0]) : NULL;
         n->val_var = count == 2 ? STEAL(names[1]) : STEAL(names[0]);
     } else {
@@ -336,16 +310,19 @@ static void parse_variables(struct parser *ps, struct node *n)
     free(names[1]);
 }
 
-/* Where the action ends: at the first "}}" outside a string. */
+/* Where the action ends: at the first "}}" outside a string, a character and a comment. */
 static const char *find_close(const char *p)
 {
+    const char *first = p + strspn(p, "- \t\r\n");
+    if (strncmp(first, "/*", 2) == 0 && (p = strstr(first + 2, "*/")) == NULL)
+        return NULL;
     for (char quote = 0; *p != '\0'; p++) {
         if (quote != 0) {
-            if (*p == '\\' && quote == '"' && p[1] != '\0')
+            if (*p == '\\' && quote != '`' && p[1] != '\0')
                 p++;
             else if (*p == quote)
                 quote = 0;
-        } else if (*p == '"' || *p == '`') {
+        } else if (*p == '"' || *p == '`' || *p == '\'') {
             quote = *p;
         } else if (p[0] == '}' && p[1] == '}') {
             return p;
@@ -412,47 +389,117 @@ static struct node *take_text(struct parser *ps)
 enum list_end { END_OF_TEXT, END_KEYWORD, END_ELSE };
 static int parse_list(struct parser *ps, struct node **ret, enum list_end *ret_end);
 
-/* The head of an if/range/with was recognised; reads its pipeline, bodies and end. */
+/* The keyword of an if, range or with was taken; reads its pipeline, bodies and end. */
 static int parse_block(struct parser *ps, struct node *n)
 {
     enum list_end end;
-    if (++ps->depth > TEMPLATE_DEPTH_MAX)
+    if (++ps->blocks > TEMPLATE_BLOCKS_MAX)
         return bad(ps, "nested too deeply");
     parse_variables(ps, n);
+    ps->ranges += n->kind == NODE_RANGE;
     if (parse_pipeline(ps, &n->expr) < 0 || close_action(ps) < 0 ||
         parse_list(ps, &n->body, &end) < 0)
         return ERR_INVALID;
-    if (end == END_ELSE && take_keyword(ps, "if")) { /* its end is ours too */
+    ps->ranges -= n->kind == NODE_RANGE;
+    bool is_else_if = end == END_ELSE && take_keyword(ps, "if");
+    if (is_else_if || (end == END_ELSE && take_keyword(ps, "with"))) { /* its end is ours too */
         n->otherwise = xcalloc(1, sizeof(*n->otherwise));
-        n->otherwise->kind = NODE_IF;
+        n->otherwise->kind = is_else_if ? NODE_IF : NODE_WITH;
         int rv = parse_block(ps, n->otherwise);
-        ps->depth--;
+        ps->blocks--;
         return rv;
     }
     if (end == END_ELSE && (close_action(ps) < 0 || parse_list(ps, &n->otherwise, &end) < 0))
         return ERR_INVALID;
     if (end != END_KEYWORD)
         return bad(ps, end == END_ELSE ? "a second {{else}}" : "{{end}} is missing");
-    ps->depth--;
+    ps->blocks--;
     return close_action(ps);
+}
+
+/* What follows the keywords template, block and define: a name, and perhaps a pipeline. */
+static int parse_template_head(struct parser *ps, struct node *n)
+{
+    CLEANUP(expr_freep) struct expr *name = NULL;
+    if (at_end(ps) || (*ps->p != '"' && *ps->p != '`'))
+        return bad(ps, "expected the name of a template, in quotes");
+    if (parse_literal(ps, &name) < 0)
+        return ERR_INVALID;
+    n->kind = NODE_TEMPLATE;
+    n->text = xstrdup(json_string_value(name->literal));
+    return !at_end(ps) && parse_pipeline(ps, &n->expr) < 0 ? ERR_INVALID : close_action(ps);
+}
+
+static bool is_blank(const struct node *n)
+{
+    while (n != NULL && n->kind == NODE_TEXT && n->text[strspn(n->text, " \t\r\n")] == '\0')
+        n = n->next;
+    return n == NULL;
+}
+
+/* The body of a define or block. As in Go, a blank one gives way to another of its name. */
+static int parse_definition(struct parser *ps, const char *name)
+{
+    CLEANUP(node_freep) struct node *made = xcalloc(1, sizeof(*made));
+    enum list_end end;
+    const int ranges = ps->ranges;
+    if (++ps->blocks > TEMPLATE_BLOCKS_MAX)
+        return bad(ps, "nested too deeply");
+    ps->ranges = 0;
+    if (parse_list(ps, &made->body, &end) < 0)
+        return ERR_INVALID;
+    if (end != END_KEYWORD)
+        return bad(ps, "{{end}} is missing");
+    ps->ranges = ranges;
+    ps->blocks--;
+    const struct node *before = map_gets(ps->defined, name);
+    if (before == NULL || is_blank(before->body))
+        node_free(map_sets(ps->defined, name, STEAL(made)));
+    else if (!is_blank(made->body))
+        return err_set(ps->err, ERR_INVALID, "template: \"%.100s\" is defined twice", name);
+    return close_action(ps);
+}
+
+/* It leaves an empty text in its place. */
+static int parse_define(struct parser *ps, struct node *n)
+{
+    if (ps->blocks > 0)
+        return bad(ps, "{{define}} inside a block");
+    if (parse_template_head(ps, n) < 0 || parse_definition(ps, n->text) < 0)
+        return ERR_INVALID;
+    n->kind = NODE_TEXT;
+    n->text[0] = '\0';
+    return n->expr == NULL ? 0 : bad(ps, "{{define}} takes only a name");
 }
 
 static int parse_action(struct parser *ps, struct node *n)
 {
-    if (take_keyword(ps, "if"))
-        n->kind = NODE_IF;
-    else if (take_keyword(ps, "range"))
-        n->kind = NODE_RANGE;
-    else if (take_keyword(ps, "with"))
-        n->kind = NODE_WITH;
-    else {
-        n->kind = NODE_PRINT;
+    static const char *const keywords[] = {[NODE_IF] = "if",       [NODE_RANGE] = "range",
+                                           [NODE_WITH] = "with",   [NODE_TEMPLATE] = "template",
+                                           [NODE_BREAK] = "break", [NODE_CONTINUE] = "continue"};
+    if (take_keyword(ps, "define"))
+        return parse_define(ps, n);
+    if (take_keyword(ps, "block"))
+        return parse_template_head(ps, n) < 0 ? ERR_INVALID : parse_definition(ps, n->text);
+    n->kind = NODE_PRINT;
+    for (size_t i = NODE_IF; n->kind == NODE_PRINT && i < ARRAY_SIZE(keywords); i++)
+        if (take_keyword(ps, keywords[i]))
+            n->kind = (enum node_kind)i;
+    switch (n->kind) {
+    case NODE_PRINT:
         parse_variables(ps, n);
         if (n->val_var != NULL)
             n->kind = NODE_SET;
         return parse_pipeline(ps, &n->expr) < 0 ? ERR_INVALID : close_action(ps);
+    case NODE_TEMPLATE:
+        return parse_template_head(ps, n);
+    case NODE_BREAK:
+    case NODE_CONTINUE:
+        return ps->ranges > 0 ? close_action(ps)
+                              : bad(ps, "{{break}} or {{continue}} outside a {{range}}");
+    default:
+        return parse_block(ps, n);
     }
-    return parse_block(ps, n);
 }
 
 /* Until the text, or the block around it, ends. An "end" or "else" keyword is consumed; the rest of
@@ -495,16 +542,15 @@ static int parse_list(struct parser *ps, struct node **ret, enum list_end *ret_e
 int template_parse(struct template **ret, const char *text, const struct template_lookup *lookups,
                    struct err *e)
 {
-    struct parser ps = {.start = text, .p = text, .lookups = lookups, .err = e};
-    struct node *first = NULL;
+    CLEANUP(template_freep) struct template *t = xcalloc(1, sizeof(*t));
+    struct parser ps = {
+        .start = text, .p = text, .defined = &t->defined, .lookups = lookups, .err = e};
     enum list_end end;
-    if (parse_list(&ps, &first, &end) < 0)
+    map_init(&t->defined, 0);
+    if (parse_list(&ps, &t->first, &end) < 0)
         return ERR_INVALID;
-    if (end != END_OF_TEXT) {
-        node_free(first);
+    if (end != END_OF_TEXT)
         return bad(&ps, "{{end}} or {{else}} without a block");
-    }
-    *ret = xcalloc(1, sizeof(**ret));
-    (*ret)->first = first;
+    *ret = STEAL(t);
     return 0;
 }

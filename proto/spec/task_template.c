@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/mem.h"
+#include "common/utf8.h"
 
 #define OPEN       "{{"
 #define HEAD_CHARS 64 /* of a text, in an error */
@@ -60,6 +61,8 @@ static int expand(const char *text, const struct task_facts *facts, struct buf *
     const struct task_template t = {
         .text = text, .facts = facts, .bytes_max = TASK_TEMPLATE_BYTES_MAX};
     int rv = strstr(text, OPEN) != NULL ? task_template_fill(&t, out, e) : 0;
+    if (rv == 0 && (strlen(buf_str(out)) != out->len || !utf8_is_whole(buf_str(out))))
+        rv = err_set(e, ERR_INVALID, "its result contains a NUL byte or is not valid UTF-8");
     return rv < 0 ? err_wrap(e, "invalid template %.*s", HEAD_CHARS, text) : 0;
 }
 

@@ -86,6 +86,7 @@ START_TEST(what_makes_no_sense_is_named)
     then_refused("{{.Service.Labels.gone}}", "no field .gone here; available fields: .zone");
     then_refused("a{{.Task.Slot", "{{ without }}");
     then_refused("{{}}", "a value is missing");
+    then_refused("{{slice \"é\" 1}}", "not valid UTF-8");
     then_refused("{{secret \"x\"}}", "function \"secret\" is not defined");
 }
 END_TEST
