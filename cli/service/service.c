@@ -10,6 +10,7 @@
 #include "cli/base/query.h"
 #include "cli/base/wait_flags.h"
 #include "cli/logs/logs.h"
+#include "cli/spec/ports.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
 #include "cli/terminal/terminal.h"
@@ -61,16 +62,13 @@ static char *replicas_text(const json_t *service)
 
 static char *ports_text(const json_t *service)
 {
-    struct buf b = {0};
+    CLEANUP(json_decrefp) json_t *in_mesh = json_array();
     size_t i;
     json_t *p;
-    json_array_foreach(spec_get(service, "Endpoint.Ports"), i, p) {
-        if (strcmp(spec_text(p, "PublishMode"), "host") == 0)
-            continue;
-        buf_addf(&b, "%s*:%lld->%lld/%s", b.len > 0 ? ", " : "", spec_number(p, "PublishedPort"),
-                 spec_number(p, "TargetPort"), spec_text(p, "Protocol"));
-    }
-    return buf_steal_str(&b);
+    json_array_foreach(spec_get(service, "Endpoint.Ports"), i, p)
+        if (strcmp(spec_text(p, "PublishMode"), "host") != 0)
+            json_array_append(in_mesh, p);
+    return ports_column(in_mesh, ", ");
 }
 
 static json_t *service_row(const json_t *service)

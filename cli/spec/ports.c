@@ -5,11 +5,14 @@
 
 #include "cli/flags/fields.h"
 #include "cli/spec/spec.h"
+#include "common/api/api_ports.h"
+#include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 
-#define PORT_MAX 65535
+#define PORT_MAX         65535
+#define PORTS_LISTED_MAX 16 /* more are shown as ranges */
 
 /* What a port has beside Docker's members, until ports_label(). */
 static const struct limit {
@@ -64,22 +67,15 @@ static void add_port(json_t *ret, const char *protocol, uint64_t target, uint64_
     json_array_append_new(ret, port);
 }
 
-/* A published range must be as long as the target's. */
-static int add_ranges(json_t *ret, const char *protocol, const struct port_range *target,
-                      const struct port_range *published, const char *mode, char *const *limited,
-                      struct err *e)
-{
-    if (published != NULL && published->last - published->first != target->last - target->first)
-        return err_set(e, ERR_INVALID, "the published range and the target range differ in length");
-    for (uint64_t i = 0; i <= target->last - target->first; i++)
-        add_port(ret, protocol, target->first + i, published != NULL ? published->first + i : 0,
-                 mode, limited);
-    return 0;
-}
-
-static int parse_short(const char *text, json_t *ret, struct err *e)
-{
+struct long_form {
     struct port_range target, published;
+    bool has_target, has_published;
+    const char *protocol, *mode;
+    char *limited[LIMITS]; /* "10.0.0.0/8,fd00::/8", or NULL */
+};
+
+static int parse_short(const char *text, struct long_form *p, struct err *e)
+{
     const char *slash = strchr(text, '/');
     size_t n = slash != NULL ? (size_t)(slash - text) : strlen(text);
     const char *protocol = slash != NULL ? slash + 1 : "tcp";
@@ -91,20 +87,14 @@ static int parse_short(const char *text, json_t *ret, struct err *e)
                        "an address before the port is not supported: a service "
                        "listens on every node");
     const char *target_text = colon != NULL ? colon + 1 : text;
-    if (ports_parse_range(target_text, n - (size_t)(target_text - text), &target, e) < 0)
+    if (ports_parse_range(target_text, n - (size_t)(target_text - text), &p->target, e) < 0)
         return ERR_INVALID;
-    if (colon != NULL && ports_parse_range(text, (size_t)(colon - text), &published, e) < 0)
+    if (colon != NULL && ports_parse_range(text, (size_t)(colon - text), &p->published, e) < 0)
         return ERR_INVALID;
-    return add_ranges(ret, protocol, &target, colon != NULL ? &published : NULL, "ingress", NULL,
-                      e);
+    p->protocol = protocol;
+    p->has_published = colon != NULL;
+    return 0;
 }
-
-struct long_form {
-    struct port_range target, published;
-    bool has_target, has_published;
-    const char *protocol, *mode;
-    char *limited[LIMITS]; /* "10.0.0.0/8,fd00::/8", or NULL */
-};
 
 static void long_form_done(struct long_form *p)
 {
@@ -158,46 +148,84 @@ static int take_field(void *arg, const char *key, const char *value, struct err 
                    key);
 }
 
+static int parse_long(const char *text, struct long_form *p, struct err *e)
+{
+    if (fields_parse(text, take_field, p, e) < 0)
+        return ERR_INVALID;
+    if (!p->has_target)
+        return err_set(e, ERR_INVALID, "target= is missing");
+    for (size_t i = 0; !p->has_published && i < LIMITS; i++)
+        if (p->limited[i] != NULL)
+            return err_set(e, ERR_INVALID, "%s= requires published=", limits[i].field);
+    return 0;
+}
+
+/* Either form. A published range must be as long as the target's. */
+static int parse(const char *text, struct long_form *p, struct err *e)
+{
+    *p = (struct long_form){.protocol = "tcp", .mode = "ingress"};
+    int rv = strchr(text, '=') == NULL ? parse_short(text, p, e) : parse_long(text, p, e);
+    if (rv == 0 && p->has_published &&
+        p->published.last - p->published.first != p->target.last - p->target.first)
+        rv = err_set(e, ERR_INVALID, "the published range and the target range differ in length");
+    return rv < 0 ? bad_port(text, e) : 0;
+}
+
 int ports_parse(const char *text, json_t *ret, struct err *e)
 {
-    if (strchr(text, '=') == NULL)
-        return parse_short(text, ret, e) < 0 ? bad_port(text, e) : 0;
-    CLEANUP(long_form_done) struct long_form p = {.protocol = "tcp", .mode = "ingress"};
-    if (fields_parse(text, take_field, &p, e) < 0)
-        return bad_port(text, e);
-    if (!p.has_target) {
-        (void)err_set(e, ERR_INVALID, "target= is missing");
-        return bad_port(text, e);
-    }
-    for (size_t i = 0; !p.has_published && i < LIMITS; i++)
-        if (p.limited[i] != NULL) {
-            (void)err_set(e, ERR_INVALID, "%s= requires published=", limits[i].field);
-            return bad_port(text, e);
-        }
-    int rv = add_ranges(ret, p.protocol, &p.target, p.has_published ? &p.published : NULL, p.mode,
-                        p.limited, e);
-    return rv < 0 ? bad_port(text, e) : 0;
+    CLEANUP(long_form_done) struct long_form p = {0};
+    int rv = parse(text, &p, e);
+    for (uint64_t i = 0; rv == 0 && i <= p.target.last - p.target.first; i++)
+        add_port(ret, p.protocol, p.target.first + i, p.has_published ? p.published.first + i : 0,
+                 p.mode, p.limited);
+    return rv;
+}
+
+static uint64_t number_of(const json_t *port, const char *key)
+{
+    return (uint64_t)json_integer_value(json_get(port, key));
 }
 
 int ports_match(const char *text, const json_t *port, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *named = json_array();
-    if (ports_parse(text, named, e) < 0)
+    CLEANUP(long_form_done) struct long_form p = {0};
+    if (parse(text, &p, e) < 0)
         return ERR_INVALID;
-    size_t i;
-    json_t *n;
-    json_array_foreach(named, i, n) {
-        /* "80" names every protocol, "80/udp" one. */
-        bool any_protocol = strchr(text, '/') == NULL && strstr(text, "protocol=") == NULL;
-        const json_t *published = json_get(n, "PublishedPort");
-        const json_t *protocol = json_get(port, "Protocol");
-        bool same_protocol = protocol == NULL || json_equal(protocol, json_get(n, "Protocol"));
-        if (json_equal(json_get(port, "TargetPort"), json_get(n, "TargetPort")) &&
-            (any_protocol || same_protocol) &&
-            (published == NULL || json_equal(published, json_get(port, "PublishedPort"))))
-            return 1;
+    /* "80" names every protocol, "80/udp" one. */
+    bool any_protocol = strchr(text, '/') == NULL && strstr(text, "protocol=") == NULL;
+    const char *protocol = json_string_value(json_get(port, "Protocol"));
+    const uint64_t target = number_of(port, "TargetPort");
+    const uint64_t published = p.has_published ? p.published.first + (target - p.target.first) : 0;
+    return target >= p.target.first && target <= p.target.last &&
+           (any_protocol || protocol == NULL || strcmp(protocol, p.protocol) == 0) &&
+           (published == 0 || published == number_of(port, "PublishedPort"));
+}
+
+static void add_range(struct buf *b, const json_t *first, const json_t *last, const char *key)
+{
+    buf_addf(b, "%llu", (unsigned long long)number_of(first, key));
+    if (first != last)
+        buf_addf(b, "-%llu", (unsigned long long)number_of(last, key));
+}
+
+char *ports_column(const json_t *ports, const char *gap)
+{
+    const bool has_ranges = json_array_size(ports) > PORTS_LISTED_MAX;
+    CLEANUP(json_decrefp) json_t *sorted = has_ranges ? api_ports_sorted(ports) : NULL;
+    const json_t *list = has_ranges ? sorted : ports;
+    struct buf b = {0};
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *first = json_array_get(list, i);
+        while (has_ranges &&
+               api_ports_follows(json_array_get(list, i + 1), json_array_get(list, i)))
+            i++;
+        buf_addf(&b, "%s*:", b.len > 0 ? gap : "");
+        add_range(&b, first, json_array_get(list, i), "PublishedPort");
+        buf_adds(&b, "->");
+        add_range(&b, first, json_array_get(list, i), "TargetPort");
+        buf_addf(&b, "/%s", spec_text(first, "Protocol"));
     }
-    return 0;
+    return buf_steal_str(&b);
 }
 
 /* ---- labels: swarm.port.8080.allow_from, swarm.port.53/udp.listen ---- */

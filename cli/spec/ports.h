@@ -28,6 +28,9 @@ int ports_parse(const char *text, json_t *ret, struct err *e);
  * else 0 or 1. */
 int ports_match(const char *text, const json_t *port, struct err *e);
 
+/* For a table: "*:8080->80/tcp" for each, with `gap` between them. The caller frees it. */
+char *ports_column(const json_t *ports, const char *gap);
+
 /* Before a spec is sent: what ports_parse() has noted of who may call a port, and where it listens,
  * becomes labels. */
 void ports_label(json_t *spec);

@@ -242,7 +242,7 @@ static int port_matches(const char *text, const json_t *item, const struct spec_
 }
 
 const struct item_kind item_port = {
-    .parse = parse_port, .same = same_value, .matches = port_matches};
+    .parse = parse_port, .is_numerous = true, .matches = port_matches};
 
 /* ---- ulimits: nofile=1024[:2048] ---- */
 

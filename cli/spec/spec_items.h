@@ -17,6 +17,8 @@ struct item_kind {
     bool (*same)(const json_t *a, const json_t *b);
     /* If set, whether it may: ERR_INVALID if b, read from `text`, lacks something of a. */
     int (*check_replace)(const json_t *a, const json_t *b, const char *text, struct err *e);
+    /* Instead of `same`: one flag can name thousands, and only equal ones are the same. */
+    bool is_numerous;
     /* 1 if `text`, behind a -rm flag, means this item; 0 if not; ERR_INVALID if it means nothing.
      */
     int (*matches)(const char *text, const json_t *item, const struct spec_names *names,

@@ -55,6 +55,20 @@ static int remove_matching(json_t *items, const struct item_kind *kind, const ch
     return 0;
 }
 
+/* Appends those that `items` lacks, without comparing them in pairs. */
+static void add_missing(json_t *items, const json_t *added)
+{
+    CLEANUP(json_decrefp) json_t *seen = json_object();
+    const size_t n_had = json_array_size(items);
+    for (size_t i = 0; i < n_had + json_array_size(added); i++) {
+        json_t *item = i < n_had ? json_array_get(items, i) : json_array_get(added, i - n_had);
+        CLEANUP(freep) char *text = json_dumps(item, JSON_SORT_KEYS | JSON_ENCODE_ANY);
+        if (i >= n_had && json_object_get(seen, text) == NULL)
+            json_array_append(items, item);
+        json_object_set_new(seen, text, json_true());
+    }
+}
+
 static int add_items(json_t *items, const struct item_kind *kind, const char *text,
                      const struct spec_names *names, struct err *e)
 {
@@ -64,6 +78,10 @@ static int add_items(json_t *items, const struct item_kind *kind, const char *te
     int rv = kind->parse(text, added, names, e);
     if (rv < 0)
         return rv;
+    if (kind->is_numerous) {
+        add_missing(items, added);
+        return 0;
+    }
     size_t i;
     json_t *item;
     json_array_foreach(added, i, item) {

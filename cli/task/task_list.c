@@ -8,6 +8,7 @@
 #include "cli/base/client.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/spec/ports.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_failures.h"
 #include "common/clock.h"
@@ -71,19 +72,6 @@ static char *state_text(const json_t *task)
     return s;
 }
 
-static char *ports_text(const json_t *task)
-{
-    struct buf b = {0};
-    size_t i;
-    json_t *p;
-    json_array_foreach(spec_get(task, "Status.PortStatus.Ports"), i, p)
-        buf_addf(&b, "%s*:%lld->%lld/%s", i > 0 ? "," : "",
-                 (long long)json_integer_value(json_get(p, "PublishedPort")),
-                 (long long)json_integer_value(json_get(p, "TargetPort")),
-                 spec_text(p, "Protocol"));
-    return buf_steal_str(&b);
-}
-
 static char *task_name(struct app *a, json_t *names, const json_t *task, bool resolve)
 {
     const char *service = spec_text(task, "ServiceID");
@@ -113,7 +101,7 @@ static json_t *task_row(struct app *a, const struct opts *o, json_t *names,
     CLEANUP(freep) char *shown_name = xasprintf("%s%s", older ? " \\_ " : "", named->name);
     CLEANUP(freep) char *image = xstrdup(spec_text(task, "Spec.ContainerSpec.Image"));
     CLEANUP(freep) char *state = state_text(task);
-    CLEANUP(freep) char *ports = ports_text(task);
+    CLEANUP(freep) char *ports = ports_column(spec_get(task, "Status.PortStatus.Ports"), ",");
     CLEANUP(freep) char *desired = xstrdup(spec_text(task, "DesiredState"));
     CLEANUP(freep)
     char *why = error[0] == '\0' ? xstrdup("")

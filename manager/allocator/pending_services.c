@@ -89,6 +89,7 @@ static void on_port(void *arg, PortConfig__Protocol protocol, uint32_t port)
 static void read_ports(struct pending_services *q)
 {
     port_set_init(&q->ports, q->store);
+    q->has_ports = true;
     if (q->each_port != NULL)
         q->each_port(q->each_port_arg, on_port, &q->ports);
 }
@@ -121,7 +122,7 @@ static int complete(struct pending_services *q, Change *c, const struct service 
     if (attaches)
         ingress_attach(o, q->networks->ingress);
     int rv = vips_allocate(o, q->networks, e);
-    if (rv == 0 && q->ports.bits[0] == NULL)
+    if (rv == 0 && !q->has_ports)
         read_ports(q);
     if (rv == 0)
         rv = ports_allocate(o, &q->ports, e);
@@ -183,5 +184,6 @@ bool pending_services_allocate(struct pending_services *q, struct pass *pass, Ch
             (void)map_del(&q->services, id.b, ID_BYTES);
     }
     port_set_done(&q->ports);
+    q->has_ports = false;
     return !change_is_empty(c) || q->services.len > 0;
 }

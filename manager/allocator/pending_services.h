@@ -19,7 +19,8 @@ struct pending_services {
     struct task_queues *tasks; /* ... move here when it has changed */
     struct map services;       /* id -> itself: those to look at */
     struct port_set ports; /* in use, once that was asked; for as long as services are looked at */
-    struct map refused;    /* service id -> why it does not get what it needs */
+    bool has_ports;
+    struct map refused;            /* service id -> why it does not get what it needs */
     allocator_each_port each_port; /* NULL: nobody knows */
     void *each_port_arg;
 };

@@ -5,52 +5,16 @@
 
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/store/check.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 
-#define PORTS 65536u
-
-static void add_ports(struct port_set *set, PortConfig *const *ports, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (ports[i]->mode == PORT_CONFIG__MODE__INGRESS && ports[i]->published_port != 0)
-            port_set_add(set, ports[i]->protocol, ports[i]->published_port);
-}
-
 void port_set_init(struct port_set *set, const struct store *store)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(set->bits); i++)
-        set->bits[i] = xcalloc(PORTS / 8, 1);
-    for (const struct service *svc = store_next_service(store, NULL); svc != NULL;
-         svc = store_next_service(store, svc)) {
-        if (service_is_deleted(svc))
-            continue;
-        add_ports(set, svc->o->ports, svc->o->n_ports);
-        add_ports(set, svc->o->spec->ports, svc->o->spec->n_ports);
-    }
-}
-
-void port_set_done(struct port_set *set)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(set->bits); i++)
-        free(set->bits[i]);
     *set = (struct port_set){0};
-}
-
-static bool is_in_range(PortConfig__Protocol protocol, uint32_t port)
-{
-    return (unsigned)protocol < 3 && port < PORTS;
-}
-
-bool port_set_has(const struct port_set *set, PortConfig__Protocol protocol, uint32_t port)
-{
-    return is_in_range(protocol, port) && (set->bits[protocol][port / 8] & (1u << (port % 8))) != 0;
-}
-
-void port_set_add(struct port_set *set, PortConfig__Protocol protocol, uint32_t port)
-{
-    if (is_in_range(protocol, port))
-        set->bits[protocol][port / 8] |= (uint8_t)(1u << (port % 8));
+    for (const struct service *svc = store_next_service(store, NULL); svc != NULL;
+         svc = store_next_service(store, svc))
+        check_add_ingress_ports(set, svc);
 }
 
 /* Who may call it, and where it listens. */

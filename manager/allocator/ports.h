@@ -6,6 +6,7 @@
 
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
+#include "proto/spec/port_set.h"
 
 struct store;
 
@@ -13,17 +14,8 @@ struct store;
 #define PORT_CHOSEN_MIN 30000u
 #define PORT_CHOSEN_MAX 32767u
 
-/* Ingress ports in use, a bit each. */
-struct port_set {
-    uint8_t *bits[3]; /* by PortConfig__Protocol */
-};
-
-/* Those of all services that are not being deleted: as allocated and, where that is still to be
- * done, as asked for. */
+/* The ingress ports of all services that are not being deleted. */
 void port_set_init(struct port_set *set, const struct store *store);
-void port_set_done(struct port_set *set);
-bool port_set_has(const struct port_set *set, PortConfig__Protocol protocol, uint32_t port);
-void port_set_add(struct port_set *set, PortConfig__Protocol protocol, uint32_t port);
 
 /* True if Service.ports is what its spec asks for, and nothing is left to choose. */
 bool ports_are_allocated(const Service *svc);

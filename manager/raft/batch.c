@@ -105,12 +105,24 @@ static void on_advance(struct defer *d)
     batches_advance(CONTAINER_OF(d, struct raft_node, advance));
 }
 
+/* Each is in the change up to seven times. */
+static bool has_many_ports(const Service *o)
+{
+    const ServiceSpec *const specs[] = {o->spec, o->previous_spec, o->proven_spec};
+    size_t n = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(specs); i++)
+        n += specs[i] != NULL ? specs[i]->n_ports : 0;
+    return n > 1000;
+}
+
 static unsigned bytes_max_of(const Change *c)
 {
-    for (size_t i = 0; i < c->n_operations; i++)
-        if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
-            versions_is_file(c->operations[i]->put_resource))
+    for (size_t i = 0; i < c->n_operations; i++) {
+        const Operation *op = c->operations[i];
+        if ((op->op_case == OPERATION__OP_PUT_RESOURCE && versions_is_file(op->put_resource)) ||
+            (op->op_case == OPERATION__OP_PUT_SERVICE && has_many_ports(op->put_service)))
             return VERSIONS_CHANGE_BYTES;
+    }
     return RAFT_NODE_CHANGE_BYTES;
 }
 
@@ -134,7 +146,9 @@ static void propose(struct proposer *proposer, Change *change, update_cb cb, voi
                "not every manager of this swarm supports this change yet: upgrade all managers "
                "(the leader's log lists the outdated ones)");
     else if (p->bytes > bytes_max_of(change))
-        finish(n, p, ERR_LIMIT, "the change is larger than 1 MiB");
+        finish(n, p, ERR_LIMIT,
+               bytes_max_of(change) == VERSIONS_CHANGE_BYTES ? "the change is larger than 3 MiB"
+                                                             : "the change is larger than 1 MiB");
     else if (n->open_n >= RAFT_NODE_WAITING_MAX || n->open_bytes >= RAFT_NODE_WAITING_BYTES)
         finish(n, p, ERR_LIMIT, "too many changes are waiting to be committed: try again");
     else {

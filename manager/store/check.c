@@ -5,6 +5,7 @@
 #include "manager/store/change/change.h"
 #include "manager/store/change/valid.h"
 #include "manager/store/versions.h"
+#include "proto/spec/port_set.h"
 #include "proto/task_state.h"
 
 static int check_level_known(uint32_t level, struct err *e)
@@ -166,6 +167,43 @@ const struct service *check_port_user(const struct store *s, const PortConfig *p
              publishes(svc->o->spec->ports, svc->o->spec->n_ports, port)))
             return svc;
     return NULL;
+}
+
+void check_add_ingress_ports(struct port_set *set, const struct service *svc)
+{
+    if (service_is_deleted(svc))
+        return;
+    port_set_add_all(set, svc->o->ports, svc->o->n_ports, PORT_CONFIG__MODE__INGRESS);
+    port_set_add_all(set, svc->o->spec->ports, svc->o->spec->n_ports, PORT_CONFIG__MODE__INGRESS);
+}
+
+/* The ingress ports of all services but one, for the many preconditions of a range. */
+struct others_ports {
+    bool is_known;
+    struct id but;
+    struct port_set set;
+};
+
+static void others_ports_done(struct others_ports *o)
+{
+    port_set_done(&o->set);
+}
+
+/* True if `p` asks for a port that is free. */
+static bool is_free_port(const struct store *s, const Precondition *p, struct others_ports *o)
+{
+    if (p->kind != PRECONDITION__KIND__INGRESS_PORT_FREE || p->port == NULL ||
+        p->port->published_port == 0)
+        return false;
+    if (!o->is_known || !id_equal(o->but, field_id(p->id))) {
+        others_ports_done(o);
+        *o = (struct others_ports){.is_known = true, .but = field_id(p->id)};
+        for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+             svc = store_next_service(s, svc))
+            if (!id_equal(svc->id, o->but))
+                check_add_ingress_ports(&o->set, svc);
+    }
+    return !port_set_has(&o->set, p->port->protocol, p->port->published_port);
 }
 
 static int check_port_free(const struct store *s, const PortConfig *port, struct id id,
@@ -375,8 +413,10 @@ int check_change(const struct store *s, const Change *c, struct err *e)
     for (size_t i = 0; i < c->n_operations; i++)
         if (!operation_is_valid(c->operations[i]))
             return err_set(e, ERR_INVALID, "operation %zu of the change is malformed", i);
+    CLEANUP(others_ports_done) struct others_ports taken = {0};
     for (size_t i = 0; i < c->n_preconditions; i++) {
-        int rv = check_precondition(s, c->preconditions[i], e);
+        const Precondition *p = c->preconditions[i];
+        int rv = is_free_port(s, p, &taken) ? 0 : check_precondition(s, p, e);
         if (rv < 0)
             return rv;
     }

@@ -28,5 +28,8 @@ int check_network_kept(const Resource *old, const Resource *put, struct err *e);
 
 /* The service, other than `but`, that publishes the port in ingress mode; NULL: none. */
 const struct service *check_port_user(const struct store *s, const PortConfig *port, struct id but);
+/* Adds those that check_port_user() would find in `svc`: as allocated, and as asked for. */
+struct port_set;
+void check_add_ingress_ports(struct port_set *set, const struct service *svc);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "common/json.h"
 #include "proto/port.h"
+#include "proto/spec/port_set.h"
 #include "proto/spec/spec_irregular.h"
 #include "proto/spec/spec_json.h"
 
@@ -124,12 +125,6 @@ int spec_check_port(const json_t *j, void *message, struct err *e)
     return 0;
 }
 
-static bool is_same_published_port(const PortConfig *a, const PortConfig *b)
-{
-    return a->published_port != 0 && a->published_port == b->published_port && a->mode == b->mode &&
-           a->protocol == b->protocol;
-}
-
 static bool is_on_no_network_of_its_own(const TaskSpec *t)
 {
     return t->n_networks == 1 && (strcmp(t->networks[0]->target, "host") == 0 ||
@@ -159,14 +154,17 @@ static int check_ingress_port(const ServiceSpec *o, const PortConfig *p, struct 
 int spec_check_published(const json_t *j, void *message, struct err *e)
 {
     const ServiceSpec *o = message;
+    CLEANUP(port_set_done) struct port_set ingress = {0};
+    CLEANUP(port_set_done) struct port_set host = {0};
     (void)j;
     for (size_t i = 0; i < o->n_ports; i++) {
         const PortConfig *p = o->ports[i];
         if (p->mode == PORT_CONFIG__MODE__INGRESS && check_ingress_port(o, p, e) < 0)
             return e->code;
-        for (size_t k = 0; k < i; k++)
-            if (is_same_published_port(o->ports[k], p))
-                return err_set(e, ERR_INVALID, "EndpointSpec: duplicate published ports provided");
+        struct port_set *seen = p->mode == PORT_CONFIG__MODE__HOST ? &host : &ingress;
+        if (port_set_has(seen, p->protocol, p->published_port))
+            return err_set(e, ERR_INVALID, "EndpointSpec: duplicate published ports provided");
+        port_set_add(seen, p->protocol, p->published_port);
     }
     return 0;
 }

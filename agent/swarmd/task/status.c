@@ -3,6 +3,8 @@
 
 #include "common/mem.h"
 
+#define PORTS_MAX 256 /* the leader keeps no more, and refuses a report of tens of thousands */
+
 static void free_ports(TaskStatus *s)
 {
     for (size_t i = 0; i < s->n_ports; i++)
@@ -15,6 +17,7 @@ static void free_ports(TaskStatus *s)
 void status_copy_ports(TaskStatus *s, PortConfig *const *ports, size_t n)
 {
     free_ports(s);
+    n = n < PORTS_MAX ? n : PORTS_MAX;
     s->ports = n > 0 ? xcalloc(n, sizeof(*s->ports)) : NULL;
     s->n_ports = n;
     for (size_t i = 0; i < n; i++) {

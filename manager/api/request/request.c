@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/api_ports.h"
 #include "common/api/api_version.h"
 #include "common/api/bearer.h"
 #include "common/api/json_shape.h"
@@ -19,18 +20,18 @@
 #include "manager/api/request/caller.h"
 #include "manager/api/request/subject.h"
 
-#define RETRY_MS        100 /* what the leader refused is tried again */
-#define LOOK_MS         20  /* where nobody leads: is there somebody now? */
-#define LIST_AGE_MS     100 /* a fifth of the time after which others elect a new leader */
-#define DEADLINE_MS     5000
-#define SPEC_BODY_BYTES (512 * 1024) /* a spec is in an entry up to four times */
-#define HEADER_ID       "X-Swarm-Request-Id"
-#define HEADER_FORWARD  "X-Swarm-Forwarded"
-#define HEADER_TRIED    "X-Swarm-Tried"
+#define RETRY_MS       100 /* what the leader refused is tried again */
+#define LOOK_MS        20  /* where nobody leads: is there somebody now? */
+#define LIST_AGE_MS    100 /* a fifth of the time after which others elect a new leader */
+#define DEADLINE_MS    5000
+#define HEADER_ID      "X-Swarm-Request-Id"
+#define HEADER_FORWARD "X-Swarm-Forwarded"
+#define HEADER_TRIED   "X-Swarm-Tried"
 #define NO_LEADER                                                                                  \
     "The swarm does not have a leader. It's possible that too few managers are online. Make sure " \
     "more than half of the managers are online."
 
+#define SERVICE_BODY_BYTES   (4u << 20)  /* with ranges of ports; the handler checks the rest */
 #define ANONYMOUS_BODY_BYTES (64 * 1024) /* twice the longest ID token */
 #define RENEWALS_PER_LEASE   5
 #define SCAN_PATIENCE_MS     30000 /* the CLI takes 45 s of silence for a lost response */
@@ -65,7 +66,7 @@ bool request_at_head(struct http_request *http, bool from_gate)
         return false;
     }
     if (strncmp(route->pattern, "/services/", 10) == 0)
-        http_body_limit(http, SPEC_BODY_BYTES);
+        http_body_limit(http, SERVICE_BODY_BYTES);
     if (route->access == ROUTE_ANONYMOUS)
         http_body_limit(http, ANONYMOUS_BODY_BYTES);
     if (route->manager != MANAGER_STREAM || strcmp(http->method, "PUT") != 0)
@@ -504,7 +505,9 @@ json_t *request_json_as(struct request *q, const struct shape *shape)
         err_set(&e, ERR_INVALID, "unsupported Content-Type header (%s): must be 'application/json'",
                 type != NULL ? type : "");
     } else {
-        json_t *j = json_parse_request((const char *)q->http->body.data, q->http->body.len, &e);
+        const struct buf *body = &q->http->body;
+        size_t values_max = JSON_REQUEST_VALUES_MAX + API_PORT_VALUES * api_ports_count(body);
+        json_t *j = json_parse_request_up_to((const char *)body->data, body->len, values_max, &e);
         if (json_is_object(j) && shape_check(j, shape, &e) == 0)
             return j;
         if (j != NULL && !json_is_object(j))

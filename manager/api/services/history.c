@@ -49,10 +49,10 @@ static void add_names(struct buf *names, json_t *old, json_t *new)
 
 char *history_difference(const ServiceSpec *old, const ServiceSpec *new, bool is_rollback)
 {
-    CLEANUP(json_decrefp) json_t *a = spec_json(old, true), *b = NULL;
+    CLEANUP(json_decrefp) json_t *a = spec_json_folded(old, true), *b = NULL;
     const char *image_a = old->task->container->image, *image_b = new->task->container->image;
     struct buf told = {0}, names = {0};
-    b = spec_json(new, true);
+    b = spec_json_folded(new, true);
     if (strcmp(image_a, image_b) != 0)
         buf_addf(&told, ", image %s -> %s", image_a, image_b);
     if (old->replicas != new->replicas) {

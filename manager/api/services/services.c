@@ -24,6 +24,7 @@
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/confine.h"
 #include "manager/api/spec/lsm_spec.h"
+#include "manager/api/spec/port_runs.h"
 #include "manager/api/spec/ports.h"
 #include "manager/api/spec/scoped_spec.h"
 #include "manager/api/spec/spec.h"
@@ -204,6 +205,13 @@ static void refuse_spec(struct request *q, const struct err *e)
  * after answering. `*ret_resume` is the caller's, also then. */
 static ServiceSpec *take_spec(struct request *q, const struct service *old, json_t **ret_resume)
 {
+    const struct buf *text = &q->http->body;
+    if (text->len > SPEC_BODY_BYTES + API_PORT_BYTES * api_ports_count(text)) {
+        reply_text(
+            q, 413,
+            "{\"message\":\"a service's spec is larger than 512 KiB, besides its ports\"}\n");
+        return NULL;
+    }
     CLEANUP(json_decrefp) json_t *body = request_json_as(q, service_shape);
     if (body == NULL)
         return NULL;
@@ -224,7 +232,8 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old, json
         lsm_spec_keep(old_spec, j, q->minor);
     }
     if (attachments_resolve(q, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
-        attachments_complete(s, spec, &e) < 0 || check_spec(q, spec, &e) < 0 ||
+        port_runs_check_level(s, spec->json, &e) < 0 || attachments_complete(s, spec, &e) < 0 ||
+        check_spec(q, spec, &e) < 0 ||
         lsm_spec_check_level(s, old_spec, spec->task->container, &e) < 0 ||
         (old == NULL && *ret_resume == NULL && rejections_check_new(spec, &e) < 0)) {
         object_free(spec);

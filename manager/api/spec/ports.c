@@ -15,6 +15,7 @@
 #include "manager/store/check.h"
 #include "manager/store/rules/constraint.h"
 #include "proto/port.h"
+#include "proto/spec/port_set.h"
 #include "proto/task_state.h"
 
 #define PREFIX "swarm.port."
@@ -162,15 +163,57 @@ static char *user_of(const struct request *q, struct id node, const PortConfig *
                : NULL;
 }
 
-static bool is_in(const PortConfig *p, const ServiceSpec *old)
+/* What one request asks of the ports that are published already. */
+struct known_ports {
+    struct port_set own[2],
+        others[2]; /* by mode: of the spec that is replaced; of other services */
+    size_t next;   /* in that spec: lists keep their order, so look there first */
+};
+
+static void known_ports_done(struct known_ports *k)
 {
-    for (size_t i = 0; old != NULL && i < old->n_ports; i++) {
-        const PortConfig *o = old->ports[i];
+    for (size_t i = 0; i < ARRAY_SIZE(k->own); i++) {
+        port_set_done(&k->own[i]);
+        port_set_done(&k->others[i]);
+    }
+}
+
+static void known_ports_read(struct known_ports *k, const struct store *s,
+                             const struct service *own)
+{
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        struct port_set *sets = svc == own ? k->own : k->others;
+        const ServiceSpec *spec = svc->o->spec;
+        port_set_add_all(&sets[PORT_CONFIG__MODE__HOST], spec->ports, spec->n_ports,
+                         PORT_CONFIG__MODE__HOST);
+        check_add_ingress_ports(&sets[PORT_CONFIG__MODE__INGRESS], svc);
+    }
+}
+
+static bool is_in(const PortConfig *p, const ServiceSpec *old, struct known_ports *k)
+{
+    if (old == NULL || !port_set_has(&k->own[p->mode], p->protocol, p->published_port))
+        return false;
+    for (size_t i = 0; i < old->n_ports; i++) {
+        const PortConfig *o = old->ports[k->next++ % old->n_ports];
         if (o->published_port == p->published_port && o->protocol == p->protocol &&
-            o->mode == p->mode && strcmp(o->listen, p->listen) == 0)
-            return true;
+            o->mode == p->mode)
+            return strcmp(o->listen, p->listen) == 0;
     }
     return false;
+}
+
+/* Could check_services() find fault with it? That looks at every port of the swarm. */
+static bool may_conflict(const struct request *q, const PortConfig *p, const struct known_ports *k)
+{
+    bool as_host =
+        port_set_has(&k->others[PORT_CONFIG__MODE__HOST], p->protocol, p->published_port);
+    bool as_ingress =
+        port_set_has(&k->others[PORT_CONFIG__MODE__INGRESS], p->protocol, p->published_port);
+    return p->mode == PORT_CONFIG__MODE__HOST
+               ? as_ingress
+               : as_host || (as_ingress && scope_is_limited(&q->scope));
 }
 
 static bool fits(const struct node *n, const Placement *p)
@@ -262,11 +305,15 @@ static int check_data_path(const struct store *s, const PortConfig *p, struct er
 int ports_check_free(const struct request *q, const ServiceSpec *spec, const struct service *old,
                      struct err *e)
 {
+    CLEANUP(known_ports_done) struct known_ports known = {0};
+    if (spec->n_ports > 0)
+        known_ports_read(&known, q->api->store, old);
     for (size_t i = 0; i < spec->n_ports; i++) {
         const PortConfig *p = spec->ports[i];
-        if (p->published_port == 0 || is_in(p, old != NULL ? old->o->spec : NULL))
+        if (p->published_port == 0 || is_in(p, old != NULL ? old->o->spec : NULL, &known))
             continue;
-        if (check_data_path(q->api->store, p, e) < 0 || check_services(q, p, old, e) < 0)
+        if (check_data_path(q->api->store, p, e) < 0 ||
+            (may_conflict(q, p, &known) && check_services(q, p, old, e) < 0))
             return e->code;
         bool refuses = true;
         CLEANUP(freep)

@@ -12,6 +12,7 @@
 #include "common/time_units.h"
 #include "manager/api/json/json_write.h"
 #include "manager/api/spec/labels.h"
+#include "manager/api/spec/port_runs.h"
 #include "manager/api/spec/ports.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/job.h"
@@ -72,6 +73,11 @@ static int read_service(const json_t *j, ServiceSpec *o, struct err *e)
         return err_set(e, ERR_INVALID, "invalid JSON: a service spec must be an object");
     if (field_effect_check(j, service_shape, e) < 0 || spec_fields_read(j, &o->base, e) < 0)
         return e->code;
+    if (o->n_ports > API_PORTS_MAX)
+        return err_set(
+            e, ERR_INVALID,
+            "EndpointSpec: a service can publish at most %d ports: use the network host instead",
+            API_PORTS_MAX);
     if (check_task(o->task, e) < 0 || ports_read_labels(o, e) < 0 || check_templates(o, e) < 0)
         return e->code;
     if (spec_is_job(o) && o->update != NULL)
@@ -104,14 +110,15 @@ int spec_read_replacing(const json_t *j, const ServiceSpec *old, ServiceSpec **r
 {
     struct err local = {0};
     ServiceSpec *o = SPEC_HEAP(ServiceSpec, service_spec);
-    int rv = read_service(j, o, &local);
+    CLEANUP(json_decrefp) json_t *sorted = port_runs_sorted(j);
+    int rv = read_service(sorted, o, &local);
     if (rv == 0)
         rv = check_image(o, old, &local);
     if (rv < 0) {
         service_spec__free_unpacked(o, NULL);
         return err_set(e, rv, "%s", local.msg);
     }
-    o->json = json_dumps(j, JSON_COMPACT);
+    o->json = port_runs_text(sorted, (size_t)SPEC_BODY_BYTES);
     assert(o->json != NULL);
     *ret = o;
     return 0;
@@ -167,6 +174,14 @@ static json_t *bare_spec(const ServiceSpec *o)
 }
 
 json_t *spec_json(const ServiceSpec *spec, bool with_defaults)
+{
+    json_t *j = spec_json_folded(spec, with_defaults);
+    if (spec->n_ports > 1)
+        (void)port_runs_unfold(&j); /* most are not folded */
+    return j;
+}
+
+json_t *spec_json_folded(const ServiceSpec *spec, bool with_defaults)
 {
     json_t *j = spec->json[0] != '\0' ? json_parse(spec->json, strlen(spec->json), NULL) : NULL;
     if (j == NULL)

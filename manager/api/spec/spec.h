@@ -27,6 +27,8 @@ void spec_trim(json_t *j, unsigned minor);
 /* What is kept in the answer: the stored text with the values that Docker always shows. With
  * `insert_defaults` also those that a client left open. */
 json_t *spec_json(const ServiceSpec *spec, bool insert_defaults);
+/* The same with wide ranges of ports as they are stored (port_runs.h): to compare, not to show. */
+json_t *spec_json_folded(const ServiceSpec *spec, bool insert_defaults);
 
 /* "node.labels.zone == a" is well-formed, and its key names something that nodes have. */
 int spec_check_constraint(const char *text, struct err *e);

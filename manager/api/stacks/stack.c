@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 #include "manager/api/request/caller.h"
+#include "manager/api/spec/port_runs.h"
 #include "manager/api/spec/spec.h"
 
 #define MESSAGE_BYTES_MAX 256
@@ -60,7 +61,7 @@ json_t *stack_body(struct request *q, const struct shape *shape)
     struct err e;
     if (!stack_admit(q))
         return NULL;
-    if (q->http->body.len > STACK_BODY_BYTES_MAX)
+    if (q->http->body.len > STACK_BODY_BYTES_MAX + API_PORT_BYTES * api_ports_count(&q->http->body))
         err_set(&e, ERR_INVALID,
                 "stack %s is more than %u bytes of JSON: split it into several stacks", q->word,
                 STACK_BODY_BYTES_MAX);
@@ -73,7 +74,8 @@ json_t *stack_body(struct request *q, const struct shape *shape)
 int stack_check_wanted(const json_t *wanted, struct err *e)
 {
     static const char *const keys[] = {"Services", "Networks", "Secrets", "Configs"};
-    if (json_dumpb(wanted, NULL, 0, JSON_COMPACT) > STACK_WANTED_BYTES_MAX)
+    CLEANUP(freep) char *text = port_runs_text(wanted, STACK_WANTED_BYTES_MAX);
+    if (text != NULL && strlen(text) > STACK_WANTED_BYTES_MAX)
         return err_set(e, ERR_LIMIT,
                        "a stack can be at most %u KiB of JSON: split it into several stacks",
                        STACK_WANTED_BYTES_MAX >> 10);

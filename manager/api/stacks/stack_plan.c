@@ -37,6 +37,7 @@
 #include "manager/store/check.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/versions.h"
+#include "proto/spec/port_set.h"
 
 #define NOT_YET "0000000000000000000000001" /* the id of what would have to be made first */
 
@@ -289,9 +290,15 @@ static int check_service(const struct plan *p, const ServiceSpec *old, const Ser
 /* Against other stacks alone: which of its own has a port may be about to change. */
 static int check_ports(const struct plan *p, const ServiceSpec *spec, struct err *e)
 {
+    CLEANUP(port_set_done) struct port_set taken = {0};
+    for (const struct service *svc = store_next_service(p->store, NULL);
+         spec->n_ports > 0 && svc != NULL; svc = store_next_service(p->store, svc))
+        if (strcmp(stack_of(svc->o->spec->labels, svc->o->spec->n_labels), p->q->word) != 0)
+            check_add_ingress_ports(&taken, svc);
     for (size_t i = 0; i < spec->n_ports; i++) {
         const PortConfig *port = spec->ports[i];
-        if (port->mode != PORT_CONFIG__MODE__INGRESS || port->published_port == 0)
+        if (port->mode != PORT_CONFIG__MODE__INGRESS ||
+            !port_set_has(&taken, port->protocol, port->published_port))
             continue;
         const struct service *user = check_port_user(p->store, port, (struct id){0});
         if (ports_check_hidden_user(p->q, port, user, e) < 0)

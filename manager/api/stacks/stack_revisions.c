@@ -22,6 +22,7 @@
 #include "common/utf8.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/port_runs.h"
 #include "manager/api/spec/scoped_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/stacks/stack.h"
@@ -176,7 +177,11 @@ static void show_one(struct request *q, const char *number)
         return;
     }
     CLEANUP(freep) char *text = xstrndup((const char *)r->o->data.data, r->o->data.len);
-    reply_text(q, 200, text);
+    CLEANUP(json_decrefp) json_t *wanted = json_parse(text, strlen(text), NULL);
+    if (port_runs_unfold(&wanted))
+        stack_reply(q, 200, STEAL(wanted));
+    else
+        reply_text(q, 200, text);
 }
 
 void stacks_history(struct request *q)
@@ -378,12 +383,13 @@ void stacks_record(struct request *q)
     CLEANUP(freep) char *text = json_dumps(json_get(body, "Wanted"), JSON_COMPACT | JSON_SORT_KEYS);
     CLEANUP(json_decrefp)
     json_t *wanted = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
+    CLEANUP(freep) char *kept = port_runs_text(wanted, STACK_WANTED_BYTES_MAX);
     if (check_turn(q, &e) < 0 || stack_check_wanted(wanted, &e) < 0 ||
-        check_role(q, wanted, &e) < 0 || check_room(q, &e) < 0 ||
-        (files = files_of(wanted, &e)) == NULL)
+        port_runs_check_level(q->api->store, kept, &e) < 0 || check_role(q, wanted, &e) < 0 ||
+        check_room(q, &e) < 0 || (files = files_of(wanted, &e)) == NULL)
         reply_error(q, &e);
     else
-        propose(q, record(q, body, text, files), on_recorded);
+        propose(q, record(q, body, kept, files), on_recorded);
 }
 
 static void on_forgotten(struct request *q)

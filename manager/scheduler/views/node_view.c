@@ -2,6 +2,7 @@
 #include "manager/scheduler/views/nodeset.h"
 
 #include "common/mem.h"
+#include "proto/spec/port_set.h"
 
 static struct free_generic *find_generic(const struct node_view *v, const char *kind)
 {
@@ -48,18 +49,23 @@ bool node_view_fails(const struct node_view *v, const struct spec_version *spec)
     return recent >= NODE_FAILURES_MAX;
 }
 
-static size_t find_port(const struct node_view *v, const PortConfig *port)
+static struct host_port host_port_of(const PortConfig *p)
 {
-    size_t at = 0;
-    while (at < v->n_ports &&
-           (v->ports[at].port != port->published_port || v->ports[at].protocol != port->protocol))
-        at++;
-    return at;
+    return (struct host_port){.port = (uint16_t)p->published_port,
+                              .protocol = (uint8_t)p->protocol};
+}
+
+static int compare_ports(const void *a, const void *b)
+{
+    const struct host_port *x = a, *y = b;
+    return x->port != y->port ? x->port - y->port : x->protocol - y->protocol;
 }
 
 bool node_view_has_port(const struct node_view *v, const PortConfig *port)
 {
-    return find_port(v, port) < v->n_ports;
+    const struct host_port key = host_port_of(port);
+    return v->n_ports > 0 &&
+           bsearch(&key, v->ports, v->n_ports, sizeof(key), compare_ports) != NULL;
 }
 
 char *node_view_port_user(const struct node_view *v, const PortConfig *port)
@@ -116,30 +122,36 @@ void node_view_add_reserved(struct node_view *v, const TaskSpec *spec, int times
     }
 }
 
-static void take_port(struct node_view *v, const PortConfig *p)
+static void take_ports(struct node_view *v, const TaskSpec *spec)
 {
-    if (v->n_ports == v->cap_ports) {
-        v->cap_ports = v->cap_ports == 0 ? 4 : 2 * v->cap_ports;
+    if (v->n_ports + spec->n_host_ports > v->cap_ports) {
+        v->cap_ports = 2 * (v->n_ports + spec->n_host_ports);
         v->ports = xreallocarray(v->ports, v->cap_ports, sizeof(*v->ports));
     }
-    v->ports[v->n_ports++] =
-        (struct host_port){.port = (uint16_t)p->published_port, .protocol = (uint8_t)p->protocol};
+    for (size_t i = 0; i < spec->n_host_ports; i++)
+        if (spec->host_ports[i]->published_port != 0)
+            v->ports[v->n_ports++] = host_port_of(spec->host_ports[i]);
+    qsort(v->ports, v->n_ports, sizeof(*v->ports), compare_ports);
 }
 
-static void free_port(struct node_view *v, const PortConfig *p)
+/* Each once: a task and its held successor may both have it. */
+static void free_ports(struct node_view *v, const TaskSpec *spec)
 {
-    size_t at = find_port(v, p);
-    if (at < v->n_ports)
-        v->ports[at] = v->ports[--v->n_ports];
+    CLEANUP(port_set_done) struct port_set freed = {0};
+    size_t kept = 0;
+    for (size_t i = 0; i < spec->n_host_ports; i++)
+        port_set_add(&freed, spec->host_ports[i]->protocol, spec->host_ports[i]->published_port);
+    for (size_t i = 0; i < v->n_ports; i++) {
+        const struct host_port p = v->ports[i];
+        if (!port_set_has(&freed, p.protocol, p.port))
+            v->ports[kept++] = p;
+        port_set_remove(&freed, p.protocol, p.port);
+    }
+    v->n_ports = kept;
 }
 
 void node_view_add_ports(struct node_view *v, const TaskSpec *spec, int times)
 {
-    for (size_t i = 0; i < spec->n_host_ports; i++) {
-        const PortConfig *p = spec->host_ports[i];
-        if (p->published_port != 0 && times < 0)
-            take_port(v, p);
-        else if (p->published_port != 0)
-            free_port(v, p);
-    }
+    if (spec->n_host_ports > 0)
+        (times < 0 ? take_ports : free_ports)(v, spec);
 }

@@ -61,7 +61,7 @@ struct node_view {
     bool has_counts; /* it was loaded once: the set's counts may name it */
     bool is_saved;   /* for the present trial */
     int64_t nano_cpus, memory_bytes;
-    struct host_port *ports;
+    struct host_port *ports; /* sorted */
     size_t n_ports, cap_ports;
     struct free_generic *generic;
     size_t n_generic;

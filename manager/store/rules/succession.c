@@ -1,6 +1,8 @@
 /* succession.c - see succession.h. */
 #include "manager/store/rules/succession.h"
 
+#include "common/mem.h"
+#include "proto/spec/port_set.h"
 #include "proto/task_state.h"
 
 bool task_is_held(const struct task *t)
@@ -51,12 +53,13 @@ bool succession_needs_room(const TaskSpec *spec)
 
 bool succession_shares_port(const TaskSpec *a, const TaskSpec *b)
 {
+    CLEANUP(port_set_done) struct port_set of_b = {0};
+    for (size_t i = 0; a != b && i < b->n_host_ports; i++)
+        port_set_add(&of_b, b->host_ports[i]->protocol, b->host_ports[i]->published_port);
     for (size_t i = 0; i < a->n_host_ports; i++) {
         const PortConfig *p = a->host_ports[i];
-        for (size_t k = 0; p->published_port != 0 && k < b->n_host_ports; k++)
-            if (p->published_port == b->host_ports[k]->published_port &&
-                p->protocol == b->host_ports[k]->protocol)
-                return true;
+        if (a == b ? p->published_port != 0 : port_set_has(&of_b, p->protocol, p->published_port))
+            return true;
     }
     return false;
 }

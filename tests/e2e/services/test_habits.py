@@ -118,6 +118,30 @@ def test_containers_reach_the_host_at_dockers_address_until_a_network_has_it(hos
     h2.remove_all()
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("mode", ["ingress", "host"])
+def test_ten_thousand_ports_carry_traffic(hosts, mode):
+    h1, h2 = hosts
+
+    def swarm(*args):
+        return h1.lab.swarm("h1", *args).stdout
+
+    def fetch(port):
+        return h1.lab.exec("h1", "sh", "-c", f"timeout 2 busybox wget -qO- http://{h1.lab.ip('h2')}:{port}/",
+                           check=False).stdout.strip()
+
+    swarm("service", "create", "-d", "--name", mode, "--constraint", "node.role==worker", "--init", "--publish",
+          f"published=10000-20000,target=10000-20000,mode={mode}", "--entrypoint", "sh", h1.image, "-c",
+          "httpd -p 10000 -h /www; exec httpd -f -p 20000 -h /www")
+    wait_until(lambda: fetch(10000) == fetch(20000) == "hello", 60, "both ends of the range answer")
+    swarm("service", "update", "-d", "--publish-rm", "10000-10999", mode)
+    assert h1("service", "inspect", "--format", "{{len .Spec.EndpointSpec.Ports}}", mode) == "9001"
+    wait_until(lambda: (fetch(10000), fetch(20000)) == ("", "hello"), 60, "the rest of the range answers")
+    assert ("*:11000-20000->11000-20000/tcp" in swarm("service", "ls")) == (mode == "ingress")
+    h1("service", "rm", mode)
+    wait_until(lambda: not containers(h2, mode, "-a"), 60, "its ports are free")
+
+
 def test_a_renamed_host_has_its_new_name_everywhere(hosts):
     h1, h2 = hosts
     h1.lab.exec("h2", "hostname", "web-01")

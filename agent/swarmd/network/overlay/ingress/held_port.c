@@ -27,9 +27,12 @@ void held_port_done(struct held_port *h)
     free(STEAL(h->why));
 }
 
-/* Takes the socket. */
+/* Takes the socket. A wide range must not use up swarmd's open files: the rest of it is published
+ * without being held. */
 static void add(struct held_port *h, struct ip ip, int fd)
 {
+    if (fd >= 0 && !port_can_spare(fd))
+        closep(&fd);
     h->at = xreallocarray(h->at, h->n + 1, sizeof(*h->at));
     h->fds = xreallocarray(h->fds, h->n + 1, sizeof(*h->fds));
     h->at[h->n] = ip;

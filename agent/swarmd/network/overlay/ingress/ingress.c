@@ -47,6 +47,7 @@ struct published {
     struct ingress_port port;
     struct held_port held; /* one that cannot be had leads nowhere */
     uint64_t sum;          /* of what is in the table */
+    bool is_kept;          /* mark_kept() */
 };
 
 struct ingress {
@@ -197,13 +198,24 @@ static struct service *find(const struct ingress *g, uint32_t id)
     return map_get(&g->services, &id, sizeof(id));
 }
 
-static bool has_port(const struct ingress_service *s, const struct ingress_port *p)
+/* Marks the ports of `s` that are the same in `now`, and returns how many they are. */
+static size_t mark_kept(const struct ingress *g, struct service *s,
+                        const struct ingress_service *now)
 {
-    for (size_t i = 0; i < s->n_ports; i++)
-        if (port_key(&s->ports[i]) == port_key(p))
-            return s->ports[i].to == p->to && cidr_compare(s->ports[i].listen, p->listen) == 0 &&
-                   clients_equal(&s->ports[i].clients, &p->clients);
-    return false;
+    size_t n = 0;
+    LIST_FOR_EACH(p, &s->ports, struct published, link)
+        p->is_kept = false;
+    for (size_t i = 0; i < now->n_ports; i++) {
+        const struct ingress_port *port = &now->ports[i];
+        uint32_t key = port_key(port);
+        struct published *p = map_get(&g->ports, &key, sizeof(key));
+        if (p == NULL || p->service != s || p->is_kept)
+            continue;
+        p->is_kept = port->to == p->port.to && cidr_compare(port->listen, p->port.listen) == 0 &&
+                     clients_equal(&port->clients, &p->port.clients);
+        n += p->is_kept;
+    }
+    return n;
 }
 
 /* Ports that it has no more; the service too, if it is no more. */
@@ -212,8 +224,9 @@ static void take_away(struct ingress *g, struct nft_tx *tx, const struct ingress
     struct service *s = find(g, now->id);
     if (s == NULL)
         return;
+    (void)mark_kept(g, s, now); /* the marks are wanted */
     LIST_FOR_EACH(p, &s->ports, struct published, link) {
-        if (has_port(now, &p->port))
+        if (p->is_kept)
             continue;
         if (p->held.why == NULL)
             ingress_table_remove_port(tx, &p->port, &p->held);
@@ -332,15 +345,13 @@ static int put_services(struct ingress *g, struct nft_tx *tx,
 
 static bool is_same(const struct ingress *g, const struct ingress_service *now)
 {
-    const struct service *s = find(g, now->id);
+    struct service *s = find(g, now->id);
     if (s == NULL)
         return now->n_ports == 0;
-    size_t n = 0;
-    LIST_FOR_EACH(p, &s->ports, struct published, link) {
-        if (!has_port(now, &p->port))
+    size_t n = mark_kept(g, s, now);
+    LIST_FOR_EACH(p, &s->ports, struct published, link)
+        if (!p->is_kept)
             return false;
-        n++;
-    }
     return n == now->n_ports && s->n_tasks == now->n_tasks && s->tasks == sum_of_tasks(now);
 }
 

@@ -22,6 +22,7 @@
 #include "agent/swarmd/network/overlay/ingress/ingress.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "proto/spec/port_set.h"
 
 #define TABLE   "swarm_ingress"
 #define SOURCES "sources"
@@ -266,16 +267,19 @@ static struct open_key open_key(const struct ingress_port *p)
 }
 
 /* Two published ports may lead to one. */
-static bool is_first(const struct way_back *b, size_t i)
+static bool is_first(struct port_set *seen, const struct ingress_port *p)
 {
-    for (size_t k = 0; k < i; k++)
-        if (b->ports[k].proto == b->ports[i].proto && b->ports[k].to == b->ports[i].to)
-            return false;
-    return true;
+    PortConfig__Protocol protocol = p->proto == IPPROTO_TCP   ? PORT_CONFIG__PROTOCOL__TCP
+                                    : p->proto == IPPROTO_UDP ? PORT_CONFIG__PROTOCOL__UDP
+                                                              : PORT_CONFIG__PROTOCOL__SCTP;
+    bool is_new = !port_set_has(seen, protocol, p->to);
+    port_set_add(seen, protocol, p->to);
+    return is_new;
 }
 
 static void put_open(struct nft_tx *tx, const struct way_back *b)
 {
+    CLEANUP(port_set_done) struct port_set seen = {0};
     struct nft_entries w;
     nft_tx_set(tx, &(struct nft_set){.name = OPEN,
                                      .key_type = NFT_CONCAT(NFT_TYPE_PROTO, NFT_TYPE_PORT),
@@ -283,7 +287,7 @@ static void put_open(struct nft_tx *tx, const struct way_back *b)
     nft_entries_add(&w, tx, OPEN);
     for (size_t i = 0; i < b->n_ports; i++) {
         struct open_key k = open_key(&b->ports[i]);
-        if (is_first(b, i))
+        if (is_first(&seen, &b->ports[i]))
             nft_entries_put(&w, &(struct nft_entry){.key = &k, .key_bytes = sizeof(k)});
     }
     nft_entries_end(&w);
@@ -363,11 +367,12 @@ static int ensure_routes(struct rtnl *r, const char *ifname, bool has_ipv6, stru
 static int ensure_rules(const struct inside *in, const struct way_back *b, struct err *e)
 {
     const char *ifname = b->ifname;
+    CLEANUP(port_set_done) struct port_set seen = {0};
     uint64_t want = 0, have = 0;
     size_t rules = 0;
     for (size_t i = 0; i < b->n_ports; i++) {
         struct open_key k = open_key(&b->ports[i]);
-        want += is_first(b, i) ? hash_bytes(&k, sizeof(k), 1) : 0;
+        want += is_first(&seen, &b->ports[i]) ? hash_bytes(&k, sizeof(k), 1) : 0;
     }
     for (size_t i = 0; i < in->sources.n; i++) {
         struct source_key k = key_of(&in->sources.v[i]);
