@@ -21,7 +21,7 @@ static struct given *g;
 static struct api_ops ops; /* a test sets those that it needs */
 static struct api api;
 static struct request q;
-static struct err e;
+static struct err e __attribute__((unused));
 
 static inline void given_swarm(void)
 {
