@@ -241,15 +241,21 @@ static void put_json(struct log *l, const char *s, size_t n)
     }
 }
 
-static void put_object(struct log *l, const char *stream, const char *line, size_t n)
+static int64_t now_ns(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return now.tv_sec * INT64_C(1000000000) + now.tv_nsec;
+}
+
+static void put_object(struct log *l, const char *stream, int64_t time_ns, const char *line,
+                       size_t n)
 {
     char buf[40];
     struct text t;
-    struct timespec now;
     l->skip = false;
-    clock_gettime(CLOCK_REALTIME, &now);
     text_init(&t, buf, sizeof(buf));
-    text_time(&t, now.tv_sec * INT64_C(1000000000) + now.tv_nsec);
+    text_time(&t, time_ns);
     put_str(l, "{\"log\":\"");
     put_json(l, line, n);
     put_str(l, "\",\"stream\":\"");
@@ -280,10 +286,10 @@ static void put_notice(struct log *l)
     text_init(&t, buf, sizeof(buf));
     text_u64(&t, l->told);
     text_str(&t, " lines are lost: the disk was full\n");
-    put_object(l, "stderr", buf, (size_t)(t.at - buf));
+    put_object(l, "stderr", now_ns(), buf, (size_t)(t.at - buf));
 }
 
-static void put_line(struct log *l, const char *stream, const char *line, size_t n)
+static void put_line(struct log *l, struct log_stream *s, const char *line, size_t n)
 {
     uint64_t pending = l->size + l->out_len;
     if (l->fd < 0)
@@ -296,7 +302,9 @@ static void put_line(struct log *l, const char *stream, const char *line, size_t
         flush(l);
         put_notice(l);
     }
-    put_object(l, stream, line, n);
+    int64_t time_ns = s->began_ns != 0 ? s->began_ns : now_ns();
+    s->began_ns = line[n - 1] != '\n' ? time_ns : 0;
+    put_object(l, s->name, time_ns, line, n);
 }
 
 /* ---- streams ----------------------------------------------------------------------------------
@@ -327,13 +335,13 @@ static void split(struct log *l, struct log_stream *s)
     char *nl;
     while ((nl = memchr(s->buf + at, '\n', s->len - at)) != NULL) {
         size_t end = (size_t)(nl - s->buf) + 1;
-        put_line(l, s->name, s->buf + at, end - at);
+        put_line(l, s, s->buf + at, end - at);
         at = end;
     }
     keep_from(s, at);
     if (s->len == sizeof(s->buf)) {
         size_t n = whole_characters(s->buf, s->len);
-        put_line(l, s->name, s->buf, n);
+        put_line(l, s, s->buf, n);
         keep_from(s, n);
     }
 }
@@ -345,7 +353,7 @@ enum log_pumped log_pump(struct log *l, struct log_stream *s)
         return LOG_IDLE;
     if (n <= 0) { /* end, or EIO of a terminal that nobody holds any more */
         if (s->len > 0)
-            put_line(l, s->name, s->buf, s->len);
+            put_line(l, s, s->buf, s->len);
         s->len = 0;
         flush(l);
         return LOG_ENDED;

@@ -2,7 +2,8 @@
  *
  *     {"log":"hello\n","stream":"stdout","time":"2026-11-23T20:41:46.123456789Z"}
  *
- * A line longer than LOG_LINE_MAX becomes several objects; only the last one's "log" ends in \n.
+ * A line longer than LOG_LINE_MAX becomes several objects; only the last one's "log" ends in \n,
+ * and all have the time of the first, by which log shippers know that they belong together.
  * Bytes that are not UTF-8 become U+FFFD. When the file would pass its size it is renamed to
  * NAME.1 (.1 to .2 and so on) and a new one begins; where none can be begun the old one grows.
  * If the disk refuses a write, those lines are lost and the container runs on: a full disk must not
@@ -45,6 +46,7 @@ struct log_stream {
     uint64_t taken;   /* bytes read so far */
     char *copy;       /* LOG_LINE_MAX bytes that get each read as it is, or NULL */
     size_t len;       /* bytes of an unfinished line in buf */
+    int64_t began_ns; /* the time of that line's first object; 0: it has none yet */
     char buf[LOG_LINE_MAX];
 };
 

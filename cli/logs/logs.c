@@ -17,7 +17,7 @@
 #include "common/text/units.h"
 #include "common/utf8.h"
 
-#define LINE_BYTES_MAX ((size_t)1 << 20) /* a longer line is cut in two */
+#define LINE_BYTES_MAX ((size_t)4 << 20) /* a longer line is cut in two */
 #define ID_SHOWN       12
 #define STREAMS        4
 
@@ -195,11 +195,12 @@ static void on_payload(void *arg, enum frame_stream stream, const char *p, size_
         return;
     }
     struct buf *line = &r->lines[stream];
+    bool ends_frame = r->frames.left == n; /* the next frame has a prefix of its own */
     while (n > 0) {
         const char *newline = memchr(p, '\n', n);
         size_t take = newline != NULL ? (size_t)(newline - p) + 1 : n;
         buf_add(line, p, take);
-        if (newline != NULL || line->len > LINE_BYTES_MAX) {
+        if (newline != NULL || ends_frame || line->len > LINE_BYTES_MAX) {
             if (says_incomplete(stream, line)) {
                 r->has_gaps = true;
                 (void)fwrite(line->data, 1, line->len, to);

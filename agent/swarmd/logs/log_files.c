@@ -9,7 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/swarmd/logs/log_line.h"
 #include "common/mem.h"
+#include "proto/logs/log_joiner.h"
 
 #define BLOCK_BYTES (64 * 1024)
 #define RACE_TRIES  100
@@ -113,17 +115,44 @@ int log_files_step(int dirfd, const char *name, const struct log_file *from,
     return err_set(e, ERR_UNAVAILABLE, "log %s is rotated faster than it can be read", name);
 }
 
-/* Scans one file backwards until `*lines` + 1 newlines were seen: true, and *ret_offset is behind
- * the last of these. False at the file's beginning, with *lines less by what the file has. */
-static int scan_back(const struct log_file *f, int64_t *lines, const atomic_bool *cancel,
-                     bool *ret_found, off_t *ret_offset, struct err *e)
+/* A search backwards for the beginning of the last lines. */
+struct tail {
+    int64_t wanted, seen;
+    bool found;
+    off_t offset; /* of the oldest entry so far that is wanted; -1: still at the end of a file */
+};
+
+static bool is_piece_at(const struct log_file *f, off_t offset, size_t n)
+{
+    if (n < LOG_PIECE_BYTES_MIN || n > LOG_LINE_BYTES_MAX)
+        return false;
+    CLEANUP(freep) char *entry = xmalloc(n);
+    struct log_line l;
+    return pread(f->fd, entry, n, offset) == (ssize_t)n && log_line_parse(entry, n, entry, &l) &&
+           log_is_piece(entry, l.len);
+}
+
+/* Takes the entry from `offset` up to t->offset, or ends the search. The pieces of a long line
+ * belong to the entry that follows them, and do not count. */
+static void take_entry(const struct log_file *f, off_t offset, struct tail *t)
+{
+    if (t->offset >= 0 &&
+        (t->seen == 0 || !is_piece_at(f, offset, (size_t)(t->offset - 1 - offset))))
+        t->found = t->seen++ == t->wanted;
+    if (!t->found)
+        t->offset = offset;
+}
+
+/* Scans one file backwards, until the search ends or the file begins. */
+static int scan_back(const struct log_file *f, const atomic_bool *cancel, struct tail *t,
+                     struct err *e)
 {
     CLEANUP(freep) char *block = xmalloc(BLOCK_BYTES);
     struct stat st;
     if (fstat(f->fd, &st) < 0)
         return err_errno(e, errno, "stat log");
-    int64_t seen = 0;
-    for (off_t end = st.st_size; end > 0;) {
+    t->offset = -1;
+    for (off_t end = st.st_size; end > 0 && !t->found;) {
         if (atomic_load(cancel))
             return err_set(e, ERR_CANCELED, "reading of a log canceled");
         size_t want = end < BLOCK_BYTES ? (size_t)end : BLOCK_BYTES;
@@ -134,16 +163,12 @@ static int scan_back(const struct log_file *f, int64_t *lines, const atomic_bool
         if (n < 0)
             return err_errno(e, errno, "read log");
         const char *at = block + n;
-        while ((at = memrchr(block, '\n', (size_t)(at - block))) != NULL)
-            if (++seen > *lines) {
-                *ret_found = true;
-                *ret_offset = start + (at - block) + 1;
-                return 0;
-            }
+        while (!t->found && (at = memrchr(block, '\n', (size_t)(at - block))) != NULL)
+            take_entry(f, start + (at - block) + 1, t);
         end = start;
     }
-    *ret_found = false;
-    *lines -= seen;
+    if (!t->found)
+        take_entry(f, 0, t);
     return 0;
 }
 
@@ -151,12 +176,11 @@ int log_files_tail(int dirfd, const char *name, int64_t lines, const atomic_bool
                    struct log_file *ret, off_t *ret_offset, struct err *e)
 {
     assert(lines >= 0);
-    *ret_offset = 0;
+    struct tail t = {.wanted = lines};
     int rv = log_files_newest(dirfd, name, ret, e);
     while (rv == 0 && ret->fd >= 0) {
-        bool found = false;
-        rv = scan_back(ret, &lines, cancel, &found, ret_offset, e);
-        if (rv < 0 || found || lines == 0)
+        rv = scan_back(ret, cancel, &t, e);
+        if (rv < 0 || t.found)
             break;
         struct log_file older = {.fd = -1};
         rv = log_files_step(dirfd, name, ret, LOG_FILES_OLDER, &older, e);
@@ -165,6 +189,7 @@ int log_files_tail(int dirfd, const char *name, int64_t lines, const atomic_bool
         close(ret->fd);
         *ret = older;
     }
+    *ret_offset = t.offset;
     if (rv < 0)
         closep(&ret->fd);
     if (rv < 0)

@@ -28,6 +28,7 @@
 #include "manager/api/request/scoped.h"
 #include "manager/api/stacks/stack.h"
 #include "manager/store/rules/job.h"
+#include "proto/logs/log_joiner.h"
 
 enum { FRAME_STDOUT = 1, FRAME_STDERR = 2, FRAME_SYSTEM_ERROR = 3 };
 
@@ -42,6 +43,7 @@ struct log_stream {
     struct id service, task; /* what was asked for; `task` may be none, and both for a stack */
     bool is_raw, with_details, with_timestamps, has_remarks_apart, is_paused;
     bool follows, has_gaps;
+    struct log_joiner joiner;
     json_t *health; /* the answer that is being gathered; NULL: lines are streamed */
     struct list link;
 };
@@ -53,6 +55,7 @@ static void end_stream(struct log_stream *ls)
     CLEANUP(freep) char *text = health != NULL ? json_text(health) : NULL;
     ls->api->ops->logs_close(ls->api->arg, ls->handle);
     list_remove(&ls->link);
+    log_joiner_done(&ls->joiner);
     free(ls);
     if (text != NULL)
         (void)http_reply_chunk(http, text, strlen(text)); /* nothing follows that could wait */
@@ -120,10 +123,17 @@ static void send_line(struct log_stream *ls, struct id task, struct id node, int
     buf_done(&out);
 }
 
+static void on_joined(void *arg, const struct log_entry *l)
+{
+    send_line(arg, l->task, l->node, l->time_ns, l->details,
+              l->is_stderr ? FRAME_STDERR : FRAME_STDOUT, l->text, l->len);
+}
+
 static void on_line(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
                     const char *details, const void *p, size_t n)
 {
-    send_line(sink_arg, task, node, at_ns, details, is_stderr ? FRAME_STDERR : FRAME_STDOUT, p, n);
+    struct log_stream *ls = sink_arg;
+    log_joiner_add(&ls->joiner, &(struct log_entry){task, node, is_stderr, at_ns, details, p, n});
 }
 
 /* "web.3@h2", as far as it is still known. */
@@ -188,6 +198,7 @@ static void on_end(void *sink_arg)
     static const char incomplete[] = "incomplete log stream: some logs are missing, see above\n";
     static const uint8_t head[8] = {FRAME_SYSTEM_ERROR, [7] = sizeof(incomplete) - 1};
     struct log_stream *ls = sink_arg;
+    log_joiner_flush(&ls->joiner);
     if (ls->has_gaps && !ls->follows && !ls->is_raw && !ls->has_remarks_apart) {
         (void)http_reply_chunk(ls->http, head, sizeof(head)); /* nothing follows that could wait */
         (void)http_reply_chunk(ls->http, incomplete, sizeof(incomplete) - 1);
@@ -291,6 +302,7 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
     struct log_stream *ls = xcalloc(1, sizeof(*ls));
     const struct task *only = store_task(a->store, lq->task_id);
     ls->api = a;
+    ls->joiner = (struct log_joiner){.on_line = on_joined, .arg = ls};
     ls->task = lq->task_id;
     ls->follows = lq->follow;
     ls->service = only != NULL ? only->spec->service_id : lq->service_id;

@@ -12,6 +12,7 @@
 #include "agent/swarmd/logs/log_frame.h"
 #include "agent/swarmd/logs/log_reader.h"
 #include "common/mem.h"
+#include "proto/logs/log_joiner.h"
 
 #define LOOK_AGAIN_MS 500
 
@@ -21,6 +22,7 @@ struct follower {
     struct http_request *r; /* NULL: ended */
     struct log_reader *reader;
     struct log_format format;
+    struct log_joiner joiner;
     char *container_id;
     struct timer look; /* a follower's: does it still run? */
 };
@@ -29,6 +31,7 @@ static void on_reader_closed(void *arg)
 {
     struct follower *s = arg;
     struct api *a = s->api;
+    log_joiner_done(&s->joiner);
     free(s->container_id);
     free(s);
     api_unref(a);
@@ -43,16 +46,40 @@ static void stream_end(struct follower *s)
     log_reader_close(s->reader, on_reader_closed, s);
 }
 
-static void on_record(void *arg, const struct log_record *record)
+static void send_record(struct follower *s, const struct log_record *record)
 {
-    struct follower *s = arg;
     struct buf out = {0};
-    if (s->r == NULL)
-        return;
     log_frame_add(&out, &s->format, record);
     if (!http_reply_chunk(s->r, out.data, out.len))
         log_reader_pause(s->reader);
     buf_done(&out);
+}
+
+static void on_joined(void *arg, const struct log_entry *line)
+{
+    send_record(arg, &(struct log_record){.stream = line->is_stderr ? LOG_STDERR : LOG_STDOUT,
+                                          .time_ns = line->time_ns,
+                                          .details = line->details,
+                                          .text = line->text,
+                                          .len = line->len});
+}
+
+/* Without a prefix the pieces of a long line join by themselves, and need not wait for its end. */
+static void on_record(void *arg, const struct log_record *record)
+{
+    struct follower *s = arg;
+    if (s->r == NULL)
+        return;
+    if (record->is_mark || (!s->format.timestamps && !s->format.details)) {
+        send_record(s, record);
+        return;
+    }
+    log_joiner_add(&s->joiner,
+                   &(struct log_entry){.is_stderr = record->stream == LOG_STDERR,
+                                       .time_ns = record->time_ns,
+                                       .details = record->details != NULL ? record->details : "",
+                                       .text = record->text,
+                                       .len = record->len});
 }
 
 static void on_end(void *arg, int rv, const struct err *e)
@@ -60,6 +87,7 @@ static void on_end(void *arg, int rv, const struct err *e)
     struct follower *s = arg;
     if (s->r == NULL)
         return; /* we have closed it */
+    log_joiner_flush(&s->joiner);
     if (rv < 0) {
         CLEANUP(freep) char *text = xasprintf("error reading the log: %s\n", e->msg);
         struct log_record record = {.stream = LOG_STDERR,
@@ -158,6 +186,7 @@ void api_container_logs(struct api *a, struct http_request *r, const char *name)
     s->format = (struct log_format){.frames = !v.tty,
                                     .timestamps = http_param_bool(&r->query, "timestamps", false),
                                     .details = opt.details};
+    s->joiner = (struct log_joiner){.on_line = on_joined, .arg = s};
     s->stream.stop = on_api_stops;
     timer_init(&s->look, a->loop, on_look);
     list_add_tail(&a->streams, &s->stream.link);

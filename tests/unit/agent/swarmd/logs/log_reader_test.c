@@ -173,6 +173,35 @@ START_TEST(tail_counts_lines_across_rotated_files)
 }
 END_TEST
 
+static void given_piece(unsigned number)
+{
+    CLEANUP(freep)
+    char *entry = xasprintf("{\"log\":\"%016384d\",\"stream\":\"stdout\",\"time\":\"%s\"}\n", 0,
+                            time_rfc3339(2 * SECOND).s);
+    append(number, entry, strlen(entry));
+}
+
+START_TEST(tail_counts_a_long_line_once_and_gives_all_of_it)
+{
+    setup();
+    given_line(1, 1);
+    given_piece(1);
+    given_piece(0);
+    given_lines(0, 2, 3);
+    const size_t want[] = {0, 1, 4, 5, 5};
+    for (size_t tail = 0; tail < ARRAY_SIZE(want); tail++) {
+        struct log_reader_options o = all();
+        o.tail = (int64_t)tail;
+        begin(o);
+        while (!ended)
+            uv_run(&uv, UV_RUN_ONCE);
+        finish();
+        ck_assert_uint_eq(records, want[tail]);
+    }
+    teardown();
+}
+END_TEST
+
 START_TEST(the_tail_of_a_huge_log_is_read_from_its_end)
 {
     setup();
@@ -335,7 +364,8 @@ END_TEST
 
 UNIT_MAIN("agent/swarmd/logs/log_reader", rotated_files_are_read_oldest_first,
           tail_counts_lines_across_rotated_files, the_tail_of_a_huge_log_is_read_from_its_end,
-          streams_and_times_are_chosen, a_file_last_written_before_since_is_not_read,
-          damaged_lines_are_left_out_with_a_mark, a_paused_reader_says_nothing_until_it_is_resumed,
+          tail_counts_a_long_line_once_and_gives_all_of_it, streams_and_times_are_chosen,
+          a_file_last_written_before_since_is_not_read, damaged_lines_are_left_out_with_a_mark,
+          a_paused_reader_says_nothing_until_it_is_resumed,
           a_follower_sees_new_lines_through_rotations_until_the_writer_is_gone,
           a_follower_waits_for_a_log_that_does_not_exist_yet, a_reader_may_be_closed_at_once)
