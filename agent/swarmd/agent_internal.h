@@ -197,4 +197,10 @@ void agent_probe_network_policy(struct agent *g);
 void agent_report_refused(void *arg);
 void agent_write_refused(void *arg, struct buf *out);
 
+/* overlay_links.c; for struct api_ops */
+unsigned agent_network_mtu(void *arg, struct id network);
+void agent_each_overlay(void *arg,
+                        void (*each)(void *arg, struct id id, const char *name, const Network *n),
+                        void *each_arg);
+
 #endif

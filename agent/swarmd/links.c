@@ -523,12 +523,6 @@ static int container_pids(void *arg, const char *id, struct buf *ret, struct err
     return containers_pids(g->runner, id, ret, e);
 }
 
-static unsigned network_mtu(void *arg, struct id network)
-{
-    struct agent *g = arg;
-    return g->overlay != NULL ? overlay_mtu(g->overlay, network) : 0;
-}
-
 static void agent_restore(void *arg, const struct node_restore_request *q, node_cb cb, void *cb_arg)
 {
     const struct agent *g = arg;
@@ -554,7 +548,8 @@ const struct api_ops agent_api_ops = {
     .exec = container_exec,
     .container_pids = container_pids,
     .send_stats = agent_send_stats,
-    .network_mtu = network_mtu,
+    .network_mtu = agent_network_mtu,
+    .each_overlay = agent_each_overlay,
     .write_refused = agent_write_refused,
     .firewall_findings = agent_firewall_findings,
     .transfers = agent_transfers,

@@ -407,12 +407,26 @@ static size_t refresh_removed_network(struct endpoints *e, struct net_table *t)
     return work;
 }
 
+static NetworkDescription describe_network(const Resource *o)
+{
+    NetworkDescription d = NETWORK_DESCRIPTION__INIT;
+    d.created_at_ns = o->created_at_ns;
+    if (resource__get_packed_size(o) <= NET_TABLE_MESSAGE_BYTES) {
+        d.labels = o->labels;
+        d.n_labels = o->n_labels;
+        d.json = o->json;
+    }
+    return d;
+}
+
 /* Of an encrypted network agents hear the keys, too: those of the cluster, which may be newer. */
 static void put_head(struct endpoints *e, struct net_table *t, const Resource *o)
 {
     const Cluster *c = store_cluster(e->store);
     Endpoints head = ENDPOINTS__INIT;
     Network n = *o->network;
+    NetworkDescription description = describe_network(o);
+    n.description = &description;
     uint64_t changed_at = o->version;
     t->is_encrypted = n.encrypted;
     head.name = o->name;

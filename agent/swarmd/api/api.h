@@ -64,6 +64,10 @@ struct api_ops {
     void (*send_stats)(void *arg, const StatsReport *report);
     /* Of a network of the swarm, where containers of this host are on it; else 0. */
     unsigned (*network_mtu)(void *arg, struct id network);
+    /* As overlay_each_network(). May be NULL. */
+    void (*each_overlay)(void *arg,
+                         void (*each)(void *arg, struct id id, const char *name, const Network *n),
+                         void *each_arg);
     /* Appends the metric of connections that network policies have refused. May be NULL. */
     void (*write_refused)(void *arg, struct buf *out);
     /* What the host's firewall blocks. Both the function and its result may be NULL. */

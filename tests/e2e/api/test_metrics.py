@@ -207,3 +207,47 @@ def test_prometheus_finds_nodes_services_and_tasks_and_scrapes_them(swarm):
                            (f'count(app_up{{job="tasks",instance=~"{pages}"}})', 3)):
         wait_until(lambda t=text, n=expected: query(t) == [n], 60, f"{text} == {expected}", interval_s=0.5)
     swarm.exec("h1", "sh", "-c", f"kill $(cat {home}/prometheus.pid)")
+
+
+def test_a_worker_shows_the_networks_of_its_containers_to_portainers_agent_and_to_prometheus(swarm):
+    manager, worker = swarm.api("h1"), swarm.api("h3")
+    swarm.docker("h1", "network", "create", "-d", "overlay", "unused")
+    swarm.docker("h1", "network", "create", "-d", "overlay", "--label", "team=ops", "--opt", "note=kept", "Agents")
+    spec = service_spec("agent", swarm.box, command=["sleep", "1000"], StopGracePeriod=0)
+    spec["TaskTemplate"].update(Networks=[{"Target": "Agents"}], Placement={"Constraints": ["node.role==worker"]})
+    create(swarm, "h1", spec)
+    wait_until(lambda: running(swarm, "h1", "agent") == 1, 60)
+
+    # The agent inspects its container by its host name, and then that container's networks by their ids.
+    container = tasks_of(swarm, "h1", "agent")[0]["Status"]["ContainerStatus"]["ContainerID"]
+    own = worker.get(f"/containers/{container[:12]}/json").json["NetworkSettings"]["Networks"]["Agents"]
+    same = {key: value for key, value in manager.get("/networks/Agents").json.items()
+            if key not in ("Containers", "Peers", "Addresses", "Status", "MTU")}
+    assert (same["Scope"], same["Labels"], same["Options"]["note"]) == ("swarm", {"team": "ops"}, "kept")
+    for ref in (own["NetworkID"], own["NetworkID"][:12], "Agents", "Agents?scope=swarm"):
+        shown = worker.get("/networks/" + ref).json
+        assert {key: shown.get(key) for key in same} == same
+        assert shown["Containers"][container]["IPv4Address"] == own["IPAddress"] + "/24"
+    assert worker.get("/networks/ingress").json["Ingress"]
+    assert [worker.get("/networks/" + ref).status for ref in ("unused", "Agents?scope=local")] == [404, 404]
+    assert "not a swarm manager" in worker.delete("/networks/Agents").json["message"]
+    for key, value, names in (("driver", "overlay", "Agents ingress"), ("scope", "swarm", "Agents ingress"),
+                              ("type", "builtin", "bridge host none"), ("name", "gent", "Agents"),
+                              ("id", own["NetworkID"][:12], "Agents"), ("label", "team", "Agents"),
+                              ("label", "team=ops", "Agents"), ("label", "team=op", ""), ("dangling", "true", "")):
+        listed = worker.get("/networks?filters=" + quote(json.dumps({key: [value]}))).json
+        assert sorted(network["Name"] for network in listed) == names.split(), (key, value)
+
+    home = swarm.run("dir", "h3").stdout.strip()
+    with open(home + "/discovery.json", "w", encoding="utf-8") as f:
+        json.dump({"scrape_configs": [{"job_name": "containers",
+                                       "docker_sd_configs": [{"host": "unix:///run/swarm/swarm.sock"}]}]}, f)
+
+    def discovered():
+        done = swarm.exec("h3", "promtool", "check", "service-discovery", "--timeout=3s", home + "/discovery.json",
+                          "containers")
+        return [t["discoveredLabels"] for t in json.loads(done.stdout) or []
+                if t["discoveredLabels"]["__meta_docker_container_id"] == container]
+    if os.environ.get("SWARM_TEST_LONG"):  # promtool always waits for its whole timeout
+        [labels] = wait_until(discovered, 60)
+        assert (labels["__meta_docker_network_name"], labels["__meta_docker_network_label_team"]) == ("Agents", "ops")

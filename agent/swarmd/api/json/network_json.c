@@ -139,13 +139,17 @@ static bool fits(const void *network, const char *key, const char *wanted)
                0;
     if (strcmp(key, "driver") == 0)
         return strcmp(json_string_value(json_object_get(network, "Driver")), wanted) == 0;
+    const char *scope = json_string_value(json_object_get(network, "Scope"));
     if (strcmp(key, "scope") == 0)
-        return strcmp(wanted, "local") == 0;
+        return strcmp(wanted, scope) == 0;
     if (strcmp(key, "type") == 0)
-        return strcmp(wanted, "builtin") == 0;
+        return strcmp(wanted, strcmp(scope, "local") == 0 ? "builtin" : "custom") == 0;
     if (strcmp(key, "dangling") == 0) /* the predefined ones never count as unused */
         return strcmp(wanted, "false") == 0;
-    return false; /* label: they have none */
+    size_t n = strcspn(wanted, "="); /* label */
+    const char *value =
+        json_string_value(json_object_getn(json_object_get(network, "Labels"), wanted, n));
+    return value != NULL && (wanted[n] == '\0' || strcmp(wanted + n + 1, value) == 0);
 }
 
 bool network_json_matches(const json_t *network, const struct filters *filters)

@@ -23,7 +23,8 @@ bool network_json_is_named(size_t i, const char *ref);
 bool network_json_names_bridge(const struct container_view *v);
 /* Adds the container to the Containers of a network, one of the swarm too, if it runs there. */
 void network_json_add_member(json_t *network, const struct container_view *v);
-/* Docker's filters: driver, id, label, name (a part), scope, type, dangling. */
+/* Docker's filters: driver, id, label, name (a part), scope, type, dangling. Also for an overlay
+ * network that is in use. */
 bool network_json_matches(const json_t *network, const struct filters *filters);
 
 /* The name of the network that a container's network_mode is: "bridge", "host", "none". */

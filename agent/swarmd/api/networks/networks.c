@@ -10,6 +10,7 @@
 #include "agent/swarmd/api/json/local_network_json.h"
 #include "agent/swarmd/api/json/network_json.h"
 #include "agent/swarmd/api/json/shapes.h"
+#include "agent/swarmd/api/networks/known_overlays.h"
 #include "agent/swarmd/api/proxy/manager_ask.h"
 #include "agent/swarmd/api/proxy/proxy.h"
 #include "agent/swarmd/api/request/call.h"
@@ -104,6 +105,8 @@ static void on_swarm_networks(void *arg, const json_t *answer)
         if (scope != NULL && strcmp(scope, "swarm") == 0)
             json_array_append(list, theirs);
     }
+    if (answer == NULL)
+        known_overlays_list(c->api, &c->filters, list);
     filters_done(&c->filters);
     if (answer == NULL && c->api->ops->manager_socket(c->api->ops_arg) != NULL)
         http_reply_header(
@@ -189,11 +192,17 @@ static void on_swarm_network(void *arg, const json_t *answer)
 {
     CLEANUP(freep) struct inspect_call *c = arg;
     CLEANUP(freep) char *name = c->name;
+    const char *scope = http_param_get(&c->r->query, "scope");
+    bool may_be_overlay = scope == NULL || scope[0] == '\0' || wants_swarm(c->r);
+    json_t *known = NULL;
     if (json_is_object(answer)) {
         json_t *theirs = json_deep_copy(answer);
         c->api->ops->each_container(c->api->ops_arg, each_member, theirs);
         add_mtu(c->api, theirs);
         api_reply_json(c->r, 200, theirs);
+    } else if (may_be_overlay && (known = known_overlays_find(c->api, name)) != NULL) {
+        add_mtu(c->api, known);
+        api_reply_json(c->r, 200, known);
     } else if (c->ours < NETWORK_JSON_COUNT) {
         reply_local(c->r, local_network(c->api, c->ours, true));
     } else {
@@ -245,6 +254,11 @@ void api_network_remove(struct api *a, struct http_request *r, const char *name)
         struct call *c = call_new(a, r, 204);
         int rv = local_network_remove(a->standalones, made, &e);
         call_begun(c, rv < 0 ? rv : local_networks_await(a->standalones, &c->waiter), &e);
+        return;
+    }
+    CLEANUP(json_decrefp) json_t *known = has_manager ? NULL : known_overlays_find(a, name);
+    if (known != NULL) {
+        api_proxy(a, r); /* which says that this needs a manager */
         return;
     }
     if (i == NETWORK_JSON_COUNT || (has_manager && !network_json_is_named(i, name))) {

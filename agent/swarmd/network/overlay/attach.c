@@ -178,7 +178,7 @@ static void connected(struct attachment *a, struct overlay_interface *interfaces
     int udp = c->dns_udp_fd, tcp = c->dns_tcp_fd;
     for (size_t i = 0; i < c->n; i++) {
         const struct table *t = overlay_network(a->overlay, c->places[i].network)->table;
-        interfaces[i].network_name = t->head.name;
+        interfaces[i].network_name = t->head.shown_name;
         interfaces[i].is_local = t->head.network->local;
         interfaces[i].gateway = gateway_of(t->head.network, interfaces[i].v4.ip);
         interfaces[i].settings = t->head.network;

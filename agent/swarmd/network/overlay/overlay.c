@@ -410,6 +410,16 @@ unsigned overlay_mtu(const struct overlay *o, struct id network)
     return fd >= 0 && ioctl(fd, SIOCGIFMTU, &q) == 0 ? (unsigned)q.ifr_mtu : 0;
 }
 
+void overlay_each_network(const struct overlay *o,
+                          void (*each)(void *arg, struct id id, const char *name, const Network *n),
+                          void *arg)
+{
+    const struct known_network *n;
+    for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
+        if (!n->is_local && table_is_whole(n->table))
+            each(arg, n->table->network_id, n->table->head.shown_name, n->table->head.network);
+}
+
 /* ---------------------------------------------------------------- opening and closing */
 
 /* Nothing of it is in the kernel, and nothing needs to be before a container comes. */

@@ -59,6 +59,13 @@ uint32_t overlay_esp_life(const struct overlay *o);
  * none of them. */
 unsigned overlay_mtu(const struct overlay *o, struct id network);
 
+/* Calls `each` for the swarm's networks that this node has a table of. All is borrowed for the
+ * call.
+ */
+void overlay_each_network(const struct overlay *o,
+                          void (*each)(void *arg, struct id id, const char *name, const Network *n),
+                          void *arg);
+
 /* The id of the newest key of encrypted networks that this node has; 0: it has none. */
 uint32_t overlay_newest_key(const struct overlay *o);
 

@@ -24,6 +24,7 @@ struct table *table_new(struct id network_id)
 
 static void head_done(struct table_head *h)
 {
+    free(h->shown_name);
     free(h->name);
     if (h->network != NULL)
         network__free_unpacked(h->network, NULL);
@@ -160,6 +161,8 @@ static void take_head(struct table_head *h, const Endpoints *m)
 {
     if (m->name[0] != '\0') {
         free(h->name);
+        free(h->shown_name);
+        h->shown_name = xstrdup(m->name);
         h->name = xstrdup(m->name);
         for (char *c = h->name; *c != '\0'; c++)
             *c = (char)tolower((unsigned char)*c);

@@ -20,6 +20,7 @@
 /* What a full set says of the network itself. */
 struct table_head {
     char *name;       /* in lower case */
+    char *shown_name; /* as it was given */
     Network *network; /* NULL: nothing is known yet */
     uint64_t hash;    /* of `network` */
     uint16_t port;    /* VXLAN's */

@@ -100,7 +100,7 @@ static void pack_head(const struct table *t, uint64_t version, struct buf *b)
     m.full = true;
     m.version = version;
     m.checksum = table_checksum(t);
-    m.name = t->head.name;
+    m.name = t->head.shown_name;
     m.network = t->head.network;
     m.port = t->head.port;
     m.services = services;
