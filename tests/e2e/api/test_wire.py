@@ -82,7 +82,9 @@ def test_a_container_shows_what_it_exposes_and_what_runs_in_it(lab, swarm, alone
     listed, = alone.get(filtered("/containers/json", publish="8080-8090")).json
     assert all({"PrivatePort": port, "Type": "tcp"} in listed["Ports"] for port in (53, 80))
     disks = alone.get("/containers/box/stats?stream=0&one-shot=1").json["blkio_stats"]["io_service_bytes_recursive"]
-    assert [entry["op"] for entry in disks] == ["read", "write"] * len({(d["major"], d["minor"]) for d in disks})
+    count = len({(d["major"], d["minor"]) for d in disks})
+    assert [entry["op"] for entry in disks] in (["read", "write"] * count,  # cgroup v2, and v1
+                                                ["read", "write", "sync", "async", "discard", "total"] * count)
     assert said(alone.post("/networks/none-such/connect", {"Container": "box"})) == (404, "network none-such not found")
 
 

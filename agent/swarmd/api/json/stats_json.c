@@ -67,6 +67,19 @@ static json_t *cpu_json(const struct stats_sample *s, unsigned cpus)
     return j;
 }
 
+/* Docker has these keys also where the kernel, by its age or its options, has no such line. */
+static void add_missing_kinds(json_t *kinds)
+{
+    static const char *const v1[] = {"hierarchical_memsw_limit", "rss_huge", "total_rss_huge",
+                                     NULL};
+    static const char *const v2[] = {"workingset_refault", "workingset_activate", "anon_thp",
+                                     "thp_fault_alloc",    "thp_collapse_alloc",  NULL};
+    const char *const *names = json_object_get(kinds, "anon") != NULL ? v2 : v1;
+    for (; *names != NULL; names++)
+        if (json_object_get(kinds, *names) == NULL)
+            json_object_set_new(kinds, *names, json_integer(0));
+}
+
 /* Empty without a memory controller. As in Docker, max_usage and failcnt are left out when 0. */
 static json_t *memory_json(const struct cgroup_stats *g, const struct stats_host *host)
 {
@@ -78,6 +91,7 @@ static json_t *memory_json(const struct cgroup_stats *g, const struct stats_host
     json_t *kinds = json_object();
     for (size_t i = 0; i < g->n_memory_kinds; i++)
         json_object_set_new(kinds, g->memory_kinds[i].name, number(g->memory_kinds[i].value));
+    add_missing_kinds(kinds);
     return json_pack("{s:o s:o* s:o* s:o s:o}", "usage", number(g->memory_bytes), "max_usage",
                      g->memory_bytes_max > 0 ? number(g->memory_bytes_max) : NULL, "failcnt",
                      g->memory_failures > 0 ? number(g->memory_failures) : NULL, "limit",
@@ -90,6 +104,18 @@ static void add_disk(json_t *list, const struct cgroup_disk_stats *d, const char
                                           number(d->minor), "op", op, "value", number(n)));
 }
 
+static void add_sums(json_t *list, const struct cgroup_disk_stats *d,
+                     const struct cgroup_disk_sums *sums)
+{
+    if (d->bytes.total == 0 && d->operations.total == 0) /* cgroup v2 */
+        return;
+    add_disk(list, d, "sync", sums->sync);
+    add_disk(list, d, "async", sums->async);
+    add_disk(list, d, "discard", sums->discard);
+    add_disk(list, d, "total", sums->total);
+}
+
+/* The other lists are of an I/O scheduler that Linux no longer has. */
 static json_t *disks_json(const struct stats_sample *s)
 {
     json_t *bytes = s->at_ns != 0 ? json_array() : NULL;
@@ -100,9 +126,13 @@ static json_t *disks_json(const struct stats_sample *s)
         add_disk(bytes, d, "write", d->written_bytes);
         add_disk(operations, d, "read", d->reads);
         add_disk(operations, d, "write", d->writes);
+        add_sums(bytes, d, &d->bytes);
+        add_sums(operations, d, &d->operations);
     }
-    return json_pack("{s:o? s:o?}", "io_service_bytes_recursive", bytes, "io_serviced_recursive",
-                     operations);
+    return json_pack("{s:o? s:o? s:n s:n s:n s:n s:n s:n}", "io_service_bytes_recursive", bytes,
+                     "io_serviced_recursive", operations, "io_queue_recursive",
+                     "io_service_time_recursive", "io_wait_time_recursive", "io_merged_recursive",
+                     "io_time_recursive", "sectors_recursive");
 }
 
 static json_t *links_json(const struct stats_sample *s)

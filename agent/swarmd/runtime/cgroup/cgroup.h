@@ -111,6 +111,9 @@ struct cgroup_memory_kind {
 struct cgroup_disk_stats {
     unsigned major, minor;
     uint64_t read_bytes, written_bytes, reads, writes;
+    struct cgroup_disk_sums {
+        uint64_t sync, async, discard, total;
+    } bytes, operations; /* v1 only */
 };
 
 struct cgroup_stats {

@@ -11,6 +11,14 @@ static uint64_t number_after(const char *line, const char *word)
     return at != NULL ? strtoull(at + strlen(word), NULL, 10) : 0;
 }
 
+static void add_sums(struct cgroup_disk_sums *s, const struct cgroup_disk_sums *more)
+{
+    s->sync += more->sync;
+    s->async += more->async;
+    s->discard += more->discard;
+    s->total += more->total;
+}
+
 static void add_to_disk(struct cgroup_stats *s, const struct cgroup_disk_stats *more)
 {
     struct cgroup_disk_stats *d = s->disks, *end = s->disks + s->n_disks;
@@ -25,6 +33,8 @@ static void add_to_disk(struct cgroup_stats *s, const struct cgroup_disk_stats *
     d->written_bytes += more->written_bytes;
     d->reads += more->reads;
     d->writes += more->writes;
+    add_sums(&d->bytes, &more->bytes);
+    add_sums(&d->operations, &more->operations);
 }
 
 /* A line of v1 is "8:0 Read 4096", of v2 "8:0 rbytes=4096 wbytes=0 rios=1 wios=0 ...". */
@@ -48,9 +58,14 @@ void cgroup_io_stats(const char *mount, const char *path, const char *file,
         d.writes = number_after(line, " wios=");
         *(has_operations ? &d.reads : &d.read_bytes) += number_after(line, " Read ");
         *(has_operations ? &d.writes : &d.written_bytes) += number_after(line, " Write ");
+        const struct cgroup_disk_sums sums = {
+            number_after(line, " Sync "), number_after(line, " Async "),
+            number_after(line, " Discard "), number_after(line, " Total ")};
+        *(has_operations ? &d.operations : &d.bytes) = sums;
         ret->io_read_bytes += d.read_bytes;
         ret->io_written_bytes += d.written_bytes;
-        if (d.read_bytes + d.written_bytes + d.reads + d.writes > 0)
+        if (d.read_bytes + d.written_bytes + d.reads + d.writes > 0 ||
+            sums.sync + sums.async + sums.discard + sums.total > 0)
             add_to_disk(ret, &d);
     }
 }

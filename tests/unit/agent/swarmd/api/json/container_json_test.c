@@ -359,7 +359,7 @@ START_TEST(stats_are_what_dockers_clients_reckon_with)
                                          .cpu_throttled_ns = 70,
                                          .per_cpu_ns = {1000, 4000},
                                          .n_cpus = 2,
-                                         .disks = {{8, 16, 512, 1024, 1, 2}},
+                                         .disks = {{8, 16, 512, 1024, 1, 2, {0}, {0}}},
                                          .n_disks = 1,
                                          .pids = 3}},
                         none = {0};
@@ -371,7 +371,8 @@ START_TEST(stats_are_what_dockers_clients_reckon_with)
     then_member(j, "name", "\"/web.1.abc\"");
     then_member(j, "pids_stats", "{\"current\":3}");
     then_member(j, "memory_stats",
-                "{\"usage\":300,\"failcnt\":2,\"limit\":1000,\"stats\":{\"rss\":40}}");
+                "{\"usage\":300,\"failcnt\":2,\"limit\":1000,\"stats\":{\"rss\":40,"
+                "\"hierarchical_memsw_limit\":0,\"rss_huge\":0,\"total_rss_huge\":0}}");
     then_member(json_object_get(j, "cpu_stats"), "throttling_data",
                 "{\"periods\":9,\"throttled_periods\":4,\"throttled_time\":70}");
     then_member(json_object_get(json_object_get(j, "cpu_stats"), "cpu_usage"), "percpu_usage",
@@ -386,6 +387,14 @@ START_TEST(stats_are_what_dockers_clients_reckon_with)
     json_t *eth0 = json_object_get(json_object_get(j, "networks"), "eth0");
     then_member(eth0, "rx_bytes", "1234");
     then_member(eth0, "tx_dropped", "10");
+    json_decref(j);
+
+    now.group.disks[0].bytes = (struct cgroup_disk_sums){1500, 36, 0, 1536}; /* cgroup v1 */
+    j = stats_json(&v, &host, &now, &none);
+    json_t *bytes =
+        json_object_get(json_object_get(j, "blkio_stats"), "io_service_bytes_recursive");
+    then_member(json_array_get(bytes, 3), "value", "36");
+    then_member(json_array_get(bytes, 5), "op", "\"total\"");
     json_decref(j);
 
     j = stats_json(&v, &host, &none, &none); /* it does not run */

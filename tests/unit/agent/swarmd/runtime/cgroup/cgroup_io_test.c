@@ -25,6 +25,8 @@ START_TEST(bytes_of_all_disks_are_added_up)
                                      "8:16 Read 5000000000\n8:16 Write 1\nTotal 5000000016\n");
     ck_assert_uint_eq(v1.io_read_bytes, 5000000010);
     ck_assert_uint_eq(v1.io_written_bytes, 6);
+    ck_assert(v1.disks[0].bytes.sync == 15 && v1.disks[0].bytes.async == 0);
+    ck_assert(v1.disks[0].bytes.total == 15 && v1.disks[0].operations.total == 0);
     struct cgroup_stats v2 = counted("8:0 rbytes=7 wbytes=2 rios=1 wios=1 dbytes=9 dios=1\n"
                                      "8:16 rbytes=1 wbytes=3 rios=1 wios=1 dbytes=0 dios=0\n");
     ck_assert_uint_eq(v2.io_read_bytes, 8);
