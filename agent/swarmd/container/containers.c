@@ -98,6 +98,7 @@ static struct container_view view(struct container *c, const struct container_in
                                .apparmor = info->apparmor,
                                .process_label = info->process_label,
                                .mount_label = info->mount_label,
+                               .data_dir = info->data_dir,
                                .upper_path = info->upper_path != NULL ? info->upper_path : ""};
     fill_spec(&v, c);
     if (c->ops->describe != NULL)
@@ -185,6 +186,15 @@ int containers_find(struct runner *r, const char *ref, struct container_view *re
         return err_set(e, why.code, "%s", why.msg);
     *ret = container_view(c);
     return 0;
+}
+
+bool containers_is_starting(const struct runner *r, const char *id)
+{
+    LIST_FOR_EACH(c, &r->containers, struct container, link)
+        if (strcmp(c->id, id) == 0)
+            return c->life.state >= LIFE_CREATING && c->life.state <= LIFE_STARTING &&
+                   !(c->life.state == LIFE_CREATED && c->ops->is_task);
+    return false;
 }
 
 json_t *containers_read_cdi_devices(char *const *dirs)

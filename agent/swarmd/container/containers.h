@@ -99,6 +99,7 @@ struct container_view {
     uint32_t id_base;            /* the host's id of its root; 0 = the host's own ids */
     const char *host_ids_reason; /* why it has those, or NULL */
     const char *upper_path;      /* what it wrote over its image */
+    const char *data_dir;        /* with its files of /etc; NULL: there is none yet */
     const char *apparmor, *process_label, *mount_label; /* of its last run; NULL: none */
 };
 
@@ -109,6 +110,9 @@ void containers_each(struct runner *r, void (*each)(void *arg, const struct cont
 /* By name, whole id, or a prefix of an id that fits one only. ERR_NOT_FOUND and ERR_INVALID in
  * Docker's words. */
 int containers_find(struct runner *r, const char *ref, struct container_view *ret, struct err *e);
+/* By the whole id: it may have control groups already, and is on its way to running. A task's
+ * container that waits for its turn is not. */
+bool containers_is_starting(const struct runner *r, const char *id);
 
 /* Whether this host can give containers such a limit. */
 bool containers_support(const struct runner *r, enum cgroup_feature feature);

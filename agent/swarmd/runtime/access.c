@@ -60,8 +60,11 @@ static int make_files(struct opening *k, struct err *e)
         record.id_base = a->id_base = 0;
         record.host_ids_reason = k->host_ids_reason;
     }
-    struct setup_files files = {
-        .spec = k->spec, .record = &record, .run_dir = c->run_dir, .data_dir = c->data_dir};
+    struct setup_files files = {.spec = k->spec,
+                                .record = &record,
+                                .data_root = c->rt->env.data_root,
+                                .run_dir = c->run_dir,
+                                .data_dir = c->data_dir};
     int rv = setup_files_make(&files, e);
     if (rv < 0)
         setup_files_undo(&files);

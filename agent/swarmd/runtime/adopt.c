@@ -31,6 +31,7 @@
 #include "agent/swarm-shim/libc/sys.h"
 #include "agent/swarmd/runtime/instance.h"
 #include "agent/swarmd/runtime/setup/log_place.h"
+#include "agent/swarmd/runtime/setup/writable_layer.h"
 #include "agent/swarmd/runtime/spec/spec_check.h"
 #include "common/fs.h"
 #include "common/log.h"
@@ -207,6 +208,7 @@ static void read_rest(const struct setup_env *env, struct found *f, uint32_t wai
         failure =
             xstrdup("its exit code is lost: the host was restarted, or its swarm-shim killed");
     }
+    (void)cgroup_remove(env->cgroups, f->cgroup_path, NULL); /* as in reap.c */
     if (f->failure == NULL)
         f->failure = STEAL(failure);
 }
@@ -295,6 +297,7 @@ static void look_at(struct adopt *a, const char *id)
         f->paused = stays_frozen(env, id, f->cgroup_path, run);
     }
     log_place_link_old(env->data_root, &f->record);
+    writable_layer_adopt(env->data_root, id);
     list_add_tail(&a->found, &f->link);
 }
 
@@ -374,6 +377,7 @@ static void run(void *arg)
     if (a->rv == 0) {
         hear_all(a);
         read_rests(a);
+        writable_layers_prepare(a->rt->env.data_root);
     }
 }
 

@@ -26,6 +26,8 @@ static void run(void *arg)
 {
     struct killing *k = arg;
     k->rv = cgroup_clear(k->rt->env.cgroups, k->cgroup_path, CLEAR_MS, &k->e);
+    if (k->rv == 0)
+        (void)cgroup_remove(k->rt->env.cgroups, k->cgroup_path, NULL); /* as in reap.c */
 }
 
 static void set_exited(struct instance *c, const struct killing *k)

@@ -11,7 +11,7 @@
 
 struct keeping {
     struct job job;
-    char *run_dir, *data_dir;
+    char *run_dir, *data_dir, *cgroup_path;
     uint64_t run;
     int rv;
     struct err e;
@@ -21,6 +21,9 @@ static void run(struct job *j)
 {
     struct keeping *k = CONTAINER_OF(j, struct keeping, job);
     k->rv = state_keep_exit(k->run_dir, k->data_dir, k->run, &k->e);
+    /* cAdvisor reports a container for as long as its groups exist. If they are still busy, they go
+     * with the container. */
+    (void)cgroup_remove(j->rt->env.cgroups, k->cgroup_path, NULL);
 }
 
 static void on_run(struct job *j, const char *id)
@@ -30,6 +33,7 @@ static void on_run(struct job *j, const char *id)
         log_warn("container %s: %s -> a reboot will lose its exit code", id, k->e.msg);
     free(k->run_dir);
     free(k->data_dir);
+    free(k->cgroup_path);
     free(k);
 }
 
@@ -44,8 +48,10 @@ static void on_reaped(void *arg, int rv, const struct shim_reply *reply, const s
 void reap_begin(struct instance *c)
 {
     struct keeping *k = xcalloc(1, sizeof(*k));
-    *k = (struct keeping){
-        .run_dir = xstrdup(c->run_dir), .data_dir = xstrdup(c->data_dir), .run = c->record.run};
+    *k = (struct keeping){.run_dir = xstrdup(c->run_dir),
+                          .data_dir = xstrdup(c->data_dir),
+                          .cgroup_path = xstrdup(c->cgroup_path),
+                          .run = c->record.run};
     job_queue(c->rt, c->record.id, &k->job, run, on_run);
     shim_client_call(c->shim, SHIM_REAP, 0, 0, NULL, 0, on_reaped, NULL);
 }

@@ -16,6 +16,7 @@
 #include "agent/swarm-shim/libc/sys.h"
 #include "agent/swarmd/runtime/instance.h"
 #include "agent/swarmd/runtime/setup/rootfs.h"
+#include "agent/swarmd/runtime/setup/writable_layer.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -42,11 +43,11 @@ static int remove_groups(const struct setup_env *env, const char *path, struct e
 }
 
 /* Deleting a container's files takes long and nobody waits for it: they are renamed away. */
-static int move_to_trash(const struct setup_env *env, const char *id, struct err *e)
+static int move_to_trash(const struct setup_env *env, const char *id, const char *from,
+                         struct err *e)
 {
     uint64_t number = 0;
     (void)!getrandom(&number, sizeof(number), 0); /* only has to differ from what lies there */
-    CLEANUP(freep) char *from = setup_data_dir(env, id);
     CLEANUP(freep) char *to = xasprintf("%s/trash/%s-%016" PRIx64, env->data_root, id, number);
     if (rename(from, to) < 0 && errno != ENOENT)
         return err_errno(e, errno, "move %s to the trash", from);
@@ -91,9 +92,13 @@ static int remove_run_dir(const struct setup_env *env, const char *id, struct er
 
 int remove_all(const struct setup_env *env, const char *id, int shim_pidfd, struct err *e)
 {
+    CLEANUP(freep) char *data = setup_data_dir(env, id);
+    CLEANUP(freep) char *layer = writable_layer_dir(env->data_root, id);
     int rv = remove_processes(env, id, shim_pidfd, e);
     if (rv == 0)
-        rv = move_to_trash(env, id, e);
+        rv = move_to_trash(env, id, data, e);
+    if (rv == 0) /* second, so that no container is ever found without its files */
+        rv = move_to_trash(env, id, layer, e);
     return rv == 0 ? remove_run_dir(env, id, e) : rv;
 }
 

@@ -13,6 +13,7 @@
 #include "agent/swarmd/runtime/cgroup/cgroup_parent.h"
 #include "agent/swarmd/runtime/instance.h"
 #include "agent/swarmd/runtime/setup/log_place.h"
+#include "agent/swarmd/runtime/setup/writable_layer.h"
 #include "agent/swarmd/runtime/spawn/shim_process.h"
 #include "common/fs.h"
 #include "common/log.h"
@@ -79,7 +80,7 @@ struct instance *instance_new(struct runtime *rt, const struct container_state_r
     c->cgroup_path = cgroup_parent_path(rt->env.cgroup_parent, NULL, record->id);
     c->record.log_file = record->log_file != NULL ? xstrdup(record->log_file) : NULL;
     c->log_path = log_place_path(rt->env.data_root, record);
-    c->upper_path = xasprintf("%s/upper", c->data_dir);
+    c->upper_path = writable_layer_path(rt->env.data_root, record->id);
     struct instance *before = map_sets(&rt->containers, record->id, c);
     assert(before == NULL);
     return c;
@@ -141,6 +142,7 @@ void instance_info(const struct instance *c, struct container_info *ret)
         .host_ids_reason = c->record.host_ids_reason,
         .log_path = c->log_path,
         .upper_path = c->upper_path,
+        .data_dir = c->data_dir,
         .cgroup_path = c->cgroup_path,
         .apparmor = c->record.labels.apparmor,
         .process_label = c->record.labels.process,

@@ -12,10 +12,11 @@
  *
  *     <exec_root>/containers/<id>/   shim.sock, exit, root/ (mount point), layers/ (attached for a
  *                                    moment while it is made)                   gone after a reboot
- *     <data_root>/containers/<id>/   container.json, the log (log_place.h), upper/, work/, hosts,
+ *     <data_root>/containers/<id>/   container.json, the log (log_place.h), work/, hosts,
  *                                    hostname, resolv.conf, exit (a copy, once we have heard of the
  * end; exit.<run> of a lasting one, see state.h) <data_root>/trash/             removed containers,
  * emptied in the background
+ *     <data_root>/overlay2/<id>/     what the container has written (writable_layer.h)
  *
  * All directories are 0700. One runtime per pair of roots (it holds a lock). Everything here runs
  * on the loop's thread; slow steps run in libuv's workers. Callbacks fire once, from the loop, also
@@ -66,7 +67,7 @@ struct container_info {
     uint32_t id_base;                  /* the host's id of its root; 0 = the host's own ids */
     const char *host_ids_reason;       /* why it has those; NULL = it has not, or it is unknown */
     const char *log_path, *upper_path; /* log_path NULL: none is kept */
-    const char *cgroup_path;
+    const char *cgroup_path, *data_dir;
     const char *apparmor, *process_label, *mount_label; /* of its last run; NULL = none */
 };
 

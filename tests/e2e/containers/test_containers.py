@@ -3,6 +3,7 @@
 One host. All services are created first and start side by side; each test then looks at its own.
 """
 import base64
+import glob
 import json
 import os
 import re
@@ -539,6 +540,52 @@ def test_logs_rotate_and_are_read_from_the_tail(boxes):
     assert files == [f"{container}-json.log", f"{container}-json.log.1"]
     assert all(os.stat(f"{path}/{f}").st_size <= 8192 + 200 for f in files)
     boxes.remove("talks")
+
+
+def test_a_long_line_has_one_time_and_reaches_both_clis_whole(boxes):
+    boxes.create("long", "for i in 1 2 3; do printf %020000d 0; echo between >&2; sleep 0.1; done; echo; echo last")
+    container = boxes.wait_over("long")["Status"]["ContainerStatus"]["ContainerID"]
+    with open(f"{boxes.lab.dir}/h1/data/containers/{container}/{container}-json.log", encoding="ascii") as f:
+        pieces = [entry for entry in map(json.loads, f) if entry["log"].startswith("0")]
+    assert len(pieces) == 4 and len({entry["time"] for entry in pieces}) == 1
+    for cli in (boxes.lab.docker, boxes.lab.swarm):
+        for command, label in ((("logs", container), ""), (("service", "logs", "long"), r"long\.1\S+ +\| ")):
+            said = cli("h1", *command[:-1], "--timestamps", command[-1]).stdout
+            assert re.fullmatch(rf"\S+Z {label}0{{60000}}\n\S+Z {label}last\n", said), said.replace("0" * 100, "")
+    boxes.remove("long")
+
+
+def test_cadvisors_calls_find_a_container_as_soon_as_it_has_a_cgroup_and_until_it_ends(boxes):
+    api, seen = boxes.lab.api("h1"), set()
+    info = api.get("/info").json
+
+    def groups():
+        below = f"swarm-lab-{boxes.lab.prefix}/h1/" + "?" * 64
+        return {os.path.basename(path) for top in ("", "*/") for path in glob.glob(f"/sys/fs/cgroup/{top}{below}")}
+
+    def next_container():
+        [container] = wait_until(lambda: groups() - seen, 60, "a new cgroup", 0.001)
+        seen.add(container)
+        state = api.get(f"/containers/{container}/json").json["State"]
+        assert state["Running"] and state["Pid"] > 0, state
+        return container
+
+    seen |= groups()
+    boxes.create("watched", "echo x >/written; exec sleep 1000", StopGracePeriod=1000 * SECOND_NS)
+    first = next_container()
+    root, driver = info["DockerRootDir"], info["Driver"]
+    with open(f"{root}/image/{driver}/layerdb/mounts/{first}/mount-id", encoding="ascii") as f:
+        diff = f"{root}/{driver}/{f.read()}/diff"
+    wait_until(lambda: os.path.exists(diff + "/written"), 60)
+    assert not os.path.islink(diff) and not os.path.realpath(diff).startswith(f"{root}/containers/")  # or counted twice
+    task = boxes.wait_running("watched")
+
+    boxes.update("watched", lambda spec: spec["TaskTemplate"]["ContainerSpec"].update(StopGracePeriod=0))
+    next_container()  # it waits for the first, which ignores its stop signal
+    boxes.signal(task)
+    wait_until(lambda: first not in groups(), 60, "an ended container has no cgroup")
+    boxes.remove("watched")
+    wait_until(lambda: not os.path.exists(os.path.dirname(diff)), 60)
 
 
 def test_logs_are_followed(boxes):

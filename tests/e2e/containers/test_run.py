@@ -40,7 +40,8 @@ def docker(host):
     yield host
     host.remove_all()
     data = f"{host.lab.dir}/h1/data"
-    left = f"find {data}/containers {data}/standalone /run/swarm/containers -mindepth 1 -maxdepth 1"
+    left = (f"mkdir -p {data}/overlay2; find {data}/containers {data}/overlay2 {data}/standalone /run/swarm/containers "
+            "-mindepth 1 -maxdepth 1")
     assert of_daemon(host.lab, left) == ""
     if of_daemon(host.lab, "echo $p") == daemon:
         wait_until(lambda: int(of_daemon(host.lab, descriptors).split()[1]) <= int(before), 10, "as many descriptors")

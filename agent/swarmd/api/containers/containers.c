@@ -8,6 +8,7 @@
 #include "agent/swarmd/api/exec/execs.h"
 #include "agent/swarmd/api/json/container_asked.h"
 #include "agent/swarmd/api/json/container_json.h"
+#include "agent/swarmd/api/request/held.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "agent/swarmd/container/spec/nvidia.h"
 #include "common/api/scope.h"
@@ -126,7 +127,7 @@ static void add_host_defaults(const struct api *a, json_t *container,
         json_object_set_new(host, "Runtime", json_string(NVIDIA_RUNTIME));
 }
 
-void api_container_inspect(struct api *a, struct http_request *r, const char *name)
+static void inspect(struct api *a, struct http_request *r, const char *name)
 {
     struct container_view v;
     struct err e;
@@ -140,10 +141,28 @@ void api_container_inspect(struct api *a, struct http_request *r, const char *na
     api_name_networks(a, j, &v);
     add_execs(a, j, v.id);
     add_host_defaults(a, j, &v);
+    /* A task that waits for its turn has a process and control groups already, for longer than
+     * cAdvisor can be kept waiting (see below). Its Status stays "created". */
+    if (v.standalone == NULL && v.state == CONTAINER_CREATED && strcmp(name, v.id) == 0)
+        json_object_set_new(json_object_get(j, "State"), "Running", json_true());
     if (!http_param_bool(&r->query, "size", false)) {
         api_reply_json(r, 200, j);
         return;
     }
     api_size_ask(a, j, &v);
     api_reply_sized(a, r, j);
+}
+
+static bool is_starting(const struct api *a, const char *id)
+{
+    return a->runner != NULL && containers_is_starting(a->runner, id);
+}
+
+/* cAdvisor inspects a container, by its whole id, as soon as it sees a new control group. Unless
+ * the answer says that it runs, cAdvisor reports the group without a name and labels for good.
+ * Docker's inspect waits for a start too, on a lock. cAdvisor serves no metrics meanwhile. */
+void api_container_inspect(struct api *a, struct http_request *r, const char *name)
+{
+    const unsigned wait_ms = 5000;
+    api_hold(a, r, name, is_starting, wait_ms, inspect);
 }

@@ -519,19 +519,19 @@ static void add_standalone(json_t *j, const Standalone *o)
     json_object_set_new(j, "RestartCount", json_integer(o->restarts));
 }
 
-/* They lie beside upper/ (runtime.h); who shares another's network has that one's. Empty before the
- * first start, as in Docker. */
+/* They lie in its directory (runtime.h); who shares another's network has that one's. Empty before
+ * the first start, as in Docker. */
 static void add_etc_paths(json_t *j, const struct container_view *v)
 {
     static const char *const files[][2] = {
         {"HostsPath", "hosts"}, {"HostnamePath", "hostname"}, {"ResolvConfPath", "resolv.conf"}};
     bool shares = v->standalone != NULL && v->standalone->network_of[0] != '\0';
-    const char *own = strstr(v->upper_path, v->id);
+    const char *own = v->data_dir != NULL ? strstr(v->data_dir, v->id) : NULL;
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
         json_object_set_new(
             j, files[i][0],
             own == NULL ? json_string("")
-                        : json_sprintf("%.*s%s/%s", (int)(own - v->upper_path), v->upper_path,
+                        : json_sprintf("%.*s%s/%s", (int)(own - v->data_dir), v->data_dir,
                                        shares ? v->standalone->network_of : v->id, files[i][1]));
 }
 

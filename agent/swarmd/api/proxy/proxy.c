@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "agent/swarmd/api/request/held.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "common/api/api_version.h"
 #include "common/api/image_pin.h"
@@ -12,17 +13,7 @@
 #include "common/net/stream.h"
 
 #define START_WAIT_MS 5000
-#define START_POLL_MS 10
 #define UNRESOLVED_MS 2000 /* from a client's lookup of an image to its update */
-
-/* A request that waits for the manager to start. */
-struct held_request {
-    struct api_stream stream;
-    struct api *api;
-    struct http_request *r;
-    struct timer poll;
-    uint64_t until_ms;
-};
 
 void api_no_manager(const struct node_info *info, struct err *ret)
 {
@@ -105,39 +96,19 @@ bool api_manager_is_starting(const struct api *a)
     return info.state == NODE_ACTIVE && info.is_manager && info.error[0] == '\0';
 }
 
-static void release(struct api_stream *s)
+static bool must_wait(const struct api *a, const char *name)
 {
-    CLEANUP(freep) struct held_request *h = CONTAINER_OF(s, struct held_request, stream);
-    timer_stop(&h->poll);
-    if (http_request_stream(h->r) == NULL)
-        http_drop(h->r);
-    else if (h->api->closing)
-        http_reply_error(h->r, 503, "swarmd is stopping");
-    else
-        api_proxy(h->api, h->r);
+    (void)name;
+    return api_manager_is_starting(a);
 }
 
-static void on_poll(struct timer *t)
+static void forward(struct api *a, struct http_request *r, const char *name)
 {
-    struct held_request *h = CONTAINER_OF(t, struct held_request, poll);
-    if (api_manager_is_starting(h->api) && loop_now_ms(h->api->loop) < h->until_ms) {
-        timer_start(t, START_POLL_MS);
-        return;
-    }
-    list_remove(&h->stream.link);
-    release(&h->stream);
+    (void)name;
+    api_proxy(a, r);
 }
 
 void api_proxy_when_started(struct api *a, struct http_request *r)
 {
-    if (!api_manager_is_starting(a)) {
-        api_proxy(a, r);
-        return;
-    }
-    struct held_request *h = xcalloc(1, sizeof(*h));
-    *h = (struct held_request){
-        .stream.stop = release, .api = a, .r = r, .until_ms = loop_now_ms(a->loop) + START_WAIT_MS};
-    list_add_tail(&a->streams, &h->stream.link);
-    timer_init(&h->poll, a->loop, on_poll);
-    timer_start(&h->poll, START_POLL_MS);
+    api_hold(a, r, "", must_wait, START_WAIT_MS, forward);
 }

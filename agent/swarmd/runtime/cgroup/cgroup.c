@@ -490,7 +490,7 @@ static void remove_below(const char *top)
 static int remove_dir(const char *mount, const char *path, struct err *e)
 {
     CLEANUP(freep) char *dir = xasprintf("%s%s", mount, path);
-    if (rmdir(dir) == 0 || errno == ENOENT)
+    if (rmdir(dir) == 0 || errno == ENOENT || errno == ENODEV) /* ENODEV: being removed */
         return 0;
     if (errno == EBUSY) {
         remove_below(dir);

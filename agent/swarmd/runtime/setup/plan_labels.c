@@ -5,6 +5,7 @@
 
 #include "agent/swarmd/runtime/security/apparmor.h"
 #include "agent/swarmd/runtime/security/selinux.h"
+#include "agent/swarmd/runtime/setup/writable_layer.h"
 #include "common/mem.h"
 #include "proto/spec/lsm.h"
 
@@ -66,7 +67,7 @@ static int relabel_overlays(const struct setup_files *files, struct err *e)
 {
     const struct container_spec *spec = files->spec;
     const struct lsm_labels *labels = &files->record->labels;
-    CLEANUP(freep) char *upper = xasprintf("%s/upper", files->data_dir);
+    CLEANUP(freep) char *upper = writable_layer_path(files->data_root, spec->id);
     int rv = selinux_relabel_once(upper, labels->mount, e);
     if (rv == 0)
         rv = relabel_layers(spec->layers, labels->layers, e);

@@ -29,6 +29,7 @@
 #include "agent/swarmd/runtime/setup/setup_files.h"
 #include "agent/swarmd/runtime/setup/state.h"
 #include "agent/swarmd/runtime/setup/user.h"
+#include "agent/swarmd/runtime/setup/writable_layer.h"
 #include "agent/swarmd/runtime/spawn/shim_process.h"
 #include "agent/swarmd/runtime/spec/spec_check.h"
 #include "common/buf.h"
@@ -398,7 +399,7 @@ static int open_dir(const char *path, struct err *e)
 
 static int mount_root(struct making *k, int *ret_fd, struct err *e)
 {
-    CLEANUP(freep) char *upper = xasprintf("%s/upper", k->data_dir);
+    CLEANUP(freep) char *upper = writable_layer_path(k->env->data_root, k->spec->id);
     CLEANUP(freep) char *work = xasprintf("%s/work", k->data_dir);
     CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, k->run_dir);
     const struct rootfs_overlay overlay = {
@@ -530,8 +531,7 @@ int setup_container(const struct setup_env *env, const struct container_spec *sp
     k->run_dir = setup_run_dir(env, spec->id);
     k->data_dir = setup_data_dir(env, spec->id);
     k->cgroup_path = cgroup_parent_path(env->cgroup_parent, spec->cgroup_parent, spec->id);
-    k->files = (struct setup_files){
-        .spec = spec, .record = record, .run_dir = k->run_dir, .data_dir = k->data_dir};
+    k->files = (struct setup_files){spec, record, env->data_root, k->run_dir, k->data_dir, false};
     plan_writer_init(&k->w);
     rv = make(k, ret, e);
     plan_writer_done(&k->w);

@@ -9,6 +9,7 @@
 
 #include "agent/swarm-shim/protocol/protocol.h"
 #include "agent/swarmd/runtime/setup/setup.h"
+#include "agent/swarmd/runtime/setup/writable_layer.h"
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/mem.h"
@@ -31,12 +32,8 @@ static int make_data_dir(struct setup_files *k, struct err *e)
     if (mkdir(k->data_dir, 0700) < 0)
         return err_errno(e, errno, "mkdir %s", k->data_dir);
     k->made_data_dir = true;
-    int rv = make_dir(k->data_dir, "upper", 0755, e);
     /* Before the record: who finds that takes the upper directory as it is. */
-    CLEANUP(freep) char *upper = xasprintf("%s/upper", k->data_dir);
-    if (rv == 0 &&
-        (chown(upper, k->record->id_base, k->record->id_base) < 0 || chmod(upper, 0755) < 0))
-        rv = err_errno(e, errno, "own %s", upper);
+    int rv = writable_layer_make(k->data_root, k->record->id, k->record->id_base, e);
     if (rv == 0)
         rv = make_dir(k->data_dir, "work", 0700, e);
     return rv == 0 ? state_write(k->data_dir, k->record, e) : rv;
@@ -119,6 +116,9 @@ int setup_files_make(struct setup_files *k, struct err *e)
 void setup_files_undo(const struct setup_files *k)
 {
     (void)fs_remove_tree(AT_FDCWD, k->run_dir, NULL);
-    if (k->made_data_dir || (!is_again(k) && !state_is_lasting(k->data_dir)))
+    if (k->made_data_dir || (!is_again(k) && !state_is_lasting(k->data_dir))) {
+        CLEANUP(freep) char *layer = writable_layer_dir(k->data_root, k->record->id);
         (void)fs_remove_tree(AT_FDCWD, k->data_dir, NULL);
+        (void)fs_remove_tree(AT_FDCWD, layer, NULL);
+    }
 }

@@ -13,7 +13,7 @@
 struct setup_files {
     const struct container_spec *spec;
     const struct container_state_record *record;
-    const char *run_dir, *data_dir;
+    const char *data_root, *run_dir, *data_dir;
     bool made_data_dir;
 };
 

@@ -1,0 +1,114 @@
+/* writable_layer.c - see writable_layer.h. */
+#include "agent/swarmd/runtime/setup/writable_layer.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/fs.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+#define DIFF  "%s/overlay2/%s/diff"
+#define UPPER "%s/containers/%s/upper"
+
+char *writable_layer_dir(const char *data_root, const char *id)
+{
+    return xasprintf("%s/overlay2/%s", data_root, id);
+}
+
+static bool is_at_old_place(const char *data_root, const char *id)
+{
+    CLEANUP(freep) char *upper = xasprintf(UPPER, data_root, id);
+    struct stat st;
+    return lstat(upper, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+char *writable_layer_path(const char *data_root, const char *id)
+{
+    return xasprintf(is_at_old_place(data_root, id) ? UPPER : DIFF, data_root, id);
+}
+
+/* Makes overlay2/<id>, and at `path` the link that belongs in containers/<id>. */
+static int make_dir_and_link(const char *data_root, const char *id, const char *path, struct err *e)
+{
+    CLEANUP(freep) char *dir = writable_layer_dir(data_root, id);
+    CLEANUP(freep) char *target = xasprintf(DIFF, "../..", id);
+    int rv = fs_mkdirs(dir, 0700, e);
+    return rv == 0 && symlink(target, path) < 0 ? err_errno(e, errno, "create %s", path) : rv;
+}
+
+/* Not synced, and not truncated: each adoption writes the same text again. */
+static int write_mount_id(const char *data_root, const char *id, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/containers/%s/mount-id", data_root, id);
+    CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    return fd < 0 ? err_errno(e, errno, "create %s", path) : fs_write_all(fd, id, strlen(id), e);
+}
+
+int writable_layer_make(const char *data_root, const char *id, uint32_t owner, struct err *e)
+{
+    CLEANUP(freep) char *upper = xasprintf(UPPER, data_root, id);
+    CLEANUP(freep) char *diff = xasprintf(DIFF, data_root, id);
+    int rv = make_dir_and_link(data_root, id, upper, e);
+    if (rv == 0 &&
+        (mkdir(diff, 0755) < 0 || chown(diff, owner, owner) < 0 || chmod(diff, 0755) < 0))
+        rv = err_errno(e, errno, "create %s", diff);
+    return rv == 0 ? write_mount_id(data_root, id, e) : rv;
+}
+
+/* The link is made where the directory is to be, and the two change places. A mounted overlay holds
+ * its upper directory by the inode, and does not notice. */
+static int move_to_new_place(const char *data_root, const char *id, struct err *e)
+{
+    CLEANUP(freep) char *upper = xasprintf(UPPER, data_root, id);
+    CLEANUP(freep) char *diff = xasprintf(DIFF, data_root, id);
+    (void)unlink(diff); /* the link of an earlier try */
+    int rv = make_dir_and_link(data_root, id, diff, e);
+    if (rv == 0 && renameat2(AT_FDCWD, upper, AT_FDCWD, diff, RENAME_EXCHANGE) < 0)
+        rv = err_errno(e, errno, "move %s to %s", upper, diff);
+    return rv;
+}
+
+void writable_layer_adopt(const char *data_root, const char *id)
+{
+    struct err e;
+    if ((is_at_old_place(data_root, id) && move_to_new_place(data_root, id, &e) < 0) ||
+        write_mount_id(data_root, id, &e) < 0)
+        log_warn("container %s: %s -> cAdvisor may miss it until swarmd restarts", id, e.msg);
+}
+
+static void trash_orphans(const char *data_root)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/overlay2", data_root);
+    DIR *dir = opendir(path);
+    if (dir == NULL) /* no container was made yet */
+        return;
+    for (const struct dirent *d = NULL; (d = readdir(dir)) != NULL;) {
+        CLEANUP(freep) char *owner = xasprintf("%s/containers/%s", data_root, d->d_name);
+        CLEANUP(freep) char *to = xasprintf("%s/trash/%s-layer", data_root, d->d_name);
+        if (access(owner, F_OK) < 0 && errno == ENOENT &&
+            renameat(dirfd(dir), d->d_name, AT_FDCWD, to) < 0)
+            log_warn("%s/%s belongs to no container, and cannot be removed: %s", path, d->d_name,
+                     strerrordesc_np(errno));
+    }
+    closedir(dir);
+}
+
+void writable_layers_prepare(const char *data_root)
+{
+    CLEANUP(freep) char *dir = xasprintf("%s/image/overlay2/layerdb", data_root);
+    CLEANUP(freep) char *link = xasprintf("%s/mounts", dir);
+    struct err e;
+    int rv = fs_mkdirs(dir, 0700, &e);
+    if (rv == 0 && symlink("../../../containers", link) < 0 && errno != EEXIST)
+        rv = err_errno(&e, errno, "create %s", link);
+    if (rv < 0)
+        log_warn("%s -> cAdvisor finds no container until swarmd restarts", e.msg);
+    trash_orphans(data_root);
+}
