@@ -86,8 +86,13 @@ START_TEST(what_makes_no_sense_is_named)
     then_refused("{{.Service.Labels.gone}}", "no field .gone here; available fields: .zone");
     then_refused("a{{.Task.Slot", "{{ without }}");
     then_refused("{{}}", "a value is missing");
-    then_refused("{{slice \"é\" 1}}", "not valid UTF-8");
     then_refused("{{secret \"x\"}}", "function \"secret\" is not defined");
+
+    ContainerSpec c = CONTAINER_SPEC__INIT;
+    struct err e = {0};
+    c.hostname = (char *)"{{slice \"é\" 1}}";
+    ck_assert_int_eq(task_template_check_spec(&c, &facts, &e), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.msg, "not valid UTF-8"));
 }
 END_TEST
 
