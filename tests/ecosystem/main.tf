@@ -8,6 +8,8 @@ terraform {
 variable "image" {}
 variable "registry" {}
 variable "disk" {}
+variable "plugin" {}
+variable "architecture" {}
 
 provider "docker" {
   registry_auth {
@@ -55,6 +57,7 @@ resource "docker_network" "app" {
   options = { "com.docker.network.driver.mtu" = "1400" }
   ipam_config {
     subnet      = "10.90.0.0/16"
+    gateway     = "10.90.0.1"
     ip_range    = "10.90.1.0/24"
     aux_address = { router = "10.90.0.9" }
   }
@@ -95,6 +98,14 @@ resource "docker_volume" "memory" {
     label = "backup"
     value = "no"
   }
+}
+
+resource "docker_plugin" "logger" {
+  name                  = var.plugin
+  alias                 = "logger"
+  env                   = ["MODE=work", "NAME=terraform"]
+  grant_all_permissions = true
+  force_destroy         = true
 }
 
 resource "docker_secret" "key" {
@@ -239,11 +250,15 @@ resource "docker_service" "agent" {
   }
   task_spec {
     container_spec {
-      image   = docker_image.built.name
+      image   = "${docker_image.built.name}@${docker_image.built.image_id}"
       command = ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]
     }
     placement {
       constraints = ["node.role==manager"]
+      platforms {
+        os           = "linux"
+        architecture = var.architecture
+      }
     }
   }
 }

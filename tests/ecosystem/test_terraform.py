@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from lib.plugin_images import log_plugin
+from lib.registry import push
 from lib.services import running
 from lib.wait import wait_until
 from programs import BIN, DISK, PAGE, PATIENCE_S, Program, fetch, start_hosts
@@ -36,7 +38,9 @@ class Tofu(Program):
 def tofu(lab, tmp_path_factory):
     image = start_hosts(lab)
     lab.form_cluster(managers=("h1",))
-    return Tofu(lab, tmp_path_factory.mktemp("tofu"), image=image, registry=image.split("/")[0], disk=DISK)
+    return Tofu(lab, tmp_path_factory.mktemp("tofu"), image=image, registry=image.split("/")[0], disk=DISK,
+                plugin=push(lab, log_plugin(out=f"{lab.dir}/h1"), "acme/logger"),
+                architecture=lab.docker_py("h1").version()["Arch"])
 
 
 def test_a_second_apply_changes_nothing(lab, tofu):
@@ -47,6 +51,7 @@ def test_a_second_apply_changes_nothing(lab, tofu):
         wait_until(lambda p=port: fetch(lab, "h1", f"127.0.0.1:{p}") == PAGE, PATIENCE_S, f"port {port} answers")
     networks = lab.docker_py("h1").inspect_container("web")["NetworkSettings"]["Networks"]
     assert {name: n["Aliases"] for name, n in networks.items()} == {"app": ["shop"], "wide": ["far"]}
+    assert [(p["Name"], p["Enabled"]) for p in lab.docker_py("h1").plugins()] == [("logger:latest", True)]
     tofu("plan", "-detailed-exitcode")  # 2 if there are changes
 
 
@@ -54,6 +59,6 @@ def test_a_second_apply_changes_nothing(lab, tofu):
 def test_destroy_leaves_nothing(lab, tofu):
     tofu("destroy", "-auto-approve")
     api = lab.docker_py("h1")
-    assert api.services() + api.secrets() + api.configs() == []
+    assert api.services() + api.secrets() + api.configs() + api.plugins() == []
     assert sorted(n["Name"] for n in api.networks()) == ["bridge", "host", "ingress", "none"]
     wait_until(lambda: not api.containers(all=True), PATIENCE_S, "the containers are gone")

@@ -203,6 +203,13 @@ def test_network_names_and_scopes(daemons):
     assert_same(daemons, ["_caf\u00e9 & \"bar\""], act)
 
 
+def test_a_go_program_sees_the_gateway_that_the_daemon_chose(daemons):
+    ours = daemons[0]
+    ours.post("/networks/create", {"Name": "chosen", "IPAM": {"Config": [{"Subnet": "10.93.0.0/24"}]}})
+    shown = ours.api.request("GET", "/v1.47/networks/chosen", headers={"User-Agent": "Go-http-client/1.1"}).json
+    assert shown["IPAM"]["Config"][0]["Gateway"] == "10.93.0.1"
+
+
 def test_the_host_names_its_bridge_runtimes_and_network_drivers(lab, daemons):
     ours = daemons[0]
     ours.post("/containers/create?name=bridged", {"Image": IMAGE, "Cmd": ["true"]})

@@ -45,6 +45,9 @@ def test_a_spec_from_the_bare_api_runs_everywhere_and_is_not_rewritten(lab):
     wait_until(lambda: len(set(nodes_of(lab, "h1", "plain"))) == 4, 60, "it runs on all hosts")
     assert spec_image(lab, "plain") == "plain:1"
     assert lab.api("h1").get("/v1.47/distribution/plain:1/json").json["Descriptor"]["digest"] == image
+    for_go = lab.api("h1").request("GET", "/v1.47/distribution/plain:1/json",
+                                   headers={"User-Agent": "Go-http-client/1.1"})
+    assert for_go.json["Descriptor"]["digest"] == image
     wait_until(lambda: holders(lab, image, "Copy") == set(HOSTS[1:]), 30, "the copies are reported")
     lab.swarm("h1", "service", "rm", "plain")
 

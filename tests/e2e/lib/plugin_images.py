@@ -53,7 +53,7 @@ def rclone_plugin():
         "Mounts": [bind("remote", "/nowhere", "/remote"), bind("state", "/var/lib/docker/plugins/", "/state")]})
 
 
-def log_plugin(version="1", kind="logdriver"):
+def log_plugin(version="1", kind="logdriver", out="/nowhere"):
     """lib/log_plugin.py, on the host's Python. Its mount `out` receives the lines."""
     script = pathlib.Path(__file__).with_name("log_plugin.py").read_text(encoding="utf-8")
     layer = tar(("plugin.py", script), ("version", version), symlink("lib", "usr/lib"), symlink("lib64", "usr/lib64"))
@@ -62,4 +62,4 @@ def log_plugin(version="1", kind="logdriver"):
         "Args": {"Name": "args", "Settable": ["value"], "Value": []},
         "Interface": {"Socket": "log.sock", "Types": [f"docker.{kind}/1.0"]},
         "Env": [variable("MODE", "work"), variable("NAME", "lines")],
-        "Mounts": [{**bind("usr", "/usr", "/usr"), "Options": ["rbind", "ro"]}, bind("out", "/nowhere", "/out")]})
+        "Mounts": [{**bind("usr", "/usr", "/usr"), "Options": ["rbind", "ro"]}, bind("out", out, "/out")]})

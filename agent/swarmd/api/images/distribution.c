@@ -7,7 +7,6 @@
  *
  * Only a manager asks the leader. If the registry refuses, it asks once more, and marks the error
  * as "Missing" if no node has the image or could pull it with the same login.
- * Terraform gets only the registry's answer, as from Docker: it would remove the digest again.
  * To a caller with a scope, another stack's held image is "no such image". */
 #include "agent/image/image.h"
 #include "agent/swarmd/api/images/image_right.h"
@@ -239,8 +238,7 @@ void api_distribution(struct api *a, struct http_request *r, const char *name)
                              .r = r,
                              .reference = xstrdup(name),
                              .auth = api_registry_auth(r),
-                             .step = may_be_held(a, name) && !api_is_go_sdk(r) ? ASK_LEADER
-                                                                               : ASK_REGISTRY,
+                             .step = may_be_held(a, name) ? ASK_LEADER : ASK_REGISTRY,
                              .leader_until_ms = loop_now_ms(a->loop) + LEADER_WAIT_MS};
     a->pending++;
     list_add_tail(&a->streams, &q->stream.link);

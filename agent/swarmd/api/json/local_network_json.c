@@ -11,7 +11,6 @@
 #include "common/api/fields.h"
 #include "common/clock.h"
 #include "common/json.h"
-#include "common/mem.h"
 #include "proto/dns_name.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
@@ -63,18 +62,6 @@ static int read_definition(const json_t *j, NodeLocalNetwork *d, struct err *e)
     return 0;
 }
 
-static void note_open_gateways(LocalNetwork *o)
-{
-    CLEANUP(json_decrefp) json_t *asked = network_ipam_config_json(o->network, "IPRange");
-    size_t i;
-    json_t *config;
-    o->subnets_without_gateway = xcalloc(json_array_size(asked) + 1, sizeof(char *));
-    json_array_foreach(asked, i, config)
-        if (json_object_get(config, "Gateway") == NULL)
-            o->subnets_without_gateway[o->n_subnets_without_gateway++] =
-                xstrdup(json_string_value(json_object_get(config, "Subnet")));
-}
-
 int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *warning,
                             struct err *e)
 {
@@ -85,10 +72,8 @@ int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *
         *ret = local_config_new(d);
     else if (rv == 0)
         rv = local_config_network(d, ret, warning, e);
-    if (rv == 0) {
+    if (rv == 0)
         (*ret)->omits_ipam_options = json_get(json_get(body, "IPAM"), "Options") == NULL;
-        note_open_gateways(*ret);
-    }
     message_wipe_free(d);
     return rv;
 }
@@ -120,17 +105,6 @@ json_t *local_network_json(const LocalNetwork *o)
                      "ConfigFrom", "Network", o->config_from, "ConfigOnly", o->config_only,
                      "Containers", "Options", host_config_pairs(o->options, o->n_options), "Labels",
                      host_config_pairs(o->labels, o->n_labels));
-}
-
-void local_network_json_omit_gateways(json_t *network, const LocalNetwork *o)
-{
-    size_t i;
-    json_t *config;
-    json_array_foreach(json_object_get(json_object_get(network, "IPAM"), "Config"), i, config)
-        for (size_t k = 0; k < o->n_subnets_without_gateway; k++)
-            if (strcmp(json_string_value(json_object_get(config, "Subnet")),
-                       o->subnets_without_gateway[k]) == 0)
-                json_object_del(config, "Gateway");
 }
 
 struct candidate {

@@ -22,7 +22,4 @@ json_t *local_network_json(const LocalNetwork *o); /* without members */
 /* Docker's filters, as network_json_matches(). */
 bool local_network_json_matches(const LocalNetwork *n, bool is_used, const struct filters *filters);
 
-/* Removes from local_network_json() the gateways that the daemon chose in the request's subnets. */
-void local_network_json_omit_gateways(json_t *network, const LocalNetwork *o);
-
 #endif

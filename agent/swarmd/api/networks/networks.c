@@ -227,8 +227,6 @@ void api_network_inspect(struct api *a, struct http_request *r, const char *name
     const LocalNetwork *made = wants_swarm(r) ? NULL : find_made(a, name);
     if (made != NULL) {
         json_t *j = local_network_json(made);
-        if (api_is_go_sdk(r) && api_minor(r) < IPAM_STATUS_API_MINOR) /* as before Docker 29 */
-            local_network_json_omit_gateways(j, made);
         a->ops->each_container(a->ops_arg, each_member, j);
         reply_local(r, j);
         return;

@@ -22,13 +22,6 @@ unsigned api_minor(const struct http_request *r)
 
 /* ---- answers ---- */
 
-bool api_is_go_sdk(const struct http_request *r)
-{
-    static const char go[] = "Go-http-client/";
-    const char *agent = http_header_get(&r->headers, "User-Agent");
-    return agent != NULL && strncmp(agent, go, strlen(go)) == 0;
-}
-
 void api_reply_json(struct http_request *r, int status, json_t *take)
 {
     CLEANUP(json_decrefp) json_t *j = take;

@@ -8,9 +8,6 @@ struct filters;
 
 /* The version that the client speaks (it was checked before). */
 unsigned api_minor(const struct http_request *r);
-/* A program that uses Docker's Go SDK and gives no name of its own, as Terraform's provider does.
- * It takes each value that it reads and did not send for a change. */
-bool api_is_go_sdk(const struct http_request *r);
 
 void api_reply_json(struct http_request *r, int status, json_t *take);
 void api_reply_err(struct http_request *r, const struct err *e);
