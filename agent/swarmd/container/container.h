@@ -96,6 +96,7 @@ struct lifecycle {
     bool is_busy;         /* a step is under way, and brings advance() back */
     bool is_advancing, has_news;
     unsigned n_holds;
+    uint64_t moved_ms; /* when it entered `state`, by the loop's clock */
 };
 
 /* container_stop(); cleared when the run is over, but for `is_kill`. */

@@ -188,12 +188,19 @@ int containers_find(struct runner *r, const char *ref, struct container_view *re
     return 0;
 }
 
+static bool waits_for_its_turn(const struct container *c)
+{
+    const uint64_t usual_ms = 2000; /* a task that need not wait passes through CREATED too */
+    return c->ops->is_task && c->life.state == LIFE_CREATED &&
+           loop_now_ms(c->runner->loop) - c->life.moved_ms > usual_ms;
+}
+
 bool containers_is_starting(const struct runner *r, const char *id)
 {
     LIST_FOR_EACH(c, &r->containers, struct container, link)
         if (strcmp(c->id, id) == 0)
             return c->life.state >= LIFE_CREATING && c->life.state <= LIFE_STARTING &&
-                   !(c->life.state == LIFE_CREATED && c->ops->is_task);
+                   !waits_for_its_turn(c);
     return false;
 }
 

@@ -111,7 +111,7 @@ void containers_each(struct runner *r, void (*each)(void *arg, const struct cont
  * Docker's words. */
 int containers_find(struct runner *r, const char *ref, struct container_view *ret, struct err *e);
 /* By the whole id: it may have control groups already, and is on its way to running. A task's
- * container that waits for its turn is not. */
+ * container that has been ready for 2 s is not: it may wait for hours. */
 bool containers_is_starting(const struct runner *r, const char *id);
 
 /* Whether this host can give containers such a limit. */

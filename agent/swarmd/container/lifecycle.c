@@ -84,6 +84,7 @@ static void move(struct container *c, enum life_state to)
     assert((from->next & (1U << to)) != 0);
     log_debug("container %.12s: %s -> %s", c->id, from->name, life_state_name(to));
     c->life.state = to;
+    c->life.moved_ms = loop_now_ms(c->runner->loop);
 }
 
 /* ---------------------------------------------------------------- advancing */

@@ -563,16 +563,22 @@ def test_cadvisors_calls_find_a_container_as_soon_as_it_has_a_cgroup_and_until_i
         below = f"swarm-lab-{boxes.lab.prefix}/h1/" + "?" * 64
         return {os.path.basename(path) for top in ("", "*/") for path in glob.glob(f"/sys/fs/cgroup/{top}{below}")}
 
-    def next_container():
-        [container] = wait_until(lambda: groups() - seen, 60, "a new cgroup", 0.001)
-        seen.add(container)
-        state = api.get(f"/containers/{container}/json").json["State"]
-        assert state["Running"] and state["Pid"] > 0, state
-        return container
+    def first_answer():
+        """About the service's next container."""
+        for container in groups() - seen:
+            answer = api.get(f"/containers/{container}/json")
+            if answer.status == 200:
+                seen.add(container)
+                if answer.json["Name"].startswith("/watched."):
+                    return answer.json
+        return None
 
     seen |= groups()
+    began = time.monotonic()
     boxes.create("watched", "echo x >/written; exec sleep 1000", StopGracePeriod=1000 * SECOND_NS)
-    first = next_container()
+    shown = wait_until(first_answer, 60, "a new cgroup", 0.001)
+    assert shown["State"]["Running"] or time.monotonic() - began > 1.9, "inspect did not wait for the start"
+    first = shown["Id"]
     root, driver = info["DockerRootDir"], info["Driver"]
     with open(f"{root}/image/{driver}/layerdb/mounts/{first}/mount-id", encoding="ascii") as f:
         diff = f"{root}/{driver}/{f.read()}/diff"
@@ -581,7 +587,8 @@ def test_cadvisors_calls_find_a_container_as_soon_as_it_has_a_cgroup_and_until_i
     task = boxes.wait_running("watched")
 
     boxes.update("watched", lambda spec: spec["TaskTemplate"]["ContainerSpec"].update(StopGracePeriod=0))
-    next_container()  # it waits for the first, which ignores its stop signal
+    state = wait_until(first_answer, 60, "its successor's cgroup")["State"]  # the first ignores its stop signal
+    assert (state["Status"], state["Running"]) == ("created", False)
     boxes.signal(task)
     wait_until(lambda: first not in groups(), 60, "an ended container has no cgroup")
     boxes.remove("watched")

@@ -141,10 +141,6 @@ static void inspect(struct api *a, struct http_request *r, const char *name)
     api_name_networks(a, j, &v);
     add_execs(a, j, v.id);
     add_host_defaults(a, j, &v);
-    /* A task that waits for its turn has a process and control groups already, for longer than
-     * cAdvisor can be kept waiting (see below). Its Status stays "created". */
-    if (v.standalone == NULL && v.state == CONTAINER_CREATED && strcmp(name, v.id) == 0)
-        json_object_set_new(json_object_get(j, "State"), "Running", json_true());
     if (!http_param_bool(&r->query, "size", false)) {
         api_reply_json(r, 200, j);
         return;
