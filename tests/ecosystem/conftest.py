@@ -1,4 +1,11 @@
 """The fixtures and hooks of the end-to-end tests: a lab per file, `net verify` after each test, logs on failure."""
-from e2e.conftest import lab, pytest_runtest_call, pytest_runtest_makereport, pytest_sessionstart
+import os
 
-__all__ = ["lab", "pytest_runtest_call", "pytest_runtest_makereport", "pytest_sessionstart"]
+from e2e.conftest import (lab, pytest_collection_modifyitems, pytest_runtest_call, pytest_runtest_makereport,
+                          pytest_sessionstart)
+
+__all__ = ["lab", "pytest_collection_modifyitems", "pytest_runtest_call", "pytest_runtest_makereport",
+           "pytest_sessionstart"]
+
+# Neither conda-forge nor Debian 12 has cAdvisor. tests/e2e/containers makes its calls.
+collect_ignore = [] if os.environ.get("CADVISOR") else ["test_cadvisor.py"]

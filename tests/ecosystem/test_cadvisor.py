@@ -3,8 +3,6 @@ import os
 import re
 import subprocess
 
-import pytest
-
 from lib.containers import Boxes
 from lib.wait import wait_until
 from programs import PATIENCE_S, start_hosts
@@ -20,7 +18,6 @@ def cadvisor_image(lab):
     return lab.image("cadvisor:v1", "/bin/cadvisor=@" + CADVISOR, *(f"{path}=@{path}" for path in libraries))
 
 
-@pytest.mark.skipif(not CADVISOR, reason="neither conda-forge nor Debian 12 has cAdvisor: set CADVISOR to the program")
 def test_cadvisor_follows_containers_that_come_and_go(lab):
     image = start_hosts(lab)
     lab.form_cluster(managers=("h1",))

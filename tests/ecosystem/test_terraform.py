@@ -1,6 +1,5 @@
 """Terraform's Docker provider, under OpenTofu, reads back what it has made, and plans to replace whatever differs."""
 import json
-import os
 import shutil
 from pathlib import Path
 
@@ -55,7 +54,7 @@ def test_a_second_apply_changes_nothing(lab, tofu):
     tofu("plan", "-detailed-exitcode")  # 2 if there are changes
 
 
-@pytest.mark.skipif(os.environ.get("SWARM_TEST_LONG") != "1", reason="the provider pauses 2 s for each removal")
+@pytest.mark.long  # the provider pauses 2 s for each removal
 def test_destroy_leaves_nothing(lab, tofu):
     tofu("destroy", "-auto-approve")
     api = lab.docker_py("h1")
