@@ -6,7 +6,8 @@ import pytest
 
 from conftest import KERNELS
 
-PROGRAMS = ("adopt", "cgroup/cgroup", "exec", "isolation", "setup/memory_files", "runtime", "start")
+PROGRAMS = ("adopt", "cgroup/cgroup", "exec", "isolation", "setup/memory_files", "setup/writable_layer", "runtime",
+            "start")
 
 
 @pytest.fixture(scope="module", params=KERNELS)
