@@ -105,7 +105,11 @@ static uint64_t due_ms(const struct inventory *inv, const NodeVolume *v)
     uint64_t empty_ms = REMEASURE_EMPTY_MS + (uint64_t)inv->report->n_volumes * 10 * GATHER_MS;
     if (size->bytes == 0 && empty_ms < period_ms)
         period_ms = empty_ms;
-    if (size->is_outdated || (size->was_in_use && !is_changing(v)))
+    bool is_outdated = size->is_outdated || (size->was_in_use && !is_changing(v));
+    /* The leader passes over an empty copy, so it must learn at once that one has got files. */
+    if (is_outdated && size->bytes == 0)
+        return 0;
+    if (is_outdated)
         period_ms = 0;
     uint64_t rest_ms = size->took_ms * REST_FACTOR;
     return size->measured_ms + (rest_ms > period_ms ? rest_ms : period_ms);

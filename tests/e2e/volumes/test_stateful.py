@@ -202,8 +202,11 @@ def test_a_global_agent_pauses_for_a_move_and_a_namesake_is_set_aside(swarm):
 def test_a_task_waits_between_two_copies_until_one_is_chosen(swarm):
     for host in ("h2", "h3"):
         swarm.swarm(host, "run", "--rm", "-v", "twice:/data", swarm.box, "sh", "-c", f"echo {host} >/data/rows")
-    wait_until(lambda: swarm.swarm("h1", "volume", "ls", "--filter", "name=twice").stdout.count("twice") == 2,
-               PATIENCE_S, "both copies are listed")
+
+    def sizes():
+        return swarm.swarm("h1", "volume", "ls", "--filter", "name=twice", "--format", "{{.Size}}").stdout.split()
+    wait_until(lambda: len([size for size in sizes() if size not in ("0B", "N/A")]) == 2, PATIENCE_S,
+               "both copies are listed with their files")
     swarm.swarm("h1", "service", "create", "-d", "--name", "torn", "--mount", "src=twice,dst=/data", swarm.box)
     wait_until(lambda: "unknown which copy" in swarm.swarm("h1", "service", "ps", "--no-trunc", "torn").stdout,
                PATIENCE_S, "the task waits")

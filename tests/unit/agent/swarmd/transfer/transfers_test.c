@@ -324,6 +324,27 @@ START_TEST(a_damaged_mark_keeps_containers_away_until_it_is_deleted)
 }
 END_TEST
 
+START_TEST(a_volume_that_was_empty_is_measured_as_soon_as_its_container_has_ended)
+{
+    struct two_nodes *w = two_nodes_new("true");
+    w->a.user = "writer";
+    ck_assert_int_eq(create_volume(&w->a, "data", false), 0);
+    /* A busy host: measuring seems to take so long that the rest after it outlasts our patience. */
+    for (uint64_t until = deadline(w); w->a.report == NULL || w->a.report->n_volumes == 0 ||
+                                       w->a.report->volumes[0]->bytes != 0;) {
+        ck_assert_uint_lt(loop_now_ms(w->loop), until);
+        usleep(500 * 1000);
+        uv_run(&w->uv, UV_RUN_NOWAIT);
+    }
+    shell("echo row >" SOURCE "/rows");
+    w->a.user = NULL;
+    transfers_on_users(w->a.transfers);
+    for (uint64_t until = deadline(w); w->a.report->volumes[0]->bytes <= 0;)
+        turn(w, until, "the leader learns of the files");
+    two_nodes_free(w);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/transfer/transfers",
           a_move_keeps_everything_and_misses_no_change_that_hides_behind_size_and_time,
           a_move_resumes_after_restarts_and_repairs_what_a_power_cut_left,
@@ -332,4 +353,5 @@ UNIT_MAIN("agent/swarmd/transfer/transfers",
           a_superseded_copy_outlives_a_move_back_and_no_task_gets_it,
           a_target_without_space_says_so_before_it_copies,
           only_the_node_that_the_order_names_gets_the_volume,
-          a_damaged_mark_keeps_containers_away_until_it_is_deleted)
+          a_damaged_mark_keeps_containers_away_until_it_is_deleted,
+          a_volume_that_was_empty_is_measured_as_soon_as_its_container_has_ended)
