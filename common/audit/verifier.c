@@ -113,6 +113,10 @@ static int take_head(struct audit_verifier *v, const char *p, size_t n, struct e
     if (rv < 0)
         return rv;
     v->has_head = true;
+    /* Other readers would take what follows for an entry, and no hash covers it. */
+    CLEANUP(json_decrefp) json_t *alone = json_loadb(p, n, 0, NULL);
+    if (alone == NULL)
+        add_problem(v, "line %" PRIu64 " was changed: text follows the head", v->line_number);
     if (v->anchor != NULL && strcmp(v->anchor->cluster, v->head.cluster) != 0) {
         add_problem(v, "the anchor is from another swarm");
         v->anchor = NULL;

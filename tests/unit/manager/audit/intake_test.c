@@ -331,6 +331,9 @@ START_TEST(every_line_that_is_changed_dropped_or_moved_is_found)
         x.lines[i - 1] = whole.lines[i];
         then_problem(&x, NULL, "moved");
     }
+    CLEANUP(freep) char *head = whole.lines[0];
+    whole.lines[0] = xasprintf("%s%s", head, whole.lines[1]);
+    then_problem(&whole, NULL, "line 1 was changed");
     swarm_done();
 }
 END_TEST
