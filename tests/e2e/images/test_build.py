@@ -121,6 +121,8 @@ def test_our_cli_sends_secrets_and_named_contexts_that_stay_out_of_the_image(doc
     assert docker("run", "--rm", built, "sh", "-c", "cat /seen; find /main /other /run -type f | sort").split() == [
         "word", hashlib.md5(large.encode()).hexdigest(), "-", "/main/.dockerignore", "/main/Dockerfile", "/other/file"]
     assert "word" not in docker("history", "--no-trunc", built)
+    steps = ("history", "--no-trunc", "--format", "{{.CreatedBy}}|{{.Size}}", built)
+    assert docker.lab.swarm("h1", "image", *steps).stdout.split() == docker(*steps).split()
     assert base64.b64encode(b"word").decode() not in docker.lab.log_tails(1000)
 
 

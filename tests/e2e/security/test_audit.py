@@ -78,7 +78,9 @@ def test_a_pipeline_exchanges_its_id_token_and_sees_the_lines_of_its_stack(swarm
     granted, = trail(swarm, action="oidc.exchange", result="ok")
     assert (granted["Object"], granted["Detail"]) == (name, "sub=project_path:acme/shop")
 
+    assert swarm.swarm("h1", "oidc-rule", "ls", "--format", "{{.Name}}").stdout == "shop\n"
     swarm.swarm("h1", "oidc-rule", "rm", "shop")
+    assert swarm.swarm("h1", "oidc-rule", "ls", "--format", "{{.Name}}").stdout == ""
     assert swarm.api("h1").get("/swarm.v1/tokens").json == []
 
 

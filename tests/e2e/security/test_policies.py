@@ -78,6 +78,7 @@ def test_a_policy_names_the_services_that_break_it_and_leaves_them_running(docke
     assert 'did you mean "no_root_user"' in said.stderr
 
     set_policy(docker, "no_privileged: enforce", "--mode", "warn")
+    assert swarm(docker, "policy", "ls", "--format", "{{.Rule}} {{.Mode}}").stdout == "no_privileged warn\n"
     said = swarm(docker, "service", "create", "-d", *QUICK, "--name", "new", "--replicas", "0",
                  "--cap-add", "SYS_TIME", docker.image)
     assert "would refuse service new" in said.stderr

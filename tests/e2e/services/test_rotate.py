@@ -66,6 +66,7 @@ def test_all_services_roll_and_one_that_cannot_goes_back_to_the_old_version(swar
     assert swarm.docker("h1", "secret", "ls", "--format", "{{.Name}}").stdout.split() == ["db"]
     assert "secret db: new version" in run(swarm, "service", "history", "web").stdout
     before = {t["ID"] for t in running(swarm, "web")}
+    assert {t["ID"] for t in json.loads(run(swarm, "task", "inspect", *before).stdout)} == before
     assert summary(run(swarm, "secret", "set", "--json", "db", stdin="two"))["Outcome"] == "unchanged"
     swarm.docker("h1", "service", "update", "-d", "--label-add", "a=b", "web")  # docker sends back what it has read
     assert {t["ID"] for t in running(swarm, "web")} == before
