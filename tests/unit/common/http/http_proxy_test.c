@@ -2,6 +2,7 @@
  * on to a second server (the one of the fixture, or raw bytes) */
 #include "common/http/http_proxy.h"
 
+#include "common/http/heartbeat.h"
 #include "common/net/listener.h"
 #include "tests/unit/common/http/http_fixture.h"
 
@@ -288,6 +289,26 @@ START_TEST(a_client_that_leaves_a_hijack_ends_it_upstream)
 }
 END_TEST
 
+START_TEST(a_hijack_ends_within_3_s_of_its_last_heartbeat)
+{
+    static const char head[] =
+        "HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n" HEARTBEAT_HEADER ": 1\r\n\r\n";
+    raw_upstream = true;
+    given_proxy();
+    say("POST /attach HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
+    run_until(answer_has(&upstream, "\r\n\r\n"));
+    stream_write(upstream.s, head, strlen(head));
+    run_for(600);
+    stream_write(upstream.s, "beat", 4);
+    run_until(answer_has(&client, "beat"));
+    uint64_t heard_ms = loop_now_ms(loop);
+    run_until(client.n_eofs + client.n_closes > 0);
+    ck_assert_uint_gt(loop_now_ms(loop) - heard_ms, 2000);
+    ck_assert_uint_lt(loop_now_ms(loop) - heard_ms, 3000);
+    done();
+}
+END_TEST
+
 START_TEST(a_client_that_leaves_while_it_waits_is_noticed_upstream)
 {
     given_proxy();
@@ -477,6 +498,7 @@ UNIT_MAIN("common/http_proxy", gets_share_a_connection_and_what_changes_somethin
           closing_in_the_middle_of_a_request_body_ends_the_request,
           a_hijack_passes_through_with_its_half_close, a_hijack_without_upgrade_passes_through_too,
           a_client_that_leaves_a_hijack_ends_it_upstream,
+          a_hijack_ends_within_3_s_of_its_last_heartbeat,
           a_client_that_leaves_while_it_waits_is_noticed_upstream,
           an_upstream_that_is_not_there_is_a_503, an_upstream_that_breaks_off_breaks_the_answer,
           head_and_204_pass_through_without_body)

@@ -1,4 +1,7 @@
 /* gate_test.c - who gets in at the manager's port, and how much of us one caller can take. */
+#include <stdatomic.h>
+#include <sys/syscall.h>
+
 #include "common/tls/tls_hint.h"
 #include "manager/gate/guests.h"
 #include "proto/node/leader_hint.h"
@@ -157,15 +160,27 @@ START_TEST(who_leads_no_more_says_so_and_ends_every_line)
 }
 END_TEST
 
+static _Atomic time_t stopped_wall_s; /* 0: the wall clock runs */
+
+int clock_gettime(clockid_t clock_id, struct timespec *tp)
+{
+    if (clock_id != CLOCK_REALTIME || stopped_wall_s == 0)
+        return (int)syscall(SYS_clock_gettime, clock_id, tp);
+    *tp = (struct timespec){.tv_sec = stopped_wall_s};
+    return 0;
+}
+
 START_TEST(a_session_ends_with_its_certificate)
 {
     setup();
+    stopped_wall_s = now_ns / 1000000000;
     struct paper p = given_worker("w");
     struct caller c;
     issue(&p, NODE_SPEC__ROLE__WORKER, issued_to_end_before(X509_CLOCKS_APART_S - 3));
     dial(&c, "swarm-rpc", &p);
     call(&c, METHOD__SESSION);
     ck_assert_int_eq(c.rv, 0);
+    stopped_wall_s += 4;
     run_until(c.conn == NULL);
     hang_up(&c);
     paper_done(&p);
