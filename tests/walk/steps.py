@@ -200,14 +200,18 @@ def rotate_root(c, _shop, _host):
 @step(3)
 def autolock(c, _shop, _host):
     """Turns it on; if it is on, rotates the key or turns it off."""
-    before = c.stored.unlock_key
+    def lock_changes(host):
+        log = pathlib.Path(c.lab.dir, host, "daemon.log").read_bytes()
+        return log.count(b"locked with a new unlock key") + log.count(b"autolock is off")
+    before, changes = c.stored.unlock_key, {host: lock_changes(host) for host in c.up_managers}
     if before and c.random.random() < 0.5:
         c.swarm("update", "--autolock=false")
         c.stored.unlock_key = ""
-        return
-    c.swarm(*(("unlock-key", "--rotate") if before else ("update", "--autolock=true")))
-    c.stored.unlock_key = c.swarm("unlock-key", "-q")
-    assert c.stored.unlock_key not in ("", before)
+    else:
+        c.swarm(*(("unlock-key", "--rotate") if before else ("update", "--autolock=true")))
+        c.stored.unlock_key = c.swarm("unlock-key", "-q")
+        assert c.stored.unlock_key not in ("", before)
+    c.wait(lambda: all(lock_changes(host) > n for host, n in changes.items()), "every manager has followed")
 
 
 # ---- Hosts

@@ -53,7 +53,7 @@ def test_a_worker_and_a_manager_that_were_off_find_managers_that_they_have_never
     wait_until(lambda: "h2" not in nodes(used, "h1"), 30, "h2 is down")
     used.restart("h2")
     wait_until(lambda: is_ready(used, "h2", "h1"), 40, "h2 has found h1")
-    assert error_of(used, "h2") == ""
+    wait_until(lambda: error_of(used, "h2") == "", 30, "h2 has heard so too")
 
 
 def test_nodes_return_to_a_backup_from_before_a_root_rotation_with_their_containers(used):

@@ -273,8 +273,8 @@ def test_commands_that_cross_each_other_are_all_answered(docker):
                 ("run", "-d", "--name", "box", "--rm", docker.image, "sleep", 1000)]
     with concurrent.futures.ThreadPoolExecutor(4) as pool:  # many are refused, for the state that they find
         list(pool.map(lambda words: docker.attempt(*words), random.Random(1).choices(commands, k=200)))
-    docker.attempt("rm", "-f", "box")  # it may have removed itself
-    assert docker("ps", "-aq") == ""
+    docker.attempt("rm", "-f", "box")  # it may have removed itself, or be at it
+    wait_until(lambda: docker("ps", "-aq") == "", 30, "no container is left")
     docker("network", "rm", "crossed")  # refused if an address were left
     assert of_daemon(docker.lab, "kill -0 $p && echo $p") == daemon
 

@@ -23,10 +23,11 @@ def managers(lab, host):
 
 
 def wait_for_managers(lab, *hosts):
-    """Until these are the managers, and each of them answers."""
+    """Until these are the managers, and each of them answers. A manager is reachable before it has its vote."""
     def seen_by(host):
         found = managers(lab, host)
-        return set(found) == set(hosts) and "Unreachable" not in found.values()
+        return (set(found) == set(hosts) and "Unreachable" not in found.values()
+                and lab.api(host).get("/swarm.v1/quorum").json["Voters"] == (len(hosts) - 1) // 2 * 2 + 1)
     for host in hosts:
         wait_until(lambda: seen_by(host), 30, f"{host} sees the managers {hosts}")
 

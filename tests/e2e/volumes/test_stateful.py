@@ -146,6 +146,7 @@ def test_a_released_task_starts_empty_and_can_go_back_to_its_data(swarm):
 def test_the_last_copy_within_reach_is_neither_pruned_nor_passed_over(swarm):
     swarm.swarm("h1", "volume", "move", "pgdata", "h2")
     await_copies(swarm, h2=("current", "db.1"), h3=("superseded", ""))
+    serving(swarm, "h2")
     swarm.cut("h2")
     await_wait(swarm, "h2")
     assert "pgdata on h3 was kept" in documented(swarm, "swarm volume prune --superseded --force").stderr

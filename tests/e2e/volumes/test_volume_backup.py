@@ -108,10 +108,17 @@ def test_the_last_written_anonymous_volume_is_listed_and_goes_with_its_service(l
     def anonymous():
         return lab.swarm("h2", "volume", "ls", "-q", "--filter=label=com.docker.volume.anonymous").stdout.split()
 
+    def await_rows(rows):
+        """A task counts as running before its shell has written."""
+        volumes = pathlib.Path(lab.dir, "h2", "data", "volumes")
+        wait_until(lambda: rows in [f.read_text() for f in volumes.glob("*/_data/f")], 30, f"a task has written {rows}")
+
     lab.swarm("h1", "service", "create", "--name=typo", "--constraint=node.hostname==h2", "--stop-grace-period=0s",
               "--update-monitor=0s", "--env=ROWS=old", "--mount=dst=/data", "--mount=dst=/www", lab.image("box:v1"),
               "sh", "-c", "echo $ROWS >/data/f; exec sleep 1000")  # /www has only the image's files
+    await_rows("old\n")
     lab.swarm("h1", "service", "update", "--env-add=ROWS=new", "typo")
+    await_rows("new\n")
     wait_until(lambda: kept() == [("typo.1:/data", "old\n")], 30, "the replaced task's volume is listed")
     lab.swarm("h1", "service", "scale", "-d", "typo=0")
     wait_until(lambda: len(anonymous()) == 1, 30, "one volume is left")
