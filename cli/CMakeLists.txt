@@ -1,3 +1,3 @@
-folder(cli ${CMAKE_CURRENT_SOURCE_DIR} LINK common_console common)
+folder(cli ${CMAKE_CURRENT_SOURCE_DIR} LINK common_console common PkgConfig::SODIUM)
 add_executable(swarm main.c)
 target_link_libraries(swarm PRIVATE cli)

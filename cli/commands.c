@@ -33,7 +33,7 @@ extern const struct command volume_commands[], login_commands[], prune_commands[
 extern const struct command disk_usage_commands[], inspect_commands[];
 extern const struct command policy_commands[], trust_commands[], scan_commands[],
     advisory_commands[];
-extern const struct command ui_commands[], plugin_commands[];
+extern const struct command ui_commands[], plugin_commands[], migrate_commands[];
 extern const struct command oidc_rule_commands[], token_exchange_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
@@ -56,7 +56,7 @@ static const struct command *const tables[] = {
     login_commands,      disk_usage_commands, prune_commands,          inspect_commands,
     trust_commands,      policy_commands,     scan_commands,           advisory_commands,
     ui_commands,         oidc_rule_commands,  token_exchange_commands, plugin_commands,
-    help_commands};
+    migrate_commands,    help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -83,6 +83,7 @@ static const struct {
     {"oidc-rule", "Manage which pipelines may exchange an OIDC ID token for a token", NULL},
     {"audit", "Search and verify the audit trail; `audit` alone shows this node's log", NULL},
     {"backup", "Manage backups of the swarm's state; `backup FILE` writes one", NULL},
+    {"migrate", "Take a Docker swarm over on the same hosts; `migrate` alone cuts over", NULL},
     {"system", "Inspect the daemon, and free disk space", NULL},
 };
 
@@ -460,9 +461,11 @@ static int dispatch(struct app *a, int argc, char **argv)
     if (strcmp(noun, "backup") == 0 &&
         (argc == 1 || (strcmp(argv[1], "--help") != 0 && find_command(noun, argv[1]) == NULL)))
         return run_command(a, find_exact(noun, "create"), argc - 1, argv + 1);
-    if (strcmp(noun, "audit") == 0 &&
-        (argc == 1 || (argv[1][0] == '-' && strcmp(argv[1], "--help") != 0)))
+    bool has_no_verb = argc == 1 || (argv[1][0] == '-' && strcmp(argv[1], "--help") != 0);
+    if (strcmp(noun, "audit") == 0 && has_no_verb)
         return run_command(a, find_exact(noun, "local"), argc - 1, argv + 1);
+    if (strcmp(noun, "migrate") == 0 && has_no_verb)
+        return run_command(a, find_exact(noun, "cutover"), argc - 1, argv + 1);
     if (argc == 1 || strcmp(argv[1], "--help") == 0) {
         print_noun_usage(a, argc == 1 ? a->err : a->out, noun);
         return argc == 1 ? EXIT_USAGE : EXIT_DONE;

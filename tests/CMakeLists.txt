@@ -51,7 +51,7 @@ foreach(rel ${unit_tests})
   set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT ${unit_timeout_s} ENVIRONMENT SWARM_MONITOR=1s)
 endforeach()
 set_source_files_properties(unit/manager/recovery/restored_test.c unit/agent/swarm-image/scan/findings_test.c
-                            unit/agent/swarm-image/scan/inventory_test.c
+                            unit/agent/swarm-image/scan/inventory_test.c unit/cli/migrate/import/vault_test.c
                             PROPERTIES COMPILE_DEFINITIONS SOURCE_ROOT="${CMAKE_SOURCE_DIR}")
 configure_file(unit/agent/swarm-build/files/source_server.py ${CMAKE_BINARY_DIR}/tests/ COPYONLY)
 file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/trust/fixtures ${CMAKE_BINARY_DIR}/tests/signatures SYMBOLIC)

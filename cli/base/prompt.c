@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <termios.h>
 #include <unistd.h>
@@ -37,4 +38,37 @@ int prompt_line(int tty, const char *question, enum prompt_echo echo, struct buf
     }
     ret->len = n > 0 ? (size_t)n - has_line_end : 0;
     return 0;
+}
+
+/* The first line that is not blank. A key is ASCII, so a byte order mark and the zeros of UTF-16
+ * can be left out. Reads no further: the writer may keep the pipe open. */
+static void read_key_line(bool is_typed, char *line, int size)
+{
+    int n = 0;
+    for (int c = getchar(); c != EOF && n < size - 1; c = getchar()) {
+        if ((c == '\n' || c == '\r') && (n > 0 || is_typed))
+            break;
+        if (c != '\0' && (n > 0 || (c > ' ' && c <= '~')))
+            line[n++] = (char)(c <= '~' ? c : '?');
+    }
+    line[n] = '\0';
+}
+
+bool prompt_key(const char *question, char *line, int size)
+{
+    struct termios old;
+    bool tty = tcgetattr(STDIN_FILENO, &old) == 0;
+    if (tty) {
+        struct termios silent = old;
+        silent.c_lflag &= ~(tcflag_t)ECHO;
+        (void)fputs(question, stderr);
+        (void)fflush(stderr);
+        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
+    }
+    read_key_line(tty, line, size);
+    if (tty) {
+        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &old);
+        (void)fputc('\n', stderr);
+    }
+    return line[0] != '\0';
 }

@@ -1,12 +1,12 @@
 /* swarm.c - the noun `swarm`: init, join, leave, tokens, the swarm's own settings, the root CA. */
 #include <stdlib.h>
 #include <string.h>
-#include <termios.h>
 #include <unistd.h>
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
+#include "cli/base/prompt.h"
 #include "cli/base/query.h"
 #include "cli/base/summary.h"
 #include "cli/spec/spec.h"
@@ -337,40 +337,6 @@ static int swarm_unlock_key(struct app *a, const struct opts *o, struct err *e)
     return print_unlock_key(a, opts_switch(o, "quiet"), e);
 }
 
-/* The first line that is not blank. A key is ASCII, so a byte order mark and the zeros of UTF-16
- * can be left out. Reads no further: the writer may keep the pipe open. */
-static void read_key_line(bool is_typed, char *line, int size)
-{
-    int n = 0;
-    for (int c = getchar(); c != EOF && n < size - 1; c = getchar()) {
-        if ((c == '\n' || c == '\r') && (n > 0 || is_typed))
-            break;
-        if (c != '\0' && (n > 0 || (c > ' ' && c <= '~')))
-            line[n++] = (char)(c <= '~' ? c : '?');
-    }
-    line[n] = '\0';
-}
-
-/* A line from stdin, not echoed if that is a terminal. */
-static bool read_secret_line(struct app *a, char *line, int size)
-{
-    struct termios old;
-    bool tty = tcgetattr(STDIN_FILENO, &old) == 0;
-    if (tty) {
-        struct termios silent = old;
-        silent.c_lflag &= ~(tcflag_t)ECHO;
-        (void)fputs("Please enter unlock key: ", a->err);
-        (void)fflush(a->err);
-        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
-    }
-    read_key_line(tty, line, size);
-    if (tty) {
-        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &old);
-        (void)fputc('\n', a->err);
-    }
-    return line[0] != '\0';
-}
-
 static int swarm_unlock(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *info = NULL, *body = NULL;
@@ -384,7 +350,7 @@ static int swarm_unlock(struct app *a, const struct opts *o, struct err *e)
                        strcmp(state, "inactive") == 0 ? "this node is not part of a swarm"
                                                       : "swarm is not locked");
     char key[KEY_CHARS_MAX];
-    if (!read_secret_line(a, key, sizeof(key)))
+    if (!prompt_key("Please enter unlock key: ", key, sizeof(key)))
         return err_set(e, ERR_INVALID, "no unlock key was given");
     body = json_pack("{ss}", "UnlockKey", key);
     mem_wipe(key, sizeof(key));

@@ -3,7 +3,8 @@
 #define COMMON_API_RESUME_H
 
 /* A member of the body of POST /services/create, and no part of the spec:
- * {"Tasks": [{"Slot", "NodeID", "State"}], "PublishedPorts": [one for each port of the spec]}. */
+ * {"Tasks": [{"Slot", "NodeID", "State"}], "Ports": [{"TargetPort", "Protocol", "PublishedPort"}]}
+ */
 #define RESUME_KEY       "Resume"
 #define RESUME_TASKS_MAX 10000
 

@@ -22,6 +22,8 @@ static char *find_program(const char *name)
 {
     static const char *const dirs[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                        "/usr/bin",        "/sbin",          "/bin"};
+    if (name[0] == '/')
+        return xstrdup(name);
     for (size_t i = 0; i < ARRAY_SIZE(dirs); i++) {
         CLEANUP(freep) char *path = xasprintf("%s/%s", dirs[i], name);
         if (access(path, X_OK) == 0)

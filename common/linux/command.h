@@ -6,7 +6,7 @@
 #include "common/err.h"
 
 struct command {
-    const char *const *argv; /* argv[0] is looked up in the system's directories, not in PATH */
+    const char *const *argv; /* argv[0] is absolute or in the system's directories; not PATH */
     const char *input;       /* NULL: none */
     size_t output_bytes_max;
     int timeout_ms;

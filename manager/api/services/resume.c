@@ -16,9 +16,14 @@ static const struct shape task_shape[] = {
     TEXT("NodeID"),
     TEXT("State"),
     {0}};
+static const struct shape port_shape[] = {
+    UINT16("TargetPort"),
+    TEXT("Protocol"),
+    UINT16("PublishedPort"),
+    {0}};
 static const struct shape resume_shape[] = {
     OBJECTS("Tasks", task_shape),
-    ROW("PublishedPorts", SHAPE_UINT16 | SHAPE_LIST, NULL),
+    OBJECTS("Ports", port_shape),
     {0}};
 // clang-format on
 
@@ -35,19 +40,37 @@ static int check(const struct request *q, const json_t *resume, struct err *e)
     return shape_check(resume, resume_shape, e);
 }
 
-/* The allocator keeps an automatic port that the service already has, if it is in its range. */
-static void keep_ports(const json_t *published, Service *o, Change *c)
+static bool is_for(const PortConfig *p, const json_t *given)
 {
-    if (published == NULL || o->spec->n_ports == 0)
+    static const char *const protocols[] = {[PORT_CONFIG__PROTOCOL__TCP] = "tcp",
+                                            [PORT_CONFIG__PROTOCOL__UDP] = "udp",
+                                            [PORT_CONFIG__PROTOCOL__SCTP] = "sctp"};
+    if (p->mode != PORT_CONFIG__MODE__INGRESS || p->published_port != 0 ||
+        p->target_port != json_integer_value(json_get(given, "TargetPort")))
+        return false;
+    const char *protocol = json_string_value(json_get(given, "Protocol"));
+    return strcmp(protocols[p->protocol], protocol != NULL ? protocol : "tcp") == 0;
+}
+
+/* The allocator keeps an automatic port that the service already has, if it is in its range. */
+static void keep_ports(const json_t *ports, Service *o, Change *c)
+{
+    if (json_array_size(ports) == 0 || o->spec->n_ports == 0)
         return;
     o->ports = xcalloc(o->spec->n_ports, sizeof(*o->ports));
-    for (size_t i = 0; i < o->spec->n_ports; i++) {
-        PortConfig *p = o->ports[o->n_ports++] = message_copy(&o->spec->ports[i]->base);
-        if (p->mode != PORT_CONFIG__MODE__INGRESS || p->published_port != 0)
+    for (; o->n_ports < o->spec->n_ports; o->n_ports++)
+        o->ports[o->n_ports] = message_copy(&o->spec->ports[o->n_ports]->base);
+    size_t i;
+    json_t *given;
+    json_array_foreach(ports, i, given) {
+        size_t k = 0;
+        while (k < o->n_ports && !is_for(o->ports[k], given))
+            k++;
+        const uint32_t number = (uint32_t)json_integer_value(json_get(given, "PublishedPort"));
+        if (k == o->n_ports || number == 0)
             continue;
-        p->published_port = (uint32_t)json_integer_value(json_array_get(published, i));
-        if (p->published_port != 0)
-            change_require_ingress_port_free(c, field_id(o->id), p->protocol, p->published_port);
+        o->ports[k]->published_port = number;
+        change_require_ingress_port_free(c, field_id(o->id), o->ports[k]->protocol, number);
     }
 }
 
@@ -94,7 +117,7 @@ int resume_put_service(const struct request *q, const json_t *resume, Service *t
         object_free(take);
         return e->code;
     }
-    keep_ports(json_get(resume, "PublishedPorts"), take, c);
+    keep_ports(json_get(resume, "Ports"), take, c);
     change_put_service(c, take); /* the change keeps it alive */
     size_t i;
     json_t *j;

@@ -30,14 +30,19 @@ def layer():
                directory("data", uid=UID, gid=UID))
 
 
-def load(lab: Lab, hosts):
-    """Gives the hosts the image IMAGE, which serves on port 5432 and shuts down cleanly."""
+def archive():
+    """The image IMAGE, which serves on port 5432 and shuts down cleanly."""
     config = {"Cmd": ["/bin/sh", "-c", SERVE], "User": "postgres", "StopSignal": "SIGINT"}
-    with tempfile.NamedTemporaryFile() as archive:
-        archive.write(Image(layer(), pack=bytes, config=config).docker_archive(IMAGE))
-        archive.flush()
+    return Image(layer(), pack=bytes, config=config).docker_archive(IMAGE)
+
+
+def load(lab: Lab, hosts):
+    """Gives the hosts that image."""
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(archive())
+        file.flush()
         for host in hosts:
-            subprocess.run(["docker", "-H", f"unix://{lab.socket(host)}", "load", "-q", "-i", archive.name], check=True)
+            subprocess.run(["docker", "-H", f"unix://{lab.socket(host)}", "load", "-q", "-i", file.name], check=True)
 
 
 def psql(addresses):

@@ -41,7 +41,8 @@ START_TEST(tasks_keep_their_slots_and_nodes_and_the_service_its_ports)
 {
     given_a_node();
     const struct service *svc = when_created(
-        "'EndpointSpec':{'Ports':[{'TargetPort':80}]},'Resume':{'PublishedPorts':[30007],"
+        "'EndpointSpec':{'Ports':[{'TargetPort':80}]},'Resume':{'Ports':[{'TargetPort':80,'"
+        "Protocol':'udp','PublishedPort':30001},{'TargetPort':80,'PublishedPort':30007}],"
         "'Tasks':[{'Slot':3,'NodeID':'h1'},{'Slot':7,'State':'failed'}]}");
     ck_assert_msg(svc != NULL, "%s", buf_str(&w->body));
     ck_assert_uint_eq(service_task_count(svc), 2);
@@ -75,7 +76,7 @@ START_TEST(what_cannot_be_resumed_creates_nothing)
                                       "'Resume':{'Tasks':[{'Slot':-1}]}",
                                       "'Resume':{'Tasks':[{'Slot':1,'NodeID':'h9'}]}",
                                       "'Resume':{'Tasks':[{'Slot':1,'State':'running'}]}",
-                                      "'Resume':{'PublishedPorts':[70000]}",
+                                      "'Resume':{'Ports':[{'PublishedPort':70000}]}",
                                       "'Mode':{'Global':{}},'Resume':{'Tasks':[{}]}"};
     given_a_node();
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++)

@@ -1,0 +1,221 @@
+/* backward.c - a host's steps from us back to Docker, and the end of a migration. See steps.h. */
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/migrate/host/daemon.h"
+#include "cli/migrate/host/fence.h"
+#include "cli/migrate/host/journal.h"
+#include "cli/migrate/host/step.h"
+#include "cli/migrate/import/inventory.h"
+#include "cli/spec/spec.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/linux/docker_paths.h"
+#include "common/mem.h"
+
+#define LEAVE_MS 900000 /* tasks get their grace periods */
+#define POLL_US  100000
+
+static int call_container(struct step *s, const char *method, const json_t *container,
+                          const char *verb, const json_t *body, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("/containers/%s%s", spec_text(container, "Id"), verb);
+    int rv = client_json(s->ours, method, path, body, NULL, e);
+    return rv == ERR_NOT_FOUND ? 0 : rv;
+}
+
+/* What it wrote outside its volumes cannot go into Docker's container, so it stays in an image. If
+ * that fails, the container itself stays. */
+static int retire_container(struct step *s, const json_t *container, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *never = json_pack("{s{ss}}", "RestartPolicy", "Name", "no");
+    const char *name = json_string_value(json_array_get(json_get(container, "Names"), 0));
+    CLEANUP(freep)
+    char *commit =
+        xasprintf("/commit?container=%s&repo=swarm-migrate-back&tag=%s", spec_text(container, "Id"),
+                  name != NULL ? strrchr(name, '/') + 1 : "");
+    int rv = call_container(s, "POST", container, "/stop", NULL, e);
+    if (rv < 0)
+        return rv;
+    return client_json(s->ours, "POST", commit, NULL, NULL, e) == 0
+               ? call_container(s, "DELETE", container, "", NULL, e)
+               : call_container(s, "POST", container, "/update", never, e);
+}
+
+/* All get their stop signal at once, so that their grace periods do not add up. */
+static int retire_containers(struct step *s, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *all = NULL, *standalone = json_array();
+    int rv = client_json(s->ours, "GET", "/containers/json?all=1", NULL, &all, e);
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *container = json_array_get(all, i);
+        if (json_get(json_get(container, "Labels"), "com.docker.swarm.task.id") != NULL)
+            continue;
+        json_array_append(standalone, container);
+        if (spec_says(container, "State", "running") && daemon_fork("/dev/null", -1, e) == 0) {
+            s->ours = client_twin(s->ours);
+            _exit(call_container(s, "POST", container, "/stop", NULL, e) < 0);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(standalone) && rv == 0; i++)
+        rv = retire_container(s, json_array_get(standalone, i), e);
+    return rv;
+}
+
+static bool is_served_by_swarmd(const struct step *s)
+{
+    CLEANUP(json_decrefp) json_t *daemon = NULL;
+    struct err e = {0};
+    return daemon_describe("unix://" DOCKER_SOCKET_PATH, DAEMON_SWARMD, &daemon, &e) == 0 &&
+           spec_says(daemon, "Root", spec_text(s->swarmd, "Root"));
+}
+
+/* Without the socket, a unit or a cron job cannot start a container while the volumes are copied.
+ */
+int step_clear_swarmd(struct step *s, struct err *e)
+{
+    if (strstr(spec_text(s->swarmd, "Socket"), "/docker.sock") == NULL && is_served_by_swarmd(s))
+        (void)unlink(DOCKER_SOCKET_PATH);
+    for (int64_t deadline_ms = app_monotonic_ms() + LEAVE_MS; app_monotonic_ms() < deadline_ms;) {
+        CLEANUP(json_decrefp) json_t *info = NULL, *running = NULL;
+        int rv = retire_containers(s, e);
+        if (rv < 0 || (rv = client_json(s->ours, "GET", "/info", NULL, &info, e)) < 0 ||
+            (rv = client_json(s->ours, "GET", "/containers/json", NULL, &running, e)) < 0)
+            return rv;
+        if (spec_says(info, "Swarm.LocalNodeState", "inactive") && json_array_size(running) == 0)
+            return 0;
+        if (client_json(s->ours, "POST", "/swarm/leave?force=1", NULL, NULL, e) < 0)
+            usleep(POLL_US);
+    }
+    return err_wrap(e, "swarmd does not leave its swarm and stop its containers");
+}
+
+int step_halt(struct step *s, struct err *e)
+{
+    if (journal_is(s->journal, "stopping")) {
+        (void)step_clear_swarmd(s, e); /* swarmd may be why the cut-over failed */
+        return journal_enter(s->journal, "returning", e);
+    }
+    int rv = daemon_start(s->swarmd, e);
+    if (rv == 0)
+        rv = step_clear_swarmd(s, e);
+    if (rv == 0)
+        rv = volumes_copy_back(s, COPY_AT_REST, e);
+    if (rv == 0) /* their subnets are Docker's again */
+        rv = client_json(s->ours, "POST", "/networks/prune", NULL, NULL, e);
+    return rv < 0 ? rv : journal_enter(s->journal, "returning", e);
+}
+
+/* Docker starts while swarmd is off, and so gets its socket and the subnet of docker0 back. */
+int step_resume(struct step *s, struct err *e)
+{
+    int rv = daemon_stop(s->swarmd, e);
+    if (rv == 0)
+        rv = fence_restore_file(spec_text(s->swarmd, "Config"), e);
+    if (rv == 0)
+        rv = fence_remove_bridge(daemon_flag(s->swarmd, "--bridge", "swarm0"), e);
+    if (rv == 0)
+        rv = fence_lift(s->dockerd, e);
+    if (rv == 0)
+        rv = daemon_start(s->dockerd, e);
+    if (rv == 0)
+        (void)daemon_start(s->swarmd, e); /* Docker does without; `tidy` reports it */
+    return rv;
+}
+
+int step_unlock(struct step *s, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    CLEANUP(json_decrefp)
+    json_t *body = json_pack("{ss}", "UnlockKey", spec_text(s->request, "UnlockKey"));
+    int rv = inventory_get(s->docker, "/info", &info, e);
+    if (rv == 0 && spec_says(info, "Swarm.LocalNodeState", "locked"))
+        rv = inventory_post(s->docker, "/swarm/unlock", body, e);
+    return rv;
+}
+
+/* With a short task history, Docker deletes an ended task's anonymous volumes as soon as it starts.
+ * Ours is then the only copy, so the journal gives it up. */
+static void keep_last_copies(struct step *s)
+{
+    json_t *copies = json_get(s->journal, "Volumes"), *unused;
+    const char *name;
+    void *next;
+    json_object_foreach_safe(copies, next, name, unused)
+    {
+        if (strlen(name) != ANONYMOUS_NAME_CHARS || volumes_has_files(s->docker, name) ||
+            !volumes_has_files(s->ours, name))
+            continue;
+        json_array_append_new(spec_array(s->result, "Kept"), json_string(name));
+        json_object_del(copies, name);
+    }
+}
+
+int step_tidy(struct step *s, struct err *e)
+{
+    const json_t *containers = spec_get(s->journal, "Host.Containers");
+    int rv = 0;
+    /* A second round starts those that need another one to run first. */
+    for (int round = 0; round < 2 && (round == 0 || rv < 0); round++) {
+        rv = 0;
+        for (size_t i = 0; i < json_array_size(containers); i++) {
+            const json_t *c = json_array_get(containers, i);
+            CLEANUP(freep) char *path = xasprintf("/containers/%s/start", spec_text(c, "Id"));
+            struct err why = {0};
+            if (spec_says(c, "State.Status", "running") &&
+                inventory_post(s->docker, path, NULL, &why) < 0 && why.code != ERR_NOT_FOUND)
+                rv = err_set(e, ERR_IO, "start %s: %s", spec_text(c, "Name") + 1, why.msg);
+        }
+    }
+    if (rv < 0 || (rv = daemon_start(s->swarmd, e)) < 0 ||
+        json_is_true(json_get(s->request, "Keep")))
+        return rv;
+    keep_last_copies(s);
+    volumes_drop(s);
+    json_object_del(s->journal, "Host");
+    json_object_del(s->journal, "Config");
+    return journal_enter(s->journal, "prepared", e);
+}
+
+/* Only what dockerd has made: the directory can hold other files, such as our own data root. */
+static int delete_dockers_data(struct step *s, struct err *e)
+{
+    static const char *const names[] = {
+        "buildkit", "builder", "containerd", "containers", "image", "network", "overlay2",
+        "plugins",  "rootfs",  "runtimes",   "swarm",      "tmp",   "trust",   "volumes"};
+    int rv = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(names) && rv == 0; i++) {
+        CLEANUP(freep) char *path = xasprintf("%s/%s/", spec_text(s->dockerd, "Root"), names[i]);
+        CLEANUP(freep) char *ours = xasprintf("%s/", spec_text(s->swarmd, "Root"));
+        if (strncmp(ours, path, strlen(path)) == 0)
+            continue;
+        path[strlen(path) - 1] = '\0';
+        if ((rv = fs_remove_tree(AT_FDCWD, path, e)) == ERR_PRECONDITION)
+            rv = err_wrap(e, "unmount what is mounted below %s", path);
+    }
+    return rv;
+}
+
+int step_finish(struct step *s, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    int rv = client_json(s->ours, "GET", "/info", NULL, &info, e);
+    if (rv < 0)
+        return rv;
+    if (!journal_is(s->journal, spec_text(s->request, "Phase")))
+        return err_set(e, ERR_PRECONDITION, "it is %s, unlike the others: nothing was deleted",
+                       spec_text(s->journal, "Phase"));
+    if (journal_is(s->journal, "prepared")) {
+        volumes_drop(s);
+    } else if (spec_says(info, "Swarm.LocalNodeState", "inactive") &&
+               !json_is_true(json_get(s->request, "Alone"))) {
+        return err_set(e, ERR_PRECONDITION,
+                       "swarmd is in no swarm, so Docker's data stays; to delete it, run `swarm "
+                       "migrate finish --this-host` there");
+    } else if ((rv = binds_check(s, s->ours, e)) == 0) {
+        rv = delete_dockers_data(s, e);
+    }
+    return rv < 0 ? rv : journal_remove(e);
+}

@@ -1,0 +1,22 @@
+/* copy.h - makes one directory a copy of another, with rsync. Only reads the source. */
+#ifndef CLI_MIGRATE_HOST_COPY_H
+#define CLI_MIGRATE_HOST_COPY_H
+
+#include <stdint.h>
+
+#include "common/err.h"
+
+enum copy_source { COPY_IN_USE, COPY_AT_REST };
+
+/* `since_s` is when the last complete copy between the two began, or 0. A file whose inode has
+ * changed since then is copied again, even with the same size and modification time. Returns when
+ * the copy is on disk, with the `since_s` of the next one. Nothing else may write to `to`. */
+int copy_tree(const char *from, const char *to, enum copy_source source, int64_t *since_s,
+              struct err *e);
+
+/* The disk space of the files that have changed since then. */
+int64_t copy_changed_bytes(const char *from, int64_t since_s);
+
+int64_t copy_now_s(void); /* by the clock that dates files */
+
+#endif

@@ -1,0 +1,270 @@
+/* daemon.c - see daemon.h. */
+#include "cli/migrate/host/daemon.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/base/address.h"
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/migrate/import/inventory.h"
+#include "cli/spec/spec.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/linux/command.h"
+#include "common/mem.h"
+
+#define POLL_US        20000
+#define START_MS       120000
+#define STOP_MS        900000 /* dockerd waits for the longest grace period of its containers */
+#define CONTAINERS_MS  30000
+#define TEXT_BYTES_MAX ((size_t)16 << 20)
+
+/* The strings of /proc/PID/cmdline or environ; none if the process has ended. */
+static json_t *read_strings(const char *process, const char *file)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/%s", process, file);
+    CLEANUP(buf_done) struct buf b = {0};
+    json_t *strings = json_array();
+    if (fs_read_file(AT_FDCWD, path, TEXT_BYTES_MAX, &b, NULL) < 0)
+        return strings;
+    const char *text = buf_str(&b);
+    for (size_t at = 0; at < b.len; at += strlen(text + at) + 1)
+        json_array_append_new(strings, json_string(text + at));
+    return strings;
+}
+
+static json_t *read_link(const char *process, const char *file)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/%s", process, file);
+    char target[PATH_MAX] = "";
+    (void)!readlink(path, target, sizeof(target) - 1);
+    char *replaced = strstr(target, " (deleted)"); /* by an upgrade */
+    return json_stringn(target, replaced != NULL ? (size_t)(replaced - target) : strlen(target));
+}
+
+/* Finds the processes whose command line matches. Returns the first one's id, or 0. */
+static pid_t find_process(bool (*matches)(const json_t *argv, const json_t *daemon),
+                          const json_t *daemon)
+{
+    glob_t all = {0};
+    pid_t found = 0;
+    (void)glob("/proc/[0-9]*", 0, NULL, &all);
+    CLEANUP(json_decrefp) json_t *our_network = read_link("/proc/self", "ns/net");
+    for (size_t i = 0; i < all.gl_pathc && found == 0; i++) {
+        CLEANUP(json_decrefp) json_t *argv = read_strings(all.gl_pathv[i], "cmdline");
+        /* A Docker in a container is not the host's. */
+        CLEANUP(json_decrefp) json_t *network = read_link(all.gl_pathv[i], "ns/net");
+        if (json_equal(network, our_network) && matches(argv, daemon))
+            found = (pid_t)strtol(all.gl_pathv[i] + strlen("/proc/"), NULL, 10);
+    }
+    globfree(&all);
+    return found;
+}
+
+static bool is_daemon(const json_t *argv, const json_t *daemon)
+{
+    return json_equal(argv, json_get(daemon, "Argv"));
+}
+
+static bool is_shim_of_docker(const json_t *argv, const json_t *unused)
+{
+    (void)unused;
+    CLEANUP(freep) char *line = json_joined(argv, " ");
+    return strstr(line, "containerd-shim") != NULL && strstr(line, " -namespace moby ") != NULL;
+}
+
+static int await_end(bool (*matches)(const json_t *argv, const json_t *daemon),
+                     const json_t *daemon, int timeout_ms, const char *what, struct err *e)
+{
+    int64_t deadline_ms = app_monotonic_ms() + timeout_ms;
+    for (pid_t pid; (pid = find_process(matches, daemon)) != 0; usleep(5 * POLL_US))
+        if (app_monotonic_ms() > deadline_ms)
+            return err_set(e, ERR_TIMEOUT, "%s has not stopped within %d s: end process %d", what,
+                           timeout_ms / 1000, (int)pid);
+    return 0;
+}
+
+static pid_t main_process_of(const char *unit)
+{
+    const char *const argv[] = {"systemctl", "show", "--property=MainPID", "--value", unit, NULL};
+    CLEANUP(buf_done) struct buf out = {0};
+    if (access("/run/systemd/system", F_OK) != 0 ||
+        command_run(&(struct command){argv, NULL, TEXT_BYTES_MAX, START_MS, -1}, &out, NULL) < 0)
+        return 0;
+    return (pid_t)strtol(buf_str(&out), NULL, 10);
+}
+
+static int get_info(const char *socket, json_t **ret, struct err *e)
+{
+    struct client *c = NULL;
+    int rv = client_new(&c, socket, e);
+    if (rv == 0)
+        rv = inventory_get(c, "/info", ret, e);
+    client_free(c);
+    return rv;
+}
+
+int daemon_describe(const char *socket, enum daemon_kind kind, json_t **ret, struct err *e)
+{
+    const char *unit = kind == DAEMON_DOCKER ? "docker.service" : "swarmd.service";
+    const char *config =
+        kind == DAEMON_DOCKER ? "/etc/docker/daemon.json" : "/etc/swarm/daemon.json";
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    CLEANUP(closep) int fd = -1;
+    struct address address;
+    struct ucred peer = {0};
+    if (address_parse(socket, &address, e) < 0 || address.path[0] == '\0' || address.is_ssh)
+        return err_set(e, ERR_INVALID, "%s is no unix socket: run this on the host itself", socket);
+    int rv = get_info(socket, &info, e);
+    if (rv < 0 || (rv = address_connect(&address, &fd, e)) < 0)
+        return rv;
+    (void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
+    pid_t of_unit = main_process_of(unit);
+    bool is_unit = of_unit > 0 && (peer.pid == of_unit || peer.pid == 1); /* 1: a socket unit */
+    if (!is_unit && peer.pid <= 1)
+        return err_set(e, ERR_PRECONDITION,
+                       "the daemon at %s is neither %s nor a process of this host", socket, unit);
+
+    CLEANUP(freep) char *process = xasprintf("/proc/%d", (int)(is_unit ? of_unit : peer.pid));
+    json_t *d =
+        json_pack("{ss ss so so}", "Socket", socket, "Root", spec_text(info, "DockerRootDir"),
+                  "Argv", read_strings(process, "cmdline"), "Program", read_link(process, "exe"));
+    spec_set(d, "Config", json_string(daemon_flag(d, "--config-file", config)));
+    if (is_unit) {
+        spec_set(d, "Unit", json_string(unit));
+    } else {
+        spec_set(d, "Environment", read_strings(process, "environ"));
+        spec_set(d, "Log", read_link(process, "fd/2"));
+    }
+    *ret = d;
+    return 0;
+}
+
+const char *daemon_flag(const json_t *daemon, const char *flag, const char *otherwise)
+{
+    const json_t *argv = json_get(daemon, "Argv");
+    size_t n = strlen(flag);
+    for (size_t i = 0; i < json_array_size(argv); i++) {
+        const char *word = json_string_value(json_array_get(argv, i));
+        if (strncmp(word, flag, n) == 0 && word[n] == '=')
+            return word + n + 1;
+        if (strcmp(word, flag) == 0 && i + 1 < json_array_size(argv))
+            return json_string_value(json_array_get(argv, i + 1));
+    }
+    return otherwise;
+}
+
+/* Units that require the daemon stay as they are: stopping one could run `docker compose down`. */
+static int stop_unit(const char *unit, struct err *e)
+{
+    return daemon_run(
+        (const char *[]){"systemctl", "stop", "--job-mode=ignore-requirements", unit, NULL}, NULL,
+        e);
+}
+
+int daemon_stop(const json_t *daemon, struct err *e)
+{
+    const char *unit = spec_text(daemon, "Unit");
+    if (unit[0] != '\0') {
+        int rv = stop_unit(unit, e);
+        if (rv == 0 && strcmp(unit, "docker.service") == 0)
+            (void)stop_unit("docker.socket", NULL); /* not every package has one */
+        return rv;
+    }
+    pid_t pid = find_process(is_daemon, daemon);
+    if (pid != 0 && kill(pid, SIGTERM) < 0 && errno != ESRCH)
+        return err_errno(e, errno, "stop %s", spec_text(daemon, "Program"));
+    return await_end(is_daemon, daemon, STOP_MS, spec_text(daemon, "Program"), e);
+}
+
+static int launch(const json_t *daemon, struct err *e)
+{
+    const char *unit = spec_text(daemon, "Unit");
+    if (unit[0] != '\0') {
+        (void)daemon_run((const char *[]){"systemctl", "reset-failed", unit, NULL}, NULL, NULL);
+        return daemon_run((const char *[]){"systemctl", "start", unit, NULL}, NULL, e);
+    }
+    if (find_process(is_daemon, daemon) != 0)
+        return 0;
+    int rv = daemon_fork(spec_text(daemon, "Log"), -1, e);
+    if (rv != 0)
+        return rv < 0 ? rv : 0;
+    char **argv = NULL, **environment = NULL;
+    (void)signal(SIGPIPE, SIG_DFL);
+    (void)signal(SIGHUP, SIG_DFL);
+    if (json_get_strings(daemon, "Argv", &argv, NULL) == 0 &&
+        json_get_strings(daemon, "Environment", &environment, NULL) == 0)
+        execve(spec_text(daemon, "Program"), argv, environment);
+    _exit(EXIT_ERROR);
+}
+
+int daemon_start(const json_t *daemon, struct err *e)
+{
+    int rv = launch(daemon, e);
+    for (int64_t deadline_ms = app_monotonic_ms() + START_MS; rv == 0; usleep(POLL_US)) {
+        CLEANUP(json_decrefp) json_t *info = NULL;
+        if (get_info(spec_text(daemon, "Socket"), &info, e) == 0 &&
+            spec_says(info, "DockerRootDir", spec_text(daemon, "Root")))
+            break;
+        if (app_monotonic_ms() > deadline_ms)
+            rv = err_set(e, ERR_TIMEOUT, "%s has not started: see its log",
+                         spec_text(daemon, "Program"));
+    }
+    return rv;
+}
+
+int daemon_await_no_containers(struct err *e)
+{
+    return await_end(is_shim_of_docker, NULL, CONTAINERS_MS, "a container of Docker", e);
+}
+
+int daemon_run(const char *const *argv, const char *input, struct err *e)
+{
+    CLEANUP(buf_done) struct buf out = {0};
+    return command_run(&(struct command){argv, input, TEXT_BYTES_MAX, INT_MAX, -1}, &out, e);
+}
+
+static void close_all_but(int keep_fd)
+{
+    DIR *fds = opendir("/proc/self/fd");
+    for (const struct dirent *d; fds != NULL && (d = readdir(fds)) != NULL;) {
+        int fd = (int)strtol(d->d_name, NULL, 10);
+        if (fd > STDERR_FILENO && fd != keep_fd && fd != dirfd(fds))
+            close(fd);
+    }
+    if (fds != NULL)
+        closedir(fds);
+}
+
+int daemon_fork(const char *log, int keep_fd, struct err *e)
+{
+    (void)fflush(NULL);
+    int status = 0;
+    pid_t child = fork();
+    if (child != 0)
+        return child > 0 && waitpid(child, &status, 0) == child && status == 0
+                   ? 1
+                   : err_set(e, ERR_LIMIT, "cannot start another process on this host");
+    (void)setsid();
+    child = fork();
+    if (child != 0)
+        _exit(child < 0);
+    struct stat st;
+    int nothing = open("/dev/null", O_RDWR);
+    int output = stat(log, &st) == 0 && S_ISREG(st.st_mode) ? open(log, O_WRONLY | O_APPEND) : -1;
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        (void)dup2(fd == STDIN_FILENO || output < 0 ? nothing : output, fd);
+    close_all_but(keep_fd);
+    (void)!chdir("/");
+    umask(022);
+    return 0;
+}

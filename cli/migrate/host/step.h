@@ -1,0 +1,63 @@
+/* step.h - what the files that implement steps.h share. */
+#ifndef CLI_MIGRATE_HOST_STEP_H
+#define CLI_MIGRATE_HOST_STEP_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "cli/migrate/host/copy.h"
+#include "common/err.h"
+
+#define ANONYMOUS_NAME_CHARS 64
+
+struct client;
+
+struct step {
+    json_t *journal, *result;
+    const json_t *request;
+    const json_t *dockerd, *swarmd; /* in the journal, as daemon.h describes them */
+    struct client *docker, *ours;
+};
+
+/* survey.c */
+int step_survey(struct step *s, struct err *e);
+int step_read_inventory(struct step *s, json_t **ret, struct err *e);
+/* Our daemon.json with Docker's settings, if swarmd accepts it. */
+int step_make_config(struct step *s, const json_t *host, json_t **ret, struct err *e);
+
+/* binds.c. Fails with the paths that this daemon's objects bind and should not. */
+int binds_check(const struct step *s, struct client *daemon, struct err *e);
+
+/* volumes.c. `host` is Docker's inventory. */
+struct volumes_need {
+    int64_t missing_bytes, changed_bytes;
+};
+/* ERR_EXISTS if swarmd has a volume of the same name that is no copy of Docker's. */
+int volumes_measure(struct step *s, const json_t *host, struct volumes_need *ret, struct err *e);
+int volumes_copy_here(struct step *s, const json_t *host, enum copy_source source, struct err *e);
+int volumes_copy_back(struct step *s, enum copy_source source, struct err *e);
+/* Whether that daemon has a local volume of this name, with files of its own. */
+bool volumes_has_files(struct client *daemon, const char *name);
+/* Adds "Current" to the answer: our volumes with files that no other node's copy has replaced. */
+void volumes_list_current(struct step *s);
+/* Removes our copies, as far as it can. Only when Docker's are the true ones. */
+void volumes_drop(struct step *s);
+
+/* forward.c */
+int step_copy(struct step *s, struct err *e);
+int step_arm(struct step *s, struct err *e);
+int step_stop(struct step *s, struct err *e);
+int step_join(struct step *s, struct err *e);
+int step_start(struct step *s, struct err *e);
+int step_verify(struct step *s, struct err *e);
+
+/* backward.c */
+/* Stops all containers on swarmd, makes it leave its swarm, and takes Docker's socket from it. */
+int step_clear_swarmd(struct step *s, struct err *e);
+int step_halt(struct step *s, struct err *e);
+int step_resume(struct step *s, struct err *e);
+int step_unlock(struct step *s, struct err *e);
+int step_tidy(struct step *s, struct err *e);
+int step_finish(struct step *s, struct err *e);
+
+#endif

@@ -1,0 +1,174 @@
+/* survey.c - what a host reports for the plan. Changes nothing. See steps.h. */
+#include <sys/stat.h>
+
+#include "cli/base/client.h"
+#include "cli/migrate/host/daemon.h"
+#include "cli/migrate/host/journal.h"
+#include "cli/migrate/host/step.h"
+#include "cli/migrate/import/daemon_config.h"
+#include "cli/migrate/import/findings.h"
+#include "cli/migrate/import/import_host.h"
+#include "cli/migrate/import/inventory.h"
+#include "cli/spec/spec.h"
+#include "common/disk/disk_space.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+/* A manager's log and ballast, and the free space without which it does not start. */
+#define MANAGER_BYTES (128 << 20)
+
+int step_read_inventory(struct step *s, json_t **ret, struct err *e)
+{
+    return inventory_of_host(s->docker, spec_text(s->dockerd, "Config"), ret, e);
+}
+
+/* Runs swarmd with its own flags, because a setting may not be both a flag and a key. */
+static int validate(const json_t *swarmd, const json_t *config, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *words = json_copy(json_get(swarmd, "Argv"));
+    CLEANUP(json_decrefp)
+    json_t *more = json_pack("[ss]", "--validate", "--config-file=/dev/stdin");
+    json_array_set(words, 0, json_get(swarmd, "Program"));
+    json_array_extend(words, more);
+    CLEANUP(freep) const char **argv = xcalloc(json_array_size(words) + 1, sizeof(*argv));
+    for (size_t i = 0; i < json_array_size(words); i++)
+        argv[i] = json_string_value(json_array_get(words, i));
+    CLEANUP(freep) char *text = json_text(config);
+    return daemon_run(argv, text, e);
+}
+
+/* Stack files name the host by the address of docker0, so our bridge takes it over. */
+static void keep_bridge_address(struct step *s, json_t *config)
+{
+    CLEANUP(json_decrefp) json_t *bridge = NULL;
+    struct err e = {0};
+    (void)inventory_get(s->docker, "/networks/bridge", &bridge, &e); /* it may have none */
+    if (spec_says(json_array_get(spec_get(bridge, "IPAM.Config"), 0), "Subnet", "172.17.0.0/16"))
+        json_fill(config, "bip", json_string("172.17.0.1/16"));
+}
+
+int step_make_config(struct step *s, const json_t *host, json_t **ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *present = NULL, *config = NULL;
+    const char *ours = spec_text(s->swarmd, "Config"), *dockers = spec_text(s->dockerd, "Config");
+    int rv = daemon_config_read(ours, &present, e);
+    if (rv < 0 || (rv = import_daemon_config(host, dockers, present, &config, e)) < 0)
+        return rv;
+    keep_bridge_address(s, config);
+    if (validate(s->swarmd, config, e) < 0)
+        return err_wrap(e, "swarmd refuses the settings of %s and %s together; change one of them",
+                        dockers, ours);
+    *ret = STEAL(config);
+    return 0;
+}
+
+static bool is_writable_directory(const json_t *mount)
+{
+    struct stat st;
+    return spec_says(mount, "Type", "bind") && json_is_true(json_get(mount, "RW")) &&
+           stat(spec_text(mount, "Source"), &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+/* The mounts in which running tasks have data on this host. */
+static int list_mounts(struct step *s, struct client *serving, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *containers = NULL;
+    int rv = inventory_get(serving, "/containers/json", &containers, e);
+    json_t *found = spec_array(s->result, "Mounts");
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *labels = json_get(json_array_get(containers, i), "Labels");
+        const json_t *mounts = json_get(json_array_get(containers, i), "Mounts");
+        json_t *service = json_get(labels, "com.docker.swarm.service.name");
+        for (size_t k = 0; service != NULL && k < json_array_size(mounts); k++) {
+            const json_t *m = json_array_get(mounts, k);
+            if (is_writable_directory(m) || volumes_has_files(serving, spec_text(m, "Name")))
+                json_array_append_new(found, json_pack("{sO ss ss}", "Service", service, "Volume",
+                                                       spec_text(m, "Name"), "Target",
+                                                       spec_text(m, "Destination")));
+        }
+    }
+    return rv;
+}
+
+static void add_block(json_t *findings, const char *text)
+{
+    json_array_append_new(findings, json_pack("{ss ss}", "Kind", "blocks", "Text", text));
+}
+
+static int check_swarmd_is_unused(struct step *s, json_t *findings, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL, *all = NULL;
+    int rv = client_json(s->ours, "GET", "/info", NULL, &info, e);
+    if (rv < 0 || (rv = client_json(s->ours, "GET", "/containers/json?all=1", NULL, &all, e)) < 0)
+        return rv;
+    if (!spec_says(info, "Swarm.LocalNodeState", "inactive"))
+        add_block(findings, "swarmd is in a swarm already: run `swarm leave --force`");
+    else if (json_array_size(all) > 0)
+        add_block(findings, "swarmd has containers of its own: remove those of `swarm ps -a`");
+    if (daemon_run((const char *[]){"rsync", "--version", NULL}, NULL, e) < 0)
+        add_block(findings, e->msg);
+    return 0;
+}
+
+/* swarmd takes no tasks on a disk that is full by its measure, so that much must stay free. */
+static int check_disk(struct step *s, const json_t *host, json_t *findings, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *usage = NULL;
+    struct volumes_need need = {0};
+    struct disk_space space;
+    struct disk_threshold full;
+    if (volumes_measure(s, host, &need, e) < 0)
+        add_block(findings, e->msg);
+    int rv = client_json(s->ours, "GET", "/system/df?type=image", NULL, &usage, e);
+    if (rv < 0 || (rv = disk_space_read(spec_text(s->swarmd, "Root"), &space, e)) < 0 ||
+        (rv = disk_threshold_parse(DISK_FULL_BELOW_DEFAULT, &full, e)) < 0)
+        return rv;
+    int64_t image_bytes = (int64_t)findings_image_bytes(host) - spec_number(usage, "LayersSize");
+    int64_t needed = need.missing_bytes + (image_bytes > 0 ? image_bytes : 0);
+    if (json_is_true(spec_get(host, "Info.Swarm.ControlAvailable")))
+        needed += MANAGER_BYTES;
+    int64_t lacking =
+        needed + (int64_t)disk_threshold_bytes(full, &space) - (int64_t)space.free_bytes;
+    spec_set(s->result, "NeededBytes", json_integer(needed));
+    spec_set(s->result, "FreeBytes", json_integer((json_int_t)space.free_bytes));
+    spec_set(s->result, "ChangedBytes", json_integer(need.changed_bytes));
+    if (lacking > 0) {
+        CLEANUP(freep) char *size = units_size_text(lacking);
+        CLEANUP(freep)
+        char *text = xasprintf("the disk of %s is too small for the copies: free %s more",
+                               spec_text(s->swarmd, "Root"), size);
+        add_block(findings, text);
+    }
+    return 0;
+}
+
+int step_survey(struct step *s, struct err *e)
+{
+    json_object_set(s->result, "Phase", json_get(s->journal, "Phase"));
+    if (json_is_true(json_get(s->request, "Binds")))
+        return binds_check(s, s->ours, e);
+    if (!journal_is(s->journal, "prepared")) {
+        /* The way back must work also where swarmd does not. */
+        if (journal_is(s->journal, "moved") && list_mounts(s, s->ours, e) == 0)
+            volumes_list_current(s);
+        return 0;
+    }
+    if (json_is_true(json_get(s->request, "Brief")))
+        return 0;
+    CLEANUP(json_decrefp) json_t *host = NULL, *config = NULL;
+    json_t *findings = spec_array(s->result, "Findings");
+    int rv = step_read_inventory(s, &host, e);
+    if (rv < 0)
+        return rv;
+    spec_set(s->result, "NodeID", json_string(spec_text(host, "Info.Swarm.NodeID")));
+    findings_of_host(host, findings);
+    if (binds_check(s, s->docker, e) < 0)
+        add_block(findings, e->msg);
+    if (step_make_config(s, host, &config, e) < 0)
+        add_block(findings, e->msg);
+    rv = check_swarmd_is_unused(s, findings, e);
+    if (rv == 0)
+        rv = check_disk(s, host, findings, e);
+    return rv < 0 ? rv : list_mounts(s, s->docker, e);
+}

@@ -1,0 +1,11 @@
+/* container_copy.h - from Docker's inspect of a container to the request for its copy. Pure. */
+#ifndef CLI_MIGRATE_IMPORT_CONTAINER_COPY_H
+#define CLI_MIGRATE_IMPORT_CONTAINER_COPY_H
+
+#include <jansson.h>
+
+/* The body of POST /containers/create. It names the container's anonymous volumes and the ports
+ * that Docker has chosen, and refers to other containers and to networks by name. */
+json_t *container_copy_body(const json_t *host, const json_t *container);
+
+#endif

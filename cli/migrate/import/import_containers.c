@@ -1,0 +1,118 @@
+/* import_containers.c - the containers of import_host.h.
+ *
+ * A container gets its name only when it has its files, so one that exists is complete. */
+#include "cli/base/client.h"
+#include "cli/base/query.h"
+#include "cli/migrate/import/container_copy.h"
+#include "cli/migrate/import/images.h"
+#include "cli/migrate/import/import_host.h"
+#include "cli/migrate/import/objects.h"
+#include "cli/migrate/import/written_files.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define COMPOSE_IMAGE_LABEL "com.docker.compose.image"
+
+struct import {
+    struct client *ours;
+    const json_t *host, *image_ids;
+};
+
+/* The container keeps the image that it ran, also if the tag has moved on. Compose recreates a
+ * container whose label is not the id of its service's image. */
+static int set_image(const struct import *im, const json_t *container, json_t *body, struct err *e)
+{
+    json_t *id = json_object_get(im->image_ids, spec_text(container, "Image"));
+    json_t *labels = json_get(body, "Labels");
+    CLEANUP(json_decrefp) json_t *named = NULL;
+    if (id == NULL)
+        return err_set(e, ERR_NOT_FOUND,
+                       "its image %s was not copied: remove the container, or create it again",
+                       spec_text(body, "Image"));
+    int rv =
+        objects_call(im->ours, "GET", "/images/%i/json", spec_text(body, "Image"), NULL, &named, e);
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return rv;
+    if (!json_equal(json_get(named, "Id"), id))
+        json_object_set(body, "Image", id);
+    if (json_object_get(labels, COMPOSE_IMAGE_LABEL) != NULL)
+        json_object_set(labels, COMPOSE_IMAGE_LABEL, id);
+    return 0;
+}
+
+static int create(const struct import *im, const json_t *container, struct err *e)
+{
+    const char *name = objects_container_name(container);
+    CLEANUP(freep) char *draft = xasprintf("%s.migrating", name);
+    CLEANUP(json_decrefp) json_t *body = container_copy_body(im->host, container);
+    CLEANUP(query_done) struct query rename;
+    query_init(&rename, "/containers/%s/rename", draft);
+    query_add(&rename, "name", name);
+    int rv = objects_call(im->ours, "DELETE", "/containers/%s", draft, NULL, NULL, e);
+    if ((rv < 0 && rv != ERR_NOT_FOUND) || set_image(im, container, body, e) < 0 ||
+        objects_call(im->ours, "POST", "/containers/create?name=%s", draft, body, NULL, e) < 0)
+        return e->code;
+    if (written_files_copy(im->ours, container, draft, e) < 0)
+        return err_wrap(e, "copy its files");
+    return client_json(im->ours, "POST", query_path(&rename), NULL, NULL, e);
+}
+
+static int bring_over(const struct import *im, const json_t *container, struct err *e)
+{
+    const char *name = objects_container_name(container);
+    CLEANUP(json_decrefp) json_t *copy = NULL;
+    int rv = objects_call(im->ours, "GET", "/containers/%s/json", name, NULL, &copy, e);
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return rv;
+    /* The route also answers to the beginning of an id. */
+    const bool exists = strcmp(objects_container_name(copy), name) == 0;
+    if (!exists && create(im, container, e) < 0)
+        return e->code;
+    if (!json_is_true(spec_get(container, "State.Running")) ||
+        json_is_true(spec_get(copy, "State.Running")))
+        return 0;
+    rv = objects_call(im->ours, "POST", "/containers/%s/start", name, NULL, NULL, e);
+    if (rv == 0 && json_is_true(spec_get(container, "State.Paused")))
+        rv = objects_call(im->ours, "POST", "/containers/%s/pause", name, NULL, NULL, e);
+    return rv;
+}
+
+static int by_start(const void *a, const void *b)
+{
+    return strcmp(spec_text(*(json_t *const *)a, "State.StartedAt"),
+                  spec_text(*(json_t *const *)b, "State.StartedAt"));
+}
+
+/* In the order in which Docker started them. One that shares a namespace with, or links to, a
+ * container that was restarted later fails at first, and succeeds in the next round. */
+int import_containers(struct client *ours, const json_t *host, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *image_ids = NULL;
+    size_t n = json_array_size(json_get(host, "Containers"));
+    if (n > 0 && images_map(ours, host, &image_ids, e) < 0)
+        return e->code;
+    const struct import im = {.ours = ours, .host = host, .image_ids = image_ids};
+    CLEANUP(freep) json_t **left = xcalloc(n + 1, sizeof(json_t *));
+    for (size_t i = 0; i < n; i++)
+        left[i] = json_array_get(json_get(host, "Containers"), i);
+    qsort((void *)left, n, sizeof(json_t *), by_start);
+    while (n > 0) {
+        size_t failed = 0;
+        for (size_t i = 0; i < n; i++) {
+            struct err why = {0};
+            if (bring_over(&im, left[i], &why) == 0)
+                continue;
+            if (failed == 0 || why.code == ERR_CANCELED)
+                (void)err_set(e, why.code, "container %s: %s", objects_container_name(left[i]),
+                              why.msg);
+            if (why.code == ERR_CANCELED)
+                return why.code;
+            left[failed++] = left[i];
+        }
+        if (failed == n)
+            return e->code;
+        n = failed;
+    }
+    return 0;
+}

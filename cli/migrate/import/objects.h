@@ -1,0 +1,41 @@
+/* objects.h - what the files of this folder share: looking up objects in lists and in an API. */
+#ifndef CLI_MIGRATE_IMPORT_OBJECTS_H
+#define CLI_MIGRATE_IMPORT_OBJECTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/err.h"
+
+#define OBJECTS_CONTAINER_SPEC "TaskTemplate.ContainerSpec"
+
+struct client;
+
+/* The first element of `list` that has `value` at `path`; NULL: none. Borrowed. */
+json_t *objects_find(const json_t *list, const char *path, const char *value);
+bool objects_list_has(const json_t *texts, const char *text);
+
+/* A new object with those members of `from` that `keys` names; that ends with NULL. Deep copies. */
+json_t *objects_pick(const json_t *from, const char *const *keys);
+
+/* client_json() on the path that query_init() makes of `fmt` and `name`. */
+int objects_call(struct client *c, const char *method, const char *fmt, const char *name,
+                 const json_t *body, json_t **ret, struct err *e);
+
+/* Is it bridge, host or none, which every host has? */
+bool objects_is_predefined_network(const char *name);
+/* The body that creates the network which Docker's inspect describes. */
+json_t *objects_network_body(const json_t *network);
+
+/* Of a container's inspect, without the slash. */
+const char *objects_container_name(const json_t *container);
+/* Does the host keep its images in containerd's store? */
+bool objects_has_containerd_store(const json_t *host);
+
+/* Has this task of Docker's ended for good, so that it must not run again? */
+bool objects_task_has_ended(const json_t *task);
+
+/* Sets these members of a node's spec. */
+int objects_update_node(struct client *ours, const char *id, json_t *members, struct err *e);
+
+#endif

@@ -1,0 +1,18 @@
+/* written_files.h - copies what a container of Docker's has changed outside its volumes.
+ *
+ * Files go through the archive route, which gives them the new container's ids. It cannot delete,
+ * so overlayfs's marks for what was deleted are written into the new upper directory itself. */
+#ifndef CLI_MIGRATE_IMPORT_WRITTEN_FILES_H
+#define CLI_MIGRATE_IMPORT_WRITTEN_FILES_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+
+struct client;
+
+/* `container` is from the inventory, and has stopped. Our container `name` has never run. */
+int written_files_copy(struct client *ours, const json_t *container, const char *name,
+                       struct err *e);
+
+#endif

@@ -1,0 +1,454 @@
+/* migrate.c - the commands of `swarm migrate`. README.md has the design. */
+#include <signal.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/prompt.h"
+#include "cli/migrate/cutover.h"
+#include "cli/migrate/host/channel.h"
+#include "cli/migrate/host/daemon.h"
+#include "cli/migrate/host/journal.h"
+#include "cli/migrate/host/listener.h"
+#include "cli/migrate/host/steps.h"
+#include "cli/migrate/import/inventory.h"
+#include "cli/migrate/import/objects.h"
+#include "cli/migrate/plan.h"
+#include "cli/spec/spec.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+#include "common/time_units.h"
+
+static void migration_done(struct migration *m)
+{
+    client_free(m->docker);
+    json_decref(m->journal);
+    json_decref(m->move);
+    json_decref(m->answers);
+    json_decref(m->lost);
+    mem_wipe(m, sizeof(*m));
+}
+
+static void on_interrupt(int number)
+{
+    (void)number;
+    static const char text[] =
+        "\nInterrupted. Nothing is lost: run the same command to continue.\n";
+    (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
+    _exit(EXIT_INTERRUPTED);
+}
+
+static int describe_daemons(struct migration *m, const struct opts *o, struct err *e)
+{
+    json_t *docker = NULL, *swarmd = NULL;
+    int rv = daemon_describe(client_host(m->app->client), DAEMON_SWARMD, &swarmd, e);
+    json_object_set_new(m->journal, "Swarmd", swarmd);
+    if (rv < 0)
+        return rv;
+    const char *socket = opts_text(o, "docker-host");
+    if (!opts_is_set(o, "docker-host") && json_get(m->journal, "Docker") != NULL)
+        socket = spec_text(m->journal, "Docker.Socket");
+    if (daemon_describe(socket, DAEMON_DOCKER, &docker, e) < 0)
+        return err_wrap(e, "Docker must run; name its socket with --docker-host");
+    json_object_set_new(m->journal, "Docker", docker);
+    if (spec_says(docker, "Root", spec_text(swarmd, "Root")))
+        return err_set(e, ERR_PRECONDITION,
+                       "%s and %s lead to the same daemon: name Docker's socket with "
+                       "--docker-host, and swarmd's with -H",
+                       spec_text(docker, "Socket"), spec_text(swarmd, "Socket"));
+    return 0;
+}
+
+/* A command with --docker-host also works on a host that is not prepared, with a new journal. */
+static int migration_init(struct migration *m, struct app *a, const struct opts *o, struct err *e)
+{
+    int64_t timeout_ns = 0;
+    *m = (struct migration){.app = a, .answers = json_object(), .lost = json_object()};
+    json_wipe_freed();
+    /* The end of an ssh session must not leave the applications down. */
+    (void)signal(SIGHUP, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGINT, on_interrupt);
+    if (opts_has_flag(o, "wait") && units_parse_duration(opts_text(o, "wait"), &timeout_ns, e) < 0)
+        return err_wrap(e, "--wait");
+    m->timeout_ms = timeout_ns / MS_NS;
+    if (geteuid() != 0 || strncmp(client_host(a->client), "unix://", strlen("unix://")) != 0)
+        return err_set(e, ERR_DENIED, "run this as root, on the host itself");
+    int rv = journal_load(&m->journal, e);
+    if (rv == ERR_NOT_FOUND && opts_has_flag(o, "docker-host")) {
+        m->journal = journal_new();
+        rv = 0;
+    }
+    if (rv == 0 && json_get(m->journal, "Token") != NULL)
+        rv = listener_ensure(spec_text(m->journal, "Token"), e);
+    m->move = json_incref(json_get(m->journal, "Move"));
+    if (rv == 0 && opts_has_flag(o, "docker-host") && journal_is(m->journal, "prepared") &&
+        m->move == NULL)
+        rv = describe_daemons(m, o, e);
+    if (rv < 0)
+        return rv;
+    client_free(STEAL(a->client));
+    if ((rv = client_new(&a->client, spec_text(m->journal, "Swarmd.Socket"), e)) < 0)
+        return rv;
+    client_set_retry(a->client, a);
+    return client_new(&m->docker, spec_text(m->journal, "Docker.Socket"), e);
+}
+
+/* On a manager the move has all nodes, and elsewhere this host alone. */
+static int read_move_or_this_host(struct migration *m, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    int rv = inventory_get(m->docker, "/info", &info, e);
+    if (rv < 0)
+        return rv;
+    if (!spec_says(info, "Swarm.LocalNodeState", "active"))
+        return err_set(e, ERR_SWARM_STATE,
+                       "Docker's swarm is %s on this host: `docker info` must show it as active",
+                       spec_text(info, "Swarm.LocalNodeState"));
+    if (json_is_true(spec_get(info, "Swarm.ControlAvailable")))
+        return hosts_read_move(m, e);
+    m->move = json_pack("{s[{ss ss ss}]}", "Hosts", "Name", spec_text(info, "Name"), "ID",
+                        spec_text(info, "Swarm.NodeID"), "Address", "127.0.0.1");
+    return 0;
+}
+
+static int show_plan_from_here(struct migration *m, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = json_object();
+    int rv = steps_survey(m->journal, answer, e);
+    json_object_set(m->answers, spec_text(answer, "NodeID"), answer);
+    return rv < 0 ? rv : plan_show(m, e);
+}
+
+static bool has_begun(const struct migration *m)
+{
+    return m->move != NULL || !journal_is(m->journal, "prepared");
+}
+
+static int migrate_plan(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(migration_done) struct migration m = {0};
+    int rv = migration_init(&m, a, o, e);
+    if (rv == 0 && has_begun(&m))
+        return err_set(e, ERR_PRECONDITION, "the cut-over has begun already: this host is %s",
+                       spec_text(m.journal, "Phase"));
+    if (rv < 0 || (rv = read_move_or_this_host(&m, e)) < 0)
+        return rv;
+    if (json_get(m.journal, "Token") != NULL)
+        (void)hosts_run(&m, "survey", NULL, HOSTS_ALL, HOSTS_THAT_CAN, e);
+    return show_plan_from_here(&m, e);
+}
+
+static int choose_token(struct migration *m, const struct opts *o, struct err *e)
+{
+    char given[128];
+    if (opts_switch(o, "token-stdin")) {
+        if (!prompt_key("Token: ", given, sizeof(given)) || !channel_is_token(given))
+            return err_set(e, ERR_INVALID,
+                           "standard input has no token that begins with SWMMIG-1-");
+        spec_set(m->journal, "Token", json_string(given));
+    } else if (json_get(m->journal, "Token") == NULL) {
+        CLEANUP(freep) char *token = channel_new_token();
+        spec_set(m->journal, "Token", json_string(token));
+    }
+    return 0;
+}
+
+/* A step may have changed the journal since it was read, so only these members are written. */
+static int save_preparation(const struct migration *m, struct err *e)
+{
+    static const char *const keys[] = {"Token", "Docker", "Swarmd"};
+    CLEANUP(json_decrefp) json_t *journal = NULL;
+    int rv = fs_mkdirs("/etc/swarm", 0755, e);
+    if (rv < 0 || (rv = fs_mkdirs(JOURNAL_DIR, 0700, e)) < 0)
+        return rv;
+    CLEANUP(closep) int lock = journal_lock(e);
+    rv = lock < 0 ? lock : journal_load(&journal, e);
+    if (rv == ERR_NOT_FOUND)
+        return journal_save(m->journal, e);
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        json_object_set(journal, keys[i], json_get(m->journal, keys[i]));
+    return rv < 0 ? rv : journal_save(journal, e);
+}
+
+static int migrate_prepare(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(migration_done) struct migration m = {0};
+    CLEANUP(json_decrefp) json_t *copy = json_pack("{ss}", "Step", "copy"), *result = json_object();
+    int rv = migration_init(&m, a, o, e);
+    if (rv == 0 && has_begun(&m)) {
+        hosts_say(&m, "This host is %s, and can be reached again. Continue on a manager.",
+                  spec_text(m.journal, "Phase"));
+        return 0;
+    }
+    if (rv < 0 || (rv = choose_token(&m, o, e)) < 0 || (rv = read_move_or_this_host(&m, e)) < 0 ||
+        (rv = show_plan_from_here(&m, e)) < 0 || (rv = save_preparation(&m, e)) < 0)
+        return rv;
+    mem_wipe(m.unlock_key, sizeof(m.unlock_key));
+    if ((rv = listener_ensure(spec_text(m.journal, "Token"), e)) < 0)
+        return rv;
+    if (!opts_switch(o, "token-stdin") && json_array_size(json_get(m.move, "Hosts")) > 1)
+        hosts_say(&m,
+                  "\nRun `swarm migrate prepare --token-stdin` as root on every other host, and "
+                  "paste this token:\n\n    %s\n",
+                  spec_text(m.journal, "Token"));
+    hosts_say(&m, "Copying images and volumes, while Docker serves");
+    if ((rv = steps_run(copy, result, e)) == 0)
+        hosts_say(&m, "This host is prepared. When all are, run `swarm migrate` on a manager.");
+    return rv;
+}
+
+static int ask(struct app *a, const struct opts *o, const char *warning, struct err *e)
+{
+    return opts_switch(o, "yes") || app_ask_to_continue(a, warning)
+               ? 0
+               : err_set(e, ERR_CANCELED, "nothing was changed; --yes goes on without asking");
+}
+
+static size_t count_in_phase(const struct migration *m, const char *phase)
+{
+    size_t n = 0;
+    for (void *it = json_object_iter(m->answers); it != NULL;
+         it = json_object_iter_next(m->answers, it))
+        n += spec_says(json_object_iter_value(it), "Phase", phase);
+    return n;
+}
+
+static enum hosts_need need_of(const struct opts *o)
+{
+    return opts_has_flag(o, "force") && opts_switch(o, "force") ? HOSTS_THAT_CAN : HOSTS_EVERY;
+}
+
+static int survey_briefly(struct migration *m, const struct opts *o, struct err *e)
+{
+    return hosts_run(m, "survey", json_pack("{sb}", "Brief", true), HOSTS_ALL, need_of(o), e);
+}
+
+/* This manager's record is out of date if the others went back without it. */
+static int check_all_have_moved(const struct migration *m, struct err *e)
+{
+    if (count_in_phase(m, "moved") == json_object_size(m->answers))
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "some hosts have gone back to Docker: run `swarm migrate back`");
+}
+
+static int migrate_cutover(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(migration_done) struct migration m = {0};
+    int rv = migration_init(&m, a, o, e);
+    if (rv < 0)
+        return rv;
+    if (spec_says(m.move, "State", "done") || spec_says(m.move, "State", "finishing")) {
+        if ((rv = survey_briefly(&m, o, e)) < 0 || (rv = check_all_have_moved(&m, e)) < 0)
+            return rv;
+        hosts_say(&m, "The swarm has moved already.");
+        return cutover_show_unlock_key(&m, e);
+    }
+    if (spec_says(m.move, "State", "returning"))
+        return err_set(e, ERR_PRECONDITION,
+                       "the way back is not complete: run `swarm migrate back`");
+    if (m.move != NULL) {
+        if ((rv = survey_briefly(&m, o, e)) < 0)
+            return rv;
+        /* If Docker has stopped nowhere, the recorded inventory may be out of date. */
+        if (count_in_phase(&m, "prepared") < json_object_size(m.answers))
+            return cutover_run(&m, e);
+    }
+    if ((rv = hosts_read_move(&m, e)) < 0)
+        return rv;
+    if (json_get(m.journal, "Token") == NULL)
+        return (rv = show_plan_from_here(&m, e)) < 0
+                   ? rv
+                   : err_set(e, ERR_PRECONDITION,
+                             "nothing was changed: run `swarm migrate prepare` first");
+    if ((rv = hosts_run(&m, "survey", NULL, HOSTS_ALL, HOSTS_EVERY, e)) < 0 ||
+        (rv = plan_show(&m, e)) < 0 ||
+        (rv = ask(a, o, "This stops Docker and its containers on all hosts.", e)) < 0)
+        return rv;
+    return cutover_run(&m, e);
+}
+
+/* Docker would continue with an old copy of any volume that has moved to such a node. */
+static int check_no_node_is_new(struct migration *m, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *nodes = NULL;
+    if (spec_says(m->move, "State", "done"))
+        (void)app_get(m->app, "/nodes", &nodes, e); /* a swarm that is broken can still go back */
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const char *name = spec_text(json_array_get(nodes, i), "Description.Hostname");
+        if (objects_find(json_get(m->move, "Hosts"), "Name", name) == NULL)
+            return err_set(e, ERR_PRECONDITION,
+                           "%s was not in Docker's swarm: drain it, so that its volumes move to "
+                           "the other nodes, and remove it",
+                           name);
+    }
+    return 0;
+}
+
+static int migrate_back(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(migration_done) struct migration m = {0};
+    CLEANUP(json_decrefp) json_t *vault = NULL;
+    int rv = migration_init(&m, a, o, e);
+    if (rv < 0)
+        return rv;
+    if (m.move == NULL || spec_says(m.move, "State", "finishing"))
+        return err_set(e, ERR_PRECONDITION, "there is no way back from here: %s",
+                       m.move != NULL ? "Docker's data is being deleted"
+                       : journal_is(m.journal, "prepared")
+                           ? "this host runs Docker"
+                           : "run this on one of Docker's managers");
+    m.is_forced = opts_switch(o, "force");
+    if (survey_briefly(&m, o, e) < 0 ||
+        (!m.is_forced && (check_no_node_is_new(&m, e) < 0 || hosts_take_mounts(&m, e) < 0)))
+        return err_wrap(e, "nothing was changed; --force goes back all the same");
+    rv = ask(
+        a, o,
+        "This stops all containers, and dissolves the swarm. The volumes' data goes back to "
+        "Docker;\nchanges to services, secrets, configs and networks since the cut-over do not.",
+        e);
+    /* Reading the secrets shows that the unlock key is the right one, before anything stops. */
+    if (rv < 0 || (rv = hosts_open_vault(&m, &vault, e)) == ERR_UNAUTHENTICATED)
+        return rv;
+    if (count_in_phase(&m, "moved") == json_object_size(m.answers) &&
+        spec_says(m.move, "State", "done")) {
+        hosts_say(&m, "Copying what has changed, while the swarm serves");
+        if ((rv = hosts_run(&m, "copy", NULL, HOSTS_ALL, HOSTS_EVERY, e)) < 0)
+            return rv;
+    }
+    return back_run(&m, need_of(o), e);
+}
+
+/* This host comes last, so that the command can be repeated here until every other has finished. */
+static int finish_each(struct migration *m, const char *phase, struct err *e)
+{
+    json_t *hosts = json_get(m->move, "Hosts");
+    const char *here = spec_text(m->journal, "Host.Info.Swarm.NodeID");
+    CLEANUP(json_decrefp)
+    json_t *request = json_pack("{ss ss}", "Step", "finish", "Phase", phase),
+           *result = json_object();
+    if (here[0] == '\0')
+        here = spec_text(json_array_get(hosts, 0), "ID");
+    json_object_set_new(m->lost, here, json_true());
+    int rv = hosts_run(m, "finish", json_incref(request), HOSTS_ALL, HOSTS_EVERY, e);
+    if (rv == 0 && (rv = steps_run(request, result, e)) == 0)
+        return 0;
+    for (size_t i = json_array_size(hosts); i-- > 0;)
+        if (hosts_answer(m, json_array_get(hosts, i)) != NULL)
+            json_array_remove(hosts, i);
+    if (json_get(m->move, "State") != NULL)
+        (void)journal_save(m->journal, NULL);
+    return rv;
+}
+
+static int finish_alone(struct migration *m, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *result = json_object();
+    CLEANUP(json_decrefp)
+    json_t *request = json_pack("{ss sO sb}", "Step", "finish", "Phase",
+                                json_get(m->journal, "Phase"), "Alone", true);
+    int rv =
+        ask(m->app, o,
+            journal_is(m->journal, "prepared")
+                ? "This deletes swarmd's copies of the volumes on this host."
+                : "This deletes Docker's data on this host. The swarm cannot go back afterwards.",
+            e);
+    return rv < 0 ? rv : steps_run(request, result, e);
+}
+
+static void say_finished(const struct migration *m, size_t n_skipped, bool has_moved)
+{
+    if (n_skipped > 0)
+        app_warn(m->app,
+                 "the hosts above were left out: run `swarm migrate finish --this-host` on each");
+    if (!has_moved)
+        hosts_say(m, "The migration is canceled.");
+    else if (spec_says(m->journal, "Host.Info.Driver", "overlayfs"))
+        hosts_say(m,
+                  "Docker's data is deleted, but for its images, which are in containerd's store.");
+    else
+        hosts_say(m, "Docker's data is deleted. You can remove its packages.");
+}
+
+static int migrate_finish(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(migration_done) struct migration m = {0};
+    int rv = migration_init(&m, a, o, e);
+    if (rv < 0)
+        return rv;
+    if (opts_switch(o, "this-host"))
+        return finish_alone(&m, o, e);
+    bool has_moved = has_begun(&m);
+    if (has_moved && !spec_says(m.move, "State", "done") &&
+        !spec_says(m.move, "State", "finishing"))
+        return err_set(e, ERR_PRECONDITION,
+                       "run this on one of Docker's managers, after `swarm migrate` or `swarm "
+                       "migrate back` has succeeded");
+    if (!has_moved && (rv = read_move_or_this_host(&m, e)) < 0)
+        return rv;
+    if (survey_briefly(&m, o, e) < 0)
+        return err_wrap(e, "nothing was deleted; --force leaves these hosts out");
+    size_t n_skipped = json_object_size(m.lost);
+    if (has_moved &&
+        hosts_run(&m, "survey", json_pack("{sb}", "Binds", true), HOSTS_ALL, HOSTS_EVERY, e) < 0)
+        return err_wrap(e, "nothing was deleted");
+    if (has_moved &&
+        ((rv = check_all_have_moved(&m, e)) < 0 || (rv = cutover_show_unlock_key(&m, e)) < 0))
+        return rv;
+    rv = ask(a, o,
+             has_moved ? "This deletes Docker's images, containers, volumes and swarm state on all "
+                         "hosts. There is no way back afterwards."
+                       : "Docker serves. This cancels the migration, and deletes swarmd's copies "
+                         "of the volumes.",
+             e);
+    if (rv == 0 && has_moved)
+        rv = hosts_note(&m, "finishing", HOSTS_EVERY, e);
+    if (rv == 0 && (rv = finish_each(&m, has_moved ? "moved" : "prepared", e)) == 0)
+        say_finished(&m, n_skipped, has_moved);
+    return rv;
+}
+
+/* clang-format off */
+static const struct flag docker_flags[] = {
+    {"docker-host", 0, FLAG_TEXT, "address", "Docker's socket (default unix:///var/run/docker.sock)", "unix:///var/run/docker.sock"},
+    {0},
+};
+static const struct flag token_flags[] = {
+    {"token-stdin", 0, FLAG_SWITCH, NULL, "Read the token that the first host printed from standard input", NULL},
+    {0},
+};
+static const struct flag yes_flags[] = {
+    {"yes", 'y', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
+    {0},
+};
+static const struct flag wait_flags[] = {
+    {"wait", 0, FLAG_TEXT, "duration", "How long tasks and containers may take to become healthy (default 3m)", "3m"},
+    {0},
+};
+static const struct flag force_flags[] = {
+    {"force", 0, FLAG_SWITCH, NULL, "Go on without the hosts that cannot be reached", NULL},
+    {0},
+};
+static const struct flag alone_flags[] = {
+    {"this-host", 0, FLAG_SWITCH, NULL, "Finish on this host alone, after --force has left it out", NULL},
+    {0},
+};
+static const struct flag *const plan_flags[] = {docker_flags, NULL};
+static const struct flag *const prepare_flags[] = {docker_flags, token_flags, NULL};
+static const struct flag *const cutover_flags[] = {docker_flags, yes_flags, wait_flags, NULL};
+static const struct flag *const back_flags[] = {yes_flags, wait_flags, force_flags, NULL};
+static const struct flag *const finish_flags[] = {yes_flags, force_flags, alone_flags, NULL};
+
+const struct command migrate_commands[] = {
+    {"migrate", "plan", "", 0, 0, false, plan_flags, migrate_plan, "Show what a migration would do; changes nothing"},
+    {"migrate", "prepare", "", 0, 0, false, prepare_flags, migrate_prepare, "Copy this host's images and volumes while Docker serves"},
+    {"migrate", "cutover", "", 0, 0, false, cutover_flags, migrate_cutover, "Show the plan, ask, and take the Docker swarm over (the default command)"},
+    {"migrate", "back", "", 0, 0, false, back_flags, migrate_back, "Return to Docker, with the data written meanwhile"},
+    {"migrate", "finish", "", 0, 0, false, finish_flags, migrate_finish, "Delete Docker's data, or cancel a migration while Docker serves"},
+    {0},
+};
+/* clang-format on */

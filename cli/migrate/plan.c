@@ -1,0 +1,92 @@
+/* plan.c - see plan.h. */
+#include "cli/migrate/plan.h"
+
+#include "cli/migrate/import/findings.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define COPY_BYTES_PER_S 100000000 /* a modest disk */
+#define OWN_S            10
+
+static void add(json_t *findings, const char *kind, json_t *text)
+{
+    json_array_append_new(findings, json_pack("{ss so}", "Kind", kind, "Text", text));
+}
+
+static void add_findings_of_swarm(struct migration *m, json_t *findings)
+{
+    CLEANUP(json_decrefp) json_t *vault = NULL;
+    struct err e = {0};
+    findings_of_swarm(json_get(m->move, "Swarm"), findings);
+    if (hosts_open_vault(m, &vault, &e) < 0)
+        add(findings, "blocks", json_sprintf("Docker's secrets cannot be read: %s", e.msg));
+    if (m->unlock_key[0] != '\0')
+        add(findings, "differs",
+            json_string("autolock: the swarm gets a new unlock key. Keep Docker's too, from "
+                        "`docker swarm unlock-key`: the way back needs it"));
+}
+
+static void add_findings_of_host(const json_t *host, const json_t *answer, json_t *findings)
+{
+    const char *name = spec_text(host, "Name");
+    const json_t *own = json_get(answer, "Findings");
+    if (!spec_says(answer, "NodeID", spec_text(host, "ID")))
+        add(findings, "blocks",
+            json_sprintf("%s: the host at %s is another node, or is %s from an earlier migration",
+                         name, spec_text(host, "Address"), spec_text(answer, "Phase")));
+    for (size_t i = 0; i < json_array_size(own); i++)
+        add(findings, spec_text(json_array_get(own, i), "Kind"),
+            json_sprintf("%s: %s", name, spec_text(json_array_get(own, i), "Text")));
+    CLEANUP(freep) char *needed = units_size_text(spec_number(answer, "NeededBytes"));
+    CLEANUP(freep) char *free_space = units_size_text(spec_number(answer, "FreeBytes"));
+    add(findings, "disk",
+        json_sprintf("%s: %s more is needed, %s is free", name, needed, free_space));
+}
+
+static size_t print_kind(const struct migration *m, const json_t *findings, const char *kind,
+                         const char *heading)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        if (!spec_says(json_array_get(findings, i), "Kind", kind))
+            continue;
+        if (n++ == 0)
+            hosts_say(m, "%s:", heading);
+        hosts_say(m, "  %s", spec_text(json_array_get(findings, i), "Text"));
+    }
+    return n;
+}
+
+int plan_show(struct migration *m, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    const json_t *hosts = json_get(m->move, "Hosts");
+    long long changed_bytes = 0;
+    if (json_get(m->move, "Swarm") != NULL)
+        add_findings_of_swarm(m, findings);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i), *answer = hosts_answer(m, host);
+        if (answer == NULL) {
+            add(findings, "unseen", json_string(spec_text(host, "Name")));
+            continue;
+        }
+        add_findings_of_host(host, answer, findings);
+        if (spec_number(answer, "ChangedBytes") > changed_bytes)
+            changed_bytes = spec_number(answer, "ChangedBytes");
+    }
+    (void)print_kind(m, findings, "moves", "What moves");
+    (void)print_kind(m, findings, "differs", "What behaves differently");
+    (void)print_kind(m, findings, "disk", "Disk");
+    (void)print_kind(m, findings, "unseen", "Hosts that this plan does not cover yet");
+    CLEANUP(freep) char *changed = units_size_text(changed_bytes);
+    hosts_say(m,
+              "Downtime:\n  the applications' own stop and start, and about %lld s at most; on "
+              "one host, up to %s of volumes is not copied yet or has changed since",
+              OWN_S + changed_bytes / COPY_BYTES_PER_S, changed);
+    if (print_kind(m, findings, "blocks", "What cannot move") > 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "nothing was changed: settle what cannot move, and run this again");
+    return 0;
+}

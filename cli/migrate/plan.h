@@ -1,0 +1,11 @@
+/* plan.h - shows what a migration would do. Changes nothing. */
+#ifndef CLI_MIGRATE_PLAN_H
+#define CLI_MIGRATE_PLAN_H
+
+#include "cli/migrate/hosts.h"
+
+/* Prints the plan from the move's inventory, if there is one, and from the hosts' answers to a
+ * survey. ERR_PRECONDITION if something cannot move. */
+int plan_show(struct migration *m, struct err *e);
+
+#endif

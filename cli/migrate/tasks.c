@@ -1,0 +1,85 @@
+/* tasks.c - see tasks.h. */
+#include "cli/migrate/tasks.h"
+
+#include <string.h>
+
+#include "cli/spec/spec.h"
+#include "common/json.h"
+
+static bool runs_for(const json_t *task, const json_t *service)
+{
+    return spec_says(task, "ServiceID", spec_text(service, "ID")) &&
+           spec_says(task, "DesiredState", "running") && spec_says(task, "Status.State", "running");
+}
+
+static size_t count_running(const json_t *service, const json_t *tasks, json_t *seen,
+                            int64_t now_ms, int64_t steady_ms)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < json_array_size(tasks); i++) {
+        const json_t *task = json_array_get(tasks, i);
+        const char *id = spec_text(task, "ID");
+        if (!runs_for(task, service))
+            continue;
+        if (seen != NULL)
+            json_fill(seen, id, json_integer(now_ms));
+        n += seen == NULL || now_ms - json_integer_value(json_object_get(seen, id)) >= steady_ms;
+    }
+    return n;
+}
+
+static const char *newest_error(const json_t *service, const json_t *tasks)
+{
+    const json_t *newest = NULL;
+    for (size_t i = 0; i < json_array_size(tasks); i++) {
+        const json_t *task = json_array_get(tasks, i);
+        if (spec_says(task, "ServiceID", spec_text(service, "ID")) &&
+            spec_text(task, "Status.Err")[0] != '\0' &&
+            spec_number(task, "Version.Index") >= spec_number(newest, "Version.Index"))
+            newest = task;
+    }
+    return spec_text(newest, "Status.Err");
+}
+
+int tasks_check(const json_t *before, const json_t *services, const json_t *tasks, json_t *seen,
+                int64_t now_ms, int64_t steady_ms, struct err *e)
+{
+    const json_t *wanted = json_get(before, "Services");
+    int rv = 0;
+    for (size_t i = 0; i < json_array_size(wanted); i++) {
+        const json_t *old = json_array_get(wanted, i);
+        const char *name = spec_text(old, "Spec.Name");
+        if (spec_get(old, "Spec.Mode.ReplicatedJob") != NULL ||
+            spec_get(old, "Spec.Mode.GlobalJob") != NULL)
+            continue;
+        const json_t *service = tasks_find_service(services, name);
+        size_t ran = count_running(old, json_get(before, "Tasks"), NULL, 0, 0);
+        size_t run = count_running(service, tasks, seen, now_ms, steady_ms);
+        const char *why = service != NULL ? newest_error(service, tasks) : "the service is missing";
+        if (rv == 0 && (service == NULL || run < ran))
+            rv = err_set(e, ERR_PRECONDITION, "%s has %zu of %zu tasks running%s%s", name, run, ran,
+                         why[0] != '\0' ? ": " : "", why);
+    }
+    return rv;
+}
+
+bool tasks_has_one_on(const json_t *service, const json_t *tasks, const char *node)
+{
+    for (size_t i = 0; i < json_array_size(tasks); i++) {
+        const json_t *task = json_array_get(tasks, i);
+        if (spec_says(task, "ServiceID", spec_text(service, "ID")) &&
+            spec_says(task, "NodeID", node) &&
+            (!spec_says(task, "DesiredState", "shutdown") ||
+             spec_says(task, "Status.State", "complete")))
+            return true;
+    }
+    return false;
+}
+
+json_t *tasks_find_service(const json_t *services, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(services); i++)
+        if (spec_says(json_array_get(services, i), "Spec.Name", name))
+            return json_array_get(services, i);
+    return NULL;
+}

@@ -1,0 +1,246 @@
+"""A Docker swarm under autolock moves here, goes back, and moves again, while a client writes to its PostgreSQL.
+The tests are one story, in this order. With SWARM_TEST_LONG=1 all three hosts are managers, and there are more faults.
+MIGRATE_DATA_MB adds that much to the database's volume; `pytest -s` shows how long the client could not write."""
+
+import base64
+import json
+import os
+import pathlib
+import re
+import signal
+
+import pytest
+
+from lib import postgres
+from lib.docker_swarm import BOX, PATIENCE_S, DockerSwarm
+from lib.wait import wait_until
+
+LONG = os.environ.get("SWARM_TEST_LONG") == "1"
+DB = "h2"
+UNUSED = b"no task mounts \x00\xff this"
+STACK = f"""
+version: "3.8"
+services:
+  db:
+    image: {postgres.IMAGE}
+    volumes: [data:/data]
+    ports: [{{target: 5432, published: 5432, mode: host}}]
+    deploy: {{placement: {{constraints: [node.labels.db == yes]}}}}
+  web:
+    image: {BOX}
+    command: httpd -f -h /www
+    ports: ["8080:80"]
+    secrets: [password]
+    deploy: {{replicas: 2}}
+volumes: {{data: }}
+secrets: {{password: {{external: true}}}}
+"""
+
+
+def deploy(swarm):
+    swarm.docker("h1", "stack", "deploy", "--resolve-image", "never", "-c", "-", "shop", stdin=STACK.encode())
+
+
+@pytest.fixture(scope="module")
+def swarm(lab):
+    s = DockerSwarm(lab, managers=3 if LONG else 1, workers=0 if LONG else 2)
+    s.form("--autolock")
+    s.load_postgres(DB)
+    s.docker("h1", "node", "update", "--label-add", "db=yes", DB)
+    s.docker("h1", "secret", "create", "password", "-", stdin=b"sesame")
+    s.docker("h1", "secret", "create", "unused", "-", stdin=UNUSED)
+    deploy(s)
+    s.docker("h1", "service", "create", "-d", "--no-resolve-image", "--name", "notes", "--restart-delay", "1s",
+             "--mount", "target=/notes", BOX)
+    s.docker("h3", "network", "create", "--label", "com.docker.compose.project=blog", "blog_default")
+    s.docker("h3", "run", "-d", "--name", "blog-web-1", "--label", "com.docker.compose.project=blog", "-p", "81:80",
+             "--network", "blog_default", "-v", "blog_pages:/www", BOX, "httpd", "-f", "-h", "/www")
+    s.in_task("notes", "sh", "-c", "echo docker >/notes/n")
+    create = "create table if not exists log (id int, at timestamptz default now())"
+    wait_until(lambda: s.sql(DB, create) == "", PATIENCE_S, "the database is up", 0.5)
+    with open(s.path(DB, "docker", "volumes", "shop_data", "_data", "bulk"), "wb") as bulk:
+        bulk.writelines([os.urandom(1_000_000)] * int(os.environ.get("MIGRATE_DATA_MB", "1")))
+    wait_until(lambda: len(s.running("shop_web")) == 2, PATIENCE_S, "web runs")
+    return s
+
+
+def served_by(swarm):
+    return set(swarm.on_all(swarm.serves))
+
+
+def get(swarm, host, port):
+    return swarm.lab.exec(swarm.client, "curl", "-sf", "-m", "5", f"http://{swarm.lab.ip(host)}:{port}/").stdout
+
+
+def move(swarm, host="h1"):
+    said = swarm.migrate(host, "--yes").stdout
+    print(said)
+    assert served_by(swarm) == {"swarmd"}
+    return said
+
+
+def go_back(swarm, host="h1"):
+    print(swarm.migrate(host, "back", "--yes").stdout)
+    assert served_by(swarm) == {"docker"}
+
+
+def cut_power(swarm):
+    swarm.on_all(swarm.lab.kill)
+    for host in swarm.hosts:
+        swarm.lab.restart(host)
+    for host in swarm.hosts[1:]:
+        swarm.migrate(host, "prepare")
+
+
+def test_the_plan_changes_nothing(swarm):
+    said = swarm.migrate("h1", "plan").stdout
+    assert all(words in said for words in ("What moves", "shop_db", "unused", "Disk", "Downtime")), said
+    refused = swarm.migrate("h1", "--yes", check=False)
+    assert refused.returncode == 1 and "swarm migrate prepare" in refused.stderr
+    assert not swarm.path("h1", "etc", "swarm", "migration").exists()
+    assert swarm.lab.swarm("h1", "image", "ls", "-q").stdout == ""
+
+
+def test_nothing_stops_until_every_host_has_the_token_and_the_user_agrees(swarm):
+    swarm.migrate("h1", "prepare")
+    swarm.migrate("h3", "prepare", "--token-stdin", stdin="SWMMIG-1-" + "0" * 64)
+    refused = swarm.migrate("h1", "--yes", check=False)
+    assert refused.returncode == 1
+    assert "h2: connect to" in refused.stderr and "h3: it has another token" in refused.stderr
+    swarm.prepare()
+    assert swarm.migrate("h1", stdin="n\n", check=False).returncode == 1
+    assert served_by(swarm) == {"docker"}
+
+
+def test_everything_moves_and_no_acknowledged_row_is_lost(swarm):
+    services = ("shop_db", "shop_web", "notes")
+    nodes = ("node", "ls", "--format", "{{.Hostname}} {{.Availability}} {{if .ManagerStatus}}manager{{end}}")
+    before = swarm.docker("h1", *nodes), [swarm.running(name) for name in services]
+    with swarm.writing(DB):
+        said = move(swarm)
+    assert (swarm.docker("h1", *nodes), [swarm.running(name) for name in services]) == before
+    assert re.search(r"SWMKEY-1-\S+", said)[0] == swarm.docker("h1", "swarm", "unlock-key", "-q")
+    assert swarm.in_task("shop_web", "cat", "/run/secrets/password") == "sesame"
+    assert swarm.in_task("notes", "cat", "/notes/n") == "docker"
+    assert "unused" in swarm.docker("h1", "secret", "ls")
+    assert get(swarm, "h1", 8080) == get(swarm, "h3", 81) == "hello\n"
+    assert "172.17.0.1/16" in swarm.lab.exec("h1", "ip", "address", "show", "swarm0").stdout
+    assert "has moved already" in swarm.migrate(swarm.managers[-1], "--yes").stdout
+
+    tasks = swarm.docker("h1", "stack", "ps", "-q", "shop")
+    deploy(swarm)
+    assert swarm.docker("h1", "stack", "ps", "-q", "shop") == tasks
+
+
+def test_the_journal_has_no_secret(swarm):
+    journal = swarm.path("h1", "etc", "swarm", "migration", "journal.json")
+    assert journal.stat().st_mode & 0o777 == 0o600 and json.loads(journal.read_text())["Phase"] == "moved"
+    for secret in (b"sesame", base64.b64encode(b"sesame"), base64.b64encode(UNUSED), b"SWMKEY", b"SWMTKN"):
+        assert secret not in journal.read_bytes()
+
+
+def test_docker_cannot_start_beside_us(swarm):
+    refused = swarm.lab.exec("h3", *swarm.dockerd_command("h3"), check=False)
+    assert refused.returncode != 0 and "swarm migrate back" in refused.stderr
+
+
+def test_the_way_back_brings_the_data_written_meanwhile(swarm):
+    swarm.in_task("notes", "sh", "-c", "echo swarmd >>/notes/n")
+    swarm.docker("h3", "exec", "blog-web-1", "sh", "-c", "echo changed >/www/index.html")
+    swarm.docker("h3", "run", "--rm", "-v", "new:/v", BOX, "sh", "-c", "echo new >/v/f")
+    refused = swarm.migrate(swarm.managers[-1], "back", "--yes", stdin="SWMKEY-1-" + "A" * 43, check=False)
+    assert refused.returncode == 1 and served_by(swarm) == {"swarmd"}
+    with swarm.writing(DB):
+        go_back(swarm, swarm.managers[-1])
+    wait_until(lambda: swarm.in_task("notes", "cat", "/notes/n") == "docker\nswarmd", PATIENCE_S, "notes has its data")
+    wait_until(lambda: get(swarm, "h3", 81) == "changed\n", PATIENCE_S, "the blog has its page")
+    assert swarm.docker("h3", "run", "--rm", "-v", "new:/v", BOX, "cat", "/v/f") == "new"
+    assert "172.17.0.1/16" in swarm.lab.exec("h1", "ip", "address", "show", "docker0").stdout
+    assert not swarm.path("h1", "etc", "docker", "daemon.json").exists()
+
+
+@pytest.mark.long
+def test_a_host_that_is_cut_off_follows_the_others_back_later(swarm):
+    with swarm.writing(DB):
+        with swarm.migrating_until("Forming the swarm") as command:
+            swarm.lab.cut("h3")
+            said = command.stdout.read()
+        assert command.returncode == 1 and "run `swarm migrate back` again" in said, said
+        assert swarm.serves("h1") == swarm.serves("h2") == "docker"
+        swarm.lab.heal("h3")
+        go_back(swarm)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("words", ["Stopping Docker", "Forming the swarm", "Checking tasks"])
+def test_the_same_commands_continue_after_a_power_cut_of_all_hosts(swarm, words):
+    with swarm.writing(DB):
+        with swarm.migrating_until(words):
+            wait_until(lambda: all(swarm.path(host, "etc", "docker", "daemon.json").exists() for host in swarm.hosts),
+                       PATIENCE_S, "Docker is fenced", 0.01)
+            cut_power(swarm)
+        move(swarm)
+        with swarm.migrating_until("Starting Docker", "back"):
+            cut_power(swarm)
+        go_back(swarm)
+
+
+@pytest.mark.long
+def test_the_way_back_refuses_a_new_node_but_not_a_locked_swarm(swarm):
+    with swarm.writing(DB):
+        move(swarm)
+        swarm.lab.daemon(swarm.client, "start")
+        token = swarm.docker("h1", "swarm", "join-token", "-q", "worker")
+        swarm.lab.swarm(swarm.client, "join", "--token", token, f"{swarm.lab.ip('h1')}:2377")
+        refused = swarm.migrate("h1", "back", "--yes", check=False)
+        assert refused.returncode == 1 and f"{swarm.client} was not in Docker's swarm" in refused.stderr
+        swarm.lab.swarm(swarm.client, "leave")
+        swarm.lab.swarm("h1", "node", "rm", "--force", swarm.client)
+        cut_power(swarm)
+        go_back(swarm)
+
+
+@pytest.mark.long
+def test_the_way_back_follows_a_volume_that_has_moved_though_no_task_runs(swarm):
+    swarm.docker("h1", "service", "create", "-d", "--no-resolve-image", "--name", "files", "--restart-delay", "1s",
+                 "--mount", "source=files,target=/files", BOX)
+    swarm.in_task("files", "sh", "-c", "echo old >/files/f")
+    other = next(host for host in swarm.hosts if [host] != swarm.running("files"))
+    move(swarm)
+    swarm.lab.swarm("h1", "volume", "move", "files", other)
+    wait_until(lambda: swarm.running("files") == [other], PATIENCE_S, "the task has followed its volume")
+    swarm.in_task("files", "sh", "-c", "echo new >/files/f")
+    swarm.docker("h1", "service", "scale", "-d", "files=0")
+    wait_until(lambda: "files" not in swarm.docker(other, "ps"), PATIENCE_S, "the task has stopped")
+    go_back(swarm)
+    assert swarm.in_task("files", "cat", "/files/f") == "new"
+    swarm.docker("h1", "service", "rm", "files")
+
+
+def test_the_same_command_continues_after_ctrl_c(swarm):
+    with swarm.writing(DB):
+        with swarm.migrating_until("Stopping Docker") as command:
+            wait_until(swarm.path("h1", "etc", "docker", "daemon.json").exists, PATIENCE_S, "Docker is fenced", 0.01)
+            child = pathlib.Path(f"/proc/{command.pid}/task/{command.pid}/children").read_text()  # of nsenter
+            os.kill(int(child), signal.SIGINT)
+            assert "run the same command" in command.stdout.read()
+        move(swarm)
+    assert swarm.in_task("notes", "cat", "/notes/n") == "docker\nswarmd"
+    assert get(swarm, "h3", 81) == "changed\n"
+
+
+def test_finish_asks_and_then_frees_the_disk(swarm):
+    volume = swarm.path(DB, "docker", "volumes", "shop_data")
+    assert swarm.migrate("h1", "finish", stdin="n\n", check=False).returncode == 1 and volume.exists()
+    swarm.docker(DB, "create", "--name", "binder", "-v", f"{volume}:/v", BOX)
+    refused = swarm.migrate("h1", "finish", "--yes", check=False)
+    assert refused.returncode == 1 and str(volume) in refused.stderr and volume.exists()
+    swarm.docker(DB, "rm", "binder")
+    with swarm.writing(DB):
+        swarm.migrate("h1", "finish", stdin="y\n")
+    assert not volume.exists()
+    for host in swarm.hosts:
+        assert not swarm.path(host, "docker", "overlay2").exists()
+        assert not swarm.path(host, "etc", "swarm", "migration").exists()
+        wait_until(lambda h=host: ":2378 " not in swarm.lab.exec(h, "ss", "-ltn").stdout, PATIENCE_S, "the port closes")
+    assert swarm.migrate("h1", "back", "--yes", check=False).returncode == 1

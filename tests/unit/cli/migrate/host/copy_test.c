@@ -1,0 +1,51 @@
+/* copy_test.c - a second copy misses no change. */
+#include "cli/migrate/host/copy.h"
+
+#include "tests/lib/scratch.h"
+#include "tests/lib/unit.h"
+
+static void copy(enum copy_source source, int64_t *since_s)
+{
+    struct err e = {0};
+    ck_assert_msg(copy_tree("from", "to", source, since_s, &e) == 0, "%s", e.msg);
+}
+
+START_TEST(a_change_that_keeps_size_and_time_is_copied)
+{
+    CLEANUP(scratch_freep)
+    char *dir =
+        scratch_new("mkdir -p from/d to; echo old >from/d/f; touch -d @5 from/d/f from/gone");
+    int64_t since_s = 0;
+    copy(COPY_IN_USE, &since_s);
+    shell("echo new >from/d/f; touch -d @5 from/d/f; rm from/gone");
+    copy(COPY_AT_REST, &since_s);
+    shell("grep -q new to/d/f && [ $(stat -c %Y to/d/f) = 5 ] && [ ! -e to/gone ]");
+}
+END_TEST
+
+START_TEST(a_link_in_the_old_copy_leads_nowhere_outside)
+{
+    CLEANUP(scratch_freep)
+    char *dir = scratch_new("mkdir -p from/d to host; echo x >from/d/f; touch -d @5 host/f;"
+                            "ln -s $PWD/host to/d");
+    int64_t since_s = 0;
+    copy(COPY_AT_REST, &since_s);
+    shell("[ $(stat -c %Y.%s host/f) = 5.0 ] && [ ! -L to/d ] && grep -q x to/d/f");
+}
+END_TEST
+
+START_TEST(files_that_are_no_longer_hard_links_get_their_own_content)
+{
+    CLEANUP(scratch_freep)
+    char *dir = scratch_new("mkdir from to; echo old >from/a; ln from/a from/b");
+    int64_t since_s = 0;
+    copy(COPY_IN_USE, &since_s);
+    shell("rm from/b; echo new >from/b");
+    copy(COPY_AT_REST, &since_s);
+    shell("grep -q old to/a && grep -q new to/b");
+}
+END_TEST
+
+UNIT_MAIN("cli/migrate/host/copy", a_change_that_keeps_size_and_time_is_copied,
+          a_link_in_the_old_copy_leads_nowhere_outside,
+          files_that_are_no_longer_hard_links_get_their_own_content)

@@ -1,0 +1,48 @@
+/* tasks_test.c - when a swarm runs what Docker ran. */
+#include "cli/migrate/tasks.h"
+
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+#define STEADY_MS 5000
+
+static json_t *task(const char *id, const char *service, const char *state, const char *error)
+{
+    return json_pack("{ss ss ss s{ss ss}}", "ID", id, "ServiceID", service, "DesiredState",
+                     "running", "Status", "State", state, "Err", error);
+}
+
+/* Docker ran one of the two tasks of `web`. Takes `now`, our only task. */
+static int check(json_t *seen, int64_t now_ms, json_t *now, struct err *e)
+{
+    CLEANUP(json_decrefp)
+    json_t *before =
+        json_pack("{s[{ss s{ss}}] s[oo]}", "Services", "ID", "old", "Spec", "Name", "web", "Tasks",
+                  task("a", "old", "running", ""), task("b", "old", "pending", ""));
+    CLEANUP(json_decrefp)
+    json_t *services = json_pack("[{ss s{ss}}]", "ID", "new", "Spec", "Name", "web");
+    CLEANUP(json_decrefp) json_t *tasks = json_pack("[o]", now);
+    return tasks_check(before, services, tasks, seen, now_ms, STEADY_MS, e);
+}
+
+START_TEST(a_task_counts_when_it_has_run_for_a_while)
+{
+    CLEANUP(json_decrefp) json_t *seen = json_object();
+    ck_assert_int_lt(check(seen, 1000, task("1", "new", "running", ""), NULL), 0);
+    ck_assert_int_lt(check(seen, 6000, task("2", "new", "running", ""), NULL), 0);
+    ck_assert_int_eq(check(seen, 11000, task("2", "new", "running", ""), NULL), 0);
+    ck_assert_int_lt(check(seen, 12000, task("2", "new", "failed", ""), NULL), 0);
+}
+END_TEST
+
+START_TEST(the_error_says_why_a_task_does_not_run)
+{
+    CLEANUP(json_decrefp) json_t *seen = json_object();
+    struct err e = {0};
+    ck_assert_int_lt(check(seen, 0, task("1", "new", "rejected", "no such image"), &e), 0);
+    ck_assert_str_eq(e.msg, "web has 0 of 1 tasks running: no such image");
+}
+END_TEST
+
+UNIT_MAIN("cli/migrate/tasks", a_task_counts_when_it_has_run_for_a_while,
+          the_error_says_why_a_task_does_not_run)
