@@ -24,7 +24,9 @@ struct run {
     const char *host;   /* the same for people */
     json_t *privileges; /* once they are granted */
     bool is_declined;
-    json_t *found; /* what ls and inspect have gathered */
+    const json_t *upgraded; /* the plugin that `upgrade` replaces */
+    bool was_present;       /* rm has found it on some node */
+    json_t *found;          /* what ls and inspect have gathered */
 };
 
 /* ---- requests ---- */
@@ -50,6 +52,15 @@ static int ask(const struct run *r, const char *method, const char *fmt, const j
 static int inspect(const struct run *r, json_t **ret, struct err *e)
 {
     return ask(r, "GET", "/plugins/%i/json", NULL, ret, e);
+}
+
+static int check_working(const json_t *plugin, struct err *e)
+{
+    const char *error = spec_text(plugin, "Error");
+    return error[0] == '\0' ? 0
+                            : err_set(e, ERR_UNAVAILABLE,
+                                      "plugin %s is enabled, but has failed and is restarted: %s",
+                                      spec_text(plugin, "Name"), error);
 }
 
 static void report_done(const struct run *r, const char *what)
@@ -119,6 +130,20 @@ static int for_each_plugin(struct run *r, int (*act)(struct run *r, struct err *
 
 /* ---- install, upgrade ---- */
 
+/* The privileges name the default paths, but an upgrade keeps those that were set. */
+static void add_set_paths(struct buf *text, const json_t *set, const json_t *defaults,
+                          const char *key)
+{
+    for (size_t i = 0; i < json_array_size(set); i++) {
+        const json_t *entry = json_array_get(set, i);
+        if (json_equal(entry, json_array_get(defaults, i)))
+            continue;
+        CLEANUP(freep) char *name = app_escaped(spec_text(entry, "Name"));
+        CLEANUP(freep) char *path = app_escaped(spec_text(entry, key));
+        buf_addf(text, "\n - as set before, %s: [%s]", name, path);
+    }
+}
+
 static int ask_for_grant(struct run *r, const char *remote, const json_t *privileges, struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
@@ -131,6 +156,10 @@ static int ask_for_grant(struct run *r, const char *remote, const json_t *privil
         CLEANUP(freep) char *shown = app_escaped(values);
         buf_addf(&text, "\n - %s: [%s]", spec_text(p, "Name"), shown);
     }
+    add_set_paths(&text, spec_get(r->upgraded, "Settings.Mounts"),
+                  spec_get(r->upgraded, "Config.Mounts"), "Source");
+    add_set_paths(&text, spec_get(r->upgraded, "Settings.Devices"),
+                  spec_get(r->upgraded, "Config.Linux.Devices"), "Path");
     r->is_declined = !app_ask_to_continue(r->app, buf_str(&text));
     return r->is_declined ? err_set(e, ERR_DENIED,
                                     "the privileges were not granted: answer yes, or add "
@@ -190,22 +219,34 @@ static bool is_same_reference(const char *normalised, const char *text)
     return strcmp(whole, normalised) == 0;
 }
 
-/* A node that has the plugin already is only brought into line, so the command can be repeated. */
+/* A node that has the plugin already is left as it is, so the command can be repeated. */
 static int install(struct run *r, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *present = NULL;
     const char *remote = r->opts->args[0];
     bool is_new = r->node == NULL || inspect(r, &present, NULL) < 0 ||
                   !is_same_reference(spec_text(present, "PluginReference"), remote);
+    bool enables = !opts_switch(r->opts, "disable");
+    if (!is_new && json_is_true(json_get(present, "Enabled")) != enables)
+        return err_set(
+            e, ERR_EXISTS,
+            "plugin %s is already installed, and %s: use `swarm plugin %s`, or remove it first",
+            r->name, enables ? "disabled" : "enabled", enables ? "enable" : "disable");
+    if (!is_new && check_working(present, e) < 0)
+        return e->code;
     if (is_new && pull(r, "/plugins/pull", remote, e) < 0)
         return e->code;
     int rv = set(r, e);
-    if (rv == 0 && !opts_switch(r->opts, "disable") && !json_is_true(json_get(present, "Enabled")))
+    if (rv == 0 && enables && is_new)
         rv = ask(r, "POST", "/plugins/%i/enable", NULL, NULL, e);
-    if (rv == 0)
+    if (rv == 0) {
         report_done(r, "Installed plugin ");
-    else if (is_new) /* as docker does; the error to report is the first */
-        (void)ask(r, "DELETE", "/plugins/%i", NULL, NULL, &(struct err){0});
+    } else if (is_new) { /* as docker does; the error to report is the first */
+        CLEANUP(query_done) struct query q;
+        query_for(&q, r, "/plugins/%i");
+        query_add(&q, "force", "1"); /* the host may have volumes or containers that name it */
+        (void)client_json(r->app->client, "DELETE", query_path(&q), NULL, NULL, &(struct err){0});
+    }
     return rv;
 }
 
@@ -223,8 +264,16 @@ static int upgrade(struct run *r, struct err *e)
         return e->code;
     const char *remote =
         r->opts->n_args > 1 ? r->opts->args[1] : spec_text(present, "PluginReference");
-    if (pull(r, "/plugins/%i/upgrade", remote, e) < 0)
+    r->upgraded = present;
+    int rv = pull(r, "/plugins/%i/upgrade", remote, e);
+    r->upgraded = NULL;
+    CLEANUP(json_decrefp) json_t *after = NULL;
+    if (rv < 0 || (r->node != NULL && inspect(r, &after, e) < 0)) /* a node's progress is hidden */
         return e->code;
+    if (json_get(after, "UnusedSettings") != NULL) {
+        CLEANUP(freep) char *keys = json_joined(json_get(after, "UnusedSettings"), ", ");
+        app_warn(r->app, "node %s: this version ignores the settings %s", r->host, keys);
+    }
     report_done(r, "Upgraded plugin ");
     return 0;
 }
@@ -248,6 +297,8 @@ static int switch_to(struct run *r, const json_t *is_enabled, const char *fmt, s
     int rv = r->node != NULL ? inspect(r, &present, e) : 0;
     if (rv == 0 && !json_equal(json_get(present, "Enabled"), is_enabled))
         rv = ask(r, "POST", fmt, NULL, NULL, e);
+    else if (rv == 0)
+        rv = check_working(present, e);
     if (rv == 0)
         report_done(r, "");
     return rv;
@@ -278,12 +329,27 @@ static int rm(struct run *r, struct err *e)
     int rv = ask(r, "DELETE", "/plugins/%i", NULL, NULL, e);
     if (rv == 0)
         report_done(r, "");
+    if (rv == ERR_NOT_FOUND && opts_switch(r->opts, "all-nodes"))
+        return 0;
+    r->was_present = true;
     return rv;
 }
 
 static int plugin_rm(struct app *a, const struct opts *o, struct err *e)
 {
-    return for_each_plugin(&(struct run){.app = a, .opts = o}, rm, e);
+    int result = 0;
+    for (int i = 0; result >= 0 && i < o->n_args; i++) {
+        struct run r = {.app = a, .opts = o, .name = o->args[i]};
+        struct err why;
+        int rv = on_each_host(&r, rm, e);
+        if (rv == 0 && !r.was_present) {
+            (void)err_set(&why, ERR_NOT_FOUND, "plugin \"%s\" not found on any node", r.name);
+            app_report(a, &why);
+            rv = EXIT_ERROR;
+        }
+        result = rv != 0 ? rv : result;
+    }
+    return result;
 }
 
 /* ---- ls, inspect ---- */
@@ -305,6 +371,7 @@ static int gather_rows(struct run *r, struct err *e)
         row_set(row, "Enabled", json_is_true(json_get(p, "Enabled")) ? "true" : "false");
         row_set(row, "PluginReference", spec_text(p, "PluginReference"));
         row_set(row, "Node", r->host);
+        row_set(row, "Error", spec_text(p, "Error"));
         json_array_append_new(r->found, row);
     }
     return 0;
@@ -312,15 +379,19 @@ static int gather_rows(struct run *r, struct err *e)
 
 static int plugin_ls(struct app *a, const struct opts *o, struct err *e)
 {
+    CLEANUP(json_decrefp) json_t *rows = json_array();
+    int result = on_each_host(&(struct run){.app = a, .opts = o, .found = rows}, gather_rows, e);
+    bool has_errors = false;
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        has_errors = has_errors || spec_text(json_array_get(rows, i), "Error")[0] != '\0';
     const struct column columns[] = {{"ID", "ID", true},
                                      {"Name", "NAME", true},
                                      {"Description", "DESCRIPTION", true},
                                      {"Enabled", "ENABLED", true},
                                      {"PluginReference", "REFERENCE", false},
                                      {"Node", "NODE", is_for_nodes(o)},
+                                     {"Error", "ERROR", has_errors},
                                      {0}};
-    CLEANUP(json_decrefp) json_t *rows = json_array();
-    int result = on_each_host(&(struct run){.app = a, .opts = o, .found = rows}, gather_rows, e);
     if (result != 0 && json_array_size(rows) == 0)
         return result;
     int rv = format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);

@@ -489,6 +489,16 @@ int log_config_finish(struct log_config *c, struct err *e)
     return 0;
 }
 
+/* What a plugin does with its options is unknown. A node's default driver may be a plugin. */
+static bool may_name_path_to_plugin(const char *driver, const char *key, const char *value)
+{
+    if ((driver[0] != '\0' && log_kind_of(driver) != LOG_KIND_UNSUPPORTED) ||
+        strcmp(key, "tag") == 0)
+        return false;
+    return value[0] == '/' || strncasecmp(value, "unix:", strlen("unix:")) == 0 ||
+           (strstr(key, "file") != NULL && strchr(value, '/') != NULL);
+}
+
 bool log_driver_names_host_path(const LogDriver *d)
 {
     for (size_t i = 0; d != NULL && i < d->n_options; i++) {
@@ -499,6 +509,8 @@ bool log_driver_names_host_path(const LogDriver *d)
             (a.transports & BOTH_UNIX) != 0)
             return true;
         if (strncmp(key, "syslog-tls-", strlen("syslog-tls-")) == 0 && value[0] == '/')
+            return true;
+        if (may_name_path_to_plugin(d->name, key, value))
             return true;
     }
     return false;

@@ -12,6 +12,7 @@
 #include "common/disk/reach.h"
 #include "common/fs.h"
 #include "common/json.h"
+#include "common/linux/lost_mount.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/work.h"
@@ -209,7 +210,7 @@ static int attach_volume(struct container *c, size_t index, struct err *e)
     if (rv < 0)
         return rv;
     c->volumes.is_attached |= rv > 0;
-    if (host_paths_confirm_volume(c, index, *path, e) < 0)
+    if (host_paths_confirm_volume(c, index, *path, e) < 0 || lost_mount_check(*path, e) < 0)
         return e->code;
     const struct fill fill = {.data_root = c->runner->data_root,
                               .container_id = c->id,
@@ -236,6 +237,10 @@ static int mount_volumes(struct container *c, struct err *e)
     assert(v->n_paths == cs->n_mounts);
     for (size_t i = 0; i < cs->n_mounts; i++)
         if (is_made_volume(cs->mounts[i]) && attach_volume(c, i, e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
+    /* A plugin may have ended while a later volume was waited for. */
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (is_made_volume(cs->mounts[i]) && lost_mount_check(v->paths[i], e) < 0)
             return err_wrap(e, "mount %s", cs->mounts[i]->target);
     for (size_t i = 0; v->mode == VOLUMES_FILL && i < cs->n_mounts; i++) {
         if (!is_anonymous_volume_of_task(c, cs->mounts[i]))

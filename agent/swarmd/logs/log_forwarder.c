@@ -306,6 +306,10 @@ void log_forwarders_set_plugins(struct log_forwarders *all, json_t *plugins)
 {
     json_decref(all->lookups.plugins);
     all->lookups.plugins = plugins;
+    const struct forwarder *f;
+    for (size_t it = 0; (f = map_next(&all->active, &it, NULL, NULL)) != NULL;)
+        if (f->sender != NULL)
+            log_sender_check_plugin(f->sender);
 }
 
 const json_t *log_forwarders_plugins(const struct log_forwarders *all)

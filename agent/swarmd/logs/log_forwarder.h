@@ -32,7 +32,7 @@ char *log_forwarder_file(const char *container_id);
 struct log_forwarders *log_forwarders_new(struct loop *loop, const char *data_root,
                                           const char *hostname);
 
-/* Takes the host's log plugins: {name: {Socket, FifoDir}}. */
+/* Takes the host's log plugins: {name: {Socket, FifoDir, IsStopping}}. */
 void log_forwarders_set_plugins(struct log_forwarders *all, json_t *plugins);
 const json_t *log_forwarders_plugins(const struct log_forwarders *all); /* `all` may be NULL */
 

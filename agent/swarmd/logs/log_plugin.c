@@ -17,7 +17,7 @@
 #include "common/net/stream.h"
 
 #define START_MS         30000
-#define STOP_MS          1000
+#define STOP_MS          3000
 #define OPEN_MS          2000 /* a plugin may answer StartLogging before it has opened the FIFO */
 #define ANSWER_BYTES_MAX 65536
 
@@ -109,14 +109,17 @@ static void on_end(struct http_client *c, void *arg, int rv, const struct err *e
     CLEANUP(json_decrefp) json_t *answer = json_parse(text, p->answer.len, NULL);
     const char *refusal = json_string_value(json_get(answer, "Err"));
     (void)c;
-    if (p->file == NULL) /* there is nothing to do about a failed StopLogging */
+    if (p->file == NULL) { /* there is nothing to do about a failed StopLogging */
         p->error = (struct err){0};
-    else if (rv < 0)
+        (void)unlink(p->path); /* only now: a plugin is not stopped while it has a FIFO */
+        free(STEAL(p->path));
+    } else if (rv < 0) {
         (void)err_set(&p->error, rv, "%s", rv == ERR_CANCELED ? "it does not answer" : e->msg);
-    else if (refusal != NULL && refusal[0] != '\0')
+    } else if (refusal != NULL && refusal[0] != '\0') {
         (void)err_set(&p->error, ERR_UNKNOWN, "StartLogging: %s", refusal);
-    else if (p->status != 200)
+    } else if (p->status != 200) {
         (void)err_set(&p->error, ERR_UNKNOWN, "StartLogging: status %d: %.200s", p->status, text);
+    }
     buf_done(&p->answer);
     timer_stop(&p->deadline);
     log_plugin_cancel(p);
@@ -222,9 +225,7 @@ int log_plugin_write(struct log_plugin *p, const struct log_batch *batch, struct
 void log_plugin_stop(struct log_plugin *p)
 {
     closep(&p->fd);
-    (void)unlink(p->path); /* a restart of the plugin has removed it */
     call(p, "/LogDriver.StopLogging", NULL, STOP_MS);
     free(STEAL(p->file));
-    free(STEAL(p->path));
     free(STEAL(p->socket));
 }

@@ -362,16 +362,29 @@ static void send_on_stream(struct log_sender *s)
 
 /* ---- plugins ---- */
 
+static const json_t *plugin_of(const struct log_sender *s)
+{
+    return log_plugin_find(s->lookups->plugins, s->config->address.host);
+}
+
+static bool is_plugin_stopping(const struct log_sender *s)
+{
+    return json_is_true(json_object_get(plugin_of(s), "IsStopping"));
+}
+
 /* A plugin that only stops reading keeps its stream: it may be waiting for its own receiver. */
 static void send_to_plugin(struct log_sender *s)
 {
     struct log_plugin *p = &s->plugin;
     struct err e = p->error;
     int rv = e.code;
-    if (p->file == NULL)
-        rv = log_plugin_start(p, log_plugin_find(s->lookups->plugins, s->config->address.host), &e);
-    else if (rv == 0)
+    bool is_stopping = is_plugin_stopping(s);
+    if (p->file == NULL && !is_stopping)
+        rv = log_plugin_start(p, plugin_of(s), &e);
+    else if (p->file != NULL && rv == 0)
         rv = log_plugin_write(p, s->batch, &e);
+    if (rv == 0 && is_stopping)
+        rv = err_set(&e, ERR_UNAVAILABLE, "the plugin is not running: see `swarm plugin ls`");
     uint64_t idle_ms = loop_now_ms(s->loop) - p->progress_ms;
     if (rv < 0) {
         if (p->file != NULL)
@@ -379,6 +392,8 @@ static void send_to_plugin(struct log_sender *s)
         fail(s, e.msg);
     } else if (rv > 0) {
         s->poll_ms = 0;
+        if (is_stopping)
+            log_plugin_stop(p);
         succeed(s);
     } else if (!p->is_calling) {
         if (idle_ms > STALL_MS && s->failure == NULL)
@@ -426,6 +441,8 @@ static void advance(struct log_sender *s)
             finish_close(s);
         return;
     }
+    if (s->batch == NULL && s->plugin.file != NULL && is_plugin_stopping(s))
+        log_plugin_stop(&s->plugin);
     if (s->batch == NULL || (s->stream != NULL && !s->is_open))
         return;
     if (s->stream != NULL)
@@ -481,6 +498,12 @@ void log_sender_send(struct log_sender *s, const struct log_batch *batch,
     s->delivered = delivered;
     s->arg = arg;
     timer_start(&s->timer, 0);
+}
+
+void log_sender_check_plugin(struct log_sender *s)
+{
+    if (s->plugin.file != NULL)
+        timer_start(&s->timer, 0);
 }
 
 const char *log_sender_failure(const struct log_sender *s)

@@ -37,6 +37,9 @@ void log_sender_describe(struct log_sender *s, const json_t *description);
 void log_sender_send(struct log_sender *s, const struct log_batch *batch,
                      void (*delivered)(void *arg), void *arg);
 
+/* After the plugins have changed: ends its stream to one that is about to stop. */
+void log_sender_check_plugin(struct log_sender *s);
+
 /* Why the last attempt has failed, borrowed until the loop turns; NULL if it has not. */
 const char *log_sender_failure(const struct log_sender *s);
 

@@ -2,19 +2,25 @@
 #include "agent/swarmd/managed/managed.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
+#include <unistd.h>
 
+#include "agent/swarmd/container/runner.h"
 #include "agent/swarmd/managed/managed_config.h"
 #include "agent/swarmd/managed/managed_plugin.h"
+#include "agent/swarmd/runtime/runtime.h"
 #include "common/api/image_reference.h"
 #include "common/disk/checksum.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/utf8.h"
 #include "proto/spec/mount.h"
 
-#define ID_CHARS         64
+#define PLUGIN_ID_CHARS  64
 #define RECORD_BYTES_MAX ((size_t)16 << 20)
 #define START_WAIT_MS    5000
 #define POLL_MS          20
@@ -40,7 +46,8 @@ static void load(struct managed *set, const char *dir, const char *id)
     }
     set->has_unreadable = true;
     log_error("%s: %s -> the plugin is not started; " CHECKSUM_JSON_REMEDY
-              ", or delete the file and install the plugin again",
+              ", or delete the file, restart swarmd, install the plugin again, and move any files "
+              "of the propagated-mount beside it to the new plugin's",
               path, e.msg);
 }
 
@@ -96,7 +103,7 @@ int managed_open(struct managed **ret, struct loop *loop, const struct managed_o
         return e->code;
     DIR *list = opendir(dir);
     for (const struct dirent *d; list != NULL && (d = readdir(list)) != NULL;)
-        if (strlen(d->d_name) == ID_CHARS)
+        if (strlen(d->d_name) == PLUGIN_ID_CHARS)
             load(set, dir, d->d_name);
     if (list != NULL)
         closedir(list);
@@ -104,10 +111,33 @@ int managed_open(struct managed **ret, struct loop *loop, const struct managed_o
     return 0;
 }
 
+static void on_stray_killed(void *arg, int rv, const struct err *e)
+{
+    (void)arg;
+    if (rv < 0)
+        log_warn("cannot stop a plugin that has no record: %s", e->msg);
+}
+
+/* A plugin whose record is only unreadable goes on serving its mounts until that is repaired. */
+static void kill_if_stray(void *arg, const struct container_info *info)
+{
+    const struct managed *set = arg;
+    if (info->state == CONTAINER_EXITED || info->note == NULL ||
+        strncmp(info->note, RUNNER_PLUGIN_NOTE, strlen(RUNNER_PLUGIN_NOTE)) != 0)
+        return;
+    CLEANUP(managed_dirs_done) struct managed_dirs dirs;
+    managed_dirs_init(&dirs, set->options.images.data_root, set->options.exec_root, info->id);
+    if (access(dirs.record, F_OK) == 0 || errno != ENOENT)
+        return;
+    log_warn("%s was deleted -> its plugin is killed; its files stay", dirs.record);
+    runtime_signal(set->options.runtime, info->id, SIGKILL, on_stray_killed, NULL);
+}
+
 void managed_start(struct managed *set, void (*started)(void *arg), void *arg)
 {
     set->started = started;
     set->arg = arg;
+    runtime_list(set->options.runtime, kill_if_stray, set);
     set->start_until_ms = loop_now_ms(set->loop) + START_WAIT_MS;
     LIST_FOR_EACH(p, &set->plugins, struct managed_plugin, link) {
         p->has_run = managed_plugin_is_alive(p);
@@ -180,11 +210,26 @@ static struct managed_plugin *find(const struct managed *set, const char *name, 
 static json_t *describe(const struct managed_plugin *p)
 {
     json_t *config = json_get(p->record, "Config");
+    CLEANUP(freep) char *error = p->failure.code < 0 ? utf8_mend(p->failure.msg) : NULL;
     return json_pack(
-        "{s:s s:s s:s s:b s:o s:O}", "Id", p->id, "Name", managed_text(p->record, "Name"),
+        "{s:s s:s s:s s:b s:o s:O s:s* s:o*}", "Id", p->id, "Name", managed_text(p->record, "Name"),
         "PluginReference", managed_text(p->record, "PluginReference"), "Enabled",
         managed_plugin_is_enabled(p), "Settings",
-        managed_config_settings(config, json_get(p->record, "Values")), "Config", config);
+        managed_config_settings(config, json_get(p->record, "Values")), "Config", config, "Error",
+        error, "UnusedSettings", managed_config_unused(config, json_get(p->record, "Values")));
+}
+
+/* It leaves out the errors, which quote a plugin's output: every role may read it. */
+char *managed_warning(const struct managed *set)
+{
+    CLEANUP(json_decrefp) json_t *failing = json_array();
+    LIST_FOR_EACH(p, &set->plugins, struct managed_plugin, link)
+        if (p->failure.code < 0)
+            json_array_append(failing, json_get(p->record, "Name"));
+    if (json_array_size(failing) == 0)
+        return NULL;
+    CLEANUP(freep) char *names = json_joined(failing, ", ");
+    return xasprintf("plugins have failed and are restarted (%s): see `swarm plugin ls`", names);
 }
 
 json_t *managed_list(const struct managed *set)
@@ -216,10 +261,12 @@ json_t *managed_drivers(const struct managed *set, const char *type)
             continue;
         if (managed_plugin_is_enabled(p) ||
             (strcmp(type, MANAGED_LOG_TYPE) == 0 && json_object_get(all, driver) == NULL))
-            json_object_set_new(all, driver,
-                                json_pack("{s:s s:s s:s s:s}", "Socket", socket, "PropagatedMount",
-                                          managed_text(config, "PropagatedMount"), "HostMount",
-                                          p->dirs.propagated, "FifoDir", p->dirs.logging));
+            json_object_set_new(
+                all, driver,
+                json_pack("{s:s s:s s:s s:s s:b s:b}", "Socket", socket, "PropagatedMount",
+                          managed_text(config, "PropagatedMount"), "HostMount", p->dirs.propagated,
+                          "FifoDir", p->dirs.logging, "IsStopping", p->stopping_ms != 0, "IsDown",
+                          managed_plugin_is_down(p)));
     }
     return all;
 }
@@ -284,11 +331,24 @@ static void hand_over(struct managed_order *o, struct managed_plugin *p, json_t 
 
 static struct managed_plugin *add_plugin(struct managed_order *o, json_t *record)
 {
-    uint8_t random[ID_CHARS / 2];
+    uint8_t random[PLUGIN_ID_CHARS / 2];
     loop_random(o->set->loop, random, sizeof(random));
     for (size_t i = 0; i < sizeof(random); i++)
         (void)snprintf(o->id + 2 * i, 3, "%02x", random[i]);
     return managed_plugin_new(o->set, o->id, json_incref(record));
+}
+
+static void warn_of_unused(struct managed_order *o, const json_t *record)
+{
+    CLEANUP(json_decrefp)
+    json_t *keys = managed_config_unused(json_get(record, "Config"), json_get(record, "Values"));
+    if (keys == NULL)
+        return;
+    CLEANUP(freep) char *names = json_joined(keys, ", ");
+    CLEANUP(json_decrefp)
+    json_t *j = json_pack("{s:s+}", "status", "WARNING: this version ignores the settings ", names);
+    CLEANUP(freep) char *line = json_text(j);
+    o->progress(o, line);
 }
 
 /* The privileges are those of what was pulled: the tag may have moved since they were shown. */
@@ -308,6 +368,7 @@ static int take_pulled(struct managed_order *o, const json_t *pulled, struct err
                              r.digest != NULL ? "@" : "", r.digest != NULL ? r.digest : "",
                              "Enabled", false, "Image", managed_text(pulled, "id"), "Config",
                              config, "Values", p != NULL ? json_get(p->record, "Values") : NULL);
+    warn_of_unused(o, next);
     hand_over(o, p != NULL ? p : add_plugin(o, next), next);
     return 0;
 }

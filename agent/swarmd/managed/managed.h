@@ -36,13 +36,16 @@ void managed_close(struct managed *set, void (*closed)(void *arg), void *arg);
 
 struct image_store *managed_images(const struct managed *set);
 
-/* Docker's JSON; the caller's. */
+/* One line about the plugins that have failed lately, the caller's; NULL if there are none. */
+char *managed_warning(const struct managed *set);
+
+/* Docker's JSON, with Error and UnusedSettings where there are any; the caller's. */
 json_t *managed_list(const struct managed *set);
 json_t *managed_inspect(const struct managed *set, const char *name, struct err *e);
 
-/* {driver: {Socket, PropagatedMount, HostMount, FifoDir}} for a type of managed_config.h, by the
- * names of mount_plugin_name(); the caller's. Disabled log plugins are included, because lines
- * wait for them. */
+/* {driver: {Socket, PropagatedMount, HostMount, FifoDir, IsStopping, IsDown}} for a type of
+ * managed_config.h, by the names of mount_plugin_name(); the caller's. Disabled log plugins are
+ * included, because lines wait for them. */
 json_t *managed_drivers(const struct managed *set, const char *type);
 
 enum managed_verb {

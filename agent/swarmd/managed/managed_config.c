@@ -162,6 +162,19 @@ int managed_config_assign(const json_t *config, json_t *values, const json_t *as
     return 0;
 }
 
+json_t *managed_config_unused(const json_t *config, json_t *values)
+{
+    CLEANUP(json_decrefp) json_t *keys = json_array(), *scratch = json_object();
+    const char *key;
+    json_t *value;
+    json_object_foreach(values, key, value) {
+        CLEANUP(json_decrefp) json_t *assignment = json_pack("[s+]", key, "=");
+        if (managed_config_assign(config, scratch, assignment, NULL) < 0)
+            json_array_append_new(keys, json_string(key));
+    }
+    return json_array_size(keys) > 0 ? STEAL(keys) : NULL;
+}
+
 static const char *value_of(const json_t *entry, const char *field, const json_t *values)
 {
     CLEANUP(freep) char *key = key_of(entry, field);

@@ -34,5 +34,7 @@ int managed_config_assign(const json_t *config, json_t *values, const json_t *as
 /* {Args, Devices, Env, Mounts}, as inspect shows them; the caller's. A value that `config` does not
  * let anybody set, as after an upgrade, is left out. */
 json_t *managed_config_settings(const json_t *config, const json_t *values);
+/* The keys of such values, as an array; the caller's. NULL if there are none. */
+json_t *managed_config_unused(const json_t *config, json_t *values);
 
 #endif

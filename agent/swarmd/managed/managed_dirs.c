@@ -10,6 +10,7 @@
 
 #include "common/fs.h"
 #include "common/json.h"
+#include "common/linux/lost_mount.h"
 #include "common/mem.h"
 
 void managed_dirs_init(struct managed_dirs *d, const char *data_root, const char *exec_root,
@@ -18,7 +19,7 @@ void managed_dirs_init(struct managed_dirs *d, const char *data_root, const char
     d->data = xasprintf("%s/plugins/%s", data_root, id);
     d->record = xasprintf("%s/plugin.json", d->data);
     d->log = xasprintf("%s/plugin.log", d->data);
-    d->propagated = xasprintf("%s/propagated-mount", d->data);
+    d->propagated = xasprintf("%s/" PROPAGATED_MOUNT_DIR, d->data);
     d->run = xasprintf("%s/plugins/%.12s", exec_root, id); /* a socket's path must be short */
     d->sockets = xasprintf("%s/sockets", d->run);
     d->logging = xasprintf("%s/logging", d->run);
@@ -48,8 +49,11 @@ static void detach_fuse_mounts(const char *dir)
             strncmp(m.mnt_dir, real, strlen(real)) == 0 && m.mnt_dir[strlen(real)] == '/')
             json_array_append_new(dead, json_string_nocheck(m.mnt_dir));
     endmntent(table);
-    for (size_t i = json_array_size(dead); i-- > 0;) /* one that stays fails its next Mount */
-        (void)umount2(json_string_value(json_array_get(dead, i)), MNT_DETACH | UMOUNT_NOFOLLOW);
+    for (size_t i = json_array_size(dead); i-- > 0;) {
+        const char *path = json_string_value(json_array_get(dead, i));
+        if (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0) /* else its next Mount fails */
+            lost_mount_mark(path);
+    }
 }
 
 int managed_dirs_release(const struct managed_dirs *d, struct err *e)

@@ -6,6 +6,7 @@
  *        └───────────────── it ended: wait a while ──────────┘ */
 #include "agent/swarmd/managed/managed_plugin.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -27,6 +28,7 @@
 #define POLL_MS        25
 #define WATCH_MS       500
 #define LISTEN_MS      60000
+#define FLUSH_MS       3000  /* for a log plugin to answer StopLogging */
 #define KILL_MS        15000 /* after SIGTERM; then an order stops waiting for the end */
 #define TAIL_BYTES     2048
 #define DELAY_MS_FIRST 250
@@ -66,6 +68,11 @@ bool managed_plugin_is_alive(const struct managed_plugin *p)
     struct container_info info;
     return runtime_inspect(p->set->options.runtime, p->id, &info, NULL) == 0 &&
            info.state != CONTAINER_EXITED;
+}
+
+bool managed_plugin_is_down(const struct managed_plugin *p)
+{
+    return p->failure.code < 0 && p->delay_ms > DELAY_MS_FIRST && !p->is_listening;
 }
 
 char *managed_plugin_socket(const struct managed_plugin *p)
@@ -127,7 +134,11 @@ static void fail_run(struct managed_plugin *p, const struct err *why)
     p->delay_ms = was_steady || p->delay_ms == 0 ? DELAY_MS_FIRST : 2 * p->delay_ms;
     p->delay_ms = p->delay_ms < DELAY_MS_MAX ? p->delay_ms : DELAY_MS_MAX;
     p->not_before_ms = now_ms + p->delay_ms;
+    p->failure = *why;
+    p->is_listening = false;
     log_warn("plugin %s: %s -> started again", managed_text(p->record, "Name"), why->msg);
+    if (p->set->closed == NULL)
+        p->set->options.changed(p->set->options.arg);
 }
 
 static void on_step(struct managed_plugin *p)
@@ -165,6 +176,8 @@ static void finish_order(struct managed_plugin *p)
     bool is_gone = p->verb == (why.code < 0 ? MANAGED_INSTALL : MANAGED_REMOVE);
     p->refusal = (struct err){0};
     p->verb = MANAGED_NO_VERB;
+    if (!managed_plugin_is_enabled(p))
+        p->failure = (struct err){0};
     if (is_gone)
         managed_plugin_free(p);
     else
@@ -331,6 +344,8 @@ static void keep_running(struct managed_plugin *p, const struct container_info *
         p->began_ms = now_ms;
         runtime_start(runtime, p->id, on_run_step, p);
     } else if (info != NULL && info->state == CONTAINER_RUNNING) {
+        if (p->is_listening && now_ms - p->began_ms > DELAY_MS_MAX)
+            p->failure = (struct err){0};
         if (!p->is_listening)
             wait_for_socket(p);
         else
@@ -347,19 +362,37 @@ static void keep_running(struct managed_plugin *p, const struct container_info *
     }
 }
 
+/* A stream's FIFO is deleted when the plugin has answered its StopLogging. */
+static bool has_log_streams(const struct managed_plugin *p)
+{
+    DIR *dir = opendir(p->dirs.logging);
+    bool has_any = false;
+    for (const struct dirent *d; dir != NULL && !has_any && (d = readdir(dir)) != NULL;)
+        has_any = d->d_name[0] != '.';
+    if (dir != NULL)
+        closedir(dir);
+    return has_any;
+}
+
+/* A log plugin sends the lines that it holds when their stream ends, and loses them at a signal. */
 static void stop(struct managed_plugin *p)
 {
     uint64_t now_ms = loop_now_ms(p->set->loop);
-    bool is_first = p->stopping_ms == 0;
-    p->stopping_ms = is_first ? now_ms : p->stopping_ms;
-    if (now_ms - p->stopping_ms > KILL_MS && p->verb != MANAGED_NO_VERB) {
+    if (p->stopping_ms == 0) {
+        p->stopping_ms = now_ms;
+        p->set->options.changed(p->set->options.arg);
+    }
+    if (!p->has_sigterm && (now_ms - p->stopping_ms > FLUSH_MS || !has_log_streams(p))) {
+        p->is_busy = p->has_sigterm = true;
+        p->stopping_ms = now_ms;
+        runtime_signal(p->set->options.runtime, p->id, SIGTERM, on_signaled, p);
+    } else if (now_ms - p->stopping_ms > KILL_MS && p->verb != MANAGED_NO_VERB) {
         refuse_order(p, &(struct err){ERR_TIMEOUT, "its process does not end even after SIGKILL: "
                                                    "a device or a file server is not answering"});
         finish_order(p);
-    } else if (is_first || now_ms - p->stopping_ms > MANAGED_STOP_GRACE_MS) {
+    } else if (now_ms - p->stopping_ms > MANAGED_STOP_GRACE_MS) {
         p->is_busy = true;
-        runtime_signal(p->set->options.runtime, p->id, is_first ? SIGTERM : SIGKILL, on_signaled,
-                       p);
+        runtime_signal(p->set->options.runtime, p->id, SIGKILL, on_signaled, p);
     } else {
         timer_start(&p->timer, POLL_MS);
     }
@@ -382,7 +415,7 @@ static void forget_run(struct managed_plugin *p, const struct container_info *in
         add_output(p, &why);
         fail_run(p, &why);
     }
-    p->has_run = p->is_listening = p->has_failed = false;
+    p->has_run = p->is_listening = p->has_failed = p->has_sigterm = false;
     p->stopping_ms = 0;
 }
 

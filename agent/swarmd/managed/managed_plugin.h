@@ -47,6 +47,8 @@ struct managed_plugin {
     bool has_run, is_listening;
     bool has_failed;  /* this run, which is therefore stopped */
     bool holds_start; /* of swarmd */
+    bool has_sigterm;
+    struct err failure; /* of an earlier run, until one has lasted */
     uint64_t began_ms, stopping_ms, not_before_ms, delay_ms;
 };
 
@@ -56,6 +58,8 @@ void managed_plugin_free(struct managed_plugin *p);
 
 bool managed_plugin_is_enabled(const struct managed_plugin *p);
 bool managed_plugin_is_alive(const struct managed_plugin *p);
+/* It has failed more than once in a row, and does not listen now. */
+bool managed_plugin_is_down(const struct managed_plugin *p);
 char *managed_plugin_socket(const struct managed_plugin *p); /* the caller's */
 
 /* Its state is looked at soon, from the loop. */

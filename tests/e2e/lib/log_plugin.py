@@ -1,7 +1,8 @@
 """A log plugin for tests, which runs inside lib/plugin_images.py's log_plugin().
 
 Each request and each entry is a line of /out/$NAME. With MODE=crash it ends at once, and with
-MODE=hang it answers StartLogging and then reads nothing. While /out/deaf exists it does not begin to listen.
+MODE=hang it answers StartLogging and then reads nothing. While /out/deaf exists it does not begin to listen,
+and while /out/broken exists it ends at once.
 """
 import http.server
 import json
@@ -68,7 +69,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     record(started=open("/version", encoding="utf-8").read(), args=sys.argv[1:])
-    if MODE == "crash":
+    if MODE == "crash" or os.path.exists("/out/broken"):
         sys.exit("the token is missing")
     while os.path.exists("/out/deaf"):
         time.sleep(0.05)

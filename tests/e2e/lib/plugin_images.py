@@ -36,10 +36,12 @@ def bind(name, source, destination):
             "Settable": ["source"]}
 
 
-def rclone_plugin():
+def rclone_plugin(all_devices=False):
     """The machine's rclone. Its mount `remote` is a directory to use as a remote.
 
-    Version 1.60 never listens if its saved state has a mount, so it starts without that state."""
+    Version 1.60 never listens if its saved state has a mount, so it starts without that state.
+    With `all_devices` it binds the host's /dev, as rexray does."""
+    devices = {"AllowAllDevices": True} if all_devices else {"Devices": [{"Name": "fuse", "Path": "/dev/fuse"}]}
     programs = [shutil.which("rclone"), shutil.which("fusermount")]
     libraries = re.findall(r"(/\S+) \(", subprocess.check_output(["ldd", *programs], text=True))
     files = [(entry(path[1:], mode=0o755), pathlib.Path(path).read_bytes()) for path in {*programs, *libraries}]
@@ -47,10 +49,11 @@ def rclone_plugin():
         "Description": "rclone", "Entrypoint": ["rclone", "serve", "docker", "--forget-state"],
         "PropagatedMount": "/mnt",
         "Interface": {"Socket": "rclone.sock", "Types": ["docker.volumedriver/1.0"]}, "Network": {"Type": "host"},
-        "Linux": {"Capabilities": ["CAP_SYS_ADMIN"], "Devices": [{"Name": "fuse", "Path": "/dev/fuse"}]},
+        "Linux": {"Capabilities": ["CAP_SYS_ADMIN"], **devices},
         "Env": [variable("RCLONE_BASE_DIR", "/mnt"), variable("RCLONE_CACHE_DIR", "/state"),
                 variable("RCLONE_CONFIG", "/state/rclone.conf")],
-        "Mounts": [bind("remote", "/nowhere", "/remote"), bind("state", "/var/lib/docker/plugins/", "/state")]})
+        "Mounts": [bind("remote", "/nowhere", "/remote"), bind("state", "/var/lib/docker/plugins/", "/state"),
+                   *([bind("dev", "/dev", "/dev")] if all_devices else [])]})
 
 
 def log_plugin(version="1", kind="logdriver", out="/nowhere"):

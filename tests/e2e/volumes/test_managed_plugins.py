@@ -103,9 +103,12 @@ def test_a_log_plugin_gets_every_line_across_its_upgrade(site):
     assert "in use" in refusal(site.lab.docker, "plugin", "disable", "loki")
     assert "disable it first" in refusal(site.lab.docker, "plugin", "set", "loki", "MODE=hang")
     docker(site, "plugin", "disable", "-f", "loki")
+    assert received(site, "loki", "method")[-1]["method"] == "/LogDriver.StopLogging"
     docker(site, "cp", __file__, "talker:/go")
     assert docker(site, "wait", "talker") == "0"
     newer = push(site.lab, log_plugin("2"), "acme/newer")
+    assert f"as set before, out: [{site.out}]" in refusal(site.lab.swarm, "plugin", "upgrade", "loki", newer,
+                                                          stdin="n\n")
     docker(site, "plugin", "upgrade", GRANT, "--skip-remote-check", "loki", newer)
     docker(site, "plugin", "enable", "loki")
     wait_until(lambda: len(lines_of(site, "loki", "talker")) == 4, 30)
@@ -117,6 +120,15 @@ def test_a_log_plugin_gets_every_line_across_its_upgrade(site):
     assert docker(site, "logs", "talker").startswith("first")
     docker(site, "plugin", "rm", "-f", "loki")
     assert "install a log plugin" in refusal(site.lab.docker, "create", "--log-driver", "loki", site.image, "true")
+
+
+def test_a_failed_installation_is_undone_although_a_container_names_the_plugin(site):
+    install_logger(site, "named")
+    docker(site, "run", "-d", "--name", "user", "--log-driver", "named", site.image, "sleep", "1000")
+    docker(site, "plugin", "rm", "-f", "named")
+    assert "TYPO" in refusal(site.lab.swarm, "plugin", "install", GRANT, "--alias", "named", site.logger, "TYPO=1")
+    assert docker(site, "plugin", "ls", "-q") == ""
+    docker(site, "rm", "-f", "user")
 
 
 def test_a_log_plugin_that_hangs_or_refuses_holds_no_container(site):
@@ -148,6 +160,8 @@ def test_rclone_serves_volumes_after_a_crash_and_a_reboot(site):
     pid = lab.exec("h1", "pgrep", "-x", "rclone").stdout.strip()
     lab.daemon("h1", "restart")
     assert docker(site, "exec", "reader", "cat", "/v/file") == "through rclone"
+    lab.exec("h1", "kill", "-STOP", pid)
+    assert docker(site, "run", "--rm", site.image, "echo", "not held") == "not held"
     lab.exec("h1", "kill", "-KILL", pid)
     wait_until(lambda: docker(site, "run", "--rm", "-v", "cloud:/v", site.image, "cat", "/v/file") == "through rclone",
                30)
@@ -155,6 +169,9 @@ def test_rclone_serves_volumes_after_a_crash_and_a_reboot(site):
     lab.kill("h1")
     lab.restart("h1")
     wait_until(lambda: docker(site, "exec", "reader", "cat", "/v/file") == "through rclone", 30)
+    # rclone still counts the reader's mount, so it now returns the directory without mounting it.
+    lab.exec("h1", "umount", "-l", docker(site, "volume", "inspect", "-f", "{{.Mountpoint}}", "cloud"))
+    assert "has not mounted it again" in refusal(lab.docker, "run", "--rm", "-v", "cloud:/v", site.image, "true")
     docker(site, "plugin", "rm", "-f", "rclone")
     assert "propagated-mount" not in lab.exec("h1", "cat", "/proc/self/mounts").stdout
     assert (site.out / "file").exists()
@@ -179,6 +196,27 @@ def test_a_plugin_that_never_listens_holds_neither_the_boot_nor_the_shutdown(sit
     docker(site, "plugin", "rm", "-f", "slow")
 
 
+@pytest.mark.long
+def test_a_task_writes_through_a_plugin_that_binds_all_devices(site):
+    docker(site, "plugin", "install", GRANT, "--alias", "disks",
+           push(site.lab, rclone_plugin(all_devices=True), "acme/disks"), f"remote.source={site.out}")
+    driver = {"Name": "disks", "Options": {"remote": "/remote", "allow_other": "true"}}
+    site.boxes.create("writer", "echo kept > /v/written; exec sleep 1000", Mounts=[
+        {"Type": "volume", "Source": "disk", "Target": "/v", "VolumeOptions": {"DriverConfig": driver}}])
+    wait_until(lambda: (site.out / "written").exists() and (site.out / "written").read_text() == "kept\n", 30)
+    site.boxes.remove("writer")
+    docker(site, "plugin", "rm", "-f", "disks")
+
+
+@pytest.mark.long
+def test_a_plugin_whose_record_was_deleted_is_stopped(site):
+    install_logger(site, "stray")
+    name = docker(site, "plugin", "inspect", "-f", "{{.Id}}", "stray")
+    pathlib.Path(site.lab.dir, "h1/data/plugins", name, "plugin.json").unlink()
+    site.lab.daemon("h1", "restart")
+    wait_until(lambda: site.lab.exec("h1", "pgrep", "-f", "/plugin[.]py", check=False).returncode == 1, 20)
+
+
 def test_one_command_installs_on_all_nodes_and_can_be_repeated(site):
     lab = site.lab
     command = ("plugin", "install", "--all-nodes", GRANT, "--alias", "all", site.logger, f"out.source={site.out}",
@@ -200,5 +238,16 @@ def test_one_command_installs_on_all_nodes_and_can_be_repeated(site):
         "LogDriver": {"Name": "all"}, "Placement": {"Constraints": ["node.hostname==h2"]}})
     wait_until(lambda: [e["line"] for e in received(site, "all", "line")] == ["hello"], 30)
     site.boxes.remove("everywhere")
-    swarm(site, "plugin", "rm", "--all-nodes", "-f", "all")
+
+    assert "already installed, and enabled" in refusal(lab.swarm, *command[:2], "--disable", *command[2:])
+    swarm(site, "plugin", "disable", "--node", "h2", "-f", "all")
+    assert "h2: plugin all is already installed, and disabled" in refusal(lab.swarm, *command)
+    swarm(site, "plugin", "rm", "--node", "h2", "-f", "all")
+    (site.out / "broken").touch()
+    lab.exec("h1", "kill", "-KILL", lab.exec("h1", "pgrep", "-f", "/plugin[.]py").stdout.strip())
+    wait_until(lambda: "the token is missing" in swarm(site, "plugin", "ls"), 30)
+    assert "all:latest" in warnings(site)
+    assert "has failed" in refusal(lab.swarm, "plugin", "enable", "--node", "h1", "all")
+    assert swarm(site, "plugin", "rm", "--all-nodes", "-f", "all") == "all on h1"
+    assert "not found on any node" in refusal(lab.swarm, "plugin", "rm", "--all-nodes", "all")
     assert swarm(site, "plugin", "ls", "--all-nodes", "-q") == ""

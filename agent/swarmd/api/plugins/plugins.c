@@ -34,8 +34,10 @@ void api_plugin_list(struct api *a, struct http_request *r, const char *name)
     json_t *all = a->plugins != NULL ? managed_list(a->plugins) : json_array();
     for (size_t i = json_array_size(all); i-- > 0;) {
         json_t *plugin = json_array_get(all, i);
-        if (!caller_is_root(&caller)) /* the settings often hold a cloud's credentials */
+        if (!caller_is_root(&caller)) { /* settings and output may hold a cloud's credentials */
             json_object_set_new(plugin, "Settings", managed_config_settings(NULL, NULL));
+            (void)json_string_set(json_object_get(plugin, "Error"), "it has failed; ask an admin");
+        }
         if (!filters_match_all(&f, fits, plugin))
             json_array_remove(all, i);
     }

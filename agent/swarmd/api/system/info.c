@@ -144,6 +144,8 @@ static json_t *warnings(const struct info_input *in)
     }
     json_array_extend(j, json_object_get(in->swarm, "Warnings")); /* mostly there are none */
     add_firewall_warnings(j, in);
+    if (in->plugin_warning != NULL)
+        json_array_append_new(j, json_sprintf("WARNING: %s", in->plugin_warning));
     if (in->log_warning != NULL)
         json_array_append_new(j, json_sprintf("WARNING: %s", in->log_warning));
     if (!in->limits_swap)

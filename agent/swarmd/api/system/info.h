@@ -25,6 +25,7 @@ struct info_input {
     bool limits_memory, limits_cpu, limits_cpuset, limits_pids; /* it has that cgroup controller */
     char *const *plain_addresses; /* NULL-terminated: where anybody may speak to us; NULL: none */
     const struct findings *firewall; /* may be NULL */
+    const char *plugin_warning;      /* may be NULL */
     const char *log_warning;         /* may be NULL */
     int64_t now_ns;
     unsigned api_minor; /* of the request */

@@ -13,6 +13,7 @@
 #include "agent/swarmd/api/request/reply.h"
 #include "agent/swarmd/api/system/info.h"
 #include "agent/swarmd/container/runner.h"
+#include "agent/swarmd/managed/managed.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -161,6 +162,8 @@ static void on_swarm_info(void *arg, const json_t *answer)
         in.firewall = a->ops->firewall_findings(a->ops_arg);
     CLEANUP(freep) char *log_warning = a->runner != NULL ? runner_log_warning(a->runner) : NULL;
     in.log_warning = log_warning;
+    CLEANUP(freep) char *plugin_warning = a->plugins != NULL ? managed_warning(a->plugins) : NULL;
+    in.plugin_warning = plugin_warning;
     in.cdi_devices = c->cdi_devices;
     api_reply_json(c->r, 200, info_json(&in));
     json_decref(c->cdi_devices);

@@ -280,7 +280,10 @@ char **plugins_refresh(struct plugins *ps, const atomic_bool *cancel)
     for (char **at = names; *at != NULL; at++) {
         struct err e = {0};
         char *name = STEAL(*at);
-        if (ensure_active(ps, name, cancel, &e) == 0) {
+        CLEANUP(json_decrefp) json_t *managed = copy_managed(ps, name);
+        if (json_is_true(json_get(managed, "IsDown"))) {
+            (void)err_set(&e, ERR_UNAVAILABLE, "it fails again and again");
+        } else if (ensure_active(ps, name, cancel, &e) == 0) {
             names[n++] = name;
             continue;
         }

@@ -124,11 +124,17 @@ START_TEST(sockets_and_files_of_the_host_are_recognised)
                                            {"fluentd-address", "unix:///run/x", "yes"},
                                            {"syslog-tls-key", "/etc/key", "yes"},
                                            {"syslog-address", "tcp://logs.lan", ""},
+                                           {"loki-tls-key-file", "/etc/key", "yes"},
+                                           {"loki-tls-key-file", "etc/key", "yes"},
+                                           {"target", "unix:///run/x", "yes"},
+                                           {"loki-url", "http://loki/push", ""},
                                            {"tag", "/x", ""}};
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         KeyValue pair = {.key = (char *)cases[i][0], .value = (char *)cases[i][1]}, *list = &pair;
         const LogDriver d = {.name = "", .options = &list, .n_options = 1};
+        const LogDriver plugin = {.name = "loki", .options = &list, .n_options = 1};
         ck_assert_int_eq(log_driver_names_host_path(&d), cases[i][2][0] != '\0');
+        ck_assert_int_eq(log_driver_names_host_path(&plugin), cases[i][2][0] != '\0');
     }
 }
 END_TEST

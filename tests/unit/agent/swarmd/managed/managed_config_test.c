@@ -63,6 +63,9 @@ START_TEST(only_what_is_settable_is_set_also_after_an_upgrade)
     CLEANUP(freep) char *new = json_joined(json_get(after, "Env"), " ");
     ck_assert_str_eq(old, "TOKEN=a=b FIXED=1");
     ck_assert_str_eq(new, "TOKEN=fixed");
+    CLEANUP(json_decrefp) json_t *unused = managed_config_unused(newer, values);
+    ck_assert_str_eq(json_string_value(json_array_get(unused, 0)), "TOKEN.value");
+    ck_assert_ptr_null(managed_config_unused(config, values));
 }
 END_TEST
 
