@@ -28,9 +28,9 @@
 #define STATUSES_RESERVED_MS 2000
 #define STATUSES_CALL_BYTES  (512u * 1024) /* of one; agents send half of it at most */
 #define STATUSES_OF_CALL_MAX 4096          /* our agents say 512 at most */
-#define STATUSES_FIELDS_MAX  65536         /* of one call: what reading it costs */
-#define STATUSES_PORTS_MAX   256           /* of one task; of more the first are kept */
-#define STATUSES_TURN        4096          /* reports read in one turn of the loop */
+#define STATUSES_FIELDS_MAX  196608 /* of one call; agents of 0.2 report all ports of a range */
+#define STATUSES_PORTS_MAX   256    /* of one task; of more the first are kept */
+#define STATUSES_TURN        4096   /* reports read in one turn of the loop */
 
 struct status_call;
 struct statuses;

@@ -103,7 +103,7 @@ static int outcome_of(const struct task *ended, struct err *e)
 {
     if (ended->state == TASK_STATE__COMPLETE)
         return 0;
-    return err_set(e, ERR_PRECONDITION, "its new task %s has ended as %s: %s", id_text(ended->id).s,
+    return err_set(e, ERR_EXISTS, "its new task %s has ended as %s: %s", id_text(ended->id).s,
                    task_state_name(task_state(ended)),
                    ended->error[0] != '\0' ? ended->error : ended->message);
 }
@@ -115,13 +115,13 @@ static int decide(struct store *store, const SlotStart *q, struct id node, int64
     (void)id_from_bytes(q->service_id.data, q->service_id.len, &service_id); /* or none */
     const struct service *svc = store_service(store, service_id);
     if (svc == NULL || service_is_deleted(svc) || svc->o->spec->task->attachment != NULL)
-        return err_set(e, ERR_PRECONDITION, "its service was removed");
+        return err_set(e, ERR_EXISTS, "its service was removed");
     if (spec_is_job(svc->o->spec))
-        return err_set(e, ERR_PRECONDITION,
+        return err_set(e, ERR_EXISTS,
                        "it belongs to a job: run that again with `swarm service update --force`");
     const struct slot s = find_slot(store, svc, q, node);
     if (s.newest == NULL)
-        return err_set(e, ERR_PRECONDITION, "its service was scaled down: scale it up again");
+        return err_set(e, ERR_EXISTS, "its service was scaled down: scale it up again");
     if (s.stopped != NULL && !task_state_is_over(task_state(s.stopped)))
         return err_set(e, ERR_CONFLICT, "task %s has not ended", id_text(s.stopped->id).s);
     if (s.ordered != NULL && task_state_is_over(task_state(s.ordered)) &&
@@ -138,7 +138,7 @@ static int decide(struct store *store, const SlotStart *q, struct id node, int64
     if (s.live == NULL && (s.newest != s.ended || s.ended->desired <= TASK_STATE__COMPLETE))
         return err_set(e, ERR_CONFLICT, "the slot has no new task yet");
     if (!ran_here)
-        return err_set(e, ERR_PRECONDITION,
+        return err_set(e, ERR_EXISTS,
                        "a later task of its slot has run on another node: start that one");
     Change *c = new_task_for(svc, &s, store_node(store, node), ordered_id(q, node), now_ns);
     store_update(store, c, NULL, NULL);

@@ -19,7 +19,7 @@ struct loop;
 struct store;
 
 /* For a packed SlotStart from `node`. 0: a task of the slot has started. ERR_CONFLICT: not yet, and
- * `e` says what it waits for. */
+ * `e` says what it waits for. ERR_EXISTS: refused for good. */
 int slot_start_on_call(struct loop *loop, struct store *store, struct id node, const uint8_t *p,
                        size_t n, struct err *e);
 

@@ -86,6 +86,7 @@ static void on_job_done(void *arg)
     const struct volume_job job = c->volumes.job, next = c->volumes.next;
     c->volumes.job = c->volumes.next = (struct volume_job){0};
     const struct err e = c->volumes.error;
+    json_decref(STEAL(c->volumes.inherited));
     send_events(c, job.run == release_all ? "destroy" : "create");
     if (next.run != NULL && !container_is_dead(c))
         begin_job(c, next);
@@ -93,6 +94,25 @@ static void on_job_done(void *arg)
         job.done(c, e.code, &e);
     runner_work_done(r);
     container_unref(c);
+}
+
+static json_t *volumes_of_predecessor(const struct container *c)
+{
+    json_t *names = NULL;
+    LIST_FOR_EACH(p, &c->runner->predecessors, struct predecessor, link) {
+        const struct container *old = p->container;
+        if (!id_equal(old->record.service_id, c->record.service_id) ||
+            old->record.slot != c->record.slot || container_is_running(old))
+            continue;
+        json_decref(names);
+        names = json_object();
+        for (size_t i = 0; i < spec_of(old)->n_mounts; i++) {
+            const Mount *m = spec_of(old)->mounts[i];
+            if (is_made_volume(m))
+                json_object_set_new(names, m->target, json_string(m->source));
+        }
+    }
+    return names;
 }
 
 static void begin_job(struct container *c, struct volume_job job)
@@ -105,6 +125,8 @@ static void begin_job(struct container *c, struct volume_job job)
     c->volumes.job = job;
     if (job.run == mount_all)
         host_paths_begin(c);
+    if (job.run == mount_all && c->ops->is_task)
+        c->volumes.inherited = volumes_of_predecessor(c);
     c->runner->n_working++;
     container_ref(c);
     enum work_lane lane = spec_of(c)->n_mounts > 0 ? WORK_THREAD : WORK_POOL;
@@ -168,6 +190,9 @@ static char *slot_and_target(const struct container *c, const Mount *m)
 
 static char *resumed_volume(struct container *c, const Mount *m)
 {
+    const char *inherited = json_string_value(json_object_get(c->volumes.inherited, m->target));
+    if (inherited != NULL && volume_is_anonymous(c->runner->volumes, inherited))
+        return xstrdup(inherited);
     CLEANUP(freep) char *from = slot_and_target(c, m);
     return kept_resume(c->runner->volumes, from, c->record.spec->spec_version);
 }
@@ -356,7 +381,8 @@ static void keep_last_written(struct container *c, const Mount *m)
     const struct kept_owner owner = {.service_id = service.s,
                                      .from = from,
                                      .has_run = c->volumes.has_run,
-                                     .keeps_unwritten = c->volumes.keeps_anonymous};
+                                     .keeps_unwritten = c->volumes.keeps_anonymous,
+                                     .spares_written = c->volumes.spares_written};
     char **unwanted = kept_offer(c->runner->volumes, m->source, &owner);
     for (char **at = unwanted; *at != NULL; at++)
         remove_volume(c, *at);

@@ -6,6 +6,7 @@
 #ifndef AGENT_CONTAINER_CONTAINER_VOLUMES_H
 #define AGENT_CONTAINER_CONTAINER_VOLUMES_H
 
+#include <jansson.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -13,6 +14,7 @@
 #include "agent/swarmd/container/containers.h"
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/list.h"
 
 enum volumes_mode { VOLUMES_FILL, VOLUMES_AS_THEY_ARE }; /* empty ones, from the image */
 
@@ -31,11 +33,20 @@ struct container_volumes {
     atomic_bool cancel;     /* ends the waiting of container_volumes_mount() */
     char **paths;           /* for each mount: where its volume is mounted, or NULL */
     size_t n_paths;
+    json_t *inherited;    /* for the job: the volumes of its predecessor, by target; or NULL */
     char **sources;       /* container_volumes_sources() */
     bool keeps_anonymous; /* when the container is removed; the owner sets it */
+    bool spares_written;  /* the same, for what earlier tasks of its slot have written (kept.h) */
     bool has_run;         /* for the release, when the runtime no longer knows */
     bool is_attached;     /* container_volumes_detach() has something to do */
     bool is_kept_mounted; /* while an earlier swarmd's container is adopted */
+};
+
+/* The container of a task that a client is starting again. While this is in the runner's
+ * `predecessors` and does not run, a new task of its slot gets its anonymous volumes. */
+struct predecessor {
+    struct list link;
+    const struct container *container; /* it may be dead */
 };
 
 bool container_has_volumes(const struct container *c);

@@ -238,6 +238,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     probes_init(&r->probes, loop, opt->swarm_probe_path);
     list_init(&r->containers);
     list_init(&r->owners);
+    list_init(&r->predecessors);
     defer_init(&r->finish_close, loop, on_finish_close);
     runtime_on_exit(r->runtime, on_exit_event, r);
     return r;

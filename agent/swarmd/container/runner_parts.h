@@ -71,7 +71,8 @@ struct runner {
 
     struct runner_ipam *ipam; /* NULL only in tests without standalone containers */
     struct list owners;
-    struct list containers; /* oldest first */
+    struct list containers;   /* oldest first */
+    struct list predecessors; /* container_volumes.h */
 
     runner_container_cb *on_event;
     void *on_event_arg;

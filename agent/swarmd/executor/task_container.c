@@ -324,7 +324,7 @@ static void on_changed(struct container *c)
     if (container_is_running(c)) {
         if (health == HEALTH_UNHEALTHY && !t->is_unhealthy)
             give_up(t);
-        else if (is_starting(t) && t->end == NULL &&
+        else if (is_starting(t) && t->end == NULL && !container_runtime_info(c).paused &&
                  (health == HEALTH_NONE || health == HEALTH_HEALTHY))
             task_container_answer(t, &t->step, 0, NULL);
     } else if (container_has_ended(c) && !container_volumes_are_detaching(c)) {

@@ -18,6 +18,7 @@ struct task_start {
     int64_t grace_ns;
     uint64_t nonce, deadline_ms;
     struct timer again;
+    struct predecessor predecessor;
 };
 
 static void ask(struct timer *timer);
@@ -42,6 +43,10 @@ int task_start_begin(struct standalones *set, struct container *c, int signo, in
     loop_random(loop, &s->nonce, sizeof(s->nonce));
     list_add_tail(&set->task_starts, &s->link);
     set->n_task_starts++;
+    s->predecessor.container = c;
+    list_init(&s->predecessor.link);
+    if (s->names_task)
+        list_add_tail(&set->runner->predecessors, &s->predecessor.link);
     list_init(&s->waiters);
     waiter_add(&s->waiters, w, loop, UNTIL_STARTED);
     timer_init(&s->again, loop, ask);
@@ -55,6 +60,7 @@ static void finish(struct task_start *s, const struct err *failure)
     waiters_release(&s->waiters);
     timer_stop(&s->again);
     list_remove(&s->link);
+    list_remove(&s->predecessor.link);
     s->set->n_task_starts--;
     container_unref(s->container);
     free(s);
@@ -76,7 +82,7 @@ static void fail(struct task_start *s, int rv, const struct err *why)
         err_set(&e, ERR_EXISTS,
                 "the leader is too old to start a task: run `swarm service update --force %s`",
                 r->spec->service_name);
-    else if (rv == ERR_PRECONDITION)
+    else if (rv == ERR_EXISTS)
         err_set(&e, ERR_EXISTS, "%s", why->msg);
     else
         err_set(&e, ERR_UNAVAILABLE, "%s; see `swarm service ps %s`", why->msg,
@@ -87,12 +93,28 @@ static void fail(struct task_start *s, int rv, const struct err *why)
     finish(s, &e);
 }
 
+/* The leader cannot tell a task that awaits its health check from one that has no process yet. */
+static bool awaits_process(const struct task_start *s)
+{
+    const struct record *r = &s->container->record;
+    LIST_FOR_EACH(c, &s->set->runner->containers, struct container, link)
+        if (c->ops->is_task && id_equal(c->record.service_id, r->service_id) &&
+            c->record.slot == r->slot && c->life.state == LIFE_STARTING)
+            return true;
+    return false;
+}
+
 static void on_answer(void *arg, int rv, const struct err *e)
 {
     struct task_start *s = arg;
     struct container *c = s->container;
     const uint64_t now_ms = loop_now_ms(s->set->runner->loop);
     bool runs = !container_is_dead(c) && container_is_running(c);
+    struct err not_yet;
+    if (rv == 0 && ((runs && s->names_task) || awaits_process(s))) {
+        rv = err_set(&not_yet, ERR_CONFLICT, "its new task has no process yet");
+        e = &not_yet;
+    }
     if (rv == ERR_CONFLICT && s->signo != 0) {
         if (runs)
             container_stop(c, s->signo, s->grace_ns);
@@ -100,7 +122,7 @@ static void on_answer(void *arg, int rv, const struct err *e)
     }
     if (runs && c->stop.is_requested)
         s->deadline_ms = now_ms + TASK_START_WAIT_MS;
-    bool is_final = rv == ERR_PRECONDITION || rv == ERR_UNIMPLEMENTED || rv == ERR_NOT_FOUND;
+    bool is_final = rv == ERR_EXISTS || rv == ERR_UNIMPLEMENTED || rv == ERR_NOT_FOUND;
     if (rv == 0)
         finish(s, NULL);
     else if (is_final || now_ms >= s->deadline_ms)

@@ -3,7 +3,7 @@
 
 #include "common/mem.h"
 
-#define PORTS_MAX 256 /* the leader keeps no more, and refuses a report of tens of thousands */
+#define PORTS_MAX 256 /* the leader keeps no more */
 
 static void free_ports(TaskStatus *s)
 {

@@ -23,7 +23,8 @@ struct fill_period {
 
 static bool was_written(struct volumes *vs, const char *name);
 static int save(const struct volumes *vs, const struct volume *v, struct err *e);
-static char **list_replaced(const struct volumes *vs, const struct volume *kept);
+static char **list_replaced(const struct volumes *vs, const struct volume *kept,
+                            const struct kept_owner *owner);
 
 void kept_mark_filled(struct volumes *vs, const char *name)
 {
@@ -43,13 +44,21 @@ void kept_list(struct volumes *vs, const char *name, const char *from)
         log_warn("volume %s: its labels were not saved: %s", name, e.msg);
 }
 
+/* The task took it over from a migration or from its predecessor, and may never have run. */
+static bool has_earlier_data(const struct volume *v)
+{
+    return json_object_get(v->labels, RESUMED_LABEL) != NULL ||
+           (json_object_get(v->labels, KEPT_SERVICE_LABEL) != NULL &&
+            json_object_get(v->labels, UNWRITTEN_LABEL) == NULL);
+}
+
 char **kept_offer(struct volumes *vs, const char *name, const struct kept_owner *owner)
 {
     bool is_written = owner->has_run && was_written(vs, name);
     struct err e = {0};
     LOCKED(vs);
     struct volume *v = volume_set_find(vs, name);
-    is_written = is_written || (v != NULL && json_object_get(v->labels, RESUMED_LABEL) != NULL);
+    is_written = is_written || (v != NULL && has_earlier_data(v));
     if (v == NULL || (!is_written && !owner->keeps_unwritten)) {
         char **only_this = xcalloc(2, sizeof(*only_this));
         only_this[0] = v != NULL ? xstrdup(name) : NULL;
@@ -57,12 +66,14 @@ char **kept_offer(struct volumes *vs, const char *name, const struct kept_owner 
     }
     json_object_set_new(v->labels, KEPT_SERVICE_LABEL, json_string(owner->service_id));
     json_object_set_new(v->labels, KEPT_FROM_LABEL, json_string(owner->from));
-    if (!is_written)
+    if (is_written)
+        json_object_del(v->labels, UNWRITTEN_LABEL);
+    else
         json_object_set_new(v->labels, UNWRITTEN_LABEL, json_string(""));
     if (save(vs, v, &e) < 0)
         log_warn("volume %s: its labels were not saved: %s", name, e.msg);
     log_info("volume %s: anonymous volume of %s -> kept", name, owner->from);
-    return list_replaced(vs, v);
+    return list_replaced(vs, v, owner);
 }
 
 char *kept_resume(struct volumes *vs, const char *from, uint64_t spec_version)
@@ -183,7 +194,8 @@ static bool replaces(const struct volume *v, const struct volume *other)
     return is_written != is_other_written ? is_written : v->created_ns > other->created_ns;
 }
 
-static char **list_replaced(const struct volumes *vs, const struct volume *kept)
+static char **list_replaced(const struct volumes *vs, const struct volume *kept,
+                            const struct kept_owner *owner)
 {
     const struct volume *best = kept, *v;
     for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
@@ -191,7 +203,8 @@ static char **list_replaced(const struct volumes *vs, const struct volume *kept)
             best = v;
     char **names = xcalloc(vs->by_name.len + 1, sizeof(*names));
     for (size_t it = 0, n = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
-        if (is_of_same_mount(v, kept) && v != best)
+        if (is_of_same_mount(v, kept) && v != best &&
+            (!owner->spares_written || json_object_get(v->labels, UNWRITTEN_LABEL) != NULL))
             names[n++] = xstrdup(v->name);
     return names;
 }

@@ -3,7 +3,8 @@
  * One that was written to gets KEPT_FROM_LABEL when its task ends, and is reported to the leader
  * from then on. When the task's container is removed, it stays only if it is the newest for that
  * mount of the slot on this node. It then gets KEPT_SERVICE_LABEL, and the leader removes it once
- * that service is gone. All calls block, and may come from any thread. */
+ * that service is gone. A client's `rm` or prune spares the older ones, too. All calls block, and
+ * may come from any thread. */
 #ifndef AGENT_VOLUME_KEPT_H
 #define AGENT_VOLUME_KEPT_H
 
@@ -24,6 +25,7 @@ struct kept_owner {
     const char *from;     /* the slot and the mount's target: "db.1:/data" */
     bool has_run;         /* otherwise nothing was written */
     bool keeps_unwritten; /* until the slot has a kept volume that was written to */
+    bool spares_written;  /* no older volume that was written to is replaced now */
 };
 
 /* For an anonymous volume that the owner's container has released. Keeps it if it was written to.

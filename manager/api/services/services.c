@@ -205,11 +205,11 @@ static void refuse_spec(struct request *q, const struct err *e)
  * after answering. `*ret_resume` is the caller's, also then. */
 static ServiceSpec *take_spec(struct request *q, const struct service *old, json_t **ret_resume)
 {
+    static const char too_large[] =
+        "{\"message\":\"a service's spec is larger than 512 KiB, besides its ranges of ports\"}\n";
     const struct buf *text = &q->http->body;
     if (text->len > SPEC_BODY_BYTES + API_PORT_BYTES * api_ports_count(text)) {
-        reply_text(
-            q, 413,
-            "{\"message\":\"a service's spec is larger than 512 KiB, besides its ports\"}\n");
+        reply_text(q, 413, too_large);
         return NULL;
     }
     CLEANUP(json_decrefp) json_t *body = request_json_as(q, service_shape);
@@ -238,6 +238,12 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old, json
         (old == NULL && *ret_resume == NULL && rejections_check_new(spec, &e) < 0)) {
         object_free(spec);
         refuse_spec(q, &e);
+        return NULL;
+    }
+    /* A body within the limit may grow a little by names and ids, and is taken. */
+    if (text->len > (size_t)SPEC_BODY_BYTES && strlen(spec->json) > (size_t)SPEC_BODY_BYTES) {
+        object_free(spec);
+        reply_text(q, 413, too_large);
         return NULL;
     }
     spec->task->container->by_deploy_role =

@@ -36,17 +36,16 @@ def writer(hosts, service, runs):
 
 
 @pytest.mark.parametrize("name, options, verb", [
-    ("failure", ("--restart-condition", "on-failure"), "stop"),
-    ("never", ("--restart-condition", "none", "--mode", "global"), "kill"),
-    ("hourly", ("--restart-delay", "1h"), "stop"),
+    ("failure", ("--restart-condition", "on-failure", "--mount", "src=failure,dst=/data"), "stop"),
+    ("never", ("--restart-condition", "none", "--mode", "global", "--mount", "dst=/data"), "kill"),
+    ("hourly", ("--restart-delay", "1h", "--mount", "dst=/data"), "stop"),
 ])
-def test_a_stopped_task_is_started_again_once(hosts, name, options, verb):
+def test_a_stopped_task_is_started_again_once_with_its_data(hosts, name, options, verb):
     h1, h2 = hosts
-    create(hosts, name, WRITER, "--mount", f"src={name},dst=/data", *options)
+    create(hosts, name, WRITER, *options)
     first = writer(hosts, name, 1)
     h2(verb, first)
     h2("start", first)
-    assert len(containers(h2, name)) == 1
     second = writer(hosts, name, 2)
     h2("start", first)
     assert containers(h2, name) == [second]
@@ -85,6 +84,31 @@ def test_a_job_is_not_started_again_and_a_prune_removes_its_container_but_not_it
     wait_until(lambda: "Complete" in h1("service", "ps", "job"), 30, "the task is still in the history")
     h1("service", "logs", "job")
     h1("service", "rm", "job", "stays")
+
+
+def test_a_prune_keeps_what_each_task_of_a_slot_has_written(hosts):
+    h1, h2 = hosts
+    create(hosts, "twice", "echo data >/kept/file", "--restart-condition", "none", "--mount", "dst=/kept")
+
+    def ended():
+        return containers(h2, "twice", "--filter", "status=exited")
+
+    wait_until(ended, 30, "the first task has ended")
+    h1("service", "update", "-d", "--force", "twice")
+    wait_until(lambda: len(ended()) == 2, 30, "the second task has ended")
+    volumes = {h2.inspect(one)["Mounts"][0]["Name"] for one in ended()}
+    h2("container", "prune", "-f")
+    assert not ended() and len(volumes & set(h2("volume", "ls", "-q").split())) == 2
+    h1("service", "rm", "twice")
+
+
+def test_ports_that_are_no_range_count_towards_the_size_of_a_spec(hosts):
+    ports = [{"Protocol": "udp", "TargetPort": n, "PublishedPort": n, "PublishMode": "ingress"}
+             for n in range(10000, 26000, 2)]
+    answer = hosts[0].lab.api("h1").post("/services/create", {
+        "Name": "large", "Mode": {"Replicated": {"Replicas": 0}}, "EndpointSpec": {"Ports": ports},
+        "TaskTemplate": {"ContainerSpec": {"Image": hosts[0].image}}})
+    assert answer.status == 413, answer
 
 
 def test_containers_reach_the_host_at_dockers_address_until_a_network_has_it(hosts):

@@ -74,11 +74,17 @@ static void claim_recorded(struct bridge *b)
 /* Interface, rules and switches of the host: what is right is left alone. */
 static int bridge_ensure_host_side(struct bridge *b, struct err *e)
 {
+    const unsigned before = b->aliases;
     int rv = host_ensure_bridge(b->rtnl, b->name, b->records.subnet, b->mtu, &b->index, e);
     if (rv == 0)
         rv = host_note_forwarding(&b->records, b->state_dir, e);
     if (rv == 0 && b->wants_aliases)
         rv = host_free_aliases(b->rtnl, b->index, b->records.subnet, &b->aliases, e);
+    for (unsigned i = 0; rv == 0 && i < HOST_ALIASES; i++)
+        if (((before ^ b->aliases) & 1U << i) != 0)
+            log_info("network: Docker's address %s is %s", ip_text(ip_from_v4(host_aliases[i])).s,
+                     (before & 1U << i) != 0 ? "in a subnet of the host -> released"
+                                             : "free -> this host answers at it");
     if (rv == 0)
         rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, b->aliases, e);
     for (unsigned i = 0; rv == 0 && i < HOST_ALIASES; i++)
@@ -122,8 +128,11 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
         return rv;
     b->dirty = b->records.is_version_1 || !b->records.has_subnet ||
                b->records.subnet.base != subnet.base || b->records.subnet.prefix != subnet.prefix;
+    rv = ledger_allows_aliases(&b->records, b->state_dir, e);
+    if (rv < 0)
+        return rv;
     /* Whoever has moved the bridge away from Docker's subnets may have another use for them. */
-    b->wants_aliases = o->subnet == NULL || subnet_contains(subnet, host_aliases[0]);
+    b->wants_aliases = rv > 0 && (o->subnet == NULL || subnet_contains(subnet, host_aliases[0]));
     b->records.has_subnet = true;
     b->records.subnet = subnet;
     b->pool = addr_pool_new(subnet);

@@ -174,6 +174,13 @@ int ledger_save(const struct ledger *rs, const char *dir, struct err *e)
     return rv < 0 ? err_wrap(e, "save the network's state in %s", dir) : 0;
 }
 
+int ledger_allows_aliases(const struct ledger *rs, const char *dir, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/host-aliases", dir);
+    int rv = rs->has_subnet ? 0 : fs_write_file(AT_FDCWD, path, "", 0, 0600, e);
+    return rv < 0 ? rv : access(path, F_OK) == 0;
+}
+
 static int addr_from_json(const json_t *o, const char *key, struct in_addr *ret, struct err *e)
 {
     const char *text = NULL;

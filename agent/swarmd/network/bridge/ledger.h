@@ -51,4 +51,9 @@ void ledger_remove(struct ledger *rs, const char *id);       /* frees it */
 int ledger_load(struct ledger *rs, const char *dir, struct err *e);
 int ledger_save(const struct ledger *rs, const char *dir, struct err *e);
 
+/* 1 if the host may take its aliases (host.h), else 0. An upgraded host may be using other machines
+ * at those addresses, so the empty file <state_dir>/host-aliases decides, which is created here for
+ * a ledger that was never saved. */
+int ledger_allows_aliases(const struct ledger *rs, const char *dir, struct err *e);
+
 #endif

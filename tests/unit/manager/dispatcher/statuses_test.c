@@ -2,6 +2,7 @@
  * store nor the others who wait for the same commit. */
 #include "manager/dispatcher/statuses.h"
 
+#include "common/api/api_ports.h"
 #include "common/buf.h"
 #include "tests/unit/manager/dispatcher/recorder.h"
 
@@ -101,7 +102,10 @@ END_TEST
 START_TEST(of_very_many_ports_the_first_are_kept)
 {
     begin_with_tasks(1);
-    PortConfig port = PORT_CONFIG__INIT, *ports[STATUSES_PORTS_MAX + 50];
+    PortConfig port = PORT_CONFIG__INIT, *ports[API_PORTS_MAX];
+    port.protocol = PORT_CONFIG__PROTOCOL__UDP;
+    port.mode = PORT_CONFIG__MODE__HOST;
+    port.target_port = port.published_port = 60000;
     TaskStatus s = running();
     for (size_t i = 0; i < ARRAY_SIZE(ports); i++)
         ports[i] = &port;
@@ -270,7 +274,7 @@ START_TEST(a_call_of_two_bytes_a_status_is_not_unpacked)
                        bytes.len);
     given_settle(g);
     ck_assert_int_eq(agents[0].last_code, ERR_LIMIT);
-    ck_assert_str_eq(agents[0].last_why, "status report: the message has more than 65536 fields");
+    ck_assert_str_eq(agents[0].last_why, "status report: the message has more than 196608 fields");
     buf_done(&bytes);
     end();
 }

@@ -121,6 +121,27 @@ START_TEST(the_newest_written_volume_of_a_mount_stays_in_any_order_of_removal)
 }
 END_TEST
 
+START_TEST(a_container_that_a_client_removes_takes_no_written_volume_with_it)
+{
+    given_a_node();
+    struct name first = given_a_volume("new"), second = given_a_volume("new");
+    struct name unwritten = given_a_volume(NULL);
+    const struct kept_owner pruned = {
+        .from = "db.1:/data", .has_run = true, .keeps_unwritten = true, .spares_written = true};
+    when_released_by(first, pruned);
+    when_released_by(second, pruned);
+    when_released_by(unwritten, pruned);
+    ck_assert(volume_exists(vs, first.s));
+    ck_assert(volume_exists(vs, second.s));
+    ck_assert(!volume_exists(vs, unwritten.s));
+
+    /* A successor has taken it over, and fails to start. */
+    when_released_by(second, (struct kept_owner){.from = "db.1:/data"});
+    ck_assert(volume_exists(vs, second.s));
+    clean_up();
+}
+END_TEST
+
 START_TEST(a_volume_that_a_service_mounts_by_its_name_is_never_replaced)
 {
     given_a_node();
@@ -173,5 +194,6 @@ END_TEST
 
 UNIT_MAIN("agent/swarmd/volume/kept",
           the_newest_written_volume_of_a_mount_stays_in_any_order_of_removal,
+          a_container_that_a_client_removes_takes_no_written_volume_with_it,
           a_volume_that_a_service_mounts_by_its_name_is_never_replaced,
           a_migrated_volume_serves_its_slot_until_the_spec_changes)

@@ -67,5 +67,17 @@ START_TEST(a_missing_file_is_an_empty_set_and_a_broken_one_an_error)
 }
 END_TEST
 
+START_TEST(only_a_new_host_gets_aliases_and_it_keeps_them)
+{
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    const struct ledger saved = {.has_subnet = true}, fresh = {0};
+    ck_assert_int_eq(ledger_allows_aliases(&saved, dir, NULL), 0);
+    ck_assert_int_eq(ledger_allows_aliases(&fresh, dir, NULL), 1);
+    ck_assert_int_eq(ledger_allows_aliases(&saved, dir, NULL), 1);
+    ck_assert_int_eq(fs_remove_tree(AT_FDCWD, dir, NULL), 0);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/network/bridge/ledger", what_was_saved_is_loaded,
-          a_missing_file_is_an_empty_set_and_a_broken_one_an_error)
+          a_missing_file_is_an_empty_set_and_a_broken_one_an_error,
+          only_a_new_host_gets_aliases_and_it_keeps_them)
