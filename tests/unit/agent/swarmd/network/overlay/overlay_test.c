@@ -13,7 +13,7 @@ START_TEST(a_network_comes_with_its_first_container_and_goes_with_its_last)
                "10.0.1.6; ");
     ck_assert_int_eq(a.rv, 0);
     ck_assert_uint_eq(n_rows, 1); /* the task there */
-    ck_assert_str_eq(a.network, "net");
+    ck_assert_str_eq(a.network, "Net"); /* as it was given, though DNS ignores case */
     ck_assert_str_eq(a.interface.ifname, "eth1");
     ck_assert_str_eq(ip_text(a.interface.gateway).s, "10.0.1.1");
     ck_assert_uint_eq(a.interface.mtu, 1450);
