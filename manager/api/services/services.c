@@ -206,7 +206,7 @@ static void refuse_spec(struct request *q, const struct err *e)
 static ServiceSpec *take_spec(struct request *q, const struct service *old, json_t **ret_resume)
 {
     static const char too_large[] =
-        "{\"message\":\"a service's spec is larger than 512 KiB, besides its ranges of ports\"}\n";
+        "{\"message\":\"a service's spec is larger than 512 KiB, besides its ranges of ports\"}";
     const struct buf *text = &q->http->body;
     if (text->len > SPEC_BODY_BYTES + API_PORT_BYTES * api_ports_count(text)) {
         reply_text(q, 413, too_large);
