@@ -28,13 +28,14 @@ static struct cluster_ports cluster_ports(void *arg)
     node_info(g->node, &info);
     if (info.state == NODE_INACTIVE && g->host_check != NULL &&
         host_check_is_running(g->host_check))
-        return (struct cluster_ports){AF_INET, SWARM_PORT, DATA_PATH_PORT};
+        return (struct cluster_ports){AF_INET, SWARM_PORT, DATA_PATH_PORT, false};
     if (info.state != NODE_ACTIVE)
         return (struct cluster_ports){0};
     return (struct cluster_ports){.family =
                                       ip_parse(info.node_addr, &address) ? address.family : AF_INET,
                                   .control = info.is_manager ? info.listen_port : 0,
-                                  .data = g->data_path_port};
+                                  .data = g->data_path_port,
+                                  .in_swarm = true};
 }
 
 int agent_open_firewall(struct agent *g, struct err *e)

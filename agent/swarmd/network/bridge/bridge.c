@@ -31,9 +31,10 @@ struct bridge {
     struct ip host_ip;
     bool no_icc;
     bool wants_aliases;
-    unsigned aliases; /* host.h */
-    unsigned index;   /* of the bridge interface */
-    int netns_fd;     /* our own network namespace: the way back */
+    bool spares_docker; /* bridge-nf-call-* are left alone until the first container */
+    unsigned aliases;   /* host.h */
+    unsigned index;     /* of the bridge interface */
+    int netns_fd;       /* our own network namespace: the way back */
     struct rtnl *rtnl;
     struct nft *nft;
     struct conntrack *conntrack;
@@ -94,6 +95,9 @@ static int bridge_ensure_host_side(struct bridge *b, struct err *e)
         rv = bridge_port_rules(b->nft, &b->records, b->no_icc, e);
     if (rv == 0)
         rv = host_set_sysctls(b->name, e);
+    b->spares_docker = host_is_idle_beside_docker();
+    if (rv == 0 && !b->spares_docker)
+        rv = host_leave_bridged_frames(e);
     return rv;
 }
 
@@ -122,6 +126,8 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
         rv = host_check_own_bridge(b->rtnl, &existing, e);
     if (rv < 0 && rv != ERR_NOT_FOUND)
         return rv;
+    if (!b->records.has_subnet)
+        b->records.avoids_docker_subnet = host_docker_has_moved(b->rtnl, existing.index);
     struct subnet subnet;
     rv = host_choose_subnet(b->rtnl, o->subnet, &b->records, existing.index, &subnet, e);
     if (rv < 0)
@@ -346,6 +352,8 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
     };
     struct rtnl_link link;
     int rv = bridge_sweep(b, e); /* one of the doomed may have this name */
+    if (rv == 0 && b->spares_docker)
+        rv = host_leave_bridged_frames(e);
     if (rv == 0)
         rv = rtnl_veth_new(b->rtnl, &v, e);
     if (rv < 0)

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -15,11 +16,15 @@
 #define MTU_DEFAULT 1500
 #define IP_FORWARD  "/proc/sys/net/ipv4/ip_forward"
 
+#define DOCKER_BRIDGE "docker0"
+#define IPV4_CONF     "/proc/sys/net/ipv4/conf" /* has a folder for each interface */
+
 #define IPV6_CONF       "/proc/sys/net/ipv6/conf"
 #define IPV6_FORWARDING IPV6_CONF "/all/forwarding"
 #define IPV6_NOTE       "ipv6_forwarded_since" /* a boot's id */
 
-/* The host's addresses and routes without the default route and without those of our bridge. */
+/* The host's addresses and routes without the default route and without those of our bridge. The
+ * array has room for one more. */
 static int taken_subnets(struct rtnl *r, unsigned bridge_index, struct subnet **ret, size_t *ret_n,
                          struct err *e)
 {
@@ -60,6 +65,22 @@ static bool has_containers(struct rtnl *r, const struct ledger *rs)
     return false;
 }
 
+bool host_docker_has_moved(struct rtnl *r, unsigned bridge_index)
+{
+    CLEANUP(freep) struct rtnl_prefix *all = NULL;
+    struct rtnl_link link;
+    size_t n = 0;
+    bool has_any = false, has_usual = false;
+    if (rtnl_link_find(r, DOCKER_BRIDGE, &link, NULL) < 0 || link.index == bridge_index ||
+        rtnl_prefixes(r, &all, &n, NULL) < 0)
+        return false;
+    for (size_t i = 0; i < n; i++) {
+        has_any |= all[i].oif == link.index;
+        has_usual |= all[i].oif == link.index && subnet_contains(all[i].subnet, host_aliases[0]);
+    }
+    return has_any && !has_usual;
+}
+
 int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *rs,
                        unsigned bridge_index, struct subnet *ret, struct err *e)
 {
@@ -93,6 +114,8 @@ int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *
             return 0;
         }
     }
+    if (rs->avoids_docker_subnet)
+        taken[n++] = subnet_of(host_aliases[0], 16);
     if (!subnet_choose(taken, n, ret))
         return err_set(e, ERR_EXISTS,
                        "every default subnet overlaps with an address or route of this host: "
@@ -308,14 +331,27 @@ int host_leave_bridged_frames(struct err *e)
     return rv == ERR_NOT_FOUND ? 0 : rv;
 }
 
+static bool has_interface(const char *pattern)
+{
+    glob_t found = {0};
+    int rv = glob(pattern, GLOB_NOSORT, NULL, &found);
+    globfree(&found);
+    return rv == 0;
+}
+
+bool host_is_idle_beside_docker(void)
+{
+    return access(IPV4_CONF "/" DOCKER_BRIDGE, F_OK) == 0 &&
+           !has_interface(IPV4_CONF "/" BRIDGE_VETH_PREFIX "*") &&
+           !has_interface(IPV4_CONF "/s[ol][0-9a-f]????[0-9a-f]-*"); /* ifname_member() */
+}
+
 int host_set_sysctls(const char *bridge, struct err *e)
 {
     int rv = set_sysctl(IP_FORWARD, "1", NULL, e);
     if (rv == 0)
         rv = host_disable_ipv6(bridge, e);
-    if (rv == 0)
-        rv = host_route_for_containers(bridge, e);
-    return rv < 0 ? rv : host_leave_bridged_frames(e);
+    return rv < 0 ? rv : host_route_for_containers(bridge, e);
 }
 
 int host_answer_by_mark(const char *ifname, struct err *e)

@@ -11,6 +11,10 @@
 /* The interface group of the bridges of user-defined networks, by which rules know them: "swrb". */
 #define HOST_BRIDGE_GROUP 0x73777262U
 
+/* Docker's bridge is there, and not at 172.17.0.1. It is usually moved because a real network has
+ * that subnet behind the default route, where no route of this host shows it. */
+bool host_docker_has_moved(struct rtnl *r, unsigned bridge_index);
+
 /* The wanted subnet if one is named (ERR_EXISTS when the host has an address or a route in it);
  * else the recorded one, else the first default that is free. `bridge_index` is our bridge's
  * interface, whose own routes do not count (0: there is none yet). */
@@ -54,6 +58,10 @@ int host_enable_ipv6(const char *ifname, struct err *e);
  * rules would drop them and conntrack count them; a new network namespace does pass them. */
 int host_leave_bridged_frames(struct err *e);
 
+/* Docker's bridge is there, and no container of ours has an interface. Docker filters between its
+ * containers (icc=false, DOCKER-USER) only while bridged frames do pass the IP hooks. */
+bool host_is_idle_beside_docker(void);
+
 /* On an interface of the namespace that the thread is in: what came marked is answered with the
  * mark, and checked by the route that it has. */
 int host_answer_by_mark(const char *ifname, struct err *e);
@@ -78,8 +86,8 @@ int host_forward_ipv6(struct err *e);
 int host_note_forwarding(struct ledger *rs, const char *dir, struct err *e);
 bool host_forwards_for_us_only(const struct ledger *rs);
 
-/* ip_forward on; on the bridge route_localnet, strict reverse path filtering, and no IPv6; bridged
- * frames not passed through the IP hooks. Safe once the rules are there. */
+/* ip_forward on; on the bridge route_localnet, strict reverse path filtering, and no IPv6. Safe
+ * once the rules are there. */
 int host_set_sysctls(const char *bridge, struct err *e);
 
 #endif

@@ -162,6 +162,8 @@ int ledger_save(const struct ledger *rs, const char *dir, struct err *e)
     json_object_set_new(file, "version", json_integer(FILE_VERSION));
     if (rs->has_subnet)
         json_object_set_new(file, "subnet", json_string(subnet_text(rs->subnet).s));
+    if (rs->avoids_docker_subnet)
+        json_object_set_new(file, "avoids_docker_subnet", json_true());
     if (rs->forwards_since[0] != '\0')
         json_object_set_new(file, "forwards_since_boot", json_string(rs->forwards_since));
     json_object_set_new(file, "attachments", attachments);
@@ -177,7 +179,9 @@ int ledger_save(const struct ledger *rs, const char *dir, struct err *e)
 int ledger_allows_aliases(const struct ledger *rs, const char *dir, struct err *e)
 {
     CLEANUP(freep) char *path = xasprintf("%s/host-aliases", dir);
-    int rv = rs->has_subnet ? 0 : fs_write_file(AT_FDCWD, path, "", 0, 0600, e);
+    int rv = 0;
+    if (!rs->has_subnet && !rs->avoids_docker_subnet)
+        rv = fs_write_file(AT_FDCWD, path, "", 0, 0600, e);
     return rv < 0 ? rv : access(path, F_OK) == 0;
 }
 
@@ -242,6 +246,7 @@ static int parse(struct ledger *rs, const struct buf *text, struct err *e)
     if (version != FILE_VERSION && !rs->is_version_1)
         return err_set(e, ERR_CORRUPT, "unsupported version %lld", (long long)version);
     rs->has_subnet = subnet != NULL && subnet_parse(subnet, &rs->subnet);
+    rs->avoids_docker_subnet = json_is_true(json_object_get(file, "avoids_docker_subnet"));
     if (boot != NULL && strlen(boot) == BOOT_ID_CHARS)
         memcpy(rs->forwards_since, boot, BOOT_ID_CHARS);
     json_array_foreach(attachments, i, one)

@@ -27,6 +27,7 @@ struct ledger_record {
 struct ledger {
     bool has_subnet;
     struct subnet subnet;
+    bool avoids_docker_subnet;              /* host_docker_has_moved() held at the first start */
     char forwards_since[BOOT_ID_CHARS + 1]; /* the boot in which we switched ip_forward on, or "" */
     bool is_version_1; /* the file that was loaded also held the published ports */
     struct map by_id;
@@ -53,7 +54,7 @@ int ledger_save(const struct ledger *rs, const char *dir, struct err *e);
 
 /* 1 if the host may take its aliases (host.h), else 0. An upgraded host may be using other machines
  * at those addresses, so the empty file <state_dir>/host-aliases decides, which is created here for
- * a ledger that was never saved. */
+ * a ledger that was never saved, unless it avoids Docker's subnet. */
 int ledger_allows_aliases(const struct ledger *rs, const char *dir, struct err *e);
 
 #endif

@@ -22,6 +22,7 @@ struct cluster_ports {
     uint8_t family;   /* of the node's address */
     uint16_t control; /* TCP; managers only */
     uint16_t data;    /* UDP; VXLAN */
+    bool in_swarm;    /* else the ports are those that it would need in one */
 };
 
 struct firewall_options {

@@ -317,7 +317,7 @@ int scanner_run(struct scanner *s, const struct cluster_ports *ports, struct fin
 
     /* A Docker that starts writes its rules and switches this back on. A failure is reported by
      * the bridge's periodic check, which does the same. */
-    if (!s->keeps_sysctls)
+    if (!s->keeps_sysctls && (ports->in_swarm || !host_is_idle_beside_docker()))
         (void)host_leave_bridged_frames(NULL);
     CLEANUP(freep) struct pass *p = xcalloc(1, sizeof(*p));
     p->scanner = s;

@@ -94,6 +94,7 @@ static inline void mesh_own_bridge(struct host *h)
     OK(nft_open(&nft, &e));
     OK(rules_apply(nft, "swarm0", (struct subnet){.base = 0xac1e0000, .prefix = 16}, &none, 0, &e));
     OK(host_set_sysctls("swarm0", &e));
+    OK(host_leave_bridged_frames(&e));
     nft_free(nft);
     ledger_done(&none);
 }
