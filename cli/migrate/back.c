@@ -46,23 +46,32 @@ static bool name_volume(json_t *spec, const json_t *data)
     return true;
 }
 
-/* Docker starts a task on any node, with whatever volume of that name it finds there. */
-static int keep_with_data(struct migration *m, json_t *service, const json_t *tasks,
-                          const json_t *mounts, struct err *e)
+/* The node with the data of a service that has one replica in Docker. NULL for other services, and
+ * if it had replicas on several nodes with us. */
+static const char *node_with_data(const json_t *service, const json_t *mounts)
 {
-    json_t *spec = json_get(service, "Spec");
     const char *node = spec_text(json_array_get(mounts, 0), "Node");
-    bool is_changed = false;
     for (size_t i = 0; i < json_array_size(mounts); i++)
         if (!spec_says(json_array_get(mounts, i), "Node", node))
-            return 0; /* it had more replicas with us */
+            return NULL;
+    return mounts != NULL && spec_number(service, "Spec.Mode.Replicated.Replicas") == 1 ? node
+                                                                                        : NULL;
+}
+
+/* Docker starts a task on any node, with whatever volume of that name it finds there. While a host
+ * is lost, Docker may place tasks long after this command has ended. */
+static int keep_with_data(struct migration *m, json_t *service, const json_t *tasks,
+                          const json_t *mounts, const char *node, struct err *e)
+{
+    json_t *spec = json_get(service, "Spec");
+    bool is_changed = false;
     for (size_t i = 0; i < json_array_size(mounts); i++)
         is_changed |= name_volume(spec, json_array_get(mounts, i));
 
     json_t *constraints = spec_array(spec, "TaskTemplate.Placement.Constraints");
     CLEANUP(freep) char *pin = xasprintf("node.id==%s", node);
     CLEANUP(freep) char *present = json_joined(constraints, " ");
-    if (strstr(present, pin) == NULL && (is_changed || json_get(m->lost, node) != NULL ||
+    if (strstr(present, pin) == NULL && (is_changed || json_object_size(m->lost) > 0 ||
                                          is_placed_elsewhere(service, tasks, node))) {
         json_array_append_new(constraints, json_string(pin));
         is_changed = true;
@@ -75,12 +84,13 @@ static int keep_with_data(struct migration *m, json_t *service, const json_t *ta
     int rv = inventory_post(m->docker, path, spec, e);
     if (rv == 0)
         hosts_say(m,
-                  "%s: Docker would start it without its data, so it now has the constraint %s "
+                  "%s: Docker could start it without its data, so it now has the constraint %s "
                   "and mounts its volumes by name",
                   spec_text(spec, "Name"), pin);
     return rv;
 }
 
+/* Fails until each such service runs with its data, unless that is on a lost host. */
 static int keep_all_with_data(struct migration *m, const json_t *services, const json_t *tasks,
                               struct err *e)
 {
@@ -89,8 +99,11 @@ static int keep_all_with_data(struct migration *m, const json_t *services, const
         json_t *service = json_array_get(services, i);
         const json_t *mounts =
             json_object_get(json_get(m->move, "Mounts"), spec_text(service, "Spec.Name"));
-        if (mounts != NULL && spec_number(service, "Spec.Mode.Replicated.Replicas") == 1 &&
-            keep_with_data(m, service, tasks, mounts, e) < 0)
+        const char *node = node_with_data(service, mounts);
+        if (node != NULL &&
+            (keep_with_data(m, service, tasks, mounts, node, e) < 0 ||
+             (json_get(m->lost, node) == NULL &&
+              tasks_check_on(json_get(m->move, "Swarm"), service, tasks, node, e) < 0)))
             rv = e->code;
     }
     return rv;
@@ -138,8 +151,9 @@ static void warn_of_replicas(const struct migration *m)
     for (size_t i = 0; i < json_array_size(services); i++) {
         const json_t *service = json_array_get(services, i);
         const char *name = spec_text(service, "Spec.Name");
-        if (spec_number(service, "Spec.Mode.Replicated.Replicas") > 1 &&
-            json_object_get(json_get(m->move, "Mounts"), name) != NULL)
+        const json_t *mounts = json_object_get(json_get(m->move, "Mounts"), name);
+        if (spec_number(service, "Spec.Mode.Replicated.Replicas") > 0 && mounts != NULL &&
+            node_with_data(service, mounts) == NULL)
             app_warn(m->app,
                      "%s: Docker places replicas without regard to their local volumes; check "
                      "`docker service ps %s`",
@@ -152,12 +166,16 @@ static void warn_of_kept_volumes(const struct migration *m)
     const json_t *hosts = json_get(m->move, "Hosts");
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *kept = json_get(hosts_answer(m, json_array_get(hosts, i)), "Kept");
-        for (size_t k = 0; k < json_array_size(kept); k++)
+        for (size_t k = 0; k < json_array_size(kept); k++) {
+            const json_t *volume = json_array_get(kept, k);
             app_warn(m->app,
-                     "%s: Docker has deleted the anonymous volume %s; if its data is needed, copy "
-                     "it from swarmd's volume of that name",
+                     "%s: Docker %s the anonymous volume %s, so its data is missing there; copy "
+                     "what is needed from swarmd's volume of that name, and remove that with "
+                     "`swarm volume rm`",
                      spec_text(json_array_get(hosts, i), "Name"),
-                     json_string_value(json_array_get(kept, k)));
+                     json_is_true(json_get(volume, "IsDeleted")) ? "has deleted" : "does not mount",
+                     spec_text(volume, "Name"));
+        }
     }
 }
 
@@ -194,10 +212,13 @@ int back_run(struct migration *m, enum hosts_need need, struct err *e)
     run(m, "unlock", json_pack("{ss}", "UnlockKey", m->unlock_key), HOSTS_MANAGERS);
     int rv = await_tasks(m, stopped, e);
     if (rv < 0)
-        (void)err_wrap(e, "Docker is back, but does not run all that it ran; correct that and run "
-                          "`swarm migrate back` again, or with --force to accept it");
+        (void)err_wrap(e, "Docker is back, but does not run all that it ran; correct that %s",
+                       m->is_forced ? "in Docker, as the way back has ended"
+                                    : "and run `swarm migrate back` again, or with --force to "
+                                      "end the way back all the same");
     bool is_over = rv == 0 || m->is_forced;
-    run(m, "tidy", json_pack("{sb}", "Keep", !is_over), HOSTS_ALL);
+    run(m, "tidy", json_pack("{sb sO?}", "Keep", !is_over, "Mounts", json_get(m->move, "Mounts")),
+        HOSTS_ALL);
     warn_of_kept_volumes(m);
     if (is_over && json_object_size(m->lost) == 0)
         run(m, "note", NULL, HOSTS_MANAGERS);

@@ -6,6 +6,7 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/migrate/import/import_swarm.h"
+#include "cli/migrate/plan.h"
 #include "cli/migrate/tasks.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
@@ -41,7 +42,7 @@ static int get_ready(struct migration *m, struct err *e)
                        HOSTS_ALL, HOSTS_EVERY, e);
     if (rv == 0)
         rv = hosts_run(m, "survey", NULL, HOSTS_ALL, HOSTS_EVERY, e);
-    if (rv == 0 && (rv = hosts_read_move(m, e)) == 0)
+    if (rv == 0 && (rv = hosts_read_move(m, e)) == 0 && (rv = plan_check(m, e)) == 0)
         rv = hosts_take_mounts(m, e);
     return rv;
 }

@@ -36,6 +36,12 @@ static void add_findings_of_host(const json_t *host, const json_t *answer, json_
         add(findings, "blocks",
             json_sprintf("%s: the host at %s is another node, or is %s from an earlier migration",
                          name, spec_text(host, "Address"), spec_text(answer, "Phase")));
+    else if (!spec_says(answer, "Release", SWARM_VERSION))
+        add(findings, "blocks",
+            json_sprintf("%s: it was prepared by the release %s, and this is " SWARM_VERSION
+                         ": install one release on all hosts; there, end the process that listens "
+                         "on 2378/tcp, and run `swarm migrate prepare`",
+                         name, spec_text(answer, "Release")));
     for (size_t i = 0; i < json_array_size(own); i++)
         add(findings, spec_text(json_array_get(own, i), "Kind"),
             json_sprintf("%s: %s", name, spec_text(json_array_get(own, i), "Text")));
@@ -57,6 +63,14 @@ static size_t print_kind(const struct migration *m, const json_t *findings, cons
         hosts_say(m, "  %s", spec_text(json_array_get(findings, i), "Text"));
     }
     return n;
+}
+
+static int check_nothing_blocks(const struct migration *m, const json_t *findings, struct err *e)
+{
+    if (print_kind(m, findings, "blocks", "What cannot move") == 0)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "Docker serves as before: settle what cannot move, and run this again");
 }
 
 int plan_show(struct migration *m, struct err *e)
@@ -85,8 +99,21 @@ int plan_show(struct migration *m, struct err *e)
               "Downtime:\n  the applications' own stop and start, and about %lld s at most; on "
               "one host, up to %s of volumes is not copied yet or has changed since",
               OWN_S + changed_bytes / COPY_BYTES_PER_S, changed);
-    if (print_kind(m, findings, "blocks", "What cannot move") > 0)
-        return err_set(e, ERR_PRECONDITION,
-                       "nothing was changed: settle what cannot move, and run this again");
-    return 0;
+    return check_nothing_blocks(m, findings, e);
+}
+
+int plan_check(const struct migration *m, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    const json_t *hosts = json_get(m->move, "Hosts");
+    findings_of_swarm(json_get(m->move, "Swarm"), findings);
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i), *answer = hosts_answer(m, host);
+        if (answer != NULL)
+            add_findings_of_host(host, answer, findings);
+        else
+            add(findings, "blocks",
+                json_sprintf("%s has just joined: prepare it", spec_text(host, "Name")));
+    }
+    return check_nothing_blocks(m, findings, e);
 }

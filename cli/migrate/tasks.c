@@ -63,6 +63,24 @@ int tasks_check(const json_t *before, const json_t *services, const json_t *task
     return rv;
 }
 
+int tasks_check_on(const json_t *before, const json_t *service, const json_t *tasks,
+                   const char *node, struct err *e)
+{
+    const json_t *wanted = spec_get(service, "Spec.TaskTemplate.ContainerSpec.Mounts");
+    if (count_running(service, json_get(before, "Tasks"), NULL, 0, 0) == 0)
+        return 0;
+    for (size_t i = 0; i < json_array_size(tasks); i++) {
+        const json_t *task = json_array_get(tasks, i);
+        if (runs_for(task, service) && spec_says(task, "NodeID", node) &&
+            (json_array_size(wanted) == 0 ||
+             json_equal(wanted, spec_get(task, "Spec.ContainerSpec.Mounts"))))
+            return 0;
+    }
+    const char *why = newest_error(service, tasks);
+    return err_set(e, ERR_PRECONDITION, "%s has no task running with its data, on the node %s%s%s",
+                   spec_text(service, "Spec.Name"), node, why[0] != '\0' ? ": " : "", why);
+}
+
 bool tasks_has_one_on(const json_t *service, const json_t *tasks, const char *node)
 {
     for (size_t i = 0; i < json_array_size(tasks); i++) {

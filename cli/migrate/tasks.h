@@ -16,6 +16,11 @@
 int tasks_check(const json_t *before, const json_t *services, const json_t *tasks, json_t *seen,
                 int64_t now_ms, int64_t steady_ms, struct err *e);
 
+/* Fails if this service of Docker's ran in `before`, and no task runs on that node with the mounts
+ * that the service has now. */
+int tasks_check_on(const json_t *before, const json_t *service, const json_t *tasks,
+                   const char *node, struct err *e);
+
 /* Whether a task of the service is meant to run on that node, or has completed there. */
 bool tasks_has_one_on(const json_t *service, const json_t *tasks, const char *node);
 

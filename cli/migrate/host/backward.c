@@ -1,5 +1,6 @@
 /* backward.c - a host's steps from us back to Docker, and the end of a migration. See steps.h. */
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/base/app.h"
@@ -9,6 +10,7 @@
 #include "cli/migrate/host/journal.h"
 #include "cli/migrate/host/step.h"
 #include "cli/migrate/import/inventory.h"
+#include "cli/migrate/import/objects.h"
 #include "cli/spec/spec.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -92,11 +94,45 @@ int step_clear_swarmd(struct step *s, struct err *e)
     return err_wrap(e, "swarmd does not leave its swarm and stop its containers");
 }
 
+/* Docker's plugin of the same name would share its state directory with ours. */
+static int disable_plugins(struct step *s, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *ours = NULL;
+    int rv = client_json(s->ours, "GET", "/plugins", NULL, &ours, e);
+    for (size_t i = 0; i < json_array_size(ours) && rv == 0; i++) {
+        const char *name = spec_text(json_array_get(ours, i), "Name");
+        if (json_is_true(json_get(json_array_get(ours, i), "Enabled")) &&
+            objects_find(spec_get(s->journal, "Host.Plugins"), "Name", name) != NULL)
+            rv = objects_call(s->ours, "POST", "/plugins/%i/disable?force=1", name, NULL, NULL, e);
+    }
+    return rv;
+}
+
+static char *mark_of(const struct step *s, const char *volume)
+{
+    return xasprintf("%s/volumes/%s/swarm-migrate", spec_text(s->dockerd, "Root"), volume);
+}
+
+/* With a short task history, Docker deletes an ended task's anonymous volumes as soon as it starts,
+ * and may then create one of the same name. An empty file beside _data shows `tidy` that it has
+ * not. If that file cannot be made, our copy stays. */
+static int hand_over(struct step *s, struct err *e)
+{
+    json_t *copies = json_get(s->journal, "Volumes"), *unused;
+    const char *name;
+    json_object_foreach(copies, name, unused) {
+        CLEANUP(freep) char *mark = mark_of(s, name);
+        if (strlen(name) == ANONYMOUS_NAME_CHARS)
+            (void)mknod(mark, S_IFREG | 0600, 0);
+    }
+    return journal_enter(s->journal, "returning", e);
+}
+
 int step_halt(struct step *s, struct err *e)
 {
     if (journal_is(s->journal, "stopping")) {
         (void)step_clear_swarmd(s, e); /* swarmd may be why the cut-over failed */
-        return journal_enter(s->journal, "returning", e);
+        return hand_over(s, e);
     }
     int rv = daemon_start(s->swarmd, e);
     if (rv == 0)
@@ -105,7 +141,9 @@ int step_halt(struct step *s, struct err *e)
         rv = volumes_copy_back(s, COPY_AT_REST, e);
     if (rv == 0) /* their subnets are Docker's again */
         rv = client_json(s->ours, "POST", "/networks/prune", NULL, NULL, e);
-    return rv < 0 ? rv : journal_enter(s->journal, "returning", e);
+    if (rv == 0)
+        rv = disable_plugins(s, e);
+    return rv < 0 ? rv : hand_over(s, e);
 }
 
 /* Docker starts while swarmd is off, and so gets its socket and the subnet of docker0 back. */
@@ -136,21 +174,43 @@ int step_unlock(struct step *s, struct err *e)
     return rv;
 }
 
-/* With a short task history, Docker deletes an ended task's anonymous volumes as soon as it starts.
- * Ours is then the only copy, so the journal gives it up. */
-static void keep_last_copies(struct step *s)
+/* Docker deletes such a volume when its task leaves the history. */
+static bool has_lost_its_task(const struct step *s, const json_t *running, const char *volume)
 {
+    json_t *by_service = json_get(s->request, "Mounts"), *mounts;
+    const char *service;
+    for (size_t i = 0; i < json_array_size(running); i++)
+        if (objects_find(json_get(json_array_get(running, i), "Mounts"), "Name", volume) != NULL)
+            return false;
+    json_object_foreach(by_service, service, mounts)
+        if (objects_find(mounts, "Volume", volume) != NULL)
+            return true;
+    return false;
+}
+
+/* Where ours is or will be the only copy of an anonymous volume, the journal gives it up. */
+static int keep_last_copies(struct step *s, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *running = NULL;
     json_t *copies = json_get(s->journal, "Volumes"), *unused;
     const char *name;
     void *next;
+    if (inventory_get(s->docker, "/containers/json", &running, e) < 0)
+        return e->code;
     json_object_foreach_safe(copies, next, name, unused)
     {
-        if (strlen(name) != ANONYMOUS_NAME_CHARS || volumes_has_files(s->docker, name) ||
+        if (strlen(name) != ANONYMOUS_NAME_CHARS)
+            continue;
+        CLEANUP(freep) char *mark = mark_of(s, name);
+        bool is_deleted = unlink(mark) < 0;
+        if ((!is_deleted && !has_lost_its_task(s, running, name)) ||
             !volumes_has_files(s->ours, name))
             continue;
-        json_array_append_new(spec_array(s->result, "Kept"), json_string(name));
+        json_array_append_new(spec_array(s->result, "Kept"),
+                              json_pack("{ss sb}", "Name", name, "IsDeleted", is_deleted));
         json_object_del(copies, name);
     }
+    return 0;
 }
 
 int step_tidy(struct step *s, struct err *e)
@@ -170,9 +230,8 @@ int step_tidy(struct step *s, struct err *e)
         }
     }
     if (rv < 0 || (rv = daemon_start(s->swarmd, e)) < 0 ||
-        json_is_true(json_get(s->request, "Keep")))
+        json_is_true(json_get(s->request, "Keep")) || (rv = keep_last_copies(s, e)) < 0)
         return rv;
-    keep_last_copies(s);
     volumes_drop(s);
     json_object_del(s->journal, "Host");
     json_object_del(s->journal, "Config");

@@ -1,34 +1,55 @@
-/* binds.c - finds bind mounts of files in Docker's volumes directory. See step.h.
+/* binds.c - finds bind mounts of Docker's data root, volumes and containers. See step.h.
  *
  * Such a mount would go on using Docker's copy, which the way back overwrites and `finish` deletes.
- * swarmd redirects only the usual path of a volume that it has. */
+ * swarmd redirects only the usual paths, and a volume's only if it has that volume. */
 #include "cli/migrate/host/step.h"
 #include "cli/migrate/import/inventory.h"
 #include "cli/migrate/import/objects.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/path.h"
 
-#define USUAL "/var/lib/docker/volumes/"
+#define USUAL "/var/lib/docker"
+
+/* What follows `dir` in `path`: "" or "/...". NULL if `path` is not at or below it. */
+static const char *below(const char *path, const char *dir)
+{
+    size_t n = strlen(dir);
+    return strncmp(path, dir, n) == 0 && (path[n] == '\0' || path[n] == '/') ? path + n : NULL;
+}
 
 /* `volumes` is NULL if the mount may be on another host. */
 static bool is_redirected(const char *source, const json_t *volumes)
 {
-    if (strncmp(source, USUAL, strlen(USUAL)) != 0)
-        return false;
-    const char *start = source + strlen(USUAL), *end = strchrnul(start, '/');
-    CLEANUP(freep) char *name = xstrndup(start, (size_t)(end - start));
-    return start[0] == '\0' ||
-           ((strcmp(end, "/_data") == 0 || strncmp(end, "/_data/", strlen("/_data/")) == 0) &&
-            (volumes == NULL || objects_find(volumes, "Name", name) != NULL));
+    CLEANUP(freep) char *path = path_clean(source);
+    const char *rest = below(path, USUAL "/volumes");
+    if (rest == NULL || rest[0] == '\0')
+        return rest != NULL || strcmp(path, USUAL) == 0 || below(path, USUAL "/containers") != NULL;
+    CLEANUP(freep) char *name = xstrndup(rest + 1, strcspn(rest + 1, "/"));
+    return below(rest + 1 + strlen(name), "/_data") != NULL &&
+           (volumes == NULL || objects_find(volumes, "Name", name) != NULL);
+}
+
+static char *resolved(const char *path)
+{
+    char *real = realpath(path, NULL);
+    return real != NULL ? real : path_clean(path);
+}
+
+static bool is_in_dockers(const struct step *s, const char *real, const char *name)
+{
+    CLEANUP(freep) char *dir = xasprintf("%s/%s", spec_text(s->dockerd, "Root"), name);
+    CLEANUP(freep) char *real_dir = resolved(dir);
+    return below(real, real_dir) != NULL;
 }
 
 static void note(const struct step *s, const char *source, const json_t *volumes, json_t *found)
 {
-    CLEANUP(freep) char *dir = xasprintf("%s/volumes/", spec_text(s->dockerd, "Root"));
-    CLEANUP(freep) char *real_dir = realpath(dir, NULL), *real = realpath(source, NULL);
-    CLEANUP(freep) char *below = real_dir != NULL ? xasprintf("%s/", real_dir) : xstrdup(dir);
-    if (source[0] == '/' && strncmp(real != NULL ? real : source, below, strlen(below)) == 0 &&
+    CLEANUP(freep) char *real = resolved(source), *root = resolved(spec_text(s->dockerd, "Root"));
+    if (source[0] == '/' &&
+        (strcmp(real, root) == 0 || is_in_dockers(s, real, "volumes") ||
+         is_in_dockers(s, real, "containers")) &&
         !is_redirected(source, volumes) && !objects_list_has(found, source))
         json_array_append_new(found, json_string(source));
 }
@@ -70,6 +91,7 @@ int binds_check(const struct step *s, struct client *daemon, struct err *e)
     return err_set(
         e, ERR_PRECONDITION,
         "containers, services or volumes bind files that stay Docker's and will be deleted: "
-        "%s; mount a volume by its name instead, or move the files elsewhere",
+        "%s; mount a volume by its name instead, move the files elsewhere, or bind them by way of "
+        "a symbolic link " USUAL " to Docker's data root",
         paths);
 }

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -23,23 +24,29 @@ static void mark_stale(int to_fd, const char *path, const char *name)
         (void)utimensat(dir, name, never, AT_SYMLINK_NOFOLLOW);
 }
 
-/* Adds up the changed files, and marks their copies unless `to_fd` is -1. */
-static int64_t visit_changed(const char *from, int64_t since_s, int to_fd)
+struct sizes {
+    int64_t bytes, bytes_max;
+};
+
+/* Measures the changed files, and marks their copies unless `to_fd` is -1. */
+static struct sizes visit_changed(const char *from, int64_t since_s, int to_fd)
 {
     CLEANUP(freep) char *root = xstrdup(from);
     FTS *tree =
         fts_open((char *const[]){root, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
-    int64_t bytes = 0;
+    struct sizes sizes = {0};
     for (const FTSENT *f; tree != NULL && (f = fts_read(tree)) != NULL;) {
         if (f->fts_info != FTS_F || f->fts_statp->st_ctim.tv_sec < since_s)
             continue;
-        bytes += f->fts_statp->st_blocks * 512 / (int64_t)f->fts_statp->st_nlink;
+        int64_t bytes = f->fts_statp->st_blocks * 512;
+        sizes.bytes += bytes / (int64_t)f->fts_statp->st_nlink;
+        sizes.bytes_max = MAX(sizes.bytes_max, bytes);
         if (to_fd >= 0)
             mark_stale(to_fd, f->fts_path + strlen(root), f->fts_name);
     }
     if (tree != NULL)
         fts_close(tree);
-    return bytes;
+    return sizes;
 }
 
 /* In a volume that is in use, files vanish and shrink while they are read. */
@@ -85,9 +92,14 @@ int copy_tree(const char *from, const char *to, enum copy_source source, int64_t
     return 0;
 }
 
-int64_t copy_changed_bytes(const char *from, int64_t since_s)
+void copy_measure(const char *from, const char *to, int64_t since_s, struct copy_need *need)
 {
-    return visit_changed(from, since_s, -1);
+    const struct sizes all = visit_changed(from, 0, -1), present = visit_changed(to, 0, -1);
+    const struct sizes changed = visit_changed(from, since_s, -1);
+    const int64_t replaced_bytes = MIN(changed.bytes_max, present.bytes_max);
+    need->changed_bytes += changed.bytes;
+    need->growth_bytes += MAX(all.bytes - present.bytes, 0);
+    need->spare_bytes = MAX(need->spare_bytes, replaced_bytes);
 }
 
 int64_t copy_now_s(void)

@@ -14,8 +14,15 @@ enum copy_source { COPY_IN_USE, COPY_AT_REST };
 int copy_tree(const char *from, const char *to, enum copy_source source, int64_t *since_s,
               struct err *e);
 
-/* The disk space of the files that have changed since then. */
-int64_t copy_changed_bytes(const char *from, int64_t since_s);
+/* What copies that run one after the other need, in disk space. */
+struct copy_need {
+    int64_t changed_bytes; /* of the files that have changed since the last copy */
+    int64_t growth_bytes;
+    int64_t spare_bytes; /* for a moment: rsync writes a file anew beside the one it replaces */
+};
+
+/* Adds the need of one copy_tree() to `need`. */
+void copy_measure(const char *from, const char *to, int64_t since_s, struct copy_need *need);
 
 int64_t copy_now_s(void); /* by the clock that dates files */
 

@@ -221,7 +221,24 @@ int step_start(struct step *s, struct err *e)
     return import_containers(s->ours, json_get(s->journal, "Host"), e);
 }
 
-/* One that has ended well since it was started again has done its work. */
+static int64_t time_at(const json_t *object, const char *path)
+{
+    int64_t ns = 0;
+    (void)time_parse_rfc3339(spec_text(object, path), &ns);
+    return ns;
+}
+
+/* A job that was started again needs at least about as long as it had run under Docker. A program
+ * that exits with 0 much sooner has given up. */
+static bool has_done_its_work(const struct step *s, const json_t *before, const json_t *now)
+{
+    int64_t under_docker_ns =
+        time_at(s->journal, "Host.Info.SystemTime") - time_at(before, "State.StartedAt");
+    int64_t here_ns = time_at(now, "State.FinishedAt") - time_at(now, "State.StartedAt");
+    return spec_says(now, "State.Status", "exited") && spec_number(now, "State.ExitCode") == 0 &&
+           here_ns >= under_docker_ns / 2;
+}
+
 static int verify_container(struct step *s, const json_t *before, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *now = NULL;
@@ -232,15 +249,14 @@ static int verify_container(struct step *s, const json_t *before, struct err *e)
     int rv = client_json(s->ours, "GET", path, NULL, &now, e);
     if (rv < 0)
         return err_wrap(e, "the container %s has ended, or is gone", name + 1);
-    if (spec_says(now, "State.Status", "exited") && spec_number(now, "State.ExitCode") == 0)
+    if (has_done_its_work(s, before, now))
         return 0;
     if (!spec_says(now, "State.Status", "running"))
         return err_set(e, ERR_PRECONDITION, "the container %s is %s, with the exit code %lld",
                        name + 1, spec_text(now, "State.Status"),
                        spec_number(now, "State.ExitCode"));
-    int64_t started_ns = 0;
-    (void)time_parse_rfc3339(spec_text(now, "State.StartedAt"), &started_ns);
-    if (app_now_ns() - started_ns < spec_number(s->request, "SteadyMs") * MS_NS)
+    if (app_now_ns() - time_at(now, "State.StartedAt") <
+        spec_number(s->request, "SteadyMs") * MS_NS)
         return err_set(e, ERR_PRECONDITION, "the container %s keeps restarting", name + 1);
     if (spec_says(before, "State.Health.Status", "healthy") &&
         !spec_says(now, "State.Health.Status", "healthy"))

@@ -29,11 +29,8 @@ int step_make_config(struct step *s, const json_t *host, json_t **ret, struct er
 int binds_check(const struct step *s, struct client *daemon, struct err *e);
 
 /* volumes.c. `host` is Docker's inventory. */
-struct volumes_need {
-    int64_t missing_bytes, changed_bytes;
-};
 /* ERR_EXISTS if swarmd has a volume of the same name that is no copy of Docker's. */
-int volumes_measure(struct step *s, const json_t *host, struct volumes_need *ret, struct err *e);
+int volumes_measure(struct step *s, const json_t *host, struct copy_need *ret, struct err *e);
 int volumes_copy_here(struct step *s, const json_t *host, enum copy_source source, struct err *e);
 int volumes_copy_back(struct step *s, enum copy_source source, struct err *e);
 /* Whether that daemon has a local volume of this name, with files of its own. */

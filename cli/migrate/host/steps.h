@@ -3,8 +3,8 @@
  * A request is {"Step", "Host": the host's entry of hosts.h, and the step's own members}:
  *
  *     survey   changes nothing. Answers "Phase", "Mounts" and "Current"; while Docker serves and
- *              unless "Brief", also "NodeID", "Findings" and the bytes needed, free and changed.
- *              With "Binds" it only fails if `finish` would delete files that are in use
+ *              unless "Brief", also "NodeID", "Release", "Findings" and the bytes needed, free and
+ *              changed. With "Binds" it only fails if `finish` would delete files that are in use
  *     note     keeps "Move" in the journal, or forgets it
  *     copy     copies the volumes while they are in use, to the side that does not serve; to
  *              ours also the images. Records which of "Ports" and the containers' ports answer
@@ -18,7 +18,8 @@
  *     resume   starts Docker
  *     unlock   gives it "UnlockKey"
  *     tidy     starts Docker's standalone containers. Unless "Keep", removes our copies, but
- *              for those that it answers as "Kept"                                  -> prepared
+ *              for those that it answers as "Kept": anonymous volumes that Docker has deleted,
+ *              or that are in "Mounts" and that Docker does not mount               -> prepared
  *     finish   deletes the data of the side that does not serve, and the journal */
 #ifndef CLI_MIGRATE_HOST_STEPS_H
 #define CLI_MIGRATE_HOST_STEPS_H

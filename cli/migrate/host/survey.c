@@ -9,6 +9,7 @@
 #include "cli/migrate/import/findings.h"
 #include "cli/migrate/import/import_host.h"
 #include "cli/migrate/import/inventory.h"
+#include "cli/migrate/import/written_files.h"
 #include "cli/spec/spec.h"
 #include "common/disk/disk_space.h"
 #include "common/json.h"
@@ -102,6 +103,9 @@ static int check_swarmd_is_unused(struct step *s, json_t *findings, struct err *
     int rv = client_json(s->ours, "GET", "/info", NULL, &info, e);
     if (rv < 0 || (rv = client_json(s->ours, "GET", "/containers/json?all=1", NULL, &all, e)) < 0)
         return rv;
+    if (!spec_says(info, "SwarmVersion", SWARM_VERSION))
+        add_block(findings, "swarmd is not of the release " SWARM_VERSION
+                            ": install that release, and restart swarmd");
     if (!spec_says(info, "Swarm.LocalNodeState", "inactive"))
         add_block(findings, "swarmd is in a swarm already: run `swarm leave --force`");
     else if (json_array_size(all) > 0)
@@ -115,7 +119,7 @@ static int check_swarmd_is_unused(struct step *s, json_t *findings, struct err *
 static int check_disk(struct step *s, const json_t *host, json_t *findings, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *usage = NULL;
-    struct volumes_need need = {0};
+    struct copy_need need = {0};
     struct disk_space space;
     struct disk_threshold full;
     if (volumes_measure(s, host, &need, e) < 0)
@@ -125,7 +129,7 @@ static int check_disk(struct step *s, const json_t *host, json_t *findings, stru
         (rv = disk_threshold_parse(DISK_FULL_BELOW_DEFAULT, &full, e)) < 0)
         return rv;
     int64_t image_bytes = (int64_t)findings_image_bytes(host) - spec_number(usage, "LayersSize");
-    int64_t needed = need.missing_bytes + (image_bytes > 0 ? image_bytes : 0);
+    int64_t needed = need.growth_bytes + need.spare_bytes + (image_bytes > 0 ? image_bytes : 0);
     if (json_is_true(spec_get(host, "Info.Swarm.ControlAvailable")))
         needed += MANAGER_BYTES;
     int64_t lacking =
@@ -162,11 +166,17 @@ int step_survey(struct step *s, struct err *e)
     if (rv < 0)
         return rv;
     spec_set(s->result, "NodeID", json_string(spec_text(host, "Info.Swarm.NodeID")));
+    spec_set(s->result, "Release", json_string(SWARM_VERSION));
     findings_of_host(host, findings);
+    const json_t *containers = json_get(host, "Containers");
+    for (size_t i = 0; i < json_array_size(containers); i++)
+        if (written_files_check(json_array_get(containers, i), e) < 0)
+            add_block(findings, e->msg);
     if (binds_check(s, s->docker, e) < 0)
         add_block(findings, e->msg);
     if (step_make_config(s, host, &config, e) < 0)
         add_block(findings, e->msg);
+    findings_of_flags(json_get(s->dockerd, "Argv"), json_get(s->swarmd, "Argv"), config, findings);
     rv = check_swarmd_is_unused(s, findings, e);
     if (rv == 0)
         rv = check_disk(s, host, findings, e);

@@ -57,6 +57,11 @@ static json_t *copies(struct step *s)
     return json_inside(s->journal, "Volumes");
 }
 
+static int64_t copied_at(struct step *s, const char *name)
+{
+    return json_integer_value(json_object_get(copies(s), name));
+}
+
 static int check_is_copy(struct step *s, const char *name, struct err *e)
 {
     if (json_object_get(copies(s), name) != NULL || !volumes_has_files(s->ours, name))
@@ -67,7 +72,7 @@ static int check_is_copy(struct step *s, const char *name, struct err *e)
                    name, name);
 }
 
-int volumes_measure(struct step *s, const json_t *host, struct volumes_need *ret, struct err *e)
+int volumes_measure(struct step *s, const json_t *host, struct copy_need *ret, struct err *e)
 {
     const json_t *volumes = json_get(host, "Volumes");
     int rv = 0;
@@ -77,10 +82,7 @@ int volumes_measure(struct step *s, const json_t *host, struct volumes_need *ret
             continue;
         const char *name = spec_text(v, "Name"), *from = spec_text(v, "Mountpoint");
         CLEANUP(freep) char *to = data_of(s->swarmd, name);
-        int64_t missing = copy_changed_bytes(from, 0) - copy_changed_bytes(to, 0);
-        ret->missing_bytes += missing > 0 ? missing : 0;
-        ret->changed_bytes +=
-            copy_changed_bytes(from, json_integer_value(json_object_get(copies(s), name)));
+        copy_measure(from, to, copied_at(s, name), ret);
         rv = check_is_copy(s, name, e);
     }
     return rv;
@@ -91,7 +93,7 @@ int volumes_measure(struct step *s, const json_t *host, struct volumes_need *ret
 static int copy_volume(struct step *s, const char *name, const char *from, const char *to,
                        enum copy_source source, struct err *e)
 {
-    int64_t since_s = json_integer_value(json_object_get(copies(s), name));
+    int64_t since_s = copied_at(s, name);
     int rv = 0;
     if (json_object_get(copies(s), name) == NULL) {
         json_object_set_new(copies(s), name, json_integer(0));
@@ -139,13 +141,16 @@ int volumes_copy_here(struct step *s, const json_t *host, enum copy_source sourc
     const json_t *volumes = json_get(host, "Volumes");
     if (check_is_mounted(s, e) < 0)
         return e->code;
+    for (size_t i = 0; i < json_array_size(volumes); i++) /* import_volumes() may remove a copy */
+        if (check_is_copy(s, spec_text(json_array_get(volumes, i), "Name"), e) < 0)
+            return e->code;
     drop_others(s, volumes);
     int rv = import_volumes(s->ours, host, e);
     for (size_t i = 0; i < json_array_size(volumes) && rv == 0; i++) {
         const json_t *v = json_array_get(volumes, i);
         const char *name = spec_text(v, "Name");
         CLEANUP(freep) char *to = data_of(s->swarmd, name);
-        if (json_is_true(json_get(v, "HasData")) && (rv = check_is_copy(s, name, e)) == 0)
+        if (json_is_true(json_get(v, "HasData")))
             rv = copy_volume(s, name, spec_text(v, "Mountpoint"), to, source, e);
     }
     return rv;
@@ -154,13 +159,14 @@ int volumes_copy_here(struct step *s, const json_t *host, enum copy_source sourc
 static int check_room_for_return(struct step *s, const json_t *volumes, struct err *e)
 {
     struct disk_space space;
-    int64_t needed = SPARE_BYTES;
+    struct copy_need need = {0};
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         const char *name = spec_text(json_array_get(volumes, i), "Name");
         CLEANUP(freep) char *from = data_of(s->swarmd, name), *to = data_of(s->dockerd, name);
         if (holds_its_data(json_array_get(volumes, i)))
-            needed += copy_changed_bytes(from, 0) - copy_changed_bytes(to, 0);
+            copy_measure(from, to, copied_at(s, name), &need);
     }
+    int64_t needed = SPARE_BYTES + need.growth_bytes + need.spare_bytes;
     int rv = disk_space_read(spec_text(s->dockerd, "Root"), &space, e);
     if (rv < 0 || needed <= (int64_t)space.free_bytes)
         return rv;

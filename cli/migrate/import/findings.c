@@ -199,6 +199,12 @@ void findings_of_swarm(const json_t *swarm, json_t *findings)
         add(findings, DIFFERS,
             "the external CA is no longer used; to install your own root, run `swarm ca --rotate "
             "--ca-cert FILE --ca-key FILE` afterwards");
+    const json_t *history = spec_get(swarm, "Swarm.Spec.Orchestration.TaskHistoryRetentionLimit");
+    if (json_is_integer(history) && json_integer_value(history) >= 0 &&
+        json_integer_value(history) <= 1)
+        add(findings, DIFFERS,
+            "with so short a task history, Docker deletes its tasks' anonymous volumes on the way "
+            "back; if one has data, run `docker swarm update --task-history-limit 5` first");
     check_networks(findings, json_get(swarm, "Networks"));
     json_array_foreach(json_get(swarm, "Nodes"), i, object)
         if (spec_says(object, "Description.Platform.OS", "windows"))
@@ -334,6 +340,78 @@ void findings_of_host(const json_t *host, json_t *findings)
             add(findings, BLOCKS,
                 "volume %s: the option size is not supported; copy its data to a volume without it",
                 spec_text(object, "Name"));
+}
+
+/* The text has no value, which may be a password. */
+static void check_flag(json_t *findings, const char *flag, const char *value, const json_t *config)
+{
+    /* clang-format off */
+    /* Carried over from Docker's info, or about Docker's own files and processes. */
+    static const char *const settled[] = {
+        "--label", "--insecure-registry", "--registry-mirror", "--http-proxy", "--https-proxy",
+        "--no-proxy", "--config-file", "--data-root", "--graph", "-g", "--exec-root", "--exec-opt",
+        "--pidfile", "-p", "--containerd", "--storage-driver", "-s", "--storage-opt",
+        "--live-restore", "--log-level", "-l", "--debug", "-D", NULL};
+    /* Without these, containers or the API are more exposed; unless they have Docker's default. */
+    static const struct {
+        const char *flag, *default_value;
+        bool is_supported;
+    } guards[] = {
+        {"--ip",                   "0.0.0.0", true},
+        {"--icc",                  "true",    true},
+        {"--no-new-privileges",    "false",   true},
+        {"--selinux-enabled",      "false",   true},
+        {"--seccomp-profile",      "builtin", false},
+        {"--authorization-plugin", "",        false},
+    };
+    /* clang-format on */
+    const bool is_host = strcmp(flag, "-H") == 0 || strcmp(flag, "--host") == 0;
+    if (strv_has(settled, flag) || (flag[1] == '-' && json_object_get(config, flag + 2) != NULL) ||
+        (is_host && (strncmp(value, "fd:", 3) == 0 || strncmp(value, "unix:", 5) == 0)))
+        return;
+    for (size_t i = 0; i < ARRAY_SIZE(guards); i++) {
+        if (strcmp(flag, guards[i].flag) != 0)
+            continue;
+        if (strcmp(value, guards[i].default_value) != 0)
+            add(findings, BLOCKS, "dockerd's flag %s %s", flag,
+                guards[i].is_supported
+                    ? "is not carried over, which would expose containers; set that key in "
+                      "swarmd's daemon.json"
+                    : "is not supported; remove it, and restart Docker");
+        return;
+    }
+    add(findings, DIFFERS,
+        "dockerd's flag %s is not carried over; if it is needed, set it in swarmd's daemon.json",
+        flag);
+}
+
+/* Every daemon has addresses of its own, so those flags do not count. */
+static bool has_flag(const json_t *argv, const char *flag)
+{
+    for (size_t i = 1; i < json_array_size(argv); i++) {
+        const char *word = json_string_value(json_array_get(argv, i));
+        if (strcspn(word, "=") == strlen(flag) && strncmp(word, flag, strlen(flag)) == 0)
+            return strcmp(flag, "-H") != 0 && strcmp(flag, "--host") != 0;
+    }
+    return false;
+}
+
+void findings_of_flags(const json_t *dockerd_argv, const json_t *swarmd_argv, const json_t *config,
+                       json_t *findings)
+{
+    for (size_t i = 1; i < json_array_size(dockerd_argv); i++) {
+        const char *word = json_string_value(json_array_get(dockerd_argv, i));
+        const char *next = json_string_value(json_array_get(dockerd_argv, i + 1));
+        if (word[0] != '-' || word[1] == '\0')
+            continue;
+        const char *end = word[1] == '-' ? strchrnul(word, '=') : word + 2;
+        const char *value = *end != '\0'                     ? end + (*end == '=')
+                            : next != NULL && next[0] != '-' ? next
+                                                             : "true";
+        CLEANUP(freep) char *flag = xstrndup(word, (size_t)(end - word));
+        if (!has_flag(swarmd_argv, flag))
+            check_flag(findings, flag, value, config);
+    }
 }
 
 /* A layer is kept as it was received and unpacked, and a load unpacks its archive first. */

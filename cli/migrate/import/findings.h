@@ -12,6 +12,9 @@
 void findings_of_swarm(const json_t *swarm, json_t *findings);
 /* The texts do not name the host. */
 void findings_of_host(const json_t *host, json_t *findings);
+/* The flags of dockerd that neither swarmd's flags nor its future daemon.json have. */
+void findings_of_flags(const json_t *dockerd_argv, const json_t *swarmd_argv, const json_t *config,
+                       json_t *findings);
 
 /* At most what the host's images and containers take here. The data of volumes is not counted. */
 uint64_t findings_image_bytes(const json_t *host);

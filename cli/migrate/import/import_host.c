@@ -46,7 +46,7 @@ json_t *import_volume_body(const json_t *host, const json_t *volume)
     return body;
 }
 
-/* Labels cannot be changed, so a copy from before its task ran is made again. */
+/* Labels cannot be changed, so a copy is made again when a task has begun or ceased to use it. */
 static int remove_outdated(struct client *ours, const json_t *body, struct err *e)
 {
     const char *name = spec_text(body, "Name");
@@ -59,7 +59,8 @@ static int remove_outdated(struct client *ours, const json_t *body, struct err *
         return err_set(e, ERR_EXISTS,
                        "it exists here with other options than in Docker: run `swarm volume rm %s`",
                        name);
-    return mount != NULL && json_object_get(json_get(copy, "Labels"), RESUME_VOLUME_LABEL) == NULL
+    const json_t *labelled = json_object_get(json_get(copy, "Labels"), RESUME_VOLUME_LABEL);
+    return (mount != NULL || labelled != NULL) && !json_equal(mount, labelled)
                ? objects_call(ours, "DELETE", "/volumes/%s", name, NULL, NULL, e)
                : 0;
 }

@@ -18,16 +18,6 @@
 #define CTR_TIMEOUT_MS 10000
 #define TASK_LABEL     "com.docker.swarm.task.id"
 
-int inventory_check(const json_t *inventory, struct err *e)
-{
-    if (spec_number(inventory, "Format") == INVENTORY_FORMAT)
-        return 0;
-    return err_set(e, ERR_UNIMPLEMENTED,
-                   "the inventory has format %lld, and this program reads %d: install the same "
-                   "release on all hosts",
-                   spec_number(inventory, "Format"), INVENTORY_FORMAT);
-}
-
 /* Docker names its version also when it refuses the one that was asked for. */
 char *inventory_versioned(struct client *docker, const char *path, struct err *e)
 {
@@ -169,7 +159,7 @@ json_t *inventory_slots(const json_t *service, const json_t *tasks)
 int inventory_of_swarm(struct client *docker, json_t **ret, struct err *e)
 {
     CLEANUP(json_decrefp)
-    json_t *swarm = json_pack("{si s[]}", "Format", INVENTORY_FORMAT, "Tasks");
+    json_t *swarm = json_pack("{s[]}", "Tasks");
     CLEANUP(json_decrefp) json_t *tasks = NULL;
     size_t i;
     json_t *object;
@@ -328,7 +318,7 @@ static void hide_proxy_login(json_t *host, const char *path)
 
 int inventory_of_host(struct client *docker, const char *daemon_json, json_t **ret, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *host = json_pack("{si}", "Format", INVENTORY_FORMAT);
+    CLEANUP(json_decrefp) json_t *host = json_object();
     CLEANUP(json_decrefp) json_t *used = json_object();
     if (add_answer(docker, host, "Info", "/info", e) < 0 ||
         add_answer(docker, host, "Plugins", "/plugins", e) < 0 ||

@@ -10,13 +10,11 @@
 
 #include "common/err.h"
 
-#define INVENTORY_FORMAT 1
-
 struct client;
 
 /* Asks a manager. Read it before tasks are stopped: it records where they run.
  *
- *     {"Format", "Swarm": without JoinTokens, "Nodes", "Networks", "Secrets", "Configs",
+ *     {"Swarm": without JoinTokens, "Nodes", "Networks", "Secrets", "Configs",
  * "Services", "Tasks": in short, the running or else the newest one of each slot that is in use}
  *
  * Services name their networks by name. */
@@ -24,7 +22,7 @@ int inventory_of_swarm(struct client *docker, json_t **ret, struct err *e);
 
 /* Asks any host. Read it before containers are stopped: it records which ones run.
  *
- *     {"Format", "Info", "Images", "Networks": local ones, "Plugins",
+ *     {"Info", "Images", "Networks": local ones, "Plugins",
  *      "Containers": standalone ones, "TaskContainers": the running ones of tasks,
  *      "Volumes": each with "HasData": true if its files are in its "Mountpoint" and must be
  * copied, "DaemonKeys": the keys that the file `daemon_json` sets; it need not exist,
@@ -32,9 +30,6 @@ int inventory_of_swarm(struct client *docker, json_t **ret, struct err *e);
  *
  * A standalone container has "WrittenFiles", its upper directory, if that is known. */
 int inventory_of_host(struct client *docker, const char *daemon_json, json_t **ret, struct err *e);
-
-/* ERR_UNIMPLEMENTED for a document of another format, such as one from another release. */
-int inventory_check(const json_t *inventory, struct err *e);
 
 /* Requests with an API version that this Docker accepts; `path` has none. */
 int inventory_get(struct client *docker, const char *path, json_t **ret, struct err *e);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <linux/limits.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -17,18 +18,22 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define OPAQUE "trusted.overlay.opaque" /* on a directory that hides the image's */
+#define OPAQUE   "trusted.overlay.opaque"   /* on a directory that hides the image's */
+#define METACOPY "trusted.overlay.metacopy" /* on a file whose content is still the image's */
+#define REDIRECT "trusted.overlay.redirect" /* on a directory of the image that was renamed */
 
 /* Paths below the upper directory, each ending in NUL. */
 struct changes {
-    struct buf files, deleted, opaque;
+    struct buf files, deleted, with_xattrs;
+    struct buf doubtful; /* these may be mount points */
 };
 
 static void changes_done(struct changes *c)
 {
     buf_done(&c->files);
     buf_done(&c->deleted);
-    buf_done(&c->opaque);
+    buf_done(&c->with_xattrs);
+    buf_done(&c->doubtful);
 }
 
 /* Unpacking such a directory or file would change what is mounted on it. */
@@ -61,21 +66,30 @@ static bool may_be_mount_point(const json_t *container, const FTSENT *f)
 }
 
 /* A directory is listed after its content, when it is known whether it has any. */
-static void note(const json_t *container, const FTSENT *f, const char *path, struct changes *c)
+static int note(const json_t *container, const FTSENT *f, const char *path, struct changes *c,
+                struct err *e)
 {
     const struct stat *st = f->fts_statp;
-    char mark = 0;
     f->fts_parent->fts_number = 1;
-    if (is_mount_point(container, path) || may_be_mount_point(container, f))
-        return;
+    if (is_mount_point(container, path))
+        return 0;
     if (S_ISCHR(st->st_mode) && st->st_rdev == 0)
         buf_add(&c->deleted, path + 1, strlen(path));
-    else if (!S_ISCHR(st->st_mode) && !S_ISBLK(st->st_mode) && !S_ISSOCK(st->st_mode))
-        buf_add(&c->files, path + 1, strlen(path));
-    if (S_ISDIR(st->st_mode) && lgetxattr(f->fts_path, OPAQUE, &mark, 1) == 1 && mark == 'y')
-        buf_add(&c->opaque, path + 1, strlen(path));
+    if (S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode) || S_ISSOCK(st->st_mode))
+        return 0;
+    if (lgetxattr(f->fts_path, S_ISDIR(st->st_mode) ? REDIRECT : METACOPY, NULL, 0) >= 0)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "overlayfs has left the content of %s in the image (metacopy or "
+                       "redirect_dir), so it cannot be copied; create the container again, after "
+                       "`docker commit` if its files are needed",
+                       path);
+    buf_add(may_be_mount_point(container, f) ? &c->doubtful : &c->files, path + 1, strlen(path));
+    if ((S_ISDIR(st->st_mode) || S_ISREG(st->st_mode)) && llistxattr(f->fts_path, NULL, 0) > 0)
+        buf_add(&c->with_xattrs, path + 1, strlen(path));
+    return 0;
 }
 
+/* While the container runs, files vanish. */
 static int list_changes(const json_t *container, const char *dir, struct changes *c, struct err *e)
 {
     FTS *tree = fts_open((char *const[]){(char *)dir, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
@@ -83,10 +97,12 @@ static int list_changes(const json_t *container, const char *dir, struct changes
         return err_errno(e, errno, "read %s", dir);
     int rv = 0;
     for (FTSENT *f; rv == 0 && (errno = 0, f = fts_read(tree)) != NULL;) {
+        if (f->fts_errno == ENOENT && f->fts_level > 0)
+            continue;
         if (f->fts_errno != 0)
             rv = err_errno(e, f->fts_errno, "read %s", f->fts_path);
         else if (f->fts_level > 0 && f->fts_info != FTS_D)
-            note(container, f, f->fts_path + strlen(dir), c);
+            rv = note(container, f, f->fts_path + strlen(dir), c, e);
         else if (f->fts_level > 0 && is_mount_point(container, f->fts_path + strlen(dir)))
             fts_set(tree, f, FTS_SKIP);
     }
@@ -94,6 +110,27 @@ static int list_changes(const json_t *container, const char *dir, struct changes
         rv = err_errno(e, errno, "read %s", dir);
     fts_close(tree);
     return rv;
+}
+
+/* Our container has the same mounts, so a path that it lacks is no mount point. */
+static int settle_doubts(struct client *ours, const char *name, struct changes *c, struct err *e)
+{
+    const char *paths = (const char *)c->doubtful.data;
+    for (size_t at = 0; at < c->doubtful.len; at += strlen(paths + at) + 1) {
+        CLEANUP(response_done) struct response response = {0};
+        CLEANUP(freep) char *path = xasprintf("/%s", paths + at);
+        CLEANUP(query_done) struct query q;
+        query_init(&q, "/containers/%s/archive", name);
+        query_add(&q, "path", path);
+        const struct request r = {.method = "HEAD", .path = query_path(&q)};
+        if (client_call(ours, &r, &response, e) < 0)
+            return e->code;
+        if (response.status == 404)
+            buf_add(&c->files, path + 1, strlen(path));
+        else if (response.status != 200)
+            return err_set(e, ERR_IO, "look for %s: HTTP %d", path, (int)response.status);
+    }
+    return 0;
 }
 
 static int put_files(struct client *ours, const char *name, const char *dir,
@@ -113,8 +150,9 @@ static int put_files(struct client *ours, const char *name, const char *dir,
                       e);
 }
 
-static int mark_deleted(int upper, const char *path, struct err *e)
+static int mark_deleted(const char *from, int upper, const char *path, struct err *e)
 {
+    (void)from;
     const char *slash = strrchr(path, '/');
     CLEANUP(freep)
     char *parent = slash != NULL ? xstrndup(path, (size_t)(slash - path)) : xstrdup(".");
@@ -126,22 +164,50 @@ static int mark_deleted(int upper, const char *path, struct err *e)
                : 0;
 }
 
-static int mark_opaque(int upper, const char *path, struct err *e)
+static bool is_copied_xattr(const char *name)
 {
-    CLEANUP(closep) int fd = fs_open_in_root(upper, path, O_RDONLY | O_DIRECTORY, 0, e);
-    if (fd < 0)
-        return fd;
-    return fsetxattr(fd, OPAQUE, "y", 1, 0) < 0 ? err_errno(e, errno, "mark /%s as replaced", path)
-                                                : 0;
+    return strcmp(name, OPAQUE) == 0 || strcmp(name, "security.capability") == 0 ||
+           (strncmp(name, "user.", strlen("user.")) == 0 &&
+            strncmp(name, "user.overlay.", strlen("user.overlay.")) != 0);
 }
 
-static int mark_all(int upper, const struct buf *paths,
-                    int (*mark)(int upper, const char *path, struct err *e), struct err *e)
+static int copy_xattrs(const char *from, int upper, const char *path, struct err *e)
+{
+    CLEANUP(freep) char *source = xasprintf("%s/%s", from, path);
+    CLEANUP(freep) char *names = xmalloc(XATTR_LIST_MAX), *value = xmalloc(XATTR_SIZE_MAX);
+    ssize_t len = llistxattr(source, names, XATTR_LIST_MAX);
+    if (len < 0)
+        return err_errno(e, errno, "read the attributes of %s", source);
+    for (const char *name = names; name < names + len; name += strlen(name) + 1) {
+        if (!is_copied_xattr(name))
+            continue;
+        CLEANUP(closep) int fd = fs_open_in_root(upper, path, O_RDONLY | O_NOFOLLOW, 0, e);
+        if (fd < 0)
+            return fd == ERR_NOT_FOUND ? 0 : fd; /* a mount hides it */
+        ssize_t n = lgetxattr(source, name, value, XATTR_SIZE_MAX);
+        if (n < 0 || fsetxattr(fd, name, value, (size_t)n, 0) < 0)
+            return err_errno(e, errno, "copy the attribute %s of /%s", name, path);
+    }
+    return 0;
+}
+
+static int mark_all(const char *from, int upper, const struct buf *paths,
+                    int (*mark)(const char *from, int upper, const char *path, struct err *e),
+                    struct err *e)
 {
     for (size_t at = 0; at < paths->len; at += strlen((const char *)paths->data + at) + 1)
-        if (mark(upper, (const char *)paths->data + at, e) < 0)
+        if (mark(from, upper, (const char *)paths->data + at, e) < 0)
             return e->code;
     return 0;
+}
+
+int written_files_check(const json_t *container, struct err *e)
+{
+    CLEANUP(changes_done) struct changes c = {0};
+    if (json_get(container, "WrittenFiles") == NULL ||
+        list_changes(container, spec_text(container, "WrittenFiles"), &c, e) != ERR_UNIMPLEMENTED)
+        return 0;
+    return err_wrap(e, "container %s", objects_container_name(container));
 }
 
 int written_files_copy(struct client *ours, const json_t *container, const char *name,
@@ -155,7 +221,7 @@ int written_files_copy(struct client *ours, const json_t *container, const char 
         (json_is_true(spec_get(container, "HostConfig.AutoRemove")) && access(dir, F_OK) < 0))
         return 0;
     int rv = list_changes(container, dir, &c, e);
-    if (rv < 0 || c.files.len + c.deleted.len == 0)
+    if (rv < 0 || (rv = settle_doubts(ours, name, &c, e)) < 0 || c.files.len + c.deleted.len == 0)
         return rv;
     /* An empty archive, too, makes swarmd create the upper directory. */
     if (put_files(ours, name, dir, &c.files, e) < 0 ||
@@ -165,8 +231,8 @@ int written_files_copy(struct client *ours, const json_t *container, const char 
     CLEANUP(closep) int fd = open(upper, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "open %s", upper);
-    if (mark_all(fd, &c.deleted, mark_deleted, e) < 0 ||
-        mark_all(fd, &c.opaque, mark_opaque, e) < 0)
+    if (mark_all(dir, fd, &c.deleted, mark_deleted, e) < 0 ||
+        mark_all(dir, fd, &c.with_xattrs, copy_xattrs, e) < 0)
         return e->code;
     return syncfs(fd) < 0 ? err_errno(e, errno, "sync %s", upper) : 0;
 }

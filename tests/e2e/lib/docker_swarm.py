@@ -99,12 +99,14 @@ class DockerSwarm:
                              stdin=self.unlock_key if stdin is None else stdin)
 
     @contextlib.contextmanager
-    def migrating_until(self, words, *args):
+    def migrating_until(self, words, *args, asks=False):
         """Runs the command on h1, and gives its process as soon as it has printed these words."""
-        with self.lab.popen("exec", "h1", "/run/lab-bin/swarm", "migrate", *args, "--yes", stdin=subprocess.PIPE,
-                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
-            process.stdin.write(self.unlock_key + "\n")
-            process.stdin.close()
+        with self.lab.popen("exec", "h1", "timeout", "--foreground", 2 * PATIENCE_S, "/run/lab-bin/swarm", "migrate",
+                            *args, *([] if asks else ["--yes"]), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT) as process:
+            if not asks:
+                process.stdin.write(self.unlock_key + "\n")
+                process.stdin.close()
             said = ""
             while words not in said:
                 line = process.stdout.readline()

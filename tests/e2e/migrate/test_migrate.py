@@ -167,6 +167,7 @@ def test_a_host_that_is_cut_off_follows_the_others_back_later(swarm):
             said = command.stdout.read()
         assert command.returncode == 1 and "run `swarm migrate back` again" in said, said
         assert swarm.serves("h1") == swarm.serves("h2") == "docker"
+        assert "node.id==" in swarm.docker("h1", "service", "inspect", "shop_db"), said
         swarm.lab.heal("h3")
         go_back(swarm)
 
@@ -213,7 +214,7 @@ def test_the_way_back_follows_a_volume_that_has_moved_though_no_task_runs(swarm)
     swarm.docker("h1", "service", "scale", "-d", "files=0")
     wait_until(lambda: "files" not in swarm.docker(other, "ps"), PATIENCE_S, "the task has stopped")
     go_back(swarm)
-    assert swarm.in_task("files", "cat", "/files/f") == "new"
+    assert wait_until(lambda: swarm.in_task("files", "cat", "/files/f"), PATIENCE_S, "files runs") == "new"
     swarm.docker("h1", "service", "rm", "files")
 
 

@@ -1,6 +1,8 @@
 """A migration of one host that fails, and goes back by itself. Its swarmd has a small disk."""
 
 import os
+import pathlib
+import re
 
 import pytest
 
@@ -41,10 +43,17 @@ def test_the_plan_names_what_cannot_move(swarm):
     swarm.lab.swarm("h1", "volume", "create", "kept")
     swarm.lab.exec("h1", "touch", swarm.path("h1", "data", "volumes", "kept", "_data", "mine"))
     in_keeper(swarm, "dd if=/dev/zero of=/kept/large bs=1M count=210 2>&1")
-    swarm.docker("h1", "create", "--name", "binder", "-v", f"{swarm.path('h1', 'docker/volumes/kept/_data')}:/v", BOX)
+    root = swarm.path("h1", "docker")
+    swarm.docker("h1", "create", "--name", "binder", "-v", f"{root}/volumes/kept/_data:/v", "-v", f"{root}/volumes:/w",
+                 "-v", f"{root}:/x", BOX)
+    hollow = pathlib.Path(swarm.docker("h1", "inspect", "-f", "{{.GraphDriver.Data.UpperDir}}", "binder"), "hollow")
+    hollow.touch()
+    os.setxattr(hollow, "trusted.overlay.metacopy", b"")
     refused = swarm.migrate("h1", "prepare", check=False)
     assert refused.returncode == 1 and "swarmd has a volume kept with other files" in refused.stdout
-    assert "is too small for the copies" in refused.stdout and "kept/_data; mount a volume" in refused.stdout
+    assert "is too small for the copies" in refused.stdout and "content of /hollow" in refused.stdout
+    binds = re.search(r"will be deleted: (.*); mount a volume", refused.stdout)[1]
+    assert set(binds.split(", ")) == {f"{root}/volumes/kept/_data", f"{root}/volumes", str(root)}
     assert not swarm.path("h1", "etc", "swarm", "migration").exists()
     swarm.lab.swarm("h1", "volume", "rm", "kept")
     swarm.docker("h1", "rm", "binder")
@@ -65,10 +74,23 @@ def test_a_port_that_no_longer_answers_sends_it_back_with_what_was_written(swarm
 
 
 @pytest.mark.long
-def test_a_container_that_keeps_restarting_sends_it_back(swarm):
-    script = "busybox grep -q docker/volumes /proc/self/mountinfo && sleep 999; sleep 2; exit 1"
-    swarm.docker("h1", "run", "-d", "--name", "looper", "--restart", "always", "-v", "kept:/kept", BOX,
+def test_what_cannot_move_since_the_plan_stops_the_cut_over(swarm):
+    with swarm.migrating_until("Downtime", asks=True) as command:
+        swarm.docker("h1", "create", "--name", "late", "-v", f"{swarm.path('h1', 'docker/volumes')}:/v", BOX)
+        command.stdin.write("y\n")
+        command.stdin.close()
+        said = command.stdout.read()
+    assert command.returncode == 1 and "What cannot move" in said and "Stopping Docker" not in said, said
+    swarm.docker("h1", "rm", "late")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("restart, end", [("always", "sleep 0.5; exit 1"), ("no", "exit 0")])
+def test_a_container_that_does_not_keep_running_sends_it_back(swarm, restart, end):
+    script = f"busybox grep -q docker/volumes /proc/self/mountinfo && sleep 5 && : >/old && sleep 999; {end}"
+    swarm.docker("h1", "run", "-d", "--name", "looper", "--restart", restart, "-v", "kept:/kept", BOX,
                  "sh", "-c", script)
+    wait_until(lambda: swarm.docker("h1", "exec", "looper", "ls", "/old"), PATIENCE_S, "it has run for a while")
     failed = swarm.migrate("h1", "--yes", "--wait", "1s", check=False)
     assert failed.returncode == ROLLED_BACK and "the container looper" in failed.stderr, failed
     swarm.docker("h1", "rm", "-f", "looper")
@@ -103,21 +125,55 @@ def test_with_systemd_the_units_are_stopped_fenced_and_started(swarm):
     assert swarm.serves("h1") == "docker" and "start docker.service" in sh("cat /run/systemctl.log")
 
 
+def create_notes(swarm, *flags):
+    """Like a database, its task writes to its anonymous volume when it starts."""
+    swarm.docker("h1", "service", "create", "-d", "--no-resolve-image", "--name", "notes", "--restart-delay", "1s",
+                 "--mount", "target=/n", *flags, BOX, "sh", "-c", ": >/n/started; exec sleep 9999")
+
+
+def our_anonymous_volumes(swarm, *flags):
+    return [name for name in swarm.lab.swarm("h1", "volume", "ls", "-q", *flags).stdout.split() if name != "kept"]
+
+
+def take_note_from_our_copy(swarm, name):
+    note = swarm.lab.exec("h1", "cat", swarm.path("h1", "data", "volumes", name, "_data", "note")).stdout
+    swarm.lab.swarm("h1", "volume", "rm", name)
+    return note
+
+
+@pytest.mark.long
+def test_a_global_services_anonymous_volume_is_kept_and_named_on_the_way_back(swarm):
+    create_notes(swarm, "--mode", "global")
+    first = swarm.in_task("notes", "cat", "/etc/hostname")
+    swarm.prepare()
+    swarm.docker("h1", "kill", first)
+    wait_until(lambda: swarm.in_task("notes", "cat", "/etc/hostname") != first, PATIENCE_S, "another task runs")
+    swarm.in_task("notes", "sh", "-c", "echo precious >/n/note")
+    swarm.prepare()
+    [name] = our_anonymous_volumes(swarm, "--filter", "label=swarm.resume.mount")
+    swarm.migrate("h1", "--yes")
+    assert f"Docker does not mount the anonymous volume {name}" in swarm.migrate("h1", "back", "--yes").stderr
+    assert our_anonymous_volumes(swarm) == [name] and take_note_from_our_copy(swarm, name) == "precious\n"
+    swarm.docker("h1", "service", "rm", "notes")
+    wait_until(lambda: "notes" not in swarm.docker("h1", "ps", "-a"), PATIENCE_S, "its containers are gone")
+
+
 @pytest.mark.long
 def test_an_anonymous_volume_outlives_the_way_back_without_a_task_history(swarm):
     swarm.docker("h1", "swarm", "update", "--task-history-limit", "0")
-    swarm.docker("h1", "service", "create", "-d", "--no-resolve-image", "--name", "notes", "--mount", "target=/n", BOX)
+    create_notes(swarm)
     swarm.in_task("notes", "sh", "-c", "echo precious >/n/note")
-    swarm.migrate("h1", "--yes")
+    assert "--task-history-limit" in swarm.migrate("h1", "--yes").stdout
     said = swarm.migrate("h1", "back", "--yes").stderr
     print(said)
-    kept = [name for name in swarm.lab.swarm("h1", "volume", "ls", "-q").stdout.split() if name != "kept"]
+    kept = our_anonymous_volumes(swarm)
     if kept:
         assert f"Docker has deleted the anonymous volume {kept[0]}" in said
-        swarm.lab.swarm("h1", "volume", "rm", kept[0])
+        assert take_note_from_our_copy(swarm, kept[0]) == "precious\n"
     else:
-        assert swarm.in_task("notes", "cat", "/n/note") == "precious"
+        assert wait_until(lambda: swarm.in_task("notes", "cat", "/n/note"), PATIENCE_S, "notes runs") == "precious"
     swarm.docker("h1", "service", "rm", "notes")
+    wait_until(lambda: "notes" not in swarm.docker("h1", "ps", "-a"), PATIENCE_S, "its containers are gone")
 
 
 def test_finish_cancels_a_migration_while_docker_serves(swarm):

@@ -1,6 +1,8 @@
 """The less common things of a Docker swarm are the same after a migration, which needs no registry once prepared."""
 
 import json
+import os
+import struct
 
 import pytest
 
@@ -32,7 +34,13 @@ networks: {{hosts: {{external: true, name: host}}}}
 configs: {{motd: {{external: true}}}}
 volumes: {{data: {{name: "slot{{{{.Task.Slot}}}}"}}}}
 """
-OWN_FILES = "test -e /mine || { echo mine >/mine; echo kept >/anonymous/f; busybox rm -r /www; }; exec sleep 9999"
+OWN_FILES = """test -e /mine || { echo mine >/mine; echo kept >/anonymous/f; busybox rm -r /www /bin/dd
+    busybox mkdir /empty /empty/anonymous; }; exec sleep 9999"""
+CAPABILITY = struct.pack("<5I", 0x2000001, 1 << 10, 0, 0, 0)  # cap_net_bind_service=ep
+
+
+def written(swarm, path):
+    return swarm.docker("h1", "inspect", "-f", "{{.GraphDriver.Data.UpperDir}}", "solo") + path
 
 
 def described(swarm):
@@ -70,13 +78,17 @@ def moved(lab):
     s.docker("h1", "stack", "deploy", "-c", "-", "s", stdin=s.stack.encode())
     create = ("service", "create", "-d", "--no-resolve-image", "--name")
     s.docker("h1", *create, "ports", "--replicas", "0", "-p", "80", "-p", "81", BOX)
-    s.docker("h1", "service", "update", "-d", "--no-resolve-image", "--publish-rm", "80", "ports")
+    wait_until(lambda: s.docker("h1", "service", "update", "-d", "--no-resolve-image", "--publish-rm", "80", "ports"),
+               PATIENCE_S, "the update meets no newer version of the service")
     s.docker("h1", *create, "job", "--mode", "replicated-job", "--mount", f"type=bind,src={s.runs},dst=/runs",
              BOX, "sh", "-c", "echo job >>/runs/log")
     s.docker("h1", "plugin", "install", "--grant-all-permissions", "--alias", "rclone", plugin,
              f"remote.source={s.runs}", f"state.source={s.runs}")
     s.docker("h1", "volume", "create", "-d", "rclone", "-o", "remote=/remote", "-o", "allow_other=true", "cloud")
-    s.docker("h1", "run", "-d", "--name", "solo", "-p", "80", "-v", "/anonymous", BOX, "sh", "-c", OWN_FILES)
+    s.docker("h1", "run", "-d", "--name", "solo", "-p", "80", "-v", "/anonymous", "-v", "/dd", BOX,
+             "sh", "-c", OWN_FILES)
+    wait_until(lambda: os.path.exists(written(s, "/empty/anonymous")), PATIENCE_S, "solo has written its files")
+    os.setxattr(written(s, "/mine"), "security.capability", CAPABILITY)
     s.docker("h1", "run", "-d", "--name", "side", "--network", "container:solo", "--volumes-from", "solo", BOX)
     s.docker("h1", "run", "-d", "--name", "reader", "--network", "inner", "--ip", "10.0.0.77", "-v", "cloud:/v", BOX)
     s.in_task("s_pulled", "sh", "-c", "echo data >/data/f")
@@ -103,6 +115,8 @@ def test_what_has_completed_does_not_run_again(moved):
 
 def test_containers_keep_their_files_volumes_and_addresses(moved):
     assert moved.docker("h1", "exec", "solo", "sh", "-c", "test -e /www || cat /mine") == "mine"
+    assert moved.docker("h1", "exec", "solo", "sh", "-c", "test -e /bin/dd || ls /empty") == "anonymous"
+    assert os.getxattr(written(moved, "/mine"), "security.capability") == CAPABILITY
     assert moved.docker("h1", "exec", "side", "cat", "/anonymous/f") == "kept"
     assert moved.docker("h1", "inspect", "-f", "{{.NetworkSettings.Networks.inner.IPAddress}}", "reader") == "10.0.0.77"
 
@@ -121,3 +135,14 @@ def test_the_unchanged_stack_file_changes_no_task(moved):
     assert "no changes" in moved.lab.swarm("h1", "stack", "plan", "-c", "-", "s", stdin=moved.stack).stdout
     moved.docker("h1", "stack", "deploy", "-c", "-", "s", stdin=moved.stack.encode())
     assert templates() == before
+
+
+def test_the_way_back_disables_our_plugin(moved):
+    """This plugin forgets its volumes when it starts, so the command reports that Docker cannot start `reader`."""
+    with moved.migrating_until("Starting Docker", "back") as command:
+        wait_until(lambda: moved.serves("h1") == "docker" and moved.docker(
+            "h1", "node", "update", "--availability", "active", "h2"), PATIENCE_S, "Docker's paused node takes tasks")
+        said = command.stdout.read()
+    assert command.returncode == 1 and "start reader: get cloud: no such volume" in said, said
+    enabled = ("plugin", "inspect", "-f", "{{.Enabled}}", "rclone")
+    assert (moved.lab.swarm("h1", *enabled).stdout.strip(), moved.docker("h1", *enabled)) == ("false", "true")

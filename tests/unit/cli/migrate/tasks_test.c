@@ -1,6 +1,7 @@
 /* tasks_test.c - when a swarm runs what Docker ran. */
 #include "cli/migrate/tasks.h"
 
+#include "cli/spec/spec.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 
@@ -44,5 +45,29 @@ START_TEST(the_error_says_why_a_task_does_not_run)
 }
 END_TEST
 
+/* The data of `db` is in the volume "old" on the node "a". Its only task runs. */
+static int check_on(const char *state_before, const char *node, const char *volume)
+{
+    CLEANUP(json_decrefp) json_t *service = json_pack("{ss}", "ID", "db");
+    CLEANUP(json_decrefp) json_t *now = task("2", "db", "running", "");
+    CLEANUP(json_decrefp) json_t *tasks = json_pack("[O]", now);
+    CLEANUP(json_decrefp)
+    json_t *before = json_pack("{s[o]}", "Tasks", task("1", "db", state_before, ""));
+    spec_set(service, "Spec.TaskTemplate.ContainerSpec.Mounts",
+             json_pack("[{ss}]", "Source", "old"));
+    spec_set(now, "Spec.ContainerSpec.Mounts", json_pack("[{ss}]", "Source", volume));
+    spec_set(now, "NodeID", json_string(node));
+    return tasks_check_on(before, service, tasks, "a", NULL);
+}
+
+START_TEST(a_task_without_its_data_does_not_count)
+{
+    ck_assert_int_eq(check_on("running", "a", "old"), 0);
+    ck_assert_int_lt(check_on("running", "b", "old"), 0);
+    ck_assert_int_lt(check_on("running", "a", ""), 0);
+    ck_assert_int_eq(check_on("pending", "b", ""), 0);
+}
+END_TEST
+
 UNIT_MAIN("cli/migrate/tasks", a_task_counts_when_it_has_run_for_a_while,
-          the_error_says_why_a_task_does_not_run)
+          the_error_says_why_a_task_does_not_run, a_task_without_its_data_does_not_count)

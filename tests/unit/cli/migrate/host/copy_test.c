@@ -46,6 +46,24 @@ START_TEST(files_that_are_no_longer_hard_links_get_their_own_content)
 }
 END_TEST
 
+START_TEST(a_changed_file_needs_room_beside_its_old_copy)
+{
+    CLEANUP(scratch_freep)
+    char *dir = scratch_new("mkdir from to; head -c 1M /dev/urandom >from/f");
+    struct copy_need first = {0}, second = {0}, unchanged = {0};
+    copy_measure("from", "to", 0, &first);
+    ck_assert_int_ge(first.growth_bytes, 1 << 20);
+    ck_assert_int_eq(first.spare_bytes, 0);
+    shell("cp from/f to");
+    copy_measure("from", "to", 0, &second);
+    ck_assert_int_lt(second.growth_bytes, 1 << 20);
+    ck_assert_int_ge(second.spare_bytes, 1 << 20);
+    copy_measure("from", "to", INT64_MAX, &unchanged);
+    ck_assert_int_eq(unchanged.spare_bytes, 0);
+}
+END_TEST
+
 UNIT_MAIN("cli/migrate/host/copy", a_change_that_keeps_size_and_time_is_copied,
           a_link_in_the_old_copy_leads_nowhere_outside,
-          files_that_are_no_longer_hard_links_get_their_own_content)
+          files_that_are_no_longer_hard_links_get_their_own_content,
+          a_changed_file_needs_room_beside_its_old_copy)

@@ -244,9 +244,32 @@ START_TEST(what_would_fail_or_lose_data_blocks)
 }
 END_TEST
 
+START_TEST(a_flag_of_dockerd_is_not_dropped_in_silence)
+{
+    static const char *const cases[][2] = {
+        {"['dockerd','-H','fd://','--containerd=/c','--icc','--ip=0.0.0.0']", ""},
+        {"['dockerd','--mtu','1400','--selinux-enabled','--dns=10.0.0.1']", ""},
+        {"['dockerd','-Htcp://10.0.0.1']", "differs"},
+        {"['dockerd','-H','tcp://10.0.0.1']", "differs"},
+        {"['dockerd','--bip=10.0.0.1/24']", "differs"},
+        {"['dockerd','--ip','127.0.0.1']", "blocks"},
+        {"['dockerd','--icc=false']", "blocks"},
+        {"['dockerd','--no-new-privileges','-D']", "blocks"},
+        {"['dockerd','--authorization-plugin=a']", "blocks"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        json_t *findings = kept(json_array());
+        findings_of_flags(given(cases[i][0]), given("['swarmd','-H','fd://','--dns','10.0.0.1']"),
+                          given("{'mtu':1400,'selinux-enabled':true}"), findings);
+        ck_assert_msg(spec_says(json_array_get(findings, 0), "Kind", cases[i][1]), "%s",
+                      cases[i][0]);
+    }
+}
+END_TEST
+
 UNIT_MAIN("cli/migrate/import/translation", each_slot_goes_on_where_its_task_ran,
           only_the_present_run_of_a_job_counts, ports_that_docker_has_chosen_stay,
           an_anonymous_volume_waits_for_its_slot, a_container_keeps_its_volumes_ports_and_networks,
           a_network_keeps_what_was_asked_for,
           settings_carry_over_but_for_dockers_own_files_and_defaults,
-          what_would_fail_or_lose_data_blocks)
+          what_would_fail_or_lose_data_blocks, a_flag_of_dockerd_is_not_dropped_in_silence)
