@@ -12,7 +12,7 @@ START_TEST(a_network_comes_with_its_first_container_and_goes_with_its_last)
     then_story("up 4097 from 192.168.0.201; eth1 of c1 is 10.0.1.5/24; 1: 10.0.1.2 > 10.0.1.5 "
                "10.0.1.6; ");
     ck_assert_int_eq(a.rv, 0);
-    ck_assert_uint_eq(n_rows, 1); /* the task there */
+    ck_assert_uint_eq(n_rows, 1);       /* the task there */
     ck_assert_str_eq(a.network, "Net"); /* as it was given, though DNS ignores case */
     ck_assert_str_eq(a.interface.ifname, "eth1");
     ck_assert_str_eq(ip_text(a.interface.gateway).s, "10.0.1.1");
