@@ -244,6 +244,8 @@ static int delete_dockers_data(struct step *s, struct err *e)
     static const char *const names[] = {
         "buildkit", "builder", "containerd", "containers", "image", "network", "overlay2",
         "plugins",  "rootfs",  "runtimes",   "swarm",      "tmp",   "trust",   "volumes"};
+    fence_unmount(spec_text(s->dockerd, "Root"), "containers/*/mounts/*");
+    fence_unmount(spec_text(s->dockerd, "Root"), "overlay2/*/merged");
     int rv = 0;
     for (size_t i = 0; i < ARRAY_SIZE(names) && rv == 0; i++) {
         CLEANUP(freep) char *path = xasprintf("%s/%s/", spec_text(s->dockerd, "Root"), names[i]);

@@ -76,16 +76,20 @@ static bool has_ports(const char *bridge)
     return found;
 }
 
+void fence_unmount(const char *dir, const char *pattern)
+{
+    CLEANUP(freep) char *whole = xasprintf("%s/%s", dir, pattern);
+    glob_t found = {0};
+    (void)glob(whole, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        (void)umount2(found.gl_pathv[i], MNT_DETACH | UMOUNT_NOFOLLOW);
+    globfree(&found);
+}
+
 int fence_clear_network(const json_t *docker, const json_t *host, struct err *e)
 {
     /* A dockerd that stops in good order has removed the namespaces and rules itself. */
-    CLEANUP(freep)
-    char *pattern = xasprintf("%s/netns/*", daemon_flag(docker, "--exec-root", "/run/docker"));
-    glob_t namespaces = {0};
-    (void)glob(pattern, 0, NULL, &namespaces);
-    for (size_t i = 0; i < namespaces.gl_pathc; i++)
-        (void)umount2(namespaces.gl_pathv[i], MNT_DETACH | UMOUNT_NOFOLLOW);
-    globfree(&namespaces);
+    fence_unmount(daemon_flag(docker, "--exec-root", "/run/docker"), "netns/*");
     static const char *const chains[][2] = {
         {"iptables", "DOCKER"}, {"iptables", "DOCKER-INGRESS"}, {"ip6tables", "DOCKER"}};
     for (size_t i = 0; i < ARRAY_SIZE(chains); i++)

@@ -19,6 +19,9 @@ int fence_lift(const json_t *docker, struct err *e);
  * again when it starts. `host` is its inventory. */
 int fence_clear_network(const json_t *docker, const json_t *host, struct err *e);
 int fence_remove_bridge(const char *name, struct err *e);
+/* Unmounts what matches `pattern` below `dir`. A dockerd that ran out of time as it stopped has
+ * left its mounts behind. */
+void fence_unmount(const char *dir, const char *pattern);
 
 /* Writes a file, and keeps the first one that it replaces under FENCE_KEPT_SUFFIX; an empty kept
  * file means that there was none. fence_restore_file() undoes that. */

@@ -237,6 +237,8 @@ def test_finish_asks_and_then_frees_the_disk(swarm):
     refused = swarm.migrate("h1", "finish", "--yes", check=False)
     assert refused.returncode == 1 and str(volume) in refused.stderr and volume.exists()
     swarm.docker(DB, "rm", "binder")
+    for left in ("containers/slow/mounts/secrets", "overlay2/slow/merged"):  # by a dockerd that was slow to stop
+        swarm.lab.exec(DB, "mount", "--mkdir", "-t", "tmpfs", "none", str(swarm.path(DB, "docker", left)))
     with swarm.writing(DB):
         swarm.migrate("h1", "finish", stdin="y\n")
     assert not volume.exists()
