@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <libgen.h>
+#include <linux/rtnetlink.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -86,6 +88,31 @@ void fence_unmount(const char *dir, const char *pattern)
     globfree(&found);
 }
 
+/* dockerd moves an overlay's VXLAN device to the host before it deletes it. If it exits between the
+ * two, no later dockerd can start a task on that network. */
+static int remove_vxlan_devices(struct err *e)
+{
+    CLEANUP(closep) int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    struct if_nameindex *all = fd >= 0 ? if_nameindex() : NULL;
+    if (all == NULL)
+        return err_errno(e, errno, "list the network devices");
+    int rv = 0;
+    for (const struct if_nameindex *d = all; d->if_index != 0 && rv == 0; d++) {
+        if (fnmatch("vx-?????\?-?????", d->if_name, 0) != 0)
+            continue;
+        const struct {
+            struct nlmsghdr head;
+            struct ifinfomsg link;
+        } request = {{sizeof(request), RTM_DELLINK, NLM_F_REQUEST, 0, 0},
+                     {.ifi_index = (int)d->if_index}};
+        if (send(fd, &request, sizeof(request), 0) < 0 || if_nametoindex(d->if_name) != 0)
+            rv = err_set(e, ERR_PRECONDITION,
+                         "Docker has left a network device: run `ip link delete %s`", d->if_name);
+    }
+    if_freenameindex(all);
+    return rv;
+}
+
 int fence_clear_network(const json_t *docker, const json_t *host, struct err *e)
 {
     /* A dockerd that stops in good order has removed the namespaces and rules itself. */
@@ -100,6 +127,8 @@ int fence_clear_network(const json_t *docker, const json_t *host, struct err *e)
     int rv = fence_remove_bridge("docker0", e);
     if (rv == 0)
         rv = fence_remove_bridge("docker_gwbridge", e);
+    if (rv == 0)
+        rv = remove_vxlan_devices(e);
     const json_t *networks = json_get(host, "Networks");
     for (size_t i = 0; i < json_array_size(networks) && rv == 0; i++) {
         const json_t *network = json_array_get(networks, i);

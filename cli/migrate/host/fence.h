@@ -15,7 +15,7 @@
 int fence_raise(const json_t *docker, struct err *e);
 int fence_lift(const json_t *docker, struct err *e);
 
-/* Removes the bridges, namespaces and port forwardings of a Docker that has stopped; it makes them
+/* Removes the devices, namespaces and port forwardings of a Docker that has stopped; it makes them
  * again when it starts. `host` is its inventory. */
 int fence_clear_network(const json_t *docker, const json_t *host, struct err *e);
 int fence_remove_bridge(const char *name, struct err *e);
