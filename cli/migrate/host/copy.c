@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <linux/openat2.h>
 #include <sys/file.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,22 +16,64 @@
 #include "common/fs.h"
 #include "common/mem.h"
 
-/* rsync copies a file whose modification time differs. The links in `to_fd` are a container's. */
-static void mark_stale(int to_fd, const char *path, const char *name)
+#define PAGE_BYTES  4096
+#define CHUNK_BYTES (32 * PAGE_BYTES)
+
+static bool write_differing_pages(int from, int to, off_t size)
 {
-    CLEANUP(freep) char *parent = xasprintf("./%.*s", (int)(strlen(path) - strlen(name)), path);
-    CLEANUP(closep) int dir = fs_open_in_root(to_fd, parent, O_PATH | O_DIRECTORY, 0, NULL);
-    const struct timespec never[2] = {{0, UTIME_OMIT}, {1, 1}};
-    if (dir >= 0)
-        (void)utimensat(dir, name, never, AT_SYMLINK_NOFOLLOW);
+    char wanted[CHUNK_BYTES], present[CHUNK_BYTES];
+    for (off_t at = 0; at < size; at += CHUNK_BYTES) {
+        const ssize_t n = MIN(size - at, CHUNK_BYTES);
+        if (pread(from, wanted, (size_t)n, at) != n || pread(to, present, (size_t)n, at) != n)
+            return false;
+        for (ssize_t i = 0; i < n; i += PAGE_BYTES) {
+            const size_t page = (size_t)MIN(n - i, PAGE_BYTES);
+            if (memcmp(wanted + i, present + i, page) != 0 &&
+                pwrite(to, wanted + i, page, at + i) != (ssize_t)page)
+                return false;
+        }
+    }
+    return true;
+}
+
+/* Makes the copy of `f` in `dir` equal to it, in place. rsync would write all of a database's file
+ * for one changed page, and its own --inplace would also write through a hard link. */
+static bool patch(const FTSENT *f, int dir)
+{
+    struct stat st;
+    if (fstatat(dir, f->fts_name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode) ||
+        st.st_nlink != 1)
+        return false;
+    CLEANUP(closep) int from = open(f->fts_accpath, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    CLEANUP(closep) int to = openat(dir, f->fts_name, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    return from >= 0 && to >= 0 && ftruncate(to, f->fts_statp->st_size) == 0 &&
+           write_differing_pages(from, to, f->fts_statp->st_size);
+}
+
+/* Patches the copy of a changed file, or leaves it to rsync, which copies a file whose modification
+ * time differs. A patch that a power cut has torn is repeated, because `since_s` moves on only when
+ * all is on disk. The links in `to_fd` are a container's. */
+static void refresh(const FTSENT *f, const char *path, int to_fd, enum copy_source source)
+{
+    CLEANUP(freep) char *parent = xasprintf("./%.*s", (int)(strlen(path) - f->fts_namelen), path);
+    struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
+                           .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
+    CLEANUP(closep) int dir = (int)syscall(SYS_openat2, to_fd, parent, &how, sizeof(how));
+    if (dir < 0)
+        return;
+    struct timespec times[2] = {{0, UTIME_OMIT}, {1, 1}};
+    if (source == COPY_AT_REST && patch(f, dir))
+        times[1] = f->fts_statp->st_mtim;
+    (void)utimensat(dir, f->fts_name, times, AT_SYMLINK_NOFOLLOW);
 }
 
 struct sizes {
     int64_t bytes, bytes_max;
 };
 
-/* Measures the changed files, and marks their copies unless `to_fd` is -1. */
-static struct sizes visit_changed(const char *from, int64_t since_s, int to_fd)
+/* Measures the changed files, and refreshes their copies unless `to_fd` is -1. */
+static struct sizes visit_changed(const char *from, int64_t since_s, int to_fd,
+                                  enum copy_source source)
 {
     CLEANUP(freep) char *root = xstrdup(from);
     FTS *tree =
@@ -42,7 +86,7 @@ static struct sizes visit_changed(const char *from, int64_t since_s, int to_fd)
         sizes.bytes += bytes / (int64_t)f->fts_statp->st_nlink;
         sizes.bytes_max = MAX(sizes.bytes_max, bytes);
         if (to_fd >= 0)
-            mark_stale(to_fd, f->fts_path + strlen(root), f->fts_name);
+            refresh(f, f->fts_path + strlen(root), to_fd, source);
     }
     if (tree != NULL)
         fts_close(tree);
@@ -72,7 +116,7 @@ int copy_tree(const char *from, const char *to, enum copy_source source, int64_t
     /* A write through mmap changes a file's times only if the page was clean. */
     if (source == COPY_IN_USE)
         (void)syncfs(from_fd);
-    (void)visit_changed(from, *since_s, to_fd);
+    (void)visit_changed(from, *since_s, to_fd, source);
 
     CLEANUP(freep) char *from_dir = xasprintf("%s/", from), *to_dir = xasprintf("%s/", to);
     /* clang-format off */
@@ -94,8 +138,9 @@ int copy_tree(const char *from, const char *to, enum copy_source source, int64_t
 
 void copy_measure(const char *from, const char *to, int64_t since_s, struct copy_need *need)
 {
-    const struct sizes all = visit_changed(from, 0, -1), present = visit_changed(to, 0, -1);
-    const struct sizes changed = visit_changed(from, since_s, -1);
+    const struct sizes all = visit_changed(from, 0, -1, COPY_IN_USE);
+    const struct sizes present = visit_changed(to, 0, -1, COPY_IN_USE);
+    const struct sizes changed = visit_changed(from, since_s, -1, COPY_IN_USE);
     const int64_t replaced_bytes = MIN(changed.bytes_max, present.bytes_max);
     need->changed_bytes += changed.bytes;
     need->growth_bytes += MAX(all.bytes - present.bytes, 0);

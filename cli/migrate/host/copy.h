@@ -9,8 +9,9 @@
 enum copy_source { COPY_IN_USE, COPY_AT_REST };
 
 /* `since_s` is when the last complete copy between the two began, or 0. A file whose inode has
- * changed since then is copied again, even with the same size and modification time. Returns when
- * the copy is on disk, with the `since_s` of the next one. Nothing else may write to `to`. */
+ * changed since then is copied again, even with the same size and modification time; at rest, only
+ * its pages that differ are written. Returns when the copy is on disk, with the `since_s` of the
+ * next one. Nothing else may write to `to`. */
 int copy_tree(const char *from, const char *to, enum copy_source source, int64_t *since_s,
               struct err *e);
 

@@ -46,6 +46,34 @@ START_TEST(files_that_are_no_longer_hard_links_get_their_own_content)
 }
 END_TEST
 
+START_TEST(the_last_copy_writes_into_the_earlier_one)
+{
+    CLEANUP(scratch_freep)
+    char *dir = scratch_new("mkdir from to; for f in page grown shrunk; do "
+                            "head -c 300001 /dev/urandom >from/$f; done");
+    int64_t since_s = 0;
+    copy(COPY_IN_USE, &since_s);
+    shell("stat -c %i to/* >inodes; printf changed | dd of=from/page bs=1 seek=135165 conv=notrunc "
+          "status=none; truncate -s 9M from/grown; echo end >>from/grown; "
+          "truncate -s 5000 from/shrunk; chmod 4711 from/page");
+    copy(COPY_AT_REST, &since_s);
+    shell(
+        "diff -r from to && stat -c %i to/* | cmp - inodes && [ $(stat -c %b to/grown) -lt 2048 ]");
+    shell("[ \"$(stat -c '%a %y' from/*)\" = \"$(stat -c '%a %y' to/*)\" ]");
+}
+END_TEST
+
+START_TEST(a_copy_that_a_power_cut_has_torn_is_repaired)
+{
+    CLEANUP(scratch_freep) char *dir = scratch_new("mkdir from to; echo old >from/f");
+    int64_t since_s = 0;
+    copy(COPY_IN_USE, &since_s);
+    shell("echo new >from/f; echo ned >to/f; touch -r from/f to/f");
+    copy(COPY_AT_REST, &since_s);
+    shell("grep -q new to/f");
+}
+END_TEST
+
 START_TEST(a_changed_file_needs_room_beside_its_old_copy)
 {
     CLEANUP(scratch_freep)
@@ -66,4 +94,5 @@ END_TEST
 UNIT_MAIN("cli/migrate/host/copy", a_change_that_keeps_size_and_time_is_copied,
           a_link_in_the_old_copy_leads_nowhere_outside,
           files_that_are_no_longer_hard_links_get_their_own_content,
+          the_last_copy_writes_into_the_earlier_one, a_copy_that_a_power_cut_has_torn_is_repaired,
           a_changed_file_needs_room_beside_its_old_copy)
