@@ -4,22 +4,43 @@ MIGRATE_DOCKERD names another dockerd than Debian's, and MIGRATE_DOCKERD_ARGS it
 
 import concurrent.futures
 import contextlib
+import dataclasses
 import os
 import pathlib
 import re
 import shlex
 import shutil
 import subprocess
+import sys
 
 from lib import postgres
 from lib.api import Api
 from lib.host_programs import Image, program, symlink, tar
+from lib.lab import ROOT
 from lib.wait import wait_until
+
+sys.path.append(f"{ROOT}/tests/lib")
+from debian_programs import unpacked  # noqa: E402
 
 DOCKERD = os.environ.get("MIGRATE_DOCKERD", "/usr/sbin/dockerd")
 DOCKERD_ARGS = os.environ.get("MIGRATE_DOCKERD_ARGS", "--storage-driver overlay2")
 PATIENCE_S = 240
 BOX = "box:1"
+
+
+@dataclasses.dataclass(frozen=True)
+class Release:
+    """The command lines of a Docker. By default, it is this host's."""
+    dockerd: tuple = (DOCKERD, *DOCKERD_ARGS.split())
+    compose: str = "docker-compose"
+
+
+def release_of_sid(image_store):
+    """Debian sid's dockerd and Compose, on this host's containerd. The store is "overlay2" or "containerd"."""
+    programs = unpacked("sid", "docker.io") / "usr/sbin"
+    flags = {"overlay2": ("--storage-driver", "overlay2"), "containerd": ("--feature", "containerd-snapshotter=true")}
+    return Release((f"{programs}/dockerd", "--userland-proxy-path", f"{programs}/docker-proxy", *flags[image_store]),
+                   f"{unpacked('sid', 'docker-compose')}/usr/libexec/docker/cli-plugins/docker-compose")
 
 
 def box_archive():
@@ -33,8 +54,8 @@ def box_archive():
 class DockerSwarm:
     """The lab has one more host than the swarm, for clients."""
 
-    def __init__(self, lab, managers, workers=0):
-        self.lab = lab
+    def __init__(self, lab, managers, workers=0, release=Release()):
+        self.lab, self.release = lab, release
         self.hosts = [f"h{i}" for i in range(1, managers + workers + 1)]
         self.managers = self.hosts[:managers]
         self.client = f"h{len(self.hosts) + 1}"
@@ -50,9 +71,8 @@ class DockerSwarm:
         return pathlib.Path(self.lab.dir, host, *parts)
 
     def dockerd_command(self, host):
-        return [DOCKERD, "--data-root", str(self.path(host, "docker")), "--log-level", "warn",
-                "--cgroup-parent", f"/swarm-lab-{self.lab.prefix}/{host}", "--exec-opt", "native.cgroupdriver=cgroupfs",
-                *DOCKERD_ARGS.split()]
+        return [*self.release.dockerd, "--data-root", str(self.path(host, "docker")), "--log-level", "warn",
+                "--cgroup-parent", f"/swarm-lab-{self.lab.prefix}/{host}", "--exec-opt", "native.cgroupdriver=cgroupfs"]
 
     def boot(self, host):
         """Starts dockerd, and then swarmd. Neither asks a registry for an image that it has."""
@@ -71,12 +91,17 @@ class DockerSwarm:
         if "--autolock" in init_flags:
             self.unlock_key = self.docker("h1", "swarm", "unlock-key", "-q")
 
-    def docker(self, host, *args, stdin=b""):
-        """Docker's CLI against /var/run/docker.sock, whichever daemon has it."""
-        done = subprocess.run(["docker", "-H", f"unix://{self.path(host, 'run', 'docker.sock')}", *args], input=stdin,
-                              capture_output=True, timeout=PATIENCE_S, check=False)
-        assert done.returncode == 0, (args, done.stdout, done.stderr)
-        return done.stdout.decode().strip()
+    def run_client(self, host, *command, stdin=b"", **environment):
+        """Runs a client against /var/run/docker.sock, whichever daemon has it. Gives the bytes of its output."""
+        environment = {**os.environ, "DOCKER_HOST": f"unix://{self.path(host, 'run', 'docker.sock')}", **environment}
+        environment.pop("DOCKER_CONTEXT", None)
+        done = subprocess.run(command, input=stdin, env=environment, capture_output=True, timeout=PATIENCE_S,
+                              check=False)
+        assert done.returncode == 0, (command, done.stdout, done.stderr)
+        return done.stdout
+
+    def docker(self, host, *args, **options):
+        return self.run_client(host, "docker", *args, **options).decode().strip()
 
     def serves(self, host):
         """Which daemon has Docker's socket: "docker" or "data", by its data root."""

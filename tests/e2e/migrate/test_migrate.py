@@ -1,6 +1,9 @@
 """A Docker swarm under autolock moves here, goes back, and moves again, while a client writes to its PostgreSQL.
-The tests are one story, in this order. With SWARM_TEST_LONG=1 all three hosts are managers, and there are more faults.
-MIGRATE_DATA_MB adds that much to the database's volume; `pytest -s` shows how long the client could not write."""
+The tests are one story, in this order. With SWARM_TEST_LONG=1 all three hosts are managers, the voting stack moves
+too, and there are more faults; then the short story is repeated with Debian sid's Docker, on each of its image stores.
+
+`pytest -s` shows how long the client could not write. MIGRATE_DATA_MB adds that much to the database's volume, and
+MIGRATE_BUSY_MB is the size of a file in which a few pages change all the time."""
 
 import base64
 import json
@@ -8,11 +11,14 @@ import os
 import pathlib
 import re
 import signal
+import subprocess
+import time
 
 import pytest
 
 from lib import postgres
-from lib.docker_swarm import BOX, PATIENCE_S, DockerSwarm
+from lib.docker_swarm import BOX, PATIENCE_S, DockerSwarm, Release, release_of_sid
+from lib.lab import ROOT, Lab
 from lib.wait import wait_until
 
 LONG = os.environ.get("SWARM_TEST_LONG") == "1"
@@ -35,6 +41,97 @@ services:
 volumes: {{data: }}
 secrets: {{password: {{external: true}}}}
 """
+BLOG = f"""
+services:
+  web:
+    image: {BOX}
+    command: httpd -f -h /www
+    ports: ["81:80"]
+    volumes: [pages:/www]
+    depends_on: [index]
+  index:
+    image: {BOX}
+    command: sh -c 'while sleep 0.5; do dd if=/dev/urandom of=/index/f seek=$$RANDOM count=1 conv=notrunc; done'
+    volumes: [index:/index]
+    restart: unless-stopped
+volumes: {{pages: , index: }}
+"""
+
+
+class Voting:
+    """deploy/stacks/voting. Docker's virtual IPs and routing mesh need IPVS, so here the stack does without them."""
+
+    FOLDER = f"{ROOT}/deploy/stacks/voting"
+
+    def __init__(self, swarm):
+        self.swarm, self.votes = swarm, 0
+        base = subprocess.run([f"{self.FOLDER}/base-image"], stdout=subprocess.PIPE, check=True).stdout
+        swarm.docker(DB, "import", "-", "voting-base", stdin=base)
+        for name in ("app", "queue", "database"):
+            swarm.docker(DB, "build", "--build-arg", "BASE=voting-base", "-t", f"voting-{name}",
+                         f"{self.FOLDER}/{name}", DOCKER_BUILDKIT="0")
+        app = swarm.run_client(DB, "docker", "save", "voting-app")
+        swarm.on_all(lambda host: host == DB or swarm.docker(host, "load", stdin=app))
+        self.deploy()
+
+    def deploy(self):
+        services = {name: {"deploy": {"endpoint_mode": "dnsrr"}}
+                    for name in ("vote", "result", "worker", "queue", "database")}
+        for name, port in (("vote", 5000), ("result", 5001)):
+            services[name]["ports"] = [{"target": 8080, "published": port, "mode": "host"}]
+            services[name]["networks"] = ["front"]  # Docker publishes no host's port on internal networks alone
+        self.swarm.docker("h1", "stack", "deploy", "--resolve-image", "never", "-c", f"{self.FOLDER}/voting.yml",
+                          "-c", "-", "voting", stdin=json.dumps({"version": "3.8", "services": services}).encode(),
+                          DATA_HOST=DB)
+
+    def vote_and_count(self):
+        """A new voter votes on each host, and the result has all votes so far. A repeated vote counts once."""
+        for host in self.swarm.hosts:
+            self.votes += 1
+            form = ("-b", f"voter={self.votes:032x}", "-d", "choice=Tea", "-w", "%{http_code}")
+            wait_until(lambda h=host, f=form: get(self.swarm, h, 5000, "", *f).endswith("303"), PATIENCE_S,
+                       f"{host} takes a vote", 0.5)
+        wait_until(lambda: self.result()["Tea"] == self.votes, PATIENCE_S, f"{self.votes} votes are counted", 0.5)
+
+    def result(self):
+        return json.loads(get(self.swarm, self.swarm.running("voting_result")[0], 5001, "votes.json"))
+
+
+def pytest_generate_tests(metafunc):
+    stores = ["overlay2", "containerd"] if LONG and not metafunc.definition.get_closest_marker("long") else []
+    metafunc.parametrize("release", [None, *stores], ids=["debian", *(f"sid-{store}" for store in stores)],
+                         indirect=True, scope="module")
+
+
+@pytest.fixture(scope="module")
+def release(request):
+    return release_of_sid(request.param) if request.param else Release()
+
+
+@pytest.fixture(scope="module")
+def lab(release):
+    """A new one for each release."""
+    made = Lab()
+    yield made
+    made.down()
+
+
+def compose(swarm, *args):
+    return swarm.run_client("h3", swarm.release.compose, "-p", "blog", "-f", "-", *args, stdin=BLOG.encode()).decode()
+
+
+def check_up_recreates_nothing(swarm):
+    def containers():
+        ids = swarm.docker("h3", "ps", "-aq", "--filter", "label=com.docker.compose.project=blog").split()
+        return sorted(swarm.docker("h3", "inspect", "-f", "{{.Id}} {{.State.StartedAt}}", *ids).splitlines())
+    before = containers()
+    compose(swarm, "up", "-d")
+    assert containers() == before and len(before) == 2
+
+
+def add_data(path, megabytes):
+    with open(path, "ab") as file:
+        file.writelines([os.urandom(1_000_000)] * int(megabytes))
 
 
 def deploy(swarm):
@@ -42,8 +139,8 @@ def deploy(swarm):
 
 
 @pytest.fixture(scope="module")
-def swarm(lab):
-    s = DockerSwarm(lab, managers=3 if LONG else 1, workers=0 if LONG else 2)
+def swarm(lab, release):
+    s = DockerSwarm(lab, managers=3 if LONG else 1, workers=0 if LONG else 2, release=release)
     s.form("--autolock")
     s.load_postgres(DB)
     s.docker("h1", "node", "update", "--label-add", "db=yes", DB)
@@ -52,24 +149,28 @@ def swarm(lab):
     deploy(s)
     s.docker("h1", "service", "create", "-d", "--no-resolve-image", "--name", "notes", "--restart-delay", "1s",
              "--mount", "target=/notes", BOX)
-    s.docker("h3", "network", "create", "--label", "com.docker.compose.project=blog", "blog_default")
-    s.docker("h3", "run", "-d", "--name", "blog-web-1", "--label", "com.docker.compose.project=blog", "-p", "81:80",
-             "--network", "blog_default", "-v", "blog_pages:/www", BOX, "httpd", "-f", "-h", "/www")
+    compose(s, "up", "-d")
     s.in_task("notes", "sh", "-c", "echo docker >/notes/n")
     create = "create table if not exists log (id int, at timestamptz default now())"
     wait_until(lambda: s.sql(DB, create) == "", PATIENCE_S, "the database is up", 0.5)
-    with open(s.path(DB, "docker", "volumes", "shop_data", "_data", "bulk"), "wb") as bulk:
-        bulk.writelines([os.urandom(1_000_000)] * int(os.environ.get("MIGRATE_DATA_MB", "1")))
+    add_data(s.path(DB, "docker/volumes/shop_data/_data/bulk"), os.environ.get("MIGRATE_DATA_MB", 1))
+    add_data(s.path("h3", "docker/volumes/blog_index/_data/f"), os.environ.get("MIGRATE_BUSY_MB", 1))
     wait_until(lambda: len(s.running("shop_web")) == 2, PATIENCE_S, "web runs")
     return s
+
+
+@pytest.fixture(scope="module")
+def voting(swarm):
+    return Voting(swarm)
 
 
 def served_by(swarm):
     return set(swarm.on_all(swarm.serves))
 
 
-def get(swarm, host, port):
-    return swarm.lab.exec(swarm.client, "curl", "-sf", "-m", "5", f"http://{swarm.lab.ip(host)}:{port}/").stdout
+def get(swarm, host, port, path="", *options):
+    address = f"http://{swarm.lab.ip(host)}:{port}/{path}"
+    return swarm.lab.exec(swarm.client, "curl", "-sf", "-m", "5", *options, address).stdout
 
 
 def move(swarm, host="h1"):
@@ -92,6 +193,13 @@ def cut_power(swarm):
         swarm.migrate(host, "prepare")
 
 
+@pytest.mark.long
+@pytest.mark.timeout(600)  # the first time makes the base image
+def test_votes_are_counted_under_docker(voting):
+    voting.vote_and_count()
+    wait_until(lambda: len(voting.swarm.running("voting_result")) == 2, PATIENCE_S, "all of the stack runs")
+
+
 def test_the_plan_changes_nothing(swarm):
     said = swarm.migrate("h1", "plan").stdout
     assert all(words in said for words in ("What moves", "shop_db", "unused", "Disk", "Downtime")), said
@@ -107,7 +215,9 @@ def test_nothing_stops_until_every_host_has_the_token_and_the_user_agrees(swarm)
     refused = swarm.migrate("h1", "--yes", check=False)
     assert refused.returncode == 1
     assert "h2: connect to" in refused.stderr and "h3: it has another token" in refused.stderr
+    began = time.monotonic()
     swarm.prepare()
+    print(f"prepare: {time.monotonic() - began:.0f} s")
     assert swarm.migrate("h1", stdin="n\n", check=False).returncode == 1
     assert served_by(swarm) == {"docker"}
 
@@ -116,8 +226,11 @@ def test_everything_moves_and_no_acknowledged_row_is_lost(swarm):
     services = ("shop_db", "shop_web", "notes")
     nodes = ("node", "ls", "--format", "{{.Hostname}} {{.Availability}} {{if .ManagerStatus}}manager{{end}}")
     before = swarm.docker("h1", *nodes), [swarm.running(name) for name in services]
+    left = "vx-001fff-abcde"  # as by a dockerd that exits while it removes an overlay network
+    swarm.lab.exec("h3", "ip", "link", "add", left, "type", "vxlan", "id", 0x1fff, "dstport", 4789)
     with swarm.writing(DB):
         said = move(swarm)
+    assert left not in swarm.lab.exec("h3", "ip", "link").stdout
     assert (swarm.docker("h1", *nodes), [swarm.running(name) for name in services]) == before
     assert re.search(r"SWMKEY-1-\S+", said)[0] == swarm.docker("h1", "swarm", "unlock-key", "-q")
     assert swarm.in_task("shop_web", "cat", "/run/secrets/password") == "sesame"
@@ -130,6 +243,15 @@ def test_everything_moves_and_no_acknowledged_row_is_lost(swarm):
     tasks = swarm.docker("h1", "stack", "ps", "-q", "shop")
     deploy(swarm)
     assert swarm.docker("h1", "stack", "ps", "-q", "shop") == tasks
+    check_up_recreates_nothing(swarm)
+
+
+@pytest.mark.long
+def test_the_voting_stack_has_moved_with_its_votes(swarm, voting):
+    voting.vote_and_count()
+    tasks = swarm.docker("h1", "stack", "ps", "-q", "voting")
+    voting.deploy()
+    assert swarm.docker("h1", "stack", "ps", "-q", "voting") == tasks
 
 
 def test_the_journal_has_no_secret(swarm):
@@ -146,7 +268,7 @@ def test_docker_cannot_start_beside_us(swarm):
 
 def test_the_way_back_brings_the_data_written_meanwhile(swarm):
     swarm.in_task("notes", "sh", "-c", "echo swarmd >>/notes/n")
-    swarm.docker("h3", "exec", "blog-web-1", "sh", "-c", "echo changed >/www/index.html")
+    compose(swarm, "exec", "-T", "web", "sh", "-c", "echo changed >/www/index.html")
     swarm.docker("h3", "run", "--rm", "-v", "new:/v", BOX, "sh", "-c", "echo new >/v/f")
     refused = swarm.migrate(swarm.managers[-1], "back", "--yes", stdin="SWMKEY-1-" + "A" * 43, check=False)
     assert refused.returncode == 1 and served_by(swarm) == {"swarmd"}
@@ -157,6 +279,12 @@ def test_the_way_back_brings_the_data_written_meanwhile(swarm):
     assert swarm.docker("h3", "run", "--rm", "-v", "new:/v", BOX, "cat", "/v/f") == "new"
     assert "172.17.0.1/16" in swarm.lab.exec("h1", "ip", "address", "show", "docker0").stdout
     assert not swarm.path("h1", "etc", "docker", "daemon.json").exists()
+    check_up_recreates_nothing(swarm)
+
+
+@pytest.mark.long
+def test_the_votes_have_gone_back(voting):
+    voting.vote_and_count()
 
 
 @pytest.mark.long
@@ -228,6 +356,11 @@ def test_the_same_command_continues_after_ctrl_c(swarm):
         move(swarm)
     assert swarm.in_task("notes", "cat", "/notes/n") == "docker\nswarmd"
     assert get(swarm, "h3", 81) == "changed\n"
+
+
+@pytest.mark.long
+def test_no_fault_has_lost_a_vote(voting):
+    voting.vote_and_count()
 
 
 def test_finish_asks_and_then_frees_the_disk(swarm):

@@ -1,0 +1,26 @@
+"""Programs of another Debian release, unpacked from this host's mirror and not installed."""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "vm"))
+from qemu.apt import CACHE, Apt, cache_lock, run  # noqa: E402
+
+
+def unpacked(release: str, package: str) -> pathlib.Path:
+    """The root of the package's files, without its dependencies. It is downloaded once for each build folder."""
+    tree = CACHE / f"{package}-{release}"
+    with cache_lock():
+        if not tree.exists():
+            with tempfile.TemporaryDirectory(dir=CACHE) as name:
+                folder, apt = pathlib.Path(name), Apt(release)
+                try:
+                    deb = apt.download(package, folder)
+                except subprocess.CalledProcessError:  # the package lists are out of date
+                    apt.update()
+                    deb = apt.download(package, folder)
+                run("dpkg-deb", "-x", deb, folder / "tree")
+                (folder / "tree").rename(tree)
+    return tree
