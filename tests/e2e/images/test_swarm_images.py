@@ -48,6 +48,8 @@ def test_a_spec_from_the_bare_api_runs_everywhere_and_is_not_rewritten(lab):
     for_go = lab.api("h1").request("GET", "/v1.47/distribution/plain:1/json",
                                    headers={"User-Agent": "Go-http-client/1.1"})
     assert for_go.json["Descriptor"]["digest"] == image
+    by_id = lab.api("h1").get(f"/v1.47/distribution/{image}/json")
+    assert by_id.status == 404 and "is an image ID" in by_id.json["message"]
     wait_until(lambda: holders(lab, image, "Copy") == set(HOSTS[1:]), 30, "the copies are reported")
     lab.swarm("h1", "service", "rm", "plain")
 

@@ -200,6 +200,11 @@ static void advance(struct timer *t)
     if (q->api->closing) {
         (void)err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping");
         finish(q, &e, NULL);
+    } else if (image_is_whole_id(q->reference)) { /* not the tag of a repository "sha256" */
+        (void)err_set(&e, ERR_NOT_FOUND,
+                      "%s is an image ID, which no registry can look up: give the image's name",
+                      q->reference);
+        finish(q, &e, NULL);
     } else if (q->step == ASK_LEADER || q->step == CONFIRM_MISSING) {
         ask_leader(q);
     } else {
