@@ -7,5 +7,5 @@ from e2e.conftest import (lab, pytest_collection_modifyitems, pytest_runtest_cal
 __all__ = ["lab", "pytest_collection_modifyitems", "pytest_runtest_call", "pytest_runtest_makereport",
            "pytest_sessionstart"]
 
-# Neither conda-forge nor Debian 12 has cAdvisor. tests/e2e/containers makes its calls.
+# tests/run says so if it could not download cAdvisor.
 collect_ignore = [] if os.environ.get("CADVISOR") else ["test_cadvisor.py"]

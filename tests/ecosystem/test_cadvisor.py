@@ -38,7 +38,7 @@ def test_cadvisor_follows_containers_that_come_and_go(lab):
     # Without a network, because some builds ask the clouds' metadata services where they run.
     lab.docker("h1", "run", "-d", "--name", "cadvisor", "--network", "none", "-v", "/:/rootfs:ro", "-v", "/sys:/sys:ro",
                "-v", "/var/run/docker.sock:/var/run/docker.sock", "-v", "/var/lib/docker:/var/lib/docker:ro",
-               cadvisor_image(lab), "cadvisor", "-logtostderr", "-docker_only", "-global_housekeeping_interval=2s")
+               cadvisor_image(lab), "cadvisor", "-logtostderr", "-global_housekeeping_interval=2s")
     wait_until_reported(["before"])
 
     lab.docker("h1", "run", "-d", "--name", "after", image, "sh", "-c", WRITE)

@@ -89,11 +89,12 @@ struct container_ops {
 /* Only lifecycle.c writes it. */
 struct lifecycle {
     enum life_state state;
-    enum life_state goal; /* STOPPED, CREATED, RUNNING or GONE */
-    struct err failure;   /* why this run does not begin, or the removal failed; code 0: none */
-    bool is_alive;        /* the runtime has a process of it */
-    bool is_listed;       /* clients can see it */
-    bool is_busy;         /* a step is under way, and brings advance() back */
+    enum life_state goal;  /* STOPPED, CREATED, RUNNING or GONE */
+    struct err failure;    /* why this run does not begin, or the removal failed; code 0: none */
+    bool is_alive;         /* the runtime has a process of it */
+    bool is_listed;        /* clients can see it */
+    bool is_busy;          /* a step is under way, and brings advance() back */
+    bool was_seen_waiting; /* containers_note_inspect() */
     bool is_advancing, has_news;
     unsigned n_holds;
     uint64_t moved_ms; /* when it entered `state`, by the loop's clock */

@@ -204,6 +204,13 @@ bool containers_is_starting(const struct runner *r, const char *id)
     return false;
 }
 
+void containers_note_inspect(struct runner *r, const char *id)
+{
+    LIST_FOR_EACH(c, &r->containers, struct container, link)
+        if (strcmp(c->id, id) == 0 && c->ops->is_task && c->life.state <= LIFE_CREATED)
+            c->life.was_seen_waiting = true;
+}
+
 json_t *containers_read_cdi_devices(char *const *dirs)
 {
     struct cdi_files files;

@@ -113,6 +113,10 @@ int containers_find(struct runner *r, const char *ref, struct container_view *re
 /* By the whole id: it may have control groups already, and is on its way to running. A task's
  * container that has been ready for 2 s is not: it may wait for hours. */
 bool containers_is_starting(const struct runner *r, const char *id);
+/* A client has inspected `id`. If that is the whole id of a task's container that has its control
+ * groups and does not run yet, the task gets another container when it starts: cAdvisor never asks
+ * about the same groups twice. */
+void containers_note_inspect(struct runner *r, const char *id);
 
 /* Whether this host can give containers such a limit. */
 bool containers_support(const struct runner *r, enum cgroup_feature feature);

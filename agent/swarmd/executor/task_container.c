@@ -64,6 +64,8 @@ void task_container_stop(struct task_container *t)
 static bool replaces_a_task(const struct container *c)
 {
     const struct executor_task *task = task_container_of(c)->task;
+    if (task_container_of(c)->step_kind == STEP_START) /* its prepare has passed this test */
+        return false;
     if (task->is_held)
         return true;
     LIST_FOR_EACH(other, &c->runner->containers, struct container, link)
@@ -265,8 +267,8 @@ static void on_gone(struct task_container *t)
         task_container_answer(t, &t->step, err_set(&canceled, ERR_CANCELED, "shut down"),
                               &canceled);
     task_container_answer(t, &t->end, 0, NULL);
-    if (t->step != NULL) /* it was in the way of that prepare */
-        task_container_begin(t->executor, t->task, STEAL(t->step));
+    if (t->step != NULL) /* it was in the way of that prepare or start */
+        task_container_begin(t->executor, t->task, STEAL(t->step), t->step_kind);
 }
 
 /* Its named resources are free. From the loop: this container is in the middle of a move. */
@@ -288,7 +290,10 @@ static void on_moved(struct container *c, enum life_state from)
     case LIFE_CREATED:
         free_inputs(t);
         t->step->renewed = t->renewals;
-        task_container_answer(t, &t->step, 0, NULL);
+        if (is_starting(t))
+            container_start(c);
+        else
+            task_container_answer(t, &t->step, 0, NULL);
         return;
     case LIFE_RUNNING:
         if (!c->life.is_alive) /* the wait will say how it has ended */
@@ -354,7 +359,7 @@ static struct task_container *task_container_new(struct task_executor *x, const 
 }
 
 void task_container_begin(struct task_executor *x, const struct executor_task *task,
-                          struct executor_req *req)
+                          struct executor_req *req, enum task_step kind)
 {
     struct task_container *t = task_container_new(x, NULL);
     t->container->record = (struct record){
@@ -367,7 +372,7 @@ void task_container_begin(struct task_executor *x, const struct executor_task *t
     t->is_claimed = true;
     t->task = task;
     t->step = req;
-    t->step_kind = STEP_PREPARE;
+    t->step_kind = kind;
     const struct image_source source = {.reference = task->spec->spec->container->image,
                                         .mounts_of = task->spec->spec->container,
                                         .registry_auth = task->spec->registry_auth,

@@ -24,9 +24,9 @@ struct task_container {
     bool is_claimed; /* a task has asked for it */
 
     /* The task's requests that have not been answered. */
-    struct executor_req *step; /* while it is removed: the prepare that comes after that */
+    struct executor_req *step; /* while it is removed: the request that its successor gets */
     enum task_step step_kind;
-    const struct executor_task *task; /* during a prepare */
+    const struct executor_task *task; /* during a prepare or a start */
     struct executor_req *end;         /* shutdown or remove */
 
     /* Until it is CREATED. */
@@ -46,9 +46,9 @@ struct task_container *task_container_of(const struct container *c);
 /* NULL: the task has none. */
 struct task_container *task_container_find(struct runner *r, struct id task_id);
 
-/* Makes a container for the task; `req` is its prepare. */
+/* Makes a container for the task; `req` is its prepare, or its start. */
 void task_container_begin(struct task_executor *x, const struct executor_task *task,
-                          struct executor_req *req);
+                          struct executor_req *req, enum task_step kind);
 /* Takes `record`. */
 void task_container_adopt(struct task_executor *x, const struct container_info *info,
                           const struct record *record);

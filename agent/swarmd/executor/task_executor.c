@@ -35,7 +35,7 @@ static void x_prepare(struct executor *verbs, const struct executor_task *task,
     struct task_executor *x = executor_of(verbs);
     struct task_container *old = task_container_find(x->runner, task->id);
     if (old == NULL) {
-        task_container_begin(x, task, req);
+        task_container_begin(x, task, req, STEP_PREPARE);
         return;
     }
     assert(old->step == NULL);
@@ -84,7 +84,11 @@ static void x_start(struct executor *verbs, const struct executor_task *task,
     struct task_container *t = take_step(verbs, task, req, STEP_START);
     if (t == NULL)
         return;
-    if (t->container->life.state == LIFE_CREATED)
+    t->task = task;
+    if (t->container->life.state == LIFE_CREATED && t->container->life.was_seen_waiting &&
+        !task->is_held)
+        container_remove(t->container); /* the request goes on with a new one */
+    else if (t->container->life.state == LIFE_CREATED)
         container_start(t->container);
     else if (container_is_running(t->container)) /* an earlier swarmd has started it */
         watch(t->container);

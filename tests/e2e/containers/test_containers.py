@@ -578,19 +578,25 @@ def test_cadvisors_calls_find_a_container_as_soon_as_it_has_a_cgroup_and_until_i
     boxes.create("watched", "echo x >/written; exec sleep 1000", StopGracePeriod=1000 * SECOND_NS)
     shown = wait_until(first_answer, 60, "a new cgroup", 0.001)
     assert shown["State"]["Running"] or time.monotonic() - began > 1.9, "inspect did not wait for the start"
-    first = shown["Id"]
+    task = boxes.wait_running("watched")
+    first = task["Status"]["ContainerStatus"]["ContainerID"]
+    seen.add(first)
     root, driver = info["DockerRootDir"], info["Driver"]
     with open(f"{root}/image/{driver}/layerdb/mounts/{first}/mount-id", encoding="ascii") as f:
         diff = f"{root}/{driver}/{f.read()}/diff"
     wait_until(lambda: os.path.exists(diff + "/written"), 60)
     assert not os.path.islink(diff) and not os.path.realpath(diff).startswith(f"{root}/containers/")  # or counted twice
-    task = boxes.wait_running("watched")
 
     boxes.update("watched", lambda spec: spec["TaskTemplate"]["ContainerSpec"].update(StopGracePeriod=0))
-    state = wait_until(first_answer, 60, "its successor's cgroup")["State"]  # the first ignores its stop signal
-    assert (state["Status"], state["Running"]) == ("created", False)
+    waiting = wait_until(first_answer, 60, "its successor's cgroup")  # the first ignores its stop signal
+    assert (waiting["State"]["Status"], waiting["State"]["Running"]) == ("created", False)
     boxes.signal(task)
     wait_until(lambda: first not in groups(), 60, "an ended container has no cgroup")
+    # cAdvisor does not ask again about a cgroup, so the task starts in another.
+    again = wait_until(first_answer, 60, "another cgroup of the successor")
+    assert again["Name"] == waiting["Name"] and waiting["Id"] not in groups()
+    wait_until(lambda: boxes.tasks("watched")[-1]["Status"]["State"] == "running", 60, "the successor runs")
+    assert boxes.tasks("watched")[-1]["Status"]["ContainerStatus"]["ContainerID"] == again["Id"]
     boxes.remove("watched")
     wait_until(lambda: not os.path.exists(os.path.dirname(diff)), 60)
 

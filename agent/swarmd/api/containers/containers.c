@@ -135,6 +135,8 @@ static void inspect(struct api *a, struct http_request *r, const char *name)
         api_reply_err(r, &e);
         return;
     }
+    if (a->runner != NULL)
+        containers_note_inspect(a->runner, name);
     json_t *j = container_inspect_json(&v);
     api_exposed_inspect(a, j, &v);
     api_add_image_volumes(a, j, &v);
