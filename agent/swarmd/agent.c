@@ -330,10 +330,13 @@ static void on_plugins_started(void *arg);
 static void on_containers_known(void *arg, int rv, const struct err *e)
 {
     struct agent *g = arg;
+    struct err failure;
     if (g->closing)
         return;
     if (rv < 0)
         g->failed(g->failed_arg, e);
+    else if (api_sockets_open_early(g->api, g->options, &failure) < 0)
+        g->failed(g->failed_arg, &failure);
     else
         managed_start(g->plugins, on_plugins_started, g);
 }

@@ -22,8 +22,6 @@ static gid_t api_group(const char *name)
         return gr->gr_gid;
     if (units_parse_uint(name, INT32_MAX, &number, NULL) == 0)
         return (gid_t)number;
-    log_info("no group \"%s\" on this host -> only root can use the API (groupadd --system %s)",
-             name, name);
     return (gid_t)-1;
 }
 
@@ -77,6 +75,9 @@ static int listen_all(struct api *api, const struct options *o, struct err *e)
 {
     gid_t group = api_group(o->group);
     struct options_host host;
+    if (group == (gid_t)-1)
+        log_info("no group \"%s\" on this host -> only root can use the API (groupadd --system %s)",
+                 o->group, o->group);
     for (char **h = o->hosts; *h != NULL; h++) {
         int rv = options_host_parse(o, *h, &host, e);
         assert(rv == 0); /* options_check() has accepted it */
@@ -89,7 +90,8 @@ static int listen_all(struct api *api, const struct options *o, struct err *e)
             return e->code;
     }
     docker_socket_listen_for_clients(api, o, group);
-    return docker_socket_listen_for_containers(api, o->data_root, group, e);
+    api_resume(api);
+    return 0;
 }
 
 static int listen_for_metrics(struct api *api, const struct options *o, struct err *e)
@@ -100,6 +102,14 @@ static int listen_for_metrics(struct api *api, const struct options *o, struct e
     if (options_metrics_parse(o->metrics_addr, &at, e) < 0)
         return e->code;
     return api_listen_metrics(api, at.host, at.port, e);
+}
+
+int api_sockets_open_early(struct api *api, const struct options *o, struct err *e)
+{
+    if (docker_socket_listen_for_containers(api, o->data_root, api_group(o->group), e) < 0)
+        return e->code;
+    api_pause(api);
+    return 0;
 }
 
 int api_sockets_open(struct api *api, const struct options *o, struct err *e)

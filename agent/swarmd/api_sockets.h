@@ -7,8 +7,10 @@
 struct api;
 struct options;
 
-/* Listens on those that the options name, and on those of docker_socket.h. They close with `api`.
- */
+/* Opens the socket that containers and plugins mount. Its clients wait for api_sockets_open(). */
+int api_sockets_open_early(struct api *api, const struct options *o, struct err *e);
+
+/* Listens on those that the options name, and on Docker's. They all close with `api`. */
 int api_sockets_open(struct api *api, const struct options *o, struct err *e);
 
 #endif

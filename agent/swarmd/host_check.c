@@ -5,6 +5,7 @@
 #include "agent/swarmd/doctor/host_findings.h"
 #include "agent/swarmd/doctor/host_security.h"
 #include "agent/swarmd/doctor/peer_check.h"
+#include "agent/swarmd/managed/managed.h"
 #include "agent/swarmd/network/peer_probe.h"
 #include "agent/swarmd/network/ports/listeners.h"
 #include "agent/swarmd/options/options.h"
@@ -45,6 +46,7 @@ static void survey(void *arg)
 static HostChecked *judge(const struct host_check *c)
 {
     const struct agent *g = c->agent;
+    CLEANUP(freep) char *plugin_warning = g->plugins != NULL ? managed_warning(g->plugins) : NULL;
     struct host_state h = {.survey = c->survey,
                            .kernel = g->host.facts.kernel,
                            .has_esp = g->description.esp_life != 0,
@@ -53,6 +55,7 @@ static HostChecked *judge(const struct host_check *c)
                            .ports = listeners_now(g->listeners),
                            .data_root = g->options->data_root,
                            .disk = g->disk,
+                           .plugin_warning = plugin_warning,
                            .has_session = session_is_attached(g->session),
                            .is_only_node = g->is_only_node,
                            .certificate = c->certificate,

@@ -36,7 +36,7 @@ struct listener {
         uv_tcp_t tcp;
         uv_pipe_t pipe;
     } uv;
-    bool is_tcp;
+    bool is_tcp, is_paused;
     char *address;
     uint16_t port;
     char *path; /* of the socket file that we made, and what it was then */
@@ -209,7 +209,7 @@ static bool has_room(const struct listener *ln)
 
 static void accept_some(struct listener *ln)
 {
-    while (ln->waiting && !uv_is_closing(&ln->uv.handle) && has_room(ln)) {
+    while (ln->waiting && !ln->is_paused && !uv_is_closing(&ln->uv.handle) && has_room(ln)) {
         ln->waiting = false; /* uv_accept() may make on_connection() set it again, later */
         ln->turn_accepts++;
         defer_call(&ln->next_turn);
@@ -469,6 +469,17 @@ void listener_set_tls(struct listener *ln, struct tls_ctx *tls)
 uint16_t listener_port(const struct listener *ln)
 {
     return ln->port;
+}
+
+void listener_pause(struct listener *ln)
+{
+    ln->is_paused = true;
+}
+
+void listener_resume(struct listener *ln)
+{
+    ln->is_paused = false;
+    defer_call(&ln->next_turn);
 }
 
 const char *listener_address(const struct listener *ln)

@@ -57,6 +57,10 @@ int listener_from_fd(struct listener **ret, struct loop *l, int fd,
                      const struct listener_options *opt, listener_accept_cb cb, void *arg,
                      struct err *e);
 
+/* Between the two, peers can connect, and wait in the kernel's backlog. */
+void listener_pause(struct listener *ln);
+void listener_resume(struct listener *ln);
+
 /* New streams shake hands with this context; open ones keep theirs. Refs `tls`. */
 void listener_set_tls(struct listener *ln, struct tls_ctx *tls);
 

@@ -9,6 +9,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/time_units.h"
+#include "manager/leader/missing_plugins.h"
 #include "manager/leader/swarm_benchmark.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/store.h"
@@ -61,6 +62,7 @@ struct host_checks {
     struct id *ring;
     size_t n_ring;
     bool has_encrypted_network;
+    struct buf plugin_users;   /* missing_plugins.h */
     struct buf rows;           /* JSON, with commas */
     struct benchmark *results; /* instead, for security */
 };
@@ -103,6 +105,7 @@ static void end_round(struct host_checks *c, const char *json, const struct benc
     free(STEAL(c->asked));
     free(STEAL(c->ring));
     buf_done(&c->rows);
+    buf_done(&c->plugin_users);
     for (size_t i = 0; i < c->n_waiters; i++) {
         if (c->is_security)
             c->waiters[i].security_cb(c->waiters[i].arg, results);
@@ -213,6 +216,7 @@ static bool release_answer(struct host_checks *c, struct asked *a)
         if (t != NULL)
             add_missing_task(c, a->held, t);
     }
+    missing_plugins_report(c->store, &c->plugin_users, a->node, a->held);
     add_row(c, a->node, a->held, a->offset_ms);
     host_checked__free_unpacked(STEAL(a->held), NULL);
     return true;
@@ -260,6 +264,8 @@ static void begin_round(struct host_checks *c)
     const struct node *n;
     c->n = c->n_sent = c->n_awaited = c->n_ring = 0;
     c->has_encrypted_network = has_encrypted_network(c->store);
+    if (!c->is_security)
+        missing_plugins_list_users(c->store, &c->plugin_users);
     c->results = c->is_security ? benchmark_new() : NULL;
     loop_random(c->loop, &c->number, sizeof(c->number));
     for (n = store_next_node(c->store, NULL); n != NULL; n = store_next_node(c->store, n))

@@ -89,6 +89,18 @@ int api_listen_unix(struct api *a, const char *path, gid_t group, struct err *e)
     return 0;
 }
 
+void api_pause(struct api *a)
+{
+    for (size_t i = 0; i < a->n_listeners; i++)
+        listener_pause(a->listeners[i]);
+}
+
+void api_resume(struct api *a)
+{
+    for (size_t i = 0; i < a->n_listeners; i++)
+        listener_resume(a->listeners[i]);
+}
+
 void api_set_host(struct api *a, const struct api_host *host)
 {
     a->host = *host;

@@ -148,6 +148,10 @@ void api_set_host(struct api *a, const struct api_host *host);
  * be called several times. */
 int api_listen_unix(struct api *a, const char *path, gid_t group, struct err *e);
 
+/* Between the two, new clients of the sockets that are open so far wait. */
+void api_pause(struct api *a);
+void api_resume(struct api *a);
+
 /* Serves on plain TCP, to everybody who can reach it. */
 int api_listen_tcp(struct api *a, const char *host, uint16_t port, struct err *e);
 

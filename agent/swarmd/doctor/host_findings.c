@@ -225,6 +225,13 @@ static void check_membership(struct report *r, const struct host_state *h)
         add(r, OK, "", "this %s is connected to the leader", n->is_manager ? "manager" : "worker");
 }
 
+static void check_plugins(struct report *r, const struct host_state *h)
+{
+    if (h->plugin_warning != NULL)
+        add(r, ERROR, "on that node: swarm plugin ls, and correct the Error that it shows", "%s",
+            h->plugin_warning);
+}
+
 HostChecked *host_findings(const struct host_state *h)
 {
     static const struct {
@@ -238,6 +245,7 @@ HostChecked *host_findings(const struct host_state *h)
         {"ports", check_ports},
         {"clock", check_clock},
         {"disk", check_disk},
+        {"plugins", check_plugins},
         {"certificates", check_certificates},
         {"membership", check_membership},
     };

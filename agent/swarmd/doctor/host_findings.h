@@ -25,6 +25,7 @@ struct host_state {
     const HostPorts *ports;     /* NULL: not known */
     const char *data_root;
     struct disk_status disk;
+    const char *plugin_warning; /* managed_warning() */
     struct node_info node;
     bool has_session, is_only_node;
     struct validity certificate, root;

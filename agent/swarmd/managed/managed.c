@@ -141,6 +141,8 @@ void managed_start(struct managed *set, void (*started)(void *arg), void *arg)
     set->start_until_ms = loop_now_ms(set->loop) + START_WAIT_MS;
     LIST_FOR_EACH(p, &set->plugins, struct managed_plugin, link) {
         p->has_run = managed_plugin_is_alive(p);
+        if (p->has_run)
+            managed_plugin_rebind_api_socket(p);
         p->began_ms = loop_now_ms(set->loop);
         p->holds_start = managed_plugin_is_enabled(p) && !p->has_run;
         managed_plugin_advance(p);

@@ -26,7 +26,8 @@ struct managed_options {
 /* Reads the records. One that is damaged or of a later version is logged, and left alone. */
 int managed_open(struct managed **ret, struct loop *loop, const struct managed_options *o,
                  struct err *e);
-/* After runtime_adopt_all(): starts the enabled plugins. `started` comes once, from the loop, when
+/* After runtime_adopt_all(), and once the containers' API socket exists: starts the enabled
+ * plugins, and gives that socket to those that still run. `started` comes once, from the loop, when
  * each of them listens or has failed, or after a few seconds; not after managed_close(). */
 void managed_start(struct managed *set, void (*started)(void *arg), void *arg);
 /* For the shutdown of the host. Returns how many still run; call it until that is 0. */

@@ -277,6 +277,38 @@ static char *note_of(const struct managed_plugin *p)
     return xasprintf(RUNNER_PLUGIN_NOTE "%s", managed_text(p->record, "Image"));
 }
 
+static void init_launch(const struct managed_plugin *p, struct managed_launch *l)
+{
+    const struct managed_options *o = &p->set->options;
+    const json_t *config = json_get(p->record, "Config");
+    CLEANUP(json_decrefp)
+    json_t *settings = managed_config_settings(config, json_get(p->record, "Values"));
+    managed_launch_init(l, config, settings, &p->dirs,
+                        &(struct docker_paths){o->images.data_root, o->api_hosts});
+}
+
+static void on_rebound(void *arg, int rv, const struct err *e)
+{
+    CLEANUP(freep) char *name = arg;
+    if (rv < 0 && rv != ERR_CANCELED && rv != ERR_UNAVAILABLE)
+        log_warn("plugin %s: cannot mount the new API socket: %s -> it cannot reach the API until "
+                 "it is disabled and enabled",
+                 name, e->msg);
+}
+
+void managed_plugin_rebind_api_socket(struct managed_plugin *p)
+{
+    const struct managed_options *o = &p->set->options;
+    const struct docker_paths paths = {.data_root = o->images.data_root};
+    CLEANUP(freep) char *api_socket = docker_paths_resolve(&paths, DOCKER_SOCKET_PATH);
+    CLEANUP(managed_launch_done) struct managed_launch l = {0};
+    init_launch(p, &l);
+    for (size_t i = 0; i < l.spec.mount_count; i++)
+        if (strcmp(l.spec.mounts[i].source, api_socket) == 0)
+            runtime_rebind_socket(o->runtime, p->id, &l.spec.mounts[i], on_rebound,
+                                  xstrdup(managed_text(p->record, "Name")));
+}
+
 static void create(struct managed_plugin *p)
 {
     const struct managed_options *o = &p->set->options;
@@ -288,12 +320,8 @@ static void create(struct managed_plugin *p)
                                                  "again with `swarm plugin upgrade`"});
         return;
     }
-    const json_t *config = json_get(p->record, "Config");
-    CLEANUP(json_decrefp)
-    json_t *settings = managed_config_settings(config, json_get(p->record, "Values"));
     struct managed_launch *l = &p->launch;
-    managed_launch_init(l, config, settings, &p->dirs,
-                        &(struct docker_paths){o->images.data_root, o->api_hosts});
+    init_launch(p, l);
     char **layers = managed_launch_keep(l, image_layer_dirs(p->set->images, image));
     l->spec.layers = (const char *const *)layers;
     for (; *layers != NULL; layers++)

@@ -62,6 +62,9 @@ bool managed_plugin_is_alive(const struct managed_plugin *p);
 bool managed_plugin_is_down(const struct managed_plugin *p);
 char *managed_plugin_socket(const struct managed_plugin *p); /* the caller's */
 
+/* It has outlived the last swarmd: its mounts of the API's socket get the new one. */
+void managed_plugin_rebind_api_socket(struct managed_plugin *p);
+
 /* Its state is looked at soon, from the loop. */
 void managed_plugin_advance(struct managed_plugin *p);
 

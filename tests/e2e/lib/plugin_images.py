@@ -56,6 +56,18 @@ def rclone_plugin(all_devices=False):
                    *([bind("dev", "/dev", "/dev")] if all_devices else [])]})
 
 
+def volume_plugin():
+    """lib/volume_plugin.py, on the host's Python. It binds Docker's socket, as pxd does."""
+    script = pathlib.Path(__file__).with_name("volume_plugin.py").read_text(encoding="utf-8")
+    layer = tar(("volumes.py", script), symlink("lib", "usr/lib"), symlink("lib64", "usr/lib64"))
+    return plugin(layer, {
+        "Description": "directories", "PropagatedMount": "/mnt",
+        "Entrypoint": ["/usr/bin/python3", "/volumes.py", "/mnt", "/run/docker/plugins/own.sock"],
+        "Interface": {"Socket": "own.sock", "Types": ["docker.volumedriver/1.0"]},
+        "Mounts": [{**bind("usr", "/usr", "/usr"), "Options": ["rbind", "ro"]},
+                   bind("api", "/var/run/docker.sock", "/docker.sock")]})
+
+
 def log_plugin(version="1", kind="logdriver", out="/nowhere"):
     """lib/log_plugin.py, on the host's Python. Its mount `out` receives the lines."""
     script = pathlib.Path(__file__).with_name("log_plugin.py").read_text(encoding="utf-8")

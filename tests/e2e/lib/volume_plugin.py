@@ -6,8 +6,10 @@ file DIR/hang-METHOD exists, that method does not answer.
 """
 import http.server
 import json
+import os
 import pathlib
 import shutil
+import signal
 import socketserver
 import ssl
 import sys
@@ -59,6 +61,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 def main():
+    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))  # a managed plugin is PID 1
     VOLUMES.mkdir(parents=True, exist_ok=True)
     socketserver.TCPServer.request_queue_size = 64
     if sys.argv[2].isdigit():

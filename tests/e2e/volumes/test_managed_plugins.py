@@ -8,7 +8,7 @@ import pytest
 
 from lib.bearer import Port
 from lib.lab import Lab
-from lib.plugin_images import log_plugin, rclone_plugin
+from lib.plugin_images import log_plugin, rclone_plugin, volume_plugin
 from lib.registry import push
 from lib.wait import wait_until
 
@@ -61,6 +61,11 @@ def lines_of(site, alias, container):
 
 def warnings(site):
     return str(site.lab.api("h1").get("/v1.47/info").json["Warnings"])
+
+
+def doctor_on_plugins(site):
+    found = json.loads(site.lab.swarm("h1", "doctor", "--format", "json", check=False).stdout)["Findings"]
+    return [(f["Level"], f["Node"], f["Message"]) for f in found if f["Check"] == "plugins"]
 
 
 def test_nothing_is_installed_without_a_grant_or_after_a_failure(site):
@@ -143,6 +148,46 @@ def test_a_log_plugin_that_hangs_or_refuses_holds_no_container(site):
     wait_until(lambda: {e["line"] for e in received(site, "stuck", "line")} == set(map(str, range(1, 20001))), 60,
                interval_s=0.5)
     docker(site, "plugin", "rm", "-f", "stuck")
+
+
+def test_a_stack_names_plugins_as_public_stack_files_do(site, tmp_path):
+    remote = push(site.lab, volume_plugin(), "acme/volumes")
+    aliases = {"rexray/dobs": ["rexray/dobs", "rexray/dobs:latest"], "cloudstor:aws": ["cloudstor:aws"],
+               "glusterfs": ["glusterfs", "glusterfs:latest"], "pxd": ["pxd"]}
+    for alias in aliases:
+        docker(site, "plugin", "install", GRANT, "--alias", alias, remote)
+    drivers = {f"v{i}": pair for i, pair in enumerate((a, d) for a in aliases for d in aliases[a])}
+    (tmp_path / "stack.yml").write_text(json.dumps({
+        "version": "3.8", "volumes": {v: {"driver": driver} for v, (_, driver) in drivers.items()},
+        "services": {"app": {
+            "image": site.image, "stop_grace_period": "0s", "volumes": [f"{v}:/data/{v}" for v in drivers],
+            "command": ["sh", "-c", "for v in /data/*; do touch $$v/written; done; exec sleep 1000"]}}}))
+    docker(site, "stack", "deploy", "-c", tmp_path / "stack.yml", "public")
+    for volume, (alias, _) in drivers.items():
+        kept = pathlib.Path(site.lab.dir, "h1/data/plugins", docker(site, "plugin", "inspect", "-f", "{{.Id}}", alias))
+        wait_until((kept / f"propagated-mount/volumes/public_{volume}/written").exists, 60, f"{alias} has {volume}")
+    docker(site, "stack", "rm", "public")
+    wait_until(lambda: docker(site, "ps", "-aq", "--filter", "name=public_") == "", 60)
+    docker(site, "volume", "rm", *(f"public_{volume}" for volume in drivers))
+    docker(site, "plugin", "rm", "-f", *aliases)
+
+
+def test_a_plugin_reaches_the_api_after_a_restart_and_a_boot(site):
+    lab = site.lab
+    docker(site, "plugin", "install", GRANT, "--alias", "pxd", push(lab, volume_plugin(), "acme/volumes"))
+
+    def ping_from_plugin():
+        pid = lab.exec("h1", "pgrep", "-f", "/volumes[.]py").stdout.strip()
+        return lab.exec("h1", "curl", "-s", "--noproxy", "*", "--unix-socket", f"/proc/{pid}/root/docker.sock",
+                        "http://localhost/_ping", check=False).stdout
+
+    assert ping_from_plugin() == "OK"
+    lab.daemon("h1", "restart")
+    wait_until(lambda: ping_from_plugin() == "OK", 30, "the plugin has the new socket")
+    lab.kill("h1")
+    lab.restart("h1")
+    wait_until(lambda: ping_from_plugin() == "OK", 30, "the plugin has the socket of this boot")
+    docker(site, "plugin", "rm", "-f", "pxd")
 
 
 def test_rclone_serves_volumes_after_a_crash_and_a_reboot(site):
@@ -237,16 +282,18 @@ def test_one_command_installs_on_all_nodes_and_can_be_repeated(site):
     site.boxes.create("everywhere", "echo hello; exec sleep 1000", task={
         "LogDriver": {"Name": "all"}, "Placement": {"Constraints": ["node.hostname==h2"]}})
     wait_until(lambda: [e["line"] for e in received(site, "all", "line")] == ["hello"], 30)
-    site.boxes.remove("everywhere")
 
     assert "already installed, and enabled" in refusal(lab.swarm, *command[:2], "--disable", *command[2:])
     swarm(site, "plugin", "disable", "--node", "h2", "-f", "all")
     assert "h2: plugin all is already installed, and disabled" in refusal(lab.swarm, *command)
     swarm(site, "plugin", "rm", "--node", "h2", "-f", "all")
+    wait_until(lambda: [f[:2] for f in doctor_on_plugins(site)] == [("warning", "h2")], 60, "h2 lacks the plugin")
+    site.boxes.remove("everywhere")
     (site.out / "broken").touch()
     lab.exec("h1", "kill", "-KILL", lab.exec("h1", "pgrep", "-f", "/plugin[.]py").stdout.strip())
     wait_until(lambda: "the token is missing" in swarm(site, "plugin", "ls"), 30)
     assert "all:latest" in warnings(site)
+    assert ("error", "h1") in [f[:2] for f in doctor_on_plugins(site) if "all:latest" in f[2]]
     assert "has failed" in refusal(lab.swarm, "plugin", "enable", "--node", "h1", "all")
     assert swarm(site, "plugin", "rm", "--all-nodes", "-f", "all") == "all on h1"
     assert "not found on any node" in refusal(lab.swarm, "plugin", "rm", "--all-nodes", "all")

@@ -89,6 +89,15 @@ START_TEST(a_taken_port_matters_before_init_only)
 }
 END_TEST
 
+START_TEST(a_plugin_that_fails_is_an_error)
+{
+    struct host_state h = healthy();
+    h.plugin_warning = "plugins have failed";
+    then_wrong(&h, "error plugins: on that node: swarm plugin ls, and correct the Error that it "
+                   "shows\n");
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/doctor/host_findings", what_the_kernel_lacks_is_named_with_its_fix,
           a_certificate_that_is_not_renewed_in_time_is_noticed,
-          a_taken_port_matters_before_init_only)
+          a_taken_port_matters_before_init_only, a_plugin_that_fails_is_an_error)
