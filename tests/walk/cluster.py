@@ -252,7 +252,7 @@ class Cluster:
         self.create_token()
 
     @contextlib.contextmanager
-    def hosts_in_a_lab(self, size):
+    def hosts_in_a_lab(self, size, *options):
         try:
             self.lab.run("registry", "start")
             self.lab.up(ADDRESSES, "--no-daemon")
@@ -260,7 +260,7 @@ class Cluster:
             self.power_off(*others)
             self.old = set(hosts) if self.release else set()
             self.lab.use_programs(self.release or self.programs)
-            self.lab.up(size)
+            self.lab.up(size, *options)
             yield hosts
         finally:
             self.lab.down()

@@ -1,4 +1,5 @@
 """The short walk that CI takes. It begins with the history that a young test swarm lacks."""
+import os
 import pathlib
 import subprocess
 
@@ -6,8 +7,12 @@ import pytest
 
 WALK = pathlib.Path(__file__).with_name("walk")
 FIRST = "snapshot promote promote power_cut_of_all backup drain autolock replace:h1 restore"
+WALKS = {"new": ["--first", FIRST]}
+if os.environ.get("SWARM_TEST_LONG") == "1":
+    WALKS["migrated"] = ["--from-docker", "--first", "stack_deploy backup move_volume power_cut_of_all restore"]
 
 
 @pytest.mark.timeout(600)
-def test_a_short_walk_ends_clean():
-    assert subprocess.run([WALK, "--seed", "2", "--steps", "10", "--first", FIRST], check=False).returncode == 0
+@pytest.mark.parametrize("options", WALKS.values(), ids=WALKS)
+def test_a_short_walk_ends_clean(options):
+    assert subprocess.run([WALK, "--seed", "2", "--steps", "10", *options], check=False).returncode == 0

@@ -25,6 +25,20 @@ class Shop:
         postgres.load(cluster.lab, [cluster.a_manager()])
 
     def deploy(self, *options):
+        self._cluster.swarm("stack", "deploy", "--prune", *options, "-c", "-", "shop", stdin=json.dumps(self._stack()))
+
+    def deploy_on_docker(self, docker):
+        """Docker 20.10 has no `start_interval`, so web gets its health check with the next deploy."""
+        stack = {"version": "3.8", **self._stack()}
+        del stack["services"]["web"]["healthcheck"]
+        docker.on_all(docker.load_postgres)
+        docker.on_all(lambda host: docker.docker(host, "pull", self.image))
+        docker.docker("h1", "stack", "deploy", "-c", "-", "shop", stdin=json.dumps(stack).encode())
+        self._cluster.wait(lambda: "ready" in docker.in_task("shop_db", "busybox", "cat", "/data/pg/postmaster.pid"),
+                           "PostgreSQL runs under Docker")
+        self._cluster.wait(lambda: len(docker.running("shop_web")) == self._cluster.stored.replicas, "web runs")
+
+    def _stack(self):
         stored = self._cluster.stored
         deploy = {"restart_policy": {"delay": "100ms"}, "update_config": {"monitor": "100ms"}}
         services = {
@@ -40,8 +54,7 @@ class Shop:
                    "environment": {"INITDB_OPTIONS": "--wal-segsize=1"}, "stop_grace_period": "60s", "deploy": deploy}}
         if stored.has_agent:
             services["agent"] = {"image": self.image, "deploy": {**deploy, "mode": "global"}}
-        stack = {"services": services, "volumes": {"pgdata": {}}, "secrets": {SECRET: {"external": True}}}
-        self._cluster.swarm("stack", "deploy", "--prune", *options, "-c", "-", "shop", stdin=json.dumps(stack))
+        return {"services": services, "volumes": {"pgdata": {}}, "secrets": {SECRET: {"external": True}}}
 
     def copies(self):
         """The rows of `volume ls` for the database's volume, and for what moves have left of it."""
