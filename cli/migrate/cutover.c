@@ -5,6 +5,7 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/migrate/changes.h"
 #include "cli/migrate/import/import_swarm.h"
 #include "cli/migrate/plan.h"
 #include "cli/migrate/tasks.h"
@@ -173,7 +174,7 @@ int cutover_run(struct migration *m, struct err *e)
     }
     if (m->unlock_key[0] != '\0')
         rv = turn_on_autolock(m, e);
-    if (rv < 0 || hosts_note(m, "done", HOSTS_EVERY, e) < 0)
+    if (rv < 0 || changes_begin(m, e) < 0 || hosts_note(m, "done", HOSTS_EVERY, e) < 0)
         return err_wrap(e, "all runs, but run `swarm migrate` again to complete the move");
     hosts_say(m, "The swarm has moved. `swarm migrate back` returns to Docker; `swarm migrate "
                  "finish` deletes Docker's data.");

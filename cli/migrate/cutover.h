@@ -8,8 +8,12 @@
  * asked to stop. */
 int cutover_run(struct migration *m, struct err *e);
 
+/* Prints what the way back would lose or leave to chance, from the answers to a survey. */
+int back_show_plan(struct migration *m, struct err *e);
+
 /* Returns the hosts to Docker. With HOSTS_EVERY, Docker starts only when we have stopped on all.
- * Fails unless all have returned. Under autolock, `m` must have the unlock key. */
+ * Fails unless all have returned, and the tasks have their data. Under autolock, `m` must have the
+ * unlock key. */
 int back_run(struct migration *m, enum hosts_need need, struct err *e);
 
 /* Prints our swarm's unlock key, if it has one. */

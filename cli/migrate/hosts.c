@@ -81,7 +81,7 @@ static void connect_to(struct migration *m, const json_t *host, enum hosts_need 
                           rv == ERR_UNAUTHENTICATED
                               ? "run there what `swarm migrate prepare` prints here"
                               : "open that port, and run `swarm migrate prepare` there (again "
-                                "after a reboot)");
+                                "after a reboot without systemd)");
     add_failure(m, host, why, need, failures);
 }
 
@@ -158,24 +158,54 @@ static int follow_volume(struct migration *m, json_t *mount, struct err *e)
     return 0;
 }
 
-int hosts_take_mounts(struct migration *m, struct err *e)
+/* Adds a mount to those of its service, unless they have one for that task and target. A task is
+ * known by its slot, and in a global service by its node. */
+static void add_mount(json_t *by_service, json_t *mount)
 {
-    CLEANUP(json_decrefp) json_t *found = json_object();
+    const char *service = spec_text(mount, "Service");
+    const char *task = spec_number(mount, "Slot") != 0 ? "Slot" : "Node";
+    json_fill(by_service, service, json_array());
+    json_t *mounts = json_object_get(by_service, service), *other;
+    size_t i;
+    json_array_foreach(mounts, i, other)
+        if (json_equal(json_get(other, task), json_get(mount, task)) &&
+            spec_says(other, "Target", spec_text(mount, "Target")))
+            return;
+    json_array_append(mounts, mount);
+}
+
+static void add_answered_mounts(const struct migration *m, json_t *by_service)
+{
     const json_t *hosts = json_get(m->move, "Hosts");
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
         const json_t *mounts = json_get(hosts_answer(m, host), "Mounts");
         for (size_t k = 0; k < json_array_size(mounts); k++) {
-            json_t *mount = json_array_get(mounts, k);
-            const char *name = spec_text(mount, "Service");
-            json_object_set(mount, "Node", json_get(host, "ID"));
-            json_fill(found, name, json_array());
-            json_array_append(json_object_get(found, name), mount);
+            json_object_set(json_array_get(mounts, k), "Node", json_get(host, "ID"));
+            add_mount(by_service, json_array_get(mounts, k));
         }
     }
-    json_object_update(json_inside(m->move, "Mounts"), found);
+}
+
+void hosts_add_mounts(struct migration *m)
+{
+    add_answered_mounts(m, json_inside(m->move, "Mounts"));
+}
+
+int hosts_take_mounts(struct migration *m, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *found = json_object();
     const char *service;
     json_t *mounts;
+    add_answered_mounts(m, found);
+    json_object_foreach(json_get(m->move, "Mounts"), service, mounts)
+        for (size_t i = 0; json_object_get(found, service) != NULL && i < json_array_size(mounts);
+             i++) {
+            json_t *mount = json_array_get(mounts, i);
+            if (json_get(json_object_get(m->answers, spec_text(mount, "Node")), "Mounts") == NULL)
+                add_mount(found, mount);
+        }
+    json_object_update(json_inside(m->move, "Mounts"), found);
     int rv = 0;
     json_object_foreach(json_get(m->move, "Mounts"), service, mounts)
         for (size_t i = 0; i < json_array_size(mounts); i++)

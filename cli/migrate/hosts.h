@@ -7,7 +7,9 @@
  *     "Hosts"    the first is the one that founds our swarm
  *     "Swarm"    Docker's inventory
  *     "Nodes"    {Docker's node ID: ours}
- *     "Mounts"   {service: [{"Node", "Volume", "Target"}]}: where its tasks' data is */
+ *     "Objects"  ours at the end of the cut-over: see changes.h
+ *     "Mounts"   {service: [{"Node", "Slot", "Volume", "Target"}]}: where its tasks' data is. On
+ * the way back also "Source", for Docker's spec, and "Name", if the volume gets one */
 #ifndef CLI_MIGRATE_HOSTS_H
 #define CLI_MIGRATE_HOSTS_H
 
@@ -48,8 +50,11 @@ const json_t *hosts_answer(const struct migration *m, const json_t *host);
 /* Sets the move's state, and writes the move to the managers. */
 int hosts_note(struct migration *m, const char *state, enum hosts_need need, struct err *e);
 /* Takes "Mounts" from the answers to a survey. A service that runs nowhere keeps its entry, which
- * follows a volume that has moved. Fails if several hosts could have the current copy. */
+ * follows a volume that has moved, and so does a task on a host that could not tell. Fails if
+ * several hosts could have the current copy. */
 int hosts_take_mounts(struct migration *m, struct err *e);
+/* Only adds those of the answers that are new. */
+void hosts_add_mounts(struct migration *m);
 
 /* Docker's secrets, for json_decref(). Gets the unlock key from Docker, or else from the user. */
 int hosts_open_vault(struct migration *m, json_t **ret, struct err *e);

@@ -7,6 +7,7 @@
 #include "cli/base/command.h"
 #include "cli/base/prompt.h"
 #include "cli/migrate/cutover.h"
+#include "cli/migrate/host/boot.h"
 #include "cli/migrate/host/channel.h"
 #include "cli/migrate/host/daemon.h"
 #include "cli/migrate/host/journal.h"
@@ -188,7 +189,8 @@ static int migrate_prepare(struct app *a, const struct opts *o, struct err *e)
         (rv = show_plan_from_here(&m, e)) < 0 || (rv = save_preparation(&m, e)) < 0)
         return rv;
     mem_wipe(m.unlock_key, sizeof(m.unlock_key));
-    if ((rv = listener_ensure(spec_text(m.journal, "Token"), e)) < 0)
+    if ((rv = listener_ensure(spec_text(m.journal, "Token"), e)) < 0 ||
+        (spec_get(m.journal, "Swarmd.Unit") != NULL && (rv = boot_add_listener(e)) < 0))
         return rv;
     if (!opts_switch(o, "token-stdin") && json_array_size(json_get(m.move, "Hosts")) > 1)
         hosts_say(&m,
@@ -199,6 +201,12 @@ static int migrate_prepare(struct app *a, const struct opts *o, struct err *e)
     if ((rv = steps_run(copy, result, e)) == 0)
         hosts_say(&m, "This host is prepared. When all are, run `swarm migrate` on a manager.");
     return rv;
+}
+
+static int migrate_listen(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(migration_done) struct migration m = {0};
+    return migration_init(&m, a, o, e);
 }
 
 static int ask(struct app *a, const struct opts *o, const char *warning, struct err *e)
@@ -303,8 +311,8 @@ static int migrate_back(struct app *a, const struct opts *o, struct err *e)
                            ? "this host runs Docker"
                            : "run this on one of Docker's managers");
     m.is_forced = opts_switch(o, "force");
-    if (survey_briefly(&m, o, e) < 0 ||
-        (!m.is_forced && (check_no_node_is_new(&m, e) < 0 || hosts_take_mounts(&m, e) < 0)))
+    if (survey_briefly(&m, o, e) < 0 || (!m.is_forced && check_no_node_is_new(&m, e) < 0) ||
+        back_show_plan(&m, e) < 0)
         return err_wrap(e, "nothing was changed; --force goes back all the same");
     rv = ask(
         a, o,
@@ -439,6 +447,7 @@ static const struct flag alone_flags[] = {
 };
 static const struct flag *const plan_flags[] = {docker_flags, NULL};
 static const struct flag *const prepare_flags[] = {docker_flags, token_flags, NULL};
+static const struct flag *const listen_flags[] = {NULL};
 static const struct flag *const cutover_flags[] = {docker_flags, yes_flags, wait_flags, NULL};
 static const struct flag *const back_flags[] = {yes_flags, wait_flags, force_flags, NULL};
 static const struct flag *const finish_flags[] = {yes_flags, force_flags, alone_flags, NULL};
@@ -446,6 +455,7 @@ static const struct flag *const finish_flags[] = {yes_flags, force_flags, alone_
 const struct command migrate_commands[] = {
     {"migrate", "plan", "", 0, 0, false, plan_flags, migrate_plan, "Show what a migration would do; changes nothing"},
     {"migrate", "prepare", "", 0, 0, false, prepare_flags, migrate_prepare, "Copy this host's images and volumes while Docker serves"},
+    {"migrate", "listen", "", 0, 0, false, listen_flags, migrate_listen, "Let a manager reach this prepared host again after a reboot"},
     {"migrate", "cutover", "", 0, 0, false, cutover_flags, migrate_cutover, "Show the plan, ask, and take the Docker swarm over (the default command)"},
     {"migrate", "back", "", 0, 0, false, back_flags, migrate_back, "Return to Docker, with the data written meanwhile"},
     {"migrate", "finish", "", 0, 0, false, finish_flags, migrate_finish, "Delete Docker's data, or cancel a migration while Docker serves"},

@@ -5,6 +5,7 @@
 
 #include "cli/spec/spec.h"
 #include "common/json.h"
+#include "common/mem.h"
 
 static bool runs_for(const json_t *task, const json_t *service)
 {
@@ -63,22 +64,43 @@ int tasks_check(const json_t *before, const json_t *services, const json_t *task
     return rv;
 }
 
-int tasks_check_on(const json_t *before, const json_t *service, const json_t *tasks,
-                   const char *node, struct err *e)
+static enum tasks_age age_of(const json_t *task, const json_t *service)
 {
     const json_t *wanted = spec_get(service, "Spec.TaskTemplate.ContainerSpec.Mounts");
+    bool has_mounts = json_array_size(wanted) == 0 ||
+                      json_equal(wanted, spec_get(task, "Spec.ContainerSpec.Mounts"));
+    return has_mounts && spec_number(task, "Spec.ForceUpdate") ==
+                             spec_number(service, "Spec.TaskTemplate.ForceUpdate")
+               ? TASKS_CURRENT
+               : TASKS_OUTDATED;
+}
+
+size_t tasks_count(const json_t *service, const json_t *tasks, enum tasks_age age)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < json_array_size(tasks); i++)
+        n += runs_for(json_array_get(tasks, i), service) &&
+             age_of(json_array_get(tasks, i), service) == age;
+    return n;
+}
+
+int tasks_check_on(const json_t *before, const json_t *service, const json_t *tasks,
+                   const char *node, long long slot, struct err *e)
+{
     if (count_running(service, json_get(before, "Tasks"), NULL, 0, 0) == 0)
         return 0;
     for (size_t i = 0; i < json_array_size(tasks); i++) {
         const json_t *task = json_array_get(tasks, i);
         if (runs_for(task, service) && spec_says(task, "NodeID", node) &&
-            (json_array_size(wanted) == 0 ||
-             json_equal(wanted, spec_get(task, "Spec.ContainerSpec.Mounts"))))
+            (slot == 0 || spec_number(task, "Slot") == slot) &&
+            age_of(task, service) == TASKS_CURRENT)
             return 0;
     }
     const char *why = newest_error(service, tasks);
-    return err_set(e, ERR_PRECONDITION, "%s has no task running with its data, on the node %s%s%s",
-                   spec_text(service, "Spec.Name"), node, why[0] != '\0' ? ": " : "", why);
+    CLEANUP(freep) char *which = slot != 0 ? xasprintf(".%lld", slot) : xstrdup("");
+    return err_set(e, ERR_PRECONDITION,
+                   "%s%s has no task running with its data, on the node %s%s%s",
+                   spec_text(service, "Spec.Name"), which, node, why[0] != '\0' ? ": " : "", why);
 }
 
 bool tasks_has_one_on(const json_t *service, const json_t *tasks, const char *node)

@@ -16,10 +16,14 @@
 int tasks_check(const json_t *before, const json_t *services, const json_t *tasks, json_t *seen,
                 int64_t now_ms, int64_t steady_ms, struct err *e);
 
-/* Fails if this service of Docker's ran in `before`, and no task runs on that node with the mounts
- * that the service has now. */
+/* Running tasks of Docker's, by whether they have the service's last mounts and forced update. */
+enum tasks_age { TASKS_CURRENT, TASKS_OUTDATED };
+size_t tasks_count(const json_t *service, const json_t *tasks, enum tasks_age age);
+
+/* Fails if this service of Docker's ran in `before`, and no current task runs on that node, in that
+ * slot unless it is 0. */
 int tasks_check_on(const json_t *before, const json_t *service, const json_t *tasks,
-                   const char *node, struct err *e);
+                   const char *node, long long slot, struct err *e);
 
 /* Whether a task of the service is meant to run on that node, or has completed there. */
 bool tasks_has_one_on(const json_t *service, const json_t *tasks, const char *node);

@@ -1,10 +1,12 @@
 /* backward.c - a host's steps from us back to Docker, and the end of a migration. See steps.h. */
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/migrate/host/boot.h"
 #include "cli/migrate/host/daemon.h"
 #include "cli/migrate/host/fence.h"
 #include "cli/migrate/host/journal.h"
@@ -134,11 +136,14 @@ int step_halt(struct step *s, struct err *e)
         (void)step_clear_swarmd(s, e); /* swarmd may be why the cut-over failed */
         return hand_over(s, e);
     }
+    CLEANUP(json_decrefp) json_t *running = NULL;
     int rv = daemon_start(s->swarmd, e);
     if (rv == 0)
-        rv = step_clear_swarmd(s, e);
-    if (rv == 0)
+        rv = client_json(s->ours, "GET", "/containers/json", NULL, &running, e);
+    if (rv == 0 && (rv = step_clear_swarmd(s, e)) == 0) {
+        step_add_mounts(s, s->ours, running);
         rv = volumes_copy_back(s, COPY_AT_REST, e);
+    }
     if (rv == 0) /* their subnets are Docker's again */
         rv = client_json(s->ours, "POST", "/networks/prune", NULL, NULL, e);
     if (rv == 0)
@@ -146,9 +151,41 @@ int step_halt(struct step *s, struct err *e)
     return rv < 0 ? rv : hand_over(s, e);
 }
 
+/* The entry of the request's "Mounts" for a volume that a task had on this host; NULL if none. */
+static const json_t *find_use(const struct step *s, const char *volume)
+{
+    json_t *by_service = json_get(s->request, "Mounts"), *mounts;
+    const char *service;
+    json_object_foreach(by_service, service, mounts)
+        for (size_t i = 0; i < json_array_size(mounts); i++)
+            if (spec_says(json_array_get(mounts, i), "Volume", volume) &&
+                spec_says(json_array_get(mounts, i), "Node", spec_text(s->request, "Host.ID")))
+                return json_array_get(mounts, i);
+    return NULL;
+}
+
+static const char *name_in_docker(const struct step *s, const char *volume)
+{
+    const char *name = spec_text(find_use(s, volume), "Name");
+    return name[0] != '\0' ? name : volume;
+}
+
+/* The mark moves with the directory, so `tidy` notices a failure. */
+static void rename_volumes(struct step *s)
+{
+    json_t *copies = json_get(s->journal, "Volumes"), *unused;
+    const char *name;
+    CLEANUP(freep) char *path = xasprintf("%s/volumes", spec_text(s->dockerd, "Root"));
+    CLEANUP(closep) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    json_object_foreach(copies, name, unused)
+        (void)renameat(dir, name, dir, name_in_docker(s, name));
+    (void)fsync(dir);
+}
+
 /* Docker starts while swarmd is off, and so gets its socket and the subnet of docker0 back. */
 int step_resume(struct step *s, struct err *e)
 {
+    rename_volumes(s);
     int rv = daemon_stop(s->swarmd, e);
     if (rv == 0)
         rv = fence_restore_file(spec_text(s->swarmd, "Config"), e);
@@ -174,16 +211,10 @@ int step_unlock(struct step *s, struct err *e)
     return rv;
 }
 
-/* Docker deletes such a volume when its task leaves the history. */
-static bool has_lost_its_task(const struct step *s, const json_t *running, const char *volume)
+static bool is_mounted(const json_t *running, const char *volume)
 {
-    json_t *by_service = json_get(s->request, "Mounts"), *mounts;
-    const char *service;
     for (size_t i = 0; i < json_array_size(running); i++)
         if (objects_find(json_get(json_array_get(running, i), "Mounts"), "Name", volume) != NULL)
-            return false;
-    json_object_foreach(by_service, service, mounts)
-        if (objects_find(mounts, "Volume", volume) != NULL)
             return true;
     return false;
 }
@@ -201,13 +232,14 @@ static int keep_last_copies(struct step *s, struct err *e)
     {
         if (strlen(name) != ANONYMOUS_NAME_CHARS)
             continue;
-        CLEANUP(freep) char *mark = mark_of(s, name);
-        bool is_deleted = unlink(mark) < 0;
-        if ((!is_deleted && !has_lost_its_task(s, running, name)) ||
+        CLEANUP(freep) char *mark = mark_of(s, name_in_docker(s, name));
+        bool is_deleted = unlink(mark) < 0, had_task = find_use(s, name) != NULL;
+        if ((!is_deleted && (!had_task || is_mounted(running, name_in_docker(s, name)))) ||
             !volumes_has_files(s->ours, name))
             continue;
-        json_array_append_new(spec_array(s->result, "Kept"),
-                              json_pack("{ss sb}", "Name", name, "IsDeleted", is_deleted));
+        json_array_append_new(
+            spec_array(s->result, "Kept"),
+            json_pack("{ss sb sb}", "Name", name, "IsDeleted", is_deleted, "HadTask", had_task));
         json_object_del(copies, name);
     }
     return 0;
@@ -246,6 +278,7 @@ static int delete_dockers_data(struct step *s, struct err *e)
         "plugins",  "rootfs",  "runtimes",   "swarm",      "tmp",   "trust",   "volumes"};
     fence_unmount(spec_text(s->dockerd, "Root"), "containers/*/mounts/*");
     fence_unmount(spec_text(s->dockerd, "Root"), "overlay2/*/merged");
+    fence_unmount(spec_text(s->dockerd, "Root"), "rootfs/*/*"); /* with containerd's store */
     int rv = 0;
     for (size_t i = 0; i < ARRAY_SIZE(names) && rv == 0; i++) {
         CLEANUP(freep) char *path = xasprintf("%s/%s/", spec_text(s->dockerd, "Root"), names[i]);
@@ -278,5 +311,7 @@ int step_finish(struct step *s, struct err *e)
     } else if ((rv = binds_check(s, s->ours, e)) == 0) {
         rv = delete_dockers_data(s, e);
     }
+    if (rv == 0)
+        rv = boot_remove_listener(e);
     return rv < 0 ? rv : journal_remove(e);
 }

@@ -4,6 +4,7 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/migrate/host/boot.h"
 #include "cli/migrate/host/channel.h"
 #include "cli/migrate/host/daemon.h"
 #include "cli/migrate/host/fence.h"
@@ -107,7 +108,7 @@ int step_arm(struct step *s, struct err *e)
         json_object_set_new(s->journal, "Docker", (json_t *)(s->dockerd = dockerd));
     if (daemon_describe(spec_text(s->swarmd, "Socket"), DAEMON_SWARMD, &swarmd, e) == 0)
         json_object_set_new(s->journal, "Swarmd", (json_t *)(s->swarmd = swarmd));
-    if (dockerd == NULL || swarmd == NULL)
+    if (dockerd == NULL || swarmd == NULL || boot_enable(swarmd, e) < 0)
         return e->code;
     json_object_set(s->journal, "Host", host);
     json_object_set(s->journal, "Config", config);

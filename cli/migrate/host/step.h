@@ -22,6 +22,8 @@ struct step {
 /* survey.c */
 int step_survey(struct step *s, struct err *e);
 int step_read_inventory(struct step *s, json_t **ret, struct err *e);
+/* Adds "Mounts" to the answer: those in which the tasks among `containers` have local data. */
+void step_add_mounts(struct step *s, struct client *serving, const json_t *containers);
 /* Our daemon.json with Docker's settings, if swarmd accepts it. */
 int step_make_config(struct step *s, const json_t *host, json_t **ret, struct err *e);
 

@@ -8,14 +8,16 @@
  *     note     keeps "Move" in the journal, or forgets it
  *     copy     copies the volumes while they are in use, to the side that does not serve; to
  *              ours also the images. Records which of "Ports" and the containers' ports answer
- *     arm      does the slow part of `stop` beforehand, so that all hosts stop together
+ *     arm      does the slow part of `stop` beforehand, so that all hosts stop together, and
+ *              makes swarmd start at boot
  *     stop     fences and stops Docker, copies the last changes, restarts swarmd    -> moved
  *     join     creates plugins and local networks; founds the swarm with "Init", or joins it by
  *              "Manager" and "Tokens". Answers our "NodeID", and to "Init" the "Tokens"
  *     start    creates and starts the standalone containers
  *     verify   fails unless containers have run for "SteadyMs" and ports answer, as before
- *     halt     stops all that we run, and copies the last changes back              -> returning
- *     resume   starts Docker
+ *     halt     stops all that we run, and copies the last changes back. Answers
+ *              "Mounts"                                                             -> returning
+ *     resume   gives Docker's volumes the "Name" that they have in "Mounts", and starts Docker
  *     unlock   gives it "UnlockKey"
  *     tidy     starts Docker's standalone containers. Unless "Keep", removes our copies, but
  *              for those that it answers as "Kept": anonymous volumes that Docker has deleted,

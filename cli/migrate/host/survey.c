@@ -71,24 +71,38 @@ static bool is_writable_directory(const json_t *mount)
            stat(spec_text(mount, "Source"), &st) == 0 && S_ISDIR(st.st_mode);
 }
 
-/* The mounts in which running tasks have data on this host. */
+/* A task's container is /SERVICE.SLOT.TASK, with its node's id for a slot in a global service. */
+static json_int_t slot_of(const json_t *container)
+{
+    const char *name = json_string_value(json_array_get(json_get(container, "Names"), 0));
+    const char *dot = name != NULL ? strchr(name, '.') : NULL;
+    char *end = NULL;
+    long slot = dot != NULL ? strtol(dot + 1, &end, 10) : 0;
+    return slot > 0 && *end == '.' ? slot : 0;
+}
+
+void step_add_mounts(struct step *s, struct client *serving, const json_t *containers)
+{
+    json_t *found = spec_array(s->result, "Mounts");
+    for (size_t i = 0; i < json_array_size(containers); i++) {
+        const json_t *c = json_array_get(containers, i), *mounts = json_get(c, "Mounts");
+        json_t *service = json_get(json_get(c, "Labels"), "com.docker.swarm.service.name");
+        for (size_t k = 0; service != NULL && k < json_array_size(mounts); k++) {
+            const json_t *m = json_array_get(mounts, k);
+            if (is_writable_directory(m) || volumes_has_files(serving, spec_text(m, "Name")))
+                json_array_append_new(found, json_pack("{sO sI ss ss}", "Service", service, "Slot",
+                                                       slot_of(c), "Volume", spec_text(m, "Name"),
+                                                       "Target", spec_text(m, "Destination")));
+        }
+    }
+}
+
 static int list_mounts(struct step *s, struct client *serving, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *containers = NULL;
     int rv = inventory_get(serving, "/containers/json", &containers, e);
-    json_t *found = spec_array(s->result, "Mounts");
-    for (size_t i = 0; i < json_array_size(containers); i++) {
-        const json_t *labels = json_get(json_array_get(containers, i), "Labels");
-        const json_t *mounts = json_get(json_array_get(containers, i), "Mounts");
-        json_t *service = json_get(labels, "com.docker.swarm.service.name");
-        for (size_t k = 0; service != NULL && k < json_array_size(mounts); k++) {
-            const json_t *m = json_array_get(mounts, k);
-            if (is_writable_directory(m) || volumes_has_files(serving, spec_text(m, "Name")))
-                json_array_append_new(found, json_pack("{sO ss ss}", "Service", service, "Volume",
-                                                       spec_text(m, "Name"), "Target",
-                                                       spec_text(m, "Destination")));
-        }
-    }
+    if (rv == 0)
+        step_add_mounts(s, serving, containers);
     return rv;
 }
 
@@ -110,6 +124,9 @@ static int check_swarmd_is_unused(struct step *s, json_t *findings, struct err *
         add_block(findings, "swarmd is in a swarm already: run `swarm leave --force`");
     else if (json_array_size(all) > 0)
         add_block(findings, "swarmd has containers of its own: remove those of `swarm ps -a`");
+    if (json_get(s->dockerd, "Unit") != NULL && json_get(s->swarmd, "Unit") == NULL)
+        add_block(findings, "systemd does not run swarmd, so nothing would start after a reboot: "
+                            "stop swarmd, run `systemctl start swarmd`, and prepare again");
     if (daemon_run((const char *[]){"rsync", "--version", NULL}, NULL, e) < 0)
         add_block(findings, e->msg);
     return 0;

@@ -199,12 +199,6 @@ void findings_of_swarm(const json_t *swarm, json_t *findings)
         add(findings, DIFFERS,
             "the external CA is no longer used; to install your own root, run `swarm ca --rotate "
             "--ca-cert FILE --ca-key FILE` afterwards");
-    const json_t *history = spec_get(swarm, "Swarm.Spec.Orchestration.TaskHistoryRetentionLimit");
-    if (json_is_integer(history) && json_integer_value(history) >= 0 &&
-        json_integer_value(history) <= 1)
-        add(findings, DIFFERS,
-            "with so short a task history, Docker deletes its tasks' anonymous volumes on the way "
-            "back; if one has data, run `docker swarm update --task-history-limit 5` first");
     check_networks(findings, json_get(swarm, "Networks"));
     json_array_foreach(json_get(swarm, "Nodes"), i, object)
         if (spec_says(object, "Description.Platform.OS", "windows"))

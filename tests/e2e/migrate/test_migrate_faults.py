@@ -117,8 +117,11 @@ def test_with_systemd_the_units_are_stopped_fenced_and_started(swarm):
     sh("mount -t tmpfs none /usr/local/sbin; cat >/usr/local/sbin/systemctl; chmod +x /usr/local/sbin/systemctl;"
        "mkdir -p /run/systemd/system /run/units; cd /run/units;"
        "ps -ww -o args= -C dockerd >docker.service; ps -ww -o args= -C swarmd >swarmd.service", SYSTEMCTL)
+    swarm.prepare()
+    assert "enable swarm-migrate.service" in sh("cat /run/systemctl.log")
+    sh("$(sed -n 's/^ExecStart=//p' /etc/systemd/system/swarm-migrate.service | tr -d '\"')")
     swarm.migrate("h1", "--yes")
-    assert swarm.serves("h1") == "swarmd"
+    assert swarm.serves("h1") == "swarmd" and "enable swarmd.service" in sh("cat /run/systemctl.log")
     assert "stop --job-mode=ignore-requirements docker.socket" in sh("cat /run/systemctl.log")
     assert "ConditionPathExists=!" in sh("cat /etc/systemd/system/docker.socket.d/swarm-migrate.conf")
     swarm.migrate("h1", "back", "--yes")
@@ -129,6 +132,11 @@ def create_notes(swarm, *flags):
     """Like a database, its task writes to its anonymous volume when it starts."""
     swarm.docker("h1", "service", "create", "-d", "--no-resolve-image", "--name", "notes", "--restart-delay", "1s",
                  "--mount", "target=/n", *flags, BOX, "sh", "-c", ": >/n/started; exec sleep 9999")
+
+
+def remove_notes(swarm):
+    swarm.docker("h1", "service", "rm", "notes")
+    wait_until(lambda: "notes" not in swarm.docker("h1", "ps", "-a"), PATIENCE_S, "its containers are gone")
 
 
 def our_anonymous_volumes(swarm, *flags):
@@ -142,7 +150,7 @@ def take_note_from_our_copy(swarm, name):
 
 
 @pytest.mark.long
-def test_a_global_services_anonymous_volume_is_kept_and_named_on_the_way_back(swarm):
+def test_a_global_service_keeps_the_anonymous_volume_of_its_last_task(swarm):
     create_notes(swarm, "--mode", "global")
     first = swarm.in_task("notes", "cat", "/etc/hostname")
     swarm.prepare()
@@ -150,30 +158,24 @@ def test_a_global_services_anonymous_volume_is_kept_and_named_on_the_way_back(sw
     wait_until(lambda: swarm.in_task("notes", "cat", "/etc/hostname") != first, PATIENCE_S, "another task runs")
     swarm.in_task("notes", "sh", "-c", "echo precious >/n/note")
     swarm.prepare()
-    [name] = our_anonymous_volumes(swarm, "--filter", "label=swarm.resume.mount")
+    assert len(our_anonymous_volumes(swarm, "--filter", "label=swarm.resume.mount")) == 1
     swarm.migrate("h1", "--yes")
-    assert f"Docker does not mount the anonymous volume {name}" in swarm.migrate("h1", "back", "--yes").stderr
-    assert our_anonymous_volumes(swarm) == [name] and take_note_from_our_copy(swarm, name) == "precious\n"
-    swarm.docker("h1", "service", "rm", "notes")
-    wait_until(lambda: "notes" not in swarm.docker("h1", "ps", "-a"), PATIENCE_S, "its containers are gone")
+    assert "does not have these changes" not in swarm.migrate("h1", "back", "--yes").stdout
+    assert swarm.in_task("notes", "cat", "/n/note") == "precious" and our_anonymous_volumes(swarm) == []
+    remove_notes(swarm)
 
 
 @pytest.mark.long
-def test_an_anonymous_volume_outlives_the_way_back_without_a_task_history(swarm):
-    swarm.docker("h1", "swarm", "update", "--task-history-limit", "0")
+def test_the_way_back_fails_and_keeps_an_anonymous_volume_that_no_task_gets(swarm):
+    swarm.migrate("h1", "--yes")
     create_notes(swarm)
     swarm.in_task("notes", "sh", "-c", "echo precious >/n/note")
-    assert "--task-history-limit" in swarm.migrate("h1", "--yes").stdout
-    said = swarm.migrate("h1", "back", "--yes").stderr
-    print(said)
-    kept = our_anonymous_volumes(swarm)
-    if kept:
-        assert f"Docker has deleted the anonymous volume {kept[0]}" in said
-        assert take_note_from_our_copy(swarm, kept[0]) == "precious\n"
-    else:
-        assert wait_until(lambda: swarm.in_task("notes", "cat", "/n/note"), PATIENCE_S, "notes runs") == "precious"
-    swarm.docker("h1", "service", "rm", "notes")
-    wait_until(lambda: "notes" not in swarm.docker("h1", "ps", "-a"), PATIENCE_S, "its containers are gone")
+    name = swarm.docker("h1", "inspect", "-f", "{{(index .Mounts 0).Name}}",
+                        swarm.in_task("notes", "cat", "/etc/hostname"))
+    failed = swarm.migrate("h1", "back", "--yes", check=False)
+    assert failed.returncode == 1 and f"Docker does not mount the anonymous volume {name}" in failed.stderr, failed
+    assert "notes: no task of Docker's gets its anonymous volume at /n" in failed.stdout
+    assert swarm.serves("h1") == "docker" and take_note_from_our_copy(swarm, name) == "precious\n"
 
 
 def test_finish_cancels_a_migration_while_docker_serves(swarm):
@@ -182,3 +184,4 @@ def test_finish_cancels_a_migration_while_docker_serves(swarm):
     swarm.migrate("h1", "finish", "--yes")
     assert swarm.lab.swarm("h1", "volume", "ls", "-q").stdout == ""
     assert in_keeper(swarm, "cat /kept/f").startswith("first")
+    assert swarm.lab.exec("h1", "test", "-e", "/etc/systemd/system/swarm-migrate.service", check=False).returncode == 1

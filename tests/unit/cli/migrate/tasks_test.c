@@ -57,7 +57,7 @@ static int check_on(const char *state_before, const char *node, const char *volu
              json_pack("[{ss}]", "Source", "old"));
     spec_set(now, "Spec.ContainerSpec.Mounts", json_pack("[{ss}]", "Source", volume));
     spec_set(now, "NodeID", json_string(node));
-    return tasks_check_on(before, service, tasks, "a", NULL);
+    return tasks_check_on(before, service, tasks, "a", 0, NULL);
 }
 
 START_TEST(a_task_without_its_data_does_not_count)

@@ -1,0 +1,17 @@
+/* boot.h - what a migration needs systemd to start after a reboot. Every function can be repeated.
+ */
+#ifndef CLI_MIGRATE_HOST_BOOT_H
+#define CLI_MIGRATE_HOST_BOOT_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+
+/* Enables the unit of a daemon of daemon.h, if it has one. */
+int boot_enable(const json_t *daemon, struct err *e);
+
+/* Writes and enables a unit that starts listener.h. */
+int boot_add_listener(struct err *e);
+int boot_remove_listener(struct err *e);
+
+#endif

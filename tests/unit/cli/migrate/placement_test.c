@@ -1,0 +1,136 @@
+/* placement_test.c - how Docker's tasks find their local data on the way back. */
+#include "cli/migrate/placement.h"
+
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+#define ANONYMOUS "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define TEMPLATE  "Spec.TaskTemplate."
+
+struct story {
+    json_t *move, *service;
+};
+
+static void story_done(struct story *s)
+{
+    json_decref(s->move);
+    json_decref(s->service);
+}
+
+/* Running tasks of the service as it is now. `nodes` has a letter for each slot. */
+static json_t *tasks_on(const json_t *service, const char *nodes)
+{
+    json_t *tasks = json_array();
+    for (int i = 0; nodes[i] != '\0'; i++) {
+        json_t *task =
+            json_pack("{ss si ss# ss s{ss}}", "ServiceID", "id", "Slot", i + 1, "NodeID", nodes + i,
+                      1, "DesiredState", "running", "Status", "State", "running");
+        json_object_set_new(task, "Spec", json_deep_copy(spec_get(service, "Spec.TaskTemplate")));
+        json_array_append_new(tasks, task);
+    }
+    return tasks;
+}
+
+/* The replicas of `db` have data on `nodes`, out of a, b and c. `source` is "" for anonymous
+ * volumes. */
+static struct story given(const char *nodes, const char *source)
+{
+    json_t *service =
+        json_pack("{ss s{si} s{ss}}", "ID", "id", "Version", "Index", 7, "Spec", "Name", "db");
+    spec_set(service, "Spec.Mode.Replicated.Replicas", json_integer((json_int_t)strlen(nodes)));
+    spec_set(service, TEMPLATE "ContainerSpec.Mounts",
+             json_pack("[{ss ss}]", "Source", source, "Target", "/var/db/"));
+    json_t *move =
+        json_pack("{s{s[o] so} s[{ss}{ss}{ss}]}", "Swarm", "Services", json_deep_copy(service),
+                  "Tasks", tasks_on(service, nodes), "Hosts", "ID", "a", "ID", "b", "ID", "c");
+    for (int i = 0; nodes[i] != '\0'; i++)
+        json_array_append_new(spec_array(move, "Mounts.db"),
+                              json_pack("{ss# si ss ss}", "Node", nodes + i, 1, "Slot", i + 1,
+                                        "Volume", source[0] != '\0' ? source : ANONYMOUS, "Target",
+                                        "/var/db"));
+    placement_name_volumes(move, NULL);
+    return (struct story){move, service};
+}
+
+static bool adapt(struct story *s, const char *nodes)
+{
+    CLEANUP(json_decrefp) json_t *tasks = tasks_on(s->service, nodes);
+    return placement_adapt(s->move, s->service, tasks, NULL);
+}
+
+static bool has_its_data(const struct story *s, const char *nodes)
+{
+    CLEANUP(json_decrefp) json_t *tasks = tasks_on(s->service, nodes);
+    return placement_check(s->move, s->service, tasks, NULL, NULL) == 0;
+}
+
+static void then_spec_has(const struct story *s, const char *source, const char *constraints)
+{
+    const json_t *mount = json_array_get(spec_get(s->service, TEMPLATE "ContainerSpec.Mounts"), 0);
+    CLEANUP(freep)
+    char *text = json_joined(spec_get(s->service, TEMPLATE "Placement.Constraints"), " ");
+    ck_assert_str_eq(spec_text(mount, "Source"), source);
+    ck_assert_str_eq(text, constraints);
+}
+
+START_TEST(replicas_with_a_node_each_share_a_name_and_no_node)
+{
+    CLEANUP(story_done) struct story s = given("ab", "");
+    spec_set(s.service, "Spec.UpdateConfig.Order", json_string("start-first"));
+    ck_assert(placement_is_possible(s.move, s.service) && adapt(&s, "ab"));
+    then_spec_has(&s, "db-7-var-db", "node.id!=c");
+    ck_assert_int_eq(spec_number(s.service, TEMPLATE "Placement.MaxReplicas"), 1);
+    ck_assert_str_eq(spec_text(s.service, "Spec.UpdateConfig.Order"), "stop-first");
+    ck_assert(!adapt(&s, "ba") && has_its_data(&s, "ba"));
+}
+END_TEST
+
+START_TEST(replicas_on_one_node_get_a_name_for_each_slot)
+{
+    CLEANUP(story_done) struct story s = given("bb", "");
+    ck_assert(placement_is_possible(s.move, s.service) && adapt(&s, ""));
+    then_spec_has(&s, "db-7-var-db.{{.Task.Slot}}", "node.id==b");
+    ck_assert_str_eq(spec_text(json_array_get(spec_get(s.move, "Mounts.db"), 1), "Name"),
+                     "db-7-var-db.2");
+}
+END_TEST
+
+START_TEST(slots_on_several_nodes_are_left_to_chance_and_checked)
+{
+    CLEANUP(story_done) struct story s = given("aab", ""), named = given("ab", "v{{.Task.Slot}}");
+    ck_assert(!placement_is_possible(s.move, s.service));
+    ck_assert(!placement_is_possible(named.move, named.service));
+    ck_assert(has_its_data(&s, "aab") && !has_its_data(&s, "aba"));
+    ck_assert(has_its_data(&named, "ab") && !has_its_data(&named, "ba"));
+}
+END_TEST
+
+START_TEST(a_service_with_a_named_volume_changes_only_if_it_is_misplaced)
+{
+    CLEANUP(story_done) struct story s = given("ab", "v");
+    ck_assert(!adapt(&s, "ba"));
+    ck_assert(adapt(&s, "ac"));
+    then_spec_has(&s, "v", "node.id!=c");
+    ck_assert(adapt(&s, "aa") && adapt(&s, "aa"));
+    ck_assert(!adapt(&s, "aa") && !has_its_data(&s, "aa"));
+}
+END_TEST
+
+START_TEST(a_volume_keeps_its_name_where_docker_may_still_run)
+{
+    CLEANUP(story_done) struct story s = given("a", "");
+    CLEANUP(json_decrefp) json_t *stopped = json_pack("{sb}", "b", true);
+    placement_name_volumes(s.move, stopped);
+    ck_assert(adapt(&s, "a"));
+    then_spec_has(&s, ANONYMOUS, "node.id==a");
+    ck_assert_ptr_null(json_get(json_array_get(spec_get(s.move, "Mounts.db"), 0), "Name"));
+}
+END_TEST
+
+UNIT_MAIN("cli/migrate/placement", replicas_with_a_node_each_share_a_name_and_no_node,
+          replicas_on_one_node_get_a_name_for_each_slot,
+          slots_on_several_nodes_are_left_to_chance_and_checked,
+          a_service_with_a_named_volume_changes_only_if_it_is_misplaced,
+          a_volume_keeps_its_name_where_docker_may_still_run)
