@@ -228,6 +228,10 @@ static void orphan_request(struct conn *c)
 
 /* ---- Time ---- */
 
+/* A streamed body is often another program's output: `docker save` writes nothing until it has
+ * packed the whole image. It may be silent this many times as long as a gathered one. */
+#define STREAM_PATIENCE 60
+
 /* Which clock runs depends on whom we wait for: the client's head, the client's body, nobody's
  * bytes (idle), or the handler, who may take his time. */
 static void conn_start_timer(struct conn *c, bool bytes_came)
@@ -237,7 +241,7 @@ static void conn_start_timer(struct conn *c, bool bytes_came)
     if (q != NULL && (q->body_done || q->body_paused))
         timer_stop(&c->timer);
     else if (q != NULL && (bytes_came || !timer_running(&c->timer)))
-        timer_start(&c->timer, opt->body_timeout_ms);
+        timer_start(&c->timer, opt->body_timeout_ms * (q->body_ops != NULL ? STREAM_PATIENCE : 1));
     else if (q == NULL && !c->parse.begun)
         timer_start(&c->timer, opt->idle_timeout_ms);
 }

@@ -420,6 +420,20 @@ START_TEST(a_body_that_stalls_is_given_up)
 }
 END_TEST
 
+START_TEST(a_streamed_body_may_begin_late)
+{
+    const struct http_server_options opt = {.body_timeout_ms = 50};
+    given_server(&opt);
+    say("POST /load HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n");
+    run_until(seen.waiting != NULL);
+    run_for(150);
+    ck_assert_uint_eq(seen.n_aborts + client.n_eofs, 0);
+    http_reply(seen.waiting, 200, NULL, "done", 4);
+    then_answered("HTTP/1.1 200 OK\r\n", "done");
+    server_done();
+}
+END_TEST
+
 START_TEST(an_idle_connection_is_closed_without_words)
 {
     const struct http_server_options opt = {.idle_timeout_ms = 50};
@@ -463,5 +477,5 @@ UNIT_MAIN("common/http_server", a_request_is_taken_apart_and_answered,
           a_postponed_request_goes_on_where_its_head_ended,
           a_postponed_request_ends_with_the_server, a_head_without_end_is_cut_off,
           a_target_without_end_is_cut_off, a_slow_head_is_given_up_however_alive_it_looks,
-          a_body_that_stalls_is_given_up, an_idle_connection_is_closed_without_words,
-          a_handler_may_take_longer_than_any_client)
+          a_body_that_stalls_is_given_up, a_streamed_body_may_begin_late,
+          an_idle_connection_is_closed_without_words, a_handler_may_take_longer_than_any_client)
