@@ -84,6 +84,20 @@ static void add_proxies(const json_t *info, json_t *config)
                       json_string(spec_text(info, keys[i][0])));
 }
 
+/* Appends the registries of Docker's list that ours lacks: services pull from those of both. */
+static void join_registries(json_t *ours, const json_t *dockers)
+{
+    json_t *name;
+    size_t i;
+    json_array_foreach(dockers, i, name) {
+        size_t k = 0;
+        while (k < json_array_size(ours) && !json_equal(json_array_get(ours, k), name))
+            k++;
+        if (k == json_array_size(ours))
+            json_array_append(ours, name);
+    }
+}
+
 int import_daemon_config(const json_t *host, const char *daemon_json, const json_t *present,
                          json_t **ret, struct err *e)
 {
@@ -97,8 +111,10 @@ int import_daemon_config(const json_t *host, const char *daemon_json, const json
     /* Its members use the socket, and stack files name its id. */
     if (getgrnam("docker") != NULL)
         json_fill(config, "group", json_string("docker"));
-    if (present != NULL)
-        json_object_update_new(config, json_deep_copy(present));
+    json_t *ours = present != NULL ? json_deep_copy(present) : json_object();
+    join_registries(json_get(ours, "insecure-registries"), json_get(config, "insecure-registries"));
+    join_registries(json_get(ours, "registry-mirrors"), json_get(config, "registry-mirrors"));
+    json_object_update_new(config, ours);
     *ret = config;
     return 0;
 }

@@ -12,7 +12,7 @@
 struct client;
 
 /* Our daemon.json: `present` (may be NULL) with the settings of Docker's file `daemon_json` that it
- * lacks, but for those that name Docker's own files and sockets. */
+ * lacks, but for those that name Docker's own files and sockets. Lists of registries are joined. */
 int import_daemon_config(const json_t *host, const char *daemon_json, const json_t *present,
                          json_t **ret, struct err *e);
 

@@ -173,12 +173,13 @@ START_TEST(settings_carry_over_but_for_dockers_own_files_and_defaults)
                   "lan:3128','Labels':['disk=ssd'],'RegistryConfig':{'InsecureRegistryCIDRs':['127."
                   "0.0.0/8'],"
                   "'IndexConfigs':{'docker.io':{'Secure':true},'lan:5000':{'Secure':false}}}}}"),
-            path, given("{'dns':['b'],'group':'ops'}"), &config, &e),
+            path, given("{'dns':['b'],'group':'ops','insecure-registries':['new:5000']}"), &config,
+            &e),
         0);
     then_is(kept(config),
             "{'proxies':{'https-proxy':'http://"
             "lan:3128'},'mtu':1400,'dns':['b'],'group':'ops','labels':['disk=ssd'],'insecure-"
-            "registries':['lan:5000']}");
+            "registries':['new:5000','lan:5000']}");
     then_is(kept(import_init_body(given("{'Swarm':{'ID':'x','DataPathPort':4790,'Spec':{'Raft':{},"
                                         "'Dispatcher':{'HeartbeatPeriod':5000000000},'CAConfig':{'"
                                         "NodeCertExpiry':9,'ExternalCAs':[{}]}}}}"))),
