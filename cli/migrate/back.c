@@ -1,5 +1,5 @@
 /* back.c - the way back to Docker. See cutover.h. */
-#include <unistd.h>
+#include <poll.h>
 
 #include "cli/base/app.h"
 #include "cli/migrate/changes.h"
@@ -13,8 +13,9 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define POLL_US   100000
-#define STEADY_MS 2000
+#define POLL_MS     100
+#define POLL_MS_MAX 30000
+#define STEADY_MS   2000
 #define DOCKER_MS_MIN                                                                              \
     90000 /* its managers elect a leader slowly, and then wait for their nodes                     \
            */
@@ -71,13 +72,22 @@ static json_t *without_ended(const struct migration *m, const json_t *tasks, con
     return others;
 }
 
+/* Lists of all tasks keep a slow dockerd busy, until its sessions time out: leave it most of its
+ * time. */
+static void pause_after(int64_t asked_ms)
+{
+    int64_t pause_ms = POLL_MS + 4 * (app_monotonic_ms() - asked_ms);
+    (void)poll(NULL, 0, pause_ms < POLL_MS_MAX ? (int)pause_ms : POLL_MS_MAX);
+}
+
 /* With a host missing, its tasks cannot be waited for. */
 static int await_tasks(struct migration *m, const json_t *stopped, json_t *misplaced, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *seen = json_object();
     int64_t deadline_ms = app_monotonic_ms() + DOCKER_MS_MIN + m->timeout_ms;
-    for (;; usleep(POLL_US)) {
+    for (int64_t asked_ms;; pause_after(asked_ms)) {
         CLEANUP(json_decrefp) json_t *services = NULL, *all = NULL;
+        asked_ms = app_monotonic_ms();
         int rv = inventory_get(m->docker, "/services", &services, e);
         if (rv == 0)
             rv = inventory_get(m->docker, "/tasks", &all, e);
@@ -170,7 +180,8 @@ static void run(struct migration *m, const char *step, json_t *members, enum hos
     (void)hosts_run(m, step, members, which, HOSTS_THAT_CAN, &e);
 }
 
-/* A task can write its first file as it stops, so the answers can add to the mounts. */
+/* A task can write its first file as it stops, so the answers can add to the mounts, until the
+ * volumes have got the names under which Docker may use them. */
 static int halt(struct migration *m, const json_t *stopped, enum hosts_need need, struct err *e)
 {
     bool is_first = !is_returning(m);
@@ -182,8 +193,10 @@ static int halt(struct migration *m, const json_t *stopped, enum hosts_need need
         placement_name_volumes(m->move, stopped);
     }
     int rv = hosts_note(m, "returning", need, e);
-    if (rv < 0 || (rv = hosts_run(m, "halt", NULL, HOSTS_ALL, need, e)) < 0 || !is_first)
+    if (rv < 0 || (rv = hosts_run(m, "halt", NULL, HOSTS_ALL, need, e)) < 0 ||
+        json_is_true(json_get(m->move, "AreNamed")))
         return rv;
+    json_object_set_new(m->move, "AreNamed", json_true());
     hosts_add_mounts(m);
     placement_name_volumes(m->move, stopped);
     return hosts_note(m, "returning", need, e);
@@ -200,7 +213,8 @@ int back_run(struct migration *m, enum hosts_need need, struct err *e)
             json_object_set_new(stopped, json_object_iter_key(it), json_true());
     if (need == HOSTS_EVERY && json_object_size(m->lost) > 0)
         return err_set(e, ERR_IO, "nothing was stopped: run this again when every host answers");
-    if (json_object_size(stopped) == 0) /* then Docker's tasks still have their data */
+    /* A cut-over that has stopped no host has left Docker's tasks with their data. */
+    if (json_object_size(stopped) == 0 && spec_says(m->move, "State", "cutting"))
         json_object_del(m->move, "Mounts");
     if (halt(m, stopped, need, e) < 0)
         return err_wrap(e, "Docker was not started; correct this, and run the command again, or "

@@ -9,7 +9,8 @@
  *     "Nodes"    {Docker's node ID: ours}
  *     "Objects"  ours at the end of the cut-over: see changes.h
  *     "Mounts"   {service: [{"Node", "Slot", "Volume", "Target"}]}: where its tasks' data is. On
- * the way back also "Source", for Docker's spec, and "Name", if the volume gets one */
+ *                the way back also "Source", for Docker's spec, and "Name", if the volume gets one
+ *     "AreNamed" true once those two are final */
 #ifndef CLI_MIGRATE_HOSTS_H
 #define CLI_MIGRATE_HOSTS_H
 

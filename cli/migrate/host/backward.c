@@ -141,9 +141,12 @@ int step_halt(struct step *s, struct err *e)
     if (rv == 0)
         rv = client_json(s->ours, "GET", "/containers/json", NULL, &running, e);
     if (rv == 0 && (rv = step_clear_swarmd(s, e)) == 0) {
+        json_object_set(s->result, "Mounts", spec_array(s->journal, "Halted"));
         step_add_mounts(s, s->ours, running);
-        rv = volumes_copy_back(s, COPY_AT_REST, e);
+        rv = journal_save(s->journal, e);
     }
+    if (rv == 0)
+        rv = volumes_copy_back(s, COPY_AT_REST, e);
     if (rv == 0) /* their subnets are Docker's again */
         rv = client_json(s->ours, "POST", "/networks/prune", NULL, NULL, e);
     if (rv == 0)

@@ -54,6 +54,8 @@ bool journal_is(const json_t *journal, const char *phase)
 
 int journal_enter(json_t *journal, const char *phase, struct err *e)
 {
+    if (strcmp(phase, "returning") != 0)
+        json_object_del(journal, "Halted");
     json_object_set_new(journal, "Phase", json_string(phase));
     return journal_save(journal, e);
 }

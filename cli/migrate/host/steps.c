@@ -72,6 +72,8 @@ int steps_run(const json_t *request, json_t *result, struct err *e)
             return run_connected(
                 steps[i].run,
                 (struct step){.journal = journal, .result = result, .request = request}, e);
+        if (steps[i].run == step_halt && json_get(journal, "Halted") != NULL)
+            json_object_set(result, "Mounts", json_get(journal, "Halted"));
         return strstr(steps[i].done_in, phase) != NULL
                    ? 0
                    : err_set(e, ERR_PRECONDITION,

@@ -1,6 +1,10 @@
 """The way back gives Docker's tasks their local data, though Docker keeps no task history, and says what it cannot do.
 Then hosts are left out with --force. The tests are one story, in this order."""
 
+import os
+import pathlib
+import signal
+
 import pytest
 
 from lib.docker_swarm import BOX, PATIENCE_S, DockerSwarm
@@ -69,6 +73,11 @@ def test_it_names_what_has_changed_before_it_asks(swarm):
 def test_each_task_has_its_data_as_soon_as_the_command_ends(swarm):
     notes = {name: write_notes(swarm, name) for name in SERVICES}
     swarm.in_task("late", "sh", "-c", ": >/armed")
+    journal = swarm.path(swarm.running("late")[0], "etc", "swarm", "migration", "journal.json")
+    with swarm.migrating_until("Going back", "back") as command:  # interrupted before it has read what `halt` has found
+        wait_until(lambda: "Halted" in journal.read_text(), PATIENCE_S, "the tasks have stopped", 0.01)
+        child = pathlib.Path(f"/proc/{command.pid}/task/{command.pid}/children").read_text()  # of nsenter
+        os.kill(int(child), signal.SIGINT)
     assert "cannot be made" not in swarm.migrate("h1", "back", "--yes").stdout
     assert {name: read_notes(swarm, name) for name in SERVICES} == notes
     assert swarm.in_task("late", "cat", "/n/note") == "last"
@@ -97,8 +106,9 @@ def test_a_host_that_force_has_left_out_follows_with_its_data(swarm):
     swarm.lab.cut("h3")
     refused = swarm.migrate("h1", "back", "--yes", check=False)
     assert refused.returncode == 1 and "--force" in refused.stderr and swarm.serves("h1") == "swarmd"
-    forced = swarm.migrate("h1", "back", "--yes", "--force", check=False)
-    assert forced.returncode == 1 and "1 of the hosts did not return" in forced.stderr, forced
+    for _ in range(2):
+        forced = swarm.migrate("h1", "back", "--yes", "--force", check=False)
+        assert forced.returncode == 1 and "1 of the hosts did not return" in forced.stderr, forced
     assert swarm.on_all(swarm.serves) == ["docker", "docker", "swarmd"]
     swarm.lab.heal("h3")
     swarm.migrate("h1", "back", "--yes")
