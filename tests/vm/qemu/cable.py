@@ -6,13 +6,14 @@ import threading
 
 
 class Switch:
-    """Every frame goes to every other machine. A datagram socket is the socket of the switch;
-    each machine has one too, in the same folder. A frame that finds a queue full is lost."""
+    """A frame goes to the machine that last sent from its destination address, or else to all others.
+    The switch and each machine have a datagram socket in one folder. A frame that finds a queue full is lost."""
 
     def __init__(self, folder):
         self.folder = pathlib.Path(folder)
         self.path = self.folder / "switch.sock"
         self._plugged = set()
+        self._senders = {}  # by MAC address
         self._watchers = []
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.bind(str(self.path))
@@ -54,10 +55,12 @@ class Switch:
                 return
             for frames in list(self._watchers):
                 frames.append(frame)
+            self._senders[frame[6:12]] = sender
             self._pass_on(frame, sender)
 
     def _pass_on(self, frame, sender):
-        for other in self._plugged - {sender}:
+        known = self._senders.get(frame[:6])
+        for other in ({known} if known else self._plugged) - {sender}:
             try:
                 self._socket.sendto(frame, socket.MSG_DONTWAIT, other)
             except OSError:
