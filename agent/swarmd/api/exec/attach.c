@@ -274,9 +274,9 @@ static void on_client_data(struct stream *s, void *arg, const uint8_t *p, size_t
     write_stdin(a, typed.data, typed.len);
     if (!detaches)
         return;
-    stream_close(s);
-    if (!a->over)
+    if (!a->over) /* first, so that a client finds the event once its connection has ended */
         a->detached(a->detached_arg);
+    stream_close(s);
 }
 
 static void on_client_eof(struct stream *s, void *arg)
