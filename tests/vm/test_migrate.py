@@ -1,5 +1,5 @@
 """Three managers of Debian's Docker, under systemd and autolock, move here, go back and move for good, with a fault in
-each step. Meanwhile a client writes to PostgreSQL through the routing mesh.
+each move. Meanwhile a client writes to PostgreSQL through the routing mesh.
 The tests are one story, in this order."""
 
 import pathlib
