@@ -263,6 +263,7 @@ static void on_leadership_lost(struct manager *m)
     keys_lead(m->keys, false);
     levels_lead(m->levels, false);
     recovery_lead(m, false);
+    timeline_hooks_follow(m);
     leader_free(STEAL(m->leader));
     api_on_leadership(m->api, false);
     CLEANUP(freep) uint8_t *p = who_leads(m, &len);
@@ -290,6 +291,7 @@ static void on_leadership(void *arg, bool is_leader)
     keys_lead(m->keys, true);
     levels_lead(m->levels, true);
     recovery_lead(m, true);
+    timeline_hooks_lead(m);
     api_on_leadership(m->api, true);
 }
 
@@ -412,6 +414,7 @@ int manager_open(struct manager *m, struct err *e)
     m->leader_wait = leader_wait_new(m->loop, &leader_wait_ops, m);
     m->gate = gate_new(m->loop, m->store, &gate_ops, m);
     recovery_open(m);
+    timeline_hooks_open(m);
     if (s->key_pem != NULL &&
         manager_set_certificate(m, s->certificate_pem, s->key_pem, s->root_pem, e) < 0)
         return e->code;
@@ -476,6 +479,7 @@ static void close_parts(void *arg)
         keys_lead(m->keys, false);
         levels_lead(m->levels, false);
     }
+    timeline_hooks_stop(m);
     leader_free(STEAL(m->leader));
     defer_cancel(&m->check_peers);
     leader_wait_free(STEAL(m->leader_wait));
@@ -515,6 +519,7 @@ void manager_free(struct manager *m)
     control_free(m->control);
     api_free(m->api);
     recovery_done(m);
+    timeline_hooks_done(m);
     gate_free(m->gate);
     joins_free(m->joins);
     leader_wait_free(m->leader_wait);

@@ -17,6 +17,7 @@
 #include "manager/relocate.h"
 #include "manager/start.h"
 #include "manager/store/store.h"
+#include "manager/timeline_hooks.h"
 
 struct manager {
     struct loop *loop;
@@ -32,6 +33,7 @@ struct manager {
     struct defer check_peers; /* nodes have changed: raft's connections are looked at again */
     struct relocate relocate;
     struct recovery recovery;
+    struct timeline_hooks timeline;
     struct transport *transport;
     struct raft_disk *disk;
     struct raft_node *raft;

@@ -33,6 +33,8 @@ struct host_check {
     size_t n_waiters;  /* not 0: a check is running */
     bool is_answering; /* the leader */
     size_t n_security_checks;
+    struct leader_request *periodic; /* the one that is being answered, or NULL */
+    struct host_survey periodic_survey;
     struct defer finish_close;
     void (*closed)(void *arg);
     void *closed_arg;
@@ -43,11 +45,11 @@ static void survey(void *arg)
     host_survey_read(&((struct host_check *)arg)->survey);
 }
 
-static HostChecked *judge(const struct host_check *c)
+static HostChecked *judge(const struct host_check *c, const struct host_survey *survey)
 {
     const struct agent *g = c->agent;
     CLEANUP(freep) char *plugin_warning = g->plugins != NULL ? managed_warning(g->plugins) : NULL;
-    struct host_state h = {.survey = c->survey,
+    struct host_state h = {.survey = *survey,
                            .kernel = g->host.facts.kernel,
                            .has_esp = g->description.esp_life != 0,
                            .host_ids_reason = runtime_host_ids_reason(g->runtime),
@@ -67,14 +69,15 @@ static HostChecked *judge(const struct host_check *c)
 
 static void close_if_idle(struct host_check *c)
 {
-    if (c->closed != NULL && c->n_waiters == 0 && !c->is_answering && c->n_security_checks == 0)
+    if (c->closed != NULL && c->n_waiters == 0 && !c->is_answering && c->n_security_checks == 0 &&
+        c->periodic == NULL)
         defer_call(&c->finish_close);
 }
 
 static void on_scanned(void *arg)
 {
     struct host_check *c = arg;
-    HostChecked *result = c->closed == NULL ? judge(c) : NULL;
+    HostChecked *result = c->closed == NULL ? judge(c, &c->survey) : NULL;
     while (c->n_waiters > 0) {
         c->n_waiters--;
         c->waiters[c->n_waiters].cb(c->waiters[c->n_waiters].arg, result);
@@ -237,8 +240,10 @@ static void answer_leader(const struct leader_request *q)
     m.number = q->request->number;
     m.received_at_ns = q->received_at_ns;
     m.answered_at_ns = loop_wall_ns(g->loop);
-    m.peer_findings = q->of_peers->peer_findings;
-    m.n_peer_findings = q->of_peers->n_peer_findings;
+    if (q->of_peers != NULL) {
+        m.peer_findings = q->of_peers->peer_findings;
+        m.n_peer_findings = q->of_peers->n_peer_findings;
+    }
     size_t n = host_checked__get_packed_size(&m);
     CLEANUP(freep) uint8_t *packed = xmalloc(n);
     host_checked__pack(&m, packed);
@@ -252,7 +257,10 @@ static void on_part_done(void *arg)
         return;
     if (q->of_host != NULL && q->check->closed == NULL)
         answer_leader(q);
-    q->check->is_answering = false;
+    if (q == q->check->periodic)
+        q->check->periodic = NULL;
+    else
+        q->check->is_answering = false;
     close_if_idle(q->check);
     host_check__free_unpacked(q->request, NULL);
     host_checked__free_unpacked(q->of_host, NULL);
@@ -274,12 +282,41 @@ static void check_peers(void *arg)
     q->of_peers = peer_check_run(q->request, q->listen_error);
 }
 
+static void renew_survey(void *arg)
+{
+    host_survey_renew(&((struct host_check *)arg)->periodic_survey);
+}
+
+static void on_survey_renewed(void *arg)
+{
+    struct host_check *c = arg;
+    c->periodic->of_host = c->closed == NULL ? judge(c, &c->periodic_survey) : NULL;
+    on_part_done(c->periodic);
+}
+
+/* It runs beside a check that somebody waits for, and takes the firewall's last scan. */
+static void begin_periodic_check(struct host_check *c, const HostCheck *request)
+{
+    if (c == NULL || c->periodic != NULL)
+        return;
+    c->periodic = xmalloc(sizeof(*c->periodic));
+    *c->periodic = (struct leader_request){.check = c,
+                                           .request = message_copy(&request->base),
+                                           .received_at_ns = loop_wall_ns(c->agent->loop),
+                                           .parts_running = 1};
+    work_start(c->agent->loop, WORK_THREAD, renew_survey, on_survey_renewed, c);
+}
+
 void agent_on_host_check(void *agent, const HostCheck *request)
 {
     struct agent *g = agent;
     g->is_only_node = request->is_only_node;
     if (request->is_security) { /* without an answer, the leader lists this node as not checked */
         (void)begin_security_check(g, (struct security_check){.number = request->number});
+        return;
+    }
+    if (request->is_periodic) {
+        begin_periodic_check(g->host_check, request);
         return;
     }
     if (g->host_check == NULL || g->host_check->is_answering)

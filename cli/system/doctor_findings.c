@@ -8,6 +8,7 @@
 #include "cli/node/node_down.h"
 #include "cli/spec/spec.h"
 #include "common/clock.h"
+#include "common/crypto/backup_file.h"
 #include "common/crypto/x509.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -15,7 +16,6 @@
 
 #define CLOCK_WARNING_MS 1000
 #define WAYS_SHOWN_MAX   20
-#define BACKUP_SLACK_NS  (INT64_C(600) * 1000000000)
 
 void doctor_add(json_t *findings, struct finding_head head, const char *format, ...)
 {

@@ -26,6 +26,8 @@
 #define BACKUP_KEY_BYTES  32
 #define BACKUP_SALT_BYTES 16
 #define BACKUP_BYTES_MAX  (UINT64_C(8) << 30) /* a million tasks take 69 MB */
+/* A scheduled backup that is later than this is overdue. */
+#define BACKUP_SLACK_NS (INT64_C(600) * 1000000000)
 
 /* The base-2 logarithm of scrypt's N. */
 #define BACKUP_COST     17

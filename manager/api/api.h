@@ -183,6 +183,9 @@ struct api_ops {
     /* Adds this manager's numbers, in Prometheus's text format. May be NULL. */
     void (*metrics)(void *arg, struct buf *out);
 
+    /* Does what happens now reach this manager's timeline? May be NULL (then it does). */
+    bool (*is_recording)(void *arg);
+
     /* Backups and the state of the quorum: recovery.h. May be NULL (then those answer 501). */
     const struct recovery_ops *recovery;
 

@@ -25,6 +25,7 @@
 #include "manager/api/swarm/swarm.h"
 #include "manager/api/swarm/tokens.h"
 #include "manager/api/tasks/forward.h"
+#include "manager/api/timeline/timeline_route.h"
 #include "manager/api/trust/trust.h"
 #include "manager/api/volumes/volumes.h"
 

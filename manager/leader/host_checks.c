@@ -49,7 +49,7 @@ struct host_checks {
     const struct store *store;
     host_checks_send *send;
     void *arg;
-    bool is_security;
+    bool is_security, is_periodic;
     struct timer timer;
 
     /* Of the round. */
@@ -169,7 +169,8 @@ static void ask(struct host_checks *c, struct asked *a)
     m.checks_esp = c->has_encrypted_network;
     m.peers = peers;
     m.is_security = c->is_security;
-    if (a->ring_index != SIZE_MAX && !c->is_security)
+    m.is_periodic = c->is_periodic;
+    if (a->ring_index != SIZE_MAX && !c->is_security && !c->is_periodic)
         add_peers(c, a->ring_index, &m, room);
     if (!c->is_security)
         list_running_tasks(c->store, a->node, &running);
@@ -355,6 +356,14 @@ struct host_checks *host_checks_new_security(struct loop *loop, const struct sto
 {
     struct host_checks *c = host_checks_new(loop, store, send, arg);
     c->is_security = true;
+    return c;
+}
+
+struct host_checks *host_checks_new_periodic(struct loop *loop, const struct store *store,
+                                             host_checks_send *send, void *arg)
+{
+    struct host_checks *c = host_checks_new(loop, store, send, arg);
+    c->is_periodic = true;
     return c;
 }
 

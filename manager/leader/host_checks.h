@@ -12,6 +12,8 @@
  * One that is made for security asks for the nodes' part of `swarm doctor --security` instead, and
  * adds the swarm's (swarm_benchmark.h).
  *
+ * A periodic one, for the timeline, tests no paths, and asks the nodes to skip what costs much.
+ *
  * Lives on the leader only. */
 #ifndef MANAGER_HOST_CHECKS_H
 #define MANAGER_HOST_CHECKS_H
@@ -40,6 +42,8 @@ typedef void host_checks_security_cb(void *arg, const struct benchmark *results)
 struct host_checks *host_checks_new(struct loop *loop, const struct store *store,
                                     host_checks_send *send, void *arg);
 struct host_checks *host_checks_new_security(struct loop *loop, const struct store *store,
+                                             host_checks_send *send, void *arg);
+struct host_checks *host_checks_new_periodic(struct loop *loop, const struct store *store,
                                              host_checks_send *send, void *arg);
 void host_checks_free(struct host_checks *c);
 

@@ -58,7 +58,7 @@ struct leader {
     struct sources *sources;
     struct scans *scans;
     struct signature_fetches *signature_fetches;
-    struct host_checks *host_checks, *security_checks;
+    struct host_checks *host_checks, *security_checks, *periodic_checks;
     struct policy_reports policy_reports;
     struct join_probe *join_probe;
     struct audit_intake *audit_intake;
@@ -228,6 +228,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->clock_watch = clock_watch_new(loop, store);
     l->host_checks = host_checks_new(loop, store, send_note, l);
     l->security_checks = host_checks_new_security(loop, store, send_note, l);
+    l->periodic_checks = host_checks_new_periodic(loop, store, send_note, l);
     l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
@@ -267,6 +268,7 @@ void leader_free(struct leader *l)
     join_probe_free(l->join_probe);
     host_checks_free(l->host_checks);
     host_checks_free(l->security_checks);
+    host_checks_free(l->periodic_checks);
     policy_reports_done(&l->policy_reports);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
@@ -378,6 +380,7 @@ static void on_host_checked(struct leader *l, struct id node, const uint8_t *p, 
 {
     host_checks_on_answer(l->host_checks, node, p, n);
     host_checks_on_answer(l->security_checks, node, p, n);
+    host_checks_on_answer(l->periodic_checks, node, p, n);
 }
 
 void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
@@ -489,6 +492,11 @@ struct host_checks *leader_host_checks(struct leader *l)
 struct host_checks *leader_security_checks(struct leader *l)
 {
     return l->security_checks;
+}
+
+struct host_checks *leader_periodic_checks(struct leader *l)
+{
+    return l->periodic_checks;
 }
 
 struct allocator *leader_allocator(struct leader *l)

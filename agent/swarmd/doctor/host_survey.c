@@ -44,7 +44,14 @@ static bool has_overlayfs(void)
 
 void host_survey_read(struct host_survey *s)
 {
+    *s = (struct host_survey){0};
+    host_survey_renew(s);
+}
+
+void host_survey_renew(struct host_survey *s)
+{
     struct timex clock = {0};
+    const struct network_features had = s->network;
     *s = (struct host_survey){
         .has_overlayfs = has_overlayfs(),
         .has_seccomp = prctl(PR_GET_SECCOMP) >= 0,
@@ -55,5 +62,8 @@ void host_survey_read(struct host_survey *s)
         .has_cpu_cgroup = has_controller("cpu"),
         .has_pids_cgroup = has_controller("pids"),
     };
-    (void)network_features_probe(&s->network, &s->network_error); /* which becomes a finding */
+    if (had.bridge && had.veth && had.vxlan && had.nft_nat && had.nft_bridge)
+        s->network = had;
+    else
+        (void)network_features_probe(&s->network, &s->network_error); /* which becomes a finding */
 }

@@ -15,5 +15,8 @@ struct host_survey {
 
 /* Blocks. Needs no part of the daemon. */
 void host_survey_read(struct host_survey *s);
+/* The same for a survey that is zeroed or was read before. It tries the network features, which
+ * takes a namespace, only until all have been found. */
+void host_survey_renew(struct host_survey *s);
 
 #endif

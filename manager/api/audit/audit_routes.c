@@ -1,11 +1,9 @@
 /* audit_routes.c - see audit_routes.h. */
 #include "manager/api/audit/audit_routes.h"
 
-#include <errno.h>
-
-#include "common/clock.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
+#include "manager/api/request/parameters.h"
 #include "manager/store/audit/reader.h"
 #include "proto/audit_line.h"
 
@@ -152,29 +150,6 @@ static bool search_line(struct request *q, void *wanted, struct json_writer *w)
     return false;
 }
 
-/* Leaves *ret if the parameter is absent or empty. */
-static int read_number(const struct request *q, const char *name, uint64_t max, uint64_t *ret,
-                       struct err *e)
-{
-    const char *text = request_param(q, name);
-    if (text == NULL || text[0] == '\0')
-        return 0;
-    errno = 0;
-    uint64_t number = strtoull(text, NULL, 10);
-    if (text[strspn(text, "0123456789")] != '\0' || errno != 0 || number == 0 || number > max)
-        return err_set(e, ERR_INVALID, "%s must be a number from 1 to %llu", name,
-                       (unsigned long long)max);
-    *ret = number;
-    return 0;
-}
-
-static int read_time(const struct request *q, const char *name, int64_t *ret_ns, struct err *e)
-{
-    if (time_parse_query(request_param(q, name), ret_ns))
-        return 0;
-    return err_set(e, ERR_INVALID, "%s must be Unix seconds or an RFC 3339 time", name);
-}
-
 void audit_search(struct request *q)
 {
     static const char *const known[] = {AUDIT_FILTERS, "node", "chain", NULL};
@@ -186,10 +161,10 @@ void audit_search(struct request *q)
     struct err e;
     if (!may_read(q))
         return;
-    if (read_number(q, "limit", PAGE_LINES_MAX, &limit, &e) < 0 ||
-        read_number(q, "before", INT64_MAX, &range.before_seq, &e) < 0 ||
-        read_time(q, "since", &range.since_ns, &e) < 0 ||
-        read_time(q, "until", &range.until_ns, &e) < 0 ||
+    if (request_number(q, "limit", PAGE_LINES_MAX, &limit, &e) < 0 ||
+        request_number(q, "before", INT64_MAX, &range.before_seq, &e) < 0 ||
+        request_time(q, "since", &range.since_ns, &e) < 0 ||
+        request_time(q, "until", &range.until_ns, &e) < 0 ||
         filters_parse(request_param(q, "filters"), known, &filters, &e) < 0) {
         reply_error(q, &e);
         return;

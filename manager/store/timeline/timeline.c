@@ -28,6 +28,12 @@ static void *unpack(const struct store *s, unsigned place, const ProtobufCMessag
     return m;
 }
 
+int64_t timeline_written_at_ns(const struct store *s)
+{
+    const struct resource *r = store_resource(s, id_of(HEAD));
+    return r != NULL ? r->o->updated_at_ns : 0;
+}
+
 TimelineHead *timeline_head(const struct store *s)
 {
     return unpack(s, HEAD, &timeline_head__descriptor);

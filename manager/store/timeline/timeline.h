@@ -18,7 +18,9 @@
 #define TIMELINE_BUCKETS      128
 #define TIMELINE_BUCKET_BYTES (32u << 10)
 #define TIMELINE_RUN          8
+#define TIMELINE_KEPT_DAYS    30 /* older entries are the first to go from a full bucket */
 #define TIMELINE_HEAD_NAME    "head"
+#define TIMELINE_MORE_KEY     "more"
 
 /* Kinds that say that there is no record of a time. Each is an END without a BEGIN. */
 #define TIMELINE_QUORUM_LOST "quorum-lost"
@@ -33,6 +35,14 @@ static inline bool timeline_is_event(const struct store_event *e)
 {
     return e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__TIMELINE;
 }
+
+/* It stands for what a mass failure left unlisted, of any stacks. */
+static inline bool timeline_stands_for_more(const TimelineEntry *e)
+{
+    return strcmp(e->key, TIMELINE_MORE_KEY) == 0;
+}
+
+int64_t timeline_written_at_ns(const struct store *s); /* of the last write; 0: there was none */
 
 /* The caller's: message_freep(). Never NULL: before the first write all of it is 0. */
 TimelineHead *timeline_head(const struct store *s);

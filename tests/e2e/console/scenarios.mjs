@@ -265,10 +265,10 @@ export async function seeOnlyOnesOwnStacks(visit) {
     await visit.sees("voting_database", visit.card("Services"));
     await visit.sees("voting_database", visit.card("Nodes"));
     assert.doesNotMatch(await visit.main.innerText(), /odd|Quorum|Doctor/);
-    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Volumes, Images, Secrets and configs, Security, Audit trail");
+    assert.equal(await navigationOf(visit), "Overview, Timeline, Nodes, Stacks, Services, Networks, Volumes, Images, Secrets and configs, Security, Audit trail");
     const pages = {
         networks: "voting_back", volumes: "voting_queue", images: "by release", secrets: "No secrets", security: "/srv/votes",
-        audit: "voting_vote", "nodes/h1": "voting_queue.1",
+        audit: "voting_vote", timeline: "voting_vote", "nodes/h1": "voting_queue.1",
     };
     for (const [route, text] of Object.entries(pages)) {
         await visit.goTo(route);
@@ -308,7 +308,7 @@ export async function beRefusedAsAReader(visit) {
 
     await visit.signIn(token, "services/voting_vote");
     await main.getByRole("link", { name: "Logs of voting_vote.1" }).first().waitFor();
-    assert.equal(await navigationOf(visit), "Overview, Nodes, Stacks, Services, Networks, Images, Secrets and configs, Security");
+    assert.equal(await navigationOf(visit), "Overview, Timeline, Nodes, Stacks, Services, Networks, Images, Secrets and configs, Security");
     assert.doesNotMatch(await main.innerText(), /Update image|Scale|Remove|Terminal/);
     await visit.goTo("");
     await visit.card("Doctor").getByRole("button", { name: /^Show \d+ more$/ }).click(); // failed services come first
@@ -520,6 +520,30 @@ export async function loseTheQuorumBehindSwarmUi(visit) {
         await visit.screenshot("overview-no-quorum");
         await lab("kill", "h1");
         await visit.sees("Reconnecting", visit.page);
+    } finally {
+        ui.kill();
+    }
+}
+
+/** In the lab of cluster/test_night.py. */
+export async function readTheNight(visit) {
+    const { host, dead } = visit.setup;
+    const ui = spawn(LAB, ["ui", host, "--no-browser"]);
+    try {
+        const address = String((await once(ui.stdout, "data"))[0]).trim();
+        visit.origin = new URL(address).origin;
+        await visit.page.goto(address);
+        await visit.click("Timeline", visit.page);
+        await visit.sees(`swarm node ps ${dead}`, visit.row(`${dead} is down`, visit.card("Still open")));
+        await visit.sees("The quorum is at risk", visit.card("Still open"));
+        const past = visit.card("What happened");
+        await visit.sees("Healed", visit.row("shop is in a crash loop", past));
+        await visit.sees("Healed", visit.row("h4 has a full disk", past));
+        await visit.sees("no database <img/src=x>", visit.row("shop crashed", past));
+        await visit.sees("Out of memory", visit.row("hungry crashed", past));
+        await visit.sees("By uid=0", visit.row("shop was deployed", past));
+        await visit.sees("There is no record of the time before");
+        await visit.check("timeline");
     } finally {
         ui.kill();
     }

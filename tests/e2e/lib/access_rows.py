@@ -39,6 +39,7 @@ GET    /swarm.v1/audit                         admin   closed
 GET    /swarm.v1/audit/trail                   admin   list
 GET    /swarm.v1/audit/head                    admin   closed
 GET    /swarm.v1/audit/export                  admin   closed
+GET    /swarm.v1/timeline                      read    list
 GET    /swarm.v1/request                       deploy  common
 
 GET    /swarm                                  admin   closed

@@ -124,6 +124,7 @@ GOOD = {
     "GET /swarm.v1/request": Good(),
     "GET /system/df": Good(query="type="),
     "GET /swarm.v1/audit": Good(query="since=&until=&limit=&filters="),
+    "GET /swarm.v1/timeline": Good(query="since=&until=&limit=&before="),
     "GET /swarm.v1/audit/trail": Good(query="since=&until=&limit=&before=&filters="),
     "POST /swarm.v1/oidc/rules/create": Good(201, body={
         "Name": "new", "Issuer": "https://127.0.0.1:1", "Audience": "swarm", "Claims": {"team": ["shop"]}, "Role": "read",

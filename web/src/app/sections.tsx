@@ -11,6 +11,7 @@ import { SecurityPage } from "../pages/security";
 import { ServicePage, ServicesPage } from "../pages/services";
 import { StackPage, StacksPage } from "../pages/stacks";
 import { TaskPage } from "../pages/task";
+import { TimelinePage } from "../pages/timeline";
 import { TokensPage } from "../pages/tokens";
 import { VolumesPage } from "../pages/volumes";
 import type { IconName } from "../ui/icon";
@@ -30,6 +31,7 @@ export interface Section {
 
 export const SECTIONS: Section[] = [
     { id: "", label: "Overview", entry: { group: "", icon: "overview" }, render: () => <OverviewPage /> },
+    { id: "timeline", label: "Timeline", entry: { group: "", icon: "timeline" }, render: () => <TimelinePage /> },
     { id: "nodes", label: "Nodes", entry: { group: "", icon: "nodes" }, render: (id) => (id ? <NodePage id={id} /> : <NodesPage />) },
     {
         id: "stacks", label: "Stacks", entry: { group: "Applications", icon: "stacks" },

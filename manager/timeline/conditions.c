@@ -1,0 +1,284 @@
+/* conditions.c - see conditions.h. */
+#include "manager/timeline/conditions.h"
+
+#include <stdarg.h>
+
+#include "common/buf.h"
+#include "common/clock.h"
+#include "common/crypto/backup_file.h"
+#include "common/crypto/x509.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+#include "common/time_units.h"
+#include "manager/store/images/image_table.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/timeline/entry.h"
+
+#define HOST_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-"
+
+void check_fails(struct check *c, struct failure f, const char *format, ...)
+{
+    va_list ap;
+    va_start(ap, format);
+    CLEANUP(freep) char *message = xvasprintf(format, ap);
+    va_end(ap);
+    struct id id = {0};
+    if (c->service != NULL || c->node != NULL)
+        id = c->service != NULL ? c->service->id : c->node->id;
+    CLEANUP(freep) char *key = xasprintf("%s/%s", id_text(id).s, f.key != NULL ? f.key : "");
+    const struct draft d = {.kind = c->condition->kind,
+                            .level = f.is_warning ? TIMELINE_ENTRY__LEVEL__WARNING
+                                                  : TIMELINE_ENTRY__LEVEL__ERROR,
+                            .at_ns = f.since_ns != 0 ? f.since_ns : c->now_ns,
+                            .service = c->service,
+                            .node = c->node,
+                            .subject = f.subject,
+                            .stack = f.stack,
+                            .key = key,
+                            .message = message,
+                            .command = f.command};
+    TimelineEntry *e = entry_new(&d);
+    e->phase = TIMELINE_ENTRY__PHASE__BEGIN;
+    e->is_for_admins = (c->condition->flags & FOR_ADMINS) != 0;
+    c->failures.v = xreallocarray(c->failures.v, c->failures.n + 1, sizeof(TimelineEntry *));
+    c->failures.v[c->failures.n++] = e;
+}
+
+void check_unknown(struct check *c)
+{
+    c->is_unknown = true;
+}
+
+/* ---- the swarm */
+
+static void check_quorum(struct check *c)
+{
+    CLEANUP(buf_done) struct buf silent = {0};
+    size_t managers = 0, voters = 0, answering = 0;
+    for (const struct node *n = store_next_manager(c->store, NULL); n != NULL;
+         n = store_next_manager(c->store, n)) {
+        bool answers = c->ops->is_reachable(c->arg, n);
+        bool votes = n->o->membership == NODE__MEMBERSHIP__VOTER;
+        CLEANUP(freep) char *name = answers ? NULL : entry_node_name(n);
+        managers++;
+        voters += votes;
+        answering += votes && answers;
+        if (!answers && (votes || node_is_out_of_service(n))) /* else it may be joining */
+            buf_addf(&silent, "%s%s", silent.len > 0 ? ", " : "", name);
+    }
+    /* One or two managers never had one to spare. */
+    if (managers >= 3 && silent.len > 0 && answering <= (voters / 2) + 1)
+        check_fails(c, (struct failure){.command = "swarm doctor"},
+                    "the quorum is at risk: there is no answer from %s, and the swarm cannot lose "
+                    "another manager",
+                    buf_str(&silent));
+}
+
+/* A new leader knows nothing of an image whose only nodes are down. */
+static void check_images(struct check *c)
+{
+    const struct image_index *ix = c->ops->image_index(c->arg);
+    const struct image_held *h;
+    struct image_match match;
+    for (size_t it = 0; (h = map_next(&ix->held, &it, NULL, NULL)) != NULL;) {
+        const struct failure f = {
+            .key = h->id, .command = "start a node that has it, or build and deploy it again"};
+        if (h->is_needed && h->copies == 0 && !image_index_resolve(ix, h->id, NULL, &match))
+            check_fails(c, f, "no node that is up has the image %s, which a service needs",
+                        h->tag != NULL ? h->tag : h->id);
+    }
+    for (const struct node *n = c->has_incident ? store_next_node(c->store, NULL) : NULL; n != NULL;
+         n = store_next_node(c->store, n))
+        if (!n->o->left && (n->o->state != NODE__STATE__READY || !image_index_is_complete(ix)))
+            check_unknown(c);
+}
+
+/* ---- nodes */
+
+static void check_node_down(struct check *c)
+{
+    const Node *o = c->node->o;
+    /* A node chooses its own name, and people paste this command. */
+    CLEANUP(freep) char *name = entry_node_name(c->node);
+    bool is_plain = name[0] != '-' && name[strspn(name, HOST_NAME_CHARACTERS)] == '\0';
+    CLEANUP(freep)
+    char *command = xasprintf("swarm node ps %s", is_plain ? name : id_text(c->node->id).s);
+    const struct failure f = {.is_warning = o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN,
+                              .command = command,
+                              .since_ns = o->down_at_ns};
+    if (o->state == NODE__STATE__DOWN)
+        check_fails(c, f, "is down%s%s", o->message[0] != '\0' ? ": " : "", o->message);
+    else if (o->state != NODE__STATE__READY)
+        check_unknown(c);
+}
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+/* The doctor's findings of one check. Its warning stays open while it has an error. */
+static void check_findings(struct check *c, const char *name)
+{
+    size_t i;
+    json_t *f;
+    if (c->host == NULL)
+        check_unknown(c);
+    json_array_foreach(json_object_get(c->host, "Findings"), i, f) {
+        const char *level = text_of(f, "Level"), *message = text_of(f, "Message");
+        bool is_warning = strcmp(level, "warning") == 0;
+        if (strcmp(text_of(f, "Check"), name) != 0 || strncmp(message, "rsync ", 6) == 0)
+            continue; /* the check of the disk also looks for rsync, which is no incident */
+        const struct failure failure = {
+            .is_warning = is_warning, .key = level, .command = text_of(f, "Remedy")};
+        check_fails(c, failure, "reports: %s", message);
+        if (!is_warning)
+            check_unknown(c);
+    }
+}
+
+/* A node says at once that its disk is full, and only when it is asked that it is filling. */
+static void check_disk(struct check *c)
+{
+    const NodeDescription *d = c->node->o->description;
+    if (d == NULL || !d->disk_full) {
+        check_findings(c, "disk");
+        return;
+    }
+    check_fails(c, (struct failure){.key = "error", .command = "on that node: swarm system df"},
+                "has a full disk, and accepts no new tasks");
+    check_unknown(c);
+}
+
+static void check_certificate(struct check *c)
+{
+    check_findings(c, "certificates");
+}
+
+static void check_errors(struct check *c, const json_t *findings)
+{
+    size_t i;
+    json_t *f;
+    json_array_foreach(findings, i, f) {
+        const char *name = text_of(f, "Check");
+        if (strcmp(text_of(f, "Level"), "error") == 0 && strcmp(name, "disk") != 0 &&
+            strcmp(name, "certificates") != 0)
+            check_fails(c, (struct failure){.key = name, .command = text_of(f, "Remedy")},
+                        "fails the %s check: %s", name, text_of(f, "Message"));
+    }
+}
+
+static void check_doctor(struct check *c)
+{
+    const Node *o = c->node->o;
+    long long offset_s =
+        llabs(json_integer_value(json_object_get(c->host, "ClockOffsetMs")) / 1000);
+    if (c->host == NULL)
+        check_unknown(c);
+    check_errors(c, json_object_get(c->host, "Findings"));
+    check_errors(c, json_object_get(c->host, "PeerFindings"));
+    if (offset_s >= X509_CLOCKS_APART_S)
+        check_fails(c, (struct failure){.key = "clock", .command = "timedatectl set-ntp true"},
+                    "fails the clock check: its clock is %lld s from the leader's", offset_s);
+    if (o->spec->role == NODE_SPEC__ROLE__MANAGER && o->state == NODE__STATE__READY &&
+        !c->ops->is_reachable(c->arg, c->node))
+        check_fails(c, (struct failure){.key = "quorum", .command = "swarm doctor"},
+                    "fails the quorum check: the leader cannot replicate to this manager");
+}
+
+static void check_backup(struct check *c)
+{
+    const Cluster *cluster = store_cluster(c->store);
+    const char *error = text_of(c->backups, "LastError");
+    if (cluster->backup_schedule == NULL || c->node->o->spec->role != NODE_SPEC__ROLE__MANAGER)
+        return;
+    int64_t last_ns = 0;
+    bool has_backup = time_parse_rfc3339(text_of(c->backups, "LastSuccess"), &last_ns);
+    /* A manager's first backup follows at once when it is promoted, or a schedule is set. */
+    int64_t due_ns =
+        has_backup ? last_ns + cluster->backup_schedule->interval_ns : cluster->updated_at_ns;
+    const struct failure f = {.command = "swarm backup ls"};
+    if (error[0] != '\0')
+        check_fails(c, f, "failed its scheduled backup: %s", error);
+    else if (c->backups != NULL && c->now_ns - due_ns > BACKUP_SLACK_NS)
+        check_fails(c, f, "is overdue with its scheduled backup (the last one: %.19s)",
+                    has_backup ? text_of(c->backups, "LastSuccess") : "none");
+    else if (!has_backup)
+        check_unknown(c);
+}
+
+/* ---- services */
+
+/* An incident of a service ends only when its tasks are up: another trouble is no healing. */
+static void check_health(struct check *c, bool holds)
+{
+    const struct service_health *h = &c->health;
+    if (holds) {
+        CLEANUP(freep) char *message = service_health_message(h);
+        CLEANUP(freep)
+        char *command = xasprintf("swarm service explain %s", c->service->o->spec->name);
+        check_fails(c, (struct failure){.is_warning = h->level != HEALTH_ERROR, .command = command},
+                    "%s", message);
+    } else if (h->state > HEALTH_RUNNING && h->state != HEALTH_UPDATE_PAUSED) {
+        check_unknown(c);
+    }
+}
+
+static void check_crash_loop(struct check *c)
+{
+    check_health(c, c->health.state == HEALTH_CRASH_LOOP);
+}
+
+static void check_replicas(struct check *c)
+{
+    enum health_state state = c->health.state;
+    check_health(c, state == HEALTH_PENDING || state == HEALTH_DEGRADED || state == HEALTH_DOWN ||
+                        state == HEALTH_FAILED);
+}
+
+static void fail_update(struct check *c, const char *what, const char *why, int64_t since_ns)
+{
+    CLEANUP(freep) char *command = xasprintf("swarm service history %s", c->service->o->spec->name);
+    check_fails(c, (struct failure){.command = command, .since_ns = since_ns}, "%s: %s", what, why);
+}
+
+static bool has_failed(const UpdateStatus *u)
+{
+    return u != NULL && u->cause != UPDATE_STATUS__CAUSE__NO_CAUSE &&
+           u->cause != UPDATE_STATUS__CAUSE__BY_HAND;
+}
+
+/* It lasts until the former spec serves again, which may be over before the next check. */
+static void check_rolled_back(struct check *c)
+{
+    const UpdateStatus *u = c->service->o->update_status;
+    if (has_failed(u) && u->rolled_back_for[0] != '\0' &&
+        (u->state != UPDATE_STATUS__STATE__ROLLBACK_COMPLETED || u->completed_at_ns >= c->since_ns))
+        fail_update(c, "failed its update", u->rolled_back_for, u->started_at_ns);
+}
+
+static void check_update_paused(struct check *c)
+{
+    const UpdateStatus *u = c->service->o->update_status;
+    if (has_failed(u) && rollout_is_paused(c->service->o))
+        fail_update(c, "is stuck in an update", u->message, 0);
+}
+
+/* clang-format off */
+const struct condition conditions[] = {
+    /* kind                object      begin end flags                    check */
+    {"quorum-at-risk",     OF_SWARM,    5,    5, 0,                       check_quorum},
+    {"image-missing",      OF_SWARM,   30,    5, 0,                       check_images},
+    {"node-down",          OF_NODE,     0,    5, 0,                       check_node_down},
+    {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
+    {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},
+    {"doctor",             OF_NODE,    30,    5, ASKS_HOSTS | FOR_ADMINS, check_doctor},
+    {"backup",             OF_NODE,    30,    0, ASKS_HOSTS,              check_backup},
+    {"crash-loop",         OF_SERVICE,  0,   10, 0,                       check_crash_loop},
+    {"replicas-missing",   OF_SERVICE, 15,   10, 0,                       check_replicas},
+    {"update-rolled-back", OF_SERVICE,  0,    0, 0,                       check_rolled_back},
+    {"update-paused",      OF_SERVICE,  0,    0, 0,                       check_update_paused},
+};
+/* clang-format on */
+const size_t n_conditions = ARRAY_SIZE(conditions);

@@ -1,0 +1,440 @@
+/* incidents.c - see incidents.h. */
+#include "manager/timeline/incidents.h"
+
+#include "common/loop.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/time_units.h"
+#include "manager/store/objects/change_object.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/timeline/conditions.h"
+#include "manager/timeline/entry.h"
+#include "proto/message.h"
+
+#define VISITS_MAX       10000u /* these two: of one incidents_check() */
+#define CHECKS_MAX       300u
+#define TASKS_WALKED_MAX 20000u /* a larger service is judged by its counters */
+#define REST_MS_PER_TASK 20u    /* between two checks of a service */
+#define REST_MS_MAX      30000u
+#define SWARM_REST_MS    2000u
+#define STARTING_REST_MS                                                                           \
+    10000u /* of a service that is well so far, and may turn out to be late                        \
+            */
+#define REDISCOVERY_MS                                                                             \
+    120000u /* until a new leader has found the incidents that are not listed                      \
+             */
+#define LARGE_START_NS (10 * MINUTE_NS)
+
+struct incident {
+    const struct condition *condition;
+    TimelineEntry *begin;
+    bool is_recorded;
+    bool is_left_out; /* it is due, and too many of its kind are listed */
+    bool holds;
+    bool was_found;      /* by the check under way */
+    uint64_t changed_ms; /* when `holds` last changed */
+    int64_t changed_at_ns;
+    struct list link;
+};
+
+/* A service, a node, or the swarm, whose id is none. It exists while it is to be checked. */
+struct subject {
+    struct id id;
+    enum condition_object object;
+    struct list incidents;
+    int64_t since_ns;
+    uint64_t due_ms;
+    uint64_t rests_until_ms; /* no change makes it due before */
+    struct list link;
+};
+
+struct tally {
+    size_t n_found, n_listed, n_left_out;
+    bool has_more; /* the incident that stands for those left out is open */
+    int64_t more_since_ns;
+};
+
+struct incidents {
+    struct loop *loop;
+    const struct store *store;
+    const struct tracker_ops *ops;
+    void *ops_arg;
+    incidents_record *record;
+    void *record_arg;
+    uint64_t began_ms;
+    struct map subjects;     /* id -> struct subject */
+    struct list queue;       /* all of them, the one that waits longest first */
+    struct tally *tallies;   /* one for each condition */
+    json_t *hosts, *backups; /* node id -> row */
+    bool checks_all_services;
+};
+
+static struct tally *tally_of(const struct incidents *all, const struct condition *condition)
+{
+    return &all->tallies[condition - conditions];
+}
+
+static struct subject *watch(struct incidents *all, enum condition_object object, struct id id)
+{
+    struct subject *s = map_get(&all->subjects, id.b, ID_BYTES);
+    if (s == NULL) {
+        s = xmalloc(sizeof(*s));
+        *s = (struct subject){.id = id, .object = object, .since_ns = loop_wall_ns(all->loop)};
+        list_init(&s->incidents);
+        list_add_tail(&all->queue, &s->link);
+        (void)map_set(&all->subjects, id.b, ID_BYTES, s); /* there was none */
+    }
+    s->due_ms = s->rests_until_ms;
+    return s;
+}
+
+static void watch_services(struct incidents *all, int64_t since_ns)
+{
+    for (const struct service *svc = store_next_service(all->store, NULL); svc != NULL;
+         svc = store_next_service(all->store, svc)) {
+        bool is_new = map_get(&all->subjects, svc->id.b, ID_BYTES) == NULL;
+        struct subject *s = watch(all, OF_SERVICE, svc->id);
+        s->since_ns = is_new ? since_ns : s->since_ns;
+    }
+}
+
+static void watch_nodes(struct incidents *all)
+{
+    for (const struct node *n = store_next_node(all->store, NULL); n != NULL;
+         n = store_next_node(all->store, n))
+        (void)watch(all, OF_NODE, n->id);
+}
+
+/* ---- one incident */
+
+static struct incident *add_incident(struct incidents *all, struct subject *s,
+                                     const struct condition *condition, const TimelineEntry *begin)
+{
+    struct incident *i = xmalloc(sizeof(*i));
+    *i = (struct incident){.condition = condition,
+                           .begin = message_copy(&begin->base),
+                           .holds = true,
+                           .changed_ms = loop_now_ms(all->loop)};
+    list_add_tail(&s->incidents, &i->link);
+    tally_of(all, condition)->n_found++;
+    return i;
+}
+
+static void drop_incident(struct incidents *all, struct incident *i)
+{
+    struct tally *tally = tally_of(all, i->condition);
+    tally->n_found--;
+    tally->n_listed -= i->is_recorded;
+    tally->n_left_out -= i->is_left_out;
+    list_remove(&i->link);
+    message_freep(&i->begin);
+    free(i);
+}
+
+static bool record_end(struct incidents *all, const TimelineEntry *begin, int64_t at_ns,
+                       const char *outcome)
+{
+    TimelineEntry end = *begin;
+    end.phase = TIMELINE_ENTRY__PHASE__END;
+    end.began_at_ns = begin->at_ns;
+    end.at_ns = end.last_at_ns = at_ns;
+    end.outcome = (char *)outcome;
+    return all->record(all->record_arg, &end);
+}
+
+static void begin_incident(struct incidents *all, struct incident *i)
+{
+    struct tally *tally = tally_of(all, i->condition);
+    tally->n_left_out -= i->is_left_out;
+    i->is_left_out = tally->n_listed >= INCIDENTS_LISTED_MAX;
+    i->is_recorded = !i->is_left_out && all->record(all->record_arg, i->begin);
+    tally->n_left_out += i->is_left_out;
+    tally->n_listed += i->is_recorded;
+}
+
+/* The only place where an incident begins or ends. `outcome`: NULL, or why it ends unhealed. */
+static void advance_incident(struct incidents *all, struct incident *i, bool holds,
+                             const char *outcome)
+{
+    if (holds != i->holds) {
+        i->holds = holds;
+        i->changed_ms = loop_now_ms(all->loop);
+        i->changed_at_ns = loop_wall_ns(all->loop);
+    }
+    uint64_t lasted_s = (loop_now_ms(all->loop) - i->changed_ms) / 1000;
+    if (holds) {
+        if (!i->is_recorded && lasted_s >= i->condition->begin_s)
+            begin_incident(all, i);
+    } else if (!i->is_recorded ||
+               ((outcome != NULL || lasted_s >= i->condition->end_s) &&
+                record_end(all, i->begin, i->changed_at_ns, outcome != NULL ? outcome : ""))) {
+        drop_incident(all, i);
+    }
+}
+
+/* ---- one subject */
+
+static void note_failure(struct incidents *all, struct subject *s,
+                         const struct condition *condition, const TimelineEntry *failure)
+{
+    LIST_FOR_EACH(i, &s->incidents, struct incident, link) {
+        if (i->condition == condition && strcmp(i->begin->key, failure->key) == 0) {
+            i->was_found = true;
+            return;
+        }
+    }
+    add_incident(all, s, condition, failure)->was_found = true;
+}
+
+/* What is unknown keeps a recorded incident open, and begins none. */
+static void check_condition(struct incidents *all, struct subject *s, struct check *c,
+                            const char *outcome)
+{
+    c->is_unknown = false;
+    c->has_incident = tally_of(all, c->condition)->n_found > 0;
+    if (outcome == NULL)
+        c->condition->check(c);
+    for (size_t k = 0; k < c->failures.n; k++)
+        note_failure(all, s, c->condition, c->failures.v[k]);
+    timeline_entries_done(&c->failures);
+    struct list *next;
+    for (struct list *l = s->incidents.next; l != &s->incidents; l = next) {
+        struct incident *i = LIST_ENTRY(l, struct incident, link);
+        next = l->next;
+        if (i->condition != c->condition)
+            continue;
+        bool holds = i->was_found || (c->is_unknown && i->is_recorded);
+        i->was_found = false;
+        advance_incident(all, i, holds, outcome);
+    }
+}
+
+static struct service_health health_of(const struct store *s, const struct service *svc,
+                                       int64_t now_ns)
+{
+    if (service_task_count(svc) <= TASKS_WALKED_MAX)
+        return service_health(s, svc, service_counts(s, svc), now_ns);
+    if (svc->tasks_running >= svc->tasks_wanted)
+        return (struct service_health){.state = HEALTH_HEALTHY};
+    if (rollout_is_under_way(svc->o) || now_ns - svc->o->updated_at_ns < LARGE_START_NS)
+        return (struct service_health){.state = HEALTH_STARTING};
+    return (struct service_health){.state = HEALTH_DEGRADED, .level = HEALTH_ERROR};
+}
+
+/* Fills in the object. False: it is gone. */
+static bool find_object(const struct incidents *all, const struct subject *s, struct check *c)
+{
+    if (s->object == OF_SERVICE) {
+        c->service = store_service(all->store, s->id);
+        if (c->service == NULL || service_is_deleted(c->service) ||
+            service_is_attachment(c->service))
+            return false;
+        c->health = health_of(all->store, c->service, c->now_ns);
+    } else if (s->object == OF_NODE) {
+        c->node = store_node(all->store, s->id);
+        if (c->node == NULL || c->node->o->left)
+            return false;
+        c->host = json_object_get(all->hosts, id_text(s->id).s);
+        c->backups = json_object_get(all->backups, id_text(s->id).s);
+    }
+    return true;
+}
+
+static void free_subject(struct incidents *all, struct subject *s)
+{
+    struct list *next;
+    for (struct list *l = s->incidents.next; l != &s->incidents; l = next) {
+        next = l->next;
+        drop_incident(all, LIST_ENTRY(l, struct incident, link));
+    }
+    (void)map_del(&all->subjects, s->id.b, ID_BYTES);
+    list_remove(&s->link);
+    free(s);
+}
+
+static void check_subject(struct incidents *all, struct subject *s)
+{
+    struct check c = {.store = all->store,
+                      .now_ns = loop_wall_ns(all->loop),
+                      .since_ns = s->since_ns,
+                      .ops = all->ops,
+                      .arg = all->ops_arg};
+    bool exists = find_object(all, s, &c);
+    const char *outcome = exists ? NULL : "removed";
+    if (exists && s->object == OF_SERVICE && c.health.state == HEALTH_STOPPED)
+        outcome = "stopped";
+    for (c.condition = conditions; c.condition < conditions + n_conditions; c.condition++)
+        if (c.condition->object == s->object)
+            check_condition(all, s, &c, outcome);
+    s->since_ns = c.now_ns + 1;
+
+    uint64_t now_ms = loop_now_ms(all->loop);
+    uint64_t rest_ms = s->object == OF_SWARM ? SWARM_REST_MS : 0;
+    if (c.service != NULL)
+        rest_ms = (uint64_t)service_task_count(c.service) * REST_MS_PER_TASK;
+    s->due_ms = s->rests_until_ms = now_ms + (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX);
+    if (!list_empty(&s->incidents) || s->object == OF_SWARM)
+        return;
+    if (exists && c.health.state >= HEALTH_RUNNING)
+        s->due_ms += STARTING_REST_MS;
+    else
+        free_subject(all, s);
+}
+
+/* Opens or ends the incident that stands for those that are left out. */
+static void check_left_out(struct incidents *all, const struct condition *condition)
+{
+    struct tally *tally = tally_of(all, condition);
+    int64_t now_ns = loop_wall_ns(all->loop);
+    if (tally->has_more == (tally->n_left_out > 0))
+        return;
+    CLEANUP(freep)
+    char *message = xasprintf("more incidents of the kind %s are open than the %d that are listed",
+                              condition->kind, INCIDENTS_LISTED_MAX);
+    const struct draft d = {.kind = condition->kind,
+                            .level = TIMELINE_ENTRY__LEVEL__ERROR,
+                            .at_ns = tally->has_more ? tally->more_since_ns : now_ns,
+                            .key = TIMELINE_MORE_KEY,
+                            .message = message,
+                            .command = "swarm doctor"};
+    CLEANUP(message_freep) TimelineEntry *begin = entry_new(&d);
+    begin->phase = TIMELINE_ENTRY__PHASE__BEGIN;
+    tally->more_since_ns = d.at_ns;
+    if (!tally->has_more)
+        tally->has_more = all->record(all->record_arg, begin);
+    else if (loop_now_ms(all->loop) - all->began_ms >= REDISCOVERY_MS)
+        tally->has_more = !record_end(all, begin, now_ns, "");
+}
+
+/* ---- all of them */
+
+/* An incident of a kind that only a newer version knows stays as it is. */
+static void adopt(struct incidents *all, const TimelineEntry *begin)
+{
+    const struct condition *condition = conditions;
+    while (condition < conditions + n_conditions && strcmp(condition->kind, begin->kind) != 0)
+        condition++;
+    if (condition == conditions + n_conditions)
+        return;
+    struct tally *tally = tally_of(all, condition);
+    if (timeline_stands_for_more(begin)) {
+        tally->has_more = true;
+        tally->more_since_ns = begin->at_ns;
+        return;
+    }
+    struct id id = field_id(condition->object == OF_SERVICE ? begin->service_id : begin->node_id);
+    add_incident(all, watch(all, condition->object, id), condition, begin)->is_recorded = true;
+    tally->n_listed++;
+}
+
+struct incidents *incidents_new(struct loop *loop, const struct store *store,
+                                const struct tracker_ops *ops, void *ops_arg,
+                                incidents_record *record, void *record_arg)
+{
+    CLEANUP(message_freep) TimelineHead *head = timeline_head(store);
+    struct incidents *all = xmalloc(sizeof(*all));
+    *all = (struct incidents){.loop = loop,
+                              .store = store,
+                              .ops = ops,
+                              .ops_arg = ops_arg,
+                              .record = record,
+                              .record_arg = record_arg,
+                              .began_ms = loop_now_ms(loop),
+                              .tallies = xcalloc(n_conditions, sizeof(struct tally))};
+    map_init(&all->subjects, 0);
+    list_init(&all->queue);
+    (void)watch(all, OF_SWARM, (struct id){0});
+    watch_nodes(all);
+    watch_services(all, head->format != 0 ? timeline_written_at_ns(store) : loop_wall_ns(loop));
+    for (size_t i = 0; i < head->n_open; i++)
+        adopt(all, head->open[i]);
+    return all;
+}
+
+void incidents_free(struct incidents *all)
+{
+    if (all == NULL)
+        return;
+    struct list *next;
+    for (struct list *l = all->queue.next; l != &all->queue; l = next) {
+        next = l->next;
+        free_subject(all, LIST_ENTRY(l, struct subject, link));
+    }
+    map_done(&all->subjects, NULL);
+    json_decref(all->hosts);
+    json_decref(all->backups);
+    free(all->tallies);
+    free(all);
+}
+
+void incidents_on_event(struct incidents *all, const struct store_event *e)
+{
+    if (e->kind == OBJECT_KIND__OBJECT_TASK || e->kind == OBJECT_KIND__OBJECT_SERVICE)
+        (void)watch(all, OF_SERVICE, e->kind == OBJECT_KIND__OBJECT_TASK ? e->service_id : e->id);
+    if (e->kind != OBJECT_KIND__OBJECT_NODE)
+        return;
+    const struct node *n = store_node(all->store, e->id);
+    (void)watch(all, OF_NODE, e->id);
+    /* A task that stays on a node that is down is missing, and has no event of its own. */
+    all->checks_all_services |=
+        n != NULL && (e->changed & CHANGED_STATE) != 0 && n->o->state == NODE__STATE__DOWN;
+}
+
+void incidents_check(struct incidents *all)
+{
+    if (all->checks_all_services)
+        watch_services(all, loop_wall_ns(all->loop));
+    all->checks_all_services = false;
+    uint64_t visits_end = store_visits(all->store) + VISITS_MAX;
+    size_t n_checks = 0;
+    for (size_t n = all->subjects.len;
+         n > 0 && n_checks < CHECKS_MAX && store_visits(all->store) < visits_end; n--) {
+        struct subject *s = LIST_ENTRY(all->queue.next, struct subject, link);
+        list_remove(&s->link);
+        list_add_tail(&all->queue, &s->link);
+        if (s->due_ms > loop_now_ms(all->loop))
+            continue;
+        check_subject(all, s);
+        n_checks++;
+    }
+    for (size_t i = 0; i < n_conditions; i++)
+        check_left_out(all, &conditions[i]);
+}
+
+bool incidents_wait_for_hosts(const struct incidents *all)
+{
+    for (size_t i = 0; i < n_conditions; i++)
+        if ((conditions[i].flags & ASKS_HOSTS) != 0 && all->tallies[i].n_found > 0)
+            return true;
+    return false;
+}
+
+/* Keeps the rows for which `has_answered` is there, and is not false. */
+static void set_rows(struct incidents *all, json_t **by_id, const json_t *rows,
+                     const char *has_answered)
+{
+    size_t i;
+    json_t *row;
+    json_decref(*by_id);
+    *by_id = json_object();
+    json_array_foreach(rows, i, row) {
+        const json_t *mark = json_object_get(row, has_answered);
+        const char *text = json_string_value(json_object_get(row, "ID"));
+        struct id id;
+        if (mark == NULL || json_is_false(mark) || text == NULL || !id_parse(text, &id))
+            continue;
+        json_object_set(*by_id, text, row);
+        (void)watch(all, OF_NODE, id);
+    }
+}
+
+void incidents_set_hosts(struct incidents *all, const json_t *rows)
+{
+    set_rows(all, &all->hosts, rows, "Answered");
+}
+
+void incidents_set_backups(struct incidents *all, const json_t *rows)
+{
+    set_rows(all, &all->backups, rows, "LastSuccess");
+}

@@ -1,0 +1,186 @@
+/* timeline_hooks.c - see timeline_hooks.h. */
+#include "manager/timeline_hooks.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/time_units.h"
+#include "common/work.h"
+#include "manager/leader/host_checks.h"
+#include "manager/leader/leader.h"
+#include "manager/logbroker/logbroker.h"
+#include "manager/parts.h"
+#include "manager/raft/log_tail.h"
+#include "manager/raft/raft_node.h"
+#include "manager/timeline/tracker.h"
+
+#define LOG_BYTES_MAX 4096u /* more than an entry keeps */
+
+/* ---- what the tracker asks */
+
+static bool is_reachable(void *arg, const struct node *manager)
+{
+    return manager_api_ops.is_reachable(arg, manager);
+}
+
+static const struct image_index *image_index(void *arg)
+{
+    return manager_api_ops.image_index(arg);
+}
+
+static void on_hosts(void *arg, const char *json)
+{
+    const struct manager *m = arg;
+    CLEANUP(json_decrefp) json_t *answer = json != NULL ? json_loads(json, 0, NULL) : NULL;
+    if (answer != NULL)
+        tracker_on_hosts(m->timeline.tracker, json_object_get(answer, "Nodes"));
+}
+
+static void check_hosts(void *arg)
+{
+    struct manager *m = arg;
+    (void)host_checks_run(leader_periodic_checks(m->leader), on_hosts, m); /* else one is running */
+}
+
+static void on_backups(void *arg, const json_t *report, const struct err *e)
+{
+    const struct manager *m = arg;
+    (void)e; /* it is asked again */
+    if (report != NULL)
+        tracker_on_backups(m->timeline.tracker, json_object_get(report, "Managers"));
+}
+
+static void check_backups(void *arg)
+{
+    recovery_report_backups(arg, on_backups, arg);
+}
+
+struct log_fetch {
+    struct tracker *tracker;
+    struct id task;
+    struct buf text;
+};
+
+static void on_log_line(void *arg, const struct log_line *line)
+{
+    struct log_fetch *f = arg;
+    for (size_t i = line->len > LOG_BYTES_MAX ? line->len - LOG_BYTES_MAX : 0; i < line->len; i++)
+        buf_add(&f->text, line->data[i] != '\0' ? &line->data[i] : (const uint8_t *)"?", 1);
+    if (f->text.len > LOG_BYTES_MAX)
+        buf_consume(&f->text, f->text.len - LOG_BYTES_MAX);
+}
+
+/* The crash is recorded without its lines. */
+static void on_log_error(void *arg, struct id node, struct id task, const char *why)
+{
+    (void)arg, (void)node, (void)task, (void)why;
+}
+
+static void on_log_end(void *arg, const char *error)
+{
+    CLEANUP(freep) struct log_fetch *f = arg;
+    (void)error;
+    tracker_on_log(f->tracker, f->task, buf_str(&f->text));
+    buf_done(&f->text);
+}
+
+static void fetch_log(void *arg, struct id task, int64_t lines)
+{
+    static const struct log_sink_ops sink = {on_log_line, on_log_error, on_log_end};
+    const struct manager *m = arg;
+    const struct log_query q = {
+        .tasks = &task, .n_tasks = 1, .want_stdout = true, .want_stderr = true, .tail = lines};
+    struct log_fetch *f = xmalloc(sizeof(*f));
+    struct err e = {0};
+    *f = (struct log_fetch){.tracker = m->timeline.tracker, .task = task};
+    if (logbroker_subscribe(leader_logbroker(m->leader), &q, &sink, f, &e) == NULL)
+        on_log_end(f, e.msg);
+}
+
+static const struct tracker_ops tracker_ops = {is_reachable, image_index, check_hosts,
+                                               check_backups, fetch_log};
+
+/* ---- the stamp */
+
+/* If it fails, the next outage is reported as longer than it was. */
+static void touch_stamp(void *arg)
+{
+    const struct timeline_hooks *t = arg;
+    CLEANUP(closep) int fd = open(t->stamp_path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd >= 0)
+        (void)futimens(fd, NULL);
+}
+
+static void on_stamped(void *arg)
+{
+    ((struct timeline_hooks *)arg)->is_stamping = false;
+}
+
+static void stamp(struct manager *m)
+{
+    if (m->timeline.is_stamping || m->raft == NULL || !raft_node_has_quorum(m->raft))
+        return;
+    m->timeline.is_stamping = true;
+    work_start(m->loop, WORK_POOL, touch_stamp, on_stamped, &m->timeline);
+}
+
+static void on_stamp_due(struct timer *t)
+{
+    timer_start_beat(t, QUORUM_STAMP_S * UINT64_C(1000));
+    stamp(CONTAINER_OF(t, struct manager, timeline.stamp));
+}
+
+/* ---- the manager's life */
+
+void timeline_hooks_open(struct manager *m)
+{
+    struct timeline_hooks *t = &m->timeline;
+    struct stat st;
+    t->tracker = tracker_new(m->loop, m->store, &tracker_ops, m);
+    t->stamp_path = xasprintf("%s/quorum-seen", m->start.state_dir);
+    if (lstat(t->stamp_path, &st) == 0)
+        t->stamped_at_ns = (st.st_mtim.tv_sec * SECOND_NS) + st.st_mtim.tv_nsec;
+    timer_init(&t->stamp, m->loop, on_stamp_due);
+    timer_start_beat(&t->stamp, QUORUM_STAMP_S * UINT64_C(1000));
+}
+
+void timeline_hooks_lead(struct manager *m)
+{
+    uint64_t leaderless_ms = raft_node_leaderless_ms(m->raft);
+    struct leaderless before = {m->timeline.stamped_at_ns, QUORUM_STAMP_S * SECOND_NS, true};
+    if (leaderless_ms != UINT64_MAX)
+        before =
+            (struct leaderless){loop_wall_ns(m->loop) - ((int64_t)leaderless_ms * MS_NS), 0, false};
+    if (!m->closing)
+        tracker_lead(m->timeline.tracker, m->start.node_id, before);
+}
+
+void timeline_hooks_follow(struct manager *m)
+{
+    tracker_follow(m->timeline.tracker);
+}
+
+void timeline_hooks_stop(struct manager *m)
+{
+    if (m->timeline.tracker == NULL)
+        return;
+    tracker_follow(m->timeline.tracker);
+    timer_stop(&m->timeline.stamp);
+    stamp(m);
+}
+
+void timeline_hooks_done(struct manager *m)
+{
+    timer_stop(&m->timeline.stamp);
+    tracker_free(m->timeline.tracker);
+    free(m->timeline.stamp_path);
+}
+
+bool timeline_hooks_is_recording(void *manager)
+{
+    const struct manager *m = manager;
+    return m->raft != NULL && raft_node_has_quorum(m->raft) && manager_has_caught_up(m) &&
+           !(m->leader != NULL && raft_node_numbers(m->raft).refuses);
+}

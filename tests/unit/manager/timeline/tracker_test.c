@@ -1,0 +1,535 @@
+/* tracker_test.c - what the timeline says after things have happened in the store. Two managers
+ * watch the one store, and one of them leads. */
+#include "common/json.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "common/time_units.h"
+#include "manager/store/images/image_table.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/timeline/timeline.h"
+#include "manager/timeline/incidents.h"
+#include "manager/timeline/tracker.h"
+#include "tests/lib/given.h"
+#include "tests/lib/unit.h"
+
+struct swarm {
+    struct given *g;
+    struct tracker *leader, *follower;
+    const char *findings; /* of node a; NULL: it does not answer */
+    const char *backups;  /* members of its row */
+    const char *silent;   /* the manager that the leader does not reach */
+    size_t n_logs;
+    struct image_index images;
+};
+
+static bool is_reachable(void *arg, const struct node *n)
+{
+    const struct swarm *s = arg;
+    return s->silent == NULL || strcmp(n->o->description->hostname, s->silent) != 0;
+}
+
+static const struct image_index *image_index(void *arg)
+{
+    return &((struct swarm *)arg)->images;
+}
+
+static json_t *rows_of(struct swarm *s, const char *members)
+{
+    CLEANUP(freep)
+    char *text = xasprintf("[{\"ID\":\"%s\",%s}]", id_text(the_node(s->g, "a")->id).s, members);
+    json_t *rows = json_loads(text, 0, NULL);
+    ck_assert_ptr_nonnull(rows);
+    return rows;
+}
+
+static void check_hosts(void *arg)
+{
+    struct swarm *s = arg;
+    CLEANUP(freep)
+    char *members = xasprintf("\"Answered\":%s,\"Findings\":[%s]", s->findings ? "true" : "false",
+                              s->findings != NULL ? s->findings : "");
+    CLEANUP(json_decrefp) json_t *rows = rows_of(s, members);
+    tracker_on_hosts(s->leader, rows);
+}
+
+static void check_backups(void *arg)
+{
+    struct swarm *s = arg;
+    CLEANUP(json_decrefp) json_t *rows = rows_of(s, s->backups);
+    tracker_on_backups(s->leader, rows);
+}
+
+static void fetch_log(void *arg, struct id task, int64_t lines)
+{
+    struct swarm *s = arg;
+    ck_assert_int_eq(lines, 10);
+    s->n_logs++;
+    tracker_on_log(s->leader, task, "bad \xff\n");
+}
+
+static const struct tracker_ops ops = {is_reachable, image_index, check_hosts, check_backups,
+                                       fetch_log};
+
+static void wait_s(struct swarm *s, uint64_t seconds)
+{
+    given_wait(s->g, seconds * 1000);
+}
+
+static void lead(struct swarm *s, int64_t leaderless_s)
+{
+    const struct leaderless before = {.since_ns =
+                                          loop_wall_ns(s->g->loop) - (leaderless_s * SECOND_NS)};
+    tracker_lead(s->leader, the_node(s->g, "a")->id, before);
+}
+
+static struct swarm *swarm_of_level(uint32_t level)
+{
+    struct swarm *s = xcalloc(1, sizeof(*s));
+    s->g = given_new_of_level(level);
+    s->findings = "";
+    image_table_init(&s->images, s->g->store, 0);
+    s->images.is_complete = true;
+    s->leader = tracker_new(s->g->loop, s->g->store, &ops, s);
+    s->follower = tracker_new(s->g->loop, s->g->store, &ops, s);
+    given_node(s->g, "a");
+    given_node(s->g, "b");
+    lead(s, 0);
+    wait_s(s, 1);
+    return s;
+}
+
+static struct swarm *swarm_new(void)
+{
+    return swarm_of_level(STORE_FEATURE_LEVEL);
+}
+
+static void swarm_free(struct swarm *s)
+{
+    tracker_free(s->leader);
+    tracker_free(s->follower);
+    image_table_done(&s->images);
+    given_free(s->g);
+    free(s);
+}
+
+static void fail_over(struct swarm *s, int64_t leaderless_s)
+{
+    struct tracker *former = s->leader;
+    tracker_follow(former);
+    wait_s(s, (uint64_t)leaderless_s);
+    s->leader = s->follower;
+    s->follower = former;
+    lead(s, leaderless_s);
+}
+
+/* A line for each entry: "crash web x3", "+node-down b", "-node-down b removed". */
+static void then_timeline(struct swarm *s, const char *expected)
+{
+    CLEANUP(timeline_entries_done) struct timeline_entries all = timeline_read(s->g->store, 0);
+    CLEANUP(buf_done) struct buf text = {0};
+    for (size_t i = 0; i < all.n; i++) {
+        const TimelineEntry *e = all.v[i];
+        buf_addf(&text, "%s%s %s", (const char *[]){"", "+", "-"}[e->phase], e->kind, e->subject);
+        if (e->count > 1)
+            buf_addf(&text, " x%d", (int)e->count);
+        buf_addf(&text, "%s%s\n", e->outcome[0] != '\0' ? " " : "", e->outcome);
+    }
+    ck_assert_str_eq(buf_str(&text), expected);
+}
+
+static TimelineEntry *the_entry(struct swarm *s, uint64_t number)
+{
+    CLEANUP(timeline_entries_done)
+    struct timeline_entries all = timeline_read(s->g->store, number - 1);
+    ck_assert_uint_gt(all.n, 0);
+    return message_copy(&all.v[0]->base);
+}
+
+static size_t open_count(struct swarm *s)
+{
+    CLEANUP(message_freep) TimelineHead *head = timeline_head(s->g->store);
+    return head->n_open;
+}
+
+static void add_failure(Change *c, const struct task *t, const char *error)
+{
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__FAILED;
+    status.at_ns = c->at_ns;
+    status.exit_code = 3;
+    status.error = (char *)error;
+    change_report_task(c, t->id, t->node_id, &status);
+    change_desire(c, t->id, TASK_STATE__SHUTDOWN, NULL);
+}
+
+/* Returns the task that replaces it. */
+static struct id crash(struct swarm *s, const char *service, struct id task, const char *error)
+{
+    Change *c = given_change(s->g);
+    add_failure(c, store_task(s->g->store, task), error);
+    given_update(s->g, c);
+    given_wait(s->g, 1);
+    const struct new_task next = {.id = id_new(s->g->loop),
+                                  .service_id = the_service(s->g, service)->id,
+                                  .slot = 1,
+                                  .node_id = the_node(s->g, "a")->id,
+                                  .state = TASK_STATE__ASSIGNED,
+                                  .desired = TASK_STATE__RUNNING,
+                                  .attempt = 1};
+    c = given_change(s->g);
+    change_create_task(c, &next);
+    given_update(s->g, c);
+    given_report(s->g, next.id, TASK_STATE__RUNNING);
+    return next.id;
+}
+
+static struct id given_running(struct swarm *s, const char *service)
+{
+    given_service(s->g, service, 1);
+    return given_task(s->g, service, 1, TASK_STATE__RUNNING, "a");
+}
+
+static void put(struct swarm *s, Service *take)
+{
+    Change *c = given_change(s->g);
+    change_put_service(c, take);
+    given_update(s->g, c);
+}
+
+static void deploy(struct swarm *s, const char *service)
+{
+    const struct service *svc = the_service(s->g, service);
+    Service *o = service_copy(svc->o);
+    const struct rollout_edit edit = {.spec = service_spec_copy(o->spec),
+                                      .who = "ci",
+                                      .what = "ForceUpdate",
+                                      .now_ns = loop_wall_ns(s->g->loop)};
+    edit.spec->task->force_update++;
+    rollout_replace_spec(o, s->g->store, svc, &edit);
+    put(s, o);
+}
+
+static void given_managers(struct swarm *s, const char *names)
+{
+    for (; *names != '\0'; names++) {
+        const struct node *n = the_node(s->g, (char[]){*names, '\0'});
+        Node *o = node_copy(n->o);
+        NodeReport r = NODE_REPORT__INIT;
+        Change *c = given_change(s->g);
+        o->spec->role = NODE_SPEC__ROLE__MANAGER;
+        r.node_id = o->id;
+        r.keep_state = r.set_membership = true;
+        r.membership = NODE__MEMBERSHIP__VOTER;
+        r.raft_id = (uint64_t)*names;
+        change_put_node(c, o);
+        change_report_node(c, message_copy(&r.base));
+        given_update(s->g, c);
+    }
+}
+
+START_TEST(an_idle_swarm_writes_nothing_and_looks_at_no_service)
+{
+    struct swarm *s = swarm_new();
+    for (int i = 0; i < 100; i++)
+        given_running(s, (char[]){'s', (char)('a' + (i / 10)), (char)('a' + (i % 10)), '\0'});
+    wait_s(s, 5);
+    size_t proposed = loopback_proposed(s->g->loopback);
+    uint64_t visits = store_visits(s->g->store);
+    wait_s(s, 600);
+    ck_assert_uint_eq(loopback_proposed(s->g->loopback), proposed);
+    ck_assert_uint_lt(store_visits(s->g->store) - visits, 600 * 5);
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(nothing_is_written_until_every_manager_can_apply_it)
+{
+    struct swarm *s = swarm_of_level(STORE_LEVEL_LIFETIME - 1);
+    (void)crash(s, "web", given_running(s, "web"), "exit");
+    given_node_state(s->g, "b", NODE__STATE__DOWN);
+    wait_s(s, 10);
+    ck_assert_int_eq(timeline_written_at_ns(s->g->store), 0);
+    given_level(s->g, STORE_LEVEL_LIFETIME);
+    wait_s(s, 3);
+    then_timeline(s, "+node-down b\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_crash_loop_is_one_crash_and_one_incident)
+{
+    struct swarm *s = swarm_new();
+    struct id task = given_running(s, "web");
+    size_t proposed = loopback_proposed(s->g->loopback);
+    for (int i = 0; i < 50; i++) {
+        task = crash(s, "web", task, "task: non-zero exit (3)");
+        wait_s(s, 2);
+    }
+    ck_assert_uint_lt(loopback_proposed(s->g->loopback) - proposed - 150, 12);
+    ck_assert_uint_eq(open_count(s), 1);
+    wait_s(s, 60);
+    then_timeline(s, "crash web x50\n+crash-loop web\n-crash-loop web\n");
+    CLEANUP(message_freep) TimelineEntry *first = the_entry(s, 1), *end = the_entry(s, 3);
+    ck_assert_str_eq(first->message, "crashed on a: task: non-zero exit (3)");
+    ck_assert_str_eq(first->log, "bad \xef\xbf\xbd\n");
+    ck_assert_int_eq(first->exit_code, 3);
+    ck_assert_uint_eq(s->n_logs, 1);
+    ck_assert_uint_eq(end->incident, 2);
+    ck_assert_uint_eq(open_count(s), 0);
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_new_leader_writes_exactly_what_the_old_one_did_not)
+{
+    struct swarm *s = swarm_new();
+    struct id task = given_running(s, "web");
+    given_running(s, "db");
+    deploy(s, "db");
+    wait_s(s, 2);
+    (void)crash(s, "web", task, "task: non-zero exit (137): out of memory: killed");
+    fail_over(s, 1);
+    wait_s(s, 2);
+    fail_over(s, 1);
+    wait_s(s, 2);
+    then_timeline(s, "deploy db\noom web\nelection a\nelection a\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(what_happens_while_writes_are_refused_is_written_later)
+{
+    struct swarm *s = swarm_new();
+    given_node_state(s->g, "b", NODE__STATE__DOWN);
+    loopback_fail(s->g->loopback, ERR_UNAVAILABLE);
+    wait_s(s, 20);
+    then_timeline(s, "");
+    loopback_fail(s->g->loopback, 0);
+    given_node_state(s->g, "b", NODE__STATE__READY);
+    wait_s(s, 10);
+    then_timeline(s, "+node-down b\n-node-down b\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(an_incident_outlives_its_leader_and_ends_only_on_good_news)
+{
+    struct swarm *s = swarm_new();
+    s->findings = "{\"Check\":\"disk\",\"Level\":\"warning\",\"Message\":\"nearly full\"},"
+                  "{\"Check\":\"certificates\",\"Level\":\"warning\",\"Message\":\"overdue\"},"
+                  "{\"Check\":\"clock\",\"Level\":\"warning\",\"Message\":\"no incident\"},"
+                  "{\"Check\":\"firewall\",\"Level\":\"error\",\"Message\":\"blocked\"}";
+    wait_s(s, 120);
+    s->findings = NULL;
+    fail_over(s, 1);
+    wait_s(s, 600);
+    ck_assert_uint_eq(open_count(s), 3);
+    s->findings = "";
+    wait_s(s, 20);
+    then_timeline(s, "+disk a\n+certificate a\n+doctor a\nelection a\n"
+                     "-certificate a\n-disk a\n-doctor a\n");
+    CLEANUP(message_freep) TimelineEntry *doctor = the_entry(s, 3);
+    ck_assert(doctor->is_for_admins);
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_lost_quorum_is_recorded_afterwards_with_its_span)
+{
+    struct swarm *s = swarm_new();
+    wait_s(s, 3600);
+    int64_t lost_at_ns = loop_wall_ns(s->g->loop);
+    fail_over(s, 300);
+    wait_s(s, 2);
+    then_timeline(s, "-quorum-lost \nelection a\n");
+    CLEANUP(message_freep) TimelineEntry *e = the_entry(s, 1);
+    ck_assert_int_eq(e->began_at_ns, lost_at_ns);
+    ck_assert_int_eq(e->at_ns, lost_at_ns + (300 * SECOND_NS));
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_restore_is_a_time_without_a_record_and_is_told_once)
+{
+    struct swarm *s = swarm_new();
+    Cluster *cluster = cluster_copy(store_cluster(s->g->store));
+    Recovery r = RECOVERY__INIT;
+    r.backup_at_ns = loop_wall_ns(s->g->loop);
+    wait_s(s, 3600);
+    r.at_ns = loop_wall_ns(s->g->loop);
+    cluster->recovery = message_copy(&r.base);
+    Change *c = given_change(s->g);
+    change_put_cluster(c, cluster);
+    given_update(s->g, c);
+    for (int i = 0; i < 2; i++) {
+        fail_over(s, 1);
+        wait_s(s, 2);
+    }
+    then_timeline(s, "-restored \nelection a\nelection a\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(the_quorum_is_at_risk_when_no_other_manager_may_fail)
+{
+    struct swarm *s = swarm_new();
+    given_node(s->g, "c");
+    given_managers(s, "abc");
+    given_node_state(s->g, "c", NODE__STATE__SUSPECT);
+    s->silent = "c";
+    wait_s(s, 10);
+    given_node(s->g, "d");
+    given_node(s->g, "e");
+    given_managers(s, "de");
+    wait_s(s, 10);
+    then_timeline(s, "+quorum-at-risk \n-quorum-at-risk \n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_backup_that_fails_or_is_late_is_an_incident)
+{
+    struct swarm *s = swarm_new();
+    Cluster *cluster = cluster_copy(store_cluster(s->g->store));
+    BackupSchedule schedule = BACKUP_SCHEDULE__INIT;
+    schedule.interval_ns = HOUR_NS;
+    cluster->backup_schedule = message_copy(&schedule.base);
+    given_managers(s, "a");
+    Change *c = given_change(s->g);
+    change_put_cluster(c, cluster);
+    given_update(s->g, c);
+    s->backups = "\"LastSuccess\":null,\"LastError\":\"no room\"";
+    wait_s(s, 120);
+    s->backups = "\"LastSuccess\":\"2026-11-23T21:02:00Z\",\"LastError\":\"\"";
+    wait_s(s, 3600);
+    then_timeline(s, "+backup a\n-backup a\n");
+    wait_s(s, 900);
+    then_timeline(s, "+backup a\n-backup a\n+backup a\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_task_on_a_dead_node_is_missing_and_a_removal_is_no_healing)
+{
+    struct swarm *s = swarm_new();
+    struct id id = given_service(s->g, "db", 1);
+    given_task(s->g, "db", 1, TASK_STATE__RUNNING, "b");
+    wait_s(s, 60);
+    given_node_state(s->g, "b", NODE__STATE__DOWN);
+    wait_s(s, 10);
+    then_timeline(s, "+node-down b\n");
+    wait_s(s, 10);
+    Change *c = given_change(s->g);
+    change_remove_service(c, id);
+    given_update(s->g, c);
+    wait_s(s, 3);
+    then_timeline(s,
+                  "+node-down b\n+replicas-missing db\nremove db\n-replicas-missing db removed\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_rollback_is_an_incident_even_if_it_is_over_at_once)
+{
+    struct swarm *s = swarm_new();
+    given_running(s, "web");
+    deploy(s, "web");
+    wait_s(s, 2);
+    Service *o = service_copy(the_service(s->g, "web")->o);
+    const struct rollout_failure why = {
+        .cause = UPDATE_STATUS__CAUSE__TASK_FAILED, .message = "it failed", .who = ""};
+    rollout_go_back(o, &why, loop_wall_ns(s->g->loop));
+    o->update_status->state = UPDATE_STATUS__STATE__ROLLBACK_COMPLETED;
+    o->update_status->completed_at_ns = loop_wall_ns(s->g->loop) + 1;
+    put(s, o);
+    wait_s(s, 5);
+    fail_over(s, 1);
+    wait_s(s, 5);
+    then_timeline(s, "deploy web\nrollback web\n+update-rolled-back web\n-update-rolled-back web\n"
+                     "election a\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(an_image_is_missing_as_long_as_its_node_may_be_the_one_that_is_down)
+{
+    struct swarm *s = swarm_new();
+    struct image_held held = {.id = "sha256:", .is_needed = true};
+    memset(held.id + strlen(held.id), 'a', 64);
+    given_node_state(s->g, "b", NODE__STATE__DOWN);
+    (void)map_sets(&s->images.held, held.id, &held);
+    wait_s(s, 40);
+    (void)map_dels(&s->images.held, held.id);
+    fail_over(s, 1);
+    wait_s(s, 40);
+    then_timeline(s, "+node-down b\n+image-missing \nelection a\n");
+    given_node_state(s->g, "b", NODE__STATE__READY);
+    wait_s(s, 20);
+    ck_assert_uint_eq(open_count(s), 0);
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_mass_failure_takes_few_entries)
+{
+    struct swarm *s = swarm_new();
+    given_service(s->g, "web", 500);
+    for (uint64_t i = 1; i <= 500; i++) {
+        CLEANUP(freep) char *name = xasprintf("n%d", (int)i);
+        given_node(s->g, name);
+        given_node_state(s->g, name, NODE__STATE__DOWN);
+        given_task(s->g, "web", i, TASK_STATE__RUNNING, "a");
+    }
+    for (uint64_t i = 1; i <= 500; i++) {
+        Change *c = given_change(s->g);
+        add_failure(c, store_slot_tasks(s->g->store, the_service(s->g, "web"), i), "exit");
+        given_update(s->g, c);
+    }
+    wait_s(s, 60);
+    fail_over(s, 1);
+    wait_s(s, 300);
+    CLEANUP(message_freep) TimelineEntry *crashes = the_entry(s, 1);
+    CLEANUP(message_freep) TimelineHead *head = timeline_head(s->g->store);
+    ck_assert_uint_eq(crashes->count, 500);
+    ck_assert_uint_eq(head->n_open, INCIDENTS_LISTED_MAX + 2); /* the others, and the service */
+    ck_assert_uint_eq(head->last_number, head->n_open + 2);    /* the crashes, and the election */
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_volume_that_has_moved_is_told)
+{
+    struct swarm *s = swarm_new();
+    VolumeEvent event = VOLUME_EVENT__INIT, *events[] = {&event};
+    VolumeRecord record = VOLUME_RECORD__INIT;
+    Resource r = RESOURCE__INIT;
+    struct id id = id_new(s->g->loop);
+    event.action = "move", event.node = "a", event.target = "b", event.reason = "drained";
+    record.events = events, record.n_events = 1;
+    r.kind = RESOURCE__KIND__VOLUME, r.name = "data", r.volume = &record;
+    r.id = (ProtobufCBinaryData){ID_BYTES, id.b};
+    Change *c = given_change(s->g);
+    change_put_resource(c, message_copy(&r.base));
+    given_update(s->g, c);
+    wait_s(s, 2);
+    CLEANUP(message_freep) TimelineEntry *e = the_entry(s, 1);
+    ck_assert_str_eq(e->message, "moved from a to b: drained");
+    given_snapshot_is_the_same_state(s->g->store);
+    swarm_free(s);
+}
+END_TEST
+
+UNIT_MAIN("manager/timeline/tracker", an_idle_swarm_writes_nothing_and_looks_at_no_service,
+          nothing_is_written_until_every_manager_can_apply_it,
+          a_crash_loop_is_one_crash_and_one_incident,
+          a_new_leader_writes_exactly_what_the_old_one_did_not,
+          what_happens_while_writes_are_refused_is_written_later,
+          an_incident_outlives_its_leader_and_ends_only_on_good_news,
+          a_lost_quorum_is_recorded_afterwards_with_its_span,
+          a_restore_is_a_time_without_a_record_and_is_told_once,
+          the_quorum_is_at_risk_when_no_other_manager_may_fail,
+          a_backup_that_fails_or_is_late_is_an_incident,
+          a_task_on_a_dead_node_is_missing_and_a_removal_is_no_healing,
+          a_rollback_is_an_incident_even_if_it_is_over_at_once, a_mass_failure_takes_few_entries,
+          an_image_is_missing_as_long_as_its_node_may_be_the_one_that_is_down,
+          a_volume_that_has_moved_is_told)

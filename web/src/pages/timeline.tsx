@@ -1,0 +1,128 @@
+// What happened in the swarm: the open incidents, and the timeline of a chosen span.
+import { useState } from "preact/hooks";
+import { get, path } from "../api/client";
+import { useResource } from "../api/resource";
+import { capitalized, count, duration, visible } from "../model/format";
+import type { Health } from "../model/health";
+import { Card, Page } from "../ui/page";
+import { Await, Empty, Notice } from "../ui/states";
+import { Table } from "../ui/table";
+import { Output, Status } from "../ui/text";
+
+const SPANS: [string, number][] = [["Last 12 hours", 12], ["Last 24 hours", 24], ["Last 7 days", 7 * 24], ["Last 30 days", 30 * 24]];
+const PAGES_MAX = 5;
+
+const dateTime = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+const when = (time: string) => dateTime.format(new Date(time));
+
+interface Entry {
+    Number: number;
+    Time: string;
+    Phase: "event" | "begin" | "end";
+    Kind: string;
+    Level: string;
+    Subject?: string;
+    Message: string;
+    Command?: string;
+    Who?: string;
+    Count?: number;
+    LastTime?: string;
+    Log?: string[];
+    Began?: string;
+    Outcome?: string;
+}
+
+interface Timeline {
+    Entries: Entry[];
+    Open: Entry[];
+    Next: number | null;
+    RecordedSince: string | null;
+    DroppedUntil: string | null;
+    Recording: boolean;
+    sinceMs: number;
+}
+
+async function loadTimeline(hours: number, signal: AbortSignal): Promise<Timeline> {
+    const sinceMs = Date.now() - hours * 3_600_000;
+    const url = path`/swarm.v1/timeline?since=${Math.floor(sinceMs / 1000)}`;
+    const all = { ...await get<Timeline>(url, signal), sinceMs };
+    for (let pages = 1; all.Next !== null && pages < PAGES_MAX; pages++) {
+        const page = await get<Timeline>(url + path`&before=${all.Next}`, signal);
+        all.Entries.push(...page.Entries);
+        all.Next = page.Next;
+    }
+    return all;
+}
+
+function stateOf({ Phase, Level, Kind, Outcome }: Entry): Health {
+    if (Phase === "begin") return { tone: Level === "error" ? "bad" : "warn", label: "Open" };
+    if (Phase === "end") return { tone: Outcome ? "idle" : "good", label: capitalized(Outcome ?? "healed") };
+    return { tone: Level === "info" ? "idle" : "warn", label: Kind === "oom" ? "Out of memory" : capitalized(Kind) };
+}
+
+function remarkOf({ Phase, Time, Began, Who, Count, LastTime, Command }: Entry) {
+    if (Phase === "begin") return Command && <>Next: <code>{visible(Command)}</code></>;
+    if (Began) return `For ${duration(Date.parse(Time) - Date.parse(Began))}, until ${when(Time)}`;
+    if (Count && LastTime) return `${count(Count)} times, until ${when(LastTime)}`;
+    return Who && `By ${visible(Who)}`;
+}
+
+function Story({ entry }: { entry: Entry }) {
+    const { Subject, Message, Log = [] } = entry;
+    return (
+        <div class="story">
+            {Subject ? <><strong>{visible(Subject)}</strong> {visible(Message)}</> : visible(capitalized(Message))}
+            <small class="detail">{remarkOf(entry)}</small>
+            {Log.length > 0 && <Output text={Log.join("\n")} label={`Last lines of entry ${entry.Number}`} />}
+        </div>
+    );
+}
+
+function Entries({ noun, entries, empty }: { noun: string; entries: Entry[]; empty: string }) {
+    const began = (entry: Entry) => entry.Began ?? entry.Time;
+    return (
+        <Table noun={noun} rows={[...entries].sort((a, b) => Date.parse(began(b)) - Date.parse(began(a)))} rowKey={(entry) => String(entry.Number)}
+            searchText={noun === "entries" ? (entry) => `${entry.Kind} ${entry.Subject ?? ""} ${entry.Message} ${entry.Who ?? ""}` : undefined}
+            empty={<Empty icon="timeline" title={empty} />}
+            columns={[
+                { title: "What", cell: (entry) => <Story entry={entry} /> },
+                { title: "State", cell: (entry) => <Status {...stateOf(entry)} /> },
+                { title: "Time", cell: (entry) => <time dateTime={began(entry)} title={began(entry)}>{when(began(entry))}</time> },
+            ]} />
+    );
+}
+
+/** Why the list may not be all that happened. */
+function Gaps({ timeline: { Recording, RecordedSince, DroppedUntil, Next, sinceMs } }: { timeline: Timeline }) {
+    const gaps = [
+        !Recording && "This manager has no quorum or cannot write, so the newest events are missing.",
+        RecordedSince === null && "The timeline begins when all managers are upgraded.",
+        RecordedSince !== null && Date.parse(RecordedSince) > sinceMs && `There is no record of the time before ${when(RecordedSince)}.`,
+        DroppedUntil !== null && Date.parse(DroppedUntil) > sinceMs && `The timeline was full, and dropped some of the most frequent entries up to ${when(DroppedUntil)}.`,
+        Next !== null && "Only the newest entries are shown: swarm report --all has the others.",
+    ].filter(Boolean);
+    return gaps.length > 0 ? <Notice tone={Recording ? "idle" : "warn"}>{gaps.join(" ")}</Notice> : null;
+}
+
+export function TimelinePage() {
+    const [hours, setHours] = useState(24);
+    const timeline = useResource<Timeline>({ key: `timeline:${hours}`, load: (signal) => loadTimeline(hours, signal), pollMs: 5000 });
+    return (
+        <Page title="Timeline" summary={<>What went wrong, what healed and what was changed. <code>swarm report</code> tells the same.</>}
+            actions={(
+                <select aria-label="Time span" value={hours} onChange={(event) => setHours(Number(event.currentTarget.value))}>
+                    {SPANS.map(([label, value]) => <option value={value}>{label}</option>)}
+                </select>
+            )}>
+            <Await resource={timeline} what="the timeline">{(data) => (
+                <>
+                    <Gaps timeline={data} />
+                    <Card title="Still open"><Entries noun="incidents" entries={data.Open} empty="No open incident is recorded" /></Card>
+                    <Card title="What happened">
+                        <Entries noun="entries" entries={data.Entries.filter((entry) => entry.Phase !== "begin")} empty="Nothing is recorded for this time" />
+                    </Card>
+                </>
+            )}</Await>
+        </Page>
+    );
+}
