@@ -110,7 +110,6 @@ static int complete_secrets(const struct collection *all, json_t *build, struct 
                            variable);
         json_object_set_new(secrets, id[0] != '\0' ? id : name,
                             json_pack("{sO* sO*}", "file", file, "value", value));
-        json_object_set_new(all->secrets_used, name, json_true());
     }
     json_object_set(build, "secrets", secrets);
     return 0;
@@ -227,9 +226,14 @@ int builds_take(struct compose *c, const char *stack, json_t **ret, struct err *
     const char *name;
     json_t *service;
     name_images(all.services, stack);
-    json_object_foreach(all.services, name, service)
-        if (add_service(&all, name, e) < 0)
+    json_object_foreach(all.services, name, service) {
+        const json_t *secrets = spec_get(service, "build.secrets");
+        for (size_t i = 0; i < json_array_size(secrets); i++)
+            json_object_set_new(secrets_used, spec_text(json_array_get(secrets, i), "source"),
+                                json_true());
+        if (c->edited == NULL && add_service(&all, name, e) < 0)
             return e->code;
+    }
     if (remove_build_secrets(&all, e) < 0)
         return e->code;
     *ret = STEAL(builds);

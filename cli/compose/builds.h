@@ -16,7 +16,7 @@ struct compose;
  *     secrets                                    id -> {"file": PATH} or {"value": TEXT}
  *
  * In the model, a service without `image` gets STACK-SERVICE, and the secrets that only builds use
- * are removed. ERR_INVALID names the place. */
+ * are removed. ERR_INVALID names the place. An edited source (source.h) has no builds. */
 int builds_take(struct compose *c, const char *stack, json_t **ret, struct err *e);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "cli/compose/merge.h"
 #include "cli/compose/reading.h"
+#include "cli/compose/source.h"
 #include "cli/compose/variables.h"
 #include "cli/flags/user_text.h"
 #include "common/fs.h"
@@ -32,6 +33,8 @@ void compose_init(struct compose *c, const char *dir, char *const *environment)
                           .model = json_object(),
                           .notes = json_array(),
                           .places = json_object(),
+                          .used = json_object(),
+                          .texts = json_pack("{s[] s[]}", "ComposeFiles", "Files"),
                           .room_bytes = COMPOSE_ROOM_BYTES};
     for (; *environment != NULL; environment++) {
         const char *equals = strchr(*environment, '=');
@@ -49,12 +52,19 @@ void compose_done(struct compose *c)
     json_decref(c->model);
     json_decref(c->notes);
     json_decref(c->places);
+    json_decref(c->used);
+    json_decref(c->texts);
+    json_decref(c->edited);
 }
 
 int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf bytes = {0};
-    int rv = c->read_file(path, COMPOSE_FILE_BYTES_MAX, &bytes, e);
+    int rv = c->read_file(source_locate(c, path), COMPOSE_FILE_BYTES_MAX, &bytes, e);
+    if (rv == ERR_NOT_FOUND && source_text(c, path) != NULL) {
+        buf_adds(ret, source_text(c, path));
+        return 0;
+    }
     return rv < 0 ? rv : user_text_decode(&bytes, path, ret, e);
 }
 
@@ -86,6 +96,8 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
     if (yaml_parse(file, text, len, &root, e) < 0 || reading_model(c, file, root, &model, e) < 0)
         return e->code;
     merge_models(c->model, model);
+    CLEANUP(freep) char *copy = xstrndup(text, len);
+    source_keep(c, "ComposeFiles", file, copy);
     return 0;
 }
 

@@ -29,6 +29,11 @@ struct compose {
     json_t *notes;  /* for the user, also after a failure: "file:line:column: key: what happens" */
     json_t *places; /* "services.web.image" -> how a message about it begins */
     size_t room_bytes;
+
+    /* For source.h. */
+    json_t *used;   /* the variables that the model depends on: name -> string */
+    json_t *texts;  /* the lists "ComposeFiles" and "Files" of what was read */
+    json_t *edited; /* the source that is read in place of files; NULL: none */
 };
 
 /* `environment` is like `environ`; what in it is no UTF-8 counts as not set. */

@@ -8,6 +8,7 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
 #include "cli/compose/schema.h"
+#include "cli/compose/source.h"
 #include "cli/compose/wanted.h"
 #include "cli/spec/security_opt.h"
 #include "cli/spec/spec.h"
@@ -194,6 +195,8 @@ static int set_security(struct convert *v, const json_t *service, json_t *contai
         CLEANUP(buf_done) struct buf file = {0};
         if (path != NULL && compose_read_text(v->compose, path, &file, e) < 0)
             return err_wrap(e, "the seccomp profile must be where you deploy, not on the nodes");
+        if (path != NULL)
+            source_keep(v->compose, "Files", path, buf_str(&file));
         if (compose_charge(&v->room_bytes, file.len, e) < 0 ||
             security_opt_set(json_get(container, "Privileges"), text, &file, e) < 0)
             return ERR_INVALID;

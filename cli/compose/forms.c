@@ -6,6 +6,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/reading.h"
+#include "cli/compose/source.h"
 #include "cli/flags/fields.h"
 #include "cli/spec/ports.h"
 #include "cli/spec/security_opt.h"
@@ -240,7 +241,8 @@ int forms_finish_ulimit(struct reading *r, json_t *ulimit, struct err *e)
 }
 
 /* As `docker run --env-file` reads it: quotes and dollars are letters like any other. */
-static int add_env_lines(struct reading *r, char *text, json_t *environment, struct err *e)
+static int add_env_lines(struct reading *r, char *text, json_t *environment, struct buf *kept,
+                         struct err *e)
 {
     char *line;
     for (int number = 1; (line = strsep(&text, "\n")) != NULL; number++) {
@@ -249,6 +251,7 @@ static int add_env_lines(struct reading *r, char *text, json_t *environment, str
             continue;
         if (line[strlen(line) - 1] == '\r')
             line[strlen(line) - 1] = '\0';
+        buf_addf(kept, "%s\n", line); /* no comment: it may be the line with another password */
         bool whole = utf8_is_whole(line);
         const char *name = strsep(&line, "=");
         if (!whole || name[0] == '\0' || strpbrk(name, " \t") != NULL)
@@ -268,10 +271,12 @@ static int add_env_file(struct reading *r, const char *name, json_t *environment
 {
     CLEANUP(freep) char *path = NULL;
     CLEANUP(buf_wipe) struct buf text = {0};
+    CLEANUP(buf_wipe) struct buf kept = {0};
     if (reading_path(r, name, &path, e) < 0 || compose_read_text(r->compose, path, &text, e) < 0 ||
         reading_charge(r, text.len, e) < 0 ||
-        add_env_lines(r, (char *)buf_str(&text), environment, e) < 0)
+        add_env_lines(r, (char *)buf_str(&text), environment, &kept, e) < 0)
         return err_wrap(e, "env_file %s", name);
+    source_keep(r->compose, "Files", path, buf_str(&kept));
     return 0;
 }
 
@@ -336,6 +341,7 @@ int forms_finish_service(struct reading *r, json_t *service, struct err *e)
         if (reading_charge(r, json_string_length(ours), e) < 0)
             return ERR_INVALID;
         json_object_set(environment, name, ours);
+        json_object_set(r->compose->used, name, ours);
     }
     if (json_object_size(environment) > 0)
         json_object_set(service, "environment", environment);

@@ -58,13 +58,21 @@ int reading_path(struct reading *r, const char *path, char **ret, struct err *e)
             return err_set(e, ERR_INVALID, "%s: only ~/ is supported, and only if HOME is set",
                            path);
         path++;
+        json_object_set_new(r->compose->used, "HOME", json_string(from));
     }
     if (reading_charge(r, strlen(from), e) < 0)
         return ERR_INVALID;
-    /* By its letters, as docker does: a bind mount's path is one on the nodes, not here. */
     CLEANUP(freep) char *joined = xasprintf("%s/%s", from, path);
+    *ret = reading_clean_path(joined);
+    return 0;
+}
+
+/* By its letters, as docker does: a bind mount's path is one on the nodes, not here. */
+char *reading_clean_path(const char *absolute)
+{
+    CLEANUP(freep) char *copy = xstrdup(absolute);
     struct buf clean = {0};
-    char *rest = joined;
+    char *rest = copy;
     for (const char *part; (part = strsep(&rest, "/")) != NULL;) {
         if (strcmp(part, "..") == 0) {
             while (clean.len > 0 && clean.data[--clean.len] != '/')
@@ -74,8 +82,7 @@ int reading_path(struct reading *r, const char *path, char **ret, struct err *e)
         }
     }
     buf_adds(&clean, clean.len == 0 ? "/" : "");
-    *ret = buf_steal_str(&clean);
-    return 0;
+    return buf_steal_str(&clean);
 }
 
 int reading_bool(const char *text, bool *ret, struct err *e)
@@ -109,7 +116,7 @@ static int read_text(struct reading *r, const struct yaml *node, char **ret, str
         return ERR_INVALID;
     if (c->keep_variables)
         *ret = xstrdup(node->text);
-    else if (variables_fill(node->text, c->variables, c->room_bytes, unset, ret, e) < 0)
+    else if (variables_fill(node->text, c->variables, c->room_bytes, unset, c->used, ret, e) < 0)
         return ERR_INVALID;
     for (void *it = json_object_iter(unset); it != NULL; it = json_object_iter_next(unset, it)) {
         const char *name = json_object_iter_key(it);
@@ -331,6 +338,21 @@ static void remember_place(struct reading *r)
     json_object_set_new(r->compose->places, buf_str(&r->path), json_string(where));
 }
 
+/* Build arguments may be credentials, which reach no service. So the variables of a build's keys
+ * are not stored with the stack, and an edit, which builds nothing, does not fill them in. */
+static int read_for_build(struct reading *r, const struct key *k, const struct yaml *node,
+                          json_t **ret, struct err *e)
+{
+    struct compose *c = r->compose;
+    json_t *used = STEAL(c->used);
+    bool kept_variables = c->keep_variables;
+    c->keep_variables |= c->edited != NULL;
+    int rv = read_value(r, k, node, ret, e);
+    c->keep_variables = kept_variables;
+    c->used = used;
+    return rv;
+}
+
 static int read_keys(struct reading *r, const struct key *table, const struct yaml *node,
                      json_t *object, struct err *e)
 {
@@ -342,7 +364,8 @@ static int read_keys(struct reading *r, const struct key *table, const struct ya
         CLEANUP(json_decrefp) json_t *value = NULL;
         if (strncmp(name, "x-", 2) == 0)
             continue;
-        if (k != NULL && k->with_build != NULL && r->compose->builds_images)
+        bool is_for_build = k != NULL && k->with_build != NULL && r->compose->builds_images;
+        if (is_for_build)
             k = k->with_build;
         size_t before = enter(r, node->keys[i]);
         if (reading_charge(r, r->path.len, e) < 0)
@@ -355,7 +378,7 @@ static int read_keys(struct reading *r, const struct key *table, const struct ya
         if (k == NULL || k->shape == SHAPE_REFUSED)
             r->n_refused++;
         else if (k->shape != SHAPE_IGNORED && node->items[i]->kind != YAML_NULL &&
-                 read_value(r, k, node->items[i], &value, e) < 0)
+                 (is_for_build ? read_for_build : read_value)(r, k, node->items[i], &value, e) < 0)
             return ERR_INVALID;
         if (value != NULL)
             json_object_set(object, name, value);

@@ -16,7 +16,7 @@
 struct filling {
     const char *at;
     const json_t *variables;
-    json_t *unset;
+    json_t *unset, *used;
     size_t bytes_max;
     struct buf out;
 };
@@ -98,6 +98,14 @@ static int fill_choice(struct filling *f, const char *name, const char *value, i
     return has ? put(f, value, strlen(value), e) : 0;
 }
 
+/* Of a variable that ${NAME:+word} only tests, the value is not kept: it may be a password. */
+static void note_use(const struct filling *f, const char *name, const char *value, bool only_tests)
+{
+    if (f->used != NULL && (!only_tests || json_object_get(f->used, name) == NULL))
+        json_object_set_new(f->used, name,
+                            json_string(only_tests && value[0] != '\0' ? "set" : value));
+}
+
 /* From behind the dollar. */
 static int fill_variable(struct filling *f, int depth, bool wanted, struct err *e)
 {
@@ -108,6 +116,8 @@ static int fill_variable(struct filling *f, int depth, bool wanted, struct err *
     CLEANUP(freep) char *name = xstrndup(f->at + braced, n);
     const char *value = json_string_value(json_object_get(f->variables, name));
     f->at += braced + n;
+    if (wanted && value != NULL)
+        note_use(f, name, value, braced && f->at[*f->at == ':'] == '+');
     if (braced && *f->at != '}')
         return fill_choice(f, name, value, depth, wanted, e);
     f->at += braced;
@@ -140,9 +150,10 @@ static int fill(struct filling *f, int depth, bool wanted, struct err *e)
 }
 
 int variables_fill(const char *text, const json_t *variables, size_t bytes_max, json_t *unset,
-                   char **ret, struct err *e)
+                   json_t *used, char **ret, struct err *e)
 {
-    struct filling f = {.at = text, .variables = variables, .unset = unset, .bytes_max = bytes_max};
+    struct filling f = {
+        .at = text, .variables = variables, .unset = unset, .used = used, .bytes_max = bytes_max};
     int rv = fill(&f, 0, true, e);
     if (rv == 0)
         *ret = buf_steal_str(&f.out);
@@ -232,8 +243,8 @@ static int dotenv_set(struct dotenv *d, const char *name, const char *written, s
         return err_set(e, ERR_INVALID, "the value is not UTF-8");
     CLEANUP(freep)
     char *escaped = looks_like_hash(written, d->variables) ? escape_bare_dollars(written) : NULL;
-    if (variables_fill(escaped != NULL ? escaped : written, d->variables, d->room, unset, &value,
-                       e) < 0)
+    if (variables_fill(escaped != NULL ? escaped : written, d->variables, d->room, unset, NULL,
+                       &value, e) < 0)
         return ERR_INVALID;
     d->room -= strlen(value);
     json_object_set_new(d->variables, name, json_string(value));
@@ -290,4 +301,20 @@ void variables_read_dotenv(json_t *variables, const char *file, const char *text
                                   "empty string; to keep a $, put the value in single quotes",
                                   file, line));
     }
+}
+
+char *variables_write_dotenv(json_t *variables)
+{
+    struct buf text = {0};
+    const char *name;
+    json_t *value;
+    json_object_foreach(variables, name, value) {
+        const char *s = json_string_value(value);
+        const char *quote = strpbrk(s, " \t\n\v\f\r\"'\\$#") != NULL ? "\"" : "";
+        buf_addf(&text, "%s=%s", name, quote);
+        for (; *s != '\0'; s++)
+            buf_addf(&text, strchr("\"\\$", *s) != NULL ? "\\%c" : "%c", *s);
+        buf_addf(&text, "%s\n", quote);
+    }
+    return buf_steal_str(&text);
 }

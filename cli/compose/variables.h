@@ -18,9 +18,10 @@
 #include "common/err.h"
 
 /* *ret is the caller's, at most `bytes_max` long. ERR_INVALID if it would be longer. The names of
- * those that were taken as nothing because they are not set become keys of `unset`, unless NULL. */
+ * those that were taken as nothing because they are not set become keys of `unset`, unless NULL.
+ * `used`, unless NULL, gets variables that give the same result. */
 int variables_fill(const char *text, const json_t *variables, size_t bytes_max, json_t *unset,
-                   char **ret, struct err *e);
+                   json_t *used, char **ret, struct err *e);
 
 /* Adds what the text of a `.env` sets and `variables` has not: lines of NAME=VALUE, perhaps behind
  * `export`; a value may be "quoted", or 'quoted' and then without variables. A password hash keeps
@@ -29,5 +30,8 @@ int variables_fill(const char *text, const json_t *variables, size_t bytes_max, 
  */
 void variables_read_dotenv(json_t *variables, const char *file, const char *text,
                            json_t *unreadable, json_t *notes);
+
+/* The text of a `.env` that sets these variables; the caller's. */
+char *variables_write_dotenv(json_t *variables);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
+#include "cli/compose/source.h"
 #include "cli/spec/spec.h"
 #include "common/api/json_shape.h"
 #include "common/json.h"
@@ -142,16 +143,20 @@ static int add_data(struct convert *v, const char *section, const json_t *entry,
         return 0;
     if (path[0] == '\0')
         return err_set(e, ERR_INVALID, "has no `file` and is not `external`");
-    if (v->compose->read_file(path, WANTED_DATA_BYTES_MAX, &data, e) < 0 ||
-        compose_charge(&v->room_bytes, data.len, e) < 0)
+    const char *name = spec_text(body, "Name"), *located = source_locate(v->compose, path);
+    int rv = v->compose->read_file(located, WANTED_DATA_BYTES_MAX, &data, e);
+    bool is_kept = rv == ERR_NOT_FOUND && source_has_data(v->compose, section, name, path);
+    if (rv == ERR_NOT_FOUND && !is_kept && v->compose->edited != NULL)
+        return err_set(e, ERR_INVALID, "its name or its file is new: upload %s", located);
+    if ((rv < 0 && !is_kept) || compose_charge(&v->room_bytes, data.len, e) < 0)
         return ERR_INVALID;
-    if (data.len == 0)
+    if (data.len == 0 && !is_kept)
         return err_set(e, ERR_INVALID, "%s is empty", path);
-    json_t *source = wanted_data(&data);
+    json_t *source = is_kept ? json_object() : wanted_data(&data);
     json_object_set(body, "Data", json_get(source, "Data"));
     json_object_del(source, "Data");
-    json_object_set(source, "Path", json_get(entry, "file"));
-    json_object_set_new(spec_object(v->wanted->sources, section), spec_text(body, "Name"), source);
+    json_object_set_new(source, "Path", json_string(located));
+    json_object_set_new(spec_object(v->wanted->sources, section), name, source);
     return 0;
 }
 

@@ -26,8 +26,10 @@ struct wanted {
     json_t *sources;  /* "secrets", "configs" -> name in the swarm -> {"Path", "Digest", "Size"} */
 };
 
-/* Reads the files of secrets and configs. ERR_INVALID, with the place, for what does not fit
- * together: a service without image, a volume that is not declared. wanted_done() in any case. */
+/* Reads the files of secrets and configs. In an edit (source.h), one that was not uploaded has no
+ * "Data" in its body, and only a "Path" in `sources`. ERR_INVALID, with the place, for what does
+ * not fit together: a service without image, a volume that is not declared. wanted_done() in any
+ * case. */
 int wanted_init(struct wanted *w, const struct compose *c, const char *stack, struct err *e);
 void wanted_done(struct wanted *w);
 

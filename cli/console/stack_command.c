@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/base/app.h"
+#include "cli/compose/source.h"
 #include "cli/console/sandbox.h"
 #include "common/api/stack_command.h"
 #include "common/fs.h"
@@ -56,16 +57,19 @@ static int write_json(const char *dir, const char *name, const json_t *value, st
 static int write_files(const char *dir, const json_t *request, struct err *e)
 {
     CLEANUP(freep) char *files_dir = xasprintf("%s" FILES_DIR, dir);
-    json_t *files = NULL, *plan = NULL, *logins = NULL, *content;
+    json_t *files = NULL, *plan = NULL, *source = NULL, *logins = NULL, *content;
     const char *name;
     if (json_get_object(request, "Files", &files, e) < 0 ||
         json_get_object(request, "Plan", &plan, e) < 0 ||
+        json_get_object(request, "Source", &source, e) < 0 ||
         json_get_object(request, "Auths", &logins, e) < 0 || fs_mkdirs(files_dir, 0700, e) < 0)
         return e->code;
     json_object_foreach(files, name, content)
         if (write_upload(dir, name, content, e) < 0)
             return e->code;
     if (plan != NULL && write_json(dir, PLAN_FILE, plan, e) < 0)
+        return e->code;
+    if (source != NULL && write_json(dir, FILES_DIR "/" SOURCE_EDITED_FILE, source, e) < 0)
         return e->code;
     CLEANUP(json_decrefp) json_t *config = json_pack("{sO*}", "auths", logins);
     return write_json(dir, "/config.json", config, e);

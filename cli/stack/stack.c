@@ -12,6 +12,7 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/compose/compose.h"
+#include "cli/compose/source.h"
 #include "cli/compose/wanted.h"
 #include "cli/logs/logs.h"
 #include "cli/service/service.h"
@@ -107,6 +108,17 @@ static int add_file(struct compose *c, const char *file, struct err *e)
     return compose_add(c, piped ? "stdin" : file, buf_str(&text), text.len, e);
 }
 
+static int add_edited_source(struct app *a, struct compose *c, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    if (fs_read_file(AT_FDCWD, SOURCE_EDITED_FILE, COMPOSE_ROOM_BYTES, &text, e) < 0)
+        return e->code;
+    CLEANUP(json_decrefp) json_t *source = json_parse(buf_str(&text), text.len, e);
+    int rv = source != NULL ? source_open(c, source, e) : e->code;
+    stack_print_notes(a, c);
+    return rv;
+}
+
 int stack_read_files(struct app *a, const struct opts *o, struct compose *c, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *files = json_array();
@@ -123,6 +135,8 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
         opts_has_flag(o, "skip-interpolation") && opts_switch(o, "skip-interpolation");
     c->is_upload = a->reads_uploads;
     c->builds_images = opts_has_flag(o, "build") && opts_switch(o, "build");
+    if (a->reads_uploads && access(SOURCE_EDITED_FILE, F_OK) == 0)
+        return add_edited_source(a, c, e);
     if (first == NULL)
         return err_set(e, ERR_INVALID, "no compose file: name one with -c FILE, or -c - for stdin");
     if (dir[0] != '/')
@@ -362,6 +376,10 @@ static const struct flag config_own[] = {
     {"skip-interpolation", 0, FLAG_SWITCH, NULL, "Do not interpolate variables or resolve env_file", NULL},
     {0},
 };
+static const struct flag stored_own[] = {
+    {"variables", 0, FLAG_SWITCH, NULL, "Print the variables that the files used, as a .env file", NULL},
+    {0},
+};
 static const struct flag target_flags[] = {
     {"build", 0, FLAG_SWITCH, NULL, "First build the images of the services that have a `build` key", NULL},
     {"prune", 0, FLAG_SWITCH, NULL, "Remove the stack's services, secrets, configs and networks that the files no longer have", NULL},
@@ -407,6 +425,7 @@ static const struct flag *const config_flags[] = {file_flags, config_own, NULL};
 static const struct flag *const deploy_flags[] = {file_flags, target_flags, login_flag, pipeline_flags, NULL};
 static const struct flag *const plan_flags[] = {file_flags, target_flags, login_flag, plan_own, json_flag, NULL};
 static const struct flag *const apply_flags[] = {login_flag, pipeline_flags, NULL};
+static const struct flag *const stored_flags[] = {stored_own, NULL};
 static const struct flag *const life_flags[] = {pipeline_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, json_flag, NULL};
 static const struct flag *const run_flags[] = {run_own, login_flag, json_summary_flag, NULL};
@@ -419,6 +438,7 @@ const struct command stack_commands[] = {
     {"stack", "apply", "PLAN", 1, 1, false, apply_flags, stack_apply, "Apply a plan saved by `stack plan -o`, unless it is outdated (exit code 3)"},
     {"stack", "config", "", 0, 0, false, config_flags, stack_config, "Print the Compose files, merged and interpolated"},
     {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Create or update a stack and wait for it; STACK defaults to the file's name: key"},
+    {"stack", "file", "STACK[@REVISION] [FILE]", 1, 2, false, stored_flags, stack_file, "Print the Compose files that a stack was deployed from, or one of its stored files"},
     {"stack", "history", "STACK", 1, 1, false, ls_flags, stack_history, "List the revisions of a stack"},
     {"stack", "logs", "STACK", 1, 1, false, logs_flags, logs_stack, "Show the interleaved logs of a stack's services"},
     {"stack", "ls", "", 0, 0, false, ls_flags, stack_ls, "List stacks"},

@@ -54,6 +54,7 @@ bool stack_unstop(json_t *spec);
 int stack_plan(struct app *a, const struct opts *o, struct err *e);
 int stack_apply(struct app *a, const struct opts *o, struct err *e);
 int stack_deploy(struct app *a, const struct opts *o, struct err *e);
+int stack_file(struct app *a, const struct opts *o, struct err *e);
 int stack_rollback(struct app *a, const struct opts *o, struct err *e);
 int stack_start(struct app *a, const struct opts *o, struct err *e);
 int stack_stop(struct app *a, const struct opts *o, struct err *e);

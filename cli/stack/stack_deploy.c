@@ -138,13 +138,15 @@ static int prune(struct target *t, struct pipeline *p, const struct stack_kind *
 /* ---- the revision ---- */
 
 /* `name` is that of this request; NULL: it has none. What was found is no command's. */
-static int post_revision(struct pipeline *p, const char *name, json_t *wanted, const char *action,
-                         const char *message, const char *changes, json_t **ret, struct err *e)
+static int post_revision(struct pipeline *p, const char *name, const struct target *t,
+                         const char *action, const char *message, const char *changes, json_t **ret,
+                         struct err *e)
 {
     const char *command = strcmp(action, "found") != 0 ? p->rerun.name : NULL;
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{sO ss ss ss ss*}", "Wanted", wanted, "Action", action, "Message",
-                             message, "Changes", changes, "Request", command);
+    json_t *body =
+        json_pack("{sO sO* ss ss ss ss*}", "Wanted", t->wanted, "Source", t->source, "Action",
+                  action, "Message", message, "Changes", changes, "Request", command);
     struct query q;
     query_init(&q, "/swarm.v1/stacks/%s/revisions", p->stack);
     return pipeline_call_named(p, name, "POST", &q, body, NULL, ret, e);
@@ -158,15 +160,15 @@ static int record_found(struct target *t, struct pipeline *p, struct err *e)
         return 0;
     if (target_as_found(t, p, &found, e) < 0)
         return e->code;
-    int rv = post_revision(p, NULL, found, "found", "", "", NULL, e);
+    int rv = post_revision(p, NULL, &(struct target){.wanted = found}, "found", "", "", NULL, e);
     return rv == ERR_DENIED ? 0 : rv; /* it has a service that is an admin's */
 }
 
-static int keep(struct pipeline *p, const char *name, json_t *wanted, const char *action,
+static int keep(struct pipeline *p, const char *name, const struct target *t, const char *action,
                 const char *changes, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
-    if (post_revision(p, name, wanted, action, opts_text(p->o, "message"), changes, &answer, e) < 0)
+    if (post_revision(p, name, t, action, opts_text(p->o, "message"), changes, &answer, e) < 0)
         return err_wrap(e, "save the revision");
     json_t *number = json_get(answer, "Revision");
     if (json_is_true(json_get(answer, "Done"))) { /* the first answer was lost; the turn is ours */
@@ -195,7 +197,7 @@ static int record(struct target *t, struct pipeline *p, const char *action, stru
         if (does(change, "keep"))
             json_object_set_new(spec_object(t->wanted, "Left"), key, json_true());
     }
-    return keep(p, p->rerun.name, t->wanted, action, changes, e);
+    return keep(p, p->rerun.name, t, action, changes, e);
 }
 
 /* ---- services ---- */
@@ -254,7 +256,7 @@ int target_reach(struct target *t, struct pipeline *p, const char *action, struc
 /* The same wanted without changes is no new revision: it gives the last one to our turn. */
 int target_take_up(struct target *t, struct pipeline *p, struct err *e)
 {
-    if (keep(p, NULL, t->wanted, "", "", e) < 0 || target_look(t, p, e) < 0)
+    if (keep(p, NULL, t, "", "", e) < 0 || target_look(t, p, e) < 0)
         return e->code;
     return target_reach(t, p, NULL, e);
 }

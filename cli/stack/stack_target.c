@@ -8,20 +8,25 @@
 #include "cli/compose/builds.h"
 #include "cli/compose/compose.h"
 #include "cli/compose/policy_callers.h"
+#include "cli/compose/source.h"
 #include "cli/compose/wanted.h"
 #include "cli/image/registry.h"
 #include "cli/service/service_image.h"
 #include "cli/spec/spec.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"
+#include "common/api/image_pin.h"
 #include "common/json.h"
 #include "common/mem.h"
 
 static const struct stack_kind *const file_kinds[] = {&stack_secrets, &stack_configs};
 
+static int begin_edit(struct target *t, struct pipeline *p, json_int_t revision, struct err *e);
+
 void target_done(struct target *t)
 {
-    json_t *all[] = {t->wanted, t->data, t->paths, t->builds, t->services, t->changes, t->missing};
+    json_t *all[] = {t->wanted, t->data,     t->paths,   t->builds, t->source,
+                     t->edited, t->services, t->changes, t->missing};
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         json_decref(all[i]);
 }
@@ -37,6 +42,10 @@ static void part_data(struct target *t, const char *key, json_t *bodies, const j
         const json_t *source = json_object_get(sources, name);
         if (source == NULL) /* a driver has its data */
             continue;
+        if (json_get(source, "Digest") == NULL) { /* begin_edit() finds the version */
+            target_name_version(body, "");
+            continue;
+        }
         json_object_set(spec_object(t->data, key), name, json_get(body, "Data"));
         json_object_set(spec_object(t->paths, key), name, json_get(source, "Path"));
         json_object_set(body, "Digest", json_get(source, "Digest"));
@@ -96,6 +105,8 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
     policy_callers_check(services, stack, c.notes);
     ignore_forbidden_seccomp(p->a, services, c.notes);
     stack_print_notes(p->a, &c);
+    struct err unstored = {0};
+    (void)source_make(&c, &w, &t->source, &unstored);
     t->data = json_object();
     t->paths = json_object();
     part_data(t, "Secrets", w.secrets, json_get(w.sources, "secrets"));
@@ -104,7 +115,12 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
                           w.secrets, "Configs", w.configs);
     t->prunes = opts_switch(p->o, "prune");
     t->runs_jobs = true;
-    return pipeline_open(p, stack, e);
+    if (pipeline_open(p, stack, e) < 0)
+        return e->code;
+    if (t->source == NULL && p->history != NULL)
+        app_warn(p->a, "the compose files are not stored, so the console cannot edit them: %s",
+                 unstored.msg);
+    return c.edited != NULL ? begin_edit(t, p, spec_number(c.edited, "Revision"), e) : 0;
 }
 
 /* ---- what is external ---- */
@@ -220,6 +236,52 @@ static int find_external(struct target *t, struct app *a, struct err *e)
     return 0;
 }
 
+/* ---- an edit of the stored files ---- */
+
+/* The present version, not the revision's: an edit must not undo a rotation. */
+static int keep_data(struct target *t, struct app *a, const struct stack_kind *kind, struct err *e)
+{
+    const char *name;
+    json_t *body;
+    json_object_foreach(json_get(t->wanted, kind->key), name, body) {
+        CLEANUP(json_decrefp) json_t *present = NULL;
+        if (json_get(body, "From") == NULL)
+            continue;
+        if (find(a, kind, name, &present, e) < 0)
+            return e->code;
+        if (present == NULL ||
+            !spec_says(present, "Spec.Templating.Name", spec_text(body, "Templating.Name")))
+            return err_set(e, ERR_INVALID, "%s %s %s: upload its file", kind->word, name,
+                           present == NULL ? "has been removed" : "gets another template_driver");
+        target_name_version(body, spec_text(present, kind->id));
+    }
+    return 0;
+}
+
+/* An edit changes what the user has changed: no image follows its tag, and no job runs again. */
+static int begin_edit(struct target *t, struct pipeline *p, json_int_t revision, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *then = NULL;
+    const json_t *last = json_array_get(p->history, json_array_size(p->history) - 1);
+    size_t i;
+    json_t *service;
+    if (spec_number(last, "Revision") != revision)
+        return err_set(e, ERR_CONFLICT,
+                       "stack %s was deployed or removed since revision %lld, which you are "
+                       "editing: copy your changes, and open it again",
+                       p->stack, revision);
+    if (stack_read_revision(p, revision, &then, e) < 0)
+        return e->code;
+    t->runs_jobs = false;
+    t->edited = json_object();
+    json_array_foreach(json_get(then, "Services"), i, service)
+        json_object_set(t->edited, spec_text(service, "Spec.Name"), json_get(service, "Spec"));
+    for (i = 0; i < ARRAY_SIZE(file_kinds); i++)
+        if (keep_data(t, p->a, file_kinds[i], e) < 0)
+            return e->code;
+    return 0;
+}
+
 /* ---- images ---- */
 
 static const char *image_label(const json_t *spec)
@@ -280,12 +342,25 @@ int target_check_images(const struct target *t, struct pipeline *p, struct err *
     return 0;
 }
 
+/* `then` is the spec in the edited revision. The image policy may have pinned its tag since. */
+static void keep_image(json_t *spec, const json_t *then, const json_t *running)
+{
+    const char *image = spec_text(then, STACK_IMAGE), *present = spec_text(running, STACK_IMAGE);
+    json_t *platforms = spec_get(then, "TaskTemplate.Placement.Platforms");
+    spec_set(spec, STACK_IMAGE, json_string(image_is_pin_of(present, image) ? present : image));
+    if (platforms != NULL)
+        spec_set(spec, "TaskTemplate.Placement.Platforms", json_incref(platforms));
+}
+
 /* An image that is not looked up again stays the one that runs, with its digest. */
 static void resolve_image(struct target *t, struct pipeline *p, json_t *spec, const json_t *running)
 {
     const char *when = t->resolve_image;
     bool same = running != NULL && strcmp(image_label(running), image_label(spec)) == 0;
-    if (strcmp(when, "always") == 0 || (!same && strcmp(when, "changed") == 0))
+    const json_t *then = json_object_get(t->edited, spec_text(spec, "Name"));
+    if (then != NULL && strcmp(image_label(then), image_label(spec)) == 0)
+        keep_image(spec, then, running);
+    else if (strcmp(when, "always") == 0 || (!same && strcmp(when, "changed") == 0))
         look_for_image(t, p, spec, running);
     else if (same)
         spec_set(spec, STACK_IMAGE, json_string(spec_text(running, STACK_IMAGE)));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/compose/compose.h"
+#include "cli/compose/source.h"
 #include "cli/compose/variables.h"
 #include "cli/compose/wanted.h"
 #include "common/mem.h"
@@ -35,7 +36,7 @@ static void as_variables(const char *text)
     CLEANUP(freep) char *filled = NULL;
     struct err e = {0};
     begin(&c);
-    int rv = variables_fill(text, c.variables, FILLED_BYTES_MAX, NULL, &filled, &e);
+    int rv = variables_fill(text, c.variables, FILLED_BYTES_MAX, NULL, NULL, &filled, &e);
     assert(rv == 0 ? strlen(filled) <= FILLED_BYTES_MAX : e.msg[0] != '\0');
     assert(rv < 0 || strchr(text, '$') != NULL || strcmp(filled, text) == 0);
     variables_read_dotenv(c.variables, ".env", text, c.unreadable, c.notes);
@@ -54,6 +55,22 @@ static void as_two_files_not_filled_in(const char *text, size_t n)
         compose_write(&c, &shown);
 }
 
+/* The stored source needs neither the environment nor the directory to make the same services. */
+static void as_source(const struct compose *c, const struct wanted *w)
+{
+    CLEANUP(compose_done) struct compose edit;
+    CLEANUP(wanted_done) struct wanted edited = {0};
+    CLEANUP(json_decrefp) json_t *source = NULL;
+    struct err e = {0};
+    compose_init(&edit, "/files", (char *const[]){NULL});
+    edit.read_file = read_file;
+    if (source_make(c, w, &source, &e) < 0 || json_array_size(json_object_get(source, "Files")) > 0)
+        return; /* what read_file() makes up depends on the path's spelling */
+    assert(source_open(&edit, source, &e) == 0);
+    assert(wanted_init(&edited, &edit, "s", &e) == 0);
+    assert(json_equal(w->services, edited.services));
+}
+
 static void as_file(const char *text, size_t n)
 {
     CLEANUP(compose_done) struct compose c, again;
@@ -70,6 +87,7 @@ static void as_file(const char *text, size_t n)
     CLEANUP(json_decrefp) json_t *ordered = NULL;
     assert(wanted_in_order(&w, &c, &ordered, &e) == ERR_INVALID ||
            json_array_size(ordered) == json_object_size(w.services));
+    as_source(&c, &w);
     compose_write(&c, &shown);
     assert(compose_add(&again, "shown", buf_str(&shown), shown.len, &e) == 0);
     assert(wanted_init(&w_again, &again, "s", &e) == 0);

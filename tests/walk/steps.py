@@ -88,6 +88,8 @@ def stack_deploy(c, shop, _host):
     before = task_ids()
     shop.deploy()
     assert task_ids() == before, "a deploy that changed nothing replaced tasks"
+    if not c.old and not c.off:
+        c.wait(shop.has_its_file_stored)
 
 
 @step(2)

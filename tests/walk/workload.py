@@ -27,6 +27,14 @@ class Shop:
     def deploy(self, *options):
         self._cluster.swarm("stack", "deploy", "--prune", *options, "-c", "-", "shop", stdin=json.dumps(self._stack()))
 
+    def has_its_file_stored(self):
+        """the last revision has the deployed compose file, and no service differs from it"""
+        revision = self._cluster.get("/swarm.v1/stacks/shop/source")
+        if "Source" not in revision:  # the feature level rises a moment after the last manager's upgrade
+            self.deploy()
+            return False
+        return json.loads(revision["Source"]["ComposeFiles"][0]["Text"]) == self._stack() and not revision["Drift"]
+
     def deploy_on_docker(self, docker):
         """Docker 20.10 has no `start_interval`, so web gets its health check with the next deploy."""
         stack = {"version": "3.8", **self._stack()}

@@ -28,6 +28,7 @@ struct archive {
     struct timer timer;
     bool is_accepted, is_canceled;
     bool is_unverified; /* a restore on a node that may take a truncated archive */
+    bool lacks_parts;   /* a part was asked of a node that would send the whole volume */
 };
 
 static void finish(struct archive *a, const struct err *e)
@@ -37,6 +38,7 @@ static void finish(struct archive *a, const struct err *e)
     context_release(a->context);
     volume_access_reply__free_unpacked(a->access, NULL);
     free(a->request.volume);
+    free(a->request.path);
     free(a->node);
     free(a);
 }
@@ -46,7 +48,8 @@ static void on_accepted(void *arg, const TransferResult *r)
     struct archive *a = arg;
     a->is_accepted = true;
     a->is_unverified = a->request.kind == TRANSFER_REQUEST__KIND__RESTORE && !r->verifies_archives;
-    if (a->is_unverified && a->request.replaces)
+    a->lacks_parts = a->request.part != TRANSFER_REQUEST__PART__WHOLE && !r->sends_parts;
+    if (a->lacks_parts || (a->is_unverified && a->request.replaces))
         channel_close(a->channel); /* the node has received no byte, and changes nothing */
     else
         a->ops->on_accepted(a->arg, r);
@@ -82,6 +85,16 @@ static void finish_unverified(struct archive *a)
     finish(a, &e);
 }
 
+static void finish_without_parts(struct archive *a)
+{
+    struct err e;
+    (void)err_set(&e, ERR_PRECONDITION,
+                  "node %s runs an older version, which cannot list or send single files: upgrade "
+                  "it, or use `swarm volume backup`",
+                  a->access->hostname);
+    finish(a, &e);
+}
+
 static void on_closed(void *arg, int rv, const struct err *e)
 {
     struct archive *a = arg;
@@ -91,6 +104,8 @@ static void on_closed(void *arg, int rv, const struct err *e)
         timer_start(&a->timer, REDIAL_MS);
     else if (a->is_unverified && (rv == 0 || a->request.replaces))
         finish_unverified(a);
+    else if (a->lacks_parts)
+        finish_without_parts(a);
     else
         finish(a, e);
 }
@@ -189,6 +204,8 @@ struct archive *archive_open(struct transfers *t, const struct archive_request *
     a->request.ticket = (ProtobufCBinaryData){ID_BYTES, a->ticket.b};
     a->request.volume = xstrdup(q->volume);
     a->request.replaces = q->replaces;
+    a->request.part = q->part;
+    a->request.path = xstrdup(q->path != NULL ? q->path : "");
     context_hold(a->context);
     timer_init(&a->timer, a->context->opt.loop, on_timer);
     timer_start(&a->timer, 0);

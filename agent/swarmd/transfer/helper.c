@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/swarmd/transfer/browse.h"
 #include "agent/swarmd/transfer/omissions.h"
 #include "agent/swarmd/transfer/survey.h"
 #include "agent/swarmd/transfer/tarball.h"
@@ -265,13 +266,26 @@ static int verb_unpack(const struct call *c)
     return tarball_unpack(c->dir, &e) < 0 ? fail(&e) : HELPER_DONE;
 }
 
+/* ---- single files ---- */
+
+static int verb_list(const struct call *c)
+{
+    return browse_list(c->dir, c->words[0] != NULL ? c->words[0] : "");
+}
+
+static int verb_fetch(const struct call *c)
+{
+    return browse_fetch(c->dir, c->words[0] != NULL ? c->words[0] : "");
+}
+
 int helper_main(int argc, char **argv)
 {
     static const struct {
         const char *name;
         int (*run)(const struct call *c);
     } verbs[] = {{"survey", verb_survey},   {"compare", verb_compare}, {"send", verb_send},
-                 {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack}};
+                 {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack},
+                 {"list", verb_list},       {"fetch", verb_fetch}};
     prctl(PR_SET_NAME, HELPER_COMMAND);
     prctl(PR_SET_DUMPABLE, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);

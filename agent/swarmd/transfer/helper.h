@@ -9,6 +9,8 @@
  *     receive   target  incoming directory  [compress] [sparse] rsync's protocol
  *     pack              the data                                out: tar
  *     unpack            an empty directory                      in: tar, perhaps compressed
+ *     list              the data            PATH                out: browse.h
+ *     fetch             the data            PATH                out: browse.h
  *
  * The data goes over one socket, which is standard input and output. Standard error has the reason
  * of a failure, the result of `compare`, or a warning (omissions.h). The work is done in a sandbox
@@ -28,7 +30,9 @@ enum helper_exit {
     HELPER_DONE = 0,
     HELPER_FAILED = 1,
     HELPER_NO_SPACE = 3,
-    HELPER_PARTIAL = 4, /* receive: some files changed, vanished or were refused */
+    HELPER_PARTIAL = 4,   /* receive: some files changed, vanished or were refused */
+    HELPER_NOT_FOUND = 5, /* these two: list and fetch, of the path */
+    HELPER_INVALID = 6,
 };
 
 /* What `compare` prints: the three numbers, and the difference. */

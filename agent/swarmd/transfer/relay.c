@@ -47,6 +47,8 @@ static int error_code(struct relay *r)
     const char *said = buf_str(&r->said);
     if (r->is_killed)
         return ERR_CANCELED;
+    if (r->exit_code == HELPER_NOT_FOUND || r->exit_code == HELPER_INVALID)
+        return r->exit_code == HELPER_INVALID ? ERR_INVALID : ERR_NOT_FOUND;
     if (r->exit_code == HELPER_NO_SPACE ||
         (r->exit_code != HELPER_DONE && strstr(said, "No space left on device") != NULL))
         return ERR_LIMIT;

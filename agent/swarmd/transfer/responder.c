@@ -142,6 +142,7 @@ static void start_helper(struct responder *r, char **users)
     TransferResult accepted = TRANSFER_RESULT__INIT;
     accepted.description = r->description != NULL ? r->description : "";
     accepted.verifies_archives = true;
+    accepted.sends_parts = true;
     accepted.users = users;
     accepted.n_users = strv_len(users);
     channel_accept(r->channel, &accepted);
@@ -152,9 +153,13 @@ static void start_helper(struct responder *r, char **users)
                                  q->is_final ? "frozen" : "live",
                                  q->compresses ? "compress" : NULL,
                                  NULL};
+    const char *const of_part[] = {q->part == TRANSFER_REQUEST__PART__LISTING ? "list" : "fetch",
+                                   r->path, q->path, NULL};
+    bool is_part =
+        q->kind == TRANSFER_REQUEST__KIND__BACKUP && q->part != TRANSFER_REQUEST__PART__WHOLE;
     r->stage = COPYING;
-    r->relay =
-        relay_start(r->context->opt.loop, r->context->opt.program, words, r->channel, on_copied, r);
+    r->relay = relay_start(r->context->opt.loop, r->context->opt.program, is_part ? of_part : words,
+                           r->channel, on_copied, r);
 }
 
 /* Returns whether it has begun something. */

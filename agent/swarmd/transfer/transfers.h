@@ -78,6 +78,8 @@ struct archive_request {
     const char *volume;
     const char *node; /* id or hostname; NULL: this one. Only a manager may name another */
     bool is_restore, replaces;
+    TransferRequest__Part part;
+    const char *path; /* of a part; NULL: the root */
 };
 
 /* `ops` as for a client of channel.h, and so are the functions below; all but

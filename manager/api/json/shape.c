@@ -19,7 +19,11 @@ static const struct shape wanted[] = {
     OBJECTS("Services", wanted_service), BY_NAME("Networks", network_shape), BY_NAME("Secrets", stack_file_shape),
     BY_NAME("Configs", stack_file_shape), ROW("Left", SHAPE_BOOL | SHAPE_MAP, NULL), {0}};
 const struct shape stack_plan_shape[] = {OBJECT("Wanted", wanted), BOOL("Prune"), BOOL("RunJobs"), {0}};
+static const struct shape source_file[] = {TEXT("Name"), TEXT("Text"), {0}};
+static const struct shape source[] = {
+    UINT("Format"), TEXT("Directory"), BOOL("Built"), OBJECTS("ComposeFiles", source_file), OBJECTS("Files", source_file),
+    TEXT("Variables"), LABELS("Secrets"), LABELS("Configs"), {0}};
 const struct shape stack_revision_shape[] = {
-    OBJECT("Wanted", wanted), TEXT("Message"), TEXT("Action"), TEXT("Changes"), TEXT("Request"), {0}};
+    OBJECT("Wanted", wanted), OBJECT("Source", source), TEXT("Message"), TEXT("Action"), TEXT("Changes"), TEXT("Request"), {0}};
 const struct shape stack_turn_shape[] = {TEXT("OnConflict"), INT("LeaseMs"), TEXT("Message"), {0}};
 /* clang-format on */

@@ -6,7 +6,7 @@
  *     stack_plan.c       POST plan           what would change, why, and where tasks would go
  *     stack_turns.c      POST, DELETE turns  one pipeline at a time
  *     stack_files.c      POST, DELETE files  other data under the name of a secret or config
- *     stack_revisions.c  GET, POST, DELETE   the history
+ *     stack_revisions.c  GET, POST, DELETE   the history, and the compose files in it
  *
  * Plans and revisions are about one document, a "wanted":
  *
@@ -82,6 +82,18 @@ void stack_revisions_sweep(const struct request *q, Change *c);
 void stack_each_rollback_revision(const struct store *s,
                                   void (*each)(void *arg, const struct resource *r), void *arg);
 
+/* ---- stack_plan.c */
+
+/* Reads and edits `j`, the normalised spec of a wanted, as if it were sent to replace `old`. *ret
+ * is the caller's also after an error. */
+int stack_plan_read_spec(struct request *q, json_t *j, const struct service *old, ServiceSpec **ret,
+                         struct err *e);
+
+/* ---- stack_drift.c */
+
+/* The services of q's stack that are not as `wanted` has them: a new {NAME: [reasons]}. */
+json_t *stack_drift(struct request *q, const json_t *wanted);
+
 /* ---- stack_reasons.c */
 
 /* What differs between two specs of a service, in words for people and without a value of the
@@ -93,6 +105,6 @@ void stack_reasons_of_service(const ServiceSpec *old, const ServiceSpec *new, js
 /* ---- handlers */
 
 request_handler stacks_history, stacks_forget, stacks_plan, stacks_turn_begin, stacks_turn_renew,
-    stacks_turn_end, stacks_record, stacks_file_put, stacks_file_retire;
+    stacks_turn_end, stacks_record, stacks_file_put, stacks_file_retire, stacks_source;
 
 #endif

@@ -268,6 +268,12 @@ static int read_spec(const struct plan *p, json_t *j, const struct service *old,
     return 0;
 }
 
+int stack_plan_read_spec(struct request *q, json_t *j, const struct service *old, ServiceSpec **ret,
+                         struct err *e)
+{
+    return read_spec(&(struct plan){.q = q, .store = q->api->store}, j, old, ret, e);
+}
+
 static int check_service(const struct plan *p, const ServiceSpec *old, const ServiceSpec *new,
                          struct err *e)
 {

@@ -3,6 +3,7 @@
  *     GET    {name}              [{"Revision", "CreatedAt", "Who", "Message", "Action", "Changes",
  *                                  "Outcome", "Good", "Requests"}], the oldest first
  *     GET    {name}?revision=N   its wanted
+ *     GET    source?revision=N   its row, with "Source" and, for the last one, "Drift"
  *     POST   revisions?turn=ID   {"Wanted", "Message", "Action", "Changes"} -> {"Revision"}
  *     DELETE {name}              forgets it, and puts its pipelines out
  *
@@ -10,11 +11,15 @@
  * before the first service is changed, and gets its outcome when its turn ends. With the action
  * "found" it is what another client has deployed, and has no turn.
  *
+ * Its `source` is the POST's "Source": the compose files (cli/compose/source.h), which the managers
+ * do not interpret.
+ *
  * A POST may have a "Request", the name (repeat.h) of a command that may be run again. "Requests"
  * has, by id, how each of those has ended ("": it has not); there are several where commands
  * changed nothing. */
 #include <inttypes.h>
 
+#include "common/api/stack_source.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/map.h"
@@ -29,6 +34,7 @@
 #include "manager/api/trust/scoped_images.h"
 
 #define REVISION        RESOURCE__KIND__STACK_REVISION
+#define ROLLBACK_ACTION "rollback to " /* and the revision's number */
 #define WORDS_BYTES_MAX 512
 #define REQUESTS_MAX    16
 #define OVERHEAD_BYTES  1024 /* what the least revision costs the store, about */
@@ -55,6 +61,19 @@ static const struct resource *next_in_order(const struct request *q, const struc
         if (number_of(r) > number_of(after) && (least == NULL || number_of(r) < number_of(least)))
             least = r;
     return least;
+}
+
+/* The last one if `number` is NULL. NULL: there is none. */
+static const struct resource *revision_numbered(const struct request *q, const char *number)
+{
+    const struct resource *last = NULL;
+    if (number != NULL) {
+        CLEANUP(freep) char *name = xasprintf("%s@%.20s", q->word, number);
+        return store_resource_named(q->api->store, REVISION, name);
+    }
+    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
+        last = r;
+    return last;
 }
 
 /* Nobody has seen it fail. */
@@ -106,10 +125,11 @@ static const struct resource *made_in(const struct store *s, const char *stack, 
 }
 
 /* Takes `about`. */
-static void amend(Change *c, const struct resource *r, json_t *about)
+static void amend(Change *c, const struct resource *r, json_t *about, ProtobufCBinaryData source)
 {
     Resource *o = stack_record_new(REVISION, r->id, r->o->name, about);
     field_set_bytes(&o->data, r->o->data.data, r->o->data.len);
+    field_set_bytes(&o->source, source.data, source.len);
     change_require_exists(c, OBJECT_KIND__OBJECT_RESOURCE, r->id);
     change_put_resource(c, o);
 }
@@ -126,7 +146,7 @@ void stack_revision_end(const struct store *s, const char *stack, struct id turn
     if (json_get(about, "Request") != NULL)
         json_object_set_new(json_inside(about, "Requests"), stack_text(about, "Request"),
                             json_string(outcome));
-    amend(c, r, about);
+    amend(c, r, about, r->o->source);
 }
 
 void stack_revisions_sweep(const struct request *q, Change *c)
@@ -165,17 +185,30 @@ static json_t *row_of(const struct request *q, const struct resource *r)
     return row;
 }
 
+/* As revision_numbered(); NULL after answering. */
+static const struct resource *revision_asked(struct request *q, const char *number)
+{
+    const struct resource *r = revision_numbered(q, number);
+    struct err e;
+    if (r != NULL)
+        return r;
+    if (number != NULL)
+        err_set(&e, ERR_NOT_FOUND, "there is no revision %s@%.20s: the last %d are kept", q->word,
+                number, STACK_REVISIONS_KEPT);
+    else
+        err_set(&e, ERR_NOT_FOUND,
+                "stack %s has no revision: Docker's CLI records none; deploy it with `swarm stack "
+                "deploy` or the console",
+                q->word);
+    reply_error(q, &e);
+    return NULL;
+}
+
 static void show_one(struct request *q, const char *number)
 {
-    CLEANUP(freep) char *name = xasprintf("%s@%.20s", q->word, number);
-    const struct resource *r = store_resource_named(q->api->store, REVISION, name);
-    struct err e;
-    if (r == NULL) {
-        err_set(&e, ERR_NOT_FOUND, "there is no revision %s: the last %d are kept", name,
-                STACK_REVISIONS_KEPT);
-        reply_error(q, &e);
+    const struct resource *r = revision_asked(q, number);
+    if (r == NULL)
         return;
-    }
     CLEANUP(freep) char *text = xstrndup((const char *)r->o->data.data, r->o->data.len);
     CLEANUP(json_decrefp) json_t *wanted = json_parse(text, strlen(text), NULL);
     if (port_runs_unfold(&wanted))
@@ -196,6 +229,25 @@ void stacks_history(struct request *q)
     for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
         json_array_append_new(rows, row_of(q, r));
     stack_reply(q, 200, rows);
+}
+
+void stacks_source(struct request *q)
+{
+    const struct resource *r =
+        stack_admit(q) ? revision_asked(q, request_param(q, "revision")) : NULL;
+    if (r == NULL)
+        return;
+    json_t *row = row_of(q, r);
+    if (r->o->source.len > 0)
+        json_object_set_new(row, "Source",
+                            json_parse((const char *)r->o->source.data, r->o->source.len, NULL));
+    if (r == revision_numbered(q, NULL)) {
+        CLEANUP(json_decrefp)
+        json_t *wanted = json_parse((const char *)r->o->data.data, r->o->data.len, NULL);
+        (void)port_runs_unfold(&wanted);
+        json_object_set_new(row, "Drift", stack_drift(q, wanted));
+    }
+    stack_reply(q, 200, row);
 }
 
 /* ---------------------------------------------------------------- writing */
@@ -266,7 +318,7 @@ static void copy_words(json_t *to, const json_t *from, const char *key)
 
 static size_t weight_of(const struct resource *r)
 {
-    return r->o->data.len + strlen(r->o->json) + OVERHEAD_BYTES;
+    return r->o->data.len + r->o->source.len + strlen(r->o->json) + OVERHEAD_BYTES;
 }
 
 /* Makes room for one more. */
@@ -306,20 +358,33 @@ static void note_request(const struct request *q, json_t *about, const json_t *b
         json_object_del(requests, other);
 }
 
+/* `sent` is the body's source, or NULL. A rollback takes that of its revision here, so that older
+ * clients bring it back too. An older manager would drop it, so none is stored beside one. */
+static ProtobufCBinaryData source_for(const struct request *q, const json_t *body, char *sent)
+{
+    const char *action = stack_text(body, "Action");
+    const struct resource *earlier = strncmp(action, ROLLBACK_ACTION, strlen(ROLLBACK_ACTION)) == 0
+                                         ? revision_numbered(q, action + strlen(ROLLBACK_ACTION))
+                                         : NULL;
+    if (sent != NULL && store_has_level(q->api->store, STORE_LEVEL_LIFETIME))
+        return (ProtobufCBinaryData){strlen(sent), (uint8_t *)sent};
+    return earlier != NULL ? earlier->o->source : (ProtobufCBinaryData){0};
+}
+
 /* What changes nothing and wants the same is no new revision: it would push out one that tells. */
 static Change *record(const struct request *q, const json_t *body, const char *text, json_t *files)
 {
-    const struct resource *last = NULL;
+    const struct resource *last = revision_numbered(q, NULL);
     const char *turn = request_param(q, "turn");
+    CLEANUP(freep) char *sent = json_dumps(json_get(body, "Source"), JSON_COMPACT);
+    const ProtobufCBinaryData source = source_for(q, body, sent);
     Change *c = change_new(loop_wall_ns(q->api->loop));
-    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
-        last = r;
     if (last != NULL && stack_text(body, "Changes")[0] == '\0' &&
         last->o->data.len == strlen(text) && memcmp(last->o->data.data, text, strlen(text)) == 0) {
         json_t *about = stack_record_about(last);
         json_object_set_new(about, "Turn", json_string(turn));
         note_request(q, about, body);
-        amend(c, last, about);
+        amend(c, last, about, source.len > 0 ? source : last->o->source);
         return c;
     }
     json_t *about = stack_signature(q, body);
@@ -333,6 +398,7 @@ static Change *record(const struct request *q, const json_t *body, const char *t
     CLEANUP(freep) char *name = xasprintf("%s@%" PRIu64, q->word, number_of(last) + 1);
     Resource *o = stack_record_new(REVISION, q->id, name, about);
     field_set_bytes(&o->data, text, strlen(text));
+    field_set_bytes(&o->source, source.data, source.len);
     change_put_resource(c, o);
     drop_old(q, number_of(last) + 1, c);
     return c;
@@ -370,6 +436,14 @@ static int check_room(const struct request *q, struct err *e)
                    STACK_HISTORY_BYTES_MAX >> 20);
 }
 
+static int check_source(const json_t *source, struct err *e)
+{
+    if (json_dumpb(source, NULL, 0, JSON_COMPACT) <= STACK_SOURCE_BYTES_MAX)
+        return 0;
+    return err_set(e, ERR_LIMIT, "Source can be at most %u KiB of JSON: leave it out",
+                   STACK_SOURCE_BYTES_MAX >> 10);
+}
+
 void stacks_record(struct request *q)
 {
     if (repeat_is_answered(q, on_recorded))
@@ -386,7 +460,8 @@ void stacks_record(struct request *q)
     CLEANUP(freep) char *kept = port_runs_text(wanted, STACK_WANTED_BYTES_MAX);
     if (check_turn(q, &e) < 0 || stack_check_wanted(wanted, &e) < 0 ||
         port_runs_check_level(q->api->store, kept, &e) < 0 || check_role(q, wanted, &e) < 0 ||
-        check_room(q, &e) < 0 || (files = files_of(wanted, &e)) == NULL)
+        check_source(json_get(body, "Source"), &e) < 0 || check_room(q, &e) < 0 ||
+        (files = files_of(wanted, &e)) == NULL)
         reply_error(q, &e);
     else
         propose(q, record(q, body, kept, files), on_recorded);

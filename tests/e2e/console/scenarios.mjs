@@ -4,6 +4,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { LAB, lab } from "./visit.mjs";
 
+export * from "./edits.mjs";
+
 const swarm = (...args) => lab("swarm", "h1", ...args);
 
 function tile(visit, title) {

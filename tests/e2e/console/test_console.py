@@ -18,7 +18,8 @@ ODD_STACK = f"com.docker.stack.namespace={HOSTILE}"
 LOGIN = {"username": "ci", "password": "hush?>~"}
 
 # In this order: administerTheSwarm makes h3 a manager, and the last three take hosts away.
-SCENARIOS = ["signInOverTls", "readLogs", "openATerminal", "seeHostileNamesOnEveryPage", "rollAnUpdateAndRollItBack",
+SCENARIOS = ["signInOverTls", "editAStack", "editAService", "browseAVolume",
+             "readLogs", "openATerminal", "seeHostileNamesOnEveryPage", "rollAnUpdateAndRollItBack",
              "seeOnlyOnesOwnStacks", "beOfferedOnlyWhatAScopeAllows", "useOnlyTheKeyboard", "deployAStack",
              "beRefusedAsAReader", "rotateASecret", "changeAServiceAndLoseNothing", "updateAPrivateImage",
              "administerTheSwarm", "seeALargeSwarm", "watchAHostDieAndHeal", "retireANode",

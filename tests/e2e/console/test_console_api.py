@@ -1,10 +1,12 @@
-"""What the console stands on: the gateway of `swarm ui`, the overview, task events and stack commands."""
+"""What the console stands on: the gateway of `swarm ui`, the overview, task events, stack commands and files."""
 import base64
 import gzip
 import http.client
+import io
 import json
 import re
 import subprocess
+import tarfile
 from urllib.parse import quote
 
 import pytest
@@ -111,6 +113,87 @@ def test_uploaded_files_are_planned_applied_and_rolled_back(swarm):
     assert node["Tasks"] == {"Running": 2, "Starting": 0, "Unhealthy": 0} and node["ManagerStatus"]["Leader"]
     assert command(swarm, "rm")[0]["ExitCode"] == 0
     wait_until(lambda: not swarm.api("h1").get("/swarm.v1/overview/services").json, 30, "the stack is gone")
+
+
+def stored(swarm):
+    revision = swarm.api("h1").get("/swarm.v1/stacks/shop/source").json
+    return {**revision["Source"], "Revision": revision["Revision"]}
+
+
+def planned_changes(swarm, source, files=None):
+    end, messages = command(swarm, "plan", files, Source=source)
+    assert end["ExitCode"] == 0, messages
+    return end["Plan"], {change["Name"]: change["Action"] for change in end["Plan"]["Changes"]
+                         if change["Action"] != "none"}
+
+
+def test_the_files_of_a_deploy_are_stored_edited_and_rolled_back(swarm, tmp_path):
+    def stack_file(*args, **options):
+        return swarm.swarm("h1", "stack", "file", *args, **options)
+
+    image = swarm.image("moving:v1", "/www/index.html=first")
+    base = STACK.format(image=image, more="environment: [LEVEL=$LEVEL]\n    secrets: [key]\n    configs: [page]")
+    more = f"""version: "3.8"  # a comment
+services:
+  idle: {{image: "{image}", volumes: [./data:/data], deploy: {{replicas: 0}}}}
+secrets: {{key: {{file: key.txt}}}}
+configs: {{page: {{file: page.txt}}}}
+"""
+    for name, text in {"base.yml": base, "more.yml": more, ".env": "LEVEL=1\nOTHER=unstored", "key.txt": "unstored key",
+                       "page.txt": "unstored page"}.items():
+        (tmp_path / name).write_text(text)
+    swarm.swarm("h1", "stack", "deploy", "-c", tmp_path / "base.yml", "-c", tmp_path / "more.yml", "shop")
+    first = stored(swarm)
+    assert "unstored" not in json.dumps(first)
+    assert stack_file("shop", "more.yml").stdout == more and stack_file("--variables", "shop").stdout == "LEVEL=1\n"
+    assert "a comment" not in swarm.api("h1").get("/swarm.v1/stacks/shop?revision=1").text  # the role read gets this
+
+    swarm.image("moving:v1", "/www/index.html=second")
+    swarm.swarm("h1", "secret", "set", "shop_key", "-", stdin="rotated")
+    assert base in stack_file("shop").stdout
+    assert planned_changes(swarm, first)[1] == {}
+    assert planned_changes(swarm, first, {"page.txt": "new"})[1] == {"shop_page": "replace", "shop_web": "restart"}
+
+    plan, changes = planned_changes(swarm, {**first, "Variables": "LEVEL=2"})
+    assert changes == {"shop_web": "restart"}
+    assert command(swarm, "apply", Plan=plan)[0]["ExitCode"] == 0
+    assert environment(swarm) == ["LEVEL=2"] and stored(swarm)["Variables"] == "LEVEL=2\n"
+    assert swarm.swarm("h1", "exec", "shop_web", "cat", "/run/secrets/key").stdout == "rotated"
+    assert "since revision 1" in command(swarm, "plan", Source=first)[1]
+
+    swarm.swarm("h1", "stack", "rollback", "shop")
+    assert stored(swarm) == {**first, "Revision": 3}
+    commented = {**stored(swarm), "ComposeFiles": [{"Name": "base.yml", "Text": base + "# only this"},
+                                                   first["ComposeFiles"][1]]}
+    assert command(swarm, "apply", Plan=planned_changes(swarm, commented)[0])[0]["ExitCode"] == 0
+    assert "# only this" in stack_file("shop").stdout
+
+    swarm.docker("h1", "stack", "deploy", "-c", "-", "shop", stdin=json.dumps(
+        {"version": "3.8", "services": {name: {"image": image, "deploy": {"replicas": 0}} for name in ("idle", "new")}}))
+    stale = stack_file("shop", check=False)
+    assert (stale.returncode, stale.stdout) == (3, "")
+    assert "shop_new (added)" in stale.stderr and "volumes: /data" in stale.stderr
+    assert stack_file("shop@1", "base.yml").stdout == base
+    assert command(swarm, "rm")[0]["ExitCode"] == 0
+
+
+def test_a_volume_that_no_task_uses_is_browsed_and_that_is_audited(swarm):
+    api = swarm.api("h1")
+    root = api.post("/volumes/create", {"Name": "files"}).json["Mountpoint"]
+    swarm.exec("h1", "sh", "-c", f"cd {root} && mkdir 'a b' && echo text > 'a b/file' && touch empty && ln -s / out")
+
+    def ask(route, path):
+        return api.get(f"/swarm.v1/volumes/files/{route}?node=h1&path={quote(path)}")
+
+    assert {e["EscapedName"]: e["Type"] for e in ask("files", "/").json["Entries"]} == {
+        "a%20b": "directory", "empty": "file", "out": "link"}
+    assert [(a.status, a.body) for a in (ask("download", "/a b/file"), ask("download", "empty"))] == [
+        (200, b"text\n"), (200, b"")]
+    assert tarfile.open(fileobj=io.BytesIO(ask("download", "a b").body)).getnames() == [".", "./file"]
+    assert [ask("download", path).status for path in ("none", "out/etc/passwd", "x" * 5000)] == [404, 400, 400]
+    wait_until(lambda: ("volume.download", "files", "path=/a b/file") in [
+        (line["Action"], line.get("Object"), line.get("Detail")) for line in api.get("/swarm.v1/audit").json],
+        30, "the download is in the audit log")
 
 
 @pytest.mark.parametrize("more,words", [("env_file: /etc/os-release", "/etc/os-release"),

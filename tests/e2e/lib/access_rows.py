@@ -89,6 +89,7 @@ PUT    /swarm.v1/tasks/*/archive               admin   task
 
 GET    /swarm.v1/stacks/*                      read    stack
 DELETE /swarm.v1/stacks/*                      deploy  stack
+GET    /swarm.v1/stacks/*/source               deploy  stack
 GET    /swarm.v1/stacks/*/logs                 read    stack
 POST   /swarm.v1/stacks/*/plan                 deploy  stack
 POST   /swarm.v1/stacks/*/command              deploy  stack
@@ -137,6 +138,8 @@ DELETE /swarm.v1/volumes/*                     admin   volume
 POST   /swarm.v1/volumes/*/move                admin   volume
 POST   /swarm.v1/volumes/*/release             admin   volume
 GET    /swarm.v1/volumes/*/archive             admin   volume
+GET    /swarm.v1/volumes/*/files               admin   volume
+GET    /swarm.v1/volumes/*/download            admin   volume
 PUT    /swarm.v1/volumes/*/archive             admin   volume
 
 GET    /containers/json                        read    list

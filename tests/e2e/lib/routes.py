@@ -211,6 +211,7 @@ GOOD = {
        for kind in ("secrets", "configs")},
 
     "GET /swarm.v1/stacks/*": [Good(), Good(query="revision=1")],
+    "GET /swarm.v1/stacks/*/source": [Good(), Good(query="revision=1")],
     "DELETE /swarm.v1/stacks/*": Good(204),
     "GET /swarm.v1/stacks/*/logs": Good(query=LOGS),
     "POST /swarm.v1/stacks/*/command": Good(body={"Command": "plan", "Prune": True, "Files": {"compose.yml": "e30="}}),
@@ -292,6 +293,8 @@ GOOD = {
        for method in ("GET", "POST", "DELETE")},
 
     "GET /swarm.v1/volumes/*/archive": Good(query="node=", name="vol", endless=True),
+    "GET /swarm.v1/volumes/*/files": Good(query="node=&path=/", name="vol", endless=True),
+    "GET /swarm.v1/volumes/*/download": Good(query="node=&path=/", name="vol", endless=True),
     "PUT /swarm.v1/volumes/*/archive": Good(204, "node=&force=1", name="vol", body=tar(("file", "x"))),
     "GET /volumes": Good(query=FILTERS),
     "POST /volumes/create": Good(201, body={"Name": "new", "Driver": "local", "Labels": LABELS,

@@ -2,10 +2,28 @@
 import { jsonLines } from "../model/streams";
 import { ApiError, chunksOf, path, request } from "./client";
 
+export interface SourceFile {
+    Name: string;
+    Text: string;
+}
+
+/** A revision's stored files. It has more members, which go back unchanged. */
+export interface Source {
+    Revision: number;
+    ComposeFiles: SourceFile[];
+    Files: SourceFile[];
+    Variables: string;
+    Built: boolean;
+    /** The path of each one's file, by name. */
+    Secrets: Record<string, string>;
+    Configs: Record<string, string>;
+}
+
 export interface StackCommand {
     Command: "plan" | "apply" | "rollback" | "restart" | "stop" | "start" | "rm";
     /** In base64, by relative path. */
     Files?: Record<string, string>;
+    Source?: Source;
     Prune?: boolean;
     Plan?: unknown;
     Revision?: number;

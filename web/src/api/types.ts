@@ -80,6 +80,15 @@ export interface ServiceRow {
 interface Resources {
     NanoCPUs?: number;
     MemoryBytes?: number;
+    Pids?: number;
+}
+
+export interface Mount {
+    Type: string;
+    Source?: string;
+    Target: string;
+    ReadOnly?: boolean;
+    VolumeOptions?: { Labels?: Labels };
 }
 
 export interface TaskSpec {
@@ -89,7 +98,7 @@ export interface TaskSpec {
         Args?: string[];
         Env?: string[];
         User?: string;
-        Mounts?: { Type: string; Source?: string; Target: string; ReadOnly?: boolean }[];
+        Mounts?: Mount[];
         Secrets?: { SecretID: string; SecretName: string }[];
         Configs?: { ConfigID: string; ConfigName: string }[];
     };
@@ -104,6 +113,7 @@ export interface ServiceSpec {
     Labels?: Labels;
     TaskTemplate: TaskSpec;
     Mode: { Replicated?: { Replicas: number } };
+    EndpointSpec?: { Ports?: Port[] };
 }
 
 export interface Service {

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { AuditPage } from "../pages/audit";
 import { DeployPage } from "../pages/deploy";
+import { EditStackPage } from "../pages/edit_stack";
 import { ImagesPage } from "../pages/images";
 import { NetworkPage, NetworksPage } from "../pages/networks";
 import { NodePage, NodesPage } from "../pages/nodes";
@@ -13,6 +14,7 @@ import { StackPage, StacksPage } from "../pages/stacks";
 import { TaskPage } from "../pages/task";
 import { TimelinePage } from "../pages/timeline";
 import { TokensPage } from "../pages/tokens";
+import { VolumeFilesPage } from "../pages/volume_files";
 import { VolumesPage } from "../pages/volumes";
 import type { IconName } from "../ui/icon";
 import type { Rights } from "./rights";
@@ -37,7 +39,10 @@ export const SECTIONS: Section[] = [
         id: "stacks", label: "Stacks", entry: { group: "Applications", icon: "stacks" },
         render: (name, tab) => (name ? <StackPage name={name} tab={tab} /> : <StacksPage />),
     },
-    { id: "deploy", label: "Deploy a stack", parent: "stacks", needs: "deploy", render: (name) => <DeployPage stack={name} /> },
+    {
+        id: "deploy", label: "Deploy a stack", parent: "stacks", needs: "deploy",
+        render: (name, tab) => (name && tab === "edit" ? <EditStackPage key={name} stack={name} /> : <DeployPage stack={name} />),
+    },
     {
         id: "services", label: "Services", entry: { group: "Applications", icon: "services" },
         render: (id, tab) => (id ? <ServicePage id={id} tab={tab} /> : <ServicesPage />),
@@ -47,7 +52,10 @@ export const SECTIONS: Section[] = [
         id: "networks", label: "Networks", entry: { group: "Resources", icon: "networks" },
         render: (id) => (id ? <NetworkPage id={id} /> : <NetworksPage />),
     },
-    { id: "volumes", label: "Volumes", entry: { group: "Resources", icon: "volumes" }, needs: "administer", render: () => <VolumesPage /> },
+    {
+        id: "volumes", label: "Volumes", entry: { group: "Resources", icon: "volumes" }, needs: "administer",
+        render: (copy, directory) => (copy ? <VolumeFilesPage copy={copy} directory={directory} /> : <VolumesPage />),
+    },
     { id: "images", label: "Images", entry: { group: "Resources", icon: "images" }, render: () => <ImagesPage /> },
     { id: "secrets", label: "Secrets and configs", entry: { group: "Resources", icon: "secrets" }, render: () => <SecretsPage /> },
     { id: "security", label: "Security", entry: { group: "Access", icon: "security" }, render: () => <SecurityPage /> },

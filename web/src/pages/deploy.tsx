@@ -1,10 +1,10 @@
-// Paste a compose file, see the plan, apply it.
+// Paste a compose file or edit the stored ones, see the plan, apply it.
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { StackCommand } from "../api/stack_command";
+import type { Source, SourceFile, StackCommand } from "../api/stack_command";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { toBase64 } from "../model/base64";
-import { bytes, plural } from "../model/format";
+import { bytes, plural, visible } from "../model/format";
 import { RegistryLogin, loginOf } from "../panels/registry_login";
 import { PlanList, RunProgress, useStackRun } from "../panels/stack_run";
 import { Field, textOf } from "../ui/dialog";
@@ -28,11 +28,18 @@ interface Upload {
     data: Uint8Array;
 }
 
-function readInput(form: FormData, uploads: Upload[]): Input {
+/** A text area turns each CR into LF, so a text that the user has not touched is taken from `source`. */
+function editedSource(form: FormData, source: Source): Source {
+    const edited = (field: string, text: string) => (form.get(field) === text.replace(/\r\n?/g, "\n") ? text : String(form.get(field)));
+    const files = (key: "ComposeFiles" | "Files") => source[key].map((file, i) => ({ ...file, Text: edited(`${key} ${i}`, file.Text) }));
+    return { ...source, ComposeFiles: files("ComposeFiles"), Files: files("Files"), Variables: edited("variables", source.Variables) };
+}
+
+function readInput(form: FormData, uploads: Upload[], isEdit: boolean): Input {
     const files = new Map(uploads.map(({ path, data }) => [path.trim().replace(/^\.\//, ""), toBase64(data)]));
     const variables = textOf(form, "variables"), login = loginOf(form);
-    if (variables !== "") files.set(".env", toBase64(`${variables}\n`));
-    files.set("compose.yml", toBase64(String(form.get("compose"))));
+    if (!isEdit && variables !== "") files.set(".env", toBase64(`${variables}\n`));
+    if (!isEdit) files.set("compose.yml", toBase64(String(form.get("compose"))));
     const registry = textOf(form, "registry").replace(/^(docker\.io)?$/, DOCKER_HUB);
     return {
         Files: Object.fromEntries(files),
@@ -76,19 +83,34 @@ function StackName({ stack }: { stack?: string }) {
     );
 }
 
-export function DeployPage({ stack }: { stack?: string }) {
+function StoredFiles({ field, files, rows }: { field: string; files: SourceFile[]; rows: number }) {
+    return files.map(({ Name: name, Text: text }, i) => (
+        <Field key={i} label={visible(name)}><textarea name={`${field} ${i}`} rows={rows} spellcheck={false} autocapitalize="off" wrap="off" defaultValue={text} /></Field>
+    ));
+}
+
+function editSummary({ Secrets: secrets, Configs: configs, Built: isBuilt }: Source): string {
+    const hasData = Object.keys({ ...secrets, ...configs }).length > 0;
+    return (hasData ? " Secrets and configs keep their data, unless you upload their files." : "") + (isBuilt ? " Nothing is built: services with a build keep their images." : "");
+}
+
+/** With `source` it edits those files of `stack`. */
+export function DeployPage({ stack, source }: { stack?: string; source?: Source }) {
     const { run, start, clear } = useStackRun();
     const [uploads, setUploads] = useState<Upload[]>([]);
     const planned = useRef({ stack: "", input: {} as Input });
     const result = useRef<HTMLDivElement>(null);
     useEffect(() => run?.end && result.current?.focus(), [run?.end]); // on a narrow screen it is below the form
+    const revision = useRef(source?.Revision ?? 0); // the next plan builds on what this page has applied
+    revision.current = run?.revision ?? revision.current;
     const isApplying = run?.command === "apply" && run.end === undefined;
     const plan = run?.end?.plan;
     const changed = run?.changes?.filter((change) => change.Action !== "none" && change.Action !== "keep").length ?? 0;
 
     function makePlan(form: FormData) {
-        planned.current = { stack: textOf(form, "stack"), input: readInput(form, uploads) };
-        void start(planned.current.stack, { Command: "plan", ...planned.current.input });
+        planned.current = { stack: source && stack ? stack : textOf(form, "stack"), input: readInput(form, uploads, source !== undefined) };
+        const edited = source && { ...editedSource(form, source), Revision: revision.current };
+        void start(planned.current.stack, { Command: "plan", ...planned.current.input, Source: edited });
     }
 
     /** A plan is only good for the input that it was made from. An error stays, while the user corrects it. */
@@ -104,14 +126,20 @@ export function DeployPage({ stack }: { stack?: string }) {
             </button>
         );
     return (
-        <Page title="Deploy a stack" parents={[["Stacks", "stacks"]]} summary="Nothing changes until you apply the plan.">
+        <Page title={source ? `Edit ${stack}` : "Deploy a stack"} parents={source && stack ? [["Stacks", "stacks"], [stack, "stacks", stack]] : [["Stacks", "stacks"]]}
+            summary={`Nothing changes until you apply the plan.${source ? editSummary(source) : ""}`}>
             <div class="split even">
                 <form class="card card-body" onInput={dropPlan} onSubmit={(event) => { event.preventDefault(); if (!isApplying) makePlan(new FormData(event.currentTarget)); }}>
-                    <StackName stack={stack} />
-                    <Field label="Compose file"><textarea name="compose" rows={16} required spellcheck={false} autocapitalize="off" wrap="off" placeholder={EXAMPLE} /></Field>
+                    {source ? <StoredFiles field="ComposeFiles" files={source.ComposeFiles} rows={source.ComposeFiles.length > 1 ? 16 : 24} /> : (
+                        <>
+                            <StackName stack={stack} />
+                            <Field label="Compose file"><textarea name="compose" rows={16} required spellcheck={false} autocapitalize="off" wrap="off" placeholder={EXAMPLE} /></Field>
+                        </>
+                    )}
                     <details>
                         <summary>Variables and files</summary>
-                        <Field label="Variables" hint="As in a .env file: one NAME=value on each line."><textarea name="variables" rows={3} spellcheck={false} /></Field>
+                        <Field label="Variables" hint="As in a .env file: one NAME=value on each line."><textarea name="variables" rows={3} spellcheck={false} defaultValue={source?.Variables} /></Field>
+                        {source && <StoredFiles field="Files" files={source.Files} rows={5} />}
                         <Uploads uploads={uploads} onChange={(next) => { setUploads(next); dropPlan(); }} />
                     </details>
                     <RegistryLogin><Field label="Registry"><input name="registry" placeholder="docker.io" autocapitalize="off" /></Field></RegistryLogin>
@@ -123,7 +151,7 @@ export function DeployPage({ stack }: { stack?: string }) {
                 </form>
                 <div ref={result} tabIndex={-1}>
                     <Card title={run?.command === "apply" ? "Deployment" : "Plan"} actions={actions}>
-                        {run === undefined && <Empty icon="stacks" title="No plan yet">Paste a compose file and choose Plan, to see what would be created, changed and removed.</Empty>}
+                        {run === undefined && <Empty icon="stacks" title="No plan yet">{source ? "Change the file" : "Paste a compose file"} and choose Plan, to see what would be created, changed and removed.</Empty>}
                         {run && <RunProgress run={run} />}
                         {run?.changes && <PlanList changes={run.changes} />}
                     </Card>

@@ -13,6 +13,7 @@ import { DiffView } from "../panels/diff_view";
 import { Logs } from "../panels/logs";
 import { Rollout } from "../panels/rollout";
 import { ServiceActions } from "../panels/service_actions";
+import { ServiceForm } from "../panels/service_form";
 import { ServiceTable } from "../panels/service_table";
 import { TaskCard } from "../panels/task_table";
 import { UsagePlots } from "../panels/usage";
@@ -136,6 +137,7 @@ export function ServicePage({ id, tab }: { id: string; tab?: string }) {
                         },
                         { id: "revisions", label: "Revisions", render: () => <Revisions service={service} /> },
                         { id: "configuration", label: "Configuration", render: () => <Configuration service={service} /> },
+                        deploy && { id: "edit", label: "Edit", render: () => <ServiceForm key={service.ID} service={service} /> },
                     ]} />
                 )}
             </Await>

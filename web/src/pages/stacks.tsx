@@ -123,7 +123,8 @@ function StackActions({ stack: { name, services, desired }, start }: { stack: St
     );
     return (
         <>
-            <a class="button primary" href={href("deploy", name)}>Deploy a file</a>
+            <a class="button primary" href={href("deploy", name, "edit")}>Edit</a>
+            <a class="button" href={href("deploy", name)}>Deploy a file</a>
             {desired > 0 && button("Restart", "restart", "All tasks are replaced in rolling updates.")}
             {desired > 0 && button("Stop", "stop", "All tasks stop. The services keep their ports, addresses and volumes.")}
             {desired === 0 && services.length > 0 && button("Start", "start", "The services get back the replicas that they had when they were stopped.")}

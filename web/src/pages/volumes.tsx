@@ -61,6 +61,7 @@ function VolumeActions({ volume: { Name: name, NodeID: nodeId, Node: node, NodeS
     const remove = () => send("DELETE", path`/swarm.v1/volumes/${name}?node=${nodeId}`).then(() => `${name} is removed from ${node}.`);
     return (
         <>
+            {State === "current" && <a class="button" href={href("volumes", `${name}@${nodeId}`)}>Browse</a>}
             {Kind === "directory" && State === "current" && <FormButton label="Move" title={`Move ${name}`} action={move}><TargetNode source={nodeId} /></FormButton>}
             {Users.length === 0 && (
                 <FormButton label="Remove" look="danger" title={`Remove ${name} from ${node}?`} action={remove}><p>The files in this copy are deleted. This cannot be undone.</p></FormButton>

@@ -20,7 +20,7 @@ function headersOf(login?: Login): Record<string, string> | undefined {
 }
 
 /** Without a login the service keeps the one that it has. */
-async function updateSpec(id: string, edit: (spec: ServiceSpec) => void, login?: Login): Promise<void> {
+export async function updateSpec(id: string, edit: (spec: ServiceSpec) => void, login?: Login): Promise<void> {
     const answer = await changeLatest(path`/services/${id}`, ({ Spec: spec, Version: version }: Service) => {
         edit(spec);
         return send<{ Warnings?: string[] | null }>("POST", path`/services/${id}/update?version=${version.Index}`, spec, headersOf(login));

@@ -14,6 +14,8 @@ export interface Run {
     command: StackCommand["Command"];
     changes?: PlannedChange[];
     lines: string[];
+    /** The one that it has recorded. */
+    revision?: number;
     /** The last event but one, which has the outcome in words. */
     summary?: { Outcome: string; Message?: string };
     /** Absent while it runs. */
@@ -38,6 +40,7 @@ function withEvent(run: Run, event: StackEvent): Run {
     if (event.Event === "plan") return { ...run, changes: event.Changes };
     if (event.Event === "summary") return { ...run, summary: event };
     if (event.Event === "exit") return { ...run, end: { exitCode: event.ExitCode, plan: event.Plan } };
+    if (event.Event === "revision") run = { ...run, revision: event.Revision };
     const line = lineOf(event);
     return line === undefined ? run : { ...run, lines: [...run.lines, line].slice(-LINES_KEPT) };
 }

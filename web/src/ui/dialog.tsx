@@ -36,7 +36,7 @@ export function textOf(form: FormData, name: string): string {
 /** Makes a change. What it returns is shown as a toast. */
 type Change<Arguments extends unknown[]> = (...args: Arguments) => Promise<string | void>;
 
-function useChange<Arguments extends unknown[]>(change: Change<Arguments>, onEnd: (failure?: string) => void) {
+export function useChange<Arguments extends unknown[]>(change: Change<Arguments>, onEnd: (failure?: string) => void) {
     const [isBusy, setBusy] = useState(false);
     async function run(...args: Arguments) {
         if (isBusy) return;

@@ -1,8 +1,11 @@
 /* volume_archive.c - GET and PUT /swarm.v1/volumes/NAME/archive?node=NODE: a volume as a tar
- * archive, streamed from or to the node that has it.
+ * archive, streamed from or to the node that has it. GET files and download, with a `path`, are a
+ * backup of a part.
  *
  * What fails before the first byte of a backup is a plain error; later the connection is closed in
  * the middle of the answer, which every client reports. */
+#include <limits.h>
+
 #include "agent/swarmd/api/proxy/manager_ask.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "agent/swarmd/api/volumes/volumes.h"
@@ -22,6 +25,7 @@ struct exchange {
     struct http_request *r;
     struct archive *archive;
     char *volume;
+    TransferRequest__Part part;
     bool is_restore, is_accepted, has_begun, has_body_ended, is_abandoned;
 };
 
@@ -57,14 +61,23 @@ static void on_accepted(void *arg, const TransferResult *accepted)
         http_body_resume(x->r);
 }
 
+static void begin_reply(struct exchange *x)
+{
+    static const char *const types[] = {[TRANSFER_REQUEST__PART__WHOLE] = "application/x-tar",
+                                        [TRANSFER_REQUEST__PART__LISTING] = "application/json",
+                                        [TRANSFER_REQUEST__PART__CONTENT] =
+                                            "application/octet-stream"};
+    if (!x->has_begun)
+        (void)http_reply_begin(x->r, 200, types[x->part]); /* the chunk tells if it is full */
+    x->has_begun = true;
+}
+
 static void on_data(void *arg, const uint8_t *p, size_t n)
 {
     struct exchange *x = arg;
     if (x->is_restore)
         return;
-    if (!x->has_begun)
-        (void)http_reply_begin(x->r, 200, "application/x-tar"); /* the chunk tells if it is full */
-    x->has_begun = true;
+    begin_reply(x);
     if (!http_reply_chunk(x->r, p, n))
         archive_pause(x->archive);
 }
@@ -107,6 +120,8 @@ static void reply_success(const struct exchange *x, const char *warning)
 static void on_closed(void *arg, int rv, const struct err *e)
 {
     struct exchange *x = arg;
+    if (rv == 0 && x->part == TRANSFER_REQUEST__PART__CONTENT)
+        begin_reply(x); /* an empty file has no data */
     if (rv < 0 && x->has_begun && !x->is_abandoned)
         log_error("backup of volume %s: %s -> the response is truncated", x->volume, e->msg);
     if (rv < 0 && (x->has_begun || x->is_abandoned))
@@ -177,7 +192,14 @@ static void open_archive(struct exchange *x)
         return;
     }
     const char *node = http_param_get(&x->r->query, "node");
+    const char *path = http_param_get(&x->r->query, "path");
+    if (path != NULL && strlen(path) >= PATH_MAX) {
+        on_closed(x, err_set(&e, ERR_INVALID, "path must be shorter than %d bytes", PATH_MAX), &e);
+        return;
+    }
     const struct archive_request q = {.volume = x->volume,
+                                      .part = x->part,
+                                      .path = path != NULL ? path + strspn(path, "/") : NULL,
                                       .node = node != NULL && node[0] != '\0' ? node : NULL,
                                       .is_restore = x->is_restore,
                                       .replaces = http_param_bool(&x->r->query, "force", false)};
@@ -223,7 +245,8 @@ static void on_copies(void *arg, const json_t *answer)
     on_closed(x, e.code, &e);
 }
 
-static void begin(struct api *a, struct http_request *r, const char *name, bool is_restore)
+static void begin(struct api *a, struct http_request *r, const char *name, bool is_restore,
+                  TransferRequest__Part part)
 {
     static const struct http_body_ops body_ops = {.on_data = on_body, .on_end = on_body_end};
     static const char name_chars[] =
@@ -234,6 +257,7 @@ static void begin(struct api *a, struct http_request *r, const char *name, bool 
                            .api = a,
                            .r = r,
                            .volume = xstrdup(name),
+                           .part = part,
                            .is_restore = is_restore};
     list_init(&x->stream.link);
     if (is_restore) {
@@ -252,10 +276,20 @@ static void begin(struct api *a, struct http_request *r, const char *name, bool 
 
 void api_volume_backup(struct api *a, struct http_request *r, const char *name)
 {
-    begin(a, r, name, false);
+    begin(a, r, name, false, TRANSFER_REQUEST__PART__WHOLE);
 }
 
 void api_volume_restore(struct api *a, struct http_request *r, const char *name)
 {
-    begin(a, r, name, true);
+    begin(a, r, name, true, TRANSFER_REQUEST__PART__WHOLE);
+}
+
+void api_volume_files(struct api *a, struct http_request *r, const char *name)
+{
+    begin(a, r, name, false, TRANSFER_REQUEST__PART__LISTING);
+}
+
+void api_volume_download(struct api *a, struct http_request *r, const char *name)
+{
+    begin(a, r, name, false, TRANSFER_REQUEST__PART__CONTENT);
 }

@@ -11,6 +11,6 @@ api_handler api_volume_list, api_volume_create, api_volume_inspect, api_volume_r
 
 /* ---- volume_archive.c ---- */
 
-api_handler api_volume_backup, api_volume_restore;
+api_handler api_volume_backup, api_volume_restore, api_volume_files, api_volume_download;
 
 #endif

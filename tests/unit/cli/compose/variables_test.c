@@ -32,7 +32,7 @@ START_TEST(variables_are_filled_in_as_a_shell_would)
     CLEANUP(json_decrefp) json_t *variables = given();
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         CLEANUP(freep) char *filled = NULL;
-        ck_assert_int_eq(variables_fill(cases[i][0], variables, 100, NULL, &filled, NULL), 0);
+        ck_assert_int_eq(variables_fill(cases[i][0], variables, 100, NULL, NULL, &filled, NULL), 0);
         ck_assert_str_eq(filled, cases[i][1]);
     }
 }
@@ -56,7 +56,7 @@ START_TEST(what_is_missing_malformed_or_too_much_is_refused)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct err e = {0};
         char *filled;
-        ck_assert_int_eq(variables_fill(cases[i][0], variables, 10, NULL, &filled, &e),
+        ck_assert_int_eq(variables_fill(cases[i][0], variables, 10, NULL, NULL, &filled, &e),
                          ERR_INVALID);
         ck_assert_msg(strstr(e.msg, cases[i][1]) != NULL, "%s: %s", cases[i][0], e.msg);
     }

@@ -1,6 +1,8 @@
 /* archive_test.c - backups and restores of a node's own volumes. */
+#include "agent/swarmd/transfer/browse.h"
 #include "agent/swarmd/transfer/channel.h"
 #include "agent/swarmd/volume/volume_move.h"
+#include "common/json.h"
 #include "tests/unit/agent/swarmd/transfer/two_nodes.h"
 
 #define DATA "a/data/_data"
@@ -317,6 +319,49 @@ START_TEST(a_volume_that_is_a_mount_can_be_backed_up)
 }
 END_TEST
 
+static struct client part_of(struct two_nodes *w, TransferRequest__Part part, const char *path)
+{
+    struct client c = {0};
+    run(w, &c, &(struct archive_request){.volume = "data", .part = part, .path = path});
+    return c;
+}
+
+START_TEST(no_path_of_a_part_leads_out_of_the_volume_or_into_a_pipe)
+{
+    static const char *const refused[] = {"..",     "../usr/bin", "/usr", "up",
+                                          "up/usr", "abs/bin",    "pipe"};
+    struct two_nodes *w = two_nodes_new("true");
+    ck_assert_int_eq(create_volume(&w->a, "data", false), 0);
+    shell("cd " DATA " && ln -s .. up && ln -s /usr abs && mkfifo pipe");
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(refused); i++) {
+        struct client c = part_of(
+            w, i % 2 == 0 ? TRANSFER_REQUEST__PART__LISTING : TRANSFER_REQUEST__PART__CONTENT,
+            refused[i / 2]);
+        ck_assert_msg(c.result.code == ERR_INVALID, "%s: %s", refused[i / 2], c.result.msg);
+        ck_assert_uint_eq(c.bytes.len, 0);
+    }
+    two_nodes_free(w);
+}
+END_TEST
+
+START_TEST(a_listing_says_when_it_is_cut)
+{
+    struct two_nodes *w = two_nodes_new("true");
+    CLEANUP(freep)
+    char *fill = xasprintf("cd " DATA " && seq %d | xargs touch", BROWSE_ENTRIES_MAX);
+    ck_assert_int_eq(create_volume(&w->a, "data", false), 0);
+    for (int extra = 0; extra < 2; extra++) {
+        shell(extra == 0 ? fill : "touch " DATA "/more");
+        struct client c = part_of(w, TRANSFER_REQUEST__PART__LISTING, NULL);
+        CLEANUP(json_decrefp) json_t *listing = json_parse(buf_str(&c.bytes), c.bytes.len, NULL);
+        buf_done(&c.bytes);
+        ck_assert_uint_eq(json_array_size(json_get(listing, "Entries")), BROWSE_ENTRIES_MAX);
+        ck_assert_int_eq(json_is_true(json_get(listing, "Truncated")), extra);
+    }
+    two_nodes_free(w);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/transfer/archive",
           a_backup_is_a_plain_tar_and_a_restore_brings_back_everything,
           a_restore_that_fails_changes_nothing,
@@ -325,4 +370,5 @@ UNIT_MAIN("agent/swarmd/transfer/archive",
           the_checksum_is_found_wherever_a_backup_ends, a_backup_reports_what_it_cannot_keep,
           what_a_failed_backup_has_written_cannot_be_restored,
           a_restore_does_not_delete_the_files_that_a_backup_is_reading,
-          an_archive_writes_nothing_outside_its_volume, a_volume_that_is_a_mount_can_be_backed_up)
+          an_archive_writes_nothing_outside_its_volume, a_volume_that_is_a_mount_can_be_backed_up,
+          no_path_of_a_part_leads_out_of_the_volume_or_into_a_pipe, a_listing_says_when_it_is_cut)
