@@ -27,6 +27,7 @@ extern const struct command container_commands[], image_commands[], network_comm
     task_commands[];
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
 extern const struct command token_commands[];
+extern const struct command alert_commands[];
 extern const struct command backup_commands[], restore_commands[], recover_commands[];
 extern const struct command rebalance_commands[], doctor_commands[], report_commands[];
 extern const struct command volume_commands[], login_commands[], prune_commands[];
@@ -56,7 +57,7 @@ static const struct command *const tables[] = {
     volume_commands,     login_commands,   disk_usage_commands,  prune_commands,
     inspect_commands,    trust_commands,   policy_commands,      scan_commands,
     advisory_commands,   ui_commands,      oidc_rule_commands,   token_exchange_commands,
-    plugin_commands,     migrate_commands, help_commands};
+    plugin_commands,     migrate_commands, alert_commands,       help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -82,6 +83,7 @@ static const struct {
     {"client-cert", "Manage client certificates for remote API access over TLS", NULL},
     {"oidc-rule", "Manage which pipelines may exchange an OIDC ID token for a token", NULL},
     {"audit", "Search and verify the audit trail; `audit` alone shows this node's log", NULL},
+    {"alert", "Manage where alerts go: chat, mail, webhooks, a heartbeat", NULL},
     {"backup", "Manage backups of the swarm's state; `backup FILE` writes one", NULL},
     {"migrate", "Take a Docker swarm over on the same hosts; `migrate` alone cuts over", NULL},
     {"system", "Inspect the daemon, and free disk space", NULL},

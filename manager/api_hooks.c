@@ -4,6 +4,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
+#include "manager/alerts/alerts.h"
 #include "manager/allocator/allocator.h"
 #include "manager/allocator/subnets.h"
 #include "manager/ca/ca.h"
@@ -183,6 +184,21 @@ static int oidc_keys(void *arg, const OidcRule *rule, const char *key_id, json_t
     if (m->leader == NULL)
         return OIDC_KEYS_WAIT;
     return oidc_keys_get(leader_oidc_keys(m->leader), m->start.node_id, rule, key_id, ret, e);
+}
+
+static const AlertState *alert_state(void *arg, struct id receiver)
+{
+    const struct manager *m = arg;
+    return m->alerting.leading != NULL ? alerts_state(m->alerting.leading, receiver) : NULL;
+}
+
+static void test_alert(void *arg, struct id receiver, alerts_test_cb *cb, void *cb_arg)
+{
+    const struct manager *m = arg;
+    if (m->alerting.leading != NULL)
+        alerts_test(m->alerting.leading, receiver, cb, cb_arg);
+    else
+        cb(cb_arg, ERR_UNAVAILABLE, "the leader has changed: try again");
 }
 
 static void cancel_fetch(void *arg, void *handle)
@@ -402,6 +418,8 @@ const struct api_ops manager_api_ops = {
     .fetch_signatures = fetch_signatures,
     .cancel_fetch = cancel_fetch,
     .oidc_keys = oidc_keys,
+    .alert_state = alert_state,
+    .test_alert = test_alert,
     .verify = verify,
     .verify_stop = verify_stop,
     .probe = probe,

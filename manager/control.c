@@ -61,7 +61,15 @@ static void on_closed(struct rpc *conn, void *arg, int rv, const struct err *e)
     finish_close_if_done(c);
 }
 
-static const struct rpc_ops rpc_ops = {.on_call = on_call, .on_closed = on_closed};
+static void on_note(struct rpc *conn, void *arg, uint16_t method, const uint8_t *p, size_t n)
+{
+    (void)conn;
+    const struct line *l = arg;
+    l->control->ops->on_note(l->control->arg, method, p, n);
+}
+
+static const struct rpc_ops rpc_ops = {
+    .on_call = on_call, .on_note = on_note, .on_closed = on_closed};
 static const struct stream_ops deaf_ops; /* a stream that we only close */
 
 static void line_new(struct control *c, struct stream *s)
@@ -115,6 +123,13 @@ int control_listen(struct control *c, const char *api_socket, struct err *e)
     CLEANUP(freep) char *path = xasprintf("%s/control.sock", dirname(copy));
     int rv = listener_new_unix(&c->listener, c->loop, path, NULL, on_accept, c, e);
     return rv < 0 ? err_wrap(e, "control socket") : 0;
+}
+
+int control_note(struct control *c, uint16_t method, const void *p, size_t n)
+{
+    if (list_empty(&c->lines))
+        return ERR_UNAVAILABLE;
+    return rpc_note(LIST_ENTRY(c->lines.prev, struct line, link)->conn, method, p, n);
 }
 
 static void on_listener_closed(void *arg)

@@ -24,12 +24,16 @@ struct control_ops {
                     const uint8_t *p, size_t n);
     /* `conn` is gone. */
     void (*on_closed)(void *arg, struct rpc *conn);
+    /* Methods are Method's (proto/node.proto). */
+    void (*on_note)(void *arg, uint16_t method, const uint8_t *p, size_t n);
 };
 
 /* `fd` is our end of the socketpair; taken. */
 struct control *control_new(struct loop *loop, int fd, const struct control_ops *ops, void *arg);
 /* Listens for a later swarmd beside the API's socket. */
 int control_listen(struct control *c, const char *api_socket, struct err *e);
+/* Sends a note to the swarmd that connected last. Below 0: none is connected. */
+int control_note(struct control *c, uint16_t method, const void *p, size_t n);
 void control_close(struct control *c, void (*closed)(void *arg), void *arg);
 void control_free(struct control *c);
 

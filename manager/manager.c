@@ -158,6 +158,8 @@ static void on_gate_note(void *arg, struct rpc *conn, struct id node, uint16_t m
     struct manager *m = arg;
     if (m->leader != NULL && method == METHOD__STATS_REPORT)
         api_on_stats_report(m->api, node, p, n);
+    else if (method == METHOD__ALERT_SENT)
+        alerting_on_sent(m, node, p, n);
     else if (m->leader != NULL)
         leader_on_note(m->leader, conn, node, method, p, n);
 }
@@ -264,6 +266,7 @@ static void on_leadership_lost(struct manager *m)
     levels_lead(m->levels, false);
     recovery_lead(m, false);
     timeline_hooks_follow(m);
+    alerting_follow(m);
     leader_free(STEAL(m->leader));
     api_on_leadership(m->api, false);
     CLEANUP(freep) uint8_t *p = who_leads(m, &len);
@@ -292,6 +295,7 @@ static void on_leadership(void *arg, bool is_leader)
     levels_lead(m->levels, true);
     recovery_lead(m, true);
     timeline_hooks_lead(m);
+    alerting_lead(m);
     api_on_leadership(m->api, true);
 }
 
@@ -429,6 +433,7 @@ int manager_open(struct manager *m, struct err *e)
     keys_begin(m->keys);
     store_watch(m->store, &m->watcher);
     raft_disk_watch(m->disk);
+    alerting_open(m);
     /* In INIT swarmd sends the key, and with it the port opens, once it has its certificate. */
     if (s->key_pem != NULL && gate_listen(m->gate, s->listen_host, s->listen_port, e) < 0)
         return e->code;
@@ -485,6 +490,7 @@ static void close_parts(void *arg)
     leader_wait_free(STEAL(m->leader_wait));
     relocate_stop(m);
     recovery_stop(m);
+    alerting_stop(m);
     m->closing_parts = 1;
     control_close(m->control, on_part_closed, m);
     if (m->gate != NULL) {

@@ -228,5 +228,12 @@ static void on_control_closed(void *arg, struct rpc *conn)
         m->stop(m->stop_arg, NULL); /* swarmd died before it said what to do */
 }
 
-const struct control_ops manager_control_ops = {.on_call = on_control_call,
-                                                .on_closed = on_control_closed};
+static void on_control_note(void *arg, uint16_t method, const uint8_t *p, size_t n)
+{
+    struct manager *m = arg;
+    if (method == METHOD__ALERT_SENT)
+        alerting_on_sent(m, m->start.node_id, p, n);
+}
+
+const struct control_ops manager_control_ops = {
+    .on_call = on_control_call, .on_closed = on_control_closed, .on_note = on_control_note};

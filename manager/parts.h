@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "common/loop.h"
+#include "manager/alert_hooks.h"
 #include "manager/api/api.h"
 #include "manager/manager.h"
 #include "manager/membership/known_managers.h"
@@ -34,6 +35,7 @@ struct manager {
     struct relocate relocate;
     struct recovery recovery;
     struct timeline_hooks timeline;
+    struct alerting alerting;
     struct transport *transport;
     struct raft_disk *disk;
     struct raft_node *raft;

@@ -247,7 +247,8 @@ int job_start_with(struct job **ret, struct image_store *s, const char *verb, js
     CLEANUP(json_decrefp) json_t *owned = spec;
     if (s->closing)
         return err_set(e, ERR_CANCELED, "the image store is closing");
-    char *tmp = image_store_tmp(s, true, e);
+    /* An alert must leave a host whose disk is full, so its directory is only named. */
+    char *tmp = image_store_tmp(s, strcmp(verb, "alert") != 0, e);
     if (tmp == NULL)
         return e->code;
     struct job *job = xcalloc(1, sizeof(*job));

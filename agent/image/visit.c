@@ -21,6 +21,7 @@ static const struct {
     [IMAGE_SCAN] = {"scan", ARCHIVE_OUT},
     [IMAGE_SBOM] = {"sbom", ARCHIVE_OUT},
     [IMAGE_OIDC_KEYS] = {"oidc-keys", ARCHIVE_OUT},
+    [IMAGE_ALERT] = {"alert", ARCHIVE_OUT},
 };
 
 struct image_visit {

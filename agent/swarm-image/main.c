@@ -3,7 +3,7 @@
  *     swarm-image pull | load | import | distribution | lookup | save | push | login
  *     swarm-image fetch | serve | signatures
  *     swarm-image stat | get | put | export | diff | commit
- *     swarm-image scan | sbom | oidc-keys
+ *     swarm-image scan | sbom | oidc-keys | alert
  *     swarm-image build              a server for swarm-build: see its folder in-swarm-image/
  *
  * Started by swarmd for one job and gone after it. The job is read from descriptor 3 (job.h), an
@@ -44,6 +44,7 @@ static const struct {
     {"scan", verb_scan},
     {"sbom", verb_sbom},
     {"oidc-keys", verb_oidc_keys},
+    {"alert", verb_alert},
 };
 
 int main(int argc, char **argv)

@@ -129,6 +129,10 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
                               uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);
 void agent_on_description(void *arg);
 
+/* alert_links.c */
+void agent_on_alert_send(void *arg, const AlertSend *q);
+void agent_on_manager_note(void *arg, uint16_t method, const uint8_t *p, size_t n);
+
 /* build_links.c */
 void agent_open_builder(struct agent *g);
 

@@ -153,6 +153,7 @@ const struct node_ops agent_node_ops = {
     .on_manager = on_manager,
     .on_founded = on_founded,
     .on_rejoin = on_rejoin,
+    .on_manager_note = agent_on_manager_note,
     .call = call,
 };
 
@@ -364,6 +365,7 @@ const struct session_ops agent_session_ops = {
     .on_volume_note = agent_on_volume_note,
     .on_image_note = agent_on_image_note,
     .on_oidc_keys_fetch = agent_on_oidc_keys_fetch,
+    .on_alert_send = agent_on_alert_send,
     .data_addr = data_addr,
     .endpoints = endpoints,
     .on_files = on_files,

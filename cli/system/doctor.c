@@ -53,6 +53,15 @@ static void check_images(struct app *a, json_t *findings)
         doctor_judge_images(findings, images);
 }
 
+/* An older leader has no alerts. */
+static void check_alerts(struct app *a, json_t *findings)
+{
+    CLEANUP(json_decrefp) json_t *alerts = NULL;
+    struct err e = {0};
+    if (app_get(a, "/swarm.v1/alerts", &alerts, &e) == 0)
+        doctor_judge_alerts(findings, alerts);
+}
+
 /* A manager that is an entry behind, or has just been promoted, is well if it catches up soon. */
 static void check_managers(struct app *a, json_t *first_quorum, json_t *first_nodes,
                            json_t *findings)
@@ -100,6 +109,7 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
     json_t *services = ask(a, findings, "services", "/swarm.v1/overview/services");
     doctor_judge_services(findings, services);
     check_images(a, findings);
+    check_alerts(a, findings);
     if (json_array_size(nodes) < 2)
         return;
     CLEANUP(json_decrefp) json_t *probe = ask(a, findings, "data path", "/swarm.v1/networks/probe");

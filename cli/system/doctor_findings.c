@@ -387,6 +387,19 @@ void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_n
                    "the managers back up every %s", interval);
 }
 
+void doctor_judge_alerts(json_t *findings, const json_t *alerts)
+{
+    size_t i;
+    json_t *receiver;
+    json_array_foreach(json_get(alerts, "Receivers"), i, receiver) {
+        const char *name = spec_text(receiver, "Name"), *error = spec_text(receiver, "Error");
+        CLEANUP(freep) char *remedy = xasprintf("repair it, then: swarm alert test %s", name);
+        if (error[0] != '\0')
+            doctor_add(findings, (struct finding_head){"", "alerts", "error", remedy},
+                       "the receiver %s did not accept its last message: %s", name, error);
+    }
+}
+
 void doctor_judge_images(json_t *findings, const json_t *images)
 {
     size_t i;

@@ -38,6 +38,8 @@ void doctor_judge_hosts(json_t *findings, const json_t *nodes, const json_t *hos
 void doctor_judge_data_path(json_t *findings, const json_t *probe, long long port);
 /* /swarm.v1/images?missing=1 */
 void doctor_judge_images(json_t *findings, const json_t *images);
+/* /swarm.v1/alerts */
+void doctor_judge_alerts(json_t *findings, const json_t *alerts);
 /* /swarm.v1/backups */
 void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_ns);
 

@@ -23,6 +23,7 @@
 #include "manager/store/rules/foreseen.h"
 #include "proto/node.pb-c.h"
 
+struct AlertState;
 struct PolicyRefusal;
 struct benchmark;
 struct SignaturesFetch;
@@ -156,6 +157,11 @@ struct api_ops {
      */
     int (*oidc_keys)(void *arg, const OidcRule *rule, const char *key_id, struct json_t **ret,
                      struct err *e);
+
+    /* As alerts_state() and alerts_test() of manager/alerts. Both may be NULL. */
+    const struct AlertState *(*alert_state)(void *arg, struct id receiver);
+    void (*test_alert)(void *arg, struct id receiver,
+                       void (*cb)(void *cb_arg, int rv, const char *why), void *cb_arg);
 
     /* Compares what nodes have of a network in their kernels (none: of all) with what they should
      * have; asked on the leader only. The handle is for verify_stop(), until on_end(). NULL:

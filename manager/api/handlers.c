@@ -5,6 +5,7 @@
 
 #include "common/api/routes.h"
 #include "common/mem.h"
+#include "manager/api/alerts/alert_routes.h"
 #include "manager/api/audit/audit_routes.h"
 #include "manager/api/events/events.h"
 #include "manager/api/images/swarm_images.h"

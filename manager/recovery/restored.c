@@ -3,6 +3,7 @@
 
 #include "common/ip.h"
 #include "common/mem.h"
+#include "manager/store/alerts/receivers.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/recovery.h"
 #include "proto/port.h"
@@ -156,5 +157,8 @@ int restored_take_over(struct store *s, const struct restored_manager *m, struct
         if (!id_equal(n->id, m->node))
             put_other(c, n, m);
     put_self(c, s, m);
+    /* A rehearsal must not wake anybody, nor send the real swarm's heartbeat. */
+    for (const struct resource *r = NULL; m->is_isolated && (r = receivers_next(s, r)) != NULL;)
+        change_remove_resource(c, r->id);
     return apply(s, index_after(store_index(s), m->now_ns), c, e);
 }

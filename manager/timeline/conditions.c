@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
+#include "manager/store/alerts/receivers.h"
 #include "manager/store/images/image_table.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/timeline/entry.h"
@@ -91,6 +92,18 @@ static void check_images(struct check *c)
          n = store_next_node(c->store, n))
         if (!n->o->left && (n->o->state != NODE__STATE__READY || !image_index_is_complete(ix)))
             check_unknown(c);
+}
+
+static void check_receivers(struct check *c)
+{
+    for (const struct resource *r = NULL; (r = receivers_next(c->store, r)) != NULL;) {
+        CLEANUP(receiver_freep) AlertReceiver *receiver = receiver_read(r);
+        const char *name = r->o->name;
+        if (receiver != NULL && receiver->state->error[0] != '\0')
+            check_fails(c,
+                        (struct failure){.key = name, .subject = name, .command = "swarm alert ls"},
+                        "accepts no alerts: %s", receiver->state->error);
+    }
 }
 
 /* ---- nodes */
@@ -270,6 +283,7 @@ const struct condition conditions[] = {
     /* kind                object      begin end flags                    check */
     {"quorum-at-risk",     OF_SWARM,    5,    5, 0,                       check_quorum},
     {"image-missing",      OF_SWARM,   30,    5, 0,                       check_images},
+    {"alert-receiver",     OF_SWARM,  300,    5, FOR_ADMINS,              check_receivers},
     {"node-down",          OF_NODE,     0,    5, 0,                       check_node_down},
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},

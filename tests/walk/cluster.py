@@ -24,6 +24,7 @@ class Stored:
     has_agent: bool = False  # whether the stack has its global service
     secret: str = "first"
     tokens: tuple = ()  # (name, token) of the valid API tokens
+    receivers: tuple = ()  # the names of those that get alerts
     unlock_key: str = ""
     root: int = 0  # the step that began the last root rotation
     anchor: str = ""  # an earlier head of the audit trail
@@ -57,6 +58,7 @@ class Cluster:
         self.stored = Stored()
         self.backups = []
         self.issued_tokens = []  # also those that must be refused by now
+        self.receiver = None  # the mock behind all of them, from the first on
         self.stale_join_token = None
         self.is_rotating = False  # a root rotation waits for a host that is off
         self.keys = {}  # host: the unlock key that its disk needs

@@ -33,7 +33,7 @@ def check_all(c, shop, writer):
     has_database = not c.off or shop.database_host() not in c.off
     containers = c.wait(settled)
     checks = [lambda: check_secret(c, containers), lambda: check_mesh(c), lambda: check_tokens(c),
-              lambda: check_audit(c), lambda: check_doctor(c, has_database),
+              lambda: check_audit(c), lambda: check_alerts(c), lambda: check_doctor(c, has_database),
               writer.check_rows if has_database else writer.check_not_empty]
     side_by_side(lambda check: check(), checks)
 
@@ -108,6 +108,12 @@ def check_tokens(c):
                 assert statuses == [200] * len(valid) + [401] * len(revoked), f"{len(valid)} are valid: {statuses}"
                 return True
             c.wait(is_right, f"{host} accepts the valid tokens and no others")
+
+
+def check_alerts(c):
+    if c.receiver is not None:
+        c.wait(lambda: tuple(r["Name"] for r in c.get("/swarm.v1/alerts")["Receivers"]) == c.stored.receivers,
+               f"the receivers of alerts are {c.stored.receivers}")
 
 
 def check_audit(c):

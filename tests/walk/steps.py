@@ -8,6 +8,7 @@ import typing
 from cluster import Backup, side_by_side
 from lib.backups import write_passphrase
 from lib.plugin_images import log_plugin
+from lib.receiver import Receiver
 from lib.registry import push
 from lib.services import tasks_of
 from workload import SECRET, VOLUME
@@ -200,6 +201,17 @@ def api_token(c, _shop, _host):
     if len(c.stored.tokens) > 2:
         c.swarm("token", "revoke", c.stored.tokens[0][0])
         c.stored.tokens = c.stored.tokens[1:]
+
+
+@step(1, when(lambda c: not c.old))
+def alert_receiver(c, _shop, _host):
+    c.receiver = c.receiver or Receiver(c.lab)
+    name = f"hook-{c.number}"
+    c.swarm("alert", "add", "--name", name, f"{c.receiver.url}/{name}")
+    assert c.receiver.alerts(kind="test", subject=name)
+    for old in c.stored.receivers:
+        c.swarm("alert", "rm", old)
+    c.stored.receivers = (name,)
 
 
 @step(1)

@@ -1,26 +1,15 @@
 /* oidc_keys.c - downloads an OIDC issuer's key set, by way of its discovery document (OpenID
  * Connect Discovery 1.0, section 4). Both requests use verified HTTPS, also after a redirect. */
-#include <errno.h>
-#include <stdio.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include "agent/sandbox/sandbox.h"
 #include "agent/swarm-image/commands/verbs.h"
-#include "agent/swarm-image/job/out.h"
+#include "agent/swarm-image/registry/errand.h"
 #include "agent/swarm-image/registry/http.h"
 #include "agent/swarm-image/scan/report_text.h"
-#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/oidc/key_set.h"
 
 #define DISCOVERY_PATH  "/.well-known/openid-configuration"
 #define REQUEST_SECONDS 8L
-#define ALL_SECONDS     18 /* the leader waits a little longer */
-
-/* ---- in SANDBOX_FETCH */
 
 static size_t on_body(char *p, size_t size, size_t n, void *arg)
 {
@@ -67,8 +56,6 @@ static int get_keys(const struct job *job, struct buf *ret, struct err *e)
     CLEANUP(freep)
     char *url =
         xasprintf("%.*s" DISCOVERY_PATH, (int)(n > 0 && issuer[n - 1] == '/' ? n - 1 : n), issuer);
-    if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
-        return err_set(e, ERR_INTERNAL, "curl_global_init failed");
     if (get(job, url, ret, e) < 0)
         return e->code;
     const char *text = buf_str(ret);
@@ -81,40 +68,7 @@ static int get_keys(const struct job *job, struct buf *ret, struct err *e)
     return get(job, report_member(document, "jwks_uri"), ret, e);
 }
 
-/* Writes the keys and exits with 0, or writes why not. */
-static int run_child(void *arg)
-{
-    CLEANUP(buf_done) struct buf keys = {0};
-    struct err e = {0};
-    alarm(ALL_SECONDS);
-    if (get_keys(arg, &keys, &e) == 0)
-        return fs_write_all(SANDBOX_FIRST_FD, keys.data, keys.len, NULL) < 0 ? 1 : 0;
-    dprintf(SANDBOX_FIRST_FD, "%s", e.msg);
-    return 1;
-}
-
-/* ---- in the main process */
-
 int verb_oidc_keys(struct job *job, struct err *e)
 {
-    CLEANUP(closep) int file = memfd_create("keys", MFD_CLOEXEC);
-    CLEANUP(buf_done) struct buf written = {0};
-    int status = 0;
-    if (file < 0)
-        return err_errno(e, errno, "memfd_create");
-    pid_t pid = sandbox_spawn(SANDBOX_FETCH, NULL, &file, 1, KEY_SET_BYTES_MAX, run_child, job, e);
-    if (pid < 0)
-        return pid;
-    if (waitpid(pid, &status, 0) < 0 || lseek(file, 0, SEEK_SET) < 0)
-        return err_errno(e, errno, "wait for the download");
-    if (fs_read_fd(file, KEY_SET_BYTES_MAX, &written, e) < 0)
-        return e->code;
-    if (status != 0) {
-        CLEANUP(freep) char *why = report_text(buf_str(&written));
-        return err_set(e, ERR_IO, "%s", why[0] != '\0' ? why : "the download did not finish");
-    }
-    if (fs_write_all(STDIN_FILENO, written.data, written.len, e) < 0)
-        return e->code;
-    out_line("result", json_object());
-    return 0;
+    return errand_run(job, get_keys, KEY_SET_BYTES_MAX, e);
 }

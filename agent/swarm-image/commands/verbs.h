@@ -74,9 +74,11 @@ int verb_scan(struct job *job, struct err *e);
 /* Descriptor 0 gets syft's document in "format", which calls the image "name". */
 int verb_sbom(struct job *job, struct err *e);
 
-/* ---- for the OIDC exchange ---- */
+/* ---- for a manager, which has no HTTP client ---- */
 
 /* Descriptor 0 gets the key set of details.issuer, unparsed. details.ca has further authorities. */
 int verb_oidc_keys(struct job *job, struct err *e);
+/* Carries out details.send, an AlertSend in base64. Descriptor 0 gets a packed AlertSent. */
+int verb_alert(struct job *job, struct err *e);
 
 #endif

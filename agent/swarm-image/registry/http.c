@@ -36,11 +36,11 @@ static bool origin_parse(struct origin *o, const char *url)
     return ok;
 }
 
-/* NULL: a direct connection. */
+/* NULL: a direct connection, as mail always has. */
 static const char *proxy_of(const struct http_call *call)
 {
     CLEANUP(origin_done) struct origin o = {0};
-    if (!origin_parse(&o, call->url))
+    if (!origin_parse(&o, call->url) || strncmp(o.scheme, "smtp", 4) == 0)
         return NULL;
     struct proxies p = proxies_resolve(&call->job->proxies);
     return proxies_choose(&p, o.scheme, o.host, o.port);

@@ -70,6 +70,8 @@ struct node_ops {
     /* Begin a new session, first at `manager`, which is at `addr`; NULL: at those that are known.
      */
     void (*on_rejoin)(void *arg, struct id manager, const char *addr);
+    /* A note of the manager process, on the control line. May be NULL. */
+    void (*on_manager_note)(void *arg, uint16_t method, const uint8_t *p, size_t n);
     /* session_call() */
     void (*call)(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
                  rpc_reply_cb cb, void *cb_arg);
@@ -86,6 +88,9 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
 /* True until the stored membership is resumed and, on a manager, its process has come up or failed.
  * Neither needs another node. */
 bool node_is_starting(const struct node *n);
+
+/* Sends a note to the manager process. It is dropped if that is not up. */
+void node_note_manager(struct node *n, uint16_t method, const void *p, size_t len);
 
 /* Changes the log level of the manager process. */
 void node_set_log_level(struct node *n, const char *level);

@@ -231,8 +231,20 @@ static void on_manager_down(void *arg, const struct err *why)
     node_answer(n, why->code, why);
 }
 
-const struct manager_process_ops node_manager_ops = {.on_up = on_manager_up,
-                                                     .on_down = on_manager_down};
+static void on_manager_note(void *arg, uint16_t method, const uint8_t *p, size_t len)
+{
+    const struct node *n = arg;
+    if (n->ops->on_manager_note != NULL)
+        n->ops->on_manager_note(n->arg, method, p, len);
+}
+
+const struct manager_process_ops node_manager_ops = {
+    .on_up = on_manager_up, .on_down = on_manager_down, .on_note = on_manager_note};
+
+void node_note_manager(struct node *n, uint16_t method, const void *p, size_t len)
+{
+    manager_process_note(n->manager, method, p, len);
+}
 
 void node_set_log_level(struct node *n, const char *level)
 {

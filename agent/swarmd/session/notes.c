@@ -114,6 +114,15 @@ static int on_image_note(const struct session_ops *ops, void *arg, const Protobu
     return 0;
 }
 
+static int on_alert_send(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                         struct err *e)
+{
+    (void)e;
+    if (ops->on_alert_send != NULL)
+        ops->on_alert_send(arg, (const AlertSend *)m);
+    return 0;
+}
+
 static int on_oidc_keys_fetch(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
                               struct err *e)
 {
@@ -142,6 +151,7 @@ static const struct note_kind {
     {METHOD__VOLUME_REMOVE, &volume_removal__descriptor, on_volume_note},
     {METHOD__IMAGE_GRANT, &image_grant__descriptor, on_image_note},
     {METHOD__OIDC_KEYS_FETCH, &oidc_keys_fetch__descriptor, on_oidc_keys_fetch},
+    {METHOD__ALERT_SEND, &alert_send__descriptor, on_alert_send},
     {METHOD__SCAN_ORDER, &scan_order__descriptor, on_image_note},
     {METHOD__IMAGE_ORDERS, &image_orders__descriptor, on_image_note},
     {METHOD__SIGNATURES_FETCH, &signatures_fetch__descriptor, on_image_note},

@@ -37,6 +37,7 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/net/rpc.h"
+#include "proto/alert.pb-c.h"
 #include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
 #include "proto/stats.pb-c.h"
@@ -99,6 +100,8 @@ struct session_ops {
     void (*on_image_note)(void *arg, const ProtobufCMessage *m);
     /* Answer with session_note(OIDC_KEYS_FETCHED). */
     void (*on_oidc_keys_fetch)(void *arg, const OidcKeysFetch *q);
+    /* Answer with session_note(ALERT_SENT). */
+    void (*on_alert_send)(void *arg, const AlertSend *q);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
     void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked

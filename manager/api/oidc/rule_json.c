@@ -153,6 +153,15 @@ static bool is_certificates(const char *pem)
     return has_one && strstr(pem, "PRIVATE KEY") == NULL;
 }
 
+int oidc_check_ca(const char *pem, struct err *e)
+{
+    if (pem[0] != '\0' && (strlen(pem) > CA_BYTES_MAX || !is_certificates(pem)))
+        return err_set(e, ERR_INVALID,
+                       "the CA must be PEM certificates of at most %u bytes, without a private key",
+                       CA_BYTES_MAX);
+    return 0;
+}
+
 static int read_keys(const json_t *body, OidcRule *rule, struct err *e)
 {
     json_t *keys = NULL;
@@ -162,10 +171,8 @@ static int read_keys(const json_t *body, OidcRule *rule, struct err *e)
     if (keys != NULL && ca[0] != '\0')
         return err_set(e, ERR_INVALID,
                        "a rule with static keys downloads nothing, so it takes no CA");
-    if (ca[0] != '\0' && (strlen(ca) > CA_BYTES_MAX || !is_certificates(ca)))
-        return err_set(e, ERR_INVALID,
-                       "the CA must be PEM certificates of at most %u bytes, without a private key",
-                       CA_BYTES_MAX);
+    if (oidc_check_ca(ca, e) < 0)
+        return e->code;
     field_set(&rule->ca_pem, ca);
     if (keys == NULL)
         return 0;

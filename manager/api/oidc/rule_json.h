@@ -11,4 +11,7 @@
 OidcRule *oidc_rule_from_json(json_t *body, struct err *e);
 json_t *oidc_rule_to_json(const OidcRule *rule);
 
+/* ERR_INVALID unless `pem` is empty, or certificates to trust for an outgoing request. */
+int oidc_check_ca(const char *pem, struct err *e);
+
 #endif

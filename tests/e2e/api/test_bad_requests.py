@@ -143,7 +143,8 @@ def with_value(body, path, value):
 
 
 # A misspelt field would grant more than was meant.
-REFUSES_UNKNOWN_KEYS = ("POST /swarm.v1/tokens/create", "POST /swarm.v1/oidc/rules/create")
+REFUSES_UNKNOWN_KEYS = ("POST /swarm.v1/tokens/create", "POST /swarm.v1/oidc/rules/create",
+                        "POST /swarm.v1/alerts/silence")
 
 
 def test_the_requests_that_are_spoilt_here_are_good_ones_even_with_keys_that_nobody_knows(sweep):

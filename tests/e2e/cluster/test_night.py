@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from lib.lab import Lab
+from lib.receiver import Receiver
 from lib.services import leader
 from lib.wait import wait_until
 
@@ -25,6 +26,7 @@ class Night:
     lab: Lab
     dead: str  # led, and is still off
     alive: str  # a manager, which runs the services
+    receiver: Receiver = None  # of its alerts; it is down from the power cut until the morning
 
     def swarm(self, *args):
         return self.lab.swarm(self.alive, *args).stdout
@@ -61,6 +63,8 @@ def evening(lab):
 @pytest.fixture(scope="module", name="night")
 def fixture_night(lab):
     night, filler = evening(lab), f"{lab.dir}/{WORKER}/data/filler"
+    night.receiver = Receiver(lab)
+    night.swarm("alert", "add", night.receiver.url)
     image = lab.image("night:v1")
 
     def create(name, script, *options):
@@ -72,14 +76,19 @@ def fixture_night(lab):
     create("hungry", EATS_ONCE, "--limit-memory", "16m", "--mount", "src=pantry,dst=/data")
     night.await_told("Open", ("crash-loop", "shop"), ("disk", WORKER))
     night.await_told("Failures", ("crash", "shop"), ("oom", "hungry"))
+    night.receiver.await_alert(kind="disk", status="firing")
 
+    night.receiver.status = 503
     lab.kill(night.dead)
     wait_until(lambda: leader(lab, [night.alive]) not in (None, night.dead), 60, "another leader")
     night.swarm("service", "update", "-d", "--env-add", "FIXED=1", "shop")
     lab.exec(WORKER, "rm", filler)
     night.await_told("Ended", ("crash-loop", "shop"), ("disk", WORKER))
     night.await_told("Open", ("node-down", night.dead), ("quorum-at-risk", None))
-    return night
+    night.receiver.status = 200
+    night.swarm("alert", "test")  # ends the pause between its retries
+    with night.receiver:
+        yield night
 
 
 def test_the_report_tells_each_incident_once_although_the_leader_died_in_their_middle(night):
@@ -113,6 +122,18 @@ def test_the_report_reads_well_and_admits_what_it_has_no_record_of(night):
     assert "shop is in a crash loop" in rest and "(healed after " in rest
     assert "| no database <img/src=x> \\x1b[2J" in rest
     assert "the timeline does not reach back so far" in rest.split("\nNot recorded\n")[1]
+
+
+def test_the_receiver_is_told_all_although_it_was_down_and_the_leader_died(night):
+    told = night.receiver.await_alert
+    assert told(kind="node-down", status="firing", subject=night.dead)["command"] == f"swarm node ps {night.dead}"
+    assert night.dead in told(kind="quorum-at-risk", status="firing")["summary"]
+    assert "non-zero exit (3)" in told(kind="crash-loop", status="resolved", subject="shop")["summary"]
+    assert "out of memory" in told(kind="oom", status="event", subject="hungry")["summary"]
+    assert told(kind="disk", status="resolved", subject=WORKER)["endsAt"]
+    assert len(night.receiver.alerts(kind="node-down", subject=night.dead)) == 1
+    assert not night.receiver.alerts(kind="crash")
+    assert not [request for request in night.receiver.accepted if b"no database" in request.body]
 
 
 def test_the_timeline_is_read_in_pages_and_by_time(night):

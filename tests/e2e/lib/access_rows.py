@@ -213,6 +213,11 @@ GET    /swarm.v1/whoami                        read    common
 GET    /swarm.v1/tokens                        admin   closed
 POST   /swarm.v1/tokens/create                 admin   closed
 DELETE /swarm.v1/tokens/*                      admin   closed
+GET    /swarm.v1/alerts                        admin   closed
+POST   /swarm.v1/alerts/receivers/create       admin   closed
+DELETE /swarm.v1/alerts/receivers/*            admin   closed
+POST   /swarm.v1/alerts/receivers/*/test       admin   closed
+POST   /swarm.v1/alerts/silence                admin   closed
 GET    /swarm.v1/oidc/rules                    admin   closed
 POST   /swarm.v1/oidc/rules/create             admin   closed
 DELETE /swarm.v1/oidc/rules/*                  admin   closed

@@ -126,6 +126,11 @@ GOOD = {
     "GET /swarm.v1/audit": Good(query="since=&until=&limit=&filters="),
     "GET /swarm.v1/timeline": Good(query="since=&until=&limit=&before="),
     "GET /swarm.v1/audit/trail": Good(query="since=&until=&limit=&before=&filters="),
+    # Refused, so that no spoilt URL is ever called. The fuzz target alert_receiver spoils the valid ones.
+    "POST /swarm.v1/alerts/receivers/create": Good(400, body={"URL": "none", "Type": "mail", "To": ["a@example.com"]}),
+    "DELETE /swarm.v1/alerts/receivers/*": Good(404, name="nobody"),
+    "POST /swarm.v1/alerts/receivers/*/test": Good(404, name="nobody"),
+    "POST /swarm.v1/alerts/silence": Good(204, body={"Match": "nothing", "Duration": 10**9}),
     "POST /swarm.v1/oidc/rules/create": Good(201, body={
         "Name": "new", "Issuer": "https://127.0.0.1:1", "Audience": "swarm", "Claims": {"team": ["shop"]}, "Role": "read",
         "Stacks": ["shop"], "Expiry": 10**12}),

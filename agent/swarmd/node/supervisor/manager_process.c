@@ -244,7 +244,15 @@ static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err
     manager_process_finish_close(m);
 }
 
-static const struct rpc_ops rpc_ops = {.on_open = on_conn_open, .on_closed = on_conn_closed};
+static void on_conn_note(struct rpc *conn, void *arg, uint16_t method, const uint8_t *p, size_t n)
+{
+    const struct manager_process *m = arg;
+    if (conn == m->conn)
+        m->ops->on_note(m->arg, method, p, n);
+}
+
+static const struct rpc_ops rpc_ops = {
+    .on_open = on_conn_open, .on_note = on_conn_note, .on_closed = on_conn_closed};
 static const struct stream_ops no_stream_ops; /* rpc_new() brings its own */
 
 static void hang_up(struct manager_process *m)
@@ -528,6 +536,12 @@ void manager_process_ask(struct manager_process *m, uint16_t method, rpc_reply_c
 {
     if (m->phase == UP && m->conn != NULL)
         rpc_call(m->conn, method, NULL, 0, CALL_TIMEOUT_MS, cb, m->arg);
+}
+
+void manager_process_note(struct manager_process *m, uint16_t method, const void *p, size_t n)
+{
+    if (m->phase == UP && m->conn != NULL)
+        (void)rpc_note(m->conn, method, p, n); /* the manager's own timeout covers a lost one */
 }
 
 void manager_process_stop(struct manager_process *m, void (*stopped)(void *arg))

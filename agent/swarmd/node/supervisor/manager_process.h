@@ -47,6 +47,7 @@ struct manager_process_ops {
     /* It is gone, or never came up: it will be tried again, except for an INIT and a
      * FORCE_NEW_CLUSTER that did not come up: those are the user's to try again. */
     void (*on_down)(void *arg, const struct err *why);
+    void (*on_note)(void *arg, uint16_t method, const uint8_t *p, size_t n);
 };
 
 /* Borrows loop (libuv's), ops; copies options. */
@@ -72,6 +73,8 @@ void manager_process_set_addresses(struct manager_process *m, const ManagerAddre
 
 /* A call without arguments; `cb` gets the owner's `arg`. Nothing happens when it is not UP. */
 void manager_process_ask(struct manager_process *m, uint16_t method, rpc_reply_cb cb);
+/* Likewise, a note. */
+void manager_process_note(struct manager_process *m, uint16_t method, const void *p, size_t n);
 
 /* Tells it to stop, kills it after some seconds, then calls `stopped`. Also when it is DOWN:
  * one that an earlier swarmd left and nobody has adopted is stopped too. */

@@ -7,6 +7,7 @@
 #include "common/crypto/backup_file.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "manager/store/alerts/receivers.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/recovery.h"
 #include "tests/lib/unit.h"
@@ -43,6 +44,20 @@ static void when_restored(struct store *s, struct id node, int64_t now_ns, bool 
     ck_assert_msg(restored_take_over(s, &m, &e) == 0, "%s", e.msg);
 }
 
+static void given_receiver(struct store *s)
+{
+    const AlertReceiver r = ALERT_RECEIVER__INIT;
+    CLEANUP(buf_done) struct buf packed = {0};
+    CLEANUP(message_freep) Change *c = change_new(1);
+    Entry entry = ENTRY__INIT;
+    change_put_resource(c, receiver_resource((struct id){{1}}, "ops", &r));
+    change_seal(c);
+    entry.n_changes = 1;
+    entry.changes = &c;
+    message_pack(&entry.base, &packed);
+    ck_assert_int_eq(store_apply(s, store_index(s) + 1, packed.data, packed.len, NULL, NULL), 0);
+}
+
 START_TEST(a_backup_of_format_1_is_restored_on_a_new_node)
 {
     const struct id self = {{9}};
@@ -66,6 +81,8 @@ START_TEST(a_second_restore_is_ahead_of_the_first_and_a_rehearsal_fences_nobody)
     struct backup_header h;
     struct store *first = given_sample(&h);
     struct store *second = given_sample(&h);
+    given_receiver(first);
+    given_receiver(second);
     when_restored(first, h.node, h.created_at_ns + HOUR_NS, false);
     when_restored(second, (struct id){{9}}, h.created_at_ns + 2 * HOUR_NS, true);
 
@@ -74,6 +91,7 @@ START_TEST(a_second_restore_is_ahead_of_the_first_and_a_rehearsal_fences_nobody)
     ck_assert_uint_gt(store_cluster(second)->epoch, store_cluster(first)->epoch);
     ck_assert_uint_eq(store_cluster(second)->recovery->n_former, 0);
     ck_assert_uint_eq(store_node_count(first), 1);
+    ck_assert(receivers_next(first, NULL) != NULL && receivers_next(second, NULL) == NULL);
     store_free(first);
     store_free(second);
 }

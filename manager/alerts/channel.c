@@ -1,0 +1,283 @@
+/* channel.c - see channel.h. */
+#include "manager/alerts/channel.h"
+
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/utf8.h"
+#include "manager/alerts/formats.h"
+#include "manager/store/alerts/receivers.h"
+#include "manager/store/change/change.h"
+#include "manager/store/timeline/timeline.h"
+
+#define RETRY_MS_MIN       2000
+#define RETRY_AFTER_MS_MAX 3600000
+#define LOOK_MS            10000 /* while there are topics: silences and flapping end by the clock */
+#define NEVER              UINT64_MAX
+
+static void on_timer(struct timer *t);
+
+struct channel *channel_new(struct post *post, struct id id, const char *name,
+                            AlertReceiver *receiver)
+{
+    struct channel *c = xmalloc(sizeof(*c));
+    *c = (struct channel){
+        .post = post, .id = id, .name = xstrdup(name), .receiver = receiver, .via = post->own};
+    list_init(&c->link);
+    timer_init(&c->timer, post->loop, on_timer);
+    channel_wake(c);
+    return c;
+}
+
+void channel_free(struct channel *c)
+{
+    if (c->tested != NULL)
+        c->tested(c->tested_arg, ERR_UNAVAILABLE,
+                  "the leader changed or the receiver was removed during the test: try again");
+    list_remove(&c->link);
+    timer_stop(&c->timer);
+    receiver_freep(&c->receiver);
+    free(c->alerts);
+    free(c->name);
+    free(c);
+}
+
+void channel_wake(struct channel *c)
+{
+    if (c->number == 0)
+        timer_start(&c->timer, 0);
+}
+
+static bool is_a(const struct channel *c, AlertReceiver__Format format)
+{
+    return c->receiver->format == format;
+}
+
+static void absorb(struct channel *c)
+{
+    const struct post *post = c->post;
+    AlertState *state = c->receiver->state;
+    struct news news = {.open = &post->trouble,
+                        .n_open = post->trouble != NULL,
+                        .silences = post->silences,
+                        .now_ns = loop_wall_ns(post->loop)};
+    if (post->is_alone) {
+        (void)topics_absorb(state, &news);
+        if (post->end_is_reported)
+            topics_hand_over(state);
+        return;
+    }
+    CLEANUP(message_freep) TimelineHead *head = timeline_head(post->store);
+    CLEANUP(timeline_entries_done) struct timeline_entries entries = {0};
+    if (head->last_number > state->cursor)
+        entries = timeline_read(post->store, state->cursor);
+    news.entries = entries.v;
+    news.n_entries = entries.n;
+    news.open = head->open;
+    news.n_open = head->n_open;
+    c->is_unsaved |= topics_absorb(state, &news);
+    state->cursor = head->last_number;
+}
+
+/* If the change is lost, the next leader begins from the state before: it may repeat a message. */
+static void save(struct channel *c)
+{
+    if (!c->is_unsaved || c->post->is_alone)
+        return;
+    c->is_unsaved = false;
+    Change *change = change_new(loop_wall_ns(c->post->loop));
+    change_require_exists(change, OBJECT_KIND__OBJECT_RESOURCE, c->id);
+    change_put_resource(change, receiver_resource(c->id, c->name, c->receiver));
+    store_update(c->post->store, change, NULL, NULL);
+}
+
+/* ---- sending */
+
+static void use_next_manager(struct channel *c)
+{
+    const struct store *s = c->post->store;
+    const struct node *n = store_next_manager(s, NULL);
+    const struct node *first = n;
+    while (n != NULL && id_compare(n->id, c->via) <= 0)
+        n = store_next_manager(s, n);
+    n = n != NULL ? n : first;
+    c->via = n != NULL && !c->post->is_alone ? n->id : c->post->own;
+}
+
+/* Only managers see a URL. */
+static bool hand_to_a_manager(struct channel *c, const struct buf *packed)
+{
+    const struct post *post = c->post;
+    for (const struct node *turn = NULL;;) {
+        const struct node *n = store_node(post->store, c->via);
+        bool may_see = id_equal(c->via, post->own) ||
+                       (n != NULL && n->o->spec->role == NODE_SPEC__ROLE__MANAGER);
+        if (may_see && post->ops->send(post->arg, c->via, packed->data, packed->len) == 0)
+            return true;
+        turn = store_next_manager(post->store, turn);
+        if (turn == NULL)
+            return false;
+        use_next_manager(c);
+    }
+}
+
+static void fail(struct channel *c, const char *why)
+{
+    AlertSent sent = ALERT_SENT__INIT;
+    sent.error = (char *)why;
+    channel_on_sent(c, &sent);
+}
+
+static void send_alerts(struct channel *c, const struct alert *alerts, size_t n)
+{
+    struct loop *loop = c->post->loop;
+    const struct letter letter = {c->receiver, c->id, c->post->swarm,
+                                  alerts,      n,     loop_wall_ns(loop)};
+    AlertSend *order = formats_write(&letter);
+    CLEANUP(buf_wipe) struct buf packed = {0};
+    c->number = order->number = loop_random_below(loop, UINT64_MAX) + 1; /* no earlier leader's */
+    message_pack(&order->base, &packed);
+    message_wipe_free(order);
+    timer_start(&c->timer, ALERT_ANSWER_MS);
+    if (!hand_to_a_manager(c, &packed))
+        fail(c, "swarmd is not connected");
+}
+
+static void send_test(struct channel *c)
+{
+    TimelineEntry entry = TIMELINE_ENTRY__INIT;
+    AlertTopic topic = ALERT_TOPIC__INIT;
+    entry.kind = (char *)"test";
+    entry.at_ns = loop_wall_ns(c->post->loop);
+    entry.subject = entry.key = c->name;
+    entry.message = (char *)"receives the alerts of this swarm";
+    topic.entry = &entry;
+    topic.untold = 1;
+    c->is_test = true;
+    send_alerts(c, &(struct alert){&topic, ALERT_EVENT}, 1);
+}
+
+static bool needs_repeats(const struct channel *c)
+{
+    const AlertState *state = c->receiver->state;
+    for (size_t i = 0; i < state->n_topics && is_a(c, ALERT_RECEIVER__FORMAT__ALERTMANAGER); i++)
+        if (state->topics[i]->is_told)
+            return true;
+    return is_a(c, ALERT_RECEIVER__FORMAT__HEARTBEAT);
+}
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* Finds what is to be told, and returns when the next message may go. */
+static uint64_t plan(struct channel *c, uint64_t now_ms)
+{
+    const AlertState *state = c->receiver->state;
+    if (!is_a(c, ALERT_RECEIVER__FORMAT__HEARTBEAT))
+        absorb(c);
+    c->alerts = xreallocarray(c->alerts, state->n_topics + 1, sizeof(*c->alerts));
+    c->n_alerts = topics_due(state, c->post->silences, loop_wall_ns(c->post->loop), c->alerts);
+    c->gathered_ms = c->n_alerts == 0      ? 0
+                     : c->gathered_ms != 0 ? c->gathered_ms
+                                           : now_ms + ALERT_GATHER_MS;
+    uint64_t at_ms = c->n_alerts > 0 ? later(c->gathered_ms, c->pace.next_ms) : NEVER;
+    if (needs_repeats(c) && c->repeat_ms < at_ms)
+        at_ms = c->repeat_ms;
+    return later(at_ms, c->not_before_ms);
+}
+
+/* The whole story: sends what is due, or waits for the time when something may be. */
+static void advance(struct channel *c)
+{
+    uint64_t now_ms = loop_now_ms(c->post->loop);
+    if (c->tested != NULL) {
+        send_test(c);
+        return;
+    }
+    uint64_t at_ms = plan(c, now_ms);
+    if (at_ms <= now_ms) {
+        send_alerts(c, c->alerts, c->n_alerts);
+        return;
+    }
+    if (c->n_alerts == 0 || c->failures > 0)
+        save(c);
+    if (c->receiver->state->n_topics > 0 && at_ms > now_ms + LOOK_MS)
+        at_ms = now_ms + LOOK_MS;
+    if (at_ms != NEVER)
+        timer_start(&c->timer, at_ms - now_ms);
+}
+
+static void on_timer(struct timer *t)
+{
+    struct channel *c = CONTAINER_OF(t, struct channel, timer);
+    if (c->number != 0)
+        fail(c, "swarmd did not answer in time");
+    else
+        advance(c);
+}
+
+/* ---- the answer */
+
+static void note_success(struct channel *c, uint64_t now_ms)
+{
+    AlertState *state = c->receiver->state;
+    state->succeeded_at_ns = loop_wall_ns(c->post->loop);
+    if (state->error[0] != '\0')
+        log_info("alert receiver %s: accepts messages again", c->name);
+    c->is_unsaved |= state->error[0] != '\0' || c->is_test || c->n_alerts > 0;
+    field_set(&state->error, "");
+    state->failing_since_ns = 0;
+    c->failures = 0;
+    c->not_before_ms = 0;
+    c->repeat_ms = now_ms + ALERT_REPEAT_MS;
+    if (!c->is_test && c->n_alerts == 0)
+        return;
+    state->messages++;
+    if (c->is_test)
+        return;
+    log_info("alert receiver %s: accepted %zu alerts", c->name, c->n_alerts);
+    topics_told(c->alerts, c->n_alerts, state->succeeded_at_ns);
+    pace_count(&c->pace, now_ms);
+    c->gathered_ms = 0;
+}
+
+static void note_failure(struct channel *c, const AlertSent *sent, uint64_t now_ms)
+{
+    AlertState *state = c->receiver->state;
+    const struct node *n = store_node(c->post->store, c->via);
+    CLEANUP(freep)
+    char *why = xasprintf("%.500s (from %s)", sent->error,
+                          n != NULL && n->o->description != NULL ? n->o->description->hostname
+                                                                 : id_text(c->via).s);
+    CLEANUP(freep) char *text = utf8_mend(why);
+    if (state->error[0] == '\0') {
+        log_warn("alert receiver %s: %s -> retrying", c->name, text);
+        state->failing_since_ns = loop_wall_ns(c->post->loop);
+        c->is_unsaved = true;
+    }
+    field_set(&state->error, text);
+    uint64_t wait_ms = (uint64_t)RETRY_MS_MIN << (c->failures < 16 ? c->failures : 16);
+    uint64_t most_ms = needs_repeats(c) ? ALERT_REPEAT_MS : ALERT_RETRY_MS_MAX;
+    uint64_t asked_ms =
+        sent->retry_after_ms < RETRY_AFTER_MS_MAX ? sent->retry_after_ms : RETRY_AFTER_MS_MAX;
+    c->not_before_ms = now_ms + later(wait_ms < most_ms ? wait_ms : most_ms, asked_ms);
+    c->failures++;
+    use_next_manager(c);
+}
+
+void channel_on_sent(struct channel *c, const AlertSent *sent)
+{
+    uint64_t now_ms = loop_now_ms(c->post->loop);
+    bool is_accepted = sent->error[0] == '\0';
+    if (is_accepted)
+        note_success(c, now_ms);
+    else
+        note_failure(c, sent, now_ms);
+    save(c);
+    if (c->is_test)
+        STEAL(c->tested)(c->tested_arg, is_accepted ? 0 : ERR_IO, c->receiver->state->error);
+    c->is_test = false;
+    c->number = 0;
+    channel_wake(c);
+}

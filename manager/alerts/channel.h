@@ -1,0 +1,64 @@
+/* channel.h - the delivery to one receiver: one message at a time, repeated until it is accepted.
+ * For alerts.c only. */
+#ifndef MANAGER_ALERTS_CHANNEL_H
+#define MANAGER_ALERTS_CHANNEL_H
+
+#include "common/loop.h"
+#include "manager/alerts/alerts.h"
+#include "manager/alerts/topics.h"
+
+#define ALERT_REPEAT_MS    60000 /* a heartbeat, and what is firing for Alertmanager */
+#define ALERT_RETRY_MS_MAX 300000
+#define ALERT_ANSWER_MS    20000
+
+/* What the channels of one `struct alerts` share. */
+struct post {
+    struct loop *loop;
+    struct store *store;
+    const struct alerts_ops *ops;
+    void *arg;
+    struct id own, swarm;
+    AlertSilences *silences;
+    /* On the leader the news are the timeline's, and the states are stored. Otherwise: */
+    bool is_alone;
+    TimelineEntry *trouble; /* the only open incident; NULL: none */
+    bool end_is_reported;   /* of the last one, by the leader */
+};
+
+struct channel {
+    struct list link;
+    struct post *post;
+    struct id id;
+    char *name;
+    AlertReceiver *receiver; /* its state is newer than the store's */
+    bool is_unsaved;
+    struct timer timer;
+
+    struct pace pace;
+    uint64_t gathered_ms;   /* until when a message waits for more alerts; 0: none is due */
+    uint64_t not_before_ms; /* after a failure */
+    uint64_t repeat_ms;
+    unsigned failures;
+    struct id via; /* the manager whose swarmd sends; the next one after a failure */
+
+    /* The message in flight; number 0: none. */
+    uint64_t number;
+    struct alert *alerts;
+    size_t n_alerts;
+    bool is_test;
+
+    alerts_test_cb *tested; /* NULL: no test is asked for */
+    void *tested_arg;
+};
+
+/* Takes `receiver`, and borrows `post`. */
+struct channel *channel_new(struct post *post, struct id id, const char *name,
+                            AlertReceiver *receiver);
+void channel_free(struct channel *c);
+
+/* There may be news. */
+void channel_wake(struct channel *c);
+/* `sent` is the answer to its message in flight. */
+void channel_on_sent(struct channel *c, const AlertSent *sent);
+
+#endif
