@@ -15,6 +15,9 @@
 
 #define TASK_ERROR_OUT_OF_MEMORY "): out of memory: " /* as agents of all releases word it */
 
+#define DIGEST_MARK   "sha256:"
+#define DIGEST_DIGITS 12
+
 struct seen_service {
     uint64_t revision;
     char stack[]; /* for its removal */
@@ -53,6 +56,19 @@ static void remember(struct event_source *source, const struct service *svc)
     free(map_set(&source->services, svc->id.b, ID_BYTES, seen));
 }
 
+/* The caller's. Whole digests would fill the report's screen. */
+static char *with_short_digests(const char *text)
+{
+    char *copy = xstrdup(text);
+    for (char *at = copy; (at = strstr(at, DIGEST_MARK)) != NULL;) {
+        at += strlen(DIGEST_MARK);
+        size_t n = strspn(at, "0123456789abcdef");
+        if (n > DIGEST_DIGITS)
+            memmove(at + DIGEST_DIGITS, at + n, strlen(at + n) + 1);
+    }
+    return copy;
+}
+
 static void find_deploys(const struct occasion *o)
 {
     const struct service *svc = store_service(o->store, o->e->id);
@@ -70,7 +86,8 @@ static void find_deploys(const struct occasion *o)
                                 .at_ns = r->at_ns,
                                 .service = svc,
                                 .who = r->who};
-        tell(o, d, "%s: %s", is_rollback ? "was rolled back" : "was deployed", r->what);
+        CLEANUP(freep) char *what = with_short_digests(r->what);
+        tell(o, d, "%s: %s", is_rollback ? "was rolled back" : "was deployed", what);
     }
     remember(o->source, svc);
 }

@@ -198,10 +198,7 @@ static void check_condition(struct incidents *all, struct subject *s, struct che
     for (size_t k = 0; k < c->failures.n; k++)
         note_failure(all, s, c->condition, c->failures.v[k]);
     timeline_entries_done(&c->failures);
-    struct list *next;
-    for (struct list *l = s->incidents.next; l != &s->incidents; l = next) {
-        struct incident *i = LIST_ENTRY(l, struct incident, link);
-        next = l->next;
+    LIST_FOR_EACH(i, &s->incidents, struct incident, link) {
         if (i->condition != c->condition)
             continue;
         bool holds = i->was_found || (c->is_unknown && i->is_recorded);
@@ -243,11 +240,8 @@ static bool find_object(const struct incidents *all, const struct subject *s, st
 
 static void free_subject(struct incidents *all, struct subject *s)
 {
-    struct list *next;
-    for (struct list *l = s->incidents.next; l != &s->incidents; l = next) {
-        next = l->next;
-        drop_incident(all, LIST_ENTRY(l, struct incident, link));
-    }
+    LIST_FOR_EACH(i, &s->incidents, struct incident, link)
+        drop_incident(all, i);
     (void)map_del(&all->subjects, s->id.b, ID_BYTES);
     list_remove(&s->link);
     free(s);
@@ -356,11 +350,8 @@ void incidents_free(struct incidents *all)
 {
     if (all == NULL)
         return;
-    struct list *next;
-    for (struct list *l = all->queue.next; l != &all->queue; l = next) {
-        next = l->next;
-        free_subject(all, LIST_ENTRY(l, struct subject, link));
-    }
+    LIST_FOR_EACH(s, &all->queue, struct subject, link)
+        free_subject(all, s);
     map_done(&all->subjects, NULL);
     json_decref(all->hosts);
     json_decref(all->backups);

@@ -65,10 +65,8 @@ static void enqueue(struct tracker *r, TimelineEntry *take, uint64_t index)
 /* Drops what is in flight, or else what has an index of at most `through`. */
 static void drop_queued(struct tracker *r, bool in_flight, uint64_t through)
 {
-    struct list *next;
-    for (struct list *l = r->queue.next; l != &r->queue; l = next) {
-        struct queued *q = LIST_ENTRY(l, struct queued, link);
-        next = l->next;
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): what is freed was taken off the list
+    LIST_FOR_EACH(q, &r->queue, struct queued, link) {
         if (in_flight ? !q->is_in_flight : q->index > through)
             continue;
         list_remove(&q->link);
@@ -357,9 +355,8 @@ void tracker_follow(struct tracker *r)
     timer_stop(&r->tick);
     pass_done(&r->pass);
     incidents_free(STEAL(r->incidents));
+    on_failed(&r->pass);
     drop_recorded(r); /* and what only a leader knows: the next one finds it out again */
-    LIST_FOR_EACH(q, &r->queue, struct queued, link)
-        q->is_in_flight = false;
 }
 
 void tracker_on_hosts(struct tracker *r, const json_t *rows)

@@ -200,10 +200,11 @@ static void deploy(struct swarm *s, const char *service)
 {
     const struct service *svc = the_service(s->g, service);
     Service *o = service_copy(svc->o);
-    const struct rollout_edit edit = {.spec = service_spec_copy(o->spec),
-                                      .who = "ci",
-                                      .what = "ForceUpdate",
-                                      .now_ns = loop_wall_ns(s->g->loop)};
+    const struct rollout_edit edit = {
+        .spec = service_spec_copy(o->spec),
+        .who = "ci",
+        .what = "image a@sha256:0123456789abcdef -> b@sha256:fedcba9876543210",
+        .now_ns = loop_wall_ns(s->g->loop)};
     edit.spec->task->force_update++;
     rollout_replace_spec(o, s->g->store, svc, &edit);
     put(s, o);
@@ -293,6 +294,10 @@ START_TEST(a_new_leader_writes_exactly_what_the_old_one_did_not)
     fail_over(s, 1);
     wait_s(s, 2);
     then_timeline(s, "deploy db\noom web\nelection a\nelection a\n");
+    CLEANUP(message_freep) TimelineEntry *e = the_entry(s, 1);
+    ck_assert_str_eq(e->who, "ci");
+    ck_assert_str_eq(e->message,
+                     "was deployed: image a@sha256:0123456789ab -> b@sha256:fedcba987654");
     swarm_free(s);
 }
 END_TEST
