@@ -161,11 +161,13 @@ static const struct image_index *image_index(void *arg)
     return m->leader != NULL ? leader_image_index(m->leader) : NULL;
 }
 
-static const char *remove_volume(void *arg, struct id request, struct id node, const char *name)
+static const char *remove_volume(void *arg, struct id request, struct id node, const char *name,
+                                 struct id standby)
 {
     struct manager *m = arg;
-    return m->leader != NULL ? volumes_remove(leader_volumes(m->leader), request, node, name)
-                             : NULL;
+    return m->leader != NULL
+               ? volumes_remove(leader_volumes(m->leader), request, node, name, standby)
+               : NULL;
 }
 
 static void *fetch_signatures(void *arg, const SignaturesFetch *question, signature_fetches_cb *cb,

@@ -30,6 +30,11 @@ static const struct image_index *image_index(void *arg)
     return manager_api_ops.image_index(arg);
 }
 
+static const struct volume_reports *volume_reports(void *arg)
+{
+    return manager_api_ops.volume_reports(arg);
+}
+
 static void on_hosts(void *arg, const char *json)
 {
     const struct manager *m = arg;
@@ -99,8 +104,8 @@ static void fetch_log(void *arg, struct id task, int64_t lines)
         on_log_end(f, e.msg);
 }
 
-static const struct tracker_ops tracker_ops = {is_reachable, image_index, check_hosts,
-                                               check_backups, fetch_log};
+static const struct tracker_ops tracker_ops = {volume_reports, is_reachable,  image_index,
+                                               check_hosts,    check_backups, fetch_log};
 
 /* ---- the stamp */
 

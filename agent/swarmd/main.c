@@ -14,6 +14,7 @@
 #include <uv.h>
 
 #include "agent/swarmd/agent.h"
+#include "agent/swarmd/container/freeze.h"
 #include "agent/swarmd/doctor/doctor_command.h"
 #include "agent/swarmd/doctor/last_exit.h"
 #include "agent/swarmd/host/shutdown_command.h"
@@ -273,6 +274,8 @@ int main(int argc, char **argv)
     standard_fds_hold();
     if (argc > 1 && strcmp(argv[1], HELPER_COMMAND) == 0)
         return helper_main(argc, argv);
+    if (argc > 1 && strcmp(argv[1], FREEZE_GUARD_COMMAND) == 0)
+        return freeze_guard_main(argc, argv);
     prctl(PR_SET_DUMPABLE,
           0); /* no core file: the node's key and the data keys are in our memory */
     /* Secrets go through templates as JSON. */

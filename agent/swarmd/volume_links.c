@@ -2,6 +2,7 @@
  * the API.
  */
 #include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/container/freeze.h"
 #include "agent/swarmd/node/identity/identity.h"
 #include "agent/swarmd/options/options.h"
 #include "agent/swarmd/peers/peers.h"
@@ -41,12 +42,22 @@ static void on_image_request(void *arg, struct channel *c, struct id from, const
     peers_on_request(g->peers, c, from, q);
 }
 
+static struct freeze *begin_freeze(void *arg, char *const *volumes, uint32_t limit_ms,
+                                   const struct freeze_ops *ops, void *ops_arg)
+{
+    const struct agent *g = arg;
+    return freeze_begin(g->runner, volumes, limit_ms, ops, ops_arg);
+}
+
 void agent_open_transfers(struct agent *g)
 {
     static const struct transfers_ops ops = {.each_user = each_user,
                                              .note = agent_note,
                                              .call = agent_call_for_container,
-                                             .on_image_request = on_image_request};
+                                             .on_image_request = on_image_request,
+                                             .freeze_begin = begin_freeze,
+                                             .freeze_check = freeze_check,
+                                             .freeze_end = freeze_end};
     /* This very program, also after an upgrade has replaced its file. */
     g->transfers = transfers_new(&(struct transfers_options){.loop = g->loop,
                                                              .volumes = g->volumes,

@@ -110,6 +110,9 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
     doctor_judge_services(findings, services);
     check_images(a, findings);
     check_alerts(a, findings);
+    CLEANUP(json_decrefp) json_t *volumes = NULL;
+    if (app_get(a, "/swarm.v1/volumes", &volumes, NULL) == 0) /* as for the images */
+        doctor_judge_standbys(findings, volumes, json_array_size(nodes));
     if (json_array_size(nodes) < 2)
         return;
     CLEANUP(json_decrefp) json_t *probe = ask(a, findings, "data path", "/swarm.v1/networks/probe");

@@ -40,6 +40,8 @@ void doctor_judge_data_path(json_t *findings, const json_t *probe, long long por
 void doctor_judge_images(json_t *findings, const json_t *images);
 /* /swarm.v1/alerts */
 void doctor_judge_alerts(json_t *findings, const json_t *alerts);
+/* /swarm.v1/volumes. With one node no standby is missed. */
+void doctor_judge_standbys(json_t *findings, const json_t *volumes, size_t n_nodes);
 /* /swarm.v1/backups */
 void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_ns);
 

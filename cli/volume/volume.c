@@ -18,7 +18,7 @@ static bool is_candidate(const json_t *row, const char *node)
 {
     if (node == NULL)
         return spec_says(row, "State", "current") || spec_says(row, "State", "moving");
-    return !spec_says(row, "State", "incoming") &&
+    return !spec_says(row, "State", "incoming") && !spec_says(row, "State", "standby") &&
            (spec_says(row, "Node", node) ||
             (node[0] != '\0' && strncmp(spec_text(row, "NodeID"), node, strlen(node)) == 0));
 }
@@ -127,9 +127,12 @@ static int remove_from_node(struct app *a, const char *name, const char *node,
 
 static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
 {
+    bool is_standby = opts_switch(o, "standby");
+    if (is_standby && !opts_is_set(o, "node"))
+        return err_set(e, ERR_INVALID, "--standby needs --node: see `%s volume ls`", a->prog);
     if (!opts_is_set(o, "node"))
         return app_remove(a, "/volumes/%s", arg, opts_switch(o, "force"), e);
-    int rv = remove_from_node(a, arg, opts_text(o, "node"), NULL, e);
+    int rv = remove_from_node(a, arg, opts_text(o, "node"), is_standby ? "standby" : NULL, e);
     if (rv == 0)
         app_print_line(a, arg);
     return rv == ERR_NOT_FOUND && opts_switch(o, "force") ? 0 : rv;
@@ -213,6 +216,8 @@ static const struct flag rm_own[] = {
     {"force", 'f', FLAG_SWITCH, NULL, "Do not fail if the volume does not exist", NULL},
     {"node", 0, FLAG_TEXT, "node",
      "Remove the volume from this node instead of the local host (not in docker)", NULL},
+    {"standby", 0, FLAG_SWITCH, NULL,
+     "With --node: remove its standby copy, and those made with it (not in docker)", NULL},
     {0},
 };
 static const struct flag prune_own[] = {
@@ -239,7 +244,7 @@ const struct command volume_commands[] = {
     {"volume", "ls", "", 0, 0, false, ls_flags, volume_list, "List volumes; on a manager, those of all nodes with their size and users"},
     {"volume", "move", "VOLUME NODE", 2, 2, false, move_flags, volume_move, "Move a volume, and the tasks that use it, to another node (not in docker)"},
     {"volume", "prune", "", 0, 0, false, pruning_flags, volume_prune, "Remove unused volumes"},
-    {"volume", "release", "VOLUME", 1, 1, false, release_flags, volume_release, "Let the tasks that wait for a volume start without its data (not in docker)"},
+    {"volume", "release", "VOLUME", 1, 1, false, release_flags, volume_release, "Let the tasks that wait for a volume start with its standby, another copy, or without its data (not in docker)"},
     {"volume", "restore", "VOLUME FILE|-", 2, 2, false, restore_flags, volume_restore, "Create or replace a volume on any node from a tar archive (not in docker)"},
     {"volume", "rm", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, rm_flags, volume_rm, "Remove volumes"},
     {0},

@@ -25,6 +25,8 @@ int volume_restore(struct app *a, const struct opts *o, struct err *e);
 
 /* volume_list.c */
 extern const struct flag volume_list_flags[];
+/* "4m10s", of a member Standby; the caller's. */
+char *volume_standby_age(const json_t *standby);
 int volume_list(struct app *a, const struct opts *o, struct err *e);
 
 /* volume_move.c */

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/time_units.h"
 
 const struct flag volume_list_flags[] = {
     {"filter", 'f', FLAG_LIST, "filter",
@@ -39,6 +40,12 @@ static int compare_volumes(const void *pa, const void *pb)
     return by_name != 0 ? by_name : strverscmp(spec_text(a, "Node"), spec_text(b, "Node"));
 }
 
+char *volume_standby_age(const json_t *standby)
+{
+    long long age_s = spec_number(standby, "AgeSeconds");
+    return units_duration_text(age_s > 0 && age_s < INT64_MAX / SECOND_NS ? age_s * SECOND_NS : 0);
+}
+
 static json_t *local_row(const json_t *volume)
 {
     static const char *const fields[] = {"Driver", "Name", "Scope", "Mountpoint"};
@@ -47,6 +54,23 @@ static json_t *local_row(const json_t *volume)
         row_set(row, fields[i], spec_text(volume, fields[i]));
     row_set_labels(row, json_get(volume, "Labels"));
     return row;
+}
+
+static void add_standby(struct buf *state, const json_t *volume)
+{
+    const json_t *standby = json_get(volume, "Standby");
+    CLEANUP(freep) char *age = volume_standby_age(standby);
+    if (spec_says(volume, "State", "standby"))
+        buf_addf(state, ", %s old%s", age,
+                 json_is_true(json_get(standby, "IsPromoting"))  ? ", taking over"
+                 : json_is_false(json_get(standby, "IsRenewed")) ? ", not renewed"
+                                                                 : "");
+    else if (json_get(standby, "Problem") != NULL)
+        buf_addf(state, ", standby: %s", spec_text(standby, "Problem"));
+    else if (standby != NULL && json_get(standby, "TakenAt") == NULL)
+        buf_addf(state, ", first standby on its way to %s", spec_text(standby, "Node"));
+    else if (json_is_true(json_get(volume, "LacksStandby")))
+        buf_adds(state, ", database without standby");
 }
 
 static json_t *swarm_row(const json_t *volume)
@@ -65,6 +89,7 @@ static json_t *swarm_row(const json_t *volume)
     if (json_get(volume, "Move") != NULL)
         buf_addf(&state, " to %s: %s", spec_text(volume, "Move.Target"),
                  spec_text(volume, "Move.Message"));
+    add_standby(&state, volume);
     if (!spec_says(volume, "NodeState", "ready"))
         buf_addf(&state, " (node %s)", spec_text(volume, "NodeState"));
     row_set(row, "State", buf_str(&state));
@@ -90,7 +115,8 @@ static int match_one(const json_t *volume, const char *key, const char *value, b
     else if (strcmp(key, "node") == 0)
         *ret = spec_says(volume, "Node", value) || spec_says(volume, "NodeID", value);
     else if (strcmp(key, "dangling") == 0 && units_parse_bool(value, &is_dangling, e) == 0)
-        *ret = is_dangling == (json_array_size(json_get(volume, "Users")) == 0);
+        *ret = is_dangling == (json_array_size(json_get(volume, "Users")) == 0 &&
+                               !spec_says(volume, "State", "standby"));
     else
         return err_set(e, ERR_INVALID,
                        "invalid filter '%s=%s': use dangling=true or false, driver, label, name, "

@@ -12,8 +12,9 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define POLL_MS     200
-#define PROGRESS_MS 2000 /* between two lines about the same step */
+#define POLL_MS      200
+#define PROGRESS_MS  2000   /* between two lines about the same step */
+#define TAKE_OVER_MS 120000 /* tasks that use a volume of that name there stop first */
 
 const struct flag volume_move_flags[] = {
     {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait for the move to finish", NULL},
@@ -26,13 +27,15 @@ const struct flag volume_move_flags[] = {
 
 const struct flag volume_release_flags[] = {
     {"from", 0, FLAG_TEXT, "node", "Release only the tasks whose copy is on this node", NULL},
+    {"standby", 0, FLAG_SWITCH, NULL,
+     "With --to: use that node's standby, even if the current copy is within reach", NULL},
     {"to", 0, FLAG_TEXT, "node",
      "Use this node's copy instead of an empty volume; also applies to running tasks", NULL},
     {0},
 };
 
 static int post(struct app *a, const char *path_fmt, const char *name, const char *from,
-                const char *to, bool force, struct err *e)
+                const char *to, const char *flag, json_t **ret, struct err *e)
 {
     struct query q;
     query_init(&q, path_fmt, name);
@@ -40,9 +43,9 @@ static int post(struct app *a, const char *path_fmt, const char *name, const cha
         query_add(&q, "from", from);
     if (to != NULL)
         query_add(&q, "to", to);
-    if (force)
-        query_add(&q, "force", "true");
-    int rv = client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
+    if (flag != NULL)
+        query_add(&q, flag, "true");
+    int rv = client_json(a->client, "POST", query_path(&q), NULL, ret, e);
     query_done(&q);
     return rv;
 }
@@ -53,7 +56,8 @@ static const json_t *copy_on(const json_t *answer, const char *node_id)
     size_t i;
     json_t *row;
     json_array_foreach(json_get(answer, "Volumes"), i, row)
-        if (spec_says(row, "NodeID", node_id) && !spec_says(row, "State", "incoming"))
+        if (spec_says(row, "NodeID", node_id) && !spec_says(row, "State", "incoming") &&
+            !spec_says(row, "State", "standby"))
             return row;
     return NULL;
 }
@@ -132,7 +136,8 @@ int volume_move(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     const char *from = spec_text(source, "NodeID"), *to = spec_text(target, "ID");
-    rv = post(a, "/swarm.v1/volumes/%s/move", name, from, to, opts_switch(o, "force"), e);
+    rv = post(a, "/swarm.v1/volumes/%s/move", name, from, to,
+              opts_switch(o, "force") ? "force" : NULL, NULL, e);
     if (rv == 0 && !opts_switch(o, "detach") && strcmp(from, to) != 0)
         rv = wait_for_move(a, o, from, to, e);
     if (rv == 0)
@@ -151,7 +156,8 @@ static void warn_of_older_copies(struct app *a, const char *name)
         return;
     json_array_foreach(json_get(answer, "Volumes"), i, row) {
         if (!spec_says(row, "NodeState", "ready") || spec_number(row, "Size") == 0 ||
-            !(spec_says(row, "State", "superseded") || spec_says(row, "State", "abandoned")))
+            !(spec_says(row, "State", "superseded") || spec_says(row, "State", "abandoned") ||
+              spec_says(row, "State", "standby")))
             continue;
         CLEANUP(freep) char *node = app_escaped(spec_text(row, "Node"));
         (void)fprintf(
@@ -162,11 +168,59 @@ static void warn_of_older_copies(struct app *a, const char *name)
     }
 }
 
+/* The row of the standby that is being turned into the volume; NULL: none. */
+static const json_t *standby_taking_over(const json_t *answer)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_get(answer, "Volumes"), i, row)
+        if (json_is_true(spec_get(row, "Standby.IsPromoting")))
+            return row;
+    return NULL;
+}
+
+static int wait_for_standby(struct app *a, const char *name, const json_t *standby, struct err *e)
+{
+    CLEANUP(freep) char *age = volume_standby_age(standby);
+    CLEANUP(freep) char *node = app_escaped(spec_text(standby, "Node"));
+    (void)fprintf(a->err,
+                  "Volume %s goes on from its standby on node %s, which is %s old; later writes "
+                  "are not in it.\n",
+                  name, node, age);
+    struct outage outage = {0};
+    for (int64_t end_ms = app_monotonic_ms() + TAKE_OVER_MS;; (void)poll(NULL, 0, POLL_MS)) {
+        CLEANUP(json_decrefp) json_t *answer = NULL;
+        int rv = app_getf(a, "/swarm.v1/volumes/%s", name, &answer, e);
+        if (outage_is_borne(&outage, a, rv, e, app_monotonic_ms()))
+            continue;
+        if (rv < 0)
+            return rv;
+        const json_t *row = standby_taking_over(answer);
+        const json_t *copy = copy_on(answer, spec_text(standby, "NodeID"));
+        if (row == NULL && spec_says(copy, "NodeState", "ready") &&
+            spec_says(copy, "State", "current") && json_get(copy, "IsPromoting") == NULL)
+            return 0;
+        if (app_monotonic_ms() >= end_ms)
+            return err_set(e, ERR_TIMEOUT,
+                           "node %s has not turned its standby into volume %s yet, and keeps "
+                           "trying: %s",
+                           node, name,
+                           spec_get(row, "Standby.Problem") != NULL
+                               ? spec_text(row, "Standby.Problem")
+                               : "see `swarm volume ls`");
+    }
+}
+
 int volume_release(struct app *a, const struct opts *o, struct err *e)
 {
+    CLEANUP(json_decrefp) json_t *answer = NULL;
     int rv = post(a, "/swarm.v1/volumes/%s/release", o->args[0], opts_text(o, "from"),
-                  opts_text(o, "to"), false, e);
-    if (rv == 0 && !opts_is_set(o, "to"))
+                  opts_text(o, "to"), opts_switch(o, "standby") ? "standby" : NULL, &answer, e);
+    if (rv == 0 && json_get(answer, "Standby") != NULL)
+        rv = wait_for_standby(a, o->args[0], json_get(answer, "Standby"), e);
+    else if (rv == 0 && opts_switch(o, "standby"))
+        rv = err_set(e, ERR_UNIMPLEMENTED, "the leader knows no standbys: upgrade the managers");
+    else if (rv == 0 && !opts_is_set(o, "to"))
         warn_of_older_copies(a, o->args[0]);
     if (rv == 0)
         app_print_line(a, o->args[0]);

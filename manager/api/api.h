@@ -138,7 +138,8 @@ struct api_ops {
     /* Which volumes the nodes have, NULL unless this manager leads; and volumes_remove() of
      * manager/volumes/volumes.h. Both may be NULL. */
     const struct volume_reports *(*volume_reports)(void *arg);
-    const char *(*remove_volume)(void *arg, struct id request, struct id node, const char *name);
+    const char *(*remove_volume)(void *arg, struct id request, struct id node, const char *name,
+                                 struct id standby);
 
     /* Which images the nodes have; NULL unless this manager leads. May be NULL. */
     const struct image_index *(*image_index)(void *arg);

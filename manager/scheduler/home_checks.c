@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_recovery.h"
+#include "manager/store/volumes/volume_standby.h"
 #include "manager/store/volumes/volume_wait.h"
 
 /* True, with h->why set, if a node that holds one of its volumes is not ready. */
@@ -17,6 +18,19 @@ static bool waits_for_node(struct homing *h)
             continue;
         h->why = volume_wait_for_node(s, h->reports, h->task, homing_record(h, i),
                                       h->uses.v[i].name, h->homes[i]);
+        return true;
+    }
+    return false;
+}
+
+/* True, with h->why set, if the slot's node has its data only in a standby so far. */
+static bool waits_for_promotion(struct homing *h)
+{
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const VolumeCopy *copy = volume_copy_on(homing_record(h, i), h->homes[i]);
+        if (copy == NULL || copy->promotes.len == 0)
+            continue;
+        h->why = volume_standby_wait(h->set->store, h->reports, h->uses.v[i].name, copy);
         return true;
     }
     return false;
@@ -118,6 +132,6 @@ static bool waits_for_superseded(struct homing *h)
 
 bool home_checks_hold_back(struct homing *h)
 {
-    return waits_for_node(h) || waits_for_missing_copy(h) || waits_for_report(h) ||
-           waits_for_superseded(h);
+    return waits_for_node(h) || waits_for_promotion(h) || waits_for_missing_copy(h) ||
+           waits_for_report(h) || waits_for_superseded(h);
 }

@@ -72,6 +72,8 @@ static char *why_barred(const struct homing *h, size_t use, struct id node)
     const char *name = h->uses.v[use].name, *host = volume_node_name(h->set->store, r, node);
     if (volume_is_arriving_at(r, node) || (copy != NULL && copy->move != NULL))
         return xasprintf("node %s takes part in a move of volume %s", host, name);
+    if (copy != NULL && copy->promotes.len > 0)
+        return xasprintf("node %s is turning its standby into volume %s", host, name);
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED && !h->uses.v[use].is_shared)
         return xasprintf("node %s has an outdated copy of volume %s: bring the current one there "
                          "with `swarm volume move %s %s`, or use the outdated one with `swarm "
@@ -99,7 +101,8 @@ static struct node_list barred_nodes(const struct homing *h, char **ret_why)
         const VolumeRecord *r = homing_record(h, i);
         for (size_t k = 0; r != NULL && k < r->n_copies; k++) {
             const VolumeCopy *copy = r->copies[k];
-            if (copy->move != NULL || copy->state != VOLUME_COPY__STATE__CURRENT)
+            if (copy->move != NULL || copy->promotes.len > 0 ||
+                copy->state != VOLUME_COPY__STATE__CURRENT)
                 bar(h, i, field_id(copy->node_id), &barred, ret_why);
             if (copy->move != NULL)
                 bar(h, i, field_id(copy->move->target), &barred, ret_why);

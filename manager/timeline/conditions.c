@@ -13,7 +13,9 @@
 #include "manager/store/alerts/receivers.h"
 #include "manager/store/images/image_table.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_standby.h"
 #include "manager/timeline/entry.h"
+#include "proto/spec/stack_label.h"
 
 #define HOST_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-"
 
@@ -103,6 +105,42 @@ static void check_receivers(struct check *c)
             check_fails(c,
                         (struct failure){.key = name, .subject = name, .command = "swarm alert ls"},
                         "accepts no alerts: %s", receiver->state->error);
+    }
+}
+
+static void check_standby(struct check *c, const struct volume_reports *reports,
+                          const Resource *record, const VolumeCopy *copy)
+{
+    const VolumeRecord *r = record->volume;
+    const struct service *svc =
+        r->n_claims > 0 ? store_service_named(c->store, r->claims[0]->service) : NULL;
+    const ServiceSpec *spec = svc != NULL ? svc->o->spec : NULL;
+    struct id keeper;
+    CLEANUP(freep)
+    char *problem = volume_standby_problem(c->store, reports, record->name, copy, c->now_ns);
+    CLEANUP(freep) char *key = xasprintf("%s/%s", record->name, copy->hostname);
+    const struct failure f = {
+        .key = key,
+        .subject = record->name,
+        .stack = spec != NULL ? stack_of_service_labels(spec->labels, spec->n_labels) : NULL,
+        .command = "swarm volume ls"};
+    if (problem != NULL)
+        check_fails(c, f, "lacks an up-to-date standby: %s", problem);
+    else if (volume_standby_of(c->store, reports, record->name, copy, &keeper) == NULL)
+        check_unknown(c); /* its node has yet to report, or to complete the first copy */
+}
+
+static void check_standbys(struct check *c)
+{
+    const struct volume_reports *reports =
+        c->ops->volume_reports != NULL ? c->ops->volume_reports(c->arg) : NULL;
+    for (const struct resource *r = volume_next_record(c->store, NULL); r != NULL;
+         r = volume_next_record(c->store, r)) {
+        for (size_t i = 0; i < r->o->volume->n_copies; i++) {
+            const VolumeCopy *copy = r->o->volume->copies[i];
+            if (copy->state == VOLUME_COPY__STATE__CURRENT && copy->standby != NULL)
+                check_standby(c, reports, r->o, copy);
+        }
     }
 }
 
@@ -284,6 +322,7 @@ const struct condition conditions[] = {
     {"quorum-at-risk",     OF_SWARM,    5,    5, 0,                       check_quorum},
     {"image-missing",      OF_SWARM,   30,    5, 0,                       check_images},
     {"alert-receiver",     OF_SWARM,  300,    5, FOR_ADMINS,              check_receivers},
+    {"standby",            OF_SWARM,   60,    0, 0,                       check_standbys},
     {"node-down",          OF_NODE,     0,    5, 0,                       check_node_down},
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},

@@ -153,6 +153,8 @@ static void find_volume_events(const struct occasion *o)
         if (d.level == INFO || strcmp(v->action, "move-abort") == 0)
             tell(o, d, "%s from %s to %s%s%s", d.level == INFO ? "moved" : "did not move", v->node,
                  v->target, colon, v->reason);
+        else if (strcmp(v->action, "failover") == 0)
+            tell(o, d, "failed over from %s to %s%s%s", v->node, v->target, colon, v->reason);
         else if (strcmp(v->action, "move-start") != 0)
             tell(o, d, "had a volume %s on %s%s%s%s%s", v->action, v->node,
                  v->target[0] != '\0' ? ", for " : "", v->target, colon, v->reason);

@@ -19,6 +19,7 @@ struct image_index;
 struct loop;
 struct node;
 struct tracker;
+struct volume_reports;
 struct store;
 
 #define TRACKER_HOST_CHECK_S 60 /* between two checks of the hosts; more in a large swarm */
@@ -26,6 +27,7 @@ struct store;
 /* Called only while this manager leads. The last three are answered by the tracker_on_ functions,
  * also from inside the call, or never. */
 struct tracker_ops {
+    const struct volume_reports *(*volume_reports)(void *arg); /* may be NULL */
     bool (*is_reachable)(void *arg, const struct node *manager);
     const struct image_index *(*image_index)(void *arg);
     void (*check_hosts)(void *arg);

@@ -9,6 +9,7 @@
 #include "manager/store/rules/recovery.h"
 #include "manager/store/volumes/volume_lineage.h"
 #include "manager/store/volumes/volume_recovery.h"
+#include "manager/store/volumes/volume_standby.h"
 
 /* The slot's task, if it is the only one that is wanted, and runs on a node that is ready. */
 static const struct task *settled_task(const struct store *s, const struct service *svc,
@@ -64,7 +65,21 @@ void claims_adopt_slot(struct volume_edits *edits, const struct service *svc, ui
         adopt_task(edits, svc, newest, false);
 }
 
-/* `trouble` completes "the node has ... for 1m". */
+/* A standby on another node than the recorded one is older, so it is used only if that has none. */
+static void fail_over(struct review *r, const char *name, const VolumeCopy *copy, const char *why)
+{
+    struct id from = field_id(copy->node_id), keeper = field_id(copy->standby->node_id), to = {0};
+    const NodeStandby *row = volume_standby_of(r->store, r->reports, name, copy, &to);
+    const VolumeCopy *now = volume_copy_on(volume_edits_read(r->edits, name), from);
+    struct err e = {0};
+    if (row != NULL && now != NULL && now->state == VOLUME_COPY__STATE__CURRENT &&
+        !id_equal(from, to) &&
+        (store_node(r->store, keeper) == NULL || volume_reports_are_fresh(r->reports, keeper)))
+        (void)volume_standby_promote(r->edits, r->reports, from, to, row, why, &e); /* or later */
+}
+
+/* A slot whose service asks for a standby never starts empty by itself. `trouble` completes "the
+ * node has ... for 1m". */
 static void release_overdue(struct review *r, const char *name, const VolumeRecord *record,
                             struct id node, const char *trouble)
 {
@@ -78,10 +93,16 @@ static void release_overdue(struct review *r, const char *name, const VolumeReco
             !review_has_lasted(r, node, (uint64_t)limit_ns / 1000000))
             continue;
         CLEANUP(freep) char *limit = units_duration_text(limit_ns);
+        const VolumeCopy *copy = volume_copy_on(record, node);
+        CLEANUP(freep) char *why = xasprintf("the node has %s for %s", trouble, limit);
+        if (copy->standby != NULL)
+            fail_over(r, name, copy, why);
+        if (copy->standby != NULL || copy->promotes.len > 0 ||
+            volume_standby_wish(svc).interval_s > 0)
+            continue;
         CLEANUP(freep)
-        char *reason =
-            xasprintf("the node has %s for %s, so %s.%" PRIu64 " starts elsewhere without its data",
-                      trouble, limit, claim->service, claim->slot);
+        char *reason = xasprintf("%s, so %s.%" PRIu64 " starts elsewhere without its data", why,
+                                 claim->service, claim->slot);
         volume_edit_release(r->edits, name, claim->service, claim->slot);
         volume_edit_event(r->edits, name, "release", node, (struct id){0}, reason);
     }
@@ -170,8 +191,11 @@ static void review_copy(struct review *r, const struct resource *resource, const
     bool is_committing = copy->move != NULL && copy->move->step == VOLUME_MOVE__STEP__COMMIT;
     if (is_current && !is_committing && volume_node_is_lost(n))
         release_overdue(r, name, record, node, "been down");
-    if (copy->move != NULL || volume_is_arriving_at(record, node))
-        return; /* moves.c */
+    if (copy->move != NULL || volume_is_arriving_at(record, node) || copy->promotes.len > 0)
+        return; /* moves.c, standbys.c */
+    const VolumeCopy *now = volume_copy_on(volume_edits_read(r->edits, name), node);
+    if (now == NULL || now->state != copy->state || now->promotes.len > 0)
+        return; /* a failover has just changed it */
     const struct node *host =
         is_current && (n == NULL || n->o->left) ? rejoined_host(r, name, record, copy) : NULL;
     bool is_gone = n == NULL || volume_reports_rule_out(r->reports, node, name);

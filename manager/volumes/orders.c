@@ -55,9 +55,18 @@ static void add_part(struct map *wanted, struct id node, const VolumeOrders *par
 static void add_order(struct map *wanted, struct id node, VolumeOrder *order)
 {
     VolumeOrders one = VOLUME_ORDERS__INIT;
-    one.orders = &order;
-    one.n_orders = 1;
+    one.orders = one.standbys = &order;
+    one.n_orders = !order->is_standby;
+    one.n_standbys = order->is_standby != 0;
     add_part(wanted, node, &one);
+}
+
+static void set_peer(VolumeOrder *order, const struct node *source)
+{
+    if (source == NULL || source->o->description == NULL)
+        return;
+    order->peer_host = source->o->data_addr[0] != '\0' ? source->o->data_addr : source->o->addr;
+    order->peer_port = source->o->description->volume_port;
 }
 
 static void add_move(struct map *wanted, const struct store *s, const struct resource *record,
@@ -79,17 +88,45 @@ static void add_move(struct map *wanted, const struct store *s, const struct res
     if (has_moved || (move->step == VOLUME_MOVE__STEP__COPY && !move->is_stuck &&
                       volume_pause_awaits_task(s, record->o->name, target)))
         return; /* the target would refuse while a container uses the name */
-    const struct node *n = store_node(s, source);
     order.role = VOLUME_ORDER__ROLE__TARGET;
     order.step = (VolumeOrder__Step)move->step;
     order.peer_id = copy->node_id;
     order.peer_name = (char *)volume_node_name(s, record->o->volume, source);
     order.sets_aside = move->sets_aside;
-    if (n != NULL && n->o->description != NULL) {
-        order.peer_host = n->o->data_addr[0] != '\0' ? n->o->data_addr : n->o->addr;
-        order.peer_port = n->o->description->volume_port;
-    }
+    set_peer(&order, store_node(s, source));
     add_order(wanted, target, &order);
+}
+
+/* The standby is renewed during a move too, until the source is superseded. */
+static void add_standby(struct map *wanted, const struct store *s, const struct resource *record,
+                        const VolumeCopy *copy)
+{
+    const VolumeStandby *standby = copy->standby;
+    struct id node = field_id(copy->node_id);
+    VolumeOrder order = VOLUME_ORDER__INIT;
+    order.is_standby = true;
+    order.volume = record->o->name;
+    order.role = VOLUME_ORDER__ROLE__TARGET;
+    order.peer_id = copy->node_id;
+    order.peer_name = (char *)volume_node_name(s, record->o->volume, node);
+    if (copy->promotes.len == ID_BYTES) {
+        order.move_id = copy->promotes;
+        order.step = VOLUME_ORDER__STEP__COMMIT;
+        order.sets_aside = true;
+        add_order(wanted, node, &order);
+    } else if (standby != NULL && standby->node_id.len == ID_BYTES && standby->id.len == ID_BYTES) {
+        order.move_id = standby->id;
+        order.interval_s = standby->interval_s;
+        order.pause_ms_max = standby->pause_ms_max;
+        order.created_ns = standby->created_ns;
+        order.generation = copy->generation;
+        set_peer(&order, store_node(s, node));
+        add_order(wanted, field_id(standby->node_id), &order);
+        order.role = VOLUME_ORDER__ROLE__SOURCE;
+        order.peer_id = standby->node_id;
+        order.peer_name = (char *)volume_node_name(s, NULL, field_id(standby->node_id));
+        add_order(wanted, node, &order);
+    }
 }
 
 /* Would the slot use the volume, also if its service is scaled to 0 now? */
@@ -121,7 +158,7 @@ static const NodeVolume *recipient(const struct volume_reports *reports, const c
     struct id node = field_id(copy->node_id);
     const VolumeReport *said = volume_reports_of(reports, node);
     if (said == NULL || !said->keeps_lineages || copy->state == VOLUME_COPY__STATE__MOVED ||
-        copy->state == VOLUME_COPY__STATE__MOUNT)
+        copy->state == VOLUME_COPY__STATE__MOUNT || copy->promotes.len > 0)
         return NULL;
     const NodeVolume *v = volume_reports_find(reports, node, name, NODE_VOLUME__STATE__CURRENT);
     return v != NULL || !copy->revives
@@ -207,6 +244,8 @@ bool volume_orders_send(struct volume_orders *o, const struct store *s,
         for (size_t i = 0; i < r->o->volume->n_copies; i++) {
             if (r->o->volume->copies[i]->move != NULL)
                 add_move(&wanted, s, r, r->o->volume->copies[i]);
+            if (r->o->volume->copies[i]->state == VOLUME_COPY__STATE__CURRENT)
+                add_standby(&wanted, s, r, r->o->volume->copies[i]);
             add_lineage(&wanted, s, reports, r, r->o->volume->copies[i]);
         }
     }

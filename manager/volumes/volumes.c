@@ -7,6 +7,7 @@
 #include "manager/volumes/kept.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/orders.h"
+#include "manager/volumes/standbys.h"
 #include "proto/node.pb-c.h"
 
 #define RESEND_MS     500
@@ -227,6 +228,7 @@ static const struct resource *review_claims(struct volumes *v, struct review *r,
 {
     while (record != NULL) {
         claims_review(r, record);
+        standbys_review(r, record, v->ops, v->arg);
         record = volume_next_record(v->store, record);
         if (is_full(v, r->edits, c))
             break;
@@ -384,7 +386,8 @@ const struct volume_reports *volumes_reports(const struct volumes *v)
     return v->reports;
 }
 
-const char *volumes_remove(struct volumes *v, struct id request, struct id node, const char *name)
+const char *volumes_remove(struct volumes *v, struct id request, struct id node, const char *name,
+                           struct id standby)
 {
     struct removal *r = find_removal(v, request, node);
     if (r != NULL && r->answer != NULL)
@@ -394,6 +397,7 @@ const char *volumes_remove(struct volumes *v, struct id request, struct id node,
     VolumeRemoval ask = VOLUME_REMOVAL__INIT;
     ask.request_id = (ProtobufCBinaryData){ID_BYTES, request.b};
     ask.volume = (char *)name;
+    ask.standby = (ProtobufCBinaryData){id_is_none(standby) ? 0 : ID_BYTES, standby.b};
     CLEANUP(freep) uint8_t *packed = xmalloc(volume_removal__get_packed_size(&ask));
     if (v->ops->send(v->arg, node, METHOD__VOLUME_REMOVE, packed,
                      volume_removal__pack(&ask, packed)) < 0)

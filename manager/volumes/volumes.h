@@ -40,8 +40,10 @@ void volumes_on_session(struct volumes *v, struct id node);
 /* Good until volumes_free(). */
 const struct volume_reports *volumes_reports(const struct volumes *v);
 
-/* Asks the node to delete a volume, unless `request` is waiting for its answer already. NULL while
- * there is none; then, once, "" or why it failed, good until the next call. */
-const char *volumes_remove(struct volumes *v, struct id request, struct id node, const char *name);
+/* Asks the node to delete a volume, or else its `standby`, unless `request` is waiting for its
+ * answer already. NULL while there is none; then, once, "" or why it failed, good until the next
+ * call. */
+const char *volumes_remove(struct volumes *v, struct id request, struct id node, const char *name,
+                           struct id standby);
 
 #endif

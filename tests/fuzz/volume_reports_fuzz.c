@@ -25,6 +25,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert_printable(v->name);
         assert(volume_reports_find(r, node, v->name, v->state) != NULL);
     }
+    for (size_t i = 0, n = 0; said != NULL && i < said->n_standbys; i++) {
+        assert_printable(said->standbys[i]->error);
+        assert(volume_reports_standby_holders(r, said->standbys[i]->volume, &n) != NULL);
+    }
     (void)volume_reports_take_moves(r, node, data, size); /* junk changes nothing */
     const VolumeMoveStatus *status = volume_reports_status(r, node, move, VOLUME_MOVE__STEP__COPY);
     if (status != NULL)

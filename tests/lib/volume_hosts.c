@@ -221,6 +221,82 @@ static void receive(struct volume_hosts *all, struct volume_host *h, const Volum
     }
 }
 
+struct host_standby *volume_host_standby(struct volume_host *h, const char *name)
+{
+    for (struct host_standby *s = h->standbys; s < h->standbys + HOST_VOLUMES_MAX; s++)
+        if (s->taken_ns > 0 && strcmp(s->name, name) == 0)
+            return s;
+    return NULL;
+}
+
+void volume_host_take_removal(struct volume_host *h, const void *p, size_t n)
+{
+    CLEANUP(message_freep) VolumeRemoval *removal = volume_removal__unpack(NULL, n, p);
+    assert(removal != NULL && removal->standby.len == ID_BYTES);
+    for (struct host_standby *s = h->standbys; s < h->standbys + HOST_VOLUMES_MAX; s++)
+        if (id_equal(s->id, field_id(removal->standby)))
+            *s = (struct host_standby){0};
+}
+
+static struct host_standby *standby_for(struct volume_host *h, const VolumeOrder *o)
+{
+    struct host_standby *unused = NULL;
+    for (struct host_standby *s = h->standbys; s < h->standbys + HOST_VOLUMES_MAX; s++) {
+        if (id_equal(s->id, field_id(o->move_id)) && strcmp(s->name, o->volume) == 0)
+            return s;
+        unused = unused == NULL && id_is_none(s->id) ? s : unused;
+    }
+    assert(unused != NULL);
+    unused->id = field_id(o->move_id);
+    snprintf(unused->name, sizeof(unused->name), "%s", o->volume);
+    return unused;
+}
+
+static void promote_standby(struct volume_host *h, struct host_standby *s)
+{
+    struct host_volume *v = place_of(h, s->name);
+    if (s->taken_ns == 0 || volume_host_uses(h, v))
+        return;
+    v->content = s->content;
+    v->lineage = (struct host_lineage){0};
+    v->arrived_by = s->id;
+    v->exists = true;
+    v->is_superseded = false;
+    *s = (struct host_standby){0};
+}
+
+/* Unlike an agent, it does not refuse to overwrite other data: the leader must not ask for that. */
+static void renew_standby(struct volume_hosts *all, struct volume_host *h, const VolumeOrder *o,
+                          struct host_standby *s)
+{
+    struct volume_host *source = volume_host(all, field_id(o->peer_id));
+    const struct host_volume *original = volume_host_find(source, o->volume);
+    s->error = h->is_full ? "no space left" : NULL;
+    if (h->is_full || h->is_slow || !source->is_reachable || original == NULL ||
+        (int64_t)original->content.origin != o->created_ns)
+        return;
+    assert(s->taken_ns == 0 || s->content.origin == original->content.origin);
+    s->content = original->content;
+    s->generation = o->generation;
+    s->taken_ns = all->now_ns;
+}
+
+static void keep_standbys(struct volume_hosts *all, struct volume_host *h)
+{
+    for (struct host_standby *s = h->standbys; s < h->standbys + HOST_VOLUMES_MAX; s++) {
+        s->error = NULL;
+        if (s->taken_ns == 0)
+            *s = (struct host_standby){0};
+    }
+    for (size_t i = 0; h->orders != NULL && i < h->orders->n_standbys; i++) {
+        const VolumeOrder *o = h->orders->standbys[i];
+        if (o->step == VOLUME_ORDER__STEP__COMMIT)
+            promote_standby(h, standby_for(h, o));
+        else if (o->role == VOLUME_ORDER__ROLE__TARGET)
+            renew_standby(all, h, o, standby_for(h, o));
+    }
+}
+
 /* As take_lineage() of agent/swarmd/volume/volume_move.c. */
 static void take_lineages(struct volume_host *h)
 {
@@ -299,12 +375,29 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
                                             : NODE_VOLUME__STATE__CURRENT;
             row->moved_to = (ProtobufCBinaryData){ID_BYTES, v->moved_to.b};
             row->lineage = is_copy ? NULL : lineage_of(v, &lineages[v - h->volumes]);
+            row->arrived_by = (ProtobufCBinaryData){ID_BYTES, v->arrived_by.b};
             row->created_ns = (int64_t)v->content.origin;
             row->bytes = v->content.writes > 0;
             users[v - h->volumes] = other_user(h, v);
             row->users = (char **)&users[v - h->volumes];
             row->n_users = row->users[0] != NULL;
         }
+    }
+    NodeStandby standbys[HOST_VOLUMES_MAX], *standby_list[HOST_VOLUMES_MAX];
+    report.keeps_standbys = true;
+    report.standbys = standby_list;
+    for (struct host_standby *s = h->standbys; s < h->standbys + HOST_VOLUMES_MAX; s++) {
+        if (s->taken_ns == 0 && s->error == NULL)
+            continue;
+        NodeStandby *row = standby_list[report.n_standbys++] = &standbys[s - h->standbys];
+        node_standby__init(row);
+        row->id = (ProtobufCBinaryData){ID_BYTES, s->id.b};
+        row->volume = s->name;
+        row->taken_ns = s->taken_ns;
+        row->created_ns = (int64_t)s->content.origin;
+        row->generation = s->generation;
+        row->is_full = s->error != NULL;
+        row->error = s->error != NULL ? (char *)s->error : row->error;
     }
     tell(h, &h->told_volumes, METHOD__VOLUMES, &report.base, note, arg);
 }
@@ -329,6 +422,7 @@ void volume_host_work(struct volume_hosts *all, struct volume_host *h, volume_ho
             status->is_done = true;
         }
     }
+    keep_standbys(all, h);
     take_lineages(h);
     tell_volumes(h, note, arg);
     tell(h, &h->told_moves, METHOD__VOLUME_MOVES, &report.base, note, arg);

@@ -27,13 +27,22 @@ struct host_volume {
     struct content content;
     struct host_lineage lineage;
     bool is_superseded, is_nfs;
-    struct id moved_to;
+    struct id moved_to, arrived_by;
     bool has_stranger; /* a standalone container runs with it */
     /* what it receives as the target of a move */
     bool exists, has_copy;
     struct id move;
     VolumeOrder__Step copy_step;
     struct content copy;
+};
+
+/* One volume of a standby. */
+struct host_standby {
+    struct id id; /* none: the place is free */
+    char name[32];
+    struct content content;
+    int64_t generation, taken_ns; /* taken_ns 0: it is not complete */
+    const char *error;            /* NULL: none */
 };
 
 struct host_container {
@@ -49,6 +58,7 @@ struct volume_host {
     uint64_t session; /* its user's to number; 0: none */
     VolumeOrders *orders;
     struct host_volume volumes[HOST_VOLUMES_MAX];
+    struct host_standby standbys[HOST_VOLUMES_MAX];
     struct host_container containers[HOST_CONTAINERS_MAX];
     struct buf told_volumes, told_moves;
     bool must_tell;
@@ -57,6 +67,7 @@ struct volume_host {
 struct volume_hosts {
     struct map hosts; /* struct volume_host, by node */
     uint64_t origins;
+    int64_t now_ns; /* for standbys; its user's to set */
 };
 
 typedef void volume_host_note(void *arg, struct id node, uint16_t method, const uint8_t *p,
@@ -79,6 +90,11 @@ struct host_container *volume_host_container(struct volume_host *h, struct id ta
 bool volume_host_uses(const struct volume_host *h, const struct host_volume *v);
 /* Every container writes to its volumes. */
 void volume_host_write(struct volume_host *h);
+
+/* A complete standby of the volume; NULL: it has none. */
+struct host_standby *volume_host_standby(struct volume_host *h, const char *name);
+/* The note VOLUME_REMOVE for a standby. */
+void volume_host_take_removal(struct volume_host *h, const void *p, size_t n);
 
 void volume_host_take_orders(struct volume_host *h, const void *p, size_t n);
 /* Does what its orders allow now, and reports what has changed; everything if h->must_tell. */

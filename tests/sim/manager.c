@@ -146,8 +146,7 @@ static void on_propose(struct proposer *p, Change *change, update_cb cb, void *a
 static int send_orders(void *arg, struct id node, uint16_t method, const void *p, size_t n)
 {
     struct sim_manager *m = arg;
-    (void)method;
-    sim_volumes_order(m->boot->server->sim->volumes, m->leadership, node, p, n);
+    sim_volumes_order(m->boot->server->sim->volumes, m->leadership, node, method, p, n);
     return 0;
 }
 

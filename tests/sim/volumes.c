@@ -1,7 +1,7 @@
 /* volumes.c - what happens around local volumes, while the orchestrator, the scheduler and
  * manager/volumes of whoever leads look after them. What must hold is in volumes_oracle.c.
  *
- *     people    deploy, update, constrain, stop and remove four services; move, release, choose
+ *     people    deploy, update, constrain, stop and remove five services; move, release, choose
  *               and prune volumes
  *     workers   come, go down, come back, are paused, drained and removed
  *     hosts     lose power, run out of space, copy slowly (tests/lib/volume_hosts.h) */
@@ -13,6 +13,7 @@
 #include "manager/store/volumes/volume_group.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/volumes.h"
+#include "proto/node.pb-c.h"
 #include "tests/sim/load.h"
 
 #define FINISH_MS (3 * MOVES_TROUBLE_MS)
@@ -21,12 +22,13 @@
 static const struct kind {
     const char *name;
     uint64_t replicas;
-    const char *failover, *volumes[2];
+    const char *failover, *volumes[2], *standby;
 } kinds[] = {
-    {"db",    1, NULL, {"data", "socket"}},
-    {"app",   1, NULL, {"socket", "uploads"}},
-    {"web",   3, "2s", {"cache"}},
-    {"shard", 2, "3s", {"shard-{{.Task.Slot}}"}},
+    {"db",    1, NULL, {"data", "socket"}, NULL},
+    {"app",   1, NULL, {"socket", "uploads"}, NULL},
+    {"web",   3, "2s", {"cache"}, NULL},
+    {"shard", 2, "3s", {"shard-{{.Task.Slot}}"}, NULL},
+    {"books", 1, "2s", {"ledger", "journal"}, "1m"},
 };
 /* clang-format on */
 
@@ -52,7 +54,7 @@ static ServiceSpec *spec_of(struct sim_volumes *v, const struct kind *kind, char
     ContainerSpec container = CONTAINER_SPEC__INIT;
     Placement placement = PLACEMENT__INIT;
     Mount mounts[] = {MOUNT__INIT, MOUNT__INIT}, *mount_list[] = {&mounts[0], &mounts[1]};
-    KeyValue label = KEY_VALUE__INIT, *labels[] = {&label};
+    KeyValue label = KEY_VALUE__INIT, standby = KEY_VALUE__INIT, *labels[] = {&label, &standby};
     for (size_t i = 0; i < ARRAY_SIZE(mounts) && kind->volumes[i] != NULL; i++) {
         mounts[i].type = MOUNT__TYPE__VOLUME;
         mounts[i].source = (char *)kind->volumes[i];
@@ -67,8 +69,10 @@ static ServiceSpec *spec_of(struct sim_volumes *v, const struct kind *kind, char
     task.force_update = roll(v, 2);
     label.key = (char *)VOLUME_FAILOVER_LABEL;
     label.value = (char *)kind->failover;
+    standby.key = (char *)VOLUME_STANDBY_LABEL;
+    standby.value = (char *)kind->standby;
     spec.labels = labels;
-    spec.n_labels = kind->failover != NULL;
+    spec.n_labels = kind->standby != NULL ? 2 : kind->failover != NULL;
     spec.name = (char *)kind->name;
     spec.replicas = !v->quiet && roll(v, 10) == 0 ? 0 : kind->replicas;
     spec.task = &task;
@@ -340,11 +344,13 @@ static void note_to_leader(void *arg, struct id node, uint16_t method, const uin
     volumes_on_note(arg, node, method, p, n);
 }
 
-void sim_volumes_order(struct sim_volumes *v, uint64_t session, struct id node, const void *p,
-                       size_t n)
+void sim_volumes_order(struct sim_volumes *v, uint64_t session, struct id node, uint16_t method,
+                       const void *p, size_t n)
 {
     struct volume_host *h = volume_host(&v->hosts, node);
-    if (h->session == session)
+    if (h->session == session && method == METHOD__VOLUME_REMOVE)
+        volume_host_take_removal(h, p, n);
+    else if (h->session == session)
         volume_host_take_orders(h, p, n);
 }
 
@@ -356,6 +362,7 @@ static void agents_act(struct sim *sim, const struct store *s, Change *c)
     if (module == NULL || store_index(s) < v->agents_index)
         return;
     v->agents_index = store_index(s);
+    v->hosts.now_ns = c->at_ns;
     for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
         struct volume_host *h = volume_host(&v->hosts, n->id);
         bool is_new = n->o->description != NULL && n->o->description->volume_port != 0;

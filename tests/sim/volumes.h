@@ -32,8 +32,8 @@ void sim_volumes_begin(struct sim *sim);
 void sim_volumes_finish(struct sim *sim);
 
 /* The leader's module sends orders; `session` numbers that leadership. */
-void sim_volumes_order(struct sim_volumes *v, uint64_t session, struct id node, const void *p,
-                       size_t n);
+void sim_volumes_order(struct sim_volumes *v, uint64_t session, struct id node, uint16_t method,
+                       const void *p, size_t n);
 
 /* A manager has applied the entry at `index`. */
 void sim_volumes_look(struct sim_volumes *v, const struct store *s, uint64_t index);

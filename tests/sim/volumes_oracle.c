@@ -3,6 +3,7 @@
  *   A task starts only on a volume that has every write of its slot's last task, unless the slot
  *   was released in between.
  *   A slot is released only by a person, or if its service has a failover time.
+ *   One with a standby fails over to an earlier state of its own data, never to an empty volume.
  *   Two tasks of a slot never run on one node at once, for no service here starts first.
  *   A prune deletes a copy only if a node has a usable one of the same data, or a person has
  *   chosen another.
@@ -24,13 +25,14 @@ struct slot_book {
     struct id node, task;
     struct id claimed; /* where its claim was last */
     struct content content;
-    bool is_shared, may_fail_over, is_released;
+    bool is_shared, may_fail_over, has_standby, is_released;
 };
 
 static void look_at_slot(struct sim_volumes *v, const struct store *s, struct slot_book *b)
 {
     const VolumeRecord *r = volume_record(s, b->volume);
     const VolumeClaim *claim = volume_claim_of(r, b->service, b->slot);
+    b->has_standby &= store_service_named(s, b->service) != NULL;
     if (b->is_released)
         return;
     if (claim == NULL) { /* forgotten with its node and its service, or lost */
@@ -67,6 +69,10 @@ static void judge(struct sim_volumes *v, const struct slot_book *b, struct volum
         sim_end(v->sim, SIM_UNSAFE, "two tasks of %s.%" PRIu64 " run with %s at once", b->service,
                 b->slot, b->volume);
     bool is_same = found.origin == b->content.origin;
+    if (b->has_standby && !is_same && b->content.writes > 0 &&
+        map_gets(&v->asked, b->volume) == NULL)
+        sim_end(v->sim, SIM_UNSAFE, "%s has a standby, and its task starts with other data",
+                b->volume);
     v->moves += is_same && !id_equal(b->node, h->node);
     /* After a choice two nodes may have current copies of one origin. */
     bool is_other_copy =
@@ -101,6 +107,7 @@ void sim_volumes_judge_start(struct sim_volumes *v, const struct store *s, const
                                 .claimed = h->node,
                                 .content = found,
                                 .is_shared = uses->v[i].is_shared,
+                                .has_standby = volume_standby_wish(svc).interval_s > 0,
                                 .may_fail_over = volume_failover_ns(svc) != VOLUME_FAILOVER_NEVER};
         snprintf(b->service, sizeof(b->service), "%s", svc->o->spec->name);
         snprintf(b->volume, sizeof(b->volume), "%s", uses->v[i].name);

@@ -180,6 +180,7 @@ struct container {
     struct stop_request stop;
     bool is_transient;      /* a build's: it has no image and no events, and clients never see it */
     bool removes_after_end; /* a task's, by `docker rm`: once the task has learned how it ended */
+    bool is_in_freeze;      /* freeze.h */
     struct draft draft;
     struct pull pull;
     struct verify verify;

@@ -8,6 +8,8 @@
 #include "common/utf8.h"
 #include "proto/gate/probe_target.h"
 
+#define RESUME_MS 100 /* for a container that was paused to get going */
+
 const char *health_state_name(enum health_state s)
 {
     static const char *const names[] = {[HEALTH_NONE] = "none",
@@ -63,9 +65,11 @@ static uint64_t starting_pause_ms(const struct health *h)
 
 static void schedule(struct health *h)
 {
-    timer_start(&h->timer, health_is_eager(h)            ? eager_pause_ms(h)
-                           : h->state == HEALTH_STARTING ? starting_pause_ms(h)
-                                                         : h->interval_ms);
+    uint64_t pause_ms = health_is_eager(h)            ? eager_pause_ms(h)
+                        : h->state == HEALTH_STARTING ? starting_pause_ms(h)
+                                                      : h->interval_ms;
+    h->due_ms = loop_now_ms(h->loop) + pause_ms;
+    timer_start(&h->timer, pause_ms);
 }
 
 static void on_timer(struct timer *t)
@@ -145,14 +149,21 @@ void health_stop(struct health *h)
 bool health_suspend(struct health *h)
 {
     bool was_checking = h->probing || timer_running(&h->timer);
+    h->suspended_ms = loop_now_ms(h->loop);
+    if (h->probing) /* its late answer must not be taken for that of the next check */
+        h->due_ms = h->probe_ms + h->timeout_ms + RESUME_MS;
     health_stop(h);
     return was_checking;
 }
 
 void health_resume(struct health *h)
 {
-    if (!h->probing)
-        schedule(h);
+    uint64_t now_ms = loop_now_ms(h->loop);
+    if (h->probing || timer_running(&h->timer))
+        return;
+    h->began_ms += now_ms - h->suspended_ms;
+    h->counts_from_ms += now_ms - h->suspended_ms;
+    timer_start(&h->timer, h->due_ms > now_ms + RESUME_MS ? h->due_ms - now_ms : RESUME_MS);
 }
 
 void health_free(struct health *h)

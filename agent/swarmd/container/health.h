@@ -62,6 +62,7 @@ struct health {
     uint64_t began_ms, probe_ms;
     uint64_t counts_from_ms; /* STARTING: a check that begins earlier does not count if it fails */
     int64_t probe_ns;        /* when the check on its way began */
+    uint64_t due_ms, suspended_ms; /* of the next check; of health_suspend() */
     bool probing;
     struct timer timer;
     struct health_result log[HEALTH_LOG_MAX];
@@ -81,7 +82,8 @@ void health_begin(struct health *h, const HealthConfig *c);
 bool health_is_eager(const struct health *h); /* now */
 void health_done(struct health *h, int exit_code, const char *output, size_t len);
 void health_stop(struct health *h);
-/* Stops, and says whether it was checking; then health_resume() goes on with the verdict it had. */
+/* Stops, and says whether it was checking; then health_resume() goes on with the verdict it had.
+ * The time between does not count against the start period, nor does it put the next check off. */
 bool health_suspend(struct health *h);
 void health_resume(struct health *h);
 void health_free(struct health *h); /* the results; stops first */

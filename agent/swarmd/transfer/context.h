@@ -13,6 +13,7 @@ struct transfer_context {
     struct tls_ctx *server_tls, *client_tls; /* NULL: the node is in no swarm */
     struct id node;
     struct server *server;
+    struct standbys *standbys;
     atomic_bool is_closing;
     size_t holds;
     struct defer on_idle; /* called when the last hold is released */

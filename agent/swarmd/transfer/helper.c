@@ -58,6 +58,11 @@ static bool has_word(const struct call *c, const char *word)
     return false;
 }
 
+static const char *survey_file(const struct call *c)
+{
+    return has_word(c, "paused") ? HELPER_PAUSED_SURVEY_FILE : HELPER_SURVEY_FILE;
+}
+
 static int run_sandbox(const struct volume_child *s)
 {
     struct err e = {0};
@@ -188,7 +193,7 @@ static int verb_compare(const struct call *c)
     CLEANUP(freep) char *data = xasprintf("%s/_data", c->dir);
     if (chdir(c->dir) < 0)
         return fail_errno("enter", c->dir);
-    CLEANUP(closep) int synced = open(HELPER_SURVEY_FILE, O_RDONLY | O_CLOEXEC);
+    CLEANUP(closep) int synced = open(survey_file(c), O_RDONLY | O_CLOEXEC);
     CLEANUP(closep)
     int next = open(HELPER_NEXT_SURVEY_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (next < 0)
@@ -246,10 +251,33 @@ static int verb_receive(const struct call *c)
     if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
         return HELPER_FAILED;
     /* rsync sets the time of a file only once its checksum is right, so the others stay stale. */
-    if (syncfs(dir) < 0 || renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, HELPER_SURVEY_FILE) < 0 ||
+    if (syncfs(dir) < 0 || renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, survey_file(c)) < 0 ||
         fsync(dir) < 0)
         return fail_errno("sync", c->dir);
     return code == 0 ? HELPER_DONE : HELPER_PARTIAL;
+}
+
+/* ---- standbys ---- */
+
+/* The new tree has no survey, so the next pass compares every file, and sends what differs. */
+static int verb_seed(const struct call *c)
+{
+    const char *name = c->words[0] != NULL ? c->words[0] : "";
+    CLEANUP(freep) char *from = xasprintf("good/%s/_data", name);
+    CLEANUP(freep) char *dir = xasprintf("next/%s", name), *to = xasprintf("%s/_data", dir);
+    const char *const argv[] = {"cp", "-aT", "--reflink=auto", from, to, NULL};
+    if (chdir(c->dir) < 0)
+        return fail_errno("enter", c->dir);
+    if (access(from, F_OK) < 0 || mkdir(dir, 0700) < 0)
+        return HELPER_DONE;
+    struct survey good = {0};
+    if (c->words[1] == NULL ||
+        units_parse_uint(c->words[1], INT64_MAX, &good.totals.bytes, NULL) < 0)
+        return HELPER_FAILED;
+    if (check_space(&good, &(struct survey_findings){0}) != HELPER_DONE)
+        return HELPER_NO_SPACE;
+    const struct volume_child child = {.dir = c->dir, .is_writable = true, .argv = argv};
+    return run_sandbox(&child) == 0 ? HELPER_DONE : HELPER_FAILED;
 }
 
 /* ---- tar ---- */
@@ -285,7 +313,7 @@ int helper_main(int argc, char **argv)
         int (*run)(const struct call *c);
     } verbs[] = {{"survey", verb_survey},   {"compare", verb_compare}, {"send", verb_send},
                  {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack},
-                 {"list", verb_list},       {"fetch", verb_fetch}};
+                 {"list", verb_list},       {"fetch", verb_fetch},     {"seed", verb_seed}};
     prctl(PR_SET_NAME, HELPER_COMMAND);
     prctl(PR_SET_DUMPABLE, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);

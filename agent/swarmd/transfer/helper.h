@@ -7,10 +7,15 @@
  *     send      source  the data            [compress]          rsync's protocol
  *     compare   target  incoming directory                      in: survey.h
  *     receive   target  incoming directory  [compress] [sparse] rsync's protocol
+ *     seed      target  a standby's directory VOLUME BYTES      none: copies `good` to a new `next`
  *     pack              the data                                out: tar
  *     unpack            an empty directory                      in: tar, perhaps compressed
  *     list              the data            PATH                out: browse.h
  *     fetch             the data            PATH                out: browse.h
+ *
+ * With the word `paused`, `receive` saves its survey in another file, and `compare` reads that one.
+ * Such stamps hold only during the pause: afterwards a task can write to a page that it has mapped
+ * without moving the change time. So a standby's next round starts from the last live survey.
  *
  * The data goes over one socket, which is standard input and output. Standard error has the reason
  * of a failure, the result of `compare`, or a warning (omissions.h). The work is done in a sandbox
@@ -22,9 +27,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HELPER_COMMAND          "volume-helper"
-#define HELPER_SURVEY_FILE      "survey" /* in the incoming directory: of the last synced pass */
-#define HELPER_NEXT_SURVEY_FILE "survey.next" /* of the pass that is under way */
+#define HELPER_COMMAND            "volume-helper"
+#define HELPER_SURVEY_FILE        "survey" /* in the incoming directory: of the last synced pass */
+#define HELPER_NEXT_SURVEY_FILE   "survey.next" /* of the pass that is under way */
+#define HELPER_PAUSED_SURVEY_FILE "survey.paused"
 
 enum helper_exit {
     HELPER_DONE = 0,

@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "agent/swarmd/transfer/context.h"
+#include "agent/swarmd/transfer/standby.h"
 #include "agent/swarmd/volume/volume_move.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -59,7 +60,10 @@ static void send_report(struct inventory *inv)
     VolumeReport report = VOLUME_REPORT__INIT;
     report.volumes = xcalloc(all->n_volumes + 1, sizeof(NodeVolume *));
     report.keeps_lineages = true;
-    size_t bytes = 0;
+    report.keeps_standbys = true;
+    report.standbys = all->standbys;
+    report.n_standbys = all->n_standbys;
+    size_t bytes = volume_report__get_packed_size(&report);
     for (int wants_used = 1; wants_used >= 0; wants_used--) {
         for (size_t i = 0; i < all->n_volumes; i++) {
             NodeVolume *v = all->volumes[i];
@@ -233,6 +237,7 @@ static void on_listed(void *arg)
     if (!inv->is_active)
         return;
     add_users(inv);
+    standbys_describe(inv->context->standbys, inv->report);
     keep_listed_sizes(inv);
     send_report(inv);
     inv->answered = inv->listing;

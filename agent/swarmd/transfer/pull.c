@@ -101,7 +101,8 @@ static void clear_failure(struct pull *p)
 static void look(void *arg)
 {
     struct disk_work *w = arg;
-    w->arrival = volume_incoming_state(w->volumes, w->order);
+    if (!w->order->is_standby) /* its mark is that of an earlier round */
+        w->arrival = volume_incoming_state(w->volumes, w->order);
 }
 
 static void prepare(void *arg)
@@ -127,7 +128,7 @@ static void complete(void *arg)
     if (save_warning(w) < 0 || volume_incoming_complete(w->volumes, w->order, &w->error) < 0)
         return;
     w->arrival = ARRIVAL_COMPLETE;
-    for (size_t i = 0; i < ARRAY_SIZE(surveys); i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(surveys) && !w->order->is_standby; i++) {
         CLEANUP(freep) char *path = xasprintf("%s/%s", w->dir, surveys[i]);
         (void)unlink(path); /* it only takes space */
     }
@@ -264,9 +265,14 @@ static void advance_request(struct pull *p)
         p->is_prepared = true;
         work(p, prepare);
     } else if (p->description != NULL && !p->has_helper) {
-        const char *const words[] = {p->stage == SURVEYING ? "compare" : "receive", p->dir,
+        bool is_of_pause =
+            p->order->is_standby && (p->stage == SURVEYING ? p->has_final_copy : p->is_final);
+        const char *const words[] = {p->stage == SURVEYING ? "compare" : "receive",
+                                     p->dir,
+                                     is_of_pause ? "paused" : "lasting",
                                      p->hole_bytes > 0 ? "sparse" : "dense",
-                                     compresses(p) ? "compress" : NULL, NULL};
+                                     compresses(p) ? "compress" : NULL,
+                                     NULL};
         p->has_helper = true;
         p->relay = relay_start(p->context->opt.loop, p->context->opt.program, words, p->channel,
                                on_helper_done, p);
@@ -300,8 +306,9 @@ static void retry_later(struct pull *p)
     p->is_failure_shown =
         needs_person(&p->failure) || now_ms(p) - p->failing_since_ms >= QUIET_FAILURE_MS;
     if (is_new && p->is_failure_shown) {
-        log_warn("volume %s: move from %s: %s -> trying again", p->order->volume,
-                 p->order->peer_name, p->failure.msg);
+        if (!p->order->is_standby)
+            log_warn("volume %s: move from %s: %s -> trying again", p->order->volume,
+                     p->order->peer_name, p->failure.msg);
         p->ops->on_status(p->arg);
     }
     end_pass(p);
@@ -375,9 +382,10 @@ static void after_copy(struct pull *p)
                       p->result.error.msg);
         return;
     }
-    log_info("volume %s: %s pass from %s: %" PRIu64 " bytes are current after %" PRIu64 " ms",
-             p->order->volume, p->is_final ? "final" : "live", p->order->peer_name, p->bytes_total,
-             took_ms);
+    if (!p->order->is_standby)
+        log_info("volume %s: %s pass from %s: %" PRIu64 " bytes are current after %" PRIu64 " ms",
+                 p->order->volume, p->is_final ? "final" : "live", p->order->peer_name,
+                 p->bytes_total, took_ms);
     bool is_converging = p->rounds == 0 || took_ms < p->last_took_ms * 2 / 3;
     p->rounds++;
     p->last_took_ms = took_ms;
@@ -420,7 +428,7 @@ static bool step(struct pull *p)
     case LOOKING:
     case COMPLETING:
     case COMMITTING:
-        if (p->stage != LOOKING)
+        if (p->stage != LOOKING && !p->order->is_standby)
             log_info("volume %s: %s", p->order->volume,
                      p->stage == COMPLETING ? "the copy is verified and on disk"
                                             : "moved to this node");
@@ -473,7 +481,7 @@ struct pull *pull_new(struct transfer_context *c, const VolumeOrder *order,
     p->ops = ops;
     p->arg = arg;
     p->order = message_copy(&order->base);
-    p->dir = volume_incoming_dir(c->opt.volumes, order->volume);
+    p->dir = volume_incoming_dir(c->opt.volumes, order);
     p->done_step = NO_STEP;
     context_hold(c);
     timer_init(&p->timer, c->opt.loop, on_timer);
@@ -502,6 +510,11 @@ void pull_status(const struct pull *p, VolumeMoveStatus *ret)
         ret->error = (char *)p->failure.msg;
         ret->is_failed = needs_person(&p->failure);
     }
+}
+
+const struct err *pull_failure(const struct pull *p)
+{
+    return p->is_failure_shown ? &p->failure : NULL;
 }
 
 void pull_cancel(struct pull *p)

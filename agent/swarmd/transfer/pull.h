@@ -6,10 +6,13 @@
  *     FINAL     a pass on the frozen volume; a second survey must find no difference
  *     COMMIT    the rename
  *
+ * A standby (standby.h) has a pull for each of its volumes in each round.
+ *
  * All progress is on disk, so a new pull for the same order continues the old one. */
 #ifndef AGENT_TRANSFER_PULL_H
 #define AGENT_TRANSFER_PULL_H
 
+#include "common/err.h"
 #include "proto/volume.pb-c.h"
 
 struct pull;
@@ -27,6 +30,9 @@ void pull_set_order(struct pull *p, const VolumeOrder *order);
 
 /* Sets all but the id and the step; the error is borrowed until the loop turns. */
 void pull_status(const struct pull *p, VolumeMoveStatus *ret);
+
+/* That error; NULL: none. */
+const struct err *pull_failure(const struct pull *p);
 
 /* Stops, and leaves the disk as it is. May be repeated until on_ended(). */
 void pull_cancel(struct pull *p);

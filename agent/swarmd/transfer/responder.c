@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "agent/swarmd/container/freeze.h"
 #include "agent/swarmd/transfer/channel.h"
 #include "agent/swarmd/transfer/context.h"
 #include "agent/swarmd/transfer/relay.h"
@@ -12,7 +13,7 @@
 #include "proto/message.h"
 
 /* What was begun last. An error, or the channel's end, skips to CLEANING_UP. */
-enum stage { AWAITS_REQUEST, ADMITTED, OPENING, COPYING, COMMITTING, CLEANING_UP };
+enum stage { AWAITS_REQUEST, ADMITTED, FREEZING, OPENING, COPYING, COMMITTING, CLEANING_UP };
 
 struct responder {
     struct responder_client client;
@@ -22,10 +23,11 @@ struct responder {
     enum stage stage;
     struct channel *channel; /* NULL: closed */
     struct relay *relay;
+    struct freeze *freeze;
     bool is_working, has_all_input;
     atomic_bool is_canceled;
     struct id ticket;
-    VolumeOrder *order; /* of a move */
+    VolumeOrder *order; /* of a move or a standby */
     int64_t now_ns;
     struct err warning; /* the helper's, with code 0 */
     /* A thread's while is_working. */
@@ -105,7 +107,7 @@ static int check_users(struct responder *r, char *const *users)
             &r->error, ERR_EXISTS,
             "volume %s is in use by container %s: stop it, or scale its service to 0, first",
             q->volume, users[0]);
-    if (users[0] != NULL && r->order != NULL && q->is_final)
+    if (users[0] != NULL && r->order != NULL && !r->order->is_standby && q->is_final)
         return err_set(
             &r->error, ERR_UNAVAILABLE,
             "container %s still uses volume %s on the source; the move waits until it stops",
@@ -162,18 +164,53 @@ static void start_helper(struct responder *r, char **users)
                            r->channel, on_copied, r);
 }
 
+static void on_frozen(void *arg)
+{
+    const TransferResult accepted = TRANSFER_RESULT__INIT;
+    channel_accept(((struct responder *)arg)->channel, &accepted);
+}
+
+static void on_freeze_failed(void *arg, const struct err *e)
+{
+    struct responder *r = arg;
+    r->error = *e;
+    r->context->opt.ops->freeze_end(r->freeze);
+}
+
+static void on_freeze_ended(void *arg)
+{
+    struct responder *r = arg;
+    r->freeze = NULL;
+    advance(r);
+}
+
+/* The result is an error until on_end() has checked that the freeze held. */
+static void start_freeze(struct responder *r)
+{
+    static const struct freeze_ops ops = {
+        .frozen = on_frozen, .failed = on_freeze_failed, .ended = on_freeze_ended};
+    char **volumes = r->ops->volumes_of(r->arg, r->order);
+    r->stage = FREEZING;
+    (void)err_set(&r->error, ERR_CANCELED, "the pause was canceled");
+    r->freeze = r->context->opt.ops->freeze_begin(r->context->opt.arg, volumes,
+                                                  r->order->pause_ms_max, &ops, r);
+    strv_free(volumes);
+}
+
 /* Returns whether it has begun something. */
 static bool begin_next_step(struct responder *r)
 {
     char **users = context_users(r->context, r->client.request->volume);
-    if (r->stage == ADMITTED)
+    if (r->stage == ADMITTED && r->client.request->kind == TRANSFER_REQUEST__KIND__FREEZE)
+        start_freeze(r);
+    else if (r->stage == ADMITTED)
         work(r, OPENING, open_volume);
     else if (r->stage == OPENING && check_users(r, users) == 0)
         start_helper(r, users);
     else if (r->stage == COPYING && is_restore(r) && check_users(r, users) == 0)
         work(r, COMMITTING, commit);
     strv_free(users);
-    return r->is_working || r->relay != NULL;
+    return r->is_working || r->relay != NULL || r->freeze != NULL;
 }
 
 static void responder_free(struct responder *r)
@@ -189,7 +226,7 @@ static void responder_free(struct responder *r)
 
 static void advance(struct responder *r)
 {
-    if (r->is_working || r->relay != NULL)
+    if (r->is_working || r->relay != NULL || r->freeze != NULL)
         return;
     if (r->stage != CLEANING_UP && r->stage != AWAITS_REQUEST) {
         if (r->error.code == 0 && !r->is_canceled && begin_next_step(r))
@@ -248,6 +285,11 @@ static void on_end(void *arg)
     r->has_all_input = true;
     if (r->relay != NULL)
         relay_feed_end(r->relay);
+    if (r->freeze != NULL) {
+        if (r->context->opt.ops->freeze_check(r->freeze, &r->error) == 0)
+            r->error = (struct err){0};
+        r->context->opt.ops->freeze_end(r->freeze);
+    }
 }
 
 static void on_drain(void *arg)
@@ -291,6 +333,8 @@ void responder_cancel(struct responder_client *client)
     r->is_canceled = true;
     if (r->relay != NULL)
         relay_kill(r->relay);
+    if (r->freeze != NULL)
+        r->context->opt.ops->freeze_end(r->freeze);
     if (r->channel != NULL)
         channel_close(r->channel);
 }

@@ -1,5 +1,6 @@
 /* responder.h - answers one request for a volume of this node: opens the volume, runs the helper on
- * it, commits a restore, and cleans up. It frees itself when its channel has closed. */
+ * it, commits a restore, and cleans up; or holds a freeze for a standby. It frees itself when its
+ * channel has closed. */
 #ifndef AGENT_TRANSFER_RESPONDER_H
 #define AGENT_TRANSFER_RESPONDER_H
 
@@ -24,6 +25,8 @@ struct responder_ops {
     int (*admit)(void *arg, const struct responder_client *client, const VolumeOrder **ret_order,
                  struct err *e);
     void (*on_restored)(void *arg, const char *volume);
+    /* All volumes of the standby that an admitted order is for, for strv_free(). */
+    char **(*volumes_of)(void *arg, const VolumeOrder *order);
 };
 
 /* Takes `s`; borrows `ops`. */

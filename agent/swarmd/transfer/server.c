@@ -44,16 +44,30 @@ static bool is_readable(const VolumeOrder *o)
     return o->role == VOLUME_ORDER__ROLE__SOURCE && o->step != VOLUME_ORDER__STEP__COMMIT;
 }
 
+/* Those of moves, then those of standbys; NULL after the last. */
+static const VolumeOrder *order_at(const struct server *s, size_t i)
+{
+    if (s->orders == NULL || i >= s->orders->n_orders + s->orders->n_standbys)
+        return NULL;
+    return i < s->orders->n_orders ? s->orders->orders[i]
+                                   : s->orders->standbys[i - s->orders->n_orders];
+}
+
+static bool is_freeze(const TransferRequest *q)
+{
+    return q->kind == TRANSFER_REQUEST__KIND__FREEZE;
+}
+
 static const VolumeOrder *find_order(const struct server *s, struct id peer,
                                      const TransferRequest *q)
 {
     struct id ticket;
-    if (s->orders == NULL || !id_from_bytes(q->ticket.data, q->ticket.len, &ticket))
+    if (!id_from_bytes(q->ticket.data, q->ticket.len, &ticket))
         return NULL;
-    for (size_t i = 0; i < s->orders->n_orders; i++) {
-        const VolumeOrder *o = s->orders->orders[i];
+    for (size_t i = 0; order_at(s, i) != NULL; i++) {
+        const VolumeOrder *o = order_at(s, i);
         if (is_readable(o) && is_id(o->move_id, ticket) && is_id(o->peer_id, peer) &&
-            strcmp(o->volume, q->volume) == 0)
+            strcmp(o->volume, q->volume) == 0 && (o->is_standby || !is_freeze(q)))
             return o;
     }
     return NULL;
@@ -82,7 +96,8 @@ static bool use_grant(struct server *s, struct id peer, const TransferRequest *q
 
 static bool is_of_move(const TransferRequest *q)
 {
-    return q->kind == TRANSFER_REQUEST__KIND__SURVEY || q->kind == TRANSFER_REQUEST__KIND__RSYNC;
+    return q->kind == TRANSFER_REQUEST__KIND__SURVEY || q->kind == TRANSFER_REQUEST__KIND__RSYNC ||
+           is_freeze(q);
 }
 
 /* A refusal is ERR_UNAVAILABLE: the leader's note may still be on its way. */
@@ -102,6 +117,7 @@ static int admit(void *arg, const struct responder_client *client, const VolumeO
                        "the leader has not authorized the other node for this request");
     LIST_FOR_EACH(other, &s->responders, struct responder_client, link) /* of a lost connection */
         if (other != client && other->request != NULL &&
+            is_freeze(other->request) == is_freeze(q) &&
             find_order(s, other->node, other->request) == *ret_order)
             responder_cancel(other);
     return 0;
@@ -113,7 +129,18 @@ static void on_restored(void *arg, const char *volume)
     s->changed(s->arg, volume);
 }
 
-static const struct responder_ops responder_ops = {.admit = admit, .on_restored = on_restored};
+static char **volumes_of(void *arg, const VolumeOrder *order)
+{
+    const VolumeOrders *all = ((const struct server *)arg)->orders;
+    char **names = xcalloc(all->n_standbys + 1, sizeof(char *));
+    for (size_t i = 0, n = 0; i < all->n_standbys; i++)
+        if (memcmp(all->standbys[i]->move_id.data, order->move_id.data, ID_BYTES) == 0)
+            names[n++] = xstrdup(all->standbys[i]->volume);
+    return names;
+}
+
+static const struct responder_ops responder_ops = {
+    .admit = admit, .on_restored = on_restored, .volumes_of = volumes_of};
 
 static void on_accept(struct listener *ln, void *arg, struct stream *stream)
 {
@@ -168,8 +195,8 @@ static void on_listener_closed(void *context)
 static void listen_if_needed(struct server *s)
 {
     bool is_needed = s->n_grants > 0 || loop_now_ms(s->timer.loop) < s->open_until_ms;
-    for (size_t i = 0; s->orders != NULL && i < s->orders->n_orders; i++)
-        is_needed = is_needed || is_readable(s->orders->orders[i]);
+    for (size_t i = 0; order_at(s, i) != NULL; i++)
+        is_needed = is_needed || is_readable(order_at(s, i));
     if (is_needed && s->listener == NULL && s->context->server_tls != NULL)
         listen_now(s);
     if (!is_needed)

@@ -8,6 +8,7 @@
 #include "agent/swarmd/transfer/inventory.h"
 #include "agent/swarmd/transfer/pull.h"
 #include "agent/swarmd/transfer/server.h"
+#include "agent/swarmd/transfer/standby.h"
 #include "agent/swarmd/volume/volume_move.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -118,6 +119,11 @@ static void on_server_changed(void *arg, const char *restored)
     if (restored != NULL)
         (void)inventory_refresh(t->inventory, restored);
     report_moves(t);
+}
+
+static void on_standby_changed(void *arg)
+{
+    (void)inventory_refresh(((struct transfers *)arg)->inventory, NULL);
 }
 
 /* ---- moves ---- */
@@ -273,8 +279,10 @@ static bool is_valid_order(const VolumeOrder *o)
 /* An order that is not understood must not count as an abort: the whole note is ignored then. */
 static void take_orders(struct transfers *t, const VolumeOrders *note)
 {
-    for (size_t i = 0; i < note->n_orders; i++) {
-        if (!is_valid_order(note->orders[i])) {
+    for (size_t i = 0; i < note->n_orders + note->n_standbys; i++) {
+        bool is_standby = i >= note->n_orders;
+        const VolumeOrder *o = is_standby ? note->standbys[i - note->n_orders] : note->orders[i];
+        if (!is_valid_order(o) || (o->is_standby != 0) != is_standby) {
             log_error(
                 "volumes: the leader sent an invalid instruction -> its instructions are ignored");
             return;
@@ -301,6 +309,7 @@ static void take_orders(struct transfers *t, const VolumeOrders *note)
             withdraw(m);
     }
     server_set_orders(t->context.server, orders);
+    standbys_set_orders(t->context.standbys, orders);
     volume_orders__free_unpacked(t->orders, NULL);
     t->orders = orders;
     settle_soon(t);
@@ -341,6 +350,7 @@ static void on_idle(struct defer *d)
     defer_cancel(&t->report);
     inventory_free(t->inventory);
     server_free(t->context.server);
+    standbys_free(t->context.standbys);
     volume_orders__free_unpacked(t->orders, NULL);
     tls_ctx_unref(t->context.server_tls);
     tls_ctx_unref(t->context.client_tls);
@@ -359,6 +369,7 @@ struct transfers *transfers_new(const struct transfers_options *opt)
     volumes_discard_restores(opt->volumes);
     t->inventory = inventory_new(&t->context, on_reported, t);
     t->context.server = server_new(&t->context, on_server_changed, t);
+    t->context.standbys = standbys_new(&t->context, on_standby_changed, t);
     return t;
 }
 
@@ -401,6 +412,10 @@ void transfers_on_note(struct transfers *t, const ProtobufCMessage *m)
         server_grant(t->context.server, (const VolumeAccess *)m);
     } else {
         assert(m->descriptor == &volume_removal__descriptor);
+        if (((const VolumeRemoval *)m)->standby.len > 0) {
+            standbys_remove(t->context.standbys, (const VolumeRemoval *)m);
+            return;
+        }
         struct removal *r = xmalloc(sizeof(*r));
         *r = (struct removal){&t->context, message_copy(m)};
         context_work(&t->context, remove_volume, on_volume_removed, r);
@@ -440,5 +455,6 @@ void transfers_close(struct transfers *t, void (*closed)(void *arg), void *arg)
     LIST_FOR_EACH(m, &t->moves, struct move, link)
         withdraw(m);
     server_stop(t->context.server);
+    standbys_stop(t->context.standbys);
     inventory_stop(t->inventory);
 }

@@ -1,5 +1,6 @@
 /* transfers.h - this node's volumes and the rest of the swarm: reports them to the leader, moves
- * them as it orders, and serves backups and restores. proto/volume.proto has the protocol.
+ * them and keeps standbys as it orders, and serves backups and restores. proto/volume.proto has the
+ * protocol.
  *
  * Lives as long as swarmd, on its loop, which must be a libuv one. */
 #ifndef AGENT_TRANSFER_TRANSFERS_H
@@ -17,6 +18,8 @@
 struct channel;
 struct channel_ops;
 struct channel_peer;
+struct freeze;
+struct freeze_ops;
 struct loop;
 struct transfers;
 struct volumes;
@@ -33,6 +36,12 @@ struct transfers_ops {
     /* Images share the port. Takes the channel; the request is borrowed, and not yet authorised. */
     void (*on_image_request)(void *arg, struct channel *c, struct id from,
                              const TransferRequest *q);
+    /* Those of agent/swarmd/container/freeze.h, which cannot be called from here: containers get
+     * their images through this folder. */
+    struct freeze *(*freeze_begin)(void *arg, char *const *volumes, uint32_t limit_ms,
+                                   const struct freeze_ops *ops, void *ops_arg);
+    int (*freeze_check)(const struct freeze *f, struct err *e);
+    void (*freeze_end)(struct freeze *f);
 };
 
 /* All borrowed. */

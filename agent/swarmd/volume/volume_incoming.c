@@ -7,6 +7,7 @@
 
 #include "agent/swarmd/volume/mount/volume_mount.h"
 #include "agent/swarmd/volume/volume_marks.h"
+#include "agent/swarmd/volume/volume_standby.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -16,14 +17,24 @@ static char *relative_dir(const char *name)
     return xasprintf(VOLUME_INCOMING_DIR "/%s", name);
 }
 
-char *volume_incoming_dir(const struct volumes *vs, const char *name)
+static char *dir_of(const VolumeOrder *order)
 {
-    return xasprintf("%s/" VOLUME_INCOMING_DIR "/%s", vs->dir, name);
+    if (!order->is_standby)
+        return relative_dir(order->volume);
+    return xasprintf(VOLUME_STANDBY_DIR "/%s/%s/%s",
+                     id_text(volume_mark_of_order(order, MARK_ARRIVED).move).s,
+                     order->step == VOLUME_ORDER__STEP__COMMIT ? "good" : "next", order->volume);
+}
+
+char *volume_incoming_dir(const struct volumes *vs, const VolumeOrder *order)
+{
+    CLEANUP(freep) char *dir = dir_of(order);
+    return xasprintf("%s/%s", vs->dir, dir);
 }
 
 enum volume_arrival volume_incoming_state(struct volumes *vs, const VolumeOrder *order)
 {
-    CLEANUP(freep) char *dir = relative_dir(order->volume);
+    CLEANUP(freep) char *dir = dir_of(order);
     LOCKED(vs);
     const struct volume *v = volume_set_find(vs, order->volume);
     if (v != NULL && volume_mark_is(&v->mark, order, MARK_ARRIVED))
@@ -76,13 +87,14 @@ static struct volume *volume_of_description(const char *name, const char *descri
     return volume_new(name, created_ns, labels, NULL);
 }
 
-static int sync_both_dirs(const struct volumes *vs, struct err *e)
+/* The one that has, or had, the incoming volume `dir`, and that of the volumes. */
+static int sync_both_dirs(const struct volumes *vs, const char *dir, struct err *e)
 {
-    CLEANUP(closep)
-    int fd = openat(vs->dirfd, VOLUME_INCOMING_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return err_errno(e, errno, "open " VOLUME_INCOMING_DIR);
-    int rv = fs_sync_dir(fd, e);
+    CLEANUP(freep) char *parent = xstrndup(dir, (size_t)(strrchr(dir, '/') - dir));
+    CLEANUP(closep) int fd = openat(vs->dirfd, parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 && errno != ENOENT) /* a standby goes with its last volume */
+        return err_errno(e, errno, "open %s", parent);
+    int rv = fd < 0 ? 0 : fs_sync_dir(fd, e);
     return rv < 0 ? rv : fs_sync_dir(vs->dirfd, e);
 }
 
@@ -96,18 +108,18 @@ static int make_dir(const struct volumes *vs, const char *path, mode_t mode, str
 static int prepare(struct volumes *vs, const VolumeOrder *order, const struct volume *wanted,
                    bool is_in_use, struct err *e)
 {
-    CLEANUP(freep) char *dir = relative_dir(wanted->name);
+    CLEANUP(freep) char *dir = dir_of(order);
     CLEANUP(freep) char *data = xasprintf("%s/_data", dir);
     LOCKED(vs);
     const struct volume *v = volume_set_find_on_disk(vs, wanted->name);
-    if (check_name_is_free(vs, v, order, is_in_use, e) < 0 ||
-        make_dir(vs, VOLUME_INCOMING_DIR, 0700, e) < 0)
+    if (!order->is_standby && (check_name_is_free(vs, v, order, is_in_use, e) < 0 ||
+                               make_dir(vs, VOLUME_INCOMING_DIR, 0700, e) < 0))
         return e->code;
     volume_set_changed(vs, wanted);
     if (make_dir(vs, dir, 0700, e) < 0 || make_dir(vs, data, 0755, e) < 0 ||
         volume_set_save_in(vs, wanted, dir, e) < 0)
         return e->code;
-    return sync_both_dirs(vs, e);
+    return sync_both_dirs(vs, dir, e);
 }
 
 int volume_incoming_prepare(struct volumes *vs, const VolumeOrder *order, const char *description,
@@ -123,7 +135,7 @@ int volume_incoming_prepare(struct volumes *vs, const VolumeOrder *order, const 
 
 int volume_incoming_complete(struct volumes *vs, const VolumeOrder *order, struct err *e)
 {
-    CLEANUP(freep) char *dir = relative_dir(order->volume);
+    CLEANUP(freep) char *dir = dir_of(order);
     const struct move_mark mark = volume_mark_of_order(order, MARK_ARRIVED);
     return move_mark_write(vs->dirfd, dir, &mark, e);
 }
@@ -143,11 +155,11 @@ static int free_name(struct volumes *vs, struct volume *v, struct err *e)
 int volume_incoming_commit(struct volumes *vs, const VolumeOrder *order, bool is_in_use,
                            struct err *e)
 {
-    CLEANUP(freep) char *dir = relative_dir(order->volume);
+    CLEANUP(freep) char *dir = dir_of(order);
     LOCKED(vs);
     struct volume *v = volume_set_find_on_disk(vs, order->volume);
     if (v != NULL && volume_mark_is(&v->mark, order, MARK_ARRIVED))
-        return sync_both_dirs(vs, e);
+        return sync_both_dirs(vs, dir, e);
     struct move_mark mark = move_mark_read(vs->dirfd, dir);
     if (!volume_mark_is(&mark, order, MARK_ARRIVED))
         return err_set(e, ERR_UNAVAILABLE, "volume %s has not arrived completely", order->volume);
@@ -157,7 +169,7 @@ int volume_incoming_commit(struct volumes *vs, const VolumeOrder *order, bool is
     if (renameat2(vs->dirfd, dir, vs->dirfd, order->volume, RENAME_NOREPLACE) < 0)
         return err_errno(e, errno, "rename %s to %s in %s", dir, order->volume, vs->dir);
     (void)volume_set_find_on_disk(vs, order->volume); /* takes it in */
-    return sync_both_dirs(vs, e);
+    return sync_both_dirs(vs, dir, e);
 }
 
 bool volumes_discard_incoming(struct volumes *vs, char *const *keep)

@@ -54,7 +54,9 @@ int volume_move_check(struct volumes *vs, const VolumeOrder *order, bool is_fina
     int rv = find_movable(vs, order->volume, &v, e);
     if (rv < 0)
         return rv;
-    if (is_final && !volume_mark_is(&v->mark, order, MARK_FROZEN))
+    if (order->is_standby && (v->created_ns != order->created_ns || v->lineage.is_abandoned))
+        return err_set(e, ERR_UNAVAILABLE, "the source's volume %s has been replaced", v->name);
+    if (is_final && !order->is_standby && !volume_mark_is(&v->mark, order, MARK_FROZEN))
         return err_set(e, ERR_UNAVAILABLE, "the source has not frozen volume %s yet", v->name);
     CLEANUP(json_decrefp)
     json_t *o =

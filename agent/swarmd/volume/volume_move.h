@@ -5,6 +5,7 @@
  *     <dir>/<name>/move-warning   what the move to this node could not keep, if anything
  *     <dir>/<name>/lineage.json   lineage.h
  *     <dir>/.incoming/<name>/     a volume that is being received; a rename gives it its name
+ *     <dir>/.standby/             volume_standby.h; the incoming volumes of orders with is_standby
  *     <dir>/.restoring/<ticket>/  an archive that is being unpacked
  *
  * All calls block, may come from any thread, and may be repeated. What they have changed is on disk
@@ -21,7 +22,8 @@
 
 /* ---- volume_move.c: the source ---- */
 
-/* Can the volume be read for this order? With `is_final` only once it is frozen (ERR_UNAVAILABLE).
+/* Can the volume be read for this order? With `is_final` only once it is frozen (ERR_UNAVAILABLE),
+ * unless the order is for a standby.
  * `*ret_description` is for volume_incoming_prepare() on the target; the caller frees it. */
 int volume_move_check(struct volumes *vs, const VolumeOrder *order, bool is_final,
                       char **ret_description, struct err *e);
@@ -48,7 +50,7 @@ enum volume_arrival volume_incoming_state(struct volumes *vs, const VolumeOrder 
 int volume_incoming_prepare(struct volumes *vs, const VolumeOrder *order, const char *description,
                             bool is_in_use, struct err *e);
 /* Waits for nobody. The caller frees the path. */
-char *volume_incoming_dir(const struct volumes *vs, const char *name);
+char *volume_incoming_dir(const struct volumes *vs, const VolumeOrder *order);
 
 /* All data is there, and synced: ARRIVAL_COMPLETE. */
 int volume_incoming_complete(struct volumes *vs, const VolumeOrder *order, struct err *e);

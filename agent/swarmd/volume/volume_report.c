@@ -4,6 +4,7 @@
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
 #include "agent/swarmd/volume/volume_marks.h"
+#include "agent/swarmd/volume/volume_standby.h"
 #include "common/api/scope.h"
 #include "common/fs.h"
 
@@ -107,6 +108,8 @@ VolumeReport *volumes_report(struct volumes *vs)
         add_move_warning(row, vs);
         row->created_ns = v->created_ns;
         add_lineage(row, &v->lineage);
+        if (v->mark.state == MARK_ARRIVED)
+            row->arrived_by = bytes_of(v->mark.move);
         if (v->mark.state == MARK_SUPERSEDED) {
             row->state = NODE_VOLUME__STATE__SUPERSEDED;
             row->moved_to = (ProtobufCBinaryData){ID_BYTES, xmemdup(v->mark.peer.b, ID_BYTES)};
@@ -114,6 +117,7 @@ VolumeReport *volumes_report(struct volumes *vs)
     }
     free((void *)all);
     add_incoming(vs, report);
+    volume_standby_report(vs, report);
     return report;
 }
 

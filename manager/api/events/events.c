@@ -320,7 +320,8 @@ static void on_leadership(void *arg, const struct node *n, const char *what, con
 /* A record names what its last change did. An action is kept as one of these texts. */
 static void keep_volume_events(struct events *ev, const struct store_event *e)
 {
-    static const char *const actions[] = {"adopt", "move", "move-abort", "move-start", "release"};
+    static const char *const actions[] = {"adopt",      "failover",   "move",
+                                          "move-abort", "move-start", "release"};
     const VolumeRecord *r = volume_record(ev->api->store, e->name);
     for (size_t i = 0; r != NULL && i < r->n_events; i++) {
         const VolumeEvent *event = r->events[i];

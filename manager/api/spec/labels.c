@@ -69,6 +69,18 @@ static int read_failover(const char *value, ServiceSpec *o, struct err *e)
     return volume_failover_parse(value, &ns, e);
 }
 
+static int read_standby(const char *value, ServiceSpec *o, struct err *e)
+{
+    return volume_standby_check(value, o, e);
+}
+
+static int read_max_pause(const char *value, ServiceSpec *o, struct err *e)
+{
+    uint32_t ms = 0;
+    (void)o;
+    return volume_max_pause_parse(value, &ms, e);
+}
+
 static int read_pin(const char *value, ServiceSpec *o, struct err *e)
 {
     bool pins = false;
@@ -240,7 +252,9 @@ static const struct label {
     {"swarm.update.strategy", false, read_strategy},
     {USERNS_LABEL,            true,  userns_spec_read_label},
     {VOLUME_FAILOVER_LABEL,   true,  read_failover},
+    {VOLUME_MAX_PAUSE_LABEL,  true,  read_max_pause},
     {VOLUME_PIN_LABEL,        true,  read_pin},
+    {VOLUME_STANDBY_LABEL,    true,  read_standby},
 };
 /* clang-format on */
 

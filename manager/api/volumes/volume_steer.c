@@ -12,6 +12,7 @@
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
 #include "manager/store/volumes/volume_lineage.h"
+#include "manager/store/volumes/volume_standby.h"
 
 /* One request. */
 struct steering {
@@ -49,8 +50,27 @@ static int find_node(const struct steering *st, const char *param, struct id *re
     return rv;
 }
 
+/* If a standby takes over, the answer says how old it is. */
 static void on_done(struct request *q)
 {
+    const VolumeRecord *r = volume_record(q->api->store, q->word);
+    for (size_t i = 0; r != NULL && i < r->n_copies; i++) {
+        struct id node = field_id(r->copies[i]->node_id);
+        const NodeStandby *row = volume_standby_row(volumes_reported(q), node, q->word,
+                                                    field_id(r->copies[i]->promotes));
+        if (row == NULL || r->copies[i]->state != VOLUME_COPY__STATE__CURRENT)
+            continue;
+        struct json_writer w = {0};
+        jw_begin(&w, '{');
+        jw_key_object(&w, "Standby");
+        jw_key_string(&w, "NodeID", id_text(node).s);
+        jw_key_string(&w, "Node", volume_node_name(q->api->store, r, node));
+        volumes_add_age(&w, q, row);
+        jw_end(&w, '}');
+        jw_end(&w, '}');
+        reply_json(q, 200, &w);
+        return;
+    }
     reply_nothing(q, 204);
 }
 
@@ -263,6 +283,54 @@ static void release_task(struct steering *st, const struct task *t)
     }
 }
 
+/* Makes the standby on `to` the copy of the tasks that use the one on `from`. */
+static int use_standby(struct steering *st, struct id from, struct id to, const NodeStandby *row,
+                       struct err *e)
+{
+    if (volumes_check_standby_scope(st->q, to, row, e) < 0 ||
+        volume_standby_promote(&st->edits, volumes_reported(st->q),
+                               id_equal(from, to) ? (struct id){0} : from, to, row, st->reason,
+                               e) < 0)
+        return e->code;
+    for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t))
+        if (id_equal(home_of(st, t, st->name), from))
+            (void)volume_edit_claim(&st->edits, st->name,
+                                    store_task_service(st->store, t)->o->spec->name, t->slot, to);
+    return 0;
+}
+
+/* Is the node about to turn a standby into the volume? Then a repeated request changes nothing. */
+static bool is_promoting(const struct steering *st, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(volume_edits_read(&st->edits, st->name), node);
+    if (copy == NULL || copy->promotes.len == 0 || copy->state != VOLUME_COPY__STATE__CURRENT ||
+        volume_node_is_lost(store_node(st->store, node)))
+        return false;
+    struct id id = field_id(copy->promotes);
+    const NodeStandby *row = volume_standby_row(volumes_reported(st->q), node, st->name, id);
+    const NodeVolume *v = reported_on(st, node);
+    return !volume_reports_are_fresh(volumes_reported(st->q), node) ||
+           (row != NULL && row->taken_ns > 0) ||
+           (v != NULL && id_equal(field_id(v->arrived_by), id));
+}
+
+/* A waiting task gets the standby of its copy, if there is one. Returns 1 then, or 0, or an error.
+ */
+static int release_to_standby(struct steering *st, const struct task *t, struct err *e)
+{
+    struct id home = home_of(st, t, st->name), to = {0};
+    const VolumeCopy *copy = volume_copy_on(volume_edits_read(&st->edits, st->name), home);
+    if (is_promoting(st, home) || (copy != NULL && copy->state != VOLUME_COPY__STATE__CURRENT))
+        return 1;
+    const NodeStandby *row =
+        volume_standby_of(st->store, volumes_reported(st->q), st->name, copy, &to);
+    if (row == NULL)
+        return 0;
+    if (!volume_node_is_lost(store_node(st->store, home)) && reported_on(st, home) != NULL)
+        return 0; /* it waits for another reason, and a standby would only lose data */
+    return use_standby(st, home, to, row, e) < 0 ? e->code : 1;
+}
+
 /* A release gives up only the copies on lost nodes: between the others the task would wait on. */
 static bool needs_a_choice(const struct steering *st, const struct task *t)
 {
@@ -286,7 +354,11 @@ static int release_waiting(struct steering *st, struct err *e)
                            "choose a copy with `swarm volume release --to NODE %s`",
                            st->name, st->name);
         has_waiting = true;
-        release_task(st, t);
+        int rv = release_to_standby(st, t, e);
+        if (rv < 0)
+            return rv;
+        if (rv == 0)
+            release_task(st, t);
     }
     if (has_waiting)
         return 0;
@@ -352,9 +424,40 @@ static int switch_copy(struct steering *st, struct err *e)
     return 0;
 }
 
+/* If the node has both a standby and a volume, the standby replaces a copy that is lost. */
+static int switch_copy_or_standby(struct steering *st, struct err *e)
+{
+    const struct volume_reports *reports = volumes_reported(st->q);
+    const NodeStandby *row = volume_standby_on(reports, st->to, st->name);
+    bool is_asked_for = request_flag(st->q, "standby");
+    if (is_promoting(st, st->to))
+        return 0;
+    if (row == NULL && is_asked_for)
+        return err_set(e, ERR_CONFLICT,
+                       "node %s has no complete standby of volume %s: see `swarm volume ls`",
+                       host_of(st, st->to), st->name);
+    if (row == NULL)
+        return switch_copy(st, e);
+    if (id_is_none(st->from) && find_only_home(st, e) < 0)
+        return e->code;
+    bool is_lost = !id_is_none(st->from) && volume_node_is_lost(store_node(st->store, st->from));
+    if (!is_asked_for && !is_lost &&
+        volume_choice_is_possible(st->store, reports, st->name, st->to))
+        return switch_copy(st, e);
+    if (!is_asked_for && !is_lost && !id_is_none(st->from) && reported_on(st, st->from) != NULL)
+        return err_set(e, ERR_CONFLICT,
+                       "node %s has only a standby of volume %s, and the current copy is within "
+                       "reach: run `swarm volume move %s %s`, or add --standby to give up the "
+                       "latest writes",
+                       host_of(st, st->to), st->name, st->name, host_of(st, st->to));
+    return use_standby(st, st->from, st->to, row, e);
+}
+
 static int decide_release(struct steering *st, struct err *e)
 {
-    return id_is_none(st->to) ? release_waiting(st, e) : switch_copy(st, e);
+    if (id_is_none(st->to) && request_flag(st->q, "standby"))
+        return err_set(e, ERR_INVALID, "name the node that has the standby: --to NODE");
+    return id_is_none(st->to) ? release_waiting(st, e) : switch_copy_or_standby(st, e);
 }
 
 void volumes_release(struct request *q)

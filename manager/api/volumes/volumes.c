@@ -11,6 +11,7 @@
 #include "manager/api/request/scoped_names.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/volumes/volume_choice.h"
+#include "manager/store/volumes/volume_standby.h"
 #include "manager/store/volumes/volume_wait.h"
 
 #define REPORTS_WAIT_MS 1500 /* a new leader gives agents so long to report */
@@ -111,6 +112,57 @@ static void add_move(struct json_writer *w, const struct request *q, const struc
     jw_end(w, '}');
 }
 
+void volumes_add_age(struct json_writer *w, const struct request *q, const NodeStandby *row)
+{
+    jw_key_time(w, "TakenAt", row->taken_ns);
+    jw_key_int(w, "AgeSeconds", volume_standby_age_s(row, loop_wall_ns(q->api->loop)));
+    jw_key_uint(w, "PauseMs", row->pause_ms);
+}
+
+/* Of a current copy: the standby that a failover would use, else the one that is being made. */
+static void add_standby(struct json_writer *w, const struct request *q, const char *name,
+                        const VolumeCopy *copy)
+{
+    const struct store *s = q->api->store;
+    struct id node = field_id(copy->standby->node_id);
+    const NodeStandby *row = volume_standby_of(s, volumes_reported(q), name, copy, &node);
+    CLEANUP(freep)
+    char *problem =
+        volume_standby_problem(s, volumes_reported(q), name, copy, loop_wall_ns(q->api->loop));
+    jw_key_object(w, "Standby");
+    jw_key_string(w, "Node", id_is_none(node) ? "" : volume_node_name(s, NULL, node));
+    jw_key_uint(w, "IntervalSeconds", copy->standby->interval_s);
+    if (row != NULL)
+        volumes_add_age(w, q, row);
+    jw_opt_string(w, "Problem", problem != NULL ? problem : "");
+    jw_end(w, '}');
+}
+
+static void add_standby_row(struct json_writer *w, const struct request *q, const struct node *n,
+                            const NodeStandby *row)
+{
+    const struct store *s = q->api->store;
+    const VolumeCopy *source = volume_standby_source(s, n->id, row);
+    bool is_promoting = source != NULL && source->promotes.len > 0;
+    jw_begin(w, '{');
+    jw_key_string(w, "Name", row->volume);
+    jw_key_string(w, "NodeID", id_text(n->id).s);
+    jw_key_string(w, "Node", volume_node_name(s, NULL, n->id));
+    jw_key_string(w, "NodeState", volume_node_is_lost(n) ? "down" : "ready");
+    jw_key_string(w, "Driver", "local");
+    jw_key_string(w, "Kind", kind_of(NULL));
+    jw_key_string(w, "State", "standby");
+    jw_key_uint(w, "Size", row->bytes & INT64_MAX);
+    jw_key_raw(w, "Users", "[]");
+    jw_key_object(w, "Standby");
+    volumes_add_age(w, q, row);
+    jw_key_bool(w, "IsRenewed", source != NULL && !is_promoting);
+    jw_opt_true(w, "IsPromoting", is_promoting);
+    jw_opt_string(w, "Problem", is_promoting ? row->error : "");
+    jw_end(w, '}');
+    jw_end(w, '}');
+}
+
 static void add_row(struct json_writer *w, const struct request *q, const struct row *row)
 {
     const struct store *s = q->api->store;
@@ -137,6 +189,10 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
         jw_key_bool(w, "InUseOutsideScope", true);
     if (volume_move_from(r, row->node) != NULL)
         add_move(w, q, row, copy->move);
+    if (copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT && copy->standby != NULL)
+        add_standby(w, q, row->name, copy);
+    jw_opt_true(w, "IsPromoting", copy != NULL && copy->promotes.len > 0);
+    jw_opt_true(w, "LacksStandby", volume_standby_is_missed(s, r, row->node, row->name));
     jw_opt_string(w, "LastMoveError", copy != NULL ? copy->error : "");
     if (row->reported != NULL) {
         jw_opt_string(w, "LastMoveWarning", row->reported->move_warning);
@@ -161,6 +217,23 @@ int volumes_check_scope(const struct request *q, struct err *e)
     if (scoped_volume_has_other_users(&q->scope, q->api->store, q->word))
         return err_set(e, ERR_DENIED,
                        "volume %s is in use outside this token's scope: ask an admin", q->word);
+    return 0;
+}
+
+int volumes_check_standby_scope(const struct request *q, struct id node, const NodeStandby *row,
+                                struct err *e)
+{
+    const VolumeReport *said = volume_reports_of(volumes_reported(q), node);
+    for (size_t i = 0; i < said->n_standbys; i++) {
+        const char *name = said->standbys[i]->volume;
+        if (id_equal(field_id(said->standbys[i]->id), field_id(row->id)) &&
+            (!scoped_owns_volume(&q->scope, q->api, name) ||
+             scoped_volume_has_other_users(&q->scope, q->api->store, name)))
+            return err_set(e, ERR_DENIED,
+                           "the standby of volume %s also has a volume outside this token's scope: "
+                           "ask an admin",
+                           q->word);
+    }
     return 0;
 }
 
@@ -206,6 +279,22 @@ static size_t add_recorded(struct json_writer *w, const struct request *q)
     return rows;
 }
 
+static size_t add_standbys(struct json_writer *w, const struct request *q)
+{
+    const struct store *s = q->api->store;
+    size_t rows = 0;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        const VolumeReport *said = volume_reports_of(volumes_reported(q), n->id);
+        for (size_t i = 0; said != NULL && i < said->n_standbys; i++) {
+            if (said->standbys[i]->taken_ns <= 0 || !is_asked_for(q, said->standbys[i]->volume))
+                continue;
+            add_standby_row(w, q, n, said->standbys[i]);
+            rows++;
+        }
+    }
+    return rows;
+}
+
 static void add_warnings(struct json_writer *w, const struct request *q)
 {
     const struct store *s = q->api->store;
@@ -238,6 +327,7 @@ void volumes_list(struct request *q)
     jw_key_array(&w, "Volumes");
     size_t rows = add_reported(&w, q);
     rows += add_recorded(&w, q);
+    rows += add_standbys(&w, q); /* last: a client that takes a node's first row gets its volume */
     jw_end(&w, ']');
     add_warnings(&w, q);
     jw_end(&w, '}');
@@ -274,9 +364,14 @@ static int check_delete(const struct request *q, const struct node **ret, struct
                        "cannot remove volume %s: node %s is down, or its swarmd is too old; run "
                        "`swarm volume rm %s` on that host",
                        name, host, name);
+    const VolumeCopy *copy = volume_copy_on(r, node);
+    if (copy != NULL && copy->promotes.len > 0 && request_flag(q, "standby"))
+        return err_set(e, ERR_CONFLICT, "node %s is turning its standby into volume %s", host,
+                       name);
+    if (request_flag(q, "standby"))
+        return 0;
     if (volume_move_from(r, node) != NULL || volume_is_arriving_at(r, node))
         return err_set(e, ERR_CONFLICT, "volume %s on node %s is being moved", name, host);
-    const VolumeCopy *copy = volume_copy_on(r, node);
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
         volume_is_used_on(s, name, r, node))
         return err_set(e, ERR_CONFLICT,
@@ -329,6 +424,43 @@ static bool is_cleaning_up(const struct request *q)
            loop_now_ms(q->api->loop) + REQUEST_WAIT_MS < q->wait_until_ms + CLEANUP_WAIT_MS;
 }
 
+/* Of two, the one that is no longer renewed. */
+static const NodeStandby *standby_to_delete(const struct request *q, struct id node)
+{
+    const VolumeReport *said = volume_reports_of(volumes_reported(q), node);
+    for (size_t i = 0; i < said->n_standbys; i++)
+        if (strcmp(said->standbys[i]->volume, q->word) == 0 &&
+            volume_standby_source(q->api->store, node, said->standbys[i]) == NULL)
+            return said->standbys[i];
+    return volume_standby_on(volumes_reported(q), node, q->word);
+}
+
+/* Runs again too. A standby that is gone after the request has waited was removed by it. */
+static void delete_standby(struct request *q, const struct node *n)
+{
+    const NodeStandby *row = standby_to_delete(q, n->id);
+    const char *host = volume_node_name(q->api->store, NULL, n->id);
+    const char *answer = "";
+    struct err e = {0};
+    if (row != NULL && volumes_check_standby_scope(q, n->id, row, &e) == 0)
+        answer = q->api->ops->remove_volume(q->api->arg, q->id, n->id, q->word, field_id(row->id));
+    if (row == NULL && q->wait_until_ms == 0)
+        (void)err_set(&e, ERR_NOT_FOUND, "node %s has no standby of volume %s", host, q->word);
+    else if (answer != NULL && answer[0] != '\0')
+        (void)err_set(&e, ERR_CONFLICT, "node %s: %s", host, answer);
+    else if (answer == NULL && request_wait(q))
+        return;
+    else if (answer == NULL)
+        (void)err_set(&e, ERR_TIMEOUT,
+                      "node %s has not finished removing the standby of volume %s; see `swarm "
+                      "volume ls`",
+                      host, q->word);
+    if (e.code < 0)
+        reply_error(q, &e);
+    else
+        reply_nothing(q, 204);
+}
+
 /* Runs again and again until the agent has answered. */
 void volumes_delete(struct request *q)
 {
@@ -339,10 +471,15 @@ void volumes_delete(struct request *q)
         return;
     }
     assert(n != NULL);
+    if (request_flag(q, "standby")) {
+        delete_standby(q, n);
+        return;
+    }
     if (!request_flag(q, "superseded") && drops_history(q, n))
         return;
     const char *host = volume_node_name(q->api->store, NULL, n->id);
-    const char *answer = q->api->ops->remove_volume(q->api->arg, q->id, n->id, q->word);
+    const char *answer =
+        q->api->ops->remove_volume(q->api->arg, q->id, n->id, q->word, (struct id){0});
     if ((answer == NULL || (answer[0] != '\0' && is_cleaning_up(q))) && request_wait(q))
         return;
     if (answer != NULL && answer[0] == '\0') {
@@ -356,7 +493,10 @@ void volumes_delete(struct request *q)
     else if (volume_reports_rule_out(volumes_reported(q), n->id, q->word) &&
              volume_reports_find(volumes_reported(q), n->id, q->word,
                                  NODE_VOLUME__STATE__SUPERSEDED) == NULL)
-        (void)err_set(&e, ERR_NOT_FOUND, "node %s has no volume named %s", host, q->word);
+        (void)err_set(&e, ERR_NOT_FOUND, "node %s has no volume named %s%s", host, q->word,
+                      volume_standby_on(volumes_reported(q), n->id, q->word) != NULL
+                          ? ", only a standby: add --standby to delete that"
+                          : "");
     else
         (void)err_set(&e, ERR_CONFLICT, "node %s: %s", host, answer);
     reply_error(q, &e);

@@ -3,6 +3,7 @@
 #define MANAGER_API_VOLUMES_H
 
 #include "manager/api/request/request.h"
+#include "proto/volume.pb-c.h"
 
 struct volume_reports;
 
@@ -19,5 +20,10 @@ request_handler volumes_release;
 
 /* May the caller move, release or remove the volume in the request's path? */
 int volumes_check_scope(const struct request *q, struct err *e);
+/* The same for all volumes of the standby that `row` of the node's report is in. */
+int volumes_check_standby_scope(const struct request *q, struct id node, const NodeStandby *row,
+                                struct err *e);
+/* Adds the members TakenAt, AgeSeconds and PauseMs. */
+void volumes_add_age(struct json_writer *w, const struct request *q, const NodeStandby *row);
 
 #endif

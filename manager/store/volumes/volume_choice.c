@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/volumes/volume_lineage.h"
+#include "manager/store/volumes/volume_standby.h"
 
 #define NODES_NAMED_MAX 8u /* in one message */
 
@@ -134,12 +135,49 @@ static bool is_claimed_elsewhere(const VolumeRecord *r, struct id node)
     return false;
 }
 
+/* A standby of the copy on `but` is the first choice. If its node is down, it is the last. */
+static void add_standbys(struct offer *o)
+{
+    const VolumeCopy *copy = volume_copy_on(o->record, o->but);
+    struct id node = {0};
+    if (volume_standby_of(o->store, o->reports, o->name, copy, &node) != NULL) {
+        buf_addf(&o->nodes, "%s (standby)", volume_node_name(o->store, NULL, node));
+        o->latest = node;
+        o->n = 1;
+    } else if (copy != NULL && copy->standby != NULL) {
+        node = field_id(copy->standby->node_id);
+        if (store_node(o->store, node) != NULL && !volume_reports_are_fresh(o->reports, node))
+            o->detour = xasprintf("node %s has a standby of volume %s, but is not ready: start one "
+                                  "of the nodes that have the data",
+                                  volume_node_name(o->store, NULL, node), o->name);
+    }
+}
+
+/* One that is no longer renewed, or that a restored record does not know. */
+static void add_left_over_standby(struct offer *o)
+{
+    size_t n;
+    const struct id *holders = volume_reports_standby_holders(o->reports, o->name, &n);
+    for (size_t i = 0; i < n && o->detour == NULL; i++) {
+        const NodeStandby *row = volume_standby_on(o->reports, holders[i], o->name);
+        const char *host = volume_node_name(o->store, NULL, holders[i]);
+        if (row != NULL && volume_standby_source(o->store, holders[i], row) == NULL)
+            o->detour = xasprintf("to continue with the standby on node %s, which is no longer "
+                                  "renewed, run: swarm volume release --standby --to %s %s",
+                                  host, host, o->name);
+    }
+}
+
 char *volume_choice_advice(const struct store *s, const struct volume_reports *reports,
                            const VolumeRecord *r, const char *name, struct id but)
 {
     struct offer o = {.store = s, .reports = reports, .record = r, .name = name, .but = but};
-    add_current_copies(&o);
-    add_former_copies(&o);
+    add_standbys(&o);
+    if (o.n == 0) {
+        add_current_copies(&o);
+        add_former_copies(&o);
+        add_left_over_standby(&o);
+    }
     if (o.n == 0)
         return o.detour;
     struct buf out = {0};

@@ -107,6 +107,8 @@ char *volume_group_source_refusal(const struct volume_group *g, struct id replac
             return xasprintf("node %s is down", node);
         if (!volume_node_can_move(s, store_node(s, m->source)))
             return xasprintf("the swarmd of node %s is too old to copy volumes: upgrade it", node);
+        if (volume_copy_on(r, m->source) != NULL && volume_copy_on(r, m->source)->promotes.len > 0)
+            return xasprintf("node %s is turning its standby into volume %s", node, m->name);
         if (volume_is_arriving_at(r, m->source))
             return xasprintf("node %s is the target of another move of volume %s", node, m->name);
         if (move != NULL && !id_equal(field_id(move->group), replaced))

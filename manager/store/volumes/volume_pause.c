@@ -18,6 +18,8 @@ static bool needs_node(const VolumeRecord *r, struct id node)
 {
     for (size_t i = 0; r != NULL && i < r->n_copies; i++) {
         const VolumeCopy *copy = r->copies[i];
+        if (copy->promotes.len > 0 && id_equal(field_id(copy->node_id), node))
+            return true;
         if (copy->move == NULL)
             continue;
         bool is_copying = copy->move->step == VOLUME_MOVE__STEP__COPY;

@@ -1,7 +1,8 @@
 /* volume_pause.h - global services that mount a volume which is moving, such as backup agents.
  *
  * Their tasks cannot follow the volume, and would keep it in use on both nodes. So they are stopped
- * on the target while the move makes progress, and on the source from the final copy on. */
+ * on the target while the move makes progress, and on the source from the final copy on. They are
+ * also stopped on a node while it turns a standby into the volume. */
 #ifndef MANAGER_STORE_VOLUME_PAUSE_H
 #define MANAGER_STORE_VOLUME_PAUSE_H
 

@@ -202,8 +202,9 @@ bool task_must_follow_volume(const struct store *s, const struct task *t)
     CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
     for (size_t i = 0; i < uses.n; i++) {
         const VolumeCopy *copy = volume_copy_on(volume_record(s, uses.v[i].name), t->node_id);
-        if (copy != NULL && (copy->state == VOLUME_COPY__STATE__ABANDONED ||
-                             (copy->move != NULL && copy->move->step != VOLUME_MOVE__STEP__COPY)))
+        if (copy != NULL &&
+            (copy->state == VOLUME_COPY__STATE__ABANDONED || copy->promotes.len > 0 ||
+             (copy->move != NULL && copy->move->step != VOLUME_MOVE__STEP__COPY)))
             return true;
     }
     return false;

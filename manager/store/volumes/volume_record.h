@@ -63,7 +63,8 @@ const char *volume_node_name(const struct store *s, const VolumeRecord *r, struc
 bool task_holds_volume(const struct store *s, const struct task *t);
 /* The name of the first such volume, for the caller to free; NULL: it holds none. */
 char *task_held_volume(const struct store *s, const struct task *t);
-/* Must it stop, because a volume of it is in the last steps of a move, or was abandoned? */
+/* Must it stop, because a volume of it is in the last steps of a move, was abandoned, or is to be
+ * replaced by a standby? */
 bool task_must_follow_volume(const struct store *s, const struct task *t);
 
 /* ---- about any task */

@@ -3,6 +3,7 @@
 
 #include "manager/store/change/change.h"
 #include "manager/store/rules/recovery.h"
+#include "manager/store/volumes/volume_standby.h"
 
 static const Recovery *last_recovery(const struct store *s)
 {
@@ -64,6 +65,10 @@ static bool has_successor(const struct volume_reports *reports, const VolumeReco
 bool volume_may_be_elsewhere(const struct store *s, const struct volume_reports *reports,
                              const VolumeRecord *record, const char *name, struct id node)
 {
+    struct id keeper;
+    if (volume_standby_of(s, reports, name, volume_copy_on(record, node), &keeper) != NULL &&
+        volume_reports_miss_copy(reports, s, record, name, node))
+        return true;
     return last_recovery(s) != NULL && volume_reports_miss_copy(reports, s, record, name, node) &&
            !volume_reports_saw_deletion(reports, node, name) &&
            !has_whole_history(s, name, volume_copy_on(record, node)) &&

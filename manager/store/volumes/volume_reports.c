@@ -9,7 +9,8 @@
 #define FIELDS_MAX      400000u
 #define NAME_CHARS_MAX  255u
 #define ERROR_CHARS_MAX 1000u
-#define DELETIONS_MAX   256u /* remembered for one node */
+#define DELETIONS_MAX   256u  /* remembered for one node */
+#define STANDBYS_MAX    4096u /* of one node; it is given far fewer */
 
 _Static_assert((int)VOLUME_MOVE__STEP__FINAL == (int)VOLUME_ORDER__STEP__FINAL &&
                    (int)VOLUME_MOVE__STEP__COMMIT == (int)VOLUME_ORDER__STEP__COMMIT,
@@ -32,6 +33,7 @@ struct volume_reports {
     struct map nodes;   /* struct node_report, by id */
     struct map holders; /* struct holders, by the name of a current volume */
     struct map former;  /* the same, by volume_reports_former_name() */
+    struct map standby; /* the same, by the name of a standby's volume */
 };
 
 struct volume_reports *volume_reports_new(void)
@@ -40,6 +42,7 @@ struct volume_reports *volume_reports_new(void)
     map_init(&r->nodes, 0);
     map_init(&r->holders, 0x701d);
     map_init(&r->former, 0x701d);
+    map_init(&r->standby, 0x701d);
     return r;
 }
 
@@ -70,6 +73,7 @@ void volume_reports_free(struct volume_reports *r)
     map_done(&r->nodes, node_report_free);
     map_done(&r->holders, holders_free);
     map_done(&r->former, holders_free);
+    map_done(&r->standby, holders_free);
     free(r);
 }
 
@@ -127,7 +131,7 @@ static void remove_holder(struct map *index, const char *name, struct id node)
         holders_free(map_dels(index, name));
 }
 
-/* Calls `change` with each entry that the node's report has in the two indexes. */
+/* Calls `change` with each entry that the node's report has in the indexes. */
 static void for_volumes_of(struct volume_reports *r, struct id node,
                            void (*change)(struct map *index, const char *name, struct id node))
 {
@@ -139,6 +143,8 @@ static void for_volumes_of(struct volume_reports *r, struct id node,
         if (former != NULL)
             change(&r->former, former, node);
     }
+    for (size_t i = 0; said != NULL && i < said->n_standbys; i++)
+        change(&r->standby, said->standbys[i]->volume, node);
 }
 
 /* A node writes it and people read it. */
@@ -190,6 +196,15 @@ bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const
         make_printable(v->move_warning, ERROR_CHARS_MAX);
         for (size_t k = 0; k < v->n_users; k++)
             make_printable(v->users[k], NAME_CHARS_MAX);
+    }
+    for (size_t i = 0; i < said->n_standbys; i++) {
+        NodeStandby *row = said->standbys[i];
+        make_printable(row->volume, NAME_CHARS_MAX);
+        make_printable(row->error, ERROR_CHARS_MAX);
+        if (i >= STANDBYS_MAX || id_is_none(field_id(row->id)) || row->volume[0] == '\0') {
+            object_free(said);
+            return false;
+        }
     }
     if (said->n_volumes > 0)
         qsort(said->volumes, said->n_volumes, sizeof(NodeVolume *), compare_volumes);
@@ -296,6 +311,14 @@ const struct id *volume_reports_former_holders(const struct volume_reports *r, c
     return h != NULL ? h->v : NULL;
 }
 
+const struct id *volume_reports_standby_holders(const struct volume_reports *r, const char *name,
+                                                size_t *ret_n)
+{
+    const struct holders *h = r != NULL ? map_gets(&r->standby, name) : NULL;
+    *ret_n = h != NULL ? h->n : 0;
+    return h != NULL ? h->v : NULL;
+}
+
 bool volume_reports_await_revival(const struct volume_reports *r, const VolumeRecord *record,
                                   const char *name, struct id node)
 {
@@ -317,7 +340,8 @@ bool volume_reports_miss_copy(const struct volume_reports *r, const struct store
 {
     const VolumeCopy *copy = volume_copy_on(record, node);
     return copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT && copy->move == NULL &&
-           volume_reports_rule_out(r, node, name) && store_has_level(s, STORE_LEVEL_VOLUMES) &&
+           copy->promotes.len == 0 && volume_reports_rule_out(r, node, name) &&
+           store_has_level(s, STORE_LEVEL_VOLUMES) &&
            volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED) == NULL &&
            strstr(name, VOLUME_NODE_PLACEHOLDER) == NULL && !volume_is_arriving_at(record, node) &&
            !volume_node_is_lost(store_node(s, node)) && !volume_has_task_on(s, name, node);
@@ -337,8 +361,8 @@ struct id volume_reports_unknown_move(const struct volume_reports *r, const stru
 {
     const VolumeCopy *copy = volume_copy_on(record, node);
     if (copy == NULL || copy->state != VOLUME_COPY__STATE__CURRENT || copy->move != NULL ||
-        !store_has_level(s, STORE_LEVEL_VOLUMES) || volume_is_arriving_at(record, node) ||
-        volume_reports_await_revival(r, record, name, node))
+        copy->promotes.len > 0 || !store_has_level(s, STORE_LEVEL_VOLUMES) ||
+        volume_is_arriving_at(record, node) || volume_reports_await_revival(r, record, name, node))
         return (struct id){0};
     for (size_t hops = 0; hops < store_node_count(s); hops++) {
         const NodeVolume *v = volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED);

@@ -42,6 +42,9 @@ char *volume_reports_former_name(const NodeVolume *v);
 /* The nodes that have reported such a copy of that name; as volume_reports_holders(). */
 const struct id *volume_reports_former_holders(const struct volume_reports *r, const char *name,
                                                size_t *ret_n);
+/* The same for nodes that have reported a standby of that name, complete or not. */
+const struct id *volume_reports_standby_holders(const struct volume_reports *r, const char *name,
+                                                size_t *ret_n);
 /* Was the node's superseded copy chosen, and has its agent yet to make it current? */
 bool volume_reports_await_revival(const struct volume_reports *r, const VolumeRecord *record,
                                   const char *name, struct id node);

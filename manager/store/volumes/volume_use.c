@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/time_units.h"
 #include "manager/store/rules/job.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/task_template.h"
@@ -13,13 +14,17 @@
 #define NAME_BYTES_MAX  255 /* of a directory, and of a resource */
 #define FAILOVER_NS_MAX (INT64_C(30) * 86400 * 1000000000)
 
-static const char *label_of(const struct service *svc, const char *key)
+static const char *label_in(const ServiceSpec *spec, const char *key)
 {
-    const ServiceSpec *spec = svc->o->spec;
     for (size_t i = 0; i < spec->n_labels; i++)
         if (strcmp(spec->labels[i]->key, key) == 0)
             return spec->labels[i]->value;
     return NULL;
+}
+
+static const char *label_of(const struct service *svc, const char *key)
+{
+    return label_in(svc->o->spec, key);
 }
 
 static bool is_named_and_local(const Mount *m)
@@ -168,6 +173,72 @@ int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e)
         return err_set(e, ERR_INVALID, "\"%s\" is neither never nor a duration from 0s to 720h",
                        text);
     *ret_ns = ns;
+    return 0;
+}
+
+static int parse_interval(const char *text, uint32_t *ret_s, struct err *e)
+{
+    int64_t ns = 0;
+    if (strcmp(text, "off") != 0 &&
+        (units_parse_duration(text, &ns, NULL) < 0 || ns < SECOND_NS || ns > FAILOVER_NS_MAX))
+        return err_set(e, ERR_INVALID,
+                       "\"%s\" is neither off nor an interval from 1s to 720h, such as 5m", text);
+    *ret_s = (uint32_t)(ns / SECOND_NS);
+    return 0;
+}
+
+struct standby_wish volume_standby_wish(const struct service *svc)
+{
+    const char *interval = label_of(svc, VOLUME_STANDBY_LABEL);
+    const char *pause = label_of(svc, VOLUME_MAX_PAUSE_LABEL);
+    struct standby_wish wish = {.pause_ms_max = VOLUME_MAX_PAUSE_MS};
+    struct err e = {0}; /* an older release has stored any text: the default stays */
+    if (interval != NULL)
+        (void)parse_interval(interval, &wish.interval_s, &e);
+    if (pause != NULL)
+        (void)volume_max_pause_parse(pause, &wish.pause_ms_max, &e);
+    return wish;
+}
+
+bool volume_standby_is_declined(const struct service *svc)
+{
+    const char *label = label_of(svc, VOLUME_STANDBY_LABEL);
+    return label != NULL && strcmp(label, "off") == 0;
+}
+
+int volume_standby_check(const char *text, const ServiceSpec *spec, struct err *e)
+{
+    const ContainerSpec *c = spec->task->container;
+    const char *pin = label_in(spec, VOLUME_PIN_LABEL);
+    uint32_t interval_s = 0;
+    bool pins = true;
+    int rv = parse_interval(text, &interval_s, e);
+    if (rv < 0 || interval_s == 0)
+        return rv;
+    if (spec_is_global(spec) || (pin != NULL && units_parse_bool(pin, &pins, NULL) == 0 && !pins))
+        return err_set(e, ERR_INVALID,
+                       "the tasks of a global service, or of one with " VOLUME_PIN_LABEL
+                       "=false, do not follow their volumes, so none could use a standby");
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        const char *template = strstr(c->mounts[i]->source, "{{");
+        bool is_fleeting = template != NULL && (strstr(template, ".Node.") != NULL ||
+                                                strstr(template, ".Task.ID") != NULL ||
+                                                strstr(template, ".Task.Name") != NULL);
+        if (is_named_and_local(c->mounts[i]) && !is_fleeting)
+            return 0;
+    }
+    return err_set(
+        e, ERR_INVALID,
+        "the service has no volume to copy: mount a local volume without driver options, "
+        "whose name depends on neither the node nor the task's id");
+}
+
+int volume_max_pause_parse(const char *text, uint32_t *ret_ms, struct err *e)
+{
+    int64_t ns = 0;
+    if (units_parse_duration(text, &ns, NULL) < 0 || ns < SECOND_NS || ns > 600 * SECOND_NS)
+        return err_set(e, ERR_INVALID, "\"%s\" is not a duration from 1s to 10m", text);
+    *ret_ms = (uint32_t)(ns / MS_NS);
     return 0;
 }
 

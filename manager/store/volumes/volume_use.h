@@ -8,8 +8,12 @@
 
 #include "manager/store/store.h"
 
-#define VOLUME_PIN_LABEL      "swarm.volume.pin"      /* "false": tasks go anywhere */
-#define VOLUME_FAILOVER_LABEL "swarm.volume.failover" /* "never", or a duration */
+#define VOLUME_PIN_LABEL       "swarm.volume.pin"       /* "false": tasks go anywhere */
+#define VOLUME_FAILOVER_LABEL  "swarm.volume.failover"  /* "never", or a duration */
+#define VOLUME_STANDBY_LABEL   "swarm.volume.standby"   /* "off", or the interval */
+#define VOLUME_MAX_PAUSE_LABEL "swarm.volume.max-pause" /* a duration */
+
+#define VOLUME_MAX_PAUSE_MS 30000u /* without the label */
 
 #define VOLUME_FAILOVER_NEVER INT64_MAX
 #define VOLUME_FAILOVER_NS    (INT64_C(60) * 1000000000)
@@ -51,6 +55,17 @@ uint64_t volume_tasks_at_once(const ServiceSpec *spec);
 /* How long a slot waits for the node of its volumes when that is down. */
 int64_t volume_failover_ns(const struct service *svc);
 int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e);
+
+struct standby_wish {
+    uint32_t interval_s; /* 0: the service asks for no standby */
+    uint32_t pause_ms_max;
+};
+struct standby_wish volume_standby_wish(const struct service *svc);
+/* Has it the label, with "off"? */
+bool volume_standby_is_declined(const struct service *svc);
+/* Refuses an interval if the spec has no volume that could get a standby. */
+int volume_standby_check(const char *text, const ServiceSpec *spec, struct err *e);
+int volume_max_pause_parse(const char *text, uint32_t *ret_ms, struct err *e);
 
 /* Where the task records of a slot say that its copy of the volume is; none if they do not. For
  * slots without a claim (volume_record.h), such as those of an older release. */

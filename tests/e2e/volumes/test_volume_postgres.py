@@ -1,12 +1,16 @@
 """PostgreSQL follows its volume from node to node, through drains and power cuts, and loses no row that it has
-acknowledged. h1 manages and is the client; the database runs on h2 or h3. With SWARM_TEST_LONG=1 it has 1 GB."""
+acknowledged. At last it loses its host, and returns from its standby. h1 manages and is the client; the database
+runs on h2 or h3. With SWARM_TEST_LONG=1 it has 1 GB."""
 
 import contextlib
+import datetime
 import os
 import pathlib
+import re
 import shlex
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -147,3 +151,104 @@ def test_a_power_cut_during_a_move_loses_no_row(lab, db, step, victim):
         wait_until(lambda: lab.api("h1").get("/swarm.v1/volumes/pgdata.old-1").json["Volumes"][0]["State"]
                    == "superseded", 30, "the old copy is listed")
         lab.swarm("h1", "volume", "rm", "--node", target, "pgdata.old-1")
+
+
+def label(lab, *labels):
+    lab.swarm("h1", "service", "update", "-d", *[f"--label-add=swarm.volume.{text}" for text in labels], "db")
+
+
+def await_standby(db, host, after_s):
+    """The current copy's `Standby`, once the host has one from an instant after `after_s`."""
+    def is_young():
+        rows = db.lab.api("h1").get("/swarm.v1/volumes/pgdata").json["Volumes"]
+        standby = next((row.get("Standby", {}) for row in rows if row["State"] == "current"), {})
+        assert standby.get("Node") == host and "TakenAt" in standby and "Problem" not in standby, rows
+        return datetime.datetime.fromisoformat(standby["TakenAt"]).timestamp() > after_s and standby
+    return wait_until(is_young, PATIENCE_S, f"{host} has a young standby")
+
+
+def is_paused(lab, host):
+    """By the process that limits a pause, which can be seen also while swarmd is stopped."""
+    return subprocess.run(["pgrep", "-x", "freeze-guard", "--ns", str(lab.init_pid(host)), "--nslist", "pid"],
+                          check=False, stdout=subprocess.DEVNULL).returncode == 0
+
+
+@pytest.mark.timeout(1200)
+def test_postgres_loses_its_host_and_returns_from_the_standby(lab, db):
+    source, target = db.ends()
+    assert "volume pgdata of the database db has no standby" in lab.swarm("h1", "doctor", check=False).stdout
+    assert "database without standby" in lab.swarm("h1", "volume", "ls").stdout
+    refused = lab.swarm("h1", "service", "update", "--label-add", "swarm.volume.standby=yes", "db", check=False)
+    assert "label swarm.volume.standby:" in refused.stderr
+    # Each transaction adds the next number to two tables, and rewrites a row of the large one. The checkpoint makes
+    # the large file change between any two passes, which gives the longest pause.
+    db.sql("create table one (id int primary key); create table two (id int primary key)")
+    write = ("insert into one select count(*) + 1 from one; insert into two select count(*) + 1 from two; "
+             f"update bulk set body = body where ctid = '($((i % {ROWS // 8})),1)'; checkpoint")
+    stop = pathlib.Path(lab.dir, "h1", "stop")
+    stop.unlink(missing_ok=True)
+    loop = f'i=1; until [ -e {stop} ]; do {shlex.join(db.psql)} "{write}"; i=$((i + 1)); sleep 0.02; done'
+    label(lab, "standby=1s", "max-pause=5m")
+    with lab.popen("exec", "h1", "sh", "-c", loop, stderr=subprocess.DEVNULL):
+        try:
+            await_standby(db, target, 0)
+            before = wait_until(lambda: int(db.sql("select count(*) from one")), PATIENCE_S, "the client writes")
+            standby = await_standby(db, target, time.time())
+            print(f"{ROWS * ROW_BYTES} bytes: the pause was {standby['PauseMs']} ms")
+            lab.swarm(target, "volume", "prune", "-af")
+            lab.swarm("h1", "volume", "prune", "--superseded", "--force")
+            wait_until(lambda: is_paused(lab, source), PATIENCE_S, "the next copy is half made", 0.005)
+            lab.kill(source)
+        finally:
+            stop.touch()
+    advice = f"swarm volume release --to {target} pgdata"
+    wait_until(lambda: advice in lab.swarm("h1", "service", "ps", "--no-trunc", "db").stdout, PATIENCE_S, advice)
+    said = lab.swarm("h1", *advice.split()[1:]).stderr
+    assert re.search(rf"from its standby on node {target}, which is \w+ old", said), said
+    wait_until(lambda: db.sql("select 1"), PATIENCE_S, "PostgreSQL answers")
+    one, two, digest = db.sql(f"select count(*), max(id) from one; select count(*), max(id) from two; {DIGEST}").split()
+    rows, last = map(int, one.split("|"))
+    assert rows == last >= before and two == one
+    assert digest == db.digest  # reading it has verified the checksum of every page
+
+    lab.restart(source)
+    await_standby(db, source, 0)
+    states = lab.swarm("h1", "volume", "ls", "--filter", f"node={source}", "--format", "{{.Name}} {{.State}}").stdout
+    assert re.search(r"^pgdata abandoned$", states, re.M) and re.search(r"^pgdata standby, \w+ old$", states, re.M)
+    assert not lab.api(source).get("/containers/json").json
+    label(lab, "standby=off")
+    wait_until(lambda: "not renewed" in lab.swarm("h1", "volume", "ls").stdout, PATIENCE_S, "the standby is left over")
+    lab.swarm("h1", "volume", "rm", "--standby", "--node", source, "pgdata")
+    wait_until(lambda: not list(db.volumes(source).glob(".standby/*")), PATIENCE_S, "its files are gone")
+    assert (db.volumes(source) / "pgdata/_data/pg/PG_VERSION").exists()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("victim, number", [("source", signal.SIGSTOP), ("source", signal.SIGKILL),
+                                            ("target", signal.SIGSTOP)])
+def test_a_pause_ends_although_a_swarmd_hangs_or_dies(lab, db, victim, number):
+    source = next(host for host in WORKERS if lab.api(host).get("/containers/json").json)
+    target = next(host for host in WORKERS if host != source)
+    host = source if victim == "source" else target
+    pid, container = daemon_pid(lab, host), lab.api(source).get("/containers/json").json[0]["Id"]
+    label(lab, "standby=1s", "max-pause=2s")
+
+    def stops_in_a_pause():
+        if not is_paused(lab, source):
+            return False
+        os.kill(pid, signal.SIGSTOP)
+        if not is_paused(lab, source):
+            os.kill(pid, signal.SIGCONT)
+            return False
+        return True
+    wait_until(stops_in_a_pause, PATIENCE_S, "swarmd is stopped during a pause", 0.005)
+    os.kill(pid, number)
+    wait_until(lambda: db.sql("select 1"), PATIENCE_S, "PostgreSQL answers")
+    if number == signal.SIGSTOP:
+        os.kill(pid, signal.SIGCONT)
+    else:
+        lab.daemon(host, "start")
+    label(lab, "max-pause=5m")
+    await_standby(db, target, time.time())
+    assert lab.api(source).get("/containers/json").json[0]["Id"] == container

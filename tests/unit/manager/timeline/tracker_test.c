@@ -7,6 +7,8 @@
 #include "manager/store/images/image_table.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/timeline/timeline.h"
+#include "manager/store/volumes/volume_edit.h"
+#include "manager/store/volumes/volume_reports.h"
 #include "manager/timeline/incidents.h"
 #include "manager/timeline/tracker.h"
 #include "tests/lib/given.h"
@@ -19,6 +21,7 @@ struct swarm {
     const char *backups;  /* members of its row */
     const char *silent;   /* the manager that the leader does not reach */
     size_t n_logs;
+    struct volume_reports *volumes; /* may be NULL */
     struct image_index images;
 };
 
@@ -67,8 +70,13 @@ static void fetch_log(void *arg, struct id task, int64_t lines)
     tracker_on_log(s->leader, task, "bad \xff\n");
 }
 
-static const struct tracker_ops ops = {is_reachable, image_index, check_hosts, check_backups,
-                                       fetch_log};
+static const struct volume_reports *volume_reports(void *arg)
+{
+    return ((const struct swarm *)arg)->volumes;
+}
+
+static const struct tracker_ops ops = {volume_reports, is_reachable,  image_index,
+                                       check_hosts,    check_backups, fetch_log};
 
 static void wait_s(struct swarm *s, uint64_t seconds)
 {
@@ -108,6 +116,7 @@ static void swarm_free(struct swarm *s)
     tracker_free(s->leader);
     tracker_free(s->follower);
     image_table_done(&s->images);
+    volume_reports_free(s->volumes);
     given_free(s->g);
     free(s);
 }
@@ -524,7 +533,55 @@ START_TEST(a_volume_that_has_moved_is_told)
 }
 END_TEST
 
+/* Node b has a standby of "data" from this instant, whose id is that of the node. */
+static void report_standby(struct swarm *s, const char *error)
+{
+    const struct node *b = the_node(s->g, "b");
+    NodeStandby row = NODE_STANDBY__INIT, *rows = &row;
+    VolumeReport report = VOLUME_REPORT__INIT;
+    CLEANUP(buf_done) struct buf packed = {0};
+    row.id = b->o->id;
+    row.volume = (char *)"data";
+    row.taken_ns = loop_wall_ns(s->g->loop);
+    row.error = (char *)error;
+    report.standbys = &rows;
+    report.n_standbys = 1;
+    message_pack(&report.base, &packed);
+    ck_assert(volume_reports_take_volumes(s->volumes, b->id, packed.data, packed.len));
+}
+
+START_TEST(a_standby_that_fails_or_is_overdue_is_an_incident)
+{
+    struct swarm *s = swarm_new();
+    struct volume_edits edits;
+    VolumeStandby standby = VOLUME_STANDBY__INIT;
+    standby.id = standby.node_id = the_node(s->g, "b")->o->id;
+    standby.interval_s = 60;
+    volume_edits_init(&edits, s->g->store, s->g->loop);
+    volume_edit_copy(&edits, "data", the_node(s->g, "a")->id)->standby =
+        message_copy(&standby.base);
+    Change *c = given_change(s->g);
+    volume_edits_commit(&edits, c);
+    volume_edits_done(&edits);
+    given_update(s->g, c);
+    s->volumes = volume_reports_new();
+
+    report_standby(s, "no space left");
+    wait_s(s, 90);
+    volume_reports_forget(s->volumes, the_node(s->g, "b")->id); /* as for a new leader */
+    wait_s(s, 30);
+    then_timeline(s, "+standby data\n");
+    report_standby(s, "");
+    wait_s(s, 170);
+    then_timeline(s, "+standby data\n-standby data\n");
+    wait_s(s, 600);
+    ck_assert_uint_eq(open_count(s), 1);
+    swarm_free(s);
+}
+END_TEST
+
 UNIT_MAIN("manager/timeline/tracker", an_idle_swarm_writes_nothing_and_looks_at_no_service,
+          a_standby_that_fails_or_is_overdue_is_an_incident,
           nothing_is_written_until_every_manager_can_apply_it,
           a_crash_loop_is_one_crash_and_one_incident,
           a_new_leader_writes_exactly_what_the_old_one_did_not,

@@ -29,6 +29,10 @@ struct rig {
 static inline int rig_send(void *arg, struct id node, uint16_t method, const void *p, size_t n)
 {
     struct rig *r = arg;
+    if (method == METHOD__VOLUME_REMOVE) {
+        volume_host_take_removal(volume_host(&r->hosts, node), p, n);
+        return 0;
+    }
     ck_assert_uint_eq(method, METHOD__VOLUME_ORDERS);
     volume_host_take_orders(volume_host(&r->hosts, node), p, n);
     return 0;
@@ -138,6 +142,7 @@ static inline void run_for(struct rig *r, uint64_t ms)
 {
     const struct store *s = r->g->store;
     for (uint64_t at = 0; at < ms; at += 50) {
+        r->hosts.now_ns = loop_wall_ns(r->g->loop);
         while (rig_step_task(r))
             continue;
         for (const struct node *n = store_next_node(s, NULL); n != NULL;

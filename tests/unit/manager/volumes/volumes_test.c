@@ -234,16 +234,17 @@ START_TEST(a_removal_is_asked_for_once_and_its_answer_is_returned_once)
 {
     begin();
     struct id request = id_new(g->loop);
-    ck_assert_ptr_null(volumes_remove(v, request, a, "data"));
-    ck_assert_ptr_null(volumes_remove(v, request, a, "data"));
+    ck_assert_ptr_null(volumes_remove(v, request, a, "data", (struct id){0}));
+    ck_assert_ptr_null(volumes_remove(v, request, a, "data", (struct id){0}));
     ck_assert_uint_eq(removals_sent, 1);
     answer(a, request, "volume is in use");
-    ck_assert_pstr_eq(volumes_remove(v, request, a, "data"), "volume is in use");
+    ck_assert_pstr_eq(volumes_remove(v, request, a, "data", (struct id){0}), "volume is in use");
 
-    ck_assert_ptr_null(volumes_remove(v, request, a, "data")); /* the API tries again */
+    ck_assert_ptr_null(
+        volumes_remove(v, request, a, "data", (struct id){0})); /* the API tries again */
     ck_assert_uint_eq(removals_sent, 2);
     answer(a, request, "");
-    ck_assert_pstr_eq(volumes_remove(v, request, a, "data"), "");
+    ck_assert_pstr_eq(volumes_remove(v, request, a, "data", (struct id){0}), "");
     end();
 }
 END_TEST
@@ -252,14 +253,14 @@ START_TEST(only_the_first_answer_of_the_node_that_was_asked_ends_a_removal)
 {
     begin();
     struct id request = id_new(g->loop);
-    ck_assert_ptr_null(volumes_remove(v, request, a, "data"));
+    ck_assert_ptr_null(volumes_remove(v, request, a, "data", (struct id){0}));
     answer(b, request, "");
     answer(a, id_new(g->loop), "");
     note_garbage(METHOD__VOLUME_REMOVED);
-    ck_assert_ptr_null(volumes_remove(v, request, a, "data"));
+    ck_assert_ptr_null(volumes_remove(v, request, a, "data", (struct id){0}));
     answer(a, request, "volume is in use");
     answer(a, request, "");
-    ck_assert_pstr_eq(volumes_remove(v, request, a, "data"), "volume is in use");
+    ck_assert_pstr_eq(volumes_remove(v, request, a, "data", (struct id){0}), "volume is in use");
     end();
 }
 END_TEST
@@ -269,10 +270,10 @@ START_TEST(a_removal_fails_at_once_on_a_node_without_a_connection)
     begin();
     struct id request = id_new(g->loop);
     is_connected = false;
-    ck_assert_pstr_eq(volumes_remove(v, request, a, "data"),
+    ck_assert_pstr_eq(volumes_remove(v, request, a, "data", (struct id){0}),
                       "the node has no connection to the leader");
     is_connected = true;
-    ck_assert_ptr_null(volumes_remove(v, request, a, "data"));
+    ck_assert_ptr_null(volumes_remove(v, request, a, "data", (struct id){0}));
     ck_assert_uint_eq(removals_sent, 1);
     end();
 }

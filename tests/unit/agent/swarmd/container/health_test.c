@@ -193,7 +193,31 @@ START_TEST(one_that_is_ready_after_its_start_period_does_not_wait_for_the_interv
 }
 END_TEST
 
-UNIT_MAIN("agent/swarmd/container/health", a_probe_is_eager_until_the_task_is_healthy,
+START_TEST(pauses_neither_fail_a_check_nor_put_it_off_for_ever)
+{
+    given_check(10 * S, 0, 1);
+    result_after(1000, 0);
+    uint64_t due_ms = loop_next_due_ms(loop);
+    for (int i = 0; i < 4; i++) {
+        ck_assert(health_suspend(&health));
+        loop_manual_advance(loop, 2000);
+        health_resume(&health);
+        ck_assert_uint_eq(loop_next_due_ms(loop), due_ms);
+    }
+    loop_manual_advance(loop, 2000);
+    ck_assert_uint_eq(runs, 2);
+    ck_assert(health_suspend(&health));
+    loop_manual_advance(loop, 2000);
+    health_resume(&health);
+    loop_manual_advance(loop, 28000); /* the check that was paused times out */
+    health_done(&health, HEALTH_TIMED_OUT, "", 0);
+    ck_assert_int_eq(health.state, HEALTH_HEALTHY);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/container/health", pauses_neither_fail_a_check_nor_put_it_off_for_ever,
+          a_probe_is_eager_until_the_task_is_healthy,
           a_success_makes_healthy_and_failures_in_a_row_unhealthy,
           in_the_start_period_failures_do_not_count_and_checks_come_fast,
           a_check_runs_only_when_the_one_before_has_ended, the_last_five_results_are_kept,
