@@ -34,7 +34,8 @@ extern const struct command volume_commands[], login_commands[], prune_commands[
 extern const struct command disk_usage_commands[], inspect_commands[];
 extern const struct command policy_commands[], trust_commands[], scan_commands[],
     advisory_commands[];
-extern const struct command ui_commands[], plugin_commands[], migrate_commands[];
+extern const struct command ui_commands[], plugin_commands[], migrate_commands[],
+    upgrade_commands[];
 extern const struct command oidc_rule_commands[], token_exchange_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
@@ -57,7 +58,8 @@ static const struct command *const tables[] = {
     volume_commands,     login_commands,   disk_usage_commands,  prune_commands,
     inspect_commands,    trust_commands,   policy_commands,      scan_commands,
     advisory_commands,   ui_commands,      oidc_rule_commands,   token_exchange_commands,
-    plugin_commands,     migrate_commands, alert_commands,       help_commands};
+    plugin_commands,     migrate_commands, alert_commands,       upgrade_commands,
+    help_commands};
 
 static const struct {
     const char *noun, *help;

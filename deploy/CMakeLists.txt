@@ -19,7 +19,14 @@ install(PROGRAMS "${SWARM_BIN}/swarm" DESTINATION bin)
 foreach(program swarmd swarm-manager swarm-image swarm-build swarm-probe swarm-shim)
   install(PROGRAMS "${SWARM_BIN}/${program}" DESTINATION sbin)
 endforeach()
-install(PROGRAMS as-docker DESTINATION lib/swarmd)
+install(PROGRAMS as-docker upgrade-host DESTINATION lib/swarmd)
+
+# upgrade-host reads this from a new release, and refuses one that cannot open the swarm's state.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ../manager/store/store.h)
+file(STRINGS ../manager/store/store.h level REGEX "^#define STORE_FEATURE_LEVEL ")
+string(REGEX MATCH "[0-9]+" level "${level}")
+file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/feature-level" "${level}\n")
+install(FILES "${CMAKE_CURRENT_BINARY_DIR}/feature-level" DESTINATION lib/swarmd)
 
 # The manual and all that it links to, in the layout of the source tree.
 get_filename_component(top .. ABSOLUTE)

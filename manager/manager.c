@@ -13,6 +13,7 @@
 #include "manager/control.h"
 #include "manager/gate/gate.h"
 #include "manager/leader/leader.h"
+#include "manager/leader/upgrader.h"
 #include "manager/membership/join.h"
 #include "manager/membership/keys.h"
 #include "manager/membership/leader_wait.h"
@@ -289,6 +290,8 @@ static void on_leadership(void *arg, bool is_leader)
         manager_answer_start(m, 0, NULL);
     gate_set_follows(m->gate, false);
     m->leader = leader_new(m->loop, m->store, m->keys);
+    upgrader_start(leader_upgrader(m->leader),
+                   (struct upgrade_raft){m->start.node_id, manager_api_ops.is_reachable, m});
     relocate_await_nodes(m);
     relocate_hold_nodes(m);
     keys_lead(m->keys, true);

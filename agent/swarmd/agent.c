@@ -38,6 +38,7 @@
 #include "agent/swarmd/resolver/resolver.h"
 #include "agent/swarmd/runtime/runtime.h"
 #include "agent/swarmd/secret/secrets.h"
+#include "agent/swarmd/self_upgrade.h"
 #include "agent/swarmd/shutdown.h"
 #include "agent/swarmd/standalone/standalones.h"
 #include "agent/swarmd/task/reporter.h"
@@ -357,6 +358,7 @@ static void on_plugins_started(void *arg)
     runner_rebind_api_socket(g->runner);
     runner_sweep(g->runner);
     agent_open_disk_collector(g);
+    g->self_upgrade = self_upgrade_new(g);
     g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_description, g);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks adopted", g->hostname,
              tasks_count(g->tasks));
@@ -478,6 +480,7 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     CLOSE(g, host_check, host_check_close);
     CLOSE(g, image_keeping, image_keeping_close);
     CLOSE(g, disk_collector, disk_collector_close);
+    CLOSE(g, self_upgrade, self_upgrade_close);
     step_go(g);
 }
 

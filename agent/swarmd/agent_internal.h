@@ -42,6 +42,7 @@ struct resolver_ops;
 struct runner;
 struct runtime;
 struct secrets;
+struct self_upgrade;
 struct shutdown;
 struct tasks;
 struct transfers;
@@ -85,6 +86,7 @@ struct agent {
     struct image_keeping *image_keeping;
     struct shutdown *shutdown;
     struct disk_collector *disk_collector;
+    struct self_upgrade *self_upgrade;
 
     /* What this host is. */
     char hostname[65];

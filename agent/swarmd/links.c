@@ -25,6 +25,7 @@
 #include "agent/swarmd/peers/peers.h"
 #include "agent/swarmd/resolver/resolver.h"
 #include "agent/swarmd/secret/secrets.h"
+#include "agent/swarmd/self_upgrade.h"
 #include "agent/swarmd/shutdown.h"
 #include "agent/swarmd/task/reporter.h"
 #include "agent/swarmd/task/tasks.h"
@@ -360,6 +361,7 @@ const struct session_ops agent_session_ops = {
     .on_network_probe = on_network_probe,
     .on_host_check = agent_on_host_check,
     .on_gate_ask = on_gate_ask,
+    .on_upgrade_order = self_upgrade_on_order,
     .on_task_stream = agent_on_task_stream,
     .on_stats_request = agent_on_stats_request,
     .on_volume_note = agent_on_volume_note,

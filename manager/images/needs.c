@@ -7,6 +7,7 @@
 #include "manager/store/images/image_table.h"
 #include "manager/store/images/spec_images.h"
 #include "manager/store/store.h"
+#include "manager/store/upgrade/upgrade_record.h"
 #include "proto/spec/stack_label.h"
 
 #define BYTES_PER_VISIT 256 /* of a revision's text */
@@ -22,7 +23,7 @@ struct stack {
     char name[];
 };
 
-/* A service or a revision. */
+/* A service, a revision, or the record of an upgrade, which is treated like a revision. */
 struct user {
     struct id id;
     bool is_revision;
@@ -94,10 +95,14 @@ void image_needs_free(struct image_needs *n)
     free(n);
 }
 
+static bool names_images(Resource__Kind kind)
+{
+    return kind == RESOURCE__KIND__STACK_REVISION || kind == RESOURCE__KIND__UPGRADE;
+}
+
 bool image_needs_on_event(struct image_needs *n, const struct store_event *e)
 {
-    bool is_revision =
-        e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__STACK_REVISION;
+    bool is_revision = e->kind == OBJECT_KIND__OBJECT_RESOURCE && names_images(e->resource);
     if (!is_revision && e->kind != OBJECT_KIND__OBJECT_SERVICE)
         return false;
     mark_id(n, e->id, is_revision);
@@ -115,7 +120,7 @@ void image_needs_on_reset(struct image_needs *n)
         mark_id(n, svc->id, false);
     for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
          r = store_next_resource(s, r))
-        if (r->o->kind == RESOURCE__KIND__STACK_REVISION)
+        if (names_images(r->o->kind))
             mark_id(n, r->id, true);
 }
 
@@ -204,6 +209,12 @@ static bool read_user(struct image_needs *n, struct user *u)
     const struct resource *r = store_resource(n->store, u->id);
     if (r == NULL)
         return false;
+    if (r->o->kind == RESOURCE__KIND__UPGRADE) {
+        CLEANUP(freep) char *image = upgrade_needed_image(n->store);
+        if (image != NULL)
+            add_need(&reading, image);
+        return true;
+    }
     CLEANUP(freep) char *stack = xstrndup(r->o->name, strcspn(r->o->name, "@"));
     set_stack(n, u, stack);
     if (u->stack != NULL && u->stack->services > 0) {

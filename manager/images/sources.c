@@ -10,6 +10,7 @@
 #include "manager/images/holder_search.h"
 #include "manager/store/images/image_index.h"
 #include "manager/store/store.h"
+#include "manager/store/upgrade/upgrade_record.h"
 #include "proto/message.h"
 #include "proto/node.pb-c.h"
 #include "proto/node/image_key.h"
@@ -130,6 +131,9 @@ static bool may_have(const struct sources *s, const struct node *node, const Ima
         id_from_bytes(q->task_id.data, q->task_id.len, &id) ? store_task(s->store, id) : NULL;
     if (t != NULL && id_equal(t->node_id, node->id) && !task_state_is_over(task_state(t)) &&
         is_image_of(t, q->reference))
+        return true;
+    CLEANUP(freep) char *upgrade = upgrade_needed_image(s->store);
+    if (upgrade != NULL && strcmp(upgrade, q->reference) == 0)
         return true;
     return node->o->spec->role == NODE_SPEC__ROLE__MANAGER ||
            (wanted->digest != NULL && image_index_is_ordered(s->index, node->id, wanted->digest));

@@ -25,6 +25,7 @@
 #include "manager/leader/signature_fetches.h"
 #include "manager/leader/slot_start.h"
 #include "manager/leader/trust_query.h"
+#include "manager/leader/upgrader.h"
 #include "manager/leader/volume_access.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/membership/managers.h"
@@ -53,6 +54,7 @@ struct leader {
     struct clock_watch *clock_watch;
     struct host_ports *host_ports;
     struct rotator *rotator;
+    struct upgrader *upgrader;
     struct volumes *volumes;
     struct catalog *catalog;
     struct sources *sources;
@@ -199,6 +201,13 @@ static void on_volumes_report(void *arg)
 
 static const struct volumes_ops volumes_ops = {.send = send_note, .on_report = on_volumes_report};
 
+static void hold(void *arg, struct id node, uint64_t hold_ms, const char *message)
+{
+    leader_hold(arg, node, hold_ms, message);
+}
+
+static const struct upgrader_ops upgrader_ops = {.send = send_note, .hold = hold};
+
 static void reply_on_wire(void *conn, uint64_t call_id, const void *p, size_t n)
 {
     wire_rpc.reply(conn, call_id, p, n);
@@ -231,6 +240,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->periodic_checks = host_checks_new_periodic(loop, store, send_note, l);
     l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
+    l->upgrader = upgrader_new(loop, store, &upgrader_ops, l);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
     l->scans = scans_new(loop, store, send_note, l);
     l->catalog = catalog_new(loop, store, send_note, l);
@@ -265,6 +275,7 @@ void leader_free(struct leader *l)
     collector_free(l->collector);
     clock_watch_free(l->clock_watch);
     rotator_free(l->rotator);
+    upgrader_free(l->upgrader);
     join_probe_free(l->join_probe);
     host_checks_free(l->host_checks);
     host_checks_free(l->security_checks);
@@ -394,6 +405,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         catalog_on_report(l->catalog, node, p, n);
     else if (method == METHOD__IMAGE_GRANTED && dispatcher_has_session(l->dispatcher, conn, node))
         sources_on_granted(l->sources, node, p, n);
+    else if (method == METHOD__UPGRADE_REPORT && dispatcher_has_session(l->dispatcher, conn, node))
+        upgrader_on_report(l->upgrader, node, p, n);
     else if (method == METHOD__LOGS_DATA)
         logbroker_on_note(l->logbroker, node, method, p, n);
     else if (method == METHOD__NETWORK_VERIFIED)
@@ -447,6 +460,11 @@ struct logbroker *leader_logbroker(struct leader *l)
 const struct dispatcher *leader_dispatcher(const struct leader *l)
 {
     return l->dispatcher;
+}
+
+struct upgrader *leader_upgrader(struct leader *l)
+{
+    return l->upgrader;
 }
 
 struct scheduler *leader_scheduler(struct leader *l)

@@ -47,6 +47,7 @@ int leader_send_note(struct leader *l, struct id node, uint16_t method, const vo
 void leader_hold(struct leader *l, struct id node, uint64_t hold_ms, const char *message);
 
 struct logbroker *leader_logbroker(struct leader *l);
+struct upgrader *leader_upgrader(struct leader *l);
 struct scheduler *leader_scheduler(struct leader *l);
 const struct dispatcher *leader_dispatcher(const struct leader *l);
 struct endpoints *leader_endpoints(struct leader *l);

@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/store/store.h"
+#include "manager/store/upgrade/upgrade_record.h"
 
 #define LOOK_MS 1000
 
@@ -88,7 +89,7 @@ static void on_timer(struct timer *t)
     char *missing = find_missing(l);
     if (missing != NULL)
         tell(l, missing);
-    else
+    else if (!upgrade_holds_level(l->store))
         raise_level(l);
 }
 

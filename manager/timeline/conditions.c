@@ -13,6 +13,7 @@
 #include "manager/store/alerts/receivers.h"
 #include "manager/store/images/image_table.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/upgrade/upgrade_record.h"
 #include "manager/store/volumes/volume_standby.h"
 #include "manager/timeline/entry.h"
 #include "proto/spec/stack_label.h"
@@ -142,6 +143,23 @@ static void check_standbys(struct check *c)
                 check_standby(c, reports, r->o, copy);
         }
     }
+}
+
+/* A refusal before any change is left to the person who has just typed the command. */
+static void check_upgrade(struct check *c)
+{
+    CLEANUP(message_freep) Upgrade *u = upgrade_read(c->store);
+    bool has_begun = false, is_behind = false;
+    for (size_t i = 0; u != NULL && i < u->n_nodes; i++) {
+        const struct node *n = store_node(c->store, field_id(u->nodes[i]->id));
+        has_begun |= u->nodes[i]->installing_since_ns != 0;
+        is_behind |= n != NULL && (UPGRADE_IS(u->nodes[i], PUT_BACK) ||
+                                   strcmp(upgrade_version_of(n), u->version) != 0);
+    }
+    if (has_begun && is_behind && u->stopped[0] != '\0' &&
+        strcmp(u->stopped, UPGRADE_CANCELED) != 0)
+        check_fails(c, (struct failure){.is_warning = true, .command = "swarm upgrade"},
+                    "has stopped its upgrade to %s: %s", u->version, u->stopped);
 }
 
 /* ---- nodes */
@@ -323,6 +341,7 @@ const struct condition conditions[] = {
     {"image-missing",      OF_SWARM,   30,    5, 0,                       check_images},
     {"alert-receiver",     OF_SWARM,  300,    5, FOR_ADMINS,              check_receivers},
     {"standby",            OF_SWARM,   60,    0, 0,                       check_standbys},
+    {"upgrade-stopped",    OF_SWARM,    0,    0, FOR_ADMINS,              check_upgrade},
     {"node-down",          OF_NODE,     0,    5, 0,                       check_node_down},
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},

@@ -7,6 +7,7 @@
 #include "manager/store/objects/change_object.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/upgrade/upgrade_record.h"
 #include "manager/store/volumes/volume_record.h"
 #include "proto/spec/stack_label.h"
 
@@ -161,6 +162,17 @@ static void find_volume_events(const struct occasion *o)
     }
 }
 
+/* The write that makes the last node done is the record's last. */
+static void find_upgrade(const struct occasion *o)
+{
+    CLEANUP(message_freep)
+    Upgrade *u = o->e->resource == RESOURCE__KIND__UPGRADE ? upgrade_read(o->store) : NULL;
+    const struct resource *r = store_resource(o->store, o->e->id);
+    if (u != NULL && r != NULL && u->stopped[0] == '\0' && !upgrade_is_open(u))
+        tell(o, (struct draft){.kind = "upgrade", .level = INFO, .at_ns = r->o->updated_at_ns},
+             "was upgraded to %s", u->version);
+}
+
 static const struct {
     ObjectKind object;
     void (*find)(const struct occasion *o);
@@ -169,6 +181,7 @@ static const struct {
     {OBJECT_KIND__OBJECT_SERVICE, find_removal},
     {OBJECT_KIND__OBJECT_TASK, find_crash},
     {OBJECT_KIND__OBJECT_RESOURCE, find_volume_events},
+    {OBJECT_KIND__OBJECT_RESOURCE, find_upgrade},
 };
 
 void event_source_init(struct event_source *source, const struct store *s,

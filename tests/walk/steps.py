@@ -11,6 +11,7 @@ from lib.plugin_images import log_plugin
 from lib.receiver import Receiver
 from lib.registry import push
 from lib.services import tasks_of
+from lib.wait import wait_until
 from workload import SECRET, VOLUME
 
 # Which requests a step must not lose: those to any host, those to the other hosts, or it promises nothing.
@@ -212,6 +213,19 @@ def alert_receiver(c, _shop, _host):
     for old in c.stored.receivers:
         c.swarm("alert", "rm", old)
     c.stored.receivers = (name,)
+
+
+@step(1, when(lambda c: not c.old))
+def upgrade_command(c, _shop, _host):
+    """The lab's hosts run from a build directory, so `swarm upgrade` can only name them. Its record stays."""
+    api = c.lab.api(c.a_manager())
+    begun = api.post("/swarm.v1/upgrade", {"Image": "sha256:" + "0" * 64})
+    if begun.status != 201:
+        assert "no quorum" in begun.json["message"], begun.json
+        return
+    wait_until(lambda: {node["Hostname"] for node in api.get("/swarm.v1/upgrade").json["Nodes"]
+                        if node["State"] == "manual"} >= set(c.up), 60, "every host that is up is named")
+    c.swarm("upgrade", "--cancel")
 
 
 @step(1)

@@ -224,6 +224,8 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
     int rv = identity_load(&n->id, n->dir, &n->error);
     if (rv == 0 || rv == ERR_NOT_FOUND) {
         n->error = (struct err){0};
+        if (n->id.is_locked)
+            node_take_over_key(n);
         if (n->id.is_locked) {
             n->state = NODE_LOCKED;
             err_set(&n->error, ERR_SWARM_STATE, NODE_LOCKED_WORDS);

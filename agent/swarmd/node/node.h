@@ -145,6 +145,11 @@ void node_leave(struct node *n, bool force, node_cb cb, void *arg);
  * node knew last; ERR_EXISTS: it is not locked. */
 void node_unlock(struct node *n, const char *key, node_cb cb, void *arg);
 
+/* With autolock: lets a swarmd that starts within 15 minutes unlock itself, until the key is
+ * withdrawn. Nothing is written to disk. Without autolock it does nothing. */
+int node_hand_over_key(struct node *n, struct err *e);
+void node_withdraw_key(struct node *n);
+
 /* From the session. */
 void node_on_changed(struct node *n, const NodeChanged *change);
 void node_on_removed(struct node *n, const char *why);

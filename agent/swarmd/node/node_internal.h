@@ -118,6 +118,8 @@ void node_resume(struct node *n);
 /* locked.c: the beginning of a LOCKED node; and the answer to an unlock on its way, if there is
  * one, when its manager is up, has failed, or is not wanted any more. */
 void node_wait_for_key(struct node *n);
+/* Unlocks the identity, if the last swarmd has called node_hand_over_key(). */
+void node_take_over_key(struct node *n);
 void node_answer_unlock(struct node *n);
 /* After a save: if the lock is another now, the log says so. */
 void node_note_lock(struct node *n);

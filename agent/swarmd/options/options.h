@@ -64,7 +64,7 @@ struct options {
     char **host_gateway_ips;
     char **ulimit_texts; /* "nofile=1024:2048" */
     char *shm_size, *mtu_text;
-    bool no_new_privileges, selinux_enabled, init, no_iptables, no_icc;
+    bool no_new_privileges, selinux_enabled, init, no_iptables, no_icc, no_remote_upgrade;
     Ulimit *ulimits; /* these four: what the texts say. -1 in a ulimit is no limit */
     size_t n_ulimits;
     int64_t shm_bytes;

@@ -7,9 +7,15 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-/* Those of dockerd's reloadable keys that have an effect here, and log-level. */
+/* Those of dockerd's reloadable keys that have an effect here, and two of ours. */
 static const char *const reloadable[] = {
-    "debug", "log-level", "labels", "insecure-registries", "registry-mirrors", "default-shm-size",
+    "debug",
+    "log-level",
+    "labels",
+    "insecure-registries",
+    "registry-mirrors",
+    "default-shm-size",
+    "remote-upgrade",
 };
 
 bool options_is_reloadable(const char *key)

@@ -83,6 +83,8 @@ const struct option_line option_lines[] = {
      "User namespaces for containers: auto, private (compulsory) or host (none)"},
     {"no-new-privileges", 0, "no-new-privileges", FLAG, AT(no_new_privileges), NULL,
      "Disable set-user-id programs and file capabilities in new containers"},
+    {"remote-upgrade", 0, "remote-upgrade", NEGATED_FLAG, AT(no_remote_upgrade), "true",
+     "Let `swarm upgrade` install releases on this host; --remote-upgrade=false turns that off"},
     {"selinux-enabled", 0, "selinux-enabled", FLAG, AT(selinux_enabled), NULL,
      "Give new containers SELinux labels, if SELinux is on"},
     {"init", 0, "init", FLAG, AT(init), NULL,

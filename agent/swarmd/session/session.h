@@ -41,6 +41,7 @@
 #include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
 #include "proto/stats.pb-c.h"
+#include "proto/upgrade.pb-c.h"
 
 struct assignment_sums;
 struct loop;
@@ -102,6 +103,8 @@ struct session_ops {
     void (*on_oidc_keys_fetch)(void *arg, const OidcKeysFetch *q);
     /* Answer with session_note(ALERT_SENT). */
     void (*on_alert_send)(void *arg, const AlertSend *q);
+    /* Answer with session_note(UPGRADE_REPORT). */
+    void (*on_upgrade_order)(void *arg, const UpgradeOrder *order);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
     void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked

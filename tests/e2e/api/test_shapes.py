@@ -159,7 +159,8 @@ def look(c, image, execs):
     of_task = task["Status"]["ContainerStatus"]["ContainerID"]
     for route in ("/version", "/info", "/plugins", "/system/df", "/swarm", "/swarm/unlockkey", "/nodes", "/services?status=1",
                   "/tasks", "/secrets", "/configs", "/networks", "/volumes", "/images/json", "/containers/json?all=1&size=1",
-                  "/swarm.v1/client-certs", "/swarm.v1/tokens", "/swarm.v1/whoami", "/swarm.v1/trust", "/swarm.v1/rebalance?services=job"):
+                  "/swarm.v1/client-certs", "/swarm.v1/tokens", "/swarm.v1/whoami", "/swarm.v1/trust", "/swarm.v1/upgrade",
+                  "/swarm.v1/rebalance?services=job"):
         c.ask("GET " + route)
     for route, name, case in (
             ("/nodes/{}", c.node, ""), ("/services/{}", "web" + c.tag, "made through the same version"),

@@ -1,5 +1,6 @@
 """New programs are installed and swarmd is restarted: the manager beside it is replaced, and nothing
 else. What an upgrade of a whole swarm moves (nothing) is test_silence.py's."""
+import gzip
 import time
 
 import pytest
@@ -60,3 +61,21 @@ def test_after_that_it_stays_again(alone):
     alone.daemon("h1", "start")
     wait_until(lambda: write(alone, "again"), 20, "a write")
     assert manager_pid(alone, "h1") == before
+
+
+def test_the_command_names_a_host_that_it_cannot_upgrade(alone, tmp_path):
+    """test_upgrade_command.py has hosts that it can."""
+    def upgrade(*arguments):
+        return alone.swarm("h1", "upgrade", *arguments, check=False)
+
+    file = tmp_path / "swarm.tar.gz"
+    file.write_text("text")
+    assert "no upgrade has begun" in upgrade().stderr
+    assert "is neither a package" in upgrade(file).stderr
+    file.write_bytes(gzip.compress(b""))
+    assert upgrade("--timeout", "1ms", file).returncode == 9
+    wait_until(lambda: "h1: manual" in upgrade("--timeout", "1ms").stderr, 20, "the host has answered")
+    assert upgrade("--cancel").returncode == 0
+    stopped = upgrade()
+    assert stopped.returncode == 1 and "it was canceled" in stopped.stderr and "upgrade it by hand" in stopped.stderr
+    wait_until(lambda: "swarm.upgrade-cancel" in alone.swarm("h1", "audit").stdout, 20, "it is audited")

@@ -235,6 +235,9 @@ POST   /swarm.v1/restore                       admin   closed
 GET    /swarm.v1/quorum                        read    closed
 POST   /swarm.v1/quorum/fence                  admin   closed
 POST   /swarm.v1/rejoin                        admin   closed
+GET    /swarm.v1/upgrade                       admin   closed
+POST   /swarm.v1/upgrade                       admin   closed
+DELETE /swarm.v1/upgrade                       admin   closed
 GET    /swarm.v1/doctor/host                   admin   closed
 GET    /swarm.v1/doctor/nodes                  admin   closed
 GET    /swarm.v1/doctor/security               admin   closed

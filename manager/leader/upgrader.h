@@ -1,0 +1,34 @@
+/* upgrader.h - carries out `swarm upgrade`: orders the nodes to check the files and to install them
+ * in turn (manager/store/upgrade/upgrade_order.h), judges the health of each new daemon, and writes
+ * what the nodes report into the store. A node is ordered to install only after the store says so.
+ *
+ * Lives on the leader only. It has no timer while no upgrade is open. */
+#ifndef MANAGER_LEADER_UPGRADER_H
+#define MANAGER_LEADER_UPGRADER_H
+
+#include "manager/store/upgrade/upgrade_record.h"
+
+#define UPGRADER_TICK_MS 500
+/* For how long a new daemon must be healthy: the first one, and the others. */
+#define UPGRADER_FIRST_WELL_MS 10000
+#define UPGRADER_WELL_MS       5000
+/* For how long the tasks of a node that falls silent while it installs are not replaced. */
+#define UPGRADER_HOLD_MS 300000
+
+struct upgrader_ops {
+    /* As dispatcher_note() and dispatcher_hold(). */
+    int (*send)(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+    void (*hold)(void *arg, struct id node, uint64_t hold_ms, const char *message);
+};
+
+struct upgrader *upgrader_new(struct loop *loop, struct store *store,
+                              const struct upgrader_ops *ops, void *arg);
+void upgrader_free(struct upgrader *up);
+
+/* It does nothing before this. */
+void upgrader_start(struct upgrader *up, struct upgrade_raft raft);
+
+/* UPGRADE_REPORT, as it came; junk is ignored. */
+void upgrader_on_report(struct upgrader *up, struct id node, const uint8_t *p, size_t n);
+
+#endif

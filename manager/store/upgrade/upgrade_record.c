@@ -1,0 +1,123 @@
+/* upgrade_record.c - see upgrade_record.h. */
+#include "manager/store/upgrade/upgrade_record.h"
+
+#include "common/mem.h"
+
+#define NAME "upgrade.v1"
+
+Upgrade *upgrade_read(const struct store *s)
+{
+    const struct resource *r = store_resource_named(s, RESOURCE__KIND__UPGRADE, NAME);
+    Upgrade *u = r != NULL ? upgrade__unpack(NULL, r->o->data.len, r->o->data.data) : NULL;
+    if (u == NULL || u->epoch == store_cluster(s)->epoch)
+        return u;
+    if (upgrade_is_open(u))
+        field_set(&u->stopped, "the swarm was restored or recovered");
+    while (u->n_nodes > 0)
+        object_free(u->nodes[--u->n_nodes]);
+    return u;
+}
+
+Change *upgrade_change(const struct store *s, const Upgrade *u, int64_t now_ns)
+{
+    const struct resource *old = store_resource_named(s, RESOURCE__KIND__UPGRADE, NAME);
+    const struct id id = old != NULL ? old->id : field_id(u->id);
+    struct buf packed = {0};
+    message_pack(&u->base, &packed);
+    Resource *r = xmalloc(sizeof(*r));
+    resource__init(r);
+    r->kind = RESOURCE__KIND__UPGRADE;
+    r->name = xstrdup(NAME);
+    r->data = (ProtobufCBinaryData){packed.len, packed.data};
+    field_set_id(&r->id, id);
+    Change *c = change_new(now_ns);
+    if (old != NULL)
+        change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, id, old->o->version);
+    change_put_resource(c, r);
+    return c;
+}
+
+bool upgrade_is_open(const Upgrade *u)
+{
+    for (size_t i = 0; u != NULL && u->stopped[0] == '\0' && i < u->n_nodes; i++)
+        if (!UPGRADE_IS(u->nodes[i], DONE))
+            return true;
+    return upgrade_installing(u) != NULL;
+}
+
+const UpgradeNode *upgrade_installing(const Upgrade *u)
+{
+    for (size_t i = 0; u != NULL && i < u->n_nodes; i++)
+        if (UPGRADE_IS(u->nodes[i], INSTALLING))
+            return u->nodes[i];
+    return NULL;
+}
+
+char *upgrade_needed_image(const struct store *s)
+{
+    CLEANUP(message_freep) Upgrade *u = upgrade_read(s);
+    return upgrade_is_open(u) ? xstrdup(u->image) : NULL;
+}
+
+bool upgrade_holds_level(const struct store *s)
+{
+    CLEANUP(message_freep) Upgrade *u = upgrade_read(s);
+    for (size_t i = 0; u != NULL && i < u->n_nodes; i++) {
+        const UpgradeNode *entry = u->nodes[i];
+        const struct node *n = store_node(s, field_id(entry->id));
+        if (n == NULL || !node_manages(n))
+            continue;
+        /* What the leader has last heard of a manager that was put back may be its new release. */
+        bool is_back = UPGRADE_IS(entry, PUT_BACK) &&
+                       strcmp(entry->from_version, u->version) != 0 &&
+                       strcmp(entry->from_version, upgrade_version_of(n)) == 0;
+        if (is_back || UPGRADE_IS(entry, INSTALLING))
+            return true;
+    }
+    return false;
+}
+
+const char *upgrade_version_of(const struct node *n)
+{
+    const NodeDescription *d = n->o->description;
+    return d != NULL && d->engine != NULL ? d->engine->version : "";
+}
+
+const char *upgrade_name_of(const struct node *n)
+{
+    return n->o->description != NULL ? n->o->description->hostname : "";
+}
+
+static struct upgrade_member member_of(const struct node *n, UpgradeNode__State state,
+                                       const struct upgrade_raft *raft)
+{
+    if (n == NULL)
+        return (struct upgrade_member){.state = state};
+    bool is_leader = id_equal(n->id, raft->leader);
+    return (struct upgrade_member){
+        .state = state,
+        .is_up = n->o->state == NODE__STATE__READY,
+        .is_manager = node_manages(n),
+        .is_leader = is_leader,
+        .is_voter = n->o->membership == NODE__MEMBERSHIP__VOTER,
+        .is_reachable = is_leader || (node_manages(n) && raft->is_reachable(raft->arg, n))};
+}
+
+struct upgrade_member *upgrade_members(const struct store *s, const Upgrade *u,
+                                       const struct upgrade_raft *raft, size_t *ret_n)
+{
+    struct upgrade_member *v = xcalloc(u->n_nodes + store_node_count(s) + 1, sizeof(*v));
+    size_t len = u->n_nodes;
+    for (size_t i = 0; i < u->n_nodes; i++)
+        v[i] = member_of(store_node(s, field_id(u->nodes[i]->id)), u->nodes[i]->state, raft);
+    for (const struct node *n = store_next_manager(s, NULL); n != NULL;
+         n = store_next_manager(s, n)) {
+        size_t i = 0;
+        while (i < u->n_nodes && !id_equal(field_id(u->nodes[i]->id), n->id))
+            i++;
+        if (i == u->n_nodes)
+            v[len++] = member_of(n, UPGRADE_NODE__STATE__MANUAL, raft);
+    }
+    *ret_n = len;
+    return v;
+}

@@ -1,0 +1,197 @@
+"""`swarm upgrade` with real packages, tarballs, apt and dpkg, on hosts whose /usr, /opt and list of packages are their
+own. systemd is a mock; tests/vm/test_self_upgrade.py has the real one."""
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+import pytest
+
+from lib.lab import ROOT, Lab
+from lib.load import HEALTH, Load, network_of, server_image
+from lib.programs import BUILT
+from lib.services import create, node_id, running, service_spec, tasks_of
+from lib.wait import wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
+from releases import NEXT, break_daemon, next_release, replace  # noqa: E402
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+
+PATIENCE_S = 400
+OWN_FOLDERS = """
+for dir in /usr /opt /var/lib/dpkg /var/lib/systemd /var/log; do
+    mkdir -p $1/own$dir/upper $1/own$dir/work
+    mount -t overlay -o lowerdir=$dir,upperdir=$1/own$dir/upper,workdir=$1/own$dir/work overlay $dir
+done
+for dir in /var/lib/apt /var/cache/apt; do mount -t tmpfs tmpfs $dir; done  # apt then knows no mirror's packages
+mkdir -p /var/lib/apt/lists/partial /run/systemd/system
+: >/var/lib/dpkg/triggers/File  # others' scripts would write elsewhere
+rm -f /usr/sbin/policy-rc.d /usr/bin/systemctl
+cp $2 /usr/bin/systemctl
+echo $1/daemon.log >/run/log-path
+"""
+# The lab starts this as its daemon. Later starts come from the mock, with the same arguments.
+START = """#!/bin/sh
+echo "$@" >/run/swarmd-arguments
+exec $(ls /opt/swarm/sbin/swarmd /usr/sbin/swarmd 2>/dev/null) "$@"
+"""
+
+
+@pytest.fixture(scope="module", name="files")
+def fixture_files(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("releases")
+    made = {kind: subprocess.Popen([os.path.join(ROOT, "deploy", script), BUILT, folder], stdout=subprocess.PIPE,
+                                   text=True) for kind, script in (("deb", "make-deb"), ("tar", "make-tarball"))}
+    files = {kind: process.communicate()[0].strip() for kind, process in made.items()}
+    files["next.tar"] = next_release(files["tar"], folder / "next.tar.gz")
+    files["next.deb"] = next_release(files["deb"], folder / "next.deb")
+    return files
+
+
+def mount_own_folders(lab, host):
+    lab.exec(host, "sh", "-ec", OWN_FOLDERS, "-", f"{lab.dir}/{host}", pathlib.Path(__file__).parent / "mock_systemctl")
+
+
+@contextlib.contextmanager
+def installed_hosts(files, tmp_path, *kinds):
+    start = tmp_path / "start"
+    start.write_text(START)
+    start.chmod(0o755)
+    lab = Lab(LAB_SWARMD=str(start))
+    try:
+        lab.up(len(kinds), "--no-daemon")
+        subprocess.run(["tar", "-xf", files["tar"], "-C", tmp_path], check=True)
+        for number, kind in enumerate(kinds, 1):
+            host = f"h{number}"
+            mount_own_folders(lab, host)
+            lab.exec(host, *(("dpkg", "--force-unsafe-io", "--install", files["deb"]) if kind == "deb"
+                             else tmp_path.glob("*/install")))
+            lab.daemon(host, "start")
+        yield lab
+    finally:
+        print(lab.log_tails())
+        lab.down()
+
+
+def upgrade(lab, code, *arguments):
+    done = lab.swarm("h1", "upgrade", *arguments, check=False, timeout_s=PATIENCE_S)
+    print(done.stdout, done.stderr)
+    assert done.returncode == code
+    return done
+
+
+def versions(lab):
+    return {node["Description"]["Hostname"]: node["Description"]["Engine"]["EngineVersion"]
+            for node in lab.api("h1").get("/nodes").json}
+
+
+def recorded_by_dpkg(lab, host):
+    """The package's state and version, and the programs and units that differ from dpkg's record of them."""
+    return lab.exec(host, "sh", "-c", "dpkg-query -W -f '${db:Status-Status} ${Version}\n' swarmd;"
+                    "dpkg --verify swarmd | grep -v /share/ || true").stdout.split()
+
+
+def test_a_locked_swarm_under_load_survives_a_broken_package_and_takes_a_good_one(files, tmp_path):
+    hosts = ("h1", "h2", "h3", "h4")
+    broken = next_release(files["deb"], tmp_path / "broken.deb", break_daemon)
+    with installed_hosts(files, tmp_path, "tar", "tar", "deb", "deb") as lab:
+        lab.form_cluster(hosts[:3], hosts[3:])
+        lab.swarm("h1", "swarm", "update", "--autolock")
+        lab.run("registry", "start")
+        spec = service_spec("web", server_image(lab), 4, ["/bin/counted"], Healthcheck=HEALTH)
+        create(lab, "h1", {**spec, "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8080}]}})
+        wait_until(lambda: running(lab, "h1", "web") == 4, 60, "four replicas")
+        for host in hosts[:3]:
+            wait_until(pathlib.Path(f"{lab.dir}/{host}/data/agent/locked.bin").exists, 60, "its keys are locked")
+        lab.swarm("h1", "net", "verify")
+        tasks, old = {task["ID"] for task in tasks_of(lab, "h1", "web")}, versions(lab)
+
+        with Load(network_of(lab, "registry"), 50, 8080, [lab.ip(host) for host in hosts]) as load:
+            assert "h4: put-back" in upgrade(lab, 7, broken, files["next.tar"]).stderr
+            assert versions(lab) == old and recorded_by_dpkg(lab, "h4") == ["installed", old["h4"]]
+
+            upgrade(lab, 9, "--timeout", "1ms", files["next.deb"], files["next.tar"])  # the client goes away
+            printed = upgrade(lab, 0, files["next.deb"], files["next.tar"]).stdout
+            told = load.finish()
+        assert (told["failed"], told["answered"]) == (0, told["sent"]), told
+        order = re.findall(r"^(h\d): done", printed, re.MULTILINE)
+        assert order[0] == "h4" and sorted(order) == list(hosts)
+        assert set(versions(lab).values()) == {NEXT} and recorded_by_dpkg(lab, "h3") == ["installed", NEXT]
+        assert {task["ID"] for task in tasks_of(lab, "h1", "web")} == tasks and running(lab, "h1", "web") == 4
+
+        lab.daemon("h1", "restart")
+        assert lab.api("h1").get("/info").json["Swarm"]["LocalNodeState"] == "locked", "the key was withdrawn"
+
+
+def test_files_that_do_not_fit_are_refused_before_any_change(files, tmp_path):
+    def lower_level(prefix):
+        (prefix / "lib/swarmd/feature-level").write_text("9\n")
+
+    def need_new_libc(prefix):
+        replace(prefix.parent / "DEBIAN/control", r"libc6 \(.*?\)", "libc6 (>= 99)")
+
+    damaged = tmp_path / "damaged.deb"
+    damaged.write_bytes(files["next.deb"].read_bytes()[:-1000])
+    with installed_hosts(files, tmp_path, "tar", "deb") as lab:
+        lab.form_cluster(("h1",), ("h2",))
+        pids = [pathlib.Path(f"{lab.dir}/{host}/run/lab-daemon.pid") for host in ("h1", "h2")]
+        before = [pid.read_text() for pid in pids]
+        for words, tarball, package in (
+            ("damaged.deb is damaged", files["next.tar"], damaged),
+            ("it needs the tarball for", next_release(files["tar"], tmp_path / "a.tgz", architecture="riscv64"),
+             files["next.deb"]),
+            ("too old", next_release(files["tar"], tmp_path / "b.tgz", lower_level), files["next.deb"]),
+            ("libc6 (>= 99)", files["next.tar"], next_release(files["deb"], tmp_path / "c.deb", need_new_libc)),
+            ("different versions", files["next.tar"], files["deb"]),
+        ):
+            assert words in upgrade(lab, 1, tarball, package).stderr
+        assert [pid.read_text() for pid in pids] == before
+
+
+def test_a_swarm_that_would_lose_its_quorum_is_refused(lab):
+    def statuses():
+        return sorted(lab.swarm("h1", "node", "ls", "--format", "{{.ManagerStatus}}").stdout.split())
+
+    lab.up(3)
+    lab.form_cluster()
+    lab.kill("h3")
+    wait_until(lambda: statuses() == ["Leader", "Reachable", "Unreachable"], 60, "the leader has noticed")
+    refused = lab.api("h1").post("/swarm.v1/upgrade", {"Image": "sha256:" + "0" * 64})
+    assert refused.status == 400 and "no quorum" in refused.json["message"]
+
+
+def test_a_node_that_was_off_follows_even_if_its_power_fails_again(files, tmp_path):
+    def boot(*commands):
+        lab.restart("h2", "--no-daemon")
+        mount_own_folders(lab, "h2")
+        lab.exec("h2", "sh", "-ec", "; ".join(commands))
+        lab.daemon("h2", "start")
+
+    def state_of_h2():
+        return next(node for node in lab.api("h1").get("/swarm.v1/upgrade").json["Nodes"] if node["ID"] == h2)
+
+    with installed_hosts(files, tmp_path, "tar", "tar") as lab:
+        lab.form_cluster(("h1",), ("h2",))
+        h2, old = node_id(lab, "h2"), versions(lab)
+        broken = next_release(files["tar"], tmp_path / "broken.tar.gz", break_daemon)
+        assert "h2: put-back" in upgrade(lab, 7, broken).stderr and versions(lab) == old
+        wait_until(lambda: "has stopped its upgrade" in lab.swarm("h1", "report", check=False).stdout, 60)
+        wait_until(lambda: not os.path.exists(f"{lab.dir}/h2/data/upgrade.v1/work"), 60, "it has cleaned up")
+
+        lab.kill("h2")
+        assert "h2: waiting, runs " + old["h2"] + ": it is off" in upgrade(lab, 8, files["next.tar"]).stderr
+        assert versions(lab) == {**old, "h1": NEXT}
+
+        boot("""echo '{"remote-upgrade": false}' >/etc/swarm/daemon.json""", "touch /run/hold")
+        wait_until(lambda: "remote-upgrade is off" in state_of_h2()["Message"], 60, "it is named")
+        lab.exec("h2", "sh", "-c", "echo {} >/etc/swarm/daemon.json; pkill -HUP -x swarmd")
+        wait_until(pathlib.Path(f"{lab.dir}/h2/run/is-held").exists, PATIENCE_S, "its new files are in place")
+        boot("true")
+        lab.exec("h2", "systemctl", "start", "swarm-upgrade.service")
+        wait_until(lambda: state_of_h2()["State"] == "done", PATIENCE_S, "it is upgraded")
+        assert f"Every node runs {NEXT}" in upgrade(lab, 0).stdout
+        wait_until(lambda: "was upgraded to" in str(lab.api("h1").get("/swarm.v1/timeline").json), 60, "an event")
+        assert "installing" not in upgrade(lab, 0, files["next.tar"]).stdout

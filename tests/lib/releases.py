@@ -1,0 +1,41 @@
+"""Later releases for `swarm upgrade`, made of a package or tarball of the build."""
+import pathlib
+import re
+import subprocess
+import tempfile
+
+NEXT = "9.9.9"  # as long as the build's version, so that it fits into the programs
+UNIT = "lib/systemd/system/swarmd.service"
+
+
+def replace(path, old, new):
+    path.write_bytes(re.sub(old.encode(), new.encode(), path.read_bytes(), flags=re.MULTILINE))
+
+
+def break_daemon(prefix):
+    """swarmd then exits as soon as systemd starts it."""
+    replace(prefix / UNIT, "^(ExecStart=.*)", r"\1 --no-such-flag")
+
+
+def next_release(file, out, change=None, architecture=None):
+    """Writes `file` as version NEXT to `out`. `change` gets the folder with bin and sbin."""
+    version = re.search(r"\d+\.\d+\.\d+", pathlib.Path(file).name).group()
+    is_package = str(file).endswith(".deb")
+    with tempfile.TemporaryDirectory() as folder:
+        root = pathlib.Path(folder)
+        subprocess.run(["dpkg-deb", "--raw-extract", file, root] if is_package else ["tar", "-xf", file, "-C", root],
+                       check=True)
+        prefix = root / "usr" if is_package else next(root.glob("*/files"))
+        for program in prefix.glob("*bin/swarm*"):
+            program.write_bytes(program.read_bytes().replace(version.encode(), NEXT.encode()))
+        if change:
+            change(prefix)
+        if is_package:
+            replace(root / "DEBIAN/control", "^Version: .*", f"Version: {NEXT}")
+            subprocess.run("find usr -type f -exec md5sum {} + >DEBIAN/md5sums", shell=True, cwd=root, check=True)
+            subprocess.run(["dpkg-deb", "-Zgzip", "-z1", "--build", root, out], check=True, stdout=subprocess.DEVNULL)
+        else:
+            name = f"swarm-{NEXT}-linux-{architecture or prefix.parent.name.split('-')[-1]}"
+            prefix.parent.rename(root / name)
+            subprocess.run(["tar", "-C", root, "-I", "gzip -1", "-cf", out, name], check=True)
+    return out

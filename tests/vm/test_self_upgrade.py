@@ -1,0 +1,53 @@
+"""`swarm upgrade` of five hosts under systemd and under load: first with a broken package, then with a good one."""
+
+from lib.wait import wait_until
+from qemu.main_job import deploy_web
+from qemu.node import Node
+from releases import NEXT, break_daemon, next_release
+from test_package_upgrade import CLIENT
+from test_three_managers import each, voters
+
+PATIENCE_S = 1800
+PACKAGE = "dpkg-query -W -f '${db:Status-Status} ${Version}' swarmd; dpkg --verify swarmd | grep -v /share/ || true"
+
+
+def test_five_hosts_upgrade_under_load(debian_machines, deb, tmp_path):
+    def install(node):
+        node.machine.boot()
+        node.machine.install(deb)
+
+    def upgrade(name, change=None):
+        first.machine.put(f"/root/{name}", next_release(deb, tmp_path / name, change).read_bytes())
+        return first.machine.run(f"swarm upgrade /root/{name}", PATIENCE_S)
+
+    def packages():
+        return {node.machine.check(PACKAGE) for node in nodes}
+
+    def containers():
+        return [(node.containers(), node.machine.check("pgrep -x swarm-shim")) for node in nodes]
+
+    nodes = [Node(debian_machines(debs=[deb], memory_mib=768)) for _ in range(5)]
+    first = nodes[0]
+    each(nodes, install)
+    deploy_web(first)
+    for node, role in zip(nodes[1:], ("manager", "manager", "worker", "worker")):
+        node.swarm(f"join --token {first.swarm(f'join-token -q {role}').strip()} {first.machine.address}:2377")
+    wait_until(lambda: voters(first) == 3, 180, "three voters")
+    first.swarm("swarm update --autolock")
+    first.swarm("service update -q --mount-rm /data --replicas 5 web", 600)
+    wait_until(lambda: len(first.running("web")) == 5, 300, "a task on each host")
+    first.swarm("net verify")
+    old, before = packages(), containers()
+    each(nodes, lambda node: node.machine.check(CLIENT.replace("10.90.0.1", node.machine.address)))
+
+    broken = upgrade("broken.deb", break_daemon)
+    assert broken.code == 7 and "put-back" in broken.out, broken.out
+    assert packages() == old
+
+    good = upgrade("good.deb")
+    assert good.code == 0, good.out
+    assert packages() == {f"installed {NEXT}"} and voters(first) == 3
+    assert containers() == before
+    for node in nodes:
+        assert set(node.machine.check("touch /run/enough; cat /run/requests").split()) == {"ok"}
+        wait_until(lambda: node.machine.run("systemctl cat swarm-upgrade").code != 0, 60, "the unit is removed")
