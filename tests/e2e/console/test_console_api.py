@@ -168,8 +168,8 @@ configs: {{page: {{file: page.txt}}}}
     assert command(swarm, "apply", Plan=planned_changes(swarm, commented)[0])[0]["ExitCode"] == 0
     assert "# only this" in stack_file("shop").stdout
 
-    swarm.docker("h1", "stack", "deploy", "-c", "-", "shop", stdin=json.dumps(
-        {"version": "3.8", "services": {name: {"image": image, "deploy": {"replicas": 0}} for name in ("idle", "new")}}))
+    services = {name: {"image": image, "deploy": {"replicas": 0}} for name in ("idle", "new")}
+    swarm.docker("h1", "stack", "deploy", "-c", "-", "shop", stdin=json.dumps({"version": "3.8", "services": services}))
     stale = stack_file("shop", check=False)
     assert (stale.returncode, stale.stdout) == (3, "")
     assert "shop_new (added)" in stale.stderr and "volumes: /data" in stale.stderr
