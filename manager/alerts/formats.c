@@ -186,7 +186,7 @@ static void write_webhook(struct draft *d)
     for (size_t i = 0; i < l->n; i++)
         json_array_append_new(alerts, webhook_alert(&l->alerts[i]));
     set_json(d,
-             json_pack("{ss ss s{si ss ss ss so}}", "type", "swarm.alerts", "timestamp",
+             json_pack("{ss ss s{si ss ss ss so}}", "type", "alerts.changed", "timestamp",
                        time_rfc3339(l->now_ns).s, "data", "version", 1, "swarm",
                        id_text(l->swarm).s, "title", d->title, "text", d->text, "alerts", alerts));
     CLEANUP(freep) char *id = xasprintf("msg_%016" PRIx64, message_id(d));

@@ -2,8 +2,8 @@
  *
  * The URL is a secret. So no redirect is followed, and no error quotes the URL or a response's
  * body, which may repeat it. */
+#include "agent/swarm-image/commands/errand.h"
 #include "agent/swarm-image/commands/verbs.h"
-#include "agent/swarm-image/registry/errand.h"
 #include "agent/swarm-image/registry/http.h"
 #include "agent/swarm-image/scan/report_text.h"
 #include "common/mem.h"

@@ -1,7 +1,7 @@
 /* oidc_keys.c - downloads an OIDC issuer's key set, by way of its discovery document (OpenID
  * Connect Discovery 1.0, section 4). Both requests use verified HTTPS, also after a redirect. */
+#include "agent/swarm-image/commands/errand.h"
 #include "agent/swarm-image/commands/verbs.h"
-#include "agent/swarm-image/registry/errand.h"
 #include "agent/swarm-image/registry/http.h"
 #include "agent/swarm-image/scan/report_text.h"
 #include "common/json.h"

@@ -1,5 +1,5 @@
 /* errand.c - see errand.h. */
-#include "agent/swarm-image/registry/errand.h"
+#include "agent/swarm-image/commands/errand.h"
 
 #include <curl/curl.h>
 #include <errno.h>
