@@ -4,6 +4,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
+#include "common/time_units.h"
 #include "manager/alerts/alerts.h"
 #include "manager/allocator/allocator.h"
 #include "manager/allocator/subnets.h"
@@ -11,6 +12,7 @@
 #include "manager/ca/rotation.h"
 #include "manager/endpoints/endpoints.h"
 #include "manager/gate/gate.h"
+#include "manager/history/history.h"
 #include "manager/leader/host_checks.h"
 #include "manager/leader/host_ports.h"
 #include "manager/leader/leader.h"
@@ -290,6 +292,37 @@ static int send_note(void *arg, struct id node, uint16_t method, const void *p, 
     return m->leader != NULL ? leader_send_note(m->leader, node, method, p, n) : ERR_UNAVAILABLE;
 }
 
+/* ---------------------------------------------------------------- the history */
+
+static int ask_history(void *arg, const struct history_question *q,
+                       void (*done)(void *done_arg, const char *json, const struct err *e),
+                       void *done_arg, struct err *e)
+{
+    const struct manager *m = arg;
+    const struct archive_query query = {q->stack != NULL ? series_of_service(q->stack, q->service)
+                                                         : series_of_node(q->node),
+                                        q->since_ns / SECOND_NS, q->until_ns / SECOND_NS};
+    return history_query(m->history, &query, done, done_arg, e);
+}
+
+static struct stream *dial_manager(void *arg, const struct node *n, const struct stream_ops *ops)
+{
+    struct manager *m = arg;
+    char host[HOST_BYTES];
+    uint16_t port;
+    const struct stream_options opt = {.tls = gate_client_tls(m->gate, "swarm-rpc"),
+                                       .connect_timeout_ms = DIAL_MS,
+                                       .handshake_timeout_ms = SILENT_MS};
+    const char *addr =
+        address_book_best(&m->relocate.book, n->o->raft_id, manager_addr_of(m, n->o->raft_id));
+    if (id_equal(n->id, m->start.node_id) || opt.tls == NULL || addr[0] == '\0' ||
+        host_port_parse(addr, SWARM_PORT, host, &port, NULL) < 0)
+        return NULL;
+    return stream_connect_tcp(m->loop, host, port, &opt, ops, NULL);
+}
+
+const struct history_ops manager_history_ops = {.send_note = send_note, .dial = dial_manager};
+
 /* ---------------------------------------------------------------- logs */
 
 /* One log request of the API, on the broker's subscription. */
@@ -430,6 +463,7 @@ const struct api_ops manager_api_ops = {
     .check_hosts = check_hosts,
     .check_security = check_security,
     .send_note = send_note,
+    .ask_history = ask_history,
     .logs_open = logs_open,
     .logs_pause = logs_pause,
     .logs_resume = logs_resume,

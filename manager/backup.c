@@ -7,7 +7,9 @@
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "common/work.h"
+#include "manager/history/history.h"
 #include "manager/raft/log_tail.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/attachment.h"
@@ -19,7 +21,7 @@ struct backup_job {
     struct backup_header header;
     struct backup_recipient recipient;
     json_t *manifest;
-    char *key_pem;
+    char *key_pem, *state_dir;
 
     struct buf file;
     struct err error;
@@ -101,6 +103,16 @@ static int add_tail(struct backup_job *job, struct buf *snapshot, struct err *e)
     return rv;
 }
 
+static void add_history(struct backup_job *job)
+{
+    CLEANUP(buf_done) struct buf frames = {0};
+    history_export(job->state_dir, job->header.created_at_ns, &frames);
+    if (frames.len == 0)
+        return;
+    CLEANUP(freep) char *text = base64_encode(frames.data, frames.len);
+    json_object_set_new(job->manifest, BACKUP_HISTORY_MEMBER, json_string(text));
+}
+
 static void run(void *arg)
 {
     struct backup_job *job = arg;
@@ -110,6 +122,7 @@ static void run(void *arg)
     frozen_encode(job->frozen, &snapshot);
     if (job->tail != NULL && add_tail(job, &snapshot, &job->error) < 0)
         return;
+    add_history(job);
     CLEANUP(freep) char *manifest = json_text(job->manifest);
     const struct backup_contents contents = {.manifest = {manifest, strlen(manifest)},
                                              .node_key = {job->key_pem, strlen(job->key_pem)},
@@ -124,6 +137,7 @@ static void on_done(void *arg)
     log_tail_free(job->tail);
     json_decref(job->manifest);
     x509_wipe_free(job->key_pem);
+    free(job->state_dir);
     job->done(job->arg, job->error.code, &job->file, &job->error);
     buf_done(&job->file);
 }
@@ -138,6 +152,7 @@ void backup_start(const struct backup_source *from, const struct backup_recipien
                                           .without_quorum = !raft_node_has_quorum(from->raft)},
                                .recipient = *to,
                                .key_pem = xstrdup(from->key_pem),
+                               .state_dir = xstrdup(from->state_dir),
                                .done = done,
                                .arg = arg};
     if (job->header.without_quorum) /* run() sees the error of either */

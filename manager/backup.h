@@ -19,6 +19,7 @@ struct backup_source {
     const struct raft_node *raft;
     struct id node;
     const char *key_pem; /* the node's */
+    const char *state_dir;
 };
 
 /* `done` is called once, from the loop, and may take the file's bytes. The store must live until

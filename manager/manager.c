@@ -12,6 +12,7 @@
 #include "common/net/stream.h"
 #include "manager/control.h"
 #include "manager/gate/gate.h"
+#include "manager/history/history.h"
 #include "manager/leader/leader.h"
 #include "manager/leader/upgrader.h"
 #include "manager/membership/join.h"
@@ -135,6 +136,16 @@ static void note_kept_keys(struct manager *m, struct rpc *conn, struct id node, 
         rpc_reply(conn, call_id, NULL, 0);
 }
 
+static void on_history_pull(struct manager *m, struct rpc *conn, struct id node, uint64_t call_id,
+                            const uint8_t *p, size_t n)
+{
+    const struct node *caller = store_node(m->store, node);
+    if (caller != NULL && node_manages(caller))
+        history_on_pull(m->history, conn, call_id, p, n);
+    else
+        rpc_fail(conn, call_id, ERR_DENIED, "only managers may fetch the history");
+}
+
 static void on_gate_call(void *arg, struct rpc *conn, struct id node, uint16_t method,
                          uint64_t call_id, const uint8_t *p, size_t n)
 {
@@ -143,6 +154,8 @@ static void on_gate_call(void *arg, struct rpc *conn, struct id node, uint16_t m
         joins_on_join(m->joins, conn, call_id, manager_leader_addr(m), p, n);
     else if (method == METHOD__WHO_LEADS)
         leader_wait_on_call(m->leader_wait, conn, call_id, p, n);
+    else if (method == METHOD__HISTORY_PULL)
+        on_history_pull(m, conn, node, call_id, p, n);
     else if (m->leader == NULL)
         fail_not_leader(m, conn, call_id);
     else if (method == METHOD__RENEW)
@@ -157,6 +170,8 @@ static void on_gate_note(void *arg, struct rpc *conn, struct id node, uint16_t m
                          const uint8_t *p, size_t n)
 {
     struct manager *m = arg;
+    if (method == METHOD__STATS_REPORT) /* each knows its answers by their number */
+        history_on_report(m->history, node, p, n);
     if (m->leader != NULL && method == METHOD__STATS_REPORT)
         api_on_stats_report(m->api, node, p, n);
     else if (method == METHOD__ALERT_SENT)
@@ -169,6 +184,7 @@ static void on_gate_closed(void *arg, struct rpc *conn, struct id node)
 {
     struct manager *m = arg;
     joins_on_closed(m->joins, conn);
+    history_on_closed(m->history, conn);
     if (m->leader_wait != NULL)
         leader_wait_on_closed(m->leader_wait, conn);
     if (m->leader != NULL && !id_is_none(node))
@@ -268,6 +284,7 @@ static void on_leadership_lost(struct manager *m)
     recovery_lead(m, false);
     timeline_hooks_follow(m);
     alerting_follow(m);
+    history_lead(m->history, false);
     leader_free(STEAL(m->leader));
     api_on_leadership(m->api, false);
     CLEANUP(freep) uint8_t *p = who_leads(m, &len);
@@ -299,6 +316,7 @@ static void on_leadership(void *arg, bool is_leader)
     recovery_lead(m, true);
     timeline_hooks_lead(m);
     alerting_lead(m);
+    history_lead(m->history, true);
     api_on_leadership(m->api, true);
 }
 
@@ -420,6 +438,7 @@ int manager_open(struct manager *m, struct err *e)
     m->joins = joins_new(m->loop, m->store, m->keys);
     m->leader_wait = leader_wait_new(m->loop, &leader_wait_ops, m);
     m->gate = gate_new(m->loop, m->store, &gate_ops, m);
+    m->history = history_new(m->loop, m->store, s->state_dir, &manager_history_ops, m);
     recovery_open(m);
     timeline_hooks_open(m);
     if (s->key_pem != NULL &&
@@ -494,6 +513,8 @@ static void close_parts(void *arg)
     relocate_stop(m);
     recovery_stop(m);
     alerting_stop(m);
+    if (m->history != NULL)
+        history_stop(m->history);
     m->closing_parts = 1;
     control_close(m->control, on_part_closed, m);
     if (m->gate != NULL) {
@@ -529,6 +550,7 @@ void manager_free(struct manager *m)
     api_free(m->api);
     recovery_done(m);
     timeline_hooks_done(m);
+    history_free(m->history);
     gate_free(m->gate);
     joins_free(m->joins);
     leader_wait_free(m->leader_wait);

@@ -45,6 +45,7 @@ struct manager {
     struct joins *joins;
     struct leader_wait *leader_wait; /* NULL once closing */
     struct api *api;
+    struct history *history;
     struct leader *leader; /* NULL on followers */
 
     /* INIT, FORCE_NEW_CLUSTER: swarmd waits for the first change */
@@ -84,6 +85,7 @@ extern const struct control_ops manager_control_ops;
 void manager_answer_start(struct manager *m, int rv, const struct err *e);
 /* api_hooks.c */
 extern const struct api_ops manager_api_ops;
+extern const struct history_ops manager_history_ops;
 /* metrics.c: api_ops.metrics; `arg` is the manager. */
 void manager_write_metrics(void *arg, struct buf *out);
 /* raft_hooks.c */

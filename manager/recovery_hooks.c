@@ -38,8 +38,8 @@
 static void encode(void *arg, const struct backup_recipient *to, backup_cb done, void *done_arg)
 {
     struct manager *m = arg;
-    const struct backup_source from = {m->loop, m->store, m->raft, m->start.node_id,
-                                       m->recovery.key_pem};
+    const struct backup_source from = {
+        m->loop, m->store, m->raft, m->start.node_id, m->recovery.key_pem, m->start.state_dir};
     backup_start(&from, to, done, done_arg);
 }
 

@@ -11,10 +11,13 @@
 #include "common/crypto/endorsement.h"
 #include "common/crypto/x509.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "manager/ca/ca.h"
+#include "manager/history/history.h"
 #include "manager/raft/seed.h"
 #include "manager/recovery/restored.h"
 #include "manager/store/change/change.h"
@@ -25,6 +28,16 @@ static uint64_t random_id(struct loop *loop)
     uint64_t id = 0;
     loop_random(loop, &id, sizeof(id));
     return id >> 1 | 1;
+}
+
+static void load_history(const struct start *s, struct backup_part manifest, int64_t at_ns)
+{
+    CLEANUP(json_decrefp) json_t *j = json_parse(manifest.data, manifest.len, NULL);
+    const char *text = json_string_value(json_get(j, BACKUP_HISTORY_MEMBER));
+    size_t n = 0;
+    CLEANUP(freep) uint8_t *frames = text != NULL ? base64_decode(text, &n) : NULL;
+    if (frames != NULL)
+        history_import(s->state_dir, at_ns, frames, n);
 }
 
 /* Loads the backup into `store`. `ret_key` gets the keys of its author, as a text. */
@@ -40,6 +53,7 @@ static int load(const struct start *s, const RestoreOrder *order, struct store *
         backup_open(&file, order->file_key.data, &c, e) < 0 ||
         store_restore(store, c.snapshot.data, c.snapshot.len, e) < 0)
         return e->code;
+    load_history(s, c.manifest, ret->created_at_ns);
     buf_add(ret_key, c.node_key.data, c.node_key.len);
     return 0;
 }

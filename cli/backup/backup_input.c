@@ -45,6 +45,7 @@ int backup_input_open(struct backup_input *in, struct err *e)
     if (backup_open(&in->file, in->file_key, &c, e) < 0)
         return name_it(in, e);
     in->manifest = json_parse(c.manifest.data, c.manifest.len, NULL);
+    (void)json_object_del(in->manifest, BACKUP_HISTORY_MEMBER); /* it is not for people */
     if (json_is_object(in->manifest))
         return 0;
     (void)err_set(e, ERR_CORRUPT, "the backup's manifest cannot be read");

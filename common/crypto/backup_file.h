@@ -55,6 +55,9 @@ struct backup_part {
     size_t len;
 };
 
+/* A member of the manifest: samples of manager/history, in base64. Older versions ignore it. */
+#define BACKUP_HISTORY_MEMBER "History"
+
 struct backup_contents {
     struct backup_part manifest; /* JSON: a summary for people, and the managers' addresses */
     struct backup_part node_key; /* PEM, of backup_header.node: see endorsement.h */

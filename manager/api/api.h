@@ -83,6 +83,13 @@ struct probe_sink {
     void (*on_end)(void *sink_arg, bool is_whole);
 };
 
+/* Whose samples: a service's, a stack's, or else a node's. */
+struct history_question {
+    const char *stack, *service; /* a service of no stack has the stack "" */
+    struct id node;
+    int64_t since_ns, until_ns;
+};
+
 struct explain_question; /* store/explained.h */
 struct explanation;
 struct rebalance_question; /* store/relocation.h */
@@ -186,6 +193,11 @@ struct api_ops {
 
     /* As dispatcher_note(); ERR_UNAVAILABLE unless this manager leads. May be NULL. */
     int (*send_note)(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+
+    /* As history_query() of manager/history. May be NULL (then that answers 501). */
+    int (*ask_history)(void *arg, const struct history_question *q,
+                       void (*done)(void *done_arg, const char *json, const struct err *e),
+                       void *done_arg, struct err *e);
 
     /* Adds this manager's numbers, in Prometheus's text format. May be NULL. */
     void (*metrics)(void *arg, struct buf *out);

@@ -34,7 +34,7 @@ struct gate {
     const struct gate_ops *ops;
     void *arg;
     struct listener *listener;
-    struct tls_ctx *server_tls, *raft_tls, *api_tls;
+    struct tls_ctx *server_tls, *raft_tls, *api_tls, *rpc_tls;
     struct connections connections;
     bool follows;
     struct throttle refused; /* log lines that callers cause */
@@ -147,6 +147,7 @@ int gate_set_certificate(struct gate *g, const char *certificate_pem, const char
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *server = NULL;
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *raft = NULL;
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *api = NULL;
+    CLEANUP(tls_ctx_unrefp) struct tls_ctx *rpc = NULL;
     struct tls_options opt = {.server = true,
                               .internal = true,
                               .chain_pem = certificate_pem,
@@ -159,14 +160,18 @@ int gate_set_certificate(struct gate *g, const char *certificate_pem, const char
                               .ignores_not_before = true};
     if (tls_ctx_new(&server, &opt, e) < 0 ||
         client_tls(&raft, "swarm-raft", certificate_pem, key_pem, root_pem, NULL, g, e) < 0 ||
-        client_tls(&api, "swarm-api", certificate_pem, key_pem, root_pem, check_manager, g, e) < 0)
+        client_tls(&api, "swarm-api", certificate_pem, key_pem, root_pem, check_manager, g, e) <
+            0 ||
+        client_tls(&rpc, "swarm-rpc", certificate_pem, key_pem, root_pem, check_manager, g, e) < 0)
         return err_wrap(e, "this manager's certificate");
     tls_ctx_unref(g->server_tls);
     tls_ctx_unref(g->raft_tls);
     tls_ctx_unref(g->api_tls);
+    tls_ctx_unref(g->rpc_tls);
     g->server_tls = STEAL(server);
     g->raft_tls = STEAL(raft);
     g->api_tls = STEAL(api);
+    g->rpc_tls = STEAL(rpc);
     gate_set_follows(g, g->follows);
     if (g->listener != NULL)
         listener_set_tls(g->listener, g->server_tls);
@@ -211,6 +216,8 @@ uint16_t gate_port(const struct gate *g)
 
 struct tls_ctx *gate_client_tls(struct gate *g, const char *alpn)
 {
+    if (strcmp(alpn, "swarm-rpc") == 0)
+        return g->rpc_tls;
     return strcmp(alpn, "swarm-raft") == 0 ? g->raft_tls : g->api_tls;
 }
 
@@ -264,6 +271,7 @@ void gate_free(struct gate *g)
     defer_cancel(&g->finish_close);
     tls_ctx_unref(g->server_tls);
     tls_ctx_unref(g->raft_tls);
+    tls_ctx_unref(g->rpc_tls);
     tls_ctx_unref(g->api_tls);
     free(g);
 }

@@ -98,7 +98,7 @@ int gate_listen(struct gate *g, const char *host, uint16_t port, struct err *e);
 uint16_t gate_port(const struct gate *g); /* 0 before gate_listen() */
 
 /* Our side of the same papers, to dial other managers with; borrowed, may change at renewal.
- * `alpn` is one of "swarm-raft", "swarm-api". */
+ * `alpn` is one of "swarm-raft", "swarm-api", "swarm-rpc". */
 struct tls_ctx *gate_client_tls(struct gate *g, const char *alpn);
 
 /* This manager leads no more: every node hears so in a last note, WHO_LEADS with these bytes, and

@@ -35,6 +35,7 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "proto/message.h"
 #include "proto/node.pb-c.h"
 #include "proto/node/assignment_sums.h"
 
@@ -347,6 +348,29 @@ static int on_endpoints(void *arg, const Endpoints *m, struct err *e)
     return 0;
 }
 
+/* The most that a node can cost the leader: each of its tasks is of another service. */
+static void on_stats_request(void *arg, const StatsRequest *q)
+{
+    struct agent *a = arg;
+    CLEANUP(freep) TaskStats *rows = xcalloc(a->tasks.len + 1, sizeof(*rows));
+    CLEANUP(freep) TaskStats **list = xcalloc(a->tasks.len + 1, sizeof(*list));
+    CLEANUP(buf_done) struct buf packed = {0};
+    StatsReport r = STATS_REPORT__INIT;
+    r.number = q->number;
+    r.tasks = list;
+    struct agent_task *t;
+    for (size_t it = 0; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL; r.n_tasks++) {
+        TaskStats *row = list[r.n_tasks] = &rows[r.n_tasks];
+        task_stats__init(row);
+        row->task_id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
+        row->nano_cpus = row->memory_bytes = row->rx_bytes_per_second = row->tx_bytes_per_second =
+            10000000;
+        row->summed_tasks = 1;
+    }
+    message_pack(&r.base, &packed);
+    (void)session_note(a->session, METHOD__STATS_REPORT, packed.data, packed.len);
+}
+
 /* ---------------------------------------------------------------- sessions */
 
 static const NodeDescription *describe(void *arg)
@@ -373,6 +397,7 @@ static const struct session_ops session_ops = {.describe = describe,
                                                .on_assignments = on_assignments,
                                                .on_attached = on_attached,
                                                .on_detached = on_detached,
+                                               .on_stats_request = on_stats_request,
                                                .on_endpoints = on_endpoints};
 
 static void lose(struct fleet *f, size_t count)

@@ -48,7 +48,8 @@ def form(lab):
 
 def work_of(nodes):
     """{scenario: {counter: value}}"""
-    lab, work, tasks = Lab(), {}, nodes * TASKS_PER_NODE
+    lab = Lab(SWARM_HISTORY_STEP="0")  # the work of sampling grows with time
+    work, tasks = {}, nodes * TASKS_PER_NODE
     try:
         host = form(lab)
         before = counted(lab, host)

@@ -71,6 +71,9 @@ GET    /swarm.v1/rebalance                     read    common
 GET    /swarm.v1/overview/nodes                read    common
 GET    /swarm.v1/overview/services             read    list
 GET    /swarm.v1/stats                         read    list
+GET    /swarm.v1/services/*/samples            read    service
+GET    /swarm.v1/stacks/*/samples              read    stack
+GET    /swarm.v1/nodes/*/samples               read    closed
 
 GET    /tasks                                  read    list
 GET    /tasks/*                                read    task

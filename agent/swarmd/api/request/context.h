@@ -35,7 +35,7 @@ struct api {
     struct http_fields headers; /* on every response */
     struct http_server *server;
     struct http_server *task_server; /* NULL until the leader asks (tasks/task_server.h) */
-    struct sampler *sampler;         /* likewise (tasks/sampler.h) */
+    struct sampler *samplers[2];     /* likewise (tasks/sampler.h); [1] is for the history */
     struct http_spare to_manager;
     struct metrics *metrics;
     struct listener *listeners[API_LISTENERS];

@@ -11,7 +11,10 @@ enum { USER, NICE, SYSTEM, IDLE, IOWAIT, IRQ, SOFTIRQ, BUSY_COLUMNS };
 
 struct rate_counters rates_of_sample(const struct stats_sample *s, uint64_t at_ns)
 {
-    struct rate_counters c = {.at_ns = at_ns, .cpu_ns = s->group.cpu_ns};
+    struct rate_counters c = {.at_ns = at_ns,
+                              .cpu_ns = s->group.cpu_ns,
+                              .read_bytes = s->group.io_read_bytes,
+                              .written_bytes = s->group.io_written_bytes};
     for (size_t i = 0; i < s->n_links; i++) {
         c.rx_bytes += s->links[i].rx_bytes;
         c.tx_bytes += s->links[i].tx_bytes;
@@ -33,7 +36,10 @@ struct rates rates_between(const struct rate_counters *before, const struct rate
     return (struct rates){
         .nano_cpus = per_second(before->cpu_ns, now->cpu_ns, elapsed_ns),
         .rx_bytes_per_second = per_second(before->rx_bytes, now->rx_bytes, elapsed_ns),
-        .tx_bytes_per_second = per_second(before->tx_bytes, now->tx_bytes, elapsed_ns)};
+        .tx_bytes_per_second = per_second(before->tx_bytes, now->tx_bytes, elapsed_ns),
+        .read_bytes_per_second = per_second(before->read_bytes, now->read_bytes, elapsed_ns),
+        .written_bytes_per_second =
+            per_second(before->written_bytes, now->written_bytes, elapsed_ns)};
 }
 
 uint64_t rates_read_busy_ns(const char *text, unsigned ticks)

@@ -8,11 +8,12 @@
 
 struct rate_counters {
     uint64_t at_ns; /* monotonic */
-    uint64_t cpu_ns, rx_bytes, tx_bytes;
+    uint64_t cpu_ns, rx_bytes, tx_bytes, read_bytes, written_bytes;
 };
 
 struct rates {
     uint64_t nano_cpus, rx_bytes_per_second, tx_bytes_per_second;
+    uint64_t read_bytes_per_second, written_bytes_per_second;
 };
 
 /* Of a container, with all its interfaces together. */

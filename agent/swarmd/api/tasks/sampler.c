@@ -7,6 +7,7 @@
 
 #include "agent/swarmd/api/containers/containers.h"
 #include "agent/swarmd/api/tasks/rates.h"
+#include "common/disk/disk_space.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/text/metrics.h"
@@ -27,6 +28,7 @@ struct sampled_task {
 struct sampler {
     struct api_stream stream;
     struct api *api;
+    bool is_for_history;
     struct timer timer;
     StatsRequest *requests[REQUESTS_MAX]; /* that wait */
     size_t n_requests;
@@ -44,7 +46,7 @@ struct sampler {
 static void sampler_free(struct api_stream *stream)
 {
     struct sampler *s = CONTAINER_OF(stream, struct sampler, stream);
-    s->api->sampler = NULL;
+    s->api->samplers[s->is_for_history] = NULL;
     list_remove(&s->stream.link);
     timer_stop(&s->timer);
     for (size_t i = 0; i < s->n_requests; i++)
@@ -144,29 +146,48 @@ static bool is_asked_for(const StatsRequest *q, struct id service)
     return q->service_ids.len == 0;
 }
 
+static void add_to_row(TaskStats *row, const struct sampled_task *t)
+{
+    row->summed_tasks++;
+    row->nano_cpus += t->rates.nano_cpus;
+    row->memory_bytes += t->memory_bytes;
+    row->rx_bytes_per_second += t->rates.rx_bytes_per_second;
+    row->tx_bytes_per_second += t->rates.tx_bytes_per_second;
+    row->read_bytes_per_second += t->rates.read_bytes_per_second;
+    row->written_bytes_per_second += t->rates.written_bytes_per_second;
+}
+
 static void answer(const struct sampler *s, const StatsRequest *q)
 {
     CLEANUP(freep) TaskStats *rows = xcalloc(s->tasks.len + 1, sizeof(*rows));
     CLEANUP(freep) TaskStats **list = xcalloc(s->tasks.len + 1, sizeof(TaskStats *));
+    const struct disk_status *disk = s->api->host.disk;
+    struct map rows_by_service; /* for the history */
     StatsReport report = STATS_REPORT__INIT;
     report.number = q->number;
     report.host_nano_cpus = s->host_nano_cpus;
     report.host_memory_bytes = s->host_memory_bytes;
+    report.disk_bytes = disk != NULL ? disk->space.bytes : 0;
+    report.disk_free_bytes = disk != NULL ? disk->space.free_bytes : 0;
     report.tasks = list;
+    map_init(&rows_by_service, 0);
     struct sampled_task *t;
     for (size_t it = 0; (t = map_next(&s->tasks, &it, NULL, NULL)) != NULL;) {
         if (!is_asked_for(q, t->service))
             continue;
-        TaskStats *row = &rows[report.n_tasks];
-        list[report.n_tasks++] = row;
-        task_stats__init(row);
-        row->task_id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
-        row->nano_cpus = t->rates.nano_cpus;
-        row->memory_bytes = t->memory_bytes;
-        row->memory_limit_bytes = t->memory_limit_bytes;
-        row->rx_bytes_per_second = t->rates.rx_bytes_per_second;
-        row->tx_bytes_per_second = t->rates.tx_bytes_per_second;
+        TaskStats *row = map_get(&rows_by_service, t->service.b, ID_BYTES);
+        if (row == NULL) {
+            row = &rows[report.n_tasks];
+            list[report.n_tasks++] = row;
+            task_stats__init(row);
+            row->task_id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
+            row->memory_limit_bytes = t->memory_limit_bytes;
+        }
+        if (s->is_for_history)
+            map_set(&rows_by_service, t->service.b, ID_BYTES, row);
+        add_to_row(row, t);
     }
+    map_done(&rows_by_service, NULL);
     s->api->ops->send_stats(s->api->ops_arg, &report);
 }
 
@@ -185,14 +206,15 @@ static void advance(struct timer *timer)
             stats_request__free_unpacked(s->requests[i], NULL);
         }
         s->n_requests = 0;
-        timer_start(timer, SAMPLER_IDLE_MS);
+        timer_start(timer, s->is_for_history ? SAMPLER_HISTORY_IDLE_MS : SAMPLER_IDLE_MS);
     }
 }
 
-static struct sampler *sampler_new(struct api *a)
+static struct sampler *sampler_new(struct api *a, bool is_for_history)
 {
     struct sampler *s = xcalloc(1, sizeof(*s));
     s->api = a;
+    s->is_for_history = is_for_history;
     s->stream.stop = sampler_free;
     list_add_tail(&a->streams, &s->stream.link);
     map_init(&s->tasks, 0);
@@ -202,9 +224,10 @@ static struct sampler *sampler_new(struct api *a)
 
 void sampler_ask(struct api *a, const StatsRequest *q)
 {
-    if (a->sampler == NULL)
-        a->sampler = sampler_new(a);
-    struct sampler *s = a->sampler;
+    bool is_for_history = q->is_for_history != 0;
+    if (a->samplers[is_for_history] == NULL)
+        a->samplers[is_for_history] = sampler_new(a, is_for_history);
+    struct sampler *s = a->samplers[is_for_history];
     if (s->n_requests == 0 && s->rounds > 1 &&
         loop_now_ms(a->loop) - s->ended_at_ms < SAMPLER_PERIOD_MS) {
         answer(s, q);

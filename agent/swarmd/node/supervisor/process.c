@@ -81,7 +81,10 @@ int process_spawn(struct process **ret, struct loop *loop, const struct process_
 {
     const char *stream = getenv("JOURNAL_STREAM"); /* it shares our stderr */
     CLEANUP(freep) char *journal = stream != NULL ? xasprintf("JOURNAL_STREAM=%s", stream) : NULL;
-    char *env[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", journal, NULL};
+    const char *step_s = getenv("SWARM_HISTORY_STEP");
+    CLEANUP(freep) char *step = step_s != NULL ? xasprintf("SWARM_HISTORY_STEP=%s", step_s) : NULL;
+    char *env[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", step, NULL, NULL};
+    env[step != NULL ? 2 : 1] = journal;
     uv_stdio_container_t stdio[] = {{.flags = UV_IGNORE},
                                     {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
                                     {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},

@@ -1,0 +1,279 @@
+/* recorder.c - see recorder.h. */
+#include "manager/history/recorder.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "common/log.h"
+#include "common/loop.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/time_units.h"
+#include "manager/history/frame.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/service_counter.h"
+#include "proto/message.h"
+#include "proto/node.pb-c.h"
+#include "proto/spec/stack_label.h"
+#include "proto/stats.pb-c.h"
+
+/* A round asks its nodes in at most ASK_TURNS batches, during the first quarter of a step. It ends
+ * when all have answered, or a quarter of a step after the last batch. */
+#define ASK_TURNS         150
+#define ASK_NODES_MIN     25
+#define REPORT_FIELDS_MAX 100000
+
+/* Of a service or a node, since the last frame. */
+struct sums {
+    double values[SERIES_VALUES];
+    bool is_awaited, is_reported;
+};
+
+struct recorder {
+    struct loop *loop;
+    struct store *store;
+    uint32_t step_s;
+    const struct recorder_ops *ops;
+    void *arg;
+    struct store_watcher watcher;
+    struct timer tick;
+    struct map services, nodes; /* id -> struct sums */
+    bool was_full;              /* the last frame had no room for some series */
+
+    /* the round, while its timer runs */
+    struct timer round;
+    int64_t time_s;
+    uint64_t number;
+    struct id last_asked;
+    bool has_asked_all;
+    size_t n_awaited;
+};
+
+static struct sums *sums_of(struct map *m, struct id id)
+{
+    struct sums *s = map_get(m, id.b, ID_BYTES);
+    if (s == NULL) {
+        s = xcalloc(1, sizeof(*s));
+        map_set(m, id.b, ID_BYTES, s);
+    }
+    return s;
+}
+
+/* A restart counts when its task gets a node, for the service and for that node. */
+static void on_event(struct store_watcher *w, const struct store_event *ev)
+{
+    struct recorder *r = CONTAINER_OF(w, struct recorder, watcher);
+    if (ev->kind != OBJECT_KIND__OBJECT_TASK || id_is_none(ev->node_id) ||
+        (ev->type != STORE_CREATED && (ev->changed & CHANGED_NODE) == 0))
+        return;
+    const struct task *t = store_task(r->store, ev->id);
+    if (t != NULL && t->attempt > 0) {
+        sums_of(&r->services, ev->service_id)->values[SERIES_RESTARTS]++;
+        sums_of(&r->nodes, ev->node_id)->values[SERIES_RESTARTS]++;
+    }
+}
+
+/* ---- the frame ---- */
+
+static void add_row(struct series_rows *rows, struct series_prefix series, const struct sums *s)
+{
+    struct series_row row = {0};
+    memcpy(row.key, series.key, sizeof(row.key));
+    for (size_t i = 0; i < SERIES_VALUES; i++)
+        row.values[i] = (float)s->values[i];
+    series_add(rows, &row);
+}
+
+/* False: there was no room for all. */
+static bool add_nodes(struct recorder *r, struct series_rows *rows)
+{
+    for (const struct node *n = store_next_node(r->store, NULL); n != NULL;
+         n = store_next_node(r->store, n)) {
+        const struct sums *s = map_get(&r->nodes, n->id.b, ID_BYTES);
+        if (s == NULL || !s->is_reported)
+            continue;
+        if (rows->n == RECORDER_NODES_MAX)
+            return false;
+        add_row(rows, series_of_node(n->id), s);
+    }
+    return true;
+}
+
+/* Likewise. Only a service that is known to run nothing uses 0 without a report. */
+static bool add_services(struct recorder *r, struct series_rows *rows)
+{
+    struct service_counter *counter = service_counter_new(r->store);
+    const struct service *svc = store_next_service(r->store, NULL);
+    for (; svc != NULL && rows->n < FRAME_ROWS_MAX; svc = store_next_service(r->store, svc)) {
+        if (service_is_deleted(svc) || service_is_attachment(svc))
+            continue;
+        const ServiceSpec *spec = svc->o->spec;
+        const struct service_counts counts = service_counter_get(counter, svc);
+        struct sums *s = sums_of(&r->services, svc->id);
+        bool is_job = spec_is_job(spec); /* its completed tasks count as wanted */
+        if (!s->is_reported && (is_job ? counts.running : counts.wanted) > 0)
+            for (size_t i = SERIES_NANO_CPUS; i <= SERIES_WRITTEN; i++)
+                s->values[i] = NAN;
+        s->values[SERIES_RUNNING] = counts.running;
+        s->values[SERIES_DESIRED] = is_job ? NAN : (double)counts.wanted;
+        s->values[SERIES_DISK_USED] = s->values[SERIES_DISK_SIZE] = NAN;
+        const char *stack = stack_of_service_labels(spec->labels, spec->n_labels);
+        add_row(rows, series_of_service(stack, spec->name), s);
+    }
+    service_counter_free(counter);
+    return svc == NULL;
+}
+
+static void end_round(struct recorder *r)
+{
+    CLEANUP(series_done) struct series_rows rows = {0};
+    CLEANUP(buf_done) struct buf frame = {0};
+    bool has_all_nodes = add_nodes(r, &rows);
+    bool is_full = !add_services(r, &rows) || !has_all_nodes;
+    if (is_full && !r->was_full)
+        log_warn("history: it has room for %d nodes and services, of which %d may be nodes -> the "
+                 "others have no samples; use /metrics for them",
+                 FRAME_ROWS_MAX, RECORDER_NODES_MAX);
+    r->was_full = is_full;
+    timer_stop(&r->round);
+    map_done(&r->services, free);
+    map_done(&r->nodes, free);
+    map_init(&r->services, 0);
+    map_init(&r->nodes, 0);
+    frame_encode(r->step_s, r->time_s, &rows, &frame);
+    r->ops->on_frame(r->arg, &frame);
+}
+
+/* ---- asking ---- */
+
+static void ask_some_nodes(struct recorder *r)
+{
+    CLEANUP(buf_done) struct buf packed = {0};
+    StatsRequest request = STATS_REQUEST__INIT;
+    request.number = r->number;
+    request.is_for_history = true;
+    message_pack(&request.base, &packed);
+    const struct node *n = store_node_after(r->store, r->last_asked);
+    size_t batch = ASK_NODES_MIN + store_node_count(r->store) / ASK_TURNS;
+    for (; n != NULL && batch > 0; n = store_next_node(r->store, n), batch--) {
+        r->last_asked = n->id;
+        if (r->ops->send_note(r->arg, n->id, METHOD__STATS_REQUEST, packed.data, packed.len) == 0) {
+            sums_of(&r->nodes, n->id)->is_awaited = true;
+            r->n_awaited++;
+        }
+    }
+    r->has_asked_all = n == NULL;
+}
+
+static void advance_round(struct timer *t)
+{
+    struct recorder *r = CONTAINER_OF(t, struct recorder, round);
+    uint64_t quarter_ms = r->step_s * UINT64_C(1000) / 4;
+    if (r->has_asked_all) {
+        end_round(r);
+        return;
+    }
+    ask_some_nodes(r);
+    timer_start(t, !r->has_asked_all ? quarter_ms / ASK_TURNS : r->n_awaited > 0 ? quarter_ms : 0);
+}
+
+/* The timer is monotonic, so it may fire on either side of the wall clock's step. */
+static void on_tick(struct timer *t)
+{
+    struct recorder *r = CONTAINER_OF(t, struct recorder, tick);
+    int64_t step_ms = r->step_s * INT64_C(1000), now_ms = loop_wall_ns(r->loop) / MS_NS;
+    if (timer_running(&r->round))
+        end_round(r);
+    r->time_s = (now_ms + step_ms / 2) / step_ms * r->step_s;
+    loop_random(r->loop, &r->number, sizeof(r->number));
+    r->last_asked = (struct id){0};
+    r->has_asked_all = false;
+    r->n_awaited = 0;
+    timer_start(&r->round, 0);
+    timer_start(t, (uint64_t)(r->time_s * 1000 + step_ms - now_ms));
+}
+
+/* ---- reports ---- */
+
+static void add_usage(struct sums *to, const TaskStats *row)
+{
+    bool is_older = row->summed_tasks == 0; /* such a node does not measure disks */
+    to->is_reported = true;
+    to->values[SERIES_NANO_CPUS] += (double)row->nano_cpus;
+    to->values[SERIES_MEMORY] += (double)row->memory_bytes;
+    to->values[SERIES_RX] += (double)row->rx_bytes_per_second;
+    to->values[SERIES_TX] += (double)row->tx_bytes_per_second;
+    to->values[SERIES_READ] += is_older ? NAN : (double)row->read_bytes_per_second;
+    to->values[SERIES_WRITTEN] += is_older ? NAN : (double)row->written_bytes_per_second;
+    to->values[SERIES_RUNNING] += is_older ? 1 : row->summed_tasks;
+}
+
+/* A node speaks only for the services of which it has a task. */
+static void take_report(struct recorder *r, struct id node, struct sums *of_node,
+                        const StatsReport *report)
+{
+    for (size_t i = 0; i < report->n_tasks; i++) {
+        const TaskStats *row = report->tasks[i];
+        struct id id;
+        const struct task *t = id_from_bytes(row->task_id.data, row->task_id.len, &id)
+                                   ? store_task(r->store, id)
+                                   : NULL;
+        if (t == NULL || !id_equal(t->node_id, node))
+            continue;
+        add_usage(sums_of(&r->services, t->spec->service_id), row);
+        add_usage(of_node, row);
+    }
+    double *v = of_node->values;
+    bool has_disk = report->disk_bytes > 0 && report->disk_free_bytes <= report->disk_bytes;
+    v[SERIES_NANO_CPUS] = (double)report->host_nano_cpus;
+    v[SERIES_MEMORY] = (double)report->host_memory_bytes;
+    v[SERIES_DESIRED] = NAN;
+    v[SERIES_DISK_USED] = has_disk ? (double)(report->disk_bytes - report->disk_free_bytes) : NAN;
+    v[SERIES_DISK_SIZE] = has_disk ? (double)report->disk_bytes : NAN;
+    of_node->is_reported = true;
+}
+
+void recorder_on_report(struct recorder *r, struct id node, const uint8_t *p, size_t n)
+{
+    struct sums *of_node = map_get(&r->nodes, node.b, ID_BYTES);
+    if (of_node == NULL || !of_node->is_awaited)
+        return;
+    CLEANUP(message_arena_done) struct message_arena arena = {0};
+    const StatsReport *report =
+        message_unpack_into(&arena, &stats_report__descriptor, REPORT_FIELDS_MAX, n, p, NULL);
+    if (report == NULL || report->number != r->number)
+        return;
+    of_node->is_awaited = false;
+    take_report(r, node, of_node, report);
+    if (--r->n_awaited == 0 && r->has_asked_all)
+        end_round(r);
+}
+
+struct recorder *recorder_new(struct loop *loop, struct store *store, uint32_t step_s,
+                              const struct recorder_ops *ops, void *arg)
+{
+    struct recorder *r = xmalloc(sizeof(*r));
+    int64_t step_ms = step_s * INT64_C(1000);
+    *r = (struct recorder){.loop = loop, .store = store, .step_s = step_s, .ops = ops, .arg = arg};
+    map_init(&r->services, 0);
+    map_init(&r->nodes, 0);
+    r->watcher.on_event = on_event;
+    store_watch(store, &r->watcher);
+    timer_init(&r->round, loop, advance_round);
+    timer_init(&r->tick, loop, on_tick);
+    timer_start(&r->tick, (uint64_t)(step_ms - loop_wall_ns(loop) / MS_NS % step_ms));
+    return r;
+}
+
+void recorder_free(struct recorder *r)
+{
+    if (r == NULL)
+        return;
+    store_unwatch(r->store, &r->watcher);
+    timer_stop(&r->tick);
+    timer_stop(&r->round);
+    map_done(&r->services, free);
+    map_done(&r->nodes, free);
+    free(r);
+}

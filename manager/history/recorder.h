@@ -1,0 +1,34 @@
+/* recorder.h - takes one frame of samples at each step of the wall clock.
+ *
+ * It asks the nodes what their tasks use, a few at a time, and adds the replicas and restarts that
+ * the store knows. What no node has reported is left unknown. Its memory grows with the nodes and
+ * services, not with the tasks.
+ *
+ * Lives on the leader only. */
+#ifndef MANAGER_HISTORY_RECORDER_H
+#define MANAGER_HISTORY_RECORDER_H
+
+#include "common/buf.h"
+#include "common/id.h"
+
+/* Of a frame's rows; the services have the others. */
+#define RECORDER_NODES_MAX 5000
+
+struct loop;
+struct recorder;
+struct store;
+
+struct recorder_ops {
+    int (*send_note)(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+    void (*on_frame)(void *arg, const struct buf *frame);
+};
+
+/* Borrows all. */
+struct recorder *recorder_new(struct loop *loop, struct store *store, uint32_t step_s,
+                              const struct recorder_ops *ops, void *arg);
+void recorder_free(struct recorder *r); /* NULL is fine */
+
+/* A STATS_REPORT, as it came; one that answers another request is ignored. */
+void recorder_on_report(struct recorder *r, struct id node, const uint8_t *p, size_t n);
+
+#endif

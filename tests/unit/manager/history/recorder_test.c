@@ -1,0 +1,188 @@
+/* recorder_test.c - from the nodes' reports and the store to a frame. */
+#include <math.h>
+
+#include "common/loop.h"
+#include "common/mem.h"
+#include "manager/history/frame.h"
+#include "manager/history/recorder.h"
+#include "proto/message.h"
+#include "proto/stats.pb-c.h"
+#include "tests/lib/given.h"
+#include "tests/lib/unit.h"
+
+#define STEP_MS 60000
+
+struct world {
+    struct given *g;
+    struct recorder *recorder;
+    struct id a, b, web_on_a, web_on_b, db_on_b;
+    uint64_t number;
+    size_t n_asked, n_frames;
+    struct buf frame;
+};
+
+static int send_note(void *arg, struct id node, uint16_t method, const void *p, size_t n)
+{
+    (void)node, (void)method;
+    struct world *w = arg;
+    CLEANUP(message_freep) StatsRequest *q = message_unpack(&stats_request__descriptor, n, p);
+    ck_assert(q->is_for_history);
+    w->number = q->number;
+    w->n_asked++;
+    return 0;
+}
+
+static void on_frame(void *arg, const struct buf *frame)
+{
+    struct world *w = arg;
+    w->frame.len = 0;
+    buf_add(&w->frame, frame->data, frame->len);
+    w->n_frames++;
+}
+
+static void given_world(struct world *w)
+{
+    static const struct recorder_ops ops = {send_note, on_frame};
+    *w = (struct world){.g = given_new()};
+    w->a = given_node(w->g, "a");
+    w->b = given_node(w->g, "b");
+    given_service(w->g, "web", 3);
+    given_service(w->g, "db", 1);
+    given_service(w->g, "off", 0);
+    w->web_on_a = given_task(w->g, "web", 1, TASK_STATE__RUNNING, "a");
+    w->web_on_b = given_task(w->g, "web", 2, TASK_STATE__RUNNING, "b");
+    w->db_on_b = given_task(w->g, "db", 1, TASK_STATE__RUNNING, "b");
+    given_task(w->g, "web", 3, TASK_STATE__PENDING, NULL);
+    w->recorder = recorder_new(w->g->loop, w->g->store, STEP_MS / 1000, &ops, w);
+}
+
+static void world_done(struct world *w)
+{
+    recorder_free(w->recorder);
+    given_free(w->g);
+    buf_done(&w->frame);
+}
+
+static void report(struct world *w, struct id node, struct id task, uint32_t summed_tasks)
+{
+    TaskStats row = TASK_STATS__INIT, *rows[] = {&row};
+    StatsReport r = STATS_REPORT__INIT;
+    CLEANUP(buf_done) struct buf packed = {0};
+    row.task_id = (ProtobufCBinaryData){ID_BYTES, task.b};
+    row.memory_bytes = row.written_bytes_per_second = 10;
+    row.summed_tasks = summed_tasks;
+    r.number = w->number;
+    r.tasks = rows;
+    r.n_tasks = 1;
+    r.host_memory_bytes = 500;
+    r.disk_bytes = 100;
+    r.disk_free_bytes = 30;
+    message_pack(&r.base, &packed);
+    recorder_on_report(w->recorder, node, packed.data, packed.len);
+}
+
+/* -1: not known. -2: the frame has no such series. */
+static int value_of(const struct world *w, struct series_prefix series, enum series_value value)
+{
+    struct series_row row;
+    for (size_t at = sizeof(struct frame_head); at < w->frame.len; at += sizeof(row)) {
+        memcpy(&row, w->frame.data + at, sizeof(row));
+        if (memcmp(row.key, series.key, sizeof(row.key)) == 0)
+            return isnan(row.values[value]) ? -1 : (int)row.values[value];
+    }
+    return -2;
+}
+
+START_TEST(a_frame_sums_up_the_nodes_as_soon_as_all_have_answered)
+{
+    const struct series_prefix web = series_of_service("", "web");
+    struct world w;
+    given_world(&w);
+    given_wait(w.g, STEP_MS);
+    report(&w, w.a, w.web_on_a, 4);
+    report(&w, w.a, w.web_on_a, 4); /* counts once */
+    ck_assert_uint_eq(w.n_frames, 0);
+    report(&w, w.b, w.web_on_b, 1);
+    ck_assert_uint_eq(w.n_frames, 1);
+    ck_assert_int_eq(value_of(&w, web, SERIES_MEMORY), 20);
+    ck_assert_int_eq(value_of(&w, web, SERIES_WRITTEN), 20);
+    ck_assert_int_eq(value_of(&w, web, SERIES_RUNNING), 2);
+    ck_assert_int_eq(value_of(&w, web, SERIES_DESIRED), 3);
+    ck_assert_int_eq(value_of(&w, series_of_node(w.a), SERIES_MEMORY), 500);
+    ck_assert_int_eq(value_of(&w, series_of_node(w.a), SERIES_RUNNING), 4);
+    ck_assert_int_eq(value_of(&w, series_of_node(w.a), SERIES_DISK_USED), 70);
+    world_done(&w);
+}
+END_TEST
+
+START_TEST(what_its_own_node_has_not_measured_is_unknown_and_not_zero)
+{
+    struct world w;
+    given_world(&w);
+    given_wait(w.g, STEP_MS);
+    report(&w, w.a, w.db_on_b, 1);
+    given_wait(w.g, STEP_MS / 2);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "db"), SERIES_MEMORY), -1);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "db"), SERIES_RUNNING), 1);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "off"), SERIES_MEMORY), 0);
+    ck_assert_int_eq(value_of(&w, series_of_node(w.b), SERIES_MEMORY), -2);
+
+    given_wait(w.g, STEP_MS / 2);
+    report(&w, w.b, w.db_on_b, 0); /* as an older node does */
+    given_wait(w.g, STEP_MS / 2);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "db"), SERIES_MEMORY), 10);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "db"), SERIES_WRITTEN), -1);
+    ck_assert_int_eq(value_of(&w, series_of_node(w.a), SERIES_MEMORY), -2);
+    world_done(&w);
+}
+END_TEST
+
+START_TEST(a_restart_is_counted_in_one_frame_for_its_service_and_its_node)
+{
+    struct world w;
+    given_world(&w);
+    Change *c = given_change(w.g);
+    change_create_task(c, &(struct new_task){.id = id_new(w.g->loop),
+                                             .service_id = the_service(w.g, "db")->id,
+                                             .node_id = w.a,
+                                             .slot = 1,
+                                             .attempt = 1,
+                                             .state = TASK_STATE__ASSIGNED,
+                                             .desired = TASK_STATE__RUNNING});
+    given_update(w.g, c);
+    given_task(w.g, "web", 4, TASK_STATE__ASSIGNED, "a");
+    for (int restarts = 1; restarts >= 0; restarts--) {
+        given_wait(w.g, STEP_MS);
+        report(&w, w.a, w.web_on_a, 1);
+        report(&w, w.b, w.web_on_b, 1);
+        ck_assert_int_eq(value_of(&w, series_of_service("", "db"), SERIES_RESTARTS), restarts);
+        ck_assert_int_eq(value_of(&w, series_of_node(w.a), SERIES_RESTARTS), restarts);
+        ck_assert_int_eq(value_of(&w, series_of_service("", "web"), SERIES_RESTARTS), 0);
+    }
+    world_done(&w);
+}
+END_TEST
+
+START_TEST(many_nodes_are_asked_a_few_at_a_time_and_nothing_is_written_to_raft)
+{
+    struct world w;
+    given_world(&w);
+    for (int i = 0; i < 198; i++) {
+        CLEANUP(freep) char *name = xasprintf("n%d", i);
+        given_node(w.g, name);
+    }
+    uint64_t index = store_index(w.g->store);
+    given_wait(w.g, STEP_MS);
+    ck_assert_uint_eq(w.n_asked, 26);
+    given_wait(w.g, STEP_MS / 2);
+    ck_assert_uint_eq(w.n_asked, 200);
+    ck_assert_uint_eq(w.n_frames, 1);
+    ck_assert_uint_eq(store_index(w.g->store), index);
+    world_done(&w);
+}
+END_TEST
+
+UNIT_MAIN("manager/history/recorder", a_frame_sums_up_the_nodes_as_soon_as_all_have_answered,
+          what_its_own_node_has_not_measured_is_unknown_and_not_zero,
+          a_restart_is_counted_in_one_frame_for_its_service_and_its_node,
+          many_nodes_are_asked_a_few_at_a_time_and_nothing_is_written_to_raft)
