@@ -1,8 +1,10 @@
 """The table of steps. Each does what the manual tells an operator to do, and records what must hold afterwards."""
 import base64
 import dataclasses
+import datetime
 import json
 import pathlib
+import time
 import typing
 
 from cluster import Backup, side_by_side
@@ -159,6 +161,27 @@ def restore_volume(c, shop, host):
     assert shop.database_host() == host
     if host != source:
         c.swarm("volume", "rm", "--node", c.ids[source], VOLUME)
+
+
+@step(1, when(lambda c: not c.old and not c.off))
+def standby(c, shop, _host):
+    """Gives the database a standby while it runs, and goes on with it once it has the last row."""
+    def standby_since(since_s):
+        """the database has a young standby"""
+        return next((row["Node"] for row in shop.copies() if row["State"] == "standby" and row["Standby"]["IsRenewed"]
+                     and datetime.datetime.fromisoformat(row["Standby"]["TakenAt"]).timestamp() > since_s), None)
+    source = shop.database_host()
+    c.swarm("service", "update", "-d", "--label-add", "swarm.volume.standby=1s", "shop_db")
+    c.wait(lambda: standby_since(0), standby_since.__doc__)
+    c.swarm("service", "scale", "shop_db=0")
+    c.wait(lambda: not any(row["Users"] for row in shop.copies()), "the database has stopped")
+    stopped_s = time.time()
+    target = c.wait(lambda: standby_since(stopped_s), standby_since.__doc__)
+    c.swarm("service", "update", "-d", "--label-rm", "swarm.volume.standby", "shop_db")
+    c.swarm("volume", "release", "--standby", "--to", c.ids[target], VOLUME)
+    c.swarm("service", "scale", "shop_db=1")
+    assert shop.database_host() == target
+    c.swarm("volume", "rm", "--node", c.ids[source], VOLUME)
 
 
 @step(2)
