@@ -125,6 +125,24 @@ static int remove_from_node(struct app *a, const char *name, const char *node,
     return rv;
 }
 
+/* A leader that knows no standbys ignores the flag, and would delete the node's volume instead. */
+static int check_standby(struct app *a, const char *name, const char *node, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    int rv = app_getf(a, "/swarm.v1/volumes/%s", name, &answer, e);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? 0 : rv; /* an incomplete standby is not listed */
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_get(answer, "Volumes"), i, row) {
+        if (spec_says(row, "State", "standby"))
+            return 0;
+        if (is_candidate(row, node))
+            rv = ERR_NOT_FOUND;
+    }
+    return rv < 0 ? err_set(e, rv, "node %s has no standby of volume %s", node, name) : 0;
+}
+
 static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
 {
     bool is_standby = opts_switch(o, "standby");
@@ -132,7 +150,9 @@ static int rm_one(struct app *a, const struct opts *o, const char *arg, struct e
         return err_set(e, ERR_INVALID, "--standby needs --node: see `%s volume ls`", a->prog);
     if (!opts_is_set(o, "node"))
         return app_remove(a, "/volumes/%s", arg, opts_switch(o, "force"), e);
-    int rv = remove_from_node(a, arg, opts_text(o, "node"), is_standby ? "standby" : NULL, e);
+    int rv = is_standby ? check_standby(a, arg, opts_text(o, "node"), e) : 0;
+    if (rv == 0)
+        rv = remove_from_node(a, arg, opts_text(o, "node"), is_standby ? "standby" : NULL, e);
     if (rv == 0)
         app_print_line(a, arg);
     return rv == ERR_NOT_FOUND && opts_switch(o, "force") ? 0 : rv;

@@ -83,17 +83,20 @@ static void fail_over(struct review *r, const char *name, const VolumeCopy *copy
 static void release_overdue(struct review *r, const char *name, const VolumeRecord *record,
                             struct id node, const char *trouble)
 {
+    const VolumeCopy *copy = volume_copy_on(record, node);
+    const struct service *slowest = volume_standby_slowest_user(r->store, r->reports, name, copy);
     r->depends_on_tasks = true;
     for (size_t i = 0; i < record->n_claims; i++) {
         const VolumeClaim *claim = record->claims[i];
         const struct service *svc =
             volume_claim_binds_to(claim, node) ? volume_claim_user(r->store, name, claim) : NULL;
         int64_t limit_ns = svc != NULL ? volume_failover_ns(svc) : VOLUME_FAILOVER_NEVER;
+        if (svc != NULL && slowest != NULL) /* a failover gives up the latest writes of all */
+            limit_ns = volume_failover_ns(slowest);
         if (limit_ns == VOLUME_FAILOVER_NEVER ||
             !review_has_lasted(r, node, (uint64_t)limit_ns / 1000000))
             continue;
         CLEANUP(freep) char *limit = units_duration_text(limit_ns);
-        const VolumeCopy *copy = volume_copy_on(record, node);
         CLEANUP(freep) char *why = xasprintf("the node has %s for %s", trouble, limit);
         if (copy->standby != NULL)
             fail_over(r, name, copy, why);

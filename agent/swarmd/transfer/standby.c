@@ -322,6 +322,9 @@ static uint64_t rest_ms(const struct standby *s)
     uint64_t pause_ms = s->thawed_ms - s->frozen_ms, interval = interval_ms(s);
     if (s->error.code < 0) {
         uint64_t retry_ms = s->error.code == ERR_LIMIT ? FULL_RETRY_MS : RETRY_MS;
+        /* The rest of that time was spent waiting for the pause, or for the source. */
+        if (pause_ms > s->orders->standbys[0]->pause_ms_max)
+            pause_ms = s->orders->standbys[0]->pause_ms_max;
         return (retry_ms < interval ? retry_ms : interval) + FAILED_PAUSES * pause_ms;
     }
     /* The next round may take half as long again. The task runs for at least as long as it stood.

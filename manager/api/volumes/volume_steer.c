@@ -22,6 +22,7 @@ struct steering {
     const VolumeRecord *record; /* may be NULL */
     struct id from, to;         /* none: not given */
     char *reason;               /* for events */
+    bool awaits_report;         /* that is why it has failed */
     struct volume_edits edits;
 };
 
@@ -99,7 +100,8 @@ static void steer(struct request *q, int (*decide)(struct steering *st, struct e
     if (rv == 0)
         rv = decide(&st, &e);
     if (rv < 0) {
-        reply_error(q, &e);
+        if (!st.awaits_report || !request_wait(q))
+            reply_error(q, &e);
     } else if (st.edits.n == 0) {
         on_done(q);
     } else {
@@ -322,13 +324,22 @@ static int release_to_standby(struct steering *st, const struct task *t, struct 
     const VolumeCopy *copy = volume_copy_on(volume_edits_read(&st->edits, st->name), home);
     if (is_promoting(st, home) || (copy != NULL && copy->state != VOLUME_COPY__STATE__CURRENT))
         return 1;
-    const NodeStandby *row =
-        volume_standby_of(st->store, volumes_reported(st->q), st->name, copy, &to);
-    if (row == NULL)
-        return 0;
     if (!volume_node_is_lost(store_node(st->store, home)) && reported_on(st, home) != NULL)
         return 0; /* it waits for another reason, and a standby would only lose data */
-    return use_standby(st, home, to, row, e) < 0 ? e->code : 1;
+    const NodeStandby *row =
+        volume_standby_of(st->store, volumes_reported(st->q), st->name, copy, &to);
+    if (row != NULL)
+        return use_standby(st, home, to, row, e) < 0 ? e->code : 1;
+    if (copy == NULL || !volume_standby_is_out_of_reach(st->store, volumes_reported(st->q), copy))
+        return 0;
+    to = field_id(copy->standby->node_id);
+    if (volume_node_is_lost(store_node(st->store, to)))
+        return 0;
+    st->awaits_report = true;
+    return err_set(e, ERR_CONFLICT,
+                   "node %s, which keeps the standby of volume %s, has not reported it yet: try "
+                   "again when `swarm volume ls` shows it, or when that node is down",
+                   host_of(st, to), st->name);
 }
 
 /* A release gives up only the copies on lost nodes: between the others the task would wait on. */
@@ -424,7 +435,8 @@ static int switch_copy(struct steering *st, struct err *e)
     return 0;
 }
 
-/* If the node has both a standby and a volume, the standby replaces a copy that is lost. */
+/* Unless it is asked for, a standby replaces only the copy that it is renewed from; and if the node
+ * has a volume too, only a copy that is lost. */
 static int switch_copy_or_standby(struct steering *st, struct err *e)
 {
     const struct volume_reports *reports = volumes_reported(st->q);
@@ -441,10 +453,18 @@ static int switch_copy_or_standby(struct steering *st, struct err *e)
     if (id_is_none(st->from) && find_only_home(st, e) < 0)
         return e->code;
     bool is_lost = !id_is_none(st->from) && volume_node_is_lost(store_node(st->store, st->from));
-    if (!is_asked_for && !is_lost &&
+    const VolumeCopy *copy = volume_copy_on(st->record, st->from);
+    bool is_its_own = copy != NULL && copy->standby != NULL &&
+                      volume_standby_is_of(row, copy, copy->standby->created_ns);
+    if (!is_asked_for && !(is_lost && is_its_own) &&
         volume_choice_is_possible(st->store, reports, st->name, st->to))
         return switch_copy(st, e);
-    if (!is_asked_for && !is_lost && !id_is_none(st->from) && reported_on(st, st->from) != NULL)
+    if (!is_asked_for && !is_its_own)
+        return err_set(e, ERR_CONFLICT,
+                       "node %s has no usable volume named %s, only a standby that is no longer "
+                       "renewed: see its age in `swarm volume ls`, and add --standby to use it",
+                       host_of(st, st->to), st->name);
+    if (!is_asked_for && !is_lost && reported_on(st, st->from) != NULL)
         return err_set(e, ERR_CONFLICT,
                        "node %s has only a standby of volume %s, and the current copy is within "
                        "reach: run `swarm volume move %s %s`, or add --standby to give up the "

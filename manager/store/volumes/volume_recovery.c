@@ -66,12 +66,13 @@ bool volume_may_be_elsewhere(const struct store *s, const struct volume_reports 
                              const VolumeRecord *record, const char *name, struct id node)
 {
     struct id keeper;
-    if (volume_standby_of(s, reports, name, volume_copy_on(record, node), &keeper) != NULL &&
+    const VolumeCopy *copy = volume_copy_on(record, node);
+    if ((volume_standby_of(s, reports, name, copy, &keeper) != NULL ||
+         volume_standby_is_out_of_reach(s, reports, copy)) &&
         volume_reports_miss_copy(reports, s, record, name, node))
         return true;
     return last_recovery(s) != NULL && volume_reports_miss_copy(reports, s, record, name, node) &&
-           !volume_reports_saw_deletion(reports, node, name) &&
-           !has_whole_history(s, name, volume_copy_on(record, node)) &&
+           !volume_reports_saw_deletion(reports, node, name) && !has_whole_history(s, name, copy) &&
            is_claimed_for_data(s, record, node) &&
            (!has_successor(reports, record, name) || silent_node(s, reports, node) != NULL);
 }

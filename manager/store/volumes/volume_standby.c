@@ -64,6 +64,40 @@ const NodeStandby *volume_standby_of(const struct store *s, const struct volume_
     return best;
 }
 
+bool volume_standby_is_out_of_reach(const struct store *s, const struct volume_reports *reports,
+                                    const VolumeCopy *copy)
+{
+    const struct node *n = copy != NULL && copy->standby != NULL
+                               ? store_node(s, field_id(copy->standby->node_id))
+                               : NULL;
+    return n != NULL && !n->o->left && !is_reachable(s, reports, n->id);
+}
+
+const struct service *volume_standby_slowest_user(const struct store *s,
+                                                  const struct volume_reports *reports,
+                                                  const char *name, const VolumeCopy *copy)
+{
+    struct id keeper = {0};
+    const NodeStandby *row = volume_standby_of(s, reports, name, copy, &keeper);
+    const VolumeReport *said = volume_reports_of(reports, keeper);
+    const struct service *slowest = NULL;
+    for (size_t i = 0; row != NULL && i < said->n_standbys; i++) {
+        const NodeStandby *other = said->standbys[i];
+        const VolumeRecord *r = volume_record(s, other->volume);
+        if (r == NULL || !id_equal(field_id(other->id), field_id(row->id)))
+            continue;
+        for (size_t k = 0; k < r->n_claims; k++) {
+            const struct service *svc = volume_claim_binds_to(r->claims[k], field_id(copy->node_id))
+                                            ? volume_claim_user(s, other->volume, r->claims[k])
+                                            : NULL;
+            if (svc != NULL &&
+                (slowest == NULL || volume_failover_ns(svc) > volume_failover_ns(slowest)))
+                slowest = svc;
+        }
+    }
+    return slowest;
+}
+
 const VolumeCopy *volume_standby_source(const struct store *s, struct id node,
                                         const NodeStandby *row)
 {

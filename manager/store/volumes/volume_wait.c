@@ -6,6 +6,7 @@
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
 #include "manager/store/volumes/volume_recovery.h"
+#include "manager/store/volumes/volume_standby.h"
 
 /* A release gives up all that the task has on the node, so a copy of any of those counts. */
 static char *advice_for_task(const struct store *s, const struct volume_reports *reports,
@@ -31,7 +32,12 @@ static void add_ways_out(struct buf *out, const struct store *s,
 {
     const struct service *svc = store_task_service(s, t);
     int64_t failover_ns = volume_failover_ns(svc);
-    if (failover_ns != VOLUME_FAILOVER_NEVER) {
+    const struct service *slowest =
+        volume_standby_slowest_user(s, reports, name, volume_copy_on(r, node));
+    if (slowest != NULL && volume_failover_ns(slowest) > failover_ns) {
+        buf_adds(out, "another service shares the standby, and its " VOLUME_FAILOVER_LABEL
+                      " is longer or never; ");
+    } else if (failover_ns != VOLUME_FAILOVER_NEVER) {
         CLEANUP(freep) char *limit = units_duration_text(failover_ns);
         buf_addf(out, "the limit is %s; ", limit);
     }

@@ -116,18 +116,41 @@ START_TEST(the_policy_never_starts_it_empty)
 }
 END_TEST
 
-START_TEST(a_task_whose_volume_has_vanished_does_not_start_empty)
+START_TEST(the_policy_of_one_service_gives_up_no_writes_of_another)
 {
     struct rig *r = with(protected_database());
-    ServiceSpec *stopped = protected_database();
-    stopped->replicas = 0;
-    deploy(r, stopped);
-    volume_host_find(host(r, "a"), "data")->exists = false;
-    run_for(r, 2 * CLAIMS_MISSING_MS);
-    deploy(r, protected_database());
-    ck_assert_str_eq(nodes_of(r, "db"), "-");
-    assert_contains(error_of(r, "db"), "swarm volume release --to b data");
+    deploy(r, with_label(with_volume(given_spec("web", 1), "log"), VOLUME_FAILOVER_LABEL, "1s"));
+    ck_assert_str_eq(nodes_of(r, "web"), "a");
+    set_state(r, "a", DOWN);
+    run_for(r, 20000);
+    ck_assert_ptr_null(volume_host_find(host(r, "b"), "data"));
+    assert_contains(error_of(r, "web"), "another service shares the standby");
+    deploy(r, failing_over());
+    run_for(r, 12000);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    ck_assert_str_eq(nodes_of(r, "web"), "b");
     rig_free(r);
+}
+END_TEST
+
+START_TEST(a_task_whose_volume_has_vanished_does_not_start_empty)
+{
+    static const Node__State states_of_keeper[] = {READY, DOWN};
+    for (size_t i = 0; i < ARRAY_SIZE(states_of_keeper); i++) {
+        struct rig *r = with(protected_database());
+        ServiceSpec *stopped = protected_database();
+        stopped->replicas = 0;
+        deploy(r, stopped);
+        set_state(r, "b", states_of_keeper[i]);
+        volume_host_find(host(r, "a"), "data")->exists = false;
+        run_for(r, 2 * CLAIMS_MISSING_MS);
+        deploy(r, protected_database());
+        ck_assert_str_eq(nodes_of(r, "db"), "-");
+        set_state(r, "b", READY);
+        ck_assert_str_eq(nodes_of(r, "db"), "-");
+        assert_contains(error_of(r, "db"), "swarm volume release --to b data");
+        rig_free(r);
+    }
 }
 END_TEST
 
@@ -248,6 +271,7 @@ UNIT_MAIN("manager/volumes/standbys",
           without_a_policy_the_task_waits_and_is_told_of_the_standby,
           the_policy_starts_it_from_the_standby_also_under_a_new_leader_at_any_step,
           the_policy_never_starts_it_empty, a_task_whose_volume_has_vanished_does_not_start_empty,
+          the_policy_of_one_service_gives_up_no_writes_of_another,
           a_standby_is_replaced_only_by_a_complete_one,
           a_volume_that_starts_empty_does_not_overwrite_the_standby,
           no_standby_goes_to_a_node_that_the_constraints_exclude,

@@ -70,4 +70,33 @@ START_TEST(slots_without_a_task_are_switched_to_the_other_copy)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/volume_steer", slots_without_a_task_are_switched_to_the_other_copy)
+START_TEST(a_left_over_standby_does_not_replace_a_restored_volume)
+{
+    struct world *w = given_two_managers();
+    struct volume_reports *reports = volume_reports_new();
+    w->reports = reports;
+    struct id removed = id_new(w->loop), node = add_holder(w, reports);
+    add_claim(w, 1, removed);
+    NodeStandby row = NODE_STANDBY__INIT, *rows = &row;
+    row.id = (ProtobufCBinaryData){ID_BYTES, removed.b};
+    row.volume = (char *)"data";
+    row.taken_ns = 1;
+    VolumeReport report = *volume_reports_of(reports, node);
+    report.standbys = &rows;
+    report.n_standbys = 1;
+    CLEANUP(buf_done) struct buf packed = {0};
+    message_pack(&report.base, &packed);
+    ck_assert(volume_reports_take_volumes(reports, node, packed.data, packed.len));
+
+    release_to(w, node);
+    ck_assert_int_eq(w->status, 204);
+    const VolumeRecord *r = volume_record(w->store, "data");
+    ck_assert(volume_claim_binds_to(volume_claim_of(r, "db", 1), node));
+    ck_assert_uint_eq(volume_copy_on(r, node)->promotes.len, 0);
+    done(w);
+    volume_reports_free(reports);
+}
+END_TEST
+
+UNIT_MAIN("manager/api/volume_steer", slots_without_a_task_are_switched_to_the_other_copy,
+          a_left_over_standby_does_not_replace_a_restored_volume)
