@@ -120,6 +120,8 @@ static void on_script_ended(void *arg)
             text = u->error.msg;
         }
         node_withdraw_key(u->agent->node);
+    } else if (state == STATE(REFUSED) && u->state != STATE(WAITING) && u->closed == NULL) {
+        node_withdraw_key(u->agent->node); /* `begin` has failed, so no successor comes for it */
     }
     end_step(u, state, text);
 }

@@ -18,6 +18,9 @@
 /* A task of this age is in no crash loop: if it fails, the new daemon is the likely cause. */
 #define SETTLED_NS (600000 * (int64_t)MS_NS)
 
+/* Of a task whose container the new daemon did not find. */
+#define LOST_MESSAGE "lost with its host"
+
 #define STATE(name)  UPGRADE_NODE__STATE__##name
 #define ACTION(name) UPGRADE_ORDER__ACTION__##name
 
@@ -46,8 +49,9 @@ static const struct task *find_lost_task(const struct store *s, const struct nod
                                          int64_t since_ns)
 {
     for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t))
-        if (task_state(t) == TASK_STATE__FAILED && t->status_at_ns > since_ns &&
-            t->created_at_ns < since_ns - SETTLED_NS)
+        if (t->status_at_ns > since_ns &&
+            ((task_state(t) == TASK_STATE__FAILED && t->created_at_ns < since_ns - SETTLED_NS) ||
+             (task_state(t) == TASK_STATE__SHUTDOWN && strstr(t->message, LOST_MESSAGE) != NULL)))
             return t;
     return NULL;
 }
@@ -80,6 +84,15 @@ static void send_order(const struct upgrader *up, const Upgrade *u, const struct
     (void)up->ops->send(up->arg, n->id, METHOD__UPGRADE_ORDER, packed.data, packed.len);
 }
 
+static bool may_restart(const struct upgrader *up, const Upgrade *u, const UpgradeNode *entry)
+{
+    size_t n, i = 0;
+    CLEANUP(freep) struct upgrade_member *members = upgrade_members(up->store, u, &up->raft, &n);
+    while (u->nodes[i] != entry)
+        i++;
+    return upgrade_order_keeps_quorum(members, n, i);
+}
+
 static void follow_install(struct upgrader *up, const Upgrade *u, const UpgradeNode *entry,
                            const struct node *n)
 {
@@ -92,10 +105,13 @@ static void follow_install(struct upgrader *up, const Upgrade *u, const UpgradeN
     const struct task *lost = find_lost_task(up->store, n, entry->installing_since_ns);
     if (lost != NULL && well_ms > 0) {
         CLEANUP(freep)
-        char *reason = xasprintf("task %s failed during the upgrade", id_text(lost->id).s);
+        char *reason =
+            xasprintf("task %s failed or was lost during the upgrade", id_text(lost->id).s);
         send_order(up, u, n, ACTION(PUT_BACK), reason);
-    } else {
-        send_order(up, u, n, is_healthy(up, u, n, well_ms) ? ACTION(KEEP) : ACTION(INSTALL), "");
+    } else if (is_healthy(up, u, n, well_ms)) {
+        send_order(up, u, n, ACTION(KEEP), "");
+    } else { /* a node that has begun goes on, and answers either order */
+        send_order(up, u, n, may_restart(up, u, entry) ? ACTION(INSTALL) : ACTION(CHECK), "");
     }
 }
 

@@ -160,6 +160,11 @@ static void check_upgrade(struct check *c)
         strcmp(u->stopped, UPGRADE_CANCELED) != 0)
         check_fails(c, (struct failure){.is_warning = true, .command = "swarm upgrade"},
                     "has stopped its upgrade to %s: %s", u->version, u->stopped);
+    else if (u != NULL && u->stopped[0] == '\0' &&
+             upgrade_is_stuck(upgrade_installing(u), c->now_ns))
+        check_fails(c, (struct failure){.is_warning = true, .command = "swarm upgrade"},
+                    "is stuck in its upgrade to %s: a node's installation does not end",
+                    u->version);
 }
 
 /* ---- nodes */

@@ -600,7 +600,7 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
         task_fail(t, "lost: the container went down with its host, so its outcome is unknown");
     } else if (lost) {
         /* No failure of the task, nor of the host as a place for it: no restart policy applies,
-         * and the scheduler does not hold it against the node. */
+         * and the scheduler does not hold it against the node. An upgrade knows the message. */
         task_move(t, TASK_STATE__SHUTDOWN, "lost with its host",
                   "task: the container went down with its host");
     } else if (step != NULL) {

@@ -24,6 +24,7 @@ struct view {
     const Upgrade *u;
     const struct upgrade_member *members;
     size_t n_members;
+    int64_t now_ns;
     bool is_done, is_moving;
 };
 
@@ -35,6 +36,11 @@ static const char *why_waiting(const struct view *v, size_t i, const struct node
     if (UPGRADE_IS(entry, INSTALLING) && n->o->state == NODE__STATE__DOWN)
         return "it went down during its upgrade, and the other nodes wait for it: see "
                "`journalctl -u swarmd -u swarm-upgrade` there";
+    if (upgrade_is_stuck(entry, v->now_ns))
+        return upgrade_order_keeps_quorum(v->members, v->n_members, i)
+                   ? "its installation does not end, and the other nodes wait for it: see "
+                     "`journalctl -u swarmd -u swarm-upgrade` there"
+                   : QUORUM_ADVICE;
     if (is_pending && v->u->stopped[0] != '\0')
         return "";
     if (is_pending && !v->members[i].is_up)
@@ -58,7 +64,8 @@ static void write_node(struct json_writer *w, struct view *v, size_t i, const st
     }
     v->is_done &= state == UPGRADE_NODE__STATE__DONE;
     v->is_moving |= (state == UPGRADE_NODE__STATE__WAITING && message[0] == '\0') ||
-                    (state == UPGRADE_NODE__STATE__INSTALLING && n->o->state != NODE__STATE__DOWN);
+                    (state == UPGRADE_NODE__STATE__INSTALLING && n->o->state != NODE__STATE__DOWN &&
+                     !upgrade_is_stuck(v->u->nodes[i], v->now_ns));
     jw_begin(w, '{');
     jw_key_string(w, "ID", id_text(n->id).s);
     jw_key_string(w, "Hostname", upgrade_name_of(n));
@@ -87,7 +94,7 @@ void upgrade_show(struct request *q)
         reply_text(q, 200, "{\"State\":\"none\"}");
         return;
     }
-    struct view v = {.u = u, .is_done = true};
+    struct view v = {.u = u, .now_ns = loop_wall_ns(q->api->loop), .is_done = true};
     CLEANUP(freep) struct upgrade_member *members = members_of(q->api, u, &v.n_members);
     v.members = members;
     jw_begin(&w, '{');
@@ -161,10 +168,11 @@ static int check_swarm(const struct api *a, const Upgrade *u, struct err *e)
     CLEANUP(message_freep) Upgrade *old = upgrade_read(s);
     const UpgradeNode *busy = upgrade_installing(old);
     const struct node *n = busy != NULL ? store_node(s, field_id(busy->id)) : NULL;
-    if (n != NULL && n->o->state != NODE__STATE__DOWN)
+    if (n != NULL && n->o->state != NODE__STATE__DOWN &&
+        !upgrade_is_stuck(busy, loop_wall_ns(a->loop)))
         return err_set(e, ERR_EXISTS,
-                       "node %s is being upgraded with other files: wait with `swarm upgrade`, or "
-                       "run `swarm upgrade --cancel`",
+                       "node %s is being upgraded with other files: run `swarm upgrade --cancel` "
+                       "so that no other follows, and wait for it with `swarm upgrade`",
                        upgrade_name_of(n));
     size_t len;
     CLEANUP(freep) struct upgrade_member *members = members_of(a, u, &len);

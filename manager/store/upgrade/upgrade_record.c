@@ -2,8 +2,10 @@
 #include "manager/store/upgrade/upgrade_record.h"
 
 #include "common/mem.h"
+#include "common/time_units.h"
 
-#define NAME "upgrade.v1"
+#define NAME     "upgrade.v1"
+#define STUCK_NS (900 * (int64_t)SECOND_NS)
 
 Upgrade *upgrade_read(const struct store *s)
 {
@@ -53,6 +55,12 @@ const UpgradeNode *upgrade_installing(const Upgrade *u)
     return NULL;
 }
 
+bool upgrade_is_stuck(const UpgradeNode *entry, int64_t now_ns)
+{
+    return entry != NULL && UPGRADE_IS(entry, INSTALLING) &&
+           now_ns - entry->installing_since_ns > STUCK_NS;
+}
+
 char *upgrade_needed_image(const struct store *s)
 {
     CLEANUP(message_freep) Upgrade *u = upgrade_read(s);
@@ -71,7 +79,10 @@ bool upgrade_holds_level(const struct store *s)
         bool is_back = UPGRADE_IS(entry, PUT_BACK) &&
                        strcmp(entry->from_version, u->version) != 0 &&
                        strcmp(entry->from_version, upgrade_version_of(n)) == 0;
-        if (is_back || UPGRADE_IS(entry, INSTALLING))
+        /* The upgrade that this one has replaced may yet put it back, or may have done so. */
+        bool is_pending =
+            u->stopped[0] == '\0' && (UPGRADE_IS(entry, WAITING) || UPGRADE_IS(entry, CHECKED));
+        if (is_back || is_pending || UPGRADE_IS(entry, INSTALLING))
             return true;
     }
     return false;

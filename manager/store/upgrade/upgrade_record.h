@@ -27,6 +27,8 @@ Change *upgrade_change(const struct store *s, const Upgrade *u, int64_t now_ns);
 /* Is a node still to be upgraded, or being upgraded? `u` may be NULL. */
 bool upgrade_is_open(const Upgrade *u);
 const UpgradeNode *upgrade_installing(const Upgrade *u); /* NULL: none, or `u` is NULL */
+/* Has it been installing for longer than that and putting back can take? `entry` may be NULL. */
+bool upgrade_is_stuck(const UpgradeNode *entry, int64_t now_ns);
 /* The image that the nodes need for it; the caller's. NULL: no upgrade is open. */
 char *upgrade_needed_image(const struct store *s);
 /* A manager may go back to its former release, which a higher feature level would shut out. */

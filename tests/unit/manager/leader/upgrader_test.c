@@ -153,7 +153,6 @@ START_TEST(a_new_daemon_is_kept_once_it_is_healthy_also_by_another_leader)
     ck_assert_int_eq(ordered[WORKER], ACTION(INSTALL));
     when_reported(WORKER, STATE(INSTALLING), UPGRADER_FIRST_WELL_MS);
     ck_assert_int_eq(ordered[WORKER], ACTION(KEEP));
-    ck_assert(!upgrade_holds_level(g->store));
     when_reported(WORKER, STATE(DONE), 0);
     then_states(STATE(DONE), STATE(INSTALLING));
     ck_assert(upgrade_holds_level(g->store));
@@ -179,7 +178,78 @@ START_TEST(a_node_under_which_a_settled_task_fails_is_put_back_and_no_other_foll
     ck_assert_int_eq(ordered[WORKER], ACTION(PUT_BACK));
     when_reported(WORKER, STATE(PUT_BACK), 0);
     then_states(STATE(PUT_BACK), STATE(CHECKED));
+    ck_assert(!upgrade_holds_level(g->store));
     then_over();
+    end();
+}
+END_TEST
+
+START_TEST(a_daemon_that_loses_a_container_is_put_back)
+{
+    begin("0.3");
+    given_service(g, "web", 2);
+    struct id stopped = given_task(g, "web", 1, TASK_STATE__RUNNING, "worker");
+    struct id lost = given_task(g, "web", 2, TASK_STATE__RUNNING, "worker");
+    when_all_have_checked();
+    given_version(WORKER, "0.4");
+    tick();
+    given_report(g, stopped, TASK_STATE__SHUTDOWN);
+    when_reported(WORKER, STATE(INSTALLING), 1);
+    ck_assert_int_eq(ordered[WORKER], ACTION(INSTALL));
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__SHUTDOWN;
+    status.at_ns = loop_wall_ns(g->loop);
+    status.message = (char *)"lost with its host";
+    Change *c = given_change(g);
+    change_report_task(c, lost, the_node(g, "worker")->id, &status);
+    given_update(g, c);
+    when_reported(WORKER, STATE(INSTALLING), UPGRADER_FIRST_WELL_MS);
+    ck_assert_int_eq(ordered[WORKER], ACTION(PUT_BACK));
+    end();
+}
+END_TEST
+
+START_TEST(the_level_is_held_for_a_manager_that_an_earlier_upgrade_may_put_back)
+{
+    begin("0.3");
+    ck_assert(upgrade_holds_level(g->store));
+    when_all_have_checked();
+    ck_assert(upgrade_holds_level(g->store));
+    end();
+}
+END_TEST
+
+START_TEST(a_chosen_manager_is_not_told_to_install_once_the_quorum_needs_it)
+{
+    begin("0.3");
+    when_reported(WORKER, STATE(DONE), 0);
+    when_reported(LEADER, STATE(CHECKED), 0);
+    tick();
+    ck_assert_int_eq(ordered[LEADER], ACTION(INSTALL));
+    given_node(g, "other");
+    NodeReport r = NODE_REPORT__INIT;
+    r.node_id = the_node(g, "other")->o->id;
+    r.keep_state = r.set_membership = true;
+    r.membership = NODE__MEMBERSHIP__VOTER;
+    Change *c = given_change(g);
+    change_report_node(c, message_copy(&r.base));
+    given_update(g, c);
+    tick();
+    ck_assert_int_eq(ordered[LEADER], ACTION(CHECK));
+    end();
+}
+END_TEST
+
+START_TEST(an_installation_that_does_not_end_is_stuck)
+{
+    begin("0.3");
+    when_all_have_checked();
+    CLEANUP(message_freep) Upgrade *u = upgrade_read(g->store);
+    given_wait(g, 600000);
+    ck_assert(!upgrade_is_stuck(u->nodes[WORKER], loop_wall_ns(g->loop)));
+    given_wait(g, 600000);
+    ck_assert(upgrade_is_stuck(u->nodes[WORKER], loop_wall_ns(g->loop)));
+    ck_assert(!upgrade_is_stuck(u->nodes[LEADER], loop_wall_ns(g->loop)));
     end();
 }
 END_TEST
@@ -232,6 +302,10 @@ END_TEST
 
 UNIT_MAIN("manager/leader/upgrader", a_new_daemon_is_kept_once_it_is_healthy_also_by_another_leader,
           a_node_under_which_a_settled_task_fails_is_put_back_and_no_other_follows,
+          a_daemon_that_loses_a_container_is_put_back,
+          the_level_is_held_for_a_manager_that_an_earlier_upgrade_may_put_back,
+          a_chosen_manager_is_not_told_to_install_once_the_quorum_needs_it,
+          an_installation_that_does_not_end_is_stuck,
           the_tasks_of_a_silent_node_are_held_for_a_bounded_time,
           an_old_node_is_waited_for_without_writes_until_it_is_upgraded_by_hand,
           a_restored_swarm_does_not_continue_an_upgrade)
