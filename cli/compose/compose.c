@@ -34,6 +34,7 @@ void compose_init(struct compose *c, const char *dir, char *const *environment)
                           .notes = json_array(),
                           .places = json_object(),
                           .used = json_object(),
+                          .sought = json_object(),
                           .texts = json_pack("{s[] s[]}", "ComposeFiles", "Files"),
                           .room_bytes = COMPOSE_ROOM_BYTES};
     for (; *environment != NULL; environment++) {
@@ -54,6 +55,7 @@ void compose_done(struct compose *c)
     json_decref(c->places);
     json_decref(c->used);
     json_decref(c->texts);
+    json_decref(c->sought);
     json_decref(c->edited);
 }
 

@@ -33,6 +33,7 @@ struct compose {
     /* For source.h. */
     json_t *used;   /* the variables that the model depends on: name -> string */
     json_t *texts;  /* the lists "ComposeFiles" and "Files" of what was read */
+    json_t *sought; /* the uploads that an edit has looked for, as a set */
     json_t *edited; /* the source that is read in place of files; NULL: none */
 };
 

@@ -39,7 +39,7 @@ static json_t *paths_of(const struct compose *c, json_t *origins)
     json_t *paths = json_object(), *origin;
     const char *name;
     json_object_foreach(origins, name, origin)
-        json_object_set_new(paths, name, json_string(name_of(c, spec_text(origin, "Path"))));
+        json_object_set_new(paths, name, json_string(name_of(c, spec_text(origin, "File"))));
     return paths;
 }
 
@@ -125,6 +125,22 @@ int source_open(struct compose *c, json_t *source, struct err *e)
     return 0;
 }
 
+int source_check_uploads(const struct compose *c, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *known = json_array();
+    const char *name;
+    json_t *unused;
+    json_object_foreach(c->sought, name, unused)
+        json_array_append_new(known, json_string(name));
+    CLEANUP(freep) char *names = json_joined(known, ", ");
+    json_object_foreach(json_get(c->edited, "Uploads"), name, unused)
+        if (json_object_get(c->sought, name) == NULL)
+            return err_set(e, ERR_INVALID, "nothing reads the uploaded file %s: remove it%s%s",
+                           name, names[0] != '\0' ? ", or give it one of these paths: " : "",
+                           names);
+    return 0;
+}
+
 void source_keep(const struct compose *c, const char *key, const char *path, const char *text)
 {
     json_t *files = json_get(c->texts, key);
@@ -139,12 +155,17 @@ void source_keep(const struct compose *c, const char *key, const char *path, con
 
 const char *source_locate(const struct compose *c, const char *path)
 {
-    return c->edited != NULL ? name_of(c, path) : path;
+    if (c->edited == NULL)
+        return path;
+    const char *name = name_of(c, path);
+    name += strspn(name, "/");
+    json_object_set_new(c->sought, name, json_true());
+    return name;
 }
 
 const char *source_text(const struct compose *c, const char *path)
 {
-    const json_t *file = file_named(json_get(c->edited, "Files"), source_locate(c, path));
+    const json_t *file = file_named(json_get(c->edited, "Files"), name_of(c, path));
     return json_string_value(json_get(file, "Text"));
 }
 

@@ -24,12 +24,17 @@ int source_make(const struct compose *c, const struct wanted *w, json_t **ret, s
 /* Reads an edited source into a new `c`, in place of compose_read_dotenv() and compose_add(). */
 int source_open(struct compose *c, json_t *source, struct err *e);
 
+/* Refuses an edit with a file that nothing has read: it was meant to replace one that would stay.
+ * The keys of the edited source's "Uploads" are their paths. Call it after wanted_init(). */
+int source_check_uploads(const struct compose *c, struct err *e);
+
 /* ---- for the files of this folder ---- */
 
 /* Adds a file to the list `key` of the source, "ComposeFiles" or "Files". */
 void source_keep(const struct compose *c, const char *key, const char *path, const char *text);
 
-/* The path to open: in an edit, that of an upload which replaces the file. Within `path`. */
+/* The path to open: in an edit, that of an upload which replaces the file. For a file outside
+ * the directory that is its absolute path without the first slash. Within `path`. */
 const char *source_locate(const struct compose *c, const char *path);
 
 /* In an edit, the stored text of an env_file or a seccomp profile; otherwise NULL. */

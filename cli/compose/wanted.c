@@ -156,6 +156,7 @@ static int add_data(struct convert *v, const char *section, const json_t *entry,
     json_object_set(body, "Data", json_get(source, "Data"));
     json_object_del(source, "Data");
     json_object_set_new(source, "Path", json_string(located));
+    json_object_set_new(source, "File", json_string(path));
     json_object_set_new(spec_object(v->wanted->sources, section), name, source);
     return 0;
 }

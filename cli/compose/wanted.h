@@ -23,11 +23,13 @@ struct wanted {
     /* Name in the swarm -> true: those that services use and that must be there already. */
     json_t *external_networks, *external_secrets, *external_configs;
     json_t *services; /* name in the model, which has its depends_on -> ServiceSpec */
-    json_t *sources;  /* "secrets", "configs" -> name in the swarm -> {"Path", "Digest", "Size"} */
+    /* "secrets", "configs" -> name in the swarm -> {"Path", "File", "Digest", "Size"}. "Path" was
+     * read; in an edit it is the upload that stands for "File". */
+    json_t *sources;
 };
 
 /* Reads the files of secrets and configs. In an edit (source.h), one that was not uploaded has no
- * "Data" in its body, and only a "Path" in `sources`. ERR_INVALID, with the place, for what does
+ * "Data" in its body, and only paths in `sources`. ERR_INVALID, with the place, for what does
  * not fit together: a service without image, a volume that is not declared. wanted_done() in any
  * case. */
 int wanted_init(struct wanted *w, const struct compose *c, const char *stack, struct err *e);

@@ -64,12 +64,16 @@ static int write_files(const char *dir, const json_t *request, struct err *e)
         json_get_object(request, "Source", &source, e) < 0 ||
         json_get_object(request, "Auths", &logins, e) < 0 || fs_mkdirs(files_dir, 0700, e) < 0)
         return e->code;
-    json_object_foreach(files, name, content)
+    CLEANUP(json_decrefp) json_t *uploads = json_object(), *edited = json_copy(source);
+    json_object_foreach(files, name, content) {
         if (write_upload(dir, name, content, e) < 0)
             return e->code;
+        json_object_set_new(uploads, name, json_true());
+    }
+    json_object_set(edited, "Uploads", uploads);
     if (plan != NULL && write_json(dir, PLAN_FILE, plan, e) < 0)
         return e->code;
-    if (source != NULL && write_json(dir, FILES_DIR "/" SOURCE_EDITED_FILE, source, e) < 0)
+    if (source != NULL && write_json(dir, FILES_DIR "/" SOURCE_EDITED_FILE, edited, e) < 0)
         return e->code;
     CLEANUP(json_decrefp) json_t *config = json_pack("{sO*}", "auths", logins);
     return write_json(dir, "/config.json", config, e);

@@ -100,7 +100,8 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
             e, ERR_INVALID,
             "the stack has no name: give one as the argument, or as `name:` in the file");
     if ((c.builds_images && builds_take(&c, stack, &t->builds, e) < 0) ||
-        wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0)
+        wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0 ||
+        source_check_uploads(&c, e) < 0)
         return e->code;
     policy_callers_check(services, stack, c.notes);
     ignore_forbidden_seccomp(p->a, services, c.notes);

@@ -26,6 +26,7 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 #include "manager/api/json/shape.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/spec/confine.h"
 #include "manager/api/spec/port_runs.h"
 #include "manager/api/spec/scoped_spec.h"
@@ -358,6 +359,19 @@ static void note_request(const struct request *q, json_t *about, const json_t *b
         json_object_del(requests, other);
 }
 
+/* The body's source as text, or NULL. Nothing proves that it says what "Wanted" does, so an admin
+ * has to know if somebody with fewer rights wrote it. The mark is inside, and survives a rollback.
+ */
+static char *signed_source(const struct request *q, const json_t *body)
+{
+    CLEANUP(json_decrefp) json_t *source = json_copy(json_get(body, "Source"));
+    CLEANUP(freep) char *caller = caller_name(q), *who = utf8_mend(caller);
+    json_object_del(source, "LimitedWriter");
+    if (q->role != ROLE_ADMIN)
+        json_object_set_new(source, "LimitedWriter", json_string(who));
+    return json_dumps(source, JSON_COMPACT);
+}
+
 /* `sent` is the body's source, or NULL. A rollback takes that of its revision here, so that older
  * clients bring it back too. An older manager would drop it, so none is stored beside one. */
 static ProtobufCBinaryData source_for(const struct request *q, const json_t *body, char *sent)
@@ -376,7 +390,7 @@ static Change *record(const struct request *q, const json_t *body, const char *t
 {
     const struct resource *last = revision_numbered(q, NULL);
     const char *turn = request_param(q, "turn");
-    CLEANUP(freep) char *sent = json_dumps(json_get(body, "Source"), JSON_COMPACT);
+    CLEANUP(freep) char *sent = signed_source(q, body);
     const ProtobufCBinaryData source = source_for(q, body, sent);
     Change *c = change_new(loop_wall_ns(q->api->loop));
     if (last != NULL && stack_text(body, "Changes")[0] == '\0' &&

@@ -153,6 +153,7 @@ configs: {{page: {{file: page.txt}}}}
     assert base in stack_file("shop").stdout
     assert planned_changes(swarm, first)[1] == {}
     assert planned_changes(swarm, first, {"page.txt": "new"})[1] == {"shop_page": "replace", "shop_web": "restart"}
+    assert "nothing reads the uploaded file other.txt" in command(swarm, "plan", {"other.txt": "new"}, Source=first)[1]
 
     plan, changes = planned_changes(swarm, {**first, "Variables": "LEVEL=2"})
     assert changes == {"shop_web": "restart"}

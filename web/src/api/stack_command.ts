@@ -14,6 +14,8 @@ export interface Source {
     Files: SourceFile[];
     Variables: string;
     Built: boolean;
+    /** Who stored it, unless that was an admin without a scope. */
+    LimitedWriter?: string;
     /** The path of each one's file, by name. */
     Secrets: Record<string, string>;
     Configs: Record<string, string>;

@@ -19,3 +19,10 @@ test("somebody else's change is kept, or is a conflict", () => {
     assert.match(jsonText(latest), /THEIRS.*"Mode":"vip","Ports"/);
     assert.throws(() => applySettings(latest, before, { ...before, variables: [] }), /changed the variables/);
 });
+
+test("a mount is saved with the options of its type alone", () => {
+    const spec = parseJson<ServiceSpec>(TEXT), before = settingsOf(spec);
+    const volume = { Type: "volume", Source: "data", Target: "/data", VolumeOptions: { Labels: { a: "b" } } };
+    applySettings(spec, before, { ...before, mounts: [volume, { ...volume, Type: "tmpfs" }] });
+    assert.deepEqual(spec.TaskTemplate.ContainerSpec?.Mounts, [volume, { Type: "tmpfs", Target: "/data" }]);
+});

@@ -42,13 +42,19 @@ export function changedParts(before: Settings, after: Settings): (keyof Settings
     return (["variables", "mounts", "ports", "limits"] as const).filter((part) => jsonText(before[part]) !== jsonText(after[part]));
 }
 
+/** A row keeps all that it had while its type is changed, but the options of one type are refused with another. */
+function mountOf(row: Mount): Mount {
+    const fits = (key: string) => (key.endsWith("Options") ? key.toLowerCase() === `${row.Type}options` : key !== "Source" || row.Type !== "tmpfs");
+    return { ...Object.fromEntries(Object.entries(row).filter(([key]) => fits(key))), Type: row.Type, Target: row.Target };
+}
+
 /** Writes into `spec` what differs between `before` and `after`. Throws if somebody else has changed the same part. */
 export function applySettings(spec: ServiceSpec, before: Settings, after: Settings): void {
     const parts = changedParts(before, after), task = spec.TaskTemplate, container = task.ContainerSpec;
     const conflict = changedParts(before, settingsOf(spec)).find((part) => parts.includes(part));
     if (conflict) throw new Error(`somebody has changed the ${conflict} since this form was opened, so nothing was saved: reset the form to see them`);
     if (container && parts.includes("variables")) container.Env = after.variables.map(({ name, value }) => (value === undefined ? name : `${name}=${value}`));
-    if (container && parts.includes("mounts")) container.Mounts = after.mounts;
+    if (container && parts.includes("mounts")) container.Mounts = after.mounts.map(mountOf);
     if (parts.includes("ports")) spec.EndpointSpec = { ...spec.EndpointSpec, Ports: after.ports };
     AMOUNTS.forEach(({ of, key, unit }, i) => {
         if (after.limits[i] === before.limits[i]) return;

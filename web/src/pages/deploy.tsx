@@ -1,5 +1,6 @@
 // Paste a compose file or edit the stored ones, see the plan, apply it.
 import { useEffect, useRef, useState } from "preact/hooks";
+import { get, path } from "../api/client";
 import type { Source, SourceFile, StackCommand } from "../api/stack_command";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
@@ -35,8 +36,12 @@ function editedSource(form: FormData, source: Source): Source {
     return { ...source, ComposeFiles: files("ComposeFiles"), Files: files("Files"), Variables: edited("variables", source.Variables) };
 }
 
+function textsOf(source?: Source): string {
+    return JSON.stringify(source && [[...source.ComposeFiles, ...source.Files].map((file) => file.Text), source.Variables]);
+}
+
 function readInput(form: FormData, uploads: Upload[], isEdit: boolean): Input {
-    const files = new Map(uploads.map(({ path, data }) => [path.trim().replace(/^\.\//, ""), toBase64(data)]));
+    const files = new Map(uploads.map(({ path, data }) => [path.trim().replace(isEdit ? /^\.?\// : /^\.\//, ""), toBase64(data)]));
     const variables = textOf(form, "variables"), login = loginOf(form);
     if (!isEdit && variables !== "") files.set(".env", toBase64(`${variables}\n`));
     if (!isEdit) files.set("compose.yml", toBase64(String(form.get("compose"))));
@@ -107,10 +112,26 @@ export function DeployPage({ stack, source }: { stack?: string; source?: Source 
     const plan = run?.end?.plan;
     const changed = run?.changes?.filter((change) => change.Action !== "none" && change.Action !== "keep").length ?? 0;
 
+    const ownTexts = useRef(new Set([textsOf(source)])); // those that this page has opened or applied
+
+    /** A deploy that changes only the files makes no revision, so the plan itself does not notice it. */
+    async function checkTexts(name: string) {
+        const stored = await get<{ Revision: number; Source?: Source }>(path`/swarm.v1/stacks/${name}/source`);
+        if (stored.Revision !== revision.current || stored.Source === undefined || ownTexts.current.has(textsOf(stored.Source))) return;
+        clear();
+        showToast("bad", "Somebody has changed the stored files since you opened them. Copy your changes, and open them again.");
+    }
+
+    function apply() {
+        ownTexts.current.add(textsOf((plan as { Source?: Source }).Source));
+        void start(planned.current.stack, { Command: "apply", ...planned.current.input, Plan: plan });
+    }
+
     function makePlan(form: FormData) {
         planned.current = { stack: source && stack ? stack : textOf(form, "stack"), input: readInput(form, uploads, source !== undefined) };
         const edited = source && { ...editedSource(form, source), Revision: revision.current };
         void start(planned.current.stack, { Command: "plan", ...planned.current.input, Source: edited });
+        if (source) checkTexts(planned.current.stack).catch(() => undefined); // the plan reports what is wrong
     }
 
     /** A plan is only good for the input that it was made from. An error stays, while the user corrects it. */
@@ -121,7 +142,7 @@ export function DeployPage({ stack, source }: { stack?: string; source?: Source 
     const actions = run?.command === "apply"
         ? <a class="button" href={href("stacks", planned.current.stack)}>Open the stack</a>
         : plan !== undefined && (
-            <button type="button" class="primary" onClick={() => start(planned.current.stack, { Command: "apply", ...planned.current.input, Plan: plan })}>
+            <button type="button" class="primary" onClick={apply}>
                 {changed > 0 ? `Apply ${plural(changed, "change")}` : "Apply"}
             </button>
         );

@@ -59,15 +59,10 @@ function variableRow(row: Variable, replace: (row: Variable) => void, of: string
     );
 }
 
-/** The options of one type of mount are refused with another. */
-function withType({ Source, Target, ReadOnly }: Mount, Type: string): Mount {
-    return { Type, Source: Type === "tmpfs" ? undefined : Source, Target, ReadOnly };
-}
-
 function mountRow(row: Mount, replace: (row: Mount) => void, of: string) {
     return (
         <>
-            <Choice label={`Type ${of}`} value={row.Type} options={["volume", "bind", "tmpfs"]} onChange={(type) => replace(withType(row, type))} />
+            <Choice label={`Type ${of}`} value={row.Type} options={["volume", "bind", "tmpfs"]} onChange={(Type) => replace({ ...row, Type })} />
             {row.Type !== "tmpfs" && (
                 <input aria-label={`Source ${of}`} placeholder={row.Type === "bind" ? "Path on the node" : "Volume's name"} required={row.Type === "bind"} {...PLAIN}
                     value={row.Source ?? ""} onInput={(event) => replace({ ...row, Source: event.currentTarget.value })} />

@@ -115,6 +115,22 @@ START_TEST(a_secret_keeps_its_data_only_under_its_name_and_path)
 }
 END_TEST
 
+START_TEST(a_secret_outside_the_directory_is_replaced_by_its_absolute_path_and_by_no_other)
+{
+    CLEANUP(deploy_done) struct deploy first = {0}, edit = {0};
+    ck_assert_int_eq(when_deployed(&first, "secrets: {key: {file: ../../keys/new}}"), 0);
+    ck_assert_int_eq(when_edited(&edit, first.source, NULL), 0);
+    ck_assert_str_eq(spec_text(edit.w.secrets, "s_key.Data"), "dXBsb2FkZWQ=");
+    ck_assert(json_equal(first.source, edit.source));
+
+    json_object_set_new(first.source, "Uploads", json_pack("{sb}", "keys/new", 1));
+    ck_assert_int_eq(source_check_uploads(&edit.c, &edit.e), 0);
+    json_object_set_new(first.source, "Uploads", json_pack("{sb}", "new", 1));
+    ck_assert_int_eq(source_check_uploads(&edit.c, &edit.e), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(edit.e.msg, "these paths: keys/new"));
+}
+END_TEST
+
 START_TEST(files_are_not_stored_if_they_would_reveal_a_secret_or_are_too_large)
 {
     CLEANUP(deploy_done) struct deploy comment = {0}, variable = {0}, public = {0}, large = {0};
@@ -131,4 +147,5 @@ END_TEST
 
 UNIT_MAIN("cli/compose/source", a_source_makes_the_same_services_and_has_nothing_that_they_lack,
           a_secret_keeps_its_data_only_under_its_name_and_path,
+          a_secret_outside_the_directory_is_replaced_by_its_absolute_path_and_by_no_other,
           files_are_not_stored_if_they_would_reveal_a_secret_or_are_too_large)
