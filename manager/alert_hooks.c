@@ -48,6 +48,14 @@ void alerting_follow(struct manager *m)
 
 /* ---- what the timeline cannot hold */
 
+/* A manager that a recovery has superseded is nobody's trouble. */
+static bool is_troubled(const struct manager *m)
+{
+    if (m->leader != NULL)
+        return raft_node_numbers(m->raft).refuses;
+    return m->recovery.successor_addr == NULL && !raft_node_has_quorum(m->raft);
+}
+
 static void raise_trouble(struct manager *m, const char *kind, const char *message,
                           const char *command)
 {
@@ -61,6 +69,7 @@ static void raise_trouble(struct manager *m, const char *kind, const char *messa
     log_warn("alerts: %s -> this manager reports it", message);
     alerts_raise(m->alerting.alone, &e);
     m->alerting.is_raised = true;
+    m->alerting.was_leader = m->leader != NULL;
 }
 
 static const char *text_of(const json_t *row, const char *key)
@@ -82,7 +91,8 @@ static void on_survey(void *arg, const json_t *report, const struct err *e)
     json_t *row = NULL;
     (void)e;
     a->is_busy = false;
-    if (m->closing || report == NULL || a->well_ms != 0 || a->troubled_ms == 0)
+    if (m->closing || report == NULL || a->well_ms != 0 || a->troubled_ms == 0 ||
+        m->leader != NULL || !is_troubled(m))
         return;
     json_array_foreach(json_object_get(report, "Managers"), i, row) {
         const char *name = text_of(row, text_of(row, "Hostname")[0] != '\0' ? "Hostname" : "Addr");
@@ -153,7 +163,7 @@ static void on_replayed(void *arg)
     CLEANUP(freep) struct replay *r = arg;
     struct manager *m = r->manager;
     m->alerting.is_busy = false;
-    if (!m->closing && m->alerting.well_ms == 0 && m->alerting.troubled_ms != 0)
+    if (!m->closing && m->alerting.well_ms == 0 && m->alerting.troubled_ms != 0 && is_troubled(m))
         investigate(m, r->error.code == 0 ? r->copy : m->store);
     frozen_unref(r->frozen);
     log_tail_free(r->tail);
@@ -181,18 +191,10 @@ static enum trouble_end end_of_trouble(const struct manager *m)
 {
     CLEANUP(timeline_entries_done)
     struct timeline_entries since = timeline_read_since(m->store, m->alerting.troubled_at_ns);
-    for (size_t i = 0; i < since.n; i++)
+    for (size_t i = 0; i < since.n && !m->alerting.was_leader; i++)
         if (strcmp(since.v[i]->kind, TIMELINE_QUORUM_LOST) == 0)
             return TROUBLE_RECORDED;
     return TROUBLE_UNRECORDED;
-}
-
-/* A manager that a recovery has superseded is nobody's trouble. */
-static bool is_troubled(const struct manager *m)
-{
-    if (m->leader != NULL)
-        return raft_node_numbers(m->raft).refuses;
-    return m->recovery.successor_addr == NULL && !raft_node_has_quorum(m->raft);
 }
 
 static void on_check(struct timer *t)
@@ -201,6 +203,9 @@ static void on_check(struct timer *t)
     struct alerting *a = &m->alerting;
     uint64_t now_ms = loop_now_ms(m->loop);
     timer_start_beat(t, CHECK_MS);
+    /* If one trouble turns into the other, that one is raised once it has lasted. */
+    if (a->is_raised && (!is_troubled(m) || a->was_leader == (m->leader != NULL)))
+        a->look_ms = now_ms + CHECK_MS + ALERT_TROUBLE_MS;
     if (!is_troubled(m)) {
         a->well_ms = a->well_ms != 0 ? a->well_ms : now_ms;
         if (a->is_raised && now_ms - a->well_ms < ALERT_TROUBLE_MS)
@@ -217,7 +222,7 @@ static void on_check(struct timer *t)
         a->troubled_at_ns = loop_wall_ns(m->loop);
         a->look_ms = now_ms + ALERT_TROUBLE_MS;
     }
-    if (!a->is_raised && !a->is_busy && now_ms >= a->look_ms)
+    if (!a->is_busy && now_ms >= a->look_ms)
         look(m);
 }
 

@@ -20,6 +20,7 @@ struct alerting {
     int64_t troubled_at_ns;
     uint64_t look_ms; /* when the other managers are asked next */
     bool is_busy, is_raised;
+    bool was_leader; /* when it raised the trouble, which is then its disk */
 };
 
 void alerting_open(struct manager *m);

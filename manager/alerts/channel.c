@@ -22,6 +22,7 @@ struct channel *channel_new(struct post *post, struct id id, const char *name,
     struct channel *c = xmalloc(sizeof(*c));
     *c = (struct channel){
         .post = post, .id = id, .name = xstrdup(name), .receiver = receiver, .via = post->own};
+    c->retest_ms = loop_now_ms(post->loop) + ALERT_RETEST_MS;
     list_init(&c->link);
     timer_init(&c->timer, post->loop, on_timer);
     channel_wake(c);
@@ -135,6 +136,7 @@ static void send_alerts(struct channel *c, const struct alert *alerts, size_t n)
     AlertSend *order = formats_write(&letter);
     CLEANUP(buf_wipe) struct buf packed = {0};
     c->number = order->number = loop_random_below(loop, UINT64_MAX) + 1; /* no earlier leader's */
+    order->must_reach_all = c->is_asked_for;
     message_pack(&order->base, &packed);
     message_wipe_free(order);
     timer_start(&c->timer, ALERT_ANSWER_MS);
@@ -153,6 +155,7 @@ static void send_test(struct channel *c)
     topic.entry = &entry;
     topic.untold = 1;
     c->is_test = true;
+    c->is_asked_for = c->tested != NULL;
     send_alerts(c, &(struct alert){&topic, ALERT_EVENT}, 1);
 }
 
@@ -198,6 +201,12 @@ static void advance(struct channel *c)
     uint64_t at_ms = plan(c, now_ms);
     if (at_ms <= now_ms) {
         send_alerts(c, c->alerts, c->n_alerts);
+        return;
+    }
+    if (at_ms == NEVER && c->receiver->state->error[0] != '\0' && !c->post->is_alone)
+        at_ms = later(c->retest_ms, c->not_before_ms);
+    if (at_ms <= now_ms) {
+        send_test(c);
         return;
     }
     if (c->n_alerts == 0 || c->failures > 0)
@@ -262,6 +271,7 @@ static void note_failure(struct channel *c, const AlertSent *sent, uint64_t now_
     uint64_t asked_ms =
         sent->retry_after_ms < RETRY_AFTER_MS_MAX ? sent->retry_after_ms : RETRY_AFTER_MS_MAX;
     c->not_before_ms = now_ms + later(wait_ms < most_ms ? wait_ms : most_ms, asked_ms);
+    c->retest_ms = now_ms + ALERT_RETEST_MS;
     c->failures++;
     use_next_manager(c);
 }
@@ -275,9 +285,9 @@ void channel_on_sent(struct channel *c, const AlertSent *sent)
     else
         note_failure(c, sent, now_ms);
     save(c);
-    if (c->is_test)
+    if (c->is_asked_for)
         STEAL(c->tested)(c->tested_arg, is_accepted ? 0 : ERR_IO, c->receiver->state->error);
-    c->is_test = false;
+    c->is_test = c->is_asked_for = false;
     c->number = 0;
     channel_wake(c);
 }

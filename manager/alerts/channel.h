@@ -10,6 +10,7 @@
 #define ALERT_REPEAT_MS    60000 /* a heartbeat, and what is firing for Alertmanager */
 #define ALERT_RETRY_MS_MAX 300000
 #define ALERT_ANSWER_MS    20000
+#define ALERT_RETEST_MS    120000 /* less than it takes a failure to become an incident */
 
 /* What the channels of one `struct alerts` share. */
 struct post {
@@ -38,6 +39,7 @@ struct channel {
     uint64_t gathered_ms;   /* until when a message waits for more alerts; 0: none is due */
     uint64_t not_before_ms; /* after a failure */
     uint64_t repeat_ms;
+    uint64_t retest_ms; /* when a test goes, if the last message failed and none is due */
     unsigned failures;
     struct id via; /* the manager whose swarmd sends; the next one after a failure */
 
@@ -45,7 +47,7 @@ struct channel {
     uint64_t number;
     struct alert *alerts;
     size_t n_alerts;
-    bool is_test;
+    bool is_test, is_asked_for; /* the latter: `tested` waits for it */
 
     alerts_test_cb *tested; /* NULL: no test is asked for */
     void *tested_arg;

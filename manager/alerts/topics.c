@@ -31,11 +31,14 @@ static bool matches(const char *pattern, const char *text)
     return wildcard_matches(pattern, strlen(pattern), text, strlen(text));
 }
 
-static bool is_silenced(const AlertTopic *t, const AlertSilences *silences, int64_t now_ns)
+/* By one silence, all the time from `since_ns` until now? */
+static bool is_silenced(const AlertTopic *t, const AlertSilences *silences, int64_t since_ns,
+                        int64_t now_ns)
 {
     for (size_t i = 0; i < silences->n_silences; i++) {
         const char *pattern = silences->silences[i]->match;
-        if (now_ns < silences->silences[i]->until_ns &&
+        if (silences->silences[i]->since_ns <= since_ns &&
+            now_ns < silences->silences[i]->until_ns &&
             (matches(pattern, t->entry->subject) || matches(pattern, t->entry->stack) ||
              matches(pattern, t->entry->kind)))
             return true;
@@ -97,7 +100,7 @@ static TimelineEntry *essence_of(const TimelineEntry *e)
 }
 
 /* `t` is NULL if there is no topic yet. */
-static AlertTopic *begin(AlertState *s, AlertTopic *t, const TimelineEntry *e)
+static AlertTopic *begin(AlertState *s, AlertTopic *t, const TimelineEntry *e, int64_t at_ns)
 {
     if (t == NULL) {
         t = xmalloc(sizeof(*t));
@@ -109,7 +112,8 @@ static AlertTopic *begin(AlertState *s, AlertTopic *t, const TimelineEntry *e)
     t->entry = essence_of(e);
     t->streak = is_recent(t->ended_at_ns, t->entry->at_ns) ? t->streak + 1 : 1;
     t->is_open = true;
-    t->untold++;
+    if (t->untold++ == 0)
+        t->untold_since_ns = at_ns;
     return t;
 }
 
@@ -135,7 +139,7 @@ static void take(AlertState *s, const TimelineEntry *e)
         t = find(s, e);
     }
     if (t == NULL || !t->is_open)
-        t = begin(s, t, e);
+        t = begin(s, t, e, e->at_ns);
     if (e->phase != TIMELINE_ENTRY__PHASE__BEGIN)
         end(t, e->at_ns, e->outcome);
 }
@@ -155,7 +159,7 @@ static bool reconcile(AlertState *s, const struct news *news)
             continue;
         is_listed[i] = true;
         if (i == s->n_topics || !s->topics[i]->is_open) {
-            (void)begin(s, i < s->n_topics ? s->topics[i] : NULL, e);
+            (void)begin(s, i < s->n_topics ? s->topics[i] : NULL, e, news->now_ns);
             has_changed = true;
         }
     }
@@ -175,7 +179,8 @@ static bool forget(AlertState *s, const struct news *news)
     for (size_t i = 0; i < s->n_topics; i++) {
         AlertTopic *t = s->topics[i];
         bool is_over = !t->is_open && !t->is_told;
-        if (is_over && t->untold > 0 && is_silenced(t, news->silences, news->now_ns)) {
+        if (is_over && t->untold > 0 &&
+            is_silenced(t, news->silences, t->untold_since_ns, news->now_ns)) {
             t->untold = 0;
             has_changed = true;
         }
@@ -218,7 +223,7 @@ static enum alert_status status_of(const AlertTopic *t, const AlertSilences *sil
         return t->is_open || (flaps && is_recent(t->ended_at_ns, now_ns)) ? ALERT_QUIET
                                                                           : ALERT_RESOLVED;
     if (t->is_open)
-        return is_silenced(t, silences, now_ns) ? ALERT_QUIET : ALERT_FIRING;
+        return is_silenced(t, silences, INT64_MAX, now_ns) ? ALERT_QUIET : ALERT_FIRING;
     if (t->untold == 0 || (flaps && is_recent(t->told_at_ns, now_ns)))
         return ALERT_QUIET;
     return t->entry->phase == TIMELINE_ENTRY__PHASE__EVENT ? ALERT_EVENT : ALERT_OVER;

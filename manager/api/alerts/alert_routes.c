@@ -207,11 +207,14 @@ static int edit_silences(AlertSilences *all, const char *match, int64_t ns, int6
 {
     bool ends_all = ns == 0 && match[0] == '\0', was_there = false;
     size_t kept = 0;
+    int64_t since_ns = now_ns;
     match = match[0] != '\0' ? match : "*";
     for (size_t i = 0; i < all->n_silences; i++) {
         AlertSilence *old = all->silences[i];
         bool is_meant = ends_all || strcmp(old->match, match) == 0;
         was_there |= is_meant;
+        if (is_meant && old->until_ns > now_ns) /* it is extended */
+            since_ns = old->since_ns;
         if (is_meant || old->until_ns <= now_ns)
             object_free(old);
         else
@@ -225,6 +228,7 @@ static int edit_silences(AlertSilences *all, const char *match, int64_t ns, int6
                        ALERT_SILENCES_MAX);
     AlertSilence made = ALERT_SILENCE__INIT;
     made.match = (char *)match;
+    made.since_ns = since_ns;
     made.until_ns = now_ns + ns;
     all->silences = xreallocarray(all->silences, kept + 1, sizeof(AlertSilence *));
     all->silences[all->n_silences++] = message_copy(&made.base);

@@ -209,6 +209,33 @@ START_TEST(a_manager_alone_reports_without_writing)
 }
 END_TEST
 
+static void on_tested(void *arg, int rv, const char *error)
+{
+    (void)error;
+    *(int *)arg = rv;
+}
+
+START_TEST(a_failed_test_is_repeated_and_only_the_asked_one_must_reach_all)
+{
+    int verdict = 0;
+    given_receiver(ALERT_RECEIVER__FORMAT__NTFY);
+    alerts_test(alerts, receiver, on_tested, &verdict);
+    given_wait(g, 0);
+    ck_assert(last->must_reach_all);
+    when_answered("timeout", 0);
+    ck_assert_int_eq(verdict, ERR_IO);
+    given_wait(g, ALERT_RETEST_MS);
+    then_sent(2, "receives the alerts");
+    ck_assert(!last->must_reach_all);
+    when_answered("", 0);
+    ck_assert_str_eq(alerts_state(alerts, receiver)->error, "");
+    given_wait(g, ALERT_RETRY_MS_MAX);
+    ck_assert_uint_eq(n_sent, 2);
+    all_done();
+}
+END_TEST
+
 UNIT_MAIN("manager/alerts/alerts", a_message_is_repeated_until_it_is_accepted_and_then_by_no_leader,
           alertmanager_hears_again_what_is_firing_and_nothing_is_written,
-          a_heartbeat_writes_only_when_it_begins_to_fail, a_manager_alone_reports_without_writing)
+          a_heartbeat_writes_only_when_it_begins_to_fail, a_manager_alone_reports_without_writing,
+          a_failed_test_is_repeated_and_only_the_asked_one_must_reach_all)

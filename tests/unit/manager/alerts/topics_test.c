@@ -249,10 +249,32 @@ START_TEST(news_without_end_give_ever_fewer_messages)
 }
 END_TEST
 
+START_TEST(a_silence_drops_nothing_that_waited_before_it)
+{
+    given_state();
+    when_begins("db");
+    when_ends("db");
+    now_ns += MINUTE_NS;
+    AlertSilence one = ALERT_SILENCE__INIT, *all[] = {&one};
+    one.match = (char *)"*";
+    one.since_ns = now_ns;
+    one.until_ns = now_ns + HOUR_NS;
+    silences.silences = all;
+    silences.n_silences = 1;
+    when_begins("db");
+    when_ends("db");
+    when_begins("web");
+    when_ends("web");
+    then_sent("over db x2");
+    state_done();
+}
+END_TEST
+
 UNIT_MAIN("manager/alerts/topics", an_incident_is_one_message_at_its_beginning_and_one_at_its_end,
           a_backlog_loses_nothing, a_day_of_flapping_is_six_messages,
           short_incidents_that_repeat_are_summed_up,
           the_open_incidents_count_even_without_their_entries,
           only_errors_among_events_are_alerts_and_none_counts_twice,
           a_silence_holds_back_beginnings_and_not_the_end_of_what_was_told,
-          what_exceeds_the_topics_is_counted, news_without_end_give_ever_fewer_messages)
+          what_exceeds_the_topics_is_counted, news_without_end_give_ever_fewer_messages,
+          a_silence_drops_nothing_that_waited_before_it)
