@@ -23,6 +23,7 @@
 #define READ_ROWS       64
 /* A query makes up for so many of the newest coarse frames, while they are not stored yet. */
 #define UNCONDENSED_FRAMES 3
+#define UNWRITTEN_FRAMES   4
 
 enum { FINE, COARSE, TIERS };
 
@@ -35,6 +36,13 @@ struct tier {
 struct archive {
     char *dir;
     struct tier tiers[TIERS];
+    bool skips_syncs;
+    /* Fine frames that the disk has refused, in the slot that their time gives. Without them a
+     * leader's full disk would cost every manager its samples. */
+    struct unwritten {
+        int64_t time_s;
+        struct buf frame;
+    } unwritten[UNWRITTEN_FRAMES];
 };
 
 /* ---- which frames there are ---- */
@@ -136,8 +144,11 @@ struct archive *archive_open(const char *dir, uint32_t step_s)
 
 void archive_free(struct archive *a)
 {
-    if (a != NULL)
-        free(a->dir);
+    if (a == NULL)
+        return;
+    for (size_t i = 0; i < UNWRITTEN_FRAMES; i++)
+        buf_done(&a->unwritten[i].frame);
+    free(a->dir);
     free(a);
 }
 
@@ -259,6 +270,31 @@ int archive_query(struct archive *a, const struct archive_query *q, int64_t now_
 
 /* ---- writing ---- */
 
+static int write_frame(const struct archive *a, const char *path, const uint8_t *p, size_t n,
+                       struct err *e)
+{
+    if (!a->skips_syncs)
+        return fs_write_file(AT_FDCWD, path, p, n, 0600, e);
+    CLEANUP(closep)
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    return fd < 0 ? err_errno(e, errno, "create %s", path) : fs_write_all(fd, p, n, e);
+}
+
+static struct unwritten *unwritten_at(struct archive *a, int64_t time_s)
+{
+    return &a->unwritten[(uint64_t)time_s / a->tiers[FINE].step_s % UNWRITTEN_FRAMES];
+}
+
+static void keep_unwritten(struct archive *a, const struct frame_head *head, const uint8_t *p)
+{
+    struct unwritten *u = unwritten_at(a, head->time_s);
+    if (head->step_s != a->tiers[FINE].step_s)
+        return;
+    u->time_s = head->time_s;
+    u->frame.len = 0;
+    buf_add(&u->frame, p, frame_bytes(head));
+}
+
 /* Returns 1, or 0 for a frame that it has or does not keep. The old file goes before the new one
  * comes, so that no crash leaves more than ARCHIVE_FRAMES. */
 static int put_frame(struct archive *a, const struct frame_head *head, const uint8_t *p,
@@ -271,13 +307,14 @@ static int put_frame(struct archive *a, const struct frame_head *head, const uin
         return 0;
     if (fs_mkdirs(a->dir, 0700, e) < 0 || disk_space_read(a->dir, &space, e) < 0)
         return e->code;
-    if (space.free_bytes < ARCHIVE_RESERVE_BYTES + ARCHIVE_FRAMES * frame_bytes(head))
+    size_t n_to_come = t->n < ARCHIVE_FRAMES ? ARCHIVE_FRAMES : 1;
+    if (space.free_bytes < ARCHIVE_RESERVE_BYTES + n_to_come * frame_bytes(head))
         return err_set(e, ERR_LIMIT, "the disk of %s is nearly full: free some space", a->dir);
     if (t->n == ARCHIVE_FRAMES)
         remove_frame(a, t, t->times_s[least_useful(t, now_s)]);
     CLEANUP(freep) char *path = path_of(a, t, head->time_s);
-    if (fs_write_file(AT_FDCWD, path, p, frame_bytes(head), 0600, e) < 0) {
-        (void)unlink(path); /* it is there if only the directory's sync has failed */
+    if (write_frame(a, path, p, frame_bytes(head), e) < 0) {
+        (void)unlink(path); /* it may be there, or a part of it */
         return e->code;
     }
     t->times_s[t->n++] = head->time_s;
@@ -292,11 +329,21 @@ int archive_put(struct archive *a, const uint8_t *p, size_t n, int64_t now_s, st
         if (frame_check(p + at, n - at, &head, e) < 0)
             return err_wrap(e, "a frame of samples");
         int rv = put_frame(a, &head, p + at, now_s, e);
-        if (rv < 0)
+        if (rv < 0) {
+            keep_unwritten(a, &head, p + at);
             return rv;
+        }
         stored += rv;
     }
     return stored;
+}
+
+int archive_import(struct archive *a, const uint8_t *p, size_t n, int64_t now_s, struct err *e)
+{
+    a->skips_syncs = true;
+    int rv = archive_put(a, p, n, now_s, e);
+    a->skips_syncs = false;
+    return rv;
 }
 
 static int condense_one(struct archive *a, int64_t time_s, int64_t now_s, struct err *e)
@@ -361,17 +408,23 @@ static int ship(struct archive *a, struct tier *t, int64_t newest_s, const uint8
     uint8_t missing[WINDOW_BYTES];
     find_missing(t, newest_s, missing);
     for (size_t age = 0; age < ARCHIVE_FRAMES && s->frames_left > 0; age++) {
-        if (has_bit(missing, age) || (wanted != NULL && !has_bit(wanted, age)))
+        if (wanted != NULL && !has_bit(wanted, age))
             continue;
         CLEANUP(series_done) struct series_rows rows = {0};
         int64_t time_s = newest_s - (int64_t)age * t->step_s;
+        const struct unwritten *u = unwritten_at(a, time_s);
         size_t len_before = s->out->len;
-        int rv = read_frame(a, t, time_s, &(struct series_prefix){0}, &rows, e);
+        int rv = has_bit(missing, age)
+                     ? 0
+                     : read_frame(a, t, time_s, &(struct series_prefix){0}, &rows, e);
         if (rv < 0)
             return rv;
-        if (rv == 0)
+        if (rv > 0)
+            frame_encode(t->step_s, time_s, &rows, s->out);
+        else if (t == &a->tiers[FINE] && u->time_s == time_s && u->frame.len > 0)
+            buf_add(s->out, u->frame.data, u->frame.len);
+        else
             continue;
-        frame_encode(t->step_s, time_s, &rows, s->out);
         s->frames_left--;
         if (s->out->len > s->bytes_max) {
             s->out->len = len_before;

@@ -13,8 +13,8 @@
 
 #define ARCHIVE_FRAMES       1500
 #define ARCHIVE_COARSE_STEPS 30
-/* A frame is written only if this stays free, and room for a tier of frames of its size: the
- * history must not take the space that raft needs. */
+/* A frame is written only if this stays free, and unless it replaces one, room for a tier of frames
+ * of its size: the history must not take the space that raft needs. */
 #define ARCHIVE_RESERVE_BYTES (96u << 20)
 #define ARCHIVE_REPLY_FRAMES  64
 #define ARCHIVE_REPLY_BYTES   (1u << 20)
@@ -26,8 +26,10 @@ struct archive *archive_open(const char *dir, uint32_t step_s);
 void archive_free(struct archive *a); /* NULL is fine */
 
 /* Stores those frames of p[0..n) that it lacks and that are recent enough for their tier. Returns
- * how many, or the first error. */
+ * how many, or the first error. The last few that it could not write still answer pulls. */
 int archive_put(struct archive *a, const uint8_t *p, size_t n, int64_t now_s, struct err *e);
+/* The same without a sync for each of thousands of files. One that a power cut tears is damaged. */
+int archive_import(struct archive *a, const uint8_t *p, size_t n, int64_t now_s, struct err *e);
 
 /* Makes the coarse frames that are missing for times that have ended. */
 int archive_condense(struct archive *a, int64_t now_s, struct err *e);

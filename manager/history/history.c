@@ -55,6 +55,7 @@ struct history {
     struct id peer;          /* the manager that the round has reached */
     struct rpc *conn;        /* to it */
     bool is_storing;         /* the round waits for a job */
+    size_t n_drained;        /* voters of which the round has fetched everything */
 };
 
 /* SWARM_HISTORY_STEP shortens the history for tests. 0 keeps none. */
@@ -188,6 +189,21 @@ static void await_round(struct history *h)
     timer_start(&h->pull_timer, (uint64_t)(step_ms - late_ms));
 }
 
+static bool is_voter(const struct node *n)
+{
+    return n != NULL && n->o->membership == NODE__MEMBERSHIP__VOTER;
+}
+
+/* Has the round fetched everything from a quorum, of which this manager is one? */
+static bool has_caught_up(const struct history *h)
+{
+    size_t n_voters = 0;
+    for (const struct node *n = store_next_manager(h->store, NULL); n != NULL;
+         n = store_next_manager(h->store, n))
+        n_voters += is_voter(n);
+    return h->n_drained + 1 > n_voters / 2 || !store_has_level(h->store, STORE_LEVEL_LIFETIME);
+}
+
 static int run_store_and_ask(struct job *j, struct archive *a)
 {
     int rv = run_put(j, a);
@@ -201,6 +217,8 @@ static void on_stored(struct job *j)
     bool is_first = j->in.len == 0;
     log_write(j);
     h->is_storing = false;
+    if (!is_first && j->rv == 0) /* the reply had nothing that this manager keeps */
+        h->n_drained += is_voter(store_node(h->store, h->peer));
     if (h->conn == NULL)
         pull_from_next(h);
     else if (h->is_on && (is_first || j->rv > 0))
@@ -221,6 +239,8 @@ static void on_pulled(void *arg, int rv, const uint8_t *p, size_t n, const struc
     struct history *h = arg;
     if (rv < 0)
         log_debug("history: manager %s: %s -> asked again later", id_text(h->peer).s, e->msg);
+    if (rv == 0 && n == 0)
+        h->n_drained += is_voter(store_node(h->store, h->peer));
     if (rv == 0 && n > 0)
         store_and_ask(h, p, n);
     else
@@ -236,7 +256,7 @@ static void on_peer_closed(struct rpc *conn, void *arg, int rv, const struct err
         pull_from_next(h);
 }
 
-/* Only the leader condenses, and only after a round: it has reached a quorum, so it does not make a
+/* Only the leader condenses, and only when it has caught up, so it does not make a
  * coarse frame of the few fine ones that it had before an absence. */
 static void pull_from_next(struct history *h)
 {
@@ -257,7 +277,7 @@ static void pull_from_next(struct history *h)
         store_and_ask(h, NULL, 0);
         return;
     }
-    if (h->recorder != NULL && check_room(h, NULL) == 0)
+    if (h->recorder != NULL && has_caught_up(h) && check_room(h, NULL) == 0)
         add_job(h, &(struct job){.run = run_condense, .done = log_write}, NULL, 0);
     await_round(h);
 }
@@ -266,6 +286,7 @@ static void on_pull_timer(struct timer *t)
 {
     struct history *h = CONTAINER_OF(t, struct history, pull_timer);
     h->peer = (struct id){0};
+    h->n_drained = 0;
     pull_from_next(h);
 }
 
@@ -347,7 +368,7 @@ void history_import(const char *state_dir, int64_t now_ns, const void *p, size_t
     CLEANUP(freep) char *dir = dir_below(state_dir);
     struct archive *a = open_archive(dir);
     struct err e;
-    if (archive_put(a, p, n, now_ns / SECOND_NS, &e) < 0)
+    if (archive_import(a, p, n, now_ns / SECOND_NS, &e) < 0)
         log_warn("history: %s -> some samples of the backup are not restored", e.msg);
     archive_free(a);
 }

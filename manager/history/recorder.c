@@ -209,21 +209,40 @@ static void add_usage(struct sums *to, const TaskStats *row)
     to->values[SERIES_RUNNING] += is_older ? 1 : row->summed_tasks;
 }
 
+/* A task of the row's service on the node, or NULL. The one that the row names may be gone; only
+ * then is `by_service` filled with the node's tasks. */
+static const struct task *task_of_row(const struct store *s, struct id node, const TaskStats *row,
+                                      struct map *by_service)
+{
+    struct id id;
+    const struct task *t =
+        id_from_bytes(row->task_id.data, row->task_id.len, &id) ? store_task(s, id) : NULL;
+    const struct node *n = store_node(s, node);
+    if (t != NULL && id_equal(t->node_id, node))
+        return t;
+    if (n == NULL || !id_from_bytes(row->service_id.data, row->service_id.len, &id))
+        return NULL;
+    for (t = by_service->len == 0 ? store_node_tasks(s, n) : NULL; t != NULL;
+         t = store_next_of_node(s, t))
+        map_set(by_service, t->spec->service_id.b, ID_BYTES, (void *)t);
+    return map_get(by_service, id.b, ID_BYTES);
+}
+
 /* A node speaks only for the services of which it has a task. */
 static void take_report(struct recorder *r, struct id node, struct sums *of_node,
                         const StatsReport *report)
 {
+    struct map by_service;
+    map_init(&by_service, 0);
     for (size_t i = 0; i < report->n_tasks; i++) {
         const TaskStats *row = report->tasks[i];
-        struct id id;
-        const struct task *t = id_from_bytes(row->task_id.data, row->task_id.len, &id)
-                                   ? store_task(r->store, id)
-                                   : NULL;
-        if (t == NULL || !id_equal(t->node_id, node))
+        const struct task *t = task_of_row(r->store, node, row, &by_service);
+        if (t == NULL)
             continue;
         add_usage(sums_of(&r->services, t->spec->service_id), row);
         add_usage(of_node, row);
     }
+    map_done(&by_service, NULL);
     double *v = of_node->values;
     bool has_disk = report->disk_bytes > 0 && report->disk_free_bytes <= report->disk_bytes;
     v[SERIES_NANO_CPUS] = (double)report->host_nano_cpus;

@@ -183,8 +183,10 @@ static void answer(const struct sampler *s, const StatsRequest *q)
             row->task_id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
             row->memory_limit_bytes = t->memory_limit_bytes;
         }
-        if (s->is_for_history)
+        if (s->is_for_history) {
+            row->service_id = (ProtobufCBinaryData){ID_BYTES, t->service.b};
             map_set(&rows_by_service, t->service.b, ID_BYTES, row);
+        }
         add_to_row(row, t);
     }
     map_done(&rows_by_service, NULL);

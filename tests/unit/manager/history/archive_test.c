@@ -209,9 +209,23 @@ START_TEST(an_export_is_bounded_and_prefers_the_coarse_frames)
     put(a, now, 2, 0);
     ck_assert_int_eq(archive_condense(a, now, &e), 0);
     ck_assert_int_eq(archive_export(a, now, 400, &frames, &e), 0);
-    ck_assert_int_eq(archive_put(b, frames.data, frames.len, now, &e), 2);
+    ck_assert_int_eq(archive_import(b, frames.data, frames.len, now, &e), 2);
     then_web(b, T0, now, "[null,2]");
     then_values(b, series_of_service("shop", "web"), T0, T0, T0 + 2 * DAY, "NanoCPUs", "[1]");
+    archive_free(a);
+    archive_free(b);
+}
+END_TEST
+
+START_TEST(the_others_get_the_frames_that_the_leader_cannot_write)
+{
+    CLEANUP(scratch_freep) char *dir = scratch_new("touch a");
+    struct archive *a = archive_open("a", STEP), *b = archive_open("b", STEP);
+    ck_assert_int_lt(put(a, T0, 7, 0), 0);
+    ck_assert_int_lt(put(a, T0 + STEP, 8, 0), 0);
+    ck_assert_int_eq(pull(b, a, T0 + STEP), 2);
+    ck_assert_int_eq(pull(b, a, T0 + STEP), 0);
+    then_web(b, T0, T0 + STEP, "[7,8]");
     archive_free(a);
     archive_free(b);
 }
@@ -224,4 +238,5 @@ UNIT_MAIN("manager/history/archive",
           a_manager_fetches_what_it_lacks_in_bounded_replies,
           a_damaged_frame_is_a_gap_until_it_is_fetched_again,
           a_frame_that_cannot_be_written_is_an_error_and_is_still_wanted,
-          an_export_is_bounded_and_prefers_the_coarse_frames)
+          an_export_is_bounded_and_prefers_the_coarse_frames,
+          the_others_get_the_frames_that_the_leader_cannot_write)

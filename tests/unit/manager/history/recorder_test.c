@@ -16,6 +16,7 @@ struct world {
     struct given *g;
     struct recorder *recorder;
     struct id a, b, web_on_a, web_on_b, db_on_b;
+    struct id service; /* that reports name; none: they name only a task */
     uint64_t number;
     size_t n_asked, n_frames;
     struct buf frame;
@@ -70,6 +71,7 @@ static void report(struct world *w, struct id node, struct id task, uint32_t sum
     CLEANUP(buf_done) struct buf packed = {0};
     row.task_id = (ProtobufCBinaryData){ID_BYTES, task.b};
     row.memory_bytes = row.written_bytes_per_second = 10;
+    row.service_id = (ProtobufCBinaryData){id_is_none(w->service) ? 0 : ID_BYTES, w->service.b};
     row.summed_tasks = summed_tasks;
     r.number = w->number;
     r.tasks = rows;
@@ -182,7 +184,23 @@ START_TEST(many_nodes_are_asked_a_few_at_a_time_and_nothing_is_written_to_raft)
 }
 END_TEST
 
+START_TEST(a_row_whose_task_is_gone_counts_if_the_node_has_another_of_its_service)
+{
+    struct world w;
+    given_world(&w);
+    given_wait(w.g, STEP_MS);
+    w.service = the_service(w.g, "db")->id;
+    report(&w, w.a, id_new(w.g->loop), 2);
+    report(&w, w.b, id_new(w.g->loop), 2);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "db"), SERIES_MEMORY), 10);
+    ck_assert_int_eq(value_of(&w, series_of_node(w.a), SERIES_RUNNING), 0);
+    ck_assert_int_eq(value_of(&w, series_of_node(w.b), SERIES_RUNNING), 2);
+    world_done(&w);
+}
+END_TEST
+
 UNIT_MAIN("manager/history/recorder", a_frame_sums_up_the_nodes_as_soon_as_all_have_answered,
           what_its_own_node_has_not_measured_is_unknown_and_not_zero,
           a_restart_is_counted_in_one_frame_for_its_service_and_its_node,
-          many_nodes_are_asked_a_few_at_a_time_and_nothing_is_written_to_raft)
+          many_nodes_are_asked_a_few_at_a_time_and_nothing_is_written_to_raft,
+          a_row_whose_task_is_gone_counts_if_the_node_has_another_of_its_service)
