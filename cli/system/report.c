@@ -45,6 +45,17 @@ static void add_entry(json_t *report, json_t *entry)
         add_gap(report, time_of(entry, "Began"), time_of(entry, "Time"), "a backup was restored");
 }
 
+/* While nothing is recorded, an empty "Open" would tell a script that all is well. */
+static void add_open_gap(json_t *report, int64_t from_ns, int64_t now_ns, const char *reason)
+{
+    add_gap(report, from_ns, now_ns, reason);
+    json_array_append_new(
+        json_get(report, "Open"),
+        json_pack("{ss ss ss ss ss ss+ ss}", "Phase", "begin", "Kind", "not-recording", "Level",
+                  "error", "Time", time_rfc3339(now_ns).s, "Subject", "", "Message",
+                  "incidents are not being recorded: ", reason, "Command", "swarm doctor"));
+}
+
 /* `page` is the first one. */
 static json_t *new_report(const json_t *page, int64_t since_ns)
 {
@@ -55,10 +66,11 @@ static json_t *new_report(const json_t *page, int64_t since_ns)
                   time_rfc3339(now_ns).s, "Open", "Ended", "Failures", "Changes", "Unrecorded");
     json_array_extend(json_get(report, "Open"), json_get(page, "Open"));
     if (!json_is_true(json_get(page, "Recording")))
-        add_gap(report, newest != NULL ? time_of(newest, "Time") : since_ns, now_ns,
-                "this manager has no quorum, or cannot write: run swarm doctor");
+        add_open_gap(report, newest != NULL ? time_of(newest, "Time") : since_ns, now_ns,
+                     "this manager has no quorum, or cannot write: run swarm doctor");
     else if (began_ns == 0)
-        add_gap(report, since_ns, now_ns, "the timeline begins when all managers are upgraded");
+        add_open_gap(report, since_ns, now_ns,
+                     "the timeline begins when all managers are upgraded");
     if (began_ns > since_ns)
         add_gap(report, since_ns, began_ns, "the timeline does not reach back so far");
     if (time_of(page, "DroppedUntil") >= since_ns)
@@ -134,7 +146,7 @@ static void print_text(struct app *a, const char *first, const char *text)
 static void add_remark(struct buf *text, const json_t *row, int64_t now_ns)
 {
     const char *outcome = spec_text(row, "Outcome");
-    if (spec_says(row, "Phase", "begin")) {
+    if (spec_says(row, "Phase", "begin") && time_of(row, "Time") != now_ns) {
         buf_adds(text, " (for ");
         add_span(text, time_of(row, "Time"), now_ns);
         buf_adds(text, ")");

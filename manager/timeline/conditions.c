@@ -177,7 +177,9 @@ static void check_node_down(struct check *c)
     bool is_plain = name[0] != '-' && name[strspn(name, HOST_NAME_CHARACTERS)] == '\0';
     CLEANUP(freep)
     char *command = xasprintf("swarm node ps %s", is_plain ? name : id_text(c->node->id).s);
-    const struct failure f = {.is_warning = o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN,
+    bool is_drained = o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN;
+    const struct failure f = {.is_warning = is_drained,
+                              .key = is_drained ? NULL : "active",
                               .command = command,
                               .since_ns = o->down_at_ns};
     if (o->state == NODE__STATE__DOWN)
@@ -285,15 +287,19 @@ static void check_backup(struct check *c)
 /* ---- services */
 
 /* An incident of a service ends only when its tasks are up: another trouble is no healing. */
-static void check_health(struct check *c, bool holds)
+static void check_health(struct check *c, bool holds, bool is_outage)
 {
     const struct service_health *h = &c->health;
     if (holds) {
         CLEANUP(freep) char *message = service_health_message(h);
         CLEANUP(freep)
         char *command = xasprintf("swarm service explain %s", c->service->o->spec->name);
-        check_fails(c, (struct failure){.is_warning = h->level != HEALTH_ERROR, .command = command},
-                    "%s", message);
+        const struct failure f = {.is_warning = h->level != HEALTH_ERROR,
+                                  .key = is_outage ? "outage" : NULL,
+                                  .command = command};
+        check_fails(c, f, "%s%s",
+                    is_outage && h->state != HEALTH_DOWN ? "has no running task, and " : "",
+                    message);
     } else if (h->state > HEALTH_RUNNING && h->state != HEALTH_UPDATE_PAUSED) {
         check_unknown(c);
     }
@@ -301,14 +307,15 @@ static void check_health(struct check *c, bool holds)
 
 static void check_crash_loop(struct check *c)
 {
-    check_health(c, c->health.state == HEALTH_CRASH_LOOP);
+    check_health(c, c->health.state == HEALTH_CRASH_LOOP, false);
 }
 
 static void check_replicas(struct check *c)
 {
     enum health_state state = c->health.state;
-    check_health(c, state == HEALTH_PENDING || state == HEALTH_DEGRADED || state == HEALTH_DOWN ||
-                        state == HEALTH_FAILED);
+    bool holds = state == HEALTH_PENDING || state == HEALTH_DEGRADED || state == HEALTH_DOWN ||
+                 state == HEALTH_FAILED;
+    check_health(c, holds, c->health.level == HEALTH_ERROR && c->health.n_serving == 0);
 }
 
 static void fail_update(struct check *c, const char *what, const char *why, int64_t since_ns)
@@ -347,13 +354,13 @@ const struct condition conditions[] = {
     {"alert-receiver",     OF_SWARM,  300,    5, FOR_ADMINS,              check_receivers},
     {"standby",            OF_SWARM,   60,    0, 0,                       check_standbys},
     {"upgrade-stopped",    OF_SWARM,    0,    0, FOR_ADMINS,              check_upgrade},
-    {"node-down",          OF_NODE,     0,    5, 0,                       check_node_down},
+    {"node-down",          OF_NODE,     0,    5, ESCALATES,               check_node_down},
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},
     {"doctor",             OF_NODE,    30,    5, ASKS_HOSTS | FOR_ADMINS, check_doctor},
     {"backup",             OF_NODE,    30,    0, ASKS_HOSTS,              check_backup},
     {"crash-loop",         OF_SERVICE,  0,   10, 0,                       check_crash_loop},
-    {"replicas-missing",   OF_SERVICE, 15,   10, 0,                       check_replicas},
+    {"replicas-missing",   OF_SERVICE, 15,   10, ESCALATES,               check_replicas},
     {"update-rolled-back", OF_SERVICE,  0,    0, 0,                       check_rolled_back},
     {"update-paused",      OF_SERVICE,  0,    0, 0,                       check_update_paused},
 };

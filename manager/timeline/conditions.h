@@ -51,6 +51,9 @@ struct condition {
 enum {
     ASKS_HOSTS = 1 << 0, /* while it holds, the hosts are checked more often */
     FOR_ADMINS = 1 << 1, /* its message tells what other roles may not read */
+    /* A failure with a key is the worse grade of the one without. An object's first incident lasts
+     * through both, and a second one begins only if the first was recorded as the milder. */
+    ESCALATES = 1 << 2,
 };
 
 extern const struct condition conditions[];

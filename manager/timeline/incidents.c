@@ -25,6 +25,7 @@
     120000u /* until a new leader has found the incidents that are not listed                      \
              */
 #define LARGE_START_NS (10 * MINUTE_NS)
+#define BURST_NS       (10 * MINUTE_NS)
 
 struct incident {
     const struct condition *condition;
@@ -51,6 +52,8 @@ struct subject {
 
 struct tally {
     size_t n_found, n_listed, n_left_out;
+    size_t n_in_burst; /* that have begun since burst_at_ns */
+    int64_t burst_at_ns;
     bool has_more; /* the incident that stands for those left out is open */
     int64_t more_since_ns;
 };
@@ -143,14 +146,27 @@ static bool record_end(struct incidents *all, const TimelineEntry *begin, int64_
     return all->record(all->record_arg, &end);
 }
 
+/* Those that were left out may fill only half of the list, so that a new one still finds room. */
+static bool has_room(const struct tally *tally, const struct incident *i)
+{
+    return tally->n_listed < INCIDENTS_LISTED_MAX ||
+           (tally->n_in_burst < INCIDENTS_LISTED_MAX &&
+            tally->n_listed < (i->is_left_out ? INCIDENTS_OPEN_MAX / 2 : INCIDENTS_OPEN_MAX));
+}
+
 static void begin_incident(struct incidents *all, struct incident *i)
 {
     struct tally *tally = tally_of(all, i->condition);
+    if (llabs(loop_wall_ns(all->loop) - tally->burst_at_ns) >= BURST_NS) {
+        tally->burst_at_ns = loop_wall_ns(all->loop);
+        tally->n_in_burst = 0;
+    }
     tally->n_left_out -= i->is_left_out;
-    i->is_left_out = tally->n_listed >= INCIDENTS_LISTED_MAX;
+    i->is_left_out = !has_room(tally, i);
     i->is_recorded = !i->is_left_out && all->record(all->record_arg, i->begin);
     tally->n_left_out += i->is_left_out;
     tally->n_listed += i->is_recorded;
+    tally->n_in_burst += i->is_recorded;
 }
 
 /* The only place where an incident begins or ends. `outcome`: NULL, or why it ends unhealed. */
@@ -178,11 +194,22 @@ static void advance_incident(struct incidents *all, struct incident *i, bool hol
 static void note_failure(struct incidents *all, struct subject *s,
                          const struct condition *condition, const TimelineEntry *failure)
 {
+    bool escalates = (condition->flags & ESCALATES) != 0;
+    bool is_worse = failure->key[strlen(failure->key) - 1] != '/'; /* see check_fails() */
     LIST_FOR_EACH(i, &s->incidents, struct incident, link) {
-        if (i->condition == condition && strcmp(i->begin->key, failure->key) == 0) {
-            i->was_found = true;
-            return;
+        bool is_same = strcmp(i->begin->key, failure->key) == 0;
+        if (i->condition != condition || !(is_same || escalates))
+            continue;
+        i->was_found = true;
+        if (!i->is_recorded) { /* it is recorded with the latest text, and the first time */
+            TimelineEntry latest = *failure;
+            latest.at_ns = i->begin->at_ns;
+            latest.last_at_ns = i->begin->last_at_ns;
+            message_freep(&i->begin);
+            i->begin = message_copy(&latest.base);
         }
+        if (is_same || !is_worse || !i->is_recorded)
+            return;
     }
     add_incident(all, s, condition, failure)->was_found = true;
 }
@@ -216,7 +243,8 @@ static struct service_health health_of(const struct store *s, const struct servi
         return (struct service_health){.state = HEALTH_HEALTHY};
     if (rollout_is_under_way(svc->o) || now_ns - svc->o->updated_at_ns < LARGE_START_NS)
         return (struct service_health){.state = HEALTH_STARTING};
-    return (struct service_health){.state = HEALTH_DEGRADED, .level = HEALTH_ERROR};
+    return (struct service_health){
+        .state = HEALTH_DEGRADED, .level = HEALTH_ERROR, .n_serving = svc->tasks_running};
 }
 
 /* Fills in the object. False: it is gone. */
@@ -284,8 +312,8 @@ static void check_left_out(struct incidents *all, const struct condition *condit
     if (tally->has_more == (tally->n_left_out > 0))
         return;
     CLEANUP(freep)
-    char *message = xasprintf("more incidents of the kind %s are open than the %d that are listed",
-                              condition->kind, INCIDENTS_LISTED_MAX);
+    char *message =
+        xasprintf("more incidents of the kind %s are open than are listed", condition->kind);
     const struct draft d = {.kind = condition->kind,
                             .level = TIMELINE_ENTRY__LEVEL__ERROR,
                             .at_ns = tally->has_more ? tally->more_since_ns : now_ns,
@@ -320,6 +348,10 @@ static void adopt(struct incidents *all, const TimelineEntry *begin)
     struct id id = field_id(condition->object == OF_SERVICE ? begin->service_id : begin->node_id);
     add_incident(all, watch(all, condition->object, id), condition, begin)->is_recorded = true;
     tally->n_listed++;
+    if (loop_wall_ns(all->loop) - begin->at_ns < BURST_NS) {
+        tally->burst_at_ns = loop_wall_ns(all->loop);
+        tally->n_in_burst++;
+    }
 }
 
 struct incidents *incidents_new(struct loop *loop, const struct store *store,

@@ -3,7 +3,8 @@
  *     holds ──begin_s──► BEGIN ──no longer holds, for end_s──► END
  *
  * It starts from the open incidents in the store, so a new leader neither repeats nor forgets one.
- * Of one kind at most INCIDENTS_LISTED_MAX are open; one more stands for all others.
+ * While INCIDENTS_LISTED_MAX of one kind are open, only so many begin in ten minutes, up to
+ * INCIDENTS_OPEN_MAX. One more incident stands for all others.
  *
  * Lives on the leader only. */
 #ifndef MANAGER_TIMELINE_INCIDENTS_H
@@ -15,6 +16,7 @@
 #include "manager/timeline/tracker.h"
 
 #define INCIDENTS_LISTED_MAX 20
+#define INCIDENTS_OPEN_MAX   100
 
 struct incidents;
 

@@ -46,6 +46,7 @@ struct tracker {
     struct id self;
     struct leaderless before;
     int64_t elected_at_ns;
+    bool was_outage; /* `before` was long enough for an entry */
     struct timer tick;
     struct pass pass;
     struct incidents *incidents; /* NULL until the store has the feature level */
@@ -203,8 +204,11 @@ static bool decide(struct pass *p, Change *c)
     uint64_t seen_index = w.head->seen_index;
     size_t n_taken = 0;
     LIST_FOR_EACH(q, &r->queue, struct queued, link) {
-        if (writer_is_full(&w) || loop_now_ms(r->loop) < q->log_awaited_until_ms)
+        if (writer_is_full(&w) || loop_now_ms(r->loop) < q->log_awaited_until_ms) {
+            /* Its Raft entry is recorded only in part, so the other managers must keep it. */
+            seen_index -= q->index != 0 && q->index == seen_index;
             break;
+        }
         writer_add(&w, q->entry);
         q->is_in_flight = true;
         seen_index = q->index != 0 ? q->index : seen_index;
@@ -221,8 +225,10 @@ static void on_verdict(struct pass *p, int rv, const struct err *e)
 {
     struct tracker *r = CONTAINER_OF(p, struct tracker, pass);
     (void)e;
-    if (rv == 0)
-        drop_queued(r, true, 0);
+    if (rv != 0)
+        return;
+    drop_queued(r, true, 0);
+    r->was_outage = false;
 }
 
 static void on_failed(struct pass *p)
@@ -254,10 +260,11 @@ static void record_election(struct tracker *r)
     const Cluster *c = store_cluster(r->store);
     int64_t written_at_ns = timeline_written_at_ns(r->store);
     int64_t since_ns = r->before.since_ns > written_at_ns ? r->before.since_ns : written_at_ns;
+    r->was_outage = r->elected_at_ns - since_ns >= OUTAGE_NS_MIN + r->before.uncertainty_ns;
     if (c->recovery != NULL && c->recovery->backup_at_ns != 0 && c->recovery->at_ns > written_at_ns)
         record_gap(r, TIMELINE_RESTORED, c->recovery->backup_at_ns,
                    "the swarm was restored from a backup, and lost what happened after it");
-    else if (r->elected_at_ns - since_ns >= OUTAGE_NS_MIN + r->before.uncertainty_ns)
+    else if (r->was_outage)
         record_gap(r, TIMELINE_QUORUM_LOST, since_ns,
                    "the managers had no quorum: nothing could be changed, and no task replaced");
     const struct draft d = {.kind = "election",
@@ -339,7 +346,10 @@ void tracker_lead(struct tracker *r, struct id self, struct leaderless before)
 {
     r->leads = true;
     r->self = self;
-    r->before = before;
+    /* If it was deposed before it could record an outage, that outage has lasted until now. */
+    r->was_outage &= timeline_written_at_ns(r->store) < r->elected_at_ns;
+    if (!r->was_outage)
+        r->before = before;
     r->elected_at_ns = loop_wall_ns(r->loop);
     r->hosts_checked_ms = r->backups_checked_ms = loop_now_ms(r->loop);
     pass_init(&r->pass, r->loop, r->store, "timeline", decide, on_failed);

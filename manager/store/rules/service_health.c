@@ -371,6 +371,7 @@ struct service_health service_health(const struct store *s, const struct service
     h.cause = h.state == HEALTH_DEGRADED && y.slots[h.state] == 0 ? y.gap : y.causes[h.state];
     if (h.state == HEALTH_DEGRADED && y.n_serving == 0)
         h.state = HEALTH_DOWN;
+    h.n_serving = y.n_serving;
     h.level = states[h.state].level;
     if (is_job && h.level == HEALTH_ERROR) /* nothing that should be serving is missing */
         h.level = HEALTH_WARNING;

@@ -44,6 +44,7 @@ struct service_health {
     enum health_state state;
     enum health_level level;
     const struct task *cause; /* the task whose error or state explains it; may be NULL */
+    size_t n_serving;         /* slots with a task that serves */
     size_t n_loops;           /* slots in a crash loop */
     const struct task *loops[HEALTH_LOOPS_NAMED_MAX]; /* of the first ones, the last crashed task */
 };

@@ -40,6 +40,8 @@ START_TEST(nothing_went_wrong_only_if_all_of_the_time_is_recorded)
         CLEANUP(freep) char *text = report_of(incomplete[i]);
         ck_assert_msg(strstr(text, "nothing went wrong") == NULL, "%s", text);
         ck_assert_msg(strstr(text, "\nNot recorded\n") != NULL, "%s", text);
+        bool is_recording = i != 0 && i != 2;
+        ck_assert_msg((strstr(text, "1 open and") == NULL) == is_recording, "%s", text);
     }
 }
 END_TEST

@@ -1,202 +1,6 @@
 /* tracker_test.c - what the timeline says after things have happened in the store. Two managers
  * watch the one store, and one of them leads. */
-#include "common/json.h"
-#include "common/loop.h"
-#include "common/mem.h"
-#include "common/time_units.h"
-#include "manager/store/images/image_table.h"
-#include "manager/store/rules/rollout.h"
-#include "manager/store/timeline/timeline.h"
-#include "manager/store/volumes/volume_edit.h"
-#include "manager/store/volumes/volume_reports.h"
-#include "manager/timeline/incidents.h"
-#include "manager/timeline/tracker.h"
-#include "tests/lib/given.h"
-#include "tests/lib/unit.h"
-
-struct swarm {
-    struct given *g;
-    struct tracker *leader, *follower;
-    const char *findings; /* of node a; NULL: it does not answer */
-    const char *backups;  /* members of its row */
-    const char *silent;   /* the manager that the leader does not reach */
-    size_t n_logs;
-    struct volume_reports *volumes; /* may be NULL */
-    struct image_index images;
-};
-
-static bool is_reachable(void *arg, const struct node *n)
-{
-    const struct swarm *s = arg;
-    return s->silent == NULL || strcmp(n->o->description->hostname, s->silent) != 0;
-}
-
-static const struct image_index *image_index(void *arg)
-{
-    return &((struct swarm *)arg)->images;
-}
-
-static json_t *rows_of(struct swarm *s, const char *members)
-{
-    CLEANUP(freep)
-    char *text = xasprintf("[{\"ID\":\"%s\",%s}]", id_text(the_node(s->g, "a")->id).s, members);
-    json_t *rows = json_loads(text, 0, NULL);
-    ck_assert_ptr_nonnull(rows);
-    return rows;
-}
-
-static void check_hosts(void *arg)
-{
-    struct swarm *s = arg;
-    CLEANUP(freep)
-    char *members = xasprintf("\"Answered\":%s,\"Findings\":[%s]", s->findings ? "true" : "false",
-                              s->findings != NULL ? s->findings : "");
-    CLEANUP(json_decrefp) json_t *rows = rows_of(s, members);
-    tracker_on_hosts(s->leader, rows);
-}
-
-static void check_backups(void *arg)
-{
-    struct swarm *s = arg;
-    CLEANUP(json_decrefp) json_t *rows = rows_of(s, s->backups);
-    tracker_on_backups(s->leader, rows);
-}
-
-static void fetch_log(void *arg, struct id task, int64_t lines)
-{
-    struct swarm *s = arg;
-    ck_assert_int_eq(lines, 10);
-    s->n_logs++;
-    tracker_on_log(s->leader, task, "bad \xff\n");
-}
-
-static const struct volume_reports *volume_reports(void *arg)
-{
-    return ((const struct swarm *)arg)->volumes;
-}
-
-static const struct tracker_ops ops = {volume_reports, is_reachable,  image_index,
-                                       check_hosts,    check_backups, fetch_log};
-
-static void wait_s(struct swarm *s, uint64_t seconds)
-{
-    given_wait(s->g, seconds * 1000);
-}
-
-static void lead(struct swarm *s, int64_t leaderless_s)
-{
-    const struct leaderless before = {.since_ns =
-                                          loop_wall_ns(s->g->loop) - (leaderless_s * SECOND_NS)};
-    tracker_lead(s->leader, the_node(s->g, "a")->id, before);
-}
-
-static struct swarm *swarm_of_level(uint32_t level)
-{
-    struct swarm *s = xcalloc(1, sizeof(*s));
-    s->g = given_new_of_level(level);
-    s->findings = "";
-    image_table_init(&s->images, s->g->store, 0);
-    s->images.is_complete = true;
-    s->leader = tracker_new(s->g->loop, s->g->store, &ops, s);
-    s->follower = tracker_new(s->g->loop, s->g->store, &ops, s);
-    given_node(s->g, "a");
-    given_node(s->g, "b");
-    lead(s, 0);
-    wait_s(s, 1);
-    return s;
-}
-
-static struct swarm *swarm_new(void)
-{
-    return swarm_of_level(STORE_FEATURE_LEVEL);
-}
-
-static void swarm_free(struct swarm *s)
-{
-    tracker_free(s->leader);
-    tracker_free(s->follower);
-    image_table_done(&s->images);
-    volume_reports_free(s->volumes);
-    given_free(s->g);
-    free(s);
-}
-
-static void fail_over(struct swarm *s, int64_t leaderless_s)
-{
-    struct tracker *former = s->leader;
-    tracker_follow(former);
-    wait_s(s, (uint64_t)leaderless_s);
-    s->leader = s->follower;
-    s->follower = former;
-    lead(s, leaderless_s);
-}
-
-/* A line for each entry: "crash web x3", "+node-down b", "-node-down b removed". */
-static void then_timeline(struct swarm *s, const char *expected)
-{
-    CLEANUP(timeline_entries_done) struct timeline_entries all = timeline_read(s->g->store, 0);
-    CLEANUP(buf_done) struct buf text = {0};
-    for (size_t i = 0; i < all.n; i++) {
-        const TimelineEntry *e = all.v[i];
-        buf_addf(&text, "%s%s %s", (const char *[]){"", "+", "-"}[e->phase], e->kind, e->subject);
-        if (e->count > 1)
-            buf_addf(&text, " x%d", (int)e->count);
-        buf_addf(&text, "%s%s\n", e->outcome[0] != '\0' ? " " : "", e->outcome);
-    }
-    ck_assert_str_eq(buf_str(&text), expected);
-}
-
-static TimelineEntry *the_entry(struct swarm *s, uint64_t number)
-{
-    CLEANUP(timeline_entries_done)
-    struct timeline_entries all = timeline_read(s->g->store, number - 1);
-    ck_assert_uint_gt(all.n, 0);
-    return message_copy(&all.v[0]->base);
-}
-
-static size_t open_count(struct swarm *s)
-{
-    CLEANUP(message_freep) TimelineHead *head = timeline_head(s->g->store);
-    return head->n_open;
-}
-
-static void add_failure(Change *c, const struct task *t, const char *error)
-{
-    TaskStatus status = TASK_STATUS__INIT;
-    status.state = TASK_STATE__FAILED;
-    status.at_ns = c->at_ns;
-    status.exit_code = 3;
-    status.error = (char *)error;
-    change_report_task(c, t->id, t->node_id, &status);
-    change_desire(c, t->id, TASK_STATE__SHUTDOWN, NULL);
-}
-
-/* Returns the task that replaces it. */
-static struct id crash(struct swarm *s, const char *service, struct id task, const char *error)
-{
-    Change *c = given_change(s->g);
-    add_failure(c, store_task(s->g->store, task), error);
-    given_update(s->g, c);
-    given_wait(s->g, 1);
-    const struct new_task next = {.id = id_new(s->g->loop),
-                                  .service_id = the_service(s->g, service)->id,
-                                  .slot = 1,
-                                  .node_id = the_node(s->g, "a")->id,
-                                  .state = TASK_STATE__ASSIGNED,
-                                  .desired = TASK_STATE__RUNNING,
-                                  .attempt = 1};
-    c = given_change(s->g);
-    change_create_task(c, &next);
-    given_update(s->g, c);
-    given_report(s->g, next.id, TASK_STATE__RUNNING);
-    return next.id;
-}
-
-static struct id given_running(struct swarm *s, const char *service)
-{
-    given_service(s->g, service, 1);
-    return given_task(s->g, service, 1, TASK_STATE__RUNNING, "a");
-}
+#include "tests/unit/manager/timeline/watched.h"
 
 static void put(struct swarm *s, Service *take)
 {
@@ -580,6 +384,43 @@ START_TEST(a_standby_that_fails_or_is_overdue_is_an_incident)
 }
 END_TEST
 
+START_TEST(a_raft_entry_that_is_recorded_in_part_is_kept_for_the_next_leader)
+{
+    struct swarm *s = swarm_new();
+    struct id web = given_running(s, "web"), db = given_running(s, "db");
+    Change *c = given_change(s->g);
+    add_failure(c, store_task(s->g->store, web), "exit");
+    add_failure(c, store_task(s->g->store, db), "exit");
+    s->lost_log = 2;
+    given_update(s->g, c);
+    wait_s(s, 3);
+    then_timeline(s, "crash web\n");
+    fail_over(s, 1);
+    wait_s(s, 3);
+    then_timeline(s, "crash web x2\ncrash db\nelection a\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_leader_that_was_deposed_before_its_first_write_records_the_outage_later)
+{
+    struct swarm *s = swarm_new();
+    wait_s(s, 60);
+    loopback_fail(s->g->loopback, ERR_UNAVAILABLE);
+    fail_over(s, 300);
+    wait_s(s, 2);
+    tracker_follow(s->leader);
+    loopback_fail(s->g->loopback, 0);
+    for (int i = 0; i < 2; i++) {
+        lead(s, 1);
+        wait_s(s, 10);
+        tracker_follow(s->leader);
+    }
+    then_timeline(s, "-quorum-lost \nelection a\nelection a\n");
+    swarm_free(s);
+}
+END_TEST
+
 UNIT_MAIN("manager/timeline/tracker", an_idle_swarm_writes_nothing_and_looks_at_no_service,
           a_standby_that_fails_or_is_overdue_is_an_incident,
           nothing_is_written_until_every_manager_can_apply_it,
@@ -594,4 +435,6 @@ UNIT_MAIN("manager/timeline/tracker", an_idle_swarm_writes_nothing_and_looks_at_
           a_task_on_a_dead_node_is_missing_and_a_removal_is_no_healing,
           a_rollback_is_an_incident_even_if_it_is_over_at_once, a_mass_failure_takes_few_entries,
           an_image_is_missing_as_long_as_its_node_may_be_the_one_that_is_down,
-          a_volume_that_has_moved_is_told)
+          a_volume_that_has_moved_is_told,
+          a_raft_entry_that_is_recorded_in_part_is_kept_for_the_next_leader,
+          a_leader_that_was_deposed_before_its_first_write_records_the_outage_later)
