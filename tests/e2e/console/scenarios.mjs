@@ -459,6 +459,37 @@ export async function seeALargeSwarm(visit) {
     assert.equal(await visit.row("node-").count(), 3);
 }
 
+/** The lab is minutes old, so the night is made up: a deploy, a leak, an out-of-memory kill, and an outage. */
+export async function lookBackAtANight(visit) {
+    const { page, main, setup } = visit;
+    const now = Math.floor(Date.now() / 60_000) * 60, at = (i) => now - (719 - i) * 60, time = (i) => new Date(at(i) * 1000).toISOString();
+    const column = (valueOf) => Array.from({ length: 720 }, (_, i) => (i > 400 && i < 460 ? null : valueOf(i)));
+    const night = {
+        Times: Array.from({ length: 720 }, (_, i) => at(i)), NanoCPUs: column((i) => 2e8 + 1e8 * Math.sin(i / 30)),
+        MemoryBytes: column((i) => (40 + (i > 200 && i <= 400 ? i - 200 : 0)) * 2 ** 20), RunningTasks: column(() => 2), DesiredTasks: column(() => 2),
+        Restarts: column((i) => (i === 400 || i === 460 ? 3 : 0)),
+    };
+    const ours = { Stack: "voting", Subject: "voting_vote" };
+    const entries = [
+        { ...ours, Phase: "end", Kind: "crash-loop", Began: time(400), Time: time(460), Message: "is in a crash loop" },
+        { ...ours, Phase: "event", Kind: "oom", Time: time(400), Message: "ran out of memory" },
+        { ...ours, Phase: "event", Kind: "deploy", Time: time(200), Message: "was updated", Who: setup.hostile },
+    ];
+    await page.route("**/stacks/voting/samples?since=12h", (route) => route.fulfill({ json: night }));
+    await visit.signIn(undefined, "stacks/voting");
+    await main.getByRole("img", { name: "Restarts over time" }).waitFor();
+    await page.route("**/swarm.v1/timeline?*", (route) => route.fulfill({ json: { Entries: entries, Open: [], Next: null } }));
+    await main.getByLabel("Time range").selectOption("Last 12 hours");
+    await visit.sees(/^6$/, tile(visit, "Restarts"));
+    await main.getByText("1 outage").click();
+    await visit.sees(/for 1 h voting_vote is in a crash loop/);
+    await visit.sees(`was updated (by ${setup.hostile})`);
+    await visit.check("stack-night");
+    await main.getByLabel("Time range").selectOption("Live");
+    await main.getByRole("img", { name: "Restarts over time" }).waitFor({ state: "detached" });
+    await visit.sees(/iB$/, tile(visit, "Memory"));
+}
+
 export async function watchAHostDieAndHeal(visit) {
     const host = visit.card("Nodes").getByRole("listitem").filter({ has: visit.page.getByRole("link", { name: "h3", exact: true }) });
     await swarm("service", "rm", "odd", "crashing", "unhealthy", "pending");

@@ -22,7 +22,7 @@ SCENARIOS = ["signInOverTls", "editAStack", "editAService", "browseAVolume",
              "readLogs", "openATerminal", "seeHostileNamesOnEveryPage", "rollAnUpdateAndRollItBack",
              "seeOnlyOnesOwnStacks", "beOfferedOnlyWhatAScopeAllows", "useOnlyTheKeyboard", "deployAStack",
              "beRefusedAsAReader", "rotateASecret", "changeAServiceAndLoseNothing", "updateAPrivateImage",
-             "administerTheSwarm", "seeALargeSwarm", "watchAHostDieAndHeal", "retireANode",
+             "administerTheSwarm", "seeALargeSwarm", "lookBackAtANight", "watchAHostDieAndHeal", "retireANode",
              "loseTheQuorumBehindSwarmUi"]
 
 

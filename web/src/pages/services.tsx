@@ -104,7 +104,7 @@ function Overview({ service, row }: { service: Service; row?: ServiceRow }) {
             <Rollout service={service} />
             <Diagnosis serviceId={service.ID} lacksTasks={row !== undefined && needsAttention(serviceHealth(row))}
                 isLoop={row?.ServiceStatus.Health?.State === "crash-loop"} />
-            {row && row.ServiceStatus.RunningTasks > 0 && <UsagePlots of="service" id={service.ID} />}
+            <UsagePlots of="service" id={service.ID} />
             <TaskCard of="service" id={service.ID} name={service.Spec.Name} />
         </>
     );

@@ -1,88 +1,122 @@
-// Plots of CPU, memory and network. The swarm keeps no history: they show what this tab has sampled.
-import { useState } from "preact/hooks";
-import { get, path } from "../api/client";
+// Plots of what a service, stack, node or task uses, with a time range to choose and the timeline's marks.
+import { useMemo, useState } from "preact/hooks";
+import { Observable, useObservable } from "../api/observable";
 import { useResource } from "../api/resource";
-import { bytes, percent, plural, sentence, visible } from "../model/format";
+import { liveUsage, recordedUsage, type Subject, type Usage, type Value } from "../api/usage";
+import { useRights } from "../app/rights";
+import { bytes, count, duration, percent, plural, sentence, sum, visible } from "../model/format";
+import type { Mark } from "../model/marks";
 import { lazy } from "../ui/lazy";
 import type { PlotProps } from "../ui/plot";
 import { Notice } from "../ui/states";
 
-const SAMPLE_MS = 2000;
-const HISTORY_S = 900;
-const GAP_S = 30;
+const LIVE = 0;
+const RANGES: [hours: number, name: string][] = [[LIVE, "Live"], [1, "Last hour"], [12, "Last 12 hours"], [24, "Last 24 hours"], [168, "Last 7 days"], [720, "Last 30 days"]];
 const BYTE_STEPS = Array.from({ length: 50 }, (_, i) => 2 ** i);
+const WHOLE_STEPS = Array.from({ length: 7 }, (_, i) => [1, 2, 5].map((n) => n * 10 ** i)).flat();
+/** A manager has the newest sample a moment after its time, or one sample later. */
+const LATE_SAMPLES_MAX = 2;
+const MARKS_LISTED_MAX = 100;
+const MARK_TONES = { deploy: "tone-good", crash: "tone-warn", outage: "tone-bad" };
 
 const Plot = lazy<PlotProps>("the plot", async () => (await import("../ui/plot")).Plot);
-
-interface Usage {
-    NanoCPUs: number;
-    MemoryBytes: number;
-    RxBytesPerSecond: number;
-    TxBytesPerSecond: number;
-}
-
-interface Stats {
-    Time: string;
-    Total: Usage;
-    Counts: { Errors: number };
-}
-
-interface History {
-    /** A sample without `usage` marks a time in which nothing was sampled. */
-    samples: { time: number; usage?: Usage }[];
-    missingNodes: number;
-}
+/** One choice holds for all pages, so that a night can be followed from a service to its node. */
+const chosenHours = new Observable(1);
 
 interface Metric extends Pick<PlotProps, "format" | "floor" | "increments"> {
     title: string;
-    hint: string;
-    series: { name?: string; of: (usage: Usage) => number }[];
+    hint?: string;
+    series: { name?: string; value: Value }[];
+    /** The plot's unit, in those of the API. */
+    unit?: number;
+    isOnlyOfNodes?: boolean;
+    /** Its figure is the sum over the range, not the newest sample. */
+    isSummed?: boolean;
 }
 
+const SIZE = { format: bytes, floor: 2 ** 20, increments: BYTE_STEPS };
+const RATE = { format: (n: number) => `${bytes(n)}/s`, floor: 2 ** 11, increments: BYTE_STEPS };
+const NUMBER = { format: count, floor: 2, increments: WHOLE_STEPS };
 const METRICS: Metric[] = [
-    { title: "CPU", hint: "100% is one core", format: percent, floor: 2, series: [{ of: (usage) => usage.NanoCPUs / 1e7 }] },
-    { title: "Memory", hint: "", format: bytes, floor: 2 ** 20, increments: BYTE_STEPS, series: [{ of: (usage) => usage.MemoryBytes }] },
-    {
-        title: "Network", hint: "", format: (n) => `${bytes(n)}/s`, floor: 2 ** 11, increments: BYTE_STEPS,
-        series: [{ name: "in", of: (usage) => usage.RxBytesPerSecond }, { name: "out", of: (usage) => usage.TxBytesPerSecond }],
-    },
+    { title: "CPU", hint: "100% is one core", format: percent, floor: 2, unit: 1e7, series: [{ value: "NanoCPUs" }] },
+    { title: "Memory", ...SIZE, series: [{ value: "MemoryBytes" }] },
+    { title: "Network", ...RATE, series: [{ name: "in", value: "RxBytesPerSecond" }, { name: "out", value: "TxBytesPerSecond" }] },
+    { title: "Disk I/O", ...RATE, series: [{ name: "read", value: "ReadBytesPerSecond" }, { name: "written", value: "WrittenBytesPerSecond" }] },
+    { title: "Tasks", ...NUMBER, series: [{ name: "running", value: "RunningTasks" }, { name: "wanted", value: "DesiredTasks" }] },
+    { title: "Restarts", hint: "in this range", ...NUMBER, isSummed: true, series: [{ value: "Restarts" }] },
+    { title: "Disk space", ...SIZE, isOnlyOfNodes: true, series: [{ name: "used", value: "DiskUsedBytes" }, { name: "size", value: "DiskSizeBytes" }] },
 ];
+const LIVE_METRICS = METRICS.slice(0, 3);
+const NODE_METRICS = METRICS.map((metric) => ({ ...metric, series: metric.series.filter(({ value }) => value !== "DesiredTasks") }));
+const SERVICE_METRICS = METRICS.filter((metric) => !metric.isOnlyOfNodes);
 
-function withSample(history: History | undefined, stats: Stats): History {
-    const time = Date.parse(stats.Time) / 1000;
-    const samples = (history?.samples ?? []).filter((sample) => sample.time < time && sample.time > time - HISTORY_S);
-    const last = samples.at(-1);
-    if (last !== undefined && time - last.time > GAP_S) samples.push({ time: last.time + 1 });
-    return { samples: [...samples, { time, usage: stats.Total }], missingNodes: stats.Counts.Errors };
+function moment(seconds: number): string {
+    return new Date(seconds * 1000).toLocaleString("en-GB", { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" });
 }
 
-function MetricCard({ metric: { title, hint, series, ...axis }, samples }: { metric: Metric; samples: History["samples"] }) {
+function figureOf(samples: (number | null)[], isSummed = false): number | undefined {
+    const known = (isSummed ? samples : samples.slice(-1 - LATE_SAMPLES_MAX)).filter((sample) => sample !== null);
+    return isSummed && known.length > 0 ? sum(known, (sample) => sample) : known.at(-1);
+}
+
+function MetricCard({ metric, usage }: { metric: Metric; usage?: Usage }) {
+    const { title, hint, series, unit = 1, isSummed, format, floor, increments } = metric;
     const [hovered, setHovered] = useState<number>();
-    const usage = samples.at(hovered ?? -1)?.usage;
+    const columns = useMemo(() => series.map(({ value }) => usage?.[value]?.map((n) => (n === null ? null : n / unit)) ?? []), [usage]);
+    const time = hovered === undefined ? undefined : usage?.Times[hovered];
     return (
         <li class="card metric">
-            <div class="spread"><span class="muted">{title}</span><small class="muted">{hint}</small></div>
+            <div class="spread"><span class="muted">{title}</span><small class="muted">{time === undefined ? hint : moment(time)}</small></div>
             <div class="legend">
-                {series.map(({ name, of }, i) => (
-                    <span class={name && `key series-${i + 1}`}><strong>{usage ? axis.format(of(usage)) : "–"}</strong>{name}</span>
-                ))}
+                {series.map(({ name }, i) => {
+                    const figure = hovered === undefined ? figureOf(columns[i], isSummed) : columns[i][hovered] ?? undefined;
+                    return <span class={name && `key series-${i + 1}`}><strong>{figure === undefined ? "–" : format(figure)}</strong>{name}</span>;
+                })}
             </div>
-            {samples.length > 0 && (
-                <Plot {...axis} label={`${title} over time`} onHover={setHovered} times={samples.map((sample) => sample.time)}
-                    series={series.map(({ of }) => samples.map((sample) => (sample.usage ? of(sample.usage) : null)))} />
+            {usage !== undefined && usage.Times.length > 0 && (
+                <Plot {...{ format, floor, increments }} isSparse={isSummed} label={`${title} over time`} onHover={setHovered} times={usage.Times} series={columns} marks={usage.marks} />
             )}
         </li>
     );
 }
 
-export function UsagePlots({ of, id }: { of: "service" | "stack" | "node" | "task"; id: string }) {
-    const key = path`/swarm.v1/stats?${of}=${id}&limit=0`;
-    const { data, error } = useResource<History>({ key, pollMs: SAMPLE_MS, load: async (signal, history) => withSample(history, await get(key, signal)) });
+function MarkList({ marks }: { marks: Mark[] }) {
+    const length = ({ from, to }: Mark) => (to === Infinity ? ", until now" : to > from ? `, for ${duration((to - from) * 1000)}` : "");
+    const counted = (kind: Mark["kind"], many?: string) => <span class={`key ${MARK_TONES[kind]}`}>{plural(sum(marks, (mark) => (mark.kind === kind ? mark.count : 0)), kind, many)}</span>;
+    return (
+        <details class="marks">
+            <summary>{counted("deploy")}{counted("crash", "crashes")}{counted("outage")}</summary>
+            <ul aria-label="Marks of the plots">
+                {marks.slice(0, MARKS_LISTED_MAX).map((mark) => <li><span class={`key ${MARK_TONES[mark.kind]}`}>{moment(mark.from)}{length(mark)}</span> {visible(mark.text)}</li>)}
+            </ul>
+        </details>
+    );
+}
+
+/** No history is kept of a task, and that of a node includes all stacks. */
+export function UsagePlots({ of, id }: { of: Subject; id: string }) {
+    const { seeSwarm } = useRights();
+    const chosen = useObservable(chosenHours);
+    const recorded = of === "task" || (of === "node" && !seeSwarm) ? undefined : of;
+    const hours = recorded === undefined ? LIVE : chosen;
+    const { data, error } = useResource(recorded === undefined || hours === LIVE ? liveUsage(of, id) : recordedUsage(recorded, id, hours));
+    const metrics = hours === LIVE ? LIVE_METRICS : of === "node" ? NODE_METRICS : SERVICE_METRICS;
+    const isEmpty = hours !== LIVE && data?.Restarts?.every((sample) => sample === null);
     return (
         <>
-            <ul class="metrics" aria-label="Resource usage">{METRICS.map((metric) => <MetricCard key={metric.title} metric={metric} samples={data?.samples ?? []} />)}</ul>
+            {recorded !== undefined && (
+                <div class="spread usage-head">
+                    {data?.marks?.length ? <MarkList marks={data.marks} /> : <span />}
+                    <select aria-label="Time range" value={hours} onChange={(event) => chosenHours.set(Number(event.currentTarget.value))}>
+                        {RANGES.map(([value, name]) => <option value={value}>{name}</option>)}
+                    </select>
+                </div>
+            )}
+            <ul class="metrics" aria-label="Resource usage">{metrics.map((metric) => <MetricCard key={`${metric.title} ${hours}`} metric={metric} usage={data} />)}</ul>
+            {isEmpty && <p class="muted">This range has no samples yet. One is taken every minute.</p>}
             {error && <Notice tone="warn" title="The plots are interrupted.">{sentence(visible(error.message))}</Notice>}
-            {!error && data !== undefined && data.missingNodes > 0 && <Notice tone="warn">The plots lack the tasks of {plural(data.missingNodes, "node")} that did not answer.</Notice>}
+            {!error && !!data?.missingNodes && <Notice tone="warn">The plots lack the tasks of {plural(data.missingNodes, "node")} that did not answer.</Notice>}
+            {!error && data?.lacksMarks && <Notice tone="warn">Some deploys and outages are not marked. <code>swarm report</code> lists them.</Notice>}
         </>
     );
 }

@@ -1,0 +1,71 @@
+// What a service, stack, node or task uses: as this tab samples it, or as the swarm has recorded it.
+import { type Mark, marksOf, type TimelineEntry } from "../model/marks";
+import { get, path } from "./client";
+import type { Query } from "./resource";
+
+const LIVE_SAMPLE_MS = 2000;
+const LIVE_S = 900;
+const LIVE_GAP_S = 30;
+const LIVE_VALUES = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerSecond"] as const;
+const RECORDED_POLL_MS = 30_000;
+const TIMELINE_PAGES_MAX = 5;
+
+export type Subject = "service" | "stack" | "node" | "task";
+export type Value = typeof LIVE_VALUES[number] | "ReadBytesPerSecond" | "WrittenBytesPerSecond" | "RunningTasks" | "DesiredTasks" | "Restarts" | "DiskUsedBytes" | "DiskSizeBytes";
+
+/** Each value has an element for each of `Times`. null is a gap. */
+export interface Usage extends Partial<Record<Value, (number | null)[]>> {
+    Times: number[];
+    marks?: Mark[];
+    /** The timeline could not be read, or not to its beginning. */
+    lacksMarks?: boolean;
+    missingNodes?: number;
+}
+
+interface Stats {
+    Time: string;
+    Total: Record<typeof LIVE_VALUES[number], number>;
+    Counts: { Errors: number };
+}
+
+interface TimelinePage {
+    Entries: TimelineEntry[];
+    Open: TimelineEntry[];
+    Next: number | null;
+}
+
+function withSample(before: Usage | undefined, stats: Stats): Usage {
+    const time = Date.parse(stats.Time) / 1000, times = before?.Times ?? [];
+    const isKept = (_: unknown, i: number) => times[i] < time && times[i] > time - LIVE_S;
+    const last = times.filter(isKept).at(-1);
+    const gap = last !== undefined && time - last > LIVE_GAP_S ? [last + 1] : [];
+    const usage: Usage = { Times: [...times.filter(isKept), ...gap, time], missingNodes: stats.Counts.Errors };
+    for (const value of LIVE_VALUES) usage[value] = [...before?.[value]?.filter(isKept) ?? [], ...gap.map(() => null), stats.Total[value]];
+    return usage;
+}
+
+export function liveUsage(of: Subject, id: string): Query<Usage> {
+    const key = path`/swarm.v1/stats?${of}=${id}&limit=0`;
+    return { key, pollMs: LIVE_SAMPLE_MS, load: async (signal, before) => withSample(before, await get(key, signal)) };
+}
+
+async function readMarks(of: Exclude<Subject, "task">, id: string, since: number, signal: AbortSignal): Promise<Pick<Usage, "marks" | "lacksMarks">> {
+    const url = path`/swarm.v1/timeline?since=${since}`;
+    let page = await get<TimelinePage>(url, signal);
+    const { Entries: entries, Open: open } = page;
+    for (let pages = 1; page.Next !== null && pages < TIMELINE_PAGES_MAX; pages++) {
+        page = await get<TimelinePage>(url + path`&before=${page.Next}`, signal);
+        entries.push(...page.Entries);
+    }
+    return { marks: marksOf(entries, open, of, id), lacksMarks: page.Next !== null };
+}
+
+/** The range ends now by the manager's clock, which may differ from the browser's. */
+export function recordedUsage(of: Exclude<Subject, "task">, id: string, hours: number): Query<Usage> {
+    const key = path`/swarm.v1/${of}s/${id}/samples?since=${hours}h`;
+    const load = async (signal: AbortSignal) => {
+        const samples = await get<Usage>(key, signal);
+        return { ...samples, ...await readMarks(of, id, samples.Times[0], signal).catch(() => ({ lacksMarks: true })) };
+    };
+    return { key, pollMs: RECORDED_POLL_MS, load };
+}
