@@ -10,6 +10,7 @@ from lib.lab import Lab
 from lib.wait import wait_until
 
 ADDRESSES = 7  # hosts that are not in the swarm are off, and have empty disks
+HISTORY_STEP_S = 2
 
 
 class Fault(BaseException):
@@ -28,6 +29,7 @@ class Stored:
     unlock_key: str = ""
     root: int = 0  # the step that began the last root rotation
     anchor: str = ""  # an earlier head of the audit trail
+    sampled_at: int = 0  # the time of a sample of the history that every manager has had
 
 
 @dataclasses.dataclass
@@ -47,7 +49,8 @@ class Cluster:
     """The sets of hosts depend on the seed alone. What depends on timing, such as who leads, is asked for."""
 
     def __init__(self, programs, release, patience_s, journal):
-        self.lab = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify", LAB_WAIT_S=str(patience_s))
+        self.lab = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify", LAB_WAIT_S=str(patience_s),
+                       SWARM_HISTORY_STEP=str(HISTORY_STEP_S))
         self.programs, self.release, self.patience_s = programs, release, patience_s
         self._journal = journal
         self.random = None  # of the current step

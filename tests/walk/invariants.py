@@ -5,8 +5,9 @@ import http.client
 import json
 import pathlib
 import re
+import time
 
-from cluster import Fault, side_by_side
+from cluster import HISTORY_STEP_S, Fault, side_by_side
 from lib.bearer import Port
 from lib.networks import VERIFY
 from workload import SECRET, WEB_PORT
@@ -33,7 +34,8 @@ def check_all(c, shop, writer):
     has_database = not c.off or shop.database_host() not in c.off
     containers = c.wait(settled)
     checks = [lambda: check_secret(c, containers), lambda: check_mesh(c), lambda: check_tokens(c),
-              lambda: check_audit(c), lambda: check_alerts(c), lambda: check_doctor(c, has_database),
+              lambda: check_audit(c), lambda: check_alerts(c), lambda: check_history(c),
+              lambda: check_doctor(c, has_database),
               writer.check_rows if has_database else writer.check_not_empty]
     side_by_side(lambda check: check(), checks)
 
@@ -126,6 +128,22 @@ def check_audit(c):
         c.wait(lambda: has_anchor(host), f"the audit trail of {host} is as long as it was")
         c.on(host, "audit", "verify", "--anchor", "-", stdin=c.stored.anchor)
     c.stored.anchor = json.dumps(c.get("/swarm.v1/audit/head")) + "\n"
+
+
+def check_history(c):
+    """A sample that every manager had is still there, also on those that are new or restored."""
+    def sampled(host):
+        found = c.get("/swarm.v1/stacks/shop/samples?since=45m", host)
+        return {at for at, wanted in zip(found["Times"], found["DesiredTasks"])
+                if wanted is not None and found["StepSeconds"] == HISTORY_STEP_S}
+    if c.old:
+        return
+    if c.stored.sampled_at > time.time() - 30 * 60:  # with this step, older ones are condensed
+        for host in c.up_managers:
+            c.wait(lambda: c.stored.sampled_at in sampled(host), f"{host} has the sample of {c.stored.sampled_at}")
+    if not c.managers & c.off:
+        everywhere = set.intersection(*map(sampled, c.up_managers))
+        c.stored.sampled_at = max(everywhere, default=c.stored.sampled_at)
 
 
 def check_doctor(c, has_database):
