@@ -30,6 +30,7 @@ class Stored:
     root: int = 0  # the step that began the last root rotation
     anchor: str = ""  # an earlier head of the audit trail
     sampled_at: int = 0  # the time of a sample of the history that every manager has had
+    timeline: frozenset = frozenset()  # (number, kind, time) of the timeline's entries so far
 
 
 @dataclasses.dataclass

@@ -34,7 +34,7 @@ def check_all(c, shop, writer):
     has_database = not c.off or shop.database_host() not in c.off
     containers = c.wait(settled)
     checks = [lambda: check_secret(c, containers), lambda: check_mesh(c), lambda: check_tokens(c),
-              lambda: check_audit(c), lambda: check_alerts(c), lambda: check_history(c),
+              lambda: check_audit(c), lambda: check_alerts(c), lambda: check_history(c), lambda: check_timeline(c),
               lambda: check_doctor(c, has_database),
               writer.check_rows if has_database else writer.check_not_empty]
     side_by_side(lambda check: check(), checks)
@@ -144,6 +144,25 @@ def check_history(c):
     if not c.managers & c.off:
         everywhere = set.intersection(*map(sampled, c.up_managers))
         c.stored.sampled_at = max(everywhere, default=c.stored.sampled_at)
+
+
+def check_timeline(c):
+    """Each manager has all that the timeline had one step ago, and no deploy twice."""
+    def entries_of(host):
+        entries = c.get("/swarm.v1/timeline", host)["Entries"]
+        deploys = [(entry["ServiceID"], entry["Time"]) for entry in entries if entry["Kind"] == "deploy"]
+        assert len(deploys) == len(set(deploys)), entries
+        return frozenset((entry["Number"], entry["Kind"], entry["Time"]) for entry in entries)
+
+    def continues(host):
+        entries = entries_of(host)
+        oldest = min(entries, default=(0,))[0]  # a page has the newest 1,000
+        lost = {entry for entry in c.stored.timeline - entries if entry[0] >= oldest}
+        assert not lost, sorted(lost)
+        return [entries]
+    hosts = [host for host in c.up_managers if host not in c.old]
+    seen = [c.wait(lambda h=host: continues(h), f"the timeline of {host} has lost nothing")[0] for host in hosts]
+    c.stored.timeline = frozenset.intersection(*seen) if seen else c.stored.timeline
 
 
 def check_doctor(c, has_database):
