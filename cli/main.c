@@ -4,9 +4,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/backup/offsite_job.h"
 #include "cli/base/app.h"
 #include "cli/commands.h"
 #include "cli/console/stack_command.h"
+#include "common/api/offsite.h"
 #include "common/api/stack_command.h"
 #include "common/linux/standard_fds.h"
 
@@ -22,6 +24,8 @@ int main(int argc, char **argv)
                       .err_is_tty = isatty(STDERR_FILENO)};
     if (argc == 3 && strcmp(argv[1], STACK_COMMAND_ARGUMENT) == 0)
         _exit(stack_command_main(&app, argv[2], command_main));
+    if (argc == 3 && strcmp(argv[1], OFFSITE_JOB_ARGUMENT) == 0)
+        return offsite_job_main(&app, argv[2]);
     int rv = command_main(&app, argc, argv);
     /* A full disk behind `> file` must not look like success. */
     errno = 0;

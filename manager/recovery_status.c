@@ -15,6 +15,7 @@
 #include "manager/recovery/peer_call.h"
 #include "manager/recovery_hooks.h"
 #include "manager/store/change/change.h"
+#include "manager/store/offsite/offsite.h"
 #include "proto/message.h"
 
 #define SURVEYS_MAX       8 /* at a time; the callee takes 16 connections from one address */
@@ -254,6 +255,23 @@ void recovery_report_backups(void *arg, report_cb done, void *done_arg)
     work_start(m->loop, WORK_THREAD, run_list, on_listed, s);
 }
 
+static void write_offsite_metrics(const struct manager *m, struct buf *out)
+{
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(m->store);
+    metric_single(out, "swarm_offsite_backup_interval_seconds", METRIC_GAUGE,
+                  "Time between off-site backups; 0 if there is no schedule.",
+                  o != NULL ? (uint64_t)o->interval_ns / 1000000000 : 0);
+    metric_single(out, "swarm_offsite_backup_last_success_timestamp_seconds", METRIC_GAUGE,
+                  "When the last complete off-site backup began; 0 if there is none.",
+                  o != NULL ? (uint64_t)o->complete_ns / 1000000000 : 0);
+    metric_single(out, "swarm_offsite_backup_ok", METRIC_GAUGE,
+                  "1 if the last off-site backup is complete, and the next is not overdue.",
+                  o != NULL && offsite_state(o, loop_wall_ns(m->loop)) == OFFSITE_OK);
+    metric_single(out, "swarm_offsite_backup_warning", METRIC_GAUGE,
+                  "1 if the last off-site backup has a warning, such as a manager without restic.",
+                  o != NULL && o->warning[0] != '\0');
+}
+
 void recovery_write_metrics(const struct manager *m, struct buf *out)
 {
     const Cluster *c = store_cluster(m->store);
@@ -270,4 +288,5 @@ void recovery_write_metrics(const struct manager *m, struct buf *out)
                   s->error.code != 0);
     metric_single(out, "swarm_backup_failures_total", METRIC_COUNTER,
                   "Attempts to write a scheduled backup that failed.", s->failures);
+    write_offsite_metrics(m, out);
 }

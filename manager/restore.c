@@ -124,6 +124,7 @@ static int restore(struct start *s, struct loop *loop, const ManagerStart *order
                                           .now_ns = now_ns,
                                           .backup_at_ns = header.created_at_ns,
                                           .grace_ns = order->restore->grace_ns,
+                                          .awaited_backup = order->restore->awaited_backup,
                                           .is_isolated = order->restore->isolated};
     CLEANUP(freep) char *dir = xasprintf("%s/raft", s->state_dir);
     if (restored_take_over(store, &self, e) < 0 ||

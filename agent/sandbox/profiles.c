@@ -17,6 +17,7 @@
      CAPABILITY(CAP_FSETID) | CAPABILITY(CAP_SETFCAP))
 /* Without it an image could hide packages from the scanner behind mode 0700. */
 #define READ_FILES CAPABILITY(CAP_DAC_READ_SEARCH)
+#define ANY_OWNER  CAPABILITY(CAP_DAC_OVERRIDE)
 /* CAP_SYS_ADMIN is for trusted.* attributes; the system call filter leaves it no other use. */
 #define READ_VOLUME  (CAPABILITY(CAP_DAC_OVERRIDE) | CAPABILITY(CAP_SYS_ADMIN))
 #define WRITE_VOLUME (READ_VOLUME | MAKE_FILES | CAPABILITY(CAP_MKNOD))
@@ -107,6 +108,12 @@ const struct sandbox_profile sandbox_profiles[] = {
         ISOLATED, {.kept = WRITE_VOLUME, .passed_on = WRITE_VOLUME}, .keeps_descriptors = true,
         .otherwise = HIDE,
         .rules = {{ALLOW, .calls = copying}, {ALLOW, "clone", WITHOUT_FLAGS(ISOLATED | CLONE_NEWUSER)}}},
+    [SANDBOX_RESTIC_NETWORK] = {
+        ISOLATED & ~CLONE_NEWNET, {.id = SANDBOX_RESTIC_UID}, .keeps_descriptors = true,
+        .otherwise = ALLOW, .rules = {{REFUSE, .calls = dangerous}}},
+    [SANDBOX_RESTIC_DIRECTORY] = {
+        ISOLATED, {.kept = ANY_OWNER, .passed_on = ANY_OWNER}, .keeps_descriptors = true,
+        .otherwise = ALLOW, .rules = {{REFUSE, .calls = dangerous}}},
     [SANDBOX_PROBE] = {
         .privileges = {.id = SANDBOX_UID}, .heap_bytes = 16 << 20,
         .otherwise = KILL,

@@ -13,18 +13,22 @@
 #include "common/err.h"
 
 enum sandbox {
-    SANDBOX_FETCH,        /* speaks HTTP, and writes only to the descriptors that it is handed */
-    SANDBOX_INFLATE,      /* decompresses or parses, in an empty root */
-    SANDBOX_UNTAR,        /* makes files; its root is the target directory */
-    SANDBOX_INSIDE,       /* makes and reads files, of a container or of a build */
-    SANDBOX_PROGRAM,      /* runs git, on the host's network */
-    SANDBOX_SCANNER,      /* runs syft or osv-scanner */
-    SANDBOX_VOLUME_READ,  /* runs rsync, tar or the survey on a volume */
-    SANDBOX_VOLUME_WRITE, /* the same, and changes the volume */
-    SANDBOX_PROBE,        /* reads a container's reply from SANDBOX_FIRST_FD, and writes stdout */
+    SANDBOX_FETCH,          /* speaks HTTP, and writes only to the descriptors that it is handed */
+    SANDBOX_INFLATE,        /* decompresses or parses, in an empty root */
+    SANDBOX_UNTAR,          /* makes files; its root is the target directory */
+    SANDBOX_INSIDE,         /* makes and reads files, of a container or of a build */
+    SANDBOX_PROGRAM,        /* runs git, on the host's network */
+    SANDBOX_SCANNER,        /* runs syft or osv-scanner */
+    SANDBOX_VOLUME_READ,    /* runs rsync, tar or the survey on a volume */
+    SANDBOX_VOLUME_WRITE,   /* the same, and changes the volume */
+    SANDBOX_RESTIC_NETWORK, /* runs restic, and ssh or rclone, on the host's network */
+    SANDBOX_RESTIC_DIRECTORY, /* runs restic on a directory of any owner */
+    SANDBOX_PROBE, /* reads a container's reply from SANDBOX_FIRST_FD, and writes stdout */
 };
 
 #define SANDBOX_UID      65534 /* nobody */
+#define SANDBOX_RESTIC_UID                                                                         \
+    65533 /* no account has it, so no other process can read its passphrase */
 #define SANDBOX_FDS_MAX  4
 #define SANDBOX_FIRST_FD 3
 #define SANDBOX_FAILED   125 /* a child's exit code if it could not be confined */
@@ -38,7 +42,8 @@ pid_t sandbox_spawn(enum sandbox kind, const char *root, const int *fds, size_t 
 
 /* The same, but the child makes its root by `enter(arg)`, with the caller's rights and descriptors.
  * That returns a descriptor which is to stay open, or reports its error and returns below 0.
- * The two profiles for volumes keep all of the caller's descriptors and its limit on files. */
+ * The profiles for volumes and restic keep all of the caller's descriptors and its limit on files.
+ */
 pid_t sandbox_spawn_entering(enum sandbox kind, const int *fds, size_t n, uint64_t file_bytes_max,
                              int (*enter)(void *arg), int (*run)(void *arg), void *arg,
                              struct err *e);

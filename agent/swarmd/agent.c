@@ -456,6 +456,7 @@ static void close_api(struct agent *g)
     step_begin(g, close_runner);
     if (g->is_serving)
         timer_stop(&g->description_check);
+    agent_stop_offsite_job(g);
     CLOSE(g, api, api_close);
     CLOSE(g, builder, builder_close);
     CLOSE(g, transfers, transfers_close);

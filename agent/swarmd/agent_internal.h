@@ -14,6 +14,7 @@
 #include "common/linux/startup_trim.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
+#include "proto/offsite.pb-c.h"
 #include "proto/trust.pb-c.h"
 #include "proto/volume.pb-c.h"
 
@@ -31,6 +32,7 @@ struct lsm_watch;
 struct managed;
 struct netns_lock;
 struct network;
+struct offsite_job;
 struct options;
 struct overlay;
 struct overlay_ops;
@@ -87,6 +89,7 @@ struct agent {
     struct shutdown *shutdown;
     struct disk_collector *disk_collector;
     struct self_upgrade *self_upgrade;
+    struct offsite_job *offsite_job; /* NULL: no off-site backup runs here */
 
     /* What this host is. */
     char hostname[65];
@@ -155,6 +158,10 @@ void agent_open_disk_collector(struct agent *g);
 void agent_on_image_removed(void *arg, const char *image_id);
 bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
                      void *cb_arg);
+
+/* offsite_links.c */
+void agent_on_offsite_order(void *arg, const OffsiteOrder *order);
+void agent_stop_offsite_job(struct agent *g);
 
 /* oidc_links.c */
 void agent_on_oidc_keys_fetch(void *arg, const OidcKeysFetch *q);

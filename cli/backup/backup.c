@@ -1,5 +1,5 @@
 /* backup.c - the noun `backup`: write one, verify one, and the managers' schedule. The passphrase
- * stays here: managers get only the public key that follows from it. */
+ * stays here: managers get only the public key that follows from it. offsite.h has the rest. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -8,7 +8,9 @@
 #include <unistd.h>
 
 #include "cli/backup/backup_input.h"
+#include "cli/backup/offsite.h"
 #include "cli/backup/passphrase.h"
+#include "cli/backup/restic_access.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
@@ -115,6 +117,8 @@ static int backup_create(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(buf_done) struct buf file = {0};
     CLEANUP(freep) char *path = NULL;
     struct backup_header h;
+    if (offsite_is_meant(o))
+        return offsite_create(a, o, e);
     if (is_stdout(target) && a->out_is_tty)
         return err_set(e, ERR_INVALID,
                        "cannot write a backup to a terminal: redirect the output or name a file");
@@ -220,6 +224,8 @@ static int backup_ls(struct app *a, const struct opts *o, struct err *e)
         {"Path", "PATH", true}, {"CreatedAt", "CREATED", true}, {"Size", "SIZE", true}, {0}};
     CLEANUP(json_decrefp) json_t *status = NULL;
     CLEANUP(json_decrefp) json_t *rows = json_array();
+    if (offsite_is_meant(o))
+        return offsite_ls(a, o, e);
     if (app_get(a, BACKUPS, &status, e) < 0)
         return e->code;
     const json_t *files = json_get(status, "Backups");
@@ -235,7 +241,9 @@ static int backup_ls(struct app *a, const struct opts *o, struct err *e)
         json_array_append_new(rows, row);
     }
     warn_of_errors(a, status);
-    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    int rv = format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    offsite_mention(a, !opts_switch(o, "quiet") && !format_is_set(o));
+    return rv;
 }
 
 /* ---- schedule ---- */
@@ -276,12 +284,15 @@ static int backup_schedule(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp) json_t *body = json_object();
     bool sets =
         opts_is_set(o, "every") || opts_is_set(o, "keep") || opts_is_set(o, "passphrase-file");
+    if (offsite_is_meant(o))
+        return offsite_schedule(a, o, e);
     if (opts_switch(o, "off") && sets)
         return err_set(e, ERR_INVALID, "--off cannot be combined with other options");
     if (opts_switch(o, "off")) {
         if (client_json(a->client, "DELETE", BACKUPS "/schedule", NULL, NULL, e) < 0)
             return e->code;
         (void)fputs("No backups are scheduled. Existing backups are kept.\n", a->out);
+        offsite_mention(a, true);
         return 0;
     }
     if (app_get(a, BACKUPS, &status, e) < 0)
@@ -297,10 +308,13 @@ static int backup_schedule(struct app *a, const struct opts *o, struct err *e)
                     a->out);
     if (!sets)
         warn_of_errors(a, status);
+    offsite_mention(a, true);
     return 0;
 }
 
 static const struct flag create_own[] = {
+    {"offsite", 0, FLAG_SWITCH, NULL, "Make an off-site backup now, with volumes, and wait for it",
+     NULL},
     {"scheduled-passphrase", 0, FLAG_SWITCH, NULL,
      "Encrypt for the backup schedule's passphrase, without entering it", NULL},
     {0},
@@ -311,26 +325,36 @@ static const struct flag verify_own[] = {
     {0},
 };
 static const struct flag ls_own[] = {
+    {"offsite", 0, FLAG_SWITCH, NULL,
+     "List the off-site backups; fail unless the last one is complete and recent", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only display paths", NULL},
     {0},
 };
 static const struct flag schedule_own[] = {
+    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait for the first off-site backup", NULL},
     {"every", 0, FLAG_TEXT, "duration", "Time between backups (default 24h)", NULL},
-    {"keep", 0, FLAG_TEXT, "uint", "Number of backups that each manager keeps (default 7)", NULL},
+    {"keep", 0, FLAG_TEXT, "uint", "Number of backups to keep (default 7)", NULL},
+    {"keep-daily", 0, FLAG_TEXT, "uint", "Also keep an off-site backup for each of so many days",
+     NULL},
+    {"keep-monthly", 0, FLAG_TEXT, "uint", "Also keep one for each of so many months", NULL},
+    {"keep-weekly", 0, FLAG_TEXT, "uint", "Also keep one for each of so many weeks", NULL},
     {"off", 0, FLAG_SWITCH, NULL, "Stop writing scheduled backups", NULL},
+    {"offsite", 0, FLAG_SWITCH, NULL, "Show or change the schedule of off-site backups", NULL},
     {0},
 };
 static const struct flag *const create_flags[] = {create_own, passphrase_flags, NULL};
 static const struct flag *const verify_flags[] = {verify_own, passphrase_flags, NULL};
-static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
-static const struct flag *const schedule_flags[] = {schedule_own, passphrase_flags, NULL};
+static const struct flag *const ls_flags[] = {ls_own, format_flags, repository_flags,
+                                              passphrase_flags, NULL};
+static const struct flag *const schedule_flags[] = {schedule_own, repository_flags,
+                                                    passphrase_flags, NULL};
 
 const struct command backup_commands[] = {
     /* clang-format off */
     {"backup", "create", "[FILE|DIRECTORY|-]", 0, 1, false, create_flags, backup_create, "Write an encrypted backup of the swarm's state (the default command)"},
     {"backup", "verify", "FILE|-", 1, 1, false, verify_flags, backup_verify, "Verify a backup and show its metadata; needs no swarm"},
-    {"backup", "ls", "", 0, 0, false, ls_flags, backup_ls, "List this manager's scheduled backups"},
-    {"backup", "schedule", "", 0, 0, false, schedule_flags, backup_schedule, "Show or set how often managers write backups"},
+    {"backup", "ls", "", 0, 0, false, ls_flags, backup_ls, "List this manager's scheduled backups, or the off-site ones"},
+    {"backup", "schedule", "", 0, 0, false, schedule_flags, backup_schedule, "Show or set how often backups are written, on the managers or off-site"},
     {0},
     /* clang-format on */
 };

@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "cli/backup/backup_input.h"
+#include "cli/backup/offsite_restore.h"
 #include "cli/backup/passphrase.h"
+#include "cli/backup/restic_access.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
@@ -19,16 +21,16 @@
 #include "common/text/units.h"
 
 /* Fills `fd` with the request's body while the file is still encrypted, then opens the file. */
-static int prepare(struct backup_input *in, const struct opts *o, int fd, struct err *e)
+static int prepare(struct backup_input *in, int fd, struct err *e)
 {
-    if (backup_input_read(in, o->args[0], e) < 0 || backup_input_derive_key(in, o, e) < 0 ||
-        fs_write_all(fd, in->file_key, sizeof(in->file_key), e) < 0 ||
+    if (fs_write_all(fd, in->file_key, sizeof(in->file_key), e) < 0 ||
         fs_write_all(fd, in->file.data, in->file.len, e) < 0 || backup_input_open(in, e) < 0)
         return e->code;
     return lseek(fd, 0, SEEK_SET) < 0 ? err_errno(e, errno, "rewind the request") : 0;
 }
 
-static int send_backup(struct app *a, const struct opts *o, int fd, struct err *e)
+static int send_backup(struct app *a, const struct opts *o, const char *awaited, int fd,
+                       struct err *e)
 {
     static const struct {
         const char *flag, *parameter;
@@ -44,6 +46,8 @@ static int send_backup(struct app *a, const struct opts *o, int fd, struct err *
             query_add(&q, texts[i].parameter, opts_text(o, texts[i].flag));
     query_add(&q, "force", opts_switch(o, "force") ? "1" : "0");
     query_add(&q, "isolated", opts_switch(o, "isolated") ? "1" : "0");
+    if (awaited != NULL)
+        query_add(&q, "awaitedBackup", awaited);
     const struct request r = {
         .method = "POST", .path = query_path(&q), .upload = true, .upload_fd = fd};
     struct response answer;
@@ -115,10 +119,21 @@ static int print_next_steps(struct app *a, const struct opts *o, const struct ba
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         CLEANUP(freep)
         char *addr = app_escaped(spec_text(json_array_get(nodes, i), "ManagerStatus.Addr"));
-        if (addr[0] != '\0')
+        if (addr[0] != '\0' && !opts_is_set(o, "repository"))
             print_workers(a, o, nodes, addr);
     }
     return print_unfinished_work(a, e);
+}
+
+static int restore_state(struct app *a, const struct opts *o, struct backup_input *in,
+                         const char *awaited, struct err *e)
+{
+    CLEANUP(closep) int fd = memfd_create("restore", MFD_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "memfd_create");
+    if (prepare(in, fd, e) < 0 || send_backup(a, o, awaited, fd, e) < 0)
+        return e->code;
+    return print_next_steps(a, o, in, e);
 }
 
 static int swarm_restore(struct app *a, const struct opts *o, struct err *e)
@@ -127,18 +142,24 @@ static int swarm_restore(struct app *a, const struct opts *o, struct err *e)
     int64_t grace_ns = 0;
     if (units_parse_duration(opts_text(o, "grace"), &grace_ns, e) < 0)
         return err_wrap(e, "--grace");
-    CLEANUP(closep) int fd = memfd_create("restore", MFD_CLOEXEC);
-    if (fd < 0)
-        return err_errno(e, errno, "memfd_create");
-    if (prepare(&in, o, fd, e) < 0 || send_backup(a, o, fd, e) < 0)
+    if (opts_is_set(o, "repository") == (o->n_args > 0))
+        return err_set(e, ERR_INVALID, "name either a backup file or --repository");
+    if (o->n_args == 0)
+        return offsite_restore(a, o, restore_state, e);
+    if (opts_is_set(o, "backup") || opts_is_set(o, "replace") || opts_is_set(o, "allow-missing"))
+        return err_set(e, ERR_INVALID, "--backup, --replace and --allow-missing need --repository");
+    if (backup_input_read(&in, o->args[0], e) < 0 || backup_input_derive_key(&in, o, e) < 0)
         return e->code;
-    return print_next_steps(a, o, &in, e);
+    return restore_state(a, o, &in, NULL, e);
 }
 
 static const struct flag restore_own[] = {
     {"advertise-addr", 0, FLAG_TEXT, "string", "Advertised address: IP|INTERFACE[:PORT]", NULL},
+    {"allow-missing", 0, FLAG_SWITCH, NULL,
+     "Start the services although hosts, volumes or images are missing", NULL},
     {"availability", 0, FLAG_TEXT, "string",
      "Availability: pause or drain keeps tasks off this node", NULL},
+    {"backup", 0, FLAG_TEXT, "id", "Off-site backup to restore (default: the newest)", NULL},
     {"data-path-addr", 0, FLAG_TEXT, "string", "Address for overlay network traffic: IP|INTERFACE",
      NULL},
     {"force", 'f', FLAG_SWITCH, NULL, "Restore even if a manager of the swarm is still running",
@@ -148,12 +169,15 @@ static const struct flag restore_own[] = {
     {"isolated", 0, FLAG_SWITCH, NULL,
      "Rehearse the restore without contacting the swarm's managers", NULL},
     {"listen-addr", 0, FLAG_TEXT, "node-addr", "Listen address (default 0.0.0.0:2377)", NULL},
+    {"replace", 0, FLAG_LIST, "list",
+     "OLD=NEW: the host that takes a lost node's place (default: one of the same name)", NULL},
     {0},
 };
-static const struct flag *const restore_flags[] = {restore_own, passphrase_flags, NULL};
+static const struct flag *const restore_flags[] = {restore_own, repository_flags, passphrase_flags,
+                                                   NULL};
 
 const struct command restore_commands[] = {
-    {"swarm", "restore", "FILE|-", 1, 1, false, restore_flags, swarm_restore,
+    {"swarm", "restore", "[FILE|-]", 0, 1, false, restore_flags, swarm_restore,
      "Restore a swarm from a backup, with this node as its only manager"},
     {0},
 };

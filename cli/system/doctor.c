@@ -92,7 +92,11 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
     CLEANUP(json_decrefp) json_t *backups = ask(a, findings, "backups", "/swarm.v1/backups");
     if (quorum != NULL)
         doctor_judge_quorum(findings, quorum);
-    if (backups != NULL)
+    CLEANUP(json_decrefp) json_t *offsite = NULL;
+    struct err old_manager;
+    (void)app_get(a, "/swarm.v1/backups/offsite/local", &offsite, &old_manager);
+    bool has_offsite = doctor_judge_offsite(findings, offsite);
+    if (backups != NULL && (!has_offsite || json_get(backups, "Schedule") != NULL))
         doctor_judge_backups(findings, backups, app_now_ns());
     if (json_is_false(json_get(quorum, "HasQuorum")))
         return; /* all else needs a leader */

@@ -400,6 +400,25 @@ void doctor_judge_alerts(json_t *findings, const json_t *alerts)
     }
 }
 
+bool doctor_judge_offsite(json_t *findings, const json_t *offsite)
+{
+    const struct finding_head warning = {"", "off-site", "warning", "swarm backup ls --offsite"};
+    if (offsite == NULL || spec_says(offsite, "State", "off"))
+        return false;
+    if (spec_says(offsite, "State", "ok"))
+        doctor_add(findings, (struct finding_head){"", "off-site", "ok", ""},
+                   "the backup of %.19sZ is complete", spec_text(offsite, "LastSuccess"));
+    else if (spec_says(offsite, "State", "pending"))
+        doctor_add(findings, warning, "the first backup has not ended yet");
+    else
+        doctor_add(findings,
+                   (struct finding_head){"", "off-site", "error", "swarm backup --offsite"}, "%s",
+                   spec_text(offsite, "Problem"));
+    if (spec_text(offsite, "Warning")[0] != '\0')
+        doctor_add(findings, warning, "%s", spec_text(offsite, "Warning"));
+    return true;
+}
+
 void doctor_judge_images(json_t *findings, const json_t *images)
 {
     size_t i;

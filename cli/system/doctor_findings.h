@@ -8,6 +8,7 @@
 #define CLI_DOCTOR_FINDINGS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 struct finding_head {
@@ -44,5 +45,7 @@ void doctor_judge_alerts(json_t *findings, const json_t *alerts);
 void doctor_judge_standbys(json_t *findings, const json_t *volumes, size_t n_nodes);
 /* /swarm.v1/backups */
 void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_ns);
+/* /swarm.v1/backups/offsite, or NULL. False: none are scheduled. */
+bool doctor_judge_offsite(json_t *findings, const json_t *offsite);
 
 #endif

@@ -31,6 +31,7 @@
 #include "manager/membership/managers.h"
 #include "manager/netkeys/netkeys.h"
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/recovery/offsite_runs.h"
 #include "manager/scans/scans.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
@@ -59,6 +60,7 @@ struct leader {
     struct catalog *catalog;
     struct sources *sources;
     struct scans *scans;
+    struct offsite_runs *offsite_runs;
     struct signature_fetches *signature_fetches;
     struct host_checks *host_checks, *security_checks, *periodic_checks;
     struct policy_reports policy_reports;
@@ -106,6 +108,8 @@ static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *
         catalog_on_session(l->catalog, node);
     if (l->scans != NULL)
         scans_on_session(l->scans, node);
+    if (l->offsite_runs != NULL)
+        offsite_runs_on_session(l->offsite_runs, node);
     if (l->sources != NULL)
         sources_on_session(l->sources, node, up);
     if (!up)
@@ -243,6 +247,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->upgrader = upgrader_new(loop, store, &upgrader_ops, l);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
     l->scans = scans_new(loop, store, send_note, l);
+    l->offsite_runs = offsite_runs_new(loop, store, send_note, l);
     l->catalog = catalog_new(loop, store, send_note, l);
     l->sources = sources_new(loop, store, catalog_index(l->catalog), send_note, l);
     l->signature_fetches = signature_fetches_new(store, send_note, l);
@@ -268,6 +273,7 @@ void leader_free(struct leader *l)
     audit_intake_free(l->audit_intake);
     signature_fetches_free(l->signature_fetches);
     scans_free(STEAL(l->scans));
+    offsite_runs_free(STEAL(l->offsite_runs));
     sources_free(STEAL(l->sources));
     catalog_free(STEAL(l->catalog));
     volumes_free(STEAL(l->volumes));
@@ -419,6 +425,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         on_host_checked(l, node, p, n);
     else if (method == METHOD__SCAN_ANSWER)
         scans_on_answer(l->scans, node, p, n);
+    else if (method == METHOD__OFFSITE_RESULT)
+        offsite_runs_on_result(l->offsite_runs, node, p, n);
     else if (method == METHOD__SIGNATURES_FETCHED)
         signature_fetches_on_answer(l->signature_fetches, node, p, n);
     else if (method == METHOD__OIDC_KEYS_FETCHED)

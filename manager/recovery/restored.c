@@ -5,6 +5,7 @@
 #include "common/mem.h"
 #include "manager/store/alerts/receivers.h"
 #include "manager/store/change/change.h"
+#include "manager/store/offsite/offsite.h"
 #include "manager/store/rules/recovery.h"
 #include "proto/port.h"
 
@@ -47,7 +48,8 @@ static Recovery *new_recovery(const struct store *s, const struct restored_manag
     field_set_bytes(&r->endorsement, m->endorsement.data, m->endorsement.len);
     r->at_ns = m->now_ns;
     r->backup_at_ns = m->backup_at_ns;
-    r->grace_ns = m->grace_ns;
+    field_set(&r->awaited_backup, m->awaited_backup);
+    r->grace_ns = m->grace_ns == 0 && r->awaited_backup[0] != '\0' ? 1 : m->grace_ns;
     for (const struct node *n = store_next_node(s, NULL); n != NULL && !m->is_isolated;
          n = store_next_node(s, n))
         if (node_manages(n) && !id_equal(n->id, m->node) && n->o->manager_addr[0] != '\0')
@@ -160,5 +162,7 @@ int restored_take_over(struct store *s, const struct restored_manager *m, struct
     /* A rehearsal must not wake anybody, nor send the real swarm's heartbeat. */
     for (const struct resource *r = NULL; m->is_isolated && (r = receivers_next(s, r)) != NULL;)
         change_remove_resource(c, r->id);
+    if (m->is_isolated)
+        offsite_remove(c, s);
     return apply(s, index_after(store_index(s), m->now_ns), c, e);
 }

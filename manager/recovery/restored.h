@@ -24,7 +24,8 @@ struct restored_manager {
     uint32_t data_key;
     ProtobufCBinaryData endorsement;
     int64_t now_ns, backup_at_ns, grace_ns;
-    bool is_isolated; /* the former managers are not to be fenced */
+    const char *awaited_backup; /* as in Recovery; may be NULL */
+    bool is_isolated; /* the former managers are not to be fenced, nor the repository written to */
 };
 
 /* Changes a store that no raft node uses. The former managers become workers that are down; workers

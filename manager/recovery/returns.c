@@ -98,6 +98,8 @@ static void on_timer(struct timer *t)
     if (!store_is_in_grace(s))
         return; /* only a restore begins one, before the manager starts */
     timer_start(t, LOOK_MS);
+    if (store_cluster(s)->recovery->awaited_backup[0] != '\0')
+        return;
     size_t missing = 0;
     for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
         missing += grace_waits_for(n);

@@ -12,6 +12,7 @@
 #include "common/time_units.h"
 #include "manager/store/alerts/receivers.h"
 #include "manager/store/images/image_table.h"
+#include "manager/store/offsite/offsite.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/upgrade/upgrade_record.h"
 #include "manager/store/volumes/volume_standby.h"
@@ -263,6 +264,22 @@ static void check_doctor(struct check *c)
                     "fails the quorum check: the leader cannot replicate to this manager");
 }
 
+static void check_offsite(struct check *c)
+{
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(c->store);
+    if (o == NULL)
+        return;
+    CLEANUP(freep) char *problem = offsite_problem(o, c->now_ns);
+    struct failure warning = {
+        .is_warning = true, .key = "warning", .command = "swarm backup ls --offsite"};
+    if (problem != NULL)
+        check_fails(c, (struct failure){.command = "swarm backup --offsite"}, "%s", problem);
+    else if (offsite_state(o, c->now_ns) == OFFSITE_PENDING)
+        check_unknown(c); /* a new repository is no healing yet */
+    if (o->warning[0] != '\0')
+        check_fails(c, warning, "off-site backup: %s", o->warning);
+}
+
 static void check_backup(struct check *c)
 {
     const Cluster *cluster = store_cluster(c->store);
@@ -354,6 +371,7 @@ const struct condition conditions[] = {
     {"alert-receiver",     OF_SWARM,  300,    5, FOR_ADMINS,              check_receivers},
     {"standby",            OF_SWARM,   60,    0, 0,                       check_standbys},
     {"upgrade-stopped",    OF_SWARM,    0,    0, FOR_ADMINS,              check_upgrade},
+    {"offsite-backup",     OF_SWARM,    0,    0, 0,                       check_offsite},
     {"node-down",          OF_NODE,     0,    5, ESCALATES,               check_node_down},
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},

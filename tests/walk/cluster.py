@@ -28,6 +28,7 @@ class Stored:
     receivers: tuple = ()  # the names of those that get alerts
     unlock_key: str = ""
     root: int = 0  # the step that began the last root rotation
+    repository: str = ""  # of the off-site backups
     anchor: str = ""  # an earlier head of the audit trail
     sampled_at: int = 0  # the time of a sample of the history that every manager has had
     timeline: frozenset = frozenset()  # (number, kind, time) of the timeline's entries so far

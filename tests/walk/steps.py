@@ -434,6 +434,18 @@ def backup(c, _shop, _host):
     del c.backups[:-BACKUPS_KEPT]
 
 
+@step(1, when(lambda c: not c.old and not c.off and not c.is_rotating))
+def offsite_backup(c, _shop, _host):
+    """The first schedules them, so a later one shows that the passphrase has outlived what came between."""
+    if c.stored.repository:
+        c.swarm("backup", "--offsite")
+        return
+    c.stored.repository = f"{c.lab.dir}/repository"
+    pathlib.Path(c.stored.repository).mkdir(exist_ok=True)
+    c.swarm("backup", "schedule", "--repository", c.stored.repository, "--passphrase-file", write_passphrase(c.lab),
+            "--every", "720h", "--keep", 1)
+
+
 @step(4, lambda c: c.up if c.backups and not c.old else [], keeps=NONE, restarts_others=True)
 def restore(c, _shop, host):
     """Takes the swarm back to one of its last backups. The other managers are lost for a while, or keep running."""

@@ -26,6 +26,7 @@ struct restore {
     char *file;
     uint8_t file_key[BACKUP_KEY_BYTES];
     int64_t grace_ns;
+    char awaited_backup[sizeof(((struct node_restore_request *)NULL)->awaited_backup)];
     bool is_isolated;
     NodeSpec__Availability availability;
     char *aside;    /* NULL: there was nothing to set aside */
@@ -134,6 +135,7 @@ static void on_manager_stopped(void *arg)
     order.file_key = (ProtobufCBinaryData){sizeof(r->file_key), r->file_key};
     order.grace_ns = r->grace_ns;
     order.isolated = r->is_isolated;
+    order.awaited_backup = r->awaited_backup;
     Certificate key = CERTIFICATE__INIT; /* so that a port in use fails the start */
     key.key_pem = (ProtobufCBinaryData){strlen(n->made.key_pem), (uint8_t *)n->made.key_pem};
     CLEANUP(freep) char *listen = addresses_bind(n->made.listen_addr, n->made.advertise_addr);
@@ -231,6 +233,7 @@ void node_restore(struct node *n, const struct node_restore_request *q, node_cb 
                           .cb = cb,
                           .arg = arg};
     memcpy(r->file_key, q->file_key, sizeof(r->file_key));
+    memcpy(r->awaited_backup, q->awaited_backup, sizeof(r->awaited_backup));
     n->restore = r;
     node_take_request(n, REQUEST_INIT, on_answered, n);
     n->forcing = true; /* no failure makes this node give up its tasks */

@@ -18,6 +18,7 @@ struct node_restore_request {
     uint8_t file_key[BACKUP_KEY_BYTES];
     struct id swarm;
     int64_t grace_ns;
+    char awaited_backup[33]; /* as in Recovery */
     bool is_isolated;
     bool force; /* also if this node's manager runs, or is only locked */
 };

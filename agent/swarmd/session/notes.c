@@ -141,6 +141,15 @@ static int on_oidc_keys_fetch(const struct session_ops *ops, void *arg, const Pr
     return 0;
 }
 
+static int on_offsite_order(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                            struct err *e)
+{
+    (void)e;
+    if (ops->on_offsite_order != NULL)
+        ops->on_offsite_order(arg, (const OffsiteOrder *)m);
+    return 0;
+}
+
 static const struct note_kind {
     uint16_t method;
     const ProtobufCMessageDescriptor *type;
@@ -162,6 +171,7 @@ static const struct note_kind {
     {METHOD__IMAGE_GRANT, &image_grant__descriptor, on_image_note},
     {METHOD__OIDC_KEYS_FETCH, &oidc_keys_fetch__descriptor, on_oidc_keys_fetch},
     {METHOD__ALERT_SEND, &alert_send__descriptor, on_alert_send},
+    {METHOD__OFFSITE_ORDER, &offsite_order__descriptor, on_offsite_order},
     {METHOD__SCAN_ORDER, &scan_order__descriptor, on_image_note},
     {METHOD__IMAGE_ORDERS, &image_orders__descriptor, on_image_note},
     {METHOD__SIGNATURES_FETCH, &signatures_fetch__descriptor, on_image_note},

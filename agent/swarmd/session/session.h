@@ -40,6 +40,7 @@
 #include "proto/alert.pb-c.h"
 #include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
+#include "proto/offsite.pb-c.h"
 #include "proto/stats.pb-c.h"
 #include "proto/upgrade.pb-c.h"
 
@@ -105,6 +106,7 @@ struct session_ops {
     void (*on_alert_send)(void *arg, const AlertSend *q);
     /* Answer with session_note(UPGRADE_REPORT). */
     void (*on_upgrade_order)(void *arg, const UpgradeOrder *order);
+    void (*on_offsite_order)(void *arg, const OffsiteOrder *order);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
     void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked

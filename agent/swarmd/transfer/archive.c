@@ -7,6 +7,7 @@
 #include "agent/swarmd/transfer/channel.h"
 #include "agent/swarmd/transfer/context.h"
 #include "agent/swarmd/transfer/server.h"
+#include "common/json.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
 #include "proto/node.pb-c.h"
@@ -19,7 +20,7 @@ struct archive {
     struct transfer_context *context;
     const struct channel_ops *ops;
     void *arg;
-    struct id ticket;
+    struct id ticket, instant;
     TransferRequest request;
     char *node;                /* NULL: this one */
     VolumeAccessReply *access; /* NULL: not granted yet */
@@ -27,6 +28,7 @@ struct archive {
     struct channel *channel;
     struct timer timer;
     bool is_accepted, is_canceled;
+    bool is_unpaused;   /* a backup of an instant, on a node that does not know those */
     bool is_unverified; /* a restore on a node that may take a truncated archive */
     bool lacks_parts;   /* a part was asked of a node that would send the whole volume */
 };
@@ -39,6 +41,8 @@ static void finish(struct archive *a, const struct err *e)
     volume_access_reply__free_unpacked(a->access, NULL);
     free(a->request.volume);
     free(a->request.path);
+    free(a->request.labels);
+    strv_free(a->request.together);
     free(a->node);
     free(a);
 }
@@ -49,7 +53,8 @@ static void on_accepted(void *arg, const TransferResult *r)
     a->is_accepted = true;
     a->is_unverified = a->request.kind == TRANSFER_REQUEST__KIND__RESTORE && !r->verifies_archives;
     a->lacks_parts = a->request.part != TRANSFER_REQUEST__PART__WHOLE && !r->sends_parts;
-    if (a->lacks_parts || (a->is_unverified && a->request.replaces))
+    a->is_unpaused = a->request.instant.len > 0 && !r->knows_instants;
+    if (a->lacks_parts || a->is_unpaused || (a->is_unverified && a->request.replaces))
         channel_close(a->channel); /* the node has received no byte, and changes nothing */
     else
         a->ops->on_accepted(a->arg, r);
@@ -102,6 +107,10 @@ static void on_closed(void *arg, int rv, const struct err *e)
     if (rv == ERR_UNAVAILABLE && !a->is_accepted && a->node != NULL &&
         loop_now_ms(a->timer.loop) - a->granted_ms < DIAL_FOR_MS)
         timer_start(&a->timer, REDIAL_MS);
+    else if (a->is_unpaused)
+        finish(a, &(struct err){ERR_PRECONDITION,
+                                "the node runs an older version, which cannot copy a volume that "
+                                "is in use consistently: upgrade it"});
     else if (a->is_unverified && (rv == 0 || a->request.replaces))
         finish_unverified(a);
     else if (a->lacks_parts)
@@ -189,6 +198,18 @@ static void on_timer(struct timer *t)
         finish(a, &e);
 }
 
+static void set_instant(struct archive *a, const struct archive_request *q)
+{
+    TransferRequest *r = &a->request;
+    const char *list = q->together != NULL ? q->together : "";
+    a->instant = q->instant;
+    r->instant = (ProtobufCBinaryData){ID_BYTES, a->instant.b};
+    r->pause_ms_max = q->pause_ms_max;
+    r->together = xcalloc(strlen(list) + 1, sizeof(char *));
+    for (const char *at = list; *(at += strspn(at, ",")) != '\0'; at += strcspn(at, ","))
+        r->together[r->n_together++] = xstrndup(at, strcspn(at, ","));
+}
+
 struct archive *archive_open(struct transfers *t, const struct archive_request *q,
                              const struct channel_ops *ops, void *arg)
 {
@@ -206,6 +227,9 @@ struct archive *archive_open(struct transfers *t, const struct archive_request *
     a->request.replaces = q->replaces;
     a->request.part = q->part;
     a->request.path = xstrdup(q->path != NULL ? q->path : "");
+    a->request.labels = xstrdup(q->labels != NULL ? q->labels : "");
+    if (!id_is_none(q->instant))
+        set_instant(a, q);
     context_hold(a->context);
     timer_init(&a->timer, a->context->opt.loop, on_timer);
     timer_start(&a->timer, 0);

@@ -17,6 +17,7 @@ struct transfer_context {
     atomic_bool is_closing;
     size_t holds;
     struct defer on_idle; /* called when the last hold is released */
+    bool is_instant_in_use; /* responder.c's */
     unsigned live_passes; /* pull.c's */
 };
 

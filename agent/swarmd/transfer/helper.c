@@ -8,7 +8,9 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
@@ -17,9 +19,11 @@
 
 #include "agent/swarmd/transfer/browse.h"
 #include "agent/swarmd/transfer/omissions.h"
+#include "agent/swarmd/transfer/restic_child.h"
 #include "agent/swarmd/transfer/survey.h"
 #include "agent/swarmd/transfer/tarball.h"
 #include "agent/swarmd/transfer/volume_child.h"
+#include "common/api/offsite.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -233,10 +237,12 @@ static int move_socket(void *arg)
 static int verb_receive(const struct call *c)
 {
     CLEANUP(freep) char *data = xasprintf("%s/_data", c->dir);
+    bool is_scratch = has_word(c, "scratch"); /* on this node, and of no use after a power cut */
     const char *const argv[] = {
         "rsync", "-aHAXX", "--numeric-ids", "--delete", "--inplace", "--modify-window=-1",
         has_word(c, "compress") ? "--compress" : "--no-compress",
         has_word(c, "sparse") ? "--sparse" : "--no-sparse",
+        is_scratch ? "--whole-file" : "--no-whole-file",
         /* The extended attributes that survey.c compares; -A copies the ACLs. */
         "--filter=+x user.*", "--filter=+x trusted.*", "--filter=+x security.capability",
         "--filter=-x *",
@@ -246,13 +252,15 @@ static int verb_receive(const struct call *c)
     CLEANUP(closep) int dir = open_dir(c->dir);
     if (dir < 0)
         return fail_errno("open", c->dir);
-    int code = run_sandbox_and_flush(
-        &(struct volume_child){.dir = data, .is_writable = true, .run = move_socket, .argv = argv});
+    const struct volume_child child = {
+        .dir = data, .is_writable = true, .run = move_socket, .argv = argv};
+    int code = is_scratch ? run_sandbox(&child) : run_sandbox_and_flush(&child);
     if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
         return HELPER_FAILED;
     /* rsync sets the time of a file only once its checksum is right, so the others stay stale. */
-    if (syncfs(dir) < 0 || renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, survey_file(c)) < 0 ||
-        fsync(dir) < 0)
+    if ((!is_scratch && syncfs(dir) < 0) ||
+        renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, survey_file(c)) < 0 ||
+        (!is_scratch && fsync(dir) < 0))
         return fail_errno("sync", c->dir);
     return code == 0 ? HELPER_DONE : HELPER_PARTIAL;
 }
@@ -278,6 +286,69 @@ static int verb_seed(const struct call *c)
         return HELPER_NO_SPACE;
     const struct volume_child child = {.dir = c->dir, .is_writable = true, .argv = argv};
     return run_sandbox(&child) == 0 ? HELPER_DONE : HELPER_FAILED;
+}
+
+/* ---- both sides on one node ---- */
+
+struct side {
+    int (*verb)(const struct call *c);
+    struct call call;
+    int text_fd;
+};
+
+static pid_t start_side(const struct side *s, int data_fd)
+{
+    pid_t pid = fork();
+    if (pid != 0)
+        return pid;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (dup2(data_fd, STDIN_FILENO) < 0 || dup2(data_fd, STDOUT_FILENO) < 0 ||
+        dup2(s->text_fd, STDERR_FILENO) < 0 || close_range(STDERR_FILENO + 1, ~0U, 0) < 0)
+        _exit(HELPER_FAILED);
+    _exit(s->verb(&s->call));
+}
+
+static int run_sides(const struct side *source, const struct side *target)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) < 0)
+        return fail_errno("connect", "the two sides");
+    pid_t pids[] = {start_side(source, ends[0]), start_side(target, ends[1])};
+    close(ends[0]);
+    close(ends[1]);
+    if (pids[0] < 0 || pids[1] < 0)
+        return fail_errno("start", "the two sides");
+    int sent = volume_child_wait(pids[0]), received = volume_child_wait(pids[1]);
+    return sent != HELPER_DONE && received != HELPER_NO_SPACE ? HELPER_FAILED : received;
+}
+
+static int verb_mirror(const struct call *c)
+{
+    CLEANUP(closep) int text_fd = memfd_create("comparison", MFD_CLOEXEC);
+    struct helper_comparison compared;
+    char text[ERR_MSG_BYTES] = "", *none[] = {NULL};
+    if (text_fd < 0 || c->words[0] == NULL || c->words[1] == NULL)
+        return fail_errno("prepare the copy", c->dir);
+    const struct call source = {c->words[0], (char *[]){(char *)c->dir, c->words[1], NULL}};
+    int code = run_sides(&(struct side){verb_survey, source, STDERR_FILENO},
+                         &(struct side){verb_compare, {c->dir, none}, text_fd});
+    (void)!pread(text_fd, text, sizeof(text) - 1, 0);
+    if (code != HELPER_DONE || !helper_parse_comparison(text, &compared)) {
+        dprintf(STDERR_FILENO, "%s",
+                code != HELPER_NO_SPACE
+                    ? text
+                    : "the node has no room for a second copy of the volume: free space there, or, "
+                      "if it holds no database, give its service the label " OFFSITE_LABEL "=live");
+        return code == HELPER_NO_SPACE ? code : HELPER_FAILED;
+    }
+    char *words[] = {(char *)"scratch", compared.hole_bytes > 0 ? (char *)"sparse" : NULL, NULL};
+    return run_sides(&(struct side){verb_send, {c->words[0], none}, STDERR_FILENO},
+                     &(struct side){verb_receive, {c->dir, words}, STDERR_FILENO});
+}
+
+static int verb_restic(const struct call *c)
+{
+    return restic_child_run(c->dir, c->words);
 }
 
 /* ---- tar ---- */
@@ -313,7 +384,8 @@ int helper_main(int argc, char **argv)
         int (*run)(const struct call *c);
     } verbs[] = {{"survey", verb_survey},   {"compare", verb_compare}, {"send", verb_send},
                  {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack},
-                 {"list", verb_list},       {"fetch", verb_fetch},     {"seed", verb_seed}};
+                 {"list", verb_list},       {"fetch", verb_fetch},     {"seed", verb_seed},
+                 {"mirror", verb_mirror},   {"restic", verb_restic}};
     prctl(PR_SET_NAME, HELPER_COMMAND);
     prctl(PR_SET_DUMPABLE, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);

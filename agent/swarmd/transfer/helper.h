@@ -8,6 +8,8 @@
  *     compare   target  incoming directory                      in: survey.h
  *     receive   target  incoming directory  [compress] [sparse] rsync's protocol
  *     seed      target  a standby's directory VOLUME BYTES      none: copies `good` to a new `next`
+ *     mirror            an instant's copy   SOURCE live|frozen  none: one pass of the first four
+ *     restic            restic's command    its arguments       restic_child.h
  *     pack              the data                                out: tar
  *     unpack            an empty directory                      in: tar, perhaps compressed
  *     list              the data            PATH                out: browse.h

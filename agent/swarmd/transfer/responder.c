@@ -2,18 +2,30 @@
 #include "agent/swarmd/transfer/responder.h"
 
 #include <assert.h>
+#include <unistd.h>
 
 #include "agent/swarmd/container/freeze.h"
 #include "agent/swarmd/transfer/channel.h"
 #include "agent/swarmd/transfer/context.h"
+#include "agent/swarmd/transfer/instant.h"
 #include "agent/swarmd/transfer/relay.h"
 #include "agent/swarmd/volume/volume_move.h"
+#include "common/api/offsite.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "proto/message.h"
 
 /* What was begun last. An error, or the channel's end, skips to CLEANING_UP. */
-enum stage { AWAITS_REQUEST, ADMITTED, FREEZING, OPENING, COPYING, COMMITTING, CLEANING_UP };
+enum stage {
+    AWAITS_REQUEST,
+    ADMITTED,
+    FREEZING,
+    TAKING_INSTANT,
+    OPENING,
+    COPYING,
+    COMMITTING,
+    CLEANING_UP
+};
 
 struct responder {
     struct responder_client client;
@@ -24,6 +36,8 @@ struct responder {
     struct channel *channel; /* NULL: closed */
     struct relay *relay;
     struct freeze *freeze;
+    struct instant *taking;
+    struct id instant; /* none: the volume itself is read */
     bool is_working, has_all_input;
     atomic_bool is_canceled;
     struct id ticket;
@@ -32,7 +46,7 @@ struct responder {
     struct err warning; /* the helper's, with code 0 */
     /* A thread's while is_working. */
     struct err error;
-    char *path, *description; /* of the opened volume */
+    char *path, *description, *labels; /* of the opened volume */
 };
 
 static void advance(struct responder *r);
@@ -47,8 +61,24 @@ static bool is_restore(const struct responder *r)
 static struct volume_restore restore_of(const struct responder *r)
 {
     const TransferRequest *q = r->client.request;
-    return (struct volume_restore){
-        .name = q->volume, .ticket = r->ticket, .replaces = q->replaces, .now_ns = r->now_ns};
+    return (struct volume_restore){.name = q->volume,
+                                   .ticket = r->ticket,
+                                   .replaces = q->replaces,
+                                   .labels = q->labels,
+                                   .now_ns = r->now_ns};
+}
+
+static void open_instant(struct responder *r)
+{
+    const char *name = r->client.request->volume;
+    CLEANUP(freep) char *dir = volume_instant_dir(r->context->opt.volumes, r->instant, name);
+    if (volume_check_name(name, &r->error) < 0)
+        return;
+    if (access(dir, F_OK) == 0)
+        r->path = xasprintf("%s/_data", dir);
+    else
+        (void)err_set(&r->error, ERR_NOT_FOUND,
+                      "this node has no copy of volume %s from that instant", name);
 }
 
 static void open_volume(void *arg)
@@ -59,10 +89,14 @@ static void open_volume(void *arg)
     const struct volume_restore restore = restore_of(r);
     if (is_restore(r))
         (void)volume_restore_begin(vs, &restore, &r->path, &r->error);
+    else if (!id_is_none(r->instant))
+        open_instant(r);
     else if (r->order == NULL)
         (void)volume_backup_begin(vs, q->volume, r->ticket, &r->is_canceled, &r->path, &r->error);
     else if (volume_move_check(vs, r->order, q->is_final, &r->description, &r->error) == 0)
         r->path = volumes_path(vs, q->volume);
+    if (q->kind == TRANSFER_REQUEST__KIND__BACKUP)
+        r->labels = volume_labels_text(vs, q->volume);
 }
 
 static void commit(void *arg)
@@ -78,6 +112,8 @@ static void clean_up(void *arg)
     const struct volume_restore restore = restore_of(r);
     if (is_restore(r))
         volume_restore_end(r->context->opt.volumes, &restore);
+    else if (!id_is_none(r->instant))
+        volume_delete_instant(r->context->opt.volumes, r->instant, restore.name);
     else
         volume_backup_end(r->context->opt.volumes, restore.name, r->ticket,
                           &r->context->is_closing);
@@ -121,7 +157,7 @@ static void on_copied(void *arg, const struct relay_result *result)
     r->relay = NULL;
     if (result->error.code < 0)
         r->error = result->error;
-    else if (r->client.request->kind != TRANSFER_REQUEST__KIND__RSYNC)
+    else if (r->client.request->kind != TRANSFER_REQUEST__KIND__RSYNC && r->warning.msg[0] == '\0')
         r->warning = result->error;
     if (r->error.code == 0 && is_restore(r) && !r->has_all_input)
         (void)err_set(&r->error, ERR_INVALID, "the archive is incomplete");
@@ -143,8 +179,9 @@ static void start_helper(struct responder *r, char **users)
     assert((size_t)q->kind < ARRAY_SIZE(verbs));
     TransferResult accepted = TRANSFER_RESULT__INIT;
     accepted.description = r->description != NULL ? r->description : "";
-    accepted.verifies_archives = true;
     accepted.sends_parts = true;
+    accepted.verifies_archives = accepted.knows_instants = true;
+    accepted.labels = r->labels != NULL ? r->labels : "";
     accepted.users = users;
     accepted.n_users = strv_len(users);
     channel_accept(r->channel, &accepted);
@@ -197,20 +234,56 @@ static void start_freeze(struct responder *r)
     strv_free(volumes);
 }
 
+static void on_instant_taken(void *arg, const struct err *result)
+{
+    struct responder *r = arg;
+    r->taking = NULL;
+    *(result->code < 0 ? &r->error : &r->warning) = *result;
+    advance(r);
+}
+
+/* One request at a time: a new instant deletes the copies, and tar would skip deleted files. */
+static void begin_instant(struct responder *r)
+{
+    const TransferRequest *q = r->client.request;
+    if (r->context->is_instant_in_use) {
+        (void)err_set(&r->error, ERR_EXISTS, "this node is copying volumes for another backup");
+    } else if (q->pause_ms_max > OFFSITE_PAUSE_MS_MAX ||
+               !id_from_bytes(q->instant.data, q->instant.len, &r->instant) ||
+               id_is_none(r->instant)) {
+        (void)err_set(&r->error, ERR_INVALID, "the instant or its pause is invalid");
+    } else {
+        r->context->is_instant_in_use = true;
+        r->stage = TAKING_INSTANT;
+        if (q->n_together > 0)
+            r->taking = instant_take(r->context, q, on_instant_taken, r);
+        else
+            work(r, OPENING, open_volume);
+    }
+}
+
+static bool is_busy(const struct responder *r)
+{
+    return r->is_working || r->relay != NULL || r->freeze != NULL || r->taking != NULL;
+}
+
 /* Returns whether it has begun something. */
 static bool begin_next_step(struct responder *r)
 {
     char **users = context_users(r->context, r->client.request->volume);
     if (r->stage == ADMITTED && r->client.request->kind == TRANSFER_REQUEST__KIND__FREEZE)
         start_freeze(r);
-    else if (r->stage == ADMITTED)
+    else if (r->stage == ADMITTED && r->client.request->kind == TRANSFER_REQUEST__KIND__BACKUP &&
+             r->client.request->instant.len > 0)
+        begin_instant(r);
+    else if (r->stage == ADMITTED || r->stage == TAKING_INSTANT)
         work(r, OPENING, open_volume);
     else if (r->stage == OPENING && check_users(r, users) == 0)
         start_helper(r, users);
     else if (r->stage == COPYING && is_restore(r) && check_users(r, users) == 0)
         work(r, COMMITTING, commit);
     strv_free(users);
-    return r->is_working || r->relay != NULL || r->freeze != NULL;
+    return is_busy(r);
 }
 
 static void responder_free(struct responder *r)
@@ -220,13 +293,14 @@ static void responder_free(struct responder *r)
     volume_order__free_unpacked(r->order, NULL);
     free(r->path);
     free(r->description);
+    free(r->labels);
     context_release(r->context);
     free(r);
 }
 
 static void advance(struct responder *r)
 {
-    if (r->is_working || r->relay != NULL || r->freeze != NULL)
+    if (is_busy(r))
         return;
     if (r->stage != CLEANING_UP && r->stage != AWAITS_REQUEST) {
         if (r->error.code == 0 && !r->is_canceled && begin_next_step(r))
@@ -240,6 +314,8 @@ static void advance(struct responder *r)
         if (r->channel != NULL)
             channel_finish(r->channel, r->error.code < 0 ? &r->error : &r->warning);
         r->stage = CLEANING_UP;
+        if (!id_is_none(r->instant))
+            r->context->is_instant_in_use = false;
         if (r->path != NULL && r->order == NULL) {
             work(r, CLEANING_UP, clean_up);
             return;
@@ -335,6 +411,8 @@ void responder_cancel(struct responder_client *client)
         relay_kill(r->relay);
     if (r->freeze != NULL)
         r->context->opt.ops->freeze_end(r->freeze);
+    if (r->taking != NULL)
+        instant_cancel(r->taking);
     if (r->channel != NULL)
         channel_close(r->channel);
 }

@@ -89,6 +89,10 @@ struct archive_request {
     bool is_restore, replaces;
     TransferRequest__Part part;
     const char *path; /* of a part; NULL: the root */
+    struct id instant;    /* these three: as in TransferRequest; none: the volume as it is read */
+    const char *together; /* names, separated by commas; may be NULL */
+    uint32_t pause_ms_max;
+    const char *labels; /* likewise; may be NULL */
 };
 
 /* `ops` as for a client of channel.h, and so are the functions below; all but

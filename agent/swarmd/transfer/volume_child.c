@@ -33,7 +33,7 @@ static int add_programs(const char *path, struct err *e)
 }
 
 /* The C library needs /proc/self/fd to change a mode without following links, and sh /dev/null. */
-static int add_what_programs_need(struct err *e)
+int volume_child_add_programs(struct err *e)
 {
     static const char *const dirs[] = {"/usr", "/bin", "/lib", "/lib64"};
     for (size_t i = 0; i < ARRAY_SIZE(dirs); i++)
@@ -63,7 +63,7 @@ static int enter_root(const struct volume_child *s, struct err *e)
         return err_errno(e, errno, "create a root directory");
     if (sandbox_bind(source, "." VOLUME, MS_NODEV | MS_NOEXEC | (s->is_writable ? 0 : MS_RDONLY),
                      e) < 0 ||
-        (s->argv != NULL && add_what_programs_need(e) < 0))
+        (s->argv != NULL && volume_child_add_programs(e) < 0))
         return e->code;
     if (mount(NULL, ".", NULL, MS_BIND | MS_REMOUNT | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC,
               NULL) < 0)

@@ -27,4 +27,8 @@ pid_t volume_child_start(const struct volume_child *s, struct err *e);
 /* Returns the exit code; 128 and the signal if it was killed. */
 int volume_child_wait(pid_t pid);
 
+/* For another sandbox's `enter`: puts the host's programs, /proc and /dev/null into the working
+ * directory. */
+int volume_child_add_programs(struct err *e);
+
 #endif

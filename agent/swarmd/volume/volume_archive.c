@@ -6,9 +6,11 @@
 
 #include "agent/swarmd/volume/volume_marks.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/log.h"
 
 #define RESTORING_DIR ".restoring"
+#define INSTANTS_DIR  RESTORING_DIR "/instants" /* so that the next swarmd discards them too */
 
 /* A backup holds the volume as a container does. */
 static char *holder_of(struct id ticket)
@@ -48,6 +50,46 @@ void volume_backup_end(struct volumes *vs, const char *name, struct id ticket,
     struct err e = {0};
     if (volume_release(vs, name, holder, cancel, &e) < 0)
         log_warn("volume %s: after its backup: %s", name, e.msg);
+}
+
+char *volume_labels_text(struct volumes *vs, const char *name)
+{
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    if (v == NULL || json_object_size(v->labels) == 0 ||
+        json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL)
+        return NULL;
+    CLEANUP(freep) char *text = json_text(v->labels);
+    return strlen(text) <= VOLUME_LABELS_BYTES_MAX ? STEAL(text) : NULL;
+}
+
+/* NULL: it has none that can be used. */
+static json_t *labels_of(const struct volume_restore *r)
+{
+    CLEANUP(json_decrefp)
+    json_t *labels = r->labels != NULL ? json_parse(r->labels, strlen(r->labels), NULL) : NULL;
+    const char *key;
+    json_t *value;
+    json_object_foreach(labels, key, value)
+        if (!json_is_string(value))
+            return NULL;
+    return json_is_object(labels) ? STEAL(labels) : NULL;
+}
+
+char *volume_instant_dir(const struct volumes *vs, struct id instant, const char *name)
+{
+    return xasprintf("%s/" INSTANTS_DIR "/%s/%s", vs->dir, id_text(instant).s, name);
+}
+
+void volume_delete_instant(const struct volumes *vs, struct id instant, const char *name)
+{
+    CLEANUP(freep) char *dir = xasprintf(INSTANTS_DIR "/%s/%s", id_text(instant).s, name);
+    volume_set_delete(vs, dir);
+}
+
+void volumes_delete_instants(const struct volumes *vs)
+{
+    volume_set_delete(vs, INSTANTS_DIR);
 }
 
 static char *staging_dir(const struct volume_restore *r)
@@ -101,7 +143,8 @@ int volume_restore_begin(struct volumes *vs, const struct volume_restore *r, cha
 static int commit_as_new(struct volumes *vs, const struct volume_restore *r, struct err *e)
 {
     CLEANUP(freep) char *dir = staging_dir(r);
-    struct volume *v = volume_new(r->name, r->now_ns, NULL, NULL);
+    CLEANUP(json_decrefp) json_t *labels = labels_of(r);
+    struct volume *v = volume_new(r->name, r->now_ns, labels, NULL);
     int rv = volume_set_save_in(vs, v, dir, e);
     volume_free(v);
     if (rv < 0)

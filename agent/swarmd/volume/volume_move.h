@@ -7,6 +7,7 @@
  *     <dir>/.incoming/<name>/     a volume that is being received; a rename gives it its name
  *     <dir>/.standby/             volume_standby.h; the incoming volumes of orders with is_standby
  *     <dir>/.restoring/<ticket>/  an archive that is being unpacked
+ *     <dir>/.restoring/instants/  copies that archives are being made from
  *
  * All calls block, may come from any thread, and may be repeated. What they have changed is on disk
  * when they return. ERR_NOT_FOUND, ERR_EXISTS and ERR_PRECONDITION need a person. */
@@ -73,10 +74,20 @@ int volume_backup_begin(struct volumes *vs, const char *name, struct id ticket,
 void volume_backup_end(struct volumes *vs, const char *name, struct id ticket,
                        const atomic_bool *cancel);
 
+/* The volume's labels as JSON, for the caller to free. NULL: it has none, or they are too long. */
+#define VOLUME_LABELS_BYTES_MAX 2048
+char *volume_labels_text(struct volumes *vs, const char *name);
+
+/* Where a volume's copy of an instant is, in _data; the caller frees the path. Waits for nobody. */
+char *volume_instant_dir(const struct volumes *vs, struct id instant, const char *name);
+void volume_delete_instant(const struct volumes *vs, struct id instant, const char *name);
+void volumes_delete_instants(const struct volumes *vs);
+
 struct volume_restore {
     const char *name;
     struct id ticket;
     bool replaces; /* also a volume that has files */
+    const char *labels; /* for a new volume: as from volume_labels_text(); may be NULL */
     int64_t now_ns;
 };
 /* Makes the empty directory `*ret_path` to unpack into; the caller frees the path. Fails if

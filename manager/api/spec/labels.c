@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/offsite.h"
 #include "common/mem.h"
 #include "common/text/near_miss.h"
 #include "common/text/units.h"
@@ -86,6 +87,30 @@ static int read_pin(const char *value, ServiceSpec *o, struct err *e)
     bool pins = false;
     (void)o;
     return units_parse_bool(value, &pins, e);
+}
+
+static int read_backup(const char *value, ServiceSpec *o, struct err *e)
+{
+    (void)o;
+    if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0 && strcmp(value, "live") != 0)
+        return err_set(e, ERR_INVALID, "it must be true, false or live");
+    return 0;
+}
+
+static int read_backup_command(const char *value, ServiceSpec *o, struct err *e)
+{
+    (void)value, (void)o, (void)e; /* the row lets a misspelt key be noticed */
+    return 0;
+}
+
+static int read_backup_pause(const char *value, ServiceSpec *o, struct err *e)
+{
+    int64_t ns = 0;
+    (void)o;
+    int rv = units_parse_duration(value, &ns, e);
+    if (rv == 0 && (ns < 1000000 || ns / 1000000 > OFFSITE_PAUSE_MS_MAX))
+        return err_set(e, ERR_INVALID, "%s is out of range: 1ms to 10m", value);
+    return rv;
 }
 
 static UpdateStep *add_step(UpdateStrategy *s, uint32_t tasks_percent, uint32_t traffic_percent)
@@ -242,6 +267,10 @@ static const struct label {
     bool is_for_jobs;
     int (*read)(const char *value, ServiceSpec *o, struct err *e);
 } labels[] = {
+    {OFFSITE_LABEL,           true,  read_backup},
+    {OFFSITE_AFTER_LABEL,     true,  read_backup_command},
+    {OFFSITE_BEFORE_LABEL,    true,  read_backup_command},
+    {OFFSITE_PAUSE_LABEL,     true,  read_backup_pause},
     {WITHDRAWN_LABEL,         false, read_hold},
     {"swarm.health.http",     false, read_http},
     {"swarm.health.tcp",      false, read_tcp},

@@ -26,6 +26,10 @@ request_handler backups_create;
 request_handler backups_show;
 request_handler backups_schedule;
 request_handler backups_unschedule;
+request_handler offsite_show; /* these four: offsite_routes.c */
+request_handler offsite_schedule;
+request_handler offsite_unschedule;
+request_handler offsite_restored;
 request_handler quorum_show;
 request_handler quorum_fence;
 

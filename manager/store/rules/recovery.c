@@ -35,6 +35,10 @@ char *grace_waiting_text(const struct store *s)
     struct buf text = {0};
     size_t count = 0;
     buf_adds(&text, "the swarm was just restored, and starts no tasks yet");
+    if (store_cluster(s)->recovery->awaited_backup[0] != '\0') {
+        buf_adds(&text, ". It waits for its volumes: run `swarm restore --repository` again");
+        return buf_steal_str(&text);
+    }
     for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
         if (!grace_waits_for(n) || ++count > NAMED_MAX)
             continue;

@@ -234,6 +234,11 @@ POST   /swarm.v1/backups/create                admin   closed
 POST   /swarm.v1/backups/create-local          admin   closed
 POST   /swarm.v1/backups/schedule              admin   closed
 DELETE /swarm.v1/backups/schedule              admin   closed
+GET    /swarm.v1/backups/offsite               read    closed
+GET    /swarm.v1/backups/offsite/local         read    closed
+POST   /swarm.v1/backups/offsite               admin   closed
+DELETE /swarm.v1/backups/offsite               admin   closed
+POST   /swarm.v1/backups/offsite/restored      admin   closed
 POST   /swarm.v1/restore                       admin   closed
 GET    /swarm.v1/quorum                        read    closed
 POST   /swarm.v1/quorum/fence                  admin   closed

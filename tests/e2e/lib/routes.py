@@ -151,6 +151,10 @@ GOOD = {
     "DELETE /swarm.v1/backups/schedule": Good(204),
     "POST /swarm.v1/upgrade": Good(201, body={"Image": "sha256:" + "0" * 64, "Files": ["a.deb"]}),
     "DELETE /swarm.v1/upgrade": Good(204),
+    # Without an Access it is refused, so that no corrupted request makes restic write anywhere.
+    "POST /swarm.v1/backups/offsite": Good(400, body={"Interval": 10**14, "Keep": 1, "KeepDaily": 1, "Now": True}),
+    "DELETE /swarm.v1/backups/offsite": Good(),
+    "POST /swarm.v1/backups/offsite/restored": Good(),
     "POST /swarm.v1/quorum/fence": Good(204, body={"Managers": [{"ID": "1" * 25, "Addr": "127.0.0.1:1"}]}),
     "POST /swarm/unlock": Good(409, body={"UnlockKey": "SWMKEY-1-" + "A" * 43}),
     "POST /swarm/update": Good(query="version=<version>&rotateWorkerToken=", body=SWARM),

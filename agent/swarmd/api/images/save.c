@@ -11,6 +11,7 @@
 #include "agent/swarmd/api/images/images.h"
 #include "agent/swarmd/api/images/platforms.h"
 #include "agent/swarmd/api/request/reply.h"
+#include "agent/swarmd/peers/peers.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -21,6 +22,7 @@ struct save {
     struct api_stream stream;
     struct api *api;
     struct http_request *r;
+    struct peers_request *fetch; /* one of these two runs */
     struct image_request *request;
     char **names;
     bool begun, gone;
@@ -68,7 +70,10 @@ static void give_up(struct save *s)
     if (s->gone)
         return;
     s->gone = true;
-    image_request_cancel(s->request); /* on_done() ends the request */
+    if (s->fetch != NULL)
+        peers_cancel(s->fetch);
+    else
+        image_request_cancel(s->request); /* on_done() ends the request */
 }
 
 static void on_abort(struct http_request *r, void *arg)
@@ -81,7 +86,7 @@ static void on_client_drained(struct http_request *r, void *arg)
 {
     (void)r;
     struct save *s = arg;
-    if (!s->gone)
+    if (!s->gone && s->request != NULL)
         image_save_read(s->request, true);
 }
 
@@ -105,6 +110,33 @@ static char **names_of(const struct http_request *r, const char *name)
     return names;
 }
 
+static void on_fetched(void *arg, int rv, const struct err *why, const json_t *result)
+{
+    struct save *s = arg;
+    struct api *a = s->api;
+    struct err e = rv < 0 ? *why : (struct err){ERR_CANCELED, "canceled"};
+    (void)result;
+    s->fetch = NULL;
+    if (rv == 0 && !s->gone)
+        s->request = image_save(a->images, s->names, on_bytes, on_done, s, &e);
+    if (s->request == NULL)
+        on_done(s, e.code, &e, NULL);
+    api_unref(a);
+}
+
+/* With `fetch`, a manager first gets an image that it lacks from another node. */
+static bool begins_fetch(struct save *s)
+{
+    struct api *a = s->api;
+    struct peers *peers = a->ops->peers != NULL ? a->ops->peers(a->ops_arg) : NULL;
+    if (peers == NULL || !http_param_bool(&s->r->query, "fetch", false) ||
+        image_resolve(a->images, s->names[0], NULL) != NULL)
+        return false;
+    a->pending++;
+    s->fetch = peers_get(peers, &(struct peers_get_args){.reference = s->names[0]}, on_fetched, s);
+    return true;
+}
+
 void api_image_save(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
@@ -126,8 +158,9 @@ void api_image_save(struct api *a, struct http_request *r, const char *name)
     s->api = a;
     s->r = r;
     s->names = names;
-    s->request = image_save(a->images, names, on_bytes, on_done, s, &e);
-    if (s->request == NULL) {
+    if (!begins_fetch(s))
+        s->request = image_save(a->images, names, on_bytes, on_done, s, &e);
+    if (s->request == NULL && s->fetch == NULL) {
         save_free(s);
         api_reply_err(r, &e);
         return;

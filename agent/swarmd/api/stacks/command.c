@@ -201,7 +201,7 @@ static int open_body(const struct http_request *r, struct err *e)
 }
 
 /* It is beside swarmd in a build tree, and in bin/ where swarmd is in sbin/. */
-static char *cli_path(void)
+char *api_cli_path(void)
 {
     char self[PATH_MAX] = "";
     size_t size = sizeof(self);
@@ -213,7 +213,7 @@ static char *cli_path(void)
 
 static int spawn(struct stack_command *c, const char *stack, int body_fd, int output_fd)
 {
-    CLEANUP(freep) char *program = cli_path(), *name = xstrdup(stack);
+    CLEANUP(freep) char *program = api_cli_path(), *name = xstrdup(stack);
     char *args[] = {program, (char[]){STACK_COMMAND_ARGUMENT}, name, NULL};
     char *no_environment[] = {NULL};
     uv_stdio_container_t stdio[] = {

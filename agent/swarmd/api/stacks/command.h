@@ -8,4 +8,7 @@
 
 api_handler api_stack_command;
 
+/* Of the program `swarm`; the caller frees it. */
+char *api_cli_path(void);
+
 #endif

@@ -182,6 +182,11 @@ static int read_request(const struct http_request *r, struct node_restore_reques
                                          .data_path_addr = param(r, "dataPathAddr", "")};
     q->force = http_param_bool(&r->query, "force", false);
     q->is_isolated = http_param_bool(&r->query, "isolated", false);
+    const char *awaited = param(r, "awaitedBackup", "");
+    size_t len = strspn(awaited, "0123456789abcdef");
+    if (awaited[len] != '\0' || len >= sizeof(q->awaited_backup))
+        return err_set(e, ERR_INVALID, "awaitedBackup must be the ID of an off-site backup");
+    memcpy(q->awaited_backup, awaited, len + 1);
     if (api_parse_availability(param(r, "availability", ""), &q->init.availability, e) < 0)
         return e->code;
     if (units_parse_duration(param(r, "grace", GRACE_DEFAULT), &q->grace_ns, e) < 0)

@@ -11,12 +11,17 @@
 #include "agent/swarmd/api/volumes/volumes.h"
 #include "agent/swarmd/transfer/channel.h"
 #include "agent/swarmd/transfer/transfers.h"
+#include "common/api/offsite.h"
 #include "common/api/scope.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
+#include "common/text/hex.h"
+#include "common/text/units.h"
 
 #define USERS_HEADER   "Swarm-Volume-Users"   /* the running containers that have the volume */
+#define LABELS_HEADER  "Swarm-Volume-Labels"  /* JSON, in base64 */
 #define WARNING_HEADER "Swarm-Volume-Warning" /* what was not kept; of a backup, a trailer */
 
 struct exchange {
@@ -52,7 +57,10 @@ static void add_users_header(struct http_request *r, const TransferResult *accep
 static void on_accepted(void *arg, const TransferResult *accepted)
 {
     struct exchange *x = arg;
+    CLEANUP(freep) char *labels = base64_encode(accepted->labels, strlen(accepted->labels));
     x->is_accepted = true;
+    if (labels[0] != '\0')
+        http_reply_header(x->r, LABELS_HEADER, labels);
     if (!x->is_restore)
         add_users_header(x->r, accepted);
     else if (x->has_body_ended)
@@ -181,6 +189,28 @@ static void on_body_end(struct http_request *r, void *arg)
         archive_end(x->archive);
 }
 
+/* It pauses containers, whose stacks are not checked. */
+static int read_instant(const struct exchange *x, struct archive_request *q, struct err *e)
+{
+    const struct scope scope = scope_of_headers(&x->r->headers);
+    const char *instant = http_param_get(&x->r->query, "instant");
+    const char *pause = http_param_get(&x->r->query, "pause");
+    int64_t pause_ms = 0;
+    size_t n = 0;
+    if (instant == NULL || x->is_restore)
+        return 0;
+    if (scope_is_limited(&scope))
+        return err_set(e, ERR_DENIED, "a token that is limited to stacks cannot pause containers");
+    if (!hex_parse(instant, q->instant.b, ID_BYTES, &n) || n != ID_BYTES || id_is_none(q->instant))
+        return err_set(e, ERR_INVALID, "instant must be %d random bytes in hex", ID_BYTES);
+    q->together = http_param_get(&x->r->query, "volumes");
+    if (q->together != NULL &&
+        units_parse_int(pause != NULL ? pause : "", 1, OFFSITE_PAUSE_MS_MAX, &pause_ms, e) < 0)
+        return err_wrap(e, "pause");
+    q->pause_ms_max = (uint32_t)pause_ms;
+    return 0;
+}
+
 static void open_archive(struct exchange *x)
 {
     static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_client_drained};
@@ -197,12 +227,20 @@ static void open_archive(struct exchange *x)
         on_closed(x, err_set(&e, ERR_INVALID, "path must be shorter than %d bytes", PATH_MAX), &e);
         return;
     }
-    const struct archive_request q = {.volume = x->volume,
-                                      .part = x->part,
-                                      .path = path != NULL ? path + strspn(path, "/") : NULL,
-                                      .node = node != NULL && node[0] != '\0' ? node : NULL,
-                                      .is_restore = x->is_restore,
-                                      .replaces = http_param_bool(&x->r->query, "force", false)};
+    const struct scope scope = scope_of_headers(&x->r->headers); /* a label names the owner */
+    const char *encoded = scope_is_limited(&scope) ? NULL : http_param_get(&x->r->query, "labels");
+    CLEANUP(freep) char *labels = encoded != NULL ? base64_decode_text(encoded) : NULL;
+    struct archive_request q = {.volume = x->volume,
+                                .labels = labels,
+                                .part = x->part,
+                                .path = path != NULL ? path + strspn(path, "/") : NULL,
+                                .node = node != NULL && node[0] != '\0' ? node : NULL,
+                                .is_restore = x->is_restore,
+                                .replaces = http_param_bool(&x->r->query, "force", false)};
+    if (read_instant(x, &q, &e) < 0) {
+        on_closed(x, e.code, &e);
+        return;
+    }
     x->archive = archive_open(transfers, &q, &archive_ops, x);
     list_add_tail(&a->streams, &x->stream.link);
     http_watch(x->r, &watch, x);

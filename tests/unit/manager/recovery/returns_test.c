@@ -306,7 +306,29 @@ START_TEST(a_run_that_its_node_has_forgotten_is_repeated_only_if_its_policy_allo
 }
 END_TEST
 
-UNIT_MAIN("manager/recovery/returns", a_newer_task_with_the_same_spec_takes_its_slot_and_address,
+static void when_awaited(const char *backup)
+{
+    Cluster *cluster = cluster_copy(store_cluster(g->store));
+    field_set(&cluster->recovery->awaited_backup, backup);
+    Change *c = given_change(g);
+    change_put_cluster(c, cluster);
+    given_update(g, c);
+    given_wait(g, 2 * GRACE_MS);
+}
+
+START_TEST(the_grace_period_lasts_until_the_volumes_are_back)
+{
+    given_restored();
+    when_awaited("0123abcd");
+    ck_assert(store_is_in_grace(g->store));
+    when_awaited("");
+    ck_assert(!store_is_in_grace(g->store));
+    finish();
+}
+END_TEST
+
+UNIT_MAIN("manager/recovery/returns", the_grace_period_lasts_until_the_volumes_are_back,
+          a_newer_task_with_the_same_spec_takes_its_slot_and_address,
           a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip,
           nothing_is_replaced_until_the_missing_node_has_had_its_time,
           a_node_that_joined_later_is_admitted_paused_and_only_for_a_day,

@@ -1,0 +1,110 @@
+/* offsite_plan.c - see offsite_plan.h. */
+#include "cli/backup/offsite_plan.h"
+
+#include <string.h>
+
+#include "cli/spec/spec.h"
+#include "common/api/offsite.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+const char *offsite_label(const json_t *spec, const char *key)
+{
+    const char *value = json_string_value(json_object_get(json_get(spec, "Labels"), key));
+    return value != NULL ? value : "";
+}
+
+bool offsite_users_say(const json_t *users, const char *value)
+{
+    const char *user;
+    json_t *spec;
+    json_object_foreach((json_t *)users, user, spec)
+        if (strcmp(offsite_label(spec, OFFSITE_LABEL), value) != 0)
+            return false;
+    return json_object_size(users) > 0;
+}
+
+/* A user is "SERVICE.SLOT", the name of a global service, or that of a container. */
+static json_t *spec_of_user(const json_t *services, const char *user)
+{
+    json_t *service;
+    size_t i;
+    json_array_foreach(services, i, service) {
+        const char *name = spec_text(service, "Spec.Name");
+        size_t len = strlen(name);
+        if (strncmp(user, name, len) == 0 &&
+            (user[len] == '\0' ||
+             (user[len] == '.' && user[len + 1 + strspn(user + len + 1, "0123456789")] == '\0')))
+            return json_incref(json_get(service, "Spec"));
+    }
+    return json_object();
+}
+
+static json_t *group_of(const json_t *copy, const json_t *services)
+{
+    json_t *users = json_object(), *user;
+    size_t i;
+    json_array_foreach(json_get(copy, "Users"), i, user)
+        json_object_set_new(users, json_string_value(user),
+                            spec_of_user(services, json_string_value(user)));
+    return json_pack("{ss ss sb s[s] so}", "Node", spec_text(copy, "Node"), "NodeID",
+                     spec_text(copy, "NodeID"), "IsDown", !spec_says(copy, "NodeState", "ready"),
+                     "Volumes", spec_text(copy, "Name"), "Users", users);
+}
+
+static bool share_a_user(const json_t *a, const json_t *b)
+{
+    const char *user;
+    json_t *spec;
+    if (!spec_says(a, "NodeID", spec_text(b, "NodeID")))
+        return false;
+    json_object_foreach(json_get(a, "Users"), user, spec)
+        if (json_object_get(json_get(b, "Users"), user) != NULL)
+            return true;
+    return false;
+}
+
+static void add_group(json_t *groups, json_t *group)
+{
+    for (size_t i = json_array_size(groups); i-- > 0;) {
+        json_t *other = json_array_get(groups, i);
+        if (!share_a_user(group, other))
+            continue;
+        json_array_extend(json_get(group, "Volumes"), json_get(other, "Volumes"));
+        json_object_update(json_get(group, "Users"), json_get(other, "Users"));
+        json_array_remove(groups, i);
+    }
+    json_array_append(groups, group);
+}
+
+/* Not copies that are out of date, anonymous, or gone with a node that nothing waits for. */
+static bool holds_data(const json_t *copy)
+{
+    return (spec_says(copy, "State", "current") || spec_says(copy, "State", "moving")) &&
+           json_get(copy, "KeptFrom") == NULL && !spec_says(copy, "Kind", "memory") &&
+           (!spec_says(copy, "NodeState", "removed") ||
+            json_array_size(json_get(copy, "Users")) > 0);
+}
+
+json_t *offsite_plan(const json_t *copies, const json_t *services)
+{
+    json_t *groups = json_array(), *left_out = json_array(), *copy;
+    size_t i;
+    json_array_foreach(copies, i, copy) {
+        CLEANUP(json_decrefp) json_t *group = holds_data(copy) ? group_of(copy, services) : NULL;
+        const char *reason = NULL;
+        if (group == NULL)
+            continue;
+        if (offsite_users_say(json_get(group, "Users"), "false"))
+            reason = "label";
+        else if (!spec_says(copy, "Kind", "directory"))
+            reason = spec_text(copy, "Kind");
+        if (reason == NULL)
+            add_group(groups, group);
+        else
+            json_array_append_new(left_out,
+                                  json_pack("{ss ss ss}", "Name", spec_text(copy, "Name"), "Node",
+                                            spec_text(copy, "Node"), "Reason", reason));
+    }
+    return json_pack("{so so}", "Groups", groups, "LeftOut", left_out);
+}

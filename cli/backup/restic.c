@@ -1,0 +1,175 @@
+/* restic.c - see restic.h. */
+#include "cli/backup/restic.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/spec/spec.h"
+#include "common/api/offsite.h"
+#include "common/crypto/backup_file.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define SAID_BYTES_MAX   600
+#define SECRET_BYTES_MIN 8
+
+/* It is beside swarm in a build tree, and in sbin/ where swarm is in bin/. */
+static char *swarmd_path(void)
+{
+    char self[PATH_MAX] = "";
+    (void)!readlink("/proc/self/exe", self, sizeof(self) - 1); /* then the spawn fails */
+    const char *dir = dirname(self);
+    CLEANUP(freep) char *beside = xasprintf("%s/swarmd", dir);
+    return access(beside, X_OK) == 0 ? STEAL(beside) : xasprintf("%s/../sbin/swarmd", dir);
+}
+
+static int open_access(const json_t *access, struct err *e)
+{
+    char *text = json_text(access);
+    CLEANUP(buf_wipe) struct buf owned = {(uint8_t *)text, strlen(text), strlen(text) + 1};
+    int fd = memfd_create("restic-access", MFD_CLOEXEC);
+    if (fd >= 0 && fs_write_all(fd, owned.data, owned.len, e) == 0 && lseek(fd, 0, SEEK_SET) == 0)
+        return fd;
+    closep(&fd);
+    return err_errno(e, errno, "pass the passphrase to restic");
+}
+
+/* `pipe_fd` becomes the descriptor `as`, which is standard input or output. */
+static pid_t spawn(const json_t *access, const json_t *words, int pipe_fd, int as, int said_fd,
+                   struct err *e)
+{
+    CLEANUP(closep) int access_fd = open_access(access, e);
+    if (access_fd < 0)
+        return e->code;
+    CLEANUP(freep) char *program = swarmd_path();
+    CLEANUP(freep) const char **argv = xcalloc(json_array_size(words) + 4, sizeof(*argv));
+    argv[0] = "swarmd";
+    argv[1] = "volume-helper";
+    argv[2] = "restic";
+    for (size_t i = 0; i < json_array_size(words); i++)
+        argv[i + 3] = json_string_value(json_array_get(words, i));
+    posix_spawn_file_actions_t files;
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, pipe_fd, as);
+    posix_spawn_file_actions_addopen(&files, as == STDIN_FILENO ? STDOUT_FILENO : STDIN_FILENO,
+                                     "/dev/null", O_RDWR, 0);
+    posix_spawn_file_actions_adddup2(&files, said_fd, STDERR_FILENO);
+    posix_spawn_file_actions_adddup2(&files, access_fd, OFFSITE_ACCESS_FD);
+    posix_spawn_file_actions_addclosefrom_np(&files, OFFSITE_ACCESS_FD + 1);
+    pid_t pid;
+    int rv = posix_spawn(&pid, program, &files, NULL, (char **)argv, (char *[]){NULL});
+    posix_spawn_file_actions_destroy(&files);
+    return rv == 0 ? pid : err_errno(e, rv, "start %s, which confines restic", program);
+}
+
+static void hide(char *text, const char *secret, size_t len)
+{
+    for (char *at = text; len > 0 && (at = memmem(at, strlen(at), secret, len)) != NULL; at += len)
+        memset(at, '*', len);
+}
+
+/* Errors are shown to the role `read`, and a back end may quote what it was sent. */
+static void hide_credentials(char *text, const json_t *access)
+{
+    const char *url = strstr(spec_text(access, "Repository"), "://"), *name;
+    const char *end = url != NULL ? strchr(url, '@') : NULL;
+    const char *password = end != NULL ? strchr(url + 1, ':') : NULL;
+    json_t *value;
+    if (password != NULL && password < end)
+        hide(text, password, (size_t)(end - password));
+    json_object_foreach(json_get(access, "Env"), name, value)
+        if (json_string_length(value) >= SECRET_BYTES_MIN)
+            hide(text, json_string_value(value), json_string_length(value));
+}
+
+static int explain(const json_t *access, int said_fd, int status, struct err *e)
+{
+    char said[8 * SAID_BYTES_MAX] = "";
+    off_t size = lseek(said_fd, 0, SEEK_END), room = sizeof(said) - 1;
+    (void)!pread(said_fd, said, (size_t)room, size > room ? size - room : 0);
+    hide_credentials(said, access);
+    size_t len = 0;
+    for (const char *c = said; *c != '\0'; c++) /* on one line */
+        if (*c > ' ' || (len > 0 && said[len - 1] != ' '))
+            said[len++] = *c > ' ' && *c <= '~' ? *c : ' ';
+    said[len > 0 && said[len - 1] == ' ' ? --len : len] = '\0';
+    const char *fatal = strstr(said, "Fatal: "); /* before it come the retries */
+    const char *text = fatal != NULL          ? fatal + strlen("Fatal: ")
+                       : len > SAID_BYTES_MAX ? said + len - SAID_BYTES_MAX
+                                              : said;
+    if (len == 0)
+        return err_set(e, ERR_IO, "restic ended with %s %d", WIFEXITED(status) ? "code" : "signal",
+                       WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+    return err_set(e, ERR_IO, "restic: %.*s", SAID_BYTES_MAX, text);
+}
+
+static int run(const json_t *access, const json_t *words, int as, restic_pipe_cb *cb, void *arg,
+               struct err *e)
+{
+    int ends[2], status = -1;
+    CLEANUP(closep) int said_fd = memfd_create("restic-errors", MFD_CLOEXEC);
+    if (said_fd < 0 || pipe2(ends, O_CLOEXEC) < 0)
+        return err_errno(e, errno, "create a pipe for restic");
+    CLEANUP(closep) int ours = ends[as == STDIN_FILENO];
+    pid_t pid = spawn(access, words, ends[as != STDIN_FILENO], as, said_fd, e);
+    close(ends[as != STDIN_FILENO]);
+    if (pid < 0)
+        return e->code;
+    int rv = cb(arg, ours, e);
+    /* If restic has closed its end, its own failure is the cause. */
+    bool interrupts = rv < 0 && poll(&(struct pollfd){.fd = ours}, 1, 0) == 0;
+    if (interrupts)
+        (void)kill(pid, SIGTERM);
+    if (!interrupts || as != STDIN_FILENO) {
+        close(ours);
+        ours = -1;
+    }
+    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    return status != 0 && !interrupts ? explain(access, said_fd, status, e) : rv;
+}
+
+int restic_feed(const json_t *access, const json_t *words, restic_pipe_cb *feed, void *arg,
+                struct err *e)
+{
+    return run(access, words, STDIN_FILENO, feed, arg, e);
+}
+
+int restic_drain(const json_t *access, const json_t *words, restic_pipe_cb *drain, void *arg,
+                 struct err *e)
+{
+    return run(access, words, STDOUT_FILENO, drain, arg, e);
+}
+
+static int gather(void *arg, int fd, struct err *e)
+{
+    return fs_read_fd(fd, BACKUP_BYTES_MAX, arg, e);
+}
+
+int restic_run(const json_t *access, json_t *take, struct buf *ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *words = take;
+    CLEANUP(buf_done) struct buf ignored = {0};
+    return restic_drain(access, words, gather, ret != NULL ? ret : &ignored, e);
+}
+
+bool restic_lacks_repository(const struct err *e)
+{
+    return strstr(e->msg, "Is there a repository at") != NULL ||
+           strstr(e->msg, "repository does not exist") != NULL;
+}
+
+bool restic_is_locked(const struct err *e)
+{
+    return strstr(e->msg, "is already locked") != NULL;
+}

@@ -1,0 +1,189 @@
+/* offsite_routes.c - see recovery.h: the schedule of off-site backups, and the end of a restore
+ * from one. */
+#include <string.h>
+
+#include "common/api/json_shape_table.h"
+#include "common/api/offsite.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/swarm/recovery.h"
+#include "manager/store/offsite/offsite.h"
+
+#define INTERVAL_NS_MIN     (INT64_C(60) * 1000000000)
+#define INTERVAL_NS_DEFAULT (INT64_C(86400) * 1000000000)
+#define INTERVAL_NS_MAX     (366 * INTERVAL_NS_DEFAULT)
+#define KEEP_DEFAULT        7
+#define KEEP_MAX            10000
+
+static void write_time(struct json_writer *w, const char *key, int64_t ns)
+{
+    if (ns != 0)
+        jw_key_time(w, key, ns);
+    else
+        jw_key_raw(w, key, "null");
+}
+
+static void write_record(struct json_writer *w, const Offsite *o, int64_t now_ns)
+{
+    static const char *const states[] = {[OFFSITE_OK] = "ok",
+                                         [OFFSITE_PENDING] = "pending",
+                                         [OFFSITE_FAILED] = "failed",
+                                         [OFFSITE_OVERDUE] = "overdue"};
+    CLEANUP(freep) char *problem = offsite_problem(o, now_ns);
+    jw_key_string(w, "State", states[offsite_state(o, now_ns)]);
+    jw_key_string(w, "Problem", problem != NULL ? problem : "");
+    jw_key_string(w, "Warning", o->warning);
+    jw_key_string(w, "Repository", o->repository);
+    jw_key_int(w, "Interval", o->interval_ns);
+    jw_key_uint(w, "Keep", o->keep);
+    jw_key_uint(w, "KeepDaily", o->keep_daily);
+    jw_key_uint(w, "KeepWeekly", o->keep_weekly);
+    jw_key_uint(w, "KeepMonthly", o->keep_monthly);
+    jw_key_uint(w, "Requested", o->requested);
+    jw_key_uint(w, "Served", o->served);
+    write_time(w, "LastAttempt", o->began_ns);
+    write_time(w, "LastSuccess", o->complete_ns);
+    jw_key_raw(w, "Backups", o->backups[0] != '\0' ? o->backups : "[]");
+}
+
+void offsite_show(struct request *q)
+{
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(q->api->store);
+    const Cluster *c = store_cluster(q->api->store);
+    const Recovery *recovery = c != NULL ? c->recovery : NULL;
+    struct json_writer w = {0};
+    jw_begin(&w, '{');
+    if (o != NULL)
+        write_record(&w, o, loop_wall_ns(q->api->loop));
+    else
+        jw_key_string(&w, "State", "off");
+    jw_opt_string(&w, "AwaitedBackup", recovery != NULL ? recovery->awaited_backup : "");
+    jw_end(&w, '}');
+    reply_json(q, 200, &w);
+}
+
+/* What is known of the former repository says nothing about the new one. */
+static int read_access(const json_t *body, int64_t now_ns, Offsite *o, struct buf *text,
+                       struct err *e)
+{
+    const json_t *access = json_get(body, "Access");
+    const char *name = json_string_value(json_get(body, "Repository"));
+    if (access == NULL && name == NULL && o->access[0] != '\0')
+        return 0;
+    if (access == NULL && name == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "no off-site backups are scheduled: run `swarm backup schedule --repository "
+                       "REPOSITORY` first");
+    if (name == NULL || json_string_length(json_get(access, "Repository")) == 0 ||
+        json_string_length(json_get(access, "Passphrase")) == 0)
+        return err_set(e, ERR_INVALID,
+                       "Repository, Access.Repository and Access.Passphrase must be set together");
+    char *packed = json_text(access);
+    *text = (struct buf){(uint8_t *)packed, strlen(packed), strlen(packed) + 1};
+    if (text->len + strlen(name) > OFFSITE_ACCESS_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "the credentials are larger than %u KiB",
+                       OFFSITE_ACCESS_BYTES_MAX >> 10);
+    o->access = packed;
+    o->repository = (char *)name;
+    o->since_ns = now_ns > o->since_ns ? now_ns : o->since_ns + 1;
+    o->error = o->warning = o->backups = (char *)"";
+    o->began_ns = o->ended_ns = o->complete_ns = 0;
+    o->failures = 0;
+    o->requested++;
+    return 0;
+}
+
+static int read_schedule(const json_t *body, Offsite *o, struct err *e)
+{
+    const struct {
+        const char *key;
+        uint32_t *value;
+    } counts[] = {{"Keep", &o->keep},
+                  {"KeepDaily", &o->keep_daily},
+                  {"KeepWeekly", &o->keep_weekly},
+                  {"KeepMonthly", &o->keep_monthly}};
+    if (json_get_int64(body, "Interval", &o->interval_ns, e) < 0)
+        return e->code;
+    if (o->interval_ns < INTERVAL_NS_MIN || o->interval_ns > INTERVAL_NS_MAX)
+        return err_set(e, ERR_INVALID, "the interval must be between a minute and a year");
+    for (size_t i = 0; i < ARRAY_SIZE(counts); i++) {
+        uint64_t count = *counts[i].value;
+        if (json_get_uint64(body, counts[i].key, &count, e) < 0)
+            return e->code;
+        if (count > KEEP_MAX)
+            return err_set(e, ERR_INVALID, "%s must be at most %d", counts[i].key, KEEP_MAX);
+        *counts[i].value = (uint32_t)count;
+    }
+    o->requested += json_is_true(json_get(body, "Now"));
+    return 0;
+}
+
+/* What the body leaves out stays as it is. */
+void offsite_schedule(struct request *q)
+{
+    static const struct shape access[] = {
+        TEXT("Repository"), TEXT("Passphrase"), LABELS("Env"), LABELS("Files"), {0}};
+    static const struct shape shape[] = {
+        TEXT("Repository"), OBJECT("Access", access), BOOL("Now"), {0}};
+    if (repeat_is_answered(q, offsite_show))
+        return;
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, shape);
+    if (body == NULL)
+        return;
+    const struct store *s = q->api->store;
+    int64_t now_ns = loop_wall_ns(q->api->loop);
+    CLEANUP(offsite_freep) Offsite *stored = offsite_read(s);
+    CLEANUP(buf_wipe) struct buf access_text = {0};
+    Offsite o = OFFSITE__INIT;
+    o.format = OFFSITE_FORMAT;
+    o.interval_ns = INTERVAL_NS_DEFAULT;
+    o.keep = KEEP_DEFAULT;
+    if (stored != NULL)
+        o = *stored;
+    struct err e = {0};
+    if (!store_has_level(s, STORE_LEVEL_LIFETIME))
+        (void)err_set(&e, ERR_UNIMPLEMENTED,
+                      "not every manager supports off-site backups yet: upgrade all managers");
+    if (e.code < 0 || read_access(body, now_ns, &o, &access_text, &e) < 0 ||
+        read_schedule(body, &o, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    Change *c = change_new(now_ns);
+    offsite_put(c, s, &o);
+    propose_choice(q, c, offsite_show);
+}
+
+static void propose_unless_empty(struct request *q, Change *take)
+{
+    if (!change_is_empty(take)) {
+        propose_choice(q, take, offsite_show);
+        return;
+    }
+    change_free(take);
+    offsite_show(q);
+}
+
+void offsite_unschedule(struct request *q)
+{
+    if (repeat_is_answered(q, offsite_show))
+        return;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    offsite_remove(c, q->api->store);
+    propose_unless_empty(q, c);
+}
+
+void offsite_restored(struct request *q)
+{
+    if (repeat_is_answered(q, offsite_show))
+        return;
+    const Cluster *now = store_cluster(q->api->store);
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    if (now->recovery != NULL && now->recovery->awaited_backup[0] != '\0') {
+        Cluster *next = cluster_copy(now);
+        field_set(&next->recovery->awaited_backup, "");
+        change_require_version(c, OBJECT_KIND__OBJECT_CLUSTER, field_id(now->id), now->version);
+        change_put_cluster(c, next);
+    }
+    propose_unless_empty(q, c);
+}

@@ -1,0 +1,81 @@
+/* offsite.c - see offsite.h. */
+#include "manager/store/offsite/offsite.h"
+
+#include "common/clock.h"
+#include "common/mem.h"
+#include "proto/message.h"
+
+#define NAME      "offsite"
+#define MINUTE_NS (INT64_C(60) * 1000000000)
+#define SLACK_NS  (10 * MINUTE_NS)
+#define FIRST_NS  (INT64_C(24) * 60 * MINUTE_NS) /* the first backup uploads everything */
+
+static const struct id record_id = {.b = NAME};
+
+Offsite *offsite_read(const struct store *s)
+{
+    const struct resource *r = store_resource(s, record_id);
+    return r != NULL ? offsite__unpack(NULL, r->o->data.len, r->o->data.data) : NULL;
+}
+
+void offsite_freep(Offsite **o)
+{
+    message_wipe_free(STEAL(*o));
+}
+
+void offsite_put(Change *c, const struct store *s, const Offsite *o)
+{
+    const struct resource *old = store_resource(s, record_id);
+    Resource *r = xmalloc(sizeof(*r));
+    resource__init(r);
+    r->kind = RESOURCE__KIND__OFFSITE;
+    field_set_id(&r->id, record_id);
+    r->name = xstrdup(NAME);
+    r->data.data = xmalloc(offsite__get_packed_size(o) + 1);
+    r->data.len = offsite__pack(o, r->data.data);
+    if (old != NULL)
+        change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, record_id, old->o->version);
+    else
+        change_require_absent(c, OBJECT_KIND__OBJECT_RESOURCE, record_id);
+    change_put_resource(c, r);
+}
+
+void offsite_remove(Change *c, const struct store *s)
+{
+    if (store_resource(s, record_id) != NULL)
+        change_remove_resource(c, record_id);
+}
+
+/* Each attempt pauses the databases, so failures are repeated ever more slowly. */
+int64_t offsite_due_ns(const Offsite *o, int64_t now_ns)
+{
+    if (o->requested != o->served || o->ended_ns > now_ns + SLACK_NS) /* the clock was set back */
+        return now_ns;
+    int64_t scheduled_ns = o->began_ns + o->interval_ns, wait_ns = MINUTE_NS;
+    for (uint32_t i = 1; i < o->failures && wait_ns < o->interval_ns; i++)
+        wait_ns *= 4;
+    return o->failures > 0 && o->ended_ns + wait_ns < scheduled_ns ? o->ended_ns + wait_ns
+                                                                   : scheduled_ns;
+}
+
+enum offsite_state offsite_state(const Offsite *o, int64_t now_ns)
+{
+    if (o->error[0] != '\0')
+        return OFFSITE_FAILED;
+    if (o->complete_ns == 0)
+        return now_ns - o->since_ns > FIRST_NS ? OFFSITE_OVERDUE : OFFSITE_PENDING;
+    return now_ns - o->complete_ns > o->interval_ns + o->interval_ns / 2 + SLACK_NS
+               ? OFFSITE_OVERDUE
+               : OFFSITE_OK;
+}
+
+char *offsite_problem(const Offsite *o, int64_t now_ns)
+{
+    enum offsite_state state = offsite_state(o, now_ns);
+    if (state == OFFSITE_FAILED)
+        return xasprintf("the last off-site backup failed: %s", o->error);
+    if (state != OFFSITE_OVERDUE)
+        return NULL;
+    return xasprintf("the off-site backup is overdue: none has been completed since %.19sZ",
+                     time_rfc3339(o->complete_ns != 0 ? o->complete_ns : o->since_ns).s);
+}

@@ -1,0 +1,149 @@
+/* offsite_test.c - tests the decisions of cli/backup about off-site backups */
+#include "cli/backup/offsite_catalog.h"
+#include "cli/backup/offsite_hosts.h"
+#include "cli/backup/offsite_plan.h"
+#include "cli/backup/restic_access.h"
+#include "cli/spec/spec.h"
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+#define JSON CLEANUP(json_decrefp) json_t *
+
+/* With ' for ". */
+static json_t *parsed(const char *text)
+{
+    CLEANUP(freep) char *copy = xstrdup(text);
+    for (char *c = copy; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    json_t *j = json_parse(copy, strlen(copy), NULL);
+    ck_assert_ptr_nonnull(j);
+    return j;
+}
+
+static void then_equal(const json_t *got, const char *wanted)
+{
+    JSON expected = parsed(wanted);
+    CLEANUP(freep) char *text = json_text(got);
+    ck_assert_msg(json_equal(got, expected), "%s", text);
+}
+
+static void given_snapshot(json_t *all, const char *id, const char *day, json_t *tags)
+{
+    json_array_append_new(tags, json_sprintf("id=%s", id));
+    json_array_append_new(all, json_pack("{ss ss ss+ so}", "id", id, "hostname", "ours", "time",
+                                         day, "T03:00:00Z", "tags", tags));
+}
+
+static void given_backup(json_t *all, const char *id, const char *day, const char *state,
+                         const char *part)
+{
+    given_snapshot(
+        all, id, day,
+        json_pack("[ss s++ s+]", "swarm-backup", state, "at=", day, "T03:00:00Z", "part=", part));
+}
+
+static void then_removed(const json_t *all, const char *job_text, const char *wanted)
+{
+    CLEANUP(offsite_catalog_done) struct offsite_catalog c = {0};
+    int64_t now_ns = 0;
+    ck_assert(time_parse_rfc3339("2026-03-20T00:00:00Z", &now_ns));
+    offsite_catalog_init(&c, all, "ours");
+    JSON job = parsed(job_text);
+    JSON removed = offsite_catalog_thin(&c, job, now_ns);
+    then_equal(removed, wanted);
+}
+
+START_TEST(incomplete_backups_displace_no_complete_one_and_keep_their_parts)
+{
+    JSON all = parsed("[{'id':'foreign','hostname':'ours','time':'2020-01-01T00:00:00Z'}]");
+    given_snapshot(all, "old", "2026-03-01", json_pack("[s]", "swarm-part"));
+    given_snapshot(all, "good", "2026-03-02", json_pack("[s]", "swarm-part"));
+    given_snapshot(all, "leftover", "2026-03-03", json_pack("[s]", "swarm-part"));
+    given_snapshot(all, "being-written", "2026-03-21", json_pack("[s]", "swarm-part"));
+    given_backup(all, "1", "2026-03-01", "complete", "old");
+    given_backup(all, "2", "2026-03-02", "complete", "good");
+    given_backup(all, "3", "2026-03-03", "complete", "lost");
+    given_backup(all, "4", "2026-03-04", "x", "good");
+    then_removed(all, "{'Keep':1}", "['old','leftover','1','3']");
+    then_removed(all, "{'Keep':0}", "[]");
+}
+END_TEST
+
+START_TEST(the_last_backup_of_each_week_and_month_is_kept)
+{
+    static const char *const days[] = {"2026-01-31", "2026-02-27", "2026-02-28", "2026-03-08",
+                                       "2026-03-14", "2026-03-15", "2026-03-16", "2026-03-17"};
+    JSON all = json_array();
+    given_snapshot(all, "p", days[0], json_pack("[s]", "swarm-part"));
+    for (size_t i = 0; i < ARRAY_SIZE(days); i++)
+        given_backup(all, days[i] + strlen("2026-"), days[i], "complete", "p");
+    then_removed(all, "{'Keep':1,'KeepWeekly':2,'KeepMonthly':2}",
+                 "['01-31','02-27','03-08','03-14','03-16']");
+}
+END_TEST
+
+START_TEST(volumes_that_share_a_task_are_read_together)
+{
+    JSON services = parsed("[{'Spec':{'Name':'db'}},{'Spec':{'Name':'db.x'}},"
+                           "{'Spec':{'Name':'cache','Labels':{'swarm.backup':'false'}}}]");
+    JSON copies = parsed("[{'Name':'a','Users':['db.1']},{'Name':'b','Users':['db.x.1']},"
+                         "{'Name':'c','Users':['cache.1','db.1']},{'Name':'d','Users':['cache.1']},"
+                         "{'Name':'e','State':'superseded'},{'Name':'f','Kind':'plugin'}]");
+    JSON usual = parsed("{'State':'current','Kind':'directory','NodeState':'ready'}");
+    for (size_t i = 0; i < json_array_size(copies); i++)
+        json_object_update_missing(json_array_get(copies, i), usual);
+    JSON plan = offsite_plan(copies, services);
+    const json_t *groups = json_get(plan, "Groups");
+    ck_assert_uint_eq(json_array_size(groups), 2);
+    then_equal(json_get(json_array_get(groups, 0), "Users"), "{'db.x.1':{'Name':'db.x'}}");
+    then_equal(json_get(json_array_get(groups, 1), "Volumes"), "['c','a']");
+    then_equal(
+        json_get(plan, "LeftOut"),
+        "[{'Name':'d','Node':'','Reason':'label'},{'Name':'f','Node':'','Reason':'plugin'}]");
+}
+END_TEST
+
+START_TEST(constraints_follow_the_hosts_that_take_over)
+{
+    JSON index = parsed("{'Nodes':[{'ID':'1','Hostname':'a'},{'ID':'2','Hostname':'b'},"
+                        "{'ID':'3','Hostname':'c'},{'ID':'4','Hostname':'d'}]}");
+    JSON nodes = parsed("[{'ID':'8','Description':{'Hostname':'a'},'Status':{'State':'ready'}},"
+                        "{'ID':'9','Description':{'Hostname':'n'},'Status':{'State':'ready'}}]");
+    JSON choices = parsed("['b=n','3=9']");
+    JSON pairs = NULL;
+    JSON spec = parsed("{'TaskTemplate':{'Placement':{'Constraints':['node.id != 1',"
+                       "'node.hostname == B','node.hostname!=c','node.hostname==d']}}}");
+    struct err e = {0};
+    ck_assert_int_eq(offsite_hosts_match(index, nodes, choices, &pairs, &e), 0);
+    ck_assert(offsite_hosts_rewrite(pairs, spec));
+    then_equal(spec_get(spec, "TaskTemplate.Placement.Constraints"),
+               "['node.id!=8','node.hostname==n','node.hostname!=c','node.hostname==d']");
+    ck_assert(!offsite_hosts_rewrite(pairs, spec));
+}
+END_TEST
+
+START_TEST(credentials_go_by_file_where_restic_reads_one)
+{
+    char *lines[] = {(char[]){"AWS_ACCESS_KEY_ID=id"},     (char[]){"AWS_SECRET_ACCESS_KEY=key"},
+                     (char[]){"B2_ACCOUNT_KEY=b2"},        (char[]){"RESTIC_REST_USERNAME=me"},
+                     (char[]){"RESTIC_REST_PASSWORD=a@b"}, NULL};
+    char *harmful[] = {(char[]){"LD_PRELOAD=x"}, NULL};
+    JSON access = NULL;
+    struct err e = {0};
+    ck_assert_int_eq(restic_access_new("relative", NULL, &access, &e), ERR_INVALID);
+    ck_assert_int_eq(restic_access_new("rest:http://me:pw@h/", NULL, &access, &e), ERR_INVALID);
+    ck_assert_int_eq(restic_access_new("/srv", harmful, &access, &e), ERR_INVALID);
+    ck_assert_int_eq(restic_access_new("rest:http://h/", lines, &access, &e), 0);
+    ck_assert_str_eq(spec_text(access, "Repository"), "rest:http://me:a%40b@h/");
+    then_equal(json_get(access, "Env"), "{'B2_ACCOUNT_KEY':'b2'}");
+    ck_assert_ptr_nonnull(strstr(spec_text(access, "Files.AWS_SHARED_CREDENTIALS_FILE"),
+                                 "aws_secret_access_key = key\n"));
+}
+END_TEST
+
+UNIT_MAIN("cli/offsite", incomplete_backups_displace_no_complete_one_and_keep_their_parts,
+          the_last_backup_of_each_week_and_month_is_kept,
+          volumes_that_share_a_task_are_read_together, constraints_follow_the_hosts_that_take_over,
+          credentials_go_by_file_where_restic_reads_one)

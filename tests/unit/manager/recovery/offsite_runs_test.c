@@ -1,0 +1,138 @@
+/* offsite_runs_test.c - tests manager/recovery/offsite_runs.c and store/offsite/offsite.c */
+#include "manager/recovery/offsite_runs.h"
+
+#include "common/loop.h"
+#include "common/mem.h"
+#include "manager/store/offsite/offsite.h"
+#include "tests/lib/given.h"
+#include "tests/lib/unit.h"
+
+#define MINUTE_MS 60000
+#define HOUR_MS   3600000
+#define COMPLETE  "{\"Error\":\"\",\"Backups\":[]}"
+
+static struct given *g;
+static struct offsite_runs *runs;
+static struct {
+    unsigned count;
+    struct id node;
+    uint64_t number;
+    bool may_create;
+} ordered;
+
+static int on_order(void *arg, struct id node, uint16_t method, const void *p, size_t n)
+{
+    CLEANUP(message_freep) OffsiteOrder *order = offsite_order__unpack(NULL, n, p);
+    (void)arg, (void)method;
+    ck_assert(!id_equal(node, the_node(g, "worker")->id));
+    if (order->job[0] == '\0')
+        return 0;
+    ordered.count++;
+    ordered.node = node;
+    ordered.number = order->number;
+    ordered.may_create = strstr(order->job, "\"MayCreate\":true") != NULL;
+    return 0;
+}
+
+static void given_hourly_backups(void)
+{
+    static const char *const managers[] = {"a", "b"};
+    Offsite o = OFFSITE__INIT;
+    g = given_new();
+    given_node(g, "worker");
+    for (size_t i = 0; i < ARRAY_SIZE(managers); i++) {
+        given_node(g, managers[i]);
+        Node *n = node_copy(the_node(g, managers[i])->o);
+        Change *c = given_change(g);
+        n->spec->role = NODE_SPEC__ROLE__MANAGER;
+        change_put_node(c, n);
+        given_update(g, c);
+    }
+    o.access = (char *)"{}";
+    o.interval_ns = INT64_C(1000000) * HOUR_MS;
+    o.since_ns = loop_wall_ns(g->loop);
+    o.requested = 1;
+    Change *c = given_change(g);
+    offsite_put(c, g->store, &o);
+    given_update(g, c);
+    ordered.count = 0;
+    runs = offsite_runs_new(g->loop, g->store, on_order, NULL);
+    given_wait(g, 1000);
+    ck_assert(ordered.count == 1 && ordered.may_create);
+}
+
+static void when_answered(struct id node, const char *result)
+{
+    CLEANUP(buf_done) struct buf packed = {0};
+    OffsiteResult m = OFFSITE_RESULT__INIT;
+    m.number = ordered.number;
+    m.lacks_restic = result == NULL;
+    m.result = (char *)(result != NULL ? result : "");
+    message_pack(&m.base, &packed);
+    offsite_runs_on_result(runs, node, packed.data, packed.len);
+    given_wait(g, 1000);
+}
+
+static void then_state(enum offsite_state wanted)
+{
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(g->store);
+    ck_assert_int_eq(offsite_state(o, loop_wall_ns(g->loop)), wanted);
+}
+
+static void finish(void)
+{
+    offsite_runs_free(runs);
+    given_free(g);
+}
+
+START_TEST(a_backup_follows_the_interval_and_one_that_hangs_is_overdue)
+{
+    given_hourly_backups();
+    struct id first = ordered.node;
+    when_answered(the_node(g, "worker")->id, COMPLETE);
+    then_state(OFFSITE_PENDING);
+    when_answered(first, COMPLETE);
+    then_state(OFFSITE_OK);
+    uint64_t index = store_index(g->store);
+    given_wait(g, HOUR_MS - MINUTE_MS);
+    ck_assert(ordered.count == 1 && store_index(g->store) == index);
+    given_wait(g, HOUR_MS);
+    ck_assert(ordered.count == 2 && id_equal(ordered.node, first) && !ordered.may_create);
+    then_state(OFFSITE_OVERDUE);
+    finish();
+}
+END_TEST
+
+START_TEST(after_a_failure_another_manager_tries_and_waits_longer_each_time)
+{
+    given_hourly_backups();
+    struct id first = ordered.node;
+    offsite_runs_on_session(runs, first);
+    given_wait(g, MINUTE_MS + 1000);
+    then_state(OFFSITE_FAILED);
+    ck_assert(ordered.count == 2 && !id_equal(ordered.node, first));
+    when_answered(ordered.node, "junk");
+    given_wait(g, 3 * MINUTE_MS);
+    ck_assert_uint_eq(ordered.count, 2);
+    given_wait(g, MINUTE_MS);
+    ck_assert(ordered.count == 3 && id_equal(ordered.node, first));
+    finish();
+}
+END_TEST
+
+START_TEST(a_manager_without_restic_is_named_before_it_is_needed)
+{
+    given_hourly_backups();
+    bool is_on_a = id_equal(ordered.node, the_node(g, "a")->id);
+    when_answered(the_node(g, is_on_a ? "b" : "a")->id, NULL);
+    when_answered(ordered.node, COMPLETE);
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(g->store);
+    ck_assert_ptr_nonnull(strstr(o->warning, is_on_a ? "manager b " : "manager a "));
+    finish();
+}
+END_TEST
+
+UNIT_MAIN("manager/recovery/offsite_runs",
+          a_backup_follows_the_interval_and_one_that_hangs_is_overdue,
+          after_a_failure_another_manager_tries_and_waits_longer_each_time,
+          a_manager_without_restic_is_named_before_it_is_needed)
