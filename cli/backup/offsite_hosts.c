@@ -68,13 +68,31 @@ static int apply_choice(json_t *pairs, const json_t *nodes, const char *choice, 
     return count > 0 ? 0 : err_set(e, ERR_NOT_FOUND, "the backup has no lost node %s", old);
 }
 
+/* The caller's. A task may still have waited for the volume of a node that was removed. */
+static json_t *old_nodes(const json_t *index)
+{
+    json_t *all = json_array(), *volume;
+    size_t i;
+    json_array_extend(all, json_get(index, "Nodes"));
+    json_array_foreach(json_get(index, "Volumes"), i, volume) {
+        const char *id = spec_text(volume, "NodeID");
+        size_t k = 0;
+        while (k < json_array_size(all) && !spec_says(json_array_get(all, k), "ID", id))
+            k++;
+        if (k == json_array_size(all))
+            json_array_append_new(all, json_pack("{ss ss sb}", "ID", id, "Hostname",
+                                                 spec_text(volume, "Node"), "IsRemoved", true));
+    }
+    return all;
+}
+
 int offsite_hosts_match(const json_t *index, const json_t *nodes, const json_t *choices,
                         json_t **ret, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *pairs = json_array();
+    CLEANUP(json_decrefp) json_t *pairs = json_array(), *old = old_nodes(index);
     json_t *item;
     size_t i;
-    json_array_foreach(json_get(index, "Nodes"), i, item) {
+    json_array_foreach(old, i, item) {
         if (find_ready(nodes, spec_text(item, "ID")) != NULL)
             continue;
         json_t *heir = find_earlier_choice(nodes, item);

@@ -14,7 +14,8 @@
 
 /* [{"Old": node of the index, "New": node of GET /nodes}] for each node of the backup that is not
  * ready; the caller's. "New" is absent if there is none. It is the node that an earlier run of the
- * command chose, else the one in `choices` (["OLD=NEW"]), else the one with the same hostname. */
+ * command chose, else the one in `choices` (["OLD=NEW"]), else the one with the same hostname.
+ * A node that had been removed, and is known only by its volumes, has "IsRemoved" in "Old". */
 int offsite_hosts_match(const json_t *index, const json_t *nodes, const json_t *choices,
                         json_t **ret, struct err *e);
 

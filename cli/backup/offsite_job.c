@@ -256,62 +256,35 @@ static int store_group(struct job *j, const json_t *group, json_t *entries, stru
     return rv < 0 ? rv : after;
 }
 
-/* The entry of that node in `index`; or with `may_have_moved`, the only one of that name. */
-static json_t *find_volume(const json_t *index, const char *name, const char *node,
-                           bool may_have_moved)
+/* Enters `last`, which may be NULL, for the volume of that node. */
+static void keep_part(struct job *j, json_t *last, const char *name, const char *node,
+                      const char *node_id)
 {
-    json_t *entry, *other = NULL;
-    size_t i, n_others = 0;
-    json_array_foreach(json_get(index, "Volumes"), i, entry) {
-        if (!spec_says(entry, "Name", name))
-            continue;
-        if (spec_says(entry, "NodeID", node))
-            return entry;
-        other = entry;
-        n_others++;
+    if (last == NULL || !is_intact(j, last)) {
+        json_array_append_new(json_get(j->index, "Missing"),
+                              json_sprintf("volume %s of node %s", name, node));
+        return;
     }
-    return may_have_moved && n_others == 1 ? other : NULL;
+    CLEANUP(json_decrefp) json_t *entry = json_copy(last);
+    json_object_set_new(entry, "Node", json_string(node));
+    json_object_set_new(entry, "NodeID", json_string(node_id));
+    add_entry(j, "Volumes", entry);
 }
 
-static void keep_last_parts(struct job *j, const json_t *group)
+static void keep_last_parts(struct job *j, const struct offsite_listing *now, const json_t *group)
 {
-    const char *node = spec_text(group, "Node"), *node_id = spec_text(group, "NodeID");
-    json_t *name;
-    size_t i;
-    json_array_foreach(json_get(group, "Volumes"), i, name) {
-        CLEANUP(json_decrefp)
-        json_t *entry =
-            json_copy(find_volume(j->last_index, json_string_value(name), node_id, true));
-        if (entry == NULL || !is_intact(j, entry)) {
-            json_array_append_new(
-                json_get(j->index, "Missing"),
-                json_sprintf("volume %s of node %s", json_string_value(name), node));
-            continue;
-        }
-        json_object_set_new(entry, "Node", json_string(node));
-        json_object_set_new(entry, "NodeID", json_string(node_id));
-        add_entry(j, "Volumes", entry);
+    const char *node_id = spec_text(group, "NodeID");
+    for (size_t i = 0; i < json_array_size(json_get(group, "Volumes")); i++) {
+        const char *name = json_string_value(json_array_get(json_get(group, "Volumes"), i));
+        keep_part(j, offsite_last_entry(now, j->last_index, name, node_id), name,
+                  spec_text(group, "Node"), node_id);
     }
 }
 
-/* A new leader does not know all volumes of a node that is down, but the last backup does. */
-static void keep_parts_of_node(struct job *j, const json_t *node)
+static void note_unlisted_volumes(struct job *j, const struct offsite_listing *now,
+                                  const json_t *warnings)
 {
-    json_t *entry;
-    size_t i;
-    json_array_foreach(json_get(j->last_index, "Volumes"), i, entry) {
-        const char *name = spec_text(entry, "Name"), *id = spec_text(node, "ID");
-        if (!spec_says(entry, "NodeID", id) || !is_intact(j, entry) ||
-            find_volume(j->index, name, id, true) != NULL)
-            continue;
-        note(&j->errors, "volume %s on node %s: the node is down", name, spec_text(entry, "Node"));
-        add_entry(j, "Volumes", entry);
-    }
-}
-
-static void note_unlisted_volumes(struct job *j, const json_t *warnings)
-{
-    json_t *node, *warning;
+    json_t *node, *warning, *entry;
     size_t i, k;
     json_array_foreach(j->nodes, i, node) {
         CLEANUP(freep)
@@ -320,14 +293,20 @@ static void note_unlisted_volumes(struct job *j, const json_t *warnings)
         json_array_foreach(warnings, k, warning)
             if (is_ready && strncmp(json_string_value(warning), prefix, strlen(prefix)) == 0)
                 note(&j->errors, "%s", json_string_value(warning));
-        if (!is_ready)
-            keep_parts_of_node(j, node);
+    }
+    json_array_foreach(json_get(j->last_index, "Volumes"), i, entry) {
+        const char *name = spec_text(entry, "Name"), *why = offsite_why_unlisted(now, entry);
+        if (why == NULL)
+            continue;
+        note(&j->errors, "volume %s on node %s: %s", name, spec_text(entry, "Node"), why);
+        keep_part(j, entry, name, spec_text(entry, "Node"), spec_text(entry, "NodeID"));
     }
 }
 
 static void store_all_volumes(struct job *j, const json_t *listed, const json_t *services)
 {
-    CLEANUP(json_decrefp) json_t *plan = offsite_plan(json_get(listed, "Volumes"), services);
+    const struct offsite_listing now = {j->nodes, services, json_get(listed, "Volumes")};
+    CLEANUP(json_decrefp) json_t *plan = offsite_plan(now.copies, services);
     json_t *item;
     size_t i;
     json_array_foreach(json_get(plan, "Groups"), i, item) {
@@ -336,13 +315,13 @@ static void store_all_volumes(struct job *j, const json_t *listed, const json_t 
         struct err e = {0};
         if (store_group(j, item, entries, &e) < 0) {
             note(&j->errors, "volume %s on node %s: %s", names, spec_text(item, "Node"), e.msg);
-            keep_last_parts(j, item);
+            keep_last_parts(j, &now, item);
             continue;
         }
         for (size_t k = 0; k < json_array_size(entries); k++)
             add_entry(j, "Volumes", json_array_get(entries, k));
     }
-    note_unlisted_volumes(j, json_get(listed, "Warnings"));
+    note_unlisted_volumes(j, &now, json_get(listed, "Warnings"));
     json_object_set(j->index, "LeftOut", json_get(plan, "LeftOut"));
     json_array_foreach(json_get(plan, "LeftOut"), i, item)
         if (spec_says(item, "Reason", "host"))

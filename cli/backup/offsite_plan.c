@@ -77,11 +77,37 @@ static void add_group(json_t *groups, json_t *group)
     json_array_append(groups, group);
 }
 
+/* The specs of the services that mount the volume, by their names; the caller's. */
+static json_t *mounters_of(const json_t *services, const char *name)
+{
+    json_t *found = json_object(), *service, *mount;
+    size_t i, k;
+    json_array_foreach(services, i, service)
+        json_array_foreach(spec_get(service, "Spec.TaskTemplate.ContainerSpec.Mounts"), k, mount)
+            if (spec_says(mount, "Source", name))
+                json_object_set(found, spec_text(service, "Spec.Name"), json_get(service, "Spec"));
+    return found;
+}
+
+/* The volume of a service that is scaled to 0 has no users. */
+static bool is_excluded(const json_t *copy, const json_t *users, const json_t *services)
+{
+    if (json_object_size(users) > 0)
+        return offsite_users_say(users, "false");
+    CLEANUP(json_decrefp) json_t *mounters = mounters_of(services, spec_text(copy, "Name"));
+    return offsite_users_say(mounters, "false");
+}
+
+static bool is_current(const json_t *copy)
+{
+    return spec_says(copy, "State", "current") || spec_says(copy, "State", "moving");
+}
+
 /* Not copies that are out of date, anonymous, or gone with a node that nothing waits for. */
 static bool holds_data(const json_t *copy)
 {
-    return (spec_says(copy, "State", "current") || spec_says(copy, "State", "moving")) &&
-           json_get(copy, "KeptFrom") == NULL && !spec_says(copy, "Kind", "memory") &&
+    return is_current(copy) && json_get(copy, "KeptFrom") == NULL &&
+           !spec_says(copy, "Kind", "memory") &&
            (!spec_says(copy, "NodeState", "removed") ||
             json_array_size(json_get(copy, "Users")) > 0);
 }
@@ -95,7 +121,7 @@ json_t *offsite_plan(const json_t *copies, const json_t *services)
         const char *reason = NULL;
         if (group == NULL)
             continue;
-        if (offsite_users_say(json_get(group, "Users"), "false"))
+        if (is_excluded(copy, json_get(group, "Users"), services))
             reason = "label";
         else if (!spec_says(copy, "Kind", "directory"))
             reason = spec_text(copy, "Kind");
@@ -107,4 +133,66 @@ json_t *offsite_plan(const json_t *copies, const json_t *services)
                                             spec_text(copy, "Node"), "Reason", reason));
     }
     return json_pack("{so so}", "Groups", groups, "LeftOut", left_out);
+}
+
+/* ---- what the last backup knew ---- */
+
+/* `node_id` NULL: on any node. */
+static bool has_current_copy(const json_t *copies, const char *name, const char *node_id)
+{
+    json_t *copy;
+    size_t i;
+    json_array_foreach(copies, i, copy)
+        if (spec_says(copy, "Name", name) && is_current(copy) &&
+            (node_id == NULL || spec_says(copy, "NodeID", node_id)))
+            return true;
+    return false;
+}
+
+/* A new leader does not know all volumes of a node that is down. One that has moved from there is
+ * listed as superseded or abandoned. */
+static bool is_hidden(const struct offsite_listing *now, const json_t *entry)
+{
+    const char *node_id = spec_text(entry, "NodeID");
+    json_t *item;
+    size_t i;
+    json_array_foreach(now->copies, i, item)
+        if (spec_says(item, "Name", spec_text(entry, "Name")) && spec_says(item, "NodeID", node_id))
+            return false;
+    json_array_foreach(now->nodes, i, item)
+        if (spec_says(item, "ID", node_id))
+            return !spec_says(item, "Status.State", "ready");
+    return false;
+}
+
+json_t *offsite_last_entry(const struct offsite_listing *now, const json_t *last_index,
+                           const char *name, const char *node_id)
+{
+    json_t *entry, *other = NULL;
+    size_t i, n_others = 0;
+    json_array_foreach(json_get(last_index, "Volumes"), i, entry) {
+        if (!spec_says(entry, "Name", name))
+            continue;
+        if (spec_says(entry, "NodeID", node_id))
+            return entry;
+        other = entry;
+        n_others++;
+    }
+    bool has_moved = n_others == 1 && !is_hidden(now, other) &&
+                     !has_current_copy(now->copies, name, spec_text(other, "NodeID"));
+    return has_moved ? other : NULL;
+}
+
+const char *offsite_why_unlisted(const struct offsite_listing *now, const json_t *entry)
+{
+    const char *name = spec_text(entry, "Name");
+    if (is_hidden(now, entry))
+        return "the node is down";
+    if (has_current_copy(now->copies, name, NULL))
+        return NULL;
+    CLEANUP(json_decrefp) json_t *mounters = mounters_of(now->services, name);
+    if (json_object_size(mounters) == 0 || offsite_users_say(mounters, "false"))
+        return NULL;
+    return "no node has it any more, but a service mounts it: restore the volume, or start or "
+           "remove the service";
 }

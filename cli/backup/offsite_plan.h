@@ -14,6 +14,20 @@
  * task has an empty spec. */
 json_t *offsite_plan(const json_t *copies, const json_t *services);
 
+/* What the swarm says now: GET /nodes, GET /services, and "Volumes" of GET /swarm.v1/volumes. */
+struct offsite_listing {
+    const json_t *nodes, *services, *copies;
+};
+
+/* The entry of the last index that stands in for a volume that cannot be read: that of its node,
+ * else the only one of that name if the volume has moved from there. Borrowed; NULL: none. */
+json_t *offsite_last_entry(const struct offsite_listing *now, const json_t *last_index,
+                           const char *name, const char *node_id);
+
+/* Why an entry of the last index is still needed although its volume is not listed. NULL: it is
+ * listed, has moved, or is no longer wanted. */
+const char *offsite_why_unlisted(const struct offsite_listing *now, const json_t *entry);
+
 /* A label of a service's spec; "" if it has none. */
 const char *offsite_label(const json_t *spec, const char *key);
 

@@ -195,15 +195,37 @@ static int put_archive(void *arg, int fd, struct err *e)
     return rv == 0 && answer.status >= 400 ? response_error(&answer, e) : rv;
 }
 
-/* A node unpacks an archive wholly or not at all, and never over files. So a volume that has files
- * is ours exactly if `progress` says that its restore was begun before. */
-static int unpack_volume(struct restore *r, const json_t *pair, const json_t *volume,
-                         const char *name, struct buf *progress, struct err *e)
+static bool has_volume(const json_t *listed, const json_t *pair, const char *name)
+{
+    json_t *row;
+    size_t i;
+    json_array_foreach(json_get(listed, "Volumes"), i, row)
+        if (spec_says(row, "Name", name) && spec_says(row, "NodeID", spec_text(pair, "New.ID")) &&
+            !spec_says(row, "State", "standby"))
+            return true;
+    return false;
+}
+
+static int refuse_other_volume(const json_t *pair, struct err *e)
+{
+    return err_set(e, ERR_EXISTS,
+                   "node %s has another volume of that name: remove it there, or use another host",
+                   spec_text(pair, "New.Description.Hostname"));
+}
+
+/* A node unpacks an archive wholly or not at all, and never over files. A restore begins only if
+ * `listed` shows no such volume there, so one that has files is ours if `progress` says that its
+ * restore was begun before. */
+static int unpack_volume(struct restore *r, const json_t *pair, const json_t *listed,
+                         const json_t *volume, const char *name, struct buf *progress,
+                         struct err *e)
 {
     CLEANUP(freep) char *mark = xasprintf(",%s,", name);
     CLEANUP(query_done) struct query q;
     bool was_begun = strstr(buf_str(progress), mark) != NULL;
     size_t len_before = progress->len;
+    if (!was_begun && has_volume(listed, pair, name))
+        return refuse_other_volume(pair, e);
     query_init(&q, "/swarm.v1/volumes/%s/archive", name);
     query_add(&q, "node", spec_text(pair, "New.ID"));
     query_add(&q, "labels", spec_text(volume, "Labels"));
@@ -222,9 +244,7 @@ static int unpack_volume(struct restore *r, const json_t *pair, const json_t *vo
     progress->len = len_before;
     if (label_node(r, pair, buf_str(progress), e) < 0)
         return e->code;
-    return err_set(e, ERR_EXISTS,
-                   "node %s has another volume of that name: remove it there, or use another host",
-                   spec_text(pair, "New.Description.Hostname"));
+    return refuse_other_volume(pair, e);
 }
 
 /* The leader refuses until the node has reported the volume. */
@@ -236,6 +256,7 @@ static int hand_over(struct restore *r, const json_t *pair, const char *name, st
     query_init(&q, "/swarm.v1/volumes/%s/release", name);
     query_add(&q, "from", spec_text(pair, "Old.ID"));
     query_add(&q, "to", spec_text(pair, "New.ID"));
+    query_add(&q, "standby", "0"); /* a node that has survived may have one, with other data */
     do
         rv = client_json(r->app->client, "POST", query_path(&q), NULL, NULL, e);
     while (rv < 0 && strstr(e->msg, "no usable volume") != NULL && app_monotonic_ms() < end_ms &&
@@ -247,6 +268,7 @@ static void replace_node(struct restore *r, const json_t *pair)
 {
     CLEANUP(freep) char *key = xasprintf(OFFSITE_PROGRESS_LABEL "%s", spec_text(pair, "Old.ID"));
     CLEANUP(buf_done) struct buf progress = {0};
+    CLEANUP(json_decrefp) json_t *listed = NULL;
     const char *earlier =
         json_string_value(json_object_get(spec_get(pair, "New.Spec.Labels"), key));
     const char *host = spec_text(pair, "New.Description.Hostname");
@@ -254,8 +276,9 @@ static void replace_node(struct restore *r, const json_t *pair)
     json_t *volume;
     size_t i;
     buf_adds(&progress, earlier != NULL ? earlier : ",");
-    if (label_node(r, pair, buf_str(&progress), &e) < 0) {
-        (void)err_wrap(&e, "label node %s", host);
+    if (app_get(r->app, "/swarm.v1/volumes", &listed, &e) < 0 ||
+        label_node(r, pair, buf_str(&progress), &e) < 0) {
+        (void)err_wrap(&e, "prepare node %s", host);
         report(r, &e);
         return;
     }
@@ -265,7 +288,7 @@ static void replace_node(struct restore *r, const json_t *pair)
             continue;
         CLEANUP(freep)
         char *name = offsite_hosts_volume_name(pair, r->services, spec_text(volume, "Name"));
-        if (unpack_volume(r, pair, volume, name, &progress, &e) == 0 &&
+        if (unpack_volume(r, pair, listed, volume, name, &progress, &e) == 0 &&
             hand_over(r, pair, name, &e) == 0) {
             say(r, "Volume %s is on %s, as it was at %.19sZ.", name, host,
                 spec_text(volume, "TakenAt"));
@@ -372,6 +395,7 @@ static int finish(struct restore *r, struct err *e)
 {
     json_t *pair;
     size_t i;
+    bool waits = false;
     if (rewrite_constraints(r, e) < 0)
         return e->code;
     json_array_foreach(r->pairs, i, pair) {
@@ -386,17 +410,21 @@ static int finish(struct restore *r, struct err *e)
         return e->code;
     json_array_foreach(r->pairs, i, pair) {
         const char *old = spec_text(pair, "Old.Hostname");
-        if (json_get(pair, "New") == NULL)
-            say(r, "No task starts until node %s is back or removed, or --grace is over.", old);
-        else if (label_node(r, pair, NULL, e) < 0)
+        bool is_awaited = json_get(pair, "New") == NULL && spec_get(pair, "Old.IsRemoved") == NULL;
+        waits |= is_awaited;
+        if (is_awaited)
+            say(r, "If node %s is lost for good, run `%s node rm --force %s`.", old, r->app->prog,
+                spec_text(pair, "Old.ID"));
+        else if (json_get(pair, "New") != NULL && label_node(r, pair, NULL, e) < 0)
             app_warn(r->app, "a label " OFFSITE_PROGRESS_LABEL "* stays on a node: %s", e->msg);
         if (spec_says(pair, "Old.Role", "manager") && spec_says(pair, "New.Spec.Role", "worker"))
             say(r, "%s was a manager: run `%s node promote %s`.", old, r->app->prog,
                 spec_text(pair, "New.ID"));
     }
-    say(r, "%s. The services start now.",
-        r->n_problems == 0 ? "The restore is complete"
-                           : "The restore ends without what is missing");
+    say(r, "%s. %s.",
+        r->n_problems == 0 ? "The restore is complete" : "The restore ends without what is missing",
+        waits ? "No task starts until the nodes above are back or removed, or --grace is over"
+              : "The services start now");
     return 0;
 }
 

@@ -144,6 +144,10 @@ static int check_repository(const char *repository, struct err *e)
         return err_set(e, ERR_INVALID,
                        "--repository must not hold a login, for others can read it: set "
                        "RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD in --credentials-file");
+    if (strncmp(repository, "rclone:", strlen("rclone:")) == 0 && strchr(repository, '=') != NULL)
+        return err_set(e, ERR_INVALID,
+                       "--repository must not hold rclone's options, for others can read it: set "
+                       "RCLONE_CONFIG in --credentials-file, and name a remote of that file");
     return 0;
 }
 

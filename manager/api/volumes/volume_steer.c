@@ -442,13 +442,17 @@ static int switch_copy_or_standby(struct steering *st, struct err *e)
     const struct volume_reports *reports = volumes_reported(st->q);
     const NodeStandby *row = volume_standby_on(reports, st->to, st->name);
     bool is_asked_for = request_flag(st->q, "standby");
+    bool is_refused = !is_asked_for && request_param(st->q, "standby") != NULL;
     if (is_promoting(st, st->to))
-        return 0;
+        return is_refused
+                   ? err_set(e, ERR_CONFLICT, "node %s is turning its standby into volume %s",
+                             host_of(st, st->to), st->name)
+                   : 0;
     if (row == NULL && is_asked_for)
         return err_set(e, ERR_CONFLICT,
                        "node %s has no complete standby of volume %s: see `swarm volume ls`",
                        host_of(st, st->to), st->name);
-    if (row == NULL)
+    if (row == NULL || is_refused)
         return switch_copy(st, e);
     if (id_is_none(st->from) && find_only_home(st, e) < 0)
         return e->code;

@@ -134,6 +134,8 @@ START_TEST(credentials_go_by_file_where_restic_reads_one)
     struct err e = {0};
     ck_assert_int_eq(restic_access_new("relative", NULL, &access, &e), ERR_INVALID);
     ck_assert_int_eq(restic_access_new("rest:http://me:pw@h/", NULL, &access, &e), ERR_INVALID);
+    ck_assert_int_eq(restic_access_new("rclone::s3,secret_access_key=k:b", NULL, &access, &e),
+                     ERR_INVALID);
     ck_assert_int_eq(restic_access_new("/srv", harmful, &access, &e), ERR_INVALID);
     ck_assert_int_eq(restic_access_new("rest:http://h/", lines, &access, &e), 0);
     ck_assert_str_eq(spec_text(access, "Repository"), "rest:http://me:a%40b@h/");
@@ -143,7 +145,65 @@ START_TEST(credentials_go_by_file_where_restic_reads_one)
 }
 END_TEST
 
+#define MOUNTS_DATA          "'TaskTemplate':{'ContainerSpec':{'Mounts':[{'Source':'data'}]}}"
+#define DATA_ON(node, state) "{'Name':'data','NodeID':'" node "','State':'" state "'}"
+
+START_TEST(an_earlier_part_is_kept_while_it_is_needed_and_serves_another_node_only_after_a_move)
+{
+    static const struct {
+        const char *state_of_2, *copies;
+        bool is_mounted, serves_3, is_kept;
+    } cases[] = {
+        {"ready", "[" DATA_ON("3", "current") "]", true, true, false},
+        {"ready", "[" DATA_ON("2", "current") "," DATA_ON("3", "current") "]", true, false, false},
+        {"down", "[" DATA_ON("2", "abandoned") "," DATA_ON("3", "current") "]", true, true, false},
+        {"down", "[" DATA_ON("3", "current") "]", false, false, true},
+        {"ready", "[" DATA_ON("3", "standby") "]", true, true, true},
+        {"ready", "[]", false, true, false},
+    };
+    JSON index = parsed("{'Volumes':[{'Name':'data','NodeID':'2'}]}");
+    JSON services = parsed("[{'Spec':{'Name':'db'," MOUNTS_DATA "}}]");
+    const json_t *entry = json_array_get(json_get(index, "Volumes"), 0);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        JSON nodes = json_pack("[{ss s{ss}}]", "ID", "2", "Status", "State", cases[i].state_of_2);
+        JSON copies = parsed(cases[i].copies);
+        const struct offsite_listing now = {nodes, cases[i].is_mounted ? services : NULL, copies};
+        ck_assert_ptr_eq(offsite_last_entry(&now, index, "data", "2"), entry);
+        ck_assert_msg((offsite_last_entry(&now, index, "data", "3") != NULL) == cases[i].serves_3,
+                      "case %zu", i);
+        ck_assert_msg((offsite_why_unlisted(&now, entry) != NULL) == cases[i].is_kept, "case %zu",
+                      i);
+    }
+}
+END_TEST
+
+START_TEST(a_service_without_tasks_still_excludes_its_volume)
+{
+    JSON services =
+        parsed("[{'Spec':{'Name':'cache','Labels':{'swarm.backup':'false'}," MOUNTS_DATA "}}]");
+    JSON copies = parsed("[{'Name':'data','State':'current','Kind':'directory','Users':[]}]");
+    JSON plan = offsite_plan(copies, services);
+    then_equal(plan, "{'Groups':[],'LeftOut':[{'Name':'data','Node':'','Reason':'label'}]}");
+}
+END_TEST
+
+START_TEST(a_removed_node_with_volumes_needs_a_host_too)
+{
+    JSON index = parsed("{'Nodes':[{'ID':'1','Hostname':'a'}],'Volumes':[{'NodeID':'1'},"
+                        "{'NodeID':'2','Node':'b'},{'NodeID':'2','Node':'b'}]}");
+    JSON nodes = parsed("[{'ID':'1','Status':{'State':'ready'}}]");
+    JSON pairs = NULL;
+    struct err e = {0};
+    ck_assert_int_eq(offsite_hosts_match(index, nodes, NULL, &pairs, &e), 0);
+    then_equal(pairs, "[{'Old':{'ID':'2','Hostname':'b','IsRemoved':true}}]");
+    ck_assert(offsite_hosts_need(index, NULL, json_get(json_array_get(pairs, 0), "Old")));
+}
+END_TEST
+
 UNIT_MAIN("cli/offsite", incomplete_backups_displace_no_complete_one_and_keep_their_parts,
           the_last_backup_of_each_week_and_month_is_kept,
           volumes_that_share_a_task_are_read_together, constraints_follow_the_hosts_that_take_over,
-          credentials_go_by_file_where_restic_reads_one)
+          credentials_go_by_file_where_restic_reads_one,
+          an_earlier_part_is_kept_while_it_is_needed_and_serves_another_node_only_after_a_move,
+          a_service_without_tasks_still_excludes_its_volume,
+          a_removed_node_with_volumes_needs_a_host_too)
