@@ -1,5 +1,7 @@
 """`swarm upgrade` of five hosts under systemd and under load: first with a broken package, then with a good one."""
 
+import pytest
+
 from lib.wait import wait_until
 from qemu.main_job import deploy_web
 from qemu.node import Node
@@ -8,9 +10,11 @@ from test_package_upgrade import CLIENT
 from test_three_managers import each, voters
 
 PATIENCE_S = 1800
+SLOWDOWN = 5
 PACKAGE = "dpkg-query -W -f '${db:Status-Status} ${Version}' swarmd; dpkg --verify swarmd | grep -v /share/ || true"
 
 
+@pytest.mark.timeout(3 * PATIENCE_S)
 def test_five_hosts_upgrade_under_load(debian_machines, deb, tmp_path):
     def install(node):
         node.machine.boot()
@@ -26,7 +30,7 @@ def test_five_hosts_upgrade_under_load(debian_machines, deb, tmp_path):
     def containers():
         return [(node.containers(), node.machine.check("pgrep -x swarm-shim")) for node in nodes]
 
-    nodes = [Node(debian_machines(debs=[deb], memory_mib=768)) for _ in range(5)]
+    nodes = [Node(debian_machines(debs=[deb], memory_mib=768, slowdown=SLOWDOWN)) for _ in range(5)]
     first = nodes[0]
     each(nodes, install)
     deploy_web(first)

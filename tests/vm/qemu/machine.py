@@ -30,17 +30,30 @@ def _start(command, errors):
                           stdin=subprocess.DEVNULL, stdout=errors, stderr=errors).result()
 
 
+def _slow_clock(folder, slowdown):
+    """What goes before an emulator's command to slow its clock down."""
+    library = folder / f"slow-clock-{slowdown}.so"
+    if not library.exists():
+        subprocess.run(["cc", "-O2", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-DSLOWDOWN={slowdown}", "-o", library,
+                        pathlib.Path(__file__).with_name("slow_clock.c")], check=True)
+    return ("env", f"LD_PRELOAD={library}")
+
+
 class Machine:
     """One machine: root disk as new at each boot, a disk of its own that stays, one cable.
 
     `boot` and `power_cut` are its power switch; `check` runs a script in it. A process that a
-    script leaves behind has to let go of the script's output."""
+    script leaves behind has to let go of the script's output.
+
+    Its clock runs `slowdown` times slower than ours. To the programs in it the CPU is then that much
+    faster, so that many busy machines on few cores still keep Raft's timeouts."""
 
     def __init__(self, kernel, root, folder, switch, name="vm1", address="10.90.0.1",
-                 memory_mib=768, kernel_options=""):
+                 memory_mib=768, kernel_options="", slowdown=1):
         self.kernel, self.root, self.switch = kernel, pathlib.Path(root), switch
         self.folder, self.name, self.address = pathlib.Path(folder), name, address
         self.memory_mib, self.kernel_options = memory_mib, kernel_options
+        self._clock = _slow_clock(self.folder, slowdown) if slowdown > 1 else ()
         self.console = self.folder / f"{name}.console"
         self.log = self.folder / f"{name}.log"
         self._own_disk = self.folder / f"{name}.disk"
@@ -60,10 +73,10 @@ class Machine:
         assert self._process is None, f"{self.name} is on"
         port = self.folder / f"{self.name}.port"
         mac = "52:54:00:00:00:{:02x}".format(int(self.address.rsplit(".", 1)[1]))
-        command = self._emulator + self._drives + (
+        command = self._clock + self._emulator + self._drives + (
             "-m", str(self.memory_mib), "-kernel", str(self.kernel.image),
             "-initrd", str(self.root.with_suffix(".initrd")),
-            "-append", f"console={self._serial_port} quiet panic=-1 mitigations=off random.trust_cpu=on "
+            "-append", f"console={self._serial_port} quiet panic=-1 mitigations=off random.trust_cpu=on no_timer_check "
                        f"vm_name={self.name} vm_address={self.address} {self.kernel_options}",
             "-chardev", f"file,id=console,path={self.console},append=on", "-serial", "chardev:console",
             "-device", "virtio-serial-pci",
