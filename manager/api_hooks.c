@@ -321,7 +321,8 @@ static struct stream *dial_manager(void *arg, const struct node *n, const struct
     return stream_connect_tcp(m->loop, host, port, &opt, ops, NULL);
 }
 
-const struct history_ops manager_history_ops = {.send_note = send_note, .dial = dial_manager};
+const struct history_ops manager_history_ops = {
+    .send_note = send_note, .volume_reports = volume_reports, .dial = dial_manager};
 
 /* ---------------------------------------------------------------- logs */
 

@@ -163,9 +163,15 @@ static int send_note(void *arg, struct id node, uint16_t method, const void *p, 
     return h->ops->send_note(h->arg, node, method, p, n);
 }
 
+static const struct volume_reports *volume_reports(void *arg)
+{
+    const struct history *h = arg;
+    return h->ops->volume_reports(h->arg);
+}
+
 void history_lead(struct history *h, bool leads)
 {
-    static const struct recorder_ops ops = {.send_note = send_note, .on_frame = on_frame};
+    static const struct recorder_ops ops = {send_note, volume_reports, on_frame};
     recorder_free(h->recorder);
     h->recorder = leads && h->is_on ? recorder_new(h->loop, h->store, h->step_s, &ops, h) : NULL;
 }

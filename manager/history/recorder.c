@@ -13,6 +13,7 @@
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/service_counter.h"
+#include "manager/store/volumes/volume_reports.h"
 #include "proto/message.h"
 #include "proto/node.pb-c.h"
 #include "proto/spec/stack_label.h"
@@ -28,6 +29,7 @@
 struct sums {
     double values[SERIES_VALUES];
     bool is_awaited, is_reported;
+    uint64_t last_volume; /* its number: a volume counts once, however many tasks use it */
 };
 
 struct recorder {
@@ -48,6 +50,7 @@ struct recorder {
     struct id last_asked;
     bool has_asked_all;
     size_t n_awaited;
+    uint64_t n_volumes; /* numbers them */
 };
 
 static struct sums *sums_of(struct map *m, struct id id)
@@ -117,7 +120,8 @@ static bool add_services(struct recorder *r, struct series_rows *rows)
                 s->values[i] = NAN;
         s->values[SERIES_RUNNING] = counts.running;
         s->values[SERIES_DESIRED] = is_job ? NAN : (double)counts.wanted;
-        s->values[SERIES_DISK_USED] = s->values[SERIES_DISK_SIZE] = NAN;
+        s->values[SERIES_DISK_USED] = s->last_volume != 0 ? s->values[SERIES_DISK_USED] : NAN;
+        s->values[SERIES_DISK_SIZE] = NAN;
         const char *stack = stack_of_service_labels(spec->labels, spec->n_labels);
         add_row(rows, series_of_service(stack, spec->name), s);
     }
@@ -228,6 +232,26 @@ static const struct task *task_of_row(const struct store *s, struct id node, con
     return map_get(by_service, id.b, ID_BYTES);
 }
 
+/* The node has reported these sizes by itself, for the scheduler. */
+static void add_volumes(struct recorder *r, struct id node)
+{
+    const VolumeReport *report = volume_reports_of(r->ops->volume_reports(r->arg), node);
+    for (size_t i = 0; report != NULL && i < report->n_volumes; i++) {
+        const NodeVolume *v = report->volumes[i];
+        r->n_volumes++;
+        for (size_t k = 0; v->bytes >= 0 && k < v->n_users; k++) {
+            const struct task *t = volume_user_task(r->store, v->users[k]);
+            struct sums *s = t != NULL && id_equal(t->node_id, node)
+                                 ? sums_of(&r->services, t->spec->service_id)
+                                 : NULL;
+            if (s == NULL || s->last_volume == r->n_volumes)
+                continue;
+            s->last_volume = r->n_volumes;
+            s->values[SERIES_DISK_USED] += (double)v->bytes;
+        }
+    }
+}
+
 /* A node speaks only for the services of which it has a task. */
 static void take_report(struct recorder *r, struct id node, struct sums *of_node,
                         const StatsReport *report)
@@ -265,6 +289,7 @@ void recorder_on_report(struct recorder *r, struct id node, const uint8_t *p, si
         return;
     of_node->is_awaited = false;
     take_report(r, node, of_node, report);
+    add_volumes(r, node);
     if (--r->n_awaited == 0 && r->has_asked_all)
         end_round(r);
 }

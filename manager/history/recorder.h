@@ -17,9 +17,11 @@
 struct loop;
 struct recorder;
 struct store;
+struct volume_reports;
 
 struct recorder_ops {
     int (*send_note)(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+    const struct volume_reports *(*volume_reports)(void *arg); /* may return NULL */
     void (*on_frame)(void *arg, const struct buf *frame);
 };
 

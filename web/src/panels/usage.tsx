@@ -49,6 +49,7 @@ const METRICS: Metric[] = [
 const LIVE_METRICS = METRICS.slice(0, 3);
 const NODE_METRICS = METRICS.map((metric) => ({ ...metric, series: metric.series.filter(({ value }) => value !== "DesiredTasks") }));
 const SERVICE_METRICS = METRICS.filter((metric) => !metric.isOnlyOfNodes);
+const VOLUMES: Metric = { title: "Volumes", hint: "size on disk", ...SIZE, series: [{ value: "DiskUsedBytes" }] };
 
 function moment(seconds: number): string {
     return new Date(seconds * 1000).toLocaleString("en-GB", { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" });
@@ -100,7 +101,8 @@ export function UsagePlots({ of, id }: { of: Subject; id: string }) {
     const recorded = of === "task" || (of === "node" && !seeSwarm) ? undefined : of;
     const hours = recorded === undefined ? LIVE : chosen;
     const { data, error } = useResource(recorded === undefined || hours === LIVE ? liveUsage(of, id) : recordedUsage(recorded, id, hours));
-    const metrics = hours === LIVE ? LIVE_METRICS : of === "node" ? NODE_METRICS : SERVICE_METRICS;
+    const volumes = data?.DiskUsedBytes?.some((sample) => sample !== null) ? [VOLUMES] : [];
+    const metrics = hours === LIVE ? LIVE_METRICS : of === "node" ? NODE_METRICS : [...SERVICE_METRICS, ...volumes];
     const isEmpty = hours !== LIVE && data?.Restarts?.every((sample) => sample === null);
     return (
         <>

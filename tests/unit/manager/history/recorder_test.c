@@ -5,6 +5,7 @@
 #include "common/mem.h"
 #include "manager/history/frame.h"
 #include "manager/history/recorder.h"
+#include "manager/store/volumes/volume_reports.h"
 #include "proto/message.h"
 #include "proto/stats.pb-c.h"
 #include "tests/lib/given.h"
@@ -20,6 +21,7 @@ struct world {
     uint64_t number;
     size_t n_asked, n_frames;
     struct buf frame;
+    struct volume_reports *volumes; /* may be NULL */
 };
 
 static int send_note(void *arg, struct id node, uint16_t method, const void *p, size_t n)
@@ -33,6 +35,11 @@ static int send_note(void *arg, struct id node, uint16_t method, const void *p, 
     return 0;
 }
 
+static const struct volume_reports *volume_reports(void *arg)
+{
+    return ((const struct world *)arg)->volumes;
+}
+
 static void on_frame(void *arg, const struct buf *frame)
 {
     struct world *w = arg;
@@ -43,7 +50,7 @@ static void on_frame(void *arg, const struct buf *frame)
 
 static void given_world(struct world *w)
 {
-    static const struct recorder_ops ops = {send_note, on_frame};
+    static const struct recorder_ops ops = {send_note, volume_reports, on_frame};
     *w = (struct world){.g = given_new()};
     w->a = given_node(w->g, "a");
     w->b = given_node(w->g, "b");
@@ -62,6 +69,7 @@ static void world_done(struct world *w)
     recorder_free(w->recorder);
     given_free(w->g);
     buf_done(&w->frame);
+    volume_reports_free(w->volumes);
 }
 
 static void report(struct world *w, struct id node, struct id task, uint32_t summed_tasks)
@@ -199,7 +207,39 @@ START_TEST(a_row_whose_task_is_gone_counts_if_the_node_has_another_of_its_servic
 }
 END_TEST
 
-UNIT_MAIN("manager/history/recorder", a_frame_sums_up_the_nodes_as_soon_as_all_have_answered,
+START_TEST(a_service_has_the_size_of_each_volume_that_its_tasks_use_once)
+{
+    struct world w;
+    given_world(&w);
+    struct id other = given_task(w.g, "web", 4, TASK_STATE__RUNNING, "a");
+    CLEANUP(freep) char *first = xasprintf("web.1.%s", id_text(w.web_on_a).s);
+    CLEANUP(freep) char *second = xasprintf("web.4.%s", id_text(other).s);
+    CLEANUP(freep) char *elsewhere = xasprintf("db.1.%s", id_text(w.db_on_b).s);
+    char *users[] = {first, "standalone", second, elsewhere}, *names[] = {"x", "y", "unmeasured"};
+    const int64_t sizes[] = {100, 20, -1};
+    NodeVolume volumes[3], *list[3];
+    VolumeReport r = VOLUME_REPORT__INIT;
+    CLEANUP(buf_done) struct buf packed = {0};
+    for (size_t i = 0; i < 3; i++) {
+        node_volume__init(list[i] = &volumes[i]);
+        list[i]->name = names[i], list[i]->bytes = sizes[i];
+        list[i]->users = users, list[i]->n_users = ARRAY_SIZE(users);
+    }
+    r.volumes = list, r.n_volumes = 3;
+    message_pack(&r.base, &packed);
+    w.volumes = volume_reports_new();
+    ck_assert(volume_reports_take_volumes(w.volumes, w.a, packed.data, packed.len));
+    given_wait(w.g, STEP_MS);
+    report(&w, w.a, w.web_on_a, 2);
+    report(&w, w.b, w.db_on_b, 1);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "web"), SERIES_DISK_USED), 120);
+    ck_assert_int_eq(value_of(&w, series_of_service("", "db"), SERIES_DISK_USED), -1);
+    world_done(&w);
+}
+END_TEST
+
+UNIT_MAIN("manager/history/recorder", a_service_has_the_size_of_each_volume_that_its_tasks_use_once,
+          a_frame_sums_up_the_nodes_as_soon_as_all_have_answered,
           what_its_own_node_has_not_measured_is_unknown_and_not_zero,
           a_restart_is_counted_in_one_frame_for_its_service_and_its_node,
           many_nodes_are_asked_a_few_at_a_time_and_nothing_is_written_to_raft,
