@@ -35,6 +35,11 @@ static const struct volume_reports *volume_reports(void *arg)
     return manager_api_ops.volume_reports(arg);
 }
 
+static const char *path_problem(void *arg, struct id node)
+{
+    return leader_path_problem(((const struct manager *)arg)->leader, node);
+}
+
 static void on_hosts(void *arg, const char *json)
 {
     const struct manager *m = arg;
@@ -104,8 +109,8 @@ static void fetch_log(void *arg, struct id task, int64_t lines)
         on_log_end(f, e.msg);
 }
 
-static const struct tracker_ops tracker_ops = {volume_reports, is_reachable,  image_index,
-                                               check_hosts,    check_backups, fetch_log};
+static const struct tracker_ops tracker_ops = {
+    volume_reports, is_reachable, image_index, path_problem, check_hosts, check_backups, fetch_log};
 
 /* ---- the stamp */
 
@@ -151,15 +156,24 @@ void timeline_hooks_open(struct manager *m)
     timer_start_beat(&t->stamp, QUORUM_STAMP_S * UINT64_C(1000));
 }
 
+static struct leaderless leaderless_of(const struct manager *m, struct raft_gap gap)
+{
+    int64_t zero_ns = loop_wall_ns(m->loop) - ((int64_t)loop_now_ms(m->loop) * MS_NS);
+    int64_t until_ns = zero_ns + ((int64_t)gap.until_ms * MS_NS);
+    if (gap.until_ms == 0)
+        return (struct leaderless){0};
+    if (gap.since_ms == 0)
+        return (struct leaderless){m->timeline.stamped_at_ns, until_ns, QUORUM_STAMP_S * SECOND_NS,
+                                   true};
+    return (struct leaderless){zero_ns + ((int64_t)gap.since_ms * MS_NS), until_ns, 0, false};
+}
+
 void timeline_hooks_lead(struct manager *m)
 {
-    uint64_t leaderless_ms = raft_node_leaderless_ms(m->raft);
-    struct leaderless before = {m->timeline.stamped_at_ns, QUORUM_STAMP_S * SECOND_NS, true};
-    if (leaderless_ms != UINT64_MAX)
-        before =
-            (struct leaderless){loop_wall_ns(m->loop) - ((int64_t)leaderless_ms * MS_NS), 0, false};
+    const struct raft_gaps gaps = raft_node_gaps(m->raft);
     if (!m->closing)
-        tracker_lead(m->timeline.tracker, m->start.node_id, before);
+        tracker_lead(m->timeline.tracker, m->start.node_id, leaderless_of(m, gaps.last),
+                     leaderless_of(m, gaps.last_long));
 }
 
 void timeline_hooks_follow(struct manager *m)

@@ -284,7 +284,9 @@ static void check_peers(void *arg)
 
 static void renew_survey(void *arg)
 {
-    host_survey_renew(&((struct host_check *)arg)->periodic_survey);
+    struct host_check *c = arg;
+    c->periodic->of_peers = peer_check_run(c->periodic->request, "");
+    host_survey_renew(&c->periodic_survey);
 }
 
 static void on_survey_renewed(void *arg)

@@ -131,6 +131,9 @@ struct probe *endpoints_probe(struct endpoints *e, struct id network, size_t pee
 #define ENDPOINTS_PROBE_BRIEF_PEERS ((size_t)2)
 struct probe *endpoints_probe_briefly(struct endpoints *e, struct id node,
                                       struct endpoints_probe_ops ops, void *arg);
+/* As endpoints_probe() of all nodes, but another one ends it with on_end(false) and takes its
+ * place. False: another one is under way. */
+bool endpoints_probe_meanwhile(struct endpoints *e, struct endpoints_probe_ops ops, void *arg);
 void endpoints_probe_stop(struct probe *p); /* nothing is called any more */
 /* NETWORK_PROBED, as it came; junk is ignored. */
 void endpoints_on_probed(struct endpoints *e, struct id node, const uint8_t *p, size_t n);

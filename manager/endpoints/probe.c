@@ -28,7 +28,7 @@ struct probe_node {
 struct probe {
     struct endpoints *endpoints;
     struct id network;
-    bool is_brief;
+    bool is_brief, gives_way;
     struct endpoints_probe_ops ops;
     void *arg;
     struct timer tick;
@@ -270,6 +270,8 @@ static struct probe *probe_new(struct endpoints *e, struct endpoints_probe_ops o
 struct probe *endpoints_probe(struct endpoints *e, struct id network, size_t peers_max,
                               struct endpoints_probe_ops ops, void *arg)
 {
+    if (e->probe != NULL && e->probe->gives_way)
+        end(e->probe, false);
     if (e->probe != NULL)
         return NULL;
     struct probe *p = probe_new(e, ops, arg);
@@ -277,6 +279,14 @@ struct probe *endpoints_probe(struct endpoints *e, struct id network, size_t pee
     choose_nodes(p);
     p->n_peers = p->n == 0 ? 0 : p->n - 1 < peers_max ? p->n - 1 : peers_max;
     return p;
+}
+
+bool endpoints_probe_meanwhile(struct endpoints *e, struct endpoints_probe_ops ops, void *arg)
+{
+    struct probe *p = endpoints_probe(e, (struct id){0}, ENDPOINTS_PROBE_PEERS, ops, arg);
+    if (p != NULL)
+        p->gives_way = true;
+    return p != NULL;
 }
 
 struct probe *endpoints_probe_briefly(struct endpoints *e, struct id node,

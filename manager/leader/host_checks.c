@@ -170,7 +170,7 @@ static void ask(struct host_checks *c, struct asked *a)
     m.peers = peers;
     m.is_security = c->is_security;
     m.is_periodic = c->is_periodic;
-    if (a->ring_index != SIZE_MAX && !c->is_security && !c->is_periodic)
+    if (a->ring_index != SIZE_MAX && !c->is_security)
         add_peers(c, a->ring_index, &m, room);
     if (!c->is_security)
         list_running_tasks(c->store, a->node, &running);
@@ -276,8 +276,11 @@ static void begin_round(struct host_checks *c)
     map_init(&c->by_node, 0);
     for (n = store_next_node(c->store, NULL); n != NULL; n = store_next_node(c->store, n), a++) {
         a->node = n->id;
-        a->ring_index = can_be_peer(n) ? c->n_ring : SIZE_MAX;
-        if (can_be_peer(n))
+        /* An older agent would open its volume port for a periodic check, and expect that of
+         * others. */
+        bool is_peer = can_be_peer(n) && (!c->is_periodic || n->o->description->takes_upgrades);
+        a->ring_index = is_peer ? c->n_ring : SIZE_MAX;
+        if (is_peer)
             c->ring[c->n_ring++] = n->id;
         map_set(&c->by_node, n->id.b, ID_BYTES, a);
     }

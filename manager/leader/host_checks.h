@@ -12,7 +12,7 @@
  * One that is made for security asks for the nodes' part of `swarm doctor --security` instead, and
  * adds the swarm's (swarm_benchmark.h).
  *
- * A periodic one, for the timeline, tests no paths, and asks the nodes to skip what costs much.
+ * A periodic one, for the timeline, asks the nodes to open no port and to skip what costs much.
  *
  * Lives on the leader only. */
 #ifndef MANAGER_HOST_CHECKS_H

@@ -19,6 +19,7 @@
 #include "manager/leader/join_probe.h"
 #include "manager/leader/needed_images.h"
 #include "manager/leader/oidc_keys.h"
+#include "manager/leader/path_checks.h"
 #include "manager/leader/policy_reports.h"
 #include "manager/leader/rebuild.h"
 #include "manager/leader/rotator.h"
@@ -65,6 +66,7 @@ struct leader {
     struct host_checks *host_checks, *security_checks, *periodic_checks;
     struct policy_reports policy_reports;
     struct join_probe *join_probe;
+    struct path_checks *path_checks;
     struct audit_intake *audit_intake;
     struct oidc_keys *oidc_keys;
 };
@@ -225,6 +227,11 @@ static void fail_on_wire(void *conn, uint64_t call_id, int code, const char *why
 static const struct audit_intake_ops audit_intake_ops = {.reply = reply_on_wire,
                                                          .fail = fail_on_wire};
 
+static bool measure_paths(void *arg, struct endpoints_probe_ops ops, void *ops_arg)
+{
+    return endpoints_probe_meanwhile(((struct leader *)arg)->endpoints, ops, ops_arg);
+}
+
 struct leader *leader_new(struct loop *loop, struct store *store, struct keys *keys)
 {
     struct leader *l = xcalloc(1, sizeof(*l));
@@ -243,6 +250,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->security_checks = host_checks_new_security(loop, store, send_note, l);
     l->periodic_checks = host_checks_new_periodic(loop, store, send_note, l);
     l->join_probe = join_probe_new(loop, store, l->endpoints);
+    l->path_checks = path_checks_new(loop, store, measure_paths, l);
     l->rotator = rotator_new(loop, store);
     l->upgrader = upgrader_new(loop, store, &upgrader_ops, l);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
@@ -289,6 +297,7 @@ void leader_free(struct leader *l)
     policy_reports_done(&l->policy_reports);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
+    path_checks_free(l->path_checks);
     logbroker_free(STEAL(l->logbroker));
     dispatcher_free(l->dispatcher);
     host_ports_free(l->host_ports);
@@ -518,6 +527,11 @@ struct host_checks *leader_host_checks(struct leader *l)
 struct host_checks *leader_security_checks(struct leader *l)
 {
     return l->security_checks;
+}
+
+const char *leader_path_problem(const struct leader *l, struct id node)
+{
+    return path_checks_problem(l->path_checks, node);
 }
 
 struct host_checks *leader_periodic_checks(struct leader *l)

@@ -58,6 +58,7 @@ struct scans *leader_scans(struct leader *l);
 struct host_checks *leader_host_checks(struct leader *l);
 struct host_checks *leader_security_checks(struct leader *l);
 struct host_checks *leader_periodic_checks(struct leader *l);
+const char *leader_path_problem(const struct leader *l, struct id node); /* path_checks.h */
 const struct policy_reports *leader_policy_reports(const struct leader *l);
 struct allocator *leader_allocator(struct leader *l);
 struct volumes *leader_volumes(struct leader *l);

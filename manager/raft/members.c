@@ -49,8 +49,10 @@ void members_on_heard(void *arg, raft_id from, const struct raft_message *m)
 {
     struct raft_node *n = arg;
     uint64_t key = from;
-    if (m->type == RAFT_IO_APPEND_ENTRIES)
+    if (m->type == RAFT_IO_APPEND_ENTRIES) {
+        raft_node_note_leader(n, m->append_entries.term);
         n->had_leader_ms = loop_now_ms(n->loop);
+    }
     struct peer *p = map_get(&n->peers, &key, sizeof(key));
     if (p == NULL) {
         if (n->peers.len >= PEERS_MAX)

@@ -101,6 +101,8 @@ static void set_leader(struct raft_node *n, bool leader)
         timer_stop(&n->member_timer);
     } else {
         n->leads_since_ms = loop_now_ms(n->loop);
+        n->leader_term = 0; /* a lone voter leads again in the term on disk */
+        raft_node_note_leader(n, n->raft.current_term);
         timer_start(&n->member_timer, 0);
     }
     n->ops->on_leadership(n->arg, leader);
@@ -152,6 +154,23 @@ uint64_t raft_node_leader(const struct raft_node *n)
 uint64_t raft_node_leaderless_ms(const struct raft_node *n)
 {
     return n->had_leader_ms != 0 ? loop_now_ms(n->loop) - n->had_leader_ms : UINT64_MAX;
+}
+
+void raft_node_note_leader(struct raft_node *n, raft_term term)
+{
+    const struct raft_gap last = n->gaps.last;
+    if (term <= n->leader_term)
+        return;
+    if (last.until_ms != 0 &&
+        (last.since_ms == 0 || last.until_ms - last.since_ms >= RAFT_LONG_GAP_MS))
+        n->gaps.last_long = last;
+    n->gaps.last = (struct raft_gap){n->had_leader_ms, loop_now_ms(n->loop)};
+    n->leader_term = term;
+}
+
+struct raft_gaps raft_node_gaps(const struct raft_node *n)
+{
+    return n->gaps;
 }
 
 uint64_t raft_node_term(const struct raft_node *n)
@@ -287,6 +306,7 @@ int raft_node_start(struct raft_node *n, struct err *e)
                        why.msg);
     }
     n->started = true;
+    n->leader_term = n->raft.current_term;
     raft_shim_started(n->shim);
     ticks_look(n);
     defer_call(&n->look);

@@ -83,6 +83,18 @@ bool raft_node_is_leader(const struct raft_node *n);
 uint64_t raft_node_leader(const struct raft_node *n);
 /* Since it last heard a leader or was one itself; UINT64_MAX if it never has. */
 uint64_t raft_node_leaderless_ms(const struct raft_node *n);
+
+/* A time without a leader that ended with the leader of a new term, by loop_now_ms(). */
+struct raft_gap {
+    uint64_t since_ms; /* 0: since before this node started */
+    uint64_t until_ms; /* 0: there was no such time */
+};
+#define RAFT_LONG_GAP_MS 5000
+struct raft_gaps {
+    struct raft_gap last, last_long; /* the second is one before the first */
+};
+struct raft_gaps raft_node_gaps(const struct raft_node *n);
+
 uint64_t raft_node_term(const struct raft_node *n);    /* this and the next for tests, */
 uint64_t raft_node_applied(const struct raft_node *n); /* and for benches */
 

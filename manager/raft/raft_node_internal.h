@@ -53,7 +53,9 @@ struct raft_node {
     struct defer look;
     bool is_leader;
     uint64_t leads_since_ms;
-    uint64_t had_leader_ms;  /* when a leader was last heard, or this one stepped down; 0: never */
+    uint64_t had_leader_ms; /* when a leader was last heard, or this one stepped down; 0: never */
+    raft_term leader_term;  /* that leader's; at first the term on disk */
+    struct raft_gaps gaps;
     raft_term barrier_term;  /* for which a barrier was sent */
     raft_term ready_term;    /* for which it came back */
     char *refusal;           /* the disk's reason not to take proposals, or NULL */
@@ -115,6 +117,7 @@ void raft_node_fail(struct raft_node *n, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 /* libraft's error as ours. */
 int raft_node_error(const struct raft_node *n, int rv, const char *what, struct err *e);
+void raft_node_note_leader(struct raft_node *n, raft_term term); /* it was heard, or is this one */
 /* Has the leader append an empty entry soon: libraft takes a snapshot only after an entry. */
 void raft_node_append_barrier(struct raft_node *n);
 

@@ -246,6 +246,18 @@ static void check_errors(struct check *c, const json_t *findings)
     }
 }
 
+/* Of an even number of managers, one is a standby on purpose. */
+static bool lacks_voters(const struct store *s)
+{
+    size_t managers = 0, voters = 0;
+    for (const struct node *n = store_next_manager(s, NULL); n != NULL;
+         n = store_next_manager(s, n)) {
+        managers++;
+        voters += n->o->membership == NODE__MEMBERSHIP__VOTER;
+    }
+    return voters + (managers % 2 == 0) < managers;
+}
+
 static void check_doctor(struct check *c)
 {
     const Node *o = c->node->o;
@@ -258,10 +270,24 @@ static void check_doctor(struct check *c)
     if (offset_s >= X509_CLOCKS_APART_S)
         check_fails(c, (struct failure){.key = "clock", .command = "timedatectl set-ntp true"},
                     "fails the clock check: its clock is %lld s from the leader's", offset_s);
-    if (o->spec->role == NODE_SPEC__ROLE__MANAGER && o->state == NODE__STATE__READY &&
-        !c->ops->is_reachable(c->arg, c->node))
-        check_fails(c, (struct failure){.key = "quorum", .command = "swarm doctor"},
+    const struct failure quorum = {.key = "quorum", .command = "swarm doctor"};
+    if (o->spec->role != NODE_SPEC__ROLE__MANAGER || o->state != NODE__STATE__READY)
+        return;
+    if (!c->ops->is_reachable(c->arg, c->node))
+        check_fails(c, quorum,
                     "fails the quorum check: the leader cannot replicate to this manager");
+    else if (o->membership != NODE__MEMBERSHIP__VOTER && lacks_voters(c->store))
+        check_fails(c, quorum, "fails the quorum check: this manager should vote, but does not");
+}
+
+static void check_data_path(struct check *c)
+{
+    const char *problem = c->ops->path_problem(c->arg, c->node->id);
+    if (problem == NULL)
+        check_unknown(c);
+    else if (problem[0] != '\0')
+        check_fails(c, (struct failure){.command = "swarm network probe"},
+                    "has a broken data path %s", problem);
 }
 
 static void check_offsite(struct check *c)
@@ -359,7 +385,7 @@ static void check_rolled_back(struct check *c)
 static void check_update_paused(struct check *c)
 {
     const UpdateStatus *u = c->service->o->update_status;
-    if (has_failed(u) && rollout_is_paused(c->service->o))
+    if (rollout_is_paused(c->service->o) && (has_failed(u) || rollout_is_rollback(c->service->o)))
         fail_update(c, "is stuck in an update", u->message, 0);
 }
 
@@ -376,6 +402,7 @@ const struct condition conditions[] = {
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},
     {"doctor",             OF_NODE,    30,    5, ASKS_HOSTS | FOR_ADMINS, check_doctor},
+    {"data-path",          OF_NODE,     0,    0, FOR_ADMINS,              check_data_path},
     {"backup",             OF_NODE,    30,    0, ASKS_HOSTS,              check_backup},
     {"crash-loop",         OF_SERVICE,  0,   10, 0,                       check_crash_loop},
     {"replicas-missing",   OF_SERVICE, 15,   10, ESCALATES,               check_replicas},

@@ -44,9 +44,7 @@ struct tracker {
     /* while it leads */
     bool leads;
     struct id self;
-    struct leaderless before;
-    int64_t elected_at_ns;
-    bool was_outage; /* `before` was long enough for an entry */
+    struct leaderless before, earlier;
     struct timer tick;
     struct pass pass;
     struct incidents *incidents; /* NULL until the store has the feature level */
@@ -225,10 +223,8 @@ static void on_verdict(struct pass *p, int rv, const struct err *e)
 {
     struct tracker *r = CONTAINER_OF(p, struct tracker, pass);
     (void)e;
-    if (rv != 0)
-        return;
-    drop_queued(r, true, 0);
-    r->was_outage = false;
+    if (rv == 0)
+        drop_queued(r, true, 0);
 }
 
 static void on_failed(struct pass *p)
@@ -246,7 +242,7 @@ static void record_gap(struct tracker *r, const char *kind, int64_t since_ns, co
 {
     const struct draft d = {.kind = kind,
                             .level = TIMELINE_ENTRY__LEVEL__ERROR,
-                            .at_ns = r->elected_at_ns,
+                            .at_ns = r->before.until_ns,
                             .message = message,
                             .command = "swarm doctor"};
     TimelineEntry *e = entry_new(&d);
@@ -255,20 +251,40 @@ static void record_gap(struct tracker *r, const char *kind, int64_t since_ns, co
     enqueue(r, e, 0);
 }
 
+/* Nothing is written without a quorum, so the last write is a bound too. 0: it was no outage. */
+static int64_t outage_start_ns(const struct store *s, const struct leaderless *l)
+{
+    int64_t written_at_ns = timeline_written_at_ns(s);
+    int64_t since_ns = l->since_ns > written_at_ns ? l->since_ns : written_at_ns;
+    return l->until_ns - since_ns >= OUTAGE_NS_MIN + l->uncertainty_ns ? since_ns : 0;
+}
+
+/* If another leader has recorded its election meanwhile, this manager was only cut off or down. */
+static bool has_election_since(const struct store *s, int64_t since_ns)
+{
+    CLEANUP(timeline_entries_done) struct timeline_entries all = timeline_read_since(s, since_ns);
+    for (size_t i = 0; i < all.n; i++)
+        if (strcmp(all.v[i]->kind, "election") == 0)
+            return true;
+    return false;
+}
+
 static void record_election(struct tracker *r)
 {
     const Cluster *c = store_cluster(r->store);
     int64_t written_at_ns = timeline_written_at_ns(r->store);
-    int64_t since_ns = r->before.since_ns > written_at_ns ? r->before.since_ns : written_at_ns;
-    r->was_outage = r->elected_at_ns - since_ns >= OUTAGE_NS_MIN + r->before.uncertainty_ns;
+    int64_t since_ns = outage_start_ns(r->store, &r->earlier);
+    if (since_ns == 0 || r->earlier.since_ns == 0 ||
+        has_election_since(r->store, r->earlier.since_ns))
+        since_ns = outage_start_ns(r->store, &r->before);
     if (c->recovery != NULL && c->recovery->backup_at_ns != 0 && c->recovery->at_ns > written_at_ns)
         record_gap(r, TIMELINE_RESTORED, c->recovery->backup_at_ns,
                    "the swarm was restored from a backup, and lost what happened after it");
-    else if (r->was_outage)
+    else if (since_ns != 0)
         record_gap(r, TIMELINE_QUORUM_LOST, since_ns,
                    "the managers had no quorum: nothing could be changed, and no task replaced");
     const struct draft d = {.kind = "election",
-                            .at_ns = r->elected_at_ns,
+                            .at_ns = r->before.until_ns,
                             .node = store_node(r->store, r->self),
                             .message = r->before.has_restarted
                                            ? "became the leader after its manager started"
@@ -342,15 +358,13 @@ void tracker_free(struct tracker *r)
     free(r);
 }
 
-void tracker_lead(struct tracker *r, struct id self, struct leaderless before)
+void tracker_lead(struct tracker *r, struct id self, struct leaderless before,
+                  struct leaderless earlier)
 {
     r->leads = true;
     r->self = self;
-    /* If it was deposed before it could record an outage, that outage has lasted until now. */
-    r->was_outage &= timeline_written_at_ns(r->store) < r->elected_at_ns;
-    if (!r->was_outage)
-        r->before = before;
-    r->elected_at_ns = loop_wall_ns(r->loop);
+    r->before = before;
+    r->earlier = earlier;
     r->hosts_checked_ms = r->backups_checked_ms = loop_now_ms(r->loop);
     pass_init(&r->pass, r->loop, r->store, "timeline", decide, on_failed);
     r->pass.on_verdict = on_verdict;

@@ -30,6 +30,7 @@ struct tracker_ops {
     const struct volume_reports *(*volume_reports)(void *arg); /* may be NULL */
     bool (*is_reachable)(void *arg, const struct node *manager);
     const struct image_index *(*image_index)(void *arg);
+    const char *(*path_problem)(void *arg, struct id node); /* manager/leader/path_checks.h */
     void (*check_hosts)(void *arg);
     void (*check_backups)(void *arg);
     void (*fetch_log)(void *arg, struct id task, int64_t lines);
@@ -40,14 +41,18 @@ struct tracker *tracker_new(struct loop *loop, struct store *store, const struct
                             void *arg);
 void tracker_free(struct tracker *r); /* NULL is fine */
 
-/* The time without a leader that ends with this election. */
+/* A time in which this manager heard of no leader, and that ended with an election. */
 struct leaderless {
-    int64_t since_ns;       /* 0: not known */
+    int64_t since_ns; /* 0: not known */
+    int64_t until_ns;
     int64_t uncertainty_ns; /* it may have begun so much later */
     bool has_restarted;     /* this manager has not heard of a leader since it started */
 };
 
-void tracker_lead(struct tracker *r, struct id self, struct leaderless before);
+/* `before` ends now. `earlier` is the last long one before it, or zeroed: the leader that ended it
+ * may have been deposed before it could record it. */
+void tracker_lead(struct tracker *r, struct id self, struct leaderless before,
+                  struct leaderless earlier);
 void tracker_follow(struct tracker *r); /* also if it did not lead */
 
 /* As incidents_set_hosts() and incidents_set_backups(). */

@@ -25,7 +25,8 @@ static void add(struct check *c, const char *check, const char *message, const c
 static void read_plan(struct check *c, const HostCheck *q)
 {
     struct peer_probe *p = &c->probe;
-    *p = (struct peer_probe){.number = q->number, .peers = c->peers};
+    *p = (struct peer_probe){
+        .number = q->number, .accepts_refusal = q->is_periodic, .peers = c->peers};
     p->tests_esp = q->checks_esp && id_from_bytes(q->node_id.data, q->node_id.len, &p->self);
     for (size_t i = 0; i < q->n_peers && p->n_peers < HOST_CHECK_PEERS_MAX; i++) {
         const CheckPeer *given = q->peers[i];

@@ -162,6 +162,9 @@ static void receive(struct run *r, int timeout_ms)
         else if (r->fds[i].revents != 0)
             end_connect(&r->probe->peers[i - ESP_SOCKETS], &r->fds[i].fd);
     }
+    for (size_t i = 0; r->probe->accepts_refusal && i < r->probe->n_peers; i++)
+        if (r->probe->peers[i].connect_errno == ECONNREFUSED)
+            r->probe->peers[i].connect_errno = 0;
 }
 
 void peer_probe_run(struct peer_probe *p)

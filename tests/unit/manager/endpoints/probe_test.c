@@ -160,6 +160,22 @@ START_TEST(only_nodes_on_the_network_are_asked)
 }
 END_TEST
 
-UNIT_MAIN("manager/endpoints/probe", every_two_are_measured_and_the_wrong_side_is_named,
+START_TEST(a_measurement_that_nobody_waits_for_gives_way)
+{
+    const struct endpoints_probe_ops probe_ops = {on_way, on_silent, on_end};
+    begin(3);
+    is_over = false;
+    ck_assert(endpoints_probe_meanwhile(ep, probe_ops, &said));
+    struct probe *asked_for = probe((struct id){0}, 16);
+    ck_assert_ptr_nonnull(asked_for);
+    ck_assert(is_over && !is_whole);
+    ck_assert(!endpoints_probe_meanwhile(ep, probe_ops, &said));
+    endpoints_probe_stop(asked_for);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/endpoints/probe", a_measurement_that_nobody_waits_for_gives_way,
+          every_two_are_measured_and_the_wrong_side_is_named,
           of_many_nodes_each_sends_to_some_and_is_reached_by_as_many,
           who_is_silent_is_named_and_says_nothing_about_others, only_nodes_on_the_network_are_asked)

@@ -21,6 +21,27 @@ START_TEST(what_was_acknowledged_is_there_after_a_restart)
 }
 END_TEST
 
+START_TEST(a_follower_knows_the_times_without_a_leader_that_an_election_ended)
+{
+    setup();
+    form_cluster();
+    struct raft_node *n = servers[(leader() + 1) % SERVERS].raft;
+    const struct raft_gaps at_first = raft_node_gaps(n);
+    const raft_term term = n->leader_term;
+    ck_assert_uint_ne(at_first.last.until_ms, 0);
+    const uint64_t lost_ms = n->had_leader_ms = loop_now_ms(loop) - RAFT_LONG_GAP_MS;
+    raft_node_note_leader(n, term); /* it was only cut off */
+    ck_assert_uint_eq(raft_node_gaps(n).last.since_ms, at_first.last.since_ms);
+    for (raft_term i = 1; i <= 3; i++) {
+        raft_node_note_leader(n, term + i);
+        n->had_leader_ms = loop_now_ms(loop);
+    }
+    ck_assert_uint_eq(raft_node_gaps(n).last_long.since_ms, lost_ms);
+    ck_assert_uint_eq(raft_node_gaps(n).last.since_ms, loop_now_ms(loop));
+    end_cluster();
+}
+END_TEST
+
 static void restart_first(unsigned threshold)
 {
     server_close(0);
@@ -401,6 +422,7 @@ END_TEST
 
 UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_restart,
           a_manager_joins_after_a_recovery_at_which_a_snapshot_was_due,
+          a_follower_knows_the_times_without_a_leader_that_an_election_ended,
           an_only_voter_reads_without_writing, one_voter_of_three_reads_nothing_by_itself,
           three_managers_become_three_voters_and_survive_their_leader,
           a_follower_dials_who_was_restarted_before_it_needs_it, a_demoted_manager_leaves_raft,

@@ -23,7 +23,7 @@ static void deploy(struct swarm *s, const char *service)
     put(s, o);
 }
 
-static void given_managers(struct swarm *s, const char *names)
+static void given_managers_that(struct swarm *s, const char *names, Node__Membership membership)
 {
     for (; *names != '\0'; names++) {
         const struct node *n = the_node(s->g, (char[]){*names, '\0'});
@@ -33,12 +33,17 @@ static void given_managers(struct swarm *s, const char *names)
         o->spec->role = NODE_SPEC__ROLE__MANAGER;
         r.node_id = o->id;
         r.keep_state = r.set_membership = true;
-        r.membership = NODE__MEMBERSHIP__VOTER;
+        r.membership = membership;
         r.raft_id = (uint64_t)*names;
         change_put_node(c, o);
         change_report_node(c, message_copy(&r.base));
         given_update(s->g, c);
     }
+}
+
+static void given_managers(struct swarm *s, const char *names)
+{
+    given_managers_that(s, names, NODE__MEMBERSHIP__VOTER);
 }
 
 START_TEST(an_idle_swarm_writes_nothing_and_looks_at_no_service)
@@ -402,7 +407,7 @@ START_TEST(a_raft_entry_that_is_recorded_in_part_is_kept_for_the_next_leader)
 }
 END_TEST
 
-START_TEST(a_leader_that_was_deposed_before_its_first_write_records_the_outage_later)
+START_TEST(an_outage_is_recorded_although_the_first_leader_after_it_could_not_write)
 {
     struct swarm *s = swarm_new();
     wait_s(s, 60);
@@ -412,11 +417,57 @@ START_TEST(a_leader_that_was_deposed_before_its_first_write_records_the_outage_l
     tracker_follow(s->leader);
     loopback_fail(s->g->loopback, 0);
     for (int i = 0; i < 2; i++) {
-        lead(s, 1);
+        fail_over(s, 1);
         wait_s(s, 10);
-        tracker_follow(s->leader);
     }
     then_timeline(s, "-quorum-lost \nelection a\nelection a\n");
+    CLEANUP(message_freep) TimelineEntry *e = the_entry(s, 1);
+    ck_assert_int_eq(e->began_at_ns, s->earlier.since_ns);
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_manager_that_was_away_during_an_election_records_no_outage)
+{
+    struct swarm *s = swarm_new();
+    int64_t left_at_ns = loop_wall_ns(s->g->loop);
+    fail_over(s, 1);
+    wait_s(s, 300);
+    s->earlier = (struct leaderless){.since_ns = left_at_ns, .until_ns = loop_wall_ns(s->g->loop)};
+    fail_over(s, 1);
+    wait_s(s, 2);
+    then_timeline(s, "election a\nelection a\n");
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_broken_data_path_is_an_incident_until_it_is_measured_as_well)
+{
+    struct swarm *s = swarm_new();
+    s->path_problem = "from b: no packets arrive";
+    wait_s(s, 70);
+    s->path_problem = NULL;
+    fail_over(s, 1);
+    wait_s(s, 600);
+    then_timeline(s, "+data-path a\nelection a\n");
+    s->path_problem = "";
+    wait_s(s, 2);
+    ck_assert_uint_eq(open_count(s), 0);
+    swarm_free(s);
+}
+END_TEST
+
+START_TEST(a_manager_that_should_vote_and_does_not_is_an_incident)
+{
+    struct swarm *s = swarm_new();
+    given_managers(s, "a");
+    given_managers_that(s, "b", NODE__MEMBERSHIP__STANDBY);
+    wait_s(s, 60);
+    then_timeline(s, "");
+    given_node(s->g, "c");
+    given_managers(s, "c");
+    wait_s(s, 120);
+    then_timeline(s, "+doctor b\n");
     swarm_free(s);
 }
 END_TEST
@@ -436,5 +487,8 @@ UNIT_MAIN("manager/timeline/tracker", an_idle_swarm_writes_nothing_and_looks_at_
           a_rollback_is_an_incident_even_if_it_is_over_at_once, a_mass_failure_takes_few_entries,
           an_image_is_missing_as_long_as_its_node_may_be_the_one_that_is_down,
           a_volume_that_has_moved_is_told,
+          a_manager_that_was_away_during_an_election_records_no_outage,
+          a_broken_data_path_is_an_incident_until_it_is_measured_as_well,
+          a_manager_that_should_vote_and_does_not_is_an_incident,
           a_raft_entry_that_is_recorded_in_part_is_kept_for_the_next_leader,
-          a_leader_that_was_deposed_before_its_first_write_records_the_outage_later)
+          an_outage_is_recorded_although_the_first_leader_after_it_could_not_write)

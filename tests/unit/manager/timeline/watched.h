@@ -19,9 +19,11 @@
 struct swarm {
     struct given *g;
     struct tracker *leader, *follower;
-    const char *findings; /* of node a; NULL: it does not answer */
-    const char *backups;  /* members of its row */
-    const char *silent;   /* the manager that the leader does not reach */
+    const char *findings;      /* of node a; NULL: it does not answer */
+    const char *backups;       /* members of its row */
+    const char *silent;        /* the manager that the leader does not reach */
+    const char *path_problem;  /* of node a */
+    struct leaderless earlier; /* for the next leader */
     size_t n_logs;
     size_t lost_log;                /* which request, counted from 1, gets no answer */
     struct volume_reports *volumes; /* may be NULL */
@@ -37,6 +39,12 @@ static inline bool is_reachable(void *arg, const struct node *n)
 static inline const struct image_index *image_index(void *arg)
 {
     return &((struct swarm *)arg)->images;
+}
+
+static inline const char *path_problem(void *arg, struct id node)
+{
+    struct swarm *s = arg;
+    return id_equal(node, the_node(s->g, "a")->id) ? s->path_problem : "";
 }
 
 static inline json_t *rows_of(struct swarm *s, const char *members)
@@ -55,6 +63,8 @@ static inline void check_hosts(void *arg)
     char *members = xasprintf("\"Answered\":%s,\"Findings\":[%s]", s->findings ? "true" : "false",
                               s->findings != NULL ? s->findings : "");
     CLEANUP(json_decrefp) json_t *rows = rows_of(s, members);
+    json_array_append_new(
+        rows, json_pack("{ss sb}", "ID", id_text(the_node(s->g, "b")->id).s, "Answered", true));
     tracker_on_hosts(s->leader, rows);
 }
 
@@ -78,7 +88,7 @@ static inline const struct volume_reports *volume_reports(void *arg)
     return ((const struct swarm *)arg)->volumes;
 }
 
-static const struct tracker_ops ops = {volume_reports, is_reachable,  image_index,
+static const struct tracker_ops ops = {volume_reports, is_reachable,  image_index, path_problem,
                                        check_hosts,    check_backups, fetch_log};
 
 static inline void wait_s(struct swarm *s, uint64_t seconds)
@@ -88,9 +98,12 @@ static inline void wait_s(struct swarm *s, uint64_t seconds)
 
 static inline void lead(struct swarm *s, int64_t leaderless_s)
 {
-    const struct leaderless before = {.since_ns =
-                                          loop_wall_ns(s->g->loop) - (leaderless_s * SECOND_NS)};
-    tracker_lead(s->leader, the_node(s->g, "a")->id, before);
+    int64_t now_ns = loop_wall_ns(s->g->loop);
+    const struct leaderless before = {.since_ns = now_ns - (leaderless_s * SECOND_NS),
+                                      .until_ns = now_ns};
+    tracker_lead(s->leader, the_node(s->g, "a")->id, before, s->earlier);
+    if (leaderless_s >= 5)
+        s->earlier = before;
 }
 
 static inline struct swarm *swarm_of_level(uint32_t level)
