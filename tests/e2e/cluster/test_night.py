@@ -18,7 +18,7 @@ MANAGERS = ("h1", "h2", "h3")
 WORKER = "h4"  # has a small disk
 LAST_LINE = "no database <img/src=x> \x1b[2J"
 CRASHES = f"[ -n \"$FIXED\" ] && exec sleep 1000; echo starting; echo '{LAST_LINE}'; exit 3"
-EATS_ONCE = "[ -e /data/ate ] && exec sleep 1000; touch /data/ate; exec dd if=/dev/zero of=/dev/null bs=64M count=1"
+EATS_ONCE = "[ -e /data/ate ] && exec sleep 1000; echo >/data/ate; exec dd if=/dev/zero of=/dev/null bs=64M count=1"
 
 
 @dataclasses.dataclass
@@ -27,6 +27,7 @@ class Night:
     dead: str  # led, and is still off
     alive: str  # a manager, which runs the services
     receiver: Receiver = None  # of its alerts; it is down from the power cut until the morning
+    restarts_before_cut: dict = None  # samples of shop
 
     def swarm(self, *args):
         return self.lab.swarm(self.alive, *args).stdout
@@ -43,9 +44,21 @@ class Night:
             return True
         wait_until(is_told, 120, f"{wanted} in {section}", interval_s=0.3)
 
+    def samples(self, of, value):
+        """{time: value}, without gaps and zeros."""
+        answer = self.lab.api(self.alive).get(f"/swarm.v1/{of}/samples?since=1h").json
+        return {time: n for time, n in zip(answer["Times"], answer[value], strict=True) if n}
+
     def the(self, section, kind, subject=None):
         entry, = [e for e in self.report()[section] if (e["Kind"], e.get("Subject")) == (kind, subject)]
         return entry
+
+
+@pytest.fixture(scope="module", name="lab")
+def sampled_lab():
+    made = Lab(SWARM_HISTORY_STEP="3")  # the shortest step at which the console's last hour has every sample
+    yield made
+    made.down()
 
 
 def evening(lab):
@@ -77,6 +90,7 @@ def fixture_night(lab):
     night.await_told("Open", ("crash-loop", "shop"), ("disk", WORKER))
     night.await_told("Failures", ("crash", "shop"), ("oom", "hungry"))
     night.receiver.await_alert(kind="disk", status="firing")
+    night.restarts_before_cut = wait_until(lambda: night.samples("services/shop", "Restarts"), 60, "samples")
 
     night.receiver.status = 503
     lab.kill(night.dead)
@@ -148,9 +162,17 @@ def test_the_timeline_is_read_in_pages_and_by_time(night):
     assert api.get("/swarm.v1/timeline?limit=0").status == 400
 
 
+def test_the_samples_go_on_after_the_power_cut(night):
+    assert night.samples("services/shop", "Restarts").items() >= night.restarts_before_cut.items()
+    wait_until(lambda: max(night.samples("services/shop", "MemoryBytes"), default=0) > max(night.restarts_before_cut),
+               60, "a sample of the repaired service")
+
+
 def test_the_console_tells_the_night(night):
+    wait_until(lambda: night.samples("services/hungry", "DiskUsedBytes"), 60, "the size of a volume")
     driver = pathlib.Path(__file__).parents[1] / "console/driver.mjs"
-    setup = json.dumps({"host": night.alive, "dead": night.dead})
+    setup = json.dumps({"host": night.alive, "dead": night.dead,
+                        "restarts": sum(night.restarts_before_cut.values())})
     done = subprocess.run(["nsenter", "--net", "--target", str(night.lab.init_pid(WORKER)), "node", driver],
                           input=f"{setup}\nreadTheNight\n", env=night.lab.environment(), capture_output=True,
                           text=True, check=True, timeout=200)

@@ -558,14 +558,26 @@ export async function loseTheQuorumBehindSwarmUi(visit) {
     }
 }
 
+/** Is the first plot drawn, with pixels in the color of a deploy? It runs in the page. */
+function showsADeploy() {
+    const canvas = document.querySelector(".plot canvas");
+    if (!canvas?.width) return false;
+    const color = getComputedStyle(canvas).getPropertyValue("--good-mark").match(/\w\w/g).map((hex) => parseInt(hex, 16));
+    const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+    return data.some((_, i) => i % 4 === 0 && color.every((value, k) => Math.abs(data[i + k] - value) < 8));
+}
+
 /** In the lab of cluster/test_night.py. */
 export async function readTheNight(visit) {
-    const { host, dead } = visit.setup;
+    const { host, dead, restarts } = visit.setup;
     const ui = spawn(LAB, ["ui", host, "--no-browser"]);
     try {
         const address = String((await once(ui.stdout, "data"))[0]).trim();
         visit.origin = new URL(address).origin;
         await visit.page.goto(address);
+        await visit.sees("Quorum, no spare");
+        await visit.sees("Healed", visit.card("Last 24 hours"));
+        await visit.screenshot("night-overview");
         await visit.click("Timeline", visit.page);
         await visit.sees(`swarm node ps ${dead}`, visit.row(`${dead} is down`, visit.card("Still open")));
         await visit.sees("The quorum is at risk", visit.card("Still open"));
@@ -576,7 +588,31 @@ export async function readTheNight(visit) {
         await visit.sees("Out of memory", visit.row("hungry crashed", past));
         await visit.sees("By uid=0", visit.row("shop was deployed", past));
         await visit.sees("There is no record of the time before");
-        await visit.check("timeline");
+        await visit.check("night-timeline");
+
+        const marks = visit.main.getByRole("list", { name: "Marks of the plots" });
+        const seesRestarts = async () => {
+            await visit.sees(/^[1-9]\d*$/, tile(visit, "Restarts"));
+            assert.ok(Number(await tile(visit, "Restarts").locator("strong").innerText()) >= restarts);
+        };
+        await visit.goTo("services/shop");
+        await seesRestarts();
+        await visit.main.getByText("2 deploys").click();
+        for (const text of [/, for .* shop is in a crash loop/, /shop crashed on/, /shop was deployed: Env.*\(by uid=0\)/]) await visit.sees(text, marks);
+        await visit.page.waitForFunction(showsADeploy);
+        await visit.screenshot("night-service");
+        await visit.goTo("services/hungry");
+        await visit.sees(/^\d.*iB$/, tile(visit, "Volumes"));
+        await visit.screenshot("night-service-volume");
+        await visit.goTo(`nodes/${dead}`);
+        await visit.main.getByText(/^\d outages?$/).click();
+        await visit.sees(`, until now ${dead} is down`, marks);
+        await visit.screenshot("night-node");
+        await Promise.all([visit.page.waitForResponse("**/samples?since=12h"), visit.main.getByLabel("Time range").selectOption("Last 12 hours")]);
+        await visit.goTo("services/shop");
+        await visit.sees("2 deploys");
+        assert.equal(await visit.main.getByLabel("Time range").inputValue(), "12");
+        await seesRestarts();
     } finally {
         ui.kill();
     }

@@ -13,6 +13,7 @@ import { ServiceTable } from "../panels/service_table";
 import { Card, Page } from "../ui/page";
 import { Await } from "../ui/states";
 import { Status } from "../ui/text";
+import { RecentTrouble } from "./timeline";
 
 const SERVICES_SHOWN = 8;
 
@@ -116,6 +117,7 @@ export function OverviewPage() {
                         <Card title="Quorum">
                             <Await resource={quorum} what="the quorum">{(data) => <Managers quorum={data} nodes={nodes.data} />}</Await>
                         </Card>
+                        <RecentTrouble />
                         <DoctorCard nodes={nodes.data} />
                     </div>
                 )}

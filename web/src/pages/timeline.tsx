@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { get, path } from "../api/client";
 import { useResource } from "../api/resource";
+import { href } from "../app/router";
 import { capitalized, count, duration, visible } from "../model/format";
 import type { Health } from "../model/health";
 import { Card, Page } from "../ui/page";
@@ -11,6 +12,7 @@ import { Output, Status } from "../ui/text";
 
 const SPANS: [string, number][] = [["Last 12 hours", 12], ["Last 24 hours", 24], ["Last 7 days", 7 * 24], ["Last 30 days", 30 * 24]];
 const PAGES_MAX = 5;
+const RECENT_SHOWN = 5;
 
 const dateTime = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
 const when = (time: string) => dateTime.format(new Date(time));
@@ -42,11 +44,11 @@ interface Timeline {
     sinceMs: number;
 }
 
-async function loadTimeline(hours: number, signal: AbortSignal): Promise<Timeline> {
+async function loadTimeline(hours: number, pagesMax: number, signal: AbortSignal): Promise<Timeline> {
     const sinceMs = Date.now() - hours * 3_600_000;
     const url = path`/swarm.v1/timeline?since=${Math.floor(sinceMs / 1000)}`;
     const all = { ...await get<Timeline>(url, signal), sinceMs };
-    for (let pages = 1; all.Next !== null && pages < PAGES_MAX; pages++) {
+    for (let pages = 1; all.Next !== null && pages < pagesMax; pages++) {
         const page = await get<Timeline>(url + path`&before=${all.Next}`, signal);
         all.Entries.push(...page.Entries);
         all.Next = page.Next;
@@ -104,9 +106,33 @@ function Gaps({ timeline: { Recording, RecordedSince, DroppedUntil, Next, sinceM
     return gaps.length > 0 ? <Notice tone={Recording ? "idle" : "warn"}>{gaps.join(" ")}</Notice> : null;
 }
 
+/** For the overview, whose other cards look well again once a night's outage has healed. */
+export function RecentTrouble() {
+    const timeline = useResource<Timeline>({ key: "timeline:recent", load: (signal) => loadTimeline(24, 1, signal), pollMs: 30_000 });
+    return (
+        <Card title="Last 24 hours" actions={<a href={href("timeline")}>All that happened</a>}>
+            <Await resource={timeline} what="the timeline">{({ Open, Entries, Next }) => {
+                const troubles = [...Open, ...Entries.filter((entry) => entry.Phase !== "begin" && entry.Level !== "info")];
+                return (
+                    <ul class="rows">
+                        {troubles.slice(0, RECENT_SHOWN).map((entry) => (
+                            <li key={entry.Number} class="spread">
+                                <span class="story">{visible(entry.Subject ? `${entry.Subject} ${entry.Message}` : capitalized(entry.Message))}<small class="detail">{when(entry.Began ?? entry.Time)}</small></span>
+                                <Status {...stateOf(entry)} />
+                            </li>
+                        ))}
+                        {troubles.length > RECENT_SHOWN && <li class="muted">And {count(troubles.length - RECENT_SHOWN)} more</li>}
+                        {troubles.length === 0 && <li class="muted">No trouble is recorded{Next !== null && " in the newest entries"}.</li>}
+                    </ul>
+                );
+            }}</Await>
+        </Card>
+    );
+}
+
 export function TimelinePage() {
     const [hours, setHours] = useState(24);
-    const timeline = useResource<Timeline>({ key: `timeline:${hours}`, load: (signal) => loadTimeline(hours, signal), pollMs: 5000 });
+    const timeline = useResource<Timeline>({ key: `timeline:${hours}`, load: (signal) => loadTimeline(hours, PAGES_MAX, signal), pollMs: 5000 });
     return (
         <Page title="Timeline" summary={<>What went wrong, what healed and what was changed. <code>swarm report</code> tells the same.</>}
             actions={(

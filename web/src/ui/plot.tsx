@@ -37,7 +37,7 @@ function drawMarks(plot: uPlot, marks: Mark[]): void {
         ctx.fillStyle = colors[kind];
         if (kind === "outage") ctx.fillRect(x(from), top, Math.max(x(to) - x(from), 2 * px), height);
         for (const time of [from, to].filter((time) => time >= (plot.scales.x.min ?? 0))) {
-            if (kind === "deploy") ctx.fillRect(x(time), top, px, height);
+            if (kind === "deploy") ctx.fillRect(Math.round(x(time)), top, px, height);
             if (kind === "crash") ctx.fill(new Path2D(`M${x(time) - 4 * px} ${top - 6 * px}h${8 * px}l${-4 * px} ${7 * px}z`));
         }
     }
