@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/store/objects/change_object.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/rollout.h"
@@ -15,6 +16,8 @@
 #define WARNING TIMELINE_ENTRY__LEVEL__WARNING
 
 #define TASK_ERROR_OUT_OF_MEMORY "): out of memory: " /* as agents of all releases word it */
+
+#define REPORT_DELAY_NS_MAX (10 * MINUTE_NS) /* more is taken for a wrong clock of the node */
 
 #define DIGEST_MARK   "sha256:"
 #define DIGEST_DIGITS 12
@@ -124,9 +127,12 @@ static void find_crash(const struct occasion *o)
     char *command = xasprintf(is_oom ? "swarm service update --limit-memory SIZE %s"
                                      : "swarm service logs --tail 100 %s",
                               svc->o->spec->name);
+    /* A crash during an election is reported late, maybe after the deploy that has fixed it. */
+    bool is_late = t->status_at_ns < t->updated_at_ns &&
+                   t->status_at_ns > t->updated_at_ns - REPORT_DELAY_NS_MAX;
     const struct draft d = {.kind = is_oom ? "oom" : "crash",
                             .level = WARNING,
-                            .at_ns = t->updated_at_ns,
+                            .at_ns = is_late ? t->status_at_ns : t->updated_at_ns,
                             .service = svc,
                             .node = n,
                             .command = command,

@@ -427,6 +427,24 @@ START_TEST(an_outage_is_recorded_although_the_first_leader_after_it_could_not_wr
 }
 END_TEST
 
+START_TEST(a_crash_that_is_reported_late_has_the_time_of_its_node)
+{
+    struct swarm *s = swarm_new();
+    const struct task *t = store_task(s->g->store, given_running(s, "web"));
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__FAILED;
+    status.at_ns = loop_wall_ns(s->g->loop) + 1;
+    wait_s(s, 5);
+    Change *c = given_change(s->g);
+    change_report_task(c, t->id, t->node_id, &status);
+    given_update(s->g, c);
+    wait_s(s, 2);
+    CLEANUP(message_freep) TimelineEntry *e = the_entry(s, 1);
+    ck_assert_int_eq(e->at_ns, status.at_ns);
+    swarm_free(s);
+}
+END_TEST
+
 START_TEST(a_manager_that_was_away_during_an_election_records_no_outage)
 {
     struct swarm *s = swarm_new();
@@ -486,7 +504,7 @@ UNIT_MAIN("manager/timeline/tracker", an_idle_swarm_writes_nothing_and_looks_at_
           a_task_on_a_dead_node_is_missing_and_a_removal_is_no_healing,
           a_rollback_is_an_incident_even_if_it_is_over_at_once, a_mass_failure_takes_few_entries,
           an_image_is_missing_as_long_as_its_node_may_be_the_one_that_is_down,
-          a_volume_that_has_moved_is_told,
+          a_crash_that_is_reported_late_has_the_time_of_its_node, a_volume_that_has_moved_is_told,
           a_manager_that_was_away_during_an_election_records_no_outage,
           a_broken_data_path_is_an_incident_until_it_is_measured_as_well,
           a_manager_that_should_vote_and_does_not_is_an_incident,
