@@ -128,6 +128,22 @@ def test_the_volume_port_and_esp_are_measured_between_nodes(hosts):
     assert "h1" in found["h3", "esp"]["Message"] and "h2" in found["h3", "esp"]["Message"]
 
 
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_a_closed_volume_port_and_blocked_esp_are_incidents_without_anybody_asking(hosts):
+    def incidents():
+        report = json.loads(hosts.swarm("h1", "report", "--json").stdout)
+        return {(e["Subject"], e["Message"].split()[2]) for e in report["Open"] if e["Kind"] == "doctor"}
+
+    hosts.swarm("h1", "network", "create", "-d", "overlay", "--opt", "encrypted", "private")
+    hosts.exec("h3", "nft", CHAIN + "add rule inet own c tcp dport 7946 drop; "
+                                    "add rule inet own c meta l4proto esp drop")
+    wait_until(lambda: incidents() >= {("h1", "ports"), ("h2", "ports"), ("h3", "esp")}, 300, "incidents", interval_s=2)
+    hosts.exec("h3", "nft", "delete", "table", "inet", "own")
+    wait_until(lambda: not incidents(), 200, "their ends", interval_s=2)
+    hosts.swarm("h1", "network", "rm", "private")
+
+
 def test_a_crash_loop_is_no_success_anywhere_and_ends_with_its_fix(hosts):
     def swarm(*args, code=0):
         done = hosts.swarm("h1", *args, check=False)

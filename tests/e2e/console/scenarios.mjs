@@ -576,7 +576,7 @@ export async function readTheNight(visit) {
         visit.origin = new URL(address).origin;
         await visit.page.goto(address);
         await visit.sees("Quorum, no spare");
-        await visit.sees("Healed", visit.card("Last 24 hours"));
+        await visit.sees("Healed", visit.card("Last 24 hours").getByRole("listitem").filter({ hasText: "shop is in a crash loop" }));
         await visit.screenshot("night-overview");
         await visit.click("Timeline", visit.page);
         await visit.sees(`swarm node ps ${dead}`, visit.row(`${dead} is down`, visit.card("Still open")));

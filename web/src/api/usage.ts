@@ -9,6 +9,7 @@ const LIVE_GAP_S = 30;
 const LIVE_VALUES = ["NanoCPUs", "MemoryBytes", "RxBytesPerSecond", "TxBytesPerSecond"] as const;
 const RECORDED_POLL_MS = 30_000;
 const TIMELINE_PAGES_MAX = 5;
+const SAMPLES_SHOWN_MIN = 15;
 
 export type Subject = "service" | "stack" | "node" | "task";
 export type Value = typeof LIVE_VALUES[number] | "ReadBytesPerSecond" | "WrittenBytesPerSecond" | "RunningTasks" | "DesiredTasks" | "Restarts" | "DiskUsedBytes" | "DiskSizeBytes";
@@ -60,12 +61,21 @@ async function readMarks(of: Exclude<Subject, "task">, id: string, since: number
     return { marks: marksOf(entries, open, of, id), lacksMarks: page.Next !== null };
 }
 
+/** Without the time before the first sample and mark, so that what is new is not squeezed against the plot's edge. */
+function fromFirstRecord(usage: Usage): Usage {
+    const markedAt = Math.min(...usage.marks?.map((mark) => mark.from) ?? []);
+    const first = usage.Times.findIndex((time, i) => time >= markedAt || typeof usage.Restarts?.[i] === "number");
+    const start = Math.max(0, Math.min(first - 1, usage.Times.length - SAMPLES_SHOWN_MIN));
+    const columns = Object.entries(usage).filter(([key, value]) => key !== "marks" && Array.isArray(value)) as [Value, number[]][];
+    return { ...usage, ...Object.fromEntries(columns.map(([key, column]) => [key, column.slice(start)])) };
+}
+
 /** The range ends now by the manager's clock, which may differ from the browser's. */
 export function recordedUsage(of: Exclude<Subject, "task">, id: string, hours: number): Query<Usage> {
     const key = path`/swarm.v1/${of}s/${id}/samples?since=${hours}h`;
     const load = async (signal: AbortSignal) => {
         const samples = await get<Usage>(key, signal);
-        return { ...samples, ...await readMarks(of, id, samples.Times[0], signal).catch(() => ({ lacksMarks: true })) };
+        return fromFirstRecord({ ...samples, ...await readMarks(of, id, samples.Times[0], signal).catch(() => ({ lacksMarks: true })) });
     };
     return { key, pollMs: RECORDED_POLL_MS, load };
 }

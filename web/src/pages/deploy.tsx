@@ -149,7 +149,7 @@ export function DeployPage({ stack, source }: { stack?: string; source?: Source 
     return (
         <Page title={source ? `Edit ${stack}` : "Deploy a stack"} parents={source && stack ? [["Stacks", "stacks"], [stack, "stacks", stack]] : [["Stacks", "stacks"]]}
             summary={`Nothing changes until you apply the plan.${source ? editSummary(source) : ""}`}>
-            <div class="split even">
+            <div class="split editor">
                 <form class="card card-body" onInput={dropPlan} onSubmit={(event) => { event.preventDefault(); if (!isApplying) makePlan(new FormData(event.currentTarget)); }}>
                     {source ? <StoredFiles field="ComposeFiles" files={source.ComposeFiles} rows={source.ComposeFiles.length > 1 ? 16 : 24} /> : (
                         <>

@@ -111,13 +111,13 @@ export function OverviewPage() {
                     <Card title="Services" actions={listLink("services", services.data)}>
                         <Await resource={services} what="the services">{(rows) => <ServiceTable services={mostUrgent(rows)} isBrief />}</Await>
                     </Card>
+                    <RecentTrouble />
                 </div>
                 {seeSwarm && (
                     <div class="column">
                         <Card title="Quorum">
                             <Await resource={quorum} what="the quorum">{(data) => <Managers quorum={data} nodes={nodes.data} />}</Await>
                         </Card>
-                        <RecentTrouble />
                         <DoctorCard nodes={nodes.data} />
                     </div>
                 )}

@@ -12,7 +12,7 @@ import { Output, Status } from "../ui/text";
 
 const SPANS: [string, number][] = [["Last 12 hours", 12], ["Last 24 hours", 24], ["Last 7 days", 7 * 24], ["Last 30 days", 30 * 24]];
 const PAGES_MAX = 5;
-const RECENT_SHOWN = 5;
+const RECENT_SHOWN = 8;
 
 const dateTime = new Intl.DateTimeFormat(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
 const when = (time: string) => dateTime.format(new Date(time));

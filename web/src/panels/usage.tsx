@@ -82,8 +82,11 @@ function MetricCard({ metric, usage }: { metric: Metric; usage?: Usage }) {
 }
 
 function MarkList({ marks }: { marks: Mark[] }) {
-    const length = ({ from, to }: Mark) => (to === Infinity ? ", until now" : to > from ? `, for ${duration((to - from) * 1000)}` : "");
-    const counted = (kind: Mark["kind"], many?: string) => <span class={`key ${MARK_TONES[kind]}`}>{plural(sum(marks, (mark) => (mark.kind === kind ? mark.count : 0)), kind, many)}</span>;
+    const length = ({ from, to }: Mark) => (to === Infinity ? ", until now" : to - from >= 1 ? `, for ${duration((to - from) * 1000)}` : "");
+    const counted = (kind: Mark["kind"], many?: string) => {
+        const n = sum(marks, (mark) => (mark.kind === kind ? mark.count : 0));
+        return n > 0 && <span class={`key ${MARK_TONES[kind]}`}>{plural(n, kind, many)}</span>;
+    };
     return (
         <details class="marks">
             <summary>{counted("deploy")}{counted("crash", "crashes")}{counted("outage")}</summary>
