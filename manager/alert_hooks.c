@@ -12,6 +12,7 @@
 #include "manager/raft/log_tail.h"
 #include "manager/raft/raft_node.h"
 #include "manager/store/timeline/timeline.h"
+#include "manager/timeline_hooks.h"
 
 #define CHECK_MS 5000
 #define LOOK_MS  30000
@@ -25,7 +26,7 @@ static int send_order(void *arg, struct id node, const void *p, size_t n)
                              : ERR_UNAVAILABLE;
 }
 
-static const struct alerts_ops alerts_ops = {.send = send_order};
+static const struct alerts_ops alerts_ops = {send_order, timeline_hooks_is_recording};
 
 void alerting_on_sent(struct manager *m, struct id node, const uint8_t *p, size_t n)
 {
@@ -51,9 +52,9 @@ void alerting_follow(struct manager *m)
 /* A manager that a recovery has superseded is nobody's trouble. */
 static bool is_troubled(const struct manager *m)
 {
-    if (m->leader != NULL)
-        return raft_node_numbers(m->raft).refuses;
-    return m->recovery.successor_addr == NULL && !raft_node_has_quorum(m->raft);
+    if (m->recovery.successor_addr != NULL)
+        return false;
+    return m->leader != NULL ? raft_node_numbers(m->raft).refuses : !raft_node_has_quorum(m->raft);
 }
 
 static void raise_trouble(struct manager *m, const char *kind, const char *message,

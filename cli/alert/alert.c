@@ -72,7 +72,7 @@ static int set_url(json_t *body, const struct opts *o, struct err *e)
     bool is_given = o->n_args > 0 && strcmp(o->args[0], "-") != 0;
     if (!is_given && !prompt_key("URL: ", line, sizeof(line)))
         return err_set(e, ERR_INVALID, "no URL: give it as the argument or on standard input");
-    for (size_t n = strlen(line); n > 0 && line[n - 1] <= ' '; n--)
+    for (size_t n = strlen(line); n > 0 && (unsigned char)line[n - 1] <= ' '; n--)
         line[n - 1] = '\0';
     json_object_set_new(body, "URL", json_string(is_given ? o->args[0] : line));
     mem_wipe(line, sizeof(line));

@@ -14,12 +14,11 @@ struct alerts {
     struct post post;
     struct store_watcher watcher;
     struct defer reload;
-    struct list channels;
 };
 
 static struct channel *channel_of(const struct alerts *a, struct id id)
 {
-    LIST_FOR_EACH(c, &a->channels, struct channel, link)
+    LIST_FOR_EACH(c, &a->post.channels, struct channel, link)
         if (id_equal(c->id, id))
             return c;
     return NULL;
@@ -27,7 +26,7 @@ static struct channel *channel_of(const struct alerts *a, struct id id)
 
 static void wake_all(const struct alerts *a)
 {
-    LIST_FOR_EACH(c, &a->channels, struct channel, link)
+    LIST_FOR_EACH(c, &a->post.channels, struct channel, link)
         channel_wake(c);
 }
 
@@ -45,7 +44,7 @@ static void add_channel(struct alerts *a, const struct resource *r)
         receiver->state = xmalloc(sizeof(AlertState));
         alert_state__init(receiver->state);
     }
-    list_add_tail(&a->channels, &channel_new(&a->post, r->id, r->o->name, STEAL(receiver))->link);
+    channel_add(&a->post, r->id, r->o->name, STEAL(receiver));
 }
 
 bool alerts_load(struct alerts *a, const struct store *from)
@@ -54,14 +53,14 @@ bool alerts_load(struct alerts *a, const struct store *from)
         a->post.swarm = field_id(store_cluster(from)->id);
     message_freep(&a->post.silences);
     a->post.silences = silences_read(from);
-    LIST_FOR_EACH(c, &a->channels, struct channel, link)
+    LIST_FOR_EACH(c, &a->post.channels, struct channel, link)
         if (store_resource(from, c->id) == NULL)
             channel_free(c);
     for (const struct resource *r = NULL; (r = receivers_next(from, r)) != NULL;)
         if (channel_of(a, r->id) == NULL)
             add_channel(a, r);
     wake_all(a);
-    return !list_empty(&a->channels);
+    return !list_empty(&a->post.channels);
 }
 
 static void on_reload(struct defer *d)
@@ -96,7 +95,7 @@ struct alerts *alerts_new_alone(struct loop *loop, struct store *store, struct i
         .post =
             {.loop = loop, .store = store, .ops = ops, .arg = arg, .own = own, .is_alone = true},
         .watcher = {.on_event = on_event, .on_reset = on_reset}};
-    list_init(&a->channels);
+    list_init(&a->post.channels);
     defer_init(&a->reload, loop, on_reload);
     store_watch(store, &a->watcher);
     return a;
@@ -115,7 +114,7 @@ void alerts_free(struct alerts *a)
 {
     if (a == NULL)
         return;
-    LIST_FOR_EACH(c, &a->channels, struct channel, link)
+    LIST_FOR_EACH(c, &a->post.channels, struct channel, link)
         channel_free(c);
     store_unwatch(a->post.store, &a->watcher);
     defer_cancel(&a->reload);
@@ -126,7 +125,7 @@ void alerts_free(struct alerts *a)
 
 void alerts_on_sent(struct alerts *a, struct id node, const uint8_t *p, size_t n)
 {
-    LIST_FOR_EACH(c, &a->channels, struct channel, link) {
+    LIST_FOR_EACH(c, &a->post.channels, struct channel, link) {
         if (c->number == 0 || !id_equal(c->via, node))
             continue;
         CLEANUP(message_freep)

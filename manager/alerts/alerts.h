@@ -18,6 +18,8 @@ struct store;
 struct alerts_ops {
     /* Sends ALERT_SEND to the swarmd of a manager. Below 0: it is not connected. */
     int (*send)(void *arg, struct id node, const void *p, size_t n);
+    /* Would an incident reach the timeline now? Only the leader's instance asks. */
+    bool (*is_recording)(void *arg);
 };
 
 /* Both borrow all that they are given. `own` is this manager's node. */

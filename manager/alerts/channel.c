@@ -3,30 +3,28 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "common/utf8.h"
 #include "manager/alerts/formats.h"
 #include "manager/store/alerts/receivers.h"
 #include "manager/store/change/change.h"
 #include "manager/store/timeline/timeline.h"
 
-#define RETRY_MS_MIN       2000
-#define RETRY_AFTER_MS_MAX 3600000
-#define LOOK_MS            10000 /* while there are topics: silences and flapping end by the clock */
-#define NEVER              UINT64_MAX
+#define RETRY_MS_MIN 2000
+#define LOOK_MS      10000 /* while there are topics: silences and flapping end by the clock */
+#define NEVER        UINT64_MAX
 
 static void on_timer(struct timer *t);
 
-struct channel *channel_new(struct post *post, struct id id, const char *name,
-                            AlertReceiver *receiver)
+void channel_add(struct post *post, struct id id, const char *name, AlertReceiver *receiver)
 {
     struct channel *c = xmalloc(sizeof(*c));
     *c = (struct channel){
         .post = post, .id = id, .name = xstrdup(name), .receiver = receiver, .via = post->own};
     c->retest_ms = loop_now_ms(post->loop) + ALERT_RETEST_MS;
-    list_init(&c->link);
+    list_add_tail(&post->channels, &c->link);
     timer_init(&c->timer, post->loop, on_timer);
     channel_wake(c);
-    return c;
 }
 
 void channel_free(struct channel *c)
@@ -63,7 +61,8 @@ static void absorb(struct channel *c)
                         .now_ns = loop_wall_ns(post->loop)};
     if (post->is_alone) {
         (void)topics_absorb(state, &news);
-        if (post->end_is_reported)
+        /* Alertmanager would merge the leader's report into ours, and keep ours firing. */
+        if (post->end_is_reported && !is_a(c, ALERT_RECEIVER__FORMAT__ALERTMANAGER))
             topics_hand_over(state);
         return;
     }
@@ -159,6 +158,35 @@ static void send_test(struct channel *c)
     send_alerts(c, &(struct alert){&topic, ALERT_EVENT}, 1);
 }
 
+/* Are there receivers besides heartbeats, and have all of them been failing for some time? */
+static bool is_nobody_reached(const struct post *post)
+{
+    int64_t long_ago_ns = loop_wall_ns(post->loop) - (ALERT_UNREACHED_MS * MS_NS);
+    bool has_receiver = false;
+    LIST_FOR_EACH(c, &post->channels, struct channel, link) {
+        int64_t since_ns = c->receiver->state->failing_since_ns;
+        if (is_a(c, ALERT_RECEIVER__FORMAT__HEARTBEAT))
+            continue;
+        if (since_ns == 0 || since_ns > long_ago_ns)
+            return false;
+        has_receiver = true;
+    }
+    return has_receiver;
+}
+
+/* A heartbeat says that a trouble would be reported. One that is held back counts as failed, so
+ * that `alert ls` shows why. */
+static void send_due(struct channel *c)
+{
+    bool is_heartbeat = is_a(c, ALERT_RECEIVER__FORMAT__HEARTBEAT);
+    if (is_heartbeat && !c->post->ops->is_recording(c->post->arg))
+        fail(c, "held back while the leader cannot record changes");
+    else if (is_heartbeat && is_nobody_reached(c->post))
+        fail(c, "held back while no other receiver accepts alerts");
+    else
+        send_alerts(c, c->alerts, c->n_alerts);
+}
+
 static bool needs_repeats(const struct channel *c)
 {
     const AlertState *state = c->receiver->state;
@@ -181,6 +209,8 @@ static uint64_t plan(struct channel *c, uint64_t now_ms)
         absorb(c);
     c->alerts = xreallocarray(c->alerts, state->n_topics + 1, sizeof(*c->alerts));
     c->n_alerts = topics_due(state, c->post->silences, loop_wall_ns(c->post->loop), c->alerts);
+    if (is_a(c, ALERT_RECEIVER__FORMAT__WEBHOOK) && c->n_alerts > ALERT_WEBHOOK_MAX)
+        c->n_alerts = ALERT_WEBHOOK_MAX;
     c->gathered_ms = c->n_alerts == 0      ? 0
                      : c->gathered_ms != 0 ? c->gathered_ms
                                            : now_ms + ALERT_GATHER_MS;
@@ -200,7 +230,7 @@ static void advance(struct channel *c)
     }
     uint64_t at_ms = plan(c, now_ms);
     if (at_ms <= now_ms) {
-        send_alerts(c, c->alerts, c->n_alerts);
+        send_due(c);
         return;
     }
     if (at_ms == NEVER && c->receiver->state->error[0] != '\0' && !c->post->is_alone)
@@ -268,8 +298,9 @@ static void note_failure(struct channel *c, const AlertSent *sent, uint64_t now_
     field_set(&state->error, text);
     uint64_t wait_ms = (uint64_t)RETRY_MS_MIN << (c->failures < 16 ? c->failures : 16);
     uint64_t most_ms = needs_repeats(c) ? ALERT_REPEAT_MS : ALERT_RETRY_MS_MAX;
+    /* Discord has sent milliseconds as Retry-After, at the URLs that have no API version. */
     uint64_t asked_ms =
-        sent->retry_after_ms < RETRY_AFTER_MS_MAX ? sent->retry_after_ms : RETRY_AFTER_MS_MAX;
+        sent->retry_after_ms < ALERT_RETRY_MS_MAX ? sent->retry_after_ms : ALERT_RETRY_MS_MAX;
     c->not_before_ms = now_ms + later(wait_ms < most_ms ? wait_ms : most_ms, asked_ms);
     c->retest_ms = now_ms + ALERT_RETEST_MS;
     c->failures++;

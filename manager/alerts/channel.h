@@ -11,6 +11,8 @@
 #define ALERT_RETRY_MS_MAX 300000
 #define ALERT_ANSWER_MS    20000
 #define ALERT_RETEST_MS    120000 /* less than it takes a failure to become an incident */
+#define ALERT_UNREACHED_MS 300000 /* after so long without a working receiver, heartbeats stop */
+#define ALERT_WEBHOOK_MAX  100    /* alerts in one request: web frameworks refuse large bodies */
 
 /* What the channels of one `struct alerts` share. */
 struct post {
@@ -19,6 +21,7 @@ struct post {
     const struct alerts_ops *ops;
     void *arg;
     struct id own, swarm;
+    struct list channels;
     AlertSilences *silences;
     /* On the leader the news are the timeline's, and the states are stored. Otherwise: */
     bool is_alone;
@@ -53,9 +56,8 @@ struct channel {
     void *tested_arg;
 };
 
-/* Takes `receiver`, and borrows `post`. */
-struct channel *channel_new(struct post *post, struct id id, const char *name,
-                            AlertReceiver *receiver);
+/* Adds a channel to `post`. Takes `receiver`. */
+void channel_add(struct post *post, struct id id, const char *name, AlertReceiver *receiver);
 void channel_free(struct channel *c);
 
 /* There may be news. */

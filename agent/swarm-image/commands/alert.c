@@ -108,7 +108,9 @@ static int send_one(const struct job *job, struct buf *ret, struct err *e)
     curl_slist_free_all(list);
 
     struct err why = {0};
-    if (call.code != CURLE_OK)
+    if (call.code == CURLE_PEER_FAILED_VERIFICATION)
+        err_set(&why, ERR_IO, "%s; a receiver with a private CA must be added with --ca", call.why);
+    else if (call.code != CURLE_OK)
         err_set(&why, ERR_IO, "%s", call.why);
     else if (!is_mail && call.status / 100 != 2)
         err_set(&why, ERR_IO, "HTTP status %ld: %s", call.status, meaning_of(call.status));

@@ -2,6 +2,7 @@
  */
 #include "manager/alerts/alerts.h"
 
+#include "common/clock.h"
 #include "common/mem.h"
 #include "manager/alerts/channel.h"
 #include "manager/store/alerts/receivers.h"
@@ -14,6 +15,7 @@ static struct alerts *alerts;
 static struct id own, other, receiver, asked;
 static AlertSend *last;
 static unsigned n_sent;
+static bool records;
 
 static int on_send(void *arg, struct id node, const void *p, size_t n)
 {
@@ -26,7 +28,13 @@ static int on_send(void *arg, struct id node, const void *p, size_t n)
     return 0;
 }
 
-static const struct alerts_ops ops = {on_send};
+static bool is_recording(void *arg)
+{
+    (void)arg;
+    return records;
+}
+
+static const struct alerts_ops ops = {on_send, is_recording};
 
 static struct id given_manager(const char *name)
 {
@@ -39,23 +47,30 @@ static struct id given_manager(const char *name)
     return id;
 }
 
-static void given_receiver(AlertReceiver__Format format)
+static struct id add_receiver(const char *name, AlertReceiver__Format format)
 {
     AlertState state = ALERT_STATE__INIT;
     AlertReceiver r = ALERT_RECEIVER__INIT;
-    g = given_new();
-    n_sent = 0;
-    own = given_manager("m1");
-    other = given_manager("m2");
-    (void)given_node(g, "worker");
-    receiver = id_new(g->loop);
+    struct id id = id_new(g->loop);
     r.version = ALERT_RECORD_VERSION;
     r.format = format;
     r.url = (char *)"https://receiver.invalid/";
     r.state = &state;
     Change *c = given_change(g);
-    change_put_resource(c, receiver_resource(receiver, "r", &r));
+    change_put_resource(c, receiver_resource(id, name, &r));
     given_update(g, c);
+    return id;
+}
+
+static void given_receiver(AlertReceiver__Format format)
+{
+    g = given_new();
+    n_sent = 0;
+    records = true;
+    own = given_manager("m1");
+    other = given_manager("m2");
+    (void)given_node(g, "worker");
+    receiver = add_receiver("r", format);
     alerts = alerts_new(g->loop, g->store, own, &ops, NULL);
 }
 
@@ -182,17 +197,84 @@ START_TEST(a_heartbeat_writes_only_when_it_begins_to_fail)
 }
 END_TEST
 
-START_TEST(a_manager_alone_reports_without_writing)
+START_TEST(the_heartbeat_stops_while_nothing_can_be_recorded)
 {
-    given_receiver(ALERT_RECEIVER__FORMAT__NTFY);
+    given_receiver(ALERT_RECEIVER__FORMAT__HEARTBEAT);
+    records = false;
+    given_wait(g, 10 * (uint64_t)ALERT_REPEAT_MS);
+    ck_assert_uint_eq(n_sent, 0);
+    ck_assert_ptr_nonnull(strstr(alerts_state(alerts, receiver)->error, "cannot record"));
+    records = true;
+    for (unsigned ms = 0; ms < ALERT_REPEAT_MS && n_sent == 0; ms += 1000)
+        given_wait(g, 1000);
+    when_answered("", 0);
+    ck_assert_str_eq(alerts_state(alerts, receiver)->error, "");
+    all_done();
+}
+END_TEST
+
+static bool is_held_back(struct id heartbeat)
+{
+    return strstr(alerts_state(alerts, heartbeat)->error, "no other receiver") != NULL;
+}
+
+START_TEST(the_heartbeat_stops_while_every_other_receiver_fails)
+{
+    given_receiver(ALERT_RECEIVER__FORMAT__HEARTBEAT);
+    (void)add_receiver("first", ALERT_RECEIVER__FORMAT__NTFY);
+    when_open(1); /* no message is ever answered */
+    given_wait(g, ALERT_UNREACHED_MS);
+    ck_assert(!is_held_back(receiver));
+    given_wait(g, 3 * (uint64_t)ALERT_REPEAT_MS);
+    ck_assert(is_held_back(receiver));
+    (void)add_receiver("second", ALERT_RECEIVER__FORMAT__NTFY);
+    given_wait(g, 2 * (uint64_t)ALERT_REPEAT_MS);
+    ck_assert(!is_held_back(receiver));
+    all_done();
+}
+END_TEST
+
+START_TEST(no_retry_after_delays_an_alert_beyond_the_longest_pause)
+{
+    given_receiver(ALERT_RECEIVER__FORMAT__DISCORD);
+    when_open(1);
+    given_wait(g, ALERT_GATHER_MS);
+    when_answered("HTTP status 429", 2000000);
+    given_wait(g, ALERT_RETRY_MS_MAX);
+    then_sent(2, "ERROR: worker is down");
+    all_done();
+}
+END_TEST
+
+static void given_told_by_a_manager_alone(AlertReceiver__Format format)
+{
+    given_receiver(format);
     alerts_free(alerts);
     alerts = alerts_new_alone(g->loop, g->store, own, &ops, NULL);
-    uint64_t index = store_index(g->store);
     const TimelineEntry e = trouble();
     ck_assert(alerts_load(alerts, g->store));
     alerts_raise(alerts, &e);
     given_wait(g, ALERT_GATHER_MS);
     when_answered("", 0);
+}
+
+START_TEST(a_manager_alone_ends_its_alert_at_alertmanager_itself)
+{
+    given_told_by_a_manager_alone(ALERT_RECEIVER__FORMAT__ALERTMANAGER);
+    CLEANUP(freep)
+    char *end = xasprintf("\"endsAt\":\"%s\"", time_rfc3339(loop_wall_ns(g->loop)).s);
+    alerts_clear(alerts, TROUBLE_RECORDED);
+    given_wait(g, ALERT_GATHER_MS);
+    then_sent(2, end);
+    all_done();
+}
+END_TEST
+
+START_TEST(a_manager_alone_reports_without_writing)
+{
+    given_told_by_a_manager_alone(ALERT_RECEIVER__FORMAT__NTFY);
+    uint64_t index = store_index(g->store);
+    const TimelineEntry e = trouble();
     alerts_clear(alerts, TROUBLE_UNRECORDED);
     given_wait(g, ALERT_GATHER_MS);
     then_sent(2, "RESOLVED: worker is down");
@@ -237,5 +319,10 @@ END_TEST
 
 UNIT_MAIN("manager/alerts/alerts", a_message_is_repeated_until_it_is_accepted_and_then_by_no_leader,
           alertmanager_hears_again_what_is_firing_and_nothing_is_written,
-          a_heartbeat_writes_only_when_it_begins_to_fail, a_manager_alone_reports_without_writing,
+          a_heartbeat_writes_only_when_it_begins_to_fail,
+          the_heartbeat_stops_while_nothing_can_be_recorded,
+          the_heartbeat_stops_while_every_other_receiver_fails,
+          no_retry_after_delays_an_alert_beyond_the_longest_pause,
+          a_manager_alone_ends_its_alert_at_alertmanager_itself,
+          a_manager_alone_reports_without_writing,
           a_failed_test_is_repeated_and_only_the_asked_one_must_reach_all)
