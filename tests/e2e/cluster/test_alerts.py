@@ -7,14 +7,26 @@ from typing import Any, Iterator
 import pytest
 
 from lib.lab import Lab
-from lib.receiver import PATIENCE_S, MailServer, Receiver
+from lib.receiver import ADDRESS, PATIENCE_S, MailServer, Receiver
 from lib.wait import wait_until
 
+HOSTS = ("h1", "h2", "h3")
 TOKEN = "hush-7f3a9c"
 
 
 @pytest.fixture(scope="module")
-def swarm(lab: Lab) -> Lab:
+def proxy(lab: Lab) -> Iterator[Receiver]:
+    """The daemons' HTTP proxy, for all but the other receivers. It forwards nothing."""
+    lab.up(3, "--no-daemon")
+    with Receiver(lab) as made:
+        settings = json.dumps({"proxies": {"http-proxy": made.url, "no-proxy": ADDRESS}})
+        for host in HOSTS:
+            pathlib.Path(f"/proc/{lab.init_pid(host)}/root/etc/swarm/daemon.json").write_text(settings)
+        yield made
+
+
+@pytest.fixture(scope="module")
+def swarm(lab: Lab, proxy: Receiver) -> Lab:
     lab.up(3)
     lab.form_cluster()
     return lab
@@ -61,7 +73,15 @@ def test_each_type_gets_its_format(swarm: Lab, receiver: Receiver) -> None:
     assert "already has this URL" in alert(swarm, "add", f"{receiver.url}/webhook", check=False).stderr
 
 
+def test_the_daemons_proxy_is_used(swarm: Lab, proxy: Receiver, receiver: Receiver) -> None:
+    alert(swarm, "add", "http://receiver.invalid/hook")
+    assert {request.path for request in proxy.accepted} == {"http://receiver.invalid/hook"}
+
+
 def test_a_failing_receiver_is_shown_and_its_url_is_not(swarm: Lab, receiver: Receiver) -> None:
+    processes: list[str] = []  # their arguments and environments, during the first request
+    receiver.before_answer = lambda: processes or processes.extend(
+        swarm.exec(host, "ps", "axeww").stdout for host in HOSTS)
     receiver.status = 302
     added = alert(swarm, "add", "--name", "ops", stdin=f"{receiver.url}/{TOKEN}", check=False)
     assert added.returncode == 1 and "redirects are not followed" in added.stderr
@@ -77,7 +97,10 @@ def test_a_failing_receiver_is_shown_and_its_url_is_not(swarm: Lab, receiver: Re
     shown = [added.stdout, added.stderr, tested.stderr, finding, str(swarm.api("h1").get("/swarm.v1/alerts").json),
              wait_until(lambda: "alert.add" in (text := swarm.swarm("h2", "audit").stdout) and text, PATIENCE_S),
              *(log.read_text() for log in pathlib.Path(swarm.dir).glob("h*/daemon.log"))]
-    assert not [text for text in shown if TOKEN in text]
+    assert any("swarm-image alert" in text for text in processes)
+    assert not [text for text in shown + processes if TOKEN in text]
+    assert not subprocess.run(["grep", "-rlsF", TOKEN, *(f"{swarm.dir}/{host}/data" for host in HOSTS)],
+                              capture_output=True, check=False).stdout
 
     receiver.status = 200
     alert(swarm, "test")
@@ -89,7 +112,7 @@ def test_mail_takes_a_password_only_over_verified_tls(swarm: Lab, receiver: Rece
         def add(to: str, *flags: object, login: str = "me@example.com:p%2Fw@") -> subprocess.CompletedProcess:
             return alert(swarm, "add", f"{server.scheme}://{login}{server.host}", "--to", f"{to}@example.com", *flags,
                          check=False)
-        assert "certificate" in add("untrusted").stderr
+        assert "must be added with --ca" in add("untrusted").stderr
         server.offers_starttls = False
         assert "STARTTLS" in add("clear", "--ca", server.ca).stderr
         assert add("relay", login="").returncode == 0
@@ -118,19 +141,25 @@ def test_silences_are_listed_and_ended(swarm: Lab) -> None:
 
 
 @pytest.mark.long
-def test_a_survivor_reports_the_lost_quorum_even_after_its_own_restart(swarm: Lab, receiver: Receiver) -> None:
+def test_a_survivor_reports_the_lost_quorum_once_it_is_unlocked(swarm: Lab, receiver: Receiver) -> None:
     def all_have_the_log() -> bool:
         quorum = swarm.api("h2").get("/swarm.v1/quorum").json
         return quorum["Voters"] == 3 and len({manager["Index"] for manager in quorum["Managers"]}) == 1
     alert(swarm, "silence", "off")
     alert(swarm, "add", receiver.url)
+    swarm.swarm("h2", "update", "--autolock=true")
+    key = swarm.swarm("h2", "unlock-key", "-q").stdout
+    wait_until(lambda: all("locked with a new" in swarm.run("logs", host).stdout for host in HOSTS), PATIENCE_S)
     wait_until(all_have_the_log, PATIENCE_S)
-    for host in ("h1", "h2", "h3"):
+    for host in HOSTS:
         swarm.kill(host)
-    swarm.restart("h2")
+    for host in HOSTS:
+        swarm.restart(host)
+    swarm.swarm("h2", "unlock", stdin=key)
     lost = receiver.await_alert(kind="quorum-lost", status="firing")
     assert "cannot reach" in lost["summary"] and lost["command"].endswith("swarm doctor")
     for host in ("h1", "h3"):
-        swarm.restart(host)
+        swarm.swarm(host, "unlock", stdin=key)
     assert receiver.await_alert(kind="quorum-lost", status="resolved")["id"] == lost["id"]
     assert len(receiver.alerts(kind="quorum-lost", status="firing")) == 1
+    assert not receiver.alerts(kind="store-full")

@@ -13,7 +13,7 @@ import pathlib
 import socketserver
 import ssl
 import threading
-from typing import Any
+from typing import Any, Callable
 
 from lib.bearer import CLONE_NEWNET
 from lib.issuer import openssl
@@ -41,17 +41,32 @@ class Request:
         return self.headers["webhook-signature"] == "v1," + base64.b64encode(mac).decode()
 
 
+def on_the_network(lab: Lab, act: Callable[[], Any]) -> Any:
+    """Calls `act` in a thread that is in the lab's network namespace, as are the threads and processes it starts."""
+    def enter_and_act() -> Any:
+        pid = int(pathlib.Path(lab.dir, "lan.pid").read_text())
+        with open(f"/proc/{pid}/ns/net", "rb") as namespace:
+            assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
+        return act()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        return pool.submit(enter_and_act).result()
+
+
+def self_signed(directory: pathlib.Path) -> tuple[pathlib.Path, ssl.SSLContext]:
+    """A certificate for ADDRESS, and a server's context with it."""
+    certificate, key = directory / "server.pem", directory / "server.key"
+    openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", key,
+            "-out", certificate, "-subj", "/CN=mail", "-addext", f"subjectAltName=IP:{ADDRESS}")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    return certificate, context
+
+
 class Server(socketserver.ThreadingTCPServer):
     daemon_threads = True
 
     def __init__(self, lab: Lab, handler: type) -> None:
-        def listen() -> None:  # in a thread of its own, which alone enters the namespace
-            pid = int(pathlib.Path(lab.dir, "lan.pid").read_text())
-            with open(f"/proc/{pid}/ns/net", "rb") as namespace:
-                assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
-            socketserver.ThreadingTCPServer.__init__(self, (ADDRESS, 0), handler)
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            pool.submit(listen).result()
+        on_the_network(lab, lambda: socketserver.ThreadingTCPServer.__init__(self, (ADDRESS, 0), handler))
         self.host = f"{ADDRESS}:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -67,6 +82,7 @@ class HttpHandler(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         status = self.server.status
+        self.server.before_answer()
         (self.server.accepted if status == 200 else self.server.refused).append(
             Request(self.command, self.path, self.headers, body))
         self.send_response(status)
@@ -85,6 +101,7 @@ class Receiver(Server):
 
     def __init__(self, lab: Lab) -> None:
         self.status = 200
+        self.before_answer: Callable[[], object] = lambda: None
         self.accepted: list[Request] = []
         self.refused: list[Request] = []
         super().__init__(lab, HttpHandler)
@@ -136,9 +153,5 @@ class MailServer(Server):
         self.scheme, self.offers_starttls = "smtp", True
         self.logins: list[list[str]] = []
         self.mails: list[tuple[list[str], Any]] = []
-        self.ca, key = directory / "mail.pem", directory / "mail.key"
-        openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", key,
-                "-out", self.ca, "-subj", "/CN=mail", "-addext", f"subjectAltName=IP:{ADDRESS}")
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self.tls.load_cert_chain(self.ca, key)
+        self.ca, self.tls = self_signed(directory)
         super().__init__(lab, MailHandler)
