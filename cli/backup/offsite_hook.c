@@ -3,6 +3,7 @@
 
 #include <poll.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "cli/backup/offsite_plan.h"
@@ -11,70 +12,100 @@
 #include "cli/base/frames.h"
 #include "cli/base/query.h"
 #include "cli/spec/spec.h"
+#include "common/api/offsite.h"
 #include "common/json.h"
 #include "common/mem.h"
 
 #define HOOK_MINUTES_MAX 60
 #define TAIL_BYTES       200
+#define ENDED            "swarm-backup-exit-code="
+
+/* Each command's standard error is followed by ENDED, its exit code and a semicolon. The trap keeps
+ * the shell alive if swarmd has closed its output. */
+#define SCRIPT                                                                                     \
+    "trap : PIPE; run() { sh -c \"$1\" 2>&1 >/dev/null </dev/null; echo \"" ENDED "$?;\"; }; "     \
+    "run \"$1\"; read -r line || exec >/dev/null; run \"$2\""
+
+struct offsite_hook {
+    struct offsite_hook *next;
+    const char *user;
+    int fd; /* the shell's input and output */
+    struct frames frames;
+    struct buf said; /* on one line */
+};
 
 static void on_output(void *arg, enum frame_stream stream, const char *p, size_t n)
 {
-    struct buf *tail = arg;
-    for (size_t i = 0; stream != FRAME_STDOUT && i < n; i++)
-        buf_add(tail, p[i] >= ' ' && p[i] <= '~' ? &p[i] : " ", 1);
-    if (tail->len > TAIL_BYTES)
-        buf_consume(tail, tail->len - TAIL_BYTES);
+    struct buf *said = arg;
+    (void)stream;
+    for (size_t i = 0; i < n; i++)
+        buf_add(said, p[i] >= ' ' && p[i] <= '~' ? &p[i] : " ", 1);
 }
 
-/* `tail` gets the end of its standard error. */
-static int wait_for_end(int fd, struct buf *tail, struct err *e)
+/* `mark` is ENDED within `said`. */
+static int judge_exit(struct buf *said, const char *mark, struct err *e)
+{
+    long code = strtol(mark + strlen(ENDED), NULL, 10);
+    const char *text = buf_str(said), *end = mark;
+    while (end > text && end[-1] == ' ')
+        end--;
+    int len = end - text > TAIL_BYTES ? TAIL_BYTES : (int)(end - text);
+    int rv = code == 0 ? 0
+                       : err_set(e, ERR_PRECONDITION, "it exited with %ld%s%.*s", code,
+                                 len > 0 ? ": " : "", len, end - len);
+    buf_consume(said, said->len);
+    return rv;
+}
+
+/* After a timeout the connection is shut, so the shell does not wait for us. */
+static int wait_for_command(struct offsite_hook *h, struct err *e)
 {
     int64_t end_ms = app_monotonic_ms() + HOOK_MINUTES_MAX * INT64_C(60000);
-    struct frames frames;
     char bytes[4096];
-    frames_init(&frames, on_output, tail);
     for (int64_t left_ms; (left_ms = end_ms - app_monotonic_ms()) > 0;) {
-        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)left_ms) <= 0)
+        if (poll(&(struct pollfd){.fd = h->fd, .events = POLLIN}, 1, (int)left_ms) <= 0)
             continue;
-        ssize_t n = read(fd, bytes, sizeof(bytes));
-        if (n <= 0)
-            return 0; /* the exit code tells whether it has ended */
-        if (frames_feed(&frames, bytes, (size_t)n, e) < 0)
-            return e->code;
+        ssize_t n = read(h->fd, bytes, sizeof(bytes));
+        if (n <= 0 || frames_feed(&h->frames, bytes, (size_t)n, e) < 0)
+            return err_set(e, ERR_IO, "the connection closed before it ended%s%s",
+                           h->said.len > 0 ? ": " : "", buf_str(&h->said));
+        const char *mark = strstr(buf_str(&h->said), ENDED);
+        if (mark != NULL && strchr(mark, ';') != NULL)
+            return judge_exit(&h->said, mark, e);
+        if (h->said.len > TAIL_BYTES)
+            buf_consume(&h->said, h->said.len - TAIL_BYTES);
     }
+    (void)shutdown(h->fd, SHUT_RDWR);
     return err_set(e, ERR_TIMEOUT, "it did not end within %d minutes", HOOK_MINUTES_MAX);
 }
 
-static int run_in_task(struct app *a, const char *task, const char *command, struct err *e)
+static int begin_in_task(struct app *a, const char *task, const char *user, const json_t *spec,
+                         struct offsite_hook **hooks, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *made = NULL, *ended = NULL, *start = json_object();
+    CLEANUP(json_decrefp) json_t *made = NULL, *start = json_object();
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{s[sss] sb sb}", "Cmd", "sh", "-c", command, "AttachStdout", true,
-                             "AttachStderr", true);
+    json_t *body = json_pack("{s[ssssss] sb sb}", "Cmd", "sh", "-c", SCRIPT, "sh",
+                             offsite_label(spec, OFFSITE_BEFORE_LABEL),
+                             offsite_label(spec, OFFSITE_AFTER_LABEL), "AttachStdin", true,
+                             "AttachStdout", true);
     CLEANUP(freep) char *path = xasprintf("/swarm.v1/tasks/%s/exec", task);
-    CLEANUP(buf_done) struct buf tail = {0};
-    CLEANUP(closep) int fd = -1;
     bool has_heartbeats;
+    int fd = -1;
     if (client_json(a->client, "POST", path, body, &made, e) < 0)
         return e->code;
     CLEANUP(freep) char *start_path = xasprintf("%s/start?id=%s", path, spec_text(made, "Id"));
-    CLEANUP(freep) char *end_path = xasprintf("%s?id=%s", path, spec_text(made, "Id"));
-    if (client_hijack(a->client, start_path, start, &fd, &has_heartbeats, e) < 0 ||
-        wait_for_end(fd, &tail, e) < 0 || app_get(a, end_path, &ended, e) < 0)
+    if (client_hijack(a->client, start_path, start, &fd, &has_heartbeats, e) < 0)
         return e->code;
-    if (!json_is_integer(json_get(ended, "ExitCode")) || json_is_true(json_get(ended, "Running")))
-        return err_set(e, ERR_IO, "the connection closed before it ended");
-    while (tail.len > 0 && tail.data[tail.len - 1] == ' ')
-        tail.len--;
-    if (spec_number(ended, "ExitCode") == 0)
-        return 0;
-    return err_set(e, ERR_PRECONDITION, "it exited with %lld%s%s", spec_number(ended, "ExitCode"),
-                   tail.len > 0 ? ": " : "", buf_str(&tail));
+    struct offsite_hook *h = xmalloc(sizeof(*h));
+    *h = (struct offsite_hook){.next = *hooks, .user = user, .fd = fd};
+    *hooks = h;
+    frames_init(&h->frames, on_output, &h->said);
+    return wait_for_command(h, e);
 }
 
 /* A job that has ended has no task to run it in, and its volume is at rest. */
-static int run_for_user(struct app *a, const char *node, const char *user, const json_t *spec,
-                        const char *command, struct err *e)
+static int begin_for_user(struct app *a, const char *node, const char *user, const json_t *spec,
+                          struct offsite_hook **hooks, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *filters = json_object(), *tasks = NULL;
     CLEANUP(query_done) struct query q;
@@ -92,21 +123,40 @@ static int run_for_user(struct app *a, const char *node, const char *user, const
     json_array_foreach(tasks, i, task)
         if (spec_says(task, "Status.State", "running") &&
             (slot[0] == '\0' || spec_number(task, "Slot") == strtoll(slot + 1, NULL, 10)))
-            return run_in_task(a, spec_text(task, "ID"), command, e);
+            return begin_in_task(a, spec_text(task, "ID"), user, spec, hooks, e);
     return is_job ? 0 : err_set(e, ERR_PRECONDITION, "the task does not run");
 }
 
-int offsite_hook_run(struct app *a, const json_t *group, const char *label, struct err *e)
+int offsite_hooks_begin(struct app *a, const json_t *group, struct offsite_hook **hooks,
+                        struct err *e)
 {
     const char *user;
     json_t *spec;
-    int rv = 0;
     json_object_foreach(json_get(group, "Users"), user, spec) {
-        const char *command = offsite_label(spec, label);
+        const char *label = offsite_label(spec, OFFSITE_BEFORE_LABEL)[0] != '\0'
+                                ? OFFSITE_BEFORE_LABEL
+                                : OFFSITE_AFTER_LABEL;
+        if (offsite_label(spec, label)[0] != '\0' &&
+            begin_for_user(a, spec_text(group, "NodeID"), user, spec, hooks, e) < 0)
+            return err_wrap(e, "the command %s of %s", label, user);
+    }
+    return 0;
+}
+
+int offsite_hooks_end(struct offsite_hook *hooks, struct err *e)
+{
+    int rv = 0;
+    while (hooks != NULL) {
+        struct offsite_hook *h = hooks;
         struct err why = {0};
-        if (command[0] != '\0' &&
-            run_for_user(a, spec_text(group, "NodeID"), user, spec, command, &why) < 0 && rv == 0)
-            rv = err_set(e, why.code, "the command %s of %s: %s", label, user, why.msg);
+        (void)send(h->fd, "\n", 1, MSG_NOSIGNAL); /* else the read fails too */
+        if (wait_for_command(h, &why) < 0 && rv == 0)
+            rv = err_set(e, why.code, "the command " OFFSITE_AFTER_LABEL " of %s: %s", h->user,
+                         why.msg);
+        hooks = h->next;
+        close(h->fd);
+        buf_done(&h->said);
+        free(h);
     }
     return rv;
 }

@@ -1,5 +1,7 @@
 /* offsite_hook.h - the commands that a service wants to run before and after its volumes are read.
- */
+ *
+ * One shell in the task's container runs both, and waits on its standard input in between. That
+ * ends when this process, a daemon or a connection does, so the second command is never skipped. */
 #ifndef CLI_BACKUP_OFFSITE_HOOK_H
 #define CLI_BACKUP_OFFSITE_HOOK_H
 
@@ -8,9 +10,14 @@
 #include "common/err.h"
 
 struct app;
+struct offsite_hook;
 
-/* Runs the command of `label` in the task of each user of `group` (offsite_plan.h) that has one.
- * It tries all of them, and returns the first failure. */
-int offsite_hook_run(struct app *a, const json_t *group, const char *label, struct err *e);
+/* Runs the first command in the task of each user of `group` (offsite_plan.h), until one fails.
+ * Also then, `*hooks` (NULL at first) must be passed to offsite_hooks_end(). Borrows `group`. */
+int offsite_hooks_begin(struct app *a, const json_t *group, struct offsite_hook **hooks,
+                        struct err *e);
+
+/* Runs all second commands, frees `hooks`, and returns the first failure. */
+int offsite_hooks_end(struct offsite_hook *hooks, struct err *e);
 
 #endif

@@ -122,6 +122,19 @@ static char compares(const char *constraint, const char *key, const char *value)
     return bare[key_len];
 }
 
+static bool asks_for(const char *constraint, const json_t *old)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach(json_get(old, "Labels"), name, value) {
+        CLEANUP(freep) char *key = xasprintf("node.labels.%s", name);
+        if (json_is_string(value) && compares(constraint, key, json_string_value(value)) == '=')
+            return true;
+    }
+    return compares(constraint, "node.id", spec_text(old, "ID")) == '=' ||
+           compares(constraint, "node.hostname", spec_text(old, "Hostname")) == '=';
+}
+
 bool offsite_hosts_need(const json_t *index, const json_t *services, const json_t *old)
 {
     json_t *item, *constraint;
@@ -129,15 +142,11 @@ bool offsite_hosts_need(const json_t *index, const json_t *services, const json_
     json_array_foreach(json_get(index, "Volumes"), i, item)
         if (spec_says(item, "NodeID", spec_text(old, "ID")))
             return true;
-    json_array_foreach(services, i, item) {
-        json_array_foreach(spec_get(item, "Spec." CONSTRAINTS), k, constraint) {
-            const char *text = json_string_value(constraint);
-            if (compares(text, "node.id", spec_text(old, "ID")) == '=' ||
-                compares(text, "node.hostname", spec_text(old, "Hostname")) == '=')
+    json_array_foreach(services, i, item)
+        json_array_foreach(spec_get(item, "Spec." CONSTRAINTS), k, constraint)
+            if (asks_for(json_string_value(constraint), old))
                 return true;
-        }
-    }
-    return json_object_size(json_get(old, "Labels")) > 0;
+    return false;
 }
 
 static bool replaces_several(const json_t *pairs, const json_t *pair)

@@ -19,7 +19,7 @@
 int offsite_hosts_match(const json_t *index, const json_t *nodes, const json_t *choices,
                         json_t **ret, struct err *e);
 
-/* Had the old node volumes or labels, or does a constraint ask for it? */
+/* Had the old node volumes, or does a constraint ask for it or for a label of it? */
 bool offsite_hosts_need(const json_t *index, const json_t *services, const json_t *old);
 
 /* Makes the constraints on node.id and node.hostname name the new hosts. False: none is changed. */

@@ -1,6 +1,6 @@
 /* offsite_job.c - see offsite_job.h.
  *
- *     open the repository ─► state ─► volumes ─► images ─► index ─► remove old backups
+ *     open the repository ─► state ─► volumes ─► images ─► index ─► check ─► remove old backups
  *
  * A volume or an image that cannot be read does not stop the others. It makes the backup
  * incomplete, and the index names its last good part instead. The index:
@@ -52,6 +52,7 @@ struct job {
     json_t *parts;      /* a set of ids */
     struct offsite_catalog catalog;
     int64_t began_ns;
+    bool is_checked;
     struct notes errors, warnings;
 };
 
@@ -246,13 +247,14 @@ static int store_volumes(struct job *j, const json_t *group, json_t *entries, st
 /* The command for afterwards undoes what the first has done, so it runs after a failure too. */
 static int store_group(struct job *j, const json_t *group, json_t *entries, struct err *e)
 {
+    struct offsite_hook *hooks = NULL;
     struct err later = {0};
     if (json_is_true(json_get(group, "IsDown")))
         return err_set(e, ERR_UNAVAILABLE, "the node is down");
-    int rv = offsite_hook_run(j->app, group, OFFSITE_BEFORE_LABEL, e);
+    int rv = offsite_hooks_begin(j->app, group, &hooks, e);
     if (rv == 0)
         rv = store_volumes(j, group, entries, e);
-    int after = offsite_hook_run(j->app, group, OFFSITE_AFTER_LABEL, rv == 0 ? e : &later);
+    int after = offsite_hooks_end(hooks, rv == 0 ? e : &later);
     return rv < 0 ? rv : after;
 }
 
@@ -428,6 +430,25 @@ static int store_index(struct job *j, struct err *e)
     return 0;
 }
 
+/* New backups refer to the data of old ones, so damage there spoils them too. Without a lock, for
+ * that of a check would keep every backup out if restic were killed. */
+static int check_repository(struct job *j, struct err *e)
+{
+    long long part = spec_number(j->order, "CheckPart");
+    if (part == 0)
+        return 0;
+    CLEANUP(freep)
+    char *subset = xasprintf("--read-data-subset=%lld/%d", part, OFFSITE_CHECK_PARTS);
+    if (restic_run(j->access, json_pack("[ssss]", "check", "--quiet", "--no-lock", subset), NULL,
+                   e) < 0)
+        return err_wrap(e,
+                        "the repository fails `restic check %s`, so its backups may not restore; "
+                        "if that lasts, schedule them to a new one",
+                        subset);
+    j->is_checked = true;
+    return 0;
+}
+
 static void remove_old_backups(struct job *j)
 {
     CLEANUP(json_decrefp) json_t *all = json_incref(j->catalog.backups);
@@ -458,7 +479,7 @@ static int back_up(struct job *j, struct err *e)
         return e->code;
     store_all_volumes(j, volumes, services);
     store_images(j, images);
-    if (store_index(j, e) < 0)
+    if (store_index(j, e) < 0 || check_repository(j, e) < 0)
         return e->code;
     remove_old_backups(j);
     return 0;
@@ -467,8 +488,8 @@ static int back_up(struct job *j, struct err *e)
 static char *result_of(struct job *j)
 {
     CLEANUP(json_decrefp)
-    json_t *result =
-        json_pack("{ss ss}", "Error", notes_text(&j->errors), "Warning", notes_text(&j->warnings));
+    json_t *result = json_pack("{ss ss sb}", "Error", notes_text(&j->errors), "Warning",
+                               notes_text(&j->warnings), "IsChecked", j->is_checked);
     if (j->catalog.backups != NULL)
         json_object_set_new(result, "Backups", json_array());
     for (size_t i = 0; i < json_array_size(j->catalog.backups) && i < OFFSITE_LISTED_MAX; i++) {

@@ -11,12 +11,16 @@
 #include "cli/base/client.h"
 #include "cli/base/query.h"
 #include "cli/image/image.h"
+#include "cli/service/progress.h"
+#include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
 
-#define POLL_MS 100
-#define WAIT_MS 30000 /* for a node's first session, and for its report of a volume */
+#define POLL_MS          100
+#define WAIT_MS          30000 /* for a node's first session, and for its report of a volume */
+#define SERVICES_POLL_MS 500
+#define START_MS_MAX     (INT64_C(15) * 60000)
 
 struct restore {
     struct app *app;
@@ -221,11 +225,11 @@ static int unpack_volume(struct restore *r, const json_t *pair, const json_t *li
                          struct err *e)
 {
     CLEANUP(freep) char *mark = xasprintf(",%s,", name);
-    CLEANUP(query_done) struct query q;
     bool was_begun = strstr(buf_str(progress), mark) != NULL;
     size_t len_before = progress->len;
     if (!was_begun && has_volume(listed, pair, name))
         return refuse_other_volume(pair, e);
+    CLEANUP(query_done) struct query q;
     query_init(&q, "/swarm.v1/volumes/%s/archive", name);
     query_add(&q, "node", spec_text(pair, "New.ID"));
     query_add(&q, "labels", spec_text(volume, "Labels"));
@@ -390,12 +394,77 @@ static int rewrite_constraints(struct restore *r, struct err *e)
     return 0;
 }
 
+/* How long a service may stay as it is before the restore gives up on it; 0: it is well. */
+static int64_t patience_ms(const json_t *service)
+{
+    const json_t *status = json_get(service, "ServiceStatus");
+    if (json_get(service, "JobStatus") != NULL || spec_says(status, "Health.State", "completed") ||
+        spec_says(status, "Health.State", "scheduled"))
+        return 0;
+    if (spec_says(status, "Health.State", "pending"))
+        return PROGRESS_PLACEMENT_MS;
+    if (spec_says(status, "Health.Level", "error"))
+        return PROGRESS_CRASH_LOOP_MS; /* it may need another one that is still starting */
+    return spec_number(status, "RunningTasks") < spec_number(status, "DesiredTasks") ||
+                   spec_says(status, "Health.State", "starting") ||
+                   spec_says(status, "Health.State", "restarting")
+               ? START_MS_MAX
+               : 0;
+}
+
+static int report_services(struct restore *r, struct err *e)
+{
+    json_t *service;
+    size_t i;
+    json_array_foreach(r->services, i, service) {
+        const char *why = spec_text(service, "ServiceStatus.Health.Message");
+        if (patience_ms(service) > 0)
+            app_warn(r->app, "service %s %s", spec_text(service, "Spec.Name"),
+                     why[0] != '\0' ? why : "has not started yet");
+    }
+    return err_set(e, ERR_PRECONDITION,
+                   "the restore has ended, but the services above do not run: see `%s service "
+                   "explain NAME`; they start once the cause is gone, without another restore",
+                   r->app->prog);
+}
+
+/* Returns once all services have run for a moment. */
+static int wait_for_services(struct restore *r, struct err *e)
+{
+    int64_t verify_ms = service_verify_ms(r->app), last_patience_ms = -1;
+    int64_t began_ms = app_monotonic_ms(), changed_ms = began_ms;
+    while (client_pause(r->app->client, SERVICES_POLL_MS)) {
+        CLEANUP(json_decrefp) json_t *status = NULL;
+        int64_t now_ms = app_monotonic_ms(), longest_ms = 0;
+        json_decref(STEAL(r->services));
+        if (app_get(r->app, OFFSITE_PATH, &status, e) < 0 ||
+            app_get(r->app, "/services?status=true", &r->services, e) < 0)
+            return err_wrap(e, "the restore has ended, but the state of the services is unknown");
+        if (json_get(status, "IsInGrace") != NULL) {
+            began_ms = now_ms;
+            continue;
+        }
+        for (size_t i = 0; i < json_array_size(r->services); i++) {
+            int64_t ms = patience_ms(json_array_get(r->services, i));
+            longest_ms = ms > longest_ms ? ms : longest_ms;
+        }
+        if (longest_ms != last_patience_ms)
+            changed_ms = now_ms;
+        last_patience_ms = longest_ms;
+        if (longest_ms == 0 && now_ms - changed_ms > verify_ms)
+            return 0;
+        if (longest_ms > 0 &&
+            (now_ms - changed_ms > longest_ms || now_ms - began_ms > START_MS_MAX))
+            return report_services(r, e);
+    }
+    return EXIT_INTERRUPTED;
+}
+
 /* A lost node without a successor stays: it may come back, and tasks wait for its volumes. */
 static int finish(struct restore *r, struct err *e)
 {
     json_t *pair;
     size_t i;
-    bool waits = false;
     if (rewrite_constraints(r, e) < 0)
         return e->code;
     json_array_foreach(r->pairs, i, pair) {
@@ -410,9 +479,7 @@ static int finish(struct restore *r, struct err *e)
         return e->code;
     json_array_foreach(r->pairs, i, pair) {
         const char *old = spec_text(pair, "Old.Hostname");
-        bool is_awaited = json_get(pair, "New") == NULL && spec_get(pair, "Old.IsRemoved") == NULL;
-        waits |= is_awaited;
-        if (is_awaited)
+        if (json_get(pair, "New") == NULL && spec_get(pair, "Old.IsRemoved") == NULL)
             say(r, "If node %s is lost for good, run `%s node rm --force %s`.", old, r->app->prog,
                 spec_text(pair, "Old.ID"));
         else if (json_get(pair, "New") != NULL && label_node(r, pair, NULL, e) < 0)
@@ -421,11 +488,12 @@ static int finish(struct restore *r, struct err *e)
             say(r, "%s was a manager: run `%s node promote %s`.", old, r->app->prog,
                 spec_text(pair, "New.ID"));
     }
-    say(r, "%s. %s.",
-        r->n_problems == 0 ? "The restore is complete" : "The restore ends without what is missing",
-        waits ? "No task starts until the nodes above are back or removed, or --grace is over"
-              : "The services start now");
-    return 0;
+    say(r, "Waiting for the services, which start also if you interrupt this.");
+    int rv = wait_for_services(r, e);
+    if (rv == 0)
+        say(r, "The restore %s, and the services run.",
+            r->n_problems == 0 ? "is complete" : "has ended without what is missing");
+    return rv;
 }
 
 int offsite_restore(struct app *a, const struct opts *o, offsite_state_cb *restore_state,

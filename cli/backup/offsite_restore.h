@@ -2,8 +2,9 @@
  *
  *     choose a backup ─► its state ─► for each lost node: labels, volumes ─► images ─► constraints
  *
- * The restored swarm starts no task until the last step has told it that the data is back. The
- * command is run again after more hosts have joined, or after a failure, and continues. */
+ * The restored swarm starts no task until the last step has told it that the data is back. Until
+ * then the command is run again after more hosts have joined, or after a failure, and continues. It
+ * succeeds once the services run. */
 #ifndef CLI_BACKUP_OFFSITE_RESTORE_H
 #define CLI_BACKUP_OFFSITE_RESTORE_H
 

@@ -130,10 +130,8 @@ static int run(const json_t *access, const json_t *words, int as, restic_pipe_cb
     bool interrupts = rv < 0 && poll(&(struct pollfd){.fd = ours}, 1, 0) == 0;
     if (interrupts)
         (void)kill(pid, SIGTERM);
-    if (!interrupts || as != STDIN_FILENO) {
-        close(ours);
-        ours = -1;
-    }
+    if (!interrupts || as != STDIN_FILENO)
+        closep(&ours);
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
     return status != 0 && !interrupts ? explain(access, said_fd, status, e) : rv;

@@ -46,6 +46,9 @@ static int send_backup(struct app *a, const struct opts *o, const char *awaited,
             query_add(&q, texts[i].parameter, opts_text(o, texts[i].flag));
     query_add(&q, "force", opts_switch(o, "force") ? "1" : "0");
     query_add(&q, "isolated", opts_switch(o, "isolated") ? "1" : "0");
+    if (awaited != NULL &&
+        !opts_is_set(o, "grace")) /* the command waits for the nodes that matter */
+        query_add(&q, "grace", "0s");
     if (awaited != NULL)
         query_add(&q, "awaitedBackup", awaited);
     const struct request r = {
@@ -165,7 +168,8 @@ static const struct flag restore_own[] = {
     {"force", 'f', FLAG_SWITCH, NULL, "Restore even if a manager of the swarm is still running",
      NULL},
     {"grace", 0, FLAG_TEXT, "duration",
-     "How long to wait for workers before tasks are replaced (default 5m)", "5m"},
+     "How long to wait for workers before tasks are replaced (default 5m; 0s with --repository)",
+     "5m"},
     {"isolated", 0, FLAG_SWITCH, NULL,
      "Rehearse the restore without contacting the swarm's managers", NULL},
     {"listen-addr", 0, FLAG_TEXT, "node-addr", "Listen address (default 0.0.0.0:2377)", NULL},

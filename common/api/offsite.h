@@ -4,8 +4,9 @@
  *
  *     access  {"Repository", "Passphrase", "Env": {NAME: value}, "Files": {NAME: content}}
  *             restic gets each of "Files" as a file, and its path in the variable NAME.
- *     job     {"Access", "Keep", "KeepDaily", "KeepWeekly", "KeepMonthly", "MayCreate"}
- *     result  {"Error", "Warning", "Backups": [{"ID", "CreatedAt", "Complete"}]}
+ *     job     {"Access", "Keep", "KeepDaily", "KeepWeekly", "KeepMonthly", "MayCreate",
+ * "CheckPart"} "CheckPart" is the share of the data that `restic check` reads, from 1; 0: no check.
+ *     result  {"Error", "Warning", "IsChecked", "Backups": [{"ID", "CreatedAt", "Complete"}]}
  *
  * The job is the command's standard input, and the result its standard output. */
 #ifndef COMMON_API_OFFSITE_H
@@ -16,6 +17,7 @@
 #define OFFSITE_ACCESS_BYTES_MAX (256U << 10)
 #define OFFSITE_RESULT_BYTES_MAX (64U << 10)
 #define OFFSITE_LISTED_MAX       100
+#define OFFSITE_CHECK_PARTS      30
 #define OFFSITE_JOB_HOURS_MAX    48
 #define OFFSITE_PAUSE_MS_MAX     600000
 

@@ -8,6 +8,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/store/offsite/offsite.h"
 #include "manager/store/rules/recovery.h"
 #include "proto/message.h"
@@ -45,15 +46,19 @@ static int send_order(const struct offsite_runs *r, struct id node, uint64_t num
     return r->send(r->arg, node, METHOD__OFFSITE_ORDER, packed.data, packed.len);
 }
 
-/* A repository that has vanished, as below a lost mount, must not be replaced by an empty one. */
-static void write_job(const Offsite *o, struct buf *out)
+/* A repository that has vanished, as below a lost mount, must not be replaced by an empty one.
+ * Each backup checks the same part of the repository until that has passed, and then no more that
+ * day. */
+static void write_job(const Offsite *o, int64_t now_ns, struct buf *out)
 {
+    bool is_checked = o->checked_ns / DAY_NS == now_ns / DAY_NS;
     buf_reserve(out, strlen(o->access) + 256);
     buf_addf(out,
              "{\"Access\":%s,\"Keep\":%u,\"KeepDaily\":%u,\"KeepWeekly\":%u,\"KeepMonthly\":%u,"
-             "\"MayCreate\":%s}",
+             "\"MayCreate\":%s,\"CheckPart\":%u}",
              o->access, o->keep, o->keep_daily, o->keep_weekly, o->keep_monthly,
-             o->backups[0] == '\0' ? "true" : "false");
+             o->backups[0] == '\0' ? "true" : "false",
+             is_checked ? 0 : o->checks % OFFSITE_CHECK_PARTS + 1);
 }
 
 static const struct node *manager_after(const struct store *s, const struct node *n)
@@ -81,7 +86,7 @@ static void begin(struct offsite_runs *r, const Offsite *o, int64_t now_ns)
         first = NULL;
     if (first == NULL || o->failures > 0)
         first = manager_after(r->store, first);
-    write_job(o, &job);
+    write_job(o, now_ns, &job);
     for (const struct node *n = first; n != NULL;) {
         if (n->o->spec->role == NODE_SPEC__ROLE__MANAGER &&
             send_order(r, n->id, number, (char *)buf_str(&job)) == 0) {
@@ -130,6 +135,10 @@ static void record(struct offsite_runs *r, Offsite *o, int64_t now_ns)
     o->failures = error[0] != '\0' ? o->failures + 1 : 0;
     if (o->failures == 0)
         o->complete_ns = o->began_ns;
+    if (json_is_true(json_get(result, "IsChecked"))) {
+        o->checked_ns = o->began_ns;
+        o->checks++;
+    }
     free(o->node_id.data);
     o->node_id = (ProtobufCBinaryData){ID_BYTES, xmemdup(r->attempt.node.b, ID_BYTES)};
     field_set(&o->error, o->failures > 0 ? placed : "");

@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "manager/api/swarm/recovery.h"
 #include "manager/store/offsite/offsite.h"
+#include "manager/store/rules/recovery.h"
 
 #define INTERVAL_NS_MIN     (INT64_C(60) * 1000000000)
 #define INTERVAL_NS_DEFAULT (INT64_C(86400) * 1000000000)
@@ -43,6 +44,7 @@ static void write_record(struct json_writer *w, const Offsite *o, int64_t now_ns
     jw_key_uint(w, "Served", o->served);
     write_time(w, "LastAttempt", o->began_ns);
     write_time(w, "LastSuccess", o->complete_ns);
+    write_time(w, "LastCheck", o->checked_ns);
     jw_key_raw(w, "Backups", o->backups[0] != '\0' ? o->backups : "[]");
 }
 
@@ -58,6 +60,8 @@ void offsite_show(struct request *q)
     else
         jw_key_string(&w, "State", "off");
     jw_opt_string(&w, "AwaitedBackup", recovery != NULL ? recovery->awaited_backup : "");
+    if (store_is_in_grace(q->api->store))
+        jw_key_raw(&w, "IsInGrace", "true");
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }
@@ -87,7 +91,7 @@ static int read_access(const json_t *body, int64_t now_ns, Offsite *o, struct bu
     o->repository = (char *)name;
     o->since_ns = now_ns > o->since_ns ? now_ns : o->since_ns + 1;
     o->error = o->warning = o->backups = (char *)"";
-    o->began_ns = o->ended_ns = o->complete_ns = 0;
+    o->began_ns = o->ended_ns = o->complete_ns = o->checked_ns = 0;
     o->failures = 0;
     o->requested++;
     return 0;

@@ -1,8 +1,13 @@
 """docs/off-site-backups.md: backups go to a restic repository, and new hosts get the swarm back from it.
 
-h1 is the manager. The repositories are directories of the lab, and a REST server on h1's own loopback."""
+h1 is the manager. The repositories are directories of the lab, a REST server on h1's own loopback, and
+an SFTP server on the registry's host."""
+import base64
 import contextlib
+import datetime
+import hashlib
 import json
+import os
 import pathlib
 import subprocess
 
@@ -11,6 +16,7 @@ import pytest
 from lib import postgres
 from lib.backups import PASSPHRASE, nodes, write_passphrase
 from lib.lab import Lab
+from lib.programs import BUILT
 from lib.wait import wait_until
 
 # Each transaction moves money between two rows and logs it, so a state that never existed does not add up.
@@ -83,6 +89,7 @@ def test_new_hosts_get_the_swarm_and_its_database_from_the_repository(lab):
     assert "waits for its volumes" in json.dumps(lab.api("h1").get("/info").json)
     join(lab, "h1", "h3")
     assert "The restore is complete" in lab.swarm("h1", *command).stdout
+    assert lab.swarm("h1", "service", "ls", "--format", "{{.Replicas}}").stdout == "1/1\n"
 
     balance = wait_until(lambda: sql(lab, "h3", BALANCE, check=False), 60, "the database is back")
     count, last, moved = balance.split("|")
@@ -119,6 +126,15 @@ def fixture_shop():
 
 def data(lab, host, volume, name):
     return pathlib.Path(lab.dir, host, "data/volumes", volume, "_data", name).read_text()
+
+
+def copies(lab, volume):
+    return [v for v in lab.api("h1").get("/swarm.v1/volumes").json["Volumes"] if v["Name"] == volume]
+
+
+def restic(access, *words):
+    return subprocess.run(["restic", "--no-cache", "-r", access[1], "-p", access[3], *words],
+                          check=True, capture_output=True, text=True).stdout
 
 
 def states(lab):
@@ -162,6 +178,12 @@ def test_a_failed_backup_is_red_and_displaces_no_good_one(shop):
     command = ("restore", *access, "--advertise-addr", lab.ip("h1"), "--grace", "0s", "--replace", "h2=h3")
     assert lab.swarm("h1", *command, check=False).returncode == 1
     join(lab, "h1", "h3")
+    lab.swarm("h3", "volume", "create", "one")
+    wait_until(lambda: [v for v in copies(lab, "one") if v["Node"] == "h3"], 30, "the leader knows the other volume")
+    for _ in range(2):
+        assert "h3 has another volume of that name" in lab.swarm("h1", *command, check=False).stderr
+    lab.swarm("h3", "volume", "rm", "one")
+    wait_until(lambda: not [v for v in copies(lab, "one") if v["Node"] == "h3"], 30, "the other volume is gone")
     lab.swarm("h1", *command)
     wait_until(lambda: len(lab.api("h3").get("/containers/json").json) == 2, 60, "both services run on h3")
     assert data(lab, "h3", "own-h3", "born") == born
@@ -170,9 +192,7 @@ def test_a_failed_backup_is_red_and_displaces_no_good_one(shop):
     lab.swarm("h1", "service", "update", "-d", "--label-rm", "swarm.backup.before", "pair")
     lab.swarm("h1", "backup", "--offsite")
     assert states(lab) == ["complete"]
-    kept = subprocess.run(["restic", "--no-cache", "-r", access[1], "-p", access[3], "snapshots", "--json"],
-                          check=True, capture_output=True, text=True).stdout
-    assert len(json.loads(kept)) == 6  # the index, the state and four volumes
+    assert len(json.loads(restic(access, "snapshots", "--json"))) == 6  # the index, the state and four volumes
 
 
 @pytest.mark.long
@@ -196,3 +216,155 @@ def test_a_server_gets_its_login_from_a_file(shop):
             assert "No off-site" in lab.swarm("h1", "backup", "schedule", "--offsite", "--off").stdout
         finally:
             lab.kill("h1")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("interruption", ["daemon h1 kill9", "daemon h2 stop", "restart h1 --no-daemon"])
+def test_the_command_for_afterwards_runs_when_a_backup_is_interrupted(shop, interruption):
+    lab, volume = shop, pathlib.Path(shop.dir, "h2/data/volumes/one/_data")
+    lab.swarm("h1", "service", "update", "-d", "pair",
+              "--label-add", "swarm.backup.before=touch /a/begun; until [ -e /a/go ]; do sleep 0.1; done; touch /a/on",
+              "--label-add", "swarm.backup.after=echo leaving >&2; mv /a/on /a/off")
+    lab.swarm("h1", "backup", "schedule", "--detach", *repository(lab, "repository"))
+    wait_until((volume / "begun").exists, 60, "the first command runs")
+    lab.run(*interruption.split())
+    (volume / "go").touch()
+    wait_until((volume / "off").exists, 60, "the second command has run, and after the first")
+
+
+def leave_lock(access, minutes_old):
+    """The exclusive lock of a restic that was killed, encrypted as restic's design document describes."""
+    def openssl(text, *words):
+        return subprocess.run(["openssl", *words], input=text, check=True, capture_output=True).stdout
+
+    key, iv = json.loads(restic(access, "cat", "masterkey", "--no-lock")), os.urandom(16)
+    aes, k, r = (base64.b64decode(text).hex() for text in (key["encrypt"], key["mac"]["k"], key["mac"]["r"]))
+    at = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(minutes=minutes_old)
+    lock = json.dumps({"time": at.isoformat(), "exclusive": True, "hostname": "swarm-0123456789abcdef", "pid": 1})
+    body = openssl(lock.encode(), "enc", "-aes-256-ctr", "-K", aes, "-iv", iv.hex())
+    mask = openssl(iv, "enc", "-aes-128-ecb", "-nopad", "-K", k).hex()
+    content = iv + body + openssl(body, "mac", "-binary", "-macopt", f"hexkey:{r}{mask}", "POLY1305")
+    path = access[1] / "locks" / hashlib.sha256(content).hexdigest()
+    path.write_bytes(content)
+    return path
+
+
+@pytest.mark.long
+def test_a_stale_lock_is_removed_and_damage_is_found(shop):
+    lab = shop
+    access = repository(lab, "repository")
+    lab.swarm("h1", "backup", "schedule", *access, "--keep", 1)
+    in_use = leave_lock(access, 1)
+    assert "already locked" in lab.swarm("h1", "backup", "--offsite", check=False).stderr
+    in_use.unlink()
+    leave_lock(access, 31)
+    lab.swarm("h1", "backup", "--offsite")
+    assert states(lab) == ["complete"] and not list((access[1] / "locks").iterdir())
+
+    # Only reading finds a changed byte. restic selects files by their names, so it takes some tries to get one.
+    part, chosen = 2, []
+    while not chosen:
+        subprocess.run(["restic", "--no-cache", "-q", "-r", access[1], "-p", access[3], "backup", "--pack-size", "4",
+                        "--stdin"], input=os.urandom(64 << 20), check=True)
+        chosen = [p for p in access[1].glob("data/*/*") if int(p.name[:2], 16) % 30 == part - 1
+                  and p.stat().st_size > 1 << 20]
+    content = bytearray(chosen[0].read_bytes())
+    content[100] ^= 1
+    chosen[0].write_bytes(content)
+    failed = lab.swarm("h1", "backup", "schedule", *access, check=False)  # that makes a check due
+    assert failed.returncode == 1 and f"restic check --read-data-subset={part}/30" in failed.stderr, failed.stderr
+    assert_is_red(lab, "repository contains errors")
+    assert len(states(lab)) >= 3  # none was removed
+
+
+SFTP = """
+cd "$1"
+ssh-keygen -q -t ed25519 -N '' -f host_key
+ssh-keygen -q -t ed25519 -N '' -f key
+echo "$2 $(cat host_key.pub)" >known_hosts
+printf 'SSH_KEY_FILE=%s/key\\nSSH_KNOWN_HOSTS_FILE=%s/known_hosts\\n' "$1" "$1" >credentials
+mkdir -p /run/sshd
+/usr/sbin/sshd -f /dev/null -h "$1/host_key" -E "$1/sshd.log" -o ListenAddress="$2" -o StrictModes=no \\
+    -o AuthorizedKeysFile="$1/key.pub" -o PasswordAuthentication=no -o 'Subsystem=sftp internal-sftp'
+"""
+STACK = """
+services:
+  db:
+    image: IMAGE
+    entrypoint: [sh, -c, "[ -e /data/born ] || hostname >/data/born; exec sleep 1d"]
+    volumes: ["data:/data"]
+    configs: [motd]
+    deploy: {placement: {constraints: [node.role==manager]}}
+  web:
+    image: IMAGE
+    entrypoint: [sleep, 1d]
+    deploy: {replicas: 2}
+  agent:
+    image: IMAGE
+    entrypoint: [sleep, 1d]
+    deploy: {mode: global}
+configs: {motd: {file: known_hosts}}
+volumes: {data: {}}
+"""
+
+
+@pytest.mark.long
+def test_one_new_host_restores_a_locked_swarm_over_sftp_and_exits_with_0_only_if_the_services_run(shop):
+    lab, folder = shop, pathlib.Path(shop.dir)
+    server = lab.run("registry", "address").stdout.split(":")[0]
+    lab.exec("registry", "sh", "-ec", SFTP, "sh", folder, server)
+    access = ("--repository", f"sftp:root@{server}:{folder}/served", "--credentials-file", folder / "credentials",
+              "--passphrase-file", write_passphrase(lab))
+    lab.swarm("h1", "service", "rm", "each")
+    lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.backup=false", "pair")
+    wait_until(lambda: lab.swarm("h2", "volume", "rm", "own-h2", check=False).returncode == 0, 30, "it is unused")
+    (folder / "stack.yml").write_text(STACK.replace("IMAGE", lab.image("box:v1")))
+    lab.swarm("h1", "stack", "deploy", "-c", folder / "stack.yml", "shop")
+    lab.swarm("h1", "update", "--autolock")
+    wait_until(lambda: copies(lab, "shop_data") and not copies(lab, "own-h2"), 30, "the leader knows the volumes")
+    born, key = data(lab, "h1", "shop_data", "born"), lab.swarm("h1", "unlock-key", "-q").stdout
+    lab.swarm("h1", "backup", "schedule", *access)
+    with_pair = lab.swarm("h1", "backup", "ls", "--offsite", "-q").stdout.strip()
+    lab.swarm("h1", "service", "rm", "pair")
+    wait_until(lambda: lab.swarm("h2", "volume", "rm", "-f", "one", "two", check=False).returncode == 0
+               and not copies(lab, "one") + copies(lab, "two"), 30, "the worker has no volumes")
+    lab.swarm("h1", "backup", "--offsite")
+
+    def restore(*more):
+        return lab.exec("h1", f"{BUILT}/swarm", "-H", "unix:///run/swarm/swarm.sock", "restore", *access,
+                        "--advertise-addr", lab.ip("h1"), *more, check=False)
+
+    destroy(lab, "h1", "h2")
+    done = restore()
+    assert done.returncode == 0 and "If node h2 is lost for good" in done.stdout, done.stdout + done.stderr
+    assert sorted(lab.swarm("h1", "stack", "services", "--format", "{{.Replicas}}", "shop").stdout.split()) == [
+        "1/1", "1/1", "2/2"]
+    assert data(lab, "h1", "shop_data", "born") == born
+    assert lab.swarm("h1", "exec", "shop_db", "cat", "/motd").stdout == (folder / "known_hosts").read_text()
+    assert lab.swarm("h1", "unlock-key", "-q").stdout == key
+
+    destroy(lab, "h1")
+    stuck = restore("--backup", with_pair)
+    assert stuck.returncode == 1 and "service pair " in stuck.stderr, stuck.stdout + stuck.stderr
+    assert "service shop" not in stuck.stderr and "is complete" not in stuck.stdout
+
+
+@pytest.mark.long
+def test_a_survivor_gets_the_volume_of_the_backup_and_not_its_newer_standby(shop):
+    lab, note = shop, "data/volumes/one/_data/note"
+    join(lab, "h1", "h3")
+    lab.swarm("h1", "service", "rm", "each")
+    lab.swarm("h1", "node", "update", "--availability", "drain", "h1")
+    lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.volume.standby=1s", "pair")
+    wait_until(lambda: "standby" in [v["State"] for v in copies(lab, "one")], 60, "h3 has a standby")
+    pathlib.Path(lab.dir, "h2", note).write_text("good")
+    access = repository(lab, "repository")
+    lab.swarm("h1", "backup", "schedule", *access)
+    pathlib.Path(lab.dir, "h2", note).write_text("dropped")
+    wait_until(lambda: subprocess.run(["grep", "-rqsx", "--include=note", "dropped", f"{lab.dir}/h3/data"],
+                                      check=False).returncode == 0, 60, "the standby is newer")
+
+    destroy(lab, "h1", "h2")
+    command = ("restore", *access, "--advertise-addr", lab.ip("h1"), "--replace", "h2=h3")
+    wait_until(lambda: lab.swarm("h1", *command, check=False).returncode == 0, 120, "h3 is back, and restored")
+    assert lab.swarm("h1", "exec", "pair", "cat", "/a/note").stdout == "good"

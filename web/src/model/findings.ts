@@ -24,6 +24,12 @@ export interface Backups {
     Managers: { Hostname: string; Answers: boolean; LastSuccess?: string | null; LastError?: string }[];
 }
 
+export interface Offsite {
+    State: "off" | "pending" | "ok" | "failed" | "overdue";
+    Problem?: string;
+    Warning?: string;
+}
+
 export interface DataPath {
     Ways: { From: string; To: string; Problem: string }[];
     Silent: { Node: string; Why: string }[];
@@ -86,13 +92,22 @@ export function hostFindings(reports: HostReports, nodes: NodeRow[]): Finding[] 
     });
 }
 
-export function backupFindings({ Schedule: schedule, Managers: managers }: Backups, nowMs: number): Finding[] {
+export function backupFindings({ Schedule: schedule, Managers: managers }: Backups, nowMs: number, offsite?: Offsite): Finding[] {
+    if (schedule === null && offsite !== undefined && offsite.State !== "off") return [];
     if (schedule === null) return [warning("backups", "no backups of the swarm's state are scheduled", "swarm backup schedule --every 24h --keep 7")];
     const dueMs = nowMs - schedule.Interval / 1e6 - BACKUP_SLACK_MS;
     return managers.filter((manager) => manager.Answers).flatMap(({ Hostname: node, LastError: failure, LastSuccess: last }) => {
         if (failure) return error("backups", `its last scheduled backup failed: ${failure}`, "on that node: journalctl -u swarmd -g backup", node);
         return last && Date.parse(last) >= dueMs ? [] : warning("backups", "it has no recent scheduled backup", "swarm backup ls", node);
     });
+}
+
+export function offsiteFindings({ State: state, Problem: problem, Warning: note }: Offsite): Finding[] {
+    const notes = [state === "pending" ? "the first backup has not ended yet" : "", note];
+    return [
+        ...(problem ? [error("off-site", problem, "swarm backup --offsite")] : []),
+        ...notes.flatMap((text) => (text ? warning("off-site", text, "swarm backup ls --offsite") : [])),
+    ];
 }
 
 /** `images` are those that lack copies. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeRow, Quorum, ServiceHealth, ServiceRow } from "../api/types";
-import { hostFindings, managerFindings, mergeFindings, serviceFindings } from "./findings";
+import { backupFindings, hostFindings, managerFindings, mergeFindings, offsiteFindings, serviceFindings } from "./findings";
 import { bytes, relativeTime } from "./format";
 import { quorumHealth, serviceHealth, stacksOf } from "./health";
 
@@ -57,4 +57,11 @@ test("sizes and times are short", () => {
     const now = Date.parse("2026-03-02T09:00:00Z");
     assert.deepEqual(["2026-03-02T09:00:03.123456789Z", "2026-03-02T08:58:30Z", "2026-03-05T10:00:00Z"].map((time) => relativeTime(time, now)),
         ["just now", "1 min ago", "in 3 d"]);
+});
+
+test("an off-site backup that fails is an error, and one that is scheduled stands in for the managers' own", () => {
+    const findings = offsiteFindings({ State: "failed", Problem: "it failed", Warning: "no restic" });
+    assert.deepEqual(findings.map(({ Level, Message }) => `${Level}: ${Message}`), ["error: it failed", "warning: no restic"]);
+    assert.deepEqual(offsiteFindings({ State: "ok", Problem: "", Warning: "" }), []);
+    assert.deepEqual((["off", "ok"] as const).map((State) => backupFindings({ Schedule: null, Managers: [] }, 0, { State }).length), [1, 0]);
 });

@@ -20,11 +20,12 @@ function useFindings(nodes: NodeRow[] | undefined, isThorough: boolean) {
     const quorum = useResource(quorumQuery);
     const services = useResource(hasLeader && servicesQuery);
     const backups = useResource<findings.Backups>(hasLeader && { key: "/swarm.v1/backups", pollMs: 60_000 });
+    const offsite = useResource<findings.Offsite>(hasLeader && { key: "/swarm.v1/backups/offsite/local", pollMs: 60_000 });
     const images = useResource<Image[]>(hasLeader && { key: "/swarm.v1/images?missing=1", pollMs: 60_000 });
     const hosts = useResource<findings.HostReports>(hasLeader && administerSwarm && { key: "/swarm.v1/doctor/nodes", pollMs: 120_000 });
     const dataPath = useResource<findings.DataPath>(isThorough && { key: "/swarm.v1/networks/probe", pollMs: Infinity });
     const versions = useResource<SwarmNode[]>(isThorough && { key: "/nodes", pollMs: Infinity });
-    const sources = [quorum, services, backups, images, hosts, dataPath, versions];
+    const sources = [quorum, services, backups, offsite, images, hosts, dataPath, versions];
     const all = [
         quorum.data && findings.quorumFindings(quorum.data),
         quorum.data && nodes && findings.managerFindings(quorum.data, nodes),
@@ -34,7 +35,8 @@ function useFindings(nodes: NodeRow[] | undefined, isThorough: boolean) {
         dataPath.data && findings.dataPathFindings(dataPath.data),
         versions.data && findings.versionFindings(versions.data),
         images.data && findings.imageFindings(images.data),
-        backups.data && findings.backupFindings(backups.data, Date.now()),
+        backups.data && findings.backupFindings(backups.data, Date.now(), offsite.data),
+        offsite.data && findings.offsiteFindings(offsite.data),
         sources.flatMap(({ error }): findings.Finding | [] =>
             (error ? { Check: "doctor", Level: "warning", Message: `a check could not run: ${error.message}`, Remedy: "on a manager: swarm doctor" } : [])),
     ];

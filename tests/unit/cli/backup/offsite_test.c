@@ -200,10 +200,22 @@ START_TEST(a_removed_node_with_volumes_needs_a_host_too)
 }
 END_TEST
 
+START_TEST(a_node_without_volumes_is_needed_only_if_a_constraint_asks_for_it)
+{
+    JSON services = parsed("[{'Spec':{'TaskTemplate':{'Placement':{'Constraints':["
+                           "'node.labels.disk == ssd','node.labels.zone!=a']}}}}]");
+    JSON asked = parsed("{'ID':'1','Hostname':'a','Labels':{'disk':'ssd'}}");
+    JSON spare = parsed("{'ID':'2','Hostname':'b','Labels':{'disk':'hdd','zone':'a'}}");
+    ck_assert(offsite_hosts_need(NULL, services, asked));
+    ck_assert(!offsite_hosts_need(NULL, services, spare));
+}
+END_TEST
+
 UNIT_MAIN("cli/offsite", incomplete_backups_displace_no_complete_one_and_keep_their_parts,
           the_last_backup_of_each_week_and_month_is_kept,
           volumes_that_share_a_task_are_read_together, constraints_follow_the_hosts_that_take_over,
           credentials_go_by_file_where_restic_reads_one,
           an_earlier_part_is_kept_while_it_is_needed_and_serves_another_node_only_after_a_move,
           a_service_without_tasks_still_excludes_its_volume,
-          a_removed_node_with_volumes_needs_a_host_too)
+          a_removed_node_with_volumes_needs_a_host_too,
+          a_node_without_volumes_is_needed_only_if_a_constraint_asks_for_it)

@@ -18,6 +18,7 @@ static struct {
     struct id node;
     uint64_t number;
     bool may_create;
+    long check_part;
 } ordered;
 
 static int on_order(void *arg, struct id node, uint16_t method, const void *p, size_t n)
@@ -31,6 +32,7 @@ static int on_order(void *arg, struct id node, uint16_t method, const void *p, s
     ordered.node = node;
     ordered.number = order->number;
     ordered.may_create = strstr(order->job, "\"MayCreate\":true") != NULL;
+    ordered.check_part = strtol(strrchr(order->job, ':') + 1, NULL, 10);
     return 0;
 }
 
@@ -132,7 +134,27 @@ START_TEST(a_manager_without_restic_is_named_before_it_is_needed)
 }
 END_TEST
 
+START_TEST(a_part_of_the_repository_is_checked_until_it_passes_and_the_next_on_the_next_day)
+{
+    given_hourly_backups();
+    ck_assert_int_eq(ordered.check_part, 1);
+    when_answered(ordered.node, "{\"Error\":\"damaged\",\"IsChecked\":false}");
+    given_wait(g, MINUTE_MS);
+    ck_assert(ordered.count == 2 && ordered.check_part == 1);
+    long n_checks = 1;
+    for (int hour = 0; hour < 48; hour++) {
+        when_answered(ordered.node,
+                      ordered.check_part > 0 ? "{\"Error\":\"\",\"IsChecked\":true}" : COMPLETE);
+        given_wait(g, HOUR_MS - 1000);
+        ck_assert(ordered.check_part == 0 || ordered.check_part == ++n_checks);
+    }
+    ck_assert_int_eq(n_checks, 3);
+    finish();
+}
+END_TEST
+
 UNIT_MAIN("manager/recovery/offsite_runs",
           a_backup_follows_the_interval_and_one_that_hangs_is_overdue,
           after_a_failure_another_manager_tries_and_waits_longer_each_time,
-          a_manager_without_restic_is_named_before_it_is_needed)
+          a_manager_without_restic_is_named_before_it_is_needed,
+          a_part_of_the_repository_is_checked_until_it_passes_and_the_next_on_the_next_day)
