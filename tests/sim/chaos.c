@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "manager/raft/raft_node.h"
+#include "tests/sim/alerts.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/updates.h"
@@ -389,6 +390,8 @@ void chaos_run(const struct sim_options *options)
         sim_volumes_begin(sim);
     else
         begin(&c, 40, on_client);
+    if (options->alerts)
+        sim_alerts_begin(sim);
     begin(&c, 300, on_supervisor);
     begin(&c, c.crash_every_ms, on_crash);
     begin(&c, c.cut_every_ms, on_cut);
@@ -411,6 +414,8 @@ void chaos_run(const struct sim_options *options)
         sim_volumes_finish(sim);
     if (options->updates)
         updates_finish(sim);
+    if (options->alerts)
+        sim_alerts_finish(sim);
     if (options->updates || options->volumes) {
         /* The leader may have committed just now, which followers hear with a heartbeat. */
         for (int i = 0; i < 10 && !oracle_has_recovered(sim); i++)

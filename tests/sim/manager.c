@@ -18,6 +18,7 @@
 #include "manager/volumes/volumes.h"
 #include "tests/lib/owned_twice.h"
 #include "tests/lib/views_check.h"
+#include "tests/sim/alerts.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/updates.h"
@@ -34,7 +35,8 @@ struct sim_manager {
     struct orchestrator *orchestrator; /* the same, with jobs or updates */
     struct scheduler *scheduler;
     struct volumes *volumes;
-    uint64_t leadership; /* the term in which it leads */
+    struct sim_watch *watch; /* NULL but with alerts */
+    uint64_t leadership;     /* the term in which it leads */
     struct keyring keys;
     void (*apply)(struct raft_node *n, raft_index index, const struct raft_buffer *buf);
     struct store_watcher watcher;
@@ -123,6 +125,8 @@ static void on_apply(struct raft_node *n, raft_index index, const struct raft_bu
             updates_look(sv->sim->updates, m->store, index);
         if (sv->sim->volumes != NULL)
             sim_volumes_look(sv->sim->volumes, m->store, index);
+        if (sv->sim->alerts != NULL)
+            sim_alerts_look(sv->sim, m->store);
     }
 }
 
@@ -169,6 +173,8 @@ static void on_leadership(void *arg, bool is_leader)
     struct sim_manager *m = arg;
     sim_tell(m->boot->server->sim, "manager %llu %s", m->boot->server->id,
              is_leader ? "serves" : "serves no longer");
+    if (m->watch != NULL)
+        sim_watch_lead(m->watch, is_leader);
     if (is_leader) {
         oracle_serves(m->boot->server, store_index(m->store));
         m->allocator = allocator_new(m->loop, m->store);
@@ -245,6 +251,7 @@ int manager_boot(struct sim_boot *boot, bool first)
     store_watch(m->store, &m->watcher);
     m->propose = m->node->proposer.propose;
     m->node->proposer.propose = on_propose;
+    m->watch = sim->options.alerts ? sim_watch_new(sv) : NULL;
     if (first && raft_node_bootstrap(m->node, &e) < 0)
         sim_end(sim, SIM_GARBAGE, "manager %llu: %s", sv->id, e.msg);
     int rv = raft_node_start(m->node, &e);

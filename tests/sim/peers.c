@@ -20,6 +20,11 @@ void peers_name(struct sim_server *sv, struct id node)
     manager_material__init(&sv->identity->list);
 }
 
+struct id peers_node(const struct sim_server *sv)
+{
+    return sv->identity->node;
+}
+
 static bool has_signed(const struct endorsement_chain *chain, struct id signer)
 {
     for (size_t i = 0; i < chain->len; i++)

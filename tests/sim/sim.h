@@ -16,6 +16,7 @@
  *     jobs.c, jobs_oracle.c  jobs as the load of managers (jobs.h)
  *     volumes*.c  services with local volumes as that load (volumes.h)
  *     updates*.c  services and their updates as that load (updates.h)     load.c  what both share
+ *     alerts.c   the timeline and the alerts of such a run (alerts.h)
  *
  * Time is in simulated milliseconds. A simulated crash abandons the struct raft, its memory and its
  * requests as they are: a run is short and lives in a process of its own. */
@@ -232,6 +233,7 @@ void manager_set_disk_low(struct sim_server *sv, bool low);
 /* ---- peers.c: managers accept each other as the product does ---- */
 
 void peers_name(struct sim_server *sv, struct id node);
+struct id peers_node(const struct sim_server *sv);
 /* The leader issues the server's certificate; sends its host the list of managers. */
 void peers_endorse(struct sim_server *sv, const struct sim_server *leader);
 void peers_tell(struct sim_server *sv, const struct sim_server *leader);
@@ -322,6 +324,7 @@ struct sim_options {
     bool jobs;                 /* managers: their load is jobs (jobs.h), not random changes */
     bool volumes;              /* the same: services with local volumes (volumes.h) */
     bool updates;              /* the same: services that are updated (updates.h) */
+    bool alerts;               /* with updates: the timeline and its alerts (alerts.h) */
     struct sim_report *report; /* NULL but in a schedule */
 };
 
@@ -347,6 +350,7 @@ struct sim {
     struct sim_jobs *jobs;       /* NULL: there are none */
     struct sim_volumes *volumes; /* the same */
     struct sim_updates *updates; /* the same */
+    struct sim_alerts *alerts;   /* the same */
     unsigned ids;                /* made so far by load_new_id() */
 
     /* for servers booted from now on */
