@@ -147,3 +147,21 @@ def test_pages_and_the_export_have_the_same_lines_and_verify(swarm: Lab) -> None
                       "does not begin with the head": verify(*lines),
                       "empty": verify()}.items():
         assert done.returncode == 1 and why in done.stdout + done.stderr, (why, done)
+
+
+def test_alerts_backups_and_upgrades_are_audited_without_their_secrets(swarm: Lab) -> None:
+    nowhere = f"{swarm.dir}/no-repository"
+    calls = {"alert.silence": ("POST", "alerts/silence", {"Duration": 10**12}),
+             "alert.add": ("POST", "alerts/receivers/create", {"Type": "ntfy", "URL": "http://127.0.0.1:1/hush"}),
+             "alert.remove": ("DELETE", "alerts/receivers/ntfy", None),
+             "backup.offsite": ("POST", "backups/offsite", {
+                 "Repository": nowhere, "Access": {"Repository": nowhere, "Passphrase": "hush"}}),
+             "backup.offsite-off": ("DELETE", "backups/offsite", None),
+             "backup.offsite-restored": ("POST", "backups/offsite/restored", None),
+             "swarm.upgrade": ("POST", "upgrade", {"Image": "sha256:" + "0" * 64}),
+             "swarm.upgrade-cancel": ("DELETE", "upgrade", None)}
+    for method, path, body in calls.values():
+        answer = swarm.api("h2").request(method, f"/swarm.v1/{path}", body)
+        assert answer.status < 300, answer
+    wait_until(lambda: calls.keys() <= {line["Action"] for line in trail(swarm, result="ok")}, PATIENCE_S)
+    assert "hush" not in swarm.swarm("h2", "audit", "export").stdout + swarm.log_tails(1000)

@@ -585,6 +585,24 @@ def test_a_scoped_admin_reaches_into_its_own_tasks_and_volumes(swarm: Swarm) -> 
         swarm.lab.swarm("h1", "service", "rm", "borrower")
 
 
+def test_the_last_lines_of_a_crash_are_shown_to_its_stack_alone(swarm: Swarm) -> None:
+    def last_lines(token: str) -> list[str]:
+        entries = swarm.ports["h1"].ask(token, "GET", "/swarm.v1/timeline").json["Entries"]
+        return sorted(line for entry in entries if entry.get("Subject", "").endswith("_crash")
+                      for line in entry.get("Log", ()))
+
+    for stack, image in swarm.images.items():
+        swarm.lab.swarm("h1", "service", "create", "-d", "--name", f"{stack}_crash", "--label", f"{LABEL}={stack}",
+                        "--restart-condition", "none", "--constraint", "node.hostname==h1", image,
+                        "sh", "-c", f"echo ledger of {stack}; exit 3")
+    try:
+        wait_until(lambda: len(last_lines(swarm.tokens["read", False])) == 2, 60, "both crashes are recorded")
+        assert last_lines(swarm.tokens["read", True]) == ["ledger of shop"]
+        assert "bank" not in swarm.as_shop("GET", "/swarm.v1/timeline").text
+    finally:
+        swarm.lab.swarm("h1", "service", "rm", "bank_crash", "shop_crash")
+
+
 def test_a_label_on_a_mount_gives_no_audit_lines_of_a_foreign_volume(swarm: Swarm) -> None:
     token = swarm.token("borrows", "admin", Stacks=["shop"], External=["volume:shopping"])
     mount = {"Type": "volume", "Source": "shopping", "Target": "/v", "VolumeOptions": {"Labels": {LABEL: "shop"}}}
