@@ -18,6 +18,7 @@
 
 #define STEP_S_MAX      3600
 #define PULL_TIMEOUT_MS 30000
+#define FIRST_ROUND_MS  250
 
 /* Work on the archive: run() on a thread, then done() on the loop. */
 struct job {
@@ -52,6 +53,7 @@ struct history {
     bool is_failing;
 
     struct timer pull_timer; /* does not run during a round of pulls */
+    uint64_t hurry_ms;       /* the longest wait for the next round */
     struct id peer;          /* the manager that the round has reached */
     struct rpc *conn;        /* to it */
     bool is_storing;         /* the round waits for a job */
@@ -187,12 +189,16 @@ void history_on_report(struct history *h, struct id node, const uint8_t *p, size
 static void pull_from_next(struct history *h);
 static void on_pulled(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e);
 
-/* A sixth of a step after the leader has begun its frame. */
+/* A sixth of a step after the leader has begun its frame. The first rounds come sooner, because a
+ * new manager may be about to replace the only one that has the samples. */
 static void await_round(struct history *h)
 {
     int64_t step_ms = h->step_s * INT64_C(1000);
     int64_t late_ms = (loop_wall_ns(h->loop) / MS_NS + step_ms - step_ms / 6) % step_ms;
-    timer_start(&h->pull_timer, (uint64_t)(step_ms - late_ms));
+    uint64_t wait_ms = (uint64_t)(step_ms - late_ms);
+    timer_start(&h->pull_timer, wait_ms < h->hurry_ms ? wait_ms : h->hurry_ms);
+    if (h->hurry_ms < (uint64_t)step_ms)
+        h->hurry_ms *= 2;
 }
 
 static bool is_voter(const struct node *n)
@@ -389,6 +395,7 @@ struct history *history_new(struct loop *loop, struct store *store, const char *
     h->dir = dir_below(state_dir);
     h->step_s = configured_step_s();
     h->is_on = h->step_s > 0;
+    h->hurry_ms = FIRST_ROUND_MS;
     list_init(&h->jobs);
     timer_init(&h->pull_timer, loop, on_pull_timer);
     if (h->is_on)
