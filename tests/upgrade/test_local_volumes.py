@@ -2,6 +2,7 @@
 import os
 import pathlib
 
+from lib.backups import write_passphrase
 from lib.programs import BUILT
 from lib.services import leader, node_id, tasks_of
 from lib.wait import wait_until
@@ -59,6 +60,16 @@ def update_and_drain(lab, reason):
     await_tasks(lab, "web", "h2", "h2")
 
 
+def check_refusals(lab):
+    """h1 leads, and the manager h2 is old."""
+    assert "when all managers are upgraded" in lab.swarm("h1", "report", check=False).stdout
+    assert "upgrade all managers" in lab.swarm("h1", "alert", "add", "http://127.0.0.1:1/", check=False).stderr
+    refused = lab.api("h1").post("/swarm.v1/upgrade", {"Image": "sha256:" + "0" * 64})
+    assert refused.status == 501 and sorted(refused.json["message"].split("once: ")[1].split(", ")) == ["h2", "h3"]
+    labelled = lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.volume.standby=1h", "db")
+    assert "no standby is made until all managers are upgraded" in labelled.stderr
+
+
 def test_data_stays_until_its_node_is_upgraded_and_then_moves(lab):
     lab.run("registry", "start")
     lab.up(3)
@@ -76,11 +87,15 @@ def test_data_stays_until_its_node_is_upgraded_and_then_moves(lab):
     wait_until(lambda: "Reachable" in lab.swarm("h1", "node", "ls").stdout, PATIENCE_S, "h2 is a manager")
     upgrade(lab, "h1")
     make_upgraded_manager_lead(lab)
+    check_refusals(lab)
     update_and_drain(lab, "only after all managers are upgraded")
     lab.swarm("h1", "node", "update", "--availability", "active", "h3")
 
     upgrade(lab, "h2")
     update_and_drain(lab, "the swarmd of node h3 is too old to copy volumes")
+    wait_until(lambda: any(row.get("LacksStandby") for row in lab.api("h1").get("/swarm.v1/volumes").json["Volumes"]),
+               PATIENCE_S, "the list admits that the old node's volume has no standby")
+    lab.swarm("h1", "service", "update", "-d", "--label-rm", "swarm.volume.standby", "db")
     upgrade(lab, "h3")
     assert shell(lab, "h2", "cat /data/rows") == "precious\n"
 
@@ -104,6 +119,10 @@ def test_archives_are_exchanged_with_0_2_which_replaces_no_files_unverified(lab)
     table("h2", "data").write_text("rows")
     lab.swarm("h2", "volume", "backup", "data", "-o", old)
     table("h2", "data").write_text("later")
+    lab.swarm("h1", "service", "create", "-d", "--no-resolve-image", "--name", "idle", "--replicas", 0,
+              "--label", "swarm.backup=nightly", "box:1")
+    state = ("--passphrase-file", write_passphrase(lab), f"{lab.dir}/old.backup")
+    lab.swarm("h1", "backup", *state)
 
     lab.use_programs(BUILT)  # only the CLI is new
     assert_refused(restore("h2", "data", old, "--force"))
@@ -117,3 +136,9 @@ def test_archives_are_exchanged_with_0_2_which_replaces_no_files_unverified(lab)
     done = restore("h2", "copy", new)
     assert done.returncode == 0 and "check the restored files" in done.stderr, done.stderr
     assert table("h2", "copy").read_text() == "rows"
+
+    # The state that 0.2 saved opens, and a label that was the user's own does not stand in the way.
+    lab.swarm("h1", "service", "rm", "idle")
+    lab.swarm("h1", "restore", "--force", "--grace", "0s", "--advertise-addr", lab.ip("h1"), *state)
+    assert "has no effect" in lab.swarm("h1", "service", "update", "-d", "--label-add", "a=b", "idle").stderr
+    wait_until(lambda: lab.api("h1").get("/swarm.v1/timeline").json["RecordedSince"], PATIENCE_S, "the timeline begins")

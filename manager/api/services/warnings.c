@@ -167,8 +167,10 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         const ServiceSpec *spec = svc->o->spec;
         for (size_t i = 0; i < spec->n_ports; i++)
             add(&all, ports_warning(q, spec->ports[i]));
-        for (size_t i = 0; i < spec->n_labels; i++)
+        for (size_t i = 0; i < spec->n_labels; i++) {
             add(&all, labels_warning(spec->labels[i]->key));
+            add(&all, labels_value_warning(q->api->store, spec->labels[i]));
+        }
         add_ports(&all, spec);
         add(&all, policy_checks_warning(q, spec));
         rejections_each(spec->task, add_rejection, &all);

@@ -89,15 +89,7 @@ static int read_pin(const char *value, ServiceSpec *o, struct err *e)
     return units_parse_bool(value, &pins, e);
 }
 
-static int read_backup(const char *value, ServiceSpec *o, struct err *e)
-{
-    (void)o;
-    if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0 && strcmp(value, "live") != 0)
-        return err_set(e, ERR_INVALID, "it must be true, false or live");
-    return 0;
-}
-
-static int read_backup_command(const char *value, ServiceSpec *o, struct err *e)
+static int read_any_text(const char *value, ServiceSpec *o, struct err *e)
 {
     (void)value, (void)o, (void)e; /* the row lets a misspelt key be noticed */
     return 0;
@@ -267,9 +259,9 @@ static const struct label {
     bool is_for_jobs;
     int (*read)(const char *value, ServiceSpec *o, struct err *e);
 } labels[] = {
-    {OFFSITE_LABEL,           true,  read_backup},
-    {OFFSITE_AFTER_LABEL,     true,  read_backup_command},
-    {OFFSITE_BEFORE_LABEL,    true,  read_backup_command},
+    {OFFSITE_LABEL,           true,  read_any_text},
+    {OFFSITE_AFTER_LABEL,     true,  read_any_text},
+    {OFFSITE_BEFORE_LABEL,    true,  read_any_text},
     {OFFSITE_PAUSE_LABEL,     true,  read_backup_pause},
     {WITHDRAWN_LABEL,         false, read_hold},
     {"swarm.health.http",     false, read_http},
@@ -334,4 +326,18 @@ char *labels_warning(const char *key)
     if (intended == NULL)
         return NULL;
     return xasprintf("label %s is stored but has no effect: did you mean %s?", key, intended);
+}
+
+/* People had their own uses for swarm.backup before it meant something, so no value is refused. */
+char *labels_value_warning(const struct store *s, const KeyValue *kv)
+{
+    if (strcmp(kv->key, OFFSITE_LABEL) == 0 && strcmp(kv->value, "true") != 0 &&
+        strcmp(kv->value, "false") != 0 && strcmp(kv->value, "live") != 0)
+        return xstrdup("label " OFFSITE_LABEL " is stored but has no effect: off-site backups know "
+                       "the values true, false and live");
+    if (strcmp(kv->key, VOLUME_STANDBY_LABEL) == 0 && strcmp(kv->value, "off") != 0 &&
+        !store_has_level(s, STORE_LEVEL_LIFETIME))
+        return xstrdup("label " VOLUME_STANDBY_LABEL " is stored, but no standby is made until all "
+                       "managers are upgraded");
+    return NULL;
 }

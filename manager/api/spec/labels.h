@@ -8,6 +8,8 @@
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
+struct store;
+
 #define LABELS_STEPS_MAX 16
 
 /* Reads them into the fields of `o` that they stand for; all else of `o` is read by then.
@@ -16,5 +18,7 @@ int labels_read(ServiceSpec *o, struct err *e);
 
 /* A warning if `key` is a near miss of one of our labels, for the caller to free; else NULL. */
 char *labels_warning(const char *key);
+/* The same if one of our labels has no effect with this value, or in this swarm. */
+char *labels_value_warning(const struct store *s, const KeyValue *kv);
 
 #endif

@@ -201,9 +201,8 @@ bool volume_standby_is_missed(const struct store *s, const VolumeRecord *r, stru
                                         ? volume_claim_user(s, name, r->claims[i])
                                         : NULL;
         const ContainerSpec *c = svc != NULL ? svc->spec->spec->container : NULL;
-        if (c != NULL && (volume_standby_wish(svc).interval_s > 0
-                              ? !store_has_level(s, STORE_LEVEL_LIFETIME)
-                              : is_database(c->image) && !volume_standby_is_declined(svc)))
+        if (c != NULL && (volume_standby_wish(svc).interval_s > 0 ||
+                          (is_database(c->image) && !volume_standby_is_declined(svc))))
             return true;
     }
     return false;
