@@ -7,7 +7,6 @@ One host is given one of everything, through each of the two versions; it is ask
 """
 import copy
 import difflib
-import fnmatch
 import json
 import os
 import pathlib
@@ -145,6 +144,20 @@ def make_the_hosts(c, image):
         c.quietly("DELETE /{}/brief{}", noun, c.tag)
 
 
+def make_the_records(c):
+    """Of a swarm that is left alone. The receiver is told nothing."""
+    c.quietly("POST /swarm.v1/alerts/silence", body={"Duration": 3600 * SECOND})
+    c.ask("POST /swarm.v1/alerts/receivers/create", body={
+        "URL": "smtp://127.0.0.1:1", "From": "swarm@example.com", "To": ["ops@example.com"]})
+    turn = c.quietly("POST /swarm.v1/stacks/shop/turns", body={"OnConflict": "wait", "LeaseMs": 600000}).json["ID"]
+    c.quietly("POST /swarm.v1/stacks/shop/revisions?turn={}", turn, body={
+        "Wanted": {"Services": [], "Networks": {}, "Secrets": {}, "Configs": {}},
+        "Source": {"Format": 1, "ComposeFiles": [{"Name": "compose.yml", "Text": "{}"}]}})
+    c.quietly("DELETE /swarm.v1/stacks/shop/turn?id={}&outcome=done", turn)
+    pathlib.Path(c.lab.dir, "h1/data/volumes/mine147/_data/link").symlink_to("nowhere")
+    wait_until(lambda: c.quietly("GET /swarm.v1/timeline").json["Entries"][1:], 30, "the timeline has entries")
+
+
 def is_at_rest(c):
     """the services run, the job is done, all are healthy"""
     states = sorted(task["Status"]["State"] for task in c.quietly("GET /tasks").json)
@@ -160,7 +173,8 @@ def look(c, image, execs):
     for route in ("/version", "/info", "/plugins", "/system/df", "/swarm", "/swarm/unlockkey", "/nodes", "/services?status=1",
                   "/tasks", "/secrets", "/configs", "/networks", "/volumes", "/images/json", "/containers/json?all=1&size=1",
                   "/swarm.v1/client-certs", "/swarm.v1/tokens", "/swarm.v1/whoami", "/swarm.v1/trust", "/swarm.v1/upgrade",
-                  "/swarm.v1/rebalance?services=job"):
+                  "/swarm.v1/rebalance?services=job", "/swarm.v1/alerts", "/swarm.v1/backups/offsite",
+                  "/swarm.v1/backups/offsite/local", "/swarm.v1/timeline?before=2"):
         c.ask("GET " + route)
     for route, name, case in (
             ("/nodes/{}", c.node, ""), ("/services/{}", "web" + c.tag, "made through the same version"),
@@ -172,6 +186,9 @@ def look(c, image, execs):
             ("/containers/{}/top", "box147", ""), ("/containers/{}/changes", "box147", ""),
             ("/containers/{}/stats?stream=0&one-shot=1", "box147", ""), ("/swarm.v1/services/{}/explain", "web147", ""),
             ("/swarm.v1/services/{}/history", "web147", ""), ("/swarm.v1/request", "", ""),
+            ("/swarm.v1/services/{}/samples", "web147", ""), ("/swarm.v1/nodes/{}/samples", c.node, ""),
+            ("/swarm.v1/stacks/{}/samples", "shop", ""), ("/swarm.v1/stacks/{}/source", "shop", ""),
+            ("/swarm.v1/volumes/{}/files", "mine147", ""),
             *(("/containers/{}/json", name, "") for name in ("box147", "ended147", "new147", of_task)),
             *(("/exec/{}/json", name, "") for name in execs)):
         c.ask("GET " + route, name, case=case)
@@ -206,7 +223,8 @@ def routes_without_a_shape(asked):
     """So that a new route is not overlooked: every one has a row in the table of routes."""
     routes = [route for route in PUBLIC_ROUTES if route.startswith("GET ")]
     assert "GET /info" in routes
-    return "".join(route + "\n" for route in routes if not fnmatch.filter(asked, route))
+    return "".join(route + "\n" for route in routes
+                   if not any(re.fullmatch(route.replace("**", ".+").replace("*", "[^/]+"), each) for each in asked))
 
 
 def keep(texts):
@@ -239,6 +257,7 @@ def test_the_answers_have_the_shapes_that_are_kept(lab):
         c.node = c.quietly("GET /nodes").json[0]["ID"]
         make_the_swarms(c, image)
         make_the_hosts(c, image)
+    make_the_records(newest)
     wait_until(lambda: is_at_rest(newest), 60, is_at_rest.__doc__)
 
     def texts_now():
