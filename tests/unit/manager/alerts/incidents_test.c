@@ -146,9 +146,9 @@ START_TEST(what_ended_while_the_receiver_was_down_is_told_by_the_next_leader)
     for (int i = 0; i < 5; i++)
         task = crash(s, "web", task, "task: non-zero exit (3)");
     receive_for(600);
+    alerts_free(alerts); /* what follows is in the timeline, and not in the receiver's state */
     given_node_state(s->g, "b", NODE__STATE__DOWN);
     wait_s(s, 3);
-    alerts_free(alerts);
     given_node_state(s->g, "b", NODE__STATE__READY);
     fail_over(s, 1);
     wait_s(s, 30);
