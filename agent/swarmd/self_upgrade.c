@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "agent/image/swarm/held.h"
 #include "agent/swarmd/agent_internal.h"
 #include "agent/swarmd/options/options.h"
 #include "agent/swarmd/peers/peers.h"
@@ -257,6 +258,7 @@ void self_upgrade_on_order(void *arg, const UpgradeOrder *order)
     if (u == NULL || id_is_none(order_id(order)) || !image_is_whole_id(order->image) ||
         follow_installation(u, order))
         return;
+    image_make_copy(u->agent->images, order->image); /* on the node that it was sent to */
     const char *by_hand = why_by_hand(u->agent);
     bool is_known = u->order != NULL && id_equal(order_id(u->order), order_id(order)) &&
                     u->order->feature_level == order->feature_level;

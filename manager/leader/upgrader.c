@@ -134,6 +134,8 @@ static void set_state(Upgrade *u, UpgradeNode *entry, const struct node *n,
         state = STATE(DONE);
         field_set(&text, "it has this version number already; the files were not installed there");
     }
+    if (UPGRADE_IS(entry, WAITING) && state != STATE(WAITING))
+        entry->installing_since_ns = 0; /* of an earlier upgrade, which is over there */
     entry->state = state;
     field_set(&entry->message, text);
     if (state == STATE(REFUSED) || state == STATE(PUT_BACK))
@@ -173,7 +175,7 @@ static void advance_node(struct upgrader *up, Upgrade *u, UpgradeNode *entry, co
     const char *by_hand = why_by_hand(u, entry, n);
     if (UPGRADE_IS(entry, INSTALLING)) {
         follow_install(up, u, entry, n);
-    } else if (u->stopped[0] != '\0' || UPGRADE_IS(entry, DONE)) {
+    } else if (u->stopped[0] != '\0' ? !upgrade_is_unsettled(entry) : UPGRADE_IS(entry, DONE)) {
         return;
     } else if (by_hand != NULL) {
         set_state(u, entry, n, STATE(MANUAL), by_hand);

@@ -31,12 +31,15 @@ static char *find_missing(const struct levels *l)
     for (const struct node *n = store_next_manager(l->store, NULL); n != NULL;
          n = store_next_manager(l->store, n)) {
         const uint32_t *level = map_get(&l->heard, &n->o->raft_id, sizeof(n->o->raft_id));
-        if (!node_manages(n) || n->o->raft_id == l->raft_id ||
-            (level != NULL && *level >= STORE_FEATURE_LEVEL))
+        bool is_new =
+            n->o->raft_id == l->raft_id || (level != NULL && *level >= STORE_FEATURE_LEVEL);
+        if (!node_manages(n) || (is_new && !upgrade_holds_level(l->store, n)))
             continue;
         buf_addf(&names, "%s%s (%s)", names.len > 0 ? ", " : "",
                  n->o->description != NULL ? n->o->description->hostname : id_text(n->id).s,
-                 level != NULL ? "runs an older version" : "has not reported its version yet");
+                 is_new          ? "`swarm upgrade` has not finished there"
+                 : level != NULL ? "runs an older version"
+                                 : "has not reported its version yet");
     }
     return names.len > 0 ? buf_steal_str(&names) : NULL;
 }
@@ -89,7 +92,7 @@ static void on_timer(struct timer *t)
     char *missing = find_missing(l);
     if (missing != NULL)
         tell(l, missing);
-    else if (!upgrade_holds_level(l->store))
+    else
         raise_level(l);
 }
 

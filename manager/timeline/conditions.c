@@ -150,22 +150,29 @@ static void check_standbys(struct check *c)
 static void check_upgrade(struct check *c)
 {
     CLEANUP(message_freep) Upgrade *u = upgrade_read(c->store);
+    const struct failure f = {.is_warning = true, .command = "swarm upgrade"};
+    const UpgradeNode *stuck = NULL;
     bool has_begun = false, is_behind = false;
     for (size_t i = 0; u != NULL && i < u->n_nodes; i++) {
-        const struct node *n = store_node(c->store, field_id(u->nodes[i]->id));
-        has_begun |= u->nodes[i]->installing_since_ns != 0;
-        is_behind |= n != NULL && (UPGRADE_IS(u->nodes[i], PUT_BACK) ||
-                                   strcmp(upgrade_version_of(n), u->version) != 0);
+        const UpgradeNode *entry = u->nodes[i];
+        const struct node *n = store_node(c->store, field_id(entry->id));
+        has_begun |= entry->installing_since_ns != 0 && !UPGRADE_IS(entry, WAITING);
+        if (n == NULL)
+            continue;
+        is_behind |= UPGRADE_IS(entry, PUT_BACK) || strcmp(upgrade_version_of(n), u->version) != 0;
+        bool cannot_check = UPGRADE_IS(entry, WAITING) && entry->message[0] != '\0' &&
+                            u->stopped[0] == '\0' && n->o->state == NODE__STATE__READY;
+        if (cannot_check || upgrade_is_stuck(entry, c->now_ns))
+            stuck = entry;
     }
     if (has_begun && is_behind && u->stopped[0] != '\0' &&
-        strcmp(u->stopped, UPGRADE_CANCELED) != 0)
-        check_fails(c, (struct failure){.is_warning = true, .command = "swarm upgrade"},
-                    "has stopped its upgrade to %s: %s", u->version, u->stopped);
-    else if (u != NULL && u->stopped[0] == '\0' &&
-             upgrade_is_stuck(upgrade_installing(u), c->now_ns))
-        check_fails(c, (struct failure){.is_warning = true, .command = "swarm upgrade"},
-                    "is stuck in its upgrade to %s: a node's installation does not end",
-                    u->version);
+        strcmp(u->stopped, UPGRADE_CANCELED) != 0) {
+        check_fails(c, f, "has stopped its upgrade to %s: %s", u->version, u->stopped);
+    } else if (stuck != NULL && (has_begun || upgrade_is_stuck(stuck, c->now_ns))) {
+        CLEANUP(freep) char *name = entry_node_name(store_node(c->store, field_id(stuck->id)));
+        check_fails(c, f, "is stuck in its upgrade: node %s: %s", name,
+                    stuck->message[0] != '\0' ? stuck->message : "its installation does not end");
+    }
 }
 
 /* ---- nodes */

@@ -17,8 +17,8 @@ def break_daemon(prefix):
     replace(prefix / UNIT, "^(ExecStart=.*)", r"\1 --no-such-flag")
 
 
-def next_release(file, out, change=None, architecture=None):
-    """Writes `file` as version NEXT to `out`. `change` gets the folder with bin and sbin."""
+def next_release(file, out, change=None, architecture=None, new=NEXT):
+    """Writes `file` as version `new` to `out`. `change` gets the folder with bin and sbin."""
     version = re.search(r"\d+\.\d+\.\d+", pathlib.Path(file).name).group()
     is_package = str(file).endswith(".deb")
     with tempfile.TemporaryDirectory() as folder:
@@ -27,15 +27,15 @@ def next_release(file, out, change=None, architecture=None):
                        check=True)
         prefix = root / "usr" if is_package else next(root.glob("*/files"))
         for program in prefix.glob("*bin/swarm*"):
-            program.write_bytes(program.read_bytes().replace(version.encode(), NEXT.encode()))
+            program.write_bytes(program.read_bytes().replace(version.encode(), new.encode()))
         if change:
             change(prefix)
         if is_package:
-            replace(root / "DEBIAN/control", "^Version: .*", f"Version: {NEXT}")
+            replace(root / "DEBIAN/control", "^Version: .*", f"Version: {new}")
             subprocess.run("find usr -type f -exec md5sum {} + >DEBIAN/md5sums", shell=True, cwd=root, check=True)
             subprocess.run(["dpkg-deb", "-Zgzip", "-z1", "--build", root, out], check=True, stdout=subprocess.DEVNULL)
         else:
-            name = f"swarm-{NEXT}-linux-{architecture or prefix.parent.name.split('-')[-1]}"
+            name = f"swarm-{new}-linux-{architecture or prefix.parent.name.split('-')[-1]}"
             prefix.parent.rename(root / name)
             subprocess.run(["tar", "-C", root, "-I", "gzip -1", "-cf", out, name], check=True)
     return out

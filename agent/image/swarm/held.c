@@ -2,6 +2,7 @@
 #include "agent/image/swarm/held.h"
 
 #include "agent/image/store.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -49,6 +50,15 @@ void image_set_kept(struct image_store *s, ImageToKeep *const *keep, size_t n)
     map_done(&orders, NULL);
     if (has_changed)
         image_store_save(s, NULL, NULL);
+}
+
+void image_make_copy(struct image_store *s, const char *id)
+{
+    struct image *image = records_by_id(&s->records, id);
+    if (image == NULL || image->hidden || image->is_copy || strv_len(image->tags) > 0)
+        return;
+    image->is_copy = true;
+    image_store_save(s, NULL, NULL);
 }
 
 enum image_release image_release_copy(struct image_store *s, const char *id)

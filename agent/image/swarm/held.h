@@ -15,6 +15,9 @@ void image_store_watch(struct image_store *s, void (*on_change)(void *arg), void
 /* Makes exactly these images kept, as far as they are here, with these swarm tags. */
 void image_set_kept(struct image_store *s, ImageToKeep *const *keep, size_t n);
 
+/* Leaves the image's removal to the swarm, if it is here and has no tag. */
+void image_make_copy(struct image_store *s, const char *id);
+
 enum image_release { IMAGE_RELEASE_REMOVED, IMAGE_RELEASE_IN_USE, IMAGE_RELEASE_NO_COPY };
 
 /* Removes the image if it is a copy that is not kept, and no container uses it. */

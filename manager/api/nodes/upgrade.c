@@ -36,7 +36,7 @@ static const char *why_waiting(const struct view *v, size_t i, const struct node
     if (UPGRADE_IS(entry, INSTALLING) && n->o->state == NODE__STATE__DOWN)
         return "it went down during its upgrade, and the other nodes wait for it: see "
                "`journalctl -u swarmd -u swarm-upgrade` there";
-    if (upgrade_is_stuck(entry, v->now_ns))
+    if (UPGRADE_IS(entry, INSTALLING) && upgrade_is_stuck(entry, v->now_ns))
         return upgrade_order_keeps_quorum(v->members, v->n_members, i)
                    ? "its installation does not end, and the other nodes wait for it: see "
                      "`journalctl -u swarmd -u swarm-upgrade` there"
@@ -137,17 +137,6 @@ static int read_body(const json_t *body, Upgrade *u, struct err *e)
     return 0;
 }
 
-static void add_nodes(const struct store *s, Upgrade *u)
-{
-    u->nodes = xcalloc(store_node_count(s) + 1, sizeof(UpgradeNode *));
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
-        UpgradeNode entry = UPGRADE_NODE__INIT;
-        entry.id = n->o->id;
-        entry.from_version = (char *)upgrade_version_of(n);
-        u->nodes[u->n_nodes++] = message_copy(&entry.base);
-    }
-}
-
 static int refuse_old_managers(const struct store *s, struct err *e)
 {
     CLEANUP(buf_done) struct buf names = {0};
@@ -202,7 +191,7 @@ void upgrade_begin(struct request *q)
         return;
     field_set_id(&u->id, q->id);
     u->epoch = store_cluster(s)->epoch;
-    add_nodes(s, u);
+    upgrade_add_nodes(s, u);
     if (read_body(body, u, &e) < 0 || check_swarm(q->api, u, &e) < 0) {
         reply_error(q, &e);
         return;

@@ -20,6 +20,29 @@ Upgrade *upgrade_read(const struct store *s)
     return u;
 }
 
+static const UpgradeNode *entry_of(const Upgrade *u, const struct node *n)
+{
+    for (size_t i = 0; u != NULL && i < u->n_nodes; i++)
+        if (id_equal(field_id(u->nodes[i]->id), n->id))
+            return u->nodes[i];
+    return NULL;
+}
+
+void upgrade_add_nodes(const struct store *s, Upgrade *u)
+{
+    CLEANUP(message_freep) Upgrade *last = upgrade_read(s);
+    u->nodes = xcalloc(store_node_count(s) + 1, sizeof(UpgradeNode *));
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        const UpgradeNode *before = node_manages(n) ? entry_of(last, n) : NULL;
+        UpgradeNode entry = UPGRADE_NODE__INIT;
+        entry.id = n->o->id;
+        entry.from_version = (char *)upgrade_version_of(n);
+        if (before != NULL && upgrade_is_unsettled(before))
+            entry.installing_since_ns = before->installing_since_ns;
+        u->nodes[u->n_nodes++] = message_copy(&entry.base);
+    }
+}
+
 Change *upgrade_change(const struct store *s, const Upgrade *u, int64_t now_ns)
 {
     const struct resource *old = store_resource_named(s, RESOURCE__KIND__UPGRADE, NAME);
@@ -41,10 +64,11 @@ Change *upgrade_change(const struct store *s, const Upgrade *u, int64_t now_ns)
 
 bool upgrade_is_open(const Upgrade *u)
 {
-    for (size_t i = 0; u != NULL && u->stopped[0] == '\0' && i < u->n_nodes; i++)
-        if (!UPGRADE_IS(u->nodes[i], DONE))
+    for (size_t i = 0; u != NULL && i < u->n_nodes; i++)
+        if (u->stopped[0] == '\0' ? !UPGRADE_IS(u->nodes[i], DONE)
+                                  : upgrade_is_unsettled(u->nodes[i]))
             return true;
-    return upgrade_installing(u) != NULL;
+    return false;
 }
 
 const UpgradeNode *upgrade_installing(const Upgrade *u)
@@ -55,10 +79,15 @@ const UpgradeNode *upgrade_installing(const Upgrade *u)
     return NULL;
 }
 
+bool upgrade_is_unsettled(const UpgradeNode *entry)
+{
+    return UPGRADE_IS(entry, INSTALLING) ||
+           (UPGRADE_IS(entry, WAITING) && entry->installing_since_ns != 0);
+}
+
 bool upgrade_is_stuck(const UpgradeNode *entry, int64_t now_ns)
 {
-    return entry != NULL && UPGRADE_IS(entry, INSTALLING) &&
-           now_ns - entry->installing_since_ns > STUCK_NS;
+    return upgrade_is_unsettled(entry) && now_ns - entry->installing_since_ns > STUCK_NS;
 }
 
 char *upgrade_needed_image(const struct store *s)
@@ -67,25 +96,19 @@ char *upgrade_needed_image(const struct store *s)
     return upgrade_is_open(u) ? xstrdup(u->image) : NULL;
 }
 
-bool upgrade_holds_level(const struct store *s)
+bool upgrade_holds_level(const struct store *s, const struct node *manager)
 {
     CLEANUP(message_freep) Upgrade *u = upgrade_read(s);
-    for (size_t i = 0; u != NULL && i < u->n_nodes; i++) {
-        const UpgradeNode *entry = u->nodes[i];
-        const struct node *n = store_node(s, field_id(entry->id));
-        if (n == NULL || !node_manages(n))
-            continue;
-        /* What the leader has last heard of a manager that was put back may be its new release. */
-        bool is_back = UPGRADE_IS(entry, PUT_BACK) &&
-                       strcmp(entry->from_version, u->version) != 0 &&
-                       strcmp(entry->from_version, upgrade_version_of(n)) == 0;
-        /* The upgrade that this one has replaced may yet put it back, or may have done so. */
-        bool is_pending =
-            u->stopped[0] == '\0' && (UPGRADE_IS(entry, WAITING) || UPGRADE_IS(entry, CHECKED));
-        if (is_back || is_pending || UPGRADE_IS(entry, INSTALLING))
-            return true;
-    }
-    return false;
+    const UpgradeNode *entry = entry_of(u, manager);
+    if (entry == NULL)
+        return false;
+    /* What the leader has last heard of a manager that was put back may be its new release. */
+    bool is_back = UPGRADE_IS(entry, PUT_BACK) && strcmp(entry->from_version, u->version) != 0 &&
+                   strcmp(entry->from_version, upgrade_version_of(manager)) == 0;
+    /* The same if the upgrade that this one has replaced has put it back. */
+    bool is_pending =
+        u->stopped[0] == '\0' && (UPGRADE_IS(entry, WAITING) || UPGRADE_IS(entry, CHECKED));
+    return is_back || is_pending || upgrade_is_unsettled(entry);
 }
 
 const char *upgrade_version_of(const struct node *n)
@@ -122,13 +145,9 @@ struct upgrade_member *upgrade_members(const struct store *s, const Upgrade *u,
     for (size_t i = 0; i < u->n_nodes; i++)
         v[i] = member_of(store_node(s, field_id(u->nodes[i]->id)), u->nodes[i]->state, raft);
     for (const struct node *n = store_next_manager(s, NULL); n != NULL;
-         n = store_next_manager(s, n)) {
-        size_t i = 0;
-        while (i < u->n_nodes && !id_equal(field_id(u->nodes[i]->id), n->id))
-            i++;
-        if (i == u->n_nodes)
+         n = store_next_manager(s, n))
+        if (entry_of(u, n) == NULL)
             v[len++] = member_of(n, UPGRADE_NODE__STATE__MANUAL, raft);
-    }
     *ret_n = len;
     return v;
 }

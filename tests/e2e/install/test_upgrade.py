@@ -75,6 +75,10 @@ def test_the_command_names_a_host_that_it_cannot_upgrade(alone, tmp_path):
     file.write_bytes(gzip.compress(b""))
     assert upgrade("--timeout", "1ms", file).returncode == 9
     wait_until(lambda: "h1: manual" in upgrade("--timeout", "1ms").stderr, 20, "the host has answered")
+    image = alone.api("h1").get("/swarm.v1/upgrade").json["Image"]
+    wait_until(lambda: [(node["Copy"], node["Kept"]) for held in alone.api("h1").get("/swarm.v1/images").json
+                        if held["Id"] == image for node in held["Nodes"]] == [(True, True)], 20,
+               "the swarm keeps the files, and may remove them later")
     assert upgrade("--cancel").returncode == 0
     stopped = upgrade()
     assert stopped.returncode == 1 and "it was canceled" in stopped.stderr and "upgrade it by hand" in stopped.stderr

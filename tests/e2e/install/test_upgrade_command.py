@@ -1,6 +1,8 @@
 """`swarm upgrade` with real packages, tarballs, apt and dpkg, on hosts whose /usr, /opt and list of packages are their
 own. systemd is a mock; tests/vm/test_self_upgrade.py has the real one."""
 import contextlib
+import http.client
+import json
 import os
 import pathlib
 import re
@@ -9,10 +11,11 @@ import sys
 
 import pytest
 
+from lib.history import wait_for_managers
 from lib.lab import ROOT, Lab
 from lib.load import HEALTH, Load, network_of, server_image
 from lib.programs import BUILT
-from lib.services import create, node_id, running, service_spec, tasks_of
+from lib.services import create, running, service_spec, tasks_of
 from lib.wait import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
@@ -26,8 +29,9 @@ for dir in /usr /opt /var/lib/dpkg /var/lib/systemd /var/log; do
     mkdir -p $1/own$dir/upper $1/own$dir/work
     mount -t overlay -o lowerdir=$dir,upperdir=$1/own$dir/upper,workdir=$1/own$dir/work overlay $dir
 done
-for dir in /var/lib/apt /var/cache/apt; do mount -t tmpfs tmpfs $dir; done  # apt then knows no mirror's packages
-mkdir -p /var/lib/apt/lists/partial /run/systemd/system
+for dir in /etc/apt /var/lib/apt /var/cache/apt; do mount -t tmpfs tmpfs $dir; done  # apt then knows no mirror
+mkdir -p /etc/apt/apt.conf.d /etc/apt/preferences.d /var/lib/apt/lists/partial /var/cache/apt/archives
+mkdir -p /run/systemd/system
 : >/var/lib/dpkg/triggers/File  # others' scripts would write elsewhere
 rm -f /usr/sbin/policy-rc.d /usr/bin/systemctl
 cp $2 /usr/bin/systemctl
@@ -37,6 +41,23 @@ echo $1/daemon.log >/run/log-path
 START = """#!/bin/sh
 echo "$@" >/run/swarmd-arguments
 exec $(ls /opt/swarm/sbin/swarmd /usr/sbin/swarmd 2>/dev/null) "$@"
+"""
+# Holds the lock $1 as apt does, until its input ends.
+LOCK = "import fcntl, sys; fcntl.lockf(f := open(sys.argv[1], 'w'), fcntl.LOCK_EX); print(flush=True); sys.stdin.read()"
+# A mirror with one package, of which apt has no list yet.
+MIRROR = """
+mkdir -p /run/mirror/p/DEBIAN && cd /run/mirror
+printf '%s\\n' 'Package: newly-needed' 'Version: 1' 'Architecture: all' 'Maintainer: a' 'Description: a' \\
+    >p/DEBIAN/control
+dpkg-deb --build p p.deb
+{ cat p/DEBIAN/control; echo Filename: p.deb; stat -c 'Size: %s' p.deb; } >Packages
+echo SHA256: $(sha256sum <p.deb | cut -c-64) >>Packages
+echo 'deb [trusted=yes] copy:/run/mirror ./' >/etc/apt/sources.list
+"""
+FILL_PREFIX = """
+cp -a /opt/swarm /run/prefix
+mount -t tmpfs -o size=$(($(du -sm /run/prefix | cut -f1) + 5))m,mode=755 tmpfs /opt/swarm
+cp -a /run/prefix/. /opt/swarm
 """
 
 
@@ -76,8 +97,32 @@ def installed_hosts(files, tmp_path, *kinds):
         lab.down()
 
 
-def upgrade(lab, code, *arguments):
-    done = lab.swarm("h1", "upgrade", *arguments, check=False, timeout_s=PATIENCE_S)
+@contextlib.contextmanager
+def locked(lab, host, path):
+    with lab.popen("exec", host, "/usr/bin/python3", "-c", LOCK, path, stdin=subprocess.PIPE,
+                   stdout=subprocess.PIPE) as holder:
+        assert holder.stdout.readline()
+        yield
+
+
+def boot(lab, host, *commands):
+    lab.restart(host, "--no-daemon")
+    mount_own_folders(lab, host)
+    lab.exec(host, "sh", "-ec", "; ".join(commands))
+    lab.daemon(host, "start")
+
+
+def progress(lab, host):
+    """{} while the API is away."""
+    with contextlib.suppress(OSError, http.client.HTTPException):
+        for node in lab.api("h1").get("/swarm.v1/upgrade").json.get("Nodes", ()):
+            if node["Hostname"] == host:
+                return node
+    return {}
+
+
+def upgrade(lab, code, *arguments, on="h1"):
+    done = lab.swarm(on, "upgrade", *arguments, check=False, timeout_s=PATIENCE_S)
     print(done.stdout, done.stderr)
     assert done.returncode == code
     return done
@@ -145,9 +190,21 @@ def test_files_that_do_not_fit_are_refused_before_any_change(files, tmp_path):
              files["next.deb"]),
             ("too old", next_release(files["tar"], tmp_path / "b.tgz", lower_level), files["next.deb"]),
             ("libc6 (>= 99)", files["next.tar"], next_release(files["deb"], tmp_path / "c.deb", need_new_libc)),
+            ("nor a tarball of Swarm", files["next.tar"], next_release(files["deb"], tmp_path / "d.deb", new="9.9-1")),
             ("different versions", files["next.tar"], files["deb"]),
         ):
             assert words in upgrade(lab, 1, tarball, package).stderr
+        lab.exec("h1", "sh", "-ec", FILL_PREFIX)
+        assert "MiB free in /opt/swarm" in upgrade(lab, 1, files["next.tar"], files["next.deb"]).stderr
+        lab.exec("h1", "umount", "--lazy", "/opt/swarm")
+        lab.exec("h2", "mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", f"{lab.dir}/h2/data/upgrade.v1")
+        assert "No space left" in upgrade(lab, 1, files["next.tar"], files["next.deb"]).stderr
+
+        # The image has the architecture of the manager that it was sent to, and must reach the other one too.
+        archive = subprocess.check_output(["tar", "-c", "-C", files["next.tar"].parent, files["next.tar"].name])
+        image = lab.api("h1").post("/images/create?fromSrc=-&platform=linux/riscv64", archive).text.splitlines()[-1]
+        assert lab.api("h1").post("/swarm.v1/upgrade", {"Image": json.loads(image)["status"]}).status == 201
+        assert "it needs the package for" in upgrade(lab, 1).stderr
         assert [pid.read_text() for pid in pids] == before
 
 
@@ -164,18 +221,9 @@ def test_a_swarm_that_would_lose_its_quorum_is_refused(lab):
 
 
 def test_a_node_that_was_off_follows_even_if_its_power_fails_again(files, tmp_path):
-    def boot(*commands):
-        lab.restart("h2", "--no-daemon")
-        mount_own_folders(lab, "h2")
-        lab.exec("h2", "sh", "-ec", "; ".join(commands))
-        lab.daemon("h2", "start")
-
-    def state_of_h2():
-        return next(node for node in lab.api("h1").get("/swarm.v1/upgrade").json["Nodes"] if node["ID"] == h2)
-
     with installed_hosts(files, tmp_path, "tar", "tar") as lab:
         lab.form_cluster(("h1",), ("h2",))
-        h2, old = node_id(lab, "h2"), versions(lab)
+        old = versions(lab)
         broken = next_release(files["tar"], tmp_path / "broken.tar.gz", break_daemon)
         assert "h2: put-back" in upgrade(lab, 7, broken).stderr and versions(lab) == old
         wait_until(lambda: "has stopped its upgrade" in lab.swarm("h1", "report", check=False).stdout, 60)
@@ -185,13 +233,61 @@ def test_a_node_that_was_off_follows_even_if_its_power_fails_again(files, tmp_pa
         assert "h2: waiting, runs " + old["h2"] + ": it is off" in upgrade(lab, 8, files["next.tar"]).stderr
         assert versions(lab) == {**old, "h1": NEXT}
 
-        boot("""echo '{"remote-upgrade": false}' >/etc/swarm/daemon.json""", "touch /run/hold")
-        wait_until(lambda: "remote-upgrade is off" in state_of_h2()["Message"], 60, "it is named")
+        boot(lab, "h2", """echo '{"remote-upgrade": false}' >/etc/swarm/daemon.json""", "touch /run/hold")
+        wait_until(lambda: "remote-upgrade is off" in progress(lab, "h2").get("Message", ""), 60, "it is named")
         lab.exec("h2", "sh", "-c", "echo {} >/etc/swarm/daemon.json; pkill -HUP -x swarmd")
         wait_until(pathlib.Path(f"{lab.dir}/h2/run/is-held").exists, PATIENCE_S, "its new files are in place")
-        boot("true")
+        boot(lab, "h2", "true")
         lab.exec("h2", "systemctl", "start", "swarm-upgrade.service")
-        wait_until(lambda: state_of_h2()["State"] == "done", PATIENCE_S, "it is upgraded")
+        wait_until(lambda: progress(lab, "h2").get("State") == "done", PATIENCE_S, "it is upgraded")
         assert f"Every node runs {NEXT}" in upgrade(lab, 0).stdout
         wait_until(lambda: "was upgraded to" in str(lab.api("h1").get("/swarm.v1/timeline").json), 60, "an event")
         assert "installing" not in upgrade(lab, 0, files["next.tar"]).stdout
+
+
+def test_a_single_locked_node_takes_a_rebuild_is_put_back_and_is_downgraded(files, tmp_path):
+    def need_a_package(prefix):
+        replace(prefix.parent / "DEBIAN/control", "^Depends: ", "Depends: newly-needed, ")
+
+    with installed_hosts(files, tmp_path, "deb") as lab:
+        lab.swarm("h1", "init", "--advertise-addr", lab.ip("h1"), "--autolock")
+        old = versions(lab)["h1"]
+        lab.exec("h1", "sh", "-ec", MIRROR)
+        rebuilt = next_release(files["deb"], tmp_path / "rebuilt.deb", need_a_package, new=old)
+        with locked(lab, "h1", "/var/cache/apt/archives/lock"):
+            upgrade(lab, 9, "--timeout", "1ms", rebuilt)
+            wait_until(lambda: lab.exec("h1", "pgrep", "-fx", "sleep 2", check=False).stdout, PATIENCE_S, "it waits")
+        upgrade(lab, 0)
+        assert "install ok installed" in lab.exec("h1", "dpkg", "--status", "newly-needed").stdout
+
+        broken = next_release(files["deb"], tmp_path / "broken.deb", break_daemon)
+        assert "h1: put-back" in upgrade(lab, 7, broken).stderr and recorded_by_dpkg(lab, "h1") == ["installed", old]
+
+        upgrade(lab, 0, next_release(files["deb"], tmp_path / "earlier.deb", new="0.0.1"))
+        assert versions(lab) == {"h1": "0.0.1"} and recorded_by_dpkg(lab, "h1") == ["installed", "0.0.1"]
+
+
+def test_two_managers_keep_the_files_for_a_node_that_returns_when_their_sender_is_gone(files, tmp_path):
+    other = next_release(files["tar"], tmp_path / "other.tar.gz", architecture="riscv64")
+    with installed_hosts(files, tmp_path, "deb", "tar", "tar") as lab:
+        lab.form_cluster(("h1", "h2"), ("h3",))
+        wait_for_managers(lab, "h1", "h2")
+        lab.kill("h3")
+        lab.exec("h2", "touch", "/run/hold")
+        upgrade(lab, 9, "--timeout", "1ms", other, files["next.deb"], files["next.tar"], on="h2")
+        wait_until(pathlib.Path(f"{lab.dir}/h2/run/is-held").exists, PATIENCE_S, "the leader is not the first")
+        with locked(lab, "h1", "/var/lib/dpkg/lock-frontend"):
+            lab.exec("h2", "rm", "/run/hold")
+            wait_until(lambda: "waits for apt" in progress(lab, "h1").get("Message", ""), PATIENCE_S, "h1 says why")
+        assert "h3: waiting" in upgrade(lab, 8).stderr
+
+        lab.swarm("h1", "node", "demote", "h2")
+        lab.kill("h2")
+        wait_until(lambda: lab.swarm("h1", "node", "rm", "--force", "h2", check=False).returncode == 0, 60, "it is out")
+        lab.swarm("h1", "image", "prune", "--all", "--force")
+        boot(lab, "h3", "true")
+        wait_until(lambda: progress(lab, "h3").get("State") == "done", PATIENCE_S, "it is upgraded")
+        upgrade(lab, 0)
+        assert versions(lab) == {"h1": NEXT, "h3": NEXT}
+        wait_until(lambda: not any(node["Kept"] for image in lab.api("h1").get("/swarm.v1/images").json
+                                   for node in image["Nodes"]), 60, "the files are no longer kept")

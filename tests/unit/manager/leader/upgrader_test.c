@@ -68,26 +68,37 @@ static void given_version(int host, const char *version)
     given_update(g, c);
 }
 
+static void when_begun(void)
+{
+    CLEANUP(message_freep) Upgrade *u = xmalloc(sizeof(*u));
+    upgrade__init(u);
+    field_set_id(&u->id, id_new(g->loop));
+    field_set(&u->image, IMAGE);
+    u->epoch = store_cluster(g->store)->epoch;
+    upgrade_add_nodes(g->store, u);
+    given_update(g, upgrade_change(g->store, u, loop_wall_ns(g->loop)));
+}
+
+static void when_canceled(void)
+{
+    CLEANUP(message_freep) Upgrade *u = upgrade_read(g->store);
+    field_set(&u->stopped, UPGRADE_CANCELED);
+    given_update(g, upgrade_change(g->store, u, loop_wall_ns(g->loop)));
+}
+
+static bool holds_level(void)
+{
+    return upgrade_holds_level(g->store, the_node(g, "leader"));
+}
+
 static void begin(const char *worker_version)
 {
-    Upgrade u = UPGRADE__INIT;
-    UpgradeNode entries[HOSTS], *pointers[HOSTS];
     g = given_new();
-    struct id id = id_new(g->loop);
-    for (int i = 0; i < HOSTS; i++) {
-        given_node(g, names[i]);
+    for (int i = 0; i < HOSTS; i++) { /* the record lists them by id */
+        given_node_with_id(g, names[i], (struct id){{(uint8_t)(i + 1)}});
         given_version(i, i == WORKER ? worker_version : "0.3");
-        entries[i] = (UpgradeNode)UPGRADE_NODE__INIT;
-        entries[i].id = the_node(g, names[i])->o->id;
-        entries[i].from_version = (char *)upgrade_version_of(the_node(g, names[i]));
-        pointers[i] = &entries[i];
     }
-    u.id = (ProtobufCBinaryData){ID_BYTES, id.b};
-    u.image = IMAGE;
-    u.epoch = store_cluster(g->store)->epoch;
-    u.nodes = pointers;
-    u.n_nodes = HOSTS;
-    given_update(g, upgrade_change(g->store, &u, GIVEN_WALL_NS));
+    when_begun();
     when_elected();
 }
 
@@ -155,10 +166,10 @@ START_TEST(a_new_daemon_is_kept_once_it_is_healthy_also_by_another_leader)
     ck_assert_int_eq(ordered[WORKER], ACTION(KEEP));
     when_reported(WORKER, STATE(DONE), 0);
     then_states(STATE(DONE), STATE(INSTALLING));
-    ck_assert(upgrade_holds_level(g->store));
+    ck_assert(holds_level());
     given_snapshot_is_the_same_state(g->store);
     when_reported(LEADER, STATE(DONE), 0);
-    ck_assert(!upgrade_holds_level(g->store));
+    ck_assert(!holds_level());
     then_over();
     end();
 }
@@ -178,7 +189,7 @@ START_TEST(a_node_under_which_a_settled_task_fails_is_put_back_and_no_other_foll
     ck_assert_int_eq(ordered[WORKER], ACTION(PUT_BACK));
     when_reported(WORKER, STATE(PUT_BACK), 0);
     then_states(STATE(PUT_BACK), STATE(CHECKED));
-    ck_assert(!upgrade_holds_level(g->store));
+    ck_assert(!holds_level());
     then_over();
     end();
 }
@@ -212,9 +223,29 @@ END_TEST
 START_TEST(the_level_is_held_for_a_manager_that_an_earlier_upgrade_may_put_back)
 {
     begin("0.3");
-    ck_assert(upgrade_holds_level(g->store));
+    ck_assert(holds_level());
     when_all_have_checked();
-    ck_assert(upgrade_holds_level(g->store));
+    ck_assert(holds_level());
+    end();
+}
+END_TEST
+
+START_TEST(also_if_the_later_upgrades_are_canceled_until_it_has_checked_the_files)
+{
+    begin("0.3");
+    when_reported(WORKER, STATE(DONE), 0);
+    when_reported(LEADER, STATE(CHECKED), 0);
+    for (int i = 0; i < 2; i++) {
+        when_begun();
+        when_canceled();
+        tick();
+        when_reported(LEADER, STATE(WAITING), 0);
+        ck_assert(ordered[WORKER] == -1 && ordered[LEADER] == ACTION(CHECK));
+        ck_assert(holds_level());
+    }
+    when_reported(LEADER, STATE(CHECKED), 0);
+    ck_assert(!holds_level());
+    then_over();
     end();
 }
 END_TEST
@@ -304,6 +335,7 @@ UNIT_MAIN("manager/leader/upgrader", a_new_daemon_is_kept_once_it_is_healthy_als
           a_node_under_which_a_settled_task_fails_is_put_back_and_no_other_follows,
           a_daemon_that_loses_a_container_is_put_back,
           the_level_is_held_for_a_manager_that_an_earlier_upgrade_may_put_back,
+          also_if_the_later_upgrades_are_canceled_until_it_has_checked_the_files,
           a_chosen_manager_is_not_told_to_install_once_the_quorum_needs_it,
           an_installation_that_does_not_end_is_stuck,
           the_tasks_of_a_silent_node_are_held_for_a_bounded_time,

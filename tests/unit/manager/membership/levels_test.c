@@ -3,6 +3,7 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/store/upgrade/upgrade_record.h"
 #include "tests/lib/given.h"
 #include "tests/lib/log_count.h"
 #include "tests/lib/unit.h"
@@ -89,6 +90,39 @@ START_TEST(or_when_it_is_no_manager_any_more)
 }
 END_TEST
 
+/* The record needs the newest level, so only the next release meets it below its own. */
+static void given_upgrade(const Upgrade *u)
+{
+    given_level(g, STORE_FEATURE_LEVEL);
+    given_update(g, upgrade_change(g->store, u, GIVEN_WALL_NS));
+    ((Cluster *)store_cluster(g->store))->feature_level = STORE_FEATURE_LEVEL - 1;
+}
+
+START_TEST(it_waits_for_a_manager_that_may_be_put_back_and_says_so)
+{
+    begin();
+    UpgradeNode entry = UPGRADE_NODE__INIT, *entries[] = {&entry};
+    Upgrade u = UPGRADE__INIT;
+    struct id id = id_new(g->loop);
+    entry.id = the_node(g, "h1")->o->id;
+    entry.state = UPGRADE_NODE__STATE__INSTALLING;
+    u.id = (ProtobufCBinaryData){ID_BYTES, id.b};
+    u.epoch = store_cluster(g->store)->epoch;
+    u.nodes = entries;
+    u.n_nodes = 1;
+    given_upgrade(&u);
+    say(2, STORE_FEATURE_LEVEL);
+    say(3, STORE_FEATURE_LEVEL);
+    log_count_begin();
+    then_level(STORE_FEATURE_LEVEL - 1);
+    ck_assert_uint_eq(log_count_end(), 1);
+    entry.state = UPGRADE_NODE__STATE__DONE;
+    given_upgrade(&u);
+    then_level(STORE_FEATURE_LEVEL);
+    end();
+}
+END_TEST
+
 START_TEST(only_a_leader_raises_it)
 {
     begin();
@@ -132,5 +166,5 @@ END_TEST
 
 UNIT_MAIN("manager/membership/levels", the_level_rises_when_the_last_manager_is_upgraded,
           or_when_it_is_no_manager_any_more, an_older_manager_does_not_come_into_a_newer_swarm,
-          only_a_leader_raises_it,
+          it_waits_for_a_manager_that_may_be_put_back_and_says_so, only_a_leader_raises_it,
           a_later_level_waits_for_all_too_and_makes_no_service_older_than_networks)
