@@ -70,6 +70,7 @@ static struct container_view view(struct container *c, const struct container_in
                                .service_id = c->view.service.s,
                                .state = info->state,
                                .paused = info->paused,
+                               .is_copied = c->is_in_freeze,
                                .pid = info->pid,
                                .exit_code = info->exit_code,
                                .oom_killed = info->oom_killed,

@@ -61,6 +61,7 @@ struct container_view {
 
     enum container_state state;
     bool paused;     /* RUNNING */
+    bool is_copied;  /* in a freeze (freeze.h), which ends by itself */
     bool restarting; /* EXITED, and about to run again */
     pid_t pid;
     int exit_code;

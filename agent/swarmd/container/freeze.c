@@ -269,8 +269,10 @@ static void thaw(struct freeze *f)
 static void release_members(struct freeze *f)
 {
     for (; f->n_members > 0; f->n_members--) {
-        f->members[f->n_members - 1].container->is_in_freeze = false;
-        container_unref(f->members[f->n_members - 1].container);
+        struct container *c = f->members[f->n_members - 1].container;
+        c->is_in_freeze = false;
+        container_wake_visits(c);
+        container_unref(c);
     }
 }
 

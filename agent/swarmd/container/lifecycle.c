@@ -310,7 +310,8 @@ static void send_stop(struct container *c)
     struct runner *r = c->runner;
     health_stop(&c->health);
     send_signal(c, stop->signo);
-    if (stop->signo != SIGKILL && container_runtime_info(c).paused) /* or it receives nothing */
+    /* A paused container receives nothing, and a freeze may be about to pause it. */
+    if (stop->signo != SIGKILL && (container_runtime_info(c).paused || c->is_in_freeze))
         runtime_unpause(r->runtime, c->id, on_signalled, container_ref(c));
     uint64_t grace_ms = (uint64_t)(stop->grace_ns / MS_NS);
     if (stop->grace_ns >= 0 &&

@@ -157,6 +157,8 @@ static bool may_begin(const struct visit *v)
         return false;
     if (c->ops->admit_visit != NULL && c->ops->admit_visit(c, NULL) == CONTAINER_WAIT)
         return false;
+    if (c->is_in_freeze && (v->wants & VISIT_PAUSED) != 0) /* that may end before the visit */
+        return false;
     LIST_FOR_EACH(other, &c->visits, struct visit, base.link)
         if (other->base.holds && (other->step < THERE || rests || (v->wants & VISIT_PAUSED) != 0))
             return false;

@@ -51,12 +51,14 @@ static void on_run(struct job *j, const char *id)
     struct change *k = CONTAINER_OF(j, struct change, job);
     struct instance *c = map_gets(&j->rt->containers, id);
     bool runs = c != NULL && c->phase == PHASE_RUNNING;
-    if (runs && k->rv == 0 && k->kind != CHANGE_LIMITS)
+    if (runs && k->rv == 0 && k->kind != CHANGE_LIMITS) {
         c->paused = freezes(k);
-    else if (!runs && freezes(k))
+        c->paused_for_now = k->kind == CHANGE_FREEZE_FOR_NOW;
+    } else if (!runs && freezes(k)) {
         k->rv = err_set(&k->e, ERR_PRECONDITION, "cannot pause container %s: it has ended", id);
-    else if (!runs && k->kind == CHANGE_THAW)
+    } else if (!runs && k->kind == CHANGE_THAW) {
         k->rv = 0; /* its groups may be gone: nothing of it is frozen */
+    }
     request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
     free(k->limits.cpuset_cpus);
     free(k->limits.cpuset_mems);

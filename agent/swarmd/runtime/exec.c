@@ -105,7 +105,8 @@ static void on_prepared(void *arg)
     struct instance *c = x->rv == 0 ? instance_find(x->rt, x->id, &x->e) : NULL;
     if (x->rv == 0 && (c == NULL || c->shim == NULL || c->phase != PHASE_RUNNING))
         x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is not running", x->id);
-    else if (x->rv == 0 && c->paused)
+    /* A person's command waits in the frozen group until a temporary pause ends. */
+    else if (x->rv == 0 && c->paused && !(c->paused_for_now && x->n_fds > 1))
         x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is paused: unpause it first",
                         x->id);
     /* People's only: a health check is one at a time, and never waits for them. */

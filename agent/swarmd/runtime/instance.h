@@ -37,6 +37,7 @@ struct instance {
     bool lost;        /* adopted when neither it nor its shim was there any more */
     char *domainname; /* for runtime_name_address(); NULL = none */
     bool paused;
+    bool paused_for_now;      /* `paused` ends by itself */
     bool ever_paused, killed; /* asked for in this run, whatever has come of it so far */
     struct request *removal;  /* waits for the end of PHASE_REMAKING */
 };

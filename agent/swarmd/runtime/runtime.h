@@ -143,7 +143,8 @@ void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb
 /* Freezes every process of a running container, or lets them go on; done when the kernel says so.
  * It stays so over restarts of swarmd. Meanwhile runtime_exec() fails with ERR_PRECONDITION. */
 void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
-/* The same, but it ends with us: the next runtime lets the container go on. */
+/* The same, but it ends with us: the next runtime lets the container go on. An exec with stdio or a
+ * terminal waits for the end. */
 void runtime_pause_for_now(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
 void runtime_unpause(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
 

@@ -401,6 +401,10 @@ int command_pause(struct standalones *set, const char *ref, struct waiter *w, st
         return e->code;
     if (!container_is_running(c))
         return not_running(c, e);
+    if (c->is_in_freeze) /* the end of that would undo this pause */
+        return err_set(e, ERR_EXISTS,
+                       "container %s is already paused while its volumes are copied: try again",
+                       c->id);
     if (is_paused(c))
         return err_set(e, ERR_EXISTS, "container %s is already paused", c->id);
     runtime_pause(set->runner->runtime, c->id, relay_on_answer, relay_new(c, w, paused));

@@ -194,7 +194,12 @@ def test_postgres_loses_its_host_and_returns_from_the_standby(lab, db):
             await_standby(db, target, 0)
             before = wait_until(lambda: int(db.sql("select count(*) from one")), PATIENCE_S, "the client writes")
             standby = await_standby(db, target, time.time())
-            print(f"{ROWS * ROW_BYTES} bytes: the pause was {standby['PauseMs']} ms")
+            assert standby["PauseMs"] > 0
+            wait_until(lambda: re.search(rf"standby of volume pgdata on {target} is \w+ old",
+                                         lab.swarm("h1", "doctor", check=False).stdout), PATIENCE_S, "doctor's age")
+            paused = wait_until(lambda: [c for c in lab.api(source).get("/containers/json").json
+                                         if c["State"] == "paused"], PATIENCE_S, "the task is paused", 0.01)
+            assert lab.swarm(source, "exec", paused[0]["Id"], "/bin/sh", "-c", "echo waited").stdout == "waited\n"
             lab.swarm(target, "volume", "prune", "-af")
             lab.swarm("h1", "volume", "prune", "--superseded", "--force")
             wait_until(lambda: is_paused(lab, source), PATIENCE_S, "the next copy is half made", 0.005)

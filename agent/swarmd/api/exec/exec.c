@@ -62,7 +62,7 @@ static int check_running(const struct container_view *v, struct err *e)
                        "Container %s is restarting, wait until the container is running", v->id);
     if (v->state != CONTAINER_RUNNING)
         return err_set(e, ERR_EXISTS, "container %s is not running", v->id);
-    if (v->paused)
+    if (v->paused && !v->is_copied)
         return err_set(e, ERR_EXISTS, "Container %s is paused, unpause the container before exec",
                        v->id);
     return 0;

@@ -283,6 +283,26 @@ START_TEST(a_container_that_divides_its_group_takes_execs)
 }
 END_TEST
 
+START_TEST(a_run_waits_for_the_end_of_a_temporary_pause)
+{
+    struct container_spec spec = given_container();
+    const char *const args[] = {"sh", "-c", "exit 9", NULL};
+    const struct runtime_exec x = {.args = args, .tty = true, .begun = on_begun};
+    struct answer a = {0};
+    ok(RIG_DO(&r, runtime_pause_for_now, spec.id));
+    runtime_exec(r.rt, spec.id, &x, rig_on_exec, &a);
+    while (!a.done && other_than(rig_info(&r, spec.id).pid, spec.id) == 0)
+        uv_run(&r.uv, UV_RUN_NOWAIT);
+    ck_assert(!a.done && begun_pid == 0);
+    ok(RIG_DO(&r, runtime_unpause, spec.id));
+    rig_run_until(&r, &a.done);
+    ok(a);
+    ck_assert_int_eq(a.exit_code, 9);
+    close(begun_terminal);
+    rig_down(&r);
+}
+END_TEST
+
 /* Starts `x` and holds its process where it has joined the container and waits for the shim, which
  * is left stopped. A frozen group keeps the helper until then; after it nobody says "go on". */
 static pid_t held_before_exec(const char *id, const struct runtime_exec *x, struct answer *a)
@@ -463,6 +483,7 @@ END_TEST
 UNIT_MAIN("agent/swarm-shim/exec", a_timeout_holds_before_there_is_a_process,
           a_run_has_the_pipes_it_is_given_and_the_containers_environment,
           a_run_has_a_terminal_of_the_size_that_was_said,
+          a_run_waits_for_the_end_of_a_temporary_pause,
           a_privileged_exec_has_every_capability_and_the_same_filter,
           more_runs_than_the_shim_takes_do_not_end_the_container,
           a_container_without_rights_takes_execs_all_the_same,
