@@ -1,5 +1,5 @@
-/* browse.c - see browse.h. Everything but the two public functions runs in the sandbox, whose
- * working directory is the volume. */
+/* browse.c - see browse.h. Everything but browse_list() and browse_fetch() runs in the sandbox,
+ * whose working directory is the volume. */
 #include "agent/swarmd/transfer/browse.h"
 
 #include <ctype.h>
@@ -43,7 +43,7 @@ static int fail_with_errno(const char *path)
                 path, strerror(errno));
 }
 
-static int open_beneath(const char *path, int flags)
+int browse_open(const char *path, int flags)
 {
     struct open_how how = {.flags = (unsigned)(flags | O_CLOEXEC),
                            .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
@@ -105,7 +105,7 @@ static int add_entries(DIR *dir, json_t *entries)
 static int list(void *arg)
 {
     const char *path = arg;
-    int fd = open_beneath(path, O_RDONLY | O_DIRECTORY);
+    int fd = browse_open(path, O_RDONLY | O_DIRECTORY);
     DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     if (dir == NULL)
         return fail_with_errno(path);
@@ -125,7 +125,7 @@ static int list(void *arg)
 /* Only as many bytes as it had when it was opened: a log may grow faster than it is sent. */
 static int send_file(const char *path)
 {
-    CLEANUP(closep) int fd = open_beneath(path, O_RDONLY | O_NONBLOCK);
+    CLEANUP(closep) int fd = browse_open(path, O_RDONLY | O_NONBLOCK);
     CLEANUP(freep) char *chunk = xmalloc(CHUNK_BYTES);
     struct stat st;
     if (fd < 0 || fstat(fd, &st) < 0)
@@ -149,7 +149,7 @@ static int send_file(const char *path)
 static int send_file_or_enter(void *arg)
 {
     const char *path = arg;
-    CLEANUP(closep) int fd = open_beneath(path, O_PATH); /* opening a pipe would wake its writer */
+    CLEANUP(closep) int fd = browse_open(path, O_PATH); /* opening a pipe would wake its writer */
     struct stat st;
     if (fd < 0 || fstat(fd, &st) < 0)
         return fail_with_errno(path);

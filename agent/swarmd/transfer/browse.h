@@ -13,4 +13,7 @@ int browse_list(const char *dir, const char *path);
 /* A regular file's bytes, or a directory as a tar archive. */
 int browse_fetch(const char *dir, const char *path);
 
+/* Inside the sandbox: as open(2) below the working directory, without following any link. */
+int browse_open(const char *path, int flags);
+
 #endif

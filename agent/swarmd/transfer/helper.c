@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/swarmd/transfer/blocks.h"
 #include "agent/swarmd/transfer/browse.h"
 #include "agent/swarmd/transfer/omissions.h"
 #include "agent/swarmd/transfer/restic_child.h"
@@ -134,6 +135,7 @@ static int verb_survey(const struct call *c)
 
 struct survey_files {
     int synced, next; /* `synced` is -1 before the first pass */
+    int large;        /* -1: not wanted */
 };
 
 static int check_space(const struct survey *source, const struct survey_findings *copy)
@@ -159,17 +161,20 @@ static int compare_with_survey(void *arg)
     const struct survey_files *files = arg;
     CLEANUP(buf_done) struct buf now_bytes = {0};
     CLEANUP(buf_done) struct buf synced_bytes = {0};
+    CLEANUP(buf_done) struct buf large = {0};
     struct survey now = {0}, synced = {0};
     struct survey_findings found = {0};
     struct err e = {0};
     if (files->synced >= 0 && fs_read_fd(files->synced, SURVEY_BYTES_MAX, &synced_bytes, NULL) == 0)
         (void)survey_parse(&synced_bytes, &synced, NULL); /* without it every file is stale */
     if (fs_read_fd(STDIN_FILENO, SURVEY_BYTES_MAX, &now_bytes, &e) < 0 ||
-        survey_parse(&now_bytes, &now, &e) < 0 || survey_compare(&now, &synced, &found, &e) < 0)
+        survey_parse(&now_bytes, &now, &e) < 0 ||
+        survey_compare(&now, &synced, &found, &large, &e) < 0)
         return fail(&e);
     if (check_space(&now, &found) != HELPER_DONE)
         return HELPER_NO_SPACE;
-    if (fs_write_all(files->next, now_bytes.data, now_bytes.len, &e) < 0)
+    if (fs_write_all(files->next, now_bytes.data, now_bytes.len, &e) < 0 ||
+        (files->large >= 0 && fs_write_all(files->large, large.data, large.len, &e) < 0))
         return fail(&e);
     dprintf(STDERR_FILENO, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s", now.totals.bytes,
             now.totals.hole_bytes,
@@ -198,16 +203,24 @@ static int verb_compare(const struct call *c)
     if (chdir(c->dir) < 0)
         return fail_errno("enter", c->dir);
     CLEANUP(closep) int synced = open(survey_file(c), O_RDONLY | O_CLOEXEC);
-    CLEANUP(closep)
-    int next = open(HELPER_NEXT_SURVEY_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (next < 0)
+    const int anew = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC;
+    CLEANUP(closep) int next = open(HELPER_NEXT_SURVEY_FILE, anew, 0600);
+    CLEANUP(closep) int large = has_word(c, "blocks") ? open(HELPER_LARGE_FILE, anew, 0600) : -1;
+    if (next < 0 || (large < 0 && has_word(c, "blocks")))
         return fail_errno("write in", c->dir);
-    struct survey_files files = {synced, next};
+    struct survey_files files = {synced, next, large};
     return run_sandbox(&(struct volume_child){
         .dir = data, .is_writable = true, .run = compare_with_survey, .arg = &files});
 }
 
 /* ---- rsync ---- */
+
+static int serve_blocks(void *arg)
+{
+    struct err e = {0};
+    (void)arg;
+    return blocks_serve(STDIN_FILENO, STDOUT_FILENO, &e) < 0 ? fail(&e) : HELPER_DONE;
+}
 
 /* What the client in verb_receive() would ask for, with the capabilities that every rsync has since
  * 3.2. Nothing in it comes from the other node. */
@@ -217,19 +230,47 @@ static int verb_send(const struct call *c)
         has_word(c, "compress") ? "-lHogDtpAXXrze.iLsfxCIv" : "-lHogDtpAXXre.iLsfxCIv";
     const char *const argv[] = {"rsync",     "--server", "--sender", flags, "--numeric-ids",
                                 "--inplace", ".",        "./",       NULL};
-    int code = run_sandbox(&(struct volume_child){.dir = c->dir, .argv = argv});
+    int code = run_sandbox(&(struct volume_child){
+        .dir = c->dir, .run = has_word(c, "blocks") ? serve_blocks : NULL, .argv = argv});
     /* The receiver learns of those two from rsync itself. */
     return code == 0 || code == RSYNC_PARTIAL || code == RSYNC_VANISHED ? HELPER_DONE
                                                                         : HELPER_FAILED;
 }
 
-static int move_socket(void *arg)
+struct reception {
+    int large;    /* HELPER_LARGE_FILE; -1: rsync does everything */
+    int excluded; /* an empty file, for the patterns of what rsync leaves out */
+    bool is_live;
+};
+
+/* A live file may have changed again when rsync gets to it, so rsync leaves it out. The frozen pass
+ * excludes nothing: there rsync finds the size and the time equal, and sets the attributes. */
+static int fetch_blocks(const struct reception *r, struct err *e)
 {
-    (void)arg;
-    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    int high_null = fcntl(null, F_DUPFD_CLOEXEC, SOCKET_FD + 1);
-    if (high_null < 0 || dup2(STDIN_FILENO, SOCKET_FD) < 0 || dup2(high_null, STDIN_FILENO) < 0 ||
-        dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
+    CLEANUP(buf_done) struct buf paths = {0};
+    CLEANUP(buf_done) struct buf changed = {0};
+    int rv = fs_read_fd(r->large, SURVEY_BYTES_MAX, &paths, e);
+    (void)buf_str(&paths); /* terminates the last path in any case */
+    if (rv == 0)
+        rv = blocks_fetch(STDIN_FILENO, STDOUT_FILENO, &paths, &changed, e);
+    for (size_t at = 0; rv == 0 && r->is_live && at < changed.len;) {
+        const char *path = (const char *)changed.data + at;
+        at += strlen(path) + 1;
+        if (strpbrk(path, "*?[\\") == NULL) /* the pattern for "./a/b" is "/a/b", and a NUL */
+            rv = fs_write_all(r->excluded, path + 1, strlen(path), e);
+    }
+    return rv;
+}
+
+static int prepare_rsync(void *arg)
+{
+    const struct reception *r = arg;
+    struct err e = {0};
+    if (r->large >= 0 && fetch_blocks(r, &e) < 0)
+        return fail(&e);
+    int excluded = fcntl(r->excluded, F_DUPFD_CLOEXEC, SOCKET_FD + 1);
+    if (excluded < 0 || lseek(excluded, 0, SEEK_SET) < 0 || dup2(STDIN_FILENO, SOCKET_FD) < 0 ||
+        dup2(excluded, STDIN_FILENO) < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
         return fail_errno("prepare", "rsync");
     return HELPER_DONE;
 }
@@ -245,15 +286,19 @@ static int verb_receive(const struct call *c)
         is_scratch ? "--whole-file" : "--no-whole-file",
         /* The extended attributes that survey.c compares; -A copies the ACLs. */
         "--filter=+x user.*", "--filter=+x trusted.*", "--filter=+x security.capability",
-        "--filter=-x *",
+        "--filter=-x *", "--from0", "--exclude-from=-",
         /* In place of ssh: the connection is there already. */
         "--blocking-io", "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'", "source:./", "./",
         NULL};
     CLEANUP(closep) int dir = open_dir(c->dir);
-    if (dir < 0)
+    CLEANUP(closep) int excluded = memfd_create("excluded", MFD_CLOEXEC);
+    CLEANUP(closep)
+    int large = has_word(c, "blocks") ? openat(dir, HELPER_LARGE_FILE, O_RDONLY | O_CLOEXEC) : -1;
+    if (dir < 0 || excluded < 0 || (large < 0 && has_word(c, "blocks")))
         return fail_errno("open", c->dir);
+    struct reception r = {large, excluded, has_word(c, "live")};
     const struct volume_child child = {
-        .dir = data, .is_writable = true, .run = move_socket, .argv = argv};
+        .dir = data, .is_writable = true, .run = prepare_rsync, .arg = &r, .argv = argv};
     int code = is_scratch ? run_sandbox(&child) : run_sandbox_and_flush(&child);
     if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
         return HELPER_FAILED;
@@ -326,12 +371,12 @@ static int verb_mirror(const struct call *c)
 {
     CLEANUP(closep) int text_fd = memfd_create("comparison", MFD_CLOEXEC);
     struct helper_comparison compared;
-    char text[ERR_MSG_BYTES] = "", *none[] = {NULL};
+    char text[ERR_MSG_BYTES] = "", *blocks[] = {(char *)"blocks", NULL};
     if (text_fd < 0 || c->words[0] == NULL || c->words[1] == NULL)
         return fail_errno("prepare the copy", c->dir);
     const struct call source = {c->words[0], (char *[]){(char *)c->dir, c->words[1], NULL}};
     int code = run_sides(&(struct side){verb_survey, source, STDERR_FILENO},
-                         &(struct side){verb_compare, {c->dir, none}, text_fd});
+                         &(struct side){verb_compare, {c->dir, blocks}, text_fd});
     (void)!pread(text_fd, text, sizeof(text) - 1, 0);
     if (code != HELPER_DONE || !helper_parse_comparison(text, &compared)) {
         dprintf(STDERR_FILENO, "%s",
@@ -341,8 +386,9 @@ static int verb_mirror(const struct call *c)
                       "if it holds no database, give its service the label " OFFSITE_LABEL "=live");
         return code == HELPER_NO_SPACE ? code : HELPER_FAILED;
     }
-    char *words[] = {(char *)"scratch", compared.hole_bytes > 0 ? (char *)"sparse" : NULL, NULL};
-    return run_sides(&(struct side){verb_send, {c->words[0], none}, STDERR_FILENO},
+    char *words[] = {(char *)"scratch", blocks[0], c->words[1],
+                     compared.hole_bytes > 0 ? (char *)"sparse" : NULL, NULL};
+    return run_sides(&(struct side){verb_send, {c->words[0], blocks}, STDERR_FILENO},
                      &(struct side){verb_receive, {c->dir, words}, STDERR_FILENO});
 }
 

@@ -4,9 +4,9 @@
  *
  *     verb      on      DIR                 words               data
  *     survey    source  the data            SALT live|frozen    out: survey.h
- *     send      source  the data            [compress]          rsync's protocol
- *     compare   target  incoming directory                      in: survey.h
- *     receive   target  incoming directory  [compress] [sparse] rsync's protocol
+ *     send      source  the data            [compress] [blocks] rsync's protocol
+ *     compare   target  incoming directory  [blocks]            in: survey.h
+ *     receive   target  incoming directory  the same, [sparse]  rsync's protocol
  *     seed      target  a standby's directory VOLUME BYTES      none: copies `good` to a new `next`
  *     mirror            an instant's copy   SOURCE live|frozen  none: one pass of the first four
  *     restic            restic's command    its arguments       restic_child.h
@@ -14,6 +14,9 @@
  *     unpack            an empty directory                      in: tar, perhaps compressed
  *     list              the data            PATH                out: browse.h
  *     fetch             the data            PATH                out: browse.h
+ *
+ * With the word `blocks`, `compare` lists the large stale files, and `send` and `receive` update
+ * those as in blocks.h before rsync starts. Moves do without, since a node of 0.2 may take part.
  *
  * With the word `paused`, `receive` saves its survey in another file, and `compare` reads that one.
  * Such stamps hold only during the pause: afterwards a task can write to a page that it has mapped
@@ -33,6 +36,7 @@
 #define HELPER_SURVEY_FILE        "survey" /* in the incoming directory: of the last synced pass */
 #define HELPER_NEXT_SURVEY_FILE   "survey.next" /* of the pass that is under way */
 #define HELPER_PAUSED_SURVEY_FILE "survey.paused"
+#define HELPER_LARGE_FILE         "survey.large" /* for the word `blocks` */
 
 enum helper_exit {
     HELPER_DONE = 0,

@@ -269,7 +269,8 @@ static void advance_request(struct pull *p)
             p->order->is_standby && (p->stage == SURVEYING ? p->has_final_copy : p->is_final);
         const char *const words[] = {p->stage == SURVEYING ? "compare" : "receive",
                                      p->dir,
-                                     is_of_pause ? "paused" : "lasting",
+                                     is_of_pause ? "paused" : "live",
+                                     p->order->is_standby ? "blocks" : "rsync",
                                      p->hole_bytes > 0 ? "sparse" : "dense",
                                      compresses(p) ? "compress" : NULL,
                                      NULL};

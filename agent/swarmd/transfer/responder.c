@@ -190,6 +190,7 @@ static void start_helper(struct responder *r, char **users)
                                  r->path,
                                  salt.s,
                                  q->is_final ? "frozen" : "live",
+                                 r->order != NULL && r->order->is_standby ? "blocks" : "rsync",
                                  q->compresses ? "compress" : NULL,
                                  NULL};
     const char *const of_part[] = {q->part == TRANSFER_REQUEST__PART__LISTING ? "list" : "fetch",

@@ -23,6 +23,7 @@
 #define BLOCK_BYTES     512 /* of st_blocks */
 #define WRITE_BYTES     ((size_t)64 * 1024)
 #define HOLE_BYTES_MIN  4096 /* less is data that a file system keeps in the inode */
+#define LARGE_BYTES     (4 << 20)
 #define STALE_MTIME_AGE ((time_t)10 * 365 * 24 * 3600)
 
 static_assert(sizeof(struct survey_entry) == 32, "the format has no padding");
@@ -54,6 +55,7 @@ struct comparing {
     struct walk walk;
     const struct survey *now, *synced;
     struct survey_findings findings;
+    struct buf *large;
 };
 
 static void add_number(struct buf *b, uint64_t number)
@@ -309,13 +311,16 @@ static int compare_entry(struct walk *walk, const char *path, const struct stat 
         return 0;
     note_difference(c, "the source has changed ", path);
     c->findings.stale_bytes += (uint64_t)st->st_blocks * BLOCK_BYTES;
+    if (now != NULL && S_ISREG(st->st_mode) && st->st_nlink == 1 && st->st_size >= LARGE_BYTES)
+        buf_add(c->large, path, strlen(path) + 1);
     return invalidate(path, st, e);
 }
 
 int survey_compare(const struct survey *now, const struct survey *synced,
-                   struct survey_findings *ret, struct err *e)
+                   struct survey_findings *ret, struct buf *ret_large, struct err *e)
 {
-    struct comparing c = {.walk.visit = compare_entry, .now = now, .synced = synced};
+    struct comparing c = {
+        .walk.visit = compare_entry, .now = now, .synced = synced, .large = ret_large};
     int rv = walk(&c.walk, e);
     if (rv < 0)
         return rv;

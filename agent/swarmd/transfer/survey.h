@@ -64,8 +64,9 @@ struct survey_findings {
     char difference[256]; /* the first one; "": the copy is identical */
 };
 
-/* Compares the copy with `now`, and invalidates its stale files. `synced` may be empty. */
+/* Compares the copy with `now`, and invalidates its stale files. `synced` may be empty. Adds the
+ * paths of the large ones to `ret_large`, as blocks.h takes them. */
 int survey_compare(const struct survey *now, const struct survey *synced,
-                   struct survey_findings *ret, struct err *e);
+                   struct survey_findings *ret, struct buf *ret_large, struct err *e);
 
 #endif
