@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import dataclasses
+import datetime
 import json
 import subprocess
 import time
@@ -28,6 +29,11 @@ class Stored:
     receivers: tuple = ()  # the names of those that get alerts
     unlock_key: str = ""
     root: int = 0  # the step that began the last root rotation
+    has_level: bool = False  # whether all managers were upgraded, so that the newest features work
+    has_standby: bool = False  # whether the database asks for one
+    compose: dict | None = None  # the file of the last deploy, if it was stored
+    deployed_s: float = 0  # when the last rolling update that the timeline must have began
+    upgrade: str = ""  # the ID of the last `swarm upgrade`
     repository: str = ""  # of the off-site backups
     anchor: str = ""  # an earlier head of the audit trail
     sampled_at: int = 0  # the time of a sample of the history that every manager has had
@@ -40,6 +46,10 @@ class Backup:
     stored: Stored
     ids: dict
     paused: set
+
+
+def seconds(time_text):
+    return datetime.datetime.fromisoformat(time_text).timestamp()
 
 
 def side_by_side(function, items):
@@ -60,7 +70,7 @@ class Cluster:
         self.ids = {}  # host: node ID, for every node of the swarm
         self.managers, self.off = set(), set()
         self.old = set()  # hosts that run the release
-        self.stored = Stored()
+        self.stored = Stored(has_level=not release)
         self.backups = []
         self.issued_tokens = []  # also those that must be refused by now
         self.receiver = None  # the mock behind all of them, from the first on

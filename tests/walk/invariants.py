@@ -7,7 +7,7 @@ import pathlib
 import re
 import time
 
-from cluster import HISTORY_STEP_S, Fault, side_by_side
+from cluster import HISTORY_STEP_S, Fault, seconds, side_by_side
 from lib.bearer import Port
 from lib.networks import VERIFY
 from workload import SECRET, WEB_PORT
@@ -33,8 +33,11 @@ def check_all(c, shop, writer):
     c.await_roles()
     has_database = not c.off or shop.database_host() not in c.off
     containers = c.wait(settled)
+    if not (c.stored.has_level or c.old or c.off):
+        c.stored.has_level = bool(c.wait(lambda: c.get("/swarm.v1/timeline")["RecordedSince"], "the timeline begins"))
     checks = [lambda: check_secret(c, containers), lambda: check_mesh(c), lambda: check_tokens(c),
-              lambda: check_audit(c), lambda: check_alerts(c), lambda: check_history(c), lambda: check_timeline(c),
+              lambda: check_audit(c), lambda: check_records(c), lambda: check_history(c), lambda: check_timeline(c),
+              lambda: check_mixed(c), lambda: c.stored.has_standby and not c.off and shop.await_standby(),
               lambda: check_doctor(c, has_database),
               writer.check_rows if has_database else writer.check_not_empty]
     side_by_side(lambda check: check(), checks)
@@ -112,10 +115,31 @@ def check_tokens(c):
             c.wait(is_right, f"{host} accepts the valid tokens and no others")
 
 
-def check_alerts(c):
-    if c.receiver is not None:
-        c.wait(lambda: tuple(r["Name"] for r in c.get("/swarm.v1/alerts")["Receivers"]) == c.stored.receivers,
-               f"the receivers of alerts are {c.stored.receivers}")
+def check_records(c):
+    def are_kept():
+        """the swarm has its receivers, its last upgrade, its off-site schedule and its compose file"""
+        assert tuple(row["Name"] for row in c.get("/swarm.v1/alerts")["Receivers"]) == c.stored.receivers
+        assert c.get("/swarm.v1/upgrade").get("ID", "") == c.stored.upgrade
+        assert c.get("/swarm.v1/backups/offsite").get("Repository", "") == c.stored.repository
+        if c.stored.compose:
+            file, = c.get("/swarm.v1/stacks/shop/source")["Source"]["ComposeFiles"]
+            assert json.loads(file["Text"]) == c.stored.compose
+        return True
+    if c.stored.has_level:
+        c.wait(are_kept)
+
+
+def check_mixed(c):
+    """While a manager is old, the upgraded ones admit what does not work yet, whoever leads."""
+    def admits(host):
+        done = c.attempt(host, "report")
+        assert "when all managers are upgraded" in done.stdout, done
+        for command in (("alert", "add", "http://127.0.0.1:1/"), ("backup", "--offsite")):
+            done = c.attempt(host, *command)
+            assert done.returncode == 1 and re.search("upgrade .* managers", done.stderr), done
+        return True
+    for host in set(c.up_managers) - c.old if c.old & c.managers and not c.stored.has_level else ():
+        c.wait(lambda: admits(host), f"{host} says that the old managers must be upgraded")
 
 
 def check_audit(c):
@@ -136,7 +160,7 @@ def check_history(c):
         found = c.get("/swarm.v1/stacks/shop/samples?since=45m", host)
         return {at for at, wanted in zip(found["Times"], found["DesiredTasks"])
                 if wanted is not None and found["StepSeconds"] == HISTORY_STEP_S}
-    if c.old:
+    if not c.stored.has_level:
         return
     if c.stored.sampled_at > time.time() - 30 * 60:  # with this step, older ones are condensed
         for host in c.up_managers:
@@ -147,11 +171,12 @@ def check_history(c):
 
 
 def check_timeline(c):
-    """Each manager has all that the timeline had one step ago, and no deploy twice."""
+    """Each manager has all that the timeline had one step ago, the last rolling update, and no deploy twice."""
     def entries_of(host):
         entries = c.get("/swarm.v1/timeline", host)["Entries"]
         deploys = [(entry["ServiceID"], entry["Time"]) for entry in entries if entry["Kind"] == "deploy"]
         assert len(deploys) == len(set(deploys)), entries
+        assert max((seconds(at) for _, at in deploys), default=0) >= c.stored.deployed_s, entries
         return frozenset((entry["Number"], entry["Kind"], entry["Time"]) for entry in entries)
 
     def continues(host):
@@ -171,6 +196,8 @@ def check_doctor(c, has_database):
         if finding["Check"] == "quorum" and "does not vote:" in text and c.managers & c.off:
             # Voters are added in pairs, so a standby waits for the manager that is off.
             return c.get("/swarm.v1/quorum")["Voters"] < c.voters_wanted
+        if finding["Check"] == "standby" and c.off:
+            return True
         return any(host in text or c.ids[host] in text for host in c.off) or (
             not has_database and ("shop_db" in text or finding["Check"] == "images"))
 

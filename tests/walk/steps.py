@@ -1,20 +1,19 @@
 """The table of steps. Each does what the manual tells an operator to do, and records what must hold afterwards."""
 import base64
 import dataclasses
-import datetime
 import json
 import pathlib
 import time
 import typing
 
 from cluster import Backup, side_by_side
+from invariants import check_history
 from lib.backups import write_passphrase
 from lib.plugin_images import log_plugin
 from lib.receiver import Receiver
 from lib.registry import push
 from lib.services import tasks_of
-from lib.wait import wait_until
-from workload import SECRET, VOLUME
+from workload import SECRET, STANDBY_INTERVAL, STANDBY_LABEL, VOLUME
 
 # Which requests a step must not lose: those to any host, those to the other hosts, or it promises nothing.
 ALL, OTHERS, NONE = "all", "others", "none"
@@ -76,7 +75,7 @@ def replaceable(c):
 
 @step(3)
 def rolling_update(c, _shop, _host):
-    c.stored.version = c.number
+    c.stored.version, c.stored.deployed_s = c.number, time.time() if c.stored.has_level else 0
     c.swarm("service", "update", "--env-add", f"VERSION={c.stored.version}", "shop_web")
 
 
@@ -92,8 +91,8 @@ def stack_deploy(c, shop, _host):
     before = task_ids()
     shop.deploy()
     assert task_ids() == before, "a deploy that changed nothing replaced tasks"
-    if not c.old and not c.off:
-        c.wait(shop.has_its_file_stored)
+    if c.stored.has_level:
+        assert not c.get("/swarm.v1/stacks/shop/source")["Drift"]
 
 
 @step(2)
@@ -161,23 +160,23 @@ def restore_volume(c, shop, host):
     assert shop.database_host() == host
     if host != source:
         c.swarm("volume", "rm", "--node", c.ids[source], VOLUME)
+    for row in shop.copies():  # a node with a standby of other data takes no new one
+        if row["State"] == "standby" and not row["Standby"]["IsRenewed"]:
+            c.attempt(c.a_manager(), "volume", "rm", "--standby", "--node", row["NodeID"], VOLUME)
 
 
-@step(1, when(lambda c: not c.old and not c.off))
+@step(2, when(lambda c: c.stored.has_level and not c.off))
 def standby(c, shop, _host):
-    """Gives the database a standby while it runs, and goes on with it once it has the last row."""
-    def standby_since(since_s):
-        """the database has a young standby"""
-        return next((row["Node"] for row in shop.copies() if row["State"] == "standby" and row["Standby"]["IsRenewed"]
-                     and datetime.datetime.fromisoformat(row["Standby"]["TakenAt"]).timestamp() > since_s), None)
+    """Gives the database a standby. If it has one, goes on with that once it has the last row, and wants no more."""
+    c.stored.has_standby = not c.stored.has_standby
+    if c.stored.has_standby:
+        c.swarm("service", "update", "-d", "--label-add", f"{STANDBY_LABEL}={STANDBY_INTERVAL}", "shop_db")
+        return
     source = shop.database_host()
-    c.swarm("service", "update", "-d", "--label-add", "swarm.volume.standby=1s", "shop_db")
-    c.wait(lambda: standby_since(0), standby_since.__doc__)
     c.swarm("service", "scale", "shop_db=0")
     c.wait(lambda: not any(row["Users"] for row in shop.copies()), "the database has stopped")
-    stopped_s = time.time()
-    target = c.wait(lambda: standby_since(stopped_s), standby_since.__doc__)
-    c.swarm("service", "update", "-d", "--label-rm", "swarm.volume.standby", "shop_db")
+    target = shop.await_standby()
+    c.swarm("service", "update", "-d", "--label-rm", STANDBY_LABEL, "shop_db")
     c.swarm("volume", "release", "--standby", "--to", c.ids[target], VOLUME)
     c.swarm("service", "scale", "shop_db=1")
     assert shop.database_host() == target
@@ -227,18 +226,21 @@ def api_token(c, _shop, _host):
         c.stored.tokens = c.stored.tokens[1:]
 
 
-@step(1, when(lambda c: not c.old))
+@step(1, when(lambda c: c.stored.has_level))
 def alert_receiver(c, _shop, _host):
     c.receiver = c.receiver or Receiver(c.lab)
     name = f"hook-{c.number}"
     c.swarm("alert", "add", "--name", name, f"{c.receiver.url}/{name}")
     assert c.receiver.alerts(kind="test", subject=name)
     for old in c.stored.receivers:
+        before = len(c.receiver.accepted)
+        c.swarm("alert", "test", old)
+        assert f"/{old}" in [request.path for request in c.receiver.accepted[before:]]
         c.swarm("alert", "rm", old)
     c.stored.receivers = (name,)
 
 
-@step(1, when(lambda c: not c.old))
+@step(1, when(lambda c: c.stored.has_level))
 def upgrade_command(c, _shop, _host):
     """The lab's hosts run from a build directory, so `swarm upgrade` can only name them. Its record stays."""
     api = c.lab.api(c.a_manager())
@@ -246,8 +248,9 @@ def upgrade_command(c, _shop, _host):
     if begun.status != 201:
         assert "no quorum" in begun.json["message"], begun.json
         return
-    wait_until(lambda: {node["Hostname"] for node in api.get("/swarm.v1/upgrade").json["Nodes"]
-                        if node["State"] == "manual"} >= set(c.up), 60, "every host that is up is named")
+    c.stored.upgrade = begun.json["ID"]
+    c.wait(lambda: {node["Hostname"] for node in c.get("/swarm.v1/upgrade")["Nodes"]
+                    if node["State"] == "manual"} >= set(c.up), "every host that is up is named")
     c.swarm("upgrade", "--cancel")
 
 
@@ -396,6 +399,7 @@ def replace(c, shop, host):
         switch_on(c, shop, host)
     if c.managers == {host}:
         c.set_role(next(worker for worker in c.workers if worker not in c.off), "manager")
+        check_history(c)  # the new manager needs a moment to copy the samples
     if host in c.managers:
         c.set_role(host, "worker")
     was_off = host in c.off
@@ -434,7 +438,7 @@ def backup(c, _shop, _host):
     del c.backups[:-BACKUPS_KEPT]
 
 
-@step(1, when(lambda c: not c.old and not c.off and not c.is_rotating))
+@step(1, when(lambda c: c.stored.has_level and not c.off and not c.is_rotating))
 def offsite_backup(c, _shop, _host):
     """The first schedules them, so a later one shows that the passphrase has outlived what came between."""
     if c.stored.repository:

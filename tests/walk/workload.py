@@ -4,13 +4,15 @@ import json
 import socket
 import struct
 import threading
+import time
 
-from cluster import Fault
+from cluster import Fault, seconds
 from lib import postgres
 from lib.load import server_image
 
 WEB_PORT, DB_PORT = 8080, 5432
 SECRET, VOLUME = "password", "shop_pgdata"
+STANDBY_LABEL, STANDBY_INTERVAL = "swarm.volume.standby", "2s"
 WRITE_INTERVAL_S = 0.1
 LINGER_MS = 3000  # a stopping web server waits so long for idle connections, which a power cut leaves behind
 
@@ -26,14 +28,7 @@ class Shop:
 
     def deploy(self, *options):
         self._cluster.swarm("stack", "deploy", "--prune", *options, "-c", "-", "shop", stdin=json.dumps(self._stack()))
-
-    def has_its_file_stored(self):
-        """the last revision has the deployed compose file, and no service differs from it"""
-        revision = self._cluster.get("/swarm.v1/stacks/shop/source")
-        if "Source" not in revision:  # the feature level rises a moment after the last manager's upgrade
-            self.deploy()
-            return False
-        return json.loads(revision["Source"]["ComposeFiles"][0]["Text"]) == self._stack() and not revision["Drift"]
+        self._cluster.stored.compose = self._stack() if self._cluster.stored.has_level else None
 
     def deploy_on_docker(self, docker):
         """Docker 20.10 has no `start_interval`, so web gets its health check with the next deploy."""
@@ -60,6 +55,8 @@ class Shop:
                            "update_config": {"order": "start-first", "parallelism": 2, "monitor": "100ms"}}},
             "db": {"image": postgres.IMAGE, "ports": [f"{DB_PORT}:5432"], "volumes": ["pgdata:/data"],
                    "environment": {"INITDB_OPTIONS": "--wal-segsize=1"}, "stop_grace_period": "60s", "deploy": deploy}}
+        if stored.has_standby:
+            services["db"]["deploy"] = {**deploy, "labels": {STANDBY_LABEL: STANDBY_INTERVAL}}
         if stored.has_agent:
             services["agent"] = {"image": self.image, "deploy": {**deploy, "mode": "global"}}
         return {"services": services, "volumes": {"pgdata": {}}, "secrets": {SECRET: {"external": True}}}
@@ -67,6 +64,18 @@ class Shop:
     def copies(self):
         """The rows of `volume ls` for the database's volume, and for what moves have left of it."""
         return [row for row in self._cluster.get("/swarm.v1/volumes")["Volumes"] if row["Name"].startswith(VOLUME)]
+
+    def await_standby(self):
+        """Returns the host of the database's standby, once that has all that was written before the call."""
+        def young():
+            """the database has a young standby"""
+            copies = self.copies()
+            hosts = [row["Node"] for row in copies if row["State"] == "standby" and row["Standby"]["IsRenewed"]
+                     and seconds(row["Standby"]["TakenAt"]) > since_s]
+            assert hosts, copies
+            return hosts[0]
+        since_s = time.time()
+        return self._cluster.wait(young)
 
     def database_host(self):
         """As last seen, while that host is off: a restored swarm may never have heard of it."""
