@@ -103,7 +103,7 @@ static void on_arrival_closed(struct stream *s, void *arg, int rv, const struct 
 {
     struct arrival *a = arg;
     struct listener *ln = a->ln;
-    if (rv != ERR_CANCELED)
+    if (rv != ERR_CANCELED && rv != ERR_EOF) /* other nodes probe the port every minute */
         throttle_log(&ln->failed, loop_now_ms(ln->loop), LOG_INFO, "listener %s: %s: %s -> closed",
                      ln->address, stream_peer_address(s), e->msg);
     arrival_done(a);
