@@ -106,6 +106,12 @@ static const struct image_index *image_index(void *arg)
     return &((const struct sim_watch *)arg)->images;
 }
 
+static const char *path_problem(void *arg, struct id node)
+{
+    (void)arg, (void)node;
+    return "";
+}
+
 static void ask_in_vain(void *arg)
 {
     (void)arg;
@@ -121,6 +127,7 @@ struct sim_watch *sim_watch_new(struct sim_server *sv)
 {
     static const struct tracker_ops ops = {.is_reachable = is_reachable,
                                            .image_index = image_index,
+                                           .path_problem = path_problem,
                                            .check_hosts = ask_in_vain,
                                            .check_backups = ask_in_vain,
                                            .fetch_log = fetch_log};
@@ -136,7 +143,9 @@ void sim_watch_lead(struct sim_watch *w, bool leads)
     static const struct alerts_ops ops = {.send = send_alert};
     struct id self = peers_node(w->sv);
     if (leads) {
-        tracker_lead(w->tracker, self, (struct leaderless){.since_ns = manager_wall_ns(w->sv)});
+        int64_t now_ns = manager_wall_ns(w->sv);
+        tracker_lead(w->tracker, self, (struct leaderless){.since_ns = now_ns, .until_ns = now_ns},
+                     (struct leaderless){0});
         w->alerts = alerts_new(manager_loop(w->sv), manager_store(w->sv), self, &ops, w);
     } else {
         alerts_free(STEAL(w->alerts));
