@@ -31,7 +31,7 @@ void way_judge(struct buf *ret, const struct way *w)
                  w->from, w->from_mtu, w->to, w->to_mtu);
     else if (w->bytes < w->from_mtu)
         buf_addf(ret,
-                 "packets of %u bytes are lost in transit, and those of %u arrive: create networks "
-                 "with a smaller MTU",
-                 w->from_mtu, w->bytes);
+                 "packets of %u bytes are lost in transit, and those of %u arrive: lower the MTU "
+                 "of %s's interface to that",
+                 w->from_mtu, w->bytes, w->from);
 }

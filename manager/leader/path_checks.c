@@ -4,7 +4,8 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "manager/store/store.h"
+#include "manager/store/timeline/timeline.h"
+#include "proto/message.h"
 
 #define REST_S_PER_NODE 10u
 #define HURRY           10u /* times as often, while a path has a problem */
@@ -71,6 +72,15 @@ static void on_due(struct timer *t)
         on_end(c, false);
 }
 
+static bool has_incident(const struct store *s)
+{
+    CLEANUP(message_freep) TimelineHead *head = timeline_head(s);
+    for (size_t i = 0; i < head->n_open; i++)
+        if (strcmp(head->open[i]->kind, TIMELINE_DATA_PATH) == 0)
+            return true;
+    return false;
+}
+
 struct path_checks *path_checks_new(struct loop *loop, const struct store *store,
                                     path_checks_start *start, void *arg)
 {
@@ -80,7 +90,7 @@ struct path_checks *path_checks_new(struct loop *loop, const struct store *store
     map_init(&c->last, 0);
     map_init(&c->before, 0);
     timer_init(&c->timer, loop, on_due);
-    rest(c, false);
+    rest(c, has_incident(store));
     return c;
 }
 

@@ -409,7 +409,7 @@ const struct condition conditions[] = {
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},
     {"doctor",             OF_NODE,    30,    5, ASKS_HOSTS | FOR_ADMINS, check_doctor},
-    {"data-path",          OF_NODE,     0,    0, FOR_ADMINS,              check_data_path},
+    {TIMELINE_DATA_PATH,   OF_NODE,     0,    0, FOR_ADMINS,              check_data_path},
     {"backup",             OF_NODE,    30,    0, ASKS_HOSTS,              check_backup},
     {"crash-loop",         OF_SERVICE,  0,   10, 0,                       check_crash_loop},
     {"replicas-missing",   OF_SERVICE, 15,   10, ESCALATES,               check_replicas},

@@ -34,6 +34,7 @@ struct incident {
     bool is_left_out; /* it is due, and too many of its kind are listed */
     bool holds;
     bool was_found;      /* by the check under way */
+    uint64_t round;      /* of the hosts' checks, when it was found */
     uint64_t changed_ms; /* when `holds` last changed */
     int64_t changed_at_ns;
     struct list link;
@@ -70,6 +71,7 @@ struct incidents {
     struct list queue;       /* all of them, the one that waits longest first */
     struct tally *tallies;   /* one for each condition */
     json_t *hosts, *backups; /* node id -> row */
+    uint64_t round;          /* how often `hosts` was set */
     bool checks_all_services;
 };
 
@@ -118,6 +120,7 @@ static struct incident *add_incident(struct incidents *all, struct subject *s,
     *i = (struct incident){.condition = condition,
                            .begin = message_copy(&begin->base),
                            .holds = true,
+                           .round = all->round,
                            .changed_ms = loop_now_ms(all->loop)};
     list_add_tail(&s->incidents, &i->link);
     tally_of(all, condition)->n_found++;
@@ -179,8 +182,11 @@ static void advance_incident(struct incidents *all, struct incident *i, bool hol
         i->changed_at_ns = loop_wall_ns(all->loop);
     }
     uint64_t lasted_s = (loop_now_ms(all->loop) - i->changed_ms) / 1000;
+    /* A large swarm's hosts are not checked again within the delay, so it waits for that too. */
+    bool is_confirmed = (i->condition->flags & ASKS_HOSTS) == 0 || i->condition->begin_s == 0 ||
+                        all->round > i->round;
     if (holds) {
-        if (!i->is_recorded && lasted_s >= i->condition->begin_s)
+        if (!i->is_recorded && lasted_s >= i->condition->begin_s && is_confirmed)
             begin_incident(all, i);
     } else if (!i->is_recorded ||
                ((outcome != NULL || lasted_s >= i->condition->end_s) &&
@@ -454,6 +460,7 @@ static void set_rows(struct incidents *all, json_t **by_id, const json_t *rows,
 
 void incidents_set_hosts(struct incidents *all, const json_t *rows)
 {
+    all->round++;
     set_rows(all, &all->hosts, rows, "Answered");
 }
 

@@ -16,6 +16,8 @@
 #define KIND_QUEUED_MAX 64u /* further events of one kind are only counted */
 #define QUEUED_MAX      2048u
 #define OUTAGE_NS_MIN   (5 * SECOND_NS) /* a shorter time without a leader is just an election */
+/* A leader that has lasted so long has recorded the outage before it, if there was one. */
+#define FIRST_WRITE_NS_MAX (120 * SECOND_NS)
 
 /* The checks of the hosts cost the same for each hour, whatever the swarm's size. */
 #define HOST_CHECK_MS_PER_NODE 1000u
@@ -274,8 +276,10 @@ static void record_election(struct tracker *r)
     const Cluster *c = store_cluster(r->store);
     int64_t written_at_ns = timeline_written_at_ns(r->store);
     int64_t since_ns = outage_start_ns(r->store, &r->earlier);
+    /* A leader that is cut off notices it after the others have elected the next one. */
     if (since_ns == 0 || r->earlier.since_ns == 0 ||
-        has_election_since(r->store, r->earlier.since_ns))
+        r->before.since_ns - r->earlier.until_ns > FIRST_WRITE_NS_MAX ||
+        has_election_since(r->store, r->earlier.since_ns - OUTAGE_NS_MIN))
         since_ns = outage_start_ns(r->store, &r->before);
     if (c->recovery != NULL && c->recovery->backup_at_ns != 0 && c->recovery->at_ns > written_at_ns)
         record_gap(r, TIMELINE_RESTORED, c->recovery->backup_at_ns,

@@ -26,6 +26,8 @@
 #define TIMELINE_QUORUM_LOST "quorum-lost"
 #define TIMELINE_RESTORED    "restored"
 
+#define TIMELINE_DATA_PATH "data-path"
+
 struct timeline_entries {
     TimelineEntry **v; /* by number */
     size_t n;

@@ -63,9 +63,9 @@ START_TEST(what_is_lost_or_too_large_is_told_in_figures)
     then_said(w, "25% of the packets are lost");
     w = a_way();
     w.bytes = 1420;
-    then_said(
-        w, "packets of 1500 bytes are lost in transit, and those of 1420 arrive: create networks "
-           "with a smaller MTU");
+    then_said(w,
+              "packets of 1500 bytes are lost in transit, and those of 1420 arrive: lower the MTU "
+              "of h2's interface to that");
     w.to_mtu = 1420;
     then_said(w, "h2 sends packets of 1500 bytes, and h3 accepts 1420: give both the same MTU");
 }

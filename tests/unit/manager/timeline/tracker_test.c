@@ -459,6 +459,43 @@ START_TEST(a_manager_that_was_away_during_an_election_records_no_outage)
 }
 END_TEST
 
+START_TEST(a_leader_that_was_cut_off_records_no_outage_when_it_leads_again)
+{
+    static const struct {
+        int64_t noticed_after_s;
+        uint64_t leads_after_s;
+    } cases[] = {{3, 20}, {30, 86400}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct swarm *s = swarm_new();
+        fail_over(s, 1);
+        int64_t noticed_at_ns = loop_wall_ns(s->g->loop) + (cases[i].noticed_after_s * SECOND_NS);
+        wait_s(s, cases[i].leads_after_s);
+        s->earlier = (struct leaderless){.since_ns = noticed_at_ns,
+                                         .until_ns = noticed_at_ns + (10 * SECOND_NS)};
+        fail_over(s, 1);
+        wait_s(s, 2);
+        then_timeline(s, "election a\nelection a\n");
+        swarm_free(s);
+    }
+}
+END_TEST
+
+START_TEST(one_bad_check_of_a_large_swarm_is_no_incident)
+{
+    struct swarm *s = swarm_new();
+    for (int i = 0; i < 600; i++) {
+        CLEANUP(freep) char *name = xasprintf("n%d", i);
+        given_node(s->g, name);
+    }
+    s->findings = "{\"Check\":\"ports\",\"Level\":\"error\",\"Message\":\"no answer\"}";
+    wait_s(s, 680);
+    s->findings = "";
+    wait_s(s, 100);
+    then_timeline(s, "");
+    swarm_free(s);
+}
+END_TEST
+
 START_TEST(a_broken_data_path_is_an_incident_until_it_is_measured_as_well)
 {
     struct swarm *s = swarm_new();
@@ -506,6 +543,8 @@ UNIT_MAIN("manager/timeline/tracker", an_idle_swarm_writes_nothing_and_looks_at_
           an_image_is_missing_as_long_as_its_node_may_be_the_one_that_is_down,
           a_crash_that_is_reported_late_has_the_time_of_its_node, a_volume_that_has_moved_is_told,
           a_manager_that_was_away_during_an_election_records_no_outage,
+          a_leader_that_was_cut_off_records_no_outage_when_it_leads_again,
+          one_bad_check_of_a_large_swarm_is_no_incident,
           a_broken_data_path_is_an_incident_until_it_is_measured_as_well,
           a_manager_that_should_vote_and_does_not_is_an_incident,
           a_raft_entry_that_is_recorded_in_part_is_kept_for_the_next_leader,
