@@ -21,10 +21,14 @@
 #define ENDED            "swarm-backup-exit-code="
 
 /* Each command's standard error is followed by ENDED, its exit code and a semicolon. The trap keeps
- * the shell alive if swarmd has closed its output. */
+ * the shell alive if swarmd has closed its output. A shell that has lost its connection leaves the
+ * second command to a newer one, whose backup it would otherwise spoil. */
+#define NEWEST "/dev/shm/.swarm-backup"
 #define SCRIPT                                                                                     \
     "trap : PIPE; run() { sh -c \"$1\" 2>&1 >/dev/null </dev/null; echo \"" ENDED "$?;\"; }; "     \
-    "run \"$1\"; read -r line || exec >/dev/null; run \"$2\""
+    "echo $$ >" NEWEST "; run \"$1\"; newest=; "                                                   \
+    "read -r line || { exec >/dev/null; read -r newest <" NEWEST "; }; "                           \
+    "[ \"${newest:-$$}\" != $$ ] || run \"$2\""
 
 struct offsite_hook {
     struct offsite_hook *next;
@@ -79,15 +83,22 @@ static int wait_for_command(struct offsite_hook *h, struct err *e)
     return err_set(e, ERR_TIMEOUT, "it did not end within %d minutes", HOOK_MINUTES_MAX);
 }
 
-static int begin_in_task(struct app *a, const char *task, const char *user, const json_t *spec,
-                         struct offsite_hook **hooks, struct err *e)
+static void drop_first(struct offsite_hook **hooks)
+{
+    struct offsite_hook *h = *hooks;
+    *hooks = h->next;
+    close(h->fd);
+    buf_done(&h->said);
+    free(h);
+}
+
+static int start_shell(struct app *a, const char *task, const char *user, const char *before,
+                       const char *after, struct offsite_hook **hooks, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *made = NULL, *start = json_object();
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{s[ssssss] sb sb}", "Cmd", "sh", "-c", SCRIPT, "sh",
-                             offsite_label(spec, OFFSITE_BEFORE_LABEL),
-                             offsite_label(spec, OFFSITE_AFTER_LABEL), "AttachStdin", true,
-                             "AttachStdout", true);
+    json_t *body = json_pack("{s[ssssss] sb sb}", "Cmd", "sh", "-c", SCRIPT, "sh", before, after,
+                             "AttachStdin", true, "AttachStdout", true);
     CLEANUP(freep) char *path = xasprintf("/swarm.v1/tasks/%s/exec", task);
     bool has_heartbeats;
     int fd = -1;
@@ -100,7 +111,22 @@ static int begin_in_task(struct app *a, const char *task, const char *user, cons
     *h = (struct offsite_hook){.next = *hooks, .user = user, .fd = fd};
     *hooks = h;
     frames_init(&h->frames, on_output, &h->said);
-    return wait_for_command(h, e);
+    int rv = wait_for_command(h, e);
+    if (after[0] == '\0' || rv == ERR_TIMEOUT)
+        drop_first(hooks);
+    return rv;
+}
+
+/* A shell whose first command hangs never gets to the second, so another one takes that over. */
+static int begin_in_task(struct app *a, const char *task, const char *user, const json_t *spec,
+                         struct offsite_hook **hooks, struct err *e)
+{
+    const char *after = offsite_label(spec, OFFSITE_AFTER_LABEL);
+    struct err ignored; /* the first error is the one to tell */
+    int rv = start_shell(a, task, user, offsite_label(spec, OFFSITE_BEFORE_LABEL), after, hooks, e);
+    if (rv == ERR_TIMEOUT && after[0] != '\0')
+        (void)start_shell(a, task, user, "", after, hooks, &ignored);
+    return rv;
 }
 
 /* A job that has ended has no task to run it in, and its volume is at rest. */
@@ -153,10 +179,7 @@ int offsite_hooks_end(struct offsite_hook *hooks, struct err *e)
         if (wait_for_command(h, &why) < 0 && rv == 0)
             rv = err_set(e, why.code, "the command " OFFSITE_AFTER_LABEL " of %s: %s", h->user,
                          why.msg);
-        hooks = h->next;
-        close(h->fd);
-        buf_done(&h->said);
-        free(h);
+        drop_first(&hooks);
     }
     return rv;
 }

@@ -1,7 +1,8 @@
 /* offsite_hook.h - the commands that a service wants to run before and after its volumes are read.
  *
  * One shell in the task's container runs both, and waits on its standard input in between. That
- * ends when this process, a daemon or a connection does, so the second command is never skipped. */
+ * ends when this process, a daemon or a connection does, so only the end of the container
+ * skips the second command. */
 #ifndef CLI_BACKUP_OFFSITE_HOOK_H
 #define CLI_BACKUP_OFFSITE_HOOK_H
 

@@ -107,17 +107,24 @@ int offsite_hosts_match(const json_t *index, const json_t *nodes, const json_t *
     return 0;
 }
 
-/* The operator's first character if the constraint compares `key` with `value`; else 0. */
-static char compares(const char *constraint, const char *key, const char *value)
+static char *without_blanks(const char *text)
 {
-    CLEANUP(freep) char *bare = xstrdup(constraint != NULL ? constraint : "");
-    size_t len = 0, key_len = strlen(key);
+    char *bare = xstrdup(text != NULL ? text : "");
+    size_t len = 0;
     for (const char *c = bare; *c != '\0'; c++)
         if (*c != ' ' && *c != '\t')
             bare[len++] = *c;
     bare[len] = '\0';
+    return bare;
+}
+
+/* The operator's first character if the constraint compares `key` with `value`; else 0. */
+static char compares(const char *constraint, const char *key, const char *value)
+{
+    CLEANUP(freep) char *bare = without_blanks(constraint), *bare_value = without_blanks(value);
+    size_t len = strlen(bare), key_len = strlen(key);
     if (len < key_len + 2 || strncasecmp(bare, key, key_len) != 0 || bare[key_len + 1] != '=' ||
-        strcasecmp(bare + key_len + 2, value) != 0)
+        strcasecmp(bare + key_len + 2, bare_value) != 0)
         return 0;
     return bare[key_len];
 }

@@ -394,6 +394,12 @@ static int rewrite_constraints(struct restore *r, struct err *e)
     return 0;
 }
 
+static bool has_no_node(const json_t *service)
+{
+    return spec_get(service, "Spec.Mode.Global") != NULL &&
+           spec_number(service, "ServiceStatus.DesiredTasks") == 0;
+}
+
 /* How long a service may stay as it is before the restore gives up on it; 0: it is well. */
 static int64_t patience_ms(const json_t *service)
 {
@@ -401,9 +407,10 @@ static int64_t patience_ms(const json_t *service)
     if (json_get(service, "JobStatus") != NULL || spec_says(status, "Health.State", "completed") ||
         spec_says(status, "Health.State", "scheduled"))
         return 0;
-    if (spec_says(status, "Health.State", "pending"))
+    if (spec_says(status, "Health.State", "pending") || has_no_node(service))
         return PROGRESS_PLACEMENT_MS;
-    if (spec_says(status, "Health.Level", "error"))
+    if (spec_says(status, "Health.Level", "error") &&
+        !spec_says(status, "Health.State", "rollback-paused"))
         return PROGRESS_CRASH_LOOP_MS; /* it may need another one that is still starting */
     return spec_number(status, "RunningTasks") < spec_number(status, "DesiredTasks") ||
                    spec_says(status, "Health.State", "starting") ||
@@ -418,6 +425,8 @@ static int report_services(struct restore *r, struct err *e)
     size_t i;
     json_array_foreach(r->services, i, service) {
         const char *why = spec_text(service, "ServiceStatus.Health.Message");
+        if (has_no_node(service))
+            why = "is global, and no node that is up meets its constraints";
         if (patience_ms(service) > 0)
             app_warn(r->app, "service %s %s", spec_text(service, "Spec.Name"),
                      why[0] != '\0' ? why : "has not started yet");

@@ -323,9 +323,11 @@ def test_one_new_host_restores_a_locked_swarm_over_sftp_and_exits_with_0_only_if
     lab.swarm("h1", "update", "--autolock")
     wait_until(lambda: copies(lab, "shop_data") and not copies(lab, "own-h2"), 30, "the leader knows the volumes")
     born, key = data(lab, "h1", "shop_data", "born"), lab.swarm("h1", "unlock-key", "-q").stdout
+    lab.swarm("h1", "service", "create", "-d", "--name", "agent", "--mode", "global", "--stop-grace-period", "0s",
+              "--constraint", "node.role==worker", lab.image("box:v1"), "sleep", "1d")
     lab.swarm("h1", "backup", "schedule", *access)
     with_pair = lab.swarm("h1", "backup", "ls", "--offsite", "-q").stdout.strip()
-    lab.swarm("h1", "service", "rm", "pair")
+    lab.swarm("h1", "service", "rm", "pair", "agent")
     wait_until(lambda: lab.swarm("h2", "volume", "rm", "-f", "one", "two", check=False).returncode == 0
                and not copies(lab, "one") + copies(lab, "two"), 30, "the worker has no volumes")
     lab.swarm("h1", "backup", "--offsite")
@@ -346,6 +348,7 @@ def test_one_new_host_restores_a_locked_swarm_over_sftp_and_exits_with_0_only_if
     destroy(lab, "h1")
     stuck = restore("--backup", with_pair)
     assert stuck.returncode == 1 and "service pair " in stuck.stderr, stuck.stdout + stuck.stderr
+    assert "service agent is global, and no node" in stuck.stderr
     assert "service shop" not in stuck.stderr and "is complete" not in stuck.stdout
 
 

@@ -203,8 +203,8 @@ END_TEST
 START_TEST(a_node_without_volumes_is_needed_only_if_a_constraint_asks_for_it)
 {
     JSON services = parsed("[{'Spec':{'TaskTemplate':{'Placement':{'Constraints':["
-                           "'node.labels.disk == ssd','node.labels.zone!=a']}}}}]");
-    JSON asked = parsed("{'ID':'1','Hostname':'a','Labels':{'disk':'ssd'}}");
+                           "'node.labels.disk == fast ssd','node.labels.zone!=a']}}}}]");
+    JSON asked = parsed("{'ID':'1','Hostname':'a','Labels':{'disk':'fast ssd'}}");
     JSON spare = parsed("{'ID':'2','Hostname':'b','Labels':{'disk':'hdd','zone':'a'}}");
     ck_assert(offsite_hosts_need(NULL, services, asked));
     ck_assert(!offsite_hosts_need(NULL, services, spare));
