@@ -1,10 +1,14 @@
 /* volume_transfer_fuzz.c - what another node sends during a copy: frames, which must read the same
- * however the bytes are cut, and a survey. */
+ * however the bytes are cut, a survey, and after a first byte "B" either side of blocks.h. */
 #include <assert.h>
+#include <signal.h>
 #include <string.h>
+#include <sys/resource.h>
 
+#include "agent/swarmd/transfer/blocks.h"
 #include "agent/swarmd/transfer/frame.h"
 #include "agent/swarmd/transfer/survey.h"
+#include "tests/fuzz/jail.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
@@ -32,8 +36,34 @@ static void read_frames(const uint8_t *p, size_t n, size_t piece_bytes, struct b
     buf_done(&reader.payload);
 }
 
+static void exchange_blocks(const uint8_t *p, size_t n)
+{
+    const struct buf paths = {.data = (uint8_t *)"file", .len = sizeof("file")};
+    CLEANUP(buf_done) struct buf changed = {0};
+    CLEANUP(closep) int in = jail_memory_file(p, n);
+    CLEANUP(closep) int out = jail_memory_file("", 0);
+    struct err e = {0};
+    jail_enter();
+    bool is_ready =
+        chdir(JAIL_TREE) == 0 && fs_write_file(AT_FDCWD, "file", "text", 4, 0600, NULL) == 0;
+    assert(is_ready);
+    /* The input sets the file's size, and hashing exabytes takes longer than any run. */
+    struct rlimit usual = {0};
+    (void)getrlimit(RLIMIT_FSIZE, &usual);
+    (void)signal(SIGXFSZ, SIG_IGN);
+    (void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){1 << 20, usual.rlim_max});
+    (void)blocks_serve(in, out, &e);
+    (void)lseek(in, 0, SEEK_SET);
+    (void)blocks_fetch(in, out, &paths, &changed, &e);
+    (void)setrlimit(RLIMIT_FSIZE, &usual);
+    assert(changed.len == 0 || changed.len == paths.len);
+    jail_leave();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
+    if (n > 0 && p[0] == 'B')
+        exchange_blocks(p + 1, n - 1);
     struct buf whole = {0}, in_pieces = {0}, bytes = {0};
     read_frames(p, n, SIZE_MAX, &whole);
     read_frames(p, n, 3, &in_pieces);
