@@ -162,7 +162,9 @@ static void check_upgrade(struct check *c)
         is_behind |= UPGRADE_IS(entry, PUT_BACK) || strcmp(upgrade_version_of(n), u->version) != 0;
         bool cannot_check = UPGRADE_IS(entry, WAITING) && entry->message[0] != '\0' &&
                             u->stopped[0] == '\0' && n->o->state == NODE__STATE__READY;
-        if (cannot_check || upgrade_is_stuck(entry, c->now_ns))
+        /* One that is off holds nobody back, once another upgrade has replaced its own. */
+        bool is_passed = UPGRADE_IS(entry, WAITING) && n->o->state != NODE__STATE__READY;
+        if (cannot_check || (upgrade_is_stuck(entry, c->now_ns) && !is_passed))
             stuck = entry;
     }
     if (has_begun && is_behind && u->stopped[0] != '\0' &&
