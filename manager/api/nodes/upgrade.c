@@ -196,7 +196,7 @@ void upgrade_begin(struct request *q)
         reply_error(q, &e);
         return;
     }
-    subject_set(q, u->image, u->id);
+    subject_set_reference(q, "image", u->image);
     propose_choice(q, upgrade_change(s, u, loop_wall_ns(q->api->loop)), on_begun);
 }
 
