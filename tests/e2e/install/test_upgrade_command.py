@@ -14,7 +14,7 @@ import pytest
 from lib.history import wait_for_managers
 from lib.lab import ROOT, Lab
 from lib.load import HEALTH, Load, network_of, server_image
-from lib.programs import BUILT
+from lib.programs import BUILT, manager_pid
 from lib.services import create, running, service_spec, tasks_of
 from lib.wait import wait_until
 
@@ -159,6 +159,11 @@ def test_a_locked_swarm_under_load_survives_a_broken_package_and_takes_a_good_on
             assert versions(lab) == old and recorded_by_dpkg(lab, "h4") == ["installed", old["h4"]]
 
             upgrade(lab, 9, "--timeout", "1ms", files["next.deb"], files["next.tar"])  # the client goes away
+            wait_until(lambda: progress(lab, "h4").get("State") in ("installing", "done"), PATIENCE_S, "h4 is first")
+            leader = next(node["Description"]["Hostname"] for node in lab.api("h1").get("/nodes").json
+                          if node.get("ManagerStatus", {}).get("Leader"))
+            lab.exec(leader, "kill", "-KILL", manager_pid(lab, leader))
+            wait_for_managers(lab, *hosts[:3])
             printed = upgrade(lab, 0, files["next.deb"], files["next.tar"]).stdout
             told = load.finish()
         assert (told["failed"], told["answered"]) == (0, told["sent"]), told
