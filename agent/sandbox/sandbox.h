@@ -26,7 +26,7 @@ enum sandbox {
     SANDBOX_PROBE, /* reads a container's reply from SANDBOX_FIRST_FD, and writes stdout */
 };
 
-#define SANDBOX_UID      65534 /* nobody */
+#define SANDBOX_UID 65534 /* nobody */
 #define SANDBOX_RESTIC_UID                                                                         \
     65533 /* no account has it, so no other process can read its passphrase */
 #define SANDBOX_FDS_MAX  4

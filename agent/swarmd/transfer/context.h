@@ -16,9 +16,9 @@ struct transfer_context {
     struct standbys *standbys;
     atomic_bool is_closing;
     size_t holds;
-    struct defer on_idle; /* called when the last hold is released */
+    struct defer on_idle;   /* called when the last hold is released */
     bool is_instant_in_use; /* responder.c's */
-    unsigned live_passes; /* pull.c's */
+    unsigned live_passes;   /* pull.c's */
 };
 
 struct transfer_context *transfers_context(struct transfers *t); /* in transfers.c */

@@ -88,7 +88,7 @@ struct archive_request {
     const char *node; /* id or hostname; NULL: this one. Only a manager may name another */
     bool is_restore, replaces;
     TransferRequest__Part part;
-    const char *path; /* of a part; NULL: the root */
+    const char *path;     /* of a part; NULL: the root */
     struct id instant;    /* these three: as in TransferRequest; none: the volume as it is read */
     const char *together; /* names, separated by commas; may be NULL */
     uint32_t pause_ms_max;

@@ -86,7 +86,7 @@ void volumes_delete_instants(const struct volumes *vs);
 struct volume_restore {
     const char *name;
     struct id ticket;
-    bool replaces; /* also a volume that has files */
+    bool replaces;      /* also a volume that has files */
     const char *labels; /* for a new volume: as from volume_labels_text(); may be NULL */
     int64_t now_ns;
 };
