@@ -266,12 +266,17 @@ static void take_task(struct wire *w, const struct fabric_task *t, struct wire_n
     bool was_node = numbers_has(&w->nodes, t->address);
     /* A restored swarm may give a node the address of a task that its backup lacks. */
     bool goes_to_node = t->is_node && at != NULL && !was_node;
+    if (at != NULL && t->exists && was_node != t->is_node) { /* and the two have different MACs */
+        add_row(w, &news->replaced, &news->n_replaced, row_of(w, t->address, at->host));
+        free(map_del(&w->hosts, &t->address, sizeof(t->address)));
+        at = NULL;
+    }
     if (t->is_node)
         (void)numbers_add(&w->nodes, t->address);
     else if (t->exists && !ip_is_none(t->host))
         (void)numbers_remove(&w->nodes, t->address);
     if (t->exists && !ip_is_none(t->host)) {
-        if (at == NULL || !ip_equal(at->host, t->host) || was_node != t->is_node)
+        if (at == NULL || !ip_equal(at->host, t->host))
             add_row(w, &news->set, &news->n_set, row_of(w, t->address, t->host));
         free(map_set(&w->hosts, &t->address, sizeof(t->address), xmemdup(&now, sizeof(now))));
     } else if (at != NULL) {

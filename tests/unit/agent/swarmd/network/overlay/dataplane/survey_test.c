@@ -259,6 +259,25 @@ START_TEST(a_network_on_which_nobody_is_is_left_over)
 }
 END_TEST
 
+START_TEST(an_address_that_passes_between_a_node_and_a_task_leaves_no_row_behind)
+{
+    struct world t;
+    begin(&t);
+    struct fabric_change swapped = all_of(&t, 1), back = all_of(&t, 1);
+    swapped.tasks[1].is_node = true;
+    swapped.tasks[2].is_node = false;
+    swapped.network = back.network = NULL; /* with it, all rows would be compared */
+    OK(fabric_change(t.fabric, &swapped, &e));
+    OK(fabric_change(t.fabric, &back, &e));
+    CLEANUP(freep) char *said = verify(&t, 1);
+    ck_assert_str_eq(said, "");
+    change_done(&swapped);
+    change_done(&back);
+    end(&t);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/network/overlay/dataplane/survey",
           what_is_broken_by_hand_is_found_and_mended, what_the_table_does_not_have_is_left_over,
-          a_network_on_which_nobody_is_is_left_over)
+          a_network_on_which_nobody_is_is_left_over,
+          an_address_that_passes_between_a_node_and_a_task_leaves_no_row_behind)
