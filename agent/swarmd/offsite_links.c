@@ -95,11 +95,12 @@ static void on_deadline(struct timer *t)
 static int start(struct agent *g, const OffsiteOrder *order, struct err *e)
 {
     CLEANUP(closep) int job_fd = memfd_create("offsite-job", MFD_CLOEXEC);
-    CLEANUP(closep) int result_fd = memfd_create("offsite-result", MFD_CLOEXEC);
-    if (job_fd < 0 || result_fd < 0 ||
-        fs_write_all(job_fd, order->job, strlen(order->job), e) < 0 ||
+    if (job_fd < 0 || fs_write_all(job_fd, order->job, strlen(order->job), e) < 0 ||
         lseek(job_fd, 0, SEEK_SET) < 0)
         return err_errno(e, errno, "pass the job to its process");
+    int result_fd = memfd_create("offsite-result", MFD_CLOEXEC); /* the job's */
+    if (result_fd < 0)
+        return err_errno(e, errno, "make a file for the job's result");
     const struct docker_paths paths = {.data_root = g->options->data_root};
     CLEANUP(freep)
     char *socket = docker_paths_resolve(&paths, DOCKER_SOCKET_PATH); /* whatever -H is */
@@ -116,15 +117,13 @@ static int start(struct agent *g, const OffsiteOrder *order, struct err *e)
                                           .stdio = stdio,
                                           .stdio_count = ARRAY_SIZE(stdio)};
     struct offsite_job *j = xmalloc(sizeof(*j));
-    *j = (struct offsite_job){.agent = g, .number = order->number, .result_fd = -1};
+    *j = (struct offsite_job){.agent = g, .number = order->number, .result_fd = result_fd};
     int rv = uv_spawn(loop_uv(g->loop), &j->process, &options);
     if (rv < 0) {
         uv_close((uv_handle_t *)&j->process, on_closed);
         return err_set(e, ERR_IO, "cannot start swarm: %s; install it together with swarmd",
                        uv_strerror(rv));
     }
-    j->result_fd = result_fd;
-    result_fd = -1;
     timer_init(&j->deadline, g->loop, on_deadline);
     timer_start(&j->deadline, OFFSITE_JOB_HOURS_MAX * HOUR_MS);
     g->offsite_job = j;
