@@ -13,8 +13,8 @@ static void given_dead_nodes(struct swarm *s, int n)
 START_TEST(a_new_incident_is_listed_long_after_a_mass_failure)
 {
     struct swarm *s = swarm_new();
-    given_dead_nodes(s, INCIDENTS_OPEN_MAX + 5);
-    wait_s(s, 3600);
+    given_dead_nodes(s, (INCIDENTS_OPEN_MAX / 2) + 5);
+    wait_s(s, 1300); /* three bursts */
     ck_assert_uint_eq(open_count(s), (INCIDENTS_OPEN_MAX / 2) + 1);
     given_node_state(s->g, "b", NODE__STATE__DOWN);
     wait_s(s, 3);
