@@ -11,12 +11,13 @@ from qemu.node import Node, archive
 # At any instant, /a/n has as many lines as /b/n, or one more. A second start keeps what it finds.
 WRITER = "[ -e /a/n ] && exec sleep 1d; while :; do echo >>/a/n; echo >>/b/n; usleep 50000; done"
 RECEIVER = b"#!/bin/sh\nhead -c $CONTENT_LENGTH >>/tmp/alerts; echo Content-Type: text/plain; echo\n"
+PACKAGES = ("curl", "restic", "rsync")
 REPOSITORY = "/var/lib/swarm/restic"  # on the machine's own disk
 
 
 @pytest.fixture(scope="module", params=(KERNELS[0], OLD_KERNEL))
 def nodes(machines, request):
-    manager, worker = made = [Node(machines(request.param, packages=("curl", "restic"))) for _ in range(2)]
+    manager, worker = made = [Node(machines(request.param, packages=PACKAGES)) for _ in range(2)]
     for node in made:
         node.machine.boot()
         node.machine.check("SWARM_HISTORY_STEP=10 /etc/vm/swarmd", 120)
