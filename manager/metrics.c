@@ -20,6 +20,8 @@
 #include "proto/task_state.h"
 
 #define SERVICES_NAMED_MAX 2000 /* so many have series of their own */
+#define TASKS_WALKED_MAX                                                                           \
+    50000 /* by one scrape; a million would stall the leader past an election */
 
 static void write_raft(const struct manager *m, struct buf *out)
 {
@@ -147,6 +149,7 @@ static void write_services(const struct store *s, int64_t now_ns, struct buf *ou
                                         "Slots of a service that are in a crash loop."};
     CLEANUP(buf_done) struct buf of_running = {0}, of_healthy = {0}, of_loops = {0};
     uint64_t counts[TASK_STATES] = {0}, services = 0;
+    size_t walked = 0;
     struct service_counter *counter = service_counter_new(s);
     metric_begin(out, &wanted);
     metric_begin(&of_running, &running);
@@ -164,7 +167,13 @@ static void write_services(const struct store *s, int64_t now_ns, struct buf *ou
         metric_add(out, &wanted, LABELS("service", svc->o->spec->name), of_service.wanted);
         metric_add(&of_running, &running, LABELS("service", svc->o->spec->name),
                    of_service.running);
-        const struct service_health health = service_health(s, svc, of_service, now_ns);
+        uint32_t ended =
+            svc->tasks_in_state[TASK_STATE__FAILED] + svc->tasks_in_state[TASK_STATE__COMPLETE];
+        bool is_walked = store_task_count(s) <= TASKS_WALKED_MAX ||
+                         (ended > 0 && walked + service_task_count(svc) <= TASKS_WALKED_MAX);
+        walked += is_walked ? service_task_count(svc) : 0;
+        const struct service_health health = is_walked ? service_health(s, svc, of_service, now_ns)
+                                                       : service_health_estimate(svc, now_ns);
         metric_add(&of_healthy, &healthy, LABELS("service", svc->o->spec->name),
                    health.level != HEALTH_ERROR);
         metric_add(&of_loops, &loops, LABELS("service", svc->o->spec->name), health.n_loops);

@@ -7,7 +7,6 @@
 #include "common/time_units.h"
 #include "manager/store/objects/change_object.h"
 #include "manager/store/rules/attachment.h"
-#include "manager/store/rules/rollout.h"
 #include "manager/timeline/conditions.h"
 #include "manager/timeline/entry.h"
 #include "proto/message.h"
@@ -24,8 +23,7 @@
 #define REDISCOVERY_MS                                                                             \
     120000u /* until a new leader has found the incidents that are not listed                      \
              */
-#define LARGE_START_NS (10 * MINUTE_NS)
-#define BURST_NS       (10 * MINUTE_NS)
+#define BURST_NS (10 * MINUTE_NS)
 
 struct incident {
     const struct condition *condition;
@@ -245,12 +243,7 @@ static struct service_health health_of(const struct store *s, const struct servi
 {
     if (service_task_count(svc) <= TASKS_WALKED_MAX)
         return service_health(s, svc, service_counts(s, svc), now_ns);
-    if (svc->tasks_running >= svc->tasks_wanted)
-        return (struct service_health){.state = HEALTH_HEALTHY};
-    if (rollout_is_under_way(svc->o) || now_ns - svc->o->updated_at_ns < LARGE_START_NS)
-        return (struct service_health){.state = HEALTH_STARTING};
-    return (struct service_health){
-        .state = HEALTH_DEGRADED, .level = HEALTH_ERROR, .n_serving = svc->tasks_running};
+    return service_health_estimate(svc, now_ns);
 }
 
 /* Fills in the object. False: it is gone. */

@@ -404,3 +404,13 @@ char *service_health_message(const struct service_health *h)
         buf_adds(&b, ": its command exits with 0 instead of running on");
     return buf_steal_str(&b);
 }
+
+struct service_health service_health_estimate(const struct service *svc, int64_t now_ns)
+{
+    if (svc->tasks_running >= svc->tasks_wanted)
+        return (struct service_health){.state = HEALTH_HEALTHY};
+    if (rollout_is_under_way(svc->o) || now_ns - svc->o->updated_at_ns < 10 * MINUTE_NS)
+        return (struct service_health){.state = HEALTH_STARTING};
+    return (struct service_health){
+        .state = HEALTH_DEGRADED, .level = HEALTH_ERROR, .n_serving = svc->tasks_running};
+}

@@ -60,4 +60,8 @@ const char *health_level_name(enum health_level level);
 /* What is wrong, as it follows the service's name; NULL at HEALTH_OK. The caller's. */
 char *service_health_message(const struct service_health *h);
 
+/* From the store's counts alone, where there are too many tasks to look at. It sees no crash loop,
+ * and takes missing tasks for an error only 10 minutes after the last change. */
+struct service_health service_health_estimate(const struct service *svc, int64_t now_ns);
+
 #endif
