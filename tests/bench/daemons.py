@@ -16,13 +16,14 @@ import threading
 import time
 from hashlib import sha256
 
+import peers
 from lib.lab import LAB, Lab
 from lib.services import quote
 from machine import BUILD, ROOT, wait_for
 from table import Row, Series
 
 PEER = os.path.join(ROOT, "tests", "bench", "peer")
-API = "/v1.41"  # what Debian's Docker Engine speaks
+API = "/v1.47"  # the newest that both speak
 IMAGE = "bench:1"
 KINDS = ("ours", "docker")
 PEER_NAMES = {"docker": "Docker Swarm", "nomad": "Nomad"}
@@ -83,6 +84,8 @@ class Hosts(Lab):
     def __init__(self, kind):
         assert kind == "ours" or kind in PEER_NAMES
         super().__init__(LAB_BIN=os.path.join(BUILD, "bin"))
+        if kind == "docker":
+            self._env["PEER_BIN"] = str(peers.folder())
         self.kind = kind
         self._lock = threading.Lock()  # after an interrupt, `down` must not overtake another thread's `up`
 

@@ -13,9 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from daemons import KINDS, Client, Cluster, Swarm, started
-from machine import BUILD, ROOT, run, wait_for
+from machine import ROOT, run, wait_for
+from peers import NOMAD as PROGRAM
 
-PROGRAM = os.path.abspath(os.environ.get("BENCH_NOMAD", os.path.join(BUILD, "peers", "bin", "nomad")))
 AGENT = os.path.join(ROOT, "tests", "bench", "nomad-agent")
 HTTP_PORT = 4646
 CLONE_NEWNET = 0x40000000

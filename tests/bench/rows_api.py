@@ -7,6 +7,7 @@ import tempfile
 import threading
 import time
 
+import peers
 from daemons import API, IMAGE, KINDS, at_once, elapsed, peer_rows, service_spec, swarms
 from lib.services import quote
 from machine import BUILD, rounds, wait_for
@@ -95,20 +96,20 @@ def _lists(pair, count, hosts=1):
 def _service_ls(pair, count):
     """The peer of both is docker's own client at dockerd."""
     ours = os.path.join(BUILD, "bin", "swarm")
-    told = {(program, kind): [] for program, kind in (("docker", "ours"), (ours, "ours"), ("docker", "docker"))}
     with tempfile.TemporaryDirectory() as home:
+        docker, env = peers.docker(home)
+        told = {(program, kind): [] for program, kind in ((docker, "ours"), (ours, "ours"), (docker, "docker"))}
         for _ in range(max(3, ROUNDS // 20)):
             for (program, kind), samples in told.items():
                 command = [program, "-H", "unix://" + pair[kind].hosts.socket("h1"), "service", "ls"]
                 begin = time.monotonic()
-                said = subprocess.run(command, env={"HOME": home, "PATH": os.environ["PATH"]}, capture_output=True,
-                                      timeout=120, check=True).stdout
+                said = subprocess.run(command, env=env, capture_output=True, timeout=120, check=True).stdout
                 samples.append(1e3 * (time.monotonic() - begin))
                 if said.count(b"\n") != 1 + count:
                     raise RuntimeError(f"{kind}: {program} service ls did not show {count} services")
-    return [row for program in ("docker", ours)
+    return [row for program in (docker, ours)
             for row in peer_rows(f"{os.path.basename(program)} service ls; {count} services", "ms",
-                                 {"ours": told[program, "ours"], "docker": told["docker", "docker"]}, "")]
+                                 {"ours": told[program, "ours"], "docker": told[docker, "docker"]}, "")]
 
 
 def lists():

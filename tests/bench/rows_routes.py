@@ -6,10 +6,10 @@ import subprocess
 
 from daemons import swarms
 from lib.load import network_of, server_image
-from machine import BUILD, directory, memory_kb, rounds, run, wait_for
+from machine import directory, memory_kb, rounds, run, wait_for
+from peers import TRAEFIK
 from table import Row, Series
 
-TRAEFIK = os.environ.get("BENCH_TRAEFIK", os.path.join(BUILD, "peers/bin/traefik"))
 HOST = "shop.test"  # a private name: its certificate comes from the swarm's local CA
 PORTS = {"haproxy": 443, "traefik": 8443}
 PROTOCOLS = {"HTTP/1.1": ["--h1", "--clients=64"], "HTTP/2": ["--clients=16", "--max-concurrent-streams=4"]}
@@ -26,7 +26,7 @@ def _deploy(swarm):
               "--label", "traefik.http.routers.web.tls=true",
               "--label", "traefik.http.services.web.loadbalancer.server.port=80", server_image(lab))
     loaders = [f"{path}=@{path}" for path in glob.glob("/lib*/ld-linux-*.so.*")]
-    image = lab.image("traefik:v3", "/bin/traefik=@" + os.path.abspath(TRAEFIK), *loaders)
+    image = lab.image("traefik:v3", "/bin/traefik=@" + TRAEFIK, *loaders)
     node = swarm.client("h1").ok("GET", "/info")["Swarm"]["NodeID"]
     lab.swarm("h1", "service", "create", "--name", "traefik", "--network", "edge", "--constraint", f"node.id=={node}",
               "--publish", f"mode=host,target=443,published={PORTS['traefik']}",
