@@ -1,6 +1,7 @@
 """A swarm of lab hosts, ours or Docker's: the same code drives both, by the Docker API on the hosts'
 sockets. Cluster is what they share with Nomad."""
 import contextlib
+import ctypes
 import glob
 import http.client
 import io
@@ -14,8 +15,10 @@ import sys
 import tarfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from hashlib import sha256
 
+import faults
 import peers
 from lib.lab import LAB, Lab
 from lib.services import quote
@@ -25,6 +28,7 @@ from table import Row, Series
 PEER = os.path.join(ROOT, "tests", "bench", "peer")
 API = "/v1.47"  # the newest that both speak
 IMAGE = "bench:1"
+CLONE_NEWNET = 0x40000000
 KINDS = ("ours", "docker")
 PEER_NAMES = {"docker": "Docker Swarm", "nomad": "Nomad"}
 
@@ -38,6 +42,32 @@ class _UnixConnection(http.client.HTTPConnection):
         self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self.sock.settimeout(self.timeout)
         self.sock.connect(self._path)
+
+
+def _socket_in(pid: int) -> socket.socket:
+    """A TCP socket in the network namespace of a process. The thread that enters it ends here."""
+    def enter_and_open() -> socket.socket:
+        with open(f"/proc/{pid}/ns/net", "rb") as namespace:
+            if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) < 0:
+                raise OSError(ctypes.get_errno(), f"enter the network namespace of process {pid}")
+        return socket.socket()
+
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(enter_and_open).result()
+
+
+class HostConnection(http.client.HTTPConnection):
+    """A TCP connection from the lab's host with that init."""
+
+    def __init__(self, init_pid: int, address: str, port: int, timeout_s: float) -> None:
+        super().__init__(address, port, timeout=timeout_s)
+        self._init_pid = init_pid
+
+    def connect(self) -> None:
+        self.sock = _socket_in(self._init_pid)
+        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.sock.settimeout(self.timeout)
+        self.sock.connect((self.host, self.port))
 
 
 class Client:
@@ -141,6 +171,10 @@ class Cluster:
 
     def container_pids(self, name):
         return self._pids(name)[1]
+
+    def task_pids(self, name, tasks):  # pylint: disable=unused-argument
+        """The processes on a host that must be one for each of its `tasks`: all of them, so that one too many shows."""
+        return self.container_pids(name)
 
     def daemon_pids(self, name):
         """{pid: name} of the daemons and all that they keep running beside containers."""
@@ -249,24 +283,27 @@ class Swarm(Cluster):
 
 
 def at_once(action, clusters):
-    """{kind: action(cluster)} for a {kind: Cluster}, each in a thread of its own."""
+    """{kind: action(cluster)} for a {kind: Cluster}, each in a thread of its own. A peer that has failed gives None."""
     with multiprocessing.pool.ThreadPool(len(clusters)) as pool:
-        return dict(zip(clusters, pool.map(action, clusters.values())))
+        return dict(zip(clusters, pool.map(lambda c: faults.attempt(c.kind, action, c), clusters.values())))
 
 
 @contextlib.contextmanager
-def started(clusters):
-    """{kind: Cluster}, all up; down at the end whatever happens."""
+def started(clusters, start=lambda cluster: cluster.start()):
+    """{kind: Cluster}, all up but for peers that have failed; down at the end whatever happens."""
     made = {cluster.kind: cluster for cluster in clusters}
+    suspects = faults.noted
     try:
-        at_once(lambda cluster: cluster.start(), made)
+        at_once(start, made)
         yield made
     except Exception:
-        for cluster in made.values():
-            print(cluster.hosts.log_tails(12), file=sys.stderr)
+        suspects = made
         raise
     finally:
-        at_once(lambda cluster: cluster.hosts.down(), made)
+        for kind in made.keys() & suspects:
+            print(made[kind].hosts.log_tails(12), file=sys.stderr)
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda cluster: cluster.hosts.down(), clusters))
 
 
 def swarms(count, kinds=KINDS):
@@ -294,8 +331,9 @@ def drained_managers():
 
 def peer_rows(what, unit, samples, target, **kwargs):
     """A row for each peer in {kind: samples}. The target is set against Docker."""
-    return [Row(what, unit, Series(samples["ours"]), Series(samples[kind]), name, target if kind == "docker" else "",
-                **kwargs) for kind, name in PEER_NAMES.items() if kind in samples]
+    return [Row(what, unit, Series(samples["ours"]), faults.series(kind, samples.get(kind)), name,
+                target if kind == "docker" else "", **kwargs)
+            for kind, name in PEER_NAMES.items() if kind in samples or kind in faults.noted]
 
 
 def service_spec(name, replicas):

@@ -1,24 +1,19 @@
 """Nomad on the lab's hosts, with the methods by which the benchmarks drive a Swarm. README.md has the method."""
 import base64
 import contextlib
-import ctypes
-import http.client
 import os
 import pathlib
 import shutil
 import signal
-import socket
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from daemons import KINDS, Client, Cluster, Swarm, started
+from daemons import KINDS, Client, Cluster, HostConnection, Swarm, started
 from machine import ROOT, run, wait_for
 from peers import NOMAD as PROGRAM
 
 AGENT = os.path.join(ROOT, "tests", "bench", "nomad-agent")
 HTTP_PORT = 4646
-CLONE_NEWNET = 0x40000000
 
 CONFIG = """
 data_dir = "{folder}/data"
@@ -93,32 +88,6 @@ def job(name: str, replicas: int) -> dict[str, Any]:
     return {"Job": {"ID": name, "Type": "service", "TaskGroups": [group]}}
 
 
-def _socket_in(pid: int) -> socket.socket:
-    """A TCP socket in the network namespace of a process. The thread that enters it ends here."""
-    def enter_and_open() -> socket.socket:
-        with open(f"/proc/{pid}/ns/net", "rb") as namespace:
-            if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) < 0:
-                raise OSError(ctypes.get_errno(), f"enter the network namespace of process {pid}")
-        return socket.socket()
-
-    with ThreadPoolExecutor(1) as pool:
-        return pool.submit(enter_and_open).result()
-
-
-class _HostConnection(http.client.HTTPConnection):
-    """To an agent's API, from its own host."""
-
-    def __init__(self, init_pid: int, address: str, timeout_s: float) -> None:
-        super().__init__(address, HTTP_PORT, timeout=timeout_s)
-        self._init_pid = init_pid
-
-    def connect(self) -> None:
-        self.sock = _socket_in(self._init_pid)
-        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.sock.settimeout(self.timeout)
-        self.sock.connect((self.host, self.port))
-
-
 class Nomad(Cluster):
     """`count` servers that are clients too. A service is a job, and a task is an allocation."""
 
@@ -167,7 +136,7 @@ class Nomad(Cluster):
         self.start_daemon(name)
 
     def connect(self, name: str, timeout_s: float) -> Client:
-        return Client(_HostConnection(self.hosts.init_pid(name), self._addresses[name], timeout_s), "/v1")
+        return Client(HostConnection(self.hosts.init_pid(name), self._addresses[name], HTTP_PORT, timeout_s), "/v1")
 
     def _get(self, path: str, via: str | None = None) -> Any:
         return self.client(via or self.names[0], 3).ok("GET", path)
@@ -203,6 +172,17 @@ class Nomad(Cluster):
     def running(self, service: str, via: str | None = None) -> list[dict[str, Any]]:
         return [allocation for allocation in self._get(f"/job/{service}/allocations", via)
                 if allocation["ClientStatus"] == "running" and allocation["DesiredStatus"] == "run"]
+
+    def task_pids(self, name: str, tasks: list[dict[str, Any]]) -> list[int]:
+        """A client that sends its heartbeats through a lost server is declared down with it. Its allocations are
+        replaced while their processes still run, so only the processes of `tasks` are counted."""
+        wanted = {f"NOMAD_ALLOC_ID={task['ID']}".encode() for task in tasks}
+        found = []
+        for pid in self.container_pids(name):
+            with contextlib.suppress(OSError):  # it has ended
+                if wanted.intersection(pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")):
+                    found.append(pid)
+        return found
 
     def remove(self, service: str, via: str | None = None) -> None:
         """Also collects the allocations' directories, which the next start would otherwise pay for."""

@@ -4,6 +4,7 @@ import functools
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 
@@ -59,8 +60,10 @@ def versions() -> dict[str, str]:
     """The first line that each installed peer prints about its version."""
     commands = [*((folder() / name, "--version") for name in ("dockerd", "docker", "containerd", "runc", "crun")),
                 (folder() / "docker-buildx", "version"), ("etcd", "--version"), (NOMAD, "version"), (TRAEFIK, "version")]
-    return {os.path.basename(command[0]): " ".join(run(command, 60).splitlines()[0].split())
+    said = {os.path.basename(command[0]): subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                                         text=True, timeout=60, check=False).stdout
             for command in commands if shutil.which(command[0])}
+    return {name: " ".join(text.partition("\n")[0].split()) for name, text in said.items()}
 
 
 if __name__ == "__main__":

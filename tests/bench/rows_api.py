@@ -2,6 +2,7 @@
 import os
 import selectors
 import socket
+import struct
 import subprocess
 import tempfile
 import threading
@@ -9,6 +10,7 @@ import time
 
 import peers
 from daemons import API, IMAGE, KINDS, at_once, elapsed, peer_rows, service_spec, swarms
+from faults import attempt
 from lib.services import quote
 from machine import BUILD, rounds, wait_for
 
@@ -45,6 +47,8 @@ class _Bare:
 
     def __init__(self, swarm):
         self._socket = socket.socket(socket.AF_UNIX)
+        # The kernel's time limit: with Python's, a poll() would precede each call.
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 30, 0))
         self._socket.connect(swarm.hosts.socket("h1"))
         self._room = memoryview(bytearray(1 << 26))
 
@@ -69,6 +73,13 @@ class _Bare:
             have = self._more(have)
 
 
+def _warmed_up(swarm, path, length):
+    there = len(swarm.client("h1").ok("GET", path))
+    if there != length:
+        raise RuntimeError(f"{swarm.kind}: GET {path} has {there}, not {length}")
+    return _Bare(swarm)
+
+
 def _lists(pair, count, hosts=1):
     rows = []
     for what, path, length in (("/services", "/services", count),
@@ -77,15 +88,11 @@ def _lists(pair, count, hosts=1):
                                (f"/containers/json, {min(count, CONTAINERS_MAX)} in all", "/containers/json?all=1",
                                 min(count, CONTAINERS_MAX))):
         told = {kind: [] for kind in KINDS}
-        for swarm in pair.values():  # which warms both up, too
-            there = len(swarm.client("h1").ok("GET", path))
-            if there != length:
-                raise RuntimeError(f"{swarm.kind}: GET {path} has {there}, not {length}")
-        clients = {kind: _Bare(swarm) for kind, swarm in pair.items()}
+        clients = {kind: attempt(kind, _warmed_up, swarm, path, length) for kind, swarm in pair.items()}
         for _ in range(ROUNDS):
             for kind, client in clients.items():
-                told[kind].append(1e3 * elapsed(lambda c=client, p=path: c.get(p)))
-        for client in clients.values():
+                attempt(kind, lambda: told[kind].append(1e3 * elapsed(lambda: client.get(path))))
+        for client in filter(None, clients.values()):
             client.close()
         among = f", {hosts} managers" if hosts > 1 else ""
         rows += [*peer_rows(f"GET {what}; {count} objects{among}", "ms", told, "0.5 ×"),
@@ -96,17 +103,22 @@ def _lists(pair, count, hosts=1):
 def _service_ls(pair, count):
     """The peer of both is docker's own client at dockerd."""
     ours = os.path.join(BUILD, "bin", "swarm")
+
+    def milliseconds(program, kind):
+        command = [program, "-H", "unix://" + pair[kind].hosts.socket("h1"), "service", "ls"]
+        begin = time.monotonic()
+        said = subprocess.run(command, env=env, capture_output=True, timeout=120, check=True).stdout
+        seconds = time.monotonic() - begin
+        if said.count(b"\n") != 1 + count:
+            raise RuntimeError(f"{kind}: {program} service ls did not show {count} services")
+        return seconds * 1e3
+
     with tempfile.TemporaryDirectory() as home:
         docker, env = peers.docker(home)
         told = {(program, kind): [] for program, kind in ((docker, "ours"), (ours, "ours"), (docker, "docker"))}
         for _ in range(max(3, ROUNDS // 20)):
             for (program, kind), samples in told.items():
-                command = [program, "-H", "unix://" + pair[kind].hosts.socket("h1"), "service", "ls"]
-                begin = time.monotonic()
-                said = subprocess.run(command, env=env, capture_output=True, timeout=120, check=True).stdout
-                samples.append(1e3 * (time.monotonic() - begin))
-                if said.count(b"\n") != 1 + count:
-                    raise RuntimeError(f"{kind}: {program} service ls did not show {count} services")
+                samples.append(attempt(kind, milliseconds, program, kind))
     return [row for program in (docker, ours)
             for row in peer_rows(f"{os.path.basename(program)} service ls; {count} services", "ms",
                                  {"ours": told[program, "ours"], "docker": told[docker, "docker"]}, "")]
@@ -126,8 +138,7 @@ def lists():
 def lists_of_three():
     """Where there are others, our leader hears from them before it answers; Docker's does not."""
     with swarms(3) as pair:
-        for swarm in pair.values():
-            _fill(swarm, 0, FEW)
+        at_once(lambda swarm: _fill(swarm, 0, FEW), pair)
         return _lists(pair, FEW, 3)
 
 
@@ -179,7 +190,7 @@ def events(listeners=100, count=500):
     with swarms(1) as pair:
         for i in range(rounds(3)):
             for kind, swarm in pair.items():
-                told[kind].append(_events_per_second(swarm, f"r{i}", listeners, count))
+                told[kind].append(attempt(kind, _events_per_second, swarm, f"r{i}", listeners, count))
     return peer_rows(f"events delivered, {listeners} listeners", "1/s", told, "")
 
 

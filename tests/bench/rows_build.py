@@ -1,15 +1,15 @@
 """The rows about building an image of ten small steps, beside both builders of Docker Engine."""
-import os
 import pathlib
 import subprocess
 import tempfile
 
-from daemons import IMAGE, KINDS, Swarm, at_once, elapsed, image_archive
-from machine import BUILD, rounds
+import peers
+from daemons import IMAGE, KINDS, Swarm, elapsed, image_archive, started
+from faults import attempt, series
+from machine import program, rounds
 from table import Row, Series
 
 ROUNDS = rounds(5)
-DOCKER = "/usr/bin/docker"  # Debian's, which needs no buildx for BuildKit
 DOCKERFILE = f"""FROM {IMAGE}
 WORKDIR /app
 COPY manifest .
@@ -23,10 +23,10 @@ RUN ["/bin/busybox", "chmod", "600", "/etc/app.conf"]
 CMD ["/bin/sleep", "1"]
 """
 # The name in the table: the daemon, the client, and DOCKER_BUILDKIT.
-BUILDERS = {"ours": ("ours", os.path.join(BUILD, "bin", "swarm"), "0"),
-            "ours with docker": ("ours", DOCKER, "1"),
-            "Docker classic": ("docker", DOCKER, "0"),
-            "Docker BuildKit": ("docker", DOCKER, "1")}
+BUILDERS = {"ours": ("ours", "swarm", "0"),
+            "ours with docker": ("ours", "docker", "1"),
+            "Docker classic": ("docker", "docker", "0"),
+            "Docker BuildKit": ("docker", "docker", "1")}
 
 
 def _write_context(root: pathlib.Path, salt: str) -> None:
@@ -37,13 +37,17 @@ def _write_context(root: pathlib.Path, salt: str) -> None:
         (root / name).write_text(f"{name} {salt}\n" * 50)
 
 
-def _build(hosts: dict[str, Swarm], builder: str, root: pathlib.Path, *flags: str) -> str:
-    kind, client, buildkit = BUILDERS[builder]
-    done = subprocess.run([client, "-H", "unix://" + hosts[kind].endpoint("h1"), "build", "-q", *flags, str(root)],
-                          env={**os.environ, "DOCKER_BUILDKIT": buildkit}, capture_output=True, text=True,
-                          timeout=120, check=False)
-    assert done.returncode == 0, f"{builder}: {done.stderr}"
-    return done.stdout.strip()
+def _build_twice(command: list[str], env: dict[str, str]) -> tuple[float, float]:
+    """The seconds of a cold build, and of an unchanged one."""
+    ids = []
+
+    def build_once(*flags: str) -> None:
+        done = subprocess.run([*command, *flags], env=env, capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == 0, f"{command[0]}: {done.stderr}"
+        ids.append(done.stdout.strip())
+    seconds = elapsed(lambda: build_once("--no-cache")), elapsed(build_once)
+    assert ids[0] and ids[0] == ids[1], f"{command[0]}: an unchanged build gave another image"
+    return seconds
 
 
 def _start(host: Swarm) -> None:
@@ -52,27 +56,21 @@ def _start(host: Swarm) -> None:
 
 
 def build() -> list[Row]:
-    hosts = {kind: Swarm(kind, 1) for kind in KINDS}
-    cold: dict[str, list[float]] = {builder: [] for builder in BUILDERS}
-    unchanged: dict[str, list[float]] = {builder: [] for builder in BUILDERS}
-    try:
-        at_once(_start, hosts)
-        with tempfile.TemporaryDirectory() as folder:
-            root = pathlib.Path(folder)
-            for number in range(ROUNDS):
-                for builder in BUILDERS:
-                    ids: list[str] = []
-                    _write_context(root, f"{builder} {number}")
-                    cold[builder].append(elapsed(lambda: ids.append(_build(hosts, builder, root, "--no-cache"))))
-                    unchanged[builder].append(elapsed(lambda: ids.append(_build(hosts, builder, root))))
-                    assert ids[0] == ids[1], f"{builder}: an unchanged build gave another image"
-    finally:
-        at_once(lambda host: host.hosts.down(), hosts)
+    took: dict[str, list[tuple[float, float]]] = {builder: [] for builder in BUILDERS}
+    with started([Swarm(kind, 1) for kind in KINDS], _start) as hosts, \
+            tempfile.TemporaryDirectory() as folder, tempfile.TemporaryDirectory() as home:
+        docker, env = peers.docker(home)
+        clients = {"swarm": program("swarm"), "docker": docker}
+        for number in range(ROUNDS):
+            for builder, (kind, client, buildkit) in BUILDERS.items():
+                _write_context(pathlib.Path(folder), f"{builder} {number}")
+                command = [clients[client], "-H", "unix://" + hosts[kind].endpoint("h1"), "build", "-q", folder]
+                took[builder].append(attempt(kind, _build_twice, command, {**env, "DOCKER_BUILDKIT": buildkit}))
     pairs = [("swarm build", "ours", "Docker classic"), ("swarm build", "ours", "Docker BuildKit"),
              ("docker build with BuildKit", "ours with docker", "Docker BuildKit")]
-    return [Row(f"{client} of 10 steps, {state}", "s", Series(samples[ours]), Series(samples[peer]), peer,
-                target if ours == "ours" else "")
-            for state, samples, target in (("cold", cold, "0.3 ×"), ("unchanged", unchanged, "0.5 ×"))
+    return [Row(f"{client} of 10 steps, {state}", "s", Series(both[i] for both in took[ours]),
+                series("docker", (both[i] for both in took[peer])), peer, target if ours == "ours" else "")
+            for i, (state, target) in enumerate((("cold", "0.3 ×"), ("unchanged", "0.5 ×")))
             for client, ours, peer in pairs]
 
 

@@ -9,6 +9,7 @@ import subprocess
 import time
 
 from daemons import at_once, peer_rows, swarms
+from faults import attempt
 from machine import process, rounds, wait_for
 from nomad import swarms_and_nomad
 from table import Row, Series
@@ -75,7 +76,7 @@ def leader_lost():
             clusters[kind].hosts.down()
         seconds = min(LOAD_S, 6 * _rounds("leader", "ours"))
         elections = _elections_under_load(clusters["ours"], seconds)
-    return [*peer_rows("kill -9 of the leader to the next acknowledged write", "s", told, "max 2.0 s"),
+    return [*peer_rows("kill -9 of the leader to the next acknowledged write", "s", told, "0.35 s (aim 0.15)"),
             Row(f"terms begun in {seconds} s of full CPU load", "number", Series([elections]), None, "", "0")]
 
 
@@ -121,13 +122,13 @@ def _lose_host(swarm, leader, victim, victim_id, service, replicas):
         raise RuntimeError(f"{swarm.kind}: nothing runs on {victim}: nothing to lose")
 
     def replaced():
-        nodes = [t["NodeID"] for t in swarm.running(service, via=leader)]
-        return len(nodes) == replicas and victim_id not in nodes
+        tasks = swarm.running(service, via=leader)
+        return len(tasks) == replicas and all(t["NodeID"] != victim_id for t in tasks) and tasks
     begin = time.monotonic()  # `lab kill` cuts the cable first: all of it counts
     swarm.hosts.kill(victim)
-    wait_for(replaced, 90, f"{swarm.kind}: replacements", 0.02)
+    tasks = wait_for(replaced, 90, f"{swarm.kind}: replacements", 0.02)
     seconds = time.monotonic() - begin
-    there = sum(len(swarm.container_pids(h)) for h in swarm.names if h != victim)
+    there = sum(len(swarm.task_pids(h, tasks)) for h in swarm.names if h != victim)
     if there != replicas:
         raise RuntimeError(f"{swarm.kind}: {replicas} tasks are reported as running, {there} processes run")
 
@@ -140,21 +141,22 @@ def _lose_host(swarm, leader, victim, victim_id, service, replicas):
 
 def task_killed():
     """The only process of a fresh service's only task: kill -9, until another task runs."""
-    told = {}
+    def kill_task(swarm, service):
+        swarm.create(service, 1)
+        swarm.await_running(service, 1)
+        first = swarm.running(service)[0]["ID"]
+        begin = time.monotonic()
+        for pid in swarm.container_pids("h1"):
+            os.kill(pid, signal.SIGKILL)
+        wait_for(lambda: any(t["ID"] != first for t in swarm.running(service)), 60,
+                 f"{swarm.kind}: a replacement", 0.01)
+        seconds = time.monotonic() - begin
+        swarm.remove(service)
+        return seconds
+
     with swarms(1) as pair:
-        for kind, swarm in pair.items():
-            told[kind] = []
-            for i in range(_rounds("task", kind)):
-                swarm.create(f"web{i}", 1)
-                swarm.await_running(f"web{i}", 1)
-                first = swarm.running(f"web{i}")[0]["ID"]
-                begin = time.monotonic()
-                for pid in swarm.container_pids("h1"):
-                    os.kill(pid, signal.SIGKILL)
-                wait_for(lambda: any(t["ID"] != first for t in swarm.running(f"web{i}")), 60,
-                         f"{kind}: a replacement", 0.01)
-                told[kind].append(time.monotonic() - begin)
-                swarm.remove(f"web{i}")
+        told = {kind: [attempt(kind, kill_task, swarm, f"web{i}") for i in range(_rounds("task", kind))]
+                for kind, swarm in pair.items()}
     return peer_rows("a killed task to its replacement, first time", "s", told, "1.0 s")
 
 

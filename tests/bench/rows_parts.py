@@ -8,7 +8,9 @@ import shutil
 import struct
 import subprocess
 
+import peers
 from daemons import IMAGE, swarms
+from faults import attempt, series
 from machine import cgroups, directory, network, process, program, rounds, run, wait_for
 from table import Row, Series
 
@@ -17,13 +19,16 @@ ROUNDS = rounds(3)
 
 # --- container start beside crun ------------------------------------------------------------------
 
-def _make_bundle(path, cgroup):
-    """An OCI bundle with crun's own defaults, Docker's capabilities, and our seccomp profile."""
+def _make_rootfs(path):
     os.makedirs(f"{path}/rootfs")
     for d in ("proc", "sys", "dev", "etc", "tmp"):
         os.mkdir(f"{path}/rootfs/{d}")
     shutil.copy(program("bench-stamp"), f"{path}/rootfs/stamp")
-    run(["crun", "spec", "--bundle", path], 10)
+
+
+def _configure_crun(path, cgroup):
+    """An OCI bundle with crun's own defaults, Docker's capabilities, and our seccomp profile."""
+    run([peers.folder() / "crun", "spec", "--bundle", path], 10)
     with open(f"{path}/config.json", encoding="utf-8") as f:
         config = json.load(f)
     config["process"].update(args=["/stamp"], terminal=False)
@@ -38,18 +43,25 @@ def _make_bundle(path, cgroup):
         json.dump(config, f)
 
 
+def _check_crun(told):
+    if "crun_fault" in told:
+        raise RuntimeError("crun: " + told["crun_fault"])
+
+
 def container_start():
     rows = []
     for count, pause_ms, words in ((rounds(200), 0, "back to back"), (rounds(25), 200, "one per 200 ms")):
         with directory() as d, cgroups(f"swarm-bench-{os.getpid()}") as cgroup:
-            _make_bundle(f"{d}/bundle", cgroup)
-            out = run([program("start_bench"), "run", d, f"{d}/bundle", cgroup, program("swarm-shim"),
-                       str(count), str(pause_ms)], 300)
+            _make_rootfs(f"{d}/bundle")
+            attempt("crun", _configure_crun, f"{d}/bundle", cgroup)
+            out = run(["env", f"PATH={peers.folder()}:{os.environ['PATH']}", program("start_bench"), "run", d,
+                       f"{d}/bundle", cgroup, program("swarm-shim"), str(count), str(pause_ms)], 300)
         told = json.loads(out)
-        for key, until, target in (("exec_ms", "exec", "0.22 × (aim 0.10)"), ("end_ms", "exit of it", ""),
+        attempt("crun", _check_crun, told)
+        for key, until, target in (("exec_ms", "exec", "0.18 × (aim 0.10)"), ("end_ms", "exit of it", ""),
                                   ("removed_ms", "removed", "")):
             rows.append(Row(f"container: create to {until}, {words}", "ms", Series(told["ours"][key]),
-                            Series(told["crun"][key]), "crun run", target))
+                            series("crun", told["crun"][key]), "crun run", target))
     return rows
 
 
@@ -104,7 +116,7 @@ def _varint(n):
 
 
 def _etcd_puts(net, leader, base, in_flight, count):
-    """Puts per second and their latencies in ms. Each must have made a revision, or it is an error:
+    """Puts per second, and their p99 in ms. Each must have made a revision, or it is an error:
     gRPC hides failures behind HTTP's 200."""
     def revision():
         return max(m["Status"]["header"]["revision"] for m in _etcd_status(net))
@@ -120,7 +132,7 @@ def _etcd_puts(net, leader, base, in_flight, count):
         raise RuntimeError(f"etcd: {count} puts made {made} revisions")
     with open(f"{base}/h2.log", encoding="ascii") as f:
         latencies = [int(line.split("\t")[2]) / 1e3 for line in f]
-    return float(re.search(r"([0-9.]+) req/s", out)[1]), Series(latencies)
+    return float(re.search(r"([0-9.]+) req/s", out)[1]), Series(latencies).percentile(99)
 
 
 def proposals():
@@ -129,23 +141,20 @@ def proposals():
         base = stack.enter_context(directory())
         net = stack.enter_context(network())
         _put_request(f"{base}/put", os.urandom(256))
-        leader = _etcd_start(stack, net, base)
+        leader = attempt("etcd", _etcd_start, stack, net, base)
         for in_flight, target in ((64, "≥ 3 ×"), (1024, "≥ 3 ×")):
-            ours, theirs = [], []
-            latency = {"ours": [], "etcd": []}
+            ours, latency, theirs = [], [], []
             for i in range(ROUNDS):
                 told = json.loads(run([*net, program("raft_bench"), f"{base}/raft-{in_flight}-{i}",
                                        "--in-flight", str(in_flight), "--seconds", "2"], 120))
                 shutil.rmtree(f"{base}/raft-{in_flight}-{i}")
                 ours.append(told["per_second"])
-                latency["ours"].append(told["p99_ms"])
-                per_second, each = _etcd_puts(net, leader, base, in_flight, 16000)
-                theirs.append(per_second)
-                latency["etcd"].append(each.percentile(99))
+                latency.append(told["p99_ms"])
+                theirs.append(attempt("etcd", _etcd_puts, net, leader, base, in_flight, 16000))
             rows.append(Row(f"proposals of 256 bytes, 3 members, {in_flight} in flight", "1/s", Series(ours),
-                            Series(theirs), "etcd 3.4", target))
+                            series("etcd", (rate for rate, _ in theirs)), "etcd 3.4", target))
             rows.append(Row(f"… the 99th percentile of their latency, {in_flight} in flight", "ms",
-                            Series(latency["ours"]), Series(latency["etcd"]), "etcd 3.4", ""))
+                            Series(latency), series("etcd", (p99 for _, p99 in theirs)), "etcd 3.4", ""))
     return rows
 
 
@@ -192,22 +201,26 @@ def _answers_per_cpu_second(net, pid):
     return told["answers"] / (_cpu_s(pid) - before)
 
 
+def _docker_resolver(docker):
+    """The words that run a command in a container's network namespace, and the process that answers there."""
+    docker.hosts.docker("h1", "network", "create", "shop")
+    docker.hosts.docker("h1", "run", "-d", "--network", "shop", "--name", "web", IMAGE)
+    return (["nsenter", "-t", str(docker.container_pids("h1")[0]), "-n", "--"],
+            next(pid for pid, name in docker.daemon_pids("h1").items() if name == "dockerd"))
+
+
 def dns():
     """Each asked from within the network namespace that it serves."""
     told = {"ours": [], "docker": []}
     with swarms(1, ["docker"]) as pair, network() as net, \
             process(*net, program("dns_bench"), "serve", stdout=subprocess.PIPE) as server:
         assert server.stdout.readline() == b"ready\n"
-        docker = pair["docker"]
-        docker.hosts.docker("h1", "network", "create", "shop")
-        docker.hosts.docker("h1", "run", "-d", "--network", "shop", "--name", "web", IMAGE)
-        inside = ["nsenter", "-t", str(docker.container_pids("h1")[0]), "-n", "--"]
-        dockerd = next(p for p, name in docker.daemon_pids("h1").items() if name == "dockerd")
+        resolver = attempt("docker", _docker_resolver, pair["docker"])
         for _ in range(ROUNDS):
             told["ours"].append(_answers_per_cpu_second(net, server.pid))
-            told["docker"].append(_answers_per_cpu_second(inside, dockerd))
+            told["docker"].append(attempt("docker", lambda: _answers_per_cpu_second(*resolver)))
     return [Row("DNS answers per second of CPU time, a service's addresses", "1/s", Series(told["ours"]),
-                Series(told["docker"]), "Docker Engine", "≥ 3 ×")]
+                series("docker", told["docker"]), "Docker Engine", "≥ 3 ×")]
 
 
 ROWS = {"start": container_start, "proposals": proposals, "store": store, "dns": dns}

@@ -10,9 +10,10 @@ import tarfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from daemons import KINDS, Swarm, elapsed
+from daemons import KINDS, Swarm, elapsed, peer_rows, started
+from faults import attempt
 from machine import Memory, memory_kb, rounds, wait_for
-from table import Row, Series
+from table import Row
 
 ROUNDS = rounds(3)
 MB = 1000 * 1000
@@ -121,29 +122,28 @@ def _peak_kb(host: Swarm) -> Memory:
 
 
 def pull() -> list[Row]:
-    hosts = {kind: Swarm(kind, 1) for kind in KINDS}
     seconds: dict[str, list[float]] = {kind: [] for kind in KINDS}
     pss, anonymous = {}, {}
-    try:
-        for host in hosts.values():
-            host.hosts.up(1)
+
+    def weigh(host: Swarm) -> None:
+        """Also warms the registry up."""
+        _serve(host, root)
+        pss[host.kind], anonymous[host.kind] = ([kb / 1000] for kb in _peak_kb(host))
+        _remove(host, image_id)
+
+    def one_round(host: Swarm) -> None:
+        seconds[host.kind].append(elapsed(lambda: _pull(host)))
+        _remove(host, image_id)
+
+    with started([Swarm(kind, 1) for kind in KINDS], lambda host: host.hosts.up(1)) as hosts:
         root = pathlib.Path(hosts["ours"].hosts.dir, "h1", "published")
         image_id = publish(root / "docker/registry/v2", layers_of([size * MB for size in LAYERS_MB]))
-        for kind, host in hosts.items():  # which also warms the registry up
-            _serve(host, root)
-            pss[kind], anonymous[kind] = (Series([kb / 1000]) for kb in _peak_kb(host))
-            _remove(host, image_id)
-        for _ in range(ROUNDS):
+        for action in (weigh, *[one_round] * ROUNDS):
             for kind, host in hosts.items():
-                seconds[kind].append(elapsed(lambda: _pull(host)))
-                _remove(host, image_id)
-    finally:
-        for host in hosts.values():
-            host.hosts.down()
-    return [Row(f"cold pull of {sum(LAYERS_MB)} MB in {len(LAYERS_MB)} layers", "s", Series(seconds["ours"]),
-                Series(seconds["docker"]), "Docker", "0.6 ×"),
-            Row("… peak PSS of the daemons and their children", "MB", pss["ours"], pss["docker"], "Docker", ""),
-            Row("… its anonymous part", "MB", anonymous["ours"], anonymous["docker"], "Docker", "")]
+                attempt(kind, action, host)
+    return [*peer_rows(f"cold pull of {sum(LAYERS_MB)} MB in {len(LAYERS_MB)} layers", "s", seconds, "0.6 ×"),
+            *peer_rows("… peak PSS of the daemons and their children", "MB", pss, ""),
+            *peer_rows("… its anonymous part", "MB", anonymous, "")]
 
 
 ROWS = {"pull": pull}

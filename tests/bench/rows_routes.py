@@ -5,13 +5,15 @@ import re
 import subprocess
 
 from daemons import swarms
+from faults import attempt, series
 from lib.load import network_of, server_image
 from machine import directory, memory_kb, rounds, run, wait_for
 from peers import TRAEFIK
 from table import Row, Series
 
 HOST = "shop.test"  # a private name: its certificate comes from the swarm's local CA
-PORTS = {"haproxy": 443, "traefik": 8443}
+PROXIES = {"ours": "haproxy", "traefik": "traefik"}
+PORTS = {"ours": 443, "traefik": 8443}
 PROTOCOLS = {"HTTP/1.1": ["--h1", "--clients=64"], "HTTP/2": ["--clients=16", "--max-concurrent-streams=4"]}
 ROUNDS = rounds(5)
 SECONDS = 5
@@ -28,8 +30,8 @@ def _deploy(swarm):
     loaders = [f"{path}=@{path}" for path in glob.glob("/lib*/ld-linux-*.so.*")]
     image = lab.image("traefik:v3", "/bin/traefik=@" + TRAEFIK, *loaders)
     node = swarm.client("h1").ok("GET", "/info")["Swarm"]["NodeID"]
-    lab.swarm("h1", "service", "create", "--name", "traefik", "--network", "edge", "--constraint", f"node.id=={node}",
-              "--publish", f"mode=host,target=443,published={PORTS['traefik']}",
+    lab.swarm("h1", "service", "create", "--detach", "--name", "traefik", "--network", "edge",
+              "--constraint", f"node.id=={node}", "--publish", f"mode=host,target=443,published={PORTS['traefik']}",
               "--mount", "type=bind,src=/var/run/docker.sock,dst=/var/run/docker.sock,readonly", image, "/bin/traefik",
               "--entrypoints.secure.address=:443", "--providers.swarm.endpoint=unix:///var/run/docker.sock",
               "--providers.swarm.exposedbydefault=false", "--providers.swarm.network=edge",
@@ -82,23 +84,26 @@ def route():
     rows = []
 
     def add(what, unit, samples, target):
-        rows.append(Row(what, unit, Series(samples["haproxy"]), Series(samples["traefik"]), "Traefik", target,
+        rows.append(Row(what, unit, Series(samples["ours"]), series("traefik", samples["traefik"]), "Traefik", target,
                         paired=True))
 
-    memory = {program: [] for program in PORTS}
+    def one_round(side, options):
+        rate, p99_ms = _load(swarm, PORTS[side], options, os.path.join(folder, "log"))
+        rates[side].append(rate)
+        tails[side].append(p99_ms)
+        memory[side].append(_memory_mb(swarm, PROXIES[side]))
+
+    memory = {side: [] for side in PORTS}
     with swarms(1, ["ours"]) as pair, directory() as folder:
         swarm = pair["ours"]
         _deploy(swarm)
-        for program, port in PORTS.items():
-            wait_for(lambda port=port: _answers(swarm, port), 60, f"an answer through {program}", 0.2)
+        for side, port in PORTS.items():
+            attempt(side, wait_for, lambda: _answers(swarm, port), 60, f"an answer through {PROXIES[side]}", 0.2)
         for protocol, options in PROTOCOLS.items():
-            rates, tails = ({program: [] for program in PORTS} for _ in range(2))
+            rates, tails = ({side: [] for side in PORTS} for _ in range(2))
             for _ in range(ROUNDS):
-                for program, port in PORTS.items():
-                    rate, p99_ms = _load(swarm, port, options, os.path.join(folder, "log"))
-                    rates[program].append(rate)
-                    tails[program].append(p99_ms)
-                    memory[program].append(_memory_mb(swarm, program))
+                for side in PORTS:
+                    attempt(side, one_round, side, options)
             add(f"{protocol} requests through a route, 64 at once", "1/s", rates, "1.5 ×")
             add("… their p99", "ms", tails, "")
     add("the proxy's PSS after that load", "MB", memory, "0.33 ×")

@@ -7,6 +7,7 @@ import tarfile
 from unittest import mock
 
 from daemons import KINDS, Swarm, elapsed, peer_rows, service_spec
+from faults import attempt
 from machine import wait_for
 from rows_pull import MB, layers_of, publish
 from table import Row
@@ -49,7 +50,7 @@ def _deploy(swarm: Swarm, spec: dict[str, object]) -> None:
         return failed or (found if [status["State"] for status in found] == ["running"] * HOSTS else [])
 
     swarm.client("h1").ok("POST", "/services/create", spec)
-    error = wait_for(settled, 900, f"{swarm.kind}: a task on every host", 0.25)[0].get("Err")
+    error = wait_for(settled, 300, f"{swarm.kind}: a task on every host", 0.25)[0].get("Err")
     assert not error, f"{swarm.kind}: {error}"
 
 
@@ -78,7 +79,7 @@ def _measure(kind: str, tars: list[bytes]) -> tuple[float, float]:
 
 def spread() -> list[Row]:
     tars = [_busybox(), *layers_of([IMAGE_MB * MB * percent // 100 for percent in LAYER_PERCENTS])]
-    results = {kind: _measure(kind, tars) for kind in KINDS}
+    results = {kind: both for kind in KINDS if (both := attempt(kind, _measure, kind, tars))}
     return [*peer_rows(f"sent by the registry for one {IMAGE_MB} MB image to {HOSTS} hosts", "× the image",
                        {kind: [sent] for kind, (sent, _) in results.items()}, "1.5 × the image"),
             *peer_rows("… until all tasks run", "s", {kind: [seconds] for kind, (_, seconds) in results.items()}, "")]

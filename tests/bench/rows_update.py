@@ -4,6 +4,7 @@ import subprocess
 import time
 
 from daemons import at_once, drained_managers, elapsed, peer_rows, service_spec, swarms
+from faults import attempt
 from lib.fleet import Fleet
 from lib.load import HEALTH, Load, network_of, server_image
 from lib.services import quote
@@ -63,7 +64,7 @@ def rolling():
             if version > 0:
                 _await_completed(pair["ours"])
             took["ours"].append(_update(pair["ours"], version))
-        took["docker"] = [_update(pair["docker"], 0)]
+        took["docker"] = [attempt("docker", _update, pair["docker"], 0)]
     return peer_rows(f"rolling update of {REPLICAS} replicas on an overlay network", "s", took, "0.1 ×")
 
 
@@ -72,7 +73,6 @@ def _serving():
     """Ours, with counted_server behind a published port and a health check."""
     with swarms(3, ["ours"]) as pair:
         swarm = pair["ours"]
-        swarm.client("h1").api = "/v1.47"  # which knows a health check's StartInterval
         swarm.hosts.run("registry", "start")
         spec = service_spec("web", REPLICAS)
         spec["TaskTemplate"]["ContainerSpec"] = {"Image": server_image(swarm.hosts), "Healthcheck": HEALTH}

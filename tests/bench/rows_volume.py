@@ -6,6 +6,7 @@ import subprocess
 import time
 
 from daemons import elapsed, swarms
+from faults import attempt, series
 from machine import rounds, wait_for
 from table import Row, Series
 
@@ -63,23 +64,23 @@ def volume():
         swarm = made["ours"]
         hosts = swarm.hosts
         for host in swarm.names:
-            hosts.exec(host, "sh", "-ec", SSHD, "sh", f"{hosts.dir}/{host}")
+            attempt("rsync", hosts.exec, host, "sh", "-ec", SSHD, "sh", f"{hosts.dir}/{host}")
         source, target = swarm.names
         swarm.client(source).ok("POST", "/volumes/create", {"Name": "data"})
         for number, size in enumerate(FILES):
             (_data(hosts, source) / str(number)).write_bytes(os.urandom(size))
         for _ in range(ROUNDS):
             _settle(hosts)
-            peer.append(_rsync(hosts, source, target))
+            peer.append(attempt("rsync", _rsync, hosts, source, target))
             _settle(hosts)
             ours.append(elapsed(lambda: _move(swarm, source, target)))
             subprocess.run(["diff", "-r", _data(hosts, source), _data(hosts, target)], check=True)
             swarm.client(source).ok("DELETE", "/volumes/data")
             source, target = target, source
     return [Row("move of a volume of 1 GiB, until it is on disk", "s", Series(ours),
-                Series(synced for _, synced in peer), "rsync over ssh, sync", "1.2 ×", paired=True),
+                series("rsync", (synced for _, synced in peer)), "rsync over ssh, sync", "1.2 ×", paired=True),
             Row("… beside rsync that leaves its files in memory", "s", Series(ours),
-                Series(copied for copied, _ in peer), "rsync over ssh", "", paired=True)]
+                series("rsync", (copied for copied, _ in peer)), "rsync over ssh", "", paired=True)]
 
 
 ROWS = {"volume": volume}

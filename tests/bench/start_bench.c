@@ -272,12 +272,12 @@ static struct start our_start(uv_loop_t *uv, struct runtime *rt, const char *lay
 
 /* ---- in turns */
 
-static void check(const struct start *s, const char *whose)
+/* What is wrong with a start, or NULL. */
+static const char *fault_of(const struct start *s)
 {
     if (s->status != 0)
-        die(whose, "a start failed");
-    if (s->exec < s->begin || s->exec > s->end)
-        die(whose, "the stamp lies outside of the start");
+        return "a start failed";
+    return s->exec < s->begin || s->exec > s->end ? "the stamp lies outside of the start" : NULL;
 }
 
 static json_t *side_new(void)
@@ -326,10 +326,12 @@ static void run(char **args, int count, int pause_ms)
     json_t *result = json_pack("{s:o, s:o}", "ours", side_new(), "crun", side_new());
     for (int i = -3; i < count; i++) { /* the first three warm both up */
         struct start ours = our_start(&uv, rt, layer, i + 3);
-        check(&ours, "ours");
+        if (fault_of(&ours) != NULL)
+            die("ours", fault_of(&ours));
         nap(pause_ms);
         struct start theirs = crun_start(helper, i + 3);
-        check(&theirs, "crun");
+        if (fault_of(&theirs) != NULL)
+            json_object_set_new(result, "crun_fault", json_string(fault_of(&theirs)));
         nap(pause_ms);
         if (i < 0)
             continue;

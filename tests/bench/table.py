@@ -1,6 +1,7 @@
 """Figures and the table they end in."""
 import os
 import statistics
+import textwrap
 
 
 class Series:
@@ -25,13 +26,19 @@ class Series:
         return f"{_figure(self.median)} [{_figure(min(self.samples))}..{_figure(max(self.samples))}] n={len(self.samples)}"
 
 
+class Fault(str):
+    """Why a peer has no figure."""
+
+
 class Row:
-    """One line of the table. `ours` and `peer` are Series (peer: None where there is none); `value`
+    """One line of the table. `ours` and `peer` are Series (peer: None where there is none, or a Fault); `value`
     is what the ratio is of, the median unless a percentile was asked for. Where samples are `paired`,
     the nth of both taken in the same moment, the ratio is the median of the pairs' ratios."""
 
     def __init__(self, what, unit, ours, peer, peer_name, target, percent=None, paired=False):
-        self.what, self.unit, self.ours, self.peer = what, unit, ours, peer
+        assert isinstance(ours, Series)
+        self.what, self.unit, self.ours = what, unit, ours
+        self.peer, self.fault = (None, peer) if isinstance(peer, Fault) else (peer, None)
         self.peer_name, self.target, self.percent, self.paired = peer_name, target, percent, paired
         self.load = os.getloadavg()[0]
 
@@ -56,11 +63,13 @@ class Row:
             return series and {"value": self._value(series), "samples": series.samples}
         return {"what": self.what, "unit": self.unit, "percentile": self.percent, "ours": side(self.ours),
                 "peer_name": self.peer_name, "peer": side(self.peer), "ratio": self.peer and self._ratio(),
-                "target": self.target, "load": self.load}
+                "peer_fault": self.fault, "target": self.target, "load": self.load}
 
     def cells(self):
         ratio = "-" if self.peer is None else f"{_figure(self._ratio())} ×"
         peer = "-" if self.peer is None else f"{self.peer_name} {self._side(self.peer)}"
+        if self.fault:
+            peer = f"{self.peer_name} failed: {textwrap.shorten(self.fault, 90, placeholder=' …').replace('|', '/')}"
         return [f"{self.what}, {self.unit}", self._side(self.ours), peer, ratio, self.target, f"{self.load:.1f}"]
 
 

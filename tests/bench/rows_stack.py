@@ -1,0 +1,115 @@
+"""The rows about deploying a stack of ten web servers with health checks, each side with its own CLI."""
+import collections
+import contextlib
+import os
+import pathlib
+import subprocess
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import peers
+from daemons import KINDS, Client, HostConnection, Swarm, peer_rows, started
+from faults import attempt
+from machine import program, rounds, wait_for
+from table import Row, Series
+
+ROUNDS = {"ours": rounds(3), "docker": rounds(2)}  # each on a new swarm
+REPEATS = 3  # of the unchanged deploy, in each round
+PORTS = {f"web{i}": 8000 + i for i in range(10)}
+# Docker's virtual IPs and routing mesh need IPVS, so both sides do without theirs.
+SERVICE = """
+  {name}:
+    image: {image}
+    command: [sh, -c, "echo {name} >/www/index.html && exec serve"]
+    ports:
+      - {{target: 80, published: {port}, mode: host}}
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1/"]
+      interval: 10s
+      timeout: 3s
+      retries: 3
+      start_period: 30s
+    deploy:
+      endpoint_mode: dnsrr
+"""
+
+
+def _deploy(swarm: Swarm, command: list[str], env: dict[str, str]) -> float:
+    """Runs the command on h1's network, and returns the moment at which it has ended."""
+    done = subprocess.run(["nsenter", "-t", str(swarm.hosts.init_pid("h1")), "-n", "--", *command], env=env,
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"{swarm.kind}: stack deploy -> exit code {done.returncode}: {done.stderr[-400:]}")
+    return time.monotonic()
+
+
+def _serving(swarm: Swarm, addresses: dict[str, str]) -> set[str]:
+    """The ids of the tasks, if all are healthy and each has sent its own page to a client on another host."""
+    client = swarm.client("h1")
+    tasks = [task for task in client.ok("GET", "/tasks") if task["Status"]["State"] == "running"]
+    if len(tasks) != len(PORTS):
+        return set()
+    names = {service["ID"]: service["Spec"]["Name"].removeprefix("shop_") for service in client.ok("GET", "/services")}
+    nodes = {names[task["ServiceID"]]: task["NodeID"] for task in tasks}
+    for name, port in PORTS.items():
+        connection = HostConnection(swarm.hosts.init_pid("registry"), addresses[nodes[name]], port, 3)
+        with contextlib.closing(Client(connection, "")) as visitor:
+            page = visitor.ok("GET", "/")
+        if page != name + "\n":
+            raise RuntimeError(f"{swarm.kind}: {name} answered {page!r}")
+    return {task["ID"] for task in tasks}
+
+
+def _measure(swarm: Swarm, home: str, seconds: dict[str, list[float]]) -> None:
+    swarm.hosts.run("registry", "start")
+    image = swarm.hosts.image("web:1")
+    file = pathlib.Path(home, "shop.yml")
+    file.write_text("services:" + "".join(SERVICE.format(name=n, port=p, image=image) for n, p in PORTS.items()))
+    docker, env = peers.docker(home)
+    command = [program("swarm") if swarm.kind == "ours" else docker, "-H", "unix://" + swarm.endpoint("h1"),
+               "stack", "deploy", "-c", str(file), "shop"]
+    addresses = {swarm.node_id(name): swarm.hosts.ip(name) for name in swarm.names}
+
+    with ThreadPoolExecutor(1) as pool:  # ours is still watching the tasks when they answer; Docker's has long ended
+        begin = time.monotonic()
+        deploying = pool.submit(_deploy, swarm, command, env)
+
+        def serving() -> set[str]:
+            if deploying.done():
+                deploying.result()
+            return _serving(swarm, addresses)
+        tasks = wait_for(serving, 90, f"{swarm.kind}: all services answer", 0.05)
+        seconds["cold"].append(time.monotonic() - begin)
+        seconds["command"].append(deploying.result() - begin)
+
+    for _ in range(REPEATS):
+        begin = time.monotonic()
+        _deploy(swarm, command, env)
+        if _serving(swarm, addresses) != tasks:
+            raise RuntimeError(f"{swarm.kind}: an unchanged deploy replaced or stopped tasks")
+        seconds["unchanged"].append(time.monotonic() - begin)
+
+
+def _round(kind: str, seconds: dict[str, list[float]]) -> None:
+    with mock.patch.dict(os.environ, DOCKER_SERVICE_PREFER_OFFLINE_IMAGE="0"):
+        swarm = Swarm(kind, 3)
+    with started([swarm]), tempfile.TemporaryDirectory() as home:
+        attempt(kind, _measure, swarm, home, seconds)
+
+
+def stack() -> list[Row]:
+    seconds: dict[str, dict[str, list[float]]] = {kind: collections.defaultdict(list) for kind in KINDS}
+    for number in range(ROUNDS["ours"]):
+        for kind in KINDS:
+            if number < ROUNDS[kind]:
+                _round(kind, seconds[kind])
+    cold, unchanged = ({kind: seconds[kind][state] for kind in KINDS} for state in ("cold", "unchanged"))
+    return [*peer_rows(f"stack deploy of {len(PORTS)} services until all are healthy and answer, cold", "s", cold, ""),
+            Row("… until swarm stack deploy has watched them and ends", "s", Series(seconds["ours"]["command"]),
+                None, "", ""),
+            *peer_rows("… unchanged, until the command has ended and all have answered", "s", unchanged, "")]
+
+
+ROWS = {"stack": stack}
