@@ -546,6 +546,25 @@ static int64_t watch_ms(const struct progress *p, const json_t *service, const j
     return 0;
 }
 
+/* How long the running tasks had all been as they are when the command began, by the managers'
+ * clocks alone: this machine's may be wrong. */
+static int64_t steady_before_ms(const struct progress *p, const json_t *tasks)
+{
+    int64_t latest_ns = 0, updated_ns;
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t) {
+        if (!spec_says(t, "Status.State", "running"))
+            continue;
+        if (!time_parse_rfc3339(spec_text(t, "UpdatedAt"), &updated_ns))
+            return 0;
+        latest_ns = updated_ns > latest_ns ? updated_ns : latest_ns;
+    }
+    return latest_ns > 0 && p->unchanged_at_ns > latest_ns
+               ? (p->unchanged_at_ns - latest_ns) / 1000000
+               : 0;
+}
+
 enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const json_t *service,
                                     const json_t *tasks, const json_t *nodes, bool want_rollback)
 {
@@ -611,8 +630,9 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     }
     if (p->converged_since_ms < 0)
         p->converged_since_ms = now_ms;
-    bool verified = has_run || p->job || p->n_slots == 0 ||
-                    now_ms - p->converged_since_ms >= watch_ms(p, service, tasks);
+    int64_t steady_ms = steady_before_ms(p, tasks) + now_ms - p->converged_since_ms;
+    bool verified =
+        has_run || p->job || p->n_slots == 0 || steady_ms >= watch_ms(p, service, tasks);
     if (!verified || update_is_running(service))
         return PROGRESS_WAIT;
     json_decref(p->published);

@@ -13,6 +13,7 @@
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"
 #include "cli/task/last_words.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -33,7 +34,7 @@ struct roll {
     struct pipeline *p;
     enum roll_goal goal;
     struct step *steps;
-    size_t n;
+    size_t n, n_unchanged;
     const struct step *worst; /* of those that have failed */
     bool any_held;            /* at a step of its update that somebody has to promote */
 };
@@ -363,13 +364,15 @@ static bool is_over(const struct roll *r)
 
 static int advance(struct roll *r, struct err *e)
 {
+    bool looks_at_once = r->n_unchanged == r->n; /* the managers have no change to act on first */
     for (int64_t heard_ms = app_monotonic_ms();;) {
         if (release(r, e) < 0)
             return e->code;
         if (is_over(r))
             return 0;
-        if (pipeline_pause(r->p, e) < 0)
+        if (!looks_at_once && pipeline_pause(r->p, e) < 0)
             return e->code;
+        looks_at_once = false;
         int rv = look(r, e);
         if (rv == 0)
             heard_ms = app_monotonic_ms();
@@ -417,19 +420,35 @@ static void tell_addresses(const struct roll *r, const struct pipeline *p)
     }
 }
 
+/* 0 if the manager does not say: the tasks are then watched as new ones are. */
+static int64_t manager_time_ns(struct app *a)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    struct err ignored = {0};
+    int64_t ns;
+    if (app_get(a, "/info", &info, &ignored) < 0)
+        return 0;
+    return time_parse_rfc3339(spec_text(info, "SystemTime"), &ns) ? ns : 0;
+}
+
 int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, struct err *e)
 {
     struct roll r = {.p = p, .goal = goal, .n = json_array_size(steps)};
     r.steps = xcalloc(r.n + 1, sizeof(*r.steps));
-    int64_t verify_ms = service_verify_ms(p->a);
+    int64_t verify_ms = service_verify_ms(p->a), began_ns = 0;
     for (size_t i = 0; i < r.n; i++) {
         r.steps[i].o = json_array_get(steps, i);
         r.steps[i].name = spec_text(r.steps[i].o, "Name");
         progress_init(&r.steps[i].progress);
         r.steps[i].progress.verify_ms = verify_ms;
-        if (json_get(r.steps[i].o, "Spec") != NULL)
+        if (json_get(r.steps[i].o, "Spec") != NULL) {
             r.steps[i].progress.replaced_version =
                 json_integer_value(spec_get(r.steps[i].o, "There.Version.Index"));
+            continue;
+        }
+        if (r.n_unchanged++ == 0)
+            began_ns = manager_time_ns(p->a);
+        r.steps[i].progress.unchanged_at_ns = began_ns;
     }
     int rv = advance(&r, e);
     if (rv == ERR_TIMEOUT)
