@@ -59,7 +59,8 @@ def docker(home: str) -> tuple[str, dict[str, str]]:
 def versions() -> dict[str, str]:
     """The first line that each installed peer prints about its version."""
     commands = [*((folder() / name, "--version") for name in ("dockerd", "docker", "containerd", "runc", "crun")),
-                (folder() / "docker-buildx", "version"), ("etcd", "--version"), (NOMAD, "version"), (TRAEFIK, "version")]
+                (folder() / "docker-buildx", "version"), ("etcd", "--version"), (NOMAD, "version"),
+                (TRAEFIK, "version")]
     said = {os.path.basename(command[0]): subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                                          text=True, timeout=60, check=False).stdout
             for command in commands if shutil.which(command[0])}

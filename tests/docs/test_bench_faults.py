@@ -1,4 +1,4 @@
-"""In the benchmarks a peer's fault costs that peer's cells and a fault of ours is an error, as tests/bench/README.md says."""
+"""In the benchmarks a peer's fault costs that peer's cells, and a fault of ours is an error."""
 import types
 
 import pytest
