@@ -5,7 +5,8 @@
 # One static library per module, whose link line says what the module may use; a new .c file or
 # subfolder is picked up by itself. Options: -DSANITIZE=ON (ASan and UBSan), -DTHREAD_SANITIZE=ON,
 # -DFUZZ=ON (libFuzzer targets, needs clang), -DBUILD_TESTING=ON or OFF (default: ON if the test library
-# check is installed). The target `programs` builds only what is installed.
+# check is installed), -DCMAKE_UNITY_BUILD=ON (the quickstart's: see cmake/unity-cc). The target `programs`
+# builds only what is installed.
 cmake_minimum_required(VERSION 3.25)
 project(swarm VERSION 0.3.0 LANGUAGES C)
 
@@ -32,7 +33,12 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 find_program(CCACHE ccache)
-if(CCACHE)
+if(CMAKE_UNITY_BUILD)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 100)
+  set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_SOURCE_DIR}/cmake/unity-cc)
+  add_compile_options(-ffunction-sections) # a program uses only a part of such an object
+  add_link_options(-Wl,--gc-sections)
+elseif(CCACHE)
   set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
 endif()
 

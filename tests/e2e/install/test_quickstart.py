@@ -2,6 +2,7 @@
 import glob
 import os
 import re
+import shutil
 import subprocess
 import time
 
@@ -10,7 +11,7 @@ import pytest
 from lib.lab import ROOT
 from lib.wait import wait_until
 
-TIME_MAX_S = 180  # without the build
+TIME_MAX_S = 600
 NAMESPACES = ("net", "mnt", "pid", "uts", "ipc")
 
 
@@ -55,21 +56,32 @@ def nothing_is_left(reaper, namespaces, prefix):
 
 
 @pytest.fixture
-def reaper(lab, tmp_path):
+def fresh_tree(tmp_path):
+    """The source without a build. It has the console's packages, so that nothing is downloaded."""
+    tree = tmp_path / "source"
+    shutil.copytree(ROOT, tree, symlinks=True,
+                    ignore=lambda folder, names: [n for n in names if folder == ROOT and n.startswith(("build", ".", "tests"))])
+    yield tree
+    shutil.rmtree(tree)
+
+
+@pytest.fixture
+def reaper(lab, fresh_tree, tmp_path):
     """Runs the quickstart below a subreaper, which stays after it. Its output and exit code go to files.
     `lab` lends its name, and takes away what a failed run left."""
     (tmp_path / "tmp").mkdir()
     env = {**os.environ, "LAB_PREFIX": lab.prefix, "TMPDIR": str(tmp_path / "tmp")}
     env.pop("LAB_DIR", None)
-    script = '"$0" --no-install --no-build </dev/null >said 2>&1; echo $? >new; mv new status; read -r _'
-    with subprocess.Popen(["tini", "-s", "-g", "--", "sh", "-c", script, ROOT + "/deploy/quickstart"], env=env,
+    env.pop("LAB_BIN", None)
+    script = '"$0" --no-install </dev/null >said 2>&1; echo $? >new; mv new status; read -r _'
+    with subprocess.Popen(["tini", "-s", "-g", "--", "sh", "-c", script, fresh_tree / "deploy/quickstart"], env=env,
                           cwd=tmp_path, stdin=subprocess.PIPE) as process:
         yield process
         process.terminate()  # a quickstart that still runs cleans up then
 
 
 @pytest.mark.timeout(TIME_MAX_S + 60)
-def test_it_gets_to_its_end_and_leaves_nothing(lab, reaper, tmp_path):
+def test_it_gets_to_its_end_and_leaves_nothing(lab, fresh_tree, reaper, tmp_path):
     temporary, status = tmp_path / "tmp", tmp_path / "status"
     started, seen = time.monotonic(), set()
     while not status.exists() and time.monotonic() - started < TIME_MAX_S:
@@ -86,6 +98,7 @@ def test_it_gets_to_its_end_and_leaves_nothing(lab, reaper, tmp_path):
     gap = re.search(r"asked (\d+) times meanwhile: never fewer than (\d+) replicas answered", text)
     assert gap and int(gap[1]) >= 5 and int(gap[2]) >= 1, text
 
+    assert not (fresh_tree / "build/bin").exists(), "make-deb would package unoptimised programs"
     assert not os.path.exists(lab.dir)
     assert not cgroups(lab.prefix)
     assert not list(temporary.iterdir())
