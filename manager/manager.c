@@ -323,7 +323,14 @@ static void on_leadership(void *arg, bool is_leader)
     api_on_leadership(m->api, true);
 }
 
-static const struct raft_node_ops raft_ops = {.on_leadership = on_leadership};
+static void on_new_leader(void *arg)
+{
+    struct manager *m = arg;
+    api_on_new_leader(m->api);
+}
+
+static const struct raft_node_ops raft_ops = {.on_leadership = on_leadership,
+                                              .on_new_leader = on_new_leader};
 
 static void on_disk_level(void *arg, enum disk_level level, const char *why)
 {

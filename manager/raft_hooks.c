@@ -96,6 +96,12 @@ static void broken(void *arg, uint64_t raft_id)
         raft_disk_redial(m->disk, raft_id);
 }
 
+static void gone(void *arg, uint64_t raft_id)
+{
+    struct manager *m = arg;
+    raft_node_peer_is_gone(m->raft, raft_id);
+}
+
 static void keys_ask(void *arg, RaftHello *hello)
 {
     struct manager *m = arg;
@@ -124,7 +130,9 @@ static void fill_hello(void *arg, RaftHello *hello)
 
 static void on_hello(void *arg, uint64_t raft_id, const RaftHello *hello)
 {
-    relocate_on_hello(arg, raft_id, hello);
+    struct manager *m = arg;
+    raft_node_peer_is_back(m->raft, raft_id);
+    relocate_on_hello(m, raft_id, hello);
 }
 
 const struct transport_ops manager_transport_ops = {.resolve = resolve,
@@ -133,6 +141,7 @@ const struct transport_ops manager_transport_ops = {.resolve = resolve,
                                                     .check_peer = check_peer,
                                                     .check_level = check_level,
                                                     .broken = broken,
+                                                    .gone = gone,
                                                     .fill_hello = fill_hello,
                                                     .on_hello = on_hello,
                                                     .keys_ask = keys_ask,

@@ -136,6 +136,11 @@ void api_on_leadership(struct api *a, bool is_leader)
     }
 }
 
+void api_on_new_leader(struct api *a)
+{
+    request_advance_waiting(a);
+}
+
 static void on_part_closed(void *arg)
 {
     struct api *a = arg;

@@ -250,6 +250,8 @@ void api_on_stats_report(struct api *a, struct id node, const uint8_t *p, size_t
 /* Leadership was gained or lost. Lost: log and event streams end, so that clients come again and
  * reach the new leader. */
 void api_on_leadership(struct api *a, bool is_leader);
+/* This manager or another has begun to lead: requests that wait for a leader go on. */
+void api_on_new_leader(struct api *a);
 
 /* Roles have changed: connections over the gate whose managers are none any more end, and with them
  * their log and event streams. */

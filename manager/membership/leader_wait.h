@@ -3,7 +3,7 @@
  * A node that asks while there is no leader would come back with a new TLS handshake, again and
  * again. Instead its answer waits until there is a leader, for as long as the caller allows. It
  * also waits while the leader is the one that the caller has just failed to reach: a follower
- * believes in a dead leader until its election timeout.
+ * may believe in a dead leader until its election timeout.
  *
  * Lives as long as the manager's raft. A connection has at most one call here. */
 #ifndef MANAGER_LEADER_WAIT_H

@@ -110,6 +110,17 @@ static void set_leader(struct raft_node *n, bool leader)
         hand_over(n); /* elected although it takes no changes: somebody else may */
 }
 
+static void announce_leader(struct raft_node *n)
+{
+    raft_id leader = raft_node_leader(n);
+    if (n->raft.state == RAFT_LEADER)
+        leader = n->is_leader ? n->raft.id : 0;
+    bool is_new = leader != 0 && leader != n->announced_leader;
+    n->announced_leader = leader;
+    if (is_new && n->ops->on_new_leader != NULL)
+        n->ops->on_new_leader(n->arg);
+}
+
 /* What the shim saw, acted upon outside of raft. */
 static void on_look(struct defer *d)
 {
@@ -124,6 +135,7 @@ static void on_look(struct defer *d)
     apply_resume(n);
     bool is_ready = n->ready_term == n->raft.current_term && (n->is_leader || !apply_is_behind(n));
     set_leader(n, leads && is_ready);
+    announce_leader(n);
     batches_advance(n);
 }
 
@@ -131,6 +143,13 @@ static void on_shim_state(void *arg)
 {
     struct raft_node *n = arg;
     defer_call(&n->look);
+}
+
+static void on_shim_heard(void *arg, raft_id from, const struct raft_message *m)
+{
+    members_on_heard(arg, from, m);
+    if (m->type == RAFT_IO_REQUEST_VOTE)
+        failover_on_vote_request(arg, &m->request_vote);
 }
 
 static void on_shim_failure(void *arg, const char *msg)
@@ -220,6 +239,7 @@ struct raft_node *raft_node_new(const struct raft_node_options *opt, struct err 
     batches_init(n);
     members_init(n);
     ticks_init(n);
+    failover_init(n);
     defer_init(&n->look, n->loop, on_look);
 
     n->fsm = (struct raft_fsm){.version = 3, .data = n};
@@ -229,7 +249,7 @@ struct raft_node *raft_node_new(const struct raft_node_options *opt, struct err 
     compaction_init(n);
     struct raft_shim_options shim = {.disabled_rules = opt->disabled_shim_rules,
                                      .on_state = on_shim_state,
-                                     .on_heard = members_on_heard,
+                                     .on_heard = on_shim_heard,
                                      .check_snapshot = snapshot_check,
                                      .on_own_snapshot = snapshot_on_encoded,
                                      .on_failure = on_shim_failure,
@@ -351,6 +371,7 @@ void raft_node_close(struct raft_node *n, void (*closed)(void *arg), void *arg)
     n->is_leader = false;
     timer_stop(&n->member_timer);
     ticks_done(n);
+    failover_done(n);
     compaction_stop(n);
     defer_cancel(&n->look);
     defer_init(&n->finish_close, n->loop, on_finish_close);
@@ -369,6 +390,7 @@ void raft_node_free(struct raft_node *n)
     compaction_stop(n);
     members_done(n);
     ticks_done(n);
+    failover_done(n);
     defer_cancel(&n->look);
     keyring_done(&n->keys);
     free(n->refusal);

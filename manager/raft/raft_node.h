@@ -43,6 +43,9 @@ struct raft_node_ops {
     /* Gained: everything committed before is applied here and proposals are accepted. Lost: those
      * under way get ERR_UNKNOWN_OUTCOME. From the loop, never from inside raft. */
     void (*on_leadership)(void *arg, bool is_leader);
+    /* May be NULL. Requests have somewhere to go: another leader was heard for the first time, or
+     * this one has gained leadership. From the loop. */
+    void (*on_new_leader)(void *arg);
     /* The disk failed, an entry cannot be understood, a snapshot does not open: memory and disk may
      * disagree. Must not return in a program (fail_stop); NULL does that. */
     void (*on_failure)(void *arg, const char *msg);
@@ -121,6 +124,12 @@ void raft_node_use_key(struct raft_node *n, uint32_t id);
 /* The disk is getting full: while set, proposals are refused with `why` and, if this leads,
  * leadership goes to another. NULL: all is well again. */
 void raft_node_refuse(struct raft_node *n, const char *why);
+
+/* The process of that server seems to have died (transport_ops.gone). If it is our leader, the
+ * election does not wait for the election timeout: see failover.c. */
+void raft_node_peer_is_gone(struct raft_node *n, uint64_t raft_id);
+/* A new connection with that server is open. */
+void raft_node_peer_is_back(struct raft_node *n, uint64_t raft_id);
 
 /* Hands leadership to another voter, if this leads and there is one. */
 void raft_node_step_down(struct raft_node *n);

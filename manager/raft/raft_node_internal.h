@@ -1,6 +1,7 @@
 /* raft_node_internal.h - what the files of one raft node share: raft_node.c (life and
- * leadership), ticks.c, batch.c (group commit), apply.c, snapshot.c, install.c, compaction.c,
- * members.c (configuration). Nobody else includes it, but tests, which watch from inside. */
+ * leadership), ticks.c, failover.c, batch.c (group commit), apply.c, snapshot.c, install.c,
+ * compaction.c, members.c (configuration). Nobody else includes it, but tests, which watch from
+ * inside. */
 #ifndef MANAGER_RAFT_RAFT_NODE_INTERNAL_H
 #define MANAGER_RAFT_RAFT_NODE_INTERNAL_H
 
@@ -31,6 +32,14 @@ struct compaction {
     bool is_trimming;
 };
 
+struct failover {
+    struct timer timer; /* the rest counts only while it runs */
+    enum { FAILOVER_WAITING, FAILOVER_STANDING } phase;
+    raft_id leader; /* the one that is gone */
+    raft_term term;
+    bool yields; /* to a better candidate */
+};
+
 struct raft_node {
     struct raft raft; /* must not move */
     struct raft_fsm fsm;
@@ -52,6 +61,8 @@ struct raft_node {
     /* leadership */
     struct defer look;
     bool is_leader;
+    raft_id announced_leader; /* by on_new_leader; 0: there has been none since */
+    struct failover failover;
     uint64_t leads_since_ms;
     uint64_t had_leader_ms; /* when a leader was last heard, or this one stepped down; 0: never */
     raft_term leader_term;  /* that leader's; at first the term on disk */
@@ -120,6 +131,12 @@ int raft_node_error(const struct raft_node *n, int rv, const char *what, struct 
 void raft_node_note_leader(struct raft_node *n, raft_term term); /* it was heard, or is this one */
 /* Has the leader append an empty entry soon: libraft takes a snapshot only after an entry. */
 void raft_node_append_barrier(struct raft_node *n);
+
+/* failover.c */
+void failover_init(struct raft_node *n);
+void failover_done(struct raft_node *n);
+/* Before libraft sees the request. */
+void failover_on_vote_request(struct raft_node *n, const struct raft_request_vote *m);
 
 /* batch.c */
 void batches_init(struct raft_node *n);

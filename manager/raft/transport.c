@@ -67,7 +67,11 @@ struct link {
     uint64_t peer;
     struct id node; /* accepted: whose certificate it showed */
     bool dialled;
-    bool broken;                 /* dialled: the peer's end has gone, and libraft has not closed */
+    bool broken;        /* dialled: the peer's end has gone, and libraft has not closed */
+    bool peer_refuses;  /* accepted: our last connection to the peer was refused */
+    bool is_second_try; /* dialled */
+    char host[256];     /* dialled */
+    uint16_t port;
     struct raft_uv_connect *req; /* dialled, until its callback fired */
     struct stream *tls;          /* NULL once closed */
     struct stream *local;        /* our end of the socketpair; NULL before and after */
@@ -77,6 +81,37 @@ struct link {
 };
 
 static const struct stream_ops tls_ops, local_ops, deaf_ops; /* the last hears nothing */
+
+/* Marks the open connections from `peer`. False if there is none. */
+static bool set_peer_refuses(struct transport *t, uint64_t peer, bool refuses)
+{
+    bool has_link = false;
+    LIST_FOR_EACH(k, &t->links, struct link, link) {
+        if (k->dialled || k->peer != peer || k->state != LINK_PUMPING)
+            continue;
+        k->peer_refuses = refuses;
+        has_link = true;
+    }
+    return has_link;
+}
+
+/* The peer's host has refused a connection. The peer is gone now, or when its own have closed. */
+static void check_gone(struct transport *t, uint64_t peer)
+{
+    if (!set_peer_refuses(t, peer, true) && !t->closing && t->ops->gone != NULL)
+        t->ops->gone(t->arg, peer);
+}
+
+static void link_dial(struct link *k)
+{
+    struct transport *t = k->t;
+    struct stream_options opt = {.tls = t->ops->tls(t->arg),
+                                 .connect_timeout_ms = HELLO_TIMEOUT_MS,
+                                 .handshake_timeout_ms = HELLO_TIMEOUT_MS,
+                                 .high_bytes = PUMP_HIGH_BYTES,
+                                 .tcp_user_timeout_ms = PEER_TIMEOUT_MS};
+    k->tls = stream_connect_tcp(t->loop, k->host, k->port, &opt, &tls_ops, k);
+}
 
 static void link_free_if_done(struct link *k)
 {
@@ -307,7 +342,9 @@ static void on_greeting(struct link *k, const RaftHello *h)
 static void on_tls_open(struct stream *s, void *arg)
 {
     (void)s;
-    send_hello(arg, NULL, NULL); /* we have dialled: an accepted stream is open already */
+    struct link *k = arg;
+    (void)set_peer_refuses(k->t, k->peer, false);
+    send_hello(k, NULL, NULL); /* we have dialled: an accepted stream is open already */
 }
 
 static void pass_to_libraft(void *arg, const uint8_t *p, size_t n)
@@ -367,6 +404,12 @@ static void on_tls_eof(struct stream *s, void *arg)
     link_close(k); /* no half-close games: either side's end ends both */
 }
 
+/* A failed connect is ERR_UNAVAILABLE for any reason: only the message names it. */
+static bool is_connect_error(int rv, const struct err *e, int uv_error)
+{
+    return rv == ERR_UNAVAILABLE && strstr(e->msg, uv_strerror(uv_error)) != NULL;
+}
+
 static void on_tls_closed(struct stream *s, void *arg, int rv, const struct err *e)
 {
     (void)s;
@@ -374,8 +417,18 @@ static void on_tls_closed(struct stream *s, void *arg, int rv, const struct err 
     if (rv != ERR_CANCELED && rv != ERR_EOF)
         log_debug("raft: connection with %016llx: %s", (unsigned long long)k->peer, e->msg);
     k->tls = NULL;
+    /* A dying process may close its listener last, which resets what has connected meanwhile. By
+     * libraft's next attempt a new process would listen, and we would never see a refusal. */
+    if (k->state == LINK_DIALLING && !k->is_second_try && k->hello.len == 0 &&
+        (rv == ERR_EOF || is_connect_error(rv, e, UV_ECONNRESET))) {
+        k->is_second_try = true;
+        link_dial(k);
+        return;
+    }
     k->broken |= k->state != LINK_CLOSING;
     link_close(k);
+    if (k->peer_refuses || is_connect_error(rv, e, UV_ECONNREFUSED))
+        check_gone(k->t, k->peer);
     link_answer(k, NULL, k->t->closing ? RAFT_CANCELED : RAFT_NOCONNECTION);
     link_free_if_done(k);
 }
@@ -458,12 +511,9 @@ static int impl_connect(struct raft_uv_transport *r, struct raft_uv_connect *req
     k->dialled = true;
     k->peer = id;
     k->req = req;
-    struct stream_options opt = {.tls = t->ops->tls(t->arg),
-                                 .connect_timeout_ms = HELLO_TIMEOUT_MS,
-                                 .handshake_timeout_ms = HELLO_TIMEOUT_MS,
-                                 .high_bytes = PUMP_HIGH_BYTES,
-                                 .tcp_user_timeout_ms = PEER_TIMEOUT_MS};
-    k->tls = stream_connect_tcp(t->loop, host, port, &opt, &tls_ops, k);
+    memcpy(k->host, host, sizeof(k->host));
+    k->port = port;
+    link_dial(k);
     timer_start(&k->hello_timer, HELLO_TIMEOUT_MS);
     return 0;
 }

@@ -112,7 +112,7 @@ static void on_crash(struct sim *sim, void *arg)
             sim_server_crash(&sim->servers[id], "power cut");
             boot(&sim->servers[id]);
         }
-    sim_server_crash(sv, "crash");
+    sim_server_kill(sv);
     if (roll(c, 3) == 0)
         boot(sv);
 }
@@ -145,7 +145,10 @@ static void on_break(struct sim *sim, void *arg)
     if (c->quiet)
         return;
     sim_after(sim, about(c, c->break_every_ms), NULL, on_break, c);
-    net_break(sim, 1 + roll(c, sim->n_servers), 1 + roll(c, sim->n_servers));
+    raft_id b = 1 + roll(c, sim->n_servers), a = 1 + roll(c, sim->n_servers);
+    net_break(sim, a, b);
+    if (sim->options.managers && roll(c, 4) == 0)
+        net_refuse(sim, a, b); /* false evidence that `a` has died */
 }
 
 static void on_slow(struct sim *sim, void *arg)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "manager/raft/raft_node.h"
 #include "manager/raft/shim/shim_history.h"
 #include "tests/sim/sim.h"
 
@@ -15,6 +16,7 @@ struct sim_message {
     struct raft_message m; /* its payload is libraft's memory, given away at delivery */
     raft_id from, to;
     uint64_t arrives_ms;
+    bool opens_connection;
     struct sim_boot *sender;
     uint32_t sender_epoch;
     struct raft_io_send *req; /* NULL once its callback has run */
@@ -75,6 +77,8 @@ static void receive(struct sim *sim, struct sim_message *msg)
     struct raft_message *m = &msg->m;
     m->server_id = msg->from;
     m->server_address = sim->servers[msg->from].address;
+    if (msg->opens_connection)
+        raft_node_peer_is_back(manager_node(to), msg->from);
     to->boot->recv(&to->boot->io, m);
 }
 
@@ -155,6 +159,8 @@ int net_send(struct sim_server *from, struct raft_io_send *req, const struct raf
     if (arrives < l->last_arrival_ms)
         arrives = l->last_arrival_ms;
     l->last_arrival_ms = arrives;
+    msg->opens_connection = l->is_closed;
+    l->is_closed = false;
     list_add_tail(&l->queue, &msg->link);
     sim_after(sim, arrives - sim->now_ms, NULL, on_arrival, msg);
     sim_after(sim, sim_rng_between(&sim->rng, 0, 3), from, on_written, msg);
@@ -168,6 +174,28 @@ void net_break(struct sim *sim, raft_id a, raft_id b)
         if (sim->manual)
             finish_send(msg, RAFT_NOCONNECTION);
     l->down_until_ms = sim->now_ms + RECONNECT_MS;
+}
+
+static void on_refused(struct sim *sim, void *arg)
+{
+    const struct sim_link *l = arg;
+    const size_t at = (size_t)((const char *)l - (const char *)sim->links) / sizeof(*l);
+    const raft_id a = at / ARRAY_SIZE(sim->links), b = at % ARRAY_SIZE(sim->links);
+    if (l->is_closed)
+        raft_node_peer_is_gone(manager_node(&sim->servers[b]), a);
+}
+
+void net_refuse(struct sim *sim, raft_id a, raft_id b)
+{
+    struct sim_link *l = &sim->links[a][b];
+    struct sim_server *to = &sim->servers[b];
+    if (!sim->options.managers || a == b || !to->up || l->cut || sim->links[b][a].cut)
+        return;
+    l->is_closed = true;
+    uint64_t delay_ms = 0;
+    for (int i = 0; i < 3; i++) /* FIN, SYN, RST */
+        delay_ms += sim_rng_between(&sim->rng, 1, sim->latency_ms_max);
+    sim_after(sim, delay_ms, to, on_refused, l);
 }
 
 bool net_deliver(struct sim *sim, raft_id a, raft_id b)

@@ -187,6 +187,13 @@ void sim_server_crash(struct sim_server *sv, const char *why)
     disk_crash(sv);
 }
 
+void sim_server_kill(struct sim_server *sv)
+{
+    sim_server_crash(sv, "crash");
+    for (raft_id id = 1; id <= sv->sim->n_servers; id++)
+        net_refuse(sv->sim, sv->id, id);
+}
+
 void sim_tell_configuration(const struct sim_server *sv, const char *did)
 {
     static const char *const roles[] = {"standby", "voter", "spare"};

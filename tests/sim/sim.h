@@ -137,6 +137,7 @@ struct sim_link {
     bool cut;
     uint64_t last_arrival_ms; /* nothing overtakes */
     uint64_t down_until_ms;   /* reconnecting after a break */
+    bool is_closed;           /* by net_refuse(): the next message opens a new connection */
 };
 
 void net_init(struct sim *sim);
@@ -144,6 +145,9 @@ int net_send(struct sim_server *from, struct raft_io_send *req, const struct raf
              raft_io_send_cb cb);
 void net_break(struct sim *sim, raft_id a,
                raft_id b); /* the connection a -> b; loses its messages */
+/* Manager `b` sees the connection from `a` close, and its own to `a` refused: as when the process
+ * of `a` dies, or a firewall rejects all traffic for a moment. Nothing is seen over a cut link. */
+void net_refuse(struct sim *sim, raft_id a, raft_id b);
 bool net_deliver(struct sim *sim, raft_id a, raft_id b); /* the next message, by hand */
 bool net_drop(struct sim *sim, raft_id a, raft_id b);    /* the next message is lost */
 unsigned short net_next_type(const struct sim *sim, raft_id a, raft_id b); /* 0: nothing queued */
@@ -191,6 +195,8 @@ void sim_server_bootstrap(struct sim_server *sv, unsigned n);
 void sim_server_boot(struct sim_server *sv);
 void sim_server_boot_first(struct sim_server *sv); /* the first manager of a new swarm */
 void sim_server_crash(struct sim_server *sv, const char *why);
+void sim_server_kill(
+    struct sim_server *sv); /* a crash on a host that lives, so the others see it */
 bool sim_server_leads(const struct sim_server *sv); /* by its own lights */
 /* Proposes a change with this request id, made from the run's seed; the same id always gives the
  * same bytes. False if raft does not take it. */

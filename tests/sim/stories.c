@@ -483,6 +483,153 @@ static void slow_followers(struct sim *sim)
     expect(t, !sim_server_leads(leader), "it steps down if they stay silent");
 }
 
+/* ---- the leader's process dies ---- */
+
+#define KILLS 20
+
+static void write_now(struct told *t, struct sim_server *leader)
+{
+    manager_pump_all(t->sim);
+    (void)sim_server_propose(leader, t->next_request++);
+    manager_pump_all(t->sim);
+}
+
+static void on_restart(struct sim *sim, void *arg)
+{
+    (void)sim;
+    sim_server_boot(arg);
+}
+
+/* Returns how long it takes until a manager serves in a term after `term`. */
+static uint64_t ms_until_successor(struct told *t, raft_term term)
+{
+    for (uint64_t ms = 0;; ms++) {
+        const struct sim_server *leader = manager_leader(t->sim);
+        if (leader != NULL && leader->boot->raft->current_term > term)
+            return ms;
+        expect(t, ms < LONG_MS, "there is a successor");
+        run_ms(t, 1);
+    }
+}
+
+/* Kills the leader amid a write, so that logs differ. Its swarmd starts it again at once. */
+static uint64_t kill_leader(struct told *t)
+{
+    run_ms(t, 2000 + sim_rng_below(&t->sim->rng, 200));
+    struct sim_server *leader = manager_leader(t->sim);
+    write_now(t, leader);
+    run_ms(t, sim_rng_below(&t->sim->rng, 3));
+    if (sim_rng_below(&t->sim->rng, 2) == 0)
+        net_break(t->sim, leader->id, leader->id % t->sim->n_servers + 1);
+    sim_server_kill(leader);
+    sim_after(t->sim, 100 + sim_rng_below(&t->sim->rng, 50), NULL, on_restart, leader);
+    return ms_until_successor(t, leader->boot->raft->current_term);
+}
+
+/* Three, five and then seven managers elect a successor early, and split no vote. */
+static void killed_leader(struct sim *sim)
+{
+    sim->latency_ms_max = 4;
+    struct told *t = begin(sim, 3);
+    for (unsigned managers = 3; managers <= 7; managers += 2) {
+        for (unsigned node = sim->n_servers; node < managers; node++)
+            expect(t, swarm_promote(t->swarm, node), "a new one may be promoted");
+        await_settled(t);
+        expect(t, count_voters(manager_leader(sim)) == managers, "all vote");
+        for (unsigned i = 0; i < KILLS; i++) {
+            raft_term term = manager_leader(sim)->boot->raft->current_term;
+            uint64_t ms = kill_leader(t);
+            expect(t, ms < 200, "a successor serves long before the election timeout");
+            expect(t, manager_leader(sim)->boot->raft->current_term == term + 1,
+                   "one term is enough");
+        }
+    }
+    end(t);
+}
+
+/* The successor's disk is slower than its follower's. It serves as soon as both have its barrier.
+ */
+static void slow_successor(struct sim *sim)
+{
+    sim->latency_ms_max = 1;
+    struct told *t = begin(sim, 3);
+    struct sim_server *old = manager_leader(sim);
+    sim_server_kill(old);
+    while (sim_leader(sim) == NULL) {
+        for (raft_id id = 1; id <= 3; id++) {
+            struct sim_disk *d = &sim->servers[id].disk;
+            d->latency_ms_min = d->latency_ms_max =
+                sim->servers[id].boot->raft->state == RAFT_CANDIDATE ? 30 : 1;
+        }
+        run_ms(t, 1);
+    }
+    uint64_t ms = ms_until_successor(t, old->boot->raft->current_term);
+    expect(t, ms >= 25, "its disk is slow");
+    expect(t, ms < 50, "it does not wait for its next heartbeat");
+}
+
+/* Only one follower acts on the evidence, as if the other ran an older release. The election comes
+ * no later than without evidence. */
+static void older_followers(struct sim *sim)
+{
+    sim->latency_ms_max = 1;
+    struct told *t = begin(sim, 3);
+    for (unsigned i = 0; i < KILLS; i++) {
+        run_ms(t, 2000);
+        struct sim_server *old = manager_leader(sim);
+        const struct raft *r = sim->servers[old->id % 3 + 1].boot->raft;
+        sim_server_crash(old, "crash");
+        net_refuse(sim, old->id, r->id);
+        run_ms(t, 10);
+        const raft_time due =
+            r->election_timer_start + r->follower_state.randomized_election_timeout;
+        run_ms(t, 350);
+        expect(t, r->state == RAFT_CANDIDATE && sim_leader(sim) == NULL, "it asks in vain");
+        expect(t, r->election_timer_start + r->candidate_state.randomized_election_timeout == due,
+               "its election timeout is unchanged");
+        (void)ms_until_successor(t, r->current_term);
+        sim_server_boot(old);
+    }
+    end(t);
+}
+
+/* The first `count` followers lose the leader for `ms`, and take it for dead. */
+static void reject_followers(struct told *t, unsigned count, uint64_t ms)
+{
+    struct sim *sim = t->sim;
+    struct sim_server *leader = manager_leader(sim);
+    write_now(t, leader);
+    run_ms(t, 5);
+    for (unsigned i = 0; i < count; i++) {
+        raft_id id = (leader->id + i) % sim->n_servers + 1;
+        net_break(sim, leader->id, id);
+        sim->links[leader->id][id].down_until_ms = sim->now_ms + ms;
+        net_refuse(sim, leader->id, id);
+    }
+    run_ms(t, ms);
+    write_now(t, leader);
+}
+
+/* A living leader stays, whether a minority takes it for dead or all do for a moment. */
+static void false_evidence(struct sim *sim)
+{
+    sim->latency_ms_max = 4;
+    struct told *t = begin(sim, 5);
+    const struct sim_server *leader = manager_leader(sim);
+    const raft_term term = leader->boot->raft->current_term;
+    for (unsigned i = 0; i < KILLS; i++) {
+        reject_followers(t, 2, 100 * (uint64_t)i);
+        run_ms(t, 2000);
+        t->over = true; /* without writes, heartbeats are further apart than the read lease */
+        reject_followers(t, 4, 80);
+        run_ms(t, 2000);
+        t->over = false;
+        expect(t, manager_leader(sim) == leader && leader->boot->raft->current_term == term,
+               "there is no election");
+    }
+    end(t);
+}
+
 const struct story stories[] = {
     // clang-format off
     {"low_disk",        "a leader with little room hands over, and comes back", low_disk},
@@ -500,6 +647,10 @@ const struct story stories[] = {
     {"snapshots_under_load", "snapshots and a steady load take turns", snapshots_under_load},
     {"overtaking",      "a small change does not wait behind bulk ones", overtaking},
     {"slow_followers",  "a loaded leader waits longer for answers, but not for ever", slow_followers},
+    {"killed_leader",   "a leader's process dies, and the election comes early", killed_leader},
+    {"slow_successor",  "a new leader serves once its own disk has the barrier", slow_successor},
+    {"older_followers", "an early election that fails delays no ordinary one", older_followers},
+    {"false_evidence",  "refused connections do not depose a leader that has a quorum", false_evidence},
     // clang-format on
 };
 const size_t n_stories = ARRAY_SIZE(stories);

@@ -22,7 +22,7 @@
 
 #define RETRY_MS       100 /* what the leader refused is tried again */
 #define LOOK_MS        20  /* where nobody leads: is there somebody now? */
-#define LIST_AGE_MS    100 /* a fifth of the time after which others elect a new leader */
+#define LIST_AGE_MS    100 /* no successor is elected sooner: READ_LEASE_MS in manager/raft */
 #define DEADLINE_MS    5000
 #define HEADER_ID      "X-Swarm-Request-Id"
 #define HEADER_FORWARD "X-Swarm-Forwarded"

@@ -76,6 +76,7 @@ static void settle(struct raft_shim *s)
     }
     shim_s9_settle(s);
     shim_s3_append_barrier(s);
+    shim_s3_ask_again(s);
     release_held(s);
     if (!s->failed)
         report_changes(s);
@@ -132,6 +133,7 @@ static void receive(struct raft_shim *s, struct raft_message *m)
         break;
     case RAFT_IO_APPEND_ENTRIES_RESULT:
         shim_s3_hide_old_matches(s, &m->append_entries_result);
+        shim_s3_resend_at_once(s, m->server_id, &m->append_entries_result);
         break;
     case RAFT_IO_INSTALL_SNAPSHOT:
         if (shim_s7_must_hold_snapshot(s)) {

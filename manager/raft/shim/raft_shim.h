@@ -46,7 +46,8 @@ struct raft_shim_options {
     void (*on_state)(void *arg);
 
     /* Each message that comes in, before raft sees it (and before S3 clamps a result): from whom,
-     * and how far its log goes. For the health of members. May be NULL; must only take notes. */
+     * and how far its log goes. For the health of members. May be NULL; must only take notes, or
+     * call raft_shim_follow_nobody(). */
     void (*on_heard)(void *arg, raft_id from, const struct raft_message *message);
 
     /* A snapshot was read to be sent; `snapshot` is NULL if that failed. It waits for
@@ -100,6 +101,10 @@ void raft_shim_started(struct raft_shim *s);
 
 /* Raft looks at its clock. Only with `owner_ticks`, from the loop, between start and close. */
 void raft_shim_tick(struct raft_shim *s);
+
+/* A follower forgets its leader, and a candidate gives up its pre-vote. Either is then a follower
+ * that grants votes, with the election timeout that it had. */
+void raft_shim_follow_nobody(struct raft_shim *s);
 
 /* Ends a check_snapshot(). A snapshot that is not intact is not sent. */
 void raft_shim_checked(struct raft_shim_read *read, bool is_intact);

@@ -58,9 +58,41 @@ void shim_s3_hide_old_matches(struct raft_shim *s, struct raft_append_entries_re
     bool counting_is_safe =
         s->barrier_term == r->current_term && r->last_stored >= s->barrier.index;
     if (!counting_is_safe && m->last_log_index > r->commit_index) {
+        s->hidden_term = r->current_term;
         m->last_log_index = r->commit_index;
         s->metrics.results_clamped++;
     }
+}
+
+/* S3 has hidden what a follower has. Once our barrier is on disk, a heartbeat asks again at once:
+ * the barrier might otherwise not be committed until the next regular one. */
+void shim_s3_ask_again(struct raft_shim *s)
+{
+    struct raft *r = s->raft;
+
+    if (r->state != RAFT_LEADER || s->hidden_term != r->current_term ||
+        r->last_stored < s->barrier.index)
+        return;
+    s->hidden_term = 0;
+    if (s->inner->time(s->inner) - r->election_timer_start >= r->election_timeout)
+        return; /* the tick would also check for a quorum, which is for the owner to time */
+    for (unsigned i = 0; i < r->configuration.n; i++)
+        r->leader_state.progress[i].last_send = 0;
+    s->raft_tick(&s->outer);
+}
+
+/* A follower lacks entries, and 0.15 would send them only with its next heartbeat. A leader that
+ * still waits for its barrier sends them at once, because it serves nobody until then. */
+void shim_s3_resend_at_once(struct raft_shim *s, raft_id from,
+                            const struct raft_append_entries_result *m)
+{
+    struct raft *r = s->raft;
+
+    if (r->state != RAFT_LEADER || m->rejected == 0 || r->commit_index >= s->barrier.index)
+        return;
+    for (unsigned i = 0; i < r->configuration.n; i++)
+        if (r->configuration.servers[i].id == from)
+            r->leader_state.progress[i].last_send = 0;
 }
 
 /* S4: 0.15 answers with the end of its own log, which may hold entries of an earlier leader beyond
@@ -241,6 +273,22 @@ static struct raft_server *find_self(struct raft *r)
     return NULL;
 }
 
+void raft_shim_follow_nobody(struct raft_shim *s)
+{
+    struct raft *r = s->raft;
+
+    if (r->state == RAFT_CANDIDATE) {
+        assert(r->candidate_state.in_pre_vote);
+        raft_free(r->candidate_state.votes);
+        r->state = RAFT_FOLLOWER; /* both states of the union begin with the timeout */
+    } else {
+        assert(r->state == RAFT_FOLLOWER);
+        raft_free(r->follower_state.current_leader.address);
+    }
+    r->follower_state.current_leader.id = 0;
+    r->follower_state.current_leader.address = NULL;
+}
+
 /* 0.15 tells everybody who asks for a vote that there is a leader, until its own election timeout
  * has passed: for one that is no voter, for ever. */
 static void forget_silent_leader(struct raft_shim *s)
@@ -248,11 +296,8 @@ static void forget_silent_leader(struct raft_shim *s)
     struct raft *r = s->raft;
     raft_time silent_ms = s->inner->time(s->inner) - r->election_timer_start;
 
-    if (silent_ms < r->election_timeout || r->follower_state.current_leader.id == 0)
-        return;
-    raft_free(r->follower_state.current_leader.address);
-    r->follower_state.current_leader.id = 0;
-    r->follower_state.current_leader.address = NULL;
+    if (silent_ms >= r->election_timeout)
+        raft_shim_follow_nobody(s);
 }
 
 /* S16: a follower refuses its vote for as long as it takes itself to lose patience, so that only

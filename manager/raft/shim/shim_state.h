@@ -60,6 +60,7 @@ struct raft_shim {
 
     struct raft_barrier barrier; /* S3 */
     bool barrier_pending;
+    raft_term hidden_term;  /* S3: in which a match was hidden, until we have asked again */
     raft_term barrier_term; /* of the last leadership for which a barrier was appended */
 
     bool withholds_snapshot;      /* the one that raft is about to send */
@@ -83,6 +84,9 @@ void shim_s11_fail_stop(struct raft_shim *s, const char *what, int rv);
 bool shim_s1_is_padded(struct raft_shim *s, const struct raft_entry entries[], unsigned n);
 void shim_s3_append_barrier(struct raft_shim *s);
 void shim_s3_hide_old_matches(struct raft_shim *s, struct raft_append_entries_result *m);
+void shim_s3_ask_again(struct raft_shim *s);
+void shim_s3_resend_at_once(struct raft_shim *s, raft_id from,
+                            const struct raft_append_entries_result *m);
 bool shim_s4_say_what_matches(struct raft_shim *s, struct raft_append_entries_result *m);
 bool shim_s5_has_someone_to_answer(const struct raft_shim *s);
 bool shim_s6_installing(const struct raft_shim *s);

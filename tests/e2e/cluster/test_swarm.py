@@ -316,6 +316,7 @@ def test_leaders_die_amid_writes_and_nothing_acknowledged_is_lost_or_doubled(swa
         wait_until(lambda: len(writers.acknowledged) >= enough, 60, "writes are acknowledged after the last death")
     assert not writers.refused_for_good
     assert writers.n_unanswered > 0, "nobody was writing when the leaders died"
+    assert any("-> early election" in swarm.run("logs", host).stdout for host in HOSTS)
     after = wait_until(lambda: services(swarm, "h1"), 30, "a list of services")
     for host in HOSTS[1:]:
         wait_until(lambda h=host: services(swarm, h) == after, 30, f"{host} has what h1 has")

@@ -2,9 +2,13 @@
  * how long, and what of it libraft gets to read. (raft_node_test.c runs libraft over it.) */
 #include "manager/raft/transport.h"
 
+#include <netinet/in.h>
+#include <poll.h>
 #include <raft.h>
 #include <raft/uv.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "common/crypto/x509.h"
 #include "proto/node.pb-c.h"
@@ -66,13 +70,14 @@ static void on_raft_accept(struct raft_uv_transport *t, raft_id id, const char *
 
 /* ---- The manager's side ---- */
 
-/* The transport can dial only itself. */
+static uint16_t peer_port; /* of all other servers; 0: unknown */
+
 static bool resolve(void *arg, uint64_t raft_id, char *host, uint16_t *port)
 {
     (void)arg;
     memcpy(host, "127.0.0.1", sizeof("127.0.0.1"));
-    *port = listener_port(listener);
-    return raft_id == SELF;
+    *port = raft_id == SELF ? listener_port(listener) : peer_port;
+    return *port != 0;
 }
 
 static struct tls_ctx *own_tls(void *arg)
@@ -141,7 +146,16 @@ static void keys_take(void *arg, uint64_t raft_id, const RaftHello *answer)
     taken_key = answer->n_data_keys == 1 ? answer->data_keys[0]->id : 0;
 }
 
+static uint64_t gone_id; /* 0: nobody */
+
+static void gone(void *arg, uint64_t raft_id)
+{
+    (void)arg;
+    gone_id = raft_id;
+}
+
 static const struct transport_ops ops = {.resolve = resolve,
+                                         .gone = gone,
                                          .tls = own_tls,
                                          .identify = identify,
                                          .check_peer = check_peer,
@@ -159,7 +173,8 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
 static void setup(void)
 {
     net_start();
-    removed = 0;
+    removed = gone_id = 0;
+    peer_port = 0;
     needed_level = 0;
     n_accepted = 0;
     root = cert_root("ca");
@@ -514,6 +529,108 @@ START_TEST(a_manager_that_dials_gets_the_data_key_that_it_lacks)
 }
 END_TEST
 
+/* ---- Evidence that a peer has died ---- */
+
+/* Returns a socket on the peer's port. It refuses connections until it listens. */
+static int bind_peer_port(void)
+{
+    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof(sa);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert_int_eq(bind(fd, (struct sockaddr *)&sa, len), 0);
+    ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&sa, &len), 0);
+    peer_port = ntohs(sa.sin_port);
+    return fd;
+}
+
+static bool has_caller(int listening_fd)
+{
+    return poll(&(struct pollfd){.fd = listening_fd, .events = POLLIN}, 1, 0) == 1;
+}
+
+static void on_not_connected(struct raft_uv_connect *req, struct uv_stream_s *stream, int status)
+{
+    (void)stream;
+    ck_assert_int_eq(status, RAFT_NOCONNECTION);
+    req->data = req;
+}
+
+static void dial_server_2(struct raft_uv_connect *req)
+{
+    *req = (struct raft_uv_connect){0};
+    client_tls = ctx_of(false, &own, &root);
+    ck_assert_int_eq(r->connect(r, req, 2, "node:2", on_not_connected), 0);
+}
+
+static void await_failure(const struct raft_uv_connect *req)
+{
+    run_until(req->data != NULL);
+    tls_ctx_unref(client_tls);
+}
+
+START_TEST(a_peer_is_gone_only_when_it_has_both_closed_and_refused)
+{
+    setup();
+    struct cert two = paper_of(2);
+    struct heard h;
+    struct raft_uv_connect req;
+    int fd = bind_peer_port();
+    come_in(&h, &two, 2);
+    heard_done(&h);
+    run_until(read_ended);
+    ck_assert_uint_eq(gone_id, 0);
+
+    come_in(&h, &two, 2);
+    dial_server_2(&req);
+    await_failure(&req);
+    ck_assert_uint_eq(gone_id, 0);
+
+    heard_done(&h);
+    run_until(gone_id == 2);
+    close(fd);
+    cert_done(&two);
+    teardown();
+}
+END_TEST
+
+START_TEST(a_peer_whose_listener_closes_last_is_gone)
+{
+    setup();
+    struct raft_uv_connect req;
+    int fd = bind_peer_port();
+    ck_assert_int_eq(listen(fd, 1), 0);
+    dial_server_2(&req);
+    run_until(has_caller(fd));
+
+    close(fd);
+    await_failure(&req);
+
+    ck_assert_uint_eq(gone_id, 2);
+    teardown();
+}
+END_TEST
+
+START_TEST(a_peer_that_listens_is_not_gone_however_its_connections_end)
+{
+    setup();
+    struct raft_uv_connect req;
+    int fd = bind_peer_port();
+    ck_assert_int_eq(listen(fd, 1), 0);
+    dial_server_2(&req);
+
+    for (int i = 0; i < 2; i++) {
+        run_until(has_caller(fd));
+        close(accept(fd, NULL, NULL));
+    }
+    await_failure(&req);
+
+    ck_assert_uint_eq(gone_id, 0);
+    ck_assert(!has_caller(fd));
+    close(fd);
+    teardown();
+}
+END_TEST
+
 START_TEST(without_free_descriptors_a_peer_is_dropped_and_may_come_again)
 {
     setup();
@@ -544,4 +661,7 @@ UNIT_MAIN("manager/raft/transport", a_peer_that_is_removed_while_connected_is_cu
           a_peer_with_many_certificates_is_still_one,
           who_may_not_speak_takes_no_room_of_those_who_may, many_that_say_nothing_have_a_limit_too,
           a_manager_that_dials_gets_the_data_key_that_it_lacks,
+          a_peer_is_gone_only_when_it_has_both_closed_and_refused,
+          a_peer_whose_listener_closes_last_is_gone,
+          a_peer_that_listens_is_not_gone_however_its_connections_end,
           without_free_descriptors_a_peer_is_dropped_and_may_come_again)
