@@ -175,9 +175,8 @@ def test_an_upgrade_host_by_host_moves_nothing(unmoved, restart_and_write):
 def test_a_new_leader_moves_nothing(unmoved):
     first, before = leader(unmoved, MANAGERS), terms_led(unmoved)
     unmoved.exec(first, "pkill", "-KILL", "-x", "swarm-manager")
-    # often another one; but the one that was killed is back in 0.1 s, and may win
     wait_until(lambda: terms_led(unmoved) - before, 15, "a leader of another term")
-    other = follower(unmoved)
+    other = next(h for h in MANAGERS if h != first)  # the killed one may not be back yet
     never(lambda: running(unmoved, other, "web") != REPLICAS, 6, "a task that moved")
 
 
