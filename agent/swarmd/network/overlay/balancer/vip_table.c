@@ -2,6 +2,7 @@
 #include "agent/swarmd/network/overlay/balancer/vip_table.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter_ipv4.h>
@@ -66,14 +67,17 @@ uint64_t vip_hash_of_task(struct ip ip)
     return hash_bytes(ip.b, sizeof(ip.b), ip.family);
 }
 
+static uint64_t hash_of_nth(const struct balancer_service *s, size_t i)
+{
+    return vip_hash_of_task(s->tasks4[i]) +
+           (ip_is_none(s->vip6) ? 0 : vip_hash_of_task(s->tasks6[i]));
+}
+
 static struct vip_service service_of(const struct balancer_service *s)
 {
     struct vip_service v = {.vip6 = s->vip6, .n_tasks = (uint32_t)s->n_tasks};
-    for (size_t i = 0; i < s->n_tasks; i++) {
-        v.sum += vip_hash_of_task(s->tasks4[i]);
-        if (!ip_is_none(s->vip6))
-            v.sum += vip_hash_of_task(s->tasks6[i]);
-    }
+    for (size_t i = 0; i < s->n_tasks; i++)
+        v.sum += hash_of_nth(s, i);
     return v;
 }
 
@@ -302,8 +306,15 @@ static void put_chain(struct nft_tx *tx, const struct balancer_service *s, bool 
     nft_tx_rule(tx, r);
 }
 
+/* Which of its tasks a service begins with. */
+static size_t first_task(const struct balancer_service *s, uint64_t spin)
+{
+    return s->n_tasks > 0 ? hash_bytes(s->vip4.b, 4, spin) % s->n_tasks : 0;
+}
+
 /* A service's chain, without what leads there and on from there. */
-static void put_service(struct nft_tx *tx, struct vip_table *t, const struct balancer_service *s)
+static void put_service(struct nft_tx *tx, struct vip_table *t, const struct balancer_service *s,
+                        uint64_t spin)
 {
     struct vip_service *known = find(t, s->vip4);
     if (known != NULL && !ip_equal(known->vip6, s->vip6)) {
@@ -321,14 +332,16 @@ static void put_service(struct nft_tx *tx, struct vip_table *t, const struct bal
         map_set(&t->services, s->vip4.b, 4, known);
     }
     *known = service_of(s);
+    for (size_t i = 0; s->n_tasks <= VIP_SHORT_LIST && i < s->n_tasks; i++)
+        known->numbered[i] = hash_of_nth(s, (first_task(s, spin) + i) % s->n_tasks);
 }
 
-void vip_table_put(struct nft_tx *tx, struct vip_table *t, const struct balancer_service *services,
-                   size_t n, uint64_t spin)
+static void put_whole(struct nft_tx *tx, struct vip_table *t,
+                      const struct balancer_service *services, size_t n, uint64_t spin)
 {
     struct nft_entries w;
     for (size_t i = 0; i < n; i++)
-        put_service(tx, t, &services[i]);
+        put_service(tx, t, &services[i], spin);
     for (size_t k = 0; k < VIP_FAMILIES; k++) {
         const struct vip_family *f = &vip_families[k];
         nft_entries_add(&w, tx, f->tasks);
@@ -336,7 +349,7 @@ void vip_table_put(struct nft_tx *tx, struct vip_table *t, const struct balancer
             const struct balancer_service *s = &services[i];
             struct ip vip = k == 0 ? s->vip4 : s->vip6;
             const struct ip *tasks = k == 0 ? s->tasks4 : s->tasks6;
-            uint64_t first = hash_bytes(s->vip4.b, 4, spin);
+            size_t first = first_task(s, spin);
             for (uint32_t j = 0; j < s->n_tasks && !ip_is_none(vip); j++)
                 put_task(&w, f, vip, j, &tasks[(first + j) % s->n_tasks]);
         }
@@ -352,6 +365,62 @@ void vip_table_put(struct nft_tx *tx, struct vip_table *t, const struct balancer
         }
         nft_entries_end(&w);
     }
+}
+
+/* Gives `number` to s->tasks4[i] and s->tasks6[i], in place of the task that has it. */
+static void replace_task(struct nft_tx *tx, const struct balancer_service *s, uint32_t number,
+                         size_t i)
+{
+    for (size_t k = 0; k < (ip_is_none(s->vip6) ? 1 : VIP_FAMILIES); k++) {
+        const struct vip_family *f = &vip_families[k];
+        struct ip vip = k == 0 ? s->vip4 : s->vip6;
+        struct nft_entries w;
+        nft_entries_delete(&w, tx, f->tasks);
+        put_task(&w, f, vip, number, NULL);
+        nft_entries_end(&w);
+        nft_entries_add(&w, tx, f->tasks);
+        put_task(&w, f, vip, number, k == 0 ? &s->tasks4[i] : &s->tasks6[i]);
+        nft_entries_end(&w);
+    }
+}
+
+/* Tasks that stay keep their numbers, and new ones get those of the others. A task may be in the
+ * list several times. False: this is no short list that keeps its length, and nothing is done. */
+static bool put_difference(struct nft_tx *tx, struct vip_service *known,
+                           const struct balancer_service *s)
+{
+    if (known == NULL || known->numbered[0] == 0 || known->n_tasks != s->n_tasks ||
+        !ip_equal(known->vip6, s->vip6))
+        return false;
+    bool is_taken[VIP_SHORT_LIST] = {0}, stays[VIP_SHORT_LIST] = {0};
+    for (size_t i = 0; i < s->n_tasks; i++) {
+        uint64_t hash = hash_of_nth(s, i);
+        for (size_t number = 0; number < s->n_tasks && !stays[i]; number++)
+            if (!is_taken[number] && known->numbered[number] == hash)
+                is_taken[number] = stays[i] = true;
+    }
+    for (uint32_t i = 0, number = 0; i < s->n_tasks; i++) {
+        if (stays[i])
+            continue;
+        while (is_taken[number])
+            number++;
+        assert(number < s->n_tasks);
+        replace_task(tx, s, number, i);
+        known->numbered[number++] = hash_of_nth(s, i);
+    }
+    known->sum = service_of(s).sum;
+    return true;
+}
+
+void vip_table_put(struct nft_tx *tx, struct vip_table *t, const struct balancer_service *services,
+                   size_t n, uint64_t spin)
+{
+    CLEANUP(freep) struct balancer_service *whole = xcalloc(n, sizeof(*whole));
+    size_t n_whole = 0;
+    for (size_t i = 0; i < n; i++)
+        if (!put_difference(tx, find(t, services[i].vip4), &services[i]))
+            whole[n_whole++] = services[i];
+    put_whole(tx, t, whole, n_whole, spin);
 }
 
 static bool is_service(const struct vip_table *t, struct ip ip)

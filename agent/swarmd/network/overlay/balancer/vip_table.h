@@ -35,7 +35,9 @@
  * nothing, and of the first one each kind of address is found in one step, however many there are.
  *
  * Of the tasks only their number and a sum are remembered here: what a hundred containers on a host
- * know of ten thousand tasks would be much. */
+ * know of ten thousand tasks would be much. Short lists are remembered whole, so that replacing one
+ * task writes one element: each step of an update does that to most withdrawn addresses of the
+ * service (table/forwards.h), in every container. */
 #ifndef AGENT_NETWORK_OVERLAY_VIP_TABLE_H
 #define AGENT_NETWORK_OVERLAY_VIP_TABLE_H
 
@@ -52,6 +54,7 @@
 #define VIP_DNS_ADDRESS 0x7f00000bU /* 127.0.0.11 */
 #define VIP_REFUSED_MAX 65536
 #define VIP_REFUSED_S   10800 /* longer than a connection is idle before its keep-alive asks: 2 h */
+#define VIP_SHORT_LIST  8
 
 struct balancer_service;
 struct nft;
@@ -61,6 +64,8 @@ struct vip_service {
     struct ip vip6;
     uint32_t n_tasks;
     uint64_t sum; /* of the hashes of the tasks' addresses: tells whether they are others */
+    /* The hash of the task with each number; 0: the list is longer, or was read from the kernel. */
+    uint64_t numbered[VIP_SHORT_LIST];
 };
 
 /* What the table holds, or will when the transaction is committed that was given last. */

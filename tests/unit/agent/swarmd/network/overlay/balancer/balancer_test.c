@@ -3,6 +3,7 @@
 #include "tests/unit/agent/swarmd/network/overlay/service.h"
 
 #include "agent/swarmd/network/nftables/nft.h"
+#include "agent/swarmd/network/nftables/nft_read.h"
 #include "agent/swarmd/network/nftables/nft_set.h"
 #include "tests/lib/unit.h"
 
@@ -302,6 +303,45 @@ START_TEST(a_container_that_fills_its_table_does_not_keep_us_busy)
 }
 END_TEST
 
+static void on_task(void *arg, const struct nft_entry *en)
+{
+    uint32_t number;
+    memcpy(&number, (const uint8_t *)en->key + 4, sizeof(number));
+    ck_assert_uint_lt(number, 4);
+    memcpy((uint32_t *)arg + number, en->value, 4);
+}
+
+START_TEST(tasks_that_stay_in_a_short_list_keep_their_elements)
+{
+    /* how many of the four turns each task has, and how many elements that changes */
+    static const int steps[][4] = {{2, 1, 1, 4}, {1, 2, 1, 1}, {1, 1, 2, 1}, {0, 0, 4, 2},
+                                   {1, 0, 3, 1}, {2, 2, 0, 3}, {2, 1, 1, 1}};
+    struct story s;
+    uint32_t before[4] = {0}, after[4] = {0};
+    begin(&s);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        int tasks[4];
+        int changed = 0;
+        for (int t = 0, n = 0; t < 3; t++)
+            for (int k = 0; k < steps[i][t]; k++)
+                tasks[n++] = t + 1;
+        SET(s.b, VIP, tasks[0], tasks[1], tasks[2], tasks[3]);
+        ck_assert_int_eq(nft_read_set(balancer_socket(s.b), "tasks4", on_task, after, NULL), 0);
+        for (int n = 0; n < 4; n++)
+            changed += before[n] != after[n];
+        ck_assert_int_eq(changed, steps[i][3]);
+        memcpy(before, after, sizeof(before));
+        for (int f = 0; f < 2; f++) {
+            int calls[3] = {0};
+            for (int n = 0; n < 4; n++)
+                calls[call_and_hang_up(&s, f)]++;
+            ck_assert_mem_eq(calls, steps[i], sizeof(calls));
+        }
+    }
+    end(&s);
+}
+END_TEST
+
 START_TEST(a_thousand_services_are_set_at_once)
 {
     struct story s;
@@ -336,4 +376,4 @@ UNIT_MAIN("agent/swarmd/network/overlay/balancer/balancer", each_task_gets_its_s
           what_a_container_does_to_its_table_is_found_and_mended,
           a_connection_in_the_midst_of_a_change_finds_a_task,
           a_container_that_fills_its_table_does_not_keep_us_busy,
-          a_thousand_services_are_set_at_once)
+          tasks_that_stay_in_a_short_list_keep_their_elements, a_thousand_services_are_set_at_once)
