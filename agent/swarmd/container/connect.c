@@ -571,7 +571,7 @@ void disconnect(struct container *c, void (*done)(struct container *c))
         leave_overlay(p);
     if (!publish_withdraw(c, on_off, p))
         p->left++;
-    network_detach(c->runner->network, c->id, on_off, p);
+    network_release(c->runner->network, c->id, on_off, p);
 }
 
 void disconnect_overlay(struct container *c)

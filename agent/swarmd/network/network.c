@@ -23,7 +23,7 @@
 
 #define CHECK_MS 30000 /* for what nobody tells, switches of the kernel say */
 
-enum request_kind { ATTACH, PEERS, DETACH, PUBLISH, UNPUBLISH, RECONCILE, CHECK };
+enum request_kind { ATTACH, PEERS, DETACH, RELEASE, PUBLISH, UNPUBLISH, RECONCILE, CHECK };
 
 /* What a container has, as a value of its own: what the thread hands to the loop. */
 struct answer {
@@ -180,6 +180,13 @@ void network_set_peers(struct network *n, const char *container_id,
 void network_detach(struct network *n, const char *container_id, network_done_cb cb, void *arg)
 {
     struct request *r = request_new(DETACH, container_id, arg);
+    r->cb.done = cb;
+    serial_submit(n->thread, &r->job);
+}
+
+void network_release(struct network *n, const char *container_id, network_done_cb cb, void *arg)
+{
+    struct request *r = request_new(RELEASE, container_id, arg);
     r->cb.done = cb;
     serial_submit(n->thread, &r->job);
 }
@@ -375,6 +382,9 @@ static void carry_out(struct network *n, struct request *r)
     case DETACH:
         r->rv = bridge_detach(n->bridge, r->id, &r->err);
         break;
+    case RELEASE:
+        r->rv = bridge_release(n->bridge, r->id, &r->err);
+        break;
     case PUBLISH:
         r->rv = publish(n, r);
         break;
@@ -451,6 +461,7 @@ static void tell(const struct request *r)
         return;
     case PEERS:
     case DETACH:
+    case RELEASE:
     case UNPUBLISH:
         r->cb.done(r->arg, r->rv, e);
         return;

@@ -120,6 +120,8 @@ void network_set_peers(struct network *n, const char *container_id,
 
 /* Takes that back, but not its ports. An unknown container is no error. */
 void network_detach(struct network *n, const char *container_id, network_done_cb cb, void *arg);
+/* The same for a container that has ended. Its interface is down, and deleted within a second. */
+void network_release(struct network *n, const char *container_id, network_done_cb cb, void *arg);
 
 /* Publishes `ports` to `target`, in place of what the container had published; ports whose number
  * was picked keep it. After a failure it has none. The arguments are copied.

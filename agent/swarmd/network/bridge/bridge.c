@@ -351,6 +351,7 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
         .mtu = b->mtu,
     };
     struct rtnl_link link;
+    b->doomed |= rtnl_link_find(b->rtnl, name, &link, NULL) == 0 && link.doomed;
     int rv = bridge_sweep(b, e); /* one of the doomed may have this name */
     if (rv == 0 && b->spares_docker)
         rv = host_leave_bridged_frames(e);
@@ -487,6 +488,12 @@ int bridge_set_peers(struct bridge *b, const char *id, const struct network_peer
 
 int bridge_detach(struct bridge *b, const char *id, struct err *e)
 {
+    b->doomed |= ledger_get(&b->records, id) != NULL;
+    return bridge_release(b, id, e);
+}
+
+int bridge_release(struct bridge *b, const char *id, struct err *e)
+{
     const struct ledger_record *rec = ledger_get(&b->records, id);
     if (rec == NULL)
         return 0;
@@ -498,7 +505,6 @@ int bridge_detach(struct bridge *b, const char *id, struct err *e)
     if (rv < 0)
         return err_wrap(e, "detach container %.12s", id);
     const bool may_be_linked = b->no_icc && rec->is_member;
-    b->doomed = true;
     addr_pool_release(b->pool, rec->addr);
     ledger_remove(&b->records, id);
     b->dirty = true;
@@ -529,8 +535,9 @@ static int delete_wrong_links(struct bridge *b, const struct rtnl_link *links, s
         const struct ledger_record *owner = record_of_addr(b, addr);
         if (owner != NULL && links[i].up && links[i].master == b->index)
             continue;
-        log_info("network: interface %s %s -> deleted", links[i].name,
-                 owner == NULL ? "belongs to no container" : "is down or off the bridge");
+        if (!links[i].doomed)
+            log_info("network: interface %s %s -> deleted", links[i].name,
+                     owner == NULL ? "belongs to no container" : "is down or off the bridge");
         rv = rtnl_link_doom(b->rtnl, links[i].name, e);
         b->doomed = true;
     }

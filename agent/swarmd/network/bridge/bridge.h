@@ -26,6 +26,9 @@ int bridge_attach(struct bridge *b, const char *id, const char *ifname,
 int bridge_set_peers(struct bridge *b, const char *id, const struct network_peers *peers,
                      struct err *e);
 int bridge_detach(struct bridge *b, const char *id, struct err *e);
+/* The same for a container that has ended. bridge_settle() leaves its interface, which goes with
+ * its namespace (rtnl_link_doom() says why), or else with the next check. */
+int bridge_release(struct bridge *b, const char *id, struct err *e);
 int bridge_reconcile(struct bridge *b, const struct network_live *live, size_t n, struct err *e);
 /* Has somebody changed what is ours, or got the host another way out? Writes what differs alone. */
 int bridge_check(struct bridge *b, struct err *e);

@@ -386,9 +386,15 @@ int rtnl_link_set_group(struct rtnl *r, unsigned index, uint32_t group, struct e
 
 int rtnl_link_doom(struct rtnl *r, const char *name, struct err *e)
 {
-    struct nlmsghdr *nlh = rtnl_begin_link(r, RTM_SETLINK, 0, 0);
-    mnl_attr_put_strz(nlh, IFLA_IFNAME, name);
+    struct rtnl_link link;
+    int rv = rtnl_link_find(r, name, &link, e);
+    if (rv == 0)
+        rv = rtnl_link_down(r, link.index, e);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? 0 : rv;
+    struct nlmsghdr *nlh = rtnl_begin_link(r, RTM_SETLINK, 0, link.index);
     mnl_attr_put_u32(nlh, IFLA_GROUP, DOOMED_GROUP);
+    mnl_attr_put_u32(nlh, IFLA_MASTER, 0);
     int error = rtnl_talk_acked(r, nlh);
     return error == 0 || error == ENODEV
                ? 0

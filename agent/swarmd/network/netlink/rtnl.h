@@ -102,7 +102,12 @@ int rtnl_port_set(struct rtnl *r, unsigned index, unsigned bridge_index, enum rt
 int rtnl_link_del(struct rtnl *r, const char *name, struct err *e);
 
 /* Deleting a link waits for the kernel to forget it, 20 ms; deleting many at once waits once. So
- * links are doomed one by one (a missing one is no error), then swept together. */
+ * links are doomed one by one (a missing one is no error), then swept together. A doomed link is
+ * down and on no bridge.
+ *
+ * The veth of a container that has ended is best swept late, when it has gone with the container's
+ * namespace. For each interface and address that a living namespace loses, masquerading searches
+ * the conntrack table of the whole host, on a kernel thread that competes with the containers. */
 int rtnl_link_doom(struct rtnl *r, const char *name, struct err *e);
 int rtnl_sweep(struct rtnl *r, struct err *e);
 

@@ -17,7 +17,8 @@
 #include "proto/network/network_address.h"
 #include "proto/network/network_driver.h"
 
-#define AGAIN_MS 10000 /* for one that was connected */
+#define AGAIN_MS  10000 /* for one that was connected */
+#define LINGER_MS 1000  /* before the interfaces of a detached one are deleted: rtnl_link_doom() */
 
 static char **copy_links(const struct overlay_place *p)
 {
@@ -482,12 +483,35 @@ void attach_on_settle(struct timer *t)
     attach_settle_soon(CONTAINER_OF(t, struct overlay, settle));
 }
 
+static int run_delete(struct fabric *f, struct overlay_job *job, struct err *e)
+{
+    (void)job;
+    return fabric_delete_detached(f, e);
+}
+
+static void on_deleted(struct overlay *o, struct overlay_job *job)
+{
+    (void)o;
+    if (job->rv < 0 && job->rv != ERR_CANCELED)
+        log_warn("overlay: clean up after removed tasks: %s", job->e.msg);
+    free(job);
+}
+
+void attach_on_linger(struct timer *t)
+{
+    struct overlay_job *j = xcalloc(1, sizeof(*j));
+    *j = (struct overlay_job){.run = run_delete, .done = on_deleted};
+    overlay_submit(CONTAINER_OF(t, struct overlay, linger), j, "deleting interfaces");
+}
+
 static void on_detached(struct overlay *o, struct overlay_job *job)
 {
     struct detach_job *j = CONTAINER_OF(job, struct detach_job, job);
     if (j->canceled != NULL)
         cancel(j->canceled);
     attach_settle_soon(o);
+    if (!o->closing && !timer_running(&o->linger))
+        timer_start(&o->linger, LINGER_MS);
     if (!o->closing)
         attach_advance_all(o); /* one may wait for its address */
     j->cb(j->arg, job->rv, job->rv < 0 ? &job->e : NULL);

@@ -487,6 +487,7 @@ int overlay_open(struct overlay **ret, struct loop *loop, const struct overlay_o
     list_init(&o->lookups);
     timer_init(&o->check, loop, change_on_check);
     timer_init(&o->settle, loop, attach_on_settle);
+    timer_init(&o->linger, loop, attach_on_linger);
     int rv = fabric_open(&o->fabric, options, e);
     if (rv == 0)
         rv = host_watch_new(&o->watch, loop, &watch_ops, o, e);
@@ -554,6 +555,7 @@ void overlay_close(struct overlay *o, void (*closed)(void *arg), void *arg)
     o->closed_arg = arg;
     timer_stop(&o->check);
     timer_stop(&o->settle);
+    timer_stop(&o->linger);
     timer_stop(&o->refused.timer);
     host_watch_close(STEAL(o->watch));
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)

@@ -79,6 +79,7 @@ struct overlay {
     bool trusts_disk; /* CHECK_MS later: tables that the leader did not speak of count as others */
     bool settles;     /* fabric_settle() is on its way */
     struct timer settle; /* for what it has put off */
+    struct timer linger; /* until fabric_delete_detached() */
 
     EndpointsSet *sets, **set_ptrs; /* overlay_endpoints() */
 
@@ -200,6 +201,7 @@ void attach_cancel_all(struct overlay *o); /* the end */
 /* fabric_settle(), behind what waits already: a run of tasks that end shares one. */
 void attach_settle_soon(struct overlay *o);
 void attach_on_settle(struct timer *t);
+void attach_on_linger(struct timer *t);
 
 /* ---- protection.c ---- */
 

@@ -483,8 +483,13 @@ int fabric_look_again(struct fabric *f, const char *container_id, struct err *e)
 int fabric_settle(struct fabric *f, uint64_t *ret_wait_ms, struct err *e)
 {
     int rv = ingress_settle(f->ingress, ret_wait_ms, e);
-    int settled = device_settle(f->rtnl, e);
-    return rv < 0 ? rv : settled;
+    int deleted = ret_wait_ms == NULL ? fabric_delete_detached(f, e) : 0;
+    return rv < 0 ? rv : deleted;
+}
+
+int fabric_delete_detached(struct fabric *f, struct err *e)
+{
+    return device_settle(f->rtnl, e);
 }
 
 int fabric_look_at_ports(struct fabric *f, struct err *e)

@@ -108,9 +108,11 @@ int fabric_set_routes(struct fabric *f, const char *container_id,
                       struct err *e);
 /* It has got another interface: see overlay_look_again(). */
 int fabric_look_again(struct fabric *f, const char *container_id, struct err *e);
-/* After some were detached, here or elsewhere: their interfaces go together, for that takes 20 ms,
- * and clients who wait for them are told. `ret_wait_ms`: as of ingress_settle(). */
+/* After some were detached, here or elsewhere: clients who wait for them are told. `ret_wait_ms`:
+ * as of ingress_settle(). With NULL nothing is left for later, not even the next function. */
 int fabric_settle(struct fabric *f, uint64_t *ret_wait_ms, struct err *e);
+/* Deletes the interfaces of detached containers that have not gone with their namespaces. */
+int fabric_delete_detached(struct fabric *f, struct err *e);
 
 /* The service works in this container from now on. */
 int fabric_tell(struct fabric *f, const char *container_id, struct id network_id, uint32_t vip,

@@ -271,15 +271,10 @@ int member_disconnect(struct rtnl *r, struct nft *n, const struct device *d, con
                       struct err *e)
 {
     struct ifname name = ifname_member(d->vni, m->number);
-    struct rtnl_link port;
     if (d->bridge_index == 0)
         return 0; /* the network never came to be */
-    int rv = rtnl_link_find(r, name.s, &port, e);
+    int rv = rtnl_link_doom(r, name.s, e);
     if (rv == 0)
-        rv = rtnl_link_down(r, port.index, e);
-    if (rv == 0)
-        rv = rtnl_link_doom(r, name.s, e);
-    if (rv == 0 || rv == ERR_NOT_FOUND) /* it went with the container's namespace */
         rv = delete_neighbours(r, d, m, e);
     if (rv == 0)
         rv = guard_dismiss(n, name.s, m, e);

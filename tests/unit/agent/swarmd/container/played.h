@@ -79,6 +79,11 @@ void network_detach(struct network *n, const char *container_id, network_done_cb
     ask("detach", cb, arg);
 }
 
+void network_release(struct network *n, const char *container_id, network_done_cb cb, void *arg)
+{
+    network_detach(n, container_id, cb, arg);
+}
+
 void network_attach(struct network *n, const char *container_id, const char *ifname,
                     const struct endpoint_settings *settings, int netns_fd, network_attach_cb cb,
                     void *arg)

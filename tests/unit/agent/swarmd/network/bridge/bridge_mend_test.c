@@ -81,6 +81,22 @@ START_TEST(rules_that_somebody_flushes_come_back_at_once)
 }
 END_TEST
 
+/* The test holds the namespace, so the kernel does not take the interface along. */
+START_TEST(an_ended_container_s_interface_is_cut_off_at_once_and_deleted_by_the_next_check)
+{
+    struct scene s;
+    struct outcome released = {0};
+    given(&s);
+    network_release(s.lab.net, "web", lab_on_done, &released);
+    lab_wait(&s.lab, &released.fired);
+    ck_assert_int_eq(released.rv, 0);
+    shell("ip -o link show swv-ac110002 | grep -v -e master -e ,UP | grep -q 'state DOWN'");
+    while (if_nametoindex("swv-ac110002") != 0)
+        lab_await_repair(&s.lab, 100);
+    end(&s);
+}
+END_TEST
+
 START_TEST(a_connection_and_a_udp_client_outlive_a_flush)
 {
     struct scene s;
@@ -161,5 +177,6 @@ START_TEST(interfaces_that_somebody_takes_away_come_back_within_two_seconds)
 END_TEST
 
 UNIT_MAIN("agent/swarmd/network/bridge/bridge_mend", rules_that_somebody_flushes_come_back_at_once,
+          an_ended_container_s_interface_is_cut_off_at_once_and_deleted_by_the_next_check,
           a_connection_and_a_udp_client_outlive_a_flush, nothing_is_written_when_all_is_right,
           interfaces_that_somebody_takes_away_come_back_within_two_seconds)

@@ -66,6 +66,22 @@ START_TEST(a_slow_kernel_is_told_of)
 }
 END_TEST
 
-UNIT_MAIN("agent/swarmd/network/overlay/change", a_slow_kernel_is_told_of,
+START_TEST(a_detached_container_s_interface_gets_time_to_go_with_its_namespace)
+{
+    given_container();
+    n_link_sweeps = 0;
+    detach("c1");
+    loop_manual_advance(loop, 900);
+    ck_assert_uint_eq(n_link_sweeps, 0);
+    loop_manual_advance(loop, 100);
+    loop_manual_run_deferred(loop);
+    ck_assert_uint_eq(n_link_sweeps, 1);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/network/overlay/change",
+          a_detached_container_s_interface_gets_time_to_go_with_its_namespace,
+          a_slow_kernel_is_told_of,
           what_was_on_its_way_for_a_forgotten_network_says_nothing_of_the_next,
           what_is_refused_for_a_network_that_ends_here_keeps_nobody_waiting)

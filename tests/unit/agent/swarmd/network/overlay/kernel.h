@@ -313,9 +313,12 @@ int member_disconnect(struct rtnl *r, struct nft *n, const struct device *d, con
     return 0;
 }
 
+static unsigned n_link_sweeps;
+
 int device_settle(struct rtnl *r, struct err *e)
 {
     (void)r, (void)e;
+    n_link_sweeps++;
     return 0;
 }
 
