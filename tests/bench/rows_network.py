@@ -124,9 +124,9 @@ def wire():
 # --- services' addresses, and a large network ------------------------------------------------------
 
 def vip():
-    told = json.loads(run([program("vip_bench"), "1", str(rounds(5)), "32"], 60))
+    told = json.loads(run([program("vip_bench"), str(WIRE_S), str(WIRE_ROUNDS), "32"], 60))
     return [Row("new connections through a service's address", "1/s", Series(told["vip"]), Series(told["direct"]),
-                "direct", "≥ 0.75 ×")]
+                "direct", "≥ 0.8 ×", paired=True)]
 
 
 def many(services=10_000, tasks=10, containers=100):

@@ -15,6 +15,7 @@ from table import Row, Series
 ROUNDS = rounds(3)
 REPLICAS = 10
 AFTERMATH_S = 0.7  # hosts look for flows to the old tasks half a second after the last: that is part of an update
+MONITOR_S = 0.2  # left alone it is as long as three checks
 MANY, MANY_AGENTS, MANY_AT_ONCE, MANY_START_MS = 1000, 200, 100, 1000
 
 
@@ -38,21 +39,22 @@ def _is_new(task, version):
     return task["Spec"]["ContainerSpec"].get("Env") == [f"V={version}"]
 
 
+def _is_done(swarm, version):
+    tasks = swarm.client("h1").ok("GET", "/tasks?filters=" + quote({"service": ["web"]}))
+    return [_is_new(t, version) for t in tasks if t["Status"]["State"] == "running"] == [True] * REPLICAS
+
+
 def _update(swarm, version):
     """Seconds from the call until all new tasks run and no old one does."""
-    def is_done():
-        tasks = swarm.client("h1").ok("GET", "/tasks?filters=" + quote({"service": ["web"]}))
-        return [_is_new(t, version) for t in tasks if t["Status"]["State"] == "running"] == [True] * REPLICAS
-
     def begin_and_wait():
         _begin(swarm, version)
-        wait_for(is_done, 300, f"{swarm.kind}: all tasks new", 0.05)
+        wait_for(lambda: _is_done(swarm, version), 300, f"{swarm.kind}: all tasks new", 0.05)
     return elapsed(begin_and_wait)
 
 
-def _await_completed(swarm):
+def _await_completed(swarm, interval_s=0.2):
     wait_for(lambda: swarm.client("h1").ok("GET", "/services/web")["UpdateStatus"]["State"] == "completed", 300,
-             f"{swarm.kind}: the update completed", 0.2)
+             f"{swarm.kind}: the update completed", interval_s)
 
 
 def rolling():
@@ -77,7 +79,7 @@ def _serving():
         spec = service_spec("web", REPLICAS)
         spec["TaskTemplate"]["ContainerSpec"] = {"Image": server_image(swarm.hosts), "Healthcheck": HEALTH}
         spec["EndpointSpec"] = {"Ports": [{"TargetPort": 80, "PublishedPort": 8080}]}
-        spec["UpdateConfig"] = {"Parallelism": 1, "Monitor": 200 * 10**6}  # left alone it is as long as three checks
+        spec["UpdateConfig"] = {"Parallelism": 1, "Monitor": int(MONITOR_S * 1e9)}
         _create(swarm, spec)
         yield swarm
 
@@ -104,10 +106,12 @@ def latency():
             load.tell()
             time.sleep(3)
             before.append(load.tell()["p99_ms"])
-            _update(swarm, version)
-            time.sleep(AFTERMATH_S)
+            _begin(swarm, version)
+            _await_completed(swarm, 0.05)  # polling the list of tasks would be a load of its own
+            time.sleep(AFTERMATH_S - MONITOR_S)
             during.append(load.tell()["p99_ms"])
-            _await_completed(swarm)
+            if not _is_done(swarm, version):
+                raise RuntimeError("the update is completed, and not all tasks are new")
             load.tell()
             _crowd()
             crowded.append(load.tell()["p99_ms"])

@@ -6,8 +6,9 @@
  * A client connects, sends a byte, gets it back and sees the connection closed; CLIENTS of them at
  * a time, each with the next as soon as it is done. Both sides do it over one bridge with the same
  * three servers, in network namespaces made for it: one without any rules, one with a balancer that
- * has 1,000 services. Prints a line of JSON: for each side the connections a second, round by
- * round; for the changes milliseconds. Needs root. */
+ * has 1,000 services. The client and the servers have a CPU each, and the sides take turns at
+ * beginning a round. Prints a line of JSON: for each side the connections a second, round by round;
+ * for the changes milliseconds. Needs root. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -50,6 +51,23 @@ static int64_t now_ns(void)
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
     return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+/* Stays on the nth of the CPUs that we may use, or the last. Left alone, the scheduler moves client
+ * and servers together and apart, which changes the rate more than the balancer does. */
+static void pin(int nth)
+{
+    cpu_set_t allowed, one;
+    if (sched_getaffinity(0, sizeof(allowed), &allowed) < 0)
+        die("ask for our CPUs", strerror(errno));
+    for (size_t cpu = 0; cpu < CPU_SETSIZE && nth >= 0; cpu++)
+        if (CPU_ISSET(cpu, &allowed)) {
+            CPU_ZERO(&one);
+            CPU_SET(cpu, &one);
+            nth--;
+        }
+    if (sched_setaffinity(0, sizeof(one), &one) < 0)
+        die("choose a CPU", strerror(errno));
 }
 
 /* ---- the wire */
@@ -283,18 +301,21 @@ int main(int argc, char **argv)
     pid_t server = fork();
     if (server == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
+        pin(1);
         serve(listening);
     }
+    pin(0);
     must(balancer_open(&b, balanced, home, 0, &e), &e);
     change_services(b);
 
     double *per_second = xcalloc((size_t)rounds * 2, sizeof(*per_second));
-    for (long i = 0; i < rounds; i++) {
-        enter(direct);
-        per_second[2 * i] = measure(0, seconds, (unsigned)clients);
-        enter(balanced);
-        per_second[2 * i + 1] = measure(VIPS + SERVICES - 1, seconds, (unsigned)clients);
-    }
+    for (long i = 0; i < rounds; i++)
+        for (long turn = 0; turn < 2; turn++) {
+            long side = (i + turn) % 2;
+            enter(side == 0 ? direct : balanced);
+            per_second[2 * i + side] =
+                measure(side == 0 ? 0 : VIPS + SERVICES - 1, seconds, (unsigned)clients);
+        }
     enter(home);
     for (int side = 0; side < 2; side++) {
         printf(", \"%s\": [", side == 0 ? "direct" : "vip");
