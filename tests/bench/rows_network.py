@@ -126,7 +126,7 @@ def wire():
 def vip():
     told = json.loads(run([program("vip_bench"), str(WIRE_S), str(WIRE_ROUNDS), "32"], 60))
     return [Row("new connections through a service's address", "1/s", Series(told["vip"]), Series(told["direct"]),
-                "direct", "≥ 0.8 ×", paired=True)]
+                "direct", "≥ 0.8 × (aim 0.95)", paired=True)]
 
 
 def many(services=10_000, tasks=10, containers=100):
