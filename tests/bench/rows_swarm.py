@@ -9,7 +9,7 @@ from faults import attempt
 from machine import memory_kb, program, rounds, wait_for
 from nomad import swarms_and_nomad
 
-SETTLE_S, IDLE_S = 10, 20
+SETTLE_S, IDLE_S = 10, 60  # a whole minute: the history is sampled and copied once in each
 DAEMONS = {"ours": {"swarmd", "swarm-manager"}, "docker": {"dockerd", "containerd"}, "nomad": {"nomad"}}
 
 
