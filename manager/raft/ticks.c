@@ -11,7 +11,7 @@
  * own silence for theirs. So it hears them before it looks at the clock. */
 #define STALLED_MS 50
 #define HEAR_MS    10
-#define HEAR_TURNS 3 /* a message takes two to pass TLS and the socket pair */
+#define HEAR_TURNS 3 /* a turn reads only so much of a socket */
 
 unsigned ticks_delay_ms(const struct raft *r, unsigned heartbeat_ms, raft_time now)
 {

@@ -75,6 +75,7 @@ struct link {
     struct raft_uv_connect *req; /* dialled, until its callback fired */
     struct stream *tls;          /* NULL once closed */
     struct stream *local;        /* our end of the socketpair; NULL before and after */
+    uv_stream_t *reader;         /* accepted: libraft's end; it may be freed after PUMPING */
     struct buf hello;            /* what of the peer's hello has arrived */
     struct frames frames;        /* accepted: what libraft reads is looked at first */
     struct timer hello_timer;
@@ -336,7 +337,10 @@ static void on_greeting(struct link *k, const RaftHello *h)
     t->unproven--;
     char address[32];
     member_address(k->peer, address);
+    k->reader = stream;
     t->accept_cb(&t->raft, k->peer, address, stream);
+    if (uv_is_closing((uv_handle_t *)stream))
+        link_close(k);
 }
 
 static void on_tls_open(struct stream *s, void *arg)
@@ -347,11 +351,24 @@ static void on_tls_open(struct stream *s, void *arg)
     send_hello(k, NULL, NULL); /* we have dialled: an accepted stream is open already */
 }
 
+/* Calls libraft as libuv would after a read. Through the socketpair, each message would take four
+ * system calls and a turn of the loop. libraft closes its end only inside these callbacks, after
+ * we have closed ours, or together with the transport. */
 static void pass_to_libraft(void *arg, const uint8_t *p, size_t n)
 {
     struct link *k = arg;
-    if (k->local != NULL && !stream_write(k->local, p, n))
-        stream_pause_read(k->tls);
+    while (n > 0 && k->state == LINK_PUMPING) {
+        uv_buf_t room = {0};
+        k->reader->alloc_cb((uv_handle_t *)k->reader, n, &room);
+        size_t taken = room.len < n ? room.len : n;
+        if (taken > 0)
+            memcpy(room.base, p, taken);
+        k->reader->read_cb(k->reader, taken > 0 ? (ssize_t)taken : UV_ENOBUFS, &room);
+        if (uv_is_closing((uv_handle_t *)k->reader))
+            link_close(k);
+        p += taken;
+        n -= taken;
+    }
 }
 
 static void on_tls_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
@@ -448,14 +465,6 @@ static void on_local_data(struct stream *s, void *arg, const uint8_t *p, size_t 
         stream_pause_read(s);
 }
 
-static void on_local_drain(struct stream *s, void *arg)
-{
-    (void)s;
-    struct link *k = arg;
-    if (k->tls != NULL)
-        stream_resume_read(k->tls);
-}
-
 static void on_local_eof(struct stream *s, void *arg)
 {
     (void)s;
@@ -478,7 +487,6 @@ static void on_local_closed(struct stream *s, void *arg, int rv, const struct er
 static const struct stream_ops local_ops = {
     .on_data = on_local_data,
     .on_eof = on_local_eof,
-    .on_drain = on_local_drain,
     .on_closed = on_local_closed,
 };
 

@@ -2,10 +2,11 @@
  *
  * libraft wants a plain libuv stream per direction and peer: the side that connects only writes,
  * the side that accepts only reads. It gets one end of a socketpair; we pump the other end through
- * a TLS stream of ALPN swarm-raft:
+ * a TLS stream of ALPN swarm-raft. What arrives goes directly to libraft's read callback, and the
+ * socketpair only tells it when the connection ends:
  *
  *     raft_uv --uv_pipe--> socketpair --pump--> TLS stream ==> peer's listener ==> TLS stream
- *         --pump--> socketpair --uv_pipe--> raft_uv
+ *         --read callback--> raft_uv
  *
  * Before the first byte of libraft each side sends a RaftHello: cluster, epoch, who it is and whom
  * it means. The certificate must belong to the raft id that the hello claims, on both sides: the CA
