@@ -171,8 +171,21 @@ static void on_barrier(void *arg, int rv, const struct err *e)
     handle_as_leader(q);
 }
 
+/* Each swarmd with a TLS port watches API_ACCESS_PATH all the time, and a barrier is a write to
+ * every manager's disk. A watch that has the present version rests first, for several of raft's
+ * checks for a quorum: unless this process was stalled, they confirm its leadership. */
+static bool is_resting_watch(const struct request *q)
+{
+    const char *after =
+        strcmp(q->route->pattern, API_ACCESS_PATH) == 0 ? request_param(q, "after") : NULL;
+    return after != NULL && strtoull(after, NULL, 10) == store_cluster(q->api->store)->version &&
+           (q->wait_until_ms == 0 || loop_now_ms(q->api->loop) < q->wait_until_ms + LIST_AGE_MS);
+}
+
 static bool needs_barrier(const struct request *q)
 {
+    if (is_resting_watch(q))
+        return false;
     if (q->route->manager == MANAGER_LIST)
         return loop_now_ms(q->api->loop) >= q->api->lists_until_ms;
     return q->route->manager == MANAGER_READ || q->route->manager == MANAGER_STREAM;

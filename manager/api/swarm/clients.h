@@ -26,7 +26,7 @@ request_handler clients_create;
 request_handler clients_list;
 request_handler clients_revoke;
 /* For swarmd: the list and the root. With `after`, a version, it answers when there is another one,
- * or after API_ACCESS_WAIT_MS; with `request` and `name`s, at once, and with a server's
+ * or after API_ACCESS_WAIT_MS; with `request` and `name`s, the answer has a server's
  * certificate. The tokens are left out if `known` is the present version. */
 request_handler clients_watch;
 

@@ -22,7 +22,8 @@
 
 #define ASK_MS        (API_ACCESS_WAIT_MS + 2000)
 #define AGAIN_MS      250   /* after a question without answer, and where no manager is */
-#define RENEW_MS      60000 /* our certificate: addresses come and go */
+#define RENEW_MS      57000 /* our certificate, with the wait for it a minute: addresses change */
+#define STEP_DOWN_MS  1500  /* so long a leader may answer after it has lost its quorum */
 #define STRANGER_MS   10000 /* for who was never let in, to ask and hear why */
 #define ANONYMOUS_MS  60000 /* the same for the console's files and the OIDC exchange */
 #define STREAMS_MAX   1024  /* of one listener: the unix socket's clients must find room */
@@ -189,7 +190,7 @@ static bool take_answer(struct remote *t, const json_t *answer)
         tokens = t->tokens;
     if (is_overtaken || (tokens == NULL && takes_tokens))
         return false;
-    timer_start(&t->distrust, REMOTE_TRUST_MS);
+    timer_start(&t->distrust, REMOTE_TRUST_MS - STEP_DOWN_MS);
     set_clients(t, json_incref(clients), tokens != NULL ? json_incref(tokens) : json_object(),
                 version);
     return true;
@@ -246,6 +247,8 @@ static void on_again(struct timer *timer)
     if (loop_now_ms(a->loop) >= t->renew_at_ms) {
         buf_addf(&target, API_ACCESS_PATH "?request=%s", t->request);
         add_names(t, info.node_addr, &target);
+        if (t->renew_at_ms != 0) /* not urgent: as a watch it costs the leader no barrier */
+            buf_addf(&target, "&after=%" PRIu64, t->version);
     } else {
         buf_addf(&target, API_ACCESS_PATH "?after=%" PRIu64 "&known=%" PRIu64, t->version,
                  t->version);

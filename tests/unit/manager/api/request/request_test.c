@@ -1,7 +1,9 @@
 /* request_test.c - tests manager/api/request/request.c: a request finds the leader, wherever it is,
  * and is done once, whatever becomes of it on the way. */
+#include <inttypes.h>
 #include <unistd.h>
 
+#include "common/api/api_version.h"
 #include "manager/api/spec/spec.h"
 #include "tests/lib/given.h"
 #include "tests/unit/manager/api/two_managers.h"
@@ -277,7 +279,28 @@ START_TEST(lists_share_a_barrier_for_100_ms_and_inspecting_never_does)
 }
 END_TEST
 
+START_TEST(a_watch_of_the_clients_takes_a_barrier_only_for_news)
+{
+    struct world *w = given_two_managers();
+    ask(w, 0, "GET", API_ACCESS_PATH, NULL);
+    uint64_t version = store_cluster(w->store)->version;
+    CLEANUP(freep) char *same = xasprintf(API_ACCESS_PATH "?after=%" PRIu64, version);
+    CLEANUP(freep) char *other = xasprintf(API_ACCESS_PATH "?after=%" PRIu64, version + 1);
+    ask(w, 0, "GET", other, NULL);
+    ck_assert_uint_eq(loopback_barriers(w->loopback), 2);
+
+    uint64_t from_ms = loop_now_ms(w->loop);
+    ask(w, 0, "GET", same, NULL);
+
+    ck_assert_int_eq(w->status, 200);
+    bool was_stalled = loop_now_ms(w->loop) - from_ms >= API_ACCESS_WAIT_MS + 100;
+    ck_assert_uint_le(loopback_barriers(w->loopback), was_stalled ? 3 : 2);
+    done(w);
+}
+END_TEST
+
 UNIT_MAIN("manager/api/request", lists_share_a_barrier_for_100_ms_and_inspecting_never_does,
+          a_watch_of_the_clients_takes_a_barrier_only_for_news,
           a_follower_answers_through_the_leader, a_client_cannot_choose_the_id_of_its_request,
           a_lost_verdict_is_asked_for_again_and_the_service_made_once,
           a_secret_stays_if_a_service_that_needs_it_was_quicker,
