@@ -90,6 +90,11 @@ bool stream_has_address(const struct stream *s)
         uv_tcp_getsockname(&s->uv.tcp, (struct sockaddr *)&sa, &len) != 0 ||
         !ip_from_sockaddr((struct sockaddr *)&sa, &ip, &port))
         return true;
+    /* For IPv4 the kernel checks the address before it refuses a second bind(): that saves the
+     * socket which ip_is_here() makes. */
+    uv_os_fd_t fd;
+    if (sa.ss_family == AF_INET && uv_fileno(&s->uv.handle, &fd) == 0)
+        return bind(fd, (struct sockaddr *)&sa, (socklen_t)len) == 0 || errno != EADDRNOTAVAIL;
     return ip_is_here(ip);
 }
 

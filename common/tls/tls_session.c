@@ -172,6 +172,14 @@ int tls_session_handshake(struct tls_session *t, struct err *e)
     return TLS_DONE;
 }
 
+/* SSL_get_error() needs an empty error queue. It nearly always is, and a look costs a fraction of
+ * ERR_clear_error(), which resets every slot. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
+}
+
 int tls_session_read(struct tls_session *t, uint8_t *out, size_t cap, size_t *ret_n, struct err *e)
 {
     /* Every message is followed by such a call, for which OpenSSL would allocate and wipe 16 KiB.
@@ -180,7 +188,7 @@ int tls_session_read(struct tls_session *t, uint8_t *out, size_t cap, size_t *re
         SSL_is_init_finished(t->ssl) == 1)
         return TLS_NEEDS_MORE;
     for (;;) {
-        ERR_clear_error();
+        clear_errors();
         int rv = SSL_read_ex(t->ssl, out, cap, ret_n);
         if (rv == 1)
             return TLS_DONE;
@@ -199,7 +207,7 @@ int tls_session_write(struct tls_session *t, const void *p, size_t n, struct err
     if (n == 0)
         return 0;
     size_t written = 0;
-    ERR_clear_error();
+    clear_errors();
     int rv = SSL_write_ex(t->ssl, p, n, &written);
     if (rv == 1) {
         assert(written == n); /* a memory BIO takes all */

@@ -113,7 +113,11 @@ static void beat(struct session *s)
     h.count = ++s->count;
     s->beat_ms = loop_now_ms(s->loop);
     send_note(s->conn, METHOD__HEARTBEAT, &h.base);
-    timer_start(&s->timer, jittered(s, s->period_ms));
+    /* On the leader's own host it shares a wake-up with both daemons' periodic checks. */
+    if (own_manager_is_at(&s->own, s->addr))
+        timer_start_beat(&s->timer, s->period_ms);
+    else
+        timer_start(&s->timer, jittered(s, s->period_ms));
 }
 
 static void set_period(struct session *s, int64_t period_ns)
