@@ -94,6 +94,16 @@ endif()
 include(CheckPIESupported)
 check_pie_supported()
 
+# Packed relocations save each daemon a quarter of a megabyte. glibc reads them from 2.36 on.
+include(CheckCSourceCompiles)
+set(CMAKE_REQUIRED_LINK_OPTIONS -Wl,-z,pack-relative-relocs,--fatal-warnings)
+check_c_source_compiles("#include <features.h>
+  int main(void) { _Static_assert(__GLIBC_PREREQ(2, 36), \"too old\"); }" HAS_PACKED_RELOCATIONS)
+unset(CMAKE_REQUIRED_LINK_OPTIONS)
+if(HAS_PACKED_RELOCATIONS)
+  set(PACK_RELOCATIONS -Wl,-z,pack-relative-relocs)
+endif()
+
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(SSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)

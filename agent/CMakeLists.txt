@@ -34,4 +34,5 @@ folder(agent_api ${D}/api LINK build_in_swarmd agent_managed agent_peers agent_s
 folder(agent ${D} LINK agent_firewall agent_proxy agent_api agent_node agent_session agent_task agent_executor proto common)
 add_executable(swarmd swarmd/main.c)
 target_link_libraries(swarmd PRIVATE agent)
+target_link_options(swarmd PRIVATE ${PACK_RELOCATIONS})
 add_dependencies(swarmd swarm swarm-probe swarm-image swarm-build)

@@ -15,3 +15,4 @@ folder(manager ${D} LINK manager_api manager_orchestrator manager_scheduler mana
        manager_alerts manager_history manager_timeline manager_certificates manager_raft manager_store proto common)
 add_executable(swarm-manager main.c)
 target_link_libraries(swarm-manager PRIVATE manager)
+target_link_options(swarm-manager PRIVATE ${PACK_RELOCATIONS})

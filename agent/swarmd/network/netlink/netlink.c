@@ -48,27 +48,24 @@ int netlink_open(struct mnl_socket **ret, int bus, const char *name, struct err 
 
 int netlink_ask(struct mnl_socket *s, struct nlmsghdr *nlh, mnl_cb_t cb, void *arg)
 {
-    union {
-        struct nlmsghdr align;
-        uint8_t b[ANSWER_BYTES];
-    } in;
+    /* On the stack it would stay in the memory of each thread of the pool that has asked. */
+    CLEANUP(freep) uint8_t *in = xmalloc(ANSWER_BYTES);
     uint32_t seq = nlh->nlmsg_seq;
     if (mnl_socket_sendto(s, nlh, nlh->nlmsg_len) < 0)
         return errno;
     for (;;) {
-        ssize_t n = mnl_socket_recvfrom(s, in.b, sizeof(in.b));
+        ssize_t n = mnl_socket_recvfrom(s, in, ANSWER_BYTES);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
             return errno;
-        int rv = mnl_cb_run(in.b, (size_t)n, seq, mnl_socket_get_portid(s), cb, arg);
+        int rv = mnl_cb_run(in, (size_t)n, seq, mnl_socket_get_portid(s), cb, arg);
         if (rv == MNL_CB_STOP)
             return 0;
         if (rv < 0) {
             int error = errno;
             /* the rest of this dump is still to come, and is no answer to the next question */
-            while (error == EINTR &&
-                   recv(mnl_socket_get_fd(s), in.b, sizeof(in.b), MSG_DONTWAIT) > 0)
+            while (error == EINTR && recv(mnl_socket_get_fd(s), in, ANSWER_BYTES, MSG_DONTWAIT) > 0)
                 ;
             return error;
         }

@@ -34,7 +34,8 @@ int rtnl_open(struct rtnl **ret, struct err *e)
         mnl_socket_close(s);
         return err_errno(e, saved, "bind rtnetlink");
     }
-    struct rtnl *r = xcalloc(1, sizeof(*r));
+    struct rtnl *r = xmalloc(sizeof(*r)); /* most pages of its buffers are never touched */
+    r->seq = 0;
     r->socket = s;
     r->port = mnl_socket_get_portid(s);
     *ret = r;

@@ -72,8 +72,9 @@ static int start_thread(struct proxy *p, struct err *e)
 
 int proxy_new(struct proxy **ret, struct err *e)
 {
-    struct proxy *p = xcalloc(1, sizeof(*p));
-    uint64_t seed = 0; /* clients choose the keys */
+    struct proxy *p = xmalloc(sizeof(*p));
+    memset(p, 0, offsetof(struct proxy, buffer)); /* which takes no memory until it is used */
+    uint64_t seed = 0;                            /* clients choose the keys */
     (void)!getrandom(&seed, sizeof(seed), GRND_NONBLOCK);
     pthread_mutex_init(&p->lock, NULL);
     pthread_mutex_init(&p->queue, NULL);

@@ -19,8 +19,7 @@ struct ingress_flows {
     struct conntrack *conntrack;
     struct nudge *nudge;
     struct sockdiag *sockdiag;
-    uint8_t turns[2][UINT16_MAX + 1]; /* enum turn, by port, of TCP and of UDP */
-    bool has_turns;
+    uint8_t (*turns)[UINT16_MAX + 1]; /* enum turn, by port, of TCP and of UDP; NULL: all stay */
 };
 
 int ingress_flows_open(struct ingress_flows **ret, struct err *e)
@@ -42,6 +41,7 @@ void ingress_flows_free(struct ingress_flows *f)
 {
     if (f == NULL)
         return;
+    free(f->turns);
     conntrack_free(f->conntrack);
     nudge_free(f->nudge);
     sockdiag_free(f->sockdiag);
@@ -155,21 +155,21 @@ static bool goes_the_other_way(void *arg, const struct conntrack_flow *f)
 
 void ingress_flows_note(struct ingress_flows *f, uint8_t proto, uint16_t port, bool is_published)
 {
+    if (f->turns == NULL)
+        f->turns = xcalloc(2, sizeof(*f->turns));
     uint8_t *turn = &f->turns[proto == IPPROTO_UDP][port];
     *turn = !is_published ? WITHDRAWN : *turn == WITHDRAWN ? ANEW : PUBLISHED;
-    f->has_turns = true;
 }
 
 int ingress_flows_turn(struct ingress_flows *f, struct err *e)
 {
     struct turning t = {.flows = f};
-    if (!f->has_turns)
+    if (f->turns == NULL)
         return 0;
     int rv = ip_local_addresses(&t.own, &t.n_own, e);
     if (rv == 0)
         rv = conntrack_forget(f->conntrack, 0, goes_the_other_way, &t, e);
     free(t.own);
-    memset(f->turns, STAYS, sizeof(f->turns));
-    f->has_turns = false;
+    free(STEAL(f->turns));
     return rv;
 }
