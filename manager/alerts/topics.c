@@ -214,12 +214,19 @@ bool topics_absorb(AlertState *s, const struct news *news)
 
 /* ---- telling */
 
+/* It has ended and begun again since the last message. Unless flapping held that end back, the
+ * receiver may have got it in a message that counts as failed, or that an earlier leader sent. */
+static bool may_seem_resolved(const AlertTopic *t)
+{
+    return t->is_open && t->untold > 0 && t->streak < ALERT_FLAP_STREAK + t->untold;
+}
+
 /* A silence holds back no end whose beginning was told. */
 static enum alert_status status_of(const AlertTopic *t, const AlertSilences *silences,
                                    int64_t now_ns)
 {
     bool flaps = topic_is_flapping(t);
-    if (t->is_told)
+    if (t->is_told && !may_seem_resolved(t))
         return t->is_open || (flaps && is_recent(t->ended_at_ns, now_ns)) ? ALERT_QUIET
                                                                           : ALERT_RESOLVED;
     if (t->is_open)

@@ -112,6 +112,19 @@ START_TEST(an_incident_is_one_message_at_its_beginning_and_one_at_its_end)
 }
 END_TEST
 
+START_TEST(what_begins_again_before_its_end_is_confirmed_is_told_again)
+{
+    given_state();
+    when_begins("a");
+    then_sent("firing a x1");
+    when_ends("a"); /* a message about this may arrive although it times out */
+    when_begins("a");
+    then_sent("firing a x1");
+    then_sent("");
+    state_done();
+}
+END_TEST
+
 START_TEST(a_backlog_loses_nothing)
 {
     given_state();
@@ -271,8 +284,8 @@ START_TEST(a_silence_drops_nothing_that_waited_before_it)
 END_TEST
 
 UNIT_MAIN("manager/alerts/topics", an_incident_is_one_message_at_its_beginning_and_one_at_its_end,
-          a_backlog_loses_nothing, a_day_of_flapping_is_six_messages,
-          short_incidents_that_repeat_are_summed_up,
+          what_begins_again_before_its_end_is_confirmed_is_told_again, a_backlog_loses_nothing,
+          a_day_of_flapping_is_six_messages, short_incidents_that_repeat_are_summed_up,
           the_open_incidents_count_even_without_their_entries,
           only_errors_among_events_are_alerts_and_none_counts_twice,
           a_silence_holds_back_beginnings_and_not_the_end_of_what_was_told,
