@@ -15,7 +15,6 @@
 #include "common/work.h"
 
 #define TOKEN_BYTES     24
-#define SPARES          6     /* a browser sends so many requests at a time */
 #define SPARE_MS        60000 /* a new connection can cost an ssh login */
 #define CONNECTIONS_MAX 256
 
@@ -24,8 +23,7 @@ struct gateway {
     struct client *client;
     struct http_server *server;
     char *token;
-    struct http_spare spares[SPARES];
-    size_t next_spare;
+    struct http_spare spare;
 };
 
 /* A request that waits for a new connection. Connecting blocks, so it runs in the pool, whose
@@ -53,8 +51,7 @@ static void on_dialed(void *arg)
         closep(&d->fd);
         http_drop(d->request);
     } else {
-        http_proxy_keep(d->request, stream_from_fd(g->loop, d->fd, NULL, NULL, NULL),
-                        &g->spares[g->next_spare++ % SPARES]);
+        http_proxy_keep(d->request, stream_from_fd(g->loop, d->fd, NULL, NULL, NULL), &g->spare);
     }
 }
 
@@ -72,12 +69,10 @@ static void on_request(struct http_request *r, void *arg)
 {
     struct gateway *g = arg;
     rewrite_headers(g, r);
-    for (size_t i = 0; i < SPARES; i++) {
-        struct stream *s = http_spare_take(&g->spares[i], r);
-        if (s != NULL) {
-            http_proxy_keep(r, s, &g->spares[i]);
-            return;
-        }
+    struct stream *s = http_spare_take(&g->spare, r);
+    if (s != NULL) {
+        http_proxy_keep(r, s, &g->spare);
+        return;
     }
     struct dial *d = xmalloc(sizeof(*d));
     *d = (struct dial){.gateway = g, .request = r, .fd = -1};
@@ -124,10 +119,8 @@ struct gateway *gateway_new(struct loop *loop, struct client *client)
     g->client = client;
     g->token = hex_text(random, sizeof(random));
     g->server = http_server_new(loop, &options, &ops, g);
-    for (size_t i = 0; i < SPARES; i++) {
-        http_spare_init(&g->spares[i], loop);
-        g->spares[i].keep_ms = SPARE_MS;
-    }
+    http_spare_init(&g->spare, loop);
+    g->spare.keep_ms = SPARE_MS;
     return g;
 }
 

@@ -12,6 +12,7 @@ struct http_client {
     struct stream *stream; /* NULL when closed or hijacked */
     struct http_reader reader;
     struct defer kick;
+    struct buf unsent; /* the head waits a turn for a streamed body: the server then wakes once */
 
     bool asked; /* a request is in hand, until its on_end() */
     const struct http_client_ops *ops;
@@ -41,6 +42,16 @@ struct http_client *http_client_new(struct stream *s)
 
 /* ---- The request ---- */
 
+static bool send_unsent(struct http_client *c)
+{
+    struct buf out = c->unsent;
+    c->unsent = (struct buf){0};
+    if (c->stream != NULL && out.len > 0)
+        return stream_write_take(c->stream, out.data, out.len);
+    buf_wipe(&out);
+    return true;
+}
+
 void http_client_request(struct http_client *c, const struct http_client_request *q,
                          const struct http_client_ops *ops, void *arg)
 {
@@ -53,12 +64,9 @@ void http_client_request(struct http_client *c, const struct http_client_request
     c->keep_alive = q->keep_alive;
     http_reader_start(&c->reader, q->method);
     defer_call(&c->kick);
-    if (c->stream == NULL)
-        return; /* told in on_end() */
-
-    struct buf out = {0};
-    http_request_write(q, &out);
-    (void)stream_write_take(c->stream, out.data, out.len);
+    http_request_write(q, &c->unsent);
+    if (c->body_sent)
+        (void)send_unsent(c);
 }
 
 bool http_client_body(struct http_client *c, const void *p, size_t n)
@@ -66,21 +74,21 @@ bool http_client_body(struct http_client *c, const void *p, size_t n)
     assert(!c->body_sent);
     if (c->stream == NULL || n == 0)
         return true;
-    struct buf out = {0};
     if (c->chunked)
-        buf_addf(&out, "%zx\r\n", n);
-    buf_add(&out, p, n);
+        buf_addf(&c->unsent, "%zx\r\n", n);
+    buf_add(&c->unsent, p, n);
     if (c->chunked)
-        buf_adds(&out, "\r\n");
-    return stream_write_take(c->stream, out.data, out.len);
+        buf_adds(&c->unsent, "\r\n");
+    return send_unsent(c);
 }
 
 void http_client_body_end(struct http_client *c)
 {
     assert(!c->body_sent);
     c->body_sent = true;
-    if (c->chunked && c->stream != NULL)
-        (void)stream_write(c->stream, "0\r\n\r\n", 5);
+    if (c->chunked)
+        buf_adds(&c->unsent, "0\r\n\r\n");
+    (void)send_unsent(c);
     defer_call(&c->kick);
 }
 
@@ -171,6 +179,7 @@ static void free_if_done(struct http_client *c)
 
 static void advance(struct http_client *c)
 {
+    (void)send_unsent(c);
     while (parse_some(c))
         ;
     buf_consume(&c->reader.in, c->reader.at);

@@ -11,7 +11,7 @@
 #include "common/http/http_internal.h"
 #include "common/mem.h"
 
-/* An answer up to this size that came over the spare connection goes down in one write: its client
+/* An answer up to this size that came over a spare connection goes down in one write: its client
  * wakes once. */
 #define WHOLE_BYTES_MAX (64 * 1024)
 
@@ -91,68 +91,87 @@ static const struct stream_ops end_ops = {.on_data = on_end_data,
                                           .on_drain = on_end_drain,
                                           .on_closed = on_end_closed};
 
-/* ---- The spare connection ---- */
+/* ---- Spare connections ---- */
 
-static const struct stream_ops nobodys_ops = {0};
+struct idle {
+    struct list link;
+    struct http_spare *spare;
+    struct stream *stream;
+    struct timer unused;
+};
 
-static void drop_spare(struct http_spare *sp)
+/* Frees `i`. Its stream is the caller's. */
+static struct stream *idle_take(struct idle *i)
 {
-    struct stream *s = STEAL(sp->stream);
-    timer_stop(&sp->unused);
-    if (s == NULL)
-        return;
-    stream_set_ops(s, &nobodys_ops, NULL);
-    stream_close(s);
+    struct stream *s = i->stream;
+    stream_set_ops(s, NULL, NULL);
+    timer_stop(&i->unused);
+    list_remove(&i->link);
+    i->spare->n_idle--;
+    free(i);
+    return s;
 }
 
-static void on_spare_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
+static void on_idle_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
 {
     (void)s, (void)p, (void)n; /* nobody has asked: it would be taken for the next answer */
-    drop_spare(arg);
+    stream_close(idle_take(arg));
 }
 
-static void on_spare_eof(struct stream *s, void *arg)
+static void on_idle_eof(struct stream *s, void *arg)
 {
     (void)s;
-    drop_spare(arg);
+    stream_close(idle_take(arg));
 }
 
-static void on_spare_closed(struct stream *s, void *arg, int rv, const struct err *e)
+static void on_idle_closed(struct stream *s, void *arg, int rv, const struct err *e)
 {
-    struct http_spare *sp = arg;
     (void)s, (void)rv, (void)e; /* the next request makes a new one, and tells what is wrong */
-    sp->stream = NULL;
-    timer_stop(&sp->unused);
+    (void)idle_take(arg);
 }
 
-static void on_spare_unused(struct timer *t)
+static void on_idle_unused(struct timer *t)
 {
-    drop_spare(CONTAINER_OF(t, struct http_spare, unused));
+    stream_close(idle_take(CONTAINER_OF(t, struct idle, unused)));
 }
 
 /* Ends `c`, whose answer is whole. */
 static void keep_spare(struct http_spare *sp, struct http_client *c)
 {
     static const struct stream_ops ops = {
-        .on_data = on_spare_data, .on_eof = on_spare_eof, .on_closed = on_spare_closed};
-    if (sp->closed || sp->stream != NULL) {
+        .on_data = on_idle_data, .on_eof = on_idle_eof, .on_closed = on_idle_closed};
+    if (sp->closed || sp->n_idle == HTTP_SPARES_MAX) {
         http_client_close(c);
         return;
     }
-    sp->stream = http_client_release(c, &ops, sp);
-    timer_start(&sp->unused, sp->keep_ms);
+    struct idle *i = xmalloc(sizeof(*i));
+    *i = (struct idle){.spare = sp, .stream = http_client_release(c, &ops, i)};
+    if (i->stream == NULL) {
+        free(i);
+        return;
+    }
+    list_insert_before(sp->idle.next, &i->link);
+    sp->n_idle++;
+    timer_init(&i->unused, sp->loop, on_idle_unused);
+    timer_start(&i->unused, sp->keep_ms);
+}
+
+static struct stream *take_spare(struct http_spare *sp)
+{
+    return sp->n_idle > 0 ? idle_take(LIST_FIRST(&sp->idle, struct idle, link)) : NULL;
 }
 
 void http_spare_init(struct http_spare *sp, struct loop *loop)
 {
     *sp = (struct http_spare){.keep_ms = HTTP_SPARE_MS, .loop = loop};
-    timer_init(&sp->unused, loop, on_spare_unused);
+    list_init(&sp->idle);
 }
 
 void http_spare_close(struct http_spare *sp)
 {
     sp->closed = true;
-    drop_spare(sp);
+    while (sp->n_idle > 0)
+        stream_close(take_spare(sp));
 }
 
 /* ---- One request ---- */
@@ -295,7 +314,9 @@ static void on_up_head(struct http_client *c, void *arg, const struct http_respo
     }
     x->begun = true;
     const char *length = http_header_get(&resp->headers, "Content-Length");
-    if (x->spare != NULL && length != NULL && strtoull(length, NULL, 10) <= WHOLE_BYTES_MAX) {
+    if (x->spare != NULL && !q->is_head && length != NULL &&
+        strtoull(length, NULL, 10) <= WHOLE_BYTES_MAX) {
+        request_tell_observer(q, resp->status, NULL, 0); /* the same for short and long answers */
         (void)http_header_del(&q->reply_headers, "Content-Length");
         x->whole_status = resp->status;
     } else if (!http_reply_begin(x->r, resp->status, NULL)) {
@@ -390,28 +411,27 @@ void http_proxy_named(struct http_request *r, struct stream *upstream, const cha
     pass_on(x, r, upstream);
 }
 
-static bool may_share_connection(const struct http_request *r)
+static bool is_harmless(const struct http_request *r)
 {
     return strcmp(r->method, "GET") == 0 && !r->has_body && !http_wants_upgrade(r);
 }
 
 struct stream *http_spare_take(struct http_spare *sp, const struct http_request *r)
 {
-    if (!may_share_connection(r))
-        return NULL;
-    timer_stop(&sp->unused);
-    return STEAL(sp->stream);
+    return is_harmless(r) ? take_spare(sp) : NULL;
 }
 
 void http_proxy_keep(struct http_request *r, struct stream *upstream, struct http_spare *sp)
 {
     struct proxy *x = xcalloc(1, sizeof(*x));
-    x->spare = may_share_connection(r) ? sp : NULL;
+    x->spare = is_harmless(r) ? sp : NULL;
     pass_on(x, r, upstream);
 }
 
 void http_proxy_unix(struct http_request *r, const char *path, struct http_spare *sp)
 {
-    struct stream *s = http_spare_take(sp, r);
-    http_proxy_keep(r, s != NULL ? s : stream_connect_unix(sp->loop, path, NULL, NULL, NULL), sp);
+    struct proxy *x = xcalloc(1, sizeof(*x));
+    struct stream *s = take_spare(sp);
+    x->spare = http_wants_upgrade(r) ? NULL : sp;
+    pass_on(x, r, s != NULL ? s : stream_connect_unix(sp->loop, path, NULL, NULL, NULL));
 }

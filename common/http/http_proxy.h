@@ -12,13 +12,15 @@
 
 #include <stdbool.h>
 
+#include "common/list.h"
 #include "common/loop.h"
 
 struct http_request;
 struct stream;
 
 /* Clients that wait for something ask again well within this. */
-#define HTTP_SPARE_MS 1000
+#define HTTP_SPARE_MS   1000
+#define HTTP_SPARES_MAX 128
 
 enum http_lost {
     HTTP_LOST_CUT,     /* not reached, or gone before its answer: it may have done what was asked */
@@ -40,13 +42,13 @@ void http_proxy(struct http_request *r, struct stream *upstream,
 /* The same for an upstream that is no manager. The 503 calls it `name`, which is borrowed. */
 void http_proxy_named(struct http_request *r, struct stream *upstream, const char *name);
 
-/* A connection that a GET has left, kept for the next: to make one costs more than a short answer
- * does. Its members are private, except the first. */
+/* Idle connections to one upstream, kept for the next requests: to make one costs more than a short
+ * answer does. Its members are private, except the first. */
 struct http_spare {
     unsigned keep_ms; /* HTTP_SPARE_MS, unless it is changed */
     struct loop *loop;
-    struct stream *stream;
-    struct timer unused;
+    struct list idle; /* the last used first, so that those that a burst has left expire */
+    size_t n_idle;
     bool closed;
 };
 
@@ -54,12 +56,13 @@ void http_spare_init(struct http_spare *sp, struct loop *loop);
 /* It keeps nothing any more. Its memory must outlive the requests that were passed on with it. */
 void http_spare_close(struct http_spare *sp);
 
-/* The kept connection, for http_proxy_keep(); NULL if there is none for `r`. Only a GET without a
+/* A kept connection, for http_proxy_keep(); NULL if there is none for `r`. Only a GET without a
  * body gets it: a connection that has just died leaves no doubt about that. */
 struct stream *http_spare_take(struct http_spare *sp, const struct http_request *r);
 /* As http_proxy(), and `sp` keeps the connection afterwards if it can. */
 void http_proxy_keep(struct http_request *r, struct stream *upstream, struct http_spare *sp);
-/* Both, for the unix socket at `path`, the same for every call with `sp`. */
+/* Both, for the unix socket at `path`, the same for every call with `sp`. Here any request gets a
+ * kept connection: it ends only with the process behind it, and then a new one would fail too. */
 void http_proxy_unix(struct http_request *r, const char *path, struct http_spare *sp);
 
 #endif

@@ -369,6 +369,10 @@ static void next_request(struct conn *c)
                  !c->server->closing;
     bool drop = q->drop;
     request_free(q);
+    if (c->at == c->in.len) { /* the body may have been a secret, and the connection may last */
+        buf_wipe(&c->in);
+        c->at = 0;
+    }
     http_parse_done(&c->parse);
     http_parse_start(&c->parse, true, false, HTTP_MAX_HEAD_BYTES);
     if (drop)

@@ -426,7 +426,7 @@ static void done_with_spare(void)
     done();
 }
 
-START_TEST(gets_share_a_connection_and_what_changes_something_has_its_own)
+START_TEST(requests_share_a_connection)
 {
     given_proxy_with_spare();
     say("GET /a HTTP/1.1\r\nHost: x\r\n\r\nGET /missing HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -434,9 +434,63 @@ START_TEST(gets_share_a_connection_and_what_changes_something_has_its_own)
     run_until(answer_has(&client, "GET /b"));
     ck_assert(answer_has(&client, "GET /a") && answer_has(&client, "HTTP/1.1 404"));
     ck_assert_uint_eq(n_upstreams, 1);
-    say("POST /c HTTP/1.1\r\nHost: x\r\n\r\n");
-    run_until(answer_has(&client, "POST /c"));
+    say("POST /c HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\nxy"
+        "HEAD /abcde HTTP/1.1\r\nHost: x\r\n\r\nDELETE /d HTTP/1.1\r\nHost: x\r\n\r\n");
+    run_until(answer_has(&client, "DELETE /d"));
+    ck_assert(answer_has(&client, "POST /c a=- [xy]"));
+    ck_assert(answer_has(&client, "Content-Length: 18\r\n")); /* of HEAD */
+    ck_assert_uint_eq(n_upstreams, 1);
+    done_with_spare();
+}
+END_TEST
+
+START_TEST(requests_at_the_same_time_leave_a_connection_each)
+{
+    struct heard other = {0};
+    int fds[2];
+    given_proxy_with_spare();
+    ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
+    other.s = stream_from_fd(loop, fds[0], NULL, &heard_ops, &other);
+    http_server_add(front, stream_from_fd(loop, fds[1], NULL, NULL, NULL));
+    for (int round = 0; round < 3; round++) {
+        seen.waiting = NULL;
+        client.data.len = other.data.len = 0;
+        say("POST /wait HTTP/1.1\r\nHost: x\r\n\r\n");
+        run_until(seen.waiting != NULL);
+        stream_write(other.s, GET("/a"), strlen(GET("/a")));
+        run_until(answer_has(&other, "GET /a"));
+        http_reply(STEAL(seen.waiting), 201, NULL, "made", 4);
+        run_until(answer_has(&client, "made"));
+    }
     ck_assert_uint_eq(n_upstreams, 2);
+    heard_done(&other);
+    done_with_spare();
+}
+END_TEST
+
+START_TEST(a_connection_that_its_upstream_has_closed_is_not_used)
+{
+    static const char answer[] = "HTTP/1.1 204 No Content\r\n\r\n";
+    raw_upstream = true;
+    given_proxy_with_spare();
+    say(GET("/a"));
+    run_until(answer_has(&upstream, "\r\n\r\n"));
+    stream_write(upstream.s, answer, sizeof(answer) - 1);
+    run_until(answer_has(&client, "204"));
+    stream_close(upstream.s);
+    run_until(upstream.n_closes == 1);
+    raw_upstream = false;
+    say("POST /b HTTP/1.1\r\nHost: x\r\n\r\n");
+    run_until(answer_has(&client, "POST /b"));
+    done_with_spare();
+}
+END_TEST
+
+START_TEST(a_head_goes_up_without_waiting_for_its_body)
+{
+    given_proxy_with_spare();
+    say("POST /forbidden HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n");
+    run_until(answer_has(&client, "not you"));
     done_with_spare();
 }
 END_TEST
@@ -483,7 +537,10 @@ START_TEST(a_spare_that_nobody_needs_is_closed)
 }
 END_TEST
 
-UNIT_MAIN("common/http_proxy", gets_share_a_connection_and_what_changes_something_has_its_own,
+UNIT_MAIN("common/http_proxy", requests_share_a_connection,
+          requests_at_the_same_time_leave_a_connection_each,
+          a_connection_that_its_upstream_has_closed_is_not_used,
+          a_head_goes_up_without_waiting_for_its_body,
           a_connection_that_says_more_than_was_asked_is_not_kept, nor_is_one_that_says_it_ends,
           a_spare_that_nobody_needs_is_closed,
           an_upstream_that_is_the_wrong_one_gives_the_request_back,
