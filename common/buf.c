@@ -46,7 +46,15 @@ void buf_adds(struct buf *b, const char *s)
 
 void buf_addf(struct buf *b, const char *fmt, ...)
 {
+    char text[256]; /* most texts fit, and cost no allocation */
     va_list ap;
+    va_start(ap, fmt);
+    int n = vsnprintf(text, sizeof(text), fmt, ap);
+    va_end(ap);
+    if (n >= 0 && (size_t)n < sizeof(text)) {
+        buf_adds(b, text);
+        return;
+    }
     va_start(ap, fmt);
     CLEANUP(freep) char *s = xvasprintf(fmt, ap);
     va_end(ap);

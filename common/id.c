@@ -22,14 +22,16 @@ void base36_encode(const uint8_t *p, size_t n, char *out, size_t digits)
     assert(n <= sizeof(work));
     memcpy(work, p, n);
     out[digits] = '\0';
-    for (size_t d = digits; d > 0; d--) { /* long division by 36, last digit first */
-        unsigned rest = 0;
+    for (size_t d = digits; d > 0;) { /* long division, the last ten digits first */
+        const uint64_t ten_digits = UINT64_C(3656158440062976); /* 36^10, which is below 2^56 */
+        uint64_t rest = 0;
         for (size_t i = 0; i < n; i++) {
             rest = rest << 8 | work[i];
-            work[i] = (uint8_t)(rest / 36);
-            rest %= 36;
+            work[i] = (uint8_t)(rest / ten_digits);
+            rest %= ten_digits;
         }
-        out[d - 1] = alphabet[rest];
+        for (int i = 0; i < 10 && d > 0; i++, rest /= 36)
+            out[--d] = alphabet[rest % 36];
     }
     mem_wipe(work, sizeof(work));
 }

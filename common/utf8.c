@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/mem.h"
 
 static bool is_continuation(unsigned char c)
 {
@@ -38,7 +39,7 @@ size_t utf8_char(const char *p, size_t n)
 bool utf8_is_whole(const char *s)
 {
     size_t n = strlen(s), len;
-    while (n > 0 && (len = utf8_char(s, n)) > 0) {
+    while (n > 0 && (len = (unsigned char)*s < 0x80 ? 1 : utf8_char(s, n)) > 0) {
         s += len;
         n -= len;
     }
@@ -47,6 +48,8 @@ bool utf8_is_whole(const char *s)
 
 char *utf8_mend(const char *s)
 {
+    if (utf8_is_whole(s))
+        return xstrdup(s);
     struct buf b = {0};
     size_t n = strlen(s);
     for (size_t at = 0, len; at<n; at += len> 0 ? len : 1) {

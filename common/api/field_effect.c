@@ -41,9 +41,19 @@ static bool is_set(const json_t *v, const struct shape *s)
 /* The walk for the fields with one effect; `found` maps their paths to their notes. */
 struct search {
     enum field_effect effect;
-    const char *prefix; /* "HostConfig." */
+    const struct search *outer; /* NULL at the top */
+    const char *key;            /* of the object that is searched, in the outer one */
     json_t *found;
 };
+
+/* "HostConfig." */
+static void add_prefix(struct buf *path, const struct search *s)
+{
+    if (s->outer == NULL)
+        return;
+    add_prefix(path, s->outer);
+    buf_addf(path, "%s.", s->key);
+}
 
 static void search_object(json_t *object, const struct shape *shape, void *arg)
 {
@@ -56,11 +66,12 @@ static void search_object(json_t *object, const struct shape *shape, void *arg)
         if (s == NULL)
             continue;
         if (s->effect == outer->effect && is_set(v, s)) {
-            CLEANUP(freep) char *path = xasprintf("%s%s", outer->prefix, s->key);
-            json_object_set_new(outer->found, path, json_string(s->note));
+            CLEANUP(buf_done) struct buf path = {0};
+            add_prefix(&path, outer);
+            buf_adds(&path, s->key);
+            json_object_set_new(outer->found, buf_str(&path), json_string(s->note));
         } else if (s->effect == FIELD_WORKS && s->inner != NULL) {
-            CLEANUP(freep) char *prefix = xasprintf("%s%s.", outer->prefix, s->key);
-            struct search inner = {outer->effect, prefix, outer->found};
+            struct search inner = {outer->effect, outer, s->key, outer->found};
             shape_each_object(v, s, search_object, &inner);
         }
     }
@@ -68,7 +79,7 @@ static void search_object(json_t *object, const struct shape *shape, void *arg)
 
 static json_t *search(const json_t *body, const struct shape *shape, enum field_effect effect)
 {
-    struct search all = {effect, "", json_object()};
+    struct search all = {.effect = effect, .found = json_object()};
     search_object((json_t *)body, shape, &all);
     return all.found;
 }

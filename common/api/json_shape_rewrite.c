@@ -157,7 +157,8 @@ static void drop_newer_in(json_t *object, const struct shape *shape, void *minor
     for (const struct shape *s = shape; s->key != NULL; s++) {
         if (s->since_minor > *(unsigned *)minor)
             json_object_del(object, s->key);
-        shape_each_object(json_object_get(object, s->key), s, drop_newer_in, minor);
+        else if (s->inner != NULL)
+            shape_each_object(json_object_get(object, s->key), s, drop_newer_in, minor);
     }
 }
 

@@ -99,9 +99,11 @@ bool http_header_has_token(const struct http_fields *f, const char *name, const 
 
 bool http_header_is_valid(const char *name, const char *value)
 {
-    static const char token[] = "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyz"
-                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-    return *name != '\0' && name[strspn(name, token)] == '\0' && strpbrk(value, "\r\n") == NULL;
+    const char *c = name;
+    while ((*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') ||
+           (*c != '\0' && strchr("-!#$%&'*+.^_`|~0123456789", *c) != NULL))
+        c++;
+    return c > name && *c == '\0' && strpbrk(value, "\r\n") == NULL;
 }
 
 void http_fields_write(const struct http_fields *f, struct buf *out)

@@ -3,15 +3,18 @@
 
 #include <openssl/crypto.h>
 #include <openssl/err.h>
-#include <stdio.h>
 
 #include "common/mem.h"
 
 char *hex_text(const void *p, size_t n)
 {
+    static const char digits[] = "0123456789abcdef";
+    const uint8_t *bytes = p;
     char *text = xcalloc(2 * n + 1, 1);
-    for (size_t i = 0; i < n; i++)
-        snprintf(text + 2 * i, 3, "%02x", ((const uint8_t *)p)[i]);
+    for (size_t i = 0; i < n; i++) {
+        text[2 * i] = digits[bytes[i] >> 4];
+        text[2 * i + 1] = digits[bytes[i] & 0xf];
+    }
     return text;
 }
 

@@ -34,13 +34,18 @@ static void add_text(struct buf *out, const char *key, const char *text)
 {
     if (text[0] == '\0')
         return;
-    buf_addf(out, ",\"%s\":\"", key);
+    char escaped[2 * TEXT_BYTES_MAX + 1];
+    size_t n = 0;
     for (size_t i = 0; text[i] != '\0' && i < TEXT_BYTES_MAX; i++) {
         if (text[i] == '"' || text[i] == '\\')
-            buf_adds(out, "\\");
-        buf_add(out, text[i] >= ' ' && text[i] <= '~' ? &text[i] : "?", 1);
+            escaped[n++] = '\\';
+        escaped[n++] = (char)(text[i] >= ' ' && text[i] <= '~' ? text[i] : '?');
     }
-    buf_adds(out, "\"");
+    escaped[n++] = '"';
+    buf_adds(out, ",\"");
+    buf_adds(out, key);
+    buf_adds(out, "\":\"");
+    buf_add(out, escaped, n);
 }
 
 static void add_members(struct buf *out, const AuditLine *line)

@@ -23,6 +23,10 @@ static void set_text(char **field, const char *text, size_t bytes_max)
 {
     if (text == NULL)
         return;
+    if (strlen(text) <= bytes_max && utf8_is_whole(text)) {
+        field_set(field, text);
+        return;
+    }
     CLEANUP(freep) char *whole = utf8_mend(text);
     size_t n = strnlen(whole, bytes_max);
     while (is_inside_character(whole[n]))

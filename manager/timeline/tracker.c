@@ -86,6 +86,8 @@ static void drop_recorded(struct tracker *r)
 /* Counts `e` in a queued entry that it repeats, if that has an index of at least `index_min`. */
 static bool fold_into_queue(struct tracker *r, const TimelineEntry *e, uint64_t index_min)
 {
+    if (!entry_repeats(e, e)) /* it is of a kind that is never folded */
+        return false;
     for (struct list *l = r->queue.prev; l != &r->queue; l = l->prev) {
         struct queued *q = LIST_ENTRY(l, struct queued, link);
         if (q->is_in_flight || q->index < index_min || !entry_repeats(e, q->entry))

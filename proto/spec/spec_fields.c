@@ -170,10 +170,12 @@ static int read_integer(const struct spec_field *f, const json_t *j, struct memb
 static int read_value(const struct spec_field *f, const json_t *j, ProtobufCMessage *m,
                       struct err *e)
 {
+    if (json_get(j, f->key) == NULL)
+        return 0;
     struct member to = member_of(m, f->member);
     if (f->inner != NULL && !f->is_list)
         return read_object(f, j, m, to, e);
-    if (to.d == NULL || json_get(j, f->key) == NULL)
+    if (to.d == NULL)
         return 0;
     if (f->has != NULL)
         *has_of(f, m) = true;

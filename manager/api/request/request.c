@@ -131,6 +131,7 @@ static void free_request(struct request *q)
         q->free_admission(q->admission);
     if (q->scan_listing != NULL)
         q->free_scan_listing(q->scan_listing);
+    json_decref(q->text_warnings);
     bearer_freep(&q->new_token);
     free(q->no_way);
     free(q->word);

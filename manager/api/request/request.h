@@ -98,6 +98,7 @@ struct request {
     uint8_t choices;       /* how many were refused */
     bool was_applied;      /* a change that it has proposed itself */
     uint64_t done_index;   /* the entry that did it before it came again (repeat.h); 0: none */
+    json_t *text_warnings; /* warnings_note_text(); NULL: it has brought no spec */
     /* What admission has found out so far, kept while the handler runs again. */
     struct admission *admission;
     void (*free_admission)(struct admission *a);

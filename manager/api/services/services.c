@@ -267,6 +267,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old, json
         old != NULL && old->o->spec->task->container->by_deploy_role;
     task_defaults_apply(s, old_spec, spec->task);
     userns_spec_mark_role(s, old, q->role == ROLE_ADMIN, spec->task);
+    warnings_note_text(q, j, spec);
     return spec;
 }
 

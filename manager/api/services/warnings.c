@@ -136,9 +136,8 @@ static void add_misplaced_options(struct warnings *all, const json_t *mounts,
 }
 
 /* These are in the spec's text alone. */
-static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
+static void add_without_effect(struct warnings *all, const json_t *j, const ServiceSpec *spec)
 {
-    CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
     const json_t *container = json_get(json_get(j, "TaskTemplate"), "ContainerSpec");
     const json_t *p = json_get(container, "Privileges");
     add_misplaced_options(all, json_get(container, "Mounts"), spec->task->container);
@@ -156,6 +155,30 @@ static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
     CLEANUP(json_decrefp) json_t *lines = json_array();
     field_effect_warn(j, service_shape, lines);
     add_lines(all, lines);
+}
+
+void warnings_note_text(struct request *q, const json_t *j, const ServiceSpec *spec)
+{
+    struct warnings found = {0};
+    add_without_effect(&found, j, spec);
+    json_decref(q->text_warnings);
+    q->text_warnings = json_array();
+    for (size_t i = 0; i < found.n; i++) {
+        json_array_append_new(q->text_warnings, json_string_nocheck(found.lines[i]));
+        free(found.lines[i]);
+    }
+    free(found.lines);
+}
+
+/* A rollback and a repeated request have brought no spec. */
+static void add_of_text(struct warnings *all, const struct request *q, const ServiceSpec *spec)
+{
+    if (q->text_warnings != NULL) {
+        add_lines(all, q->text_warnings);
+        return;
+    }
+    CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
+    add_without_effect(all, j, spec);
 }
 
 static void add_log(struct warnings *all, const struct store *s, const TaskSpec *t)
@@ -199,7 +222,7 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         const ContainerSpec *c = spec->task->container;
         for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
             add(&all, volume_warning(q->api->store, svc->o, c->mounts[i]));
-        add_without_effect(&all, spec);
+        add_of_text(&all, q, spec);
         add_placement(&all, q, svc);
         add_log(&all, q->api->store, spec->task);
         add(&all, host_access_warning(q, svc->o));

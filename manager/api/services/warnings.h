@@ -2,9 +2,17 @@
 #ifndef MANAGER_API_WARNINGS_H
 #define MANAGER_API_WARNINGS_H
 
+#include <jansson.h>
+
+#include "proto/objects.pb-c.h"
+
 struct json_writer;
 struct request;
 struct service;
+
+/* Keeps in `q` the warnings that only the JSON `j` of `spec` shows, so that warnings_write() need
+ * not parse it again. */
+void warnings_note_text(struct request *q, const json_t *j, const ServiceSpec *spec);
 
 /* The member "Warnings", null without any: ports that a program of a node has, what keeps all tasks
  * pending or has them rejected, and walls that are stored and not built. `svc` NULL: it is gone. */

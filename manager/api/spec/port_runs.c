@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/store/store.h"
@@ -88,26 +89,43 @@ static json_t *unfold(const json_t *folded, void *arg)
     return ports;
 }
 
-static int count_down(const char *text, size_t n, void *arg)
+struct bounded_text {
+    struct buf text;
+    size_t bytes_max;
+};
+
+static int add_within(const char *text, size_t n, void *arg)
 {
-    size_t *left = arg;
-    (void)text;
-    if (n > *left)
+    struct bounded_text *t = arg;
+    if (t->text.len + n > t->bytes_max)
         return -1;
-    *left -= n;
+    buf_add(&t->text, text, n);
     return 0;
+}
+
+/* The caller's; NULL if it would be longer. */
+static char *text_within(const json_t *j, size_t bytes_max)
+{
+    struct bounded_text t = {.bytes_max = bytes_max};
+    if (json_dump_callback(j, add_within, &t, JSON_COMPACT) == 0)
+        return buf_steal_str(&t.text);
+    buf_done(&t.text);
+    return NULL;
 }
 
 static bool is_longer(const json_t *j, size_t bytes_max)
 {
-    return json_dump_callback(j, count_down, &bytes_max, JSON_COMPACT) < 0;
+    CLEANUP(freep) char *text = text_within(j, bytes_max);
+    return text == NULL;
 }
 
 char *port_runs_text(const json_t *j, size_t bytes_max)
 {
+    char *text = text_within(j, bytes_max);
+    if (text != NULL)
+        return text;
     size_t left = API_PORTS_MAX;
-    CLEANUP(json_decrefp)
-    json_t *folded = is_longer(j, bytes_max) ? change_lists(j, fold, &left) : NULL;
+    CLEANUP(json_decrefp) json_t *folded = change_lists(j, fold, &left);
     return json_dumps(folded != NULL ? folded : j, JSON_COMPACT);
 }
 

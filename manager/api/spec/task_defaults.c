@@ -1,6 +1,8 @@
 /* task_defaults.c - see task_defaults.h. */
 #include "manager/api/spec/task_defaults.h"
 
+#include <string.h>
+
 #include "common/json.h"
 #include "manager/api/spec/lsm_spec.h"
 #include "manager/api/spec/spec.h"
@@ -62,6 +64,8 @@ static void apply_log_driver(const Cluster *c, const TaskSpec *old, TaskSpec *ta
             return;
         object_free(STEAL(task->log_driver));
     }
+    if (strcasestr(c->spec_json, "LogDriver") == NULL)
+        return; /* most swarms name none, and need not parse their spec */
     CLEANUP(json_decrefp) json_t *swarm = swarm_spec_json(c);
     struct err e = {0};
     if (spec_fields_read_one(json_get(swarm, "TaskDefaults"), "LogDriver", &task->base, &e) < 0)

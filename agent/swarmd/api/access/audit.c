@@ -254,8 +254,12 @@ static void set_text(json_t *entry, const char *key, const char *text)
 {
     struct buf b = {0};
     const char *token = text != NULL ? strstr(text, BEARER_PREFIX) : NULL;
-    for (const char *p = text; p != token && *p != '\0' && b.len < TEXT_BYTES_MAX; p++)
-        buf_addf(&b, *p >= ' ' && *p < 0x7f ? "%c" : "%%%02X", (unsigned char)*p);
+    for (const char *p = text; p != token && *p != '\0' && b.len < TEXT_BYTES_MAX; p++) {
+        if (*p >= ' ' && *p < 0x7f)
+            buf_add(&b, p, 1);
+        else
+            buf_addf(&b, "%%%02X", (unsigned char)*p);
+    }
     if (token != NULL)
         buf_adds(&b, BEARER_PREFIX "...");
     if (b.len > 0)
