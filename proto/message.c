@@ -144,6 +144,7 @@ void *message_unpack_within(const ProtobufCMessageDescriptor *d, size_t fields_m
 
 /* ---------------------------------------------------------------- arenas */
 
+#define ARENA_FIRST_BYTES 960u /* most messages are small, and malloc is quickest below 1 KiB */
 #define ARENA_BLOCK_BYTES (32u * 1024)
 
 struct arena_block {
@@ -158,7 +159,8 @@ static void *arena_alloc(void *arg, size_t n)
     struct arena_block *b = arena->blocks;
     n = (n + sizeof(uint64_t) - 1) / sizeof(uint64_t) * sizeof(uint64_t);
     if (b == NULL || n > b->size - b->used) {
-        size_t size = n > ARENA_BLOCK_BYTES ? n : ARENA_BLOCK_BYTES;
+        size_t size = b == NULL ? ARENA_FIRST_BYTES : ARENA_BLOCK_BYTES;
+        size = n > size ? n : size;
         b = xmalloc(sizeof(*b) + size);
         *b = (struct arena_block){.next = arena->blocks, .size = size};
         arena->blocks = b;
@@ -187,13 +189,26 @@ void message_arena_done(struct message_arena *arena)
     }
 }
 
+void message_arena_wipe(struct message_arena *arena)
+{
+    for (struct arena_block *b = arena->blocks; b != NULL; b = b->next)
+        mem_wipe(b->bytes, b->used);
+    message_arena_done(arena);
+}
+
+void *message_unpack_trusted(struct message_arena *arena, const ProtobufCMessageDescriptor *d,
+                             size_t n, const uint8_t *p)
+{
+    ProtobufCAllocator allocator = {arena_alloc, arena_keep, arena};
+    return protobuf_c_message_unpack(d, &allocator, n, p);
+}
+
 void *message_unpack_into(struct message_arena *arena, const ProtobufCMessageDescriptor *d,
                           size_t fields_max, size_t n, const uint8_t *p, struct err *e)
 {
-    ProtobufCAllocator allocator = {arena_alloc, arena_keep, arena};
     if (!is_within(d, fields_max, (struct scan){p, n}, e))
         return NULL;
-    ProtobufCMessage *m = protobuf_c_message_unpack(d, &allocator, n, p);
+    ProtobufCMessage *m = message_unpack_trusted(arena, d, n, p);
     if (m == NULL)
         return unreadable(e);
     visit_all(m, hide_unknown);

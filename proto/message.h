@@ -34,16 +34,21 @@ void *message_unpack_within(const ProtobufCMessageDescriptor *d, size_t fields_m
                             const uint8_t *p, struct err *e);
 
 /* Memory for messages that are read and soon dropped together: no allocation per field. Zeroed is
- * empty. It is not wiped, so it is not for secrets. */
+ * empty. */
 struct message_arena {
     struct arena_block *blocks;
 };
 void message_arena_done(struct message_arena *arena); /* frees its messages; it can be used again */
+void message_arena_wipe(struct message_arena *arena); /* the same, for messages with secrets */
 
 /* message_unpack_within(), into `arena`. Do not free the message, nor a field (field_set() does).
  */
 void *message_unpack_into(struct message_arena *arena, const ProtobufCMessageDescriptor *d,
                           size_t fields_max, size_t n, const uint8_t *p, struct err *e);
+
+/* For a trusted sender: into `arena`, without a limit and with unknown fields. NULL: no message. */
+void *message_unpack_trusted(struct message_arena *arena, const ProtobufCMessageDescriptor *d,
+                             size_t n, const uint8_t *p);
 
 /* A deep copy, on the heap, that leaves nothing of a secret behind. NULL for NULL. */
 void *message_copy(const ProtobufCMessage *m);

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/buf.h"
 #include "common/err.h"
 #include "proto/node.pb-c.h"
 
@@ -17,14 +18,15 @@
 
 /* Zeroed: no part is here. */
 struct parts {
-    Assignments *whole; /* what has come so far; NULL: nothing */
+    struct buf packed; /* what has come so far */
+    uint64_t sequence;
     size_t bytes;
 };
 
 /* Drops what is here: another session begins. */
 void parts_done(struct parts *p);
 
-/* Takes in a message, which is left empty where it is a part. *ret is what is to be applied now:
+/* Takes in a message, of which it keeps a copy if it is a part. *ret is what is to be applied now:
  * `m` itself; or the whole set, the caller's to free; or NULL while more is to come. ERR_CORRUPT
  * for a message that does not belong to the parts before it, ERR_LIMIT for a set too large: the
  * session must begin anew. */

@@ -194,7 +194,7 @@ static void on_assignments(struct session *s, ProtobufCMessage *m)
     if (whole != NULL && s->ops->on_assignments != NULL)
         rv = s->ops->on_assignments(s->arg, whole, &e);
     if (whole != NULL && whole != part)
-        assignments__free_unpacked(whole, NULL);
+        message_wipe_free(whole);
     if (rv < 0)
         lose(s, e.msg);
 }
@@ -256,13 +256,13 @@ static void on_note(struct rpc *conn, void *arg, uint16_t method, const uint8_t 
     for (size_t i = 0; i < ARRAY_SIZE(note_kinds); i++) {
         if (note_kinds[i].method != method)
             continue;
-        ProtobufCMessage *m = protobuf_c_message_unpack(note_kinds[i].type, NULL, n, p);
-        if (m == NULL) {
+        struct message_arena arena = {0};
+        ProtobufCMessage *m = message_unpack_trusted(&arena, note_kinds[i].type, n, p);
+        if (m != NULL)
+            note_kinds[i].take(s, m);
+        else
             lose(s, "an unreadable message");
-            return;
-        }
-        note_kinds[i].take(s, m);
-        message_wipe_free(m); /* data keys, passwords of registries */
+        message_arena_wipe(&arena); /* data keys, passwords of registries */
         return;
     }
     if (method == METHOD__TASK_CONNECT)

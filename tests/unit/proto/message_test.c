@@ -136,8 +136,21 @@ START_TEST(of_a_wiped_message_no_text_and_no_byte_is_left)
 }
 END_TEST
 
+START_TEST(a_trusted_message_keeps_the_fields_of_a_later_version)
+{
+    /* updates { status { state 7, 15: 1 } } */
+    static const char bytes[] = "\x12\x06\x12\x04\x08\x07\x78\x01";
+    struct message_arena arena = {0};
+    const StatusReport *r = message_unpack_trusted(&arena, &status_report__descriptor,
+                                                   sizeof(bytes) - 1, (const uint8_t *)bytes);
+    ck_assert_uint_eq(packed_size_again(&r->base), sizeof(bytes) - 1);
+    message_arena_wipe(&arena);
+}
+END_TEST
+
 UNIT_MAIN("proto/message", unknown_fields_are_gone_at_every_depth_and_known_ones_stay,
           they_are_gone_from_repeated_messages_too,
           a_cleaned_message_keeps_the_fields_of_a_later_version, what_is_no_message_is_none,
           fields_are_counted_at_every_depth_before_anything_is_unpacked,
-          what_may_be_said_once_is_not_merged, of_a_wiped_message_no_text_and_no_byte_is_left)
+          what_may_be_said_once_is_not_merged, of_a_wiped_message_no_text_and_no_byte_is_left,
+          a_trusted_message_keeps_the_fields_of_a_later_version)

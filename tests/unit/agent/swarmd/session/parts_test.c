@@ -119,7 +119,26 @@ START_TEST(a_set_without_end_is_refused)
 }
 END_TEST
 
+START_TEST(the_first_part_has_the_head_of_the_set)
+{
+    Assignments *first = message(true, true, 7, 1), *last = message(true, false, 7, 1);
+    first->base_sequence = 6;
+    first->kept_buckets = 5;
+    first->state_sums = xmemdup(&(uint32_t){42}, sizeof(uint32_t));
+    first->n_state_sums = 1;
+    last->base_sequence = 7;
+    ck_assert_int_eq(take(first), 0);
+    ck_assert_int_eq(take(last), 1);
+    ck_assert_uint_eq(whole->base_sequence, 6);
+    ck_assert_uint_eq(whole->kept_buckets, 5);
+    ck_assert_uint_eq(whole->n_state_sums, 1);
+    ck_assert_uint_eq(whole->state_sums[0], 42);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/session/parts", a_message_without_more_is_taken_as_it_is,
           parts_are_one_set_when_the_last_is_here_and_not_before,
           a_difference_between_parts_is_refused, parts_of_two_sets_are_not_mixed,
-          a_difference_that_says_more_is_refused, a_set_without_end_is_refused)
+          a_difference_that_says_more_is_refused, a_set_without_end_is_refused,
+          the_first_part_has_the_head_of_the_set)
