@@ -10,17 +10,18 @@ from concurrent.futures import ThreadPoolExecutor
 
 from daemons import drained_managers
 from lib.fleet import Fleet, fleet_service, metrics
-from machine import memory_kb, wait_for
+from machine import memory_kb, rounds, wait_for
 from table import Row, Series
 
-SIZES = [int(n) for n in os.environ.get("BENCH_NODES", "500,1000,2500,5000").split(",")]
+SIZES = [int(n) for n in os.environ.get("BENCH_NODES", "500,1000,5000").split(",")]
 TASKS_PER_NODE = 200
 REPLICAS = 1000
 LARGE_SERVICES = 20
 SMALL_SERVICES = 300
-IDLE_S = 10
+PAIRS = 3  # runs of the join and the load, at the smallest and the largest size
+IDLE_S = 60  # the history asks every node for its usage once in this time
 CLIENTS = 8
-POLL_S = 0.25  # a scrape of the metrics is work for the leader, too
+POLL_S_MIN, POLL_S_MAX = 0.01, 0.25  # a scrape of the metrics is work for the leader, too
 SETTLE_S = 6  # the snapshot that follows a burst
 BUSY = re.compile(r"loop: was busy for \d+ ms \((\d+) ms of CPU time\)")
 PLACED = ("assigned", "running")
@@ -45,7 +46,14 @@ class Cluster:
         self.down = 0
 
     def metrics(self):
-        found = metrics(self.swarm.hosts, self.leader)
+        """Those of the present leader, which becomes `self.leader`."""
+        def ask():
+            for host in sorted(self.swarm.names, key=lambda name: name != self.leader):
+                found = metrics(self.swarm.hosts, host)
+                if found.get("swarm_raft_is_leader"):
+                    return host, found
+            return None
+        self.leader, found = wait_for(ask, 60, "a leader")
         self.down = max(self.down, self.nodes_down(found))
         return found
 
@@ -53,11 +61,22 @@ class Cluster:
     def nodes_down(found):
         return int(sum(value for name, value in found.items() if re.match('swarm_nodes{.*"down"', name)))
 
+    def await_none(self, count_left, what):
+        """Polls until count_left(metrics) is 0. The pause is half of the time that the rest should take, so the
+        end is seen within a few milliseconds, and a long wait costs few scrapes."""
+        begin = time.monotonic()
+        first = left = count_left(self.metrics())
+        while left > 0:
+            waited_s = time.monotonic() - begin
+            if waited_s > 240:
+                raise RuntimeError(f"not within 240 s: {what}")
+            rest_s = waited_s * left / max(first - left, 1)
+            time.sleep(max(POLL_S_MIN, min(rest_s / 2, waited_s, POLL_S_MAX)))
+            left = count_left(self.metrics())
+
     def await_tasks(self, states, count):
-        def reached():
-            found = self.metrics()
-            return sum(found.get(f'swarm_tasks{{state="{state}"}}', 0) for state in states) >= count
-        wait_for(reached, 240, f"{count} tasks are {' or '.join(states)}", POLL_S)
+        self.await_none(lambda found: count - sum(found[f'swarm_tasks{{state="{state}"}}'] for state in states),
+                        f"{count} tasks are {' or '.join(states)}")
 
     def _log(self, host):
         return f"{self.swarm.hosts.dir}/{host}/daemon.log"
@@ -134,7 +153,7 @@ def _remove_services(cluster, name):
     with cluster.phase(name):
         while cluster.services:
             cluster.swarm.client(cluster.leader).ok("DELETE", f"/services/{cluster.services.pop()}")
-        wait_for(lambda: cluster.metrics()['swarm_store_objects{kind="task"}'] == 0, 240, "no tasks", POLL_S)
+        cluster.await_none(lambda found: found['swarm_store_objects{kind="task"}'], "no tasks")
     wait_for(lambda: cluster.fleet.ask()["tasks"] == 0, 60, "the nodes have no tasks")
 
 
@@ -180,13 +199,11 @@ def _reconnect(cluster):
 
 
 def _failover(cluster):
-    swarm, pid = cluster.swarm, cluster.leader_pid()
+    pid = cluster.leader_pid()
     detached = cluster.fleet.ask()["detached"]
     with cluster.phase("failover", elections=1):
         os.kill(pid, signal.SIGKILL)
         cluster.fleet.await_all(detached=detached + cluster.nodes, whole=cluster.nodes)
-        cluster.leader = wait_for(lambda: next((host for host in swarm.names if host != cluster.leader and metrics(
-            swarm.hosts, host).get("swarm_raft_is_leader")), None), 10, "a new leader")
     _check_tasks(cluster, cluster.tasks)
 
 
@@ -202,9 +219,9 @@ def _lose_nodes(cluster):
     with cluster.phase("loss", down=lost):
         cluster.fleet.ask("hold")
         cluster.fleet.ask(f"lose {lost // cluster.fleet.n_processes}")
-        wait_for(lambda: cluster.nodes_down(cluster.metrics()) > 0, 120, "a node is down", POLL_S)
+        wait_for(lambda: cluster.nodes_down(cluster.metrics()) > 0, 120, "a node is down", 0.1)
         first = time.monotonic()
-        wait_for(lambda: cluster.nodes_down(cluster.metrics()) >= lost, 120, f"{lost} nodes are down", POLL_S)
+        cluster.await_none(lambda found: lost - cluster.nodes_down(found), f"{lost} nodes are down")
         last = time.monotonic()
         cluster.fleet.await_all(tasks=cluster.tasks)
         cluster.note("replaced after the first", time.monotonic() - first)
@@ -221,7 +238,7 @@ def _publish(cluster):
         fleet.await_all(routing=fleet.ask()["attached"])
 
 
-def _measure(nodes):
+def _measure(nodes, stops_after_load=False):
     """The smaller sizes run only what is compared across sizes."""
     is_largest = nodes == SIZES[-1]
     with drained_managers() as swarm, contextlib.ExitStack() as stack:
@@ -232,6 +249,8 @@ def _measure(nodes):
         cluster.note_memory("without tasks")
         _load(cluster, "many", cluster.tasks // REPLICAS)
         cluster.note_memory("with tasks")
+        if stops_after_load:
+            return cluster
         if is_largest:
             with cluster.phase("settle"):
                 time.sleep(SETTLE_S)
@@ -254,17 +273,24 @@ def _row(what, unit, value, target=""):
     return Row(what, unit, Series([value]), None, "", target)
 
 
-def _rows(clusters):
+def _seconds(runs, phase):
+    return Series(cluster.phases[phase].seconds for cluster in runs)
+
+
+def _rows(clusters, repeats):
+    """`clusters` has one of each size, and `repeats` the further runs of the smallest and the largest."""
     least, most = clusters[0], clusters[-1]
+    small, large = [*repeats[0::2], least], [*repeats[1::2], most]
     phases, figures, tasks = most.phases, most.figures, most.tasks
-    rows = [_row(f"{most.nodes} nodes join", "s", phases["join"].seconds, "30")]
-    for name, shape in (("many", f"{tasks // REPLICAS} services"), ("large", f"{LARGE_SERVICES} services")):
-        rows += [_row(f"{tasks} tasks as {shape}: placed and committed", "s", figures[name + " placed"], "15"),
-                 _row("… all reported running", "s", phases[name].seconds, "30")]
+    rows = [Row(f"{most.nodes} nodes join", "s", _seconds(large, "join"), None, "", "30")]
+    for name, services, runs in (("many", tasks // REPLICAS, large), ("large", LARGE_SERVICES, [most])):
+        rows += [Row(f"{tasks} tasks as {services} services: placed and committed", "s",
+                     Series(c.figures[name + " placed"] for c in runs), None, "", "15"),
+                 Row("… all reported running", "s", _seconds(runs, name), None, "", "30")]
     peer = f"{least.tasks} tasks on {least.nodes} nodes"
+    rows += [Row(f"time until all run, pair {i + 1}", "s", _seconds([a], "many"), _seconds([b], "many"), peer, "12 ×")
+             for i, (a, b) in enumerate(zip(large, small))]
     rows += [
-        Row("time until all run", "s", Series([phases["many"].seconds]), Series([least.phases["many"].seconds]),
-            peer, "12 ×"),
         Row("PSS of the leader", "MB", Series([figures["PSS with tasks"] / 1e6]),
             Series([least.figures["PSS with tasks"] / 1e6]), peer, "12 ×"),
         Row("… its anonymous part", "MB", Series([figures["anonymous with tasks"] / 1e6]),
@@ -288,12 +314,12 @@ def _rows(clusters):
         _row("… running, after the loss", "s", phases["loss"].seconds),
         _row("the first port is published, until all nodes have its endpoints", "s", phases["publish"].seconds),
         _row("all services are removed", "s", phases["removal"].seconds)]
-    every = [phase for cluster in clusters for phase in cluster.phases.values()]
+    every = [phase for cluster in clusters + repeats for phase in cluster.phases.values()]
     return rows + [
         _row("elections that no kill caused, in all phases", "number", sum(p.elections for p in every), "0"),
         _row("nodes wrongly down, in all phases", "number", sum(p.down for p in every), "0"),
         _row("longest turn of the leader's loop while tasks are placed", "ms of CPU",
-             max(phases[name].turn_ms for name in ("many", "large")), "100"),
+             max(p.turn_ms for p in [phases["large"], *(c.phases["many"] for c in large)]), "100"),
         _row("… in all phases", "ms of CPU", max(p.turn_ms for p in every), "100")]
 
 
@@ -308,10 +334,11 @@ def _plot(clusters, path):
 
 
 def c1m():
+    repeats = [_measure(nodes, stops_after_load=True) for nodes in [SIZES[0], SIZES[-1]] * (rounds(PAIRS) - 1)]
     clusters = [_measure(nodes) for nodes in SIZES]
     if os.environ.get("BENCH_PLOT"):
         _plot(clusters, os.environ["BENCH_PLOT"])
-    return _rows(clusters)
+    return _rows(clusters, repeats)
 
 
 ROWS = {"c1m": c1m}
