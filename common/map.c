@@ -1,6 +1,7 @@
 /* map.c - open addressing with linear probing; grown at three quarters. See map.h. */
 #include "common/map.h"
 
+#include "common/map_prefetch.h"
 #include "common/mem.h"
 #include <assert.h>
 
@@ -126,6 +127,26 @@ void *map_get(const struct map *m, const void *key, size_t key_len)
 {
     struct map_slot *s = find(m, key, key_len, hash_bytes(key, key_len, m->seed));
     return s != NULL ? s->value : NULL;
+}
+
+size_t map_prefetch(const struct map *m, const struct id *ids, size_t n, size_t from, size_t to,
+                    void *ret_values[MAP_PREFETCH_IDS])
+{
+    uint64_t hashes[MAP_PREFETCH_IDS];
+    assert(n <= MAP_PREFETCH_IDS);
+    if (m->len < MAP_PREFETCH_LEN_MIN)
+        return 0;
+    for (size_t i = 0; i < n; i++) {
+        hashes[i] = hash_bytes(ids[i].b, ID_BYTES, m->seed);
+        prefetch_bytes(&m->slots[hashes[i] & (m->cap - 1)], sizeof(struct map_slot));
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct map_slot *s = find(m, ids[i].b, ID_BYTES, hashes[i]);
+        ret_values[i] = s != NULL ? s->value : NULL;
+        if (s != NULL)
+            prefetch_bytes((const char *)s->value + from, to - from);
+    }
+    return n;
 }
 
 void *map_set(struct map *m, const void *key, size_t key_len, void *value)

@@ -150,7 +150,7 @@ static void write_settings(const struct store *s, struct buf *out)
         "swarm_service_host_access", METRIC_GAUGE,
         "Of a service with devices or privileged mode: always 1."};
     CLEANUP(buf_done) struct buf of_privileged = {0};
-    bool all_nodes_can = sticky_next_unable(s, NULL) == NULL;
+    bool all_nodes_can = false;
     size_t n_sticky = 0, n_privileged = 0;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
@@ -158,8 +158,10 @@ static void write_settings(const struct store *s, struct buf *out)
         if (service_is_deleted(svc) || service_is_attachment(svc))
             continue;
         if (sticky_is_on(spec)) {
-            if (n_sticky++ == 0)
+            if (n_sticky++ == 0) {
                 metric_begin(out, &sticky);
+                all_nodes_can = sticky_next_unable(s, NULL) == NULL;
+            }
             metric_add(out, &sticky, LABELS("service", spec->name), all_nodes_can);
         }
         const ContainerSpec *c = spec->task->container;

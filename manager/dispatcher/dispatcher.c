@@ -3,6 +3,7 @@
 
 #include "common/ip.h"
 #include "common/log.h"
+#include "common/map_prefetch.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/store/change/change.h"
@@ -266,6 +267,18 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         peer_send_after_commit(p);
 }
 
+static void prefetch(struct store_watcher *w, const struct id *nodes, const struct id *tasks,
+                     size_t n)
+{
+    const struct dispatcher *d = CONTAINER_OF(w, struct dispatcher, watcher);
+    void *peers[MAP_PREFETCH_IDS];
+    n = map_prefetch(&d->peers, nodes, n, offsetof(struct peer, conn), sizeof(struct peer), peers);
+    store_prefetch_tasks(d->store, tasks, n);
+    for (size_t i = 0; i < n; i++)
+        if (peers[i] != NULL)
+            id_table_prefetch(&((const struct peer *)peers[i])->assignments.dirty, tasks[i]);
+}
+
 static void on_store_commit(struct store_watcher *w, uint64_t index)
 {
     (void)index;
@@ -365,6 +378,7 @@ struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,
     look_at_roots(d);
     look_at_trust_policy(d);
     d->watcher.on_event = on_store_event;
+    d->watcher.prefetch = prefetch;
     d->watcher.on_commit = on_store_commit;
     store_watch(store, &d->watcher);
     for (const struct node *n = store_next_node(store, NULL); n != NULL;

@@ -55,6 +55,12 @@ uint8_t id_table_get(const struct id_table *t, struct id id)
     return t->cap != 0 ? find(t, id)->value : 0;
 }
 
+void id_table_prefetch(const struct id_table *t, struct id id)
+{
+    if (t->cap != 0)
+        __builtin_prefetch(&t->cells[home(t, id)].value);
+}
+
 /* Those behind it move up, as far as their homes allow. */
 static void remove_at(struct id_table *t, size_t at)
 {

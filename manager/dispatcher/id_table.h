@@ -28,6 +28,7 @@ struct id_table {
 void id_table_done(struct id_table *t); /* empty, and can be used again */
 void id_table_set(struct id_table *t, struct id id, uint8_t value); /* value is not 0 */
 uint8_t id_table_get(const struct id_table *t, struct id id);       /* 0: not there */
+void id_table_prefetch(const struct id_table *t, struct id id);     /* its cell, into the cache */
 void id_table_del(struct id_table *t, struct id id);
 /* Takes any one out; false when none is left. */
 bool id_table_pop(struct id_table *t, struct id *ret);

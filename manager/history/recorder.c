@@ -25,6 +25,7 @@
 #define ASK_TURNS         150
 #define ASK_NODES_MIN     25
 #define REPORT_FIELDS_MAX 100000
+#define PREFETCH_TASKS    32
 
 /* Of a service or a node, since the last frame. */
 struct sums {
@@ -283,6 +284,15 @@ static void add_volumes(struct recorder *r, struct id node)
     }
 }
 
+static void prefetch_tasks(const struct store *s, const StatsReport *report, size_t from)
+{
+    struct id ids[PREFETCH_TASKS];
+    size_t n = 0;
+    for (size_t i = from; i < report->n_tasks && i < from + PREFETCH_TASKS; i++)
+        n += id_from_bytes(report->tasks[i]->task_id.data, report->tasks[i]->task_id.len, &ids[n]);
+    store_prefetch_tasks(s, ids, n);
+}
+
 /* A node speaks only for the services of which it has a task. */
 static void take_report(struct recorder *r, struct id node, struct sums *of_node,
                         const StatsReport *report)
@@ -290,6 +300,8 @@ static void take_report(struct recorder *r, struct id node, struct sums *of_node
     struct map by_service;
     map_init(&by_service, 0);
     for (size_t i = 0; i < report->n_tasks; i++) {
+        if (i % PREFETCH_TASKS == 0)
+            prefetch_tasks(r->store, report, i);
         const TaskStats *row = report->tasks[i];
         const struct task *t = task_of_row(r->store, node, row, &by_service);
         if (t == NULL)

@@ -133,6 +133,13 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         service_queue_on_service_event(&o->services, e);
 }
 
+static void prefetch(struct store_watcher *w, const struct id *nodes, const struct id *tasks,
+                     size_t n)
+{
+    (void)tasks;
+    store_prefetch_nodes(CONTAINER_OF(w, struct orchestrator, watcher)->store, nodes, n);
+}
+
 static void begin(struct orchestrator *o)
 {
     service_queue_init(&o->services, o->store, o->loop, &o->pass);
@@ -238,7 +245,8 @@ struct orchestrator *orchestrator_new(struct loop *loop, struct store *store)
         (struct orchestrator_limits){.pass_visits = PASS_VISITS_MAX, .range_cells = RANGE_CELLS};
     decision_log_init(&o->log, loop);
     pass_init(&o->pass, loop, store, "orchestrator", decide, failed);
-    o->watcher = (struct store_watcher){.on_event = on_event, .on_reset = on_reset};
+    o->watcher =
+        (struct store_watcher){.on_event = on_event, .on_reset = on_reset, .prefetch = prefetch};
     store_watch(store, &o->watcher);
     begin(o);
     return o;

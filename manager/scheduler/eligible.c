@@ -41,9 +41,12 @@ static void apply_constraints(struct nodeset *set, const struct wish *wish, uint
 static void apply_filter(struct nodeset *set, const struct wish *wish, enum filter_id f,
                          uint8_t *by)
 {
-    for (size_t i = 0; i < set->n_indexes; i++)
+    for (size_t i = 0; i < set->n_indexes; i++) {
+        if (i + NODESET_VIEWS_AHEAD < set->n_indexes)
+            __builtin_prefetch(set->by_index[i + NODESET_VIEWS_AHEAD]);
         if (by[i] > f && filter_refuses(f, set->by_index[i], wish))
             by[i] = (uint8_t)f;
+    }
     store_add_visits(set->store, set->n / (f == FILTER_HOST_PORTS ? 4 : NODESET_VIEWS_PER_VISIT));
 }
 

@@ -198,6 +198,8 @@ static void fill(struct picker *p)
     size_t n = 0;
     uint32_t refused[FILTERS + 1] = {0};
     for (size_t i = 0; i < set->n; i++) { /* with no branch that a constraint would mispredict */
+        if (i + NODESET_VIEWS_AHEAD < set->n)
+            __builtin_prefetch(set->views[i + NODESET_VIEWS_AHEAD]);
         const struct node_view *v = set->views[i];
         uint8_t by = refused_by[v->index];
         p->nodes[n] = node_key(of_service[v->index], v, i) | (fails[v->index] ? KEY_FAILS : 0);

@@ -1,6 +1,7 @@
 /* scheduler.c - see scheduler.h. Events, and what a pass does in which order. */
 #include "manager/scheduler/scheduler.h"
 
+#include "common/map_prefetch.h"
 #include "common/mem.h"
 #include "manager/scheduler/evacuate.h"
 #include "manager/scheduler/explain.h"
@@ -145,6 +146,15 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
             look_at_policy(s);
         wake(s, WAKE_SPECS); /* a label about volumes, another user of one, the feature level */
     }
+}
+
+static void prefetch(struct store_watcher *w, const struct id *nodes, const struct id *tasks,
+                     size_t n)
+{
+    const struct scheduler *s = CONTAINER_OF(w, struct scheduler, watcher);
+    void *views[MAP_PREFETCH_IDS];
+    (void)tasks;
+    (void)map_prefetch(&s->nodes.by_id, nodes, n, 0, offsetof(struct node_view, failures), views);
 }
 
 static void on_commit(struct store_watcher *w, uint64_t index)
@@ -349,8 +359,8 @@ struct scheduler *scheduler_new(struct loop *loop, struct store *store)
     timer_init(&s->reasons_timer, loop, on_reasons_due);
     pass_init(&s->pass, loop, store, "scheduler", decide, failed);
     s->pass.on_verdict = on_verdict;
-    s->watcher =
-        (struct store_watcher){.on_event = on_event, .on_commit = on_commit, .on_reset = on_reset};
+    s->watcher = (struct store_watcher){
+        .on_event = on_event, .on_commit = on_commit, .on_reset = on_reset, .prefetch = prefetch};
     store_watch(store, &s->watcher);
     begin(s);
     return s;

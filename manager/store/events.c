@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "common/map_prefetch.h"
 #include "common/mem.h"
 
 struct freed {
@@ -74,6 +75,23 @@ void watching_note_withdrawn(struct watching *w, struct id service)
         buf_add(&w->withdrawn, &service, sizeof(service));
 }
 
+/* For the events from `from` on. A task that only advances on its node concerns nobody's view of
+ * that node. */
+static void prefetch(const struct watching *w, struct store_watcher *watcher, size_t from)
+{
+    struct id nodes[MAP_PREFETCH_IDS], tasks[MAP_PREFETCH_IDS];
+    size_t n = 0;
+    for (size_t i = from; i < w->n && i < from + MAP_PREFETCH_IDS; i++) {
+        const struct store_event *e = &w->events[i];
+        if ((e->changed & CHANGED_NODE) == 0 && e->desired <= TASK_STATE__COMPLETE)
+            continue;
+        nodes[n] = e->node_id;
+        tasks[n++] = e->id;
+    }
+    if (n > 1)
+        watcher->prefetch(watcher, nodes, tasks, n);
+}
+
 static void tell(struct watching *w, struct store_watcher *watcher, uint64_t index)
 {
     for (size_t i = 0; i < w->n_freed && w->told == watcher; i++)
@@ -82,9 +100,11 @@ static void tell(struct watching *w, struct store_watcher *watcher, uint64_t ind
     for (size_t i = 0; i < w->withdrawn.len / sizeof(struct id) && w->told == watcher; i++)
         if (watcher->on_withdrawn != NULL)
             watcher->on_withdrawn(watcher, ((const struct id *)w->withdrawn.data)[i]);
-    for (size_t i = 0; i < w->n && w->told == watcher; i++)
-        if (watcher->on_event != NULL)
-            watcher->on_event(watcher, &w->events[i]);
+    for (size_t i = 0; i < w->n && w->told == watcher && watcher->on_event != NULL; i++) {
+        if (watcher->prefetch != NULL && i % MAP_PREFETCH_IDS == 0)
+            prefetch(w, watcher, i);
+        watcher->on_event(watcher, &w->events[i]);
+    }
     if (w->told == watcher && watcher->on_commit != NULL)
         watcher->on_commit(watcher, index);
 }

@@ -5,6 +5,7 @@
  * task's node never changes once it has one: whoever proposed otherwise was late. */
 #include <assert.h>
 
+#include "common/map_prefetch.h"
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/store/future_times.h"
@@ -226,9 +227,30 @@ static const struct task *task_at(const struct store *s, ProtobufCBinaryData ids
     return store_task(s, id);
 }
 
+/* Before the i-th task is assigned: loads the next nodes, and the ends of their lists of tasks. */
+static void prefetch_lists(const struct store *s, const AssignTasks *a, size_t i)
+{
+    struct id ids[MAP_PREFETCH_IDS];
+    void *nodes[MAP_PREFETCH_IDS];
+    size_t n = 0;
+    if (i % MAP_PREFETCH_IDS != 0)
+        return;
+    for (; n < MAP_PREFETCH_IDS && i + n < a->n_node_index; n++)
+        ids[n] = field_id(a->nodes[a->node_index[i + n]]);
+    n = map_prefetch(&s->nodes.by_id, ids, n, 0, sizeof(struct node), nodes);
+    for (size_t k = 0; k < n; k++) {
+        uint32_t last = nodes[k] != NULL ? ((const struct node *)nodes[k])->tasks.last : 0;
+        if (last == 0)
+            continue;
+        __builtin_prefetch(&tasks_row(&s->tasks, last)->created_at_ns);
+        __builtin_prefetch(tasks_links(&s->tasks, BY_NODE, last));
+    }
+}
+
 void assign_tasks(struct store *s, struct moment now, const AssignTasks *a)
 {
     for (size_t i = 0; i < a->n_node_index; i++) {
+        prefetch_lists(s, a, i);
         const struct task *t = task_at(s, a->task_ids, i);
         struct id node_id = field_id(a->nodes[a->node_index[i]]);
         if (t == NULL || !id_is_none(t->node_id) || t->state > TASK_STATE__ASSIGNED ||

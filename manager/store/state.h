@@ -19,6 +19,7 @@
 struct reading {
     uint64_t visits;
     struct tasks_cursor cursor;
+    size_t node_at; /* the position of the node that store_next_node() gave last; may be stale */
 };
 
 struct store {

@@ -3,12 +3,15 @@
 
 #include <assert.h>
 
+#include "common/map_prefetch.h"
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/store/objects/order.h"
 #include "manager/store/snapshot.h"
 #include "manager/store/state.h"
 #include "proto/message.h"
+
+#define WALK_AHEAD ((size_t)8) /* nodes that a walk loads before it reaches them */
 
 struct store *store_new(void)
 {
@@ -123,6 +126,21 @@ const struct node *store_node(const struct store *s, struct id id)
     return n != NULL && n->o != NULL ? n : NULL;
 }
 
+void store_prefetch_nodes(const struct store *s, const struct id *ids, size_t n)
+{
+    void *nodes[MAP_PREFETCH_IDS];
+    const Node *objects[MAP_PREFETCH_IDS];
+    size_t n_objects = 0;
+    n = map_prefetch(&s->nodes.by_id, ids, n, 0, offsetof(struct node, tasks), nodes);
+    for (size_t i = 0; i < n; i++)
+        if (nodes[i] != NULL && ((const struct node *)nodes[i])->o != NULL)
+            objects[n_objects++] = ((const struct node *)nodes[i])->o;
+    for (size_t i = 0; i < n_objects; i++)
+        prefetch_bytes(objects[i], sizeof(Node));
+    for (size_t i = 0; i < n_objects; i++)
+        __builtin_prefetch(&objects[i]->spec->availability);
+}
+
 const struct service *store_service(const struct store *s, struct id id)
 {
     store_add_visits(s, 1);
@@ -152,11 +170,24 @@ const struct service *store_next_service(const struct store *s, const struct ser
 const struct node *store_next_node(const struct store *s, const struct node *after)
 {
     store_add_visits(s, 1);
-    const struct node *n = after;
-    do {
-        n = table_next(&s->nodes, n);
-    } while (n != NULL && n->o == NULL);
-    return n;
+    const struct table *t = &s->nodes;
+    size_t at = s->reading->node_at;
+    if (after != NULL && (at >= t->n || t->v[at] != after))
+        at = table_from(t, after->id);
+    assert(after == NULL || (at < t->n && t->v[at] == after));
+    for (at = after != NULL ? at + 1 : 0; at < t->n; at++) {
+        const struct node *n = t->v[at];
+        if (at + 2 * WALK_AHEAD < t->n) { /* most walks go on, and read each node's state */
+            __builtin_prefetch(&((const struct node *)t->v[at + 2 * WALK_AHEAD])->o);
+            const Node *ahead = ((const struct node *)t->v[at + WALK_AHEAD])->o;
+            if (ahead != NULL)
+                __builtin_prefetch(&ahead->state);
+        }
+        s->reading->node_at = at;
+        if (n->o != NULL)
+            return n;
+    }
+    return NULL;
 }
 
 const struct node *store_next_manager(const struct store *s, const struct node *after)

@@ -71,6 +71,8 @@ const struct task *store_task(const struct store *s, struct id id);
  * fraction of the time that looking them up one by one would wait for memory. */
 void store_prefetch_tasks(const struct store *s, const void *ids, size_t n);
 const struct node *store_node(const struct store *s, struct id id);
+/* Like store_prefetch_tasks(), for at most MAP_PREFETCH_IDS nodes with their states and specs. */
+void store_prefetch_nodes(const struct store *s, const struct id *ids, size_t n);
 /* Also one that is pending_delete; see service_is_deleted(). */
 const struct service *store_service(const struct store *s, struct id id);
 const struct resource *store_resource(const struct store *s, struct id id);
@@ -247,6 +249,10 @@ struct store_watcher {
     void (*on_event)(struct store_watcher *w, const struct store_event *e);
     void (*on_commit)(struct store_watcher *w, uint64_t index); /* also of an entry w/o events */
     void (*on_reset)(struct store_watcher *w); /* all is different: forget and read anew */
+    /* The next events say that tasks[i] comes to nodes[i], or leaves it; `n` is at most
+     * MAP_PREFETCH_IDS. A hint, to load what on_event() will read. */
+    void (*prefetch)(struct store_watcher *w, const struct id *nodes, const struct id *tasks,
+                     size_t n);
 
     struct list link; /* the store's own */
     bool fresh;

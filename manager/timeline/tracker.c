@@ -42,6 +42,8 @@ struct tracker {
     struct event_source source;
     struct list queue;
     size_t n_queued;
+    uint64_t applied_index; /* an entry may have thousands of events: the clock is read once */
+    int64_t applied_at_ns;
 
     /* while it leads */
     bool leads;
@@ -149,7 +151,11 @@ static bool record_incident(void *arg, const TimelineEntry *e)
 static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct tracker *r = CONTAINER_OF(w, struct tracker, watcher);
-    event_source_read(&r->source, e, loop_wall_ns(r->loop));
+    if (r->applied_index != store_index(r->store)) {
+        r->applied_index = store_index(r->store);
+        r->applied_at_ns = loop_wall_ns(r->loop);
+    }
+    event_source_read(&r->source, e, r->applied_at_ns);
     if (r->incidents != NULL)
         incidents_on_event(r->incidents, e);
     if (!r->leads && timeline_is_event(e) && strcmp(e->name, TIMELINE_HEAD_NAME) == 0)

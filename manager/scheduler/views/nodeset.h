@@ -30,6 +30,7 @@ struct store_event;
 
 /* A sweep over this many views takes about as long as one of store_visits(). */
 #define NODESET_VIEWS_PER_VISIT 32u
+#define NODESET_VIEWS_AHEAD     24 /* a sweep loads a view so many steps before it reads it */
 
 struct host_port {
     uint16_t port;

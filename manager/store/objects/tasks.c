@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "common/map_prefetch.h"
 #include "common/mem.h"
 #include "manager/store/objects/addresses.h"
 #include "manager/store/objects/container_id.h"
@@ -10,7 +11,6 @@
 
 #define FREE_SHARE         32 /* rows are reused once one in so many is free, which bounds the search */
 #define PREFETCH_TASKS_MIN 4096 /* fewer stay in the cache */
-#define CACHE_LINE         64
 
 void tasks_init(struct tasks *t, struct text_pool *texts)
 {
@@ -138,9 +138,11 @@ void tasks_prefetch(const struct tasks *t, const struct id *ids, size_t n)
         uint32_t hash = hash_of(ids[i]), at = hash_home(t, hash);
         while (t->hash[at].handle != 0 && t->hash[at].hash != hash)
             at = (at + 1) & (t->hash_cap - 1);
-        const char *row = (const char *)tasks_row(t, t->hash[at].handle);
-        for (size_t offset = 0; row != NULL && offset < sizeof(struct task); offset += CACHE_LINE)
-            __builtin_prefetch(row + offset);
+        uint32_t handle = t->hash[at].handle;
+        if (handle == 0)
+            continue;
+        __builtin_prefetch(&t->slabs[handle / SLAB_TASKS]->refs); /* an edit reads it */
+        prefetch_bytes(tasks_row(t, handle), sizeof(struct task));
     }
 }
 

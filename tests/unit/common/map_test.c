@@ -2,7 +2,9 @@
 #include "common/map.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "common/map_prefetch.h"
 #include "tests/lib/unit.h"
 
 START_TEST(what_was_set_is_found_and_what_was_deleted_is_not)
@@ -57,5 +59,25 @@ START_TEST(an_empty_key_is_a_key)
 }
 END_TEST
 
+START_TEST(a_batch_is_looked_up_only_in_a_large_map)
+{
+    static struct id ids[MAP_PREFETCH_LEN_MIN + 1];
+    const struct id *last_two = &ids[MAP_PREFETCH_LEN_MIN - 1];
+    void *values[MAP_PREFETCH_IDS];
+    struct map m;
+    map_init(&m, 7);
+    for (size_t i = 0; i < MAP_PREFETCH_LEN_MIN; i++) {
+        ck_assert_uint_eq(map_prefetch(&m, last_two, 2, 0, ID_BYTES, values), 0);
+        memcpy(ids[i + 1].b, &(size_t){i + 1}, sizeof(size_t));
+        map_set(&m, ids[i].b, ID_BYTES, &ids[i]);
+    }
+    ck_assert_uint_eq(map_prefetch(&m, last_two, 2, 0, ID_BYTES, values), 2);
+    ck_assert_ptr_eq(values[0], last_two);
+    ck_assert_ptr_null(values[1]);
+    map_done(&m, NULL);
+}
+END_TEST
+
 UNIT_MAIN("common/map", what_was_set_is_found_and_what_was_deleted_is_not,
-          adding_and_deleting_for_ever_does_not_grow_the_table, an_empty_key_is_a_key)
+          adding_and_deleting_for_ever_does_not_grow_the_table, an_empty_key_is_a_key,
+          a_batch_is_looked_up_only_in_a_large_map)

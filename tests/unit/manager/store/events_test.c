@@ -61,6 +61,15 @@ static void on_reset(struct store_watcher *w)
     buf_adds(&CONTAINER_OF(w, struct listener, watcher)->heard, "reset\n");
 }
 
+static void prefetch(struct store_watcher *w, const struct id *nodes, const struct id *tasks,
+                     size_t n)
+{
+    struct listener *l = CONTAINER_OF(w, struct listener, watcher);
+    for (size_t i = 0; i < n; i++)
+        buf_addf(&l->heard, "next: task.%d on %s\n", (int)store_task(l->g->store, tasks[i])->slot,
+                 store_node(l->g->store, nodes[i])->o->description->hostname);
+}
+
 static struct listener listener(struct given *g)
 {
     return (struct listener){.g = g,
@@ -241,7 +250,33 @@ START_TEST(an_update_is_answered_once_and_later)
 }
 END_TEST
 
+START_TEST(a_watcher_may_prefetch_for_tasks_that_come_or_leave)
+{
+    struct given *g = given_new();
+    struct id a = given_node(g, "a");
+    given_service(g, "web", 2);
+    struct id first = given_task(g, "web", 1, TASK_STATE__PENDING, NULL);
+    struct id second = given_task(g, "web", 2, TASK_STATE__RUNNING, "a");
+    struct listener l = listener(g);
+    l.watcher.prefetch = prefetch;
+    store_watch(g->store, &l.watcher);
+
+    Change *c = given_change(g);
+    change_assign(c, first, a);
+    change_advance_task(c, first, TASK_STATE__RUNNING, "", "");
+    change_desire(c, second, TASK_STATE__SHUTDOWN, NULL);
+    given_update(g, c);
+
+    then_heard(&l, "next: task.1 on a\nnext: task.2 on a\n"
+                   "~task.1 pending>assigned running>running placed\n"
+                   "~task.1 assigned>running running>running\n"
+                   "~task.2 running>running running>shutdown\ncommit\n");
+    store_unwatch(g->store, &l.watcher);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/store/events", a_watcher_hears_every_change_and_then_the_commit,
           a_watcher_hears_once_of_each_address_that_is_free_again,
           watchers_come_and_go_while_an_entry_is_told, a_restore_is_told_as_one_reset,
-          an_update_is_answered_once_and_later)
+          an_update_is_answered_once_and_later, a_watcher_may_prefetch_for_tasks_that_come_or_leave)

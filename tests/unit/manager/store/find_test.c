@@ -139,7 +139,22 @@ START_TEST(a_prefix_is_a_range_of_ids)
 }
 END_TEST
 
+START_TEST(a_walk_over_the_nodes_goes_on_after_another_walk)
+{
+    struct given *g = given_new();
+    for (char name[] = "a"; name[0] <= 'z'; name[0]++)
+        given_node(g, name);
+    size_t n_pairs = 0;
+    for (const struct node *a = NULL; (a = store_next_node(g->store, a)) != NULL;)
+        for (const struct node *b = a; (b = store_next_node(g->store, b)) != NULL; n_pairs++)
+            ck_assert_int_lt(id_compare(a->id, b->id), 0);
+    ck_assert_uint_eq(n_pairs, 26 * 25 / 2);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/store/find", a_service_is_found_by_id_then_name_then_prefix,
           two_nodes_of_one_hostname_are_ambiguous,
           a_host_that_left_and_came_again_means_the_one_that_is_there,
-          a_task_is_found_by_a_prefix_of_its_id, a_prefix_is_a_range_of_ids)
+          a_task_is_found_by_a_prefix_of_its_id, a_prefix_is_a_range_of_ids,
+          a_walk_over_the_nodes_goes_on_after_another_walk)
