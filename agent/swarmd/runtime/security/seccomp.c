@@ -12,14 +12,18 @@
 
 struct seccomp_cache {
     pthread_mutex_t lock;
-    struct map filters; /* struct buf */
+    struct map filters;      /* struct buf */
+    struct map compiling;    /* the keys that a thread is compiling, without the lock */
+    pthread_cond_t compiled; /* one has left `compiling` */
 };
 
 struct seccomp_cache *seccomp_cache_new(void)
 {
     struct seccomp_cache *c = xcalloc(1, sizeof(*c));
     pthread_mutex_init(&c->lock, NULL);
+    pthread_cond_init(&c->compiled, NULL);
     map_init(&c->filters, 0);
+    map_init(&c->compiling, 0);
     return c;
 }
 
@@ -34,6 +38,8 @@ void seccomp_cache_free(struct seccomp_cache *c)
     if (c == NULL)
         return;
     map_done(&c->filters, free_filter);
+    map_done(&c->compiling, NULL);
+    pthread_cond_destroy(&c->compiled);
     pthread_mutex_destroy(&c->lock);
     free(c);
 }
@@ -68,8 +74,19 @@ int seccomp_filter(struct seccomp_cache *c, enum container_seccomp mode, const c
     char *key = xasprintf("%016" PRIx64 " %s", caps, mode == SECCOMP_CUSTOM ? json : "default");
     int rv = 0;
     pthread_mutex_lock(&c->lock);
+    while (map_gets(&c->compiling, key) != NULL)
+        pthread_cond_wait(&c->compiled, &c->lock);
     struct buf *f = map_gets(&c->filters, key);
-    if (f == NULL && (rv = compile(mode, json, caps, &f, e)) == 0) {
+    bool is_new = f == NULL;
+    if (is_new) { /* a large profile takes seconds, and must not delay containers with another */
+        map_sets(&c->compiling, key, c);
+        pthread_mutex_unlock(&c->lock);
+        rv = compile(mode, json, caps, &f, e);
+        pthread_mutex_lock(&c->lock);
+        map_dels(&c->compiling, key);
+        pthread_cond_broadcast(&c->compiled);
+    }
+    if (is_new && rv == 0) {
         if (c->filters.len >= CACHED_MAX) { /* those still in use are compiled again */
             map_done(&c->filters, free_filter);
             map_init(&c->filters, 0);

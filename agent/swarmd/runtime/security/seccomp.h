@@ -2,7 +2,8 @@
  *
  * Compiling a profile takes milliseconds; a container start should not. A filter depends only
  * on the profile and on the capabilities, so it is compiled on first use and kept by these two.
- * The table may be used from several workers at a time. */
+ * The table may be used from several workers at a time; only those that want the same filter wait
+ * for each other. */
 #ifndef AGENT_RUNTIME_SECCOMP_H
 #define AGENT_RUNTIME_SECCOMP_H
 

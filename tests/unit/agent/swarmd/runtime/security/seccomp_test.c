@@ -13,6 +13,7 @@
 
 #include "agent/swarmd/runtime/security/caps.h"
 #include "agent/swarmd/runtime/security/seccomp_profile.h"
+#include "common/json.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 
@@ -264,6 +265,32 @@ START_TEST(there_is_no_end_to_the_filters_of_one_host)
 }
 END_TEST
 
+static struct seccomp_cache *in_use;
+
+/* The first allocation of the profile's parser stands for another worker that comes meanwhile. */
+static void *allocate_and_ask(size_t size)
+{
+    struct seccomp_cache *c = STEAL(in_use);
+    CLEANUP(buf_done) struct buf f = {0};
+    struct err e;
+    if (c != NULL)
+        ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &f, &e), 0);
+    return malloc(size);
+}
+
+START_TEST(a_profile_that_is_being_compiled_delays_no_other)
+{
+    struct seccomp_cache *c = in_use = seccomp_cache_new();
+    const char *allows = "{\"defaultAction\":\"SCMP_ACT_ALLOW\"}";
+    CLEANUP(buf_done) struct buf f = {0};
+    struct err e;
+    json_set_alloc_funcs(allocate_and_ask, free);
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, allows, 0, &f, &e), 0);
+    ck_assert_ptr_null(in_use);
+    seccomp_cache_free(c);
+}
+END_TEST
+
 START_TEST(a_profile_that_kills_kills_and_a_bad_one_is_refused)
 {
     static const char kills[] = "{\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":[{\"names\":"
@@ -328,4 +355,5 @@ UNIT_MAIN("agent/swarmd/runtime/security/seccomp", an_entry_counts_where_its_con
           a_users_profile_names_new_calls_in_the_abis_that_it_lists,
           a_new_calls_argument_is_compared_as_libseccomp_compares_an_old_ones,
           there_is_no_end_to_the_filters_of_one_host,
+          a_profile_that_is_being_compiled_delays_no_other,
           a_profile_that_kills_kills_and_a_bad_one_is_refused)
