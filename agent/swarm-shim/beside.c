@@ -35,9 +35,10 @@ static bool join_all(const struct shim *s)
 /* Returns in the child alone; tells its pid, or minus errno. The other container may see the child
  * while that has the host's files yet, but cannot trace it: the shim is not dumpable, and its
  * memory is of the host's user namespace. */
-static void run_helper(const struct shim *s, int tell)
+static void run_helper(const struct shim *s, struct clone_args args, int tell)
 {
-    struct clone_args args = {.flags = s->plan->clone_flags | CLONE_PARENT};
+    args.flags = (args.flags & ~(uint64_t)CLONE_PIDFD) | CLONE_PARENT;
+    args.pidfd = args.exit_signal = 0;
     long pid = join_all(s) ? sys_clone3(&args) : -1;
     if (pid == 0)
         return;
@@ -51,11 +52,11 @@ pid_t beside_clone(struct shim *s, struct clone_args args)
     int ends[2], told = -ECHILD;
     if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0)
         return -1;
-    args.flags &= (unsigned long long)CLONE_INTO_CGROUP;
-    args.pidfd = 0;
-    pid_t helper = (pid_t)sys_clone3(&args);
+    /* The helper borrows our memory, and the child gets a copy as usual. The helper stays in our
+     * cgroup: in the container's it would count against the limit of processes. */
+    pid_t helper = vfork();
     if (helper == 0) {
-        run_helper(s, ends[1]);
+        run_helper(s, args, ends[1]);
         told = 0;
     } else if (helper < 0) {
         told = -errno;

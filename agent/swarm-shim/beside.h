@@ -1,4 +1,5 @@
-/* beside.h - a container that shares namespaces with another one, or with the host. */
+/* beside.h - a container in namespaces that exist already: those that swarmd has made for it,
+ * another container's, or the host's. */
 #ifndef AGENT_SHIM_BESIDE_H
 #define AGENT_SHIM_BESIDE_H
 

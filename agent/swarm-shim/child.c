@@ -144,7 +144,6 @@ _Noreturn void child_run(const struct child *c)
     uint32_t flags = c->plan->flags;
     int master = -1;
 
-    report_wait(c->sync); /* the shim has written the id maps */
     int init_label = open_init_label(c);
     if (setsid() < 0)
         report_fail(c->sync, "setsid", NULL);
@@ -152,9 +151,10 @@ _Noreturn void child_run(const struct child *c)
     set_names(c);
     if ((flags & PLAN_LOOPBACK_UP) != 0)
         raise_loopback(c);
+    report_wait(c->sync); /* meanwhile the shim has set our resource limits */
     umask(0);
     mounts_place(&m, c->plan, c->fds, c->sync);
-    if (plan_at(c->plan, c->plan->uid_map) != NULL)
+    if ((flags & PLAN_JOIN_USER) != 0)
         confine_become_root(c->sync);
     build_tree(c, &m);
     make_cwd(c, &m);

@@ -121,18 +121,6 @@ bool launch_limit(const struct shim *s, pid_t pid, const char **ret_what)
     return write_proc(pid, "oom_score_adj", score) || (s->plan->flags & PLAN_OOM_SCORE) == 0;
 }
 
-/* What only a parent with the host's rights can do to the child. */
-static bool prepare_child(const struct shim *s, pid_t pid, const char **ret_what)
-{
-    const struct plan *p = s->plan;
-    const char *uids = plan_text(p, p->uid_map), *gids = plan_text(p, p->gid_map);
-    *ret_what = "write the id map";
-    if (uids != NULL && (p->flags & PLAN_JOIN_USER) == 0 &&
-        (!write_proc(pid, "gid_map", gids) || !write_proc(pid, "uid_map", uids)))
-        return false;
-    return launch_limit(s, pid, ret_what);
-}
-
 static pid_t clone_child(struct shim *s, int sync, const struct pipes *p)
 {
     struct clone_args args = {
@@ -175,7 +163,7 @@ bool launch_create(struct shim *s, const char **ret_what)
         return false;
     s->status.state = SHIM_STATE_SETUP;
     s->sync = sync[0];
-    *ret_what = beside_namespaces(s->plan) != 0 ? "join the other container" : "clone3";
+    *ret_what = beside_namespaces(s->plan) != 0 ? "join or create namespaces" : "clone3";
     pid_t pid = clone_child(s, sync[1], &p);
     int saved = errno;
     shim_close(&sync[1]);
@@ -187,7 +175,7 @@ bool launch_create(struct shim *s, const char **ret_what)
     if (pid < 0)
         return false;
     s->status.pid = pid;
-    if (!prepare_child(s, pid, ret_what)) {
+    if (!launch_limit(s, pid, ret_what)) {
         saved = errno;
         sys_pidfd_send_signal(s->pidfd, SIGKILL);
         errno = saved;

@@ -32,8 +32,7 @@ static void read_all(const struct plan *plan)
 {
     size_t sum = read_list(plan, plan->process.args) + read_list(plan, plan->process.env) +
                  read_text(plan, plan->process.cwd) + read_text(plan, plan->hostname) +
-                 read_text(plan, plan->domainname) + read_text(plan, plan->uid_map) +
-                 read_text(plan, plan->gid_map) + read_list(plan, plan->sysctls) +
+                 read_text(plan, plan->domainname) + read_list(plan, plan->sysctls) +
                  read_list(plan, plan->masked) + read_list(plan, plan->readonly) +
                  read_text(plan, plan->log_name) + read_text(plan, plan->log_attrs);
     const struct plan_mount *mounts = plan_at(plan, plan->mounts);

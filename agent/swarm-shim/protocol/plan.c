@@ -121,9 +121,6 @@ static const char *check_rest(struct plan *p)
 {
     if (!text_ok(p, p->hostname) || !text_ok(p, p->domainname))
         return "plan: bad host name";
-    if (!text_ok(p, p->uid_map) || !text_ok(p, p->gid_map) ||
-        is_absent(p->uid_map) != is_absent(p->gid_map))
-        return "plan: bad id map";
     if (!array_ok(p, p->rlimits, sizeof(struct plan_rlimit)))
         return "plan: bad limits";
     if (!relocate(p, p->sysctls) || (!is_absent(p->sysctls) && p->sysctls.len / 8 % 2 != 1))

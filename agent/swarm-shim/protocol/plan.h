@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 #define PLAN_MAGIC        0x6e6c7073u /* "spln" */
-#define PLAN_VERSION      6u
+#define PLAN_VERSION      7u
 #define PLAN_VERSION_EXEC 1u
 #define PLAN_BYTES_MAX    (4u << 20)
 #define PLAN_FDS_MAX      250 /* the kernel takes 253 descriptors in one message */
@@ -107,15 +107,15 @@ struct plan {
     uint32_t magic, version, size, fd_count;
     uint32_t flags; /* enum plan_flag */
     int32_t oom_score_adj;
-    uint64_t clone_flags; /* CLONE_NEW*, without CLONE_NEWCGROUP */
+    uint64_t clone_flags; /* CLONE_NEW*, without CLONE_NEWCGROUP and CLONE_NEWUSER */
     struct plan_process process;
 
     struct plan_ref hostname, domainname; /* text */
-    struct plan_ref uid_map, gid_map; /* text for /proc/PID/{uid,gid}_map; absent = no user ns */
-    struct plan_ref rlimits;          /* array of struct plan_rlimit */
-    struct plan_ref sysctls;          /* list: path below /proc/sys, value, path, value ... */
-    struct plan_ref mounts;           /* array of struct plan_mount, in order */
-    struct plan_ref masked, readonly; /* lists of absolute paths */
+    struct plan_ref unused[2];            /* absent: older shims read id maps here */
+    struct plan_ref rlimits;              /* array of struct plan_rlimit */
+    struct plan_ref sysctls;              /* list: path below /proc/sys, value, path, value ... */
+    struct plan_ref mounts;               /* array of struct plan_mount, in order */
+    struct plan_ref masked, readonly;     /* lists of absolute paths */
 
     int32_t root_fd;                  /* the root file system, a detached mount */
     int32_t run_dir_fd;               /* the shim lives here: socket, exit record, mount point */
@@ -131,7 +131,7 @@ struct plan {
     struct plan_ref log_name;      /* text: the newest file in the log directory */
     struct plan_ref log_attrs;     /* text: a JSON object for each line; may be absent */
     uint32_t log_pad;
-    int32_t join_user_fd;  /* with PLAN_JOIN_USER: a pidfd of another container's first process */
+    int32_t join_user_fd;  /* with PLAN_JOIN_USER: the namespace, or a pidfd of a process in it */
     int32_t stop_signal;   /* these two: terminate.h. 0 = SIGTERM */
     int32_t stop_grace_ms; /* below 0 = no limit */
     struct plan_ref hooks; /* array of struct plan_hook: setup/hooks.h */

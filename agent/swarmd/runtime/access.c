@@ -65,7 +65,9 @@ static int make_files(struct opening *k, struct err *e)
                                 .data_root = c->rt->env.data_root,
                                 .run_dir = c->run_dir,
                                 .data_dir = c->data_dir};
-    int rv = setup_files_make(&files, e);
+    int rv = setup_files_make_dirs(&files, e);
+    if (rv == 0)
+        rv = setup_files_write_etc(&files, e);
     if (rv < 0)
         setup_files_undo(&files);
     k->has_files = rv == 0;

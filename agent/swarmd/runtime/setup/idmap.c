@@ -52,14 +52,6 @@ uint32_t idmap_id_limit(pid_t pid)
                                                                      : IDMAP_ID_LIMIT;
 }
 
-struct idmap_text idmap_text(uint32_t base)
-{
-    struct idmap_text t;
-    snprintf(t.s, sizeof(t.s), "0 %" PRIu32 " %u\n%u %u %u\n%u %u %u\n", base, IDRANGE_SIZE,
-             IDRANGE_SIZE, HIGH_ON_HOST, HIGH_COUNT, TOP_FIRST, IDRANGE_END, TOP_COUNT);
-    return t;
-}
-
 static int write_map(pid_t pid, const char *file, const char *text, struct err *e)
 {
     CLEANUP(freep) char *path = xasprintf("/proc/%d/%s", (int)pid, file);
@@ -71,8 +63,11 @@ static int write_map(pid_t pid, const char *file, const char *text, struct err *
 
 static int map_and_open(pid_t pid, uint32_t base, int *ret_fd, struct err *e)
 {
-    struct idmap_text map = idmap_text(base);
-    if (write_map(pid, "uid_map", map.s, e) < 0 || write_map(pid, "gid_map", map.s, e) < 0)
+    CLEANUP(freep)
+    char *map =
+        xasprintf("0 %" PRIu32 " %u\n%u %u %u\n%u %u %u\n", base, IDRANGE_SIZE, IDRANGE_SIZE,
+                  HIGH_ON_HOST, HIGH_COUNT, TOP_FIRST, IDRANGE_END, TOP_COUNT);
+    if (write_map(pid, "uid_map", map, e) < 0 || write_map(pid, "gid_map", map, e) < 0)
         return e != NULL ? e->code : ERR_IO;
     CLEANUP(freep) char *path = xasprintf("/proc/%d/ns/user", (int)pid);
     *ret_fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -80,23 +75,49 @@ static int map_and_open(pid_t pid, uint32_t base, int *ret_fd, struct err *e)
 }
 
 /* The namespace's only process exits at once. Until it is reaped, /proc still has its maps and its
- * namespace, but it holds nothing of ours that could outlive us. */
-VFORK_CHILD static int exit_at_once(void *arg)
+ * user namespace, but it holds nothing of ours that could outlive us. A network namespace would end
+ * with the process, so that opens it, in our descriptor table: `arg` gets the descriptor, or minus
+ * errno. */
+VFORK_CHILD static int hold_namespaces(void *arg)
 {
-    (void)arg;
+    int *netns = arg;
+    if (netns != NULL) {
+        long fd = syscall(SYS_openat, AT_FDCWD, "/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
+        *netns = fd < 0 ? -errno : (int)fd;
+    }
     return EXIT_SUCCESS;
+}
+
+/* `netns` is NULL for a user namespace alone. */
+static int open_namespaces(uint32_t base, int *ret_fd, int *netns, struct err *e)
+{
+    const char *what = netns != NULL ? "user and network namespaces" : "a user namespace";
+    int flags = CLONE_NEWUSER | CLONE_FILES | (netns != NULL ? CLONE_NEWNET : 0);
+    pid_t pid = vfork_run(flags, hold_namespaces, netns);
+    if (pid < 0 && (errno == EINVAL || errno == ENOSPC)) /* not built in; a limit of 0 */
+        return err_set(e, ERR_UNIMPLEMENTED, "create %s: %s", what, strerrordesc_np(errno));
+    if (pid < 0)
+        return err_errno(e, errno, "create %s", what);
+    int rv = netns != NULL && *netns < 0 ? err_errno(e, -*netns, "open its network namespace")
+                                         : map_and_open(pid, base, ret_fd, e);
+    vfork_reap(pid);
+    return rv < 0 ? err_wrap(e, "user namespace of ids %u+", base) : 0;
 }
 
 int idmap_open(uint32_t base, int *ret_fd, struct err *e)
 {
-    pid_t pid = vfork_run(CLONE_NEWUSER | CLONE_FILES, exit_at_once, NULL);
-    if (pid < 0 && (errno == EINVAL || errno == ENOSPC)) /* not built in; a limit of 0 */
-        return err_set(e, ERR_UNIMPLEMENTED, "create a user namespace: %s", strerrordesc_np(errno));
-    if (pid < 0)
-        return err_errno(e, errno, "create a user namespace");
-    int rv = map_and_open(pid, base, ret_fd, e);
-    vfork_reap(pid);
-    return rv < 0 ? err_wrap(e, "user namespace of ids %u+", base) : 0;
+    return open_namespaces(base, ret_fd, NULL, e);
+}
+
+int idmap_open_with_network(uint32_t base, int *ret_fd, int *ret_netns_fd, struct err *e)
+{
+    int netns = -ECHILD; /* if the process is killed before it opens one */
+    int rv = open_namespaces(base, ret_fd, &netns, e);
+    if (rv == 0)
+        *ret_netns_fd = netns;
+    else if (netns >= 0)
+        close(netns);
+    return rv;
 }
 
 /* `at` AT_FDCWD: of `path`. */

@@ -26,15 +26,11 @@ uint32_t idmap_container_id(uint32_t base, uint32_t host_id);
  * the first line of the map alone. Blocks. */
 uint32_t idmap_id_limit(pid_t pid);
 
-/* A user namespace with that map, for idmap_clone(). It has no process; the container's own has the
- * same map. ERR_UNIMPLEMENTED: the kernel makes none. Blocks for about 0.2 ms. */
+/* A user namespace with that map, for idmap_clone() and for a container to join. It has no process.
+ * ERR_UNIMPLEMENTED: the kernel makes none. Blocks for about 0.2 ms. */
 int idmap_open(uint32_t base, int *ret_fd, struct err *e);
-
-/* The map as text for /proc/PID/uid_map. */
-struct idmap_text {
-    char s[96];
-};
-struct idmap_text idmap_text(uint32_t base);
+/* The same, with a new network namespace that it owns. Blocks for about 1 ms. */
+int idmap_open_with_network(uint32_t base, int *ret_fd, int *ret_netns_fd, struct err *e);
 
 enum idmap_clone_flags {
     IDMAP_RECURSIVE = 1, /* with what is mounted below it */

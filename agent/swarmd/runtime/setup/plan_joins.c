@@ -43,7 +43,7 @@ int plan_put_joins(struct plan_writer *w, const struct container_spec *spec, uin
             return err_set(e, ERR_PRECONDITION, "cannot join container %.12s: it has ended",
                            peer->id);
         p->flags |= kinds[i].flag;
-        p->clone_flags &= ~(kinds[i].clone_flag | CLONE_NEWUSER);
+        p->clone_flags &= ~kinds[i].clone_flag;
         if (id_base != 0 && first == NULL) {
             first = peer->id;
             first_userns = userns;

@@ -41,15 +41,12 @@
 #define CGROUPS_BYTES_MAX 65536
 #define PATH_DEFAULT      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-/* A second thread makes the directories and then the control groups, while the worker makes the
- * user namespace, starts the shim, and then makes the mounts. */
+/* A second thread makes the namespaces, then the mounts and the plan. Meanwhile the worker makes
+ * the directories, starts the shim, and makes the control groups. */
 struct side {
     pthread_t thread;
-    bool has_thread;
     sem_t dirs_done;
-    int dirs_rv;     /* set before that is posted; an error's message is in `e` */
-    bool has_cgroup; /* from here on: the thread's until side_wait() */
-    struct cgroup_fds cgroup_fds;
+    bool has_dirs; /* set before that is posted */
     int rv;
     struct err e;
 };
@@ -61,10 +58,13 @@ struct making {
     uint32_t id_base;
     char *run_dir, *data_dir, *cgroup_path;
     struct setup_files files;
-    int userns_fd;
-    struct buf close_later; /* of int, once the shim has its plan */
     struct shim_process shim;
+    bool has_cgroup;
     struct side side;
+
+    /* The second thread's, until it has ended. */
+    int userns_fd, netns_fd;
+    struct buf close_later; /* of int, once the shim has its plan */
     struct plan_writer w;
 };
 
@@ -133,7 +133,7 @@ static int make_cgroups(struct making *k, struct err *e)
     int rv = k->spec->privileged
                  ? cgroup_create(k->env->cgroups, k->cgroup_path, &k->spec->limits, &all, 1, e)
                  : cgroup_create(k->env->cgroups, k->cgroup_path, &k->spec->limits, devices, n, e);
-    k->side.has_cgroup = rv == 0;
+    k->has_cgroup = rv == 0;
     return rv;
 }
 
@@ -152,72 +152,12 @@ static void allow_low_ports(const struct making *k)
 }
 
 /* The plan takes them. */
-static void put_cgroup_fds(struct making *k)
+static void put_cgroup_fds(struct making *k, const struct cgroup_fds *fds)
 {
-    const struct cgroup_fds *fds = &k->side.cgroup_fds;
     for (size_t i = 0; i < fds->tasks_count; i++)
         k->w.head.task_fds[i] = plan_put_fd(&k->w, fds->tasks[i]);
     k->w.head.cgroup_fd = plan_put_fd(&k->w, fds->dir);
     k->w.head.oom_fd = plan_put_fd(&k->w, fds->oom);
-}
-
-/* ---- the second thread ------------------------------------------------------------------------
- */
-
-/* The directories come first: by them the next swarmd finds whatever a killed one has left. */
-static void *side_run(void *arg)
-{
-    struct making *k = arg;
-    struct side *s = &k->side;
-    s->rv = s->dirs_rv = setup_files_make(&k->files, &s->e);
-    sem_post(&s->dirs_done);
-    if (s->rv == 0)
-        s->rv = prepare_cgroup_parent(k, &s->e);
-    if (s->rv == 0)
-        s->rv = make_cgroups(k, &s->e);
-    if (s->rv == 0)
-        s->rv = cgroup_open(k->env->cgroups, k->cgroup_path, &s->cgroup_fds, &s->e);
-    return NULL;
-}
-
-/* On another CPU: the kernel tends to queue a new thread behind its creator, and moves it later
- * than this one lives. A child would inherit that restriction, so the shim is not started there.
- * Without another CPU or thread, the work is done at once. */
-static void side_start(struct making *k)
-{
-    struct side *s = &k->side;
-    cpu_set_t others;
-    pthread_attr_t attr;
-    int cpu = sched_getcpu();
-    sem_init(&s->dirs_done, 0, 0);
-    if (cpu >= 0 && sched_getaffinity(0, sizeof(others), &others) == 0 && CPU_COUNT(&others) > 1) {
-        CPU_CLR((size_t)cpu, &others);
-        pthread_attr_init(&attr);
-        s->has_thread = pthread_attr_setaffinity_np(&attr, sizeof(others), &others) == 0 &&
-                        pthread_create(&s->thread, &attr, side_run, k) == 0;
-        pthread_attr_destroy(&attr);
-    }
-    if (!s->has_thread)
-        side_run(k);
-}
-
-static int side_wait_for_dirs(struct side *s)
-{
-    while (sem_wait(&s->dirs_done) < 0)
-        assert(errno == EINTR);
-    return s->dirs_rv;
-}
-
-/* Returns its result, any number of times. */
-static int side_wait(struct making *k, struct err *e)
-{
-    struct side *s = &k->side;
-    if (s->has_thread)
-        pthread_join(s->thread, NULL);
-    s->has_thread = false;
-    if (s->rv < 0 && e != NULL)
-        *e = s->e;
-    return s->rv;
 }
 
 /* ---- the process ------------------------------------------------------------------------------
@@ -384,11 +324,23 @@ static void put_flags(struct making *k)
     p->clone_flags |= !s->host_names ? CLONE_NEWUTS : 0;
     p->clone_flags |= !s->host_ipc ? CLONE_NEWIPC : 0;
     p->clone_flags |= s->net != NET_HOST ? CLONE_NEWNET : 0;
-    if (k->id_base != 0) {
-        struct idmap_text map = idmap_text(k->id_base);
-        p->clone_flags |= CLONE_NEWUSER;
-        p->uid_map = p->gid_map = plan_put_text(&k->w, map.s);
+}
+
+/* The container joins the namespaces of make_namespaces(), and the plan takes their descriptors. */
+static void put_own_namespaces(struct making *k)
+{
+    struct plan *p = &k->w.head;
+    bool has_peers_ids = (p->flags & PLAN_JOIN_USER) != 0;
+    if (k->id_base == 0 || has_peers_ids)
+        return;
+    p->flags |= PLAN_JOIN_USER;
+    p->join_user_fd = plan_put_fd(&k->w, k->userns_fd);
+    if (k->netns_fd >= 0) {
+        p->flags |= PLAN_JOIN_NET;
+        p->clone_flags &= ~(uint64_t)CLONE_NEWNET;
+        p->join_net_fd = plan_put_fd(&k->w, k->netns_fd);
     }
+    k->userns_fd = k->netns_fd = -1;
 }
 
 static int open_dir(const char *path, struct err *e)
@@ -436,7 +388,9 @@ static int make_plan(struct making *k, struct err *e)
                                    .label = k->files.record->labels.mount,
                                    .id_base = k->id_base};
     int root = -1;
-    int rv = plan_put_labels(&k->w, &k->files, etc, e);
+    int rv = setup_files_write_etc(&k->files, e);
+    if (rv == 0)
+        rv = plan_put_labels(&k->w, &k->files, etc, e);
     if (rv == 0)
         rv = mount_root(k, &root, e);
     if (rv < 0)
@@ -446,14 +400,13 @@ static int make_plan(struct making *k, struct err *e)
     rv = put_process(k, root, e);
     if (rv == 0)
         rv = plan_put_joins(&k->w, k->spec, k->id_base, e);
-    if (rv == 0 && k->spec->host_cgroups) /* its groups are among its mounts */
-        rv = side_wait(k, e);
     if (rv == 0)
         rv = plan_put_mounts(&k->w, &pm, e);
     if (rv == 0)
         rv = plan_put_hooks(&k->w, k->spec, k->run_dir, k->id_base, e);
     if (rv < 0)
         return rv;
+    put_own_namespaces(k);
     plan_put_masks(&k->w, k->spec);
     p->sysctls = put_sysctls(k);
     p->rlimits = put_rlimits(k);
@@ -462,26 +415,90 @@ static int make_plan(struct making *k, struct err *e)
     return run < 0 ? run : log_place_prepare(k->env->data_root, k->files.record, k->spec, &k->w, e);
 }
 
+/* ---- the second thread ------------------------------------------------------------------------
+ */
+
+/* A network namespace is the slowest part of a start, so it is made here, while the worker is busy.
+ * It must belong to the container's user namespace: with the host's or another container's, the
+ * shim makes it. */
+static int make_namespaces(struct making *k, struct err *e)
+{
+    bool joins = false;
+    for (size_t i = 0; i < JOIN_COUNT; i++)
+        joins |= k->spec->joins[i].id != NULL;
+    if (k->id_base == 0)
+        return 0;
+    return joins || k->spec->net == NET_HOST
+               ? idmap_open(k->id_base, &k->userns_fd, e)
+               : idmap_open_with_network(k->id_base, &k->userns_fd, &k->netns_fd, e);
+}
+
+static void *side_run(void *arg)
+{
+    struct making *k = arg;
+    struct side *s = &k->side;
+    s->rv = make_namespaces(k, &s->e);
+    while (sem_wait(&s->dirs_done) < 0)
+        assert(errno == EINTR);
+    if (s->rv == 0 && s->has_dirs)
+        s->rv = make_plan(k, &s->e);
+    return NULL;
+}
+
+/* On another CPU: the kernel tends to queue a new thread behind its creator, and moves it later
+ * than this one lives. A child would inherit that restriction, so the shim is not started there.
+ * False if there is no other CPU or thread. */
+static bool side_start(struct making *k)
+{
+    cpu_set_t others;
+    pthread_attr_t attr;
+    int cpu = sched_getcpu();
+    if (cpu < 0 || sched_getaffinity(0, sizeof(others), &others) < 0 || CPU_COUNT(&others) < 2)
+        return false;
+    CPU_CLR((size_t)cpu, &others);
+    pthread_attr_init(&attr);
+    bool is_started = pthread_attr_setaffinity_np(&attr, sizeof(others), &others) == 0 &&
+                      pthread_create(&k->side.thread, &attr, side_run, k) == 0;
+    pthread_attr_destroy(&attr);
+    return is_started;
+}
+
 /* ---- all of it --------------------------------------------------------------------------------
  */
+
+/* The directories come first: by them the next swarmd finds whatever a killed one has left. */
+static int make_worker_part(struct making *k, struct cgroup_fds *ret_groups, struct err *e)
+{
+    int rv = setup_files_make_dirs(&k->files, e);
+    k->side.has_dirs = rv == 0;
+    sem_post(&k->side.dirs_done);
+    if (rv == 0)
+        rv = shim_process_start(k->env->shim_fd, k->spec->id, &k->shim, e);
+    if (rv == 0)
+        rv = prepare_cgroup_parent(k, e);
+    if (rv == 0)
+        rv = make_cgroups(k, e);
+    return rv == 0 ? cgroup_open(k->env->cgroups, k->cgroup_path, ret_groups, e) : rv;
+}
 
 static int make(struct making *k, struct setup_result *ret, struct err *e)
 {
     CLEANUP(closep) int memfd = -1;
     const struct shim_process *shim = &k->shim;
-    side_start(k);
-    int rv = k->id_base != 0 ? idmap_open(k->id_base, &k->userns_fd, e) : 0;
-    if (rv == 0)
-        rv = shim_process_start(k->env->shim_fd, k->spec->id, &k->shim, e);
-    if (rv == 0)
-        rv = side_wait_for_dirs(&k->side);
-    if (rv == 0)
-        rv = make_plan(k, e);
-    if (side_wait(k, e) < 0)
-        return k->side.rv;
-    put_cgroup_fds(k);
-    if (rv == 0)
-        rv = plan_seal(&k->w, &memfd, e);
+    struct cgroup_fds groups;
+    /* With host_cgroups the groups are among the mounts, so they must exist before the plan. */
+    bool has_thread = !k->spec->host_cgroups && side_start(k);
+    int rv = make_worker_part(k, &groups, e);
+    if (has_thread)
+        pthread_join(k->side.thread, NULL);
+    else if (rv == 0)
+        side_run(k);
+    if (rv < 0)
+        return rv;
+    put_cgroup_fds(k, &groups);
+    if (k->side.rv < 0 && e != NULL)
+        *e = k->side.e;
+    rv = k->side.rv < 0 ? k->side.rv : plan_seal(&k->w, &memfd, e);
     if (rv < 0)
         return rv;
     allow_low_ports(k);
@@ -505,7 +522,7 @@ static void close_all(struct buf *fds)
 static void undo(struct making *k)
 {
     shim_process_discard(&k->shim);
-    if (k->side.has_cgroup)
+    if (k->has_cgroup)
         (void)cgroup_remove(k->env->cgroups, k->cgroup_path, NULL);
     setup_files_undo(&k->files);
 }
@@ -527,17 +544,19 @@ int setup_container(const struct setup_env *env, const struct container_spec *sp
     k->env = env;
     k->spec = &with_nodes;
     k->id_base = record->id_base;
-    k->userns_fd = -1;
+    k->userns_fd = k->netns_fd = -1;
     k->run_dir = setup_run_dir(env, spec->id);
     k->data_dir = setup_data_dir(env, spec->id);
     k->cgroup_path = cgroup_parent_path(env->cgroup_parent, spec->cgroup_parent, spec->id);
     k->files = (struct setup_files){spec, record, env->data_root, k->run_dir, k->data_dir, false};
     plan_writer_init(&k->w);
+    sem_init(&k->side.dirs_done, 0, 0);
     rv = make(k, ret, e);
     plan_writer_done(&k->w);
     close_all(&k->close_later);
     sem_destroy(&k->side.dirs_done);
     closep(&k->userns_fd);
+    closep(&k->netns_fd);
     if (rv < 0)
         undo(k);
     free(k->run_dir);

@@ -85,7 +85,7 @@ static void put_hosts(const struct container_spec *spec, struct buf *out)
         buf_addf(out, "%s\n", *h);
 }
 
-static int write_etc(const struct setup_files *k, struct err *e)
+int setup_files_write_etc(const struct setup_files *k, struct err *e)
 {
     struct buf hosts = {0};
     CLEANUP(freep) char *name = setup_hostname(k->spec);
@@ -100,16 +100,14 @@ static int write_etc(const struct setup_files *k, struct err *e)
                    : rv;
 }
 
-int setup_files_make(struct setup_files *k, struct err *e)
+int setup_files_make_dirs(struct setup_files *k, struct err *e)
 {
     int rv = 0;
     if (is_again(k))
         fs_sweep_unfinished(k->data_dir);
     else
         rv = make_data_dir(k, e);
-    if (rv == 0)
-        rv = make_run_dir(k, e);
-    return rv == 0 ? write_etc(k, e) : rv;
+    return rv == 0 ? make_run_dir(k, e) : rv;
 }
 
 /* What can't be removed is found at the next start. */

@@ -18,7 +18,9 @@ struct setup_files {
 };
 
 /* From a second run on the data directory is there, and its record is left as it is. */
-int setup_files_make(struct setup_files *k, struct err *e);
+int setup_files_make_dirs(struct setup_files *k, struct err *e);
+/* After that: hosts, hostname and resolv.conf. */
+int setup_files_write_etc(const struct setup_files *k, struct err *e);
 
 /* After any failure. The files of a lasting container that was there before stay. */
 void setup_files_undo(const struct setup_files *k);

@@ -168,7 +168,38 @@ START_TEST(a_container_inherits_no_blocked_or_ignored_signal)
 }
 END_TEST
 
+/* On cgroups v2 a process is counted from its birth, so the shim's helper must stay outside. */
+START_TEST(a_limit_of_one_process_is_enough_to_start)
+{
+    rig_up(&r);
+    const char *const args[] = {"/bin/busybox", "echo", "alone", NULL};
+    struct container_spec spec = rig_spec(&r, args);
+    spec.limits.pids = 1;
+    ck_assert_str_eq(rig_run(&r, &spec).out, "alone\n");
+    rig_down(&r);
+}
+END_TEST
+
+/* Only a network of the user namespace that it joins lets it mount /sys and bring lo up. */
+START_TEST(a_container_that_joins_pids_has_its_own_network)
+{
+    rig_up(&r);
+    const char *const args[] = {"/bin/sleep", "1000", NULL};
+    struct container_spec first = rig_spec(&r, args);
+    ok(rig_create(&r, &first));
+    ok(RIG_DO(&r, runtime_start, first.id));
+    struct container_spec spec = rig_script(
+        &r, "cat /proc/1/comm /sys/class/net/lo/flags; "
+            "[ $(readlink /proc/1/ns/net) = $(readlink /proc/self/ns/net) ] || echo apart");
+    spec.joins[JOIN_PIDS] = (struct container_peer){first.id, rig_info(&r, first.id).pid};
+    ck_assert_str_eq(rig_run(&r, &spec).out, "sleep\n0x9\napart\n");
+    rig_down(&r);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/runtime/start", starts_back_to_back_leave_nothing_open,
           many_run_side_by_side, a_create_that_fails_leaves_no_process_and_nothing_open,
           a_shim_that_cannot_be_executed_fails_the_create,
-          a_container_inherits_no_blocked_or_ignored_signal)
+          a_container_inherits_no_blocked_or_ignored_signal,
+          a_limit_of_one_process_is_enough_to_start,
+          a_container_that_joins_pids_has_its_own_network)

@@ -30,7 +30,6 @@ static void fill(struct plan_writer *w)
     p->process.cwd = plan_put_text(w, "/");
     p->process.seccomp = plan_put_array(w, filter, 2, sizeof(filter[0]));
     p->hostname = plan_put_text(w, "host");
-    p->uid_map = p->gid_map = plan_put_text(w, "0 100000 65536\n");
     p->rlimits = plan_put_array(w, &limit, 1, sizeof(limit));
     p->sysctls = plan_put_list(w, sysctls);
     p->masked = plan_put_list(w, env);
