@@ -33,7 +33,7 @@ endforeach()
 # What managers promise, over the real queue of membership and group commit.
 foreach(name low_disk low_disks full_disk demoted_leader moved removed_unaware both_demoted
              forgotten_step_back all_replaced old_snapshot off_meanwhile
-             burst snapshots_under_load overtaking slow_followers quiet_followers
+             burst snapshots_under_load overtaking slow_followers
              killed_leader slow_successor older_followers false_evidence)
   add_test(NAME sim/story_${name} COMMAND raft-sim --story ${name})
   set_tests_properties(sim/story_${name} PROPERTIES LABELS sim TIMEOUT 60)

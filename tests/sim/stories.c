@@ -630,48 +630,6 @@ static void false_evidence(struct sim *sim)
     end(t);
 }
 
-/* Messages that are sent from one server to another within this time, at most one in 10 ms. */
-static unsigned messages_within(struct told *t, raft_id from, raft_id to, uint64_t ms)
-{
-    unsigned n = 0;
-    for (uint64_t i = 0; i < ms / 10; i++) {
-        uint64_t before_ms = t->sim->links[from][to].last_arrival_ms;
-        run_ms(t, 10);
-        n += t->sim->links[from][to].last_arrival_ms != before_ms;
-    }
-    return n;
-}
-
-static void quiet_followers(struct sim *sim)
-{
-    struct told *t = begin(sim, 3);
-    struct sim_server *leader = manager_leader(sim), *other = &sim->servers[leader->id % 3 + 1];
-    const struct raft *r = leader->boot->raft;
-    raft_term term = r->current_term;
-    uint64_t beat_ms = manager_node(leader)->heartbeat_ms;
-    t->over = true;
-    run_ms(t, 2000);
-    expect(t, messages_within(t, leader->id, other->id, 40 * beat_ms) >= 39, "heartbeats go on");
-    expect(t, messages_within(t, other->id, leader->id, 40 * beat_ms) <= 11,
-           "one response per check for a quorum is sent");
-    for (int i = 0; i < 12; i++) {
-        (void)sim_server_propose(leader, t->next_request++);
-        run_ms(t, 2 * beat_ms);
-        expect(t, other->boot->raft->commit_index == r->commit_index,
-               "the next heartbeat tells of a commit");
-        run_ms(t, 1030);
-        cut_answers(sim, leader, true);
-        run_ms(t, 2 * beat_ms);
-        cut_answers(sim, leader, false);
-        run_ms(t, 1000);
-        expect(t, manager_leader(sim) == leader && r->current_term == term,
-               "the leader asks again when a response is lost");
-    }
-    cut_answers(sim, leader, true);
-    run_ms(t, 8 * beat_ms + 50);
-    expect(t, !sim_server_leads(leader), "it steps down at its second check");
-}
-
 const struct story stories[] = {
     // clang-format off
     {"low_disk",        "a leader with little room hands over, and comes back", low_disk},
@@ -689,7 +647,6 @@ const struct story stories[] = {
     {"snapshots_under_load", "snapshots and a steady load take turns", snapshots_under_load},
     {"overtaking",      "a small change does not wait behind bulk ones", overtaking},
     {"slow_followers",  "a loaded leader waits longer for answers, but not for ever", slow_followers},
-    {"quiet_followers", "idle followers respond only as often as the leader checks", quiet_followers},
     {"killed_leader",   "a leader's process dies, and the election comes early", killed_leader},
     {"slow_successor",  "a new leader serves once its own disk has the barrier", slow_successor},
     {"older_followers", "an early election that fails delays no ordinary one", older_followers},

@@ -59,8 +59,6 @@ static void report_changes(struct raft_shim *s)
                 now.commit_index == old->commit_index &&
                 now.configuration_index == old->configuration_index &&
                 now.configuration_uncommitted_index == old->configuration_uncommitted_index;
-    if (now.commit_index != old->commit_index)
-        s->committed_at = s->inner->time(s->inner);
     s->seen = now;
     if (!same && s->options.on_state != NULL)
         s->options.on_state(s->options.arg);
@@ -93,7 +91,6 @@ static bool filter_append_entries(struct raft_shim *s, struct raft_append_entrie
 
     s->origin = (struct origin){
         .active = true,
-        .is_quiet = shim_quiet_is_marked(s, m),
         .term = m->term,
         .match = m->prev_log_index + m->n_entries,
     };
@@ -234,15 +231,12 @@ static int shim_send(struct raft_io *io, struct raft_io_send *req, const struct 
                shim_s4_say_what_matches(s, &copy.append_entries_result);
         if (!pass)
             s->metrics.results_dropped++;
-        if (s->origin.is_quiet && copy.append_entries_result.rejected == 0)
-            pass = false;
     } else if (pass && copy.type == RAFT_IO_REQUEST_VOTE_RESULT) {
         shim_s10_tell_real_term(s, &copy.request_vote_result);
     } else if (pass && copy.type == RAFT_IO_APPEND_ENTRIES) {
         shim_s15_send_spare_nothing(s, copy.server_id, &copy.append_entries);
         if (shim_window_shorten(s, &copy))
             return RAFT_NOCONNECTION;
-        shim_quiet_mark(s, copy.server_id, &copy.append_entries);
     }
     int rv = pass ? s->inner->send(s->inner, req, &copy, cb) : RAFT_NOCONNECTION;
     if (rv == 0)

@@ -4,7 +4,6 @@
  *     shim_rules.c    the rules S1 to S17, but for
  *     shim_config.c   S9: which configuration is in force
  *     shim_window.c   how much a leader sends to one follower
- *     shim_quiet.c    which heartbeats need no response
  *
  * A rule is a function that looks at raft and at this state and answers, or puts right one thing.
  * The comment at each function names the defect of libraft 0.15 that it cures. */
@@ -21,7 +20,6 @@
 struct origin {
     bool active;
     bool async;       /* the write has completed, the message itself was handled earlier */
-    bool is_quiet;    /* a heartbeat that needs no response, unless it is refused */
     raft_term term;   /* of the leader that sent it */
     raft_index match; /* what that leader may conclude from its success */
 };
@@ -59,7 +57,6 @@ struct raft_shim {
     struct origin origin;
     struct pending_put put;
     struct seen seen;
-    raft_time committed_at; /* when the commit index last changed */
 
     struct raft_barrier barrier; /* S3 */
     bool barrier_pending;
@@ -111,13 +108,6 @@ void shim_s15_send_spare_nothing(const struct raft_shim *s, raft_id to,
 
 /* True if this AppendEntries is too long and must not be sent; what fits was sent in its place. */
 bool shim_window_shorten(struct raft_shim *s, const struct raft_message *message);
-
-/* ---- shim_quiet.c ---- */
-
-/* On the leader: marks a heartbeat whose response would change nothing. */
-void shim_quiet_mark(const struct raft_shim *s, raft_id to, struct raft_append_entries *m);
-/* On a follower: whether the message has that mark. */
-bool shim_quiet_is_marked(const struct raft_shim *s, const struct raft_append_entries *m);
 
 /* ---- shim_config.c ---- */
 
