@@ -69,3 +69,11 @@ def test_files_are_copied_and_compared(node, task):
 def test_removal_leaves_no_cgroup_and_no_mount(node):
     node.swarm("service rm web")
     wait_until(lambda: not node.groups() and not node.mounts(), 60, "all is gone")
+
+
+def test_the_limit_of_locked_memory_stops_no_container_and_is_inherited(node):
+    """This kernel counts a page against it for each container's device filter."""
+    assert node.machine.check("ulimit -l") == "64"
+    for _ in range(17):
+        node.swarm(f"run -d --network none {IMAGE} sleep 1000")
+    assert node.swarm(f"run --rm --network none {IMAGE} sh -c 'ulimit -l; ulimit -Hl'").split() == ["64", "64"]

@@ -16,10 +16,10 @@
 #include <linux/rtnetlink.h>
 #include <netinet/in.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "agent/swarmd/network/netlink/rtnl_message.h"
+#include "common/linux/bpf_load.h"
 #include "common/mem.h"
 
 #define NAME        "swarm_steer"
@@ -73,7 +73,7 @@ static int load_program(uint32_t mark, struct err *e)
     attr.insns = (uint64_t)(uintptr_t)program;
     attr.insn_cnt = ARRAY_SIZE(program);
     attr.license = (uint64_t)(uintptr_t) "GPL";
-    int fd = (int)syscall(SYS_bpf, BPF_PROG_LOAD, &attr, sizeof(attr));
+    int fd = bpf_load(&attr);
     return fd >= 0 ? fd : err_errno(e, errno, "load a BPF program");
 }
 

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "agent/swarmd/runtime/cgroup/cgroup_driver.h"
+#include "common/linux/bpf_load.h"
 #include "common/mem.h"
 
 #define INSNS_PER_DEVICE 8
@@ -96,7 +97,7 @@ static int load_and_attach(int dir, const struct bpf_insn *prog, size_t n, enum 
     attr.insns = (uint64_t)(uintptr_t)prog;
     attr.insn_cnt = (uint32_t)n;
     attr.license = (uint64_t)(uintptr_t) "GPL";
-    CLEANUP(closep) int fd = (int)syscall(SYS_bpf, BPF_PROG_LOAD, &attr, sizeof(attr));
+    CLEANUP(closep) int fd = bpf_load(&attr);
     if (fd < 0)
         return err_errno(e, errno, "load the program");
     memset(&attr, 0, sizeof(attr));

@@ -10,10 +10,10 @@
 
 #include "agent/swarm-shim/libc/sys.h"
 #include "agent/swarmd/runtime/setup/idrange.h"
-#include "agent/swarmd/runtime/spawn/vfork.h"
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/linux/mount_attr.h"
+#include "common/linux/vfork.h"
 #include "common/mem.h"
 
 #define HIGH_COUNT    (IDMAP_ID_LIMIT - IDRANGE_SIZE)

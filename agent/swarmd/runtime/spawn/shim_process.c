@@ -14,9 +14,9 @@
 
 #include "agent/swarm-shim/protocol/plan.h"
 #include "agent/swarm-shim/protocol/protocol.h"
-#include "agent/swarmd/runtime/spawn/vfork.h"
 #include "common/buf.h"
 #include "common/fs.h"
+#include "common/linux/vfork.h"
 #include "common/mem.h"
 
 #define SHIM_BYTES_MAX (16u << 20)

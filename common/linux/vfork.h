@@ -2,8 +2,8 @@
  *
  * Unlike fork() it copies no page tables, so its cost does not grow with swarmd's size. Unlike
  * posix_spawn() it takes flags of clone(2), and does not spend two system calls on each signal. */
-#ifndef AGENT_RUNTIME_VFORK_H
-#define AGENT_RUNTIME_VFORK_H
+#ifndef COMMON_VFORK_H
+#define COMMON_VFORK_H
 
 #include <sys/types.h>
 

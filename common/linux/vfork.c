@@ -1,5 +1,5 @@
 /* vfork.c - see vfork.h. */
-#include "agent/swarmd/runtime/spawn/vfork.h"
+#include "common/linux/vfork.h"
 
 #include <errno.h>
 #include <sched.h>
