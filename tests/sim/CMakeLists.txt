@@ -23,7 +23,7 @@ set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs sim/seeds
                      PROPERTIES LABELS sim TIMEOUT 280)
 
 # Each schedule passes with the shim, and fails when the rule that it is about is switched off.
-foreach(name S1 S2 S3 S4 S4b S5 S6 S7 S7b S8 S9 S9b S9c S10 S11 S11b S12 S13 S14 S15)
+foreach(name S1 S2 S3 S4 S4b S5 S6 S7 S7b S8 S9 S9b S9c S10 S11 S11b S12 S13 S14 S15 S16 S17 S18)
   add_test(NAME sim/schedule_${name} COMMAND raft-sim --schedule ${name})
   add_test(NAME sim/schedule_${name}_needs_its_rule COMMAND raft-sim --schedule ${name} --must-fail)
   set_tests_properties(sim/schedule_${name} sim/schedule_${name}_needs_its_rule

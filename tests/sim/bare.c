@@ -107,6 +107,11 @@ static void on_failure(void *arg, const char *msg)
     }
 }
 
+static bool has_small_window(const struct sim *sim)
+{
+    return !sim->manual && sim->options.seed % 2 == 0;
+}
+
 int bare_boot(struct sim_boot *boot)
 {
     struct sim_server *sv = boot->server;
@@ -118,7 +123,7 @@ int bare_boot(struct sim_boot *boot)
     if (!sim->options.plain) {
         struct raft_shim_options o = {
             .disabled_rules = sim->options.disabled_rules, .on_failure = on_failure, .arg = boot};
-        if (!sim->manual && sim->options.seed % 2 == 0)
+        if (has_small_window(sim))
             o.window_bytes = 8192; /* a few entries, so that flow control is always at work */
         boot->shim = raft_shim_new(r, io, &o);
         io = raft_shim_io(boot->shim);
@@ -137,6 +142,24 @@ int bare_boot(struct sim_boot *boot)
     if (rv == 0 && boot->shim != NULL && sv->up)
         raft_shim_started(boot->shim);
     return rv;
+}
+
+static raft_index sum_of_matches(struct sim *sim)
+{
+    const struct sim_server *leader = sim_leader(sim);
+    raft_index sum = 0;
+    for (unsigned i = 0; leader != NULL && i < leader->boot->raft->configuration.n; i++)
+        sum += leader->boot->raft->leader_state.progress[i].match_index;
+    return sum;
+}
+
+void bare_await_catch_up(struct sim *sim)
+{
+    raft_index before = 0;
+    while (has_small_window(sim) && !oracle_has_recovered(sim) && sum_of_matches(sim) > before) {
+        before = sum_of_matches(sim);
+        sim_run_until(sim, sim->now_ms + 1000);
+    }
 }
 
 /* ---- clients ---- */

@@ -416,6 +416,8 @@ void chaos_run(const struct sim_options *options)
     sim_run_until(sim, end_ms + QUIET_MS);
     if (c.membership == BY_STORE)
         run_until_settled(&c, end_ms + SETTLE_MS);
+    else if (c.membership != BY_ACCIDENT)
+        bare_await_catch_up(sim);
     if (options->cron)
         cron_finish(sim->cron);
     else if (options->jobs)

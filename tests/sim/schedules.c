@@ -400,6 +400,48 @@ static void s13(struct sim *sim)
     oracle_expect_recovered(sim);
 }
 
+/* A leader that was cut off returns with many entries that nobody else has, and a later leader
+ * needs it for its quorum. That one's log begins shortly before the last entry that they share. */
+static void s18(struct sim *sim)
+{
+    uint64_t request = 1;
+    sim->snapshot_threshold = 100;
+    sim->snapshot_trailing = 80;
+    begin(sim, 3);
+    elect(sim, 1, bit(2));
+    while (request <= 40)
+        propose(sim, 1, request++);
+    heartbeats(sim, 1, ALL_SERVERS);
+    while (request <= 110)
+        propose(sim, 1, request++);
+    write_all(sim, 1);
+    crash(sim, 1);
+
+    elect(sim, 2, bit(3));
+    while (request <= 180) {
+        propose(sim, 2, request++);
+        heartbeats(sim, 2, bit(2) | bit(3));
+    }
+    crash(sim, 2);
+    expect(sim, server(sim, 3)->boot->raft->log.offset > 0, "3 has compacted its log");
+
+    sim->snapshot_threshold = 1000; /* 1 takes none of its own */
+    sim_server_boot(server(sim, 1));
+    elect(sim, 3, bit(1));
+    scene_is_set(sim);
+    write_all(sim, 3);
+    for (int round_trip = 0; round_trip < 16; round_trip++) {
+        sim->now_ms += sim->heartbeat_ms;
+        tick(sim, 3);
+        (void)deliver_all(sim, 3, 1);
+        write_all(sim, 1);
+        (void)deliver_all(sim, 1, 3);
+    }
+    const struct raft *leader = server(sim, 3)->boot->raft;
+    expect(sim, server(sim, 1)->boot->raft->last_applied == leader->last_stored, "1 catches up");
+    expect(sim, server(sim, 1)->disk.snapshot.index == 0, "1 needs no snapshot");
+}
+
 #define UNSAFE(words)                                                                              \
     {                                                                                              \
         SIM_UNSAFE, words                                                                          \
@@ -465,6 +507,8 @@ const struct schedule schedules[] = {
      "one of two followers has not lost its patience yet", s16_first_to_stand},
     {"S17", 17, 0, UNSAFE("votes for 3 and for 2 in term"),
      "a leader that hands over steps down, votes, and is asked by its successor", s17_votes_twice},
+    {"S18", 18, 0, STUCK("1 catches up"),
+     "a former leader returns with many entries that were never committed", s18},
     // clang-format on
 };
 const size_t n_schedules = sizeof(schedules) / sizeof(schedules[0]);

@@ -206,6 +206,9 @@ void sim_make_change(const struct sim *sim, uint64_t request_id, struct buf *out
 /* ---- bare.c: libraft and the shim alone ---- */
 
 int bare_boot(struct sim_boot *boot); /* makes and starts it; 0 or libraft's error */
+/* Through a small window and a slow network, a run's log takes longer than its quiet lasts. Such a
+ * run goes on for as long as followers acknowledge more with each second. */
+void bare_await_catch_up(struct sim *sim);
 bool bare_propose(struct sim_server *sv, uint64_t request_id, const struct buf *change);
 /* sim_server_propose() without the padding. */
 bool sim_server_propose_unpadded(struct sim_server *sv, uint64_t request_id);

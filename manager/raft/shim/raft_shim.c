@@ -134,6 +134,7 @@ static void receive(struct raft_shim *s, struct raft_message *m)
     case RAFT_IO_APPEND_ENTRIES_RESULT:
         shim_s3_hide_old_matches(s, &m->append_entries_result);
         shim_s3_resend_at_once(s, m->server_id, &m->append_entries_result);
+        shim_s18_probe_further_back(s, m->server_id, &m->append_entries_result);
         break;
     case RAFT_IO_INSTALL_SNAPSHOT:
         if (shim_s7_must_hold_snapshot(s)) {

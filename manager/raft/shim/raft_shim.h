@@ -3,7 +3,7 @@
  * The packaged library loses acknowledged entries and crashes in rare schedules. It reaches the
  * world only through `struct raft_io`, a public table of functions, and `struct raft` is public
  * too; so this wrapper of one raft_io sees every message, every write and every completion, and
- * bends those few that 0.15 gets wrong. Each cure is a rule with a number, S1 to S17, in a function
+ * bends those few that 0.15 gets wrong. Each cure is a rule with a number, S1 to S18, in a function
  * of its own in shim_rules.c or shim_config.c (README.md lists them; tests/sim has the schedules
  * that need them).
  *
@@ -35,7 +35,7 @@ struct raft_shim_read;
 
 /* The bit of rule S<n> in `disabled_rules`. */
 #define RAFT_SHIM_RULE(n) (1u << (n))
-#define RAFT_SHIM_RULES   17 /* S1 ... S17 */
+#define RAFT_SHIM_RULES   18 /* S1 ... S18 */
 
 struct raft_shim_options {
     /* For tests that prove a rule necessary; 0 in a program. */

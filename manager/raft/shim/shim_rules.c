@@ -367,3 +367,26 @@ void shim_s15_send_spare_nothing(const struct raft_shim *s, raft_id to,
             m->leader_commit = m->prev_log_index;
     }
 }
+
+/* S18: where a follower's log conflicts with ours, 0.15 probes one entry further back with each
+ * rejection. Until it finds the last common entry, that follower is no part of a quorum. Here each
+ * rejection doubles the distance from the end of the follower's log, so the probe goes too far by
+ * fewer entries than conflict. It stops at our oldest entry, as going on costs a snapshot. */
+void shim_s18_probe_further_back(const struct raft_shim *s, raft_id from,
+                                 struct raft_append_entries_result *m)
+{
+    const struct raft *r = s->raft;
+
+    if (!shim_rule(s, 18) || r->state != RAFT_LEADER || m->rejected > m->last_log_index)
+        return;
+    raft_index lowest = r->log.offset + 1;
+    for (unsigned i = 0; i < r->configuration.n; i++) {
+        raft_index match = r->leader_state.progress[i].match_index;
+        if (r->configuration.servers[i].id == from && match > lowest)
+            lowest = match;
+    }
+    if (m->rejected <= lowest)
+        return;
+    raft_index conflicting = m->last_log_index - m->rejected + 1;
+    m->last_log_index = conflicting < m->rejected - lowest ? m->rejected - conflicting : lowest;
+}

@@ -1,7 +1,7 @@
 /* shim_state.h - the inside of a raft_shim: what its files share, and nobody else includes.
  *
  *     raft_shim.c     what passes between raft and the inner raft_io, and when a rule is asked
- *     shim_rules.c    the rules S1 to S17, but for
+ *     shim_rules.c    the rules S1 to S18, but for
  *     shim_config.c   S9: which configuration is in force
  *     shim_window.c   how much a leader sends to one follower
  *
@@ -103,6 +103,8 @@ int shim_s14_is_asked(struct raft_shim *s);
 void shim_s14_is_asked_no_more(struct raft_shim *s, int role);
 void shim_s15_send_spare_nothing(const struct raft_shim *s, raft_id to,
                                  struct raft_append_entries *m);
+void shim_s18_probe_further_back(const struct raft_shim *s, raft_id from,
+                                 struct raft_append_entries_result *m);
 
 /* ---- shim_window.c ---- */
 
