@@ -6,8 +6,6 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <netinet/in.h>
-#include <time.h>
-#include <uv.h>
 
 #include "agent/swarmd/network/netlink/attrs.h"
 #include "agent/swarmd/network/netlink/netlink.h"
@@ -15,7 +13,6 @@
 #include "common/mem.h"
 
 #define DUMP_TRIES 10
-#define BURST_NS   1000000
 
 struct conntrack {
     struct mnl_socket *socket;
@@ -26,7 +23,6 @@ struct selection {
     bool (*forget)(void *arg, const struct conntrack_flow *f);
     void *arg;
     struct buf found; /* CTA_TUPLE_REPLY attributes, one behind the other */
-    uint64_t resumed_ns;
 };
 
 int conntrack_open(struct conntrack **ret, struct err *e)
@@ -85,21 +81,9 @@ static struct conntrack_way read_way(const struct nlattr *tuple, uint8_t *ret_pr
     };
 }
 
-/* Going through a busy host's flows takes the CPU for a long time, and a server that wakes up on
- * the same CPU would wait for the scheduler's next tick, again and again. The shortest sleep lets
- * it run; sched_yield() would only yield within our control group. */
-static void pause_after_burst(struct selection *s)
-{
-    if (uv_hrtime() - s->resumed_ns < BURST_NS)
-        return;
-    (void)nanosleep(&(struct timespec){.tv_nsec = 1000}, NULL);
-    s->resumed_ns = uv_hrtime();
-}
-
 static int on_flow(const struct nlmsghdr *nlh, void *arg)
 {
     struct selection *s = arg;
-    pause_after_burst(s);
     struct attrs t = attrs_of(nlh, sizeof(struct nfgenmsg));
     const struct nlattr *tuple = t.by_type[CTA_TUPLE_REPLY];
     if (tuple == NULL || t.by_type[CTA_TUPLE_ORIG] == NULL)
@@ -138,7 +122,7 @@ int conntrack_forget(struct conntrack *c, int family,
         struct nlmsghdr align;
         uint8_t b[1024];
     } out;
-    struct selection s = {.forget = forget, .arg = arg, .resumed_ns = uv_hrtime()};
+    struct selection s = {.forget = forget, .arg = arg};
     int error = EINTR;
     for (int tries = 0; error == EINTR && tries < DUMP_TRIES; tries++)
         error =
@@ -156,7 +140,6 @@ int conntrack_forget(struct conntrack *c, int family,
         if (error == ENOENT) /* it ended by itself */
             error = 0;
         at += (size_t)MNL_ALIGN(tuple->nla_len);
-        pause_after_burst(&s);
     }
     buf_done(&s.found);
     return error == 0 ? 0 : err_errno(e, error, "delete conntrack entries");
