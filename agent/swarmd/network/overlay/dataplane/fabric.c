@@ -413,10 +413,12 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, const struct po
     if (rv == 0)
         rv = guest_lead_all(g, e);
     f->has_strays |= rv < 0 && c->was_connected;
-    if (rv < 0 && c->was_connected)
+    if (rv < 0 && c->was_connected) {
         guest_free(map_dels(&f->guests, c->id)); /* it lives with what it has */
-    else if (rv < 0)
+    } else if (rv < 0) {
         (void)fabric_detach(f, c->id, &ignored); /* why it could not be attached is what to tell */
+        (void)fabric_delete_detached(f, &ignored); /* it may run on, and want the names again */
+    }
     return rv;
 }
 

@@ -80,7 +80,22 @@ START_TEST(a_detached_container_s_interface_gets_time_to_go_with_its_namespace)
 }
 END_TEST
 
-UNIT_MAIN("agent/swarmd/network/overlay/change",
+START_TEST(a_failed_attach_leaves_no_interface_for_later)
+{
+    struct attached a;
+    given_container();
+    n_link_sweeps = 0;
+    refuses = true;
+    attach("c2", 7, &a);
+    loop_manual_run_deferred(loop);
+    refuses = false;
+    ck_assert(a.fired && a.rv < 0);
+    ck_assert_uint_eq(n_link_sweeps, 1);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/network/overlay/change", a_failed_attach_leaves_no_interface_for_later,
           a_detached_container_s_interface_gets_time_to_go_with_its_namespace,
           a_slow_kernel_is_told_of,
           what_was_on_its_way_for_a_forgotten_network_says_nothing_of_the_next,
