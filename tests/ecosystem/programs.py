@@ -11,6 +11,7 @@ BIN = Path(os.environ["ECOSYSTEM_BIN"])
 COMPOSE = {2: BIN.parent / "compose2" / "bin" / "docker-compose", 5: BIN / "docker-compose"}
 PROJECTS = Path(__file__).parent / "compose"
 PATIENCE_S = 120
+DOOMED_GROUP = 0x7377726d  # of interfaces that swarmd is about to delete (netlink/rtnl.c)
 PAGE = "from the image"
 # conda-forge's buildx calls itself v0.0.0, which Compose rejects as too old.
 BUILDX = f"""#!/bin/sh
@@ -76,6 +77,8 @@ class Project(Program):
         self.env["PATH"] += f":{self.home}"  # for providers
         self.major, self.name, self.lab = major, name, lab
         self.api = lab.docker_py("h1")
+        wait_until(lambda: not self.on_host(f"ip -o link show group {DOOMED_GROUP}"), 10,
+                   "the interfaces of earlier containers are gone")
         self.before = self.host_state()
 
     def ids(self, service=None):
