@@ -547,16 +547,22 @@ static int64_t watch_ms(const struct progress *p, const json_t *service, const j
 }
 
 /* How long the running tasks had all been as they are when the command began, by the managers'
- * clocks alone: this machine's may be wrong. */
-static int64_t steady_before_ms(const struct progress *p, const json_t *tasks)
+ * clocks alone: this machine's may be wrong. 0 if one is on a node that is not heard from: a
+ * suspect node is "ready" with a message. */
+static int64_t steady_before_ms(const struct progress *p, const json_t *tasks, const json_t *nodes)
 {
+    if (p->unchanged_at_ns == 0)
+        return 0;
     int64_t latest_ns = 0, updated_ns;
     size_t i;
     json_t *t;
     json_array_foreach((json_t *)tasks, i, t) {
-        if (!spec_says(t, "Status.State", "running"))
+        if (!spec_says(t, "Status.State", "running") || !is_current(t, nodes, false))
             continue;
-        if (!time_parse_rfc3339(spec_text(t, "UpdatedAt"), &updated_ns))
+        const json_t *node = find_node(nodes, spec_text(t, "NodeID"));
+        if (!spec_says(node, "Status.State", "ready") ||
+            spec_text(node, "Status.Message")[0] != '\0' ||
+            !time_parse_rfc3339(spec_text(t, "UpdatedAt"), &updated_ns))
             return 0;
         latest_ns = updated_ns > latest_ns ? updated_ns : latest_ns;
     }
@@ -630,7 +636,7 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     }
     if (p->converged_since_ms < 0)
         p->converged_since_ms = now_ms;
-    int64_t steady_ms = steady_before_ms(p, tasks) + now_ms - p->converged_since_ms;
+    int64_t steady_ms = steady_before_ms(p, tasks, nodes) + now_ms - p->converged_since_ms;
     bool verified =
         has_run || p->job || p->n_slots == 0 || steady_ms >= watch_ms(p, service, tasks);
     if (!verified || update_is_running(service))

@@ -66,7 +66,7 @@ struct progress {
      * that is still starting. May be set before any step. */
     bool outwaits_crash_loop;
     int64_t verify_ms; /* PROGRESS_VERIFY_MS; may be set before the first step */
-    /* For a service that the command leaves alone: a manager's time before the first step. What its
+    /* If the command changes nothing: a manager's time before the first step. What the
      * tasks had run by then is not watched again. 0: all of the watch is still to come. */
     int64_t unchanged_at_ns;
     bool rolling_back, job;

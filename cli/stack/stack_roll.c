@@ -34,7 +34,8 @@ struct roll {
     struct pipeline *p;
     enum roll_goal goal;
     struct step *steps;
-    size_t n, n_unchanged;
+    size_t n;
+    bool changes_any;         /* service: that may also break those which are left alone */
     const struct step *worst; /* of those that have failed */
     bool any_held;            /* at a step of its update that somebody has to promote */
 };
@@ -364,7 +365,7 @@ static bool is_over(const struct roll *r)
 
 static int advance(struct roll *r, struct err *e)
 {
-    bool looks_at_once = r->n_unchanged == r->n; /* the managers have no change to act on first */
+    bool looks_at_once = !r->changes_any; /* the managers have no change to act on first */
     for (int64_t heard_ms = app_monotonic_ms();;) {
         if (release(r, e) < 0)
             return e->code;
@@ -435,7 +436,7 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
 {
     struct roll r = {.p = p, .goal = goal, .n = json_array_size(steps)};
     r.steps = xcalloc(r.n + 1, sizeof(*r.steps));
-    int64_t verify_ms = service_verify_ms(p->a), began_ns = 0;
+    int64_t verify_ms = service_verify_ms(p->a);
     for (size_t i = 0; i < r.n; i++) {
         r.steps[i].o = json_array_get(steps, i);
         r.steps[i].name = spec_text(r.steps[i].o, "Name");
@@ -444,12 +445,12 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
         if (json_get(r.steps[i].o, "Spec") != NULL) {
             r.steps[i].progress.replaced_version =
                 json_integer_value(spec_get(r.steps[i].o, "There.Version.Index"));
-            continue;
+            r.changes_any = true;
         }
-        if (r.n_unchanged++ == 0)
-            began_ns = manager_time_ns(p->a);
-        r.steps[i].progress.unchanged_at_ns = began_ns;
     }
+    int64_t began_ns = r.changes_any ? 0 : manager_time_ns(p->a);
+    for (size_t i = 0; i < r.n; i++)
+        r.steps[i].progress.unchanged_at_ns = began_ns;
     int rv = advance(&r, e);
     if (rv == ERR_TIMEOUT)
         tell_timeout(&r, e);

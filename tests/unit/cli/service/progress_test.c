@@ -8,8 +8,11 @@
 #include "tests/lib/unit.h"
 
 static const char two_replicas[] = "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}}}";
-static const char nodes_text[] = "[{\"ID\":\"n1\",\"Status\":{\"State\":\"ready\"}},"
-                                 "{\"ID\":\"n2\",\"Status\":{\"State\":\"down\"}}]";
+static const char nodes_text[] =
+    "[{\"ID\":\"n1\",\"Status\":{\"State\":\"ready\"}},"
+    "{\"ID\":\"suspect\",\"Status\":{\"State\":\"ready\",\"Message\":\"no heartbeat\"}},"
+    "{\"ID\":\"unknown\",\"Status\":{\"State\":\"unknown\"}},"
+    "{\"ID\":\"n2\",\"Status\":{\"State\":\"down\"}}]";
 
 static enum progress_verdict step(struct progress *p, int64_t now_ms, const char *service,
                                   const char *tasks, bool want_rollback)
@@ -404,14 +407,18 @@ END_TEST
 
 START_TEST(an_unchanged_service_is_watched_until_its_youngest_task_has_run_long_enough)
 {
-#define SINCE(slot, second)                                                                        \
-    "{\"Slot\":" #slot ",\"UpdatedAt\":\"1970-01-01T00:00:" #second "Z\","                         \
+#define SINCE(slot, second) SINCE_ON("n1", slot, second)
+#define SINCE_ON(node, slot, second)                                                               \
+    "{\"NodeID\":\"" node "\",\"Slot\":" #slot ",\"UpdatedAt\":\"1970-01-01T00:00:" #second "Z\"," \
     "\"Status\":{\"State\":\"running\"}}"
     static const struct {
         const char *tasks;
         int64_t watch_ms;
     } cases[] = {
         {"[" SINCE(1, 10) "," SINCE(2, 25) "]", 0},
+        {"[" SINCE(1, 10) "," SINCE_ON("suspect", 2, 10) "]", PROGRESS_VERIFY_MS},
+        {"[" SINCE(1, 10) "," SINCE_ON("unknown", 2, 10) "]", PROGRESS_VERIFY_MS},
+        {"[" SINCE(1, 10) "," SINCE(2, 10) "," SINCE_ON("n2", 2, 10) "]", 0},
         {"[" SINCE(1, 28) "," SINCE(2, 10) "]", 3000},
         {"[" SINCE(1, 10) "," SINCE(2, 31) "]", PROGRESS_VERIFY_MS},
         {"[" SINCE(1, 10) "," TASK(2, "n1", "running", "") "]", PROGRESS_VERIFY_MS},
