@@ -1,14 +1,24 @@
 /* parts.c - see parts.h. */
 #include "agent/swarmd/session/parts.h"
 
-#include <assert.h>
-
 #include "proto/message.h"
 
 void parts_done(struct parts *p)
 {
     buf_wipe(&p->packed); /* passwords of registries */
     *p = (struct parts){0};
+}
+
+/* Room for `n` more bytes. realloc() would leave the earlier ones in freed memory. */
+static void make_room(struct buf *packed, size_t n)
+{
+    if (packed->cap - packed->len >= n)
+        return;
+    struct buf larger = {0};
+    (void)buf_reserve(&larger, packed->len + n);
+    buf_add(&larger, packed->data, packed->len);
+    buf_wipe(packed);
+    *packed = larger;
 }
 
 int parts_take(struct parts *p, Assignments *m, Assignments **ret, struct err *e)
@@ -20,7 +30,8 @@ int parts_take(struct parts *p, Assignments *m, Assignments **ret, struct err *e
     }
     if (!m->full || (p->packed.len > 0 && p->sequence != m->sequence))
         return err_set(e, ERR_CORRUPT, "the rest of a full set of assignments did not arrive");
-    p->bytes += assignments__get_packed_size(m);
+    size_t bytes = assignments__get_packed_size(m);
+    p->bytes += bytes;
     if (p->bytes > PARTS_BYTES_MAX)
         return err_set(e, ERR_LIMIT, "the assignments exceed this node's limit: %zu bytes",
                        p->bytes);
@@ -32,12 +43,12 @@ int parts_take(struct parts *p, Assignments *m, Assignments **ret, struct err *e
     rows.n_specs = m->n_specs;
     rows.tasks = m->tasks;
     rows.n_tasks = m->n_tasks;
+    make_room(&p->packed, bytes + 1);
     message_pack(&rows.base, &p->packed);
     p->sequence = m->sequence;
     if (m->more)
         return 0;
     *ret = assignments__unpack(NULL, p->packed.len, p->packed.data);
-    assert(*ret != NULL); /* we have packed it ourselves */
     parts_done(p);
-    return 0;
+    return *ret != NULL ? 0 : err_set(e, ERR_CORRUPT, "a full set of assignments is unreadable");
 }

@@ -1,9 +1,11 @@
 /* message_test.c - tests proto/message.c */
 #include "proto/message.h"
 
+#include "common/buf.h"
 #include "common/err.h"
 #include "common/mem.h"
 #include "proto/node.pb-c.h"
+#include "tests/lib/freed.h"
 #include "tests/lib/unit.h"
 
 /* A field of number 0 in six bytes, of value 1: protobuf-c takes it, and cannot write it. */
@@ -148,9 +150,30 @@ START_TEST(a_trusted_message_keeps_the_fields_of_a_later_version)
 }
 END_TEST
 
+START_TEST(every_block_of_an_arena_is_wiped)
+{
+    static char password[] = "the password of a registry";
+    AssignedSpec spec = ASSIGNED_SPEC__INIT;
+    CLEANUP(buf_done) struct buf packed = {0};
+    struct message_arena arena = {0};
+    uintptr_t at[500];
+    spec.registry_auth = password;
+    message_pack(&spec.base, &packed);
+    for (size_t i = 0; i < ARRAY_SIZE(at); i++) {
+        const AssignedSpec *s =
+            message_unpack_trusted(&arena, &assigned_spec__descriptor, packed.len, packed.data);
+        at[i] = (uintptr_t)s->registry_auth;
+    }
+    ck_assert(freed_memory_has(at[0], password));
+    message_arena_wipe(&arena);
+    for (size_t i = 0; i < ARRAY_SIZE(at); i++)
+        ck_assert(!freed_memory_has(at[i], password));
+}
+END_TEST
+
 UNIT_MAIN("proto/message", unknown_fields_are_gone_at_every_depth_and_known_ones_stay,
           they_are_gone_from_repeated_messages_too,
           a_cleaned_message_keeps_the_fields_of_a_later_version, what_is_no_message_is_none,
           fields_are_counted_at_every_depth_before_anything_is_unpacked,
           what_may_be_said_once_is_not_merged, of_a_wiped_message_no_text_and_no_byte_is_left,
-          a_trusted_message_keeps_the_fields_of_a_later_version)
+          a_trusted_message_keeps_the_fields_of_a_later_version, every_block_of_an_arena_is_wiped)

@@ -2,6 +2,8 @@
 #include "agent/swarmd/session/parts.h"
 
 #include "common/mem.h"
+#include "proto/message.h"
+#include "tests/lib/freed.h"
 #include "tests/lib/unit.h"
 
 static struct parts parts;
@@ -137,8 +139,44 @@ START_TEST(the_first_part_has_the_head_of_the_set)
 }
 END_TEST
 
+START_TEST(no_password_is_left_where_parts_were_kept)
+{
+    static const char password[] = "the password of a registry";
+    uintptr_t kept_at[12];
+    void *neighbours[ARRAY_SIZE(kept_at)]; /* so that a buffer cannot grow in place */
+    for (size_t i = 0; i < ARRAY_SIZE(kept_at); i++) {
+        Assignments *m = message(true, true, 7, 1);
+        m->specs[0]->service_name = xasprintf("%*s", 64 << i, "");
+        if (i == 0)
+            field_set(&m->specs[0]->registry_auth, password);
+        ck_assert_int_eq(take(m), 0);
+        kept_at[i] = (uintptr_t)memmem(parts.packed.data, parts.packed.len, password, 8);
+        ck_assert(freed_memory_has(kept_at[i], password));
+        ck_assert(i == 0 || kept_at[i - 1] == kept_at[i] ||
+                  !freed_memory_has(kept_at[i - 1], password));
+        neighbours[i] = xmalloc(parts.packed.cap);
+    }
+    end();
+    for (size_t i = 0; i < ARRAY_SIZE(kept_at); i++) {
+        ck_assert(!freed_memory_has(kept_at[i], password));
+        free(neighbours[i]);
+    }
+}
+END_TEST
+
+START_TEST(a_part_that_cannot_be_packed_again_is_refused)
+{
+    /* full, more, sequence 7, and a field of number 0, which protobuf-c reads but cannot write */
+    static const uint8_t bytes[] = "\x08\x01\x38\x01\x18\x07\x80\x80\x80\x80\x00\x01";
+    ck_assert_int_eq(take(assignments__unpack(NULL, sizeof(bytes) - 1, bytes)), 0);
+    ck_assert_int_eq(take(message(true, false, 7, 1)), ERR_CORRUPT);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/session/parts", a_message_without_more_is_taken_as_it_is,
           parts_are_one_set_when_the_last_is_here_and_not_before,
           a_difference_between_parts_is_refused, parts_of_two_sets_are_not_mixed,
           a_difference_that_says_more_is_refused, a_set_without_end_is_refused,
-          the_first_part_has_the_head_of_the_set)
+          the_first_part_has_the_head_of_the_set, no_password_is_left_where_parts_were_kept,
+          a_part_that_cannot_be_packed_again_is_refused)

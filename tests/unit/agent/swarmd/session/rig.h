@@ -170,9 +170,13 @@ static size_t attached, detached, assigned, removed;
 static int assign_rv;
 static NodeSpec__Role role;
 
+static uintptr_t password_at; /* in the last assignments with a spec */
+
 static int on_assignments(void *arg, const Assignments *a, struct err *e)
 {
-    (void)arg, (void)a;
+    (void)arg;
+    if (a->n_specs > 0)
+        password_at = (uintptr_t)a->specs[0]->registry_auth;
     assigned++;
     return assign_rv < 0 ? err_set(e, assign_rv, "does not fit") : 0;
 }

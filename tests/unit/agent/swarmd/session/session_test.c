@@ -2,6 +2,7 @@
  * again. (papers_test.c: whom it obeys, and certificates that end.) */
 #include "common/tls/tls_hint.h"
 #include "proto/node/leader_hint.h"
+#include "tests/lib/freed.h"
 #include "tests/unit/agent/swarmd/session/rig.h"
 
 START_TEST(a_session_attaches_beats_and_says_goodbye)
@@ -182,6 +183,38 @@ START_TEST(assignments_that_do_not_fit_lead_to_a_new_session)
     assign_rv = ERR_CONFLICT;
     note(&m, METHOD__ASSIGNMENTS, &a.base);
     run_until(attached == 2);
+    close_session();
+    manager_stop(&m);
+    done();
+}
+END_TEST
+
+START_TEST(the_passwords_in_assignments_are_wiped)
+{
+    enum { COPIES = 2000 }; /* later allocations overwrite some of them in any case */
+    static const char password[] = "the password of a registry";
+    CLEANUP(buf_done) struct buf auth = {0};
+    for (size_t i = 0; i < COPIES; i++)
+        buf_adds(&auth, password);
+    struct manager m = {0};
+    AssignedSpec spec = ASSIGNED_SPEC__INIT, *specs[] = {&spec};
+    Assignments a = ASSIGNMENTS__INIT;
+    spec.registry_auth = (char *)buf_str(&auth);
+    a.full = true;
+    a.specs = specs;
+    a.n_specs = 1;
+    given_attached(&m);
+    for (size_t n_parts = 1; n_parts <= 2; n_parts++) {
+        for (size_t left = n_parts; left > 0; left--) {
+            a.more = left > 1;
+            note(&m, METHOD__ASSIGNMENTS, &a.base);
+        }
+        run_until(assigned == n_parts);
+        size_t n_left = 0;
+        for (size_t i = 0; i < COPIES; i++)
+            n_left += freed_memory_has(password_at + i * strlen(password), password);
+        ck_assert_uint_eq(n_left, 0);
+    }
     close_session();
     manager_stop(&m);
     done();
@@ -415,7 +448,7 @@ UNIT_MAIN("agent/swarmd/session/session", a_session_attaches_beats_and_says_good
           it_waits_until_somebody_leads, a_lost_line_is_made_again, a_shorter_period_counts_at_once,
           a_silent_leader_is_left, who_says_something_else_than_answers_is_not_silent,
           who_says_that_it_leads_no_more_is_left_for_the_next_leader,
-          assignments_that_do_not_fit_lead_to_a_new_session,
+          assignments_that_do_not_fit_lead_to_a_new_session, the_passwords_in_assignments_are_wiped,
           endpoints_go_to_who_keeps_them_and_the_next_session_says_what_is_here,
           an_interface_with_another_address_is_told_in_a_new_session,
           a_rejoin_waits_for_a_restored_manager_and_does_not_return_to_the_former_leader,
