@@ -694,6 +694,16 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
         *buf = (uv_buf_t){.base = (char *)loop_scratch(s->loop), .len = LOOP_SCRATCH_BYTES};
 }
 
+/* libuv reports an ordinary end if a reset comes right behind data. */
+static bool was_reset(const struct stream *s)
+{
+    uv_os_fd_t fd;
+    int error = 0;
+    return uv_fileno(&s->uv.handle, &fd) == 0 &&
+           getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)}) == 0 &&
+           error == ECONNRESET;
+}
+
 static void on_end(struct stream *s, ssize_t status)
 {
     bool clean = status == UV_EOF;
@@ -705,6 +715,8 @@ static void on_end(struct stream *s, ssize_t status)
         stream_fail_uv(s, (int)status, "read from");
     } else if (s->state == STREAM_HANDSHAKING) {
         stream_begin_close(s, ERR_EOF, "the peer closed the connection during the TLS handshake");
+    } else if (s->tls != NULL && was_reset(s)) {
+        stream_fail_uv(s, UV_ECONNRESET, "read from");
     } else if (s->tls != NULL) {
         stream_begin_close(s, ERR_EOF, "the connection was cut: it ended without close_notify");
     } else {

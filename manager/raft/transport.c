@@ -47,6 +47,7 @@ struct transport {
     struct throttle dropped, refused_lines;
     struct map refusals; /* raft id -> the reason last logged, of those who refuse us */
     struct map refused;  /* the same, of those whom we refuse */
+    uint64_t closed_by;  /* the last peer to close a connection that it had dialled; 0: none */
     struct defer finish_close;
     bool closing;
 };
@@ -99,7 +100,8 @@ static bool set_peer_refuses(struct transport *t, uint64_t peer, bool refuses)
 /* The peer's host has refused a connection. The peer is gone now, or when its own have closed. */
 static void check_gone(struct transport *t, uint64_t peer)
 {
-    if (!set_peer_refuses(t, peer, true) && !t->closing && t->ops->gone != NULL)
+    bool has_link = set_peer_refuses(t, peer, true);
+    if (!has_link && t->closed_by == peer && !t->closing && t->ops->gone != NULL)
         t->ops->gone(t->arg, peer);
 }
 
@@ -427,6 +429,16 @@ static bool is_connect_error(int rv, const struct err *e, int uv_error)
     return rv == ERR_UNAVAILABLE && strstr(e->msg, uv_strerror(uv_error)) != NULL;
 }
 
+/* The kernel closes a dead process's connection with a FIN, as nothing unread waits in one that it
+ * had dialled. A firewall that rejects packets sends a reset, which is no evidence. */
+static void note_end(const struct link *k, int rv, const struct err *e)
+{
+    if (rv == ERR_EOF && strstr(e->msg, uv_strerror(UV_ECONNRESET)) == NULL)
+        k->t->closed_by = k->peer;
+    else if (k->t->closed_by == k->peer)
+        k->t->closed_by = 0;
+}
+
 static void on_tls_closed(struct stream *s, void *arg, int rv, const struct err *e)
 {
     (void)s;
@@ -442,6 +454,8 @@ static void on_tls_closed(struct stream *s, void *arg, int rv, const struct err 
         link_dial(k);
         return;
     }
+    if (k->reader != NULL)
+        note_end(k, rv, e);
     k->broken |= k->state != LINK_CLOSING;
     link_close(k);
     if (k->peer_refuses || is_connect_error(rv, e, UV_ECONNREFUSED))

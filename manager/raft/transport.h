@@ -69,8 +69,8 @@ struct transport_ops {
      * does not know. From the loop. */
     void (*broken)(void *arg, uint64_t raft_id);
     /* May be NULL: the peer's process seems to have died. Its host has refused our connection, and
-     * none that it dialled is open. Either alone proves nothing: a middlebox resets connections,
-     * and a firewall rejects new ones. From the loop, again with each refusal. */
+     * has closed, not reset, the last one that it had dialled. Either alone proves nothing: a
+     * living peer redials, and a firewall rejects. From the loop, again with each refusal. */
     void (*gone)(void *arg, uint64_t raft_id);
     /* May be NULL: the peer told us to go away (removed, other epoch), in its words. */
     void (*refused)(void *arg, uint64_t raft_id, const char *reason);

@@ -146,7 +146,7 @@ int net_send(struct sim_server *from, struct raft_io_send *req, const struct raf
 void net_break(struct sim *sim, raft_id a,
                raft_id b); /* the connection a -> b; loses its messages */
 /* Manager `b` sees the connection from `a` close, and its own to `a` refused: as when the process
- * of `a` dies, or a firewall rejects all traffic for a moment. Nothing is seen over a cut link. */
+ * of `a` dies, or a proxy between them restarts. Nothing is seen over a cut link. */
 void net_refuse(struct sim *sim, raft_id a, raft_id b);
 bool net_deliver(struct sim *sim, raft_id a, raft_id b); /* the next message, by hand */
 bool net_drop(struct sim *sim, raft_id a, raft_id b);    /* the next message is lost */

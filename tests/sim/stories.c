@@ -610,7 +610,7 @@ static void reject_followers(struct told *t, unsigned count, uint64_t ms)
     write_now(t, leader);
 }
 
-/* A living leader stays, whether a minority takes it for dead or all do for a moment. */
+/* A living leader stays if a minority takes it for dead, or if all do and it reconnects in time. */
 static void false_evidence(struct sim *sim)
 {
     sim->latency_ms_max = 4;

@@ -568,6 +568,16 @@ static void await_failure(const struct raft_uv_connect *req)
     tls_ctx_unref(client_tls);
 }
 
+static void let_server_2_come_and_close(void)
+{
+    struct cert two = paper_of(2);
+    struct heard h;
+    come_in(&h, &two, 2);
+    heard_done(&h);
+    run_until(read_ended);
+    cert_done(&two);
+}
+
 START_TEST(a_peer_is_gone_only_when_it_has_both_closed_and_refused)
 {
     setup();
@@ -575,9 +585,7 @@ START_TEST(a_peer_is_gone_only_when_it_has_both_closed_and_refused)
     struct heard h;
     struct raft_uv_connect req;
     int fd = bind_peer_port();
-    come_in(&h, &two, 2);
-    heard_done(&h);
-    run_until(read_ended);
+    let_server_2_come_and_close();
     ck_assert_uint_eq(gone_id, 0);
 
     come_in(&h, &two, 2);
@@ -593,10 +601,41 @@ START_TEST(a_peer_is_gone_only_when_it_has_both_closed_and_refused)
 }
 END_TEST
 
+/* As behind a firewall that rejects all packets. In the second round the reset follows data. */
+START_TEST(a_peer_whose_connection_is_reset_is_not_gone)
+{
+    setup();
+    struct cert two = paper_of(2);
+    struct heard h;
+    struct raft_uv_connect req;
+    int fd = bind_peer_port();
+    let_server_2_come_and_close(); /* an earlier close does not count */
+
+    for (int i = 0; i < 2; i++) {
+        come_in(&h, &two, 2);
+        int own_fd = stream_dup_fd(h.s);
+        if (i == 1)
+            ck_assert_int_eq(write(own_fd, "\x17", 1), 1); /* the start of a TLS record */
+        ck_assert_int_eq(connect(own_fd, &(struct sockaddr){AF_UNSPEC}, sizeof(struct sockaddr)),
+                         0);
+        close(own_fd);
+        run_until(read_ended);
+        heard_done(&h);
+        dial_server_2(&req);
+        await_failure(&req);
+        ck_assert_uint_eq(gone_id, 0);
+    }
+    close(fd);
+    cert_done(&two);
+    teardown();
+}
+END_TEST
+
 START_TEST(a_peer_whose_listener_closes_last_is_gone)
 {
     setup();
     struct raft_uv_connect req;
+    let_server_2_come_and_close();
     int fd = bind_peer_port();
     ck_assert_int_eq(listen(fd, 1), 0);
     dial_server_2(&req);
@@ -614,6 +653,7 @@ START_TEST(a_peer_that_listens_is_not_gone_however_its_connections_end)
 {
     setup();
     struct raft_uv_connect req;
+    let_server_2_come_and_close();
     int fd = bind_peer_port();
     ck_assert_int_eq(listen(fd, 1), 0);
     dial_server_2(&req);
@@ -662,6 +702,6 @@ UNIT_MAIN("manager/raft/transport", a_peer_that_is_removed_while_connected_is_cu
           who_may_not_speak_takes_no_room_of_those_who_may, many_that_say_nothing_have_a_limit_too,
           a_manager_that_dials_gets_the_data_key_that_it_lacks,
           a_peer_is_gone_only_when_it_has_both_closed_and_refused,
-          a_peer_whose_listener_closes_last_is_gone,
+          a_peer_whose_connection_is_reset_is_not_gone, a_peer_whose_listener_closes_last_is_gone,
           a_peer_that_listens_is_not_gone_however_its_connections_end,
           without_free_descriptors_a_peer_is_dropped_and_may_come_again)
