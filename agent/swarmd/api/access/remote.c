@@ -20,10 +20,11 @@
 #include "common/text/hex.h"
 #include "common/tls/tls.h"
 
+/* A leader takes no barrier for a watch that has waited: its word is as old as the question. */
+#define BELIEVE_MS    (REMOTE_TRUST_MS - API_ACCESS_WAIT_MS)
 #define ASK_MS        (API_ACCESS_WAIT_MS + 2000)
 #define AGAIN_MS      250   /* after a question without answer, and where no manager is */
 #define RENEW_MS      57000 /* our certificate, with the wait for it a minute: addresses change */
-#define STEP_DOWN_MS  1500  /* so long a leader may answer after it has lost its quorum */
 #define STRANGER_MS   10000 /* for who was never let in, to ask and hear why */
 #define ANONYMOUS_MS  60000 /* the same for the console's files and the OIDC exchange */
 #define STREAMS_MAX   1024  /* of one listener: the unix socket's clients must find room */
@@ -136,7 +137,7 @@ static void on_distrust(struct timer *timer)
     struct remote *t = CONTAINER_OF(timer, struct remote, distrust);
     log_warn("API: no contact with a leader for %d s -> client certificates are refused until it "
              "is back, and so are tokens",
-             REMOTE_TRUST_MS / 1000);
+             BELIEVE_MS / 1000);
     set_clients(t, NULL, NULL, 0);
 }
 
@@ -190,7 +191,7 @@ static bool take_answer(struct remote *t, const json_t *answer)
         tokens = t->tokens;
     if (is_overtaken || (tokens == NULL && takes_tokens))
         return false;
-    timer_start(&t->distrust, REMOTE_TRUST_MS - STEP_DOWN_MS);
+    timer_start(&t->distrust, BELIEVE_MS);
     set_clients(t, json_incref(clients), tokens != NULL ? json_incref(tokens) : json_object(),
                 version);
     return true;

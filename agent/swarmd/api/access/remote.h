@@ -4,7 +4,7 @@
  *
  * With the swarm's CA the leader signs a certificate for this host's names, and tells the list of
  * clients: at once when it changes, and every few seconds as a sign of life. Whoever drops off it
- * loses his connections, hijacked ones too. Without word for REMOTE_TRUST_MS everybody does: a
+ * loses his connections, hijacked ones too. Without word everybody does, within REMOTE_TRUST_MS: a
  * manager that is cut off cannot know who was revoked. A host that is no manager has nothing to
  * show, and shakes hands with nobody.
  *

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/api/api_version.h"
+#include "manager/api/request/request.h"
 #include "manager/api/spec/spec.h"
 #include "tests/lib/given.h"
 #include "tests/unit/manager/api/two_managers.h"
@@ -299,8 +300,37 @@ START_TEST(a_watch_of_the_clients_takes_a_barrier_only_for_news)
 }
 END_TEST
 
+static void on_stall(struct timer *t)
+{
+    struct world *w = CONTAINER_OF(t, struct world, timer);
+    if (list_empty(&w->managers[0].api->requests)) {
+        timer_start(t, 1);
+        return;
+    }
+    usleep((API_ACCESS_WAIT_MS + 200) * 1000);
+    uv_update_time(&w->uv);
+}
+
+START_TEST(a_leader_that_was_stalled_answers_a_watch_only_after_a_barrier)
+{
+    struct world *w = given_two_managers();
+    ask(w, 0, "GET", API_ACCESS_PATH, NULL);
+    CLEANUP(freep)
+    char *same = xasprintf(API_ACCESS_PATH "?after=%" PRIu64, store_cluster(w->store)->version);
+    timer_init(&w->timer, w->loop, on_stall);
+    timer_start(&w->timer, 0);
+
+    ask(w, 0, "GET", same, NULL);
+
+    ck_assert_int_eq(w->status, 200);
+    ck_assert_uint_eq(loopback_barriers(w->loopback), 2);
+    done(w);
+}
+END_TEST
+
 UNIT_MAIN("manager/api/request", lists_share_a_barrier_for_100_ms_and_inspecting_never_does,
           a_watch_of_the_clients_takes_a_barrier_only_for_news,
+          a_leader_that_was_stalled_answers_a_watch_only_after_a_barrier,
           a_follower_answers_through_the_leader, a_client_cannot_choose_the_id_of_its_request,
           a_lost_verdict_is_asked_for_again_and_the_service_made_once,
           a_secret_stays_if_a_service_that_needs_it_was_quicker,
