@@ -99,8 +99,10 @@ static TimelineEntry *essence_of(const TimelineEntry *e)
     return made;
 }
 
-/* `t` is NULL if there is no topic yet. */
-static AlertTopic *begin(AlertState *s, AlertTopic *t, const TimelineEntry *e, int64_t at_ns)
+/* `t` is NULL if there is no topic yet. An entry may be dated back: it continues no streak whose
+ * end was due by now, because the receiver may have got that end. */
+static AlertTopic *begin(AlertState *s, AlertTopic *t, const TimelineEntry *e, int64_t at_ns,
+                         int64_t now_ns)
 {
     if (t == NULL) {
         t = xmalloc(sizeof(*t));
@@ -110,7 +112,8 @@ static AlertTopic *begin(AlertState *s, AlertTopic *t, const TimelineEntry *e, i
     }
     message_freep(&t->entry);
     t->entry = essence_of(e);
-    t->streak = is_recent(t->ended_at_ns, t->entry->at_ns) ? t->streak + 1 : 1;
+    bool was_end_due = t->is_told && !is_recent(t->ended_at_ns, now_ns);
+    t->streak = is_recent(t->ended_at_ns, t->entry->at_ns) && !was_end_due ? t->streak + 1 : 1;
     t->is_open = true;
     if (t->untold++ == 0)
         t->untold_since_ns = at_ns;
@@ -125,7 +128,7 @@ static void end(AlertTopic *t, int64_t at_ns, const char *outcome)
     field_set(&t->outcome, text);
 }
 
-static void take(AlertState *s, const TimelineEntry *e)
+static void take(AlertState *s, const TimelineEntry *e, int64_t now_ns)
 {
     TimelineEntry more = TIMELINE_ENTRY__INIT;
     AlertTopic *t = find(s, e);
@@ -139,7 +142,7 @@ static void take(AlertState *s, const TimelineEntry *e)
         t = find(s, e);
     }
     if (t == NULL || !t->is_open)
-        t = begin(s, t, e, e->at_ns);
+        t = begin(s, t, e, e->at_ns, now_ns);
     if (e->phase != TIMELINE_ENTRY__PHASE__BEGIN)
         end(t, e->at_ns, e->outcome);
 }
@@ -159,7 +162,7 @@ static bool reconcile(AlertState *s, const struct news *news)
             continue;
         is_listed[i] = true;
         if (i == s->n_topics || !s->topics[i]->is_open) {
-            (void)begin(s, i < s->n_topics ? s->topics[i] : NULL, e, news->now_ns);
+            (void)begin(s, i < s->n_topics ? s->topics[i] : NULL, e, news->now_ns, news->now_ns);
             has_changed = true;
         }
     }
@@ -203,7 +206,7 @@ bool topics_absorb(AlertState *s, const struct news *news)
             continue;
         s->cursor = e->number;
         if (is_alert(e)) {
-            take(s, e);
+            take(s, e, news->now_ns);
             has_changed = true;
         }
     }

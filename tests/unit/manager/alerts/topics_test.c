@@ -125,6 +125,25 @@ START_TEST(what_begins_again_before_its_end_is_confirmed_is_told_again)
 }
 END_TEST
 
+START_TEST(a_beginning_dated_back_is_told_once_the_end_of_flapping_was_due)
+{
+    given_state();
+    for (int i = 0; i < ALERT_FLAP_STREAK; i++) {
+        when_begins("a");
+        then_sent("firing a x1");
+        when_ends("a");
+    }
+    then_sent("");
+    now_ns += (ALERT_FLAP_MINUTES - 1) * MINUTE_NS;
+    TimelineEntry e = entry_of("a", TIMELINE_ENTRY__PHASE__BEGIN);
+    now_ns += 2 * MINUTE_NS; /* a message about the end may arrive although it times out */
+    open_ones[n_open++] = message_copy(&e.base);
+    absorb(&e);
+    then_sent("firing a x1");
+    state_done();
+}
+END_TEST
+
 START_TEST(a_backlog_loses_nothing)
 {
     given_state();
@@ -284,7 +303,8 @@ START_TEST(a_silence_drops_nothing_that_waited_before_it)
 END_TEST
 
 UNIT_MAIN("manager/alerts/topics", an_incident_is_one_message_at_its_beginning_and_one_at_its_end,
-          what_begins_again_before_its_end_is_confirmed_is_told_again, a_backlog_loses_nothing,
+          what_begins_again_before_its_end_is_confirmed_is_told_again,
+          a_beginning_dated_back_is_told_once_the_end_of_flapping_was_due, a_backlog_loses_nothing,
           a_day_of_flapping_is_six_messages, short_incidents_that_repeat_are_summed_up,
           the_open_incidents_count_even_without_their_entries,
           only_errors_among_events_are_alerts_and_none_counts_twice,
