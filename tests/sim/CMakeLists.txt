@@ -42,4 +42,5 @@ endforeach()
 add_executable(sessions-sim sessions/sessions_test.c sessions/host.c)
 target_link_libraries(sessions-sim PRIVATE testlib manager_dispatcher agent_task)
 add_test(NAME sim/sessions COMMAND sessions-sim)
-set_tests_properties(sim/sessions PROPERTIES LABELS sim TIMEOUT 120)
+# Under --long it runs five times the seeds, also with sanitizers.
+set_tests_properties(sim/sessions PROPERTIES LABELS sim TIMEOUT 280 ENVIRONMENT CK_TIMEOUT_MULTIPLIER=4)

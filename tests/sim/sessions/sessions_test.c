@@ -11,7 +11,7 @@
 #include "tests/lib/unit.h"
 #include "tests/sim/sessions/host.h"
 
-#define SEEDS 100
+#define SEEDS (getenv("SWARM_TEST_LONG") != NULL ? 500U : 100U)
 #define STEPS 600
 #define SLOTS 3
 
