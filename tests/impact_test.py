@@ -92,6 +92,8 @@ def test_a_file_that_is_not_compiled_selects_by_its_place():
     assert selected({}, RECORDS, [LOGIN.source]) == [LOGIN]
     assert selected({}, RECORDS, ["tests/e2e/a/stack.yml"]) == [PLACING]
     assert selected({}, RECORDS, ["tests/e2e/lib/lab.py"]) == [PLACING, LOGIN]
+    quickstart = suite.pytest_test("tests/e2e/install/test_quickstart.py")
+    assert changed.by_place("cmake/unity-groups.awk", [PICK, LOGIN, quickstart]) == [quickstart]
     assert selected({}, RECORDS, ["docs/images.md"]) == []
 
 
