@@ -26,7 +26,7 @@
 
 struct task_book {
     uint64_t made_in; /* the service's `update`; 0: it is seen for the first time */
-    lately serves, is_live, is_ready, must_leave, is_aside;
+    lately serves, is_live, is_ready, is_held, must_leave, is_aside;
     bool was_assigned;
     bool is_placed, is_lost, is_over; /* lost: its node was down, and nobody waits for it */
     uint8_t state, desired;           /* for the story */
@@ -47,7 +47,7 @@ struct cell_now {
     unsigned live, staying, at_work, serving, served_lately, ready_lately;
     unsigned silent; /* live ones on a node that is down: they wait for a successor to run */
     unsigned live_new, serving_new, old_staying;
-    bool is_added_to, new_is_made, new_is_coming, had_new;
+    bool is_added_to, new_is_made, new_is_coming, new_is_held, had_new;
     bool is_served_to_stay, loses_server, loses_proven, keeps_proven;
 };
 
@@ -200,6 +200,7 @@ static void note_task(struct look *l, struct task_book *b, const struct task *t)
     b->was_assigned |= task_state_holds_resources(task_state(t));
     note(&b->is_live, is_live(t));
     note(&b->is_ready, is_live(t) && t->state >= TASK_STATE__READY);
+    note(&b->is_held, task_is_held(t));
     note(&b->serves, is_live(t) && t->state == TASK_STATE__RUNNING);
     note(&b->must_leave,
          is_lost || fits_nowhere || (is_placed && node_is_shutting_down(n)) ||
@@ -216,6 +217,7 @@ static void look_at_new_task(struct look *l, struct cell_now *c, const struct ta
     c->had_new |=
         always(l->u, b->is_live) && !ever(l->u, b->must_leave) && !ever(l->u, b->is_aside);
     c->new_is_coming |= is_live(t) && !ever(l->u, b->serves);
+    c->new_is_held |= is_live(t) && ever(l->u, b->is_held);
     if ((b->serves & NOW) == 0)
         return;
     c->serving_new++;
@@ -356,17 +358,23 @@ static void judge_cells(const struct look *l)
         updates_harm(l->u, l->svc, "is scaled to %d, which nobody asked for", (int)slots);
 }
 
+/* A held successor beside a task that serves waits for the cells that are out. So it does not count
+ * against them, or neither would go on. It does count against a cell that serves. */
 static void judge_pairs(const struct look *l)
 {
     const Service *o = l->b->before;
-    uint64_t made = 0, coming = 0, begun = 0;
+    uint64_t made = 0, coming = 0, waiting = 0, begun = 0;
+    bool only_where_out = true;
     for (const struct cell_now *c = l->cells; c < l->cells + l->n; c++) {
         made += pairs(c);
-        coming += c->counts && c->new_is_coming && c->old_staying > 0;
+        only_where_out &= !(pairs(c) && c->is_served_to_stay);
+        bool is_coming = c->counts && c->new_is_coming && c->old_staying > 0;
+        coming += is_coming;
+        waiting += is_coming && !pairs(c) && c->new_is_held && c->served_lately > 0;
         begun += c->counts && (pairs(c) || c->had_new);
     }
     const UpdateStep *step = rollout_is_under_way(o) ? rollout_step(o) : NULL;
-    if (made > 0 && step == NULL && coming > parallelism(o))
+    if (made > 0 && step == NULL && coming - (only_where_out ? waiting : 0) > parallelism(o))
         updates_harm(l->u, l->svc, "starts %d tasks beside old ones, more than its parallelism",
                      (int)coming);
     if (made > 0 && step != NULL && !spec_is_global(o->spec) &&

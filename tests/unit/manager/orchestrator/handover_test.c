@@ -160,6 +160,43 @@ START_TEST(a_pull_that_fails_pauses_or_rolls_back_and_the_old_task_never_stops)
 }
 END_TEST
 
+START_TEST(slots_that_serve_nobody_pass_a_held_successor_one_batch_at_a_time)
+{
+    struct shape shape = {.replicas = 1, .parallelism = 1};
+    struct world w = world_with("a", shape);
+    shape.replicas = 4;
+    given_update_service(w.g, spec_of("web", "one", shape));
+    given_wait(w.g, 200);
+    struct id old[5];
+    for (uint64_t slot = 2; slot <= 4; slot++) {
+        old[slot] = task_in(w.g, "web", slot);
+        given_report(w.g, old[slot], TASK_STATE__STARTING);
+    }
+    given_update_service(w.g, spec_of("web", "two", shape));
+    struct id held = the_assigned(w.g, "two");
+    uint64_t first = store_task(w.g->store, held)->slot;
+    ck_assert_uint_ne(first, 1);
+
+    /* Its old task serves now, and may not be stopped while two other slots are out. */
+    given_report(w.g, old[first], TASK_STATE__RUNNING);
+    given_report(w.g, held, TASK_STATE__READY);
+    ck_assert_uint_ne(store_task(w.g->store, the_assigned(w.g, "two"))->slot, 1);
+    ck_assert_uint_eq(serving(w.g, "one"), 2);
+    ck_assert_uint_eq(count(w.g, "one", TASK_STATE__STARTING, NULL), 2);
+
+    /* With no slot out, the held successors count again. */
+    for (uint64_t slot = 2; slot <= 4; slot++)
+        if (slot != first)
+            given_report(w.g, old[slot], TASK_STATE__RUNNING);
+    given_wait(w.g, 200);
+    ck_assert_uint_eq(store_task_count(w.g->store), 4 + 2);
+    ck_assert_uint_eq(serving(w.g, "one"), 3);
+    lead_for(w.g, 7000);
+    ck_assert_int_eq(state_of(w.g), UPDATE_STATUS__STATE__COMPLETED);
+    world_done(&w);
+}
+END_TEST
+
 START_TEST(start_first_waits_for_room_that_another_slot_will_free)
 {
     for (enum room room = HOST_PORT; room <= RESERVATION; room++) {
@@ -374,6 +411,7 @@ END_TEST
 UNIT_MAIN("manager/orchestrator/handover",
           the_old_task_serves_while_the_image_is_pulled_and_then_the_update_completes,
           a_pull_that_fails_pauses_or_rolls_back_and_the_old_task_never_stops,
+          slots_that_serve_nobody_pass_a_held_successor_one_batch_at_a_time,
           start_first_waits_for_room_that_another_slot_will_free,
           an_update_of_all_at_once_spreads_as_if_the_old_tasks_had_stopped,
           two_services_swap_their_host_ports_once_both_have_their_images,
