@@ -487,14 +487,20 @@ static void remove_below(const char *top)
     buf_done(&dirs);
 }
 
+/* Another worker may remove it at any moment: ENODEV means that it is doing so. */
+static bool remove_empty(const char *dir)
+{
+    return rmdir(dir) == 0 || errno == ENOENT || errno == ENODEV;
+}
+
 static int remove_dir(const char *mount, const char *path, struct err *e)
 {
     CLEANUP(freep) char *dir = xasprintf("%s%s", mount, path);
-    if (rmdir(dir) == 0 || errno == ENOENT || errno == ENODEV) /* ENODEV: being removed */
+    if (remove_empty(dir))
         return 0;
     if (errno == EBUSY) {
         remove_below(dir);
-        if (rmdir(dir) == 0)
+        if (remove_empty(dir))
             return 0;
     }
     if (errno == EBUSY)

@@ -3,6 +3,7 @@
  * filter does not. */
 #include "tests/unit/agent/swarmd/runtime/rig.h"
 
+#include <pthread.h>
 #include <sys/sysmacros.h>
 
 #include "agent/swarmd/runtime/cgroup/cgroup_driver.h"
@@ -73,6 +74,43 @@ START_TEST(a_group_is_made_and_removed_everywhere)
     ck_assert_int_eq(cgroup_remove(cg, path, &e), 0);
     ck_assert_int_eq(cgroup_remove(cg, path, &e), 0);
     ck_assert_int_eq(cgroup_kill(cg, path, &e), 0);
+    cgroups_free(cg);
+}
+END_TEST
+
+struct removal {
+    const struct cgroups *cg;
+    const char *path;
+    int rv;
+};
+
+static void *remove_group(void *arg)
+{
+    struct removal *r = arg;
+    r->rv = cgroup_remove(r->cg, r->path, NULL);
+    return NULL;
+}
+
+/* As the end of a container and its removal do, on two workers. */
+START_TEST(two_may_remove_a_divided_group_at_once)
+{
+    struct cgroups *cg;
+    struct err e;
+    ck_assert_int_eq(cgroups_new(&cg, NULL, &e), 0);
+    CLEANUP(freep) char *path = xasprintf("/swarm-test-%d/divided", (int)rig_program);
+    for (int round = 0; round < 30; round++) {
+        for (int i = 0; i < 8; i++) {
+            CLEANUP(freep) char *dir = xasprintf("%s%s/%d", cg->v2, path, i);
+            ck_assert_int_eq(fs_mkdirs(dir, 0755, &e), 0);
+        }
+        struct removal other = {.cg = cg, .path = path};
+        pthread_t thread;
+        ck_assert_int_eq(pthread_create(&thread, NULL, remove_group, &other), 0);
+        int rv = cgroup_remove(cg, path, &e);
+        pthread_join(thread, NULL);
+        ck_assert_msg(rv == 0, "%s", e.msg);
+        ck_assert_int_eq(other.rv, 0);
+    }
     cgroups_free(cg);
 }
 END_TEST
@@ -157,5 +195,6 @@ START_TEST(the_v2_device_filter_allows_just_the_list)
 END_TEST
 
 UNIT_MAIN("agent/swarmd/runtime/cgroup/cgroup", hierarchies_are_found_in_mountinfo,
-          a_group_is_made_and_removed_everywhere, a_host_without_a_pids_controller_is_known,
-          a_path_that_could_escape_is_refused, the_v2_device_filter_allows_just_the_list)
+          a_group_is_made_and_removed_everywhere, two_may_remove_a_divided_group_at_once,
+          a_host_without_a_pids_controller_is_known, a_path_that_could_escape_is_refused,
+          the_v2_device_filter_allows_just_the_list)
