@@ -64,7 +64,7 @@ def _lose_leaders(swarm):
         if swarm.kind != "ours":
             swarm.start_daemon(leader)
         swarm.await_ready(3, via=others[0])
-    if swarm.count_services() != len(took):
+    if wait_for(swarm.count_services, 30, f"{swarm.kind}: the killed manager answers again") != len(took):
         raise RuntimeError(f"{swarm.kind}: not all of {len(took)} acknowledged services are there")
     return took
 

@@ -163,8 +163,7 @@ def proposals():
 def store():
     """What tests/unit/manager/store/memory_test.c tells of itself."""
     def told(tasks):
-        done = subprocess.run([program("manager_store_tests"), "store/memory_test.c"],
-                              env={**os.environ, "STORE_TASKS": str(tasks)},
+        done = subprocess.run([program("manager_store_memory_test")], env={**os.environ, "STORE_TASKS": str(tasks)},
                               capture_output=True, text=True, timeout=300, check=False)
         m = re.search(r"(\d+) bytes a task in memory .* (\d+) in a snapshot of (\d+) MB;\s*frozen in ([0-9.]+) ms, "
                       r"encoded in ([0-9.]+) s, restored in ([0-9.]+) s", done.stdout)
