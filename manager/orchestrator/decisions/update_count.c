@@ -61,17 +61,33 @@ static bool has_come_up(const struct task *t)
     return task_runs_well(t) || restart_ends_period(t);
 }
 
+/* The record before `t` in its cell, or NULL. */
+static const struct task *task_before(const struct cell *cell, const struct task *t)
+{
+    for (size_t i = 1; i < cell->n; i++)
+        if (cell->tasks[i] == t)
+            return cell->tasks[i - 1];
+    return NULL;
+}
+
+/* A step or a pause has given `t` to a cell that the failed update had taken out of service. */
+static bool refills_cell(const struct cell *cell, const struct task *t)
+{
+    const struct task *before = task_before(cell, t);
+    return t->state >= TASK_STATE__ASSIGNED && before != NULL && before->spec != t->spec;
+}
+
 /* `t`: counted_task(). */
-static bool is_busy(struct deciding *d, const struct update *u, const struct cell_view *v,
-                    const struct task *t)
+static bool is_busy(struct deciding *d, const struct update *u, const struct cell *cell,
+                    const struct cell_view *v, const struct task *t)
 {
     if (v->acted || v->incoming != NULL)
         return true;
     if (v->live == NULL)
         return false;
     bool is_ours = is_made_by_it(u->svc, t);
-    if (!has_come_up(t)) /* what did not run before holds up no rollback */
-        return is_ours || !status_is_rollback(u->svc);
+    if (!has_come_up(t)) /* what did not run before the update holds up no rollback */
+        return is_ours || !status_is_rollback(u->svc) || refills_cell(cell, t);
     if (!is_ours)
         return false;
     int64_t free_at_ns = t->status_at_ns + update_delay_ns(u->svc);
@@ -158,15 +174,6 @@ static void count_stops(struct update *u, const struct cell *cell)
         if (t->state == TASK_STATE__SHUTDOWN && t->status_at_ns > u->stopped_at_ns)
             u->stopped_at_ns = t->status_at_ns;
     }
-}
-
-/* The record before `t` in its cell, or NULL. */
-static const struct task *task_before(const struct cell *cell, const struct task *t)
-{
-    for (size_t i = 1; i < cell->n; i++)
-        if (cell->tasks[i] == t)
-            return cell->tasks[i - 1];
-    return NULL;
 }
 
 /* The task that stands for the cell. Between two periodic runs that is the last run. */
@@ -279,7 +286,7 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
         /* A task on a node that is down catches up when the node returns. */
         if (under_way || !task_is_live(t) || !task_is_on_down_node(d->store, t))
             add_outdated(d, u, cell->key, t);
-    } else if (under_way && is_busy(d, u, v, t)) {
+    } else if (under_way && is_busy(d, u, cell, v, t)) {
         u->busy++;
         u->unaddressed +=
             t != NULL && v->incoming == NULL && t->state == TASK_STATE__NEW && task_has_no_room(t);

@@ -773,7 +773,7 @@ static void one_seed(uint64_t seed)
 
 START_TEST(every_update_ends_and_never_takes_more_away_than_its_parallelism)
 {
-    for (uint64_t seed = 1; seed <= (getenv("SWARM_TEST_LONG") != NULL ? 5000 : 300); seed++)
+    for (uint64_t seed = 1; seed <= (getenv("SWARM_TEST_LONG") != NULL ? 5000 : 400); seed++)
         one_seed(seed);
 }
 END_TEST
