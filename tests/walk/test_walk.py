@@ -12,7 +12,7 @@ if os.environ.get("SWARM_TEST_LONG") == "1":
     WALKS["migrated"] = ["--from-docker", "--first", "stack_deploy backup move_volume power_cut_of_all restore"]
     WALKS["left alone"] = ["--steps", "16", "--first", (
         "promote promote standby alert_receiver certificate route offsite_backup upgrade_command backup standby "
-        "restore rolling_update promote:h2 demote:h1 offsite_backup alert_receiver")]
+        "restore:h1 rolling_update promote:h2 demote:h1 offsite_backup alert_receiver")]
 
 
 @pytest.mark.timeout(600)

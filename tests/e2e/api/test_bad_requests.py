@@ -210,6 +210,8 @@ def test_a_key_that_is_there_twice(sweep):
 
 ODD_TEXTS = ["../../a/%s%n%2F", "", "x" * 5000, "-1", "\n\x1b\u202e", "{{"]
 ODD_NUMBERS = [-1, 2**63 - 1, 0, 2**32, -2**63, 2**64]
+# The good request names an unknown ecosystem. Naming none asks for all, and the answer's rows say what failed.
+ASKS_FOR_ALL = ("POST /swarm.v1/advisories/update", ("Ecosystems",))
 
 
 def test_an_odd_value_of_the_right_type(sweep):
@@ -218,7 +220,8 @@ def test_an_odd_value_of_the_right_type(sweep):
         for path, right in places(request.good.body):
             odd = [*{str: ODD_TEXTS, int: ODD_NUMBERS, float: [-1, 1e300], dict: [{}], list: [[]]}.get(type(right), []), None]
             for value in odd if LONG else odd[:1] if path == ("Name",) else ():
-                sweep.ask(request, f"{path} = {value!r:.30}", None, with_value(request.good.body, path, value))
+                statuses = [200] if (request.route, path) == ASKS_FOR_ALL else None
+                sweep.ask(request, f"{path} = {value!r:.30}", statuses, with_value(request.good.body, path, value))
     sweep.end()
 
 

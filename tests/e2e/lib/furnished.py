@@ -107,6 +107,7 @@ class Furnished:
             del one["GraphDriver"], one["HostConfig"]["UsernsInEffect"], one["HostsPath"], one["HostnamePath"], one["ResolvConfPath"]
         state["stack"] = {"": self.get(STACK)}  # its revision is "in progress" as long as the turn is ours
         state["swarm"] = {"": self.get("/swarm")}
+        state["policies"] = {one["Stack"]: one for one in self.get("/swarm.v1/policies")["Policies"]}
         state["nodes"] = {node["ID"]: node["Spec"] for node in self.get("/nodes")}
         state["h2"] = {"": wire.ask(self.sockets["h2"], "GET", "/_ping").headers["Swarm"]}
         return state
@@ -132,6 +133,8 @@ class Furnished:
                     # The leader collects old versions, NAME@N, by itself.
                     is_old = kind in ("secrets", "configs") and "@" in one["Spec"]["Name"]
                     assert answer.status < 400 or (is_old and answer.status == 404), (kind, one, answer)
+        for stack in now["policies"]:
+            self.must("DELETE", f"/swarm.v1/policies?stack={stack}")
         self._furnish()
         if not has_turn:
             self._begin_turn()
