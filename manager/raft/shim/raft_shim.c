@@ -273,7 +273,9 @@ static void on_appended(struct raft_io_append *req, int status)
     if (!s->failed) {
         s->origin = a->origin;
         s->origin.async = true;
-        a->raft_cb(a->raft_req, status);
+        /* Closing cancels the queued writes, and libraft would crash on the second of them as S11
+         * describes. By then it ignores a success, and only releases the entries. */
+        a->raft_cb(a->raft_req, s->closing ? 0 : status);
         s->origin = (struct origin){0};
         s->config_in_doubt |= a->has_config;
         settle(s);

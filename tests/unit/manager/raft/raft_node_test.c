@@ -21,6 +21,24 @@ START_TEST(what_was_acknowledged_is_there_after_a_restart)
 }
 END_TEST
 
+START_TEST(a_leader_closes_while_several_writes_are_queued)
+{
+    struct raft_barrier barriers[4] = {0};
+    setup();
+    ck_assert_int_eq(server_open(0, true, &(struct err){0}), 0);
+    ck_assert_int_eq(put_node(9, NODE_SPEC__ROLE__WORKER), 0);
+    for (size_t i = 0; i < ARRAY_SIZE(barriers); i++)
+        ck_assert_int_eq(raft_barrier(&servers[0].raft->raft, &barriers[i], NULL), 0);
+    server_close(0);
+
+    ck_assert_int_eq(server_open(0, false, &(struct err){0}), 0);
+    until(somebody_leads);
+    ck_assert(all_know_node_9());
+    server_close(0);
+    teardown();
+}
+END_TEST
+
 START_TEST(a_follower_knows_the_times_without_a_leader_that_an_election_ended)
 {
     setup();
@@ -421,6 +439,7 @@ START_TEST(a_barrier_that_is_refused_during_a_transfer_follows_when_that_has_fai
 END_TEST
 
 UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_restart,
+          a_leader_closes_while_several_writes_are_queued,
           a_manager_joins_after_a_recovery_at_which_a_snapshot_was_due,
           a_follower_knows_the_times_without_a_leader_that_an_election_ended,
           an_only_voter_reads_without_writing, one_voter_of_three_reads_nothing_by_itself,
