@@ -221,6 +221,20 @@ START_TEST(missed_times_get_one_run_or_none_and_paused_ones_are_not_missed)
 }
 END_TEST
 
+START_TEST(a_leader_whose_clock_is_behind_counts_no_missed_time_again)
+{
+    ServiceSpec *spec = hourly();
+    spec->schedule->late_ns = MINUTE_NS;
+    begin(spec);
+    when_clock_shows(HALF_NS + (8 * MINUTE_NS));
+    when_clock_shows(HALF_NS + (4 * MINUTE_NS));
+    then_runs("missed");
+    when_clock_shows(HALF_NS + HOUR_NS + (4 * MINUTE_NS));
+    then_runs("missed*2");
+    end();
+}
+END_TEST
+
 START_TEST(a_clock_that_jumps_neither_repeats_nor_silences_runs)
 {
     begin(hourly());
@@ -334,6 +348,7 @@ UNIT_MAIN("manager/orchestrator/schedule", a_job_runs_when_it_is_due_and_writes_
           on_failure_retries_three_times_whatever_the_window,
           a_replacing_run_waits_for_the_old_task_and_a_timeout_stops_it,
           missed_times_get_one_run_or_none_and_paused_ones_are_not_missed,
+          a_leader_whose_clock_is_behind_counts_no_missed_time_again,
           a_clock_that_jumps_neither_repeats_nor_silences_runs,
           a_restored_swarm_repeats_neither_a_task_nor_a_due_time,
           the_last_runs_and_the_last_failure_keep_their_tasks,
