@@ -120,8 +120,8 @@ static int choose_policies(const struct store *s, const json_t *body, AdmissionP
 
 void policies_try(struct request *q)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
     struct api *a = q->api;
+    CLEANUP(json_decrefp) json_t *body = request_json(q);
     AdmissionPolicies *policies = NULL;
     const char *stack = "";
     struct err e = {0};
