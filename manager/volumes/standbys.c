@@ -16,6 +16,7 @@ struct set {
     const struct service **users;
     size_t n_users;
     struct standby_wish wish; /* the strictest of the users' */
+    bool is_split;            /* a user's claim on one of the copies does not bind it to `source` */
 };
 
 struct place {
@@ -71,9 +72,16 @@ static void add_user(struct set *set, const char *name, const VolumeClaim *claim
         mounts_it = mounts_it || (strcmp(uses.v[i].name, name) == 0 && !uses.v[i].is_per_node);
     if (!mounts_it)
         return;
-    for (size_t i = 0; i < uses.n; i++)
-        if (!uses.v[i].is_per_node)
-            add_name(set, uses.v[i].name);
+    for (size_t i = 0; i < uses.n; i++) {
+        const char *other = uses.v[i].name;
+        if (uses.v[i].is_per_node)
+            continue;
+        add_name(set, other);
+        const VolumeClaim *its = volume_claim_of(volume_edits_read(set->review->edits, other),
+                                                 claim->service, claim->slot);
+        set->is_split |=
+            has_name(set, other) && (its == NULL || !volume_claim_binds_to(its, set->source));
+    }
     set->users = (const struct service **)xreallocarray((void *)set->users, set->n_users + 1,
                                                         sizeof(struct service *));
     set->users[set->n_users++] = svc;
@@ -105,7 +113,7 @@ static bool is_settled(const struct set *set)
         if (copy->move != NULL || copy->promotes.len > 0 || reported(set, set->names[i]) == NULL)
             return false;
     }
-    return volume_reports_are_fresh(r->reports, set->source) &&
+    return !set->is_split && volume_reports_are_fresh(r->reports, set->source) &&
            !volume_node_is_lost(store_node(r->store, set->source));
 }
 
