@@ -78,8 +78,11 @@ static void judge_silence(struct sim_jobs *j, const struct node *n, struct task_
 {
     b->is_given_up |= n == NULL || node_is_shutting_down(n) || n->o->left ||
                       n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN;
+    if (n != NULL && n->o->state != NODE__STATE__DOWN && n->o->down_at_ns != 0)
+        harm(j, svc, t, "its node is back, and still has the time at which it went down");
+    /* A later change of the same entry may have moved the node's updated_at_ns. */
     if (n != NULL && n->o->state == NODE__STATE__DOWN && b->first_down_ns == 0)
-        b->first_down_ns = n->o->updated_at_ns;
+        b->first_down_ns = n->o->down_at_ns != 0 ? n->o->down_at_ns : n->o->updated_at_ns;
     bool is_stopped = b->was_wanted && t->desired > TASK_STATE__COMPLETE;
     b->was_wanted = t->desired <= TASK_STATE__COMPLETE && t->state == TASK_STATE__RUNNING;
     if (is_stopped && b->first_down_ns != 0 && !b->is_given_up && !service_is_deleted(svc) &&
