@@ -74,13 +74,13 @@ static void add_user(struct set *set, const char *name, const VolumeClaim *claim
         return;
     for (size_t i = 0; i < uses.n; i++) {
         const char *other = uses.v[i].name;
-        if (uses.v[i].is_per_node)
-            continue;
-        add_name(set, other);
         const VolumeClaim *its = volume_claim_of(volume_edits_read(set->review->edits, other),
                                                  claim->service, claim->slot);
-        set->is_split |=
-            has_name(set, other) && (its == NULL || !volume_claim_binds_to(its, set->source));
+        /* A slot that was scaled away has no claim on a volume that was added since. */
+        if (uses.v[i].is_per_node || its == NULL)
+            continue;
+        add_name(set, other);
+        set->is_split |= has_name(set, other) && !volume_claim_binds_to(its, set->source);
     }
     set->users = (const struct service **)xreallocarray((void *)set->users, set->n_users + 1,
                                                         sizeof(struct service *));

@@ -89,6 +89,24 @@ START_TEST(a_slot_whose_volumes_are_claimed_on_two_nodes_causes_no_endless_write
 }
 END_TEST
 
+START_TEST(a_claim_of_a_slot_that_was_scaled_away_keeps_no_new_volume_from_its_standby)
+{
+    struct rig *r = with(with_label(database(), VOLUME_STANDBY_LABEL, "1m"));
+    struct volume_edits edits;
+    volume_edits_init(&edits, r->g->store, r->g->loop);
+    (void)volume_edit_claim(&edits, "data", "db", 2, host(r, "a")->node);
+    Change *c = given_change(r->g);
+    volume_edits_commit(&edits, c);
+    volume_edits_done(&edits);
+    given_update(r->g, c);
+
+    deploy(r, protected_database());
+    run_for(r, 3000);
+    ck_assert_str_eq(keepers(r, "log"), "b");
+    rig_free(r);
+}
+END_TEST
+
 START_TEST(without_a_policy_the_task_waits_and_is_told_of_the_standby)
 {
     struct rig *r = with(protected_database());
@@ -314,6 +332,7 @@ END_TEST
 UNIT_MAIN("manager/volumes/standbys",
           the_volumes_of_a_task_have_one_standby_whose_renewal_writes_nothing_to_the_store,
           a_slot_whose_volumes_are_claimed_on_two_nodes_causes_no_endless_writes,
+          a_claim_of_a_slot_that_was_scaled_away_keeps_no_new_volume_from_its_standby,
           without_a_policy_the_task_waits_and_is_told_of_the_standby,
           the_policy_starts_it_from_the_standby_also_under_a_new_leader_at_any_step,
           a_stable_address_follows_a_drain_and_a_failover, the_policy_never_starts_it_empty,
