@@ -90,15 +90,19 @@ static ScheduledRun *add_run(struct scheduling *s, int64_t due_s)
 static void pass_over(struct scheduling *s, ScheduledRun__Result result, int64_t due_s,
                       uint64_t count, const char *why)
 {
+    s->has_changed = true;
+    /* A leader whose clock is a little ahead of ours may have passed over them already. */
+    for (size_t i = 0; i < s->st->n_runs; i++) {
+        const ScheduledRun *other = s->st->runs[i];
+        if (other->result == result && other->due_s >= due_s &&
+            !time_is_far_ahead(other->due_s * SECOND_NS, due_s * SECOND_NS))
+            return;
+    }
     ScheduledRun *run = s->st->n_runs > 0 ? s->st->runs[s->st->n_runs - 1] : NULL;
     if (run == NULL || run->result != result || run->due_s == 0)
         run = add_run(s, due_s);
-    /* A leader whose clock is a little ahead of ours may have passed over them already. */
-    if (run->count == 0 || due_s > run->due_s ||
-        time_is_far_ahead(run->due_s * SECOND_NS, due_s * SECOND_NS)) {
-        run->due_s = due_s;
-        run->count += count;
-    }
+    run->due_s = due_s;
+    run->count += count;
     run_end(s, run, result, why);
 }
 
