@@ -43,10 +43,11 @@ static void end_abandoned(struct deciding *d, const struct task *t)
 }
 
 /* How many tasks a slot keeps, the one that lives among them, as swarmkit counts. While a service
- * is updated its failures are counted from the records. */
+ * is updated, or paused in that, its failures are read from the records. */
 static uint64_t history_limit(const struct deciding *d, const struct service *svc)
 {
-    return rollout_is_under_way(svc->o) && d->history_limit < 2 ? 2 : d->history_limit;
+    bool is_unfinished = rollout_is_under_way(svc->o) || rollout_is_paused(svc->o);
+    return is_unfinished && d->history_limit < 2 ? 2 : d->history_limit;
 }
 
 void reaper_decide(struct deciding *d, const struct cell *cell, const struct task *spared)

@@ -297,7 +297,7 @@ static size_t roll(struct deciding *d, const struct update *u, const UpdateConfi
     if (status_has_gate(u->svc) && (u->busy > 0 || !status_passes_gate(d, u->svc, u->running)))
         return (size_t)urgent;
     if (u->n_outdated == 0 && u->busy == 0) {
-        if (!has_only_set_aside(u))
+        if (!has_only_set_aside(u) && u->refilling == 0)
             complete(d, u, config);
         return 0;
     }

@@ -51,6 +51,9 @@ struct update {
     int64_t first_since_ns;    /* and the oldest that runs; 0: none does */
     struct cell_key *outdated; /* in the order in which they are to be replaced */
     size_t n_outdated, cap_outdated, n_first, n_last;
+    /* Cells that a failed update took out of service, and whose task of the proven spec does not
+     * run yet. They hold up the end of a rollback, but no other cell: they may need its room. */
+    uint64_t refilling;
     uint64_t set_aside;
     struct id aside;        /* the new task of one such cell; may be none */
     struct id unplaced;     /* a new task that finds no room and is not set aside; may be none */

@@ -70,24 +70,26 @@ static const struct task *task_before(const struct cell *cell, const struct task
     return NULL;
 }
 
-/* A step or a pause has given `t` to a cell that the failed update had taken out of service. */
+/* Does the cell's new task `t` follow one of another spec, with only crashes in between? */
 static bool refills_cell(const struct cell *cell, const struct task *t)
 {
     const struct task *before = task_before(cell, t);
-    return t->state >= TASK_STATE__ASSIGNED && before != NULL && before->spec != t->spec;
+    while (before != NULL && before->spec == t->spec && has_failed(before))
+        before = task_before(cell, before);
+    return before != NULL && before->spec != t->spec && !restart_ends_period(before);
 }
 
 /* `t`: counted_task(). */
-static bool is_busy(struct deciding *d, const struct update *u, const struct cell *cell,
-                    const struct cell_view *v, const struct task *t)
+static bool is_busy(struct deciding *d, const struct update *u, const struct cell_view *v,
+                    const struct task *t)
 {
     if (v->acted || v->incoming != NULL)
         return true;
     if (v->live == NULL)
         return false;
     bool is_ours = is_made_by_it(u->svc, t);
-    if (!has_come_up(t)) /* what did not run before the update holds up no rollback */
-        return is_ours || !status_is_rollback(u->svc) || refills_cell(cell, t);
+    if (!has_come_up(t)) /* what did not run before holds up no rollback */
+        return is_ours || !status_is_rollback(u->svc);
     if (!is_ours)
         return false;
     int64_t free_at_ns = t->status_at_ns + update_delay_ns(u->svc);
@@ -286,10 +288,12 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
         /* A task on a node that is down catches up when the node returns. */
         if (under_way || !task_is_live(t) || !task_is_on_down_node(d->store, t))
             add_outdated(d, u, cell->key, t);
-    } else if (under_way && is_busy(d, u, cell, v, t)) {
+    } else if (under_way && is_busy(d, u, v, t)) {
         u->busy++;
         u->unaddressed +=
             t != NULL && v->incoming == NULL && t->state == TASK_STATE__NEW && task_has_no_room(t);
+    } else if (under_way && v->live != NULL && !has_come_up(t)) {
+        u->refilling += refills_cell(cell, t);
     }
 }
 
@@ -304,6 +308,7 @@ struct update update_sum(const struct update *a, const struct update *b)
         b->first_since_ns == 0 || (a->first_since_ns != 0 && a->first_since_ns < b->first_since_ns);
     return (struct update){.cells = a->cells + b->cells,
                            .busy = a->busy + b->busy,
+                           .refilling = a->refilling + b->refilling,
                            .failed = a->failed + b->failed,
                            .changing = a->changing + b->changing,
                            .begun = a->begun + b->begun,

@@ -1,72 +1,10 @@
-/* steps_test.c - canary and blue-green, the gate and the deadline; and, over seeds, what every
- * update keeps to whatever happens. */
+/* steps_test.c - canary and blue-green, the gate and the deadline. */
 #include <stdio.h>
 
 #include "manager/store/rules/rollout.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"
-#include "tests/unit/manager/orchestrator/leading.h"
-
-#define SECOND_NS INT64_C(1000000000)
-#define STATE(x)  UPDATE_STATUS__STATE__##x
-
-static struct given *g;
-static struct leader l;
-
-static ServiceSpec *spec_of(const char *image, uint64_t replicas,
-                            UpdateConfig__FailureAction action)
-{
-    ServiceSpec *spec = given_spec("web", replicas);
-    field_set(&spec->task->container->image, image);
-    spec->update = xmalloc(sizeof(*spec->update));
-    update_config__init(spec->update);
-    spec->update->parallelism = 1;
-    spec->update->failure_action = action;
-    spec->strategy = xmalloc(sizeof(*spec->strategy));
-    update_strategy__init(spec->strategy);
-    return spec;
-}
-
-static ServiceSpec *going_back(const char *image, uint64_t replicas)
-{
-    return spec_of(image, replicas, UPDATE_CONFIG__FAILURE_ACTION__ROLLBACK);
-}
-
-/* `pause_s` 0: by hand. */
-static ServiceSpec *with_step(ServiceSpec *spec, uint32_t tasks, uint32_t traffic, int64_t pause_s)
-{
-    UpdateStrategy *s = spec->strategy;
-    UpdateStep *step = xmalloc(sizeof(*step));
-    update_step__init(step);
-    step->tasks_percent = tasks;
-    step->traffic_percent = traffic;
-    step->pause_ns = pause_s * SECOND_NS;
-    step->by_hand = pause_s == 0;
-    s->steps = xreallocarray(s->steps, s->n_steps + 1, sizeof(*s->steps));
-    s->steps[s->n_steps++] = step;
-    return spec;
-}
-
-static const Service *web(void)
-{
-    return the_service(g, "web")->o;
-}
-
-static const char *image_of(const struct task *t)
-{
-    return t->spec->spec->container->image;
-}
-
-/* Those of `image`, or of any. */
-static uint32_t serving(const char *image)
-{
-    uint32_t n = 0;
-    for (const struct task *t = store_next_task(g->store, NULL); t != NULL;
-         t = store_next_task(g->store, t))
-        n += t->state == TASK_STATE__RUNNING && t->desired <= TASK_STATE__COMPLETE &&
-             (image == NULL || strcmp(image_of(t), image) == 0);
-    return n;
-}
+#include "tests/unit/manager/orchestrator/updating.h"
 
 static struct id one_of(const char *image)
 {
@@ -74,27 +12,6 @@ static struct id one_of(const char *image)
     while (t->state != TASK_STATE__RUNNING || strcmp(image_of(t), image) != 0)
         t = store_next_task(g->store, t);
     return t->id;
-}
-
-static void given_running(uint64_t replicas)
-{
-    g = given_new();
-    given_node(g, "a");
-    given_service_of(g, going_back("old", replicas));
-    l = leader_of(g);
-    lead_for(g, 300);
-}
-
-static void another_leads(void)
-{
-    leader_done(&l);
-    l = leader_of(g);
-}
-
-static void done(void)
-{
-    leader_done(&l);
-    given_free(g);
 }
 
 static void put_status(const UpdateStatus *status)
@@ -555,18 +472,6 @@ START_TEST(a_step_waits_for_room_that_a_stopping_task_frees)
 }
 END_TEST
 
-static ServiceSpec *pausing(const char *image, uint64_t replicas)
-{
-    return spec_of(image, replicas, UPDATE_CONFIG__FAILURE_ACTION__PAUSE);
-}
-
-static void put_service(Service *take)
-{
-    Change *c = given_change(g);
-    change_put_service(c, take);
-    given_update(g, c);
-}
-
 static void resume(void)
 {
     Service *o = service_copy(web());
@@ -697,87 +602,6 @@ START_TEST(the_grace_of_an_old_task_that_has_stopped_does_not_extend_the_deadlin
 }
 END_TEST
 
-/* ---- over seeds ---- */
-
-static uint64_t dice;
-
-static uint32_t roll(uint32_t sides)
-{
-    dice = dice * 6364136223846793005u + 1442695040888963407u;
-    return (uint32_t)(dice >> 33) % sides;
-}
-
-/* Each at a pace of its own. A task of "fails" never comes up in some slots, one of "hangs" does
- * not even say so. */
-static void agents_stumble(uint64_t bad_from_slot)
-{
-    struct id ids[256];
-    size_t n = 0;
-    for (const struct task *t = store_next_task(g->store, NULL); t != NULL && n < ARRAY_SIZE(ids);
-         t = store_next_task(g->store, t))
-        if (agent_goes_to(g, t) > task_state(t) && roll(3) == 0)
-            ids[n++] = t->id;
-    for (size_t i = 0; i < n; i++) {
-        const struct task *t = store_task(g->store, ids[i]);
-        TaskState next = t != NULL ? agent_goes_to(g, t) : TASK_STATE__NEW;
-        bool is_bad = next == TASK_STATE__RUNNING && t->slot >= bad_from_slot;
-        if (t == NULL || next <= task_state(t) || (is_bad && strcmp(image_of(t), "hangs") == 0))
-            continue;
-        given_report(g, t->id,
-                     is_bad && strcmp(image_of(t), "fails") == 0 ? TASK_STATE__FAILED : next);
-    }
-    given_wait(g, 200);
-}
-
-static ServiceSpec *some_update(uint64_t replicas, uint64_t parallelism, bool start_first)
-{
-    static const char *const images[] = {"new", "newer", "fails", "hangs"};
-    ServiceSpec *spec = spec_of(images[roll(4)], replicas, (UpdateConfig__FailureAction)roll(3));
-    spec->update->parallelism = parallelism;
-    spec->update->order = (UpdateConfig__Order)start_first;
-    spec->update->max_failure_ratio = roll(2) * 0.3;
-    spec->strategy->deadline_ns = 20 * SECOND_NS;
-    spec->rollback = message_copy(&spec->update->base);
-    spec->rollback->failure_action = UPDATE_CONFIG__FAILURE_ACTION__PAUSE;
-    return roll(3) == 0 ? with_step(spec, 1 + roll(100), 10, 1 + roll(3)) : spec;
-}
-
-static void one_seed(uint64_t seed)
-{
-    dice = seed;
-    uint64_t replicas = 2 + roll(7), parallelism = 1 + roll(2), bad_from_slot = 1 + roll(4);
-    bool start_first = roll(2);
-    unsigned changes_at = roll(2) == 0 ? roll(40) : ~0u;
-    given_running(replicas);
-    ServiceSpec *first = some_update(replicas, parallelism, start_first);
-    field_set(&first->task->container->image, "old"); /* for the config of its rollback */
-    given_update_service(g, first);
-    given_update_service(g, some_update(replicas, parallelism, start_first));
-    for (unsigned turn = 0; rollout_is_under_way(web()); turn++) {
-        ck_assert_msg(turn < 2000, "seed %d: the update does not end", (int)seed);
-        if (turn == changes_at)
-            given_update_service(g, some_update(replicas, parallelism, start_first));
-        if (roll(20) == 0)
-            another_leads();
-        agents_stumble(bad_from_slot);
-        ck_assert_msg(serving(NULL) + (start_first ? 0 : parallelism) >= replicas,
-                      "seed %d, turn %u: %u of %d serve\n%s", (int)seed, turn, serving(NULL),
-                      (int)replicas, tasks_text(g));
-    }
-    if (!rollout_is_paused(web()))
-        ck_assert_msg(serving(web()->spec->task->container->image) == replicas,
-                      "seed %d: %s, but\n%s", (int)seed, web()->update_status->message,
-                      tasks_text(g));
-    done();
-}
-
-START_TEST(every_update_ends_and_never_takes_more_away_than_its_parallelism)
-{
-    for (uint64_t seed = 1; seed <= (getenv("SWARM_TEST_LONG") != NULL ? 5000 : 400); seed++)
-        one_seed(seed);
-}
-END_TEST
-
 UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_by_step,
           blue_green_switches_all_at_once_and_keeps_the_old_tasks_for_a_while,
           a_canary_that_fails_is_taken_away_and_no_old_task_has_noticed,
@@ -806,5 +630,4 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           the_progress_of_an_update_leaves_the_service_s_version_alone,
           the_deadline_names_the_task_that_is_late_or_has_failed,
           the_deadline_names_a_gate_that_is_silent_or_cannot_decide,
-          the_grace_of_an_old_task_that_has_stopped_does_not_extend_the_deadline,
-          every_update_ends_and_never_takes_more_away_than_its_parallelism)
+          the_grace_of_an_old_task_that_has_stopped_does_not_extend_the_deadline)
