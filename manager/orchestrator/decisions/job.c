@@ -98,8 +98,9 @@ static struct restart retry_in_run(const struct task *last, const TaskSpec *spec
 /* Nothing works in the cell and nothing has completed: `last` failed, or we stopped it. */
 static enum standing try_again(struct deciding *d, const struct cell *cell, const struct task *last)
 {
+    /* Until its loss is committed, its agent may still report that it never ran. */
     if (outage_forbids_repeat(d, cell, last))
-        return SETTLED;
+        return task_state_is_over(task_state(last)) ? SETTLED : BUSY;
     struct restart r = restart_take_over(last, d->now_ns);
     r.attempt = last->attempt;
     if (restart_ended_by_itself(last))

@@ -262,6 +262,34 @@ START_TEST(a_task_without_a_node_keeps_its_place_until_its_stop_is_committed)
 }
 END_TEST
 
+/* The agent's report that the task never had a container comes before the verdict "lost". */
+START_TEST(a_slot_keeps_its_turn_until_the_loss_of_its_task_is_committed)
+{
+    ServiceSpec *spec = with_restarts(job_spec(1, 2), 0);
+    spec->task->restart->condition = RESTART_POLICY__CONDITION__NONE;
+    begin(spec);
+    given_node(g, "b");
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_wait(g, 200);
+    leader_done(&l);
+    given_node_state(g, "a", NODE__STATE__DOWN);
+
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__SHUTDOWN;
+    Change *c = given_change(g);
+    change_report_task(c, task_in(g, "job", 1), the_node(g, "a")->id, &status);
+    loopback_hold(g->loopback, true);
+    store_update(g->store, c, NULL, NULL);
+    l = leader_of(g);
+    loop_manual_advance(g->loop, 200);
+    loopback_hold(g->loopback, false);
+    lead_for(g, 300);
+    then_tasks(g, "job.1 shutdown a -> shutdown\n"
+                  "job.1 running b -> complete\n");
+    end();
+}
+END_TEST
+
 START_TEST(a_leader_whose_clock_is_behind_gives_no_more_attempts)
 {
     g = given_new();
@@ -387,6 +415,7 @@ UNIT_MAIN("manager/orchestrator/job", so_many_run_at_a_time_until_all_have_compl
           a_slot_that_completed_twice_counts_once,
           what_waits_in_the_place_of_a_lost_task_is_not_started_once_that_has_completed,
           a_task_without_a_node_keeps_its_place_until_its_stop_is_committed,
+          a_slot_keeps_its_turn_until_the_loss_of_its_task_is_committed,
           a_leader_whose_clock_is_behind_gives_no_more_attempts,
           a_network_that_the_job_is_given_late_begins_no_other_run,
           a_global_job_runs_once_on_each_node_whenever_it_comes,
