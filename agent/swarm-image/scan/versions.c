@@ -50,11 +50,12 @@ static char *split_release(const char *text, const char *ret_parts[3])
 static int compare_releases(const char *a, const char *b, version_order *compare_part)
 {
     const char *pa[3], *pb[3];
-    CLEANUP(freep) char *copy_a = split_release(a, pa);
-    CLEANUP(freep) char *copy_b = split_release(b, pb);
+    char *copy_a = split_release(a, pa), *copy_b = split_release(b, pb);
     int order = take_numbers(&pa[0], &pb[0]);
     for (size_t i = 1; i < ARRAY_SIZE(pa) && order == 0; i++)
         order = compare_part(pa[i], pb[i]);
+    free(copy_a);
+    free(copy_b);
     return order;
 }
 

@@ -86,7 +86,7 @@ void host_security_check_container(const struct benchmark_subject *host,
         return;
     }
     const struct benchmark_subject s = {host->results, "container", v->name, host->node};
-    const struct workload w = {.what = {v->task, v->standalone, &facts},
+    const struct workload w = {.what = {v->task, v->standalone, &facts, NULL},
                                .ports = v->ports,
                                .n_ports = v->n_ports,
                                .has_apparmor = h->modules != NULL && h->modules->apparmor,

@@ -57,8 +57,8 @@ void api_plugin_inspect(struct api *a, struct http_request *r, const char *name)
 void api_plugin_publish(struct api *a, struct http_request *r, const char *name)
 {
     struct err e = {0};
-    CLEANUP(json_decrefp)
-    json_t *plugin = name[0] != '\0' ? managed_inspect(a->plugins, name, &e) : NULL;
+    if (name[0] != '\0')
+        json_decref(managed_inspect(a->plugins, name, &e));
     if (e.code < 0)
         api_reply_err(r, &e);
     else
