@@ -27,7 +27,7 @@ struct task_book {
     bool may_start; /* an agent could read that it shall */
     bool is_lost, is_over;
     bool is_given_up;      /* its node was seen drained, shutting down or gone */
-    int64_t first_down_ns; /* when its node was first marked down; 0: never */
+    int64_t first_down_ns; /* the earliest time its node was marked down; 0: never */
     bool was_wanted;
 };
 
@@ -81,8 +81,11 @@ static void judge_silence(struct sim_jobs *j, const struct node *n, struct task_
     if (n != NULL && n->o->state != NODE__STATE__DOWN && n->o->down_at_ns != 0)
         harm(j, svc, t, "its node is back, and still has the time at which it went down");
     /* A later change of the same entry may have moved the node's updated_at_ns. */
-    if (n != NULL && n->o->state == NODE__STATE__DOWN && b->first_down_ns == 0)
-        b->first_down_ns = n->o->down_at_ns != 0 ? n->o->down_at_ns : n->o->updated_at_ns;
+    if (n != NULL && n->o->state == NODE__STATE__DOWN) {
+        int64_t down_ns = n->o->down_at_ns != 0 ? n->o->down_at_ns : n->o->updated_at_ns;
+        if (b->first_down_ns == 0 || down_ns < b->first_down_ns) /* a clock may go back */
+            b->first_down_ns = down_ns;
+    }
     bool is_stopped = b->was_wanted && t->desired > TASK_STATE__COMPLETE;
     b->was_wanted = t->desired <= TASK_STATE__COMPLETE && t->state == TASK_STATE__RUNNING;
     if (is_stopped && b->first_down_ns != 0 && !b->is_given_up && !service_is_deleted(svc) &&
