@@ -48,8 +48,9 @@ if(NOT DEFINED BUILD_TESTING) # not cached: tests are built once their library i
   set(BUILD_TESTING ${CHECK_FOUND})
 endif()
 
-# A new compiler's warnings must not stop somebody who only wants the programs.
-if(BUILD_TESTING)
+# A new compiler's warnings must not stop somebody who only wants the programs. Nor do clang's stop
+# fuzzing and coverage: the default tests build with gcc alone, and would not notice.
+if(BUILD_TESTING AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   set(WERROR -Werror)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
