@@ -237,10 +237,12 @@ static bool take_member(struct cursor *c, char *text, struct log_line *ret, stru
 
 bool log_line_parse(const char *line, size_t n, char *text, struct log_line *ret)
 {
+    if (n == 0 || n > LOG_LINE_BYTES_MAX)
+        return false;
     struct cursor c = {line, line + n};
     struct log_line l = {0};
     struct seen seen = {0};
-    if (n > LOG_LINE_BYTES_MAX || !take(&c, '{'))
+    if (!take(&c, '{'))
         return false;
     do {
         if (!take_member(&c, text, &l, &seen))

@@ -94,7 +94,8 @@ static bool choose_backends(struct map *ret, const struct loaded *l, const struc
 static void add_servers(struct plan *p, const struct loaded *l, const struct served_route *s,
                         const char *backend, struct map *wanted)
 {
-    for (const struct routed_task *t = s->tasks; t < s->tasks + s->n_tasks; t++) {
+    for (size_t i = 0; i < s->n_tasks; i++) {
+        const struct routed_task *t = &s->tasks[i];
         CLEANUP(buf_done) struct buf settings = {0};
         char *name = xasprintf("%s/%s", backend, t->name);
         const struct loaded_server *has = map_gets(&l->servers, name);

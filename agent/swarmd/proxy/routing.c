@@ -98,8 +98,8 @@ static void add_service(struct routing *r, const struct table *t, const struct r
         s->service = service->id;
         s->key = digest_name("%s %s", id_text(s->service).s, s->route->name);
         add_tasks(s, t, &turns);
-        for (const struct routed_task *x = s->tasks; x < s->tasks + s->n_tasks; x++)
-            r->sum += hash_bytes(x->name, strlen(x->name), x->weight);
+        for (size_t k = 0; k < s->n_tasks; k++)
+            r->sum += hash_bytes(s->tasks[k].name, strlen(s->tasks[k].name), s->tasks[k].weight);
         const struct served_route *other = map_gets(&r->routes, s->route->name);
         if (other == NULL || goes_before(s, other))
             s = map_sets(&r->routes, s->route->name, s);
