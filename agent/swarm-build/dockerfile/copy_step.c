@@ -25,7 +25,7 @@ int copy_step_plan(struct step_draft *d, struct err *e)
     d->step->kind = PLAN_STEP_COPY;
     buf_adds(&d->history, keyword_name(in->keyword));
     const struct heredoc *last = in->heredocs_len > 0 ? &in->heredocs[in->heredocs_len - 1] : NULL;
-    if (n == 0 || (last != NULL && in->args[last->marker_at + last->marker_len] == '\0'))
+    if (n == 0 || (in->heredocs_len > 0 && in->args[last->marker_at + last->marker_len] == '\0'))
         return err_set(e, ERR_INVALID, "the destination must come last, and be no here-document");
     if (n > SOURCES_MAX)
         return err_set(e, ERR_LIMIT, "more than %d sources", SOURCES_MAX);

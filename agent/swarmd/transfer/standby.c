@@ -356,6 +356,7 @@ static void answer_removal(struct standby *s, const VolumeRemoval *request, cons
 static void conclude(struct standby *s, bool was_interrupted)
 {
     if (s->stage == DISCARDING) {
+        assert(s->removal != NULL);
         if (s->error.code == 0)
             log_info("volume %s: its standby was removed", s->removal->volume);
         answer_removal(s, s->removal, s->error.msg);
