@@ -235,7 +235,7 @@ START_TEST(a_leader_whose_clock_is_behind_counts_no_missed_time_again)
 }
 END_TEST
 
-START_TEST(nor_does_it_when_a_run_has_followed_the_missed_times)
+START_TEST(a_missed_time_is_counted_once_also_when_a_run_has_followed_it)
 {
     begin(scheduled("*/5 * * * *", JOB_SCHEDULE__OVERLAP__ALLOW));
     when_clock_shows(15 * MINUTE_NS);
@@ -360,7 +360,7 @@ UNIT_MAIN("manager/orchestrator/schedule", a_job_runs_when_it_is_due_and_writes_
           a_replacing_run_waits_for_the_old_task_and_a_timeout_stops_it,
           missed_times_get_one_run_or_none_and_paused_ones_are_not_missed,
           a_leader_whose_clock_is_behind_counts_no_missed_time_again,
-          nor_does_it_when_a_run_has_followed_the_missed_times,
+          a_missed_time_is_counted_once_also_when_a_run_has_followed_it,
           a_clock_that_jumps_neither_repeats_nor_silences_runs,
           a_restored_swarm_repeats_neither_a_task_nor_a_due_time,
           the_last_runs_and_the_last_failure_keep_their_tasks,
