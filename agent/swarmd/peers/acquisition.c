@@ -41,7 +41,7 @@ struct peers_request {
 struct acquisition {
     struct list link;
     struct peers *peers;
-    struct list requests;
+    struct list requests; /* those of tasks first, and otherwise as they came */
     uint64_t number;
     char *reference, *auth;
     struct timer next, renewal;
@@ -83,10 +83,8 @@ static bool is_image_id(const char *reference)
 
 static struct peers_request *first_of_task(const struct acquisition *a)
 {
-    LIST_FOR_EACH(r, &a->requests, struct peers_request, link)
-        if (!id_is_none(r->task))
-            return r;
-    return NULL;
+    struct peers_request *r = LIST_FIRST(&a->requests, struct peers_request, link);
+    return r != NULL && !id_is_none(r->task) ? r : NULL;
 }
 
 static struct id first_task(const struct acquisition *a)
@@ -480,15 +478,23 @@ static void on_canceled(struct defer *d)
     free(r);
 }
 
+static struct list *end_of_tasks(struct acquisition *a)
+{
+    LIST_FOR_EACH(r, &a->requests, struct peers_request, link)
+        if (id_is_none(r->task))
+            return &r->link;
+    return &a->requests;
+}
+
 struct peers_request *peers_get(struct peers *p, const struct peers_get_args *args,
                                 image_result_cb done, void *arg)
 {
     assert(p->closed == NULL);
+    struct acquisition *a = find_or_begin(p, args);
     struct peers_request *r = xcalloc(1, sizeof(*r));
-    *r = (struct peers_request){
-        .acquisition = find_or_begin(p, args), .task = args->task, .done = done, .arg = arg};
+    *r = (struct peers_request){.acquisition = a, .task = args->task, .done = done, .arg = arg};
     defer_init(&r->canceled, p->opt.loop, on_canceled);
-    list_add_tail(&r->acquisition->requests, &r->link);
+    list_insert_before(id_is_none(r->task) ? &a->requests : end_of_tasks(a), &r->link);
     return r;
 }
 
