@@ -70,12 +70,16 @@ static const struct task *task_before(const struct cell *cell, const struct task
     return NULL;
 }
 
-/* Does the cell's new task `t` follow one of another spec, with only crashes in between? */
+/* Does the cell's new task `t` follow one of another spec, with only crashes in between? If the
+ * history limit has left nothing but crashes, it may. */
 static bool refills_cell(const struct cell *cell, const struct task *t)
 {
     const struct task *before = task_before(cell, t);
-    while (before != NULL && before->spec == t->spec && has_failed(before))
+    while (before != NULL && before->spec == t->spec && has_failed(before)) {
+        if (before == cell->tasks[0])
+            return before->attempt > 0;
         before = task_before(cell, before);
+    }
     return before != NULL && before->spec != t->spec && !restart_ends_period(before);
 }
 

@@ -67,6 +67,19 @@ START_TEST(it_waits_for_an_emptied_slot_whose_old_version_has_crashed_too)
 }
 END_TEST
 
+START_TEST(it_waits_for_an_emptied_slot_whose_history_no_longer_shows_the_update)
+{
+    given_running(1);
+    given_paused_in(1, pausing("new", 1));
+    then_is_refilled();
+    for (uint64_t i = 0; i <= store_cluster(g->store)->task_history_limit; i++)
+        when_ends(1, TASK_STATE__REJECTED);
+    when_aborted();
+    then_is_not_complete();
+    then_completes(1);
+}
+END_TEST
+
 START_TEST(it_waits_for_an_emptied_slot_that_has_no_node)
 {
     given_running(1);
@@ -137,6 +150,7 @@ END_TEST
 
 UNIT_MAIN("manager/orchestrator/rollback",
           it_waits_for_an_emptied_slot_whose_old_version_has_crashed_too,
+          it_waits_for_an_emptied_slot_whose_history_no_longer_shows_the_update,
           it_waits_for_an_emptied_slot_that_has_no_node,
           it_waits_for_an_emptied_slot_when_no_history_is_kept,
           it_does_not_wait_for_the_next_run_of_periodic_work,
