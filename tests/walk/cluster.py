@@ -131,9 +131,9 @@ class Cluster:
         print(f"{time.strftime('%H:%M:%S', time.gmtime(now))}.{int(now % 1 * 1000):03} {text}", file=self._journal,
               flush=True)
 
-    def wait(self, predicate, what=None):
+    def wait(self, predicate, what=None, extra_s=0):
         began = time.monotonic()
-        result = wait_until(predicate, self.patience_s, what, interval_s=0.15)
+        result = wait_until(predicate, self.patience_s + extra_s, what, interval_s=0.15)
         if time.monotonic() - began > 1:
             self.note(f"  waited {time.monotonic() - began:.1f} s: {what or predicate.__doc__}")
         return result

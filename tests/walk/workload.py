@@ -13,6 +13,7 @@ from lib.load import server_image
 WEB_PORT, DB_PORT = 8080, 5432
 SECRET, VOLUME = "password", "shop_pgdata"
 STANDBY_LABEL, STANDBY_INTERVAL = "swarm.volume.standby", "2s"
+STANDBY_REST_S = 160  # a pause whose source dies fails after 15 s, and the next copy waits ten times as long
 WRITE_INTERVAL_S = 0.1
 LINGER_MS = 3000  # a stopping web server waits so long for idle connections, which a power cut leaves behind
 
@@ -84,7 +85,7 @@ class Shop:
             assert hosts, copies
             return hosts[0]
         since_s = time.time()
-        return self._cluster.wait(young)
+        return self._cluster.wait(young, extra_s=STANDBY_REST_S)
 
     def database_host(self):
         """As last seen, while that host is off: a restored swarm may never have heard of it."""
