@@ -189,7 +189,9 @@ static bool tell_store(struct raft_node *n, const struct member *members, size_t
             role = is_new ? member_first_role(&members[i], &n->step) : members[i].role;
             is_settled &= role == members[i].role;
         }
-        if (node->o->membership == membership_of(role))
+        /* One that was demoted before it became a member: the report takes its raft id away. */
+        bool has_stale_id = !node_manages(node) && role == MEMBER_ABSENT;
+        if (node->o->membership == membership_of(role) && !has_stale_id)
             continue;
         if (c == NULL)
             c = change_new(loop_wall_ns(n->loop));

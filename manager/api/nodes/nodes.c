@@ -210,10 +210,20 @@ void nodes_update(struct request *q)
 
 /* ---------------------------------------------------------------- deleting */
 
+static bool is_leaving_raft(const struct node *n)
+{
+    return n->o->spec->role != NODE_SPEC__ROLE__MANAGER && n->o->raft_id != 0;
+}
+
 static int check_delete(const struct node *n, bool force, struct err *e)
 {
     const struct id_text id = id_text(n->id);
-    if (n->o->spec->role == NODE_SPEC__ROLE__MANAGER || n->o->raft_id != 0)
+    if (is_leaving_raft(n))
+        return err_set(e, ERR_PRECONDITION,
+                       "node %s was demoted, but is still a member of the raft cluster; check that "
+                       "the other managers are reachable, and try again",
+                       id.s);
+    if (n->o->spec->role == NODE_SPEC__ROLE__MANAGER)
         return err_set(e, ERR_PRECONDITION,
                        "node %s is a cluster manager and is a member of the raft cluster. It must "
                        "be demoted to worker before removal",
@@ -252,7 +262,7 @@ void nodes_delete(struct request *q)
         return;
     struct err e = {0};
     const struct node *n = find_node(q);
-    if (n == NULL)
+    if (n == NULL || (is_leaving_raft(n) && request_wait(q)))
         return;
     if (check_delete(n, request_flag(q, "force"), &e) < 0) {
         reply_verdict(q, e.code, e.msg);

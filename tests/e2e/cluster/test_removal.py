@@ -1,0 +1,35 @@
+"""`node demote` and then `node rm`, as a script runs them: with no pause in between."""
+import pytest
+
+from lib.wait import wait_until
+
+
+@pytest.fixture(scope="module")
+def hosts(lab):
+    lab.up(4)
+    lab.form_cluster(["h1", "h2", "h3"], ["h4"])
+    wait_until(lambda: lab.api("h1").get("/swarm.v1/quorum").json["Voters"] == 3, 30, "three managers vote")
+    return lab
+
+
+def nodes(lab, asked):
+    return {node["Description"]["Hostname"]: node for node in lab.api(asked).get("/v1.47/nodes").json}
+
+
+def test_a_node_that_was_promoted_while_it_was_off_is_removed(hosts):
+    hosts.kill("h4")
+    wait_until(lambda: nodes(hosts, "h1")["h4"]["Status"]["State"] == "down", 20, "h4 is down")
+    hosts.swarm("h1", "node", "promote", "h4")
+    wait_until(lambda: "a new manager cannot be reached" in hosts.log_tails(), 20, "the leader waits for h4")
+    hosts.swarm("h1", "node", "demote", "h4")
+    hosts.swarm("h1", "node", "rm", "h4")
+    assert "h4" not in nodes(hosts, "h1")
+
+
+@pytest.mark.parametrize("host", ["h3", "h1"], ids=["a follower", "the leader"])
+def test_a_manager_is_removed_right_after_its_demotion(hosts, host):
+    hosts.swarm("h2", "node", "demote", host)
+    hosts.swarm("h2", "node", "rm", "--force", host)
+    assert host not in nodes(hosts, "h2")
+    members = hosts.api("h2").get("/swarm.v1/quorum").json["Managers"]
+    assert {member["Hostname"] for member in members} == {"h1", "h2"} - {host}
