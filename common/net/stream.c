@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "common/mem.h"
 #include "common/net/stream_internal.h"
@@ -704,6 +705,20 @@ static bool was_reset(const struct stream *s)
            error == ECONNRESET;
 }
 
+/* libuv takes a short read after a hang-up for the end (its issue 4992), but a terminal gives only
+ * 4 KiB at a time. Returns how many more bytes it had, now in the loop's scratch, or UV_EOF. */
+static ssize_t read_on_if_terminal(struct stream *s)
+{
+    uv_os_fd_t fd;
+    if (uv_fileno(&s->uv.handle, &fd) != 0 || !isatty(fd))
+        return UV_EOF;
+    ssize_t n = read(fd, loop_scratch(s->loop), LOOP_SCRATCH_BYTES);
+    if (n <= 0)
+        return UV_EOF;
+    s->reading = false; /* libuv has stopped: stream_update_reading() starts it again */
+    return n;
+}
+
 static void on_end(struct stream *s, ssize_t status)
 {
     bool clean = status == UV_EOF;
@@ -727,13 +742,16 @@ static void on_end(struct stream *s, ssize_t status)
 static void on_read(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
 {
     struct stream *s = h->data;
-    const uint8_t *p = (const uint8_t *)buf->base;
+    const uint8_t *p = loop_scratch(s->loop);
+    (void)buf; /* the scratch, or none at the end */
     if (n == 0 || s->state == STREAM_CLOSING)
         return;
     if (read_budget_is_parked(&s->reader)) {
         stream_update_reading(s);
         return;
     }
+    if (n == UV_EOF)
+        n = read_on_if_terminal(s);
     read_budget_charge(&s->reader, n > 0 ? (size_t)n : 0);
     if (n < 0) {
         on_end(s, n);

@@ -152,6 +152,18 @@ def test_a_slow_reader_gets_all_and_costs_no_memory(box):
     assert reader.returncode == 0
 
 
+@pytest.mark.parametrize("client", CLIENTS)
+def test_a_busy_daemon_loses_none_of_a_terminals_last_output(box, client):
+    script = "mkfifo /go; echo ready; read _ </go; rm /go; seq 1400; exit 3"
+    with box.popen(client, "-t", "sh", "-c", script, stdout=subprocess.PIPE) as run:
+        assert run.stdout.readline() == b"ready\r\n"
+        (pid, _), = box.runs("mkfifo /go")
+        box.daemon(f"kill -STOP $p; echo >/proc/{pid}/root/go; "
+                   f"timeout 10 sh -c 'while [ -e /proc/{pid} ]; do sleep 0.02; done'; kill -CONT $p")
+        assert run.stdout.read() == b"".join(b"%d\r\n" % (i + 1) for i in range(1400))
+    assert run.returncode == 3
+
+
 def test_fifty_at_once(box):
     with concurrent.futures.ThreadPoolExecutor(50) as pool:
         done = list(pool.map(lambda n: box(DOCKER, "-i", "sh", "-c", f"cat; exit {n}", stdin=b"%d" % n), range(50)))

@@ -34,7 +34,10 @@ class Terminal:
         while not re.search(pattern, self.said):
             if not select.select([self.fd], [], [], max(0, until - time.monotonic()))[0]:
                 raise AssertionError(f"{pattern!r} is not in {self.said!r}")
-            self.said += self.decoder.decode(os.read(self.fd, 65536))
+            try:
+                self.said += self.decoder.decode(os.read(self.fd, 65536))
+            except OSError as error:
+                raise AssertionError(f"the program ended without {pattern!r}, after {self.said[-500:]!r}") from error
 
     def exit_code(self):
         code = os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])

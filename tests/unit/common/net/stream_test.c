@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <net/if.h>
+#include <pty.h>
 #include <sched.h>
 #include <sys/ioctl.h>
 
@@ -230,6 +231,23 @@ START_TEST(the_ends_of_a_pipe_have_one_way_each)
 }
 END_TEST
 
+START_TEST(a_terminal_that_has_hung_up_is_read_to_its_end)
+{
+    char text[7000]; /* more than one read gives, less than a terminal holds */
+    int far, near;
+    net_start();
+    memset(text, 'x', sizeof(text));
+    ck_assert_int_eq(openpty(&far, &near, NULL, NULL, NULL), 0);
+    ck_assert_int_eq(write(near, text, sizeof(text)), sizeof(text));
+    close(near);
+    a.s = stream_from_fd(loop, far, NULL, &heard_ops, &a);
+    run_until(a.s == NULL || a.n_eofs == 1);
+    ck_assert_uint_eq(a.data.len, sizeof(text));
+    heard_done(&a);
+    net_stop();
+}
+END_TEST
+
 START_TEST(a_unix_peer_shows_its_credentials)
 {
     struct ucred cred;
@@ -300,5 +318,5 @@ UNIT_MAIN("common/stream", what_one_writes_the_other_hears_also_before_open,
           bytes_given_back_come_again_before_the_rest, a_name_is_resolved_and_the_peer_named,
           a_refused_connection_says_who_refused, closing_while_a_name_is_resolved_is_safe,
           a_connect_that_nobody_answers_times_out, the_ends_of_a_pipe_have_one_way_each,
-          a_unix_peer_shows_its_credentials, a_peer_that_resets_is_an_error_not_an_eof,
-          an_address_that_this_host_has_lost_is_noticed)
+          a_terminal_that_has_hung_up_is_read_to_its_end, a_unix_peer_shows_its_credentials,
+          a_peer_that_resets_is_an_error_not_an_eof, an_address_that_this_host_has_lost_is_noticed)
