@@ -24,6 +24,7 @@
 
 #define IMAGES_MAX 256
 #define TAGS_MAX   256
+#define COPY_BYTES (1 << 20) /* between two checks of the disk's reserve */
 
 struct load {
     const struct job *job;
@@ -73,9 +74,11 @@ static int keep_member(const struct load *l, const char *path, const struct dige
     if (fstat(from, &st) < 0)
         return err_errno(e, errno, "stat %s", path);
     for (off_t left = st.st_size; left > 0;) {
-        ssize_t n = copy_file_range(from, NULL, to, NULL, (size_t)left, 0);
+        ssize_t n = copy_file_range(from, NULL, to, NULL, COPY_BYTES, 0);
         if (n <= 0)
             return err_errno(e, n < 0 ? errno : EIO, "copy %s", path);
+        if (job_check_reserve(l->job, e) < 0)
+            return err_wrap(e, "copy %s", path);
         left -= n;
     }
     if (hash_range(h, to, 0, st.st_size, e) < 0)

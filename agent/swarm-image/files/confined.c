@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -13,7 +12,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/disk/disk_space.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -214,16 +212,9 @@ static int watch_disk(const struct job *job, pid_t pid, struct err *e)
     CLEANUP(closep) int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
     if (pidfd < 0)
         return err_errno(e, errno, "pidfd_open");
-    while (poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, CHECK_DISK_EVERY_MS) <= 0) {
-        struct disk_space space;
-        if (disk_space_read(job->tmp, &space, e) < 0)
+    while (poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, CHECK_DISK_EVERY_MS) <= 0)
+        if (job_check_reserve(job, e) < 0)
             return e->code;
-        if (space.free_bytes < job->limits.reserve_bytes)
-            return err_errno(e, ENOSPC,
-                             "stopped to keep %" PRIu64 " MiB of the disk free; make room with "
-                             "`swarm builder prune` or `swarm image prune`",
-                             job->limits.reserve_bytes >> 20);
-    }
     return 0;
 }
 

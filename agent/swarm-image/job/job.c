@@ -1,6 +1,8 @@
 /* job.c - see job.h. */
 #include "agent/swarm-image/job/job.h"
 
+#include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -66,6 +68,19 @@ static int fix_reserve(struct limits *l, const char *store, struct err *e)
     struct disk_threshold t = {.percent = l->reserve_percent, .bytes = l->reserve_bytes};
     uint64_t reserve = disk_threshold_bytes(t, &space);
     l->reserve_bytes = reserve < space.free_bytes / 2 ? reserve : space.free_bytes / 2;
+    return 0;
+}
+
+int job_check_reserve(const struct job *j, struct err *e)
+{
+    struct disk_space space;
+    if (disk_space_read(j->tmp, &space, e) < 0)
+        return e->code;
+    if (space.free_bytes < j->limits.reserve_bytes)
+        return err_errno(e, ENOSPC,
+                         "stopped to keep %" PRIu64 " MiB of the disk free; make room with "
+                         "`swarm builder prune` or `swarm image prune`",
+                         j->limits.reserve_bytes >> 20);
     return 0;
 }
 

@@ -58,6 +58,9 @@ int job_parse(struct job *ret, const char *text, size_t n, struct err *e);
 void job_done(struct job *j); /* wipes the secrets */
 void job_wipe_secrets(struct job *j);
 
+/* Fails when less of the disk is free than the job must leave. */
+int job_check_reserve(const struct job *j, struct err *e);
+
 /* May the store's copy of a document, a blob or a layer (by chain id) serve for a download? With
  * the detail "proven", an object, only if the digest is among its keys (agent/image/proven.h). */
 bool job_may_reuse(const struct job *j, const struct digest *d);

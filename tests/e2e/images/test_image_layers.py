@@ -201,14 +201,24 @@ def test_too_many_bytes_are_refused(store):
     assert "more than 65536 bytes" in result.error
 
 
+def small_disk(store, job):
+    """A wrapper that gives the store's `job`-th job an empty store of 40 MiB."""
+    return ["unshare", "-m", "sh", "-ec", f'mount -t tmpfs -o size=40m small {store.path}; cd {store.path}; '
+            f'mkdir -p blobs/sha256 layers tmp/{job}; exec "$0" "$@"']
+
+
 @pytest.mark.parametrize("pack", [gz, zstd], ids=["gzip", "zstd"])
 def test_a_layer_of_zeros_is_refused_only_where_it_would_fill_the_disk(store, pack):
     archive = Image(tar(("lastlog", bytes(70 << 20))), pack=pack).docker_archive("zeros:1")
     assert store.load(archive).error is None
-    small_disk = ["unshare", "-m", "sh", "-ec", f'mount -t tmpfs -o size=40m small {store.path}; cd {store.path}; '
-                  'mkdir -p blobs/sha256 layers tmp/2; exec "$0" "$@"']
-    result = store.load(archive, wrapper=small_disk, limits={"reserve_percent": 25})
+    result = store.load(archive, wrapper=small_disk(store, job=2), limits={"reserve_percent": 25})
     assert result.error.endswith("to keep 9 MiB of the disk free: No space left on device")
+
+
+def test_an_archive_that_fits_only_once_does_not_fill_the_disk(store):
+    archive = Image(tar(("data", os.urandom(25 << 20))), pack=gz).docker_archive("large:1")
+    result = store.load(archive, wrapper=small_disk(store, job=1), limits={"reserve_percent": 25})
+    assert "stopped to keep 9 MiB of the disk free" in result.error
 
 
 def gnu_sparse():
