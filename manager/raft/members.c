@@ -190,7 +190,7 @@ static bool tell_store(struct raft_node *n, const struct member *members, size_t
             is_settled &= role == members[i].role;
         }
         /* One that was demoted before it became a member: the report takes its raft id away. */
-        bool has_stale_id = !node_manages(node) && role == MEMBER_ABSENT;
+        bool has_stale_id = node->o->raft_id != 0 && !node_manages(node) && role == MEMBER_ABSENT;
         if (node->o->membership == membership_of(role) && !has_stale_id)
             continue;
         if (c == NULL)

@@ -216,13 +216,13 @@ static void report_node(struct store *s, struct moment now, NodeReport *r)
     unsigned changed = report_addresses(o, r) | report_state(o, r) |
                        report_description(s, now, o, r) | report_membership(o, r) |
                        report_root_step(o, r);
+    state_index_manager(s, n); /* the loss of a raft id alone does not count in `changed` */
     if (changed == 0)
         return;
     if (o->state != old_state && store_has_level(s, STORE_LEVEL_LIFETIME))
         o->down_at_ns = o->state == NODE__STATE__DOWN ? now.at_ns : 0;
     o->updated_at_ns = now.at_ns;
     n->generation = now.index;
-    state_index_manager(s, n);
     note_node(s, STORE_UPDATED, n, changed, old_state);
 }
 

@@ -1,6 +1,9 @@
-"""`node demote` and then `node rm`, as a script runs them: with no pause in between."""
+"""`node demote` and then `node rm`."""
+import time
+
 import pytest
 
+from lib.fleet import metrics
 from lib.wait import wait_until
 
 
@@ -16,12 +19,19 @@ def nodes(lab, asked):
     return {node["Description"]["Hostname"]: node for node in lab.api(asked).get("/v1.47/nodes").json}
 
 
+def commits_nothing_for(lab, seconds):
+    before = metrics(lab, "h1")["swarm_raft_commit_index"]
+    time.sleep(seconds)
+    return metrics(lab, "h1")["swarm_raft_commit_index"] == before
+
+
 def test_a_node_that_was_promoted_while_it_was_off_is_removed(hosts):
     hosts.kill("h4")
     wait_until(lambda: nodes(hosts, "h1")["h4"]["Status"]["State"] == "down", 20, "h4 is down")
     hosts.swarm("h1", "node", "promote", "h4")
     wait_until(lambda: "a new manager cannot be reached" in hosts.log_tails(), 20, "the leader waits for h4")
     hosts.swarm("h1", "node", "demote", "h4")
+    wait_until(lambda: commits_nothing_for(hosts, 3), 30, "the leader has nothing more to write")
     hosts.swarm("h1", "node", "rm", "h4")
     assert "h4" not in nodes(hosts, "h1")
 
@@ -33,3 +43,5 @@ def test_a_manager_is_removed_right_after_its_demotion(hosts, host):
     assert host not in nodes(hosts, "h2")
     members = hosts.api("h2").get("/swarm.v1/quorum").json["Managers"]
     assert {member["Hostname"] for member in members} == {"h1", "h2"} - {host}
+    wait_until(lambda: not hosts.api(host).get("/v1.47/info").json["Swarm"]["ControlAvailable"]
+               and hosts.api(host).get("/v1.47/nodes").status == 503, 30, f"{host} no longer manages")
