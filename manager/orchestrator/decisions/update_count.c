@@ -70,12 +70,12 @@ static const struct task *task_before(const struct cell *cell, const struct task
     return NULL;
 }
 
-/* Does the cell's new task `t` follow one of another spec, with only crashes in between? If the
- * history limit has left nothing but crashes, it may. */
+/* May the cell have been out of service since a task of another spec ended? Records do not show
+ * whether the tasks in between came up, and the history limit may have cut a run of crashes. */
 static bool refills_cell(const struct cell *cell, const struct task *t)
 {
     const struct task *before = task_before(cell, t);
-    while (before != NULL && before->spec == t->spec && has_failed(before)) {
+    while (before != NULL && before->spec == t->spec && !restart_ends_period(before)) {
         if (before == cell->tasks[0])
             return before->attempt > 0;
         before = task_before(cell, before);

@@ -80,6 +80,24 @@ START_TEST(it_waits_for_an_emptied_slot_whose_history_no_longer_shows_the_update
 }
 END_TEST
 
+START_TEST(it_waits_for_an_emptied_slot_whose_node_was_drained_before_it_ran)
+{
+    given_running(1);
+    given_paused_in(1, pausing("new", 1));
+    then_is_refilled();
+    struct id drained = task_in(g, "web", 1);
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_wait(g, 1000);
+    given_report(g, drained, TASK_STATE__SHUTDOWN);
+    then_is_refilled();
+    ck_assert(!id_equal(task_in(g, "web", 1), drained));
+    when_aborted();
+    then_is_not_complete();
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    then_completes(1);
+}
+END_TEST
+
 START_TEST(it_waits_for_an_emptied_slot_that_has_no_node)
 {
     given_running(1);
@@ -151,6 +169,7 @@ END_TEST
 UNIT_MAIN("manager/orchestrator/rollback",
           it_waits_for_an_emptied_slot_whose_old_version_has_crashed_too,
           it_waits_for_an_emptied_slot_whose_history_no_longer_shows_the_update,
+          it_waits_for_an_emptied_slot_whose_node_was_drained_before_it_ran,
           it_waits_for_an_emptied_slot_that_has_no_node,
           it_waits_for_an_emptied_slot_when_no_history_is_kept,
           it_does_not_wait_for_the_next_run_of_periodic_work,
