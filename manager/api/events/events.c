@@ -98,6 +98,14 @@ static void end_stream(struct event_stream *st)
     http_reply_end(http);
 }
 
+/* The client sees that events are missing. */
+static void drop_stream(struct event_stream *st)
+{
+    struct http_request *http = st->http;
+    free_stream(st);
+    http_drop(http);
+}
+
 /* False: the stream is gone. */
 static bool send_event(struct event_stream *st, const struct event *ev)
 {
@@ -105,9 +113,7 @@ static bool send_event(struct event_stream *st, const struct event *ev)
         (!st->reads_tasks && strcmp(ev->type, "task") == 0))
         return true;
     if (st->is_full) {
-        struct http_request *http = st->http;
-        free_stream(st);
-        http_drop(http);
+        drop_stream(st);
         return false;
     }
     st->is_full = !http_reply_chunk(st->http, ev->line, strlen(ev->line));
@@ -483,8 +489,12 @@ void events_on_leadership(struct events *ev, bool is_leader)
 void events_end_all(struct events *ev)
 {
     leadership_events_done(&ev->leadership);
-    while (!list_empty(&ev->streams))
-        end_stream(LIST_ENTRY(ev->streams.next, struct event_stream, link));
+    LIST_FOR_EACH(st, &ev->streams, struct event_stream, link) {
+        if (st->until_ns != 0)
+            drop_stream(st);
+        else
+            end_stream(st);
+    }
 }
 
 void events_free(struct events *ev)

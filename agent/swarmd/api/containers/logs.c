@@ -96,8 +96,10 @@ static void on_end(void *arg, int rv, const struct err *e)
                                     .len = strlen(text),
                                     .is_mark = true};
         on_record(s, &record);
+        http_drop(s->r); /* so that the client fails */
+    } else {
+        http_reply_end(s->r);
     }
-    http_reply_end(s->r);
     stream_end(s);
 }
 
@@ -116,11 +118,11 @@ static void on_drain(struct http_request *r, void *arg)
 
 static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_drain};
 
+/* A clean end would say that the log is complete, or that the container has ended. */
 static void on_api_stops(struct api_stream *stream)
 {
     struct follower *s = CONTAINER_OF(stream, struct follower, stream);
-    http_reply_end(s->r);
-    stream_end(s);
+    on_abort(s->r, s);
 }
 
 /* A task's container that is created is about to run; a standalone one may never. */

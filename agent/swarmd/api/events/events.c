@@ -81,11 +81,19 @@ static void on_drain(struct http_request *r, void *arg)
 
 static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_drain};
 
+/* A client that has set `until` must not take an early end for the whole period. */
+static void end_reply(struct reader *rd, bool is_early)
+{
+    if (is_early && rd->query.until_ns != 0)
+        http_drop(rd->r);
+    else
+        http_reply_end(rd->r);
+    reader_end(rd);
+}
+
 static void on_api_stops(struct api_stream *s)
 {
-    struct reader *rd = CONTAINER_OF(s, struct reader, stream);
-    http_reply_end(rd->r);
-    reader_end(rd);
+    end_reply(CONTAINER_OF(s, struct reader, stream), true);
 }
 
 /* The manager ends its stream at the same moment, once it has told what there was. */
@@ -97,7 +105,7 @@ static void on_until(struct timer *t)
         timer_start(&rd->until, MANAGER_MS_MAX);
         return;
     }
-    on_api_stops(&rd->stream);
+    end_reply(rd, false);
 }
 
 static void send_lines(struct reader *rd, const char *p, size_t n)
@@ -190,8 +198,7 @@ static void on_manager_end(struct http_client *c, void *arg, int rv, const struc
     rd->manager = NULL;
     if (rv != ERR_CANCELED) /* else it is our own close that ends it */
         http_client_close(c);
-    http_reply_end(rd->r);
-    reader_end(rd);
+    end_reply(rd, rv < 0);
 }
 
 static void on_manager_head(struct http_client *c, void *arg, const struct http_response *resp)
