@@ -66,7 +66,7 @@ bool managers_trust(const struct managers *m, const char *addr, struct id id, bo
 /* Whom to ask now: each in turn. NULL if none is known. Borrowed. */
 const char *managers_take(struct managers *m);
 void managers_skip(struct managers *m, size_t n); /* the next `n` lose their turn */
-/* Asks this one last: it has just failed. */
+/* Asks this one last: the session with it has just ended. */
 void managers_blame(struct managers *m, const char *addr);
 /* The manager at `addr` has answered "not yet". If it is that of managers_keep_trying(), it is
  * asked next, for some seconds. A restored manager answers so while it admits a node, and the

@@ -355,12 +355,13 @@ static void retry_later(struct session *s, const char *why, enum retry_target ta
 {
     if (s->phase == IDLE || s->phase == WAITING)
         return;
-    if (s->phase == ATTACHED)
+    if (s->phase == ATTACHED) {
         log_warn("session with %s lost: %s -> looking for the leader", s->addr, why);
-    else
+        managers_blame(&s->managers, s->addr);
+    } else {
         log_info("session: %s: %s -> asking another manager", s->addr, why);
+    }
     hang_up(s, false);
-    managers_blame(&s->managers, s->addr);
     if (target == RETRY_SAME_LEADER) {
         s->leader_is = LEADER_TO_TRY;
     } else if (s->guesses > 0) {
@@ -410,6 +411,8 @@ static void on_found(void *arg, const WhoLeads *w)
 {
     struct session *s = arg;
     take_list_of(s, w);
+    if (strcmp(w->leader_addr, s->addr) == 0)
+        return; /* tried last: if the host is wrong, the others must get their turn */
     snprintf(s->leader, sizeof(s->leader), "%s", w->leader_addr);
     s->leader_is = LEADER_TO_TRY;
 }

@@ -16,6 +16,7 @@
 
 struct manager {
     struct listener *ln;
+    uint16_t port; /* 0: any */
     char addr[32];
     struct rpc *conn; /* the latest */
     size_t n_conns, n_sessions, n_beats, n_goodbyes, n_renewals;
@@ -80,7 +81,7 @@ static void on_call(struct rpc *c, void *arg, uint16_t method, uint64_t call_id,
     struct manager *m = arg;
     if (method == METHOD__WHO_LEADS) {
         WhoLeadsRequest *q = who_leads_request__unpack(NULL, n, p);
-        ck_assert_uint_gt(q->wait_ms, 0);
+        ck_assert(q->wait_ms > 0 || m->port != 0); /* the search does not wait */
         snprintf(m->unreachable_addr, sizeof(m->unreachable_addr), "%s", q->unreachable_addr);
         who_leads_request__free_unpacked(q, NULL);
         m->n_asked++;
@@ -151,7 +152,8 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
 static inline void manager_start(struct manager *m)
 {
     const struct listener_options opt = {.stream = {.tls = server_tls}};
-    ck_assert_int_eq(listener_new_tcp(&m->ln, loop, "127.0.0.1", 0, &opt, on_accept, m, NULL), 0);
+    ck_assert_int_eq(listener_new_tcp(&m->ln, loop, "127.0.0.1", m->port, &opt, on_accept, m, NULL),
+                     0);
     snprintf(m->addr, sizeof(m->addr), "127.0.0.1:%u", listener_port(m->ln));
 }
 

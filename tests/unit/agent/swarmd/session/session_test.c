@@ -1,7 +1,12 @@
 /* session_test.c - a session with a fake leader, over TLS on loopback: found, kept, lost, found
  * again. (papers_test.c: whom it obeys, and certificates that end.) */
+#include <net/if.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+
 #include "common/tls/tls_hint.h"
 #include "proto/node/leader_hint.h"
+#include "proto/port.h"
 #include "tests/lib/freed.h"
 #include "tests/unit/agent/swarmd/session/rig.h"
 
@@ -35,6 +40,69 @@ START_TEST(a_follower_sends_it_to_the_leader)
     close_session();
     manager_stop(&follower);
     manager_stop(&leader);
+    done();
+}
+END_TEST
+
+/* A manager that was removed from Raft hears of no election. */
+START_TEST(a_manager_that_names_a_former_leader_does_not_keep_the_turn)
+{
+    struct manager former = {.refuse = ERR_NOT_LEADER}, stale = {0}, leader = {0};
+    struct manager *const order[] = {&stale, &leader, &former};
+    given_session();
+    for (size_t i = 0; i < ARRAY_SIZE(order); i++) {
+        manager_start(order[i]);
+        session_add_manager(session, (struct id){0}, order[i]->addr);
+    }
+    stale.leader = former.addr;
+    session_start(session);
+    run_until(attached == 1 || stale.n_asked == 2);
+    ck_assert_uint_eq(leader.n_sessions, 1);
+    close_session();
+    for (size_t i = 0; i < ARRAY_SIZE(order); i++)
+        manager_stop(order[i]);
+    done();
+}
+END_TEST
+
+/* The search asks at the swarm's own port. */
+static void given_own_loopback(void)
+{
+    ck_assert_int_eq(unshare(CLONE_NEWNET), 0);
+    CLEANUP(closep) int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct ifreq up = {.ifr_name = "lo", .ifr_flags = IFF_UP};
+    ck_assert_int_eq(ioctl(fd, SIOCSIFFLAGS, &up), 0);
+}
+
+START_TEST(a_searched_host_that_names_a_dead_leader_does_not_keep_the_turn)
+{
+    struct manager next = {.leader = ""}, dead = {.other = &next};
+    struct manager stale = {.port = SWARM_PORT, .leader = dead.addr};
+    char *hosts[] = {(char *)"127.0.0.1"};
+    NodeChanged changed = NODE_CHANGED__INIT;
+    changed.role = NODE_SPEC__ROLE__MANAGER;
+    changed.hosts = hosts;
+    changed.n_hosts = 1;
+    given_own_loopback();
+    given_session();
+    manager_start(&next);
+    manager_start(&dead);
+    manager_start(&stale);
+    session_add_manager(session, (struct id){0}, dead.addr);
+    session_start(session);
+    run_until(attached == 1);
+    note(&dead, METHOD__NODE_CHANGED, &changed.base);
+    run_until(role == NODE_SPEC__ROLE__MANAGER);
+    manager_stop(&dead);
+    while (stale.n_asked < 4) /* by now the pauses are longer than the search's */
+        run_for(1000);
+    next.leader = NULL;
+    for (int s = 0; s < 30 && attached == 1; s++)
+        run_for(1000);
+    ck_assert_uint_eq(attached, 2);
+    close_session();
+    manager_stop(&stale);
+    manager_stop(&next);
     done();
 }
 END_TEST
@@ -452,6 +520,8 @@ UNIT_MAIN("agent/swarmd/session/session", a_session_attaches_beats_and_says_good
           endpoints_go_to_who_keeps_them_and_the_next_session_says_what_is_here,
           an_interface_with_another_address_is_told_in_a_new_session,
           a_rejoin_waits_for_a_restored_manager_and_does_not_return_to_the_former_leader,
+          a_manager_that_names_a_former_leader_does_not_keep_the_turn,
+          a_searched_host_that_names_a_dead_leader_does_not_keep_the_turn,
           a_removed_node_does_not_come_back, calls_go_over_the_session_or_fail_at_once,
           a_call_on_a_lost_line_is_answered_once_and_before_the_next_session,
           a_call_on_a_line_that_we_give_up_is_answered_once,
