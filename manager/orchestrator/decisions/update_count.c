@@ -70,17 +70,21 @@ static const struct task *task_before(const struct cell *cell, const struct task
     return NULL;
 }
 
-/* May the cell have been out of service since a task of another spec ended? Records do not show
- * whether the tasks in between came up, and the history limit may have cut a run of crashes. */
+/* Does the cell's new task `t` follow one of another spec, with only crashes in between? If the
+ * history limit has left nothing but crashes, it may. A task that was stopped in between may not
+ * have come up either: that counts after a later spec, such as that of the failed update. */
 static bool refills_cell(const struct cell *cell, const struct task *t)
 {
+    bool has_only_crashes = true;
     const struct task *before = task_before(cell, t);
     while (before != NULL && before->spec == t->spec && !restart_ends_period(before)) {
+        has_only_crashes &= has_failed(before);
         if (before == cell->tasks[0])
-            return before->attempt > 0;
+            return has_only_crashes && before->attempt > 0;
         before = task_before(cell, before);
     }
-    return before != NULL && before->spec != t->spec && !restart_ends_period(before);
+    return before != NULL && !restart_ends_period(before) &&
+           (has_only_crashes || before->spec->version > t->spec->version);
 }
 
 /* `t`: counted_task(). */

@@ -98,6 +98,31 @@ START_TEST(it_waits_for_an_emptied_slot_whose_node_was_drained_before_it_ran)
 }
 END_TEST
 
+START_TEST(it_does_not_wait_for_a_moved_slot_that_only_an_earlier_update_has_touched)
+{
+    given_running(0);
+    given_update_service(g, pausing("older", 3));
+    lead_for(g, 10000);
+    given_update_service(g, pausing("old", 3));
+    lead_for(g, 20000);
+    given_paused_in(1, pausing("new", 3));
+    given_desired(g, task_in(g, "web", 3), TASK_STATE__SHUTDOWN);
+    when_ends(3, TASK_STATE__SHUTDOWN);
+    ck_assert_str_eq(image_of(newest_in(3)), "old");
+    when_aborted();
+    for (int s = 0; s < 60; s++) { /* the agent works for the other two slots */
+        for (const struct task *t = store_service_tasks(g->store, the_service(g, "web")); t != NULL;
+             t = store_next_of_service(g->store, t))
+            if (t->slot != 3 && t->state < t->desired && t->state <= TASK_STATE__RUNNING)
+                given_report(g, t->id, task_desired(t));
+        given_wait(g, 1000);
+    }
+    ck_assert_int_lt(newest_in(3)->state, TASK_STATE__RUNNING);
+    ck_assert_int_eq(rollout_state(web()), STATE(ROLLBACK_COMPLETED));
+    done();
+}
+END_TEST
+
 START_TEST(it_waits_for_an_emptied_slot_that_has_no_node)
 {
     given_running(1);
@@ -170,6 +195,7 @@ UNIT_MAIN("manager/orchestrator/rollback",
           it_waits_for_an_emptied_slot_whose_old_version_has_crashed_too,
           it_waits_for_an_emptied_slot_whose_history_no_longer_shows_the_update,
           it_waits_for_an_emptied_slot_whose_node_was_drained_before_it_ran,
+          it_does_not_wait_for_a_moved_slot_that_only_an_earlier_update_has_touched,
           it_waits_for_an_emptied_slot_that_has_no_node,
           it_waits_for_an_emptied_slot_when_no_history_is_kept,
           it_does_not_wait_for_the_next_run_of_periodic_work,
