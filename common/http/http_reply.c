@@ -252,6 +252,14 @@ void http_reply_end_with(struct http_request *r, const struct http_fields *trail
     ended(q);
 }
 
+void http_reply_cut(struct http_request *r)
+{
+    struct request *q = REQUEST_OF(r);
+    assert(q->reply == REPLY_BEGUN);
+    q->close_after = true;
+    ended(q);
+}
+
 void http_drop(struct http_request *r)
 {
     struct request *q = REQUEST_OF(r);

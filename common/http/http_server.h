@@ -10,7 +10,7 @@
  *        |           or took the body as a stream.
  *        v
  *     ended          by exactly one of http_reply(), http_reply_error(), http_reply_end(),
- *                    http_hijack(), http_proxy(), http_drop(); now or much later.
+ *                    http_reply_cut(), http_hijack(), http_proxy(), http_drop(); now or much later.
  *
  * The handler owns the request from on_request() on, or from on_head() if it calls there any of
  * http_body_stream(), http_watch() or the answering calls. Until then the server may end it itself
@@ -151,6 +151,8 @@ bool http_reply_chunk(struct http_request *r, const void *p, size_t n);
 void http_reply_end(struct http_request *r);
 /* The same with trailers (RFC 9112 7.1.2), which a client of HTTP/1.0 does not get. */
 void http_reply_end_with(struct http_request *r, const struct http_fields *trailers);
+/* Sends what is queued and closes without the last chunk: the client sees that more is missing. */
+void http_reply_cut(struct http_request *r);
 
 /* Ends the request without answer, or in the middle of one: the connection is closed. */
 void http_drop(struct http_request *r);

@@ -48,15 +48,21 @@ struct log_stream {
     struct list link;
 };
 
-static void end_stream(struct log_stream *ls)
+/* A log that is not followed and not `is_whole` must not end like a complete one. */
+static void end_stream(struct log_stream *ls, bool is_whole)
 {
     struct http_request *http = ls->http;
+    bool is_cut = !is_whole && !ls->follows;
     CLEANUP(json_decrefp) json_t *health = ls->health;
     CLEANUP(freep) char *text = health != NULL ? json_text(health) : NULL;
     ls->api->ops->logs_close(ls->api->arg, ls->handle);
     list_remove(&ls->link);
     log_joiner_done(&ls->joiner);
     free(ls);
+    if (is_cut) {
+        http_reply_cut(http);
+        return;
+    }
     if (text != NULL)
         (void)http_reply_chunk(http, text, strlen(text)); /* nothing follows that could wait */
     http_reply_end(http);
@@ -65,7 +71,7 @@ static void end_stream(struct log_stream *ls)
 void logs_end_all(struct api *a)
 {
     while (!list_empty(&a->log_streams))
-        end_stream(LIST_ENTRY(a->log_streams.next, struct log_stream, link));
+        end_stream(LIST_ENTRY(a->log_streams.next, struct log_stream, link), false);
 }
 
 /* ---------------------------------------------------------------- lines */
@@ -203,7 +209,7 @@ static void on_end(void *sink_arg)
         (void)http_reply_chunk(ls->http, head, sizeof(head)); /* nothing follows that could wait */
         (void)http_reply_chunk(ls->http, incomplete, sizeof(incomplete) - 1);
     }
-    end_stream(ls);
+    end_stream(ls, true);
 }
 
 static const struct logs_sink sink = {
@@ -254,7 +260,7 @@ static void on_drain(struct http_request *http, void *arg)
 static void on_abort(struct http_request *http, void *arg)
 {
     (void)http;
-    end_stream(arg);
+    end_stream(arg, false);
 }
 
 static const struct http_watch watch = {.on_drain = on_drain, .on_abort = on_abort};

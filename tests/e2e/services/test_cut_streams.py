@@ -1,5 +1,7 @@
 """A log or a period of events that a daemon cannot send to its end must not look complete to a script."""
 import concurrent.futures
+import http.client
+import socket
 import subprocess
 import threading
 import time
@@ -23,6 +25,12 @@ def host(lab):
     wait_until(lambda: running(lab, "h1", "talker") == 1, 60, "the task runs")
     wait_until(lambda: lab.swarm("h1", "logs", "--tail=1", container(lab)).stdout == "done\n", 60, "it has written")
     return lab
+
+
+@pytest.fixture(autouse=True)
+def serving(host):
+    """The test before may have stopped a daemon."""
+    wait_until(lambda: host.swarm("h1", "service", "logs", "--tail=1", "talker", check=False).returncode == 0, 60)
 
 
 def container(lab):
@@ -63,8 +71,21 @@ def test_readers_fail_when_swarmd_stops(host):
     assert successes(host, commands, lambda: host.daemon("h1", "restart")) == []
 
 
+def test_a_request_that_ends_early_gets_no_complete_log(host):
+    """swarmd half-closes towards its manager when it stops."""
+    with socket.socket(socket.AF_UNIX) as client:
+        client.settimeout(60)
+        client.connect(host.socket("h1"))
+        client.sendall(b"GET /v1.47/services/talker/logs?stdout=1 HTTP/1.1\r\nHost: h1\r\n\r\n")
+        response = http.client.HTTPResponse(client)
+        response.begin()
+        assert response.read(100)
+        client.shutdown(socket.SHUT_WR)
+        with pytest.raises(http.client.IncompleteRead):
+            response.read()
+
+
 def test_readers_fail_when_the_manager_stops(host):
-    wait_until(lambda: host.swarm("h1", "service", "logs", "--tail=1", "talker", check=False).returncode == 0, 60)
     commands = [("service", "logs", "talker"), events_of_the_next_hour()]
     assert successes(host, commands, lambda: host.exec("h1", "pkill", "-x", "swarm-manager")) == []
 

@@ -96,7 +96,7 @@ static void on_end(void *arg, int rv, const struct err *e)
                                     .len = strlen(text),
                                     .is_mark = true};
         on_record(s, &record);
-        http_drop(s->r); /* so that the client fails */
+        http_reply_cut(s->r);
     } else {
         http_reply_end(s->r);
     }
