@@ -147,6 +147,14 @@ static pid_t parent_of(pid_t pid)
     return parent;
 }
 
+static size_t count_done(const struct answer *answers, size_t n)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < n; i++)
+        count += answers[i].done;
+    return count;
+}
+
 /* A busy machine: the shim reads nothing while people ask for more than its socket holds. */
 START_TEST(more_runs_than_the_shim_takes_do_not_end_the_container)
 {
@@ -160,7 +168,8 @@ START_TEST(more_runs_than_the_shim_takes_do_not_end_the_container)
     ck_assert_int_eq(kill(shim, SIGSTOP), 0);
     for (size_t i = 0; i < ARRAY_SIZE(answers); i++)
         runtime_exec(r.rt, spec.id, &x, rig_on_exec, &answers[i]);
-    rig_run_until(&r, &answers[ARRAY_SIZE(answers) - 1].done);
+    while (count_done(answers, ARRAY_SIZE(answers)) < 300) /* workers finish in any order */
+        uv_run(&r.uv, UV_RUN_ONCE);
     ck_assert_int_eq(kill(shim, SIGCONT), 0);
     for (size_t i = 0; i < ARRAY_SIZE(answers); i++) {
         rig_run_until(&r, &answers[i].done);
