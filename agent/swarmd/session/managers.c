@@ -252,13 +252,6 @@ void managers_skip(struct managers *m, size_t n)
 
 void managers_blame(struct managers *m, const char *addr)
 {
-    for (size_t i = 0; i < m->len; i++) {
-        if (strcmp(m->entries[i].addr, addr) != 0)
-            continue;
-        /* Two entries may have one address for a while: the turn must not stick between them. */
-        if ((i + 1) % m->len == m->next)
-            return;
-    }
     for (size_t i = 0; i < m->len; i++)
         if (strcmp(m->entries[i].addr, addr) == 0)
             m->next = (i + 1) % m->len;
