@@ -32,6 +32,8 @@ def test_a_node_that_was_promoted_while_it_was_off_is_removed(hosts):
     wait_until(lambda: "a new manager cannot be reached" in hosts.log_tails(), 20, "the leader waits for h4")
     hosts.swarm("h1", "node", "demote", "h4")
     wait_until(lambda: commits_nothing_for(hosts, 3), 30, "the leader has nothing more to write")
+    hosts.swarm("h1", "node", "promote", "h4")
+    hosts.swarm("h1", "node", "demote", "h4")  # as a script runs them: with no pause before the removal
     hosts.swarm("h1", "node", "rm", "h4")
     assert "h4" not in nodes(hosts, "h1")
 
