@@ -83,4 +83,5 @@ def test_the_command_names_a_host_that_it_cannot_upgrade(alone, tmp_path):
     stopped = upgrade()
     assert stopped.returncode == 1 and "it was canceled" in stopped.stderr and "upgrade it by hand" in stopped.stderr
     wait_until(lambda: "swarm.upgrade-cancel" in alone.swarm("h1", "audit").stdout, 20, "it is audited")
-    assert image in alone.swarm("h1", "audit", "ls", "--json", "--filter", "action=swarm.upgrade").stdout
+    wait_until(lambda: image in alone.swarm("h1", "audit", "ls", "--json", "--filter", "action=swarm.upgrade").stdout,
+               20, "the swarm's trail names the files")
