@@ -17,7 +17,7 @@ from image_tools import (OCI_INDEX, OCI_MANIFEST, OCI_TAR, OCI_ZSTD, Image, Stor
 from lib.lab import Lab  # noqa: E402
 from lib.wait import wait_until  # noqa: E402
 
-QUICK = {"stall_ms": 1000, "backoff_ms": 10}
+QUICK = {"backoff_ms": 10}
 
 
 @pytest.fixture
@@ -304,7 +304,7 @@ def test_a_wrong_content_range_is_not_believed(store, registry):
 def test_silence_ends_in_a_time_out(store, registry):
     registry.route("/v2/app/manifests/1", hr.silence(30))
     begin = time.monotonic()
-    result = pull(store, registry)
+    result = pull(store, registry, limits={**QUICK, "stall_ms": 1000})
     assert "has not answered for 1 s" in result.error
     assert time.monotonic() - begin < 10
 

@@ -20,7 +20,7 @@ from taking_registry import Registry, cut_after  # noqa: E402  pylint: disable=w
 from lib.lab import Lab  # noqa: E402  pylint: disable=wrong-import-position
 from lib.wait import wait_until  # noqa: E402  pylint: disable=wrong-import-position
 
-QUICK = {"stall_ms": 1000, "backoff_ms": 10}
+QUICK = {"backoff_ms": 10}
 NOISE = random.Random(4).randbytes(3 << 20)
 
 

@@ -177,7 +177,8 @@ def test_the_signature_of_a_held_index_covers_its_members_and_its_copies_are_col
     (folder / "policy.yml").write_text("keys: [{name: release, file: key.pub}]\n"
                                        "rules: [{repositories: [signed], keys: [release]}]\n")
     lab.swarm("h1", "trust", "set", folder / "policy.yml")
-    assert "not signed" in lab.swarm("h1", "run", "--network", "none", "signed:1", "true", check=False).stderr
+    run = ("run", "--rm", "--network", "none", "signed:1", "true")
+    wait_until(lambda: "not signed" in lab.swarm("h1", *run, check=False).stderr, 30, "h1 enforces the policy")
     (folder / "payload").write_text(lab.swarm("h1", "trust", "payload", "signed:1").stdout)
     openssl("dgst", "-sha256", "-sign", "key.pem", "-out", "signature", "payload")
     lab.swarm("h1", "trust", "attach", folder / "payload", folder / "signature")
@@ -245,6 +246,7 @@ def test_a_stack_is_built_for_two_platforms_and_an_archive_may_lack_a_third(mixe
 
 def test_an_image_of_a_worker_runs_on_all_hosts_outlives_that_worker_and_is_collected(lab):
     first = load(lab, "h4", WEB, 1)
+    wait_until(lambda: holders(lab, first) == {"h4"}, 30, "the image is reported")
     done = lab.docker("h1", "service", "create", "-d", "--name", "web", "--replicas", "4", "--update-parallelism", "0",
                       "--update-monitor", "100ms", "--rollback-monitor", "100ms", WEB, *SERVES)
     assert (done.stderr, spec_image(lab, "web")) == ("", f"{WEB}@{first}")
@@ -268,6 +270,8 @@ def test_an_image_of_a_worker_runs_on_all_hosts_outlives_that_worker_and_is_coll
     wait_until(lambda: all(len(holders(lab, i, "Kept") - {"h4"}) == 2 for i in (first, second)), 60, "it has healed")
     assert lab.api("h1").get(f"/v1.47/distribution/{WEB}/json").json["Descriptor"]["digest"] == second
     lab.swarm("h1", "service", "rollback", "-d", "web")
+    # A host may have pruned the old image, and scaling down first removes a task that is still fetching it.
+    wait_until(lambda: len(set(nodes_of(lab, "h1", "web"))) == 3, 60, "each host that is up runs a task")
     lab.swarm("h1", "service", "scale", "-d", "web=3")
     wait_until(lambda: running(lab, "h1", "web") == 3, 60, "the old image runs again")
     assert {t["Spec"]["ContainerSpec"]["Image"] for t in tasks_of(lab, "h1", "web")} == {f"{WEB}@{first}"}
