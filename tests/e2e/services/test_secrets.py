@@ -159,8 +159,9 @@ def test_after_a_reboot_a_task_waits_for_its_secret_until_a_manager_is_there(swa
            "--restart-delay", "20s", "--secret", "key.2", swarm.box, "/bin/sh", "-c", "exit 3")
 
     def held():
-        return any(t["Status"]["State"] == "ready" for t in tasks_of(swarm, "h1", "late", desired=None))
-    wait_until(held, 30, "the next one is prepared, and waits")
+        return [t["ID"] for t in tasks_of(swarm, "h1", "late", desired=None) if t["Status"]["State"] == "ready"]
+    task = wait_until(held, 30, "the next one is prepared, and waits")[0]
+    wait_until(pathlib.Path(swarm.dir, f"h2/data/agent/tasks/{task}.task").exists, 10, "the task is on the disk of h2")
     swarm.cut("h1")
     swarm.restart("h2")
 

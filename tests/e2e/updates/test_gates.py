@@ -36,7 +36,8 @@ def given_on_h1(lab, name, label, *flags, **server):
 
 
 def container_of(lab, name):
-    return wait_until(lambda: lab.docker("h1", "ps", "-q", "--filter", f"name={name}.").stdout.strip(), 60)
+    label = f"label=com.docker.swarm.service.name={name}"  # a name filter also matches inside another task's id
+    return wait_until(lambda: lab.docker("h1", "ps", "-q", "--filter", label).stdout.strip(), 60)
 
 
 def last_check(lab, name):

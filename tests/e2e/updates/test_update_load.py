@@ -174,7 +174,8 @@ def test_an_update_and_who_waits_for_it_live_through_a_loss_of_quorum(swarm):
 def test_a_swarmd_whose_disk_is_behind_its_kernel_leads_no_client_to_tasks_that_are_gone(swarm):
     """As when it was killed within a second of a change; and there is no leader to tell it better."""
     tables = f"{swarm.dir}/h3/data/network/overlay"
-    swarm.exec("h3", "cp", "-a", tables, "/tmp/older")
+    # cp fails if swarmd replaces a table meanwhile.
+    wait_until(lambda: swarm.exec("h3", "cp", "-aT", tables, "/tmp/older"), 30, "the tables are copied")
     with in_an_update(swarm, "h1", "--update-delay", "100ms", "--update-parallelism", "2"):
         pass
     assert node_id(swarm, "h3") in nodes_of(swarm, "h1", "web")
