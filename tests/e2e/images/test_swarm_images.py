@@ -177,8 +177,7 @@ def test_the_signature_of_a_held_index_covers_its_members_and_its_copies_are_col
     (folder / "policy.yml").write_text("keys: [{name: release, file: key.pub}]\n"
                                        "rules: [{repositories: [signed], keys: [release]}]\n")
     lab.swarm("h1", "trust", "set", folder / "policy.yml")
-    run = ("run", "--rm", "--network", "none", "signed:1", "true")
-    wait_until(lambda: "not signed" in lab.swarm("h1", *run, check=False).stderr, 30, "h1 enforces the policy")
+    assert "not signed" in lab.swarm("h1", "run", "--network", "none", "signed:1", "true", check=False).stderr
     (folder / "payload").write_text(lab.swarm("h1", "trust", "payload", "signed:1").stdout)
     openssl("dgst", "-sha256", "-sign", "key.pem", "-out", "signature", "payload")
     lab.swarm("h1", "trust", "attach", folder / "payload", folder / "signature")
