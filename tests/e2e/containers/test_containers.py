@@ -3,6 +3,7 @@
 One host. All services are created first and start side by side; each test then looks at its own.
 """
 import base64
+import datetime
 import glob
 import json
 import os
@@ -62,7 +63,8 @@ def test_command_and_args_follow_each_other(boxes):
 def test_init_reaps_and_passes_signals_on(boxes):
     boxes.create("init", """
         trap 'echo got=term; exit 7' TERM
-        echo self=$$; (sleep 0.1 & ) ; sleep 0.5
+        echo self=$$; orphan=$(sleep 0.1 >/dev/null & echo $!)
+        while [ -e /proc/$orphan ]; do sleep 0.05; done
         echo zombies=$(grep -l 'State:.Z' /proc/[0-9]*/status 2>/dev/null | wc -l); echo done=
         while :; do sleep 0.1; done""", Init=True)
     facts = boxes.facts("init")
@@ -485,9 +487,8 @@ def test_a_task_that_never_becomes_healthy_fails(boxes):
 # ---------------------------------------------------------------- restarts
 
 def at(task):
-    """When its state was written, in seconds since an hour that does not matter."""
-    clock = task["Status"]["Timestamp"].split("T")[1].rstrip("Z").split(":")
-    return int(clock[0]) * 3600 + int(clock[1]) * 60 + float(clock[2])
+    """When its state was written, in seconds since the epoch."""
+    return datetime.datetime.fromisoformat(task["Status"]["Timestamp"]).timestamp()
 
 
 def test_restart_conditions_delay_and_attempts(boxes):

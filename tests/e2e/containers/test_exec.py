@@ -236,6 +236,7 @@ def test_commands_end_with_their_container(boxes, box):
         shell.expect("# ")
         boxes.signal(boxes.first("brief"))
         assert one.wait(10) == 137 and shell.exit_code() == 137
+    boxes.wait_over("brief")  # its commands end before its first process does
     done = brief(DOCKER, "true")
     assert done.returncode == 1 and b"is not running" in done.stderr or b"No such container" in done.stderr, done
     boxes.remove("brief")
@@ -254,6 +255,10 @@ def test_a_restart_of_swarmd_hangs_up_and_leaves_the_rest(box):
     wait_until(lambda: not box.runs("sleep 2345"), 10)
     assert box(DOCKER, "true").returncode == 0 and box.runs("sleep 3456")
     box.end("sleep 3456")
+    # A task needs swarmd's new session, whose descriptor the next test would take for a leak.
+    box.boxes.create("after", "true")
+    box.boxes.wait_over("after")
+    box.boxes.remove("after")
 
 
 # ---------------------------------------------------------------- the wire

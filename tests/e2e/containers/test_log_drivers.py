@@ -86,13 +86,14 @@ def test_rsyslog_receives_from_services_and_containers(host):
                 "syslog-address=tcp://localhost", "--log-opt", "syslog-facility=local3", "--log-opt",
                 'tag={{index .ContainerLabels "com.docker.swarm.service.name"}}', host.image,
                 "sh", "-c", "echo sold; echo broken >&2; exec sleep 1000")
+    wait_until(lambda: f":{514:04X} " in host.lab.exec("h1", "cat", "/proc/net/udp").stdout, 20, "rsyslog listens")
     host.run("syslog", {"syslog-address": "udp://127.0.0.1:514", "syslog-format": "rfc5424micro", "tag": "{{.Name}}"},
              "echo by udp", "--rm", "--name", "brief")
     local = host.run("syslog", {"syslog-address": "unixgram:///run/rsyslog.sock"}, "echo by unix", "--rm")
     wanted = {"imtcp local3.info shop: sold", "imtcp local3.err shop: broken", "imudp daemon.info brief:by udp",
               f"imuxsock daemon.info {local[:12]}: by unix"}
     wait_until(lambda: wanted <= set((host.run_dir / "rsyslog.out").read_text().splitlines()), 20, "rsyslog has all")
-    assert host.docker("service", "logs", "--raw", "shop").stdout == "sold\n"
+    assert wait_until(lambda: host.docker("service", "logs", "--raw", "shop").stdout, 20, "its log") == "sold\n"
     host.docker("service", "rm", "shop")
     wait_until(lambda: not os.listdir(host.data / "log-cache"), 30, "the caches go with their containers")
 
@@ -220,7 +221,7 @@ def test_shippers_find_docker_s_files_with_attributes(host):
     assert config["Name"].startswith("/files.1.")
     assert config["Config"]["Labels"]["com.docker.swarm.service.name"] == "files"
     assert re.fullmatch(r"ZONE=north,tag=\S+,team=a\+b hello\n", host.docker("logs", "--details", container).stdout)
-    said = host.docker("service", "logs", "--details", "files").stdout
+    said = wait_until(lambda: host.docker("service", "logs", "--details", "files").stdout, 20, "the service's log")
     assert said.endswith(f"| ZONE=north,tag={host.image}|{container[:12]},team=a b hello\n")
     host.docker("service", "rm", "files")
 

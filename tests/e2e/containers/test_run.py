@@ -88,7 +88,8 @@ def test_an_attach_with_logs_brings_all_that_was_said_once(docker):
             said += piece
             if until is not None and until in said:
                 until = None
-                docker("exec", name, "touch", "/end")
+                done = docker.attempt("exec", name, "touch", "/end")
+                assert done.returncode in (0, 137), done  # the container may end before touch does
         return bytes(said)
     docker.start("asks", "printf 'line\\nprompt'; until [ -e /end ]; do sleep 0.05; done; echo ' done'", "-t")
     wait_until(lambda: docker("logs", "asks"), 10, "its first line")
@@ -192,7 +193,8 @@ def test_stop_asks_first_and_then_kills(docker):
     docker("run", "-d", "--name", "deaf", docker.image, "sleep", 1000)  # a first process without a handler
     wait_until(lambda: docker("logs", "polite") == "up", 5)
     assert "container is running" in docker.refusal("rm", "polite")
-    docker("stop", "-t", 1, "polite", "deaf")
+    docker("stop", "polite")
+    docker("stop", "-t", 1, "deaf")
     assert docker("wait", "polite", "deaf").split() == ["3", "137"]
     assert docker.lab.api("h1").post("/containers/deaf/stop").status == 304
     assert "is not running" in docker.refusal("kill", "deaf")
@@ -392,9 +394,10 @@ def test_it_outlives_swarmd(docker):
     wait_until(lambda: docker.state("returns")["Pid"] not in (0, pids["returns"]), 10, "its policy starts it again")
     assert docker.state("stays")["Pid"] == pids["stays"]
     assert docker("port", "stays", 80).split() == ["0.0.0.0:8080", "[::]:8080"]
+    wait_until(lambda: docker.state("ends")["Status"] == "exited", 10, "the one without a policy has ended")
     assert docker.state("frozen")["Paused"] and docker.state("ends")["ExitCode"] == 143
     assert docker("start", "-a", "unused") == "late"
-    assert "vanishes" not in docker("ps", "-a", "--format", "{{.Names}}")
+    wait_until(lambda: "vanishes" not in docker("ps", "-a", "--format", "{{.Names}}"), 10, "it has removed itself")
 
 
 def test_swarmd_stops_while_people_wait(docker):
