@@ -142,6 +142,7 @@ def test_a_restarted_manager_is_ready_when_its_swarm_routes_answer(host, systemd
 def test_a_locked_swarm_does_not_delay_readiness(host, systemd):
     host.swarm("h1", "update", "--autolock")
     key = host.swarm("h1", "unlock-key", "-q").stdout
+    wait_until(pathlib.Path(host.dir, "h1/data/agent/locked.bin").exists, 30, "its keys are locked")
     host.daemon("h1", "stop")
     await_message(systemd, "STOPPING=1\n")
     host.daemon("h1", "start")

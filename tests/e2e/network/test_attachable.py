@@ -47,7 +47,7 @@ def test_containers_and_services_find_each_other_over_hosts(hosts):
     h3.start("other", SERVE, *NET, "-h", "b")
     for name in ("My_box", "my_box.front", "first", a[:12], address(h2, "My_box")):
         wait_until(lambda n=name: h3.fetch("other", n) == "a", 5, name)
-    assert h1.fetch(h1("ps", "-q"), "other") == "b"
+    wait_until(lambda: h1.fetch(h1("ps", "-q"), "other") == "b", 10, "the service reaches a container")
     assert "my_box.front" in h3("exec", "other", "nslookup", address(h2, "My_box")).lower()
     h2("stop", "My_box")
     wait_until(lambda: h3.attempt("exec", "other", "nslookup", "-type=a", "first.front").returncode != 0, 5, "no name")

@@ -83,6 +83,7 @@ def test_one_of_the_plain_bridge_gets_names_and_keeps_its_port(hosts):
 def test_the_way_out_follows_its_networks(hosts):
     h1, h2 = hosts
     h1.start("outside", SERVE, "-p", "8081:80", "-h", "outside")
+    wait_until(lambda: h1.fetch("outside", "127.0.0.1") == "outside", 10, "its server listens")
     h2("create", "--name", "both", "--network", "shut", h2.image, "wget", "-q", "-O", "-", "http://10.77.0.1:8081/")
     h2("network", "connect", "bridge", "both")
     assert h2("start", "-a", "both") == "outside"

@@ -58,7 +58,8 @@ def test_host_networking_reaches_ports_below_1024(boxes):
     got = wait_until(lambda: lab.exec("registry", "curl", "-s", "--max-time", 3, f"http://{lab.ip('h1')}:81/index.html",
                                       check=False).stdout, 10, "an answer on port 81")
     assert got == "from the image\n"
-    assert int(boxes.lines("low")[0].split("=")[1].split()[1]) >= USER_IDS  # and its root is not the host's
+    logged = wait_until(lambda: boxes.lines("low"), 10, "its output is logged")
+    assert int(logged[0].split("=")[1].split()[1]) >= USER_IDS  # and its root is not the host's
     status = boxes.wait_over("low-user")["Status"]
     assert status["State"] == "failed", status  # as without a user namespace: that is not root's
     boxes.remove("low")
@@ -98,6 +99,8 @@ def test_published_ports_are_reachable_and_a_conflict_is_named(boxes, programs):
     port = task["Status"]["PortStatus"]["Ports"][0]
     assert (port["TargetPort"], port["PublishedPort"], port["Protocol"]) == (80, 8080, "tcp")
     boxes.wait_running("echo")
+    wait_until(lambda: lab.exec("h1", "nsenter", "-t", boxes.pid(task), "-n", "ss", "-Hltn", "sport = :80").stdout, 10,
+               "its server listens")
     for host, to in (("registry", ip), ("h1", ip), ("h1", "127.0.0.1")):
         got = lab.exec(host, "curl", "-s", "--max-time", 3, f"http://{to}:8080/index.html", check=False).stdout
         assert got == "from the image\n", (host, to)

@@ -184,7 +184,7 @@ def test_ufw(site):
         site.sh("ufw --force enable")
         open_cluster_ports(site, "iptables-nft table filter, chain INPUT, policy DROP")
         site.sh("ufw default reject routed")  # reloads
-        assert site.works()
+        wait_until(site.works, WAIT_S, "traffic passes after the reload")
         assert site.findings() == []
     finally:
         site.sh("ufw disable")

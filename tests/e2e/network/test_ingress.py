@@ -29,6 +29,7 @@ UDP_CLIENT = ("import socket, sys; s = socket.socket(socket.AF_INET, socket.SOCK
 LOAD = """
 import select, socket, sys
 done = failed = 0
+print("calling", flush=True)
 while not select.select([sys.stdin], [], [], 0)[0]:
     for host in sys.argv[2:]:
         try:
@@ -171,7 +172,7 @@ def test_a_task_on_an_internal_network_is_reached_and_does_not_get_out(story):
     made = lab.api("h1").post("/v1.47/networks/create", {"Name": "back", "Driver": "overlay", "Internal": True})
     assert made.status == 201, made
     story.create("inner", 8081, networks=["back"], host="h3")
-    wait_until(lambda: story.ask(CLIENT, lab.ip("h1"), 8081), 10, "an answer")
+    wait_until(lambda: all(story.ask(CLIENT, lab.ip(node), 8081) for node in ("h1", "h3")), 10, "answers")
     assert story.ask(CLIENT, lab.ip("h3"), 8081)[0] == lab.ip(CLIENT)
     host, pid = story.place("inner")[0]
     assert "default" not in lab.exec(host, "nsenter", "-t", pid, "-n", "ip", "route").stdout
@@ -260,7 +261,7 @@ def test_a_program_that_was_quicker_keeps_its_port_and_service_ps_says_so(story)
                                    .splitlines() if "8082" in line], 20, "service ps tells")
         assert re.search(r"port 8082/tcp is in use on node h2 by python3 \(pid \d+\)", said[0]), said
         assert story.ask(CLIENT, lab.ip("h1"), 8082)
-        assert not story.ask(CLIENT, lab.ip("h2"), 8082)
+        wait_until(lambda: not story.ask(CLIENT, lab.ip("h2"), 8082), 10, "h2 leaves the port to the program")
     wait_until(lambda: story.ask(CLIENT, lab.ip("h2"), 8082), 15, "an answer now that the port is free")
     wait_until(lambda: "8082" not in lab.swarm("h1", "service", "ps", "--no-trunc", "late").stdout, 10, "all is well")
 
@@ -309,6 +310,7 @@ def test_nobody_notices_that_a_task_goes(story):
     lab = story.lab
     load = lab.popen("exec", CLIENT, "/usr/bin/python3", "-c", LOAD, str(PORT), *map(lab.ip, NODES), stdin=-1,
                      stdout=-1)
+    assert load.stdout.readline() == "calling\n"
     api = lab.api("h1")
     for replicas in (1, 3):
         service = api.get("/v1.47/services/web").json
@@ -323,7 +325,7 @@ def test_nobody_notices_that_a_task_goes(story):
 
 def test_swarmd_restarts_and_ports_answer_meanwhile(story):
     lab = story.lab
-    lab.exec("h1", "pkill", "-KILL", "-x", "swarmd")
+    lab.daemon("h1", "kill9")
     assert story.ask(CLIENT, lab.ip("h1"))
     lab.daemon("h1", "start")
     for _ in range(20):

@@ -140,7 +140,8 @@ def test_it_outlives_swarmd_and_the_host_and_what_others_break_is_mended(docker)
     lab.exec("h1", "ip", "link", "del", "slb000001")
     lab.exec("h1", "nft", "flush", "ruleset")
     wait_until(lambda: docker.fetch("client", "web") == "web", 15, "the bridge is back")
-    assert "sl000001-" in lab.exec("h1", "nft", "list", "table", "bridge", "swarm").stdout
+    wait_until(lambda: "sl000001-" in lab.exec("h1", "nft", "list", "table", "bridge", "swarm").stdout, 15,
+               "its rules are back")
     lab.restart("h1")
     wait_until(lambda: docker.fetch("client", "web") == "web", 30, "both run again")
 

@@ -25,8 +25,7 @@ def interfaces(docker, container):
 def task_on(docker, service):
     def running():
         return docker("ps", "-q", "-f", f"label=com.docker.swarm.service.name={service}")
-    wait_until(running, 60, f"a task of {service} runs on {docker.host}")
-    return running()
+    return wait_until(running, 60, f"a task of {service} runs on {docker.host}")
 
 
 def test_containers_are_on_the_lan_and_stay_there(hosts):

@@ -242,6 +242,7 @@ def test_nobody_notices_that_tasks_go(story):
     story.inside("client", "touch", "/tmp/stop")
     said = load.communicate(timeout=20)[0].split()
     assert "failed" not in said and int(said[-1]) > 20, said
+    story.lab.swarm("h1", "net", "verify")  # the client's node has the change by now, too
     assert len(set(story.hosts_that_answer("client", "http://web/"))) == 2
 
 
