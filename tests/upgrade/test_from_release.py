@@ -29,7 +29,7 @@ def no_new_privileges(docker, container):
 
 def check_steady_task(docker, container):
     assert task_on(docker, "steady") == container
-    last_check = docker.state(container)["Health"]["Log"][-1]["End"]
+    last_check = wait_until(lambda: docker.state(container)["Health"]["Log"], 15, "a health check")[-1]["End"]
     wait_until(lambda: docker.state(container)["Health"]["Log"][-1]["End"] != last_check, 15, "another health check")
     assert docker.state(container)["Health"]["FailingStreak"] == 0
     assert docker("logs", container) == "began"

@@ -62,10 +62,15 @@ def update_and_drain(lab, reason):
 
 def check_refusals(lab):
     """h1 leads, and the manager h2 is old."""
+    def old_nodes_are_named():  # h1 counts as old until its upgraded swarmd has registered with the leader
+        refused = lab.api("h1").post("/swarm.v1/upgrade", {"Image": "sha256:" + "0" * 64})
+        assert refused.status == 501, refused
+        assert sorted(refused.json["message"].split("once: ")[1].split(", ")) == ["h2", "h3"], refused
+        return True
+
     assert "when all managers are upgraded" in lab.swarm("h1", "report", check=False).stdout
     assert "upgrade all managers" in lab.swarm("h1", "alert", "add", "http://127.0.0.1:1/", check=False).stderr
-    refused = lab.api("h1").post("/swarm.v1/upgrade", {"Image": "sha256:" + "0" * 64})
-    assert refused.status == 501 and sorted(refused.json["message"].split("once: ")[1].split(", ")) == ["h2", "h3"]
+    wait_until(old_nodes_are_named, PATIENCE_S)
     labelled = lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.volume.standby=1h", "db")
     assert "no standby is made until all managers are upgraded" in labelled.stderr
 

@@ -115,9 +115,14 @@ def test_nothing_is_forced_where_there_is_no_manager(hosts):
 
 def test_a_forced_start_that_fails_loses_nothing(hosts):
     """Of what a disaster has left the next try makes a cluster, not an empty one in its place."""
+    def h3_has_the_log():  # the leader answers h3's reads, and commits without a standby
+        index = {m["Hostname"]: m.get("Index") for m in hosts.api("h1").get("/swarm.v1/quorum").json["Managers"]}
+        return index["h3"] == index["h1"]
+
     hosts.api("h1").post("/v1.47/services/create", {
         "Name": "kept", "Mode": {"Replicated": {"Replicas": 0}}, "TaskTemplate": {"ContainerSpec": {"Image": "busybox"}}})
     wait_until(lambda: hosts.api("h3").get("/v1.47/services/kept").status == 200, 20, "h3 knows it")
+    wait_until(h3_has_the_log, 20)
     hosts.kill("h1")
     hosts.kill("h2")
     daemon = hosts.exec("h3", "pgrep", "-x", "swarmd").stdout.split()[0]

@@ -82,7 +82,7 @@ def shut_down(lab, host):
 
 @contextmanager
 def stalled(lab, host, program="swarmd"):
-    pid = lab.exec(host, "pidof", program).stdout.strip()
+    pid = lab.exec(host, "pgrep", "-o", "-x", program).stdout.strip()  # a child has the same name until its exec
     lab.exec(host, "kill", "-STOP", pid)
     try:
         yield

@@ -4,6 +4,7 @@ import re
 import threading
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
@@ -199,12 +200,12 @@ class NodeEvents:
         return self.seen
 
 
-def test_when_half_the_hosts_fall_silent_at_once_nothing_moves_and_an_event_says_why(unmoved):
+def test_when_half_the_hosts_fall_silent_at_once_nothing_moves_and_an_event_says_why(patient, unmoved):
     first = leader(unmoved, MANAGERS)
     silent = [follower(unmoved), "h4"]
     events = NodeEvents(unmoved, first)
-    for host in silent:
-        unmoved.cut(host)
+    with ThreadPoolExecutor() as pool:  # the second host must be a suspect before the first is down
+        list(pool.map(unmoved.cut, silent))
     never(lambda: running(unmoved, first, "web") != REPLICAS, 10, "a task that moved")
     for host in silent:
         unmoved.heal(host)

@@ -41,10 +41,12 @@ def n_voters(lab):
 
 def processes(lab, host):
     """The pids of swarmd and its manager: a daemon that was started anew has another."""
-    out = lab.exec(host, "pgrep", "-x", "swarmd|swarm-manager").stdout
-    pids = out.split()
-    assert len(pids) == 2, out
-    return pids
+    def both():  # a child of swarmd has the same name until its exec
+        out = lab.exec(host, "pgrep", "-x", "swarmd|swarm-manager").stdout
+        pids = out.split()
+        assert len(pids) == 2, out
+        return pids
+    return wait_until(both, 10, f"one swarmd and one manager on {host}")
 
 
 def log_of(lab, host):
@@ -150,6 +152,7 @@ def test_a_bad_registry_is_named_in_the_tasks_status(swarm):
 
 def test_containers_run_on_while_all_managers_are_dead_and_are_told_of_later(swarm):
     create(swarm, "h1", service_spec("web", swarm.web, 3))
+    wait_until(lambda: running(swarm, "h1", "web") == 3, 30, "web runs")  # its pulls may take longer than `short` lives
     create(swarm, "h1", {**service_spec("short", swarm.web, 1, ["/bin/sh", "-c", "sleep 3; exit 7"]),
                          "TaskTemplate": {"ContainerSpec": {"Image": swarm.web,
                                                             "Command": ["/bin/sh", "-c", "sleep 3; exit 7"]},

@@ -15,6 +15,7 @@ import pytest
 
 from lib import postgres
 from lib.backups import PASSPHRASE, nodes, write_passphrase
+from lib.fleet import metrics
 from lib.furnished import busybox_index
 from lib.lab import Lab
 from lib.programs import BUILT
@@ -258,9 +259,13 @@ def leave_lock(access, minutes_old):
 
 @pytest.mark.long
 def test_a_stale_lock_is_removed_and_damage_is_found(shop):
+    def day_of_last_backup():
+        return metrics(lab, "h1")["swarm_offsite_backup_last_success_timestamp_seconds"] // 86400
+
     lab = shop
     access = repository(lab, "repository")
     lab.swarm("h1", "backup", "schedule", *access, "--keep", 1)
+    first_day = day_of_last_backup()
     in_use = leave_lock(access, 1)
     assert "already locked" in lab.swarm("h1", "backup", "--offsite", check=False).stderr
     in_use.unlink()
@@ -269,7 +274,7 @@ def test_a_stale_lock_is_removed_and_damage_is_found(shop):
     assert states(lab) == ["complete"] and not list((access[1] / "locks").iterdir())
 
     # Only reading finds a changed byte. restic selects files by their names, so it takes some tries to get one.
-    part, chosen = 2, []
+    part, chosen = 2 if day_of_last_backup() == first_day else 3, []  # each day's first backup has checked one part
     while not chosen:
         subprocess.run(["restic", "--no-cache", "-q", "-r", access[1], "-p", access[3], "backup", "--pack-size", "4",
                         "--stdin"], input=os.urandom(64 << 20), check=True)
