@@ -78,7 +78,8 @@ def test_build_push_action_pushes_an_annotated_index(lab, registry, docker):
             "--attest", "type=provenance,mode=max,builder-id=https://example.com/runs/1", "--attest", "type=sbom",
             "--label", "by=ci", "--platform", BOTH, "--tag", f"{name}:1", "--tag", f"{name}:latest"]
     progress, meta, iid = build(docker, *args, "--no-cache", "--push")
-    assert progress.count(" ran the shared step\n") == 3, progress  # the name of the step twice, its output once
+    # The name of the step twice, its output once. buildx repeats a name after a line of a concurrent step.
+    assert len({line for line in progress.splitlines() if line.endswith(" ran the shared step")}) == 3, progress
     assert "no sbom attestation" in progress and "docker buildx create --use" in progress
     index, descriptor = fetch(lab, registry, "shop/manifests/1")
     assert fetch(lab, registry, "shop/manifests/latest")[1] == descriptor

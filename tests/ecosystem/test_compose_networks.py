@@ -36,7 +36,9 @@ def project(request, lab, image, tmp_path_factory):
     made = Project(request.param, "networks", lab, tmp_path_factory.mktemp("project"), IMAGE=image)
     made("up", "--detach")
     for container in made.ids():
-        wait_until(lambda c=container: "httpd" in str(made.api.top(c)), PATIENCE_S, "its server has started")
+        pid = made.api.inspect_container(container)["State"]["Pid"]
+        wait_until(lambda p=pid: ":80 " in made.on_host(f"nsenter -t {p} -n ss -Hltn"), PATIENCE_S,
+                   "its server listens")
     return made
 
 

@@ -16,7 +16,8 @@ import yaml
 import scan_samples as samples
 from lib.issuer import Issuer
 from lib.lab import ROOT, Lab
-from programs import BIN, fetch
+from lib.wait import wait_until
+from programs import BIN, PATIENCE_S, fetch
 
 sys.path.append(f"{ROOT}/tests/lib")
 import hostile_registry  # noqa: E402
@@ -124,6 +125,10 @@ class Pipeline:
     def deployed(self):
         return self.lab.api("h1").get("/services/shop_web").json["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
 
+    def page(self):
+        """The service has no health check, so a deploy can end before its server listens."""
+        return wait_until(lambda: fetch(self.lab, "h1", self.manager), PATIENCE_S, "the service answers")
+
     def signings(self):
         return len(self.server.asked("/api/v2/signingCert"))
 
@@ -164,20 +169,20 @@ def test_githubs_workflow_builds_two_platforms_scans_signs_and_deploys(lab, pipe
     index = json.loads(pipeline.admin(f"curl -fsS -u {LOGIN} -H 'Accept: {INDEXES}' "
                                       f"http://{pipeline.registry}/v2/shop/web/manifests/{image.split('@')[1]}"))
     assert {"amd64", "arm64"} == {member["platform"]["architecture"] for member in index["manifests"]} - {"unknown"}
-    assert fetch(lab, "h1", pipeline.manager).split()[0] == lab.api("h1").get("/version").json["Arch"]
+    assert pipeline.page().split()[0] == lab.api("h1").get("/version").json["Arch"]
     created, = lab.swarm("h1", "audit", "--filter", "action=service.create", "--json").stdout.splitlines()
     assert json.loads(created)["Who"].startswith("oidc.shop-github.") and json.loads(created)["Role"] == "deploy"
 
 
 def test_gitlabs_job_on_an_empty_node_takes_every_step_from_the_registry(lab, pipeline):
-    page = fetch(lab, "h1", pipeline.manager)
+    page = pipeline.page()
     assert lab.swarm("h3", "image", "ls", "-q").stdout == ""
     code, log = pipeline.gitlab("second")
     assert code == 0, log
     steps = set(re.findall(r"^(#\d+) \[.*\] (?:RUN|COPY) ", log, re.M))
     assert len(steps) == 6 and steps <= set(re.findall(r"^(#\d+) CACHED$", log, re.M)), log
     assert ":second@sha256:" in pipeline.deployed() and pipeline.signings() == 2
-    assert fetch(lab, "h1", pipeline.manager) == page
+    assert pipeline.page() == page
 
 
 def test_a_vulnerable_image_is_not_signed_and_another_workflows_is_not_deployed(pipeline):

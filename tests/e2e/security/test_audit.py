@@ -62,7 +62,8 @@ def add_rule(lab: Lab, name: str, url: str, *more: object) -> None:
 
 def test_a_pipeline_exchanges_its_id_token_and_sees_the_lines_of_its_stack(swarm: Lab, issuer: Issuer) -> None:
     add_rule(swarm, "shop", issuer.url, "--ca", issuer.ca, "--claim", "realm_access.roles=deployer")
-    assert "aud=a,b" in as_job(swarm, "token", "exchange", stdin=issuer.token(aud=["a", "b"])).stderr
+    wait_until(lambda: "aud=a,b" in as_job(swarm, "token", "exchange", stdin=issuer.token(aud=["a", "b"])).stderr,
+               PATIENCE_S, "h2 takes clients without a certificate, and names the audience that it refuses")
     good = issuer.token(aud="shop", project_path="acme/shop", sub="project_path:acme/shop",
                         realm_access={"roles": ["viewer", "deployer"]})
     wait_until(lambda: as_job(swarm, "token", "exchange", stdin=good + "\r\n").returncode == 0, PATIENCE_S)

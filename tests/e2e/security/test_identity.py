@@ -163,7 +163,7 @@ def test_promoted_again_while_its_manager_still_stops(hosts):
 
 def test_a_demoted_node_gets_papers_that_name_it_none(hosts):
     other = find(hosts, "h2", "node.crt")[0]
-    assert unit_of(other) == "swarm-manager"
+    wait_until(lambda: unit_of(other) == "swarm-manager", 30, "the certificate of its last promotion")
     hosts.swarm("h1", "node", "demote", "h2")
     wait_until(lambda: unit_of(other) == "swarm-node", 30, "a new certificate")
 
@@ -187,7 +187,8 @@ def test_shorter_lives_count_for_those_who_are_in(hosts):
     papers = [find(hosts, h, "node.crt")[0] for h in ("h1", "h2")]
     limit = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=2)
     assert all(ends(p) > limit for p in papers)
-    hosts.swarm("h1", "update", "--cert-expiry", "1h0m0s")
+    # After a demotion the leader stores a new data key, which makes a concurrent update out of sequence.
+    wait_until(lambda: hosts.swarm("h1", "update", "--cert-expiry", "1h0m0s"), 30, "the update is accepted")
     wait_until(lambda: all(ends(p) < limit for p in papers), 90, "new certificates")
     wait_until(lambda: shown_at(hosts, "h1") < limit, 20, "the manager shows its new one")
     nodes = hosts.api("h1").get("/v1.47/nodes").json

@@ -149,9 +149,14 @@ def altered(text: str) -> str:
     return text[:-1] + ("0" if text[-1] != "0" else "1")
 
 
+def without_ids(text: str) -> str:
+    """A random id may contain the name of a stack."""
+    return re.sub(r"\b[0-9a-z]{25}\b", "ID", text)
+
+
 def traces_of_bank(swarm: Swarm, text: str) -> list[str]:
     ids = [swarm.id_of(kind, "bank") for kind in ("service", "task", "secret", "config", "network")]
-    return [word for word in ("bank", *ids) if word in text]
+    return [word for word in ids if word in text] + re.findall("bank", without_ids(text))
 
 
 def test_every_route_has_a_row() -> None:
@@ -630,7 +635,7 @@ def test_the_last_lines_of_a_crash_are_shown_to_its_stack_alone(swarm: Swarm) ->
     try:
         wait_until(lambda: len(last_lines(swarm.tokens["read", False])) == 2, 60, "both crashes are recorded")
         assert last_lines(swarm.tokens["read", True]) == ["ledger of shop"]
-        assert "bank" not in swarm.as_shop("GET", "/swarm.v1/timeline").text
+        assert "bank" not in without_ids(swarm.as_shop("GET", "/swarm.v1/timeline").text)
     finally:
         swarm.lab.swarm("h1", "service", "rm", "bank_crash", "shop_crash")
 
@@ -688,9 +693,13 @@ def test_a_scoped_token_deploys_rolls_back_and_removes_its_stack(swarm: Swarm, p
     run("stack", "rm", stack)
     lists = "/services", "/secrets", "/configs", "/networks"
     wait_until(lambda: stack not in json.dumps([swarm.get(path) for path in lists]), 30, "all of it is gone")
-    events = swarm.ports["h2"].ask(token.stdout.strip(), "GET", f"/events?since=1&until={time.time():.6f}").text
-    removed = {event["Type"] for event in map(json.loads, events.splitlines()) if event["Action"] == "remove"}
-    assert {"service", "secret", "config"} <= removed and "shop" not in events
+
+    def events_with_removals() -> str:
+        events = swarm.ports["h2"].ask(token.stdout.strip(), "GET", f"/events?since=1&until={time.time():.6f}").text
+        removed = {event["Type"] for event in map(json.loads, events.splitlines()) if event["Action"] == "remove"}
+        assert {"service", "secret", "config"} <= removed, events
+        return events
+    assert "shop" not in without_ids(wait_until(events_with_removals, 30, "the follower has applied the removals"))
 
 
 def test_a_cached_private_image_needs_the_callers_own_login(swarm: Swarm) -> None:
@@ -718,7 +727,8 @@ def test_revocation_ends_open_streams(swarm: Swarm) -> None:
         with port.send(gone, "GET", "/services/shop_web/logs?stdout=1&follow=1") as logs:
             assert b" 200 " in logs.recv(100) and shell.stdout.readline() == "here\n"
             swarm.lab.swarm("h1", "token", "revoke", "gone")
-            assert port.ask(gone, "DELETE", "/services/shop_web").status == 401
+            # If h2 learns of the revocation during this request, it closes the connection without a response.
+            assert wait_until(lambda: port.ask(gone, "DELETE", "/services/shop_web").status, 30, "a response") == 401
             shell.wait(30)
             while logs.recv(4096):  # times out if it stays open
                 pass
