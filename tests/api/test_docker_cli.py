@@ -88,9 +88,10 @@ def api(tmp_path):
     """Path of the socket of a fresh api_server."""
     path = tmp_path / "api.sock"
     server = subprocess.Popen([BUILD / "tests" / "api_server", path])
-    for _ in range(100):
-        if path.exists():
-            break
+    for _ in range(600):
+        with socket.socket(socket.AF_UNIX) as probe:  # the file exists before the server listens
+            if probe.connect_ex(str(path)) == 0:
+                break
         time.sleep(0.05)
     yield path
     server.terminate()
