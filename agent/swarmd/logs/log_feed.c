@@ -154,6 +154,7 @@ static void open_log(struct log_feed *f)
                                                          .want_stdout = true,
                                                          .want_stderr = true,
                                                          .tail = LOG_TAIL_ALL,
+                                                         .finds_gaps_itself = true,
                                                          .after = f->position});
     f->is_open = true;
 }

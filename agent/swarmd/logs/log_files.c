@@ -15,6 +15,7 @@
 
 #define BLOCK_BYTES (64 * 1024)
 #define RACE_TRIES  100
+#define MISSING_MAX 1 /* numbers in a row: within a rotation, or after a power cut there */
 
 static void numbered(const char *name, unsigned n, char *out, size_t size)
 {
@@ -39,6 +40,7 @@ static int open_number(int dirfd, const char *name, unsigned n, struct log_file 
     }
     ret->dev = st.st_dev;
     ret->ino = st.st_ino;
+    ret->follows_gap = false;
     return 0;
 }
 
@@ -53,26 +55,27 @@ static bool is_number(int dirfd, const char *name, unsigned n, const struct log_
     return f == NULL || (st.st_dev == f->dev && st.st_ino == f->ino);
 }
 
-int log_files_newest(int dirfd, const char *name, struct log_file *ret, struct err *e)
+static int open_newest(int dirfd, const char *name, struct log_file *ret, struct err *e)
 {
-    return open_number(dirfd, name, 0, ret, e);
+    int rv = open_number(dirfd, name, 0, ret, e);
+    return rv == 0 && ret->fd < 0 ? open_number(dirfd, name, 1, ret, e) : rv;
 }
 
 int log_files_oldest(int dirfd, const char *name, struct log_file *ret, struct err *e)
 {
-    unsigned n = 0;
-    while (n < LOG_FILES_MAX && is_number(dirfd, name, n + 1, NULL))
-        n++;
-    int rv = open_number(dirfd, name, n, ret, e);
-    /* A rotation has just moved the only one on: it is the first of the numbered now. */
-    return rv == 0 && ret->fd < 0 && n == 0 ? open_number(dirfd, name, 1, ret, e) : rv;
+    unsigned last = 0;
+    for (unsigned n = 1; n <= LOG_FILES_MAX && n <= last + 1 + MISSING_MAX; n++)
+        last = is_number(dirfd, name, n, NULL) ? n : last;
+    int rv = open_number(dirfd, name, last, ret, e);
+    /* A rotation has just moved it on. */
+    return rv == 0 && ret->fd < 0 ? open_number(dirfd, name, last + 1, ret, e) : rv;
 }
 
 /* Upwards, as rotation moves them: one that is moved meanwhile is still found. */
 int log_files_find(int dirfd, const char *name, ino_t inode, struct log_file *ret, struct err *e)
 {
-    unsigned missing = 0; /* within a rotation one number is */
-    for (unsigned n = 0; n <= LOG_FILES_MAX && missing < 2; n++) {
+    unsigned missing = 0;
+    for (unsigned n = 0; n <= LOG_FILES_MAX && missing <= MISSING_MAX; n++) {
         int rv = open_number(dirfd, name, n, ret, e);
         if (rv < 0 || (ret->fd >= 0 && ret->ino == inode))
             return rv;
@@ -86,13 +89,37 @@ int log_files_find(int dirfd, const char *name, ino_t inode, struct log_file *re
 /* The number under which the file is known now, -1 if it is gone. */
 static int number_of(int dirfd, const char *name, const struct log_file *f)
 {
-    for (unsigned n = 0; n <= LOG_FILES_MAX; n++) {
+    unsigned missing = 0;
+    for (unsigned n = 0; n <= LOG_FILES_MAX && missing <= MISSING_MAX; n++) {
         if (is_number(dirfd, name, n, f))
             return (int)n;
-        if (n > 0 && !is_number(dirfd, name, n, NULL))
-            return -1; /* number 0 is missing for a moment within a rotation: go on to 1 */
+        missing = is_number(dirfd, name, n, NULL) ? 0 : missing + 1;
     }
     return -1;
+}
+
+/* The writer creates a file before it deletes another for it. So `f` is known to have come at a
+ * later rotation than the one that deleted `gone`, if it was born after that. */
+static bool is_born_after_end_of(const struct log_file *f, const struct log_file *gone)
+{
+    struct statx born;
+    struct stat end;
+    if (statx(f->fd, "", AT_EMPTY_PATH, STATX_BTIME, &born) < 0 ||
+        (born.stx_mask & STATX_BTIME) == 0 || fstat(gone->fd, &end) < 0)
+        return false;
+    return born.stx_btime.tv_sec != end.st_ctim.tv_sec
+               ? born.stx_btime.tv_sec > end.st_ctim.tv_sec
+               : born.stx_btime.tv_nsec > end.st_ctim.tv_nsec;
+}
+
+/* A log of only one file deletes it at each rotation, which alone loses a reader nothing. */
+static int open_after_gone(int dirfd, const char *name, const struct log_file *gone,
+                           struct log_file *ret, struct err *e)
+{
+    int rv = log_files_oldest(dirfd, name, ret, e);
+    if (rv == 0 && ret->fd >= 0)
+        ret->follows_gap = is_born_after_end_of(ret, gone) || is_number(dirfd, name, 1, NULL);
+    return rv;
 }
 
 int log_files_step(int dirfd, const char *name, const struct log_file *from,
@@ -102,12 +129,16 @@ int log_files_step(int dirfd, const char *name, const struct log_file *from,
         int n = number_of(dirfd, name, from);
         ret->fd = -1;
         if (n < 0)
-            return step == LOG_FILES_NEWER ? log_files_oldest(dirfd, name, ret, e) : 0;
+            return step == LOG_FILES_NEWER ? open_after_gone(dirfd, name, from, ret, e) : 0;
         if (n == 0 && step == LOG_FILES_NEWER)
             return 0;
         unsigned want = step == LOG_FILES_NEWER ? (unsigned)n - 1 : (unsigned)n + 1;
         int rv = open_number(dirfd, name, want, ret, e);
-        if (rv < 0 || is_number(dirfd, name, (unsigned)n, from))
+        bool is_missing = rv == 0 && ret->fd < 0 && want > 0;
+        if (is_missing)
+            rv = open_number(dirfd, name, step == LOG_FILES_NEWER ? want - 1 : want + 1, ret, e);
+        bool has_come = is_missing && is_number(dirfd, name, want, NULL);
+        if (rv < 0 || (!has_come && is_number(dirfd, name, (unsigned)n, from)))
             return rv;
         closep(&ret->fd); /* rotated meanwhile: what we opened may be one further on */
     }
@@ -177,7 +208,7 @@ int log_files_tail(int dirfd, const char *name, int64_t lines, const atomic_bool
 {
     assert(lines >= 0);
     struct tail t = {.wanted = lines};
-    int rv = log_files_newest(dirfd, name, ret, e);
+    int rv = open_newest(dirfd, name, ret, e);
     while (rv == 0 && ret->fd >= 0) {
         rv = scan_back(ret, cancel, &t, e);
         if (rv < 0 || t.found)

@@ -7,6 +7,7 @@
 #define AGENT_LOGS_LOG_FILES_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -19,13 +20,13 @@ struct log_file {
     int fd; /* -1: none */
     dev_t dev;
     ino_t ino;
+    bool follows_gap; /* log_files_step(): files may have been deleted between the two */
 };
 
 enum log_files_step { LOG_FILES_NEWER, LOG_FILES_OLDER };
 
 /* These return 0 and leave ret->fd at -1 when there is no such file. The descriptor in *ret is the
  * caller's to close. */
-int log_files_newest(int dirfd, const char *name, struct log_file *ret, struct err *e);
 int log_files_oldest(int dirfd, const char *name, struct log_file *ret, struct err *e);
 
 /* The one with this inode. */

@@ -36,6 +36,7 @@ struct log_reader_options {
     int64_t until_ns;          /* not younger than this; 0: any */
     bool follow;               /* wait for more at the end, until log_reader_writer_gone() */
     bool details;              /* records have them */
+    bool finds_gaps_itself;    /* by `seq`: no mark where rotation has overtaken the reader */
     struct log_position after; /* begin behind this line, if it is still there */
 };
 

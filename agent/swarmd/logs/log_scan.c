@@ -44,19 +44,24 @@ static void add_record(struct log_scan *s, const struct log_record *r, const cha
     buf_add(&s->text, text, r->len);
 }
 
+static void add_notice(struct log_scan *s, const char *text)
+{
+    struct log_record mark = {
+        .stream = LOG_STDERR, .time_ns = s->last_time_ns, .len = strlen(text), .is_mark = true};
+    if (s->options.want_stderr)
+        add_record(s, &mark, text);
+}
+
 /* Says what was left out, where it was. */
 static void add_mark(struct log_scan *s)
 {
     if (s->bytes_lost == 0)
         return;
     char text[96];
-    int n = snprintf(text, sizeof(text), "[swarm: %llu bytes of this log are damaged: left out]\n",
-                     (unsigned long long)s->bytes_lost);
-    struct log_record mark = {
-        .stream = LOG_STDERR, .time_ns = s->last_time_ns, .len = (size_t)n, .is_mark = true};
+    snprintf(text, sizeof(text), "[swarm: %llu bytes of this log are damaged: left out]\n",
+             (unsigned long long)s->bytes_lost);
     s->bytes_lost = 0;
-    if (s->options.want_stderr)
-        add_record(s, &mark, text);
+    add_notice(s, text);
 }
 
 /* Gives the newest record the details of its line. */
@@ -195,6 +200,9 @@ static void change_file(struct log_scan *s, struct log_file next)
     close(s->file.fd);
     s->file = next;
     s->offset = 0;
+    if (next.follows_gap && !s->options.finds_gaps_itself)
+        add_notice(s,
+                   "[swarm: this log was rotated faster than it was read: lines may be missing]\n");
 }
 
 /* At the end of a file: on to the next if there is one, and else this is the end. */

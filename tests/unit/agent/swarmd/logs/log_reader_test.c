@@ -150,6 +150,22 @@ START_TEST(rotated_files_are_read_oldest_first)
 }
 END_TEST
 
+/* As in the middle of a rotation, or after a power cut there. */
+START_TEST(a_missing_number_hides_no_file)
+{
+    for (unsigned missing = 0; missing < 4; missing++) {
+        setup();
+        for (unsigned i = 0; i < 4; i++)
+            given_line(i < missing ? i : i + 1, 4 - (int)i);
+        expect(all(), "1\n2\n3\n4\n");
+        struct log_reader_options o = all();
+        o.tail = 3;
+        expect(o, "2\n3\n4\n");
+        teardown();
+    }
+}
+END_TEST
+
 START_TEST(tail_counts_lines_across_rotated_files)
 {
     setup();
@@ -333,6 +349,50 @@ START_TEST(a_follower_sees_new_lines_through_rotations_until_the_writer_is_gone)
 }
 END_TEST
 
+/* As the shim does it, for a log of so many files. */
+static void rotate_and_write(unsigned files, int line)
+{
+    char from[128], to[128];
+    const struct timespec tick = {.tv_nsec = 20000000}; /* of the clock that dates files */
+    ck_assert_int_eq(nanosleep(&tick, NULL), 0);
+    given_line(99, line);
+    for (unsigned n = files; n-- > 0;) {
+        snprintf(from, sizeof(from), n == 1 ? "%s" : "%s.%u", path, n == 0 ? 99 : n - 1);
+        snprintf(to, sizeof(to), n == 0 ? "%s" : "%s.%u", path, n);
+        (void)rename(from, to); /* there may be fewer so far */
+    }
+}
+
+#define OVERTAKEN "[swarm: this log was rotated faster than it was read: lines may be missing]\n"
+
+START_TEST(a_reader_that_rotation_overtakes_is_told)
+{
+    const struct {
+        unsigned files;
+        int rotations;
+        const char *want;
+    } cases[] = {{3, 2, "1\n2\n3\n"},
+                 {3, 4, "1\n" OVERTAKEN "3\n4\n5\n"},
+                 {1, 1, "1\n2\n"},
+                 {1, 2, "1\n" OVERTAKEN "3\n"}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        setup();
+        given_line(0, 1);
+        pause_after = 1;
+        begin(all());
+        wait_until_said("1\n");
+        for (int n = 0; n < cases[i].rotations; n++)
+            rotate_and_write(cases[i].files, n + 2);
+        log_reader_resume(reader);
+        while (!ended)
+            uv_run(&uv, UV_RUN_ONCE);
+        ck_assert_str_eq(buf_str(&said), cases[i].want);
+        finish();
+        teardown();
+    }
+}
+END_TEST
+
 START_TEST(a_follower_waits_for_a_log_that_does_not_exist_yet)
 {
     setup();
@@ -366,6 +426,7 @@ UNIT_MAIN("agent/swarmd/logs/log_reader", rotated_files_are_read_oldest_first,
           tail_counts_lines_across_rotated_files, the_tail_of_a_huge_log_is_read_from_its_end,
           tail_counts_a_long_line_once_and_gives_all_of_it, streams_and_times_are_chosen,
           a_file_last_written_before_since_is_not_read, damaged_lines_are_left_out_with_a_mark,
-          a_paused_reader_says_nothing_until_it_is_resumed,
+          a_paused_reader_says_nothing_until_it_is_resumed, a_missing_number_hides_no_file,
+          a_reader_that_rotation_overtakes_is_told,
           a_follower_sees_new_lines_through_rotations_until_the_writer_is_gone,
           a_follower_waits_for_a_log_that_does_not_exist_yet, a_reader_may_be_closed_at_once)
