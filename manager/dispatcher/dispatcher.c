@@ -49,6 +49,7 @@ struct peer *peer_new(struct dispatcher *d, struct id node)
     list_init(&p->to_send);
     list_init(&p->to_tell);
     list_init(&p->same_address);
+    list_init(&p->in_window);
     map_set(&d->peers, node.b, ID_BYTES, p);
     return p;
 }
@@ -62,6 +63,7 @@ static void peer_free(struct peer *p)
     }
     peer_send_nothing(p);
     peer_note_gone(p);
+    peer_uncount_suspect(p);
     list_remove(&p->to_tell);
     data_address_update(p, NULL);
     timer_stop(&p->timer);
@@ -365,6 +367,7 @@ struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,
     d->ops = ops;
     d->arg = arg;
     map_init(&d->peers, 0);
+    list_init(&d->window);
     uint64_t seed;
     loop_random(loop, &seed, sizeof(seed));
     map_init(&d->data_addresses, seed); /* agents choose them */

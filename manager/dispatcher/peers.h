@@ -65,7 +65,7 @@ struct peer {
     bool is_reading_first;  /* its timer came late, and runs again for what waits to be read */
     uint64_t held_until_ms; /* dispatcher_hold(): suspect at most */
     const char *held_message;
-    bool is_counted; /* in dispatcher.window_suspects, if it turned suspect within the window */
+    struct list in_window; /* dispatcher.window */
     bool suspect_told, down_told;
     bool is_away;     /* in dispatcher.returns */
     bool has_hung_up; /* its connection closed before it fell silent, which takes a live kernel */
@@ -135,7 +135,8 @@ struct dispatcher {
     struct returns returns;
 
     /* mass silence: when the last nodes fell silent */
-    uint64_t window_began_ms;
+    struct list
+        window; /* struct peer: turned suspect within LIVENESS_MASS_WINDOW_MS, oldest first */
     size_t window_suspects;
     uint64_t hold_until_ms;
 };
@@ -227,6 +228,8 @@ bool peer_is_silent(const struct peer *p); /* for as long as makes it suspect */
 /* It is expected to reconnect (returns.h); or no longer. Each any number of times. */
 void peer_note_away(struct peer *p);
 void peer_note_gone(struct peer *p);
+/* It is no part of a mass silence (any longer). */
+void peer_uncount_suspect(struct peer *p);
 /* A word of the node: it lives. */
 void peer_heard(struct peer *p);
 void peer_on_timer(struct timer *timer);

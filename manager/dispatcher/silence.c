@@ -153,14 +153,25 @@ void peer_arm(struct peer *p)
     timer_start(&p->timer, due > now ? due - now : 1);
 }
 
-/* Counts those who fall silent within a window; many at once hold everything. */
-static void note_suspect(struct dispatcher *d)
+void peer_uncount_suspect(struct peer *p)
 {
+    if (!list_empty(&p->in_window))
+        p->dispatcher->window_suspects--;
+    list_remove(&p->in_window);
+}
+
+/* Counts those who fall silent within a sliding window; many at once hold everything. */
+static void note_suspect(struct peer *p)
+{
+    struct dispatcher *d = p->dispatcher;
     uint64_t now = loop_now_ms(d->loop);
-    if (now - d->window_began_ms > LIVENESS_MASS_WINDOW_MS) {
-        d->window_began_ms = now;
-        d->window_suspects = 0;
+    peer_uncount_suspect(p);
+    LIST_FOR_EACH(earlier, &d->window, struct peer, in_window) {
+        if (now - earlier->suspect_ms <= LIVENESS_MASS_WINDOW_MS)
+            break;
+        peer_uncount_suspect(earlier);
     }
+    list_add_tail(&d->window, &p->in_window);
     d->window_suspects++;
     if (!liveness_is_mass(d->window_suspects, d->peers.len) || d->hold_until_ms > now)
         return;
@@ -168,15 +179,6 @@ static void note_suspect(struct dispatcher *d)
     log_warn(
         "dispatcher: %zu of %zu nodes stopped sending heartbeats at once -> no tasks move for %d s",
         d->window_suspects, d->peers.len, LIVENESS_MASS_HOLD_MS / 1000);
-}
-
-/* A node that is heard again is no part of a mass silence. */
-static void uncount_suspect(struct peer *p)
-{
-    struct dispatcher *d = p->dispatcher;
-    if (p->is_counted && p->suspect_ms >= d->window_began_ms && d->window_suspects > 0)
-        d->window_suspects--;
-    p->is_counted = false;
 }
 
 /* For the events of the nodes that are held: why nothing of theirs moves. */
@@ -197,9 +199,8 @@ static void turn_suspect(struct peer *p)
         return;          /* it was announced, and the store says so already */
     if (p->conn != NULL) /* an empty HeartbeatAck: a host that lives acknowledges its bytes */
         (void)p->wire->note(p->conn, METHOD__HEARTBEAT, "", 0);
-    note_suspect(d);
+    note_suspect(p);
     peer_note_away(p);
-    p->is_counted = true;
     CLEANUP(freep) char *why = d->hold_until_ms > p->suspect_ms ? held_text(d) : NULL;
     throttle_log(lines(d, &d->suspects), p->suspect_ms, LOG_INFO,
                  "node %s: no heartbeat for %.1f s -> suspect", dispatcher_name_of(d, p->id),
@@ -330,7 +331,7 @@ void peer_heard(struct peer *p)
     if (timer_running(&p->timer))
         notice_own_stall(p);
     goodbye_end(p);
-    uncount_suspect(p);
+    peer_uncount_suspect(p);
     note_back(p);
     p->heard_ms = loop_now_ms(d->loop);
     p->excused_until_ms = p->held_until_ms = 0;

@@ -203,6 +203,36 @@ START_TEST(when_half_fall_silent_at_once_nothing_moves_for_a_while)
 }
 END_TEST
 
+START_TEST(an_earlier_suspect_does_not_split_a_mass_silence)
+{
+    for (uint64_t between_ms = 6000; between_ms <= 10000; between_ms += 500) {
+        begin(4);
+        for (int i = 0; i < 4; i++)
+            attach(i);
+        pass_ms(2000, "acd");
+        then_node(1, NODE__STATE__SUSPECT);
+        pass_ms(between_ms, "abcd");
+        pass_ms(500, "abd");
+        pass_ms(5000, "ab");
+        then_node(2, NODE__STATE__SUSPECT);
+        then_node(3, NODE__STATE__SUSPECT);
+        end();
+    }
+}
+END_TEST
+
+START_TEST(nodes_that_fall_silent_long_apart_are_no_mass_silence)
+{
+    begin(4);
+    for (int i = 0; i < 4; i++)
+        attach(i);
+    pass_ms(11000, "abc");
+    pass_ms(3000, "ab");
+    then_node(2, NODE__STATE__DOWN);
+    end();
+}
+END_TEST
+
 START_TEST(a_node_that_falls_silent_twice_is_no_mass_silence)
 {
     begin(3);
@@ -398,6 +428,8 @@ UNIT_MAIN("manager/dispatcher/silence", other_messages_and_unread_ones_are_signs
           a_return_that_was_refused_is_reported_until_the_store_has_it,
           a_new_leader_moves_nothing_and_then_misses_those_who_do_not_come,
           when_half_fall_silent_at_once_nothing_moves_for_a_while,
+          an_earlier_suspect_does_not_split_a_mass_silence,
+          nodes_that_fall_silent_long_apart_are_no_mass_silence,
           a_node_that_falls_silent_twice_is_no_mass_silence, who_says_goodbye_is_given_its_time,
           a_host_that_dies_after_its_goodbye_is_not_waited_for,
           a_host_that_lives_on_without_its_swarmd_is_down_in_the_end_but_not_lost,
