@@ -61,9 +61,9 @@ bool prompt_key(const char *question, char *line, int size)
     if (tty) {
         struct termios silent = old;
         silent.c_lflag &= ~(tcflag_t)ECHO;
+        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent); /* drops what was typed so far */
         (void)fputs(question, stderr);
         (void)fflush(stderr);
-        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
     }
     read_key_line(tty, line, size);
     if (tty) {
