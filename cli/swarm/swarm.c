@@ -23,6 +23,7 @@
 
 #define LISTEN_DEFAULT "0.0.0.0:2377"
 #define KEY_CHARS_MAX  256
+#define TRIES_MAX      5
 
 /* ---- settings of the whole swarm: init and update share these ---- */
 
@@ -87,8 +88,8 @@ static void print_warning(struct app *a)
     (void)fputc('\n', a->err);
 }
 
-static int update_swarm(struct app *a, const json_t *swarm, const struct rotate *rotate,
-                        struct err *e)
+static int post_spec(struct app *a, const json_t *swarm, const json_t *spec,
+                     const struct rotate *rotate, struct err *e)
 {
     struct query q;
     CLEANUP(freep)
@@ -99,8 +100,24 @@ static int update_swarm(struct app *a, const json_t *swarm, const struct rotate 
     query_add(&q, "rotateManagerUnlockKey", rotate->unlock_key ? "true" : "false");
     query_add(&q, "rotateWorkerToken", rotate->worker ? "true" : "false");
     query_add(&q, "version", version);
-    int rv = client_json(a->client, "POST", query_path(&q), json_get(swarm, "Spec"), NULL, e);
+    int rv = client_json(a->client, "POST", query_path(&q), spec, NULL, e);
     query_done(&q);
+    return rv;
+}
+
+/* The leader's own writes, such as a new data key after a demotion, also change the version. Only
+ * another change of the settings is a conflict. */
+static int update_swarm(struct app *a, const json_t *swarm, const json_t *spec,
+                        const struct rotate *rotate, struct err *e)
+{
+    int rv = post_spec(a, swarm, spec, rotate, e);
+    for (int tries = 1; rv == ERR_CONFLICT && tries < TRIES_MAX; tries++) {
+        CLEANUP(json_decrefp) json_t *now = NULL;
+        if (app_get(a, "/swarm", &now, NULL) < 0 ||
+            !json_equal(json_get(now, "Spec"), json_get(swarm, "Spec")))
+            break;
+        rv = post_spec(a, now, spec, rotate, e);
+    }
     return rv;
 }
 
@@ -162,7 +179,7 @@ static int swarm_join_token(struct app *a, const struct opts *o, struct err *e)
     int rv = app_get(a, "/swarm", &swarm, e);
     if (rv == 0 && opts_switch(o, "rotate")) {
         struct rotate rotate = {.worker = worker, .manager = !worker};
-        rv = update_swarm(a, swarm, &rotate, e);
+        rv = update_swarm(a, swarm, json_get(swarm, "Spec"), &rotate, e);
         json_decref(STEAL(swarm));
         if (rv == 0)
             rv = app_get(a, "/swarm", &swarm, e);
@@ -309,9 +326,10 @@ static int swarm_update(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     bool was_locked = json_is_true(spec_get(swarm, "Spec.EncryptionConfig.AutoLockManagers"));
-    rv = apply_settings(spec_object(swarm, "Spec"), o, e);
+    CLEANUP(json_decrefp) json_t *spec = json_deep_copy(spec_object(swarm, "Spec"));
+    rv = apply_settings(spec, o, e);
     if (rv == 0)
-        rv = update_swarm(a, swarm, &none, e);
+        rv = update_swarm(a, swarm, spec, &none, e);
     if (rv < 0)
         return rv;
     print_warning(a);
@@ -328,7 +346,7 @@ static int swarm_unlock_key(struct app *a, const struct opts *o, struct err *e)
         if (rv == 0 && !json_is_true(spec_get(swarm, "Spec.EncryptionConfig.AutoLockManagers")))
             rv = err_set(e, ERR_PRECONDITION, "cannot rotate because autolock is not turned on");
         if (rv == 0)
-            rv = update_swarm(a, swarm, &rotate, e);
+            rv = update_swarm(a, swarm, json_get(swarm, "Spec"), &rotate, e);
         if (rv < 0)
             return rv;
         if (!opts_switch(o, "quiet"))
@@ -375,12 +393,12 @@ static int swarm_ca(struct app *a, const struct opts *o, struct err *e)
         swarm_ca_print_root(a, root);
         return 0;
     }
-    json_t *spec = spec_object(swarm, "Spec");
+    CLEANUP(json_decrefp) json_t *spec = json_deep_copy(spec_object(swarm, "Spec"));
     rv = swarm_ca_ask(spec, o, e);
     if (rv == 0)
         rv = apply_settings(spec, o, e);
     if (rv == 0)
-        rv = update_swarm(a, swarm, &none, e);
+        rv = update_swarm(a, swarm, spec, &none, e);
     return rv < 0 ? rv : swarm_ca_follow(a, o, e);
 }
 

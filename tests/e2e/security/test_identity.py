@@ -187,8 +187,7 @@ def test_shorter_lives_count_for_those_who_are_in(hosts):
     papers = [find(hosts, h, "node.crt")[0] for h in ("h1", "h2")]
     limit = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=2)
     assert all(ends(p) > limit for p in papers)
-    # After a demotion the leader stores a new data key, which makes a concurrent update out of sequence.
-    wait_until(lambda: hosts.swarm("h1", "update", "--cert-expiry", "1h0m0s"), 30, "the update is accepted")
+    hosts.swarm("h1", "update", "--cert-expiry", "1h0m0s")
     wait_until(lambda: all(ends(p) < limit for p in papers), 90, "new certificates")
     wait_until(lambda: shown_at(hosts, "h1") < limit, 20, "the manager shows its new one")
     nodes = hosts.api("h1").get("/v1.47/nodes").json
