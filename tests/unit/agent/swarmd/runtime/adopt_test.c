@@ -4,6 +4,7 @@
  * A child process plays swarmd; it is killed like one (SIGKILL), and the test takes over. */
 #include "tests/unit/agent/swarmd/runtime/rig.h"
 
+#include <poll.h>
 #include <sched.h>
 #include <sys/file.h>
 #include <sys/resource.h>
@@ -97,6 +98,18 @@ static pid_t shim_of(const char *id)
     return found;
 }
 
+static pid_t child_of(pid_t pid)
+{
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/task/%d/children", (int)pid, (int)pid);
+    struct buf text = {0};
+    struct err e;
+    ck_assert_int_eq(fs_read_file(AT_FDCWD, path, 4096, &text, &e), 0);
+    pid_t child = (pid_t)strtol(buf_str(&text), NULL, 10);
+    buf_done(&text);
+    ck_assert_int_gt(child, 1);
+    return child;
+}
+
 START_TEST(a_running_container_survives_and_is_taken_over)
 {
     rig_up(&r);
@@ -122,6 +135,8 @@ START_TEST(a_running_container_survives_and_is_taken_over)
     rig_run_until(&r, &a.done);
     ok(a);
     ck_assert_str_eq(a.output, "exec works\n");
+    while (strlen(rig_read_log(&r, spec.id)) == 0) /* before its trap it ignores the signal */
+        usleep(1000);
     ok(RIG_DO(&r, runtime_signal, spec.id, SIGTERM));
     rig_wait(&r, spec.id);
     ck_assert_int_eq(rig_info(&r, spec.id).exit_code, 9);
@@ -169,8 +184,11 @@ START_TEST(exit_codes_of_the_time_between_are_not_lost)
     ck_assert(!info.never_ran);
     ck_assert_int_gt(info.finished_ns, 0);
     ck_assert_str_eq(rig_read_log(&r, specs[0].id), "late\n");
-    for (int i = 0; i < 5000 && shim_of(specs[0].id) > 0; i++) /* nobody needs its shim any more */
+    /* Nobody needs its shim any more. */
+    for (int i = 0; i < 5000 && shim_of(specs[0].id) > 0; i++) {
         uv_run(&r.uv, UV_RUN_NOWAIT);
+        usleep(1000);
+    }
     ck_assert_int_eq(shim_of(specs[0].id), 0);
     rig_wait(&r, specs[0].id);
     /* The other was created and can still be started. */
@@ -206,7 +224,11 @@ START_TEST(a_container_whose_shim_was_killed_dies_and_says_so)
     earlier_swarmd(&spec, 1, 1);
     pid_t shim = shim_of(spec.id);
     ck_assert_int_gt(shim, 1);
+    CLEANUP(closep) int first = (int)syscall(SYS_pidfd_open, child_of(shim), 0);
+    ck_assert_int_ge(first, 0);
     kill(shim, SIGKILL);
+    /* Adoption waits only briefly for a container to die, and then takes it for running. */
+    (void)poll(&(struct pollfd){.fd = first, .events = POLLIN}, 1, 10000);
     adopt();
     struct container_info info = rig_info(&r, spec.id);
     ck_assert_int_eq(info.state, CONTAINER_EXITED);
@@ -282,18 +304,6 @@ START_TEST(whoever_changed_its_user_dies_with_its_shim_before_the_end_is_told)
     rig_down(&r);
 }
 END_TEST
-
-static pid_t child_of(pid_t pid)
-{
-    CLEANUP(freep) char *path = xasprintf("/proc/%d/task/%d/children", (int)pid, (int)pid);
-    struct buf text = {0};
-    struct err e;
-    ck_assert_int_eq(fs_read_file(AT_FDCWD, path, 4096, &text, &e), 0);
-    pid_t child = (pid_t)strtol(buf_str(&text), NULL, 10);
-    buf_done(&text);
-    ck_assert_int_gt(child, 1);
-    return child;
-}
 
 START_TEST(whoever_changed_its_user_and_lost_its_shim_is_not_left_running)
 {

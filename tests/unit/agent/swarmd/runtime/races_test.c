@@ -106,7 +106,8 @@ static int race(const struct container_spec *like, pid_t attacker)
         NULL};
     int64_t began = now_ms();
     int ran = 0;
-    for (int tries = 0; still_racing(began, tries); tries++) {
+    /* Most victims may be refused, and a busy machine makes few tries: go on until one has run. */
+    for (int tries = 0; still_racing(began, tries) || (ran == 0 && tries < 200); tries++) {
         struct container_spec spec = *like;
         spec.id = rig_id(&r);
         spec.layers = r.layers;

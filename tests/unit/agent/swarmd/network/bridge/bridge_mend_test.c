@@ -118,7 +118,8 @@ START_TEST(a_connection_and_a_udp_client_outlive_a_flush)
     ck_assert_int_eq(send(udp, "ping", 4, 0), 4);
     lab_await_repair(&s.lab, 400);
 
-    ck_assert(readable(conn, 1000) && recv(conn, got, 4, 0) == 4);
+    /* The later the repair, the longer TCP waits before it sends again. */
+    ck_assert(readable(conn, LAB_READY_MS) && recv(conn, got, 4, 0) == 4);
     while (readable(s.outside, 0))
         ck_assert_int_eq(recv(s.outside, got, 4, 0), 4);
     ck_assert_int_eq(send(udp, "ping", 4, 0), 4);

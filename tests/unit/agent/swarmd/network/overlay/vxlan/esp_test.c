@@ -273,8 +273,8 @@ END_TEST
 
 #define PACKETS 2000u
 
-/* Sends them, numbered, from another process. */
-static pid_t given_sender(struct pair *p)
+/* Sends them, numbered, from another process. Each further hundred takes a byte from `credits`. */
+static pid_t given_sender(struct pair *p, int credits)
 {
     struct sockaddr_storage sa;
     int from = udp_at(&p->w, p->box[0].ns, p->box[0].m.v4.ip, 0);
@@ -282,6 +282,8 @@ static pid_t given_sender(struct pair *p)
     pid_t pid = fork();
     ck_assert_int_ge(pid, 0);
     for (uint32_t i = 0; pid == 0 && i < PACKETS; i++) {
+        if (i > 0 && i % 100 == 0 && read(credits, &(char){0}, 1) != 1)
+            _exit(1);
         if (sendto(from, &i, sizeof(i), 0, (struct sockaddr *)&sa, len) != sizeof(i))
             _exit(1);
         usleep(100);
@@ -303,17 +305,23 @@ START_TEST(other_keys_cost_no_packet)
     given_pair(&p);
     ck_assert(set_keys(&p, 0, key) && set_keys(&p, 1, key));
     int to = udp_at(&p.w, p.box[1].ns, p.box[1].m.v4.ip, 7);
-    pid_t sender = given_sender(&p);
+    int room = 8 << 20, credits[2]; /* all packets fit, however late they are read */
+    ck_assert_int_eq(setsockopt(to, SOL_SOCKET, SO_RCVBUFFORCE, &room, sizeof(room)), 0);
+    ck_assert_int_eq(pipe2(credits, O_CLOEXEC), 0);
+    pid_t sender = given_sender(&p, credits[0]);
     while (n < PACKETS) {
         ck_assert_msg(readable(to, WAIT_MS), "packet %u is lost; key %u", n, key);
         while (recv(to, &got, sizeof(got), MSG_DONTWAIT) == sizeof(got))
             ck_assert_uint_eq(got, n++);
+        ck_assert_int_eq(write(credits[1], "", 1), 1);
         int first = (int)(++key % 2);
         ck_assert(set_keys(&p, first, key) && set_keys(&p, 1 - first, key));
     }
     ck_assert_uint_gt(key, 10);
     ck_assert_int_eq(waitpid(sender, &status, 0), sender);
     ck_assert_int_eq(status, 0);
+    close(credits[0]);
+    close(credits[1]);
     close(to);
     end(&p);
 }
