@@ -224,8 +224,10 @@ START_TEST(handshakes_beyond_the_limit_wait_until_one_is_done)
     run_for(30);
     ck_assert_uint_eq(listener_streams(ln), 2); /* in the line */
     ck_assert_uint_eq(n_accepted(), 0);
-    run_until(n_accepted() == 1 && clients[1].n_opens == 1); /* the silent one has timed out */
-    run_until(clients[0].n_eofs == 1);
+    run_until(clients[0].n_eofs == 1); /* the silent one has timed out */
+    /* The clock stands still, or a late pool thread would time this handshake out too. */
+    while (n_accepted() != 1 || clients[1].n_opens != 1)
+        uv_run(&uv, UV_RUN_NOWAIT);
     net_close_listener(ln);
     tls_ctx_unref(sctx);
     tls_ctx_unref(cctx);

@@ -164,9 +164,12 @@ static const struct transport_ops ops = {.resolve = resolve,
                                          .keys_give = keys_give,
                                          .keys_take = keys_take};
 
+static size_t n_handshakes; /* that the manager has completed */
+
 static void on_accept(struct listener *ln, void *arg, struct stream *s)
 {
     (void)ln, (void)arg;
+    n_handshakes++;
     transport_accept(transport, s);
 }
 
@@ -220,13 +223,15 @@ static struct cert paper_of(int id)
     return cert_of(name, &root);
 }
 
+/* Waits for both ends: the manager's ends its handshake later, on a pool thread. */
 static void dial(struct heard *h, const struct cert *c)
 {
+    size_t before = n_handshakes;
     struct tls_ctx *tls = ctx_of(false, c, &root);
     const struct stream_options opt = {.tls = tls};
     *h = (struct heard){0};
     h->s = stream_connect_tcp(loop, "127.0.0.1", listener_port(listener), &opt, &heard_ops, h);
-    run_until(h->n_opens == 1 || h->s == NULL);
+    run_until((h->n_opens == 1 && n_handshakes > before) || h->s == NULL);
     tls_ctx_unref(tls);
 }
 

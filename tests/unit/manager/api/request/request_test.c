@@ -134,6 +134,10 @@ END_TEST
 static void on_lead_moves(struct timer *t)
 {
     struct world *w = CONTAINER_OF(t, struct world, timer);
+    if (store_service_count(w->store) > 0) { /* the delete is still on its way */
+        timer_start(t, 1);
+        return;
+    }
     w->managers[0].is_leader = false;
     w->managers[0].leader = &w->managers[1];
     w->managers[1].is_leader = true;
@@ -171,7 +175,12 @@ END_TEST
 
 static void on_leads_again(struct timer *t)
 {
-    CONTAINER_OF(t, struct world, timer)->managers[0].is_leader = true;
+    struct world *w = CONTAINER_OF(t, struct world, timer);
+    if (w->managers[1].api->refused_until_ms == 0) { /* it has not refused the follower yet */
+        timer_start(t, 1);
+        return;
+    }
+    w->managers[0].is_leader = true;
 }
 
 START_TEST(a_request_for_a_leader_that_leads_no_more_waits_for_the_next)
