@@ -61,14 +61,24 @@ static int open_newest(int dirfd, const char *name, struct log_file *ret, struct
     return rv == 0 && ret->fd < 0 ? open_number(dirfd, name, 1, ret, e) : rv;
 }
 
-int log_files_oldest(int dirfd, const char *name, struct log_file *ret, struct err *e)
+static unsigned last_number(int dirfd, const char *name)
 {
     unsigned last = 0;
     for (unsigned n = 1; n <= LOG_FILES_MAX && n <= last + 1 + MISSING_MAX; n++)
         last = is_number(dirfd, name, n, NULL) ? n : last;
-    int rv = open_number(dirfd, name, last, ret, e);
-    /* A rotation has just moved it on. */
-    return rv == 0 && ret->fd < 0 ? open_number(dirfd, name, last + 1, ret, e) : rv;
+    return last;
+}
+
+int log_files_oldest(int dirfd, const char *name, struct log_file *ret, struct err *e)
+{
+    for (unsigned last = last_number(dirfd, name);;) {
+        int rv = open_number(dirfd, name, last, ret, e);
+        unsigned now = last_number(dirfd, name);
+        if (rv < 0 || now <= last)
+            return rv;
+        closep(&ret->fd); /* a rotation has moved it on */
+        last = now;
+    }
 }
 
 /* Upwards, as rotation moves them: one that is moved meanwhile is still found. */
@@ -118,7 +128,7 @@ static int open_after_gone(int dirfd, const char *name, const struct log_file *g
 {
     int rv = log_files_oldest(dirfd, name, ret, e);
     if (rv == 0 && ret->fd >= 0)
-        ret->follows_gap = is_born_after_end_of(ret, gone) || is_number(dirfd, name, 1, NULL);
+        ret->follows_gap = is_born_after_end_of(ret, gone) || !is_number(dirfd, name, 0, ret);
     return rv;
 }
 
@@ -127,7 +137,10 @@ int log_files_step(int dirfd, const char *name, const struct log_file *from,
 {
     for (int tries = 0; tries < RACE_TRIES; tries++) {
         int n = number_of(dirfd, name, from);
+        struct stat st;
         ret->fd = -1;
+        if (n < 0 && tries < RACE_TRIES - 1 && fstat(from->fd, &st) == 0 && st.st_nlink > 0)
+            continue; /* rotations have hidden it; or, at the last try, someone has moved it away */
         if (n < 0)
             return step == LOG_FILES_NEWER ? open_after_gone(dirfd, name, from, ret, e) : 0;
         if (n == 0 && step == LOG_FILES_NEWER)

@@ -46,8 +46,9 @@ static void add_record(struct log_scan *s, const struct log_record *r, const cha
 
 static void add_notice(struct log_scan *s, const char *text)
 {
+    int64_t time_ns = s->last_time_ns != 0 ? s->last_time_ns : s->options.since_ns;
     struct log_record mark = {
-        .stream = LOG_STDERR, .time_ns = s->last_time_ns, .len = strlen(text), .is_mark = true};
+        .stream = LOG_STDERR, .time_ns = time_ns, .len = strlen(text), .is_mark = true};
     if (s->options.want_stderr)
         add_record(s, &mark, text);
 }

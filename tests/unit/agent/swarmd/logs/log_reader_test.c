@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 #include <uv.h>
@@ -353,8 +354,6 @@ END_TEST
 static void rotate_and_write(unsigned files, int line)
 {
     char from[128], to[128];
-    const struct timespec tick = {.tv_nsec = 20000000}; /* of the clock that dates files */
-    ck_assert_int_eq(nanosleep(&tick, NULL), 0);
     given_line(99, line);
     for (unsigned n = files; n-- > 0;) {
         snprintf(from, sizeof(from), n == 1 ? "%s" : "%s.%u", path, n == 0 ? 99 : n - 1);
@@ -372,17 +371,23 @@ START_TEST(a_reader_that_rotation_overtakes_is_told)
         int rotations;
         const char *want;
     } cases[] = {{3, 2, "1\n2\n3\n"},
+                 {3, 3, "1\n" OVERTAKEN "2\n3\n4\n"},
                  {3, 4, "1\n" OVERTAKEN "3\n4\n5\n"},
                  {1, 1, "1\n2\n"},
                  {1, 2, "1\n" OVERTAKEN "3\n"}};
-    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+    struct statx tmp;
+    ck_assert_int_eq(statx(AT_FDCWD, "/tmp", 0, STATX_BTIME, &tmp), 0);
+    bool has_birth_times = (tmp.stx_mask & STATX_BTIME) != 0; /* the last case needs them */
+    for (size_t i = 0; i < ARRAY_SIZE(cases) - (has_birth_times ? 0 : 1); i++) {
         setup();
         given_line(0, 1);
         pause_after = 1;
         begin(all());
         wait_until_said("1\n");
-        for (int n = 0; n < cases[i].rotations; n++)
+        for (int n = 0; n < cases[i].rotations; n++) {
+            ck_assert_int_eq(usleep(20000), 0); /* a tick of the clock that dates files */
             rotate_and_write(cases[i].files, n + 2);
+        }
         log_reader_resume(reader);
         while (!ended)
             uv_run(&uv, UV_RUN_ONCE);
@@ -390,6 +395,32 @@ START_TEST(a_reader_that_rotation_overtakes_is_told)
         finish();
         teardown();
     }
+}
+END_TEST
+
+START_TEST(a_follower_misses_and_repeats_no_line_of_a_log_that_rotates_all_the_time)
+{
+    enum { LINES = 90 };
+    CLEANUP(buf_done) struct buf want = {0};
+    setup();
+    given_line(0, 0);
+    pid_t writer = fork();
+    if (writer == 0) {
+        for (int line = 1; line < LINES; line++)
+            rotate_and_write((unsigned)line + 1, line);
+        _exit(0);
+    }
+    for (int line = 0; line < LINES; line++)
+        buf_addf(&want, "%d\n", line);
+    struct log_reader_options o = all();
+    o.follow = true;
+    begin(o);
+    while (records < LINES && !ended)
+        uv_run(&uv, UV_RUN_ONCE);
+    ck_assert_int_eq(waitpid(writer, NULL, 0), writer);
+    ck_assert_str_eq(buf_str(&said), buf_str(&want));
+    finish();
+    teardown();
 }
 END_TEST
 
@@ -428,5 +459,6 @@ UNIT_MAIN("agent/swarmd/logs/log_reader", rotated_files_are_read_oldest_first,
           a_file_last_written_before_since_is_not_read, damaged_lines_are_left_out_with_a_mark,
           a_paused_reader_says_nothing_until_it_is_resumed, a_missing_number_hides_no_file,
           a_reader_that_rotation_overtakes_is_told,
+          a_follower_misses_and_repeats_no_line_of_a_log_that_rotates_all_the_time,
           a_follower_sees_new_lines_through_rotations_until_the_writer_is_gone,
           a_follower_waits_for_a_log_that_does_not_exist_yet, a_reader_may_be_closed_at_once)
