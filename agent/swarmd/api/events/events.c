@@ -37,6 +37,7 @@ struct reader {
     struct http_client *manager; /* NULL: none, or it has ended */
     struct buf line;             /* of the manager, unfinished */
     bool full;
+    bool lacks_events;
     bool is_sequence; /* RFC 7464: a record separator before each line */
 };
 
@@ -75,17 +76,21 @@ static void on_drain(struct http_request *r, void *arg)
     (void)r;
     struct reader *rd = arg;
     rd->full = false;
+    if (rd->is_over)
+        timer_start(&rd->until, MANAGER_MS_MAX);
     if (rd->manager != NULL)
         http_client_resume(rd->manager);
 }
 
 static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_drain};
 
-/* A client that has set `until` must not take an early end for the whole period. */
+/* A client that has set `until` must not take a part of the period's events for all. */
 static void end_reply(struct reader *rd, bool is_early)
 {
     if (is_early && rd->query.until_ns != 0)
         http_drop(rd->r);
+    else if (rd->lacks_events && rd->query.until_ns != 0)
+        http_reply_cut(rd->r);
     else
         http_reply_end(rd->r);
     reader_end(rd);
@@ -105,6 +110,9 @@ static void on_until(struct timer *t)
         timer_start(&rd->until, MANAGER_MS_MAX);
         return;
     }
+    if (rd->manager != NULL && rd->full)
+        return; /* the client is what is slow: on_drain() goes on */
+    rd->lacks_events |= rd->manager != NULL;
     end_reply(rd, false);
 }
 
@@ -135,9 +143,12 @@ static bool is_visible(const struct scope *scope, const json_t *event)
  * slow reader must not fill the memory. */
 static void offer(struct reader *rd, const json_t *event)
 {
-    if (rd->full || rd->is_over || !event_matches(&rd->query, event) ||
-        !is_visible(&rd->scope, event))
+    if (rd->is_over || !event_matches(&rd->query, event) || !is_visible(&rd->scope, event))
         return;
+    if (rd->full) {
+        rd->lacks_events = true;
+        return;
+    }
     CLEANUP(freep) char *text = json_text(event);
     send_lines(rd, text, strlen(text));
 }
@@ -203,7 +214,9 @@ static void on_manager_end(struct http_client *c, void *arg, int rv, const struc
 
 static void on_manager_head(struct http_client *c, void *arg, const struct http_response *resp)
 {
-    (void)c, (void)arg, (void)resp;
+    struct reader *rd = arg;
+    (void)c;
+    rd->lacks_events |= resp->status != 200;
 }
 
 static void follow_manager(struct reader *rd, const char *target)
@@ -211,8 +224,12 @@ static void follow_manager(struct reader *rd, const char *target)
     static const struct http_client_ops ops = {
         .on_head = on_manager_head, .on_data = on_manager_data, .on_end = on_manager_end};
     const char *socket = rd->api->ops->manager_socket(rd->api->ops_arg);
-    if (socket == NULL)
+    if (socket == NULL) {
+        struct node_info node;
+        rd->api->ops->node_info(rd->api->ops_arg, &node);
+        rd->lacks_events = node.is_manager;
         return;
+    }
     struct http_fields headers = {0};
     http_fields_add(&headers, API_CALLER_HEADER, "swarmd");
     if (scope_is_limited(&rd->scope))

@@ -95,6 +95,28 @@ static struct listener *manager_listener;
 static struct heard hijacked;
 static char manager_file[64];
 
+static enum { EVENTS_MANY, EVENTS_NEVER_END, EVENTS_FAIL } manager_events;
+
+static void on_manager_abort(struct http_request *r, void *arg)
+{
+    (void)arg;
+    http_drop(r);
+}
+
+static void send_events(struct http_request *r)
+{
+    static const struct http_watch watch = {.on_abort = on_manager_abort};
+    CLEANUP(buf_done) struct buf lines = {0};
+    for (int i = 0; i <= 4000; i++) /* more than the buffers on the way hold */
+        buf_addf(&lines, "{\"n\":%d%1000s}\n", i, "");
+    if (manager_events == EVENTS_NEVER_END)
+        http_watch(r, &watch, NULL);
+    else if (manager_events == EVENTS_FAIL)
+        http_reply_error(r, 500, "no");
+    else
+        http_reply(r, 200, "application/json", lines.data, lines.len);
+}
+
 static void on_manager_request(struct http_request *r, void *arg)
 {
     (void)arg;
@@ -112,6 +134,8 @@ static void on_manager_request(struct http_request *r, void *arg)
         http_reply(r, 200, "application/json", network, strlen(network));
     } else if (strcmp(r->path, "/networks/b77") == 0) {
         http_reply_error(r, 404, "network b77 not found");
+    } else if (strcmp(r->path, "/events") == 0) {
+        send_events(r);
     } else if (strcmp(r->path, "/services/attach") == 0) {
         hijacked.s =
             http_hijack(r, 101, "application/vnd.docker.raw-stream", &heard_ops, &hijacked);
@@ -174,8 +198,8 @@ static void done(void)
 {
     bool closed = false, manager_closed = false, listener_closed = false;
     api_close(api, net_note_true, &closed);
+    heard_done(&client); /* or the API waits for it */
     run_until(closed);
-    heard_done(&client);
     if (hijacked.s != NULL || hijacked.n_closes > 0)
         heard_done(&hijacked);
     if (manager != NULL) {
@@ -485,6 +509,74 @@ START_TEST(events_come_as_they_happen_and_the_headers_before_them)
 }
 END_TEST
 
+#define LAST_CHUNK "\r\n0\r\n\r\n"
+
+static void ask_for_events(int seconds_ahead)
+{
+    long long now_ns = loop_wall_ns(loop);
+    CLEANUP(freep)
+    char *get = xasprintf("GET /events?since=1&until=%lld.%09lld HTTP/1.1\r\nHost: x\r\n"
+                          "Connection: close\r\n\r\n",
+                          now_ns / 1000000000 + seconds_ahead, now_ns % 1000000000);
+    say(get);
+}
+
+static bool ends_complete(void)
+{
+    run_until(client.n_eofs > 0 || client.s == NULL);
+    return heard(LAST_CHUNK);
+}
+
+static void given_large_events(int n)
+{
+    CLEANUP(freep) char *label = xasprintf("%016000d", 0);
+    for (int i = 0; i < n; i++)
+        api_event(api, "volume", i < n - 1 ? "create" : "last", "v",
+                  (const char *const[]){"label", label, NULL});
+}
+
+START_TEST(a_period_that_lacks_the_swarms_events_does_not_look_complete)
+{
+    for (int fault = 0; fault < 3; fault++) {
+        given_api();
+        given_manager();
+        manager_events = fault == 0 ? EVENTS_NEVER_END : EVENTS_FAIL;
+        manager_path = fault == 2 ? NULL : manager_path;
+        given_large_events(1);
+        ask_for_events(0);
+        ck_assert_msg(!ends_complete(), "fault %d", fault);
+        ck_assert(heard("\"last\""));
+        done();
+    }
+}
+END_TEST
+
+START_TEST(a_slow_reader_of_a_period_gets_all_of_the_past)
+{
+    given_api();
+    given_manager();
+    given_large_events(1);
+    stream_pause_read(client.s);
+    ask_for_events(0);
+    run_for(2200); /* longer than a late manager is waited for */
+    stream_resume_read(client.s);
+    ck_assert(ends_complete());
+    ck_assert(heard("\"last\"") && heard("{\"n\":4000 "));
+    done();
+}
+END_TEST
+
+START_TEST(a_period_whose_reader_has_missed_events_does_not_look_complete)
+{
+    given_api();
+    ask_for_events(2);
+    run_until(heard("\r\n\r\n"));
+    given_large_events(200);
+    ck_assert(!ends_complete());
+    done();
+}
+END_TEST
+
 START_TEST(a_container_that_is_not_there_is_404)
 {
     given_api();
@@ -510,4 +602,7 @@ UNIT_MAIN("agent/swarmd/api", a_ping_says_who_we_are, a_head_ping_has_no_body,
           keys_match_whatever_their_case_and_errors_keep_their_code,
           a_body_that_is_no_json_is_refused, leave_hands_on_force,
           events_come_as_they_happen_and_the_headers_before_them,
+          a_period_that_lacks_the_swarms_events_does_not_look_complete,
+          a_slow_reader_of_a_period_gets_all_of_the_past,
+          a_period_whose_reader_has_missed_events_does_not_look_complete,
           a_container_that_is_not_there_is_404)

@@ -62,6 +62,12 @@ static const char *no_manager(void *arg)
     return NULL;
 }
 
+static void no_swarm(void *arg, struct node_info *ret)
+{
+    (void)arg;
+    *ret = (struct node_info){.state = NODE_INACTIVE};
+}
+
 static void connect_client(void)
 {
     int fds[2];
@@ -73,8 +79,10 @@ static void connect_client(void)
 
 static void given_api(void)
 {
-    static const struct api_ops ops = {
-        .find_container = the_container, .exec = take_process, .manager_socket = no_manager};
+    static const struct api_ops ops = {.find_container = the_container,
+                                       .exec = take_process,
+                                       .manager_socket = no_manager,
+                                       .node_info = no_swarm};
     net_start();
     state = CONTAINER_RUNNING;
     api = api_new(&(struct api_options){.loop = loop, .ops = &ops, .host = {.name = "h"}});
