@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/swarmd/api/events/event.h"
+#include "agent/swarmd/api/proxy/proxy.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "common/api/api_version.h"
 #include "common/api/scope.h"
@@ -219,6 +220,15 @@ static void on_manager_head(struct http_client *c, void *arg, const struct http_
     rd->lacks_events |= resp->status != 200;
 }
 
+/* False for a filter that no event of the swarm passes. */
+static bool fits_the_swarm(const void *arg, const char *key, const char *wanted)
+{
+    (void)arg;
+    if (strcmp(key, "type") == 0)
+        return strcmp(wanted, "container") != 0 && strcmp(wanted, "image") != 0;
+    return strcmp(key, "scope") == 0 ? strcmp(wanted, "swarm") == 0 : strcmp(key, "label") != 0;
+}
+
 static void follow_manager(struct reader *rd, const char *target)
 {
     static const struct http_client_ops ops = {
@@ -227,7 +237,7 @@ static void follow_manager(struct reader *rd, const char *target)
     if (socket == NULL) {
         struct node_info node;
         rd->api->ops->node_info(rd->api->ops_arg, &node);
-        rd->lacks_events = node.is_manager;
+        rd->lacks_events |= node.is_manager || node.state == NODE_LOCKED;
         return;
     }
     struct http_fields headers = {0};
@@ -255,7 +265,7 @@ static const char *content_type(const struct http_request *r)
     return API_JSON;
 }
 
-void api_events(struct api *a, struct http_request *r, const char *name)
+static void begin_reading(struct api *a, struct http_request *r, const char *name)
 {
     static const char *const known[] = {"config", "container", "daemon", "event",  "image",
                                         "label",  "network",   "node",   "plugin", "scope",
@@ -294,7 +304,16 @@ void api_events(struct api *a, struct http_request *r, const char *name)
         int64_t left_ns = q.until_ns - loop_wall_ns(a->loop);
         timer_start(&rd->until, left_ns > 0 ? (uint64_t)(left_ns / 1000000) + 1 : 0);
     }
-    follow_manager(rd, r->target);
+    if (q.until_ns == 0 || filters_match_all(&q.filters, fits_the_swarm, NULL))
+        follow_manager(rd, r->target);
+}
+
+void api_events(struct api *a, struct http_request *r, const char *name)
+{
+    if (http_param_get(&r->query, "until") != NULL)
+        api_when_manager_started(a, r, begin_reading);
+    else
+        begin_reading(a, r, name);
 }
 
 void api_events_done(struct api *a)

@@ -108,7 +108,12 @@ static void forward(struct api *a, struct http_request *r, const char *name)
     api_proxy(a, r);
 }
 
+void api_when_manager_started(struct api *a, struct http_request *r, api_handler *handler)
+{
+    api_hold(a, r, "", must_wait, START_WAIT_MS, handler);
+}
+
 void api_proxy_when_started(struct api *a, struct http_request *r)
 {
-    api_hold(a, r, "", must_wait, START_WAIT_MS, forward);
+    api_when_manager_started(a, r, forward);
 }

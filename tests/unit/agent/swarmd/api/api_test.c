@@ -511,13 +511,13 @@ END_TEST
 
 #define LAST_CHUNK "\r\n0\r\n\r\n"
 
-static void ask_for_events(int seconds_ahead)
+static void ask_for_events(void)
 {
     long long now_ns = loop_wall_ns(loop);
     CLEANUP(freep)
     char *get = xasprintf("GET /events?since=1&until=%lld.%09lld HTTP/1.1\r\nHost: x\r\n"
                           "Connection: close\r\n\r\n",
-                          now_ns / 1000000000 + seconds_ahead, now_ns % 1000000000);
+                          now_ns / 1000000000, now_ns % 1000000000);
     say(get);
 }
 
@@ -537,17 +537,45 @@ static void given_large_events(int n)
 
 START_TEST(a_period_that_lacks_the_swarms_events_does_not_look_complete)
 {
-    for (int fault = 0; fault < 3; fault++) {
+    for (int fault = 0; fault < 4; fault++) {
         given_api();
         given_manager();
         manager_events = fault == 0 ? EVENTS_NEVER_END : EVENTS_FAIL;
-        manager_path = fault == 2 ? NULL : manager_path;
+        manager_path = fault >= 2 ? NULL : manager_path;
+        node.error = fault == 2 ? "it has crashed" : "";
+        node.state = fault == 3 ? NODE_LOCKED : NODE_ACTIVE;
+        node.is_manager = fault != 3;
         given_large_events(1);
-        ask_for_events(0);
+        ask_for_events();
         ck_assert_msg(!ends_complete(), "fault %d", fault);
         ck_assert(heard("\"last\""));
         done();
     }
+}
+END_TEST
+
+START_TEST(a_period_waits_for_a_manager_that_is_starting)
+{
+    given_api();
+    given_manager();
+    manager_path = NULL;
+    ask_for_events();
+    run_for(50);
+    manager_path = manager_file;
+    ck_assert(ends_complete() && heard("{\"n\":4000 "));
+    done();
+}
+END_TEST
+
+START_TEST(a_period_of_the_hosts_own_events_needs_no_manager)
+{
+    given_api();
+    given_manager();
+    manager_events = EVENTS_FAIL;
+    say("GET /events?until=2&filters=%7B%22type%22%3A%5B%22container%22%5D%7D HTTP/1.1\r\n"
+        "Host: x\r\nConnection: close\r\n\r\n");
+    ck_assert(ends_complete());
+    done();
 }
 END_TEST
 
@@ -557,7 +585,7 @@ START_TEST(a_slow_reader_of_a_period_gets_all_of_the_past)
     given_manager();
     given_large_events(1);
     stream_pause_read(client.s);
-    ask_for_events(0);
+    ask_for_events();
     run_for(2200); /* longer than a late manager is waited for */
     stream_resume_read(client.s);
     ck_assert(ends_complete());
@@ -569,9 +597,8 @@ END_TEST
 START_TEST(a_period_whose_reader_has_missed_events_does_not_look_complete)
 {
     given_api();
-    ask_for_events(2);
-    run_until(heard("\r\n\r\n"));
     given_large_events(200);
+    ask_for_events();
     ck_assert(!ends_complete());
     done();
 }
@@ -604,5 +631,7 @@ UNIT_MAIN("agent/swarmd/api", a_ping_says_who_we_are, a_head_ping_has_no_body,
           events_come_as_they_happen_and_the_headers_before_them,
           a_period_that_lacks_the_swarms_events_does_not_look_complete,
           a_slow_reader_of_a_period_gets_all_of_the_past,
+          a_period_waits_for_a_manager_that_is_starting,
+          a_period_of_the_hosts_own_events_needs_no_manager,
           a_period_whose_reader_has_missed_events_does_not_look_complete,
           a_container_that_is_not_there_is_404)
