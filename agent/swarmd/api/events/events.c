@@ -4,7 +4,9 @@
  *                                           ├──► reader ──► client
  *     manager's /events ──► whole lines ────┘
  *
- * The manager's stream is passed on a line at a time, so that lines of both never mix. */
+ * The manager's stream is passed on a line at a time, so that lines of both never mix. Each reader
+ * has its own position in the kept events: a slow one takes no more memory, and misses only those
+ * that are dropped before it gets to them. */
 #include "agent/swarmd/api/events/events.h"
 
 #include <assert.h>
@@ -33,14 +35,18 @@ struct reader {
     struct http_request *r;
     struct event_query query;
     struct scope scope;
+    uint64_t next;       /* the number of the host's first event that it has not passed yet */
+    uint64_t first_live; /* the number of the first one after the request */
     struct timer until;
-    bool is_over;                /* `until` has passed: only the manager's past is waited for */
+    bool is_over;                /* `until` has passed: only the past is waited for */
     struct http_client *manager; /* NULL: none, or it has ended */
     struct buf line;             /* of the manager, unfinished */
-    bool full;
+    bool full;                   /* until on_drain() */
     bool lacks_events;
     bool is_sequence; /* RFC 7464: a record separator before each line */
 };
+
+static void catch_up(struct reader *rd);
 
 static void reader_free(struct reader *rd)
 {
@@ -77,8 +83,9 @@ static void on_drain(struct http_request *r, void *arg)
     (void)r;
     struct reader *rd = arg;
     rd->full = false;
+    catch_up(rd);
     if (rd->is_over)
-        timer_start(&rd->until, MANAGER_MS_MAX);
+        timer_start(&rd->until, rd->manager != NULL ? MANAGER_MS_MAX : 0);
     if (rd->manager != NULL)
         http_client_resume(rd->manager);
 }
@@ -111,7 +118,8 @@ static void on_until(struct timer *t)
         timer_start(&rd->until, MANAGER_MS_MAX);
         return;
     }
-    if (rd->manager != NULL && rd->full)
+    rd->is_over = true;
+    if (rd->full)
         return; /* the client is what is slow: on_drain() goes on */
     rd->lacks_events |= rd->manager != NULL;
     end_reply(rd, false);
@@ -125,8 +133,8 @@ static void send_lines(struct reader *rd, const char *p, size_t n)
             buf_adds(&records, "\x1e");
         buf_add(&records, p + i, 1);
     }
-    rd->full = rd->is_sequence ? !http_reply_chunk(rd->r, records.data, records.len)
-                               : !http_reply_chunk(rd->r, p, n);
+    rd->full |= rd->is_sequence ? !http_reply_chunk(rd->r, records.data, records.len)
+                                : !http_reply_chunk(rd->r, p, n);
 }
 
 /* ---- this host's ---- */
@@ -140,18 +148,34 @@ static bool is_visible(const struct scope *scope, const json_t *event)
     return scope_has_stack(scope, json_string_value(stack));
 }
 
-/* A reader that does not keep up loses events of this host: they are told, not stored, and one
- * slow reader must not fill the memory. */
-static void offer(struct reader *rd, const json_t *event)
+/* `since` applies only to the past: the client's clock may be ahead of ours. */
+static bool is_wanted(const struct reader *rd, const json_t *event, bool is_past)
 {
-    if (rd->is_over || !event_matches(&rd->query, event) || !is_visible(&rd->scope, event))
-        return;
-    if (rd->full) {
+    int64_t at = event_time_ns(event);
+    return (!is_past || at >= rd->query.since_ns) &&
+           (rd->query.until_ns == 0 || at <= rd->query.until_ns) &&
+           event_matches(&rd->query, event) && is_visible(&rd->scope, event);
+}
+
+/* Sends the kept events that the reader has not had. It stops only at one that the reader wants
+ * and has no room for, so a position that is no longer kept means a real loss. */
+static void catch_up(struct reader *rd)
+{
+    const struct api *a = rd->api;
+    uint64_t oldest = a->n_events - json_array_size(a->events);
+    if (rd->next < oldest) {
         rd->lacks_events = true;
-        return;
+        rd->next = oldest;
     }
-    CLEANUP(freep) char *text = json_text(event);
-    send_lines(rd, text, strlen(text));
+    for (; rd->next < a->n_events; rd->next++) {
+        const json_t *event = json_array_get(a->events, rd->next - oldest);
+        if (!is_wanted(rd, event, rd->next < rd->first_live))
+            continue;
+        if (rd->full)
+            return;
+        CLEANUP(freep) char *text = json_text(event);
+        send_lines(rd, text, strlen(text));
+    }
 }
 
 void api_event(struct api *a, const char *type, const char *action, const char *id,
@@ -160,20 +184,10 @@ void api_event(struct api *a, const char *type, const char *action, const char *
     json_t *event = event_json(type, action, id, attributes, loop_wall_ns(a->loop));
     if (json_array_size(a->events) == API_EVENTS_KEPT)
         json_array_remove(a->events, 0);
-    LIST_FOR_EACH(rd, &a->readers, struct reader, link) {
-        offer(rd, event);
-    }
     json_array_append_new(a->events, event);
-}
-
-static void offer_kept(struct reader *rd)
-{
-    size_t i;
-    json_t *event;
-    json_array_foreach(rd->api->events, i, event) {
-        int64_t at = event_time_ns(event);
-        if (at >= rd->query.since_ns && (rd->query.until_ns == 0 || at <= rd->query.until_ns))
-            offer(rd, event);
+    a->n_events++;
+    LIST_FOR_EACH(rd, &a->readers, struct reader, link) {
+        catch_up(rd);
     }
 }
 
@@ -210,7 +224,10 @@ static void on_manager_end(struct http_client *c, void *arg, int rv, const struc
     rd->manager = NULL;
     if (rv != ERR_CANCELED) /* else it is our own close that ends it */
         http_client_close(c);
-    end_reply(rd, rv < 0);
+    if (rv >= 0 && rd->query.until_ns != 0)
+        on_until(&rd->until);
+    else
+        end_reply(rd, rv < 0);
 }
 
 static void on_manager_head(struct http_client *c, void *arg, const struct http_response *resp)
@@ -298,8 +315,10 @@ static void begin_reading(struct api *a, struct http_request *r, const char *nam
     const char *type = content_type(r);
     rd->is_sequence = strcmp(type, JSON_SEQUENCE) == 0;
     http_reply_begin(r, 200, type);
+    rd->next = rd->first_live = a->n_events;
     if (q.since_ns != 0 || q.until_ns != 0)
-        offer_kept(rd);
+        rd->next -= json_array_size(a->events);
+    catch_up(rd);
     if (q.until_ns != 0) {
         int64_t left_ns = q.until_ns - loop_wall_ns(a->loop);
         timer_start(&rd->until, left_ns > 0 ? (uint64_t)(left_ns / 1000000) + 1 : 0);

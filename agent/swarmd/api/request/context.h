@@ -58,6 +58,7 @@ struct api {
     uint64_t system_ns;    /* the processors' time, shared by these, */
     uint64_t system_at_ms; /* and when it was read */
     json_t *events;        /* the last ones, oldest first */
+    uint64_t n_events;     /* since the start; also the number of the next one */
     struct list execs;     /* of docker exec (execs.h), oldest first */
     size_t n_execs;
     struct list joined; /* clients of containers (container_attach.c) */

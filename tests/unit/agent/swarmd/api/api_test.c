@@ -599,7 +599,48 @@ START_TEST(a_period_whose_reader_has_missed_events_does_not_look_complete)
     given_api();
     given_large_events(200);
     ask_for_events();
+    run_until(heard("\r\n\r\n"));
+    given_large_events(256); /* they replace the kept ones that are still to be sent */
     ck_assert(!ends_complete());
+    done();
+}
+END_TEST
+
+static int times_heard(const char *text)
+{
+    int n = 0;
+    for (const char *p = buf_str(&client.data); (p = strstr(p, text)) != NULL; p++)
+        n++;
+    return n;
+}
+
+START_TEST(a_period_has_all_kept_events_although_they_exceed_the_buffers)
+{
+    for (int with_manager = 0; with_manager < 2; with_manager++) {
+        given_api();
+        if (with_manager)
+            given_manager();
+        given_large_events(200);
+        ask_for_events();
+        ck_assert(ends_complete());
+        ck_assert_int_eq(times_heard("\"Type\":\"volume\""), 200);
+        ck_assert(heard("{\"n\":4000 ") == with_manager);
+        done();
+    }
+}
+END_TEST
+
+START_TEST(a_reader_catches_up_with_a_burst_of_events)
+{
+    given_api();
+    given_large_events(3); /* not asked for */
+    say(GET("/events"));
+    run_until(heard("\r\n\r\n"));
+    given_large_events(200);
+    run_until(heard("\"last\""));
+    api_event(api, "volume", "later", "v", NULL);
+    run_until(heard("\"later\""));
+    ck_assert_int_eq(times_heard("\"Type\":\"volume\""), 201);
     done();
 }
 END_TEST
@@ -634,4 +675,5 @@ UNIT_MAIN("agent/swarmd/api", a_ping_says_who_we_are, a_head_ping_has_no_body,
           a_period_waits_for_a_manager_that_is_starting,
           a_period_of_the_hosts_own_events_needs_no_manager,
           a_period_whose_reader_has_missed_events_does_not_look_complete,
-          a_container_that_is_not_there_is_404)
+          a_period_has_all_kept_events_although_they_exceed_the_buffers,
+          a_reader_catches_up_with_a_burst_of_events, a_container_that_is_not_there_is_404)
