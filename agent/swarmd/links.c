@@ -117,6 +117,8 @@ static void on_manager(void *arg, const char *manager_addr)
     struct agent *g = arg;
     struct node_info info;
     struct id self = {0};
+    if (g->api != NULL && manager_addr != NULL)
+        api_on_manager(g->api);
     if (g->session == NULL)
         return;
     if (manager_addr == NULL || g->node == NULL) {

@@ -182,6 +182,9 @@ int api_listen_metrics(struct api *a, const char *host, uint16_t port, struct er
 /* A session with the leader has begun: audit lines that wait can be reported. */
 void api_on_session(struct api *a);
 
+/* This host's manager may have come up: readers of GET /events that began without it follow it. */
+void api_on_manager(struct api *a);
+
 /* Tells those who read GET /events. `attributes` are NULL-terminated pairs of key and value, or
  * NULL. */
 void api_event(struct api *a, const char *type, const char *action, const char *id,

@@ -40,6 +40,8 @@ struct reader {
     struct timer until;
     bool is_over;                /* `until` has passed: only the past is waited for */
     struct http_client *manager; /* NULL: none, or it has ended */
+    bool awaits_manager;         /* it wants the swarm's events, and no manager has run yet */
+    bool is_refused;             /* by the manager, whose answer is then no event */
     struct buf line;             /* of the manager, unfinished */
     bool full;                   /* until on_drain() */
     bool lacks_events;
@@ -78,6 +80,24 @@ static void on_abort(struct http_request *r, void *arg)
     reader_end(arg);
 }
 
+/* How long the end of a period waits for the swarm's events. */
+static uint64_t wait_for_manager_ms(const struct reader *rd)
+{
+    if (rd->awaits_manager && api_manager_is_starting(rd->api))
+        return MANAGER_START_WAIT_MS;
+    return rd->manager != NULL ? MANAGER_MS_MAX : 0;
+}
+
+/* The reader waits for a manager on a host that should have one. */
+static bool misses_manager(const struct reader *rd)
+{
+    if (!rd->awaits_manager)
+        return false;
+    struct node_info node;
+    rd->api->ops->node_info(rd->api->ops_arg, &node);
+    return node.is_manager || node.state == NODE_LOCKED;
+}
+
 static void on_drain(struct http_request *r, void *arg)
 {
     (void)r;
@@ -85,7 +105,7 @@ static void on_drain(struct http_request *r, void *arg)
     rd->full = false;
     catch_up(rd);
     if (rd->is_over)
-        timer_start(&rd->until, rd->manager != NULL ? MANAGER_MS_MAX : 0);
+        timer_start(&rd->until, wait_for_manager_ms(rd));
     if (rd->manager != NULL)
         http_client_resume(rd->manager);
 }
@@ -113,15 +133,15 @@ static void on_api_stops(struct api_stream *s)
 static void on_until(struct timer *t)
 {
     struct reader *rd = CONTAINER_OF(t, struct reader, until);
-    if (rd->manager != NULL && !rd->is_over) {
-        rd->is_over = true;
-        timer_start(&rd->until, MANAGER_MS_MAX);
+    uint64_t wait_ms = rd->is_over ? 0 : wait_for_manager_ms(rd);
+    rd->is_over = true;
+    if (wait_ms > 0) {
+        timer_start(&rd->until, wait_ms);
         return;
     }
-    rd->is_over = true;
     if (rd->full)
         return; /* the client is what is slow: on_drain() goes on */
-    rd->lacks_events |= rd->manager != NULL;
+    rd->lacks_events |= rd->manager != NULL || misses_manager(rd);
     end_reply(rd, false);
 }
 
@@ -197,8 +217,10 @@ static void on_manager_data(struct http_client *c, void *arg, const uint8_t *p, 
 {
     struct reader *rd = arg;
     (void)c;
-    if (rd->r == NULL || rd->line.len + n > LINE_BYTES_MAX)
+    if (rd->r == NULL || rd->is_refused || rd->line.len + n > LINE_BYTES_MAX) {
+        rd->lacks_events = true;
         return;
+    }
     buf_add(&rd->line, p, n);
     const uint8_t *last = memrchr(rd->line.data, '\n', rd->line.len);
     if (last == NULL)
@@ -234,7 +256,8 @@ static void on_manager_head(struct http_client *c, void *arg, const struct http_
 {
     struct reader *rd = arg;
     (void)c;
-    rd->lacks_events |= resp->status != 200;
+    rd->is_refused = resp->status != 200;
+    rd->lacks_events |= rd->is_refused;
 }
 
 /* False for a filter that no event of the swarm passes. */
@@ -246,15 +269,14 @@ static bool fits_the_swarm(const void *arg, const char *key, const char *wanted)
     return strcmp(key, "scope") == 0 ? strcmp(wanted, "swarm") == 0 : strcmp(key, "label") != 0;
 }
 
-static void follow_manager(struct reader *rd, const char *target)
+static void follow_manager(struct reader *rd)
 {
     static const struct http_client_ops ops = {
         .on_head = on_manager_head, .on_data = on_manager_data, .on_end = on_manager_end};
     const char *socket = rd->api->ops->manager_socket(rd->api->ops_arg);
+    rd->awaits_manager = socket == NULL;
     if (socket == NULL) {
-        struct node_info node;
-        rd->api->ops->node_info(rd->api->ops_arg, &node);
-        rd->lacks_events |= node.is_manager || node.state == NODE_LOCKED;
+        rd->lacks_events |= misses_manager(rd) && !api_manager_is_starting(rd->api);
         return;
     }
     struct http_fields headers = {0};
@@ -262,9 +284,20 @@ static void follow_manager(struct reader *rd, const char *target)
     if (scope_is_limited(&rd->scope))
         http_fields_add(&headers, API_SCOPE_HEADER, rd->scope.text);
     rd->manager = http_client_new(stream_connect_unix(rd->api->loop, socket, NULL, NULL, NULL));
-    struct http_client_request get = {.method = "GET", .target = target, .headers = &headers};
+    struct http_client_request get = {
+        .method = "GET", .target = rd->r->target, .headers = &headers};
     http_client_request(rd->manager, &get, &ops, rd);
     http_fields_done(&headers);
+    if (rd->is_over)
+        timer_start(&rd->until, MANAGER_MS_MAX);
+}
+
+void api_on_manager(struct api *a)
+{
+    LIST_FOR_EACH(rd, &a->readers, struct reader, link) {
+        if (rd->awaits_manager)
+            follow_manager(rd);
+    }
 }
 
 /* ---- the request ---- */
@@ -282,7 +315,7 @@ static const char *content_type(const struct http_request *r)
     return API_JSON;
 }
 
-static void begin_reading(struct api *a, struct http_request *r, const char *name)
+void api_events(struct api *a, struct http_request *r, const char *name)
 {
     static const char *const known[] = {"config", "container", "daemon", "event",  "image",
                                         "label",  "network",   "node",   "plugin", "scope",
@@ -323,16 +356,8 @@ static void begin_reading(struct api *a, struct http_request *r, const char *nam
         int64_t left_ns = q.until_ns - loop_wall_ns(a->loop);
         timer_start(&rd->until, left_ns > 0 ? (uint64_t)(left_ns / 1000000) + 1 : 0);
     }
-    if (q.until_ns == 0 || filters_match_all(&q.filters, fits_the_swarm, NULL))
-        follow_manager(rd, r->target);
-}
-
-void api_events(struct api *a, struct http_request *r, const char *name)
-{
-    if (http_param_get(&r->query, "until") != NULL)
-        api_when_manager_started(a, r, begin_reading);
-    else
-        begin_reading(a, r, name);
+    if (filters_match_all(&q.filters, fits_the_swarm, NULL))
+        follow_manager(rd);
 }
 
 void api_events_done(struct api *a)

@@ -12,7 +12,6 @@
 #include "common/mem.h"
 #include "common/net/stream.h"
 
-#define START_WAIT_MS 5000
 #define UNRESOLVED_MS 2000 /* from a client's lookup of an image to its update */
 
 void api_no_manager(const struct node_info *info, struct err *ret)
@@ -108,12 +107,7 @@ static void forward(struct api *a, struct http_request *r, const char *name)
     api_proxy(a, r);
 }
 
-void api_when_manager_started(struct api *a, struct http_request *r, api_handler *handler)
-{
-    api_hold(a, r, "", must_wait, START_WAIT_MS, handler);
-}
-
 void api_proxy_when_started(struct api *a, struct http_request *r)
 {
-    api_when_manager_started(a, r, forward);
+    api_hold(a, r, "", must_wait, MANAGER_START_WAIT_MS, forward);
 }

@@ -548,7 +548,7 @@ START_TEST(a_period_that_lacks_the_swarms_events_does_not_look_complete)
         given_large_events(1);
         ask_for_events();
         ck_assert_msg(!ends_complete(), "fault %d", fault);
-        ck_assert(heard("\"last\""));
+        ck_assert(heard("\"last\"") && !heard("\"message\""));
         done();
     }
 }
@@ -560,8 +560,10 @@ START_TEST(a_period_waits_for_a_manager_that_is_starting)
     given_manager();
     manager_path = NULL;
     ask_for_events();
-    run_for(50);
+    run_until(heard("\r\n\r\n"));
+    run_for(50); /* the period is over */
     manager_path = manager_file;
+    api_on_manager(api);
     ck_assert(ends_complete() && heard("{\"n\":4000 "));
     done();
 }
@@ -575,6 +577,21 @@ START_TEST(a_period_of_the_hosts_own_events_needs_no_manager)
     say("GET /events?until=2&filters=%7B%22type%22%3A%5B%22container%22%5D%7D HTTP/1.1\r\n"
         "Host: x\r\nConnection: close\r\n\r\n");
     ck_assert(ends_complete());
+    done();
+}
+END_TEST
+
+START_TEST(a_follower_of_the_hosts_own_events_needs_no_manager)
+{
+    given_api();
+    given_manager();
+    manager_events = EVENTS_FAIL;
+    say(GET("/events?filters=%7B%22type%22%3A%5B%22container%22%5D%7D"));
+    run_until(heard("\r\n\r\n"));
+    run_for(50); /* in which the manager's refusal would end the stream */
+    api_event(api, "container", "later", "c", NULL);
+    run_until(heard("\"later\"") || heard(LAST_CHUNK));
+    ck_assert(heard("\"later\""));
     done();
 }
 END_TEST
@@ -674,6 +691,7 @@ UNIT_MAIN("agent/swarmd/api", a_ping_says_who_we_are, a_head_ping_has_no_body,
           a_slow_reader_of_a_period_gets_all_of_the_past,
           a_period_waits_for_a_manager_that_is_starting,
           a_period_of_the_hosts_own_events_needs_no_manager,
+          a_follower_of_the_hosts_own_events_needs_no_manager,
           a_period_whose_reader_has_missed_events_does_not_look_complete,
           a_period_has_all_kept_events_although_they_exceed_the_buffers,
           a_reader_catches_up_with_a_burst_of_events, a_container_that_is_not_there_is_404)
