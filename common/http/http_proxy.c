@@ -182,6 +182,7 @@ struct proxy {
     bool streams_body; /* the request's body goes up as it comes */
     bool begun;        /* the head of the answer is on its way down */
     bool refused;      /* by a 421 */
+    bool is_long_poll; /* its answer is not worth waiting for after an abort */
     int whole_status;  /* not 0: the answer is short, and is gathered in `whole` */
     struct buf whole;
     struct http_spare *spare; /* where the connection goes afterwards; NULL: it ends */
@@ -245,7 +246,8 @@ static void on_abort(struct http_request *r, void *arg)
     struct proxy *x = arg;
     struct stream *up = http_client_stream(x->client);
     x->spare = NULL;
-    if (http_request_stream(r) != NULL && up != NULL && REQUEST_OF(r)->body_done)
+    if (http_request_stream(r) != NULL && up != NULL && REQUEST_OF(r)->body_done &&
+        !x->is_long_poll)
         stream_shutdown_write(up);
     else
         http_client_close(x->client); /* on_up_end() follows */
@@ -401,6 +403,15 @@ void http_proxy(struct http_request *r, struct stream *upstream,
     struct proxy *x = xcalloc(1, sizeof(*x));
     x->lost = lost;
     x->lost_arg = arg;
+    pass_on(x, r, upstream);
+}
+
+void http_proxy_long_poll(struct http_request *r, struct stream *upstream,
+                          void (*lost)(struct http_request *r, void *arg, enum http_lost how),
+                          void *arg)
+{
+    struct proxy *x = xmalloc(sizeof(*x));
+    *x = (struct proxy){.lost = lost, .lost_arg = arg, .is_long_poll = true};
     pass_on(x, r, upstream);
 }
 

@@ -39,7 +39,13 @@ enum http_lost {
 void http_proxy(struct http_request *r, struct stream *upstream,
                 void (*lost)(struct http_request *r, void *arg, enum http_lost how), void *arg);
 
-/* The same for an upstream that is no manager. The 503 calls it `name`, which is borrowed. */
+/* The same for a request that the upstream holds back until it has news. It is given up with a 503
+ * as soon as the server closes or the client half-closes. */
+void http_proxy_long_poll(struct http_request *r, struct stream *upstream,
+                          void (*lost)(struct http_request *r, void *arg, enum http_lost how),
+                          void *arg);
+
+/* For an upstream that is no manager. The 503 calls it `name`, which is borrowed. */
 void http_proxy_named(struct http_request *r, struct stream *upstream, const char *name);
 
 /* Idle connections to one upstream, kept for the next requests: to make one costs more than a short

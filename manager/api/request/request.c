@@ -172,13 +172,18 @@ static void on_barrier(void *arg, int rv, const struct err *e)
     handle_as_leader(q);
 }
 
+/* The version that a watch of API_ACCESS_PATH has seen; NULL for any other request. */
+static const char *watched_version(const struct request *q)
+{
+    return strcmp(q->route->pattern, API_ACCESS_PATH) == 0 ? request_param(q, "after") : NULL;
+}
+
 /* Each swarmd with a TLS port watches API_ACCESS_PATH all the time, and a barrier is a write to
  * every manager's disk. A watch that has the present version rests first, for several of raft's
  * checks for a quorum: unless this process was stalled, they confirm its leadership. */
 static bool is_resting_watch(const struct request *q)
 {
-    const char *after =
-        strcmp(q->route->pattern, API_ACCESS_PATH) == 0 ? request_param(q, "after") : NULL;
+    const char *after = watched_version(q);
     return after != NULL && strtoull(after, NULL, 10) == store_cluster(q->api->store)->version &&
            (q->wait_until_ms == 0 || loop_now_ms(q->api->loop) < q->wait_until_ms + LIST_AGE_MS);
 }
@@ -234,7 +239,10 @@ static void on_upstream_open(struct stream *s, void *arg)
     if (q->route->manager == MANAGER_STREAM)
         stream_allow_pauses(s);
     struct api *a = q->api;
-    http_proxy(request_release(q), s, on_leader_lost, a);
+    if (watched_version(q) != NULL)
+        http_proxy_long_poll(request_release(q), s, on_leader_lost, a);
+    else
+        http_proxy(request_release(q), s, on_leader_lost, a);
 }
 
 /* Nobody was there: perhaps it has just lost its power, and another leads soon. */

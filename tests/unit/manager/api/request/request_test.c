@@ -1,6 +1,7 @@
 /* request_test.c - tests manager/api/request/request.c: a request finds the leader, wherever it is,
  * and is done once, whatever becomes of it on the way. */
 #include <inttypes.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include "common/api/api_version.h"
@@ -337,9 +338,36 @@ START_TEST(a_leader_that_was_stalled_answers_a_watch_only_after_a_barrier)
 }
 END_TEST
 
+static void on_follower_stops(struct timer *t)
+{
+    struct world *w = CONTAINER_OF(t, struct world, timer);
+    if (list_empty(&w->managers[0].api->requests))
+        timer_start(t, 1);
+    else
+        stop(&w->managers[1]);
+}
+
+START_TEST(a_stopping_follower_does_not_wait_for_the_answer_to_a_watch)
+{
+    (void)signal(SIGPIPE, SIG_IGN); /* as in the program: the leader answers a closed connection */
+    struct world *w = given_two_managers();
+    ask(w, 0, "GET", API_ACCESS_PATH, NULL);
+    CLEANUP(freep)
+    char *same = xasprintf(API_ACCESS_PATH "?after=%" PRIu64, store_cluster(w->store)->version);
+    timer_init(&w->timer, w->loop, on_follower_stops);
+    timer_start(&w->timer, 0);
+
+    ask(w, 1, "GET", same, NULL);
+
+    ck_assert_int_eq(w->status, 503);
+    done(w);
+}
+END_TEST
+
 UNIT_MAIN("manager/api/request", lists_share_a_barrier_for_100_ms_and_inspecting_never_does,
           a_watch_of_the_clients_takes_a_barrier_only_for_news,
           a_leader_that_was_stalled_answers_a_watch_only_after_a_barrier,
+          a_stopping_follower_does_not_wait_for_the_answer_to_a_watch,
           a_follower_answers_through_the_leader, a_client_cannot_choose_the_id_of_its_request,
           a_lost_verdict_is_asked_for_again_and_the_service_made_once,
           a_secret_stays_if_a_service_that_needs_it_was_quicker,
