@@ -88,6 +88,7 @@ class Cluster:
         self.keys = {}  # host: the unlock key that its disk needs
         self.known = {}  # host that is off: the hosts at which it must find a manager by itself
         self.under_other_root = set()  # hosts that a restore has left with the certificates of another root
+        self.was_restored = False
         self.paused = set()  # hosts that a restored swarm admits as paused workers
 
     # ---- Sets of hosts, sorted so that a seed always picks the same one.

@@ -11,7 +11,7 @@ from cluster import HISTORY_STEP_S, Fault, seconds, side_by_side
 from lib.bearer import Port
 from lib.networks import VERIFY
 from own_sigstore import Sigstore
-from workload import SECRET, WEB_PORT
+from workload import SECRET, STANDBY_REST_S, WEB_PORT
 
 SERVICE_NAME = "com.docker.swarm.service.name"
 # The walk itself sends only SIGKILL and SIGTERM. TSan sees neither openat() nor libuv's close, which is a raw system
@@ -248,7 +248,7 @@ def check_doctor(c, has_database):
         assert all(map(is_explained, errors)) and not missed, errors
         assert done.returncode == bool(errors), done
         return True
-    c.wait(is_right)
+    c.wait(is_right, extra_s=STANDBY_REST_S if c.stored.has_standby else 0)
 
 
 class Logs:

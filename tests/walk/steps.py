@@ -573,7 +573,7 @@ def restore(c, _shop, host):
     if chosen.stored.root != c.stored.root:
         c.under_other_root = c.ids.keys() - {host}
     c.managers, c.stored = {host}, dataclasses.replace(chosen.stored)
-    c.stale_join_token, c.is_rotating = None, False
+    c.stale_join_token, c.is_rotating, c.was_restored = None, False, True
     c.paused = {other for other in c.ids if other != host and (c.ids[other] != chosen.ids.get(other)
                                                                or other in chosen.paused)}
     c.known = {other: set() for other in c.off}

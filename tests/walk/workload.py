@@ -89,10 +89,15 @@ class Shop:
 
     def database_host(self):
         """As last seen, while that host is off: a restored swarm may never have heard of it."""
+        def is_only_remembered(row):
+            """A restored swarm keeps its backup's record of a copy for a day, and lists it while that node is down."""
+            return self._cluster.was_restored and row["NodeState"] == "down" and not row["Users"]
+
         def current():
             """one copy of the database's volume is current"""
             copies = self.copies()
-            hosts = [row["Node"] for row in copies if (row["Name"], row["State"]) == (VOLUME, "current")]
+            hosts = [row["Node"] for row in copies if (row["Name"], row["State"]) == (VOLUME, "current")
+                     and not is_only_remembered(row)]
             assert len(hosts) == 1, copies
             return hosts[0]
         if self._database_host not in self._cluster.off:
