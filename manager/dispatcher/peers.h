@@ -134,9 +134,8 @@ struct dispatcher {
     uint64_t stalled_until_ms; /* this process stood still: no silence counts before */
     struct returns returns;
 
-    /* mass silence: when the last nodes fell silent */
-    struct list
-        window; /* struct peer: turned suspect within LIVENESS_MASS_WINDOW_MS, oldest first */
+    /* mass silence: the peers that turned suspect within LIVENESS_MASS_WINDOW_MS, oldest first */
+    struct list window;
     size_t window_suspects;
     uint64_t hold_until_ms;
 };
