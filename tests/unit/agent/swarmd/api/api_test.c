@@ -511,14 +511,18 @@ END_TEST
 
 #define LAST_CHUNK "\r\n0\r\n\r\n"
 
-static void ask_for_events(void)
+static void ask_for_events_until(long long until_ns)
 {
-    long long now_ns = loop_wall_ns(loop);
     CLEANUP(freep)
     char *get = xasprintf("GET /events?since=1&until=%lld.%09lld HTTP/1.1\r\nHost: x\r\n"
                           "Connection: close\r\n\r\n",
-                          now_ns / 1000000000, now_ns % 1000000000);
+                          until_ns / 1000000000, until_ns % 1000000000);
     say(get);
+}
+
+static void ask_for_events(void)
+{
+    ask_for_events_until(loop_wall_ns(loop));
 }
 
 static bool ends_complete(void)
@@ -549,6 +553,25 @@ START_TEST(a_period_that_lacks_the_swarms_events_does_not_look_complete)
         ask_for_events();
         ck_assert_msg(!ends_complete(), "fault %d", fault);
         ck_assert(heard("\"last\"") && !heard("\"message\""));
+        done();
+    }
+}
+END_TEST
+
+START_TEST(a_period_with_the_manager_down_at_one_end_does_not_look_complete)
+{
+    for (int at_start = 0; at_start < 2; at_start++) {
+        given_api();
+        given_manager();
+        manager_path = NULL;
+        node.error = at_start ? "it has crashed" : "";
+        ask_for_events_until(loop_wall_ns(loop) + 300000000);
+        run_until(heard("\r\n\r\n"));
+        node.error = at_start ? "" : "it cannot start";
+        manager_path = at_start ? manager_file : NULL;
+        if (at_start)
+            api_on_manager(api);
+        ck_assert_msg(!ends_complete(), "at_start %d", at_start);
         done();
     }
 }
@@ -689,6 +712,7 @@ UNIT_MAIN("agent/swarmd/api", a_ping_says_who_we_are, a_head_ping_has_no_body,
           events_come_as_they_happen_and_the_headers_before_them,
           a_period_that_lacks_the_swarms_events_does_not_look_complete,
           a_slow_reader_of_a_period_gets_all_of_the_past,
+          a_period_with_the_manager_down_at_one_end_does_not_look_complete,
           a_period_waits_for_a_manager_that_is_starting,
           a_period_of_the_hosts_own_events_needs_no_manager,
           a_follower_of_the_hosts_own_events_needs_no_manager,
