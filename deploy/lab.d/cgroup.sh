@@ -76,6 +76,26 @@ cgroup_dirs() {
     [[ ${#roots[@]} -eq 0 ]] || find "${roots[@]}" -depth -type d 2>/dev/null || true
 }
 
+# Sets $1, a path below the lab's root, to FROZEN or THAWED. A cgroup below that was frozen itself stays frozen.
+cgroup_freeze() {
+    if [[ -d /sys/fs/cgroup/freezer ]]; then
+        echo "$2" >"/sys/fs/cgroup/freezer$LAB_CGROUP/$1/freezer.state"
+    else
+        if [[ $2 = FROZEN ]]; then echo 1; else echo 0; fi >"/sys/fs/cgroup$LAB_CGROUP/$1/cgroup.freeze"
+    fi
+}
+
+# Kills the frozen processes below $1. With v1 they die only when they thaw; they run nothing before that.
+cgroup_kill_frozen() {
+    local states state
+    mapfile -t states < <(grep -rlsE --include=freezer.state 'FROZEN|FREEZING' "/sys/fs/cgroup/freezer$LAB_CGROUP/$1")
+    {
+        # shellcheck disable=SC2046 # a list of numbers
+        for state in "${states[@]}"; do kill -KILL $(cat "${state%/*}/cgroup.procs"); done
+        for state in "${states[@]}"; do echo THAWED >"$state"; done
+    } 2>/dev/null || true # some are empty or gone
+}
+
 # Kills what runs in the lab until nothing does; what forks meanwhile is met in the next round.
 cgroup_kill_all() {
     local pids round
@@ -84,6 +104,7 @@ cgroup_kill_all() {
         [[ -n $pids ]] || return 0
         # shellcheck disable=SC2086 # a list of numbers
         kill -KILL $pids 2>/dev/null || true # some are gone already
+        cgroup_kill_frozen .
         sleep 0.02
     done
     die "cannot kill these processes: $(tr '\n' ' ' <<<"$pids")"

@@ -56,6 +56,7 @@ host_boot() {
     local name=$1 dir pid out
     dir=$(host_dir "$name")
     host_prepare_disk "$name" "$2"
+    disk_prepare "$name"
     cgroup_make "$name/system"
     exec {out}< <(
         close_inherited_fds
@@ -95,14 +96,37 @@ host_power_cut() {
     dir=$(host_dir "$name")
     pid=$(host_init_pid "$name") || return 0
     lan_cut_cable "$name"
+    link_restore "$name"
+    if disk_exists "$name"; then
+        # The disk stops before the processes end, because unmounting syncs it. They must not see it fail.
+        cgroup_freeze "$name" FROZEN
+        disk_fail "$name"
+    fi
     rm -f "$dir/run" "$dir/init.pid"
     kill -KILL "$pid"
     for ((round = 0; round < 500; round++)); do
         cgroup_holds "$pid" "$name" || break
+        ((round % 20)) || cgroup_kill_frozen "$name"
         sleep 0.01
     done
     [[ $round -lt 500 ]] || die "$name: cannot kill its processes"
+    cgroup_freeze "$name" THAWED 2>/dev/null || true # v2 would freeze the next boot
     lan_unplug "$name"
+}
+
+# The kernel would answer for frozen processes, so the host also leaves the bridge. Its link stays up.
+host_pause() {
+    local port
+    host_running "$1" || die "$1 is not running: deploy/lab restart $1"
+    cgroup_freeze "$1" FROZEN
+    for port in $(lan_ports "$1"); do in_lan ip link set "$port" nomaster; done
+}
+
+host_resume() {
+    host_running "$1" || die "$1 is not running: deploy/lab restart $1"
+    in_lan ip link set "p$(host_index "$1")" master br0
+    ! lan_has_second || in_lan ip link set "q$(host_index "$1")" master br1
+    cgroup_freeze "$1" THAWED
 }
 
 host_exec() {

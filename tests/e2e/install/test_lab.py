@@ -1,5 +1,6 @@
 """The lab keeps what deploy/lab promises; every other story leans on it."""
 import os
+import re
 import socket
 import subprocess
 import textwrap
@@ -112,6 +113,57 @@ def test_a_one_way_cut_silences_one_direction_only(hosts):
 
     hosts.heal("h1")
     assert hears(hosts, "h1", "h2")
+
+
+def round_trips_ms(lab, count, *options):
+    """Of the pings from h1 that h2 has answered."""
+    said = lab.exec("h1", "ping", "-n", "-c", count, "-l", count, "-W", 1, *options, "h2", check=False).stdout
+    return [float(ms) for ms in re.findall(r"time=([\d.]+)", said)]
+
+
+def test_a_degraded_link_is_slow_lossy_or_narrow_until_it_is_healed(hosts):
+    hosts.degrade("h2", delay_ms=150)
+    assert min(round_trips_ms(hosts, 3)) >= 150
+    hosts.degrade("h2", loss_percent=50)
+    assert 0 < len(round_trips_ms(hosts, 100)) < 90
+    hosts.degrade("h2", rate="1mbit")
+    assert min(round_trips_ms(hosts, 1, "-s", 60000)) > 150
+    assert hosts.run("degrade", "h2", "--delay", "soon", check=False).returncode == 2
+
+    hosts.degrade("h2", 150, 50, "1mbit")
+    hosts.heal("h2")
+    healed = round_trips_ms(hosts, 30)
+    assert len(healed) == 30 and min(healed) < 150
+
+
+def test_a_paused_host_neither_runs_nor_answers_and_can_be_switched_off(own_lab):
+    def daemon_answers():
+        return own_lab.exec("h2", "curl", "-sfm", 1, "--unix-socket", "/run/swarm/swarm.sock", "http://h2/_ping",
+                            check=False).returncode == 0
+    own_lab.up(2)
+    own_lab.pause("h2")
+    assert not reaches(own_lab, "h1", "h2") and not daemon_answers()
+    own_lab.resume("h2")
+    wait_until(lambda: reaches(own_lab, "h1", "h2") and daemon_answers(), 10, "h2 goes on")
+
+    own_lab.pause("h2")
+    own_lab.restart("h2")
+    own_lab.pause("h2")
+    own_lab.down()
+
+
+def test_a_disk_loses_unsynced_writes_in_a_power_cut_and_can_fail(own_lab):
+    def in_data(script):
+        return own_lab.exec("h1", "sh", "-ec", f"cd {own_lab.dir}/h1/data; {script}", check=False)
+    own_lab.up(1, "--no-daemon", "--disks")
+    assert in_data("echo kept >a; sync a .; echo lost >b").returncode == 0
+    own_lab.restart("h1", "--no-daemon")
+    assert in_data("cat a b").stdout == "kept\n"
+
+    own_lab.fail_disk("h1")
+    assert "Input/output error" in in_data("touch c").stderr
+    own_lab.restart("h1", "--no-daemon")
+    assert in_data("touch c; cat a").stdout == "kept\n"
 
 
 def test_a_power_cut_says_no_goodbye(own_lab):

@@ -106,6 +106,20 @@ class Lab:
     def heal(self, host):
         self.run("heal", host)
 
+    def degrade(self, host, delay_ms=0, loss_percent=0, rate=""):
+        """Until heal(): delays and drops what the host receives, and limits its link to a rate such as "20mbit"."""
+        self.run("degrade", host, "--delay", delay_ms, "--loss", loss_percent, "--rate", rate)
+
+    def pause(self, host):
+        self.run("pause", host)
+
+    def resume(self, host):
+        self.run("resume", host)
+
+    def fail_disk(self, host):
+        """Needs up(N, "--disks"), with which kill() and restart() also lose the writes that were not synced."""
+        self.run("fail-disk", host)
+
     def ip(self, host):
         return self.run("ip", host).stdout.strip()
 
