@@ -82,6 +82,7 @@ const struct task *state_add_task(struct store *s, struct service *svc, struct s
                      .exit_code = row->exit_code,
                      .renewals = row->renewals,
                      .renewed = row->renewed,
+                     .mounts = (uint8_t)row->mounts,
                      .state = (uint8_t)row->state,
                      .desired = (uint8_t)row->desired};
     container_id_set(&t, s->texts, row->container_id);
@@ -446,6 +447,7 @@ void report_tasks(struct store *s, struct moment now, const TaskColumns *tc)
         status.ports = row.ports;
         status.n_ports = row.n_ports;
         status.renewed = row.renewed;
+        status.mounts = row.mounts;
         take_status(s, now, row.id, row.node_id, &status);
     }
 }

@@ -40,6 +40,7 @@ struct task_row task_row_of(const struct task *t, char container_id[CONTAINER_ID
                              .exit_code = t->exit_code,
                              .renewals = t->renewals,
                              .renewed = t->renewed,
+                             .mounts = t->mounts,
                              .state = task_state(t),
                              .desired = task_desired(t)};
 }

@@ -68,6 +68,7 @@ static void reserve_row(struct columns *c)
     GROW(tc->exit_code, c->cap);
     GROW(tc->renewals, c->cap);
     GROW(tc->renewed, c->cap);
+    GROW(tc->mounts, c->cap);
     GROW(tc->address_count, c->cap);
 }
 
@@ -167,6 +168,7 @@ void columns_add(struct columns *c, const struct task_row *row)
     tc->exit_code[i] = row->exit_code;
     tc->renewals[i] = row->renewals;
     tc->renewed[i] = row->renewed;
+    tc->mounts[i] = row->mounts;
     add_container_id(c, i, row->container_id);
     add_ports(c, i, row->ports, row->n_ports);
     tc->address_count[i] = (uint32_t)row->n_addresses;
@@ -221,6 +223,7 @@ TaskColumns *columns_finish(struct columns *c)
         CLOSE(tc, exit_code);
         CLOSE(tc, renewals);
         CLOSE(tc, renewed);
+        CLOSE(tc, mounts);
         CLOSE(tc, address_count);
     }
     map_done(&c->nodes, NULL);
@@ -265,7 +268,7 @@ bool columns_valid(const TaskColumns *tc)
         !fits(tc->n_message_index, rows) || !fits(tc->n_error_index, rows) ||
         !fits(tc->n_container_index, rows) || !fits(tc->n_pid, rows) ||
         !fits(tc->n_exit_code, rows) || !fits(tc->n_renewals, rows) || !fits(tc->n_renewed, rows) ||
-        !address_columns_valid(ADDRESS_COLUMNS(tc), rows))
+        !fits(tc->n_mounts, rows) || !address_columns_valid(ADDRESS_COLUMNS(tc), rows))
         return false;
     for (size_t i = 0; i < tc->n_nodes; i++)
         if (id_is_none(field_id(tc->nodes[i])))
@@ -336,6 +339,7 @@ bool columns_next(struct columns_reader *r, struct task_row *ret_row)
         .exit_code = AT(tc, exit_code, i),
         .renewals = AT(tc, renewals, i),
         .renewed = AT(tc, renewed, i),
+        .mounts = AT(tc, mounts, i),
         .state = (TaskState)AT(tc, state, i),
         .desired = (TaskState)AT(tc, desired, i),
     };

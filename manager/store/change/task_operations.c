@@ -195,6 +195,7 @@ void change_report_task_row(Change *c, struct id task, struct id node, const Tas
                            .exit_code = status->exit_code,
                            .ports = status->ports,
                            .n_ports = status->n_ports,
+                           .mounts = status->mounts,
                            .renewed = status->renewed};
     size_t before = columns_bytes(d->open);
     columns_add(d->open, &row);

@@ -1,0 +1,45 @@
+/* task_storage.c - see task_storage.h. */
+#include "proto/spec/task_storage.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#include "common/mem.h"
+#include "proto/spec/mount.h"
+
+/* Stack files bind these without ":ro", although they hold no data. */
+static bool is_system_path(const char *path)
+{
+    static const char *const patterns[] = {"*.sock",  "/etc/localtime", "/etc/timezone", "/proc",
+                                           "/proc/*", "/sys",           "/sys/*"};
+    for (size_t i = 0; i < ARRAY_SIZE(patterns); i++)
+        if (fnmatch(patterns[i], path, 0) == 0)
+            return true;
+    return false;
+}
+
+enum task_storage mount_storage(const Mount *m)
+{
+    if (m->type == MOUNT__TYPE__TMPFS || mount_is_read_only(m))
+        return STORAGE_NONE;
+    if (m->type != MOUNT__TYPE__VOLUME)
+        return is_system_path(m->source) ? STORAGE_NONE : STORAGE_SHARED;
+    CLEANUP(freep) char *plugin = mount_plugin_name(m->driver);
+    if (plugin != NULL)
+        return STORAGE_SHARED;
+    for (size_t i = 0; i < m->n_driver_options; i++)
+        if (strcmp(m->driver_options[i]->key, "type") == 0)
+            return strcmp(m->driver_options[i]->value, "tmpfs") == 0 ? STORAGE_LOCAL
+                                                                     : STORAGE_SHARED;
+    return m->n_driver_options > 0 ? STORAGE_SHARED : STORAGE_LOCAL;
+}
+
+enum task_storage task_storage(const TaskSpec *spec)
+{
+    enum task_storage highest = STORAGE_NONE;
+    for (size_t i = 0; spec->container != NULL && i < spec->container->n_mounts; i++) {
+        enum task_storage storage = mount_storage(spec->container->mounts[i]);
+        highest = storage > highest ? storage : highest;
+    }
+    return highest;
+}
