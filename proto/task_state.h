@@ -26,6 +26,9 @@ bool task_state_is_over(TaskState s);
 #define TASK_MESSAGE_FAILING "failing"
 bool task_state_is_failing(TaskState s, const char *message);
 
+/* Begins the error of a task that was rejected, or has failed, because its host has a fault. */
+#define TASK_ERROR_HOST_FAULT "host fault: "
+
 /* Assigned or later and not over: it holds resources on its node. */
 bool task_state_holds_resources(TaskState s);
 
