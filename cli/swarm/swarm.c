@@ -31,7 +31,7 @@ static const struct flag spec_own[] = {
     {"autolock", 0, FLAG_SWITCH, NULL, "Require the unlock key after a manager restarts", NULL},
     {"cert-expiry", 0, FLAG_TEXT, "duration",
      "Validity period of node certificates (default 2160h)", NULL},
-    {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration", "Time between heartbeats (default 500ms)",
+    {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration", "Time between heartbeats (default 1s)",
      NULL},
     {"max-snapshots", 0, FLAG_TEXT, "uint", "Number of old Raft snapshots to keep (no effect)",
      NULL},

@@ -1,8 +1,8 @@
 /* liveness.h - when silence means a node is lost: the arithmetic, without clock or timers.
  *
- *     heard ──1.5 s──► suspect (out of the load balancers) ──0.85 s─► down (tasks are replaced)
+ *     heard ──3 s──► suspect (out of the load balancers) ──5 s──► down (tasks are replaced)
  *
- * with agents that send every 500 ms; all of it scales with the period (period.h). Beside
+ * with agents that send every second; the times follow the period (period.h). Beside
  * returns.h, two things hold it back: a node that said it would be back (a restart of swarmd) is
  * given its time; and when many fall silent at once the fault is more likely ours or the network's,
  * so nothing is declared down for a while. */
@@ -22,6 +22,7 @@ struct liveness_times {
     uint64_t period_ms; /* between an agent's heartbeats */
     uint64_t suspect_ms;
     uint64_t down_ms;
+    uint64_t blip_ms; /* a silence that was not announced must also last this long to mean down */
 };
 
 struct liveness_times liveness_times(uint64_t period_ms);

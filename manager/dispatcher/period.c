@@ -5,18 +5,20 @@
 #include "manager/dispatcher/liveness.h"
 #include "manager/store/rules/node_status.h"
 
-static uint32_t for_nodes(size_t nodes)
+static uint32_t for_nodes(const Cluster *c, size_t nodes)
 {
-    size_t steps = nodes == 0 ? 1 : (nodes + PERIOD_STEP_NODES - 1) / PERIOD_STEP_NODES;
-    size_t ms = steps * HEARTBEAT_MS_DEFAULT;
+    size_t ms = (nodes + PERIOD_STEP_NODES - 1) / PERIOD_STEP_NODES * PERIOD_STEP_MS;
+    if (ms < heartbeat_default_ms_min(c))
+        return heartbeat_default_ms_min(c);
     return ms < PERIOD_DEFAULT_MS_MAX ? (uint32_t)ms : PERIOD_DEFAULT_MS_MAX;
 }
 
 static uint32_t wanted_ms(const struct store *store)
 {
-    uint32_t present_ms = heartbeat_default_ms(store_cluster(store));
-    uint32_t least_ms = for_nodes(store_node_count(store));
-    uint32_t most_ms = for_nodes(store_node_count(store) + PERIOD_SLACK_NODES);
+    const Cluster *c = store_cluster(store);
+    uint32_t present_ms = heartbeat_default_ms(c);
+    uint32_t least_ms = for_nodes(c, store_node_count(store));
+    uint32_t most_ms = for_nodes(c, store_node_count(store) + PERIOD_SLACK_NODES);
     return present_ms < least_ms ? least_ms : present_ms > most_ms ? most_ms : present_ms;
 }
 

@@ -1,10 +1,10 @@
 /* period.h - keeps the default heartbeat period in step with the number of nodes.
  *
  * It is 500 ms for every PERIOD_STEP_NODES nodes or part of that, so the leader receives at most
- * 1,000 heartbeats a second, up to PERIOD_DEFAULT_MS_MAX. Nodes are told only what the Cluster
- * holds, each in the answer to its next heartbeat, so the API and a new leader know the period in
- * force. After a step down the Cluster also holds the former period, until no node can still be
- * keeping to it.
+ * 1,000 heartbeats a second, from 1 s to PERIOD_DEFAULT_MS_MAX. Nodes are told only what the
+ * Cluster holds, each in the answer to its next heartbeat, so the API and a new leader know the
+ * period in force. After a step down the Cluster also holds the former period, until no node can
+ * still be keeping to it.
  *
  * Older managers assume 500 ms: nothing changes before the store has STORE_LEVEL_SCALE. */
 #ifndef MANAGER_DISPATCHER_PERIOD_H
@@ -13,6 +13,7 @@
 #include "manager/store/rules/pass.h"
 
 #define PERIOD_STEP_NODES     500
+#define PERIOD_STEP_MS        500
 #define PERIOD_DEFAULT_MS_MAX 3000 /* a dead node is still down sooner than with Docker */
 #define PERIOD_SLACK_NODES    50   /* it steps down only this far below where it stepped up */
 

@@ -56,9 +56,14 @@ bool peer_is_silent(const struct peer *p)
     return loop_now_ms(p->dispatcher->loop) - p->heard_ms >= peer_times(p).suspect_ms;
 }
 
+static uint64_t later(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
 static uint64_t down_due_ms(const struct peer *p, const struct liveness_times *t)
 {
-    uint64_t by_silence = p->heard_ms + t->down_ms;
+    uint64_t by_silence = p->heard_ms + later(t->down_ms, p->is_shutting_down ? 0 : t->blip_ms);
     uint64_t by_suspicion = p->suspect_ms + t->down_ms - t->suspect_ms;
     uint64_t due_ms = by_silence > by_suspicion ? by_silence : by_suspicion;
     return due_ms > p->held_until_ms ? due_ms : p->held_until_ms;
@@ -95,11 +100,6 @@ static void note_back(struct peer *p)
     if (p->is_away)
         returns_note_back(&d->returns, store_node_count(d->store), loop_now_ms(d->loop));
     p->is_away = false;
-}
-
-static uint64_t later(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms > b_ms ? a_ms : b_ms;
 }
 
 static uint64_t excused_until_ms(const struct peer *p)

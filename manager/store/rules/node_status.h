@@ -17,13 +17,20 @@
 #define NODE_MESSAGE_DAEMON_STOPPED "swarmd was stopped and has not come back"
 #define NODE_MESSAGE_DAEMON_STALLED "no heartbeat, although the host answers"
 
-#define HEARTBEAT_MS_DEFAULT 500
-#define HEARTBEAT_MS_MIN     50 /* no agent sends them faster */
+#define HEARTBEAT_MS_DEFAULT 1000
+#define HEARTBEAT_MS_OLDER   500 /* the default that managers below STORE_LEVEL_OUTAGES assume */
+#define HEARTBEAT_MS_MIN     50  /* no agent sends them faster */
+
+static inline uint32_t heartbeat_default_ms_min(const Cluster *c)
+{
+    return c->feature_level >= STORE_LEVEL_OUTAGES ? HEARTBEAT_MS_DEFAULT : HEARTBEAT_MS_OLDER;
+}
 
 /* The period of a swarm without a HeartbeatPeriod: it grows with the number of nodes. */
 static inline uint32_t heartbeat_default_ms(const Cluster *c)
 {
-    return c->default_heartbeat_ms != 0 ? c->default_heartbeat_ms : HEARTBEAT_MS_DEFAULT;
+    uint32_t ms_min = heartbeat_default_ms_min(c);
+    return c->default_heartbeat_ms > ms_min ? c->default_heartbeat_ms : ms_min;
 }
 
 /* The time between an agent's heartbeats. Version 0.1 stored periods below the minimum. */

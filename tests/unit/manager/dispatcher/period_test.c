@@ -21,15 +21,15 @@ static void shrink_to(size_t nodes)
 
 START_TEST(a_step_is_told_with_the_next_heartbeat)
 {
-    begin_fleet(PERIOD_STEP_NODES);
+    begin_fleet(2 * PERIOD_STEP_NODES);
     attach_fleet();
-    ck_assert_uint_eq(period_ms(), 500);
+    ck_assert_uint_eq(period_ms(), 1000);
     size_t notes = fleet[0].notes;
     given_node(g, "one more");
-    ck_assert_uint_eq(period_ms(), 1000);
+    ck_assert_uint_eq(period_ms(), 1500);
     ck_assert_uint_eq(fleet[0].notes, notes);
     say_heartbeat(&fleet[0]);
-    ck_assert_int_eq(fleet[0].period_ns, 1000000000);
+    ck_assert_int_eq(fleet[0].period_ns, 1500000000);
     end_fleet();
 }
 END_TEST
@@ -55,7 +55,7 @@ START_TEST(a_new_leader_waits_as_long_as_the_period_before_a_step_down_requires)
     shrink_to(1000);
     ck_assert_uint_eq(period_ms(), 1500);
     shrink_to(3);
-    ck_assert_uint_eq(period_ms(), 500);
+    ck_assert_uint_eq(period_ms(), 1000);
     new_leader();
     given_wait(g, 8000);
     ck_assert_uint_eq(nodes_in(NODE__STATE__READY), 3);
@@ -63,7 +63,7 @@ START_TEST(a_new_leader_waits_as_long_as_the_period_before_a_step_down_requires)
         say_session(&fleet[i]);
     pass_fleet_ms(1000, 3);
     new_leader();
-    given_wait(g, 4000);
+    given_wait(g, 6400);
     ck_assert_uint_eq(nodes_in(NODE__STATE__READY), 0);
     end_fleet();
 }
@@ -79,7 +79,18 @@ START_TEST(it_stays_while_a_manager_is_older)
 }
 END_TEST
 
-UNIT_MAIN("manager/dispatcher/period", a_step_is_told_with_the_next_heartbeat,
+START_TEST(a_small_swarm_keeps_500_ms_while_a_manager_is_older)
+{
+    begin_fleet_over(given_new_of_level(STORE_LEVEL_OUTAGES - 1), 3);
+    ck_assert_uint_eq(period_ms(), 500);
+    given_level(g, STORE_LEVEL_OUTAGES);
+    ck_assert_uint_eq(period_ms(), 1000);
+    end_fleet();
+}
+END_TEST
+
+UNIT_MAIN("manager/dispatcher/period", a_small_swarm_keeps_500_ms_while_a_manager_is_older,
+          a_step_is_told_with_the_next_heartbeat,
           the_default_has_a_limit_and_the_operator_s_period_is_obeyed,
           a_new_leader_waits_as_long_as_the_period_before_a_step_down_requires,
           it_stays_while_a_manager_is_older)

@@ -18,7 +18,7 @@ static void then_slow_returns_are_waited_for(void)
         for (int i = 0; i < 10; i++)
             say_session(&fleet[back++]);
     }
-    pass_fleet_ms(RETURNS_NEXT_MS + 1000, ALIVE);
+    pass_fleet_ms(RETURNS_NEXT_MS + 2000, ALIVE);
     ck_assert_uint_eq(nodes_in(NODE__STATE__READY), ALIVE);
     ck_assert_uint_eq(nodes_in(NODE__STATE__DOWN), NODES - ALIVE);
 }
@@ -57,7 +57,7 @@ START_TEST(a_node_that_dies_alone_is_down_as_soon_as_ever_while_another_flaps)
 {
     begin_attached(NODES);
     cut(NODES - 1, NODES);
-    for (int i = 0; i < 5; i++) {
+    for (int i = 0; i < 16; i++) {
         cut(0, 1);
         say_session(&fleet[0]);
         pass_fleet_ms(500, NODES - 1);
@@ -80,7 +80,7 @@ START_TEST(returns_that_never_end_do_not_hide_a_dead_node)
     }
     uint64_t limit_ms = (nodes - RETURNS_SMALL_SWARM) * RETURNS_NODE_MS;
     ck_assert_uint_ge(waited_ms, limit_ms);
-    ck_assert_uint_le(waited_ms, limit_ms + 3500);
+    ck_assert_uint_le(waited_ms, limit_ms + 6500);
     end_fleet();
 }
 END_TEST

@@ -2,9 +2,36 @@
 #include "manager/store/rules/node_status.h"
 #include "tests/unit/manager/dispatcher/recorder.h"
 
+/* With a period of 500 ms: suspect after 1.5 s, down after 2.35 s. */
+static void begin_quick(int n)
+{
+    g = given_new();
+    given_period_ms(500);
+    begin_over(g, n);
+}
+
+START_TEST(by_default_a_node_is_suspect_after_3_s_and_down_after_8_s)
+{
+    begin(6);
+    for (int i = 0; i < 5; i++) /* the last one has died with the former leader */
+        attach(i);
+    pass_ms(2900, "abcd");
+    then_node(4, NODE__STATE__READY);
+    pass_ms(200, "abcd");
+    then_node(4, NODE__STATE__SUSPECT);
+    pass_ms(4700, "abcd");
+    then_node(4, NODE__STATE__SUSPECT);
+    then_node(5, NODE__STATE__SUSPECT);
+    pass_ms(300, "abcd");
+    then_node(4, NODE__STATE__DOWN);
+    then_node(5, NODE__STATE__DOWN);
+    end();
+}
+END_TEST
+
 START_TEST(a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     pass_ms(1000, "abc");
@@ -25,7 +52,7 @@ END_TEST
 
 START_TEST(a_silence_of_one_and_a_half_seconds_moves_nothing)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     pass_ms(500, "abc");
@@ -42,7 +69,7 @@ END_TEST
 
 START_TEST(a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the_time_is_over)
 {
-    begin(4);
+    begin_quick(4);
     for (int i = 0; i < 4; i++)
         attach(i);
     dispatcher_hold(d, agents[2].node, 60000, "held");
@@ -59,7 +86,7 @@ END_TEST
 
 START_TEST(other_messages_and_unread_ones_are_signs_of_life)
 {
-    begin(1);
+    begin_quick(1);
     attach(0);
     agents[0].heard_ms = UINT64_MAX;
     pass_ms(10000, "");
@@ -77,7 +104,7 @@ END_TEST
 
 START_TEST(a_new_period_is_sent_at_once_and_counts_from_then)
 {
-    begin(1);
+    begin_quick(1);
     given_period_ms(10000);
     attach(0);
     given_wait(g, 9000);
@@ -93,7 +120,7 @@ END_TEST
 
 START_TEST(a_node_heard_while_its_suspicion_is_being_committed_is_ready)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     pass_ms(500, "abc");
@@ -109,7 +136,7 @@ END_TEST
 
 START_TEST(a_node_that_is_back_while_its_loss_is_being_committed_is_ready)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     pass_ms(500, "abc");
@@ -130,7 +157,7 @@ END_TEST
 /* Raft refuses changes while a disk runs full. */
 START_TEST(a_loss_that_was_refused_is_reported_until_the_store_has_it)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     loopback_fail(g->loopback, ERR_UNAVAILABLE);
@@ -148,7 +175,7 @@ END_TEST
 
 START_TEST(a_return_that_was_refused_is_reported_until_the_store_has_it)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     pass_ms(6000, "ab");
@@ -169,7 +196,7 @@ END_TEST
 
 START_TEST(a_new_leader_moves_nothing_and_then_misses_those_who_do_not_come)
 {
-    begin(3);
+    begin_quick(3);
     given_wait(g, 1000);
     attach(0);
     pass_ms(1500, "a");
@@ -184,7 +211,7 @@ END_TEST
 
 START_TEST(when_half_fall_silent_at_once_nothing_moves_for_a_while)
 {
-    begin(4);
+    begin_quick(4);
     for (int i = 0; i < 4; i++)
         attach(i);
     pass_ms(1000, "abcd");
@@ -206,7 +233,7 @@ END_TEST
 START_TEST(an_earlier_suspect_does_not_split_a_mass_silence)
 {
     for (uint64_t between_ms = 6000; between_ms <= 10000; between_ms += 500) {
-        begin(4);
+        begin_quick(4);
         for (int i = 0; i < 4; i++)
             attach(i);
         pass_ms(2000, "acd");
@@ -223,7 +250,7 @@ END_TEST
 
 START_TEST(nodes_that_fall_silent_long_apart_are_no_mass_silence)
 {
-    begin(4);
+    begin_quick(4);
     for (int i = 0; i < 4; i++)
         attach(i);
     pass_ms(11000, "abc");
@@ -235,7 +262,7 @@ END_TEST
 
 START_TEST(a_node_that_falls_silent_twice_is_no_mass_silence)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     pass_ms(2000, "ab");
@@ -249,7 +276,7 @@ END_TEST
 
 static void three_of_which_one_says_goodbye(struct host_watch watch)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     agents[2].watch = watch;
@@ -315,7 +342,7 @@ END_TEST
 
 START_TEST(a_node_whose_swarmd_is_stalled_is_down_but_not_lost)
 {
-    begin(3);
+    begin_quick(3);
     for (int i = 0; i < 3; i++)
         attach(i);
     agents[2].host_answers = true;
@@ -328,7 +355,7 @@ END_TEST
 
 START_TEST(a_node_whose_swarmd_has_crashed_is_down_but_not_lost)
 {
-    begin(6);
+    begin_quick(6);
     for (int i = 0; i < 6; i++)
         attach(i);
     dispatcher_on_closed(d, &agents[4], agents[4].node);
@@ -354,7 +381,7 @@ END_TEST
 
 START_TEST(a_shutdown_is_in_the_store_until_the_node_has_booted_and_is_no_mass_silence)
 {
-    begin(4);
+    begin_quick(4);
     for (int i = 0; i < 4; i++)
         attach(i);
     agents[2].shutting_down = agents[3].shutting_down = true;
@@ -375,7 +402,7 @@ END_TEST
 
 START_TEST(a_broken_connection_alone_is_no_silence)
 {
-    begin(2);
+    begin_quick(2);
     attach(0);
     attach(1);
     dispatcher_on_closed(d, &agents[1], agents[1].node);
@@ -417,7 +444,8 @@ START_TEST(a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop)
 }
 END_TEST
 
-UNIT_MAIN("manager/dispatcher/silence", other_messages_and_unread_ones_are_signs_of_life,
+UNIT_MAIN("manager/dispatcher/silence", by_default_a_node_is_suspect_after_3_s_and_down_after_8_s,
+          other_messages_and_unread_ones_are_signs_of_life,
           a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the_time_is_over,
           a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth,
           a_new_period_is_sent_at_once_and_counts_from_then,
