@@ -171,6 +171,11 @@ int64_t volume_failover_ns(const struct service *svc)
     return volume_tasks_at_once(svc->o->spec) > 1 ? VOLUME_FAILOVER_NS : VOLUME_FAILOVER_NEVER;
 }
 
+bool volume_failover_is_set(const struct service *svc)
+{
+    return label_of(svc, VOLUME_FAILOVER_LABEL) != NULL;
+}
+
 int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e)
 {
     int64_t ns = VOLUME_FAILOVER_NEVER;

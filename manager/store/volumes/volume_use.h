@@ -54,6 +54,7 @@ uint64_t volume_tasks_at_once(const ServiceSpec *spec);
 
 /* How long a slot waits for the node of its volumes when that is down. */
 int64_t volume_failover_ns(const struct service *svc);
+bool volume_failover_is_set(const struct service *svc); /* by the label */
 int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e);
 
 struct standby_wish {

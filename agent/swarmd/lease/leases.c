@@ -1,0 +1,359 @@
+/* leases.c - see leases.h. */
+#include "agent/swarmd/lease/leases.h"
+
+#include <assert.h>
+#include <sodium.h>
+
+#include "common/log.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "proto/message.h"
+#include "proto/node/lease_times.h"
+
+#define STALE_MS 3000 /* without a renewal for so long, the leader is asked too */
+#define REPLY_MS 6000
+#define FIRST_RENEW_MS                                                                             \
+    100 /* the witnesses learn of an offer at about the same time as its holder */
+
+enum { RENEWAL_REQUEST = 1, RENEWAL_GRANT = 2 };
+
+/* A datagram. A grant repeats its request, so only the holder interprets `run` and `sent_ms`. */
+struct renewal {
+    uint8_t type;
+    struct id task;
+    struct id run;
+    uint8_t sent_ms[sizeof(uint64_t)];
+    uint8_t mac[crypto_auth_BYTES]; /* of the above, with Lease.key */
+};
+
+struct leases {
+    struct loop *loop;
+    const struct leases_ops *ops;
+    void *arg;
+    KeptLeases *kept;
+    struct id self;
+    struct id run; /* of this swarmd: a grant to an earlier one may be from another boot's clock */
+    struct timer tick;
+    struct defer flush;
+    uint64_t ticked_ms;
+    uint64_t request, asked_ms; /* the unanswered LeaseRequest; 0: none */
+    bool is_unsaved, is_saving, is_guarded;
+};
+
+static struct id id_in(ProtobufCBinaryData field)
+{
+    struct id id = {0};
+    (void)id_from_bytes(field.data, field.len, &id);
+    return id;
+}
+
+static KeptLease *find(const struct leases *l, struct id task)
+{
+    for (size_t i = 0; i < l->kept->n_leases; i++)
+        if (id_equal(id_in(l->kept->leases[i]->lease->task_id), task))
+            return l->kept->leases[i];
+    return NULL;
+}
+
+static bool is_renewable(const KeptLease *k)
+{
+    return k->lease->state < LEASE__STATE__REVOKED;
+}
+
+static bool has_run_out(const struct leases *l, const KeptLease *k)
+{
+    return l->ops->now_ms(l->arg) >= k->deadline_ms;
+}
+
+static void extend(KeptLease *k, uint64_t from_ms)
+{
+    uint64_t duration_ms = k->lease->duration_ms;
+    uint64_t end_ms = from_ms + (k->is_witness ? lease_wait_ms(duration_ms) : duration_ms);
+    k->deadline_ms = end_ms > k->deadline_ms ? end_ms : k->deadline_ms;
+}
+
+static void flush(struct defer *d)
+{
+    struct leases *l = CONTAINER_OF(d, struct leases, flush);
+    for (size_t i = 0; i < l->kept->n_leases; i++) {
+        KeptLease *k = l->kept->leases[i];
+        field_set(&k->cgroup,
+                  k->is_enforced ? l->ops->cgroup_of(l->arg, id_in(k->lease->task_id)) : "");
+    }
+    l->is_guarded = l->ops->enforce(l->arg, l->kept);
+    if (l->is_unsaved && !l->is_saving) {
+        l->is_unsaved = false;
+        l->is_saving = true;
+        l->ops->save(l->arg, l->kept);
+    }
+    if (!timer_running(&l->tick) && (l->kept->n_leases > 0 || l->is_saving || !l->is_guarded))
+        timer_start_beat(&l->tick, LEASE_RENEW_MS);
+}
+
+/* ---- the leader */
+
+static bool can_confirm(const struct leases *l, const KeptLease *k)
+{
+    if (l->is_unsaved || l->is_saving || !l->is_guarded)
+        return false;
+    return k->is_witness ? k->lease->state == LEASE__STATE__REVOKED && has_run_out(l, k)
+                         : k->lease->state == LEASE__STATE__OFFERED && k->is_enforced;
+}
+
+static void ask(struct leases *l)
+{
+    LeaseRequest q = LEASE_REQUEST__INIT;
+    q.number = l->request = loop_random_below(l->loop, UINT64_MAX / 2) + 1;
+    l->asked_ms = l->ops->now_ms(l->arg);
+    q.confirmed = xcalloc(l->kept->n_leases + 1, sizeof(*q.confirmed));
+    for (size_t i = 0; i < l->kept->n_leases; i++)
+        if (can_confirm(l, l->kept->leases[i]))
+            q.confirmed[q.n_confirmed++] = l->kept->leases[i]->lease->revision;
+    if (!timer_running(&l->tick))
+        timer_start_beat(&l->tick, LEASE_RENEW_MS);
+    l->ops->ask_leader(l->arg, &q);
+    free(q.confirmed);
+}
+
+static void ask_if_due(struct leases *l)
+{
+    uint64_t now_ms = l->ops->now_ms(l->arg);
+    bool is_due = l->request != 0;
+    if (is_due && now_ms - l->asked_ms < REPLY_MS) {
+        if (!timer_running(&l->tick))
+            timer_start_beat(&l->tick, LEASE_RENEW_MS);
+        return;
+    }
+    for (size_t i = 0; i < l->kept->n_leases && !is_due; i++) {
+        const KeptLease *k = l->kept->leases[i];
+        is_due = can_confirm(l, k) ||
+                 (k->is_enforced && k->deadline_ms + STALE_MS < now_ms + k->lease->duration_ms);
+    }
+    if (is_due)
+        ask(l);
+}
+
+void leases_on_session(struct leases *l, struct id self, uint32_t port)
+{
+    l->self = self;
+    l->kept->port = port;
+    l->request = 0;
+    if (l->kept->n_leases > 0)
+        ask(l);
+}
+
+static KeptLease *add(struct leases *l)
+{
+    KeptLeases *kept = l->kept;
+    KeptLease *k = xmalloc(sizeof(*k));
+    kept_lease__init(k);
+    kept->leases = xreallocarray(kept->leases, kept->n_leases + 1, sizeof(KeptLease *));
+    kept->leases[kept->n_leases++] = k;
+    return k;
+}
+
+static void take(struct leases *l, const Lease *lease)
+{
+    KeptLease *k = find(l, id_in(lease->task_id));
+    bool has_new_terms =
+        k == NULL || memcmp(k->lease->key.data, lease->key.data, lease->key.len) != 0;
+    l->is_unsaved = l->is_unsaved || k == NULL || k->lease->revision != lease->revision;
+    k = k != NULL ? k : add(l);
+    message_wipe_free(k->lease);
+    k->lease = message_copy(&lease->base);
+    if (has_new_terms) {
+        k->is_witness = !id_equal(id_in(lease->holder), l->self);
+        k->is_enforced = false;
+        k->deadline_ms = 0;
+        timer_start(&l->tick, FIRST_RENEW_MS);
+    }
+    if (k->is_witness) {
+        if (has_new_terms) /* it may have renewed this lease before, and lost the record */
+            extend(k, l->ops->now_ms(l->arg));
+        return;
+    }
+    /* An offer waits for a witness's answer: otherwise the loss of the managers would end it. */
+    k->is_enforced = k->is_enforced || lease->is_requested || lease->state != LEASE__STATE__OFFERED;
+    if (is_renewable(k))
+        extend(k, l->asked_ms);
+    else if (lease->state == LEASE__STATE__EXPIRED)
+        k->deadline_ms = 0;
+}
+
+static void drop(struct leases *l, size_t i)
+{
+    message_wipe_free(l->kept->leases[i]);
+    l->kept->leases[i] = l->kept->leases[--l->kept->n_leases];
+    l->is_unsaved = true;
+}
+
+static bool is_named(const LeaseReply *reply, struct id task)
+{
+    for (size_t i = 0; i < reply->n_leases; i++)
+        if (id_equal(id_in(reply->leases[i]->task_id), task))
+            return true;
+    return false;
+}
+
+static bool is_well_formed(const Lease *lease)
+{
+    return lease != NULL && lease->key.len == crypto_auth_KEYBYTES;
+}
+
+void leases_on_reply(struct leases *l, const LeaseReply *reply)
+{
+    if (reply->number == 0)
+        ask(l);
+    if (reply->number == 0 || reply->number != l->request)
+        return;
+    l->request = 0;
+    for (size_t i = 0; i < reply->n_leases; i++)
+        if (is_well_formed(reply->leases[i]))
+            take(l, reply->leases[i]);
+    for (size_t i = l->kept->n_leases; i-- > 0;) {
+        /* The leader also forgets the lease of a task that it has replaced. */
+        struct id task = id_in(l->kept->leases[i]->lease->task_id);
+        if (!is_named(reply, task) &&
+            (leases_allow_start(l, task) || !l->ops->may_run(l->arg, task)))
+            drop(l, i);
+    }
+    flush(&l->flush);
+}
+
+void leases_on_saved(struct leases *l, bool is_saved)
+{
+    assert(l->is_saving);
+    l->is_saving = false;
+    if (!is_saved)
+        l->is_unsaved = true; /* the next tick tries again */
+    else if (l->is_unsaved)
+        flush(&l->flush);
+    else
+        ask_if_due(l);
+}
+
+/* ---- the witnesses */
+
+static void send_renewal(struct leases *l, const KeptLease *k, struct renewal *m, struct ip to)
+{
+    (void)crypto_auth(m->mac, (const uint8_t *)m, offsetof(struct renewal, mac),
+                      k->lease->key.data);
+    l->ops->send(l->arg, to, m, sizeof(*m));
+}
+
+static void ask_witnesses(struct leases *l, const KeptLease *k, uint64_t now_ms)
+{
+    struct renewal m = {.type = RENEWAL_REQUEST, .task = id_in(k->lease->task_id), .run = l->run};
+    memcpy(m.sent_ms, &now_ms, sizeof(now_ms));
+    struct ip to;
+    for (size_t i = 0; i < k->lease->n_witnesses; i++)
+        if (ip_parse(k->lease->witnesses[i]->addr, &to))
+            send_renewal(l, k, &m, to);
+}
+
+void leases_on_datagram(struct leases *l, struct ip from, const uint8_t *p, size_t n)
+{
+    struct renewal m;
+    if (n != sizeof(m))
+        return;
+    memcpy(&m, p, sizeof(m));
+    KeptLease *k = find(l, m.task);
+    if (k == NULL || !is_renewable(k) ||
+        crypto_auth_verify(m.mac, p, offsetof(struct renewal, mac), k->lease->key.data) != 0)
+        return;
+    uint64_t now_ms = l->ops->now_ms(l->arg), sent_ms;
+    memcpy(&sent_ms, m.sent_ms, sizeof(sent_ms));
+    if (k->is_witness && m.type == RENEWAL_REQUEST) {
+        extend(k, now_ms);
+        m.type = RENEWAL_GRANT;
+        send_renewal(l, k, &m, from);
+    } else if (!k->is_witness && m.type == RENEWAL_GRANT && id_equal(m.run, l->run) &&
+               now_ms - sent_ms < LEASE_MS_MIN / 2) {
+        l->is_unsaved = l->is_unsaved || !k->is_enforced;
+        k->is_enforced = true;
+        extend(k, sent_ms);
+        defer_call(&l->flush);
+    }
+}
+
+static void on_tick(struct timer *t)
+{
+    struct leases *l = CONTAINER_OF(t, struct leases, tick);
+    uint64_t now_ms = l->ops->now_ms(l->arg);
+    flush(&l->flush);
+    for (size_t i = 0; i < l->kept->n_leases; i++) {
+        const KeptLease *k = l->kept->leases[i];
+        if (k->is_enforced && k->deadline_ms > l->ticked_ms && k->deadline_ms <= now_ms)
+            log_warn("task %s: neither the leader nor a witness has renewed its lease -> killed, "
+                     "because another node may take over its storage",
+                     id_text(id_in(k->lease->task_id)).s);
+        if (!k->is_witness)
+            ask_witnesses(l, k, now_ms);
+    }
+    l->ticked_ms = now_ms;
+    ask_if_due(l);
+}
+
+/* ---- the tasks */
+
+bool leases_is_held(const struct leases *l, struct id task)
+{
+    const KeptLease *k = find(l, task);
+    return k != NULL && k->is_enforced && !has_run_out(l, k);
+}
+
+bool leases_allow_start(const struct leases *l, struct id task)
+{
+    const KeptLease *k = find(l, task);
+    return k == NULL || !k->is_enforced || !has_run_out(l, k);
+}
+
+bool leases_cover_start(struct leases *l, struct id task)
+{
+    if (!leases_is_held(l, task))
+        return leases_allow_start(l, task);
+    flush(&l->flush);
+    return l->is_guarded;
+}
+
+struct leases *leases_new(struct loop *loop, KeptLeases *kept, const struct leases_ops *ops,
+                          void *arg)
+{
+    static const KeptLeases none = KEPT_LEASES__INIT;
+    struct leases *l = xmalloc(sizeof(*l));
+    *l = (struct leases){.loop = loop,
+                         .ops = ops,
+                         .arg = arg,
+                         .kept = kept != NULL ? kept : xmemdup(&none, sizeof(none)),
+                         .run = id_new(loop)};
+    timer_init(&l->tick, loop, on_tick);
+    defer_init(&l->flush, loop, flush);
+    for (size_t i = l->kept->n_leases; i-- > 0;) {
+        if (!is_well_formed(l->kept->leases[i]->lease))
+            drop(l, i);
+        else if (l->kept->leases[i]->is_witness) /* its renewals are not written down */
+            extend(l->kept->leases[i], ops->now_ms(arg));
+        l->is_unsaved = true;
+        timer_start(&l->tick, 0);
+    }
+    return l;
+}
+
+void leases_clear(struct leases *l)
+{
+    l->request = 0;
+    while (l->kept->n_leases > 0) {
+        drop(l, 0);
+        defer_call(&l->flush);
+    }
+}
+
+void leases_free(struct leases *l)
+{
+    if (l == NULL)
+        return;
+    timer_stop(&l->tick);
+    defer_cancel(&l->flush);
+    message_wipe_free(l->kept);
+    free(l);
+}

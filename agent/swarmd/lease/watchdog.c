@@ -1,0 +1,115 @@
+/* watchdog.c - see watchdog.h. */
+#include "agent/swarmd/lease/watchdog.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "agent/swarmd/lease/lease_file.h"
+#include "agent/swarmd/runtime/cgroup/cgroup.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "proto/message.h"
+
+#define LOOK_US 500000
+
+static void on_closed(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+void watchdog_done(struct watchdog *w)
+{
+    if (w->child != NULL)
+        uv_close((uv_handle_t *)STEAL(w->child), on_closed);
+}
+
+static void on_child_exit(uv_process_t *child, int64_t status, int signo)
+{
+    (void)status, (void)signo; /* the next watchdog_set() replaces it */
+    watchdog_done(child->data);
+}
+
+static bool names_a_cgroup(const KeptLeases *kept)
+{
+    for (size_t i = 0; kept != NULL && i < kept->n_leases; i++)
+        if (kept->leases[i]->cgroup[0] != '\0')
+            return true;
+    return false;
+}
+
+int watchdog_set(struct watchdog *w, struct loop *loop, const char *path, const KeptLeases *kept,
+                 struct err *e)
+{
+    int rv = lease_file_write(path, kept, e);
+    if (rv < 0 || !names_a_cgroup(kept))
+        return rv;
+    CLEANUP(freep) char *lock_path = xasprintf("%s.lock", path);
+    CLEANUP(closep) int lock = open(lock_path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) < 0)
+        return errno == EWOULDBLOCK ? 0 : err_errno(e, errno, "lock %s", lock_path);
+    const char *args[] = {"swarm-watchdog", WATCHDOG_COMMAND, path, NULL};
+    uv_stdio_container_t input = {.flags = UV_INHERIT_FD, .data.fd = lock};
+    const uv_process_options_t options = {.exit_cb = on_child_exit,
+                                          .file = "/proc/self/exe",
+                                          .args = (char **)args,
+                                          .flags = UV_PROCESS_DETACHED,
+                                          .stdio = &input,
+                                          .stdio_count = 1};
+    watchdog_done(w);
+    w->child = xcalloc(1, sizeof(*w->child));
+    w->child->data = w;
+    rv = uv_spawn(loop_uv(loop), w->child, &options);
+    if (rv == 0)
+        return 0;
+    watchdog_done(w);
+    return err_set(e, ERR_IO, "start the watchdog: %s", uv_strerror(rv));
+}
+
+/* If the file cannot be read, the last deadlines hold. */
+static bool has_work(const char *path, KeptLeases **kept)
+{
+    KeptLeases *fresh = lease_file_read(path);
+    if (fresh != NULL) {
+        message_wipe_free(*kept);
+        *kept = fresh;
+    }
+    return names_a_cgroup(*kept);
+}
+
+/* swarmd writes the file and then tries the lock, so the file is read once more without the lock.
+ */
+static bool goes_on(const char *path, KeptLeases **kept)
+{
+    return has_work(path, kept) || (flock(STDIN_FILENO, LOCK_UN) == 0 && has_work(path, kept) &&
+                                    flock(STDIN_FILENO, LOCK_EX | LOCK_NB) == 0);
+}
+
+int watchdog_main(int argc, char **argv)
+{
+    struct cgroups *cg = NULL;
+    struct err e = {0};
+    prctl(PR_SET_NAME, WATCHDOG_COMMAND);
+    (void)signal(SIGTERM, SIG_IGN);            /* it may be meant for every process of swarmd */
+    (void)mlockall(MCL_CURRENT | MCL_ONFAULT); /* where allowed: the host's disk may die */
+    if (argc != 3 || cgroups_new(&cg, NULL, &e) < 0)
+        return EXIT_FAILURE;
+    CLEANUP(message_freep) KeptLeases *kept = NULL;
+    /* The clock is read before the file, so that a stall in between kills no renewed task. */
+    for (uint64_t now_ms = lease_clock_ms(); goes_on(argv[2], &kept); now_ms = lease_clock_ms()) {
+        for (size_t i = 0; i < kept->n_leases; i++) {
+            KeptLease *k = kept->leases[i];
+            if (k->cgroup[0] != '\0' && now_ms >= k->deadline_ms &&
+                cgroup_kill(cg, k->cgroup, &e) == 0)
+                field_set(&k->cgroup, "");
+        }
+        usleep(LOOK_US);
+    }
+    cgroups_free(cg);
+    return EXIT_SUCCESS;
+}
