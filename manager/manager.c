@@ -82,8 +82,15 @@ static void fail_not_leader(struct manager *m, struct rpc *conn, uint64_t call_i
     rpc_fail(conn, call_id, ERR_NOT_LEADER, msg);
 }
 
+static const char *relay_target(void *arg)
+{
+    const struct manager *m = arg;
+    const char *leader = manager_leader_addr(m);
+    return leader != NULL && store_has_level(m->store, STORE_LEVEL_OUTAGES) ? leader : "";
+}
+
 /* WhoLeads, packed: the caller's to free. */
-static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
+static uint8_t *who_leads(struct manager *m, size_t *ret_len)
 {
     WhoLeads r = WHO_LEADS__INIT;
     const char *addr = manager_leader_addr(m);
@@ -93,6 +100,7 @@ static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
                      ? managers_of_material(known.list, &r.n_managers)
                      : managers_list(m->store, &r.n_managers);
     r.managers_index = known_managers_index(&known);
+    r.relays = relay_target(m)[0] != '\0';
     r.wants_tasks = store_is_in_grace(m->store);
     relocate_correct_list(m, r.managers, r.n_managers);
     *ret_len = who_leads__get_packed_size(&r);
@@ -125,8 +133,16 @@ static uint64_t current_term(void *arg)
     return raft_node_term(m->raft);
 }
 
-static const struct leader_wait_ops leader_wait_ops = {
-    .leader_addr = current_leader_addr, .term = current_term, .answer = manager_reply_who_leads};
+static uint64_t leader_silent_ms(void *arg)
+{
+    const struct manager *m = arg;
+    return raft_node_leaderless_ms(m->raft);
+}
+
+static const struct leader_wait_ops leader_wait_ops = {.leader_addr = current_leader_addr,
+                                                       .term = current_term,
+                                                       .silent_ms = leader_silent_ms,
+                                                       .answer = manager_reply_who_leads};
 
 static void note_kept_keys(struct manager *m, struct rpc *conn, struct id node, uint64_t call_id,
                            const uint8_t *p, size_t n)
@@ -219,6 +235,7 @@ static bool store_lags(void *arg)
 
 static const struct gate_ops gate_ops = {.intercept = recovery_intercept,
                                          .store_lags = store_lags,
+                                         .relay_target = relay_target,
                                          .on_call = on_gate_call,
                                          .on_note = on_gate_note,
                                          .on_closed = on_gate_closed,
@@ -329,8 +346,14 @@ static void on_new_leader(void *arg)
     api_on_new_leader(m->api);
 }
 
-static const struct raft_node_ops raft_ops = {.on_leadership = on_leadership,
-                                              .on_new_leader = on_new_leader};
+static unsigned round_trip_ms(void *arg)
+{
+    const struct manager *m = arg;
+    return transport_round_trip_ms(m->transport);
+}
+
+static const struct raft_node_ops raft_ops = {
+    .round_trip_ms = round_trip_ms, .on_leadership = on_leadership, .on_new_leader = on_new_leader};
 
 static void on_disk_level(void *arg, enum disk_level level, const char *why)
 {

@@ -44,7 +44,7 @@ void goodbye_begin(struct peer *p, uint64_t back_within_ms)
     throttle_log(&p->goodbyes, now_ms, LOG_INFO,
                  "node %s: restarting, expected back within %.0f s -> no tasks move until then",
                  dispatcher_name_of(p->dispatcher, p->id), (double)ms / 1000);
-    if (p->wire->watch_host == NULL)
+    if (p->wire->watch_host == NULL || p->is_relayed)
         return;
     void *conn = p->conn;
     goodbye_end(p);

@@ -68,6 +68,7 @@ struct peer {
     struct list in_window; /* dispatcher.window */
     bool suspect_told, down_told;
     bool is_away;     /* in dispatcher.returns */
+    bool is_relayed;  /* its TCP peer is a follower, so TCP says nothing about its host */
     bool has_hung_up; /* its connection closed before it fell silent, which takes a live kernel */
     bool is_stalled;  /* when it was declared down its host answered, and swarmd did not */
     uint64_t suspect_ms; /* when: from suspect to down takes its time even if we were stalled */

@@ -32,7 +32,7 @@ static bool is_a_copy(struct peer *p, const SessionRequest *q, const struct wire
         return false;
     wire->address(conn, here, sizeof(here));
     p->wire->address(p->conn, there, sizeof(there));
-    if (strcmp(here, there) == 0)
+    if (strcmp(here, there) == 0 && !q->is_relayed)
         return false;
     CLEANUP(freep)
     char *why = xasprintf("node %s is at %s, and also connects from %s: one of the two hosts is a "
@@ -119,6 +119,7 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
     }
     p->wire = wire;
     p->conn = conn;
+    p->is_relayed = q->is_relayed;
     p->session_id = id_new(d->loop);
     d->sessions++;
     status_sender_init(&p->statuses, d->statuses, wire, conn, node);
@@ -135,7 +136,7 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
                      "node %s: its host is shutting down -> its tasks are moved or stopped",
                      dispatcher_name_of(d, node));
     p->is_shutting_down = q->shutting_down;
-    registration_take(p, o, q, addr);
+    registration_take(p, o, q, p->is_relayed ? o->o->addr : addr);
     peer_heard(p);
     reply_session(p, o, call_id);
     peer_send_soon(p);

@@ -232,7 +232,7 @@ static char *down_text(const struct peer *p)
         return xstrdup(NODE_MESSAGE_SHUT_DOWN);
     if (p->goodbye.host != NULL)
         return xstrdup(NODE_MESSAGE_DAEMON_STOPPED);
-    if (p->is_stalled)
+    if (p->is_stalled && !p->is_relayed)
         return xstrdup(NODE_MESSAGE_DAEMON_STALLED);
     return xasprintf("no heartbeat for %.1f s", (double)silent_ms / 1000);
 }

@@ -13,6 +13,7 @@
 #include "common/mem.h"
 #include "common/net/listener.h"
 #include "common/net/throttle.h"
+#include "common/net/tunnels.h"
 #include "common/tls/tls.h"
 #include "common/tls/tls_hint.h"
 #include "manager/ca/ca.h"
@@ -20,12 +21,13 @@
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/node/leader_hint.h"
+#include "proto/node/relay.h"
 #include "proto/port.h"
 
 #define USER_TIMEOUT_MS 5000
 
-/* In the order of preference: a node offers the first beside the second. */
-static const char *const protocols[] = {TASK_API_ALPN, "swarm-rpc",  "swarm-raft",
+/* In the order of preference: a node offers either of the first two beside swarm-rpc. */
+static const char *const protocols[] = {TASK_API_ALPN, RELAY_ALPN,   "swarm-rpc", "swarm-raft",
                                         "swarm-api",   "swarm-join", NULL};
 
 struct gate {
@@ -36,6 +38,7 @@ struct gate {
     struct listener *listener;
     struct tls_ctx *server_tls, *raft_tls, *api_tls, *rpc_tls;
     struct connections connections;
+    struct tunnels relays;
     bool follows;
     struct throttle refused; /* log lines that callers cause */
 
@@ -54,6 +57,27 @@ static void finish_close_if_done(struct gate *g)
 static void on_connection_gone(struct connections *cs)
 {
     finish_close_if_done(CONTAINER_OF(cs, struct gate, connections));
+}
+
+/* An expired certificate will do, as the node may be on its way to renew it. The leader checks the
+ * node again, and closes the connections of one that is removed. */
+static void relay_to_leader(struct gate *g, struct stream *s)
+{
+    const struct stream_options opt = {.tcp_user_timeout_ms = USER_TIMEOUT_MS};
+    const struct node *node;
+    struct err e = {0};
+    char host[HOST_BYTES];
+    uint16_t port;
+    if (ca_identify_of_any_age(g->store, stream_peer_certificate(s), &node, &e) < 0)
+        connections_drop(&g->connections, s, e.msg);
+    else if (host_port_parse(g->ops->relay_target(g->arg), SWARM_PORT, host, &port, NULL) < 0)
+        connections_drop(&g->connections, s, "there is no leader to relay to");
+    else if (g->relays.len >= GATE_RELAYS_MAX ||
+             tunnels_count(&g->relays, node->id) >= GATE_RELAYS_OF_ONE)
+        connections_drop(&g->connections, s, "too many relayed connections");
+    else
+        tunnels_add(&g->relays, node->id, s,
+                    stream_connect_tcp(g->loop, host, port, &opt, NULL, NULL));
 }
 
 static void on_accept(struct listener *ln, void *arg, struct stream *s)
@@ -79,6 +103,8 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
             connections_drop(&g->connections, s, e.msg);
         else
             g->ops->on_task(g->arg, s, node->id);
+    } else if (strcmp(alpn, RELAY_ALPN) == 0) {
+        relay_to_leader(g, s);
     } else if (strcmp(alpn, "swarm-rpc") != 0) {
         connections_drop(&g->connections, s, "offers no supported protocol (no ALPN)");
     } else if (ca_identify_of_any_age(g->store, c, &node, &e) == 0) {
@@ -108,6 +134,7 @@ struct gate *gate_new(struct loop *loop, struct store *store, const struct gate_
     g->ops = ops;
     g->arg = arg;
     connections_init(&g->connections, loop, store, ops, arg, on_connection_gone);
+    tunnels_init(&g->relays);
     defer_init(&g->finish_close, loop, on_finish_close);
     return g;
 }
@@ -201,7 +228,7 @@ int gate_listen(struct gate *g, const char *host, uint16_t port, struct err *e)
     struct listener_options opt = {
         .stream = {.tls = g->server_tls, .tcp_user_timeout_ms = USER_TIMEOUT_MS},
         .max_streams = GATE_NODES_MAX + GATE_STRANGERS_MAX + GATE_STRANGERS_WAITING_MAX +
-                       GATE_HANDSHAKES_MAX + GATE_WAITING_MAX + 256,
+                       GATE_HANDSHAKES_MAX + GATE_WAITING_MAX + GATE_RELAYS_MAX + 256,
         .max_handshakes = GATE_HANDSHAKES_MAX,
         .max_waiting = GATE_WAITING_MAX,
         .is_urgent = is_manager_address};
@@ -256,6 +283,7 @@ void gate_close(struct gate *g, void (*closed)(void *arg), void *arg)
     g->closing = true;
     g->closed = closed;
     g->closed_arg = arg;
+    tunnels_close(&g->relays);
     connections_close(&g->connections);
     if (g->listener != NULL)
         listener_close(g->listener, on_listener_closed, g);

@@ -7,6 +7,7 @@
  *     swarm-raft   a manager                      -> on_raft
  *     swarm-api    a manager                      -> on_api
  *     swarm-task   a node that was asked for it   -> on_task
+ *     swarm-relay  a node of the swarm            -> the leader's port (proto/node/relay.h)
  *
  * The TLS handshake checks the chain; who the certificate is and whether it still counts is read
  * from the store, here for each connection and again for each call. A node that is refused gets its
@@ -54,7 +55,9 @@ struct stream;
 #define GATE_HANDSHAKES_MAX        256   /* at once, half of them from one address */
 #define GATE_WAITING_MAX           8192 /* to shake hands: after a failover all agents come at once */
 #define GATE_NODES_MAX             16384 /* swarm-rpc connections at once */
-#define GATE_TURN_CLOSES           64    /* by gate_send_away(), in one turn of the loop */
+#define GATE_RELAYS_MAX            512   /* tunnels to the leader at once */
+#define GATE_RELAYS_OF_ONE         64 /* of one node: its session, and requests about its tasks */
+#define GATE_TURN_CLOSES           64 /* by gate_send_away(), in one turn of the loop */
 /* What anybody can make us hold is GATE_STRANGERS_MAX times these: a frame that has not all come,
  * and what waits to be sent; and one read of each that waits for a place. JOIN's answer is the
  * longest frame: certificates, managers and data keys, some 20 KiB where all are many. */
@@ -74,6 +77,8 @@ struct gate_ops {
                       const uint8_t *p, size_t n);
     /* May the store lack nodes that the leader's has? May be NULL: never. */
     bool (*store_lags)(void *arg);
+    /* The leader's address if this manager relays to it, else "". */
+    const char *(*relay_target)(void *arg);
     /* A call: answer with rpc_reply() or rpc_fail(). `node` is none for swarm-join. */
     void (*on_call)(void *arg, struct rpc *conn, struct id node, uint16_t method, uint64_t call_id,
                     const uint8_t *p, size_t n);

@@ -27,7 +27,7 @@ struct held_call {
     struct list link;
     struct rpc *conn;
     uint64_t call_id;
-    uint64_t until_ms;
+    uint64_t asked_ms, until_ms;
     uint64_t term; /* in a later one the unreachable manager may be back, and lead */
     char unreachable_addr[HOST_BYTES + 8];
 };
@@ -37,7 +37,8 @@ static bool must_wait(const struct leader_wait *w, const struct held_call *c, co
     if (leader == NULL || loop_now_ms(w->loop) >= c->until_ms)
         return false;
     return leader[0] == '\0' ||
-           (strcmp(leader, c->unreachable_addr) == 0 && w->ops->term(w->arg) == c->term);
+           (strcmp(leader, c->unreachable_addr) == 0 && w->ops->term(w->arg) == c->term &&
+            w->ops->silent_ms(w->arg) >= loop_now_ms(w->loop) - c->asked_ms);
 }
 
 static void on_poll(struct timer *t)
@@ -81,7 +82,10 @@ void leader_wait_free(struct leader_wait *w)
 void leader_wait_on_call(struct leader_wait *w, struct rpc *conn, uint64_t call_id,
                          const uint8_t *p, size_t n)
 {
-    struct held_call call = {.conn = conn, .call_id = call_id, .term = w->ops->term(w->arg)};
+    struct held_call call = {.conn = conn,
+                             .call_id = call_id,
+                             .asked_ms = loop_now_ms(w->loop),
+                             .term = w->ops->term(w->arg)};
     WhoLeadsRequest *q =
         message_unpack_within(&who_leads_request__descriptor, REQUEST_FIELDS_MAX, n, p, NULL);
     if (q != NULL) {

@@ -3,7 +3,8 @@
  * A node that asks while there is no leader would come back with a new TLS handshake, again and
  * again. Instead its answer waits until there is a leader, for as long as the caller allows. It
  * also waits while the leader is the one that the caller has just failed to reach: a follower
- * may believe in a dead leader until its election timeout.
+ * may believe in a dead leader until its election timeout. A new message from that leader ends the
+ * wait: only the path between the two is broken.
  *
  * Lives as long as the manager's raft. A connection has at most one call here. */
 #ifndef MANAGER_LEADER_WAIT_H
@@ -23,6 +24,7 @@ struct rpc;
 struct leader_wait_ops {
     const char *(*leader_addr)(void *arg); /* NULL: this manager leads; "": nobody does */
     uint64_t (*term)(void *arg);
+    uint64_t (*silent_ms)(void *arg); /* since the last message from a leader */
     void (*answer)(void *arg, struct rpc *conn, uint64_t call_id);
 };
 

@@ -47,25 +47,19 @@ static unsigned voters_before_us(const struct raft_node *n)
     return count;
 }
 
-static unsigned *timeout_of(struct raft *r)
-{
-    return r->state == RAFT_CANDIDATE ? &r->candidate_state.randomized_election_timeout
-                                      : &r->follower_state.randomized_election_timeout;
-}
-
 /* libraft starts a pre-vote only in a tick that finds its timeout over, and then draws a new one.
  * The old timeout is put back, so that an ordinary election comes no later than it would have. */
 static void ask_for_pre_votes(struct raft_node *n)
 {
     struct raft *r = &n->raft;
     const raft_time start = r->election_timer_start;
-    const unsigned timeout = *timeout_of(r);
+    const unsigned timeout = *ticks_drawn_timeout(r);
     r->election_timer_start -= timeout;
     raft_shim_tick(n->shim);
     if (r->current_term != n->failover.term || r->state == RAFT_LEADER)
         return;
     r->election_timer_start = start;
-    *timeout_of(r) = timeout;
+    *ticks_drawn_timeout(r) = timeout;
 }
 
 static void on_timer(struct timer *t)

@@ -62,8 +62,8 @@ void members_on_heard(void *arg, raft_id from, const struct raft_message *m)
     }
     p->heard_ms = loop_now_ms(n->loop);
     if (shows_health(n, p, m))
-        p->healthy_until_ms =
-            loop_now_ms(n->loop) + (uint64_t)HEALTHY_TIMEOUTS * n->election_timeout_ms;
+        p->healthy_until_ms = loop_now_ms(n->loop) +
+                              (uint64_t)HEALTHY_TIMEOUTS * n->election_timeout_ms + n->slow_link_ms;
     if (m->type == RAFT_IO_APPEND_ENTRIES_RESULT && m->append_entries_result.rejected == 0)
         p->last_index = m->append_entries_result.last_log_index;
 }

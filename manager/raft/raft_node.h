@@ -49,6 +49,8 @@ struct raft_node_ops {
     /* The disk failed, an entry cannot be understood, a snapshot does not open: memory and disk may
      * disagree. Must not return in a program (fail_stop); NULL does that. */
     void (*on_failure)(void *arg, const char *msg);
+    /* Of the slowest path to another manager. NULL: the election timeout is fixed (ticks.h). */
+    unsigned (*round_trip_ms)(void *arg);
 };
 
 struct raft_node_options {

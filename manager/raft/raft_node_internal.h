@@ -53,8 +53,10 @@ struct raft_node {
     bool started, closing, failed;
     struct timer tick_timer; /* ticks.c */
     uint64_t tick_due_ms;
-    unsigned tick_waits; /* times that it has put off a timeout, to read the sockets first */
-    int tick_state;      /* for which, and in which term, it was set */
+    unsigned slow_link_ms;   /* added to the election timeout */
+    uint64_t measure_due_ms; /* when the round trip is measured next */
+    unsigned tick_waits;     /* times that it has put off a timeout, to read the sockets first */
+    int tick_state;          /* for which, and in which term, it was set */
     raft_term tick_term;
     struct err restore_error;
 

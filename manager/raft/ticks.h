@@ -6,6 +6,10 @@
  * whose different time outs end in the same tick: they stand at once and split the votes. So the
  * ticks are a timer of ours, set to the moment at which there is something to do.
  *
+ * The election timeout follows the network. It is doubled while there is a leader, which outlasts a
+ * link that is saturated all of a sudden, and grows with the round trip, which outlasts TCP's
+ * retransmissions. No safety rule depends on it, so managers need not agree on it.
+ *
  * The timer belongs to the raft_node; ticks.c is a part of it. */
 #ifndef MANAGER_RAFT_TICKS_H
 #define MANAGER_RAFT_TICKS_H
@@ -16,6 +20,8 @@
  * next heartbeat. All others: until their time out, which may move away while they sleep (the
  * tick then finds nothing to do), and never nearer than an election timeout from now. */
 unsigned ticks_delay_ms(const struct raft *r, unsigned heartbeat_ms, raft_time now);
+/* The randomized election timeout of a follower or a candidate. */
+unsigned *ticks_drawn_timeout(struct raft *r);
 
 struct raft_node;
 

@@ -2,6 +2,7 @@
 #include "manager/raft/transport.h"
 
 #include <assert.h>
+#include <netinet/tcp.h>
 #include <raft.h>
 #include <raft/uv.h>
 #include <string.h>
@@ -659,6 +660,23 @@ void transport_hang_up(struct transport *t, uint64_t raft_id)
         k->broken = true;
         link_close(k);
     }
+}
+
+unsigned transport_round_trip_ms(const struct transport *t)
+{
+    unsigned longest_us = 0;
+    LIST_FOR_EACH(k, &t->links, struct link, link) {
+        if (!k->dialled || k->state != LINK_PUMPING)
+            continue;
+        struct tcp_info info;
+        CLEANUP(closep) int fd = stream_dup_fd(k->tls);
+        if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)}) < 0 ||
+            info.tcpi_last_data_sent > PEER_TIMEOUT_MS)
+            continue;
+        if (info.tcpi_rtt + info.tcpi_rttvar > longest_us)
+            longest_us = info.tcpi_rtt + info.tcpi_rttvar;
+    }
+    return longest_us / 1000;
 }
 
 void transport_free(struct transport *t)

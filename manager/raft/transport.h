@@ -94,6 +94,9 @@ void transport_check_again(struct transport *t);
  */
 void transport_hang_up(struct transport *t, uint64_t raft_id);
 
+/* The longest round trip that TCP measures on the connections that are in use; 0: there is none. */
+unsigned transport_round_trip_ms(const struct transport *t);
+
 /* After raft_close()'s callback (or before raft_init()). */
 void transport_free(struct transport *t);
 

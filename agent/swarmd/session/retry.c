@@ -4,8 +4,9 @@
 #include "common/loop.h"
 
 #define CONNECT_TIMEOUT_MS  1000
-#define ELECTION_MS         1200 /* raft's longest election timeout, and the election itself */
+#define ELECTION_MS         1200 /* what may be left of raft's timeout, and the election */
 #define SPREAD_AGAIN_MS     400  /* from this backoff on, failures look like overload */
+#define QUICK_CONNECTS      5    /* a round over five managers */
 #define TIMEOUT_STEP_MS     1000
 #define SPREADS_PER_TIMEOUT 4
 
@@ -34,9 +35,18 @@ uint64_t retry_pause_ms(struct retry *r, struct loop *loop, enum retry_target ta
     return ms;
 }
 
+uint64_t retry_shorten_pause_ms(const struct retry *r, uint64_t pause_ms, uint64_t took_ms)
+{
+    if (r->spread_ms >= RETRY_LARGE_SPREAD_MS || took_ms >= RETRY_TIMEOUT_MS_MIN)
+        return pause_ms; /* a manager that accepts and does not answer may be overloaded */
+    uint64_t left_ms = took_ms < CONNECT_TIMEOUT_MS ? CONNECT_TIMEOUT_MS - took_ms : 0;
+    return pause_ms < left_ms ? pause_ms : left_ms;
+}
+
 uint32_t retry_connect_timeout_ms(const struct retry *r)
 {
-    return CONNECT_TIMEOUT_MS + r->spread_ms;
+    /* TCP repeats its SYN after a second, so one still leaves each second. */
+    return (r->timeouts < QUICK_CONNECTS ? 1U : 2U) * CONNECT_TIMEOUT_MS + r->spread_ms;
 }
 
 uint32_t retry_timeout_ms(const struct retry *r)

@@ -12,11 +12,12 @@
 
 struct loop;
 
-#define RETRY_BACKOFF_MS_MIN 50
-#define RETRY_BACKOFF_MS_MAX 2000
-#define RETRY_SPREAD_MS_MAX  10000
-#define RETRY_TIMEOUT_MS_MIN 3000
-#define RETRY_TIMEOUT_MS_MAX 15000 /* a manager closes what has waited 10 s for its handshake */
+#define RETRY_BACKOFF_MS_MIN  50
+#define RETRY_BACKOFF_MS_MAX  2000
+#define RETRY_LARGE_SPREAD_MS 50 /* from this spread on, a swarm counts as large */
+#define RETRY_SPREAD_MS_MAX   10000
+#define RETRY_TIMEOUT_MS_MIN  3000
+#define RETRY_TIMEOUT_MS_MAX  15000 /* a manager closes what has waited 10 s for its handshake */
 
 struct retry {
     uint32_t spread_ms;
@@ -38,7 +39,13 @@ void retry_set_spread(struct retry *r, uint32_t spread_ms);
 /* Counts a failure, and returns the pause before the next attempt. */
 uint64_t retry_pause_ms(struct retry *r, struct loop *loop, enum retry_target target);
 
-/* Thousands of connections at once overflow the backlog, and a dropped SYN takes a second. */
+/* Shortens the pause after an attempt that got no answer in `took_ms`. In a small swarm such
+ * attempts begin each second, so that a node whose network is back is not declared down meanwhile.
+ */
+uint64_t retry_shorten_pause_ms(const struct retry *r, uint64_t pause_ms, uint64_t took_ms);
+
+/* Thousands of connections at once overflow the backlog, and a dropped SYN takes a second.
+ * Grows with `timeouts` too, for a link whose round trip is longer than that. */
 uint32_t retry_connect_timeout_ms(const struct retry *r);
 /* For a handshake or a call. Grows with `timeouts` too: a node that has just started knows no
  * spread. */

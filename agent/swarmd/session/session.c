@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "agent/swarmd/session/calls.h"
+#include "agent/swarmd/session/dialer.h"
 #include "agent/swarmd/session/managers.h"
 #include "agent/swarmd/session/notes.h"
 #include "agent/swarmd/session/own_manager.h"
@@ -27,14 +28,20 @@
 #include "proto/node/leader_hint.h"
 #include "proto/port.h"
 
-#define LARGE_SWARM_SPREAD_MS 50
-#define PERIOD_MS_DEFAULT     500
-#define PERIOD_MS_MIN         50
-#define PERIOD_MS_MAX         3600000
-#define LINGER_MS             200 /* after GOODBYE the leader keeps its end open, to watch this host */
-#define USER_TIMEOUT_MS       5000
-#define BACK_WITHIN_NS        (INT64_C(30) * 1000000000)
-#define WRONG_CLOCK_MS        60000 /* until the next try, where even a new certificate has ended */
+#define PERIOD_MS_DEFAULT 500
+#define PERIOD_MS_MIN     50
+#define PERIOD_MS_MAX     3600000
+#define LINGER_MS         200 /* after GOODBYE the leader keeps its end open, to watch this host */
+#define USER_TIMEOUT_MS   5000
+#define BACK_WITHIN_NS    (INT64_C(30) * 1000000000)
+#define WRONG_CLOCK_MS    60000 /* until the next try, where even a new certificate has ended */
+/* These leave the time to get through to the leader before it declares this node down. */
+#define TRY_OTHERS_MS                                                                              \
+    2500 /* of silence, after which a node of a small swarm tries other managers */
+#define SECOND_TRY_MS                                                                              \
+    400                 /* to connect to a leader that has just failed, while a relay is offered */
+#define OWN_WAIT_MS 300 /* for this host's manager to know a leader: it may be cut off as we are   \
+                         */
 
 enum phase {
     IDLE,      /* nobody wants a session, or we have no papers */
@@ -60,6 +67,7 @@ struct session {
     struct papers papers;
     struct own_manager own;
     struct search search;
+    struct dialer dialer;
     char data_addr[HOST_BYTES]; /* as the leader was told */
     struct id last;             /* session, by its leader's number */
     bool wants_tasks;           /* the manager asked last: SESSION is to report them */
@@ -67,7 +75,8 @@ struct session {
     enum phase phase;
     struct rpc *conn;          /* from ASKING on; NULL otherwise, and while an old one is closing */
     char addr[HOST_BYTES + 8]; /* whom `conn` reaches */
-    bool wants_leader;         /* a follower may refuse `conn` before the handshake */
+    uint64_t dialled_ms;
+    bool wants_leader; /* a follower may refuse `conn` before the handshake */
     struct retry retry;
     char leader[HOST_BYTES + 8]; /* the last one that we knew of */
     enum last_leader leader_is;
@@ -95,7 +104,7 @@ static void lose_leader(struct session *s, const char *why);
 
 static bool is_large_swarm(const struct session *s)
 {
-    return s->retry.spread_ms >= LARGE_SWARM_SPREAD_MS;
+    return s->retry.spread_ms >= RETRY_LARGE_SPREAD_MS;
 }
 
 /* ---------------------------------------------------------------- heartbeats */
@@ -140,6 +149,9 @@ static bool is_leader_silent(struct session *s)
 {
     uint64_t heard_ms = rpc_heard_ms(s->conn);
     s->unanswered = heard_ms > s->beat_ms ? 0 : s->unanswered + 1;
+    if (s->managers.len > 1 && !is_large_swarm(s) && s->unanswered >= 2 &&
+        loop_now_ms(s->loop) - heard_ms > TRY_OTHERS_MS)
+        return true;
     return s->unanswered >= SESSION_SILENT_PERIODS - 1 &&
            loop_now_ms(s->loop) - heard_ms > SESSION_SILENT_PERIODS * s->period_ms;
 }
@@ -303,24 +315,29 @@ static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err
 
 static const struct rpc_ops rpc_ops = {.on_note = on_note, .on_closed = on_conn_closed};
 
+static bool has_failed(const struct session *s, const char *leader_addr)
+{
+    return s->leader_is == LEADER_FAILED && strcmp(s->leader, leader_addr) == 0;
+}
+
 /* `wants_leader`: a follower may refuse before the handshake. */
 static void dial(struct session *s, const char *addr, bool wants_leader)
 {
-    char host[HOST_BYTES];
-    uint16_t port = SWARM_PORT;
-    if (host_port_parse(own_manager_route(&s->own, addr), SWARM_PORT, host, &port, NULL) < 0)
-        host[0] = '\0'; /* cannot be: it was looked at before; the stream says so then */
+    s->dialled_ms = loop_now_ms(s->loop);
     snprintf(s->addr, sizeof(s->addr), "%s", addr);
     s->wants_leader = wants_leader;
     CLEANUP(tls_ctx_unrefp)
     struct tls_ctx *hinting = wants_leader ? tls_ctx_with_hint(s->papers.tls, LEADER_HINT) : NULL;
-    const struct stream_options opt = {.tls = hinting != NULL ? hinting : s->papers.tls,
-                                       .connect_timeout_ms = retry_connect_timeout_ms(&s->retry),
-                                       .handshake_timeout_ms = retry_timeout_ms(&s->retry),
-                                       .tcp_user_timeout_ms = USER_TIMEOUT_MS,
-                                       .linger_ms = LINGER_MS};
-    static const struct stream_ops none; /* rpc_new() brings its own */
-    struct stream *stream = stream_connect_tcp(s->loop, host, port, &opt, &none, NULL);
+    struct stream_options opt = {.tls = hinting != NULL ? hinting : s->papers.tls,
+                                 .connect_timeout_ms = retry_connect_timeout_ms(&s->retry),
+                                 .handshake_timeout_ms = retry_timeout_ms(&s->retry),
+                                 .tcp_user_timeout_ms = USER_TIMEOUT_MS,
+                                 .linger_ms = LINGER_MS};
+    if (s->dialer.state == DIALER_RELAY_OFFERED && has_failed(s, addr) && !is_large_swarm(s)) {
+        opt.connect_timeout_ms = SECOND_TRY_MS;
+        opt.handshake_timeout_ms = 2 * SECOND_TRY_MS;
+    }
+    struct stream *stream = dialer_connect(&s->dialer, own_manager_route(&s->own, addr), &opt);
     s->conn = rpc_new(stream, NULL, &rpc_ops, s);
     s->n_conns++;
 }
@@ -350,14 +367,31 @@ static void begin_guessing(struct session *s)
     managers_skip(&s->managers, loop_random_below(s->loop, s->guesses));
 }
 
+static bool asks_own_of_several(const struct session *s)
+{
+    return s->managers.len > 1 && own_manager_is_at(&s->own, s->addr);
+}
+
 /* The line has failed, in whatever phase: another try, a little later. */
 static void retry_later(struct session *s, const char *why, enum retry_target target)
 {
     if (s->phase == IDLE || s->phase == WAITING)
         return;
+    bool is_unanswered = s->phase != ATTACHED && (s->conn == NULL || rpc_heard_ms(s->conn) == 0);
+    if (is_unanswered && s->dialer.state == DIALER_RELAY_OFFERED) {
+        log_warn("session: %s: %s -> connecting to the leader through the manager at %s", s->addr,
+                 why, s->dialer.follower);
+        hang_up(s, false);
+        dialer_use_relay(&s->dialer);
+        s->phase = WAITING;
+        timer_start(&s->timer, 0);
+        return;
+    }
+    const char *peer = s->dialer.state == DIALER_RELAYED ? s->dialer.follower : s->addr;
+    dialer_use_direct(&s->dialer);
     if (s->phase == ATTACHED) {
         log_warn("session with %s lost: %s -> looking for the leader", s->addr, why);
-        managers_blame(&s->managers, s->addr);
+        managers_blame(&s->managers, peer);
     } else {
         log_info("session: %s: %s -> asking another manager", s->addr, why);
     }
@@ -371,8 +405,14 @@ static void retry_later(struct session *s, const char *why, enum retry_target ta
         s->leader_is = LEADER_FAILED;
         begin_guessing(s);
     }
+    uint64_t pause_ms = retry_pause_ms(&s->retry, s->loop, target);
+    if (s->phase == ASKING && asks_own_of_several(s))
+        pause_ms = RETRY_BACKOFF_MS_MIN;
+    else if (is_unanswered)
+        pause_ms =
+            retry_shorten_pause_ms(&s->retry, pause_ms, loop_now_ms(s->loop) - s->dialled_ms);
     s->phase = WAITING;
-    timer_start(&s->timer, retry_pause_ms(&s->retry, s->loop, target));
+    timer_start(&s->timer, pause_ms);
 }
 
 /* A session that merely broke says nothing against its leader. */
@@ -453,6 +493,9 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
         lose(s, "a leader without an address");
     } else {
         hang_up(s, false);
+        /* A large swarm's new leader is slow to answer, and relays would add to its load. */
+        if (w->relays && (!is_large_swarm(s) || has_failed(s, w->leader_addr)))
+            dialer_offer_relay(&s->dialer, own_manager_route(&s->own, s->addr));
         dial(s, w->leader_addr, /* wants_leader */ false);
         attach(s);
     }
@@ -541,6 +584,7 @@ static void attach(struct session *s)
     q.description =
         (NodeDescription *)(s->ops->describe != NULL ? s->ops->describe(s->arg) : &nobody);
     q.takes_more = true;
+    q.is_relayed = s->dialer.state == DIALER_RELAYED;
     q.shutting_down = s->ops->is_shutting_down != NULL && s->ops->is_shutting_down(s->arg);
     q.manager_addr = s->own.addr;
     snprintf(s->data_addr, sizeof(s->data_addr), "%s", data_addr(s));
@@ -568,6 +612,12 @@ static void attach(struct session *s)
 static void advance(struct session *s)
 {
     assert(s->phase == WAITING && s->conn == NULL);
+    if (s->dialer.state == DIALER_RELAYED) {
+        dial(s, s->leader, /* wants_leader */ false);
+        attach(s);
+        return;
+    }
+    dialer_use_direct(&s->dialer); /* an offer holds for one attempt */
     const char *addr = s->leader_is == LEADER_TO_TRY ? s->leader : managers_take(&s->managers);
     if (s->guesses > 0 && addr != NULL && strcmp(addr, s->leader) == 0)
         addr = managers_take(&s->managers);
@@ -583,7 +633,7 @@ static void advance(struct session *s)
     dial(s, addr, s->guesses > 0 || (addr == s->leader && is_large_swarm(s)));
     s->phase = ASKING;
     WhoLeadsRequest q = WHO_LEADS_REQUEST__INIT;
-    q.wait_ms = retry_election_ms(&s->retry);
+    q.wait_ms = asks_own_of_several(s) ? OWN_WAIT_MS : retry_election_ms(&s->retry);
     if (s->leader_is == LEADER_FAILED)
         q.unreachable_addr = s->leader;
     send_call(s->conn, METHOD__WHO_LEADS, &q.base, retry_timeout_ms(&s->retry) + q.wait_ms,
@@ -597,10 +647,16 @@ static void on_finish_close(struct defer *d)
     struct session *s = CONTAINER_OF(d, struct session, finish_close);
     void (*closed)(void *arg) = s->closed;
     void *arg = s->closed_arg;
+    dialer_done(&s->dialer);
     managers_done(&s->managers);
     papers_done(&s->papers);
     free(s);
     closed(arg);
+}
+
+static void on_direct_again(struct dialer *d)
+{
+    session_renew(CONTAINER_OF(d, struct session, dialer));
 }
 
 struct session *session_new(struct loop *loop, const char *dir, const struct session_ops *ops,
@@ -613,7 +669,8 @@ struct session *session_new(struct loop *loop, const char *dir, const struct ses
     retry_reset(&s->retry);
     s->period_ms = PERIOD_MS_DEFAULT;
     calls_init(&s->calls, loop);
-    task_streams_init(&s->task_streams, loop, ops->on_task_stream, arg);
+    dialer_init(&s->dialer, loop, &s->papers, on_direct_again);
+    task_streams_init(&s->task_streams, &s->dialer, ops->on_task_stream, arg);
     managers_init(&s->managers, dir);
     papers_init(&s->papers, loop, &s->managers, s->addr);
     search_init(&s->search, loop, &s->managers, &s->papers, &search_ops, s);
@@ -703,6 +760,7 @@ void session_stop(struct session *s, bool will_be_back)
         s->leader_is = LEADER_TO_TRY;
     s->guesses = 0;
     search_stop(&s->search);
+    dialer_use_direct(&s->dialer);
     hang_up(s, true);
     s->phase = IDLE;
 }

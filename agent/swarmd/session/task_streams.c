@@ -1,13 +1,12 @@
 /* task_streams.c - see task_streams.h. */
 #include "agent/swarmd/session/task_streams.h"
 
+#include "agent/swarmd/session/dialer.h"
 #include "common/api/task_api.h"
-#include "common/ip.h"
 #include "common/log.h"
 #include "common/net/stream.h"
 #include "common/tls/tls.h"
 #include "common/tls/tls_hint.h"
-#include "proto/port.h"
 
 struct attempt {
     struct list link;
@@ -28,10 +27,10 @@ static void give_up(struct attempt *a)
     attempt_free(a);
 }
 
-void task_streams_init(struct task_streams *ts, struct loop *loop,
+void task_streams_init(struct task_streams *ts, struct dialer *dialer,
                        void (*on_open)(void *arg, struct stream *s), void *arg)
 {
-    *ts = (struct task_streams){.loop = loop, .on_open = on_open, .arg = arg};
+    *ts = (struct task_streams){.dialer = dialer, .on_open = on_open, .arg = arg};
     list_init(&ts->connecting);
 }
 
@@ -64,10 +63,6 @@ static void on_failed(struct stream *s, void *arg, int rv, const struct err *e)
 void task_streams_connect(struct task_streams *ts, const char *leader_addr, struct tls_ctx *tls)
 {
     static const struct stream_ops ops = {.on_open = on_connected, .on_closed = on_failed};
-    char host[HOST_BYTES];
-    uint16_t port = SWARM_PORT;
-    if (host_port_parse(leader_addr, SWARM_PORT, host, &port, NULL) < 0)
-        return; /* the session has connected to it */
     /* Offered beside the session's protocol, which spares a context; the leader prefers it. */
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *offering = tls_ctx_with_hint(tls, TASK_API_ALPN);
     /* The timeout ends when the stream is open. The even pace of retransmissions that comes with it
@@ -76,6 +71,7 @@ void task_streams_connect(struct task_streams *ts, const char *leader_addr, stru
                                        .tcp_user_timeout_ms = STREAM_CONNECT_TIMEOUT_MS_DEFAULT};
     struct attempt *a = xcalloc(1, sizeof(*a));
     a->owner = ts;
-    a->stream = stream_connect_tcp(ts->loop, host, port, &opt, &ops, a);
+    a->stream = dialer_connect(ts->dialer, leader_addr, &opt);
+    stream_set_ops(a->stream, &ops, a);
     list_add_tail(&ts->connecting, &a->link);
 }

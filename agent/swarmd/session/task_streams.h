@@ -5,18 +5,18 @@
 
 #include "common/list.h"
 
-struct loop;
+struct dialer;
 struct stream;
 struct tls_ctx;
 
 struct task_streams {
-    struct loop *loop;
+    struct dialer *dialer;
     struct list connecting;
     void (*on_open)(void *arg, struct stream *s); /* takes the stream; may be NULL */
     void *arg;
 };
 
-void task_streams_init(struct task_streams *ts, struct loop *loop,
+void task_streams_init(struct task_streams *ts, struct dialer *dialer,
                        void (*on_open)(void *arg, struct stream *s), void *arg);
 /* Gives up those that are not open yet. */
 void task_streams_done(struct task_streams *ts);

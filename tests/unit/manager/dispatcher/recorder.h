@@ -16,6 +16,7 @@
 
 /* One agent as the dispatcher sees it: remembers what it was told, and acts on assignments. */
 struct agent {
+    bool is_relayed;
     struct id node;
     struct map tasks; /* id -> desired + 1 */
     struct map specs; /* task id -> spec_mark(): an agent keeps only the specs of its tasks */
@@ -247,6 +248,7 @@ static inline void say_session(struct agent *a)
     }
     q.assignment_sums = sums.of_bucket;
     q.n_assignment_sums = a->sends_sums ? ASSIGNMENT_BUCKETS : 0;
+    q.is_relayed = a->is_relayed;
     q.takes_more = a->takes_more;
     q.shutting_down = a->shutting_down;
     q.last_session = (ProtobufCBinaryData){ID_BYTES, a->session.b};

@@ -444,7 +444,24 @@ START_TEST(a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop)
 }
 END_TEST
 
-UNIT_MAIN("manager/dispatcher/silence", by_default_a_node_is_suspect_after_3_s_and_down_after_8_s,
+START_TEST(a_follower_that_relays_is_not_taken_for_the_node_s_host)
+{
+    begin(1);
+    attach(0);
+    pass_ms(6000, "a");
+    agents[0].is_relayed = agents[0].host_answers = true;
+    agents[0].address = "10.0.0.2";
+    attach(0);
+    ck_assert_uint_eq(agents[0].fails, 0);
+    pass_ms(8100, "");
+    ck_assert_str_eq(the_node(g, "a")->o->addr, "10.0.0.9");
+    ck_assert(node_is_lost(the_node(g, "a")));
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/dispatcher/silence", a_follower_that_relays_is_not_taken_for_the_node_s_host,
+          by_default_a_node_is_suspect_after_3_s_and_down_after_8_s,
           other_messages_and_unread_ones_are_signs_of_life,
           a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the_time_is_over,
           a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth,

@@ -69,7 +69,16 @@ static inline void on_api(void *arg, struct stream *s, struct id node)
     stream_close(s);
 }
 
-static const struct gate_ops gate_ops = {.on_call = on_call,
+static const char *leader_addr = "";
+
+static inline const char *relay_target(void *arg)
+{
+    (void)arg;
+    return leader_addr;
+}
+
+static const struct gate_ops gate_ops = {.relay_target = relay_target,
+                                         .on_call = on_call,
                                          .on_note = on_note,
                                          .on_closed = on_closed,
                                          .on_raft = on_raft,

@@ -5,6 +5,7 @@
 #include "common/tls/tls_hint.h"
 #include "manager/gate/guests.h"
 #include "proto/node/leader_hint.h"
+#include "proto/node/relay.h"
 #include "tests/lib/log_count.h"
 #include "tests/unit/manager/gate/gate_rig.h"
 
@@ -516,7 +517,53 @@ START_TEST(a_follower_turns_away_only_nodes_that_ask_for_the_leader)
 }
 END_TEST
 
-UNIT_MAIN("manager/gate/gate", each_protocol_lets_in_whom_it_should,
+/* Stands in for the leader, without the inner TLS: it fails each call with ERR_UNIMPLEMENTED. */
+static void on_relayed(struct listener *ln, void *arg, struct stream *s)
+{
+    static const struct rpc_ops ops = {.on_closed = on_conn_closed};
+    (void)ln;
+    (void)rpc_new(s, NULL, &ops, arg);
+}
+
+static bool is_relayed(const struct paper *paper)
+{
+    char why[ERR_MSG_BYTES];
+    return try(RELAY_ALPN, paper, METHOD__SESSION, why) == ERR_UNIMPLEMENTED;
+}
+
+START_TEST(a_follower_relays_only_for_nodes_and_only_so_much_for_each)
+{
+    setup();
+    struct paper w = given_worker("w"), other = given_worker("other");
+    static struct caller callers[GATE_RELAYS_OF_ONE], unused;
+    struct listener *leader;
+    ck_assert_int_eq(listener_new_tcp(&leader, loop, gate_host, 0, NULL, on_relayed, &unused, NULL),
+                     0);
+    ck_assert(!is_relayed(&w));
+    leader_addr = listener_address(leader);
+    ck_assert(!is_relayed(NULL));
+    for (size_t i = 0; i < ARRAY_SIZE(callers); i++) {
+        dial(&callers[i], RELAY_ALPN, &w);
+        call(&callers[i], METHOD__SESSION);
+        ck_assert_int_eq(callers[i].rv, ERR_UNIMPLEMENTED);
+    }
+    ck_assert(!is_relayed(&w));
+    issue(&other, NODE_SPEC__ROLE__WORKER, issued_to_end_before(86400));
+    ck_assert(is_relayed(&other));
+    remove_node(other.id);
+    ck_assert(!is_relayed(&other));
+    for (size_t i = 0; i < ARRAY_SIZE(callers); i++)
+        hang_up(&callers[i]);
+    run_until(listener_streams(leader) == 0);
+    net_close_listener(leader);
+    paper_done(&w);
+    paper_done(&other);
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("manager/gate/gate", a_follower_relays_only_for_nodes_and_only_so_much_for_each,
+          each_protocol_lets_in_whom_it_should,
           wrong_ca_expired_and_unknown_each_hear_their_own_words,
           a_stranger_that_hangs_up_is_heard_of, a_removed_node_loses_its_connection,
           a_node_that_has_left_gets_no_certificate, who_leads_no_more_says_so_and_ends_every_line,

@@ -10,7 +10,7 @@
 static struct loop *loop;
 static struct leader_wait *w;
 static const char *leader;
-static uint64_t term;
+static uint64_t term, heard_ms;
 static size_t answers;
 static char conns[CONNS]; /* only their addresses matter */
 
@@ -26,6 +26,12 @@ static uint64_t current_term(void *arg)
     return term;
 }
 
+static uint64_t silent_ms(void *arg)
+{
+    (void)arg;
+    return loop_now_ms(loop) - heard_ms;
+}
+
 static void answer(void *arg, struct rpc *conn, uint64_t call_id)
 {
     (void)arg, (void)conn, (void)call_id;
@@ -39,7 +45,7 @@ static struct rpc *conn(size_t nth)
 
 static void given_leader(const char *addr)
 {
-    static const struct leader_wait_ops ops = {leader_addr, current_term, answer};
+    static const struct leader_wait_ops ops = {leader_addr, current_term, silent_ms, answer};
     loop = loop_manual_new(1, 0);
     w = leader_wait_new(loop, &ops, NULL);
     leader = addr;
@@ -132,7 +138,20 @@ START_TEST(many_calls_are_answered_over_several_turns)
 }
 END_TEST
 
-UNIT_MAIN("manager/membership/leader_wait", a_call_waits_through_the_dead_leader_and_the_election,
+START_TEST(a_leader_that_is_heard_after_the_call_is_named)
+{
+    given_leader("a:1");
+    heard_ms = loop_now_ms(loop);
+    ask(0, 2000, "a:1");
+    then_answers_after(100, 0);
+    heard_ms = loop_now_ms(loop);
+    then_answers_after(LEADER_WAIT_POLL_MS, 1);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("manager/membership/leader_wait", a_leader_that_is_heard_after_the_call_is_named,
+          a_call_waits_through_the_dead_leader_and_the_election,
           a_leader_that_is_elected_again_is_named,
           older_agents_and_calls_with_a_leader_are_answered_at_once,
           waiting_is_bounded_in_time_and_per_connection, many_calls_are_answered_over_several_turns)

@@ -67,6 +67,7 @@ static raft_time quorum_check_at(uint64_t elapsed_ms)
     struct raft_io io = {.impl = loop, .time = loop_time};
     const raft_time start = loop_now_ms(loop);
     struct raft_node n = {.loop = loop,
+                          .ops = &(struct raft_node_ops){0},
                           .heartbeat_ms = HEARTBEAT_MS,
                           .started = true,
                           .raft = {.io = &io,
@@ -93,8 +94,47 @@ START_TEST(a_bulk_entry_puts_off_the_quorum_check_for_a_while_and_never_brings_i
 }
 END_TEST
 
-UNIT_MAIN("manager/raft/ticks", a_leader_ticks_once_per_heartbeat,
-          a_follower_ticks_when_its_own_time_out_ends,
+static unsigned round_trip_ms(void *arg)
+{
+    return *(unsigned *)arg;
+}
+
+START_TEST(the_election_timeout_follows_the_round_trip)
+{
+    static const struct {
+        raft_id leader;
+        unsigned round_trip_ms, for_ms, timeout_ms;
+    } steps[] = {{0, 0, 1000, 500},     {1, 0, 1000, 1000},  {1, 150, 1000, 2200},
+                 {1, 9000, 3000, 5000}, {1, 0, 60000, 1000}, {0, 150, 1000, 1700}};
+    unsigned measured_ms = 0;
+    struct loop *loop = loop_manual_new(1, 0);
+    struct raft_io io = {.impl = loop, .time = loop_time};
+    struct raft_node n = {
+        .loop = loop,
+        .ops = &(struct raft_node_ops){.round_trip_ms = round_trip_ms},
+        .arg = &measured_ms,
+        .election_timeout_ms = ELECTION_MS,
+        .started = true,
+        .raft = {.io = &io, .state = RAFT_FOLLOWER, .election_timeout = ELECTION_MS}};
+    *ticks_drawn_timeout(&n.raft) = ELECTION_MS + 123;
+    n.shim = raft_shim_new(&n.raft, &io, &(struct raft_shim_options){.owner_ticks = true});
+    ticks_init(&n);
+    ticks_look(&n);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        n.raft.follower_state.current_leader.id = steps[i].leader;
+        measured_ms = steps[i].round_trip_ms;
+        loop_manual_advance(loop, steps[i].for_ms);
+        ck_assert_uint_eq(n.raft.election_timeout, steps[i].timeout_ms);
+        ck_assert_uint_eq(*ticks_drawn_timeout(&n.raft), steps[i].timeout_ms + 123);
+    }
+    ticks_done(&n);
+    raft_shim_free(n.shim);
+    loop_free(loop);
+}
+END_TEST
+
+UNIT_MAIN("manager/raft/ticks", the_election_timeout_follows_the_round_trip,
+          a_leader_ticks_once_per_heartbeat, a_follower_ticks_when_its_own_time_out_ends,
           a_follower_sleeps_no_longer_than_a_timeout_begun_meanwhile,
           a_candidate_has_a_time_out_of_its_own,
           a_time_out_that_passed_without_effect_does_not_spin,

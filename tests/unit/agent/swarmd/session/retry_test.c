@@ -62,6 +62,17 @@ START_TEST(timeouts_grow_with_the_swarm_and_with_each_that_expires)
 }
 END_TEST
 
-UNIT_MAIN("agent/swarmd/session/retry", a_large_swarm_comes_back_evenly_over_its_spread,
+START_TEST(a_node_of_a_small_swarm_without_a_network_tries_each_second)
+{
+    struct retry small = retry_of(0), large = retry_of(2500);
+    ck_assert_uint_eq(retry_shorten_pause_ms(&small, 2000, 0), 1000);
+    ck_assert_uint_eq(retry_shorten_pause_ms(&small, 2000, 1000), 0);
+    ck_assert_uint_eq(retry_shorten_pause_ms(&small, 2000, retry_timeout_ms(&small)), 2000);
+    ck_assert_uint_eq(retry_shorten_pause_ms(&large, 2000, 0), 2000);
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/session/retry", a_node_of_a_small_swarm_without_a_network_tries_each_second,
+          a_large_swarm_comes_back_evenly_over_its_spread,
           a_small_swarm_backs_off_from_50_ms_to_2_s,
           timeouts_grow_with_the_swarm_and_with_each_that_expires)
