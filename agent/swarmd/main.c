@@ -24,6 +24,7 @@
 #include "agent/swarmd/transfer/helper.h"
 #include "common/fs.h"
 #include "common/json.h"
+#include "common/linux/oom_score.h"
 #include "common/linux/standard_fds.h"
 #include "common/log.h"
 #include "common/loop.h"
@@ -187,6 +188,7 @@ static int run(struct program *p)
     signal(SIGPIPE, SIG_IGN);
     umask(0022);
     raise_file_limit();
+    oom_score_protect_self();
     keep_passed_sockets(&p->options);
     uv_loop_init(&p->uv);
     p->loop = loop_uv_new(&p->uv);

@@ -188,6 +188,7 @@ struct container {
     struct container_volumes volumes;
     struct container_endpoints net;
     struct health health;
+    struct oom_rank oom;
     struct view_cache view;
     container_cb *torn_down; /* teardown.c */
 

@@ -85,6 +85,8 @@ static void move(struct container *c, enum life_state to)
     log_debug("container %.12s: %s -> %s", c->id, from->name, life_state_name(to));
     c->life.state = to;
     c->life.moved_ms = loop_now_ms(c->runner->loop);
+    if (to == LIFE_RUNNING)
+        oom_order_on_running(c);
 }
 
 /* ---------------------------------------------------------------- advancing */
@@ -367,6 +369,7 @@ static void enter_creating(struct container *c)
         return;
     }
     container_admit_launch(c, &d->launch);
+    d->launch.spec.oom_score_default = oom_order_first_score(c);
     c->life.is_busy = true;
     runtime_create(c->runner->runtime, &d->launch.spec, on_created, container_ref(c));
 }

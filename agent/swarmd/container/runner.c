@@ -39,7 +39,7 @@ static void take_in(void *arg, const struct container_info *info)
     struct err why = {.msg = "it has no metadata"};
     if (info->note != NULL &&
         (strncmp(info->note, RUNNER_PLUGIN_NOTE, strlen(RUNNER_PLUGIN_NOTE)) == 0 ||
-         strcmp(info->note, RUNNER_PROXY_NOTE) == 0))
+         strcmp(info->note, RUNNER_PROXY_NOTE) == 0 || strcmp(info->note, RUNNER_TEST_NOTE) == 0))
         return;
     LIST_FOR_EACH(o, &r->owners, struct runner_owner, link)
         if (info->note != NULL && o->adopt(o, info, &why))
@@ -240,6 +240,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->forwarders = log_forwarders_new(loop, opt->data_root, r->node.hostname);
     probes_init(&r->probes, loop, opt->swarm_probe_path);
     list_init(&r->containers);
+    oom_order_init(&r->oom, loop);
     list_init(&r->owners);
     list_init(&r->predecessors);
     defer_init(&r->finish_close, loop, on_finish_close);
@@ -365,6 +366,7 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
         if (o->close != NULL)
             o->close(o);
     probes_stop(&r->probes);
+    oom_order_stop(&r->oom);
     host_dns_stop(&r->dns);
     r->n_working++;
     log_forwarders_close(STEAL(r->forwarders), on_forwarders_closed, r);

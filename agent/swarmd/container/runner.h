@@ -27,7 +27,8 @@ struct volumes;
 
 /* The runtime's containers whose notes begin so are managed plugins, and not the runner's. */
 #define RUNNER_PLUGIN_NOTE "plugin "
-#define RUNNER_PROXY_NOTE  "proxy" /* the whole note of the proxy's container, likewise */
+#define RUNNER_PROXY_NOTE  "proxy"     /* the whole note of the proxy's container, likewise */
+#define RUNNER_TEST_NOTE   "self-test" /* and that of the host's self-test */
 
 /* A pull has failed with `why`. True if that was for lack of disk space: `cb` comes later, once,
  * from the loop, and says whether another attempt has more. */

@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "agent/swarmd/container/host_dns.h"
+#include "agent/swarmd/container/oom_order.h"
 #include "agent/swarmd/container/probes.h"
 #include "agent/swarmd/container/runner.h"
 #include "agent/swarmd/container/spec/resolve.h"
@@ -65,6 +66,7 @@ struct runner {
     char gateway[INET_ADDRSTRLEN];
     struct host_dns dns;
     struct probes probes;
+    struct oom_order oom;
     struct log_forwarders *forwarders;
     runner_make_room *make_room;
     void *make_room_arg;

@@ -11,6 +11,7 @@
 #include "agent/swarmd/network/overlay/table/table.h"
 #include "agent/swarmd/proxy/proxy_internal.h"
 #include "agent/swarmd/runtime/runtime.h"
+#include "common/linux/oom_score.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -267,6 +268,7 @@ static void create(struct route_proxy *p, const char *program)
     const struct container_spec *spec = haproxy_spec(&p->haproxy, program);
     if (!runtime_can_limit_pids(p->options.runtime))
         p->haproxy.spec.limits.pids = 0;
+    p->haproxy.spec.oom_score_default = oom_score_own();
     p->is_busy = true;
     runtime_create(p->options.runtime, spec, on_step, p);
 }

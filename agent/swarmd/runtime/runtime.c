@@ -338,6 +338,12 @@ int runtime_stats(const struct runtime *rt, const char *id, struct cgroup_stats 
     return cgroup_stats(rt->env.cgroups, c->cgroup_path, ret, e);
 }
 
+bool runtime_memory_exceeds(const struct runtime *rt, const char *id, uint64_t bytes)
+{
+    const struct instance *c = instance_find(rt, id, NULL);
+    return c != NULL && cgroup_memory_exceeds(rt->env.cgroups, c->cgroup_path, bytes);
+}
+
 int runtime_pids(const struct runtime *rt, const char *id, struct buf *ret, struct err *e)
 {
     const struct instance *c = instance_find(rt, id, e);

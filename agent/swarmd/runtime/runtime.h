@@ -245,6 +245,9 @@ void runtime_list(const struct runtime *rt,
 int runtime_stats(const struct runtime *rt, const char *id, struct cgroup_stats *ret,
                   struct err *e);
 
+/* As cgroup_memory_exceeds(). */
+bool runtime_memory_exceeds(const struct runtime *rt, const char *id, uint64_t bytes);
+
 /* Adds the pids of all that runs in it, as the host counts, one a line. */
 int runtime_pids(const struct runtime *rt, const char *id, struct buf *ret, struct err *e);
 

@@ -529,6 +529,22 @@ int cgroup_stats(const struct cgroups *cg, const char *path, struct cgroup_stats
     return cg->v2_controls ? cgroup_v2_stats(cg, path, ret, e) : cgroup_v1_stats(cg, path, ret, e);
 }
 
+bool cgroup_memory_exceeds(const struct cgroups *cg, const char *path, uint64_t bytes)
+{
+    bool is_v2 = cg->v2_controls;
+    const char *mount = cgroup_mount_of(cg, "memory.stat");
+    const char *total_file = is_v2 ? "memory.current" : "memory.usage_in_bytes";
+    CLEANUP(freep) char *stat = NULL;
+    uint64_t total = 0;
+    struct err e;
+    /* The total is much cheaper to read, and mostly settles the question. */
+    if (mount == NULL || cgroup_read_u64(mount, path, total_file, &total, &e) < 0 ||
+        total <= bytes || cgroup_read(mount, path, "memory.stat", &stat, &e) < 0)
+        return false;
+    uint64_t anonymous = cgroup_key_in(stat, is_v2 ? "anon" : "total_rss");
+    return anonymous + cgroup_key_in(stat, is_v2 ? "shmem" : "total_shmem") > bytes;
+}
+
 int cgroup_pids(const struct cgroups *cg, const char *path, struct buf *ret, struct err *e)
 {
     struct buf dirs = {0};

@@ -173,6 +173,10 @@ int cgroup_remove(const struct cgroups *cg, const char *path, struct err *e);
 int cgroup_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
                  struct err *e);
 
+/* Whether it has more than `bytes` of memory that the kernel cannot drop, as it can cached files.
+ * False if that cannot be read. */
+bool cgroup_memory_exceeds(const struct cgroups *cg, const char *path, uint64_t bytes);
+
 /* Adds the pids of those that live in it and in groups below it, one a line. */
 int cgroup_pids(const struct cgroups *cg, const char *path, struct buf *ret, struct err *e);
 

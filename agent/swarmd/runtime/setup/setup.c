@@ -316,7 +316,7 @@ static void put_flags(struct making *k)
     p->flags |= s->read_only_root ? PLAN_READONLY_ROOT : 0;
     p->flags |= has_own_network(s) ? PLAN_LOOPBACK_UP : 0;
     p->flags |= s->oom_score_adj != 0 ? PLAN_OOM_SCORE : 0;
-    p->oom_score_adj = s->oom_score_adj;
+    p->oom_score_adj = s->oom_score_adj != 0 ? s->oom_score_adj : s->oom_score_default;
     p->stop_signal = s->stop_signal;
     p->stop_grace_ms = s->stop_grace_ms;
     p->clone_flags = CLONE_NEWNS;

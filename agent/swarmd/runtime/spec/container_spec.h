@@ -194,6 +194,7 @@ struct container_spec {
     struct cgroup_limits limits;
     const char *cgroup_parent; /* cgroup_parent.h; NULL = the runtime's */
     int32_t oom_score_adj;
+    int32_t oom_score_default; /* where oom_score_adj is 0; no error if it cannot be set */
 
     enum container_log log;
     uint64_t log_max_bytes; /* 0 = never rotate */
