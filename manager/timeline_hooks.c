@@ -45,6 +45,11 @@ static const char *path_problem(void *arg, struct id node)
     return leader_path_problem(((const struct manager *)arg)->leader, node);
 }
 
+static const struct map *path_blamed(void *arg)
+{
+    return leader_path_blamed(((const struct manager *)arg)->leader);
+}
+
 static void on_hosts(void *arg, const char *json)
 {
     const struct manager *m = arg;
@@ -116,7 +121,7 @@ static void fetch_log(void *arg, struct id task, int64_t lines)
 
 static const struct tracker_ops tracker_ops = {volume_reports, proxy_reports, is_reachable,
                                                image_index,    path_problem,  check_hosts,
-                                               check_backups,  fetch_log};
+                                               check_backups,  fetch_log,     path_blamed};
 
 /* ---- the stamp */
 

@@ -41,6 +41,7 @@
 #include "agent/swarmd/runtime/runtime.h"
 #include "agent/swarmd/secret/secrets.h"
 #include "agent/swarmd/self_upgrade.h"
+#include "agent/swarmd/selftest/selftest.h"
 #include "agent/swarmd/shutdown.h"
 #include "agent/swarmd/standalone/standalones.h"
 #include "agent/swarmd/task/reporter.h"
@@ -362,6 +363,7 @@ static void on_plugins_started(void *arg)
     runner_rebind_api_socket(g->runner);
     runner_sweep(g->runner);
     agent_open_disk_collector(g);
+    agent_watch_faults(g);
     g->self_upgrade = self_upgrade_new(g);
     g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_description, g);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks adopted", g->hostname,
@@ -488,6 +490,8 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     CLOSE(g, image_keeping, image_keeping_close);
     CLOSE(g, disk_collector, disk_collector_close);
     CLOSE(g, self_upgrade, self_upgrade_close);
+    agent_unwatch_faults(g);
+    CLOSE(g, selftest, selftest_close);
     step_go(g);
 }
 

@@ -47,6 +47,7 @@ struct runner;
 struct runtime;
 struct secrets;
 struct self_upgrade;
+struct selftest;
 struct shutdown;
 struct tasks;
 struct transfers;
@@ -92,6 +93,8 @@ struct agent {
     struct shutdown *shutdown;
     struct disk_collector *disk_collector;
     struct self_upgrade *self_upgrade;
+    struct selftest *selftest;
+    struct timer path_report;
     struct acme_job *acme_jobs;      /* a list: orders for certificates, newest first */
     struct offsite_job *offsite_job; /* NULL: no off-site backup runs here */
 
@@ -162,6 +165,10 @@ void agent_open_disk_collector(struct agent *g);
 void agent_on_image_removed(void *arg, const char *image_id);
 bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
                      void *cb_arg);
+
+/* fault_links.c */
+void agent_watch_faults(struct agent *g);
+void agent_unwatch_faults(struct agent *g); /* before the self-test is closed */
 
 /* acme_links.c */
 void agent_on_acme_order(void *arg, const AcmeOrder *order);

@@ -34,13 +34,14 @@ static const struct column columns[] = {
     {"{{.ID}}{{if .Self}} *{{end}}", NULL, true},
     {"Hostname", "HOSTNAME", true},
     {"Status", "STATUS", false},
-    {"{{.Status}}{{if .DiskFull}} (disk full){{end}}", NULL, true},
+    {"{{.Status}}{{if .DiskFull}} (disk full){{end}}{{if .Fault}} (faulty){{end}}", NULL, true},
     {"Availability", "AVAILABILITY", true},
     {"ManagerStatus", "MANAGER STATUS", true},
     {"EngineVersion", "ENGINE VERSION", true},
     {"TLSStatus", "TLS STATUS", false},
     {"Self", "", false},
     {"DiskFull", "", false},
+    {"Fault", "", false},
     {"DownSince", "DOWN SINCE", false},
     {0},
 };
@@ -79,6 +80,7 @@ static json_t *node_row(const json_t *node, const char *self, const json_t *trus
     row_set(row, "TLSStatus", tls_status(node, trusted));
     json_object_set_new(row, "DiskFull",
                         json_boolean(json_is_true(spec_get(node, "Status.DiskFull"))));
+    row_set(row, "Fault", spec_text(node, "Status.Fault"));
     row_set(row, "DownSince", spec_text(node, "Status.DownSince"));
     json_object_set_new(row, "Self", json_boolean(is_self));
     return row;

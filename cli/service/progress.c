@@ -285,6 +285,8 @@ static void look_at_nodes(struct progress *p, const json_t *service, const json_
     json_array_foreach((json_t *)nodes, i, node) {
         struct slot_view v = look_at_slot(tasks, nodes, 0, spec_text(node, "ID"), p->job);
         bool is_renewal = p->renews && !p->job;
+        if (!p->job && !p->renews && spec_text(node, "Status.Fault")[0] != '\0')
+            continue; /* it gets no task; an update's message says so */
         if (is_renewal && was_given_up_before(&v, service))
             continue;
         /* A job's task may still be at work on a node that is down. */

@@ -192,6 +192,12 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
         json_object_set(w->summary, "HostUserIDs", p->host_ids);
     if (verdict == PROGRESS_CONVERGED) {
         warn_of_killed(a, w, p);
+        if (p->update_message != NULL &&
+            strstr(p->update_message, "completed, except on") != NULL) {
+            CLEANUP(freep) char *message = app_escaped(p->update_message);
+            (void)fprintf(a->err, "warning: service %s: %s\n", w->name, message);
+            row_set(w->summary, "Message", p->update_message);
+        }
         if (json_array_size(p->published) > 0)
             json_object_set(w->summary, "Published", p->published);
         if (json_array_size(p->routes) > 0)

@@ -245,8 +245,9 @@ void doctor_judge_nodes(json_t *findings, const json_t *nodes, int64_t now_ns)
     json_array_foreach(nodes, i, n) {
         const char *message = spec_text(n, "Status.Message");
         CLEANUP(freep) char *remedy = xasprintf("swarm node inspect %s", spec_text(n, "ID"));
+        const char *level = spec_text(n, "Status.Fault")[0] != '\0' ? "error" : "warning";
         if (is_ready(n) && message[0] != '\0')
-            doctor_add(findings, (struct finding_head){hostname_of(n), "nodes", "warning", remedy},
+            doctor_add(findings, (struct finding_head){hostname_of(n), "nodes", level, remedy},
                        "%s", message);
     }
     judge_versions(findings, nodes);

@@ -467,6 +467,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         policy_reports_take(&l->policy_reports, node, p, n);
     else if (method == METHOD__PROXY_REPORT && dispatcher_has_session(l->dispatcher, conn, node))
         proxy_reports_take(&l->proxy_reports, node, p, n);
+    else if (method == METHOD__PATH_REPORT && dispatcher_has_session(l->dispatcher, conn, node))
+        path_checks_on_report(l->path_checks, node, p, n);
     else if (method == METHOD__HOST_CHECKED)
         on_host_checked(l, node, p, n);
     else if (method == METHOD__SCAN_ANSWER)
@@ -576,6 +578,11 @@ struct host_checks *leader_host_checks(struct leader *l)
 struct host_checks *leader_security_checks(struct leader *l)
 {
     return l->security_checks;
+}
+
+const struct map *leader_path_blamed(const struct leader *l)
+{
+    return path_checks_blamed(l->path_checks);
 }
 
 const char *leader_path_problem(const struct leader *l, struct id node)

@@ -66,6 +66,7 @@ struct host_checks *leader_host_checks(struct leader *l);
 struct host_checks *leader_security_checks(struct leader *l);
 struct host_checks *leader_periodic_checks(struct leader *l);
 const char *leader_path_problem(const struct leader *l, struct id node); /* path_checks.h */
+const struct map *leader_path_blamed(const struct leader *l);            /* likewise */
 const struct policy_reports *leader_policy_reports(const struct leader *l);
 const struct proxy_reports *leader_proxy_reports(const struct leader *l);
 struct allocator *leader_allocator(struct leader *l);

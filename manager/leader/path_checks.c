@@ -4,9 +4,11 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "manager/leader/path_reports.h"
 #include "manager/store/timeline/timeline.h"
 #include "proto/message.h"
 
+#define JUDGE_MS        2000
 #define REST_S_PER_NODE 10u
 #define HURRY           10u /* times as often, while a path has a problem */
 
@@ -18,6 +20,9 @@ struct path_checks {
     /* Of three measurements: node id -> the first problem of a path to it, or "". */
     struct map running, last, before;
     bool has_problem;
+    struct loop *loop;
+    struct path_reports reports;
+    struct timer judge; /* runs while there are reports */
 };
 
 static void rest(struct path_checks *c, bool hurries)
@@ -72,6 +77,34 @@ static void on_due(struct timer *t)
         on_end(c, false);
 }
 
+static void on_judge(struct timer *t)
+{
+    struct path_checks *c = CONTAINER_OF(t, struct path_checks, judge);
+    size_t n_blamed = c->reports.blamed.len;
+    path_reports_judge(&c->reports, c->store, loop_now_ms(c->loop));
+    if (c->reports.by_node.len > 0)
+        timer_start(t, JUDGE_MS);
+    /* Reports also cease when a node has no tasks left, so only a measurement ends an incident. */
+    if (c->reports.blamed.len < n_blamed) {
+        map_done(&c->last, free);
+        map_init(&c->last, 0);
+        if (timer_running(&c->timer))
+            timer_start(&c->timer, 0);
+    }
+}
+
+void path_checks_on_report(struct path_checks *c, struct id node, const uint8_t *p, size_t n)
+{
+    path_reports_take(&c->reports, node, p, n, loop_now_ms(c->loop));
+    if (!timer_running(&c->judge))
+        timer_start(&c->judge, JUDGE_MS);
+}
+
+const struct map *path_checks_blamed(const struct path_checks *c)
+{
+    return &c->reports.blamed;
+}
+
 static bool has_incident(const struct store *s)
 {
     CLEANUP(message_freep) TimelineHead *head = timeline_head(s);
@@ -85,7 +118,9 @@ struct path_checks *path_checks_new(struct loop *loop, const struct store *store
                                     path_checks_start *start, void *arg)
 {
     struct path_checks *c = xmalloc(sizeof(*c));
-    *c = (struct path_checks){.store = store, .start = start, .arg = arg};
+    *c = (struct path_checks){.store = store, .start = start, .arg = arg, .loop = loop};
+    path_reports_init(&c->reports);
+    timer_init(&c->judge, loop, on_judge);
     map_init(&c->running, 0);
     map_init(&c->last, 0);
     map_init(&c->before, 0);
@@ -97,6 +132,8 @@ struct path_checks *path_checks_new(struct loop *loop, const struct store *store
 void path_checks_free(struct path_checks *c)
 {
     timer_stop(&c->timer);
+    timer_stop(&c->judge);
+    path_reports_done(&c->reports);
     map_done(&c->running, free);
     map_done(&c->last, free);
     map_done(&c->before, free);
@@ -108,5 +145,10 @@ const char *path_checks_problem(const struct path_checks *c, struct id node)
     const char *last = map_get(&c->last, node.b, ID_BYTES);
     if (store_node_count(c->store) < 2)
         return "";
+    const char *blame = map_get(&c->reports.blamed, node.b, ID_BYTES);
+    bool is_witness =
+        c->reports.blamed.len > 0 && map_get(&c->reports.by_node, node.b, ID_BYTES) != NULL;
+    if (blame != NULL || (is_witness && is_problem(last)))
+        return blame;
     return !is_problem(last) || is_problem(map_get(&c->before, node.b, ID_BYTES)) ? last : NULL;
 }

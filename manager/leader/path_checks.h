@@ -6,6 +6,7 @@
 #include "manager/endpoints/endpoints.h"
 
 struct loop;
+struct map;
 struct path_checks;
 struct store;
 
@@ -18,8 +19,13 @@ struct path_checks *path_checks_new(struct loop *loop, const struct store *store
                                     path_checks_start *start, void *arg);
 void path_checks_free(struct path_checks *c); /* after a measurement under way has ended */
 
-/* What is wrong with a path to the node, if the last two measurements found a problem; "" if the
- * last one found none; otherwise NULL. Borrowed until the loop turns. */
+/* PATH_REPORT, as it came; and path_reports.blamed. */
+void path_checks_on_report(struct path_checks *c, struct id node, const uint8_t *p, size_t n);
+const struct map *path_checks_blamed(const struct path_checks *c);
+
+/* What is wrong with a path to the node, if the nodes' reports blame it or the last two
+ * measurements found a problem; "" if the last one found none; otherwise NULL. Borrowed until the
+ * loop turns. */
 const char *path_checks_problem(const struct path_checks *c, struct id node);
 
 #endif

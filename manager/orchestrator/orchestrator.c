@@ -11,6 +11,7 @@
 #include "manager/orchestrator/work/global_index.h"
 #include "manager/orchestrator/work/ranges.h"
 #include "manager/orchestrator/work/service_queue.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/relocation.h"
 #include "manager/store/volumes/volume_record.h"
@@ -44,7 +45,8 @@ static bool has_come_too_late(const struct orchestrator *o, const struct store_e
     /* If the node is older than the spec, the scheduler has checked the constraints against it. */
     const struct node *n = store_node(o->store, t->node_id);
     bool is_checked = n != NULL && n->generation < t->spec->version;
-    return node_fit(n, is_checked ? &unconstrained : t->spec->spec) >= NODE_UNFIT;
+    return node_fit(n, is_checked ? &unconstrained : t->spec->spec) >= NODE_UNFIT ||
+           node_has_failed_disk(n);
 }
 
 /* We have not made it: it is waited for, and not for ever. */

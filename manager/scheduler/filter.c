@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/node_templates.h"
 #include "proto/logs/log_config.h"
 #include "proto/spec/lsm.h"
@@ -39,6 +40,18 @@ static void explain_disk(const struct node_view *v, const struct wish *w, struct
 {
     (void)v, (void)w;
     buf_adds(out, "its disk is full");
+}
+
+static bool has_no_fault(const struct node_view *v, const struct wish *w)
+{
+    (void)w;
+    return !node_is_faulty(v->node);
+}
+
+static void explain_fault(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)w;
+    buf_adds(out, v->node->o->description->fault);
 }
 
 static const GenericResource *lacking(const struct node_view *v, const Resources *r)
@@ -381,6 +394,9 @@ static const struct filter {
     [FILTER_DISK]         = {has_disk_space, explain_disk, "disk",
                              "disk full on 1 node",
                              "disk full on %u nodes"},
+    [FILTER_FAULT]        = {has_no_fault, explain_fault, "host fault",
+                             "host fault on 1 node",
+                             "host fault on %u nodes"},
     [FILTER_RESOURCES]    = {has_resources, explain_resources, "resources",
                              "insufficient resources on 1 node",
                              "insufficient resources on %u nodes"},
@@ -449,9 +465,9 @@ enum filter_id filter_first_refusal(const struct node_view *v, const struct wish
 enum filter_id filter_fixed_refusal(const struct node_view *v, const struct wish *w)
 {
     static const enum filter_id fixed[] = {
-        FILTER_READY,   FILTER_DISK,           FILTER_PLATFORM, FILTER_ENCRYPTION, FILTER_MOUNTS,
-        FILTER_PLUGINS, FILTER_LOG_DRIVER,     FILTER_TRUST,    FILTER_ADMISSION,  FILTER_APPARMOR,
-        FILTER_SELINUX, FILTER_NETWORK_POLICY, FILTER_ROUTES};
+        FILTER_READY,    FILTER_DISK,    FILTER_FAULT,          FILTER_PLATFORM, FILTER_ENCRYPTION,
+        FILTER_MOUNTS,   FILTER_PLUGINS, FILTER_LOG_DRIVER,     FILTER_TRUST,    FILTER_ADMISSION,
+        FILTER_APPARMOR, FILTER_SELINUX, FILTER_NETWORK_POLICY, FILTER_ROUTES};
     _Static_assert(ARRAY_SIZE(fixed) + 7 == FILTERS,
                    "a new filter is listed here or in eligible.c");
     for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)

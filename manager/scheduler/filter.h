@@ -53,6 +53,7 @@ void wish_done(struct wish *w);
 enum filter_id {
     FILTER_READY,
     FILTER_DISK,
+    FILTER_FAULT,
     FILTER_RESOURCES,
     FILTER_CONSTRAINTS,
     FILTER_PLATFORM,

@@ -32,7 +32,8 @@ static uint64_t place_everywhere(struct nodeset *set, const struct wish *wish, s
             continue;
         }
         refusals_add(r, by, v, wish);
-        bool is_meant = by != FILTER_READY && by != FILTER_DISK && by != FILTER_PLATFORM;
+        bool is_meant =
+            by != FILTER_READY && by != FILTER_DISK && by != FILTER_FAULT && by != FILTER_PLATFORM;
         for (size_t k = 0; k < wish->n_constraints; k++)
             is_meant = is_meant && constraint_matches(&wish->constraints[k], v->node->o);
         unplaced += is_meant;

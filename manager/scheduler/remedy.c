@@ -199,6 +199,7 @@ static void go_through(struct way *w)
     const Resources *r = w->wish->spec->spec->reservations;
     mend_readiness(w);
     mend_by_hand(w, FILTER_DISK, DISK, "free disk space on");
+    mend_by_hand(w, FILTER_FAULT, DISK, "repair the host of");
     mend_cpus(w, r != NULL ? r->nano_cpus : 0);
     mend_memory(w, r != NULL ? r->memory_bytes : 0);
     mend_generic(w, r);

@@ -19,6 +19,7 @@
 #include "manager/store/routes/route_claims.h"
 #include "manager/store/rules/affinity_rules.h"
 #include "manager/store/rules/autoscaling_state.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/relocation.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/schedule/schedule.h"
@@ -334,6 +335,15 @@ static void check_disk(struct check *c)
     check_unknown(c);
 }
 
+/* A full disk also keeps containers from starting, and is an incident of its own. */
+static void check_fault(struct check *c)
+{
+    const NodeDescription *d = c->node->o->description;
+    if (node_is_faulty(c->node) && (d->disk_failed || !d->disk_full))
+        check_fails(c, (struct failure){.command = "on that node: journalctl -k -e"},
+                    "is faulty, and accepts no new tasks: %s", d->fault);
+}
+
 static void check_certificate(struct check *c)
 {
     check_findings(c, "certificates");
@@ -565,6 +575,7 @@ const struct condition conditions[] = {
     {"proxy",              OF_SWARM,   30,    5, 0,                       check_proxies},
     {"node-down",          OF_NODE,     0,    5, ESCALATES,               check_node_down},
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
+    {"host-fault",         OF_NODE,     0,    5, 0,                       check_fault},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},
     {"doctor",             OF_NODE,    30,    5, ASKS_HOSTS | FOR_ADMINS, check_doctor},
     {TIMELINE_DATA_PATH,   OF_NODE,     0,    0, FOR_ADMINS,              check_data_path},

@@ -139,6 +139,19 @@ static void watch_nodes(struct incidents *all)
         (void)watch(all, OF_NODE, n->id);
 }
 
+/* A data path breaks without a change of the store. */
+static void watch_blamed(struct incidents *all)
+{
+    const struct map *ids =
+        all->ops->path_blamed != NULL ? all->ops->path_blamed(all->ops_arg) : NULL;
+    const void *key = NULL;
+    size_t len = 0;
+    struct id id;
+    for (size_t it = 0; ids != NULL && map_next(ids, &it, &key, &len) != NULL;)
+        if (id_from_bytes(key, len, &id))
+            (void)watch(all, OF_NODE, id);
+}
+
 /* ---- one incident */
 
 static struct incident *add_incident(struct incidents *all, struct subject *s,
@@ -440,6 +453,7 @@ void incidents_on_event(struct incidents *all, const struct store_event *e)
 
 void incidents_check(struct incidents *all)
 {
+    watch_blamed(all);
     if (all->checks_all_services)
         watch_services(all, loop_wall_ns(all->loop));
     if (all->checks_all_rules)

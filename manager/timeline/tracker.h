@@ -36,6 +36,7 @@ struct tracker_ops {
     void (*check_hosts)(void *arg);
     void (*check_backups)(void *arg);
     void (*fetch_log)(void *arg, struct id task, int64_t lines);
+    const struct map *(*path_blamed)(void *arg); /* path_checks.h again; may be NULL */
 };
 
 /* Borrows everything. Make it before the first entry of the log is applied. */

@@ -9,18 +9,22 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/task_state.h"
 
 struct reporter {
     struct loop *loop;
     struct map by_task;  /* struct report */
     struct list waiting; /* to be sent, oldest news first */
     struct list sent;    /* in the batch on its way */
-    size_t n;            /* in both lists */
+    struct list held[FAILURE_KINDS];
+    size_t n; /* in all lists */
     bool in_flight;
     uint64_t sent_ms;   /* of the last batch */
     struct timer timer; /* gathers, and waits before a repetition */
     void (*send)(void *arg, StatusUpdate **updates, size_t n); /* NULL: no session */
     void *send_arg;
+    void (*on_held)(void *arg, enum task_failure kind);
+    void *held_arg;
 };
 
 struct report {
@@ -28,6 +32,7 @@ struct report {
     struct id task_id;
     TaskStatus *status;
     bool is_sent; /* in `sent`; false again when newer news came meanwhile */
+    bool is_held;
 };
 
 static void report_free(struct reporter *r, struct report *rep)
@@ -76,6 +81,8 @@ struct reporter *reporter_new(struct loop *loop)
     map_init(&r->by_task, 0);
     list_init(&r->waiting);
     list_init(&r->sent);
+    for (size_t i = 0; i < FAILURE_KINDS; i++)
+        list_init(&r->held[i]);
     timer_init(&r->timer, loop, on_timer);
     return r;
 }
@@ -88,9 +95,35 @@ void reporter_free(struct reporter *r)
         report_free(r, rep);
     LIST_FOR_EACH(rep, &r->sent, struct report, link)
         report_free(r, rep);
+    assert(r->n == 0); /* whoever holds failures has released them */
     map_done(&r->by_task, NULL);
     timer_stop(&r->timer);
     free(r);
+}
+
+static void send_soon(struct reporter *r)
+{
+    if (r->send != NULL && !r->in_flight && !timer_running(&r->timer))
+        timer_start(&r->timer, REPORTER_GATHER_MS);
+}
+
+static void move_to(struct report *rep, struct list *list)
+{
+    list_remove(&rep->link);
+    list_add_tail(list, &rep->link);
+    rep->is_sent = rep->is_held = false;
+}
+
+/* The message of a failure begins with the state in which it happened. */
+static void hold(struct reporter *r, struct report *rep)
+{
+    const char *starting = task_state_name(TASK_STATE__STARTING);
+    bool has_run = rep->status->state == TASK_STATE__FAILED &&
+                   strncmp(rep->status->message, starting, strlen(starting)) != 0;
+    enum task_failure kind = has_run ? FAILURE_WHILE_RUNNING : FAILURE_TO_START;
+    move_to(rep, &r->held[kind]);
+    rep->is_held = true;
+    r->on_held(r->held_arg, kind);
 }
 
 void reporter_note(struct reporter *r, struct id task_id, const TaskStatus *status)
@@ -106,15 +139,33 @@ void reporter_note(struct reporter *r, struct id task_id, const TaskStatus *stat
         task_status__free_unpacked(rep->status, NULL);
     }
     rep->status = message_copy(&status->base);
+    if (r->on_held != NULL &&
+        (status->state == TASK_STATE__REJECTED || status->state == TASK_STATE__FAILED)) {
+        hold(r, rep);
+        return;
+    }
     /* On its way with older news: it joins those that wait, and the acknowledgement of the older
      * one passes it by. */
-    if (rep->is_sent || list_empty(&rep->link)) {
-        list_remove(&rep->link);
-        list_add_tail(&r->waiting, &rep->link);
-        rep->is_sent = false;
+    if (rep->is_sent || rep->is_held || list_empty(&rep->link))
+        move_to(rep, &r->waiting);
+    send_soon(r);
+}
+
+void reporter_hold_failures(struct reporter *r, void (*on_held)(void *arg, enum task_failure kind),
+                            void *arg)
+{
+    r->on_held = on_held;
+    r->held_arg = arg;
+}
+
+void reporter_release(struct reporter *r, enum task_failure kind, const char *prefix)
+{
+    LIST_FOR_EACH(rep, &r->held[kind], struct report, link) {
+        CLEANUP(freep) char *error = xasprintf("%s%s", prefix, rep->status->error);
+        field_set(&rep->status->error, error);
+        move_to(rep, &r->waiting);
+        send_soon(r);
     }
-    if (r->send != NULL && !r->in_flight && !timer_running(&r->timer))
-        timer_start(&r->timer, REPORTER_GATHER_MS);
 }
 
 void reporter_online(struct reporter *r, void (*send)(void *arg, StatusUpdate **updates, size_t n),

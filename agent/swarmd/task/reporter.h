@@ -31,6 +31,15 @@ void reporter_free(struct reporter *r); /* NULL is fine; what was not reported i
 /* Takes a copy of the status in place of the one it had for this task. */
 void reporter_note(struct reporter *r, struct id task_id, const TaskStatus *status);
 
+enum task_failure { FAILURE_TO_START, FAILURE_WHILE_RUNNING, FAILURE_KINDS };
+
+/* From now on the status of a task that was rejected or has failed is held back, and `on_held` is
+ * called, so that the host can find out whether it is to blame. NULL ends that. */
+void reporter_hold_failures(struct reporter *r, void (*on_held)(void *arg, enum task_failure kind),
+                            void *arg);
+/* Reports the held failures of one kind, with `prefix` before their errors. */
+void reporter_release(struct reporter *r, enum task_failure kind, const char *prefix);
+
 /* A session has begun: `send` gets batches until reporter_offline(). It borrows the updates for the
  * call and answers each batch with exactly one reporter_sent(), never from inside the call. */
 void reporter_online(struct reporter *r, void (*send)(void *arg, StatusUpdate **updates, size_t n),

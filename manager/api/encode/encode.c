@@ -443,9 +443,13 @@ void encode_node_open(struct json_writer *w, const struct node *n, const char *t
     jw_key_object(w, "Status");
     jw_key_string(w, "State", node_state_name(o->state));
     bool is_full = o->description != NULL && o->description->disk_full;
-    jw_opt_string(w, "Message",
-                  is_full && o->message[0] == '\0' ? "its disk is full: it accepts no new tasks"
-                                                   : o->message);
+    const char *fault = o->description != NULL ? o->description->fault : "";
+    const char *refusal = is_full ? "its disk is full" : fault;
+    CLEANUP(freep) char *message = NULL;
+    if (refusal[0] != '\0' && o->message[0] == '\0')
+        message = xasprintf("%s: it accepts no new tasks", refusal);
+    jw_opt_string(w, "Message", message != NULL ? message : o->message);
+    jw_opt_string(w, "Fault", fault);
     jw_opt_true(w, "DiskFull", is_full);
     encode_down_since(w, o);
     jw_key_string(w, "Addr", o->addr);

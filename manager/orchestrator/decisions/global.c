@@ -7,6 +7,7 @@
 #include "manager/orchestrator/decisions/node_fit.h"
 #include "manager/orchestrator/decisions/outage.h"
 #include "manager/orchestrator/decisions/update.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/volumes/volume_pause.h"
@@ -25,7 +26,7 @@ static bool asks_to_stop(const Placement *p)
 /* Also one that a new leader has not heard of yet. */
 static bool is_candidate(const struct node *n, const TaskSpec *spec)
 {
-    return node_fit(n, spec) < NODE_UNFIT &&
+    return node_fit(n, spec) < NODE_UNFIT && !node_is_faulty(n) &&
            n->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE;
 }
 
@@ -81,6 +82,9 @@ void global_decide_node(struct deciding *d, const struct cell *cell, struct upda
         if (u != NULL)
             u->lacks_node = excluded == EXCLUDED_ARE_ALL;
     }
+    /* An update passes over a faulty node, but is not complete if that leaves it no node at all. */
+    if (fit == NODE_KEEPS && node_is_faulty(n) && u != NULL)
+        u->lacks_node = global_excluded(d, svc) == EXCLUDED_ARE_ALL;
     struct cell_view v = cell_decide(d, cell, want, node_fit_text(fit));
     if (fit == NODE_FITS && u != NULL)
         update_count(d, u, cell, &v);

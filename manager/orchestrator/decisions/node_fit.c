@@ -2,6 +2,7 @@
 #include "manager/orchestrator/decisions/node_fit.h"
 
 #include "manager/store/rules/constraint.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/node_status.h"
 
 static enum node_fit fit_if_up(const struct node *n, const TaskSpec *spec)
@@ -12,7 +13,7 @@ static enum node_fit fit_if_up(const struct node *n, const TaskSpec *spec)
     if (p != NULL && (constraints_refused(p->constraints, p->n_constraints, n->o) != NULL ||
                       !platforms_match(p->platforms, p->n_platforms, n->o)))
         return NODE_UNFIT;
-    bool open = n->o->state == NODE__STATE__READY &&
+    bool open = n->o->state == NODE__STATE__READY && !node_is_faulty(n) &&
                 n->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE;
     return open ? NODE_FITS : NODE_KEEPS;
 }

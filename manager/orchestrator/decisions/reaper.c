@@ -3,8 +3,11 @@
 
 #include "manager/orchestrator/decisions/outage.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
+#include "manager/store/rules/host_fault.h"
+#include "manager/store/rules/loss.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/slot_address.h"
+#include "manager/store/volumes/volume_use.h"
 #include "proto/task_state.h"
 
 static bool node_is_gone(const struct deciding *d, const struct task *t)
@@ -27,6 +30,17 @@ static bool must_yield_address(const struct deciding *d, const struct task *t)
            volume_fit(d, t) == NODE_DOWN;
 }
 
+/* On a disk that hangs, a task stays in preparation for ever. One that could start a moment before
+ * it receives this is left alone if it must not run twice. */
+static bool is_stuck_on_disk(const struct deciding *d, const struct task *t)
+{
+    return t->state >= TASK_STATE__ASSIGNED && t->state < TASK_STATE__RUNNING &&
+           node_has_failed_disk(fit_cache_get(d->fits, d->store, t)->node) &&
+           (t->desired == TASK_STATE__READY ||
+            (t->state < TASK_STATE__STARTING && !task_writes_to_mount(t) &&
+             !task_must_not_be_repeated(t)));
+}
+
 /* Ends what nobody reports about. A task without a node cannot get one any more once it is wanted
  * to stop, so nothing is ended here that just began elsewhere. */
 static void end_abandoned(struct deciding *d, const struct task *t)
@@ -37,6 +51,9 @@ static void end_abandoned(struct deciding *d, const struct task *t)
         change_advance_task(d->change, t->id, TASK_STATE__ORPHANED, "node was removed", t->error);
     else if (t->state < TASK_STATE__ASSIGNED && t->desired > TASK_STATE__COMPLETE)
         change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, REAPER_UNPLACED, t->error);
+    else if (is_stuck_on_disk(d, t))
+        change_advance_task(d->change, t->id, TASK_STATE__REJECTED, t->message,
+                            TASK_ERROR_HOST_FAULT "the disk of its node fails");
     else if (must_yield_address(d, t))
         change_advance_task(d->change, t->id, TASK_STATE__ORPHANED,
                             "node is down; its address passes to the slot's next task", t->error);

@@ -8,6 +8,7 @@
 #include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/update_status.h"
 #include "manager/store/change/renewal.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
@@ -49,7 +50,7 @@ const struct task *update_failed_in(const struct cell *cell)
     const UpdateStatus *status = cell->svc->o->update_status;
     for (size_t i = cell->n; i-- > 0;) {
         const struct task *t = cell->tasks[i];
-        if (is_made_by_it(cell->svc, t) && has_failed(t) &&
+        if (is_made_by_it(cell->svc, t) && has_failed(t) && !task_ended_by_host_fault(t) &&
             (status == NULL || t->status_at_ns >= status->resumed_at_ns))
             return t;
     }

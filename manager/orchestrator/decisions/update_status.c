@@ -5,7 +5,9 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/orchestrator/decisions/node_fit.h"
 #include "manager/store/check.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/rollout.h"
 #include "proto/gate/update_gate.h"
 #include "proto/network/network_address.h"
@@ -47,6 +49,17 @@ void status_begin(struct deciding *d, const struct service *svc)
     status_put(d, svc, &status);
 }
 
+/* A faulty node on which a global service has, or lacks, a task that its update has passed over. */
+static const struct node *passed_over(const struct store *s, const struct service *svc)
+{
+    if (svc->o->spec->mode != SERVICE_SPEC__MODE__GLOBAL)
+        return NULL;
+    const struct node *n = store_next_node(s, NULL);
+    while (n != NULL && !(node_is_faulty(n) && node_fit(n, svc->o->spec->task) == NODE_KEEPS))
+        n = store_next_node(s, n);
+    return n;
+}
+
 void status_complete(struct deciding *d, const struct service *svc)
 {
     UpdateStatus status = *svc->o->update_status;
@@ -55,6 +68,12 @@ void status_complete(struct deciding *d, const struct service *svc)
         rollback ? UPDATE_STATUS__STATE__ROLLBACK_COMPLETED : UPDATE_STATUS__STATE__COMPLETED;
     status.completed_at_ns = d->now_ns;
     status.message = (char *)(rollback ? "rollback completed" : "update completed");
+    const struct node *n = passed_over(d->store, svc);
+    CLEANUP(freep) char *partly = NULL;
+    if (n != NULL) /* cli/service/service_wait.c looks for "except on" */
+        status.message = partly =
+            xasprintf("%s, except on faulty nodes such as %s, which follow when they recover",
+                      status.message, n->o->description->hostname);
     status_put(d, svc, &status);
 }
 

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/store.h"
 
 #define NODE_MESSAGE_SHUTTING_DOWN  "the host is shutting down"
@@ -52,7 +53,8 @@ static inline bool node_is_shutting_down(const struct node *n)
 /* Its tasks get no new connections, if their services have others that can take them. */
 static inline bool node_is_out_of_service(const struct node *n)
 {
-    return n->o->state == NODE__STATE__SUSPECT || n->o->state == NODE__STATE__DOWN;
+    return n->o->state == NODE__STATE__SUSPECT || n->o->state == NODE__STATE__DOWN ||
+           node_has_failed_disk(n);
 }
 
 /* It is down, and its host may be dead: nobody else will close the connections to its tasks. */

@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "common/time_units.h"
 #include "manager/store/rules/affinity_rules.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/loss.h"
 #include "manager/store/rules/periodic.h"
@@ -184,6 +185,8 @@ static enum health_state judge_slot(const struct tally *y, const struct slot *sl
     if (t->slot == 0 && (n == NULL || (n->o->state == NODE__STATE__DOWN && !has_open_run) ||
                          n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN))
         return HEALTH_STOPPED;
+    if (!is_job && node_is_faulty(n) && !slot->serves)
+        return HEALTH_STOPPED; /* as on a node that is down: the incident is the node's */
     if (t->desired <= TASK_STATE__COMPLETE)
         return judge_live(y, slot);
     if (slot->serves)

@@ -1,0 +1,59 @@
+/* fault_links.c - tells the leader of this host's faults, and of the peers that it cannot reach. */
+#include "agent/swarmd/agent_internal.h"
+#include "agent/swarmd/network/overlay/overlay.h"
+#include "agent/swarmd/options/options.h"
+#include "agent/swarmd/selftest/host_tests.h"
+#include "common/mem.h"
+#include "proto/path_report.pb-c.h"
+
+#define PATH_REPORT_MS 5000 /* these two: path_report.proto */
+#define PEERS_MAX      16
+
+static void test_disk(void *arg, enum disk_test how, selftest_cb *cb, void *cb_arg)
+{
+    const struct agent *g = arg;
+    host_test_disk(g->loop, g->options->data_root, how, cb, cb_arg);
+}
+
+static void test_container(void *arg, selftest_cb *cb, void *cb_arg)
+{
+    const struct agent *g = arg;
+    host_test_container(g->loop, g->runtime, g->options->data_root, cb, cb_arg);
+}
+
+static void on_fault(void *arg, const char *fault, bool is_of_disk)
+{
+    struct agent *g = arg;
+    g->description.fault = (char *)fault;
+    g->description.disk_failed = is_of_disk;
+    agent_on_description(g);
+}
+
+static void on_path_report_due(struct timer *t)
+{
+    struct agent *g = CONTAINER_OF(t, struct agent, path_report);
+    struct id peers[PEERS_MAX];
+    size_t n = 0;
+    PathReport m = PATH_REPORT__INIT;
+    m.unreachable = (ProtobufCBinaryData){n * sizeof(*peers), (uint8_t *)peers};
+    if (n > 0)
+        agent_send_answer(g, 550, &m.base);
+    timer_start_beat(t, PATH_REPORT_MS);
+}
+
+void agent_watch_faults(struct agent *g)
+{
+    static const struct selftest_ops ops = {test_disk, test_container, on_fault};
+    host_test_remove_leftover(g->runtime);
+    g->selftest = selftest_new(g->loop, g->reporter, &ops, g);
+    timer_init(&g->path_report, g->loop, on_path_report_due);
+    timer_start_beat(&g->path_report, PATH_REPORT_MS);
+}
+
+void agent_unwatch_faults(struct agent *g)
+{
+    if (g->selftest == NULL)
+        return;
+    timer_stop(&g->path_report);
+    g->description.fault = ""; /* the self-test frees its text */
+}
