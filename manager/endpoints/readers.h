@@ -36,7 +36,8 @@ struct host {
     struct ip ip;             /* where others send packets for what runs there; none: nowhere */
     uint32_t ingress_address; /* 0: none */
     uint64_t esp;             /* Node.esp */
-    uint64_t changed_at;      /* the store's index, when all that was last looked at */
+    uint64_t liveness_key;
+    uint64_t changed_at; /* the store's index, when all that was last looked at */
     struct list readers;
 
     bool is_connected;

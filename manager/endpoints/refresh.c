@@ -98,6 +98,13 @@ static uint32_t *withdrawn_on(const Service *o, struct id network, size_t *ret_n
     return addresses;
 }
 
+/* Whether connections to a task that does not serve go to the service's other tasks. */
+static bool forwards(const struct endpoints *e, const struct net_table *t,
+                     const struct service *svc)
+{
+    return t != e->ingress && withdrawn_hold_ns(svc) > 0 && !slot_address_is_on(e->store, svc);
+}
+
 static struct row *put_service(struct endpoints *e, struct net_table *t, const struct service *svc)
 {
     ServiceRow r = SERVICE_ROW__INIT;
@@ -127,6 +134,7 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     if (slot_address_is_on(e->store, svc)) /* who calls a slot must not reach another */
         r.n_withdrawn = 0;
     const ServiceSpec *spec = svc->o->spec;
+    r.forwards = forwards(e, t, svc);
     r.is_sticky = sticky_is_on(spec);
     KeyValue *policy[NETWORK_POLICY_RULES_MAX + 1];
     if (t == e->ingress) {
@@ -243,14 +251,14 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.address = address;
     r.host = bytes_of_ip(&h->ip);
     r.serving = serves(e, task, h);
-    r.withdrawn = task_state(task) == TASK_STATE__RUNNING && !r.serving && t != e->ingress &&
-                  withdrawn_hold_ns(store_task_service(e->store, task)) > 0 &&
-                  !slot_address_is_on(e->store, store_task_service(e->store, task));
+    r.withdrawn = task_state(task) == TASK_STATE__RUNNING && !r.serving &&
+                  forwards(e, t, store_task_service(e->store, task));
     r.starting = task_state(task) == TASK_STATE__STARTING &&
                  task_desired(task) < TASK_STATE__SHUTDOWN && !h->is_out_of_service;
     r.hostnames = hostnames->list;
     r.n_hostnames = hostnames->n;
     r.esp = t->is_encrypted ? h->esp : 0;
+    r.liveness_key = h->liveness_key;
     struct endpoint_settings settings;
     TaskAddresses chosen;
     ProtobufCBinaryData link_local[ENDPOINT_LINK_LOCAL_MAX];
@@ -370,12 +378,15 @@ static size_t refresh_node(struct endpoints *e, struct id id)
     bool is_out_of_service = n != NULL && node_is_out_of_service(n);
     bool is_new = n != NULL && !h->is_known; /* no task of it was looked at before */
     uint64_t esp = n != NULL ? n->o->esp : 0;
+    uint64_t key = n != NULL && n->o->description != NULL ? n->o->description->liveness_key : 0;
     bool moved = !ip_equal(ip, h->ip) || is_down != h->is_down || (n != NULL) != h->is_known ||
-                 esp != h->esp || is_out_of_service != h->is_out_of_service;
+                 esp != h->esp || key != h->liveness_key ||
+                 is_out_of_service != h->is_out_of_service;
     h->is_known = n != NULL;
     h->changed_at = n != NULL ? n->generation : 0;
     h->ip = ip;
     h->esp = esp;
+    h->liveness_key = key;
     h->is_down = is_down;
     h->is_lost = n != NULL && node_is_lost(n);
     h->is_out_of_service = is_out_of_service;
