@@ -39,6 +39,11 @@ foreach(name low_disk low_disks full_disk demoted_leader moved removed_unaware b
   set_tests_properties(sim/story_${name} PROPERTIES LABELS sim TIMEOUT 60)
 endforeach()
 
+if(NOT SANITIZE)
+  add_test(NAME sim/fencing COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check-fencing)
+  set_tests_properties(sim/fencing PROPERTIES LABELS sim TIMEOUT 280)
+endif()
+
 add_executable(sessions-sim sessions/sessions_test.c sessions/host.c)
 target_link_libraries(sessions-sim PRIVATE testlib manager_dispatcher agent_task)
 add_test(NAME sim/sessions COMMAND sessions-sim)
