@@ -10,13 +10,12 @@
 #define MAP_BEG   "map_beg(" CONFIG_MAP ")"
 #define SUCCESSOR "unix@" CONFIG_SOCKETS_DIR "/successor"
 #define COOKIE    "swarm_task"
+#define FILES_MAX 62500
 
 /* docs/proxy.md states these limits. */
 static const char settings[] =
-    "global\n"
     "  expose-experimental-directives\n" /* normalize-uri */
     "  noreuseport\n"
-    "  fd-hard-limit 50000\n"
     "  hard-stop-after 1h\n"
     "  mworker-max-reloads 8\n"
     "  stats socket unix@" CONFIG_SOCKETS_DIR "/" CONFIG_API_SOCKET " mode 600 level admin\n"
@@ -42,11 +41,28 @@ static const char settings[] =
     "  timeout client-fin 30s\n"
     "backend successor\n"
     "  retry-on conn-failure\n"
+    "  http-reuse never\n"
+    "  option http-server-close\n"
     "  server successor " SUCCESSOR " send-proxy-v2\n";
 
 /* clang-format off */
-static const char request_rules[] =
+/* If a task closes without an answer, HAProxy sends 502 only for the first request of an HTTP/1
+ * connection. Otherwise it closes too, or sends REFUSED_STREAM, and clients repeat the request. So
+ * a request that is unsafe to repeat enters again as the first of a connection of its own. gRPC
+ * cannot: over HTTP/1 it loses its error codes and cancellations. */
+static const char reentry_rules[] =
+    "  acl is_grpc req.fhdr(content-type) -m reg '^application/grpc($|[+;])'\n"
+    "  http-request set-var(txn.backend) str(successor)"
+    " unless METH_GET or { http_first_req } or is_grpc\n";
+
+/* A first request never takes an idle connection, which its task might be closing just then. So
+ * this frontend leaves none behind. */
+static const char reentry_frontend[] =
+    "frontend reentry\n"
     "  bind " SUCCESSOR " mode 600 accept-proxy\n"
+    "  option http-server-close\n";
+
+static const char request_rules[] =
     "  acl is_https dst_port 443\n"
     "  acl has_route var(txn.route) -m beg r\n"
     "  acl is_sticky var(txn.flags) -m sub c\n"
@@ -145,9 +161,21 @@ static void add_count(struct buf *out, int counter, const char *condition)
                  class * CONFIG_CLASS_COUNTERS + counter, condition, class);
 }
 
-void config_add_rules(struct buf *out, bool has_ipv6)
+static void add_frontend_rules(struct buf *out)
 {
-    buf_adds(out, settings);
+    buf_adds(out, request_rules);
+    add_count(out, ROUTE_LATENCY_BUCKETS, "{ status ge 500 } ");
+    add_count(out, 0, "");
+    for (int i = 1; i < ROUTE_LATENCY_BUCKETS; i++) {
+        buf_addf(out, "  http-after-response allow if { var(txn.ms) -m int le %u }\n",
+                 route_latency_bounds_ms[i - 1]);
+        add_count(out, i, "");
+    }
+}
+
+void config_add_rules(struct buf *out, bool has_ipv6, uint64_t files)
+{
+    buf_addf(out, "global\n  fd-hard-limit %d\n%s", FILES_MAX, settings);
     /* An entry that expired unnoticed would lose its next count, so the time is no round one. */
     buf_addf(out,
              "backend " CONFIG_COUNTS "\n"
@@ -160,14 +188,13 @@ void config_add_rules(struct buf *out, bool has_ipv6)
         buf_addf(out, "  bind %s:%d%s ssl crt-list " CONFIG_LIST " strict-sni alpn h2,http/1.1\n",
                  address, ROUTING_HTTPS_PORT, only);
     }
-    buf_adds(out, request_rules);
-    add_count(out, ROUTE_LATENCY_BUCKETS, "{ status ge 500 } ");
-    add_count(out, 0, "");
-    for (int i = 1; i < ROUTE_LATENCY_BUCKETS; i++) {
-        buf_addf(out, "  http-after-response allow if { var(txn.ms) -m int le %u }\n",
-                 route_latency_bounds_ms[i - 1]);
-        add_count(out, i, "");
-    }
+    /* A connection takes two files. Clients leave a fifth of them to the requests that enter again,
+     * which would else wait for ever on a full proxy. */
+    buf_addf(out, "  maxconn %" PRIu64 "\n", (files < FILES_MAX ? files : FILES_MAX) * 2 / 5);
+    buf_adds(out, reentry_rules);
+    add_frontend_rules(out);
+    buf_adds(out, reentry_frontend);
+    add_frontend_rules(out);
 }
 
 void config_add_backend(struct buf *out, size_t number, const struct served_route *s)

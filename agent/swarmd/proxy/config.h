@@ -35,8 +35,8 @@
 enum config_class { CLASS_NEWEST, CLASS_OLDEST, CLASS_NO_TASK, CONFIG_CLASSES };
 #define CONFIG_CLASS_COUNTERS (ROUTE_LATENCY_BUCKETS + 1)
 
-/* All but the backends of routes. */
-void config_add_rules(struct buf *out, bool has_ipv6);
+/* All but the backends of routes. `files` is the limit of open files that HAProxy inherits. */
+void config_add_rules(struct buf *out, bool has_ipv6, uint64_t files);
 void config_add_backend(struct buf *out, size_t number, const struct served_route *s); /* or NULL */
 /* What follows a server's name, in the file and in `add server`. */
 void config_add_server(struct buf *out, const struct served_route *s, const struct routed_task *t);

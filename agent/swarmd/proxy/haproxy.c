@@ -6,6 +6,7 @@
 #include <linux/magic.h>
 #include <signal.h>
 #include <sys/mount.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -60,12 +61,19 @@ const char *haproxy_program(void)
     return find_program(&(struct stat){0});
 }
 
+static void add_rules(struct buf *out)
+{
+    struct rlimit files = {0};
+    (void)getrlimit(RLIMIT_NOFILE, &files); /* fails only for wrong arguments */
+    config_add_rules(out, port_host_has_ipv6(), files.rlim_max);
+}
+
 struct digest_name haproxy_build(void)
 {
     CLEANUP(buf_done) struct buf rules = {0};
     struct stat program;
     (void)find_program(&program);
-    config_add_rules(&rules, port_host_has_ipv6());
+    add_rules(&rules);
     config_add_backend(&rules, 0, NULL);
     return digest_name("%llu %lld %s", (unsigned long long)program.st_ino,
                        (long long)program.st_mtime, buf_str(&rules));
@@ -122,7 +130,7 @@ int haproxy_write(const struct haproxy *h, const struct routing *r, const struct
 {
     CLEANUP(buf_done) struct buf config = {0};
     CLEANUP(buf_done) struct buf map = {0};
-    config_add_rules(&config, port_host_has_ipv6());
+    add_rules(&config);
     buf_addf(&map, "=run %s\n=build %s\n", run, haproxy_build().s);
     plan_files(&config, &map, r, c->thumbprint);
     if (make_dirs(h, e) < 0 || write_certificates(h, c, e) < 0 ||

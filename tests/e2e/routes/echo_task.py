@@ -28,6 +28,9 @@ class Http(http.server.BaseHTTPRequestHandler):
                 self.wfile.write(data)
             self.close_connection = True
             return
+        if self.path == "/drop":
+            self.close_connection = True
+            return
         if self.path == "/slow":
             time.sleep(0.2)
         if self.path == "/hang":
@@ -37,7 +40,7 @@ class Http(http.server.BaseHTTPRequestHandler):
         body = json.dumps({**seen, **headers}).encode()
         self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
-    do_POST = do_GET
+    do_POST = do_PATCH = do_GET
 
 
 def frame(kind, flags, stream, payload=b""):

@@ -230,13 +230,35 @@ def test_http2_carries_grpc_and_websockets(site):
 
         send = connection.sock.sendall
         send(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0))
-        send(frame(1, 5, 1, request((":method", "POST"), (":authority", "rpc.test"))))
+        call = request((":method", "POST"), (":authority", "rpc.test")) + fields(("content-type", "application/grpc"))
+        send(frame(1, 5, 1, call))
         _, data, trailers = next_of(1), next_of(1), next_of(1)
         assert data[3] == b"pong" and b"grpc-status" in trailers[3]
         send(frame(1, 4, 3, request((":method", "CONNECT"), (":protocol", "websocket"), (":authority", "shop.test"))))
         assert next_of(3)[3][0] == 0x88  # :status 200
         send(frame(0, 0, 3, b"echo"))
         assert next_of(3)[3] == b"echo"
+
+
+@pytest.mark.parametrize("method", ["POST", "PATCH"])
+def test_no_client_is_invited_to_repeat_what_a_task_has_read(site, method):
+    """Clients repeat a request after REFUSED_STREAM, and when a connection that they reused closes silently."""
+    wait_until(lambda: site.certificate("shop.test"), 60, "a certificate")
+    with site.secure("shop.test") as connection:
+        for _ in range(3):
+            seen = ask(connection, "shop.test", "/api/api", method=method).seen
+            assert (seen["path"], seen["x-forwarded-proto"]) == ("/api", ["https"])
+            assert seen["x-forwarded-for"] == [site.addresses["h2"]]
+        assert ask(connection, "shop.test", "/drop", method=method).status == 502
+    with site.connect(client="h1") as connection:
+        assert [ask(connection, "shop.test", path, method=method).status for path in ("/", "/admin")] == [200, 403]
+    with site.connect() as connection, connection.sock.makefile("rb") as file:
+        connection.sock.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0))
+        for stream, path, status in [(1, "/", b"\x88"), (3, "/drop", b"502"), (5, "/drop", b"502")]:
+            request = fields((":method", method), (":authority", "shop.test"), (":scheme", "http"), (":path", path))
+            connection.sock.sendall(frame(1, 5, stream, request))
+            kind, _, _, payload = next(got for got in iter(lambda: read_frame(file), None) if got[2] == stream)
+            assert kind == 1 and status in payload[:6]
 
 
 @pytest.mark.long
