@@ -252,6 +252,7 @@ static int open_parts(struct agent *g, struct err *e)
     g->reporter = reporter_new(g->loop);
     if (tasks_new(&g->tasks, g->loop, executor, g->reporter, tasks, e) < 0)
         return err_wrap(e, "tasks");
+    tasks_set_ops(g->tasks, &agent_tasks_ops, g);
     g->log_server = log_server_new(g->loop, g->runner, agent_send_logs, g);
     g->session = session_new(g->loop, agent, &agent_session_ops, g);
     g->host_check = host_check_new(g);

@@ -192,6 +192,7 @@ void agent_on_proxy_certificates(void *arg, const ProxyCertificates *m);
 void agent_on_scan_order(struct agent *g, const ScanOrder *order);
 
 /* task_links.c */
+extern const struct tasks_ops agent_tasks_ops;
 void agent_on_task_stream(void *arg, struct stream *s);
 void agent_on_stats_request(void *arg, const StatsRequest *q);
 void agent_send_stats(void *arg, const StatsReport *report);

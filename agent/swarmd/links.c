@@ -233,6 +233,7 @@ static void on_attached(void *arg, const SessionReply *reply)
     agent_images_on_session(g, reply);
     if (g->api != NULL)
         api_on_session(g->api);
+    tasks_on_attached(g->tasks);
     reporter_online(g->reporter, send_statuses, g);
 }
 

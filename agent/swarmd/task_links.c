@@ -1,8 +1,27 @@
 /* task_links.c - the leader's requests about running tasks go from the session to the API. The
- * session is closed before the API is. */
+ * session is closed before the API is. And what the tasks ask of the other parts, and tell them. */
 #include "agent/swarmd/agent_internal.h"
 #include "agent/swarmd/api/tasks/sampler.h"
 #include "agent/swarmd/api/tasks/task_server.h"
+#include "agent/swarmd/network/overlay/overlay.h"
+#include "agent/swarmd/task/tasks.h"
+
+static enum start_right start_right(void *arg, const struct executor_task *t)
+{
+    const struct agent *g = arg;
+    if (g->closing || g->node == NULL || node_state(g->node) == NODE_LOCKED ||
+        node_has_no_swarm(g->node))
+        return START_BARRED;
+    return local_restart_right(t);
+}
+
+static void on_serving(void *arg, struct id task, bool is_serving)
+{
+    const struct agent *g = arg;
+    overlay_set_serving(g->overlay, task, is_serving);
+}
+
+const struct tasks_ops agent_tasks_ops = {.start_right = start_right, .on_serving = on_serving};
 
 void agent_on_task_stream(void *arg, struct stream *s)
 {

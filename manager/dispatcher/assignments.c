@@ -96,6 +96,7 @@ static AssignedTask assigned(const struct assignments *a, const struct task *t)
     x.desired = wanted(a, t);
     x.not_before_ns = t->not_before_ns;
     x.renewals = t->renewals;
+    x.attempt = t->attempt;
     if (task_state(t) == TASK_STATE__STARTING || task_state(t) == TASK_STATE__RUNNING)
         x.started = task_state(t);
     x.addresses = (uint32_t *)task_addresses(t, &x.n_addresses);

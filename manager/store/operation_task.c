@@ -412,6 +412,8 @@ static void take_status(struct store *s, struct moment now, struct id task, stru
     x.t->status_at_ns = status->at_ns != 0 && !is_ahead ? status->at_ns : now.at_ns;
     x.t->pid = status->pid;
     x.t->exit_code = status->exit_code;
+    if (status->attempt != 0 && store_has_level(s, STORE_LEVEL_OUTAGES))
+        x.t->attempt = status->attempt;
     set_text(s, &x.t->message, status->message);
     set_text(s, &x.t->error, status->error);
     if (status->container_id[0] != '\0') /* a last word may come without it */

@@ -96,21 +96,29 @@ static void on_job_done(void *arg)
     container_unref(c);
 }
 
+/* The container that `docker restart` replaces, or an earlier one of the same task; NULL: none. */
+static const struct container *predecessor_of(const struct container *c)
+{
+    const struct container *found = NULL;
+    LIST_FOR_EACH(p, &c->runner->predecessors, struct predecessor, link)
+        if (id_equal(p->container->record.service_id, c->record.service_id) &&
+            p->container->record.slot == c->record.slot && !container_is_running(p->container))
+            found = p->container;
+    LIST_FOR_EACH(old, &c->runner->containers, struct container, link)
+        if (old->ops->is_task && id_equal(old->record.task_id, c->record.task_id) &&
+            container_has_ended(old))
+            found = old;
+    return found;
+}
+
 static json_t *volumes_of_predecessor(const struct container *c)
 {
-    json_t *names = NULL;
-    LIST_FOR_EACH(p, &c->runner->predecessors, struct predecessor, link) {
-        const struct container *old = p->container;
-        if (!id_equal(old->record.service_id, c->record.service_id) ||
-            old->record.slot != c->record.slot || container_is_running(old))
-            continue;
-        json_decref(names);
-        names = json_object();
-        for (size_t i = 0; i < spec_of(old)->n_mounts; i++) {
-            const Mount *m = spec_of(old)->mounts[i];
-            if (is_made_volume(m))
-                json_object_set_new(names, m->target, json_string(m->source));
-        }
+    const struct container *old = predecessor_of(c);
+    json_t *names = json_object();
+    for (size_t i = 0; old != NULL && i < spec_of(old)->n_mounts; i++) {
+        const Mount *m = spec_of(old)->mounts[i];
+        if (is_made_volume(m))
+            json_object_set_new(names, m->target, json_string(m->source));
     }
     return names;
 }

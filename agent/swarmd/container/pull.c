@@ -215,7 +215,13 @@ void container_pull(struct container *c, container_cb *done)
     c->pull.done = done;
     c->pull.mount = NULL;
     c->pull.next_mount = 0;
-    pull_if_needed(c);
+    if (c->pull.source.image_id == NULL) {
+        pull_if_needed(c);
+        return;
+    }
+    json_decref(c->pull.ids);
+    c->pull.ids = json_pack("{ss}", reference_of(c), c->pull.source.image_id);
+    pull_next(c);
 }
 
 void container_pull_cancel(struct container *c)

@@ -19,6 +19,7 @@ struct peers_request;
 
 struct image_source {
     const char *reference;
+    const char *image_id; /* what `reference` stood for before, which is here; may be NULL */
     const ContainerSpec *mounts_of; /* may be NULL */
     const char *registry_auth;      /* as in the header X-Registry-Auth; "": none */
     /* The tag names a newer image, which cannot be pulled. True: fail rather than run the old. */

@@ -14,6 +14,7 @@
 #include "common/mem.h"
 #include "proto/gate/probe_target.h"
 #include "proto/spec/generic.h"
+#include "proto/spec/task_storage.h"
 
 struct task_container *task_container_of(const struct container *c)
 {
@@ -22,10 +23,30 @@ struct task_container *task_container_of(const struct container *c)
 
 struct task_container *task_container_find(struct runner *r, struct id task_id)
 {
-    LIST_FOR_EACH(c, &r->containers, struct container, link)
-        if (id_equal(c->record.task_id, task_id) && c->ops->is_task)
-            return c->owner;
+    struct task_container *newest = NULL;
+    LIST_FOR_EACH(c, &r->containers, struct container, link) {
+        struct task_container *t = task_container_of(c);
+        if (t != NULL && id_equal(c->record.task_id, task_id) &&
+            (newest == NULL || t->rank > newest->rank))
+            newest = t;
+    }
+    return newest;
+}
+
+/* Another container of the same task that is not being removed; NULL: none. */
+static struct container *earlier_of(const struct container *c)
+{
+    LIST_FOR_EACH(other, &c->runner->containers, struct container, link)
+        if (other != c && other->ops->is_task &&
+            id_equal(other->record.task_id, c->record.task_id) && !container_is_removing(other))
+            return other;
     return NULL;
+}
+
+void task_container_remove_earlier(struct task_container *t)
+{
+    for (struct container *c; (c = earlier_of(t->container)) != NULL;)
+        container_remove(c);
 }
 
 void task_container_answer(struct task_container *t, struct executor_req **req, int rv,
@@ -39,6 +60,10 @@ void task_container_answer(struct task_container *t, struct executor_req **req, 
     char *names =
         c->record.spec != NULL ? generic_names_text(c->record.spec->spec->reservations) : NULL;
     answered->named_resources = names;
+    if (c->record.spec != NULL)
+        answered->mounts = task_storage(c->record.spec->spec) != STORAGE_NONE
+                               ? TASK_STATUS__MOUNTS__STATEFUL
+                               : TASK_STATUS__MOUNTS__STATELESS;
     if (c->life.state != LIFE_GONE) {
         const struct container_info info = container_runtime_info(c);
         snprintf(answered->container_id, sizeof(answered->container_id), "%s", c->id);
@@ -133,6 +158,9 @@ static int prepare(struct container *c, struct err *e)
             return e->code;
         container_log_defaults(c->runner, c->record.spec->spec);
     }
+    const struct container *earlier = earlier_of(c);
+    if (earlier != NULL && earlier->life.state != LIFE_STOPPED)
+        return CONTAINER_WAIT; /* it still has the task's addresses and ports */
     if (!waits_for_release(t)) {
         int rv = named_resources_take(c, e);
         if (rv == 0 && c->runner->ipam != NULL)
@@ -296,6 +324,9 @@ static void on_moved(struct container *c, enum life_state from)
         else
             task_container_answer(t, &t->step, 0, NULL);
         return;
+    case LIFE_STARTING:
+        task_container_remove_earlier(t);
+        return;
     case LIFE_RUNNING:
         if (!c->life.is_alive) /* the wait will say how it has ended */
             task_container_answer(t, &t->step, 0, NULL);
@@ -307,6 +338,8 @@ static void on_moved(struct container *c, enum life_state from)
             container_event(c, c->stop.is_kill ? RUNNER_AT_REST : "stop");
         return;
     case LIFE_STOPPED:
+        if (task_container_find(c->runner, c->record.task_id) != t)
+            defer_call(&t->executor->on_freed);
         if (from == LIFE_REMOVING) { /* the task asks again */
             waiters_settle(&c->waiters, UNTIL_REMOVED, 0, failure);
             task_container_answer(t, &t->step, failure->code, failure);
@@ -362,7 +395,9 @@ static struct task_container *task_container_new(struct task_executor *x, const 
 void task_container_begin(struct task_executor *x, const struct executor_task *task,
                           struct executor_req *req, enum task_step kind)
 {
+    const struct task_container *last = task_container_find(x->runner, task->id);
     struct task_container *t = task_container_new(x, NULL);
+    t->rank = last != NULL ? last->rank + 1 : 0;
     t->container->record = (struct record){
         .task_id = task->id,
         .service_id = task->service_id,
@@ -374,7 +409,10 @@ void task_container_begin(struct task_executor *x, const struct executor_task *t
     t->task = task;
     t->step = req;
     t->step_kind = kind;
+    const struct container *earlier = earlier_of(t->container);
     const struct image_source source = {.reference = task->spec->spec->container->image,
+                                        .image_id =
+                                            earlier != NULL ? earlier->record.image_id : NULL,
                                         .mounts_of = task->spec->spec->container,
                                         .registry_auth = task->spec->registry_auth,
                                         .must_be_current = replaces_a_task};
@@ -384,7 +422,10 @@ void task_container_begin(struct task_executor *x, const struct executor_task *t
 void task_container_adopt(struct task_executor *x, const struct container_info *info,
                           const struct record *record)
 {
-    struct container *c = task_container_new(x, info->id)->container;
+    struct task_container *t = task_container_new(x, info->id);
+    struct container *c = t->container;
+    /* One that has not exited is the newest, even if the clock was set back. */
+    t->rank = info->state == CONTAINER_EXITED ? info->created_ns : INT64_MAX / 2;
     c->record = *record;
     container_adopt(c, info);
 }

@@ -13,7 +13,7 @@ struct task_executor {
     struct runner *runner;
     struct secrets *secrets;
     struct answers answers;
-    struct defer on_freed; /* asks those that wait for named resources again */
+    struct defer on_freed; /* asks those that wait for another container's end again */
 };
 
 enum task_step { STEP_PREPARE, STEP_START, STEP_WAIT };
@@ -22,6 +22,7 @@ struct task_container {
     struct container *container; /* which frees us */
     struct task_executor *executor;
     bool is_claimed; /* a task has asked for it */
+    int64_t rank;    /* of two containers of one task, the newer has the higher */
 
     /* The task's requests that have not been answered. */
     struct executor_req *step; /* while it is removed: the request that its successor gets */
@@ -43,7 +44,7 @@ struct task_container {
 
 /* NULL: it is not a task's. */
 struct task_container *task_container_of(const struct container *c);
-/* NULL: the task has none. */
+/* NULL: the task has none. During a restart it has two, and this is the new one. */
 struct task_container *task_container_find(struct runner *r, struct id task_id);
 
 /* Makes a container for the task; `req` is its prepare, or its start. */
@@ -57,6 +58,8 @@ void task_container_adopt(struct task_executor *x, const struct container_info *
  */
 void task_container_answer(struct task_container *t, struct executor_req **req, int rv,
                            const struct err *e);
+/* Removes the other containers of its task. */
+void task_container_remove_earlier(struct task_container *t);
 /* Stop signal, grace period, SIGKILL; once. */
 void task_container_stop(struct task_container *t);
 

@@ -34,7 +34,7 @@ static void x_prepare(struct executor *verbs, const struct executor_task *task,
 {
     struct task_executor *x = executor_of(verbs);
     struct task_container *old = task_container_find(x->runner, task->id);
-    if (old == NULL) {
+    if (old == NULL || (task->is_restarting && container_has_ended(old->container))) {
         task_container_begin(x, task, req, STEP_PREPARE);
         return;
     }
@@ -140,6 +140,7 @@ static void x_remove(struct executor *verbs, const struct executor_task *task,
     }
     assert(t->end == NULL);
     t->end = req;
+    task_container_remove_earlier(t);
     container_remove(t->container);
 }
 

@@ -43,6 +43,9 @@ struct executor_task {
     uint32_t renewals;
     bool
         is_held; /* it may not start yet: its predecessor may still run. Never becomes true again */
+    /* It has ended, and is being prepared to run again. It gets a new container with the image and
+     * the anonymous volumes of its last one, which is removed when the new one starts. */
+    bool is_restarting;
 };
 
 /* What an adopting agent finds of a task. */
@@ -68,6 +71,7 @@ struct executor_req {
     enum executor_found found; /* adopt */
     char container_id[EXECUTOR_CONTAINER_ID_CHARS + 1];
     pid_t pid;
+    TaskStatus__Mounts mounts;
     uint32_t renewed; /* prepare, renew: the `renewals` whose files the container has */
     int exit_code;    /* wait */
     bool oom_killed;

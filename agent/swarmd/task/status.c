@@ -40,6 +40,8 @@ void status_take_results(TaskStatus *s, const struct executor_req *req)
         status_set_text(&s->container_id, req->container_id);
     if (req->pid != 0)
         s->pid = req->pid;
+    if (req->mounts != TASK_STATUS__MOUNTS__UNKNOWN)
+        s->mounts = req->mounts;
     if (req->renewed != 0)
         s->renewed = req->renewed;
     if (req->n_ports > 0)

@@ -30,6 +30,12 @@ struct task {
     int64_t not_before_ns;
     bool forgotten;
     bool is_overdue; /* failing, and the leader's word has not come */
+    bool is_halted;
+
+    /* For a restart without a leader. */
+    struct task_end last_end; /* `attempt` is that of the present run until it ends */
+    int64_t began_ns;
+    uint64_t ended_ms, retry_ms;
 
     /* The way up: prepare, start, wait (or adopt before them). */
     struct executor_req step;
@@ -104,6 +110,7 @@ struct task *task_new(struct loop *loop, struct executor *executor, const struct
     t->desired = a->desired;
     t->identity.is_held = t->desired < TASK_STATE__RUNNING;
     t->not_before_ns = a->not_before_ns;
+    t->last_end.attempt = a->attempt;
     timer_init(&t->timer, loop, on_timer);
     timer_init(&t->failing, loop, on_overdue);
     defer_init(&t->advance, loop, on_advance);
@@ -133,9 +140,24 @@ void task_free(struct task *t)
 
 /* ---------------------------------------------------------------- moving */
 
+/* Of two statuses of one state the store takes the later, and clocks are set back. */
+static int64_t later_than_status(const struct task *t)
+{
+    int64_t now_ns = loop_wall_ns(t->loop);
+    return now_ns > t->status.at_ns ? now_ns : t->status.at_ns + 1;
+}
+
+static void note_end(struct task *t)
+{
+    t->last_end.state = t->state;
+    t->last_end.lived_ns = t->began_ns != 0 ? t->status.at_ns - t->began_ns : 0;
+    t->ended_ms = loop_now_ms(t->loop);
+}
+
 static void task_move(struct task *t, TaskState to, const char *message, const char *error)
 {
-    assert(task_state_may_move(t->state, to));
+    assert(task_state_may_move(t->state, to) ||
+           (t->status.was_restarted && task_state_is_over(t->state) && to == TASK_STATE__STARTING));
     if (error[0] != '\0')
         log_warn("task %s: %s -> %s: %s", id_text(t->identity.id).s, task_state_name(t->state),
                  task_state_name(to), error);
@@ -145,7 +167,12 @@ static void task_move(struct task *t, TaskState to, const char *message, const c
     timer_stop(&t->failing);
     t->state = to;
     t->status.state = to;
-    t->status.at_ns = loop_wall_ns(t->loop);
+    bool has_run = t->began_ns != 0 && (t->status.was_restarted || task_state_is_over(to));
+    t->status.at_ns = has_run ? later_than_status(t) : loop_wall_ns(t->loop);
+    if (to == TASK_STATE__STARTING)
+        t->began_ns = t->status.at_ns;
+    else if (task_state_is_over(to))
+        note_end(t);
     free(t->status.message);
     CLEANUP(freep) char *with_names = generic_status_message(message, t->named_resources);
     t->status.message = userns_status_message(with_names, t->host_ids_reason);
@@ -183,9 +210,7 @@ static void on_unhealthy(struct executor_req *req, const char *why)
         return;
     log_warn("task %s: %s -> removing it from the load balancers, then stopping it",
              id_text(t->identity.id).s, why);
-    /* Of two statuses of one state the store takes the later, and clocks are set back. */
-    int64_t now_ns = loop_wall_ns(t->loop);
-    t->status.at_ns = now_ns > t->status.at_ns ? now_ns : t->status.at_ns + 1;
+    t->status.at_ns = later_than_status(t);
     status_set_text(&t->status.message, TASK_MESSAGE_FAILING);
     status_set_text(&t->status.error, why);
     timer_start(&t->failing, TASK_FAILING_MS);
@@ -260,7 +285,7 @@ static void tell_not_prepared(struct task *t)
 
 static bool must_wind_down(const struct task *t)
 {
-    return t->forgotten || t->is_overdue || t->desired > TASK_STATE__COMPLETE;
+    return t->forgotten || t->is_overdue || t->is_halted || t->desired > TASK_STATE__COMPLETE;
 }
 
 static bool is_renewed(const struct task *t)
@@ -342,7 +367,8 @@ static void task_advance(struct task *t)
         begin(t, verbs_of(t)->start);
         return;
     case TASK_STATE__STARTING: /* start() came back: started and, if it has a check, healthy */
-        task_move(t, TASK_STATE__RUNNING, "started", "");
+        task_move(t, TASK_STATE__RUNNING,
+                  t->status.was_restarted ? "restarted without a leader" : "started", "");
         begin(t, verbs_of(t)->wait);
         renew_if_due(t);
         return;
@@ -522,6 +548,76 @@ void task_forget(struct task *t)
     defer_call(&t->advance);
 }
 
+void task_halt(struct task *t)
+{
+    if (must_wind_down(t))
+        return;
+    timer_stop(&t->timer); /* it was not_before's */
+    t->is_halted = true;
+    defer_call(&t->advance);
+}
+
+/* ---------------------------------------------------------------- restarting */
+
+static struct restart_verdict decide_restart(const struct task *t)
+{
+    return local_restart_decide(t->identity.spec->spec, &t->last_end,
+                                t->ops->restart_right(t->arg, t));
+}
+
+static void start_again(struct task *t)
+{
+    t->status.was_restarted = true;
+    t->status.exit_code = 0;
+    task_move(t, TASK_STATE__STARTING, "restarting without a leader", "");
+    begin(t, t->executor->start);
+}
+
+static void on_prepared_again(struct executor_req *req, int rv, const struct err *e)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    const struct restart_verdict verdict = decide_restart(t);
+    t->step_running = t->identity.is_restarting = false;
+    if (rv == 0 && verdict.allowed && !must_wind_down(t)) {
+        take_results(t, req);
+        t->status.attempt = t->last_end.attempt = verdict.attempt;
+        start_again(t);
+        return;
+    }
+    if (rv < 0 && !must_wind_down(t))
+        log_warn("task %s: cannot be restarted: %s -> trying again", id_text(t->identity.id).s,
+                 e->msg);
+    t->retry_ms = loop_now_ms(t->loop) + TASK_RESTART_RETRY_MS;
+    t->is_halted = true; /* which removes a container that was not started */
+    task_advance(t);
+}
+
+void task_restart_if_due(struct task *t)
+{
+    uint64_t now_ms = loop_now_ms(t->loop);
+    bool is_idle = !t->step_running && !t->renewal_running && !t->end_running &&
+                   (t->is_stopped || !must_wind_down(t));
+    if (!task_state_is_over(t->state) || t->desired != TASK_STATE__RUNNING || t->forgotten ||
+        !is_idle || now_ms < t->retry_ms)
+        return;
+    const struct restart_verdict verdict = decide_restart(t);
+    if (!verdict.allowed || (int64_t)(now_ms - t->ended_ms) < verdict.delay_ns / MS_NS ||
+        !is_due(t))
+        return;
+    t->is_overdue = t->is_halted = t->is_stopped = false;
+    free(STEAL(t->not_prepared));
+    t->step_running = t->identity.is_restarting = true;
+    t->step = (struct executor_req){.cb = on_prepared_again};
+    t->executor->prepare(t->executor, &t->identity, &t->step);
+}
+
+void task_on_reporting(struct task *t)
+{
+    t->last_end.may_be_reported |= task_state_is_over(t->state);
+    if (t->identity.is_restarting)
+        task_halt(t);
+}
+
 /* ---------------------------------------------------------------- adopting */
 
 void task_adopt(struct task *t, const TaskStatus *status)
@@ -532,6 +628,14 @@ void task_adopt(struct task *t, const TaskStatus *status)
     t->status.exit_code = status->exit_code;
     status_set_text(&t->status.message, status->message);
     t->status.renewed = status->renewed;
+    t->status.mounts = status->mounts;
+    t->status.was_restarted = status->was_restarted;
+    if (status->attempt != 0)
+        t->status.attempt = t->last_end.attempt = status->attempt;
+    if (t->state >= TASK_STATE__STARTING)
+        t->began_ns = status->at_ns;
+    if (task_state_is_over(t->state))
+        note_end(t);
     /* Any other error of a running task is of a renewal, which is tried again. */
     if (t->state != TASK_STATE__RUNNING || is_failing(t))
         status_set_text(&t->status.error, status->error);
@@ -583,6 +687,15 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
     struct task *t = CONTAINER_OF(req, struct task, step);
     t->step_running = false;
     take_results(t, req);
+    /* An earlier agent may have reported an end, also one that its disk did not get. */
+    t->last_end.may_be_reported = task_state_is_over(t->state) || req->found == FOUND_EXITED;
+    if (task_state_is_over(t->state) && !must_wind_down(t) && verbs_of(t) == t->executor) {
+        if (req->found == FOUND_RUNNING) { /* that agent was killed during a restart */
+            start_again(t);
+            return;
+        }
+        t->is_halted = req->found == FOUND_CREATED;
+    }
     if (is_failing(t))
         timer_start(&t->failing, TASK_FAILING_MS);
     if (must_wind_down(t)) {
@@ -642,6 +755,7 @@ AssignedTask task_assigned(const struct task *t)
     a.slot = t->identity.slot;
     a.desired = t->desired;
     a.renewals = t->identity.renewals;
+    a.attempt = t->last_end.attempt;
     a.not_before_ns = t->not_before_ns;
     a.addresses = (uint32_t *)t->identity.addresses;
     a.n_addresses = t->identity.n_addresses;

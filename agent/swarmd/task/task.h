@@ -14,6 +14,9 @@
  * leader takes it out of service, and desires SHUTDOWN when nobody leads to it any more. Then, or
  * after TASK_FAILING_MS without that word, it is wound down; it ends as FAILED.
  *
+ * Without a leader an ended task may be *restarted*. It stays ended while a new container is
+ * prepared, and then goes back to STARTING; so a restart that is given up changes no status.
+ *
  * A task belongs to tasks.c, which hears of each change through task_ops. */
 #ifndef AGENT_TASK_TASK_H
 #define AGENT_TASK_TASK_H
@@ -21,10 +24,12 @@
 #include <stdbool.h>
 
 #include "agent/swarmd/task/executor.h"
+#include "agent/swarmd/task/local_restart.h"
 #include "common/list.h"
 #include "common/loop.h"
 
-#define TASK_FAILING_MS 2000
+#define TASK_FAILING_MS       2000
+#define TASK_RESTART_RETRY_MS 5000 /* after a restart that could not be prepared */
 
 struct task;
 
@@ -44,6 +49,8 @@ struct task_ops {
     void (*on_gone)(void *arg, struct task *t);
     /* May be NULL. True keeps it READY, until task_begin() makes it ask again. */
     bool (*must_wait)(void *arg, const struct task *t);
+    /* Asked by task_restart_if_due(), and again just before the new container starts. */
+    enum start_right (*restart_right)(void *arg, const struct task *t);
 };
 
 /* Makes a task as assigned; nothing happens before task_begin() or task_adopt(). Borrows all but
@@ -66,6 +73,13 @@ void task_want(struct task *t, TaskState desired, int64_t not_before_ns);
 void task_renew(struct task *t, uint32_t renewals, struct task_spec *spec);
 /* Wound down, removed, then on_gone(). */
 void task_forget(struct task *t);
+/* Wound down, although the leader may still want it. */
+void task_halt(struct task *t);
+
+/* Begins a restart if it has ended, is still wanted, and local_restart.h allows one by now. */
+void task_restart_if_due(struct task *t);
+/* A leader may receive its status. If that is an end, a restart under way is given up. */
+void task_on_reporting(struct task *t);
 
 const struct executor_task *task_identity(const struct task *t);
 const TaskStatus *task_status(const struct task *t);

@@ -28,12 +28,22 @@ struct tasks {
     struct timer settle; /* when it has had time enough */
     bool has_strays;     /* some task may be one: see is_stray() */
 
+    const struct tasks_ops *ops; /* may be NULL */
+    void *ops_arg;
+    bool is_attached;
+    bool is_from_disk;         /* no leader has sent assignments since tasks_load() */
+    bool is_stopping;          /* the host is going down */
+    uint64_t restarts_from_ms; /* if there is no session by then */
+    struct timer review;
+
     void (*cleared)(void *arg);
     void *cleared_arg;
     struct defer finish_clear;
 };
 
 /* ---------------------------------------------------------------- what tasks tell */
+
+static bool is_wanted(const struct task *t);
 
 /* Its registry credentials lie on disk no longer than until its image is there. */
 static void put_task(struct tasks *ts, struct task *t)
@@ -43,24 +53,45 @@ static void put_task(struct tasks *ts, struct task *t)
     AssignedSpec spec = *latest->spec;
     if (task_status(t)->state >= TASK_STATE__READY)
         spec.registry_auth = (char *)"";
+    /* The next agent finishes a stop that has begun; after the boot the task is wanted again. */
+    if (ts->is_stopping && is_wanted(t))
+        now.desired = TASK_STATE__SHUTDOWN;
     task_files_put_task(ts->files, task_identity(t)->id, &now, &spec);
     task_spec_unref(latest);
 }
 
 /* A task that still works although the leader does not know it, as after a recovery from an older
- * state. The leader may give its slot, and so its volumes, to another task. */
+ * state. The leader may give its slot, and so its volumes, to another task. So it may if it
+ * received the end of a task that this node has restarted since. */
 static bool is_stray(const struct tasks *ts, const struct task *t)
 {
+    bool may_be_replaced = task_status(t)->was_restarted && task_desired(t) > TASK_STATE__COMPLETE;
     return !task_state_is_over(task_status(t)->state) &&
            task_identity(t)->spec->spec->attachment == NULL &&
-           (task_is_forgotten(t) ||
+           (may_be_replaced || task_is_forgotten(t) ||
             map_get(&ts->unnamed, task_identity(t)->id.b, ID_BYTES) != NULL);
+}
+
+static bool is_same_slot(const struct executor_task *a, const struct executor_task *b)
+{
+    return id_equal(a->service_id, b->service_id) && a->slot == b->slot;
+}
+
+static void review_soon(struct tasks *ts)
+{
+    if (ts->ops != NULL && !timer_running(&ts->review))
+        timer_start(&ts->review, TASKS_REVIEW_MS);
 }
 
 static bool must_wait(void *arg, const struct task *t)
 {
     struct tasks *ts = arg;
     const struct executor_task *own = task_identity(t);
+    enum start_right needed = ts->is_from_disk ? START_LEASED : START_UNFENCED;
+    if (ts->ops != NULL && ts->ops->start_right(ts->ops_arg, own) < needed) {
+        review_soon(ts);
+        return true;
+    }
     if (!ts->has_strays)
         return false;
     ts->has_strays = false;
@@ -69,11 +100,47 @@ static bool must_wait(void *arg, const struct task *t)
         if (!is_stray(ts, task_of_link(l)))
             continue;
         ts->has_strays = true;
-        if (other == own ||
-            (id_equal(other->service_id, own->service_id) && other->slot == own->slot))
+        if (is_same_slot(other, own))
             return true;
     }
     return false;
+}
+
+/* Does the task run, or will it without a further word from the leader? */
+static bool fills_slot(const struct task *t)
+{
+    return task_identity(t)->is_restarting ||
+           (!task_state_is_over(task_status(t)->state) && !task_identity(t)->is_held);
+}
+
+static enum start_right restart_right(void *arg, const struct task *t)
+{
+    struct tasks *ts = arg;
+    const struct executor_task *own = task_identity(t);
+    if (ts->is_attached || ts->is_stopping || loop_now_ms(ts->loop) < ts->restarts_from_ms ||
+        map_get(&ts->unnamed, own->id.b, ID_BYTES) != NULL)
+        return START_BARRED;
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        const struct task *other = task_of_link(l);
+        if (other != t && is_same_slot(task_identity(other), own) && fills_slot(other))
+            return START_BARRED;
+    }
+    return ts->ops->start_right(ts->ops_arg, own);
+}
+
+/* Runs while there is no session, or a task waits for the right to start. */
+static void on_review(struct timer *timer)
+{
+    struct tasks *ts = CONTAINER_OF(timer, struct tasks, review);
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        struct task *t = task_of_link(l);
+        if (task_status(t)->state == TASK_STATE__READY)
+            task_begin(t);
+        else
+            task_restart_if_due(t);
+    }
+    if (!ts->is_attached && ts->by_id.len > 0)
+        review_soon(ts);
 }
 
 /* A stray has ended, or may have turned out to be none. */
@@ -84,14 +151,27 @@ static void wake_waiting(struct tasks *ts)
             task_begin(task_of_link(l));
 }
 
+static void tell_serving(struct tasks *ts, const struct task *t)
+{
+    const TaskStatus *s = task_status(t);
+    if (ts->ops != NULL && task_identity(t)->spec->spec->attachment == NULL &&
+        (s->state >= TASK_STATE__RUNNING || s->was_restarted))
+        ts->ops->on_serving(ts->ops_arg, task_identity(t)->id,
+                            s->state == TASK_STATE__RUNNING &&
+                                !task_state_is_failing(s->state, s->message));
+}
+
 static void on_status(void *arg, struct task *t)
 {
     struct tasks *ts = arg;
     struct id id = task_identity(t)->id;
     TaskState state = task_status(t)->state;
     if ((state == TASK_STATE__READY || state > TASK_STATE__RUNNING) &&
-        task_identity(t)->spec->registry_auth[0] != '\0')
+        (task_identity(t)->spec->registry_auth[0] != '\0' || ts->is_stopping))
         put_task(ts, t);
+    if (ts->is_attached)
+        task_on_reporting(t);
+    tell_serving(ts, t);
     task_files_put_status(ts->files, id, task_status(t));
     reporter_note(ts->reporter, id, task_status(t)); /* also of one that nobody knows: harmless */
     if (task_state_is_over(state))
@@ -116,8 +196,10 @@ static void on_gone(void *arg, struct task *t)
     finish_clear_if_done(ts);
 }
 
-static const struct task_ops task_ops = {
-    .on_status = on_status, .on_gone = on_gone, .must_wait = must_wait};
+static const struct task_ops task_ops = {.on_status = on_status,
+                                         .on_gone = on_gone,
+                                         .must_wait = must_wait,
+                                         .restart_right = restart_right};
 
 static void on_settled(struct timer *timer);
 
@@ -145,10 +227,17 @@ int tasks_new(struct tasks **ret, struct loop *loop, struct executor *executor,
     map_init(&ts->by_id, 0);
     map_init(&ts->unnamed, 0);
     timer_init(&ts->settle, loop, on_settled);
+    timer_init(&ts->review, loop, on_review);
     list_init(&ts->all);
     defer_init(&ts->finish_clear, loop, on_finish_clear);
     *ret = ts;
     return 0;
+}
+
+void tasks_set_ops(struct tasks *ts, const struct tasks_ops *ops, void *arg)
+{
+    ts->ops = ops;
+    ts->ops_arg = arg;
 }
 
 static struct task *add(struct tasks *ts, const AssignedTask *a, struct task_spec *spec)
@@ -172,6 +261,8 @@ static void on_loaded(void *arg, const AssignedTask *a, const AssignedSpec *s,
     log_info("task %s: was %s -> adopting it", id_text(task_identity(t)->id).s,
              task_state_name(from.state));
     task_adopt(t, &from);
+    tell_serving(ts, t);
+    ts->has_strays |= is_stray(ts, t);
     /* Whether the leader has heard of it is not known: what it knows already costs nothing. */
     if (from.state > TASK_STATE__ASSIGNED)
         reporter_note(ts->reporter, task_identity(t)->id, task_status(t));
@@ -180,6 +271,9 @@ static void on_loaded(void *arg, const AssignedTask *a, const AssignedSpec *s,
 int tasks_load(struct tasks *ts, struct err *e)
 {
     assert(ts->by_id.len == 0);
+    ts->is_from_disk = true;
+    ts->restarts_from_ms = loop_now_ms(ts->loop) + TASKS_FIRST_LEADER_WAIT_MS;
+    review_soon(ts);
     return task_files_load(ts->files, on_loaded, ts, e);
 }
 
@@ -202,6 +296,7 @@ void tasks_close(struct tasks *ts, void (*closed)(void *arg), void *arg)
     map_done(&ts->by_id, NULL);
     map_done(&ts->unnamed, NULL);
     timer_stop(&ts->settle);
+    timer_stop(&ts->review);
     defer_cancel(&ts->finish_clear);
     struct task_files *files = ts->files;
     free(ts);
@@ -257,6 +352,7 @@ static void change(struct tasks *ts, struct task *t, const AssignedTask *a, stru
     AssignedTask was = task_assigned(t);
     task_renew(t, a->renewals, spec);
     task_want(t, a->desired, a->not_before_ns);
+    ts->has_strays |= is_stray(ts, t);
     if (task_desired(t) != was.desired || a->renewals != was.renewals)
         put_task(ts, t);
 }
@@ -356,6 +452,7 @@ static void take(struct tasks *ts, const Assignments *a, const struct map *specs
             task_forget(t);
     }
     ts->sequence = a->sequence;
+    ts->is_from_disk = false;
     if (a->full)
         correct_store(ts, a);
     wake_waiting(ts);
@@ -389,8 +486,19 @@ void tasks_sum(struct tasks *ts, struct assignment_sums *sums)
     }
 }
 
+void tasks_on_attached(struct tasks *ts)
+{
+    ts->is_attached = true;
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next)
+        task_on_reporting(task_of_link(l));
+}
+
 void tasks_on_detached(struct tasks *ts)
 {
+    if (ts->is_attached)
+        ts->restarts_from_ms = loop_now_ms(ts->loop) + TASKS_LEADER_WAIT_MS;
+    ts->is_attached = false;
+    review_soon(ts);
     timer_stop(&ts->settle); /* the next full set starts it again */
 }
 
@@ -399,6 +507,13 @@ void tasks_on_detached(struct tasks *ts)
 size_t tasks_count(const struct tasks *ts)
 {
     return ts->by_id.len;
+}
+
+bool tasks_may_run(struct tasks *ts, struct id id)
+{
+    const struct task *t = map_get(&ts->by_id, id.b, ID_BYTES);
+    return t != NULL && (!task_state_is_over(task_status(t)->state) ||
+                         (task_desired(t) == TASK_STATE__RUNNING && !task_is_forgotten(t)));
 }
 
 /* ---------------------------------------------------------------- the host's shutdown */
@@ -424,11 +539,13 @@ size_t tasks_count_wanted(struct tasks *ts)
 
 size_t tasks_stop_all(struct tasks *ts)
 {
+    bool is_first = !ts->is_stopping;
+    ts->is_stopping = true;
     size_t n = 0;
     for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
         struct task *t = task_of_link(l);
-        if (is_wanted(t)) {
-            task_want(t, TASK_STATE__SHUTDOWN, 0);
+        if (is_first && (is_wanted(t) || task_identity(t)->is_restarting)) {
+            task_halt(t);
             put_task(ts, t);
         }
         n += is_at_work(t) ? 1 : 0;

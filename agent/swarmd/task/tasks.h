@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 #include "agent/swarmd/task/executor.h"
+#include "agent/swarmd/task/local_restart.h"
 #include "common/buf.h"
 #include "common/err.h"
 #include "proto/node.pb-c.h"
@@ -30,9 +31,25 @@ struct tasks;
 #define TASKS_SETTLE_MS 5000  /* after a full set, until what it did not name is removed */
 #define TASKS_MAX       65536 /* on one node; assignments beyond it are refused */
 
+/* How long a leader is waited for before this node restarts tasks itself: after a session has
+ * ended, which covers an election; and after swarmd has started. */
+#define TASKS_LEADER_WAIT_MS       3000
+#define TASKS_FIRST_LEADER_WAIT_MS 10000
+#define TASKS_REVIEW_MS            500 /* between looks at the tasks that wait for a start */
+
+struct tasks_ops {
+    /* Asked before every start. */
+    enum start_right (*start_right)(void *arg, const struct executor_task *t);
+    /* Of a task that has run: whether it is running and healthy now. May repeat itself. */
+    void (*on_serving)(void *arg, struct id task, bool is_serving);
+};
+
 /* Borrows loop, executor and reporter. `dir` is made if it is missing. */
 int tasks_new(struct tasks **ret, struct loop *loop, struct executor *executor,
               struct reporter *reporter, const char *dir, struct err *e);
+
+/* Before tasks_load(). Without it every assigned task starts, and none is restarted. */
+void tasks_set_ops(struct tasks *ts, const struct tasks_ops *ops, void *arg);
 
 /* Reads what an earlier swarmd left and adopts it. Once, before the first assignment, and after the
  * executor has found its containers. */
@@ -48,11 +65,16 @@ int tasks_assign(struct tasks *ts, const Assignments *a, struct err *e);
  * (Assignments.kept_buckets). */
 void tasks_sum(struct tasks *ts, struct assignment_sums *sums);
 
+/* A session has begun: what becomes of ended tasks is the leader's decision again. */
+void tasks_on_attached(struct tasks *ts);
+
 /* The line to the leader is lost: what a full set has not named yet stays, for the rest of the set
  * may have been on its way. */
 void tasks_on_detached(struct tasks *ts);
 
 size_t tasks_count(const struct tasks *ts);
+/* The task is here, and has not ended or could be restarted: no leader has confirmed its end. */
+bool tasks_may_run(struct tasks *ts, struct id id);
 
 /* For a leader that was restored from a backup: as running_tasks_pack(). */
 bool tasks_report_all(struct tasks *ts, uint32_t newest_network_key, struct buf *ret);

@@ -4,8 +4,7 @@
 #define MANAGER_STORE_RULES_PERIODIC_H
 
 #include "manager/store/objects/objects.h"
-
-#define RESTART_DELAY_NS INT64_C(5000000000) /* Docker's default */
+#include "proto/spec/restart_rule.h"
 
 /* Clients send the default with any restart flag, and a shorter delay is how one asks for a server
  * to be restarted quickly. So only a longer one is a period. */

@@ -1,0 +1,50 @@
+/* local_restart.c - see local_restart.h. */
+#include "agent/swarmd/task/local_restart.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "proto/spec/task_storage.h"
+#include "proto/task_state.h"
+
+static bool label_differs(const AssignedSpec *s, const char *key, const char *usual)
+{
+    for (size_t i = 0; i < s->n_service_labels; i++)
+        if (strcmp(s->service_labels[i]->key, key) == 0)
+            return strcmp(s->service_labels[i]->value, usual) != 0;
+    return false;
+}
+
+enum start_right local_restart_right(const struct executor_task *t)
+{
+    enum task_storage storage = task_storage(t->spec->spec);
+    bool is_global = t->slot == 0; /* its successor can only be on this node */
+    bool is_pinned = storage == STORAGE_LOCAL &&
+                     !label_differs(t->spec, "swarm.volume.pin", "true") &&
+                     !label_differs(t->spec, "swarm.volume.failover", "never") &&
+                     !label_differs(t->spec, "swarm.volume.standby", "off");
+    return storage == STORAGE_NONE || is_global || is_pinned ? START_AT_ANY_TIME : START_UNFENCED;
+}
+
+/* A restart that nobody else can know of is as safe as if the task had run on. But while a host is
+ * off, a person may give its tasks' data to others. */
+static enum start_right right_needed(const struct task_end *end)
+{
+    if (end->may_be_reported)
+        return START_AT_ANY_TIME;
+    return end->state == TASK_STATE__SHUTDOWN ? START_LEASED : START_UNFENCED;
+}
+
+struct restart_verdict local_restart_decide(const TaskSpec *spec, const struct task_end *end,
+                                            enum start_right right)
+{
+    assert(task_state_is_over(end->state));
+    /* Only the leader knows whether a job's work has been done elsewhere meanwhile. */
+    if (spec->job != NULL || spec->attachment != NULL || right < right_needed(end))
+        return (struct restart_verdict){0};
+    if (end->state != TASK_STATE__SHUTDOWN)
+        return restart_rule_apply(spec->restart, end->state, end->attempt, end->lived_ns);
+    bool runs_once =
+        spec->restart != NULL && spec->restart->condition == RESTART_POLICY__CONDITION__NONE;
+    return (struct restart_verdict){.allowed = !runs_once, .attempt = end->attempt};
+}

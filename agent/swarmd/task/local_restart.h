@@ -1,0 +1,32 @@
+/* local_restart.h - whether a node without a leader starts an ended task again, and when. Pure.
+ *
+ * The node cannot tell a dead leader from one that it does not reach. So it restarts a task only
+ * if a successor, which that leader may have started, would not write to the same data. */
+#ifndef AGENT_TASK_LOCAL_RESTART_H
+#define AGENT_TASK_LOCAL_RESTART_H
+
+#include "agent/swarmd/task/executor.h"
+#include "proto/spec/restart_rule.h"
+
+/* What this node may do with a task unless a leader says so. Each allows more than the last. */
+enum start_right {
+    START_BARRED,     /* its lease has expired, or the node is locked or stopping */
+    START_UNFENCED,   /* a successor could get its data, and it has no lease */
+    START_LEASED,     /* a successor could get its data, but not while the leader thinks it runs */
+    START_AT_ANY_TIME /* no task of another node can get its data */
+};
+
+/* The right of a task that has no lease. */
+enum start_right local_restart_right(const struct executor_task *t);
+
+struct task_end {
+    TaskState state;  /* SHUTDOWN: it went down with its host */
+    uint32_t attempt; /* which restart the run was */
+    int64_t lived_ns;
+    bool may_be_reported; /* a leader may have received it, and replaced the task */
+};
+
+struct restart_verdict local_restart_decide(const TaskSpec *spec, const struct task_end *end,
+                                            enum start_right right);
+
+#endif

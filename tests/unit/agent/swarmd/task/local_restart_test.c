@@ -1,0 +1,63 @@
+/* local_restart_test.c - which tasks a node may start again without a leader. */
+#include "agent/swarmd/task/local_restart.h"
+
+#include "tests/lib/unit.h"
+
+static enum start_right right_of(Mount__Type type, uint64_t slot, char *key, char *value)
+{
+    Mount mount = MOUNT__INIT;
+    mount.type = type;
+    ContainerSpec container = CONTAINER_SPEC__INIT;
+    container.mounts = (Mount *[]){&mount};
+    container.n_mounts = 1;
+    TaskSpec spec = TASK_SPEC__INIT;
+    spec.container = &container;
+    KeyValue label = KEY_VALUE__INIT;
+    label.key = key;
+    label.value = value;
+    AssignedSpec assigned = ASSIGNED_SPEC__INIT;
+    assigned.spec = &spec;
+    assigned.service_labels = (KeyValue *[]){&label};
+    assigned.n_service_labels = key != NULL ? 1 : 0;
+    return local_restart_right(&(struct executor_task){.slot = slot, .spec = &assigned});
+}
+
+START_TEST(data_that_another_node_could_get_limits_the_right)
+{
+    char failover[] = "swarm.volume.failover", standby[] = "swarm.volume.standby";
+    char never[] = "never", minute[] = "1m";
+    ck_assert_int_eq(right_of(MOUNT__TYPE__TMPFS, 1, NULL, NULL), START_AT_ANY_TIME);
+    ck_assert_int_eq(right_of(MOUNT__TYPE__VOLUME, 1, NULL, NULL), START_AT_ANY_TIME);
+    ck_assert_int_eq(right_of(MOUNT__TYPE__VOLUME, 1, failover, never), START_AT_ANY_TIME);
+    ck_assert_int_eq(right_of(MOUNT__TYPE__VOLUME, 1, failover, minute), START_UNFENCED);
+    ck_assert_int_eq(right_of(MOUNT__TYPE__VOLUME, 1, standby, minute), START_UNFENCED);
+    ck_assert_int_eq(right_of(MOUNT__TYPE__BIND, 1, NULL, NULL), START_UNFENCED);
+    ck_assert_int_eq(right_of(MOUNT__TYPE__BIND, 0, NULL, NULL), START_AT_ANY_TIME);
+}
+END_TEST
+
+static bool restarts(const TaskSpec *spec, TaskState end)
+{
+    return local_restart_decide(spec, &(struct task_end){.state = end}, START_AT_ANY_TIME).allowed;
+}
+
+START_TEST(the_condition_applies_and_a_job_waits_for_the_leader)
+{
+    RestartPolicy policy = RESTART_POLICY__INIT;
+    TaskSpec spec = TASK_SPEC__INIT;
+    spec.restart = &policy;
+    policy.condition = RESTART_POLICY__CONDITION__NONE;
+    ck_assert(!restarts(&spec, TASK_STATE__FAILED));
+    ck_assert(!restarts(&spec, TASK_STATE__SHUTDOWN));
+    policy.condition = RESTART_POLICY__CONDITION__ON_FAILURE;
+    ck_assert(!restarts(&spec, TASK_STATE__COMPLETE));
+    ck_assert(restarts(&spec, TASK_STATE__FAILED));
+    ck_assert(restarts(&spec, TASK_STATE__SHUTDOWN));
+    JobRun job = JOB_RUN__INIT;
+    spec.job = &job;
+    ck_assert(!restarts(&spec, TASK_STATE__FAILED));
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/task/local_restart", data_that_another_node_could_get_limits_the_right,
+          the_condition_applies_and_a_job_waits_for_the_leader)
