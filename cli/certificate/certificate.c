@@ -115,9 +115,13 @@ static int add(struct app *a, const struct opts *o, struct err *e)
             return e->code;
         buf_addf(&pem, "%s\n", buf_str(&text));
     }
-    CLEANUP(json_decrefp) json_t *body = json_pack("{ss}", "PEM", buf_str(&pem));
+    CLEANUP(json_decrefp) json_t *body = json_pack("{sss[]}", "PEM", buf_str(&pem), "Secrets");
     if (body == NULL)
         return err_set(e, ERR_INVALID, "the files are not text: convert them to PEM format");
+    const char *secret = NULL;
+    for (size_t it = 0; (secret = opts_next(o, "secret", &it)) != NULL;)
+        if (json_array_append_new(json_object_get(body, "Secrets"), json_string(secret)) < 0)
+            return err_set(e, ERR_INVALID, "--secret is not UTF-8");
     query_init(&q, PATH "/own/%s", o->args[0]);
     if (opts_switch(o, "force"))
         query_add(&q, "force", "1");
@@ -128,6 +132,12 @@ static int add(struct app *a, const struct opts *o, struct err *e)
     char *line =
         xasprintf("%s is for %s, until %.19sZ", o->args[0], hosts, spec_text(added, "ExpiresAt"));
     app_print_line(a, line);
+    CLEANUP(freep) char *withheld = json_joined(json_get(added, "WithheldFrom"), ", ");
+    if (withheld[0] != '\0')
+        app_warn(a,
+                 "these secrets do not get it, since its key is valid for other names too: %s; to "
+                 "allow that, add it again with --secret NAME",
+                 withheld);
     if (spec_number(added, "ChainLength") == 1)
         app_warn(a, "it came without its issuer's certificate: if the CA has an intermediate one, "
                     "add it again with the full chain, or clients will refuse it");
@@ -322,6 +332,11 @@ static const struct flag force_own[] = {
     {"force", 'f', FLAG_SWITCH, NULL, "Also if a host loses its own certificate", NULL},
     {0},
 };
+static const struct flag add_own[] = {
+    {"secret", 0, FLAG_LIST, "name",
+     "Let this secret hold the key, though it is for other names too", NULL},
+    {0},
+};
 static const struct flag list_own[] = {
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only display hosts", NULL},
     {0},
@@ -331,6 +346,7 @@ static const struct flag renew_own[] = {
     {0},
 };
 static const struct flag *const acme_flags[] = {acme_own, NULL};
+static const struct flag *const add_flags[] = {force_own, add_own, NULL};
 static const struct flag *const force_flags[] = {force_own, NULL};
 static const struct flag *const list_flags[] = {list_own, format_flags, NULL};
 static const struct flag *const renew_flags[] = {renew_own, NULL};
@@ -338,7 +354,7 @@ static const struct flag *const renew_flags[] = {renew_own, NULL};
 const struct command certificate_commands[] = {
     {"certificate", "acme", "", 0, 0, false, acme_flags, acme,
      "Show or change how certificates are ordered"},
-    {"certificate", "add", "NAME FILE|- [FILE...]", 2, ARGS_ANY, false, force_flags, add,
+    {"certificate", "add", "NAME FILE|- [FILE...]", 2, ARGS_ANY, false, add_flags, add,
      "Add or replace your own certificate, from PEM files with its chain and key"},
     {"certificate", "ls", "", 0, 0, false, list_flags, list,
      "List the certificates of host names, and what is wrong with them"},

@@ -12,8 +12,8 @@
 #include "manager/certificates/local_ca.h"
 #include "manager/certificates/needs.h"
 #include "manager/certificates/orders.h"
-#include "manager/store/certificates/certificate_records.h"
 #include "manager/store/certificates/certificate_times.h"
+#include "manager/store/certificates/secret_keys.h"
 #include "manager/store/rules/pass.h"
 #include "proto/node.pb-c.h"
 
@@ -63,6 +63,18 @@ static void choose_source(const struct round *r, const struct need *need, HostCe
                                  : HOST_CERTIFICATE__SOURCE__ACME;
 }
 
+static void choose_for_secrets(const struct store *s, const struct need *need, HostCertificate *o)
+{
+    bool lacks_own = false;
+    for (size_t i = 0; o->source == HOST_CERTIFICATE__SOURCE__OWN && i < need->n_secrets; i++) {
+        CLEANUP(record_freep)
+        KeyPair *own = secret_keys_own(s, store_resource(s, need->secrets[i])->o, o);
+        lacks_own |= own == NULL;
+    }
+    o->secret_needs_local = lacks_own && need->is_local;
+    o->secret_needs_acme = lacks_own && !need->is_local;
+}
+
 static void renew_local(struct round *r, const char *host, HostCertificate *o)
 {
     struct certificates *c = r->module;
@@ -108,13 +120,15 @@ static void provide(struct round *r, const struct need *need)
     o->unused_since_ns = 0;
     o->is_routed = need->is_routed;
     choose_source(r, need, o);
-    bool is_acme = o->source == HOST_CERTIFICATE__SOURCE__ACME;
+    choose_for_secrets(c->store, need, o);
+    bool is_acme = o->source == HOST_CERTIFICATE__SOURCE__ACME || o->secret_needs_acme;
     o->is_requested &= o->source != HOST_CERTIFICATE__SOURCE__OWN;
     if (!is_acme)
         field_set(&o->obstacle, "");
     if (is_acme && r->account->key_pem[0] == '\0')
         make_account_key(r);
-    if (o->source == HOST_CERTIFICATE__SOURCE__LOCAL || (is_acme && o->acme == NULL))
+    if (o->source == HOST_CERTIFICATE__SOURCE__LOCAL || o->secret_needs_local ||
+        (is_acme && o->acme == NULL))
         renew_local(r, need->host, o);
     orders_advance(c->orders, need->host, is_acme ? need : NULL, o, r->account);
     HostCertificate stored = *o;

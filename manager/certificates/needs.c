@@ -42,12 +42,15 @@ static void add_routes(struct map *needs, const ServiceSpec *spec)
 }
 
 /* Else `tls=local` would let one stack put an untrusted certificate into another's secret. */
-static void add_secret(struct map *needs, const char *host, const char *stack)
+static void add_secret(struct map *needs, const char *host, const struct resource *r)
 {
+    const char *stack = stack_of_labels(r->o->labels, r->o->n_labels);
     struct need *n = map_gets(needs, host);
     if (n != NULL && !strv_has((const char *const *)n->stacks, stack))
         n->is_local = local_ca_is_for(host);
-    add(needs, host, stack)->is_mounted = true;
+    n = add(needs, host, stack);
+    n->secrets = xreallocarray(n->secrets, n->n_secrets + 1, sizeof(*n->secrets));
+    n->secrets[n->n_secrets++] = r->id;
 }
 
 void needs_find(struct map *needs, const struct store *s)
@@ -60,13 +63,14 @@ void needs_find(struct map *needs, const struct store *s)
          (r = records_next(s, RESOURCE__KIND__SECRET, r)) != NULL;) {
         CLEANUP(freep) char *host = certificate_secret_host(r->o);
         if (host != NULL && !versions_is_earlier(r->o))
-            add_secret(needs, host, stack_of_labels(r->o->labels, r->o->n_labels));
+            add_secret(needs, host, r);
     }
 }
 
 static void need_free(void *p)
 {
     strv_free(((struct need *)p)->stacks);
+    free(((struct need *)p)->secrets);
     free(p);
 }
 

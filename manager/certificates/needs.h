@@ -4,14 +4,17 @@
 
 #include <stdbool.h>
 
+#include "common/id.h"
 #include "common/map.h"
 
 struct store;
 
 struct need {
-    bool is_routed, is_mounted;
+    bool is_routed;
     bool is_local; /* a private name, or one of its routes has tls=local */
     char **stacks; /* of those routes and secrets, each once; NULL-terminated */
+    struct id *secrets;
+    size_t n_secrets;
     char host[];
 };
 

@@ -207,7 +207,7 @@ static const char *proxies_obstacle(struct orders *q, const struct need *need, s
     if (p->proxies_until_ms == 0)
         p->proxies_until_ms = loop_now_ms(q->loop) + ORDERS_PROXY_WAIT_MS;
     bool has_waited = has_come(q, p->proxies_until_ms);
-    if ((ready > 0 && late == 0) || (has_waited && (ready > 0 || need->is_mounted)))
+    if ((ready > 0 && late == 0) || (has_waited && (ready > 0 || need->n_secrets > 0)))
         return NULL;
     q->round.waits_for_proxies = true;
     return has_waited ? "no node's proxy serves port 80, where the CA checks the name: see `swarm "

@@ -5,7 +5,7 @@
 #include "common/mem.h"
 #include "common/time_units.h"
 #include "manager/api/secrets/resources.h"
-#include "manager/store/certificates/certificate_records.h"
+#include "manager/store/certificates/secret_keys.h"
 #include "manager/store/check.h"
 #include "manager/store/rules/pass.h"
 #include "manager/store/rules/rollout.h"
@@ -89,7 +89,7 @@ static bool decide(struct pass *p, Change *c)
         if (host == NULL || versions_is_earlier(r->o))
             continue;
         m->has_any = true;
-        certificate_add_pem(m->store, host, &pem);
+        secret_keys_add_pem(m->store, r->o, &pem);
         if (pem.len > 0 &&
             (pem.len != r->o->data.len || memcmp(pem.data, r->o->data.data, pem.len) != 0))
             update_secret(m, c, r, &pem);

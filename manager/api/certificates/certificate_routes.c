@@ -8,9 +8,10 @@
 #include "manager/api/certificates/acme_settings.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/swarm/clients.h"
-#include "manager/store/certificates/certificate_records.h"
 #include "manager/store/certificates/certificate_status.h"
 #include "manager/store/certificates/certificate_times.h"
+#include "manager/store/certificates/secret_keys.h"
+#include "manager/store/versions.h"
 #include "proto/route/acme.h"
 
 void certificate_status_write(struct json_writer *w, const struct certificate_status *status)
@@ -54,13 +55,11 @@ static void write_own(struct json_writer *w, const char *name, const KeyPair *pa
     int64_t length = 0;
     for (const char *at = pair->chain_pem; (at = strstr(at, "-----BEGIN")) != NULL; at++)
         length++;
-    jw_begin(w, '{');
     jw_key_string(w, "Name", name);
     jw_key_strings(w, "Hosts", pair->hosts, pair->n_hosts);
     jw_key_string(w, "Issuer", pair->issuer);
     jw_key_int(w, "ChainLength", length);
     jw_key_time(w, "ExpiresAt", pair->not_after_ns);
-    jw_end(w, '}');
 }
 
 void certificates_list(struct request *q)
@@ -79,8 +78,11 @@ void certificates_list(struct request *q)
     while (!scope_is_limited(&q->scope) &&
            (r = records_next(s, RESOURCE__KIND__OWN_CERTIFICATE, r)) != NULL) {
         CLEANUP(record_freep) KeyPair *pair = own_certificate_read(s, r->o->name);
-        if (pair != NULL)
-            write_own(&w, r->o->name, pair);
+        if (pair == NULL)
+            continue;
+        jw_begin(&w, '{');
+        write_own(&w, r->o->name, pair);
+        jw_end(&w, '}');
     }
     jw_end(&w, ']');
     jw_key_string(&w, "LocalCA", ca != NULL ? ca->chain_pem : "");
@@ -147,6 +149,45 @@ static int check_own(const struct request *q, const KeyPair *pair, struct err *e
     return check_hosts_stay_covered(q, q->word, pair, e);
 }
 
+static bool is_for_secret(const KeyPair *pair, const struct resource *r)
+{
+    CLEANUP(freep) char *host = r != NULL ? certificate_secret_host(r->o) : NULL;
+    return host != NULL && !versions_is_earlier(r->o) && key_pair_covers(pair, host);
+}
+
+/* A secret that the replaced certificate served must not fall to the local CA unnoticed. */
+static int check_secrets_stay_covered(const struct request *q, const KeyPair *pair, struct err *e)
+{
+    const struct store *s = q->api->store;
+    CLEANUP(record_freep) KeyPair *old = own_certificate_read(s, q->word);
+    if (old == NULL || request_flag(q, "force"))
+        return 0;
+    for (const struct resource *r = NULL; (r = records_next(s, RESOURCE__KIND__SECRET, r)) != NULL;)
+        if (is_for_secret(pair, r) && secret_keys_may_hold(r->o, old) &&
+            !secret_keys_may_hold(r->o, pair))
+            return err_set(
+                e, ERR_PRECONDITION,
+                "the new certificate would give the secret %s the key of further names: allow that "
+                "with --secret %s, or leave the secret to ACME or the local CA with --force",
+                r->o->name, r->o->name);
+    return 0;
+}
+
+static int read_secrets(const struct request *q, const json_t *body, KeyPair *pair, struct err *e)
+{
+    if (json_get_strings(body, "Secrets", &pair->secrets, e) < 0)
+        return e->code;
+    pair->n_secrets = pair->secrets != NULL ? strv_len(pair->secrets) : 0;
+    for (size_t i = 0; i < pair->n_secrets; i++)
+        if (!is_for_secret(pair, store_resource_named(q->api->store, RESOURCE__KIND__SECRET,
+                                                      pair->secrets[i])))
+            return err_set(e, ERR_INVALID,
+                           "%.100s is no secret with the driver " CERTIFICATE_DRIVER
+                           "HOST for a name of this certificate: create it first",
+                           pair->secrets[i]);
+    return check_secrets_stay_covered(q, pair, e);
+}
+
 static void on_added(struct request *q)
 {
     CLEANUP(record_freep) KeyPair *pair = own_certificate_read(q->api->store, q->word);
@@ -155,7 +196,15 @@ static void on_added(struct request *q)
         reply_verdict(q, ERR_CONFLICT, "the certificate was added, but has been removed since");
         return;
     }
+    jw_begin(&w, '{');
     write_own(&w, q->word, pair);
+    jw_key_array(&w, "WithheldFrom");
+    for (const struct resource *r = NULL;
+         (r = records_next(q->api->store, RESOURCE__KIND__SECRET, r)) != NULL;)
+        if (is_for_secret(pair, r) && !secret_keys_may_hold(r->o, pair))
+            jw_string(&w, r->o->name);
+    jw_end(&w, ']');
+    jw_end(&w, '}');
     reply_json(q, 200, &w);
 }
 
@@ -171,7 +220,8 @@ void certificates_add_own(struct request *q)
         err_set(&e, ERR_INVALID, "a chain and its key have at most %d bytes", ACME_PEM_BYTES_MAX);
     if (e.code < 0 || certificates_check_level(q->api->store, &e) < 0 ||
         clients_check_name("certificate", q->word, &e) < 0 ||
-        (pair = key_pair_parse(pem, &e)) == NULL || check_own(q, pair, &e) < 0) {
+        (pair = key_pair_parse(pem, &e)) == NULL || check_own(q, pair, &e) < 0 ||
+        read_secrets(q, body, pair, &e) < 0) {
         reply_error(q, &e);
         return;
     }

@@ -163,6 +163,11 @@ void certificate_add_pem(const struct store *s, const char *host, struct buf *ou
 {
     CLEANUP(record_freep) HostCertificate *o = certificate_read(s, host);
     CLEANUP(record_freep) KeyPair *pair = certificate_presented(s, o);
+    key_pair_add_pem(pair, out);
+}
+
+void key_pair_add_pem(const KeyPair *pair, struct buf *out)
+{
     if (pair == NULL)
         return;
     buf_reserve(out, strlen(pair->chain_pem) + strlen(pair->key_pem) + 1);

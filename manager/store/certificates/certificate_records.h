@@ -46,6 +46,7 @@ void certificate_add_pem(const struct store *s, const char *host, struct buf *ou
 
 /* As x509_bundle_read(); NULL after an error. */
 KeyPair *key_pair_parse(const char *pem, struct err *e);
+void key_pair_add_pem(const KeyPair *pair, struct buf *out); /* NULL adds nothing */
 bool key_pair_covers(const KeyPair *pair, const char *host);
 
 /* The host's record, if the event is the storing of a new certificate for it; else NULL. */

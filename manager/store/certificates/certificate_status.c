@@ -47,6 +47,12 @@ struct certificate_status certificate_status(const struct store *s, const char *
     KeyPair *pair = is_acme && o->acme == NULL ? NULL : certificate_presented(s, o);
     struct certificate_status status = {.source = is_acme ? "acme" : is_own ? "own" : "local"};
     describe(&status, o, pair, now_ns);
+    const char *cause = o->obstacle[0] != '\0' ? o->obstacle : o->problem;
+    if (status.problem[0] == '\0' && o->secret_needs_acme && cause[0] != '\0')
+        (void)snprintf(status.problem, sizeof(status.problem),
+                       "has a secret that may not hold the certificate %s (see `swarm certificate "
+                       "add --secret`), and none can be ordered for it: %s",
+                       o->own, cause);
     if (is_acme && o->obstacle[0] == '\0' && o->node_id.len == 0) {
         CLEANUP(record_freep) AcmeAccount *a = acme_account_read(s);
         status.next_attempt_ns = MAX(certificate_order_ns(o, a, now_ns), now_ns);

@@ -162,9 +162,16 @@ def test_an_own_certificate_replaces_the_local_one_in_proxies_and_in_a_stack_s_s
         assert words in site.refusal("certificate", "add", "mine", *files)
     shuffled = tmp_path / "from-windows.pem"
     shuffled.write_text(root.read_text() + key.read_text() + leaf.read_text(), encoding="utf-8-sig", newline="\r\n")
-    assert "*.corp.lan" in site.swarm("certificate", "add", "mine", shuffled, leaf).stdout
+    secrets = site.swarm("secret", "ls", "-q").stdout
+    added = site.swarm("certificate", "add", "mine", shuffled, leaf)
+    assert "*.corp.lan" in added.stdout and "valid for other names too: edge_tls" in added.stderr
     site.wait_for("wiki.corp.lan", root.read_text())
+    assert site.swarm("secret", "ls", "-q").stdout == secrets and mounted().startswith(presented)
+    assert "tls is no secret" in site.refusal("certificate", "add", "--secret", "tls", "mine", shuffled)
+    site.swarm("certificate", "add", "--secret", "edge_tls", "mine", shuffled)
     wait_until(lambda: mounted().startswith(leaf.read_text() + root.read_text()), 120, "the secret is rotated")
+    wider = make_certificate(tmp_path / "wider", "DNS:*.corp.lan,DNS:bank.lan")
+    assert "the secret edge_tls the key of further names" in site.refusal("certificate", "add", "mine", *wider)
     assert "no changes" in site.swarm("stack", "plan", "-c", tmp_path / "edge.yml", "edge").stdout
     site.swarm("stack", "rm", "edge")
     assert "is in use for wiki.corp.lan" in site.refusal("certificate", "rm", "mine")

@@ -278,6 +278,58 @@ START_TEST(a_secret_ignores_another_stack_s_route_and_is_rotated_after_the_deplo
 }
 END_TEST
 
+static void when_added(const char *name, const char *host, const char *secret)
+{
+    CLEANUP(record_freep) KeyPair *issued = local_ca_issue(public_ca, host, g->loop, NULL);
+    KeyPair own = *issued;
+    Change *c = given_change(g);
+    own.secrets = (char **)&secret;
+    own.n_secrets = secret != NULL;
+    own_certificate_put(c, g->store, name, &own);
+    given_update(g, c);
+    given_wait(g, 2000);
+}
+
+static bool secret_holds(const KeyPair *pair)
+{
+    const Resource *o = store_resource_named(g->store, RESOURCE__KIND__SECRET, "mail_tls")->o;
+    return memmem(o->data.data, o->data.len, pair->key_pem, strlen(pair->key_pem)) != NULL;
+}
+
+static bool secret_holds_own(const char *name)
+{
+    CLEANUP(record_freep) KeyPair *own = own_certificate_read(g->store, name);
+    return secret_holds(own);
+}
+
+START_TEST(a_secret_gets_the_key_of_other_names_only_if_it_is_named)
+{
+    given_routes(SHOP);
+    struct certificate_secrets *secrets = certificate_secrets_new(g->loop, g->store);
+    when_added("wide", "*.example.com", NULL);
+    given_record(RESOURCE__KIND__SECRET, "mail_tls",
+                 "{\"Driver\":{\"Name\":\"" CERTIFICATE_DRIVER SHOP "\"}}");
+    ck_assert(!secret_holds_own("wide"));
+    given_wait(g, ORDERS_ASK_MS + 100);
+    then_status(SHOP, "has a secret that may not hold the certificate wide");
+    when_all_are_ready();
+    when_issued();
+    CLEANUP(record_freep) HostCertificate *o = certificate_read(g->store, SHOP);
+    ck_assert(secret_holds(o->acme));
+    then_status(SHOP, "own valid .");
+
+    when_added("exact", SHOP, NULL);
+    when_added("wide", "*.example.com", "another");
+    ck_assert(secret_holds_own("exact"));
+    when_added("wide", "*.example.com", "mail_tls");
+    ck_assert(secret_holds_own("wide"));
+    when_added("wide", "*.example.com", NULL); /* a renewal */
+    ck_assert(secret_holds_own("wide"));
+    certificate_secrets_free(secrets);
+    finish();
+}
+END_TEST
+
 START_TEST(an_order_waits_for_lego_and_every_proxy_and_is_made_once_over_a_failover)
 {
     given_routes(SHOP);
@@ -448,6 +500,7 @@ END_TEST
 UNIT_MAIN("manager/certificates/certificates",
           a_private_name_is_issued_renewed_and_withdrawn_without_an_order,
           a_secret_ignores_another_stack_s_route_and_is_rotated_after_the_deploy,
+          a_secret_gets_the_key_of_other_names_only_if_it_is_named,
           an_order_waits_for_lego_and_every_proxy_and_is_made_once_over_a_failover,
           what_hinders_an_order_is_said_and_costs_none, a_failure_is_explained,
           a_new_leader_keeps_backing_off_until_the_name_points_elsewhere,
