@@ -414,6 +414,8 @@ static void take_status(struct store *s, struct moment now, struct id task, stru
     x.t->exit_code = status->exit_code;
     if (status->attempt != 0 && store_has_level(s, STORE_LEVEL_OUTAGES))
         x.t->attempt = status->attempt;
+    if (status->mounts != TASK_STATUS__MOUNTS__UNKNOWN && store_has_level(s, STORE_LEVEL_OUTAGES))
+        x.t->mounts = (uint8_t)status->mounts;
     set_text(s, &x.t->message, status->message);
     set_text(s, &x.t->error, status->error);
     if (status->container_id[0] != '\0') /* a last word may come without it */
