@@ -20,7 +20,7 @@
  * The column made_by names the usual file. These also move tasks:
  *
  *   manager/orchestrator/decisions/task_new.c  PENDING: it needs no allocation
- *   manager/store/rules/relocation.c           NEW: the successor in a move on request
+ *   manager/store/rules/relocation.c           NEW: the successor in a move
  *   manager/api/services/resume.c              NEW, COMPLETE or FAILED: a migrated service's tasks
  *   manager/store/rules/attachment.c           NEW to ASSIGNED: a standalone container's task
  *   manager/recovery/adoption.c                NEW to ASSIGNED, and SHUTDOWN: after a restore

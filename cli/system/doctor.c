@@ -53,6 +53,29 @@ static void check_images(struct app *a, json_t *findings)
         doctor_judge_images(findings, images);
 }
 
+/* An older leader answers without "Piled". */
+static void check_redundancy(struct app *a, json_t *findings)
+{
+    CLEANUP(json_decrefp) json_t *part = NULL;
+    do {
+        CLEANUP(freep)
+        char *path = xasprintf("/swarm.v1/rebalance?piled=1&from=%s", spec_text(part, "Next"));
+        size_t i = 0;
+        json_t *piled = NULL;
+        json_decref(STEAL(part));
+        (void)app_get(a, path, &part, NULL); /* as for the images */
+        json_array_foreach(json_get(part, "Piled"), i, piled) {
+            const char *name = spec_text(piled, "Service");
+            CLEANUP(freep)
+            char *remedy = xasprintf(
+                "swarm service explain %s; if it is intended, add the label swarm.rebalance=false",
+                name);
+            doctor_add(findings, (struct finding_head){"", "redundancy", "warning", remedy},
+                       "%s %s", name, spec_text(piled, "Why"));
+        }
+    } while (json_get(part, "Piled") != NULL && spec_text(part, "Next")[0] != '\0');
+}
+
 /* An older leader has no alerts. */
 static void check_alerts(struct app *a, json_t *findings)
 {
@@ -130,6 +153,7 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
     CLEANUP(json_decrefp)
     json_t *services = ask(a, findings, "services", "/swarm.v1/overview/services");
     doctor_judge_services(findings, services);
+    check_redundancy(a, findings);
     check_images(a, findings);
     check_alerts(a, findings);
     CLEANUP(json_decrefp) json_t *scanners = NULL;

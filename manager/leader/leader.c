@@ -37,6 +37,7 @@
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/recovery/offsite_runs.h"
 #include "manager/scans/scans.h"
+#include "manager/scheduler/respread.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/routes/proxy_reports.h"
 #include "manager/store/rules/route_traffic.h"
@@ -52,6 +53,7 @@ struct leader {
     struct orchestrator *orchestrator;
     struct allocator *allocator;
     struct scheduler *scheduler;
+    struct respread *respread;
     struct dispatcher *dispatcher;
     struct logbroker *logbroker;
     struct endpoints *endpoints;
@@ -284,6 +286,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
     l->scheduler = scheduler_new(loop, store);
+    l->respread = respread_new(loop, store, l->scheduler);
     scheduler_ask_ports(l->scheduler, port_user, l);
     scheduler_read_volumes(l->scheduler, volumes_reports(l->volumes));
     return l;
@@ -298,6 +301,7 @@ void leader_free(struct leader *l)
 {
     if (l == NULL)
         return;
+    respread_free(l->respread);
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);

@@ -171,7 +171,8 @@ static char *why_here(const struct asked *a, uint32_t takers)
                          "move %s NODE` moves both",
                          volume, volume);
     if (task_is_relocated(a->q->task))
-        buf_adds(&out, "it was moved here on request; ");
+        buf_adds(&out, task_is_respread(a->q->task) ? "it was moved here to spread its service; "
+                                                    : "it was moved here on request; ");
     if (filter_first_refusal(a->here, &a->wish) != FILTERS) {
         buf_adds(&out, "the node was eligible then, but is not now: ");
         filter_explain(a->here, &a->wish, &out);

@@ -24,7 +24,7 @@ struct place {
     uint32_t of_service;
     uint32_t branch[SPREADS_MAX + 1]; /* from the root down */
     uint32_t movable;                 /* the first of a list in `tasks` */
-    bool takes;
+    bool takes, is_barred;
 };
 
 struct movable {
@@ -48,11 +48,13 @@ struct planning {
     struct nodeset *set;
     struct rebalance_plan *plan;
     uint64_t steps;
+    bool is_automatic;
 };
 
-static bool takes(const struct spread *s, const struct node_view *v)
+static bool takes(const struct spread *s, const struct place *p)
 {
-    return filter_first_refusal(v, &s->wish) == FILTERS && !node_view_fails(v, s->wish.spec);
+    return !p->is_barred && filter_first_refusal(p->view, &s->wish) == FILTERS &&
+           !node_view_fails(p->view, s->wish.spec);
 }
 
 /* Other services' moves have changed the views since it was last asked. */
@@ -61,7 +63,7 @@ static void ask_places(struct spread *s)
     if (s->wish.affinity != NULL)
         affinity_recount(s->wish.affinity);
     for (struct place *p = s->places; p < s->places + s->n_places; p++)
-        p->takes = takes(s, p->view);
+        p->takes = takes(s, p);
 }
 
 static void grow_branches(struct spread *s, struct place *p, struct map *index)
@@ -97,11 +99,13 @@ static void gather_tasks(const struct planning *pl, struct spread *s, const stru
         if (t->desired > TASK_STATE__COMPLETE || t->state > TASK_STATE__RUNNING || t->slot == 0)
             continue;
         if (relocation_candidate(store, svc, t->slot) != t) {
-            s->is_moving |= task_is_relocated(t) && t->state < TASK_STATE__RUNNING;
+            s->is_moving |=
+                task_is_relocated(t) && (t->state < TASK_STATE__RUNNING || task_is_respread(t));
             continue;
         }
         struct place *p = bsearch(&t->node_id, s->places, s->n_places, sizeof(*p), compare_place);
-        if (p == NULL || filter_refuses(FILTER_READY, p->view, &s->wish))
+        if (p == NULL || filter_refuses(FILTER_READY, p->view, &s->wish) ||
+            (pl->is_automatic && relocation_risk(t) != NULL))
             continue;
         s->tasks[n] = (struct movable){.task = t, .next = p->movable};
         p->movable = n++;
@@ -267,8 +271,8 @@ static void plan_move(struct planning *pl, struct spread *s, const struct gain *
     }
     nodeset_unplace(from->view, s->wish.spec);
     nodeset_place(to->view, s->wish.spec);
-    from->takes = takes(s, from->view);
-    to->takes = takes(s, to->view);
+    from->takes = takes(s, from);
+    to->takes = takes(s, to);
     if (s->wish.affinity != NULL) /* a domain has other nodes too */
         ask_places(s);
 }
@@ -338,6 +342,30 @@ static void say_unrepaired(struct planning *pl, struct spread *s)
                       node_view_name(p->view), buf_str(&rule))};
         return;
     }
+}
+
+void rebalance_plan_automatic(struct nodeset *set, const struct service *svc,
+                              const struct rebalance_limits *limits, struct rebalance_plan *ret)
+{
+    struct planning pl = {.set = set, .plan = ret, .is_automatic = true};
+    CLEANUP(freep) char *why = relocation_hindrance(svc);
+    *ret = (struct rebalance_plan){.moves = xcalloc(limits->moves_max, sizeof(*ret->moves))};
+    if (why != NULL || service_task_count(svc) > REBALANCE_TASKS_MAX ||
+        preferences_of(svc) > SPREADS_MAX)
+        return;
+    struct spread s;
+    struct gain g;
+    spread_init(&s, &pl, svc);
+    for (struct place *p = s.places; p < s.places + s.n_places; p++)
+        p->is_barred = !limits->may_receive(limits->arg, svc, p->view->id);
+    ask_places(&s);
+    while (!s.is_moving && ret->n_moves < limits->moves_max && pl.steps <= REBALANCE_STEPS_MAX &&
+           find_move(&s, s.levels, &g)) {
+        pl.steps += s.n_places * (s.levels + 1) * (s.levels + 1);
+        plan_move(&pl, &s, &g);
+    }
+    store_add_visits(set->store, s.n_places + pl.steps / NODESET_VIEWS_PER_VISIT);
+    spread_done(&s);
 }
 
 void rebalance_plan(struct nodeset *set, const struct rebalance_question *q,

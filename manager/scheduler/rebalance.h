@@ -28,4 +28,15 @@ struct nodeset;
 void rebalance_plan(struct nodeset *set, const struct rebalance_question *q,
                     struct rebalance_plan *ret);
 
+struct rebalance_limits {
+    size_t moves_max;
+    bool (*may_receive)(void *arg, const struct service *svc, struct id node);
+    void *arg;
+};
+
+/* The moves that even out one service and need no request: none has a relocation_risk(), and none
+ * is for an affinity rule or for the sum. They stay counted in the trial of `set`. */
+void rebalance_plan_automatic(struct nodeset *set, const struct service *svc,
+                              const struct rebalance_limits *limits, struct rebalance_plan *ret);
+
 #endif

@@ -6,6 +6,7 @@
 #include "manager/scheduler/evacuate.h"
 #include "manager/scheduler/explain.h"
 #include "manager/scheduler/foresee.h"
+#include "manager/scheduler/piles.h"
 #include "manager/scheduler/placing.h"
 #include "manager/scheduler/rebalance.h"
 #include "manager/store/rules/attachment.h"
@@ -421,7 +422,10 @@ bool scheduler_rebalance(struct scheduler *s, const struct rebalance_question *q
 {
     if (scheduler_nodes(s) == NULL)
         return false;
-    rebalance_plan(&s->nodes, q, ret);
+    if (q->lists_piles)
+        piles_list(&s->nodes, q, ret);
+    else
+        rebalance_plan(&s->nodes, q, ret);
     nodeset_roll_back(&s->nodes);
     return true;
 }

@@ -49,7 +49,8 @@ static void begin_about(struct json_writer *w, const struct service *svc)
     jw_key_string(w, "ServiceID", id_text(svc->id).s);
 }
 
-static void add_plan(struct json_writer *w, const struct store *s, const struct rebalance_plan *p)
+static void add_plan(struct json_writer *w, const struct store *s, const struct rebalance_plan *p,
+                     const char *held_key)
 {
     jw_key_array(w, "Moves");
     for (const struct planned_move *m = p->moves; m < p->moves + p->n_moves; m++) {
@@ -63,7 +64,7 @@ static void add_plan(struct json_writer *w, const struct store *s, const struct 
         jw_end(w, '}');
     }
     jw_end(w, ']');
-    jw_key_array(w, "Held");
+    jw_key_array(w, held_key);
     for (size_t i = 0; i < p->n_held; i++) {
         begin_about(w, store_service(s, p->held[i].service));
         jw_key_string(w, "Why", p->held[i].why);
@@ -100,7 +101,8 @@ static int read_question(const struct request *q, const struct service **service
     struct map named;
     map_init(&named, 0);
     int rv = find_named(q, request_param(q, "services"), &named, e);
-    *ret = (struct rebalance_question){.services = services, .are_named = named.len > 0};
+    *ret = (struct rebalance_question){
+        .services = services, .are_named = named.len > 0, .lists_piles = request_flag(q, "piled")};
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
         if (!service_is_deleted(svc) && !service_is_attachment(svc) &&
@@ -134,7 +136,7 @@ void rebalance_show(struct request *q)
         return;
     }
     jw_begin(&w, '{');
-    add_plan(&w, api->store, &plan);
+    add_plan(&w, api->store, &plan, question.lists_piles ? "Piled" : "Held");
     const struct service *next = services[plan.n_seen];
     jw_key_string(&w, "Next", next != NULL ? id_text(next->id).s : "");
     jw_end(&w, '}');
@@ -231,6 +233,6 @@ void services_move(struct request *q)
              m.svc->o->spec->name, m.slot, who, hostname_of(m.to));
     int64_t now_ns = loop_wall_ns(q->api->loop);
     Change *c = change_new(now_ns);
-    relocation_begin(c, s, t, q->id, m.to->id, now_ns);
+    relocation_begin(c, s, t, q->id, m.to->id, RELOCATION_REQUESTED, now_ns);
     propose(q, c, on_begun);
 }

@@ -20,6 +20,7 @@
 #include "manager/store/change/change.h"
 #include "manager/store/rules/affinity_rules.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/relocation.h"
 #include "manager/store/slot_address.h"
 #include "manager/store/volumes/volume_use.h"
 #include "manager/store/withdrawn.h"
@@ -202,6 +203,12 @@ static int read_steps(const char *value, ServiceSpec *o, struct err *e)
     return read_steps_of(value, strcmp(strategy, "canary") == 0, strategy_of(o), e);
 }
 
+static int read_rebalance(const char *value, ServiceSpec *o, struct err *e)
+{
+    (void)o;
+    return units_parse_bool(value, &(bool){false}, e);
+}
+
 static int read_stable(const char *value, ServiceSpec *o, struct err *e)
 {
     bool is_stable = false;
@@ -306,6 +313,7 @@ static const struct label {
     {OFFSITE_AFTER_LABEL,     true,  read_any_text},
     {OFFSITE_BEFORE_LABEL,    true,  read_any_text},
     {OFFSITE_PAUSE_LABEL,     true,  read_backup_pause},
+    {REBALANCE_LABEL,         true,  read_rebalance},
     {ROUTE_LABEL,             true,  read_any_text}, /* route_spec.h */
     {STICKY_LABEL,            false, sticky_spec_read_label},
     {WITHDRAWN_LABEL,         false, read_hold},

@@ -218,6 +218,11 @@ static void settle_relocation(struct deciding *d, const struct cell *cell, const
 {
     bool has_moved = task_runs_well(live->newest);
     int64_t end_ns = move_given_up_ns(cell->svc, live->newest);
+    if (has_moved && task_is_respread(live->newest)) {
+        end_ns = live->newest->updated_at_ns + MOVE_MONITOR_NS;
+        has_moved =
+            d->now_ns >= end_ns || end_ns - d->now_ns > MOVE_PATIENCE_NS; /* a clock was set */
+    }
     v->live = has_moved ? live->newest : live->oldest;
     if (!has_moved && d->now_ns < end_ns) {
         deciding_wake_at(d, end_ns);

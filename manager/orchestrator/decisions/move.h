@@ -14,6 +14,8 @@
 #include "manager/orchestrator/decisions/node_fit.h"
 
 #define MOVE_PATIENCE_NS (INT64_C(30) * 1000000000)
+/* In an automatic move the old task stays until its successor has run so long. */
+#define MOVE_MONITOR_NS (INT64_C(5) * 1000000000)
 
 /* May `t`, which has to leave its node for `fit`, wait for its successor? Yes if its service says
  * that updates start first; or if it writes to no mount, and has several replicas anyway or a host

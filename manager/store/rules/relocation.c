@@ -4,11 +4,36 @@
 #include <inttypes.h>
 
 #include "common/mem.h"
+#include "common/text/units.h"
 #include "manager/store/rules/affinity_rules.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/loss.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/slot_address.h"
 #include "proto/task_state.h"
+
+bool relocation_is_automatic(const struct service *svc)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    bool is_on = true;
+    for (size_t i = 0; i < spec->n_labels; i++)
+        if (strcmp(spec->labels[i]->key, REBALANCE_LABEL) == 0 &&
+            units_parse_bool(spec->labels[i]->value, &is_on, NULL) < 0)
+            return false; /* an older release has stored any text */
+    return is_on && spec->mode == SERVICE_SPEC__MODE__REPLICATED && spec->replicas > 1 &&
+           !service_is_deleted(svc);
+}
+
+const char *relocation_risk(const struct task *t)
+{
+    if (task_is_never_restarted(t))
+        return "its restart condition is none";
+    if (t->mounts == TASK_STATUS__MOUNTS__UNKNOWN)
+        return "an older release has started its tasks, so it is unknown whether they have volumes";
+    return t->mounts == TASK_STATUS__MOUNTS__STATELESS
+               ? NULL
+               : "its image has a VOLUME, whose data a move would lose";
+}
 
 static char *bond_to_host(const TaskSpec *spec)
 {
@@ -78,7 +103,7 @@ const struct task *relocation_candidate(const struct store *s, const struct serv
 }
 
 void relocation_begin(Change *c, const struct store *s, const struct task *t, struct id successor,
-                      struct id to, int64_t now_ns)
+                      struct id to, enum relocation_cause cause, int64_t now_ns)
 {
     const struct service *svc = store_task_service(s, t);
     struct new_task n = {.id = successor,
@@ -89,7 +114,7 @@ void relocation_begin(Change *c, const struct store *s, const struct task *t, st
                          .desired = TASK_STATE__RUNNING,
                          .spec_version = t->spec->version,
                          .created_at_ns = now_ns,
-                         .not_before_ns = RELOCATION_NOT_BEFORE_NS,
+                         .not_before_ns = cause,
                          .message = "created"};
     /* The newest of its slot, also by a clock that is behind the last leader's. */
     for (const struct task *o = store_slot_tasks(s, svc, t->slot); o != NULL;

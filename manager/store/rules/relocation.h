@@ -1,4 +1,5 @@
-/* relocation.h - a task that may stay where it is, and is moved because somebody asks for it.
+/* relocation.h - a task that may stay where it is, and is moved because somebody asks for it, or
+ * to spread its service again (scheduler/respread.h).
  *
  *     API: a successor in its slot, with its node given -> scheduler: is there room? -> it runs
  *          -> orchestrator: the old one is stopped like any other (orchestrator/decisions/move.h)
@@ -15,12 +16,26 @@
 #include "manager/store/change/change.h"
 #include "manager/store/store.h"
 
-#define RELOCATION_NOT_BEFORE_NS 1
+#define REBALANCE_LABEL "swarm.rebalance" /* "false": its tasks are moved only on request */
+
+/* A successor's not_before_ns. The second needs STORE_LEVEL_OUTAGES. */
+enum relocation_cause { RELOCATION_REQUESTED = 1, RELOCATION_AUTOMATIC = 2 };
+
+static inline bool task_is_respread(const struct task *t)
+{
+    return t->not_before_ns == RELOCATION_AUTOMATIC;
+}
 
 static inline bool task_is_relocated(const struct task *t)
 {
-    return t->not_before_ns == RELOCATION_NOT_BEFORE_NS;
+    return t->not_before_ns == RELOCATION_REQUESTED || task_is_respread(t);
 }
+
+/* The service has several replicas, and REBALANCE_LABEL does not turn their spreading off. */
+bool relocation_is_automatic(const struct service *svc);
+
+/* Why only a request may move this running task; NULL: nothing is lost with it. */
+const char *relocation_risk(const struct task *t);
 
 /* Why no task of the service may be moved ("it publishes host port 80"), the caller's to free;
  * NULL: they may. */
@@ -38,14 +53,15 @@ const struct task *relocation_candidate(const struct store *s, const struct serv
 
 /* Makes the successor of a candidate, if neither that nor its service changes meanwhile. */
 void relocation_begin(Change *c, const struct store *s, const struct task *t, struct id successor,
-                      struct id to, int64_t now_ns);
+                      struct id to, enum relocation_cause cause, int64_t now_ns);
 
 /* ---- the plan */
 
 struct rebalance_question {
     const struct service *const *services; /* each once */
     size_t n;
-    bool are_named; /* say of each why it cannot move, also if none of its tasks would */
+    bool are_named;   /* say of each why it cannot move, also if none of its tasks would */
+    bool lists_piles; /* plan nothing: `held` gets the services of scheduler/piles.h */
 };
 
 /* Begins as {0}; owns its texts. */

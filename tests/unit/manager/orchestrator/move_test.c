@@ -239,7 +239,7 @@ static struct id begin_relocation(ServiceSpec *take, double cpus)
     given_resources(g, "b", cpus, 1 << 30);
     Change *c = given_change(g);
     relocation_begin(c, g->store, store_task(g->store, old), id_new(g->loop), b,
-                     loop_wall_ns(g->loop));
+                     RELOCATION_REQUESTED, loop_wall_ns(g->loop));
     given_update(g, c);
     given_wait(g, 50);
     return old;
@@ -330,7 +330,7 @@ static void on_asked_to_move(struct timer *t)
     (void)t;
     Change *c = given_change(g);
     relocation_begin(c, g->store, store_task(g->store, task_in(g, "web", 2)), id_new(g->loop),
-                     the_node(g, "b")->id, loop_wall_ns(g->loop));
+                     the_node(g, "b")->id, RELOCATION_REQUESTED, loop_wall_ns(g->loop));
     store_update(g->store, c, NULL, NULL);
 }
 

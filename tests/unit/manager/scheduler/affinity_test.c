@@ -115,7 +115,7 @@ static size_t rebalance(size_t moves)
     for (size_t i = 0; i < plan.n_moves; i++) {
         Change *c = given_change(g);
         relocation_begin(c, g->store, store_task(g->store, plan.moves[i].task), id_new(g->loop),
-                         plan.moves[i].to, loop_wall_ns(g->loop));
+                         plan.moves[i].to, RELOCATION_REQUESTED, loop_wall_ns(g->loop));
         given_update(g, c);
         lead_for(g, 500);
     }

@@ -168,7 +168,7 @@ START_TEST(a_service_with_a_move_under_way_is_left_alone)
     given_running(g, given_spec("web", 2), "aa");
     Change *c = given_change(g);
     relocation_begin(c, g->store, relocation_candidate(g->store, the_service(g, "web"), 1),
-                     id_new(g->loop), the_node(g, "b")->id, GIVEN_WALL_NS);
+                     id_new(g->loop), the_node(g, "b")->id, RELOCATION_REQUESTED, GIVEN_WALL_NS);
     given_update(g, c);
     then_planned("web: one of its tasks is being moved; try again when that has finished\n");
     end();

@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "manager/scheduler/rebalance.h"
+#include "manager/scheduler/respread.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/rules/explained.h"
 #include "manager/store/rules/pass.h"
@@ -170,6 +171,34 @@ static void then_queries_read_one_service(const char *name)
     ck_assert_uint_le(store_visits(g->store) - before, 8 * (service_task_count(svc) + nodes));
     rebalance_plan_done(&plan);
 }
+
+START_TEST(a_sweep_for_piled_replicas_is_bounded_and_ends)
+{
+    (void)place_all(full_size(), 2 * full_size());
+    for (const struct service *svc = NULL; (svc = store_next_service(g->store, svc)) != NULL;) {
+        TaskStatus status = TASK_STATUS__INIT;
+        Change *c = given_change(g);
+        status.state = TASK_STATE__RUNNING;
+        status.mounts = TASK_STATUS__MOUNTS__STATELESS;
+        for (const struct task *t = store_service_tasks(g->store, svc); t != NULL;
+             t = store_next_of_service(g->store, t))
+            change_report_task(c, t->id, t->node_id, &status);
+        apply(c);
+    }
+    struct respread *respread = respread_new(g->loop, g->store, scheduler);
+    const uint64_t began_ms = loop_now_ms(g->loop), began_ns = metrics_now_ns();
+    for (uint64_t last = store_visits(g->store); loop_manual_turn(g->loop, began_ms + 3600000);
+         last = store_visits(g->store)) {
+        ck_assert_uint_le(store_visits(g->store) - last, TURN_VISITS_MAX);
+        ck_assert_uint_lt(loop_now_ms(g->loop) - began_ms, 180000);
+    }
+    if (getenv("SCALE_NODES") != NULL)
+        printf("a sweep: %.1f ms\n", (double)(metrics_now_ns() - began_ns) / 1e6);
+    ck_assert_uint_eq(store_task_count(g->store), nodes * TASKS_PER_NODE);
+    respread_free(respread);
+    end();
+}
+END_TEST
 
 START_TEST(queries_leave_out_a_service_that_is_too_large)
 {
@@ -361,6 +390,7 @@ END_TEST
 
 UNIT_MAIN("manager/scheduler/scale", ten_times_the_swarm_costs_about_ten_times_as_much,
           a_full_swarm_takes_a_small_service_a_loss_of_nodes_and_a_new_leader,
+          a_sweep_for_piled_replicas_is_bounded_and_ends,
           a_small_service_goes_ahead_of_a_backlog_and_large_ones_take_turns,
           tasks_that_fit_nowhere_cost_next_to_nothing_until_there_is_room,
           a_global_task_that_waits_is_retried_only_for_its_own_node,

@@ -1,0 +1,140 @@
+/* piles.c - see piles.h. */
+#include "manager/scheduler/piles.h"
+
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/scheduler/filter.h"
+#include "manager/scheduler/rebalance.h"
+#include "manager/store/rules/pass.h"
+#include "manager/store/rules/rollout.h"
+
+/* The tasks of the service's present spec, by node; never NULL. */
+static const struct counters *counts_of(struct nodeset *set, const struct service *svc)
+{
+    static const struct counters none;
+    const struct spec_counts *c = counts_of_service(&set->counts, svc->id);
+    while (c != NULL && c->version != svc->spec->version)
+        c = c->next;
+    return c != NULL ? &c->of[COUNT_WANTED] : &none;
+}
+
+static struct counter fullest(const struct nodeset *set, const struct counters *counts)
+{
+    struct counter most = {0};
+    for (uint32_t i = 0; i < counts->cap; i++)
+        if (counts->slots[i].count > most.count)
+            most = counts->slots[i];
+    store_add_visits(set->store, 1 + counts->cap / NODESET_VIEWS_PER_VISIT);
+    return most;
+}
+
+static bool has_preferences(const struct service *svc)
+{
+    return svc->spec->spec->placement != NULL && svc->spec->spec->placement->n_spread > 0;
+}
+
+static bool is_available(const struct node_view *v)
+{
+    return v->node->o->state == NODE__STATE__READY &&
+           v->node->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE;
+}
+
+bool piles_may_be_uneven(struct nodeset *set, const struct service *svc)
+{
+    const struct counters *counts = counts_of(set, svc);
+    const uint32_t most = fullest(set, counts).count;
+    if (has_preferences(svc) || most < 2)
+        return has_preferences(svc);
+    store_add_visits(set->store, set->n);
+    for (size_t i = 0; i < set->n; i++)
+        if (counters_get(counts, set->views[i]->index) + 1 < most && is_available(set->views[i]))
+            return true;
+    return false;
+}
+
+/* A node without a replica that the service's own rules allow; if possible, one that takes it. */
+static const struct node_view *find_empty(const struct nodeset *set, const struct counters *counts,
+                                          const struct wish *wish)
+{
+    const struct node_view *found = NULL;
+    store_add_visits(set->store, set->n);
+    for (size_t i = 0; i < set->n; i++) {
+        const struct node_view *v = set->views[i];
+        if (counters_get(counts, v->index) > 0 || !is_available(v) ||
+            filter_refuses(FILTER_CONSTRAINTS, v, wish) ||
+            filter_refuses(FILTER_PLATFORM, v, wish) || filter_refuses(FILTER_AFFINITY, v, wish))
+            continue;
+        found = v;
+        if (filter_first_refusal(v, wish) == FILTERS)
+            break;
+    }
+    return found;
+}
+
+/* Why the service's tasks on the node stay, whichever other node there is; NULL: one may move. */
+static char *why_unmovable(const struct store *s, const struct service *svc, const struct node *n)
+{
+    char *why = relocation_hindrance(svc);
+    const char *risk = NULL;
+    if (why != NULL)
+        return why;
+    if (service_task_count(svc) > REBALANCE_TASKS_MAX)
+        return xasprintf("it has more than %u tasks", REBALANCE_TASKS_MAX);
+    if (!store_has_level(s, STORE_LEVEL_OUTAGES))
+        return xstrdup("they move only on request until all managers are upgraded");
+    for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t)) {
+        if (t->spec != svc->spec || t->state != TASK_STATE__RUNNING)
+            continue;
+        risk = relocation_risk(t);
+        if (risk == NULL)
+            return NULL;
+    }
+    return risk != NULL ? xstrdup(risk) : NULL;
+}
+
+/* NULL: the service is not piled up. */
+static char *describe(struct nodeset *set, const struct service *svc)
+{
+    const struct counters *counts = counts_of(set, svc);
+    const struct counter most = fullest(set, counts);
+    if (most.count < 2 || set->n < 2 || (counts->len > 1 && has_preferences(svc)))
+        return NULL; /* a zone with few nodes has several replicas on each, as was asked for */
+    CLEANUP(wish_done) struct wish wish = {0};
+    wish_init(&wish, set->store, svc, svc->spec);
+    wish_add_affinity(&wish, set, svc);
+    const struct node_view *full = set->by_index[most.key], *empty = find_empty(set, counts, &wish);
+    if (empty == NULL && counts->len > 1)
+        return NULL;
+    CLEANUP(freep) char *why = why_unmovable(set->store, svc, full->node);
+    struct buf out = {0};
+    buf_addf(&out, "has %" PRIu32 " of its %" PRIu64 " replicas on %s: ", most.count,
+             svc->o->spec->replicas, node_view_name(full));
+    if (empty == NULL) {
+        buf_adds(&out, "no other node is available and meets its placement rules");
+    } else if (why != NULL) {
+        buf_adds(&out, why);
+    } else if (filter_first_refusal(empty, &wish) != FILTERS) {
+        buf_addf(&out, "%s takes none: ", node_view_name(empty));
+        filter_explain(empty, &wish, &out);
+    } else {
+        buf_addf(&out,
+                 "%s has none; it has not been steady for long enough, or a replica did not start",
+                 node_view_name(empty));
+    }
+    return buf_steal_str(&out);
+}
+
+void piles_list(struct nodeset *set, const struct rebalance_question *q, struct rebalance_plan *ret)
+{
+    const uint64_t visits_end = store_visits(set->store) + PASS_VISITS_MAX;
+    *ret = (struct rebalance_plan){.held = xcalloc(q->n + 1, sizeof(*ret->held))};
+    while (ret->n_seen < q->n && store_visits(set->store) < visits_end) {
+        const struct service *svc = q->services[ret->n_seen++];
+        char *why = relocation_is_automatic(svc) && !rollout_is_under_way(svc->o)
+                        ? describe(set, svc)
+                        : NULL;
+        if (why != NULL)
+            ret->held[ret->n_held++] = (struct held_service){svc->id, why};
+    }
+}

@@ -1,0 +1,108 @@
+/* steadiness.c - see steadiness.h. */
+#include "manager/scheduler/steadiness.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+#include "common/mem.h"
+#include "manager/store/rules/host_fault.h"
+#include "manager/store/rules/node_status.h"
+
+#define RELAPSES_MAX   2
+#define BACKOFF_MS_MAX UINT64_C(86400000)
+
+struct backoff {
+    struct id service;
+    uint64_t spec_version, wait_ms, until_ms;
+};
+
+struct node_record {
+    bool is_usable;
+    uint64_t since_ms;
+    uint64_t probation_end_ms; /* of the last move to it; 0: it has been down since */
+    unsigned relapses;         /* how often in a row it went down on probation */
+    struct backoff *backoffs;
+    size_t n_backoffs;
+};
+
+static void record_free(void *p)
+{
+    struct node_record *r = p;
+    if (r != NULL)
+        free(r->backoffs);
+    free(r);
+}
+
+void steadiness_done(struct steadiness *s)
+{
+    map_done(&s->nodes, record_free);
+    *s = (struct steadiness){0};
+}
+
+void steadiness_note_node(struct steadiness *s, struct id id, const struct node *n, uint64_t now_ms)
+{
+    if (n == NULL) {
+        record_free(map_del(&s->nodes, id.b, ID_BYTES));
+        return;
+    }
+    struct node_record *r = map_get(&s->nodes, id.b, ID_BYTES);
+    if (r == NULL) {
+        r = xcalloc(1, sizeof(*r));
+        (void)map_set(&s->nodes, id.b, ID_BYTES, r);
+    }
+    const bool is_active = n->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE;
+    const bool is_planned = !is_active || strcmp(n->o->message, NODE_MESSAGE_SHUT_DOWN) == 0;
+    if (!r->is_usable)
+        r->since_ms = now_ms;
+    r->is_usable = n->o->state == NODE__STATE__READY && is_active && !node_is_faulty(n);
+    if (n->o->state == NODE__STATE__DOWN && r->probation_end_ms != 0) {
+        r->relapses = now_ms < r->probation_end_ms && !is_planned ? r->relapses + 1 : 0;
+        r->probation_end_ms = 0;
+    }
+}
+
+void steadiness_note_move(struct steadiness *s, struct id to, uint64_t now_ms)
+{
+    struct node_record *r = map_get(&s->nodes, to.b, ID_BYTES);
+    assert(r != NULL);
+    r->probation_end_ms = now_ms + STEADY_PROBATION_MS;
+}
+
+static struct backoff *find_backoff(const struct node_record *r, const struct spec_version *spec)
+{
+    for (size_t i = 0; i < r->n_backoffs; i++)
+        if (id_equal(r->backoffs[i].service, spec->service_id) &&
+            r->backoffs[i].spec_version == spec->version)
+            return &r->backoffs[i];
+    return NULL;
+}
+
+void steadiness_note_failure(struct steadiness *s, const struct task *t, uint64_t now_ms)
+{
+    struct node_record *r = map_get(&s->nodes, t->node_id.b, ID_BYTES);
+    if (r == NULL || !r->is_usable || now_ms < r->since_ms + STEADY_MS)
+        return; /* the task has ended with an outage of its node */
+    for (size_t i = r->n_backoffs; i-- > 0;)
+        if (r->backoffs[i].until_ms + BACKOFF_MS_MAX < now_ms)
+            r->backoffs[i] = r->backoffs[--r->n_backoffs];
+    struct backoff *b = find_backoff(r, t->spec);
+    if (b == NULL) {
+        r->backoffs = xreallocarray(r->backoffs, r->n_backoffs + 1, sizeof(*r->backoffs));
+        b = &r->backoffs[r->n_backoffs++];
+        *b = (struct backoff){t->spec->service_id, t->spec->version, STEADY_PROBATION_MS, 0};
+    } else if (now_ms >= b->until_ms) { /* tasks that were moved together count once */
+        b->wait_ms = MIN(4 * b->wait_ms, BACKOFF_MS_MAX);
+    }
+    b->until_ms = now_ms + b->wait_ms;
+}
+
+uint64_t steadiness_due_ms(const struct steadiness *s, struct id node, const struct service *svc)
+{
+    const struct node_record *r = map_get(&s->nodes, node.b, ID_BYTES);
+    if (r == NULL || !r->is_usable)
+        return STEADY_NEVER;
+    const struct backoff *b = find_backoff(r, svc->spec);
+    const uint64_t due_ms =
+        r->since_ms + (r->relapses < RELAPSES_MAX ? STEADY_MS : STEADY_PROBATION_MS);
+    return b != NULL ? MAX(due_ms, b->until_ms) : due_ms;
+}
