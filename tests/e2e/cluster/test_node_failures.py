@@ -150,7 +150,7 @@ def test_a_leader_that_was_stalled_blames_no_node(swarm):
     with untouched(swarm):
         with stalled(swarm, "h1", "swarm-manager"):
             wait_until(lambda: "the leader does not respond" in news(), PATIENCE_S)
-            never(lambda: False, 1)
+            never(lambda: False, 2)  # until the other agents have given up too
         wait_until(lambda: all(f"node {host}: session begins" in news() for host in HOSTS), PATIENCE_S)
     assert "this manager was stalled" in news()
     assert "-> suspect" not in news()
@@ -158,12 +158,12 @@ def test_a_leader_that_was_stalled_blames_no_node(swarm):
 
 def test_the_heartbeat_period_that_is_shown_holds(swarm):
     show = "docker info --format '{{.Swarm.Cluster.Spec.Dispatcher.HeartbeatPeriod}}'"
-    assert documented(swarm, "h1", show) == "500ms"
+    assert documented(swarm, "h1", show) == "1s"
     documented(swarm, "h1", "docker swarm update --dispatcher-heartbeat 5s")
     swarm.docker("h1", "swarm", "update", "--task-history-limit", "4")  # reads the spec and writes it back
     assert documented(swarm, "h1", show) == "5s"
     with untouched(swarm), stalled(swarm, "h2"):
-        never(lambda: status(swarm, "h2").get("Message"), 2.5, "a silence that counts")
+        never(lambda: status(swarm, "h2").get("Message"), 3.5, "a silence that counts")
     swarm.docker("h1", "swarm", "update", "--dispatcher-heartbeat", "500ms")
 
 

@@ -9,7 +9,6 @@ from datetime import datetime
 
 import pytest
 
-from lib.heartbeats import longer_heartbeat
 from lib.programs import Programs, manager_pid
 from lib.services import create, leader, node_id, nodes_of, running, service_spec, tasks_of
 from lib.wait import never, wait_until
@@ -96,18 +95,12 @@ def unmoved(swarm):
     assert what_runs(swarm, leader(swarm, MANAGERS)) == before
 
 
-@pytest.fixture
-def patient(swarm):
-    with longer_heartbeat(swarm):
-        yield
-
-
 def follower(lab):
     return next(h for h in MANAGERS if h != leader(lab, MANAGERS))
 
 
 @pytest.mark.parametrize("role", ["manager", "worker"])
-def test_a_silence_of_one_and_a_half_seconds_moves_nothing(patient, unmoved, role):
+def test_a_silence_of_one_and_a_half_seconds_moves_nothing(unmoved, role):
     victim = follower(unmoved) if role == "manager" else "h4"
     began = time.monotonic()
     for host in HOSTS:
@@ -118,7 +111,7 @@ def test_a_silence_of_one_and_a_half_seconds_moves_nothing(patient, unmoved, rol
 
 
 @pytest.mark.parametrize("host", ["h4", "h1"])
-def test_kill_9_of_swarmd_moves_nothing(patient, unmoved, host):
+def test_kill_9_of_swarmd_moves_nothing(unmoved, host):
     unmoved.daemon(host, "kill9")
     unmoved.daemon(host, "start")
 
@@ -200,7 +193,7 @@ class NodeEvents:
         return self.seen
 
 
-def test_when_half_the_hosts_fall_silent_at_once_nothing_moves_and_an_event_says_why(patient, unmoved):
+def test_when_half_the_hosts_fall_silent_at_once_nothing_moves_and_an_event_says_why(unmoved):
     first = leader(unmoved, MANAGERS)
     silent = [follower(unmoved), "h4"]
     events = NodeEvents(unmoved, first)

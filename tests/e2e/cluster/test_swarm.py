@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lib.heartbeats import longer_heartbeat
 from lib.services import (create, leader, node_id, nodes_of, running, service_spec, tasks_of)
 from lib.wait import never, wait_until
 
@@ -117,10 +116,9 @@ def test_a_missing_image_says_so(swarm):
 
 def test_containers_survive_kill_9_of_swarmd(swarm):
     before = sorted(t["Status"]["ContainerStatus"]["ContainerID"] for t in tasks_of(swarm, "h2", "web"))
-    with longer_heartbeat(swarm):
-        swarm.daemon("h3", "kill9")
-        swarm.daemon("h3", "start")
-        never(lambda: running(swarm, "h1", "web") != 3, 5, "a task of web that moved")
+    swarm.daemon("h3", "kill9")
+    swarm.daemon("h3", "start")
+    never(lambda: running(swarm, "h1", "web") != 3, 8, "a task of web that moved")
     after = sorted(t["Status"]["ContainerStatus"]["ContainerID"] for t in tasks_of(swarm, "h2", "web"))
     assert before == after
 
@@ -175,12 +173,11 @@ def test_a_host_cut_off_longer_than_the_down_time_is_replaced_without_doubles(sw
 def test_a_short_cut_moves_nothing(swarm):
     before = sorted(t["ID"] for t in tasks_of(swarm, "h1", "web"))
     victim = next(h for h in HOSTS if h != leader(swarm, HOSTS))
-    with longer_heartbeat(swarm):
-        swarm.cut(victim)
-        never(lambda: False, 1.0)
-        swarm.heal(victim)
-        never(lambda: sorted(t["ID"] for t in tasks_of(swarm, "h1", "web")) != before, 5,
-              "a task that moved")
+    swarm.cut(victim)
+    never(lambda: False, 1.0)
+    swarm.heal(victim)
+    never(lambda: sorted(t["ID"] for t in tasks_of(swarm, "h1", "web")) != before, 8,
+          "a task that moved")
 
 
 def test_the_whole_swarm_comes_back_from_disk(swarm):
