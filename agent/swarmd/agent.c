@@ -339,6 +339,8 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     struct err failure;
     if (g->closing)
         return;
+    if (rv == 0)
+        agent_open_leases(g);
     if (rv < 0)
         g->failed(g->failed_arg, e);
     else if (api_sockets_open_early(g->api, g->options, &failure) < 0)
@@ -452,6 +454,7 @@ static void close_runner(struct agent *g)
 {
     step_begin(g, close_tasks);
     g->standalones = NULL;
+    CLOSE(g, lease_links, agent_close_leases);
     CLOSE(g, runner, runner_close);
     CLOSE(g, plugin_watch, plugin_watch_close);
     step_go(g);

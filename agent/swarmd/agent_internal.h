@@ -26,6 +26,8 @@ struct host_check;
 struct image_inventory;
 struct image_keeping;
 struct image_store;
+struct lease_links;
+struct leases;
 struct listeners;
 struct log_server;
 struct lsm_watch;
@@ -77,6 +79,8 @@ struct agent {
     struct managed *plugins;
     struct trust *trust;
     struct peers *peers;
+    struct lease_links *lease_links;
+    struct leases *leases; /* lease_links owns it */
     struct reporter *reporter;
     struct tasks *tasks;
     struct log_server *log_server;
@@ -147,6 +151,12 @@ void agent_on_manager_note(void *arg, uint16_t method, const uint8_t *p, size_t 
 
 /* build_links.c */
 void agent_open_builder(struct agent *g);
+
+/* lease_links.c */
+void agent_open_leases(struct agent *g);
+void agent_close_leases(struct lease_links *links, void (*closed)(void *arg), void *arg);
+void agent_leases_on_session(struct agent *g);
+void agent_on_lease_reply(void *arg, const LeaseReply *reply);
 
 /* links.c: callbacks between the parts; `arg` is the agent. */
 extern const struct node_ops agent_node_ops;

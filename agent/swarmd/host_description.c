@@ -169,6 +169,7 @@ int host_description_init(struct agent *g, struct err *e)
     g->description.changes_keys = true;
     g->description.serves_tasks = true;
     g->description.fills_node_labels = true;
+    g->description.keeps_leases = true;
     g->description.takes_upgrades = true;
     g->description.serves_routes = true;
     if (!defaults_to_nvidia && strcmp(o->default_runtime, "runc") != 0)

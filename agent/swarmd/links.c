@@ -17,6 +17,7 @@
 #include "agent/swarmd/executor/log_server.h"
 #include "agent/swarmd/host/used_ports.h"
 #include "agent/swarmd/host_check.h"
+#include "agent/swarmd/lease/leases.h"
 #include "agent/swarmd/network/netlink/netns.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 #include "agent/swarmd/network/ports/listeners.h"
@@ -89,6 +90,8 @@ static void on_tasks_cleared(void *arg)
     struct agent *g = arg;
     if (g->overlay != NULL)
         overlay_clear(g->overlay);
+    if (g->leases != NULL)
+        leases_clear(g->leases);
     if (g->proxy != NULL)
         route_proxy_on_left(g->proxy);
     if (g->node != NULL)
@@ -228,6 +231,7 @@ static void on_attached(void *arg, const SessionReply *reply)
         route_proxy_on_session(g->proxy);
     tell_ports(g);
     shutdown_on_attached(g->shutdown, reply);
+    agent_leases_on_session(g);
     transfers_on_session(g->transfers);
     agent_stop_offsite_job(g); /* the leader orders it anew */
     agent_images_on_session(g, reply);
@@ -382,6 +386,7 @@ const struct session_ops agent_session_ops = {
     .on_host_check = agent_on_host_check,
     .on_gate_ask = on_gate_ask,
     .on_proxy_certificates = agent_on_proxy_certificates,
+    .on_lease_reply = agent_on_lease_reply,
     .on_upgrade_order = self_upgrade_on_order,
     .on_task_stream = agent_on_task_stream,
     .on_stats_request = agent_on_stats_request,

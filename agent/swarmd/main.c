@@ -18,6 +18,7 @@
 #include "agent/swarmd/doctor/doctor_command.h"
 #include "agent/swarmd/doctor/last_exit.h"
 #include "agent/swarmd/host/shutdown_command.h"
+#include "agent/swarmd/lease/watchdog.h"
 #include "agent/swarmd/notify.h"
 #include "agent/swarmd/options/options.h"
 #include "agent/swarmd/shutdown.h"
@@ -278,6 +279,8 @@ int main(int argc, char **argv)
         return helper_main(argc, argv);
     if (argc > 1 && strcmp(argv[1], FREEZE_GUARD_COMMAND) == 0)
         return freeze_guard_main(argc, argv);
+    if (argc > 1 && strcmp(argv[1], WATCHDOG_COMMAND) == 0)
+        return watchdog_main(argc, argv);
     prctl(PR_SET_DUMPABLE,
           0); /* no core file: the node's key and the data keys are in our memory */
     /* Secrets go through templates as JSON. */

@@ -31,6 +31,7 @@
 #include "manager/leader/trust_query.h"
 #include "manager/leader/upgrader.h"
 #include "manager/leader/volume_access.h"
+#include "manager/leases/lessor.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/membership/managers.h"
 #include "manager/netkeys/netkeys.h"
@@ -67,6 +68,7 @@ struct leader {
     struct rotator *rotator;
     struct upgrader *upgrader;
     struct volumes *volumes;
+    struct lessor *lessor;
     struct catalog *catalog;
     struct sources *sources;
     struct scans *scans;
@@ -119,6 +121,8 @@ static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *
         endpoints_on_session(l->endpoints, node, up, has, n_has);
     if (l->volumes != NULL)
         volumes_on_session(l->volumes, node);
+    if (l->lessor != NULL && up)
+        lessor_on_session(l->lessor, node);
     if (l->catalog != NULL)
         catalog_on_session(l->catalog, node);
     if (l->scans != NULL)
@@ -273,6 +277,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->rotator = rotator_new(loop, store);
     l->upgrader = upgrader_new(loop, store, &upgrader_ops, l);
     l->volumes = volumes_new(loop, store, &volumes_ops, l);
+    l->lessor = lessor_new(loop, store, send_note, l);
     l->scans = scans_new(loop, store, send_note, l);
     l->offsite_runs = offsite_runs_new(loop, store, send_note, l);
     l->certificates = certificates_new(loop, store, &certificates_ops, l);
@@ -314,6 +319,7 @@ void leader_free(struct leader *l)
     certificates_free(STEAL(l->certificates));
     sources_free(STEAL(l->sources));
     catalog_free(STEAL(l->catalog));
+    lessor_free(STEAL(l->lessor));
     volumes_free(STEAL(l->volumes));
     trials_free(l->trials);
     autoscaler_free(l->autoscaler);
@@ -461,6 +467,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         sources_on_granted(l->sources, node, p, n);
     else if (method == METHOD__UPGRADE_REPORT && dispatcher_has_session(l->dispatcher, conn, node))
         upgrader_on_report(l->upgrader, node, p, n);
+    else if (method == METHOD__LEASE_REQUEST && dispatcher_has_session(l->dispatcher, conn, node))
+        lessor_on_request(l->lessor, node, p, n);
     else if (method == METHOD__LOGS_DATA)
         logbroker_on_note(l->logbroker, node, method, p, n);
     else if (method == METHOD__NETWORK_VERIFIED)

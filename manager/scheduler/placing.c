@@ -8,6 +8,7 @@
 #include "manager/scheduler/homes.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/successors.h"
+#include "manager/store/rules/fence.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/succession.h"
 
@@ -207,7 +208,13 @@ static void try_task(struct placing *p, struct id id)
     const struct task *t = p->task = waiting_task(p, id);
     if (t == NULL)
         return;
-    CLEANUP(freep) char *why = NULL;
+    CLEANUP(freep) char *why = fence_wait_text(p->store, t);
+    if (why != NULL) {
+        keep_waiting(p, t, why);
+        p->group->is_uniform = false;
+        p->group->wakes |= WAKE_ROOM;
+        return;
+    }
     const struct node_view *v = p->has_volumes && id_is_none(t->node_id)
                                     ? find_home(p, &why)
                                     : find_room(p, t->node_id, &why);

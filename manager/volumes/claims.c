@@ -6,6 +6,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "manager/store/rules/fence.h"
 #include "manager/store/rules/recovery.h"
 #include "manager/store/volumes/volume_lineage.h"
 #include "manager/store/volumes/volume_recovery.h"
@@ -73,7 +74,7 @@ static void fail_over(struct review *r, const char *name, const VolumeCopy *copy
     const VolumeCopy *now = volume_copy_on(volume_edits_read(r->edits, name), from);
     struct err e = {0};
     if (row != NULL && now != NULL && now->state == VOLUME_COPY__STATE__CURRENT &&
-        !id_equal(from, to) &&
+        !id_equal(from, to) && !standby_awaits_fence(r->store, copy) &&
         (store_node(r->store, keeper) == NULL || volume_reports_are_fresh(r->reports, keeper)))
         (void)volume_standby_promote(r->edits, r->reports, from, to, row, why, &e); /* or later */
 }

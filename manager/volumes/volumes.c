@@ -132,7 +132,8 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
             kept_note_removed(&v->removed_services, e->id);
         v->has_lost_service |= svc == NULL;
         mark_review(v);
-    } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__VOLUME) {
+    } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE &&
+               (e->resource == RESOURCE__KIND__VOLUME || e->resource == RESOURCE__KIND__LEASE)) {
         mark_review(v);
     }
 }

@@ -382,6 +382,13 @@ static void enter_connecting(struct container *c)
 
 static void enter_starting(struct container *c)
 {
+    const struct runner *r = c->runner;
+    struct err e = {0};
+    if (c->ops->is_task && r->admit_start != NULL &&
+        r->admit_start(r->admit_start_arg, c->record.task_id, &e) < 0) {
+        note_failure(c, e.code, &e);
+        return;
+    }
     c->life.is_busy = true;
     runtime_start(c->runner->runtime, c->id, on_runtime, container_ref(c));
 }

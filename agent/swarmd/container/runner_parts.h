@@ -70,6 +70,9 @@ struct runner {
     struct log_forwarders *forwarders;
     runner_make_room *make_room;
     void *make_room_arg;
+    /* Asked just before the process of a task starts; may be NULL. */
+    int (*admit_start)(void *arg, struct id task, struct err *e);
+    void *admit_start_arg;
 
     struct runner_ipam *ipam; /* NULL only in tests without standalone containers */
     struct list owners;

@@ -168,6 +168,15 @@ static int on_offsite_order(const struct session_ops *ops, void *arg, const Prot
     return 0;
 }
 
+static int on_lease_reply(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                          struct err *e)
+{
+    (void)e;
+    if (ops->on_lease_reply != NULL)
+        ops->on_lease_reply(arg, (const LeaseReply *)m);
+    return 0;
+}
+
 static const struct note_kind {
     uint16_t method;
     const ProtobufCMessageDescriptor *type;
@@ -195,6 +204,7 @@ static const struct note_kind {
     {METHOD__SCAN_ORDER, &scan_order__descriptor, on_image_note},
     {METHOD__IMAGE_ORDERS, &image_orders__descriptor, on_image_note},
     {METHOD__SIGNATURES_FETCH, &signatures_fetch__descriptor, on_image_note},
+    {METHOD__LEASE_REPLY, &lease_reply__descriptor, on_lease_reply},
     {METHOD__FILES, &files__descriptor, on_files},
 };
 

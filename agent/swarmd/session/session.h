@@ -40,6 +40,7 @@
 #include "proto/alert.pb-c.h"
 #include "proto/certificate.pb-c.h"
 #include "proto/health.pb-c.h"
+#include "proto/lease.pb-c.h"
 #include "proto/node.pb-c.h"
 #include "proto/offsite.pb-c.h"
 #include "proto/route.pb-c.h"
@@ -109,6 +110,7 @@ struct session_ops {
     /* Answer with session_note(UPGRADE_REPORT). */
     void (*on_proxy_certificates)(void *arg, const ProxyCertificates *m);
     void (*on_upgrade_order)(void *arg, const UpgradeOrder *order);
+    void (*on_lease_reply)(void *arg, const LeaseReply *reply);
     void (*on_acme_order)(void *arg, const AcmeOrder *order);
     void (*on_offsite_order)(void *arg, const OffsiteOrder *order);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */

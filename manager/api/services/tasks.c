@@ -13,6 +13,7 @@
 #include "manager/api/spec/ports.h"
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/attachment.h"
+#include "manager/store/rules/fence.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/loss.h"
 #include "manager/store/rules/task_walk.h"
@@ -177,6 +178,8 @@ static void add_networks(struct request *q, const struct task *t, struct json_wr
 static void show_task(struct request *q, const struct task *t, struct json_writer *w)
 {
     CLEANUP(freep) char *trouble = volume_wait_of_task(q->api->store, volumes_reported(q), t);
+    if (trouble == NULL && t->state >= TASK_STATE__ASSIGNED)
+        trouble = fence_wait_text(q->api->store, t);
     if (task_is_lost(q->api->store, t, loop_wall_ns(q->api->loop))) {
         CLEANUP(freep) char *wait = STEAL(trouble);
         trouble = wait != NULL ? xasprintf(LOSS_ERROR "; %s", wait) : xstrdup(LOSS_ERROR);

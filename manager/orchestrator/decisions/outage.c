@@ -5,6 +5,7 @@
 #include "manager/orchestrator/decisions/node_fit.h"
 #include "manager/orchestrator/decisions/restart.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
+#include "manager/store/rules/fence.h"
 #include "manager/store/rules/loss.h"
 #include "proto/task_state.h"
 
@@ -47,7 +48,7 @@ bool outage_has_no_alternative(const struct deciding *d, const struct service *s
 
 bool outage_awaits_successor(const struct deciding *d, const struct task *t)
 {
-    return task_runs_well(t) && may_return(d, t);
+    return task_runs_well(t) && may_return(d, t) && !task_is_fenced(d->store, t);
 }
 
 /* A move had begun before the node fell silent. */

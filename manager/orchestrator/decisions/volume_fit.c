@@ -1,6 +1,7 @@
 /* volume_fit.c - see volume_fit.h. */
 #include "manager/orchestrator/decisions/volume_fit.h"
 
+#include "manager/orchestrator/decisions/blip.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/volumes/volume_wait.h"
 
@@ -25,6 +26,8 @@ enum node_fit volume_fit(const struct deciding *d, const struct task *t)
     const struct node *n = known->node;
     const ContainerSpec *c = t->spec->spec->container;
     enum node_fit fit = known->fit;
+    if (fit >= NODE_DOWN && blip_keeps(d, t))
+        return NODE_KEEPS;
     if (fit == NODE_GONE || c == NULL || c->n_mounts == 0 ||
         !volume_use_is_possible(store_task_service(s, t), t->spec->spec))
         return fit;

@@ -115,11 +115,26 @@ bool task_awaits_fence(const struct store *s, const struct task *t)
     return is_replica_with_storage(t) && may_run_on_lost_node(s, t) && task_is_sole_writer(s, t);
 }
 
-bool slot_awaits_fence(const struct store *s, const struct service *svc, uint64_t slot)
+static bool writes_to_standby(const struct store *s, const struct task *t, struct id standby)
 {
-    for (const struct task *t = store_slot_tasks(s, svc, slot); t != NULL;
-         t = store_next_of_slot(s, t))
-        if (may_run_on_lost_node(s, t) && task_has_standby(s, t))
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    for (size_t i = 0; i < uses.n; i++) {
+        const VolumeCopy *copy = volume_copy_on(volume_record(s, uses.v[i].name), t->node_id);
+        if (uses.v[i].is_written && copy != NULL && copy->standby != NULL &&
+            id_equal(field_id(copy->standby->id), standby))
+            return true;
+    }
+    return false;
+}
+
+bool standby_awaits_fence(const struct store *s, const VolumeCopy *copy)
+{
+    if (copy == NULL || copy->standby == NULL)
+        return false;
+    for (const struct task *t = store_tasks_on(s, field_id(copy->node_id)); t != NULL;
+         t = store_next_of_node(s, t))
+        if (is_replica_with_storage(t) && may_run_on_lost_node(s, t) &&
+            writes_to_standby(s, t, field_id(copy->standby->id)))
             return true;
     return false;
 }

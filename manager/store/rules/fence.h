@@ -21,8 +21,8 @@ bool task_is_fenced(const struct store *s, const struct task *t);
 
 /* Is `t` a sole writer that may still run on a lost node, and that nobody has given up? */
 bool task_awaits_fence(const struct store *s, const struct task *t);
-/* Is there such a task with a standby in the slot? */
-bool slot_awaits_fence(const struct store *s, const struct service *svc, uint64_t slot);
+/* May a task on a lost node still write to `copy`, or to another volume of the same standby? */
+bool standby_awaits_fence(const struct store *s, const VolumeCopy *copy);
 
 /* Why `t` gets no successor yet or, if it has no node, why it must not start. The caller's to free.
  * NULL: no sole writer is in the way. */

@@ -29,7 +29,7 @@ bool task_must_not_be_repeated(const struct task *t)
 int64_t loss_due_ns(const struct node *n)
 {
     assert(n->o->state == NODE__STATE__DOWN);
-    return (n->o->down_at_ns != 0 ? n->o->down_at_ns : n->o->updated_at_ns) + LOSS_AFTER_NS;
+    return node_down_since_ns(n) + LOSS_AFTER_NS;
 }
 
 bool task_is_lost(const struct store *s, const struct task *t, int64_t now_ns)

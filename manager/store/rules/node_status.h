@@ -65,6 +65,11 @@ static inline bool node_is_lost(const struct node *n)
            strcmp(n->o->message, NODE_MESSAGE_DAEMON_STALLED) != 0;
 }
 
+static inline int64_t node_down_since_ns(const struct node *n)
+{
+    return n->o->down_at_ns != 0 ? n->o->down_at_ns : n->o->updated_at_ns;
+}
+
 static inline bool task_is_on_down_node(const struct store *s, const struct task *t)
 {
     const struct node *n = store_node(s, t->node_id);

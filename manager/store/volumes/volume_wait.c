@@ -1,5 +1,6 @@
 /* volume_wait.c - see volume_wait.h. */
 #include "manager/store/volumes/volume_wait.h"
+#include "manager/store/rules/fence.h"
 
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -40,6 +41,8 @@ static void add_ways_out(struct buf *out, const struct store *s,
     } else if (failover_ns != VOLUME_FAILOVER_NEVER) {
         CLEANUP(freep) char *limit = units_duration_text(failover_ns);
         buf_addf(out, "the limit is %s; ", limit);
+        if (standby_awaits_fence(s, volume_copy_on(r, node)))
+            buf_adds(out, "the standby takes over by itself only once the task is fenced; ");
     }
     volume_recovery_caution(s, reports, name, node, out);
     bool can_release = store_has_level(s, STORE_LEVEL_VOLUMES);

@@ -1,0 +1,65 @@
+/* blip.c - see blip.h. */
+#include "manager/orchestrator/decisions/blip.h"
+
+#include "common/mem.h"
+#include "common/time_units.h"
+#include "manager/store/rules/fence.h"
+#include "manager/store/rules/node_status.h"
+#include "manager/store/volumes/volume_record.h"
+#include "proto/spec/task_storage.h"
+
+/* An outage of 15 s, the heartbeat period before it, and the time to reconnect after it. */
+#define BLIP_NS (18 * (int64_t)SECOND_NS)
+/* The least silence before a node is down, unless the heartbeat period is below the default. */
+#define SILENCE_NS (8 * (int64_t)SECOND_NS)
+/* Neither a lease nor its witnesses wake the orchestrator. */
+#define LEASE_POLL_NS (500 * (int64_t)MS_NS)
+
+/* Such a slot waits for its node until its claim is released, by a person or by a label. */
+static bool follows_its_volume(const struct store *s, const struct task *t)
+{
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    for (size_t i = 0; i < uses.n; i++) {
+        const VolumeCopy *copy = volume_copy_on(volume_record(s, uses.v[i].name), t->node_id);
+        if (copy == NULL || copy->state != VOLUME_COPY__STATE__MOUNT)
+            return true;
+    }
+    return false;
+}
+
+/* 0: it does not wait. */
+static int64_t end_ns(const struct deciding *d, const struct task *t)
+{
+    const struct fit_cache *known = fit_cache_get(d->fits, d->store, t);
+    if (!known->may_return || t->slot == 0 || t->desired != TASK_STATE__RUNNING ||
+        (t->state != TASK_STATE__STARTING && t->state != TASK_STATE__RUNNING))
+        return 0;
+    const struct service *svc = store_task_service(d->store, t);
+    bool is_costly = svc->o->spec->replicas == 1 || t->mounts == TASK_STATUS__MOUNTS__STATEFUL ||
+                     task_storage(t->spec->spec) != STORAGE_NONE;
+    if (!is_costly || follows_its_volume(d->store, t) || task_is_fenced(d->store, t))
+        return 0;
+    int64_t wait_ns = BLIP_NS;
+    if (heartbeat_period_ms(store_cluster(d->store)) >= HEARTBEAT_MS_DEFAULT)
+        wait_ns -= SILENCE_NS;
+    int64_t limit_ns = volume_failover_is_set(svc) ? volume_failover_ns(svc) : 0;
+    if (limit_ns != VOLUME_FAILOVER_NEVER && limit_ns > wait_ns && task_is_sole_writer(d->store, t))
+        wait_ns = limit_ns;
+    return node_down_since_ns(known->node) + wait_ns;
+}
+
+bool blip_keeps(const struct deciding *d, const struct task *t)
+{
+    return d->now_ns < end_ns(d, t) || task_awaits_fence(d->store, t);
+}
+
+void blip_watch(struct deciding *d, const struct task *t)
+{
+    if (!task_state_holds_resources(task_state(t)) ||
+        fit_cache_get(d->fits, d->store, t)->fit < NODE_DOWN)
+        return;
+    if (d->now_ns < end_ns(d, t))
+        deciding_wake_at(d, end_ns(d, t));
+    if (task_awaits_fence(d->store, t) && store_resource(d->store, t->id) != NULL)
+        deciding_wake_at(d, d->now_ns + LEASE_POLL_NS);
+}

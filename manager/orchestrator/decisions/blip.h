@@ -1,0 +1,15 @@
+/* blip.h - how long a task that is costly to replace waits for its node: one that may hold state,
+ * or is its service's only one. Pure. */
+#ifndef MANAGER_ORCHESTRATOR_DECISIONS_BLIP_H
+#define MANAGER_ORCHESTRATOR_DECISIONS_BLIP_H
+
+#include "manager/orchestrator/decisions/deciding.h"
+
+/* Does `t`, whose node is down or removed, stay without a successor for now? A sole writer also
+ * does until it is fenced (store/rules/fence.h). */
+bool blip_keeps(const struct deciding *d, const struct task *t);
+
+/* For any task: asks to be woken when that may end. */
+void blip_watch(struct deciding *d, const struct task *t);
+
+#endif

@@ -1,0 +1,266 @@
+/* leases_test.c - a holder and its witness, on one manual loop. The test is the leader. */
+#include "agent/swarmd/lease/leases.h"
+#include "common/buf.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "proto/message.h"
+#include "proto/node/lease_times.h"
+#include "tests/lib/unit.h"
+
+struct host {
+    struct id id;
+    struct leases *leases;
+    KeptLeases *file;
+    struct defer saved;
+    bool has_bad_disk;
+    uint64_t number, confirmed; /* of its last request */
+    size_t n_requests;
+    struct buf sent; /* its last datagram */
+};
+
+static const struct id task = {{9}};
+static struct loop *loop;
+static struct host holder, witness;
+static bool is_cut, is_over;
+
+static uint64_t now_ms(void *arg)
+{
+    (void)arg;
+    return loop_now_ms(loop) + 1000000;
+}
+
+static void ask_leader(void *arg, const LeaseRequest *q)
+{
+    struct host *h = arg;
+    h->number = q->number;
+    h->confirmed = q->n_confirmed > 0 ? q->confirmed[0] : 0;
+    h->n_requests++;
+}
+
+static void send_datagram(void *arg, struct ip to, const void *p, size_t n)
+{
+    struct host *h = arg;
+    h->sent.len = 0;
+    buf_add(&h->sent, p, n);
+    if (!is_cut)
+        leases_on_datagram(h == &holder ? witness.leases : holder.leases, to, p, n);
+}
+
+static bool enforce(void *arg, const KeptLeases *kept)
+{
+    struct host *h = arg;
+    message_wipe_free(h->file);
+    h->file = message_copy(&kept->base);
+    return true;
+}
+
+static void save(void *arg, const KeptLeases *kept)
+{
+    (void)kept;
+    defer_call(&((struct host *)arg)->saved);
+}
+
+static void on_saved(struct defer *d)
+{
+    struct host *h = CONTAINER_OF(d, struct host, saved);
+    leases_on_saved(h->leases, !h->has_bad_disk);
+}
+
+static const char *cgroup_of(void *arg, struct id id)
+{
+    (void)arg, (void)id;
+    return "/db";
+}
+
+static bool may_run(void *arg, struct id id)
+{
+    (void)arg, (void)id;
+    return !is_over;
+}
+
+static void restart(struct host *h)
+{
+    static const struct leases_ops ops = {now_ms, ask_leader, send_datagram, enforce,
+                                          save,   cgroup_of,  may_run};
+    leases_free(h->leases);
+    defer_init(&h->saved, loop, on_saved);
+    h->leases = leases_new(loop, STEAL(h->file), &ops, h);
+    leases_on_session(h->leases, h->id, 4789);
+}
+
+static uint64_t revision_of(Lease__State state)
+{
+    return 100 + (uint64_t)state;
+}
+
+/* Prompts the host, and answers its request `delay_ms` later. `lease` may be NULL. */
+static void reply(struct host *h, Lease *lease, uint64_t delay_ms)
+{
+    LeaseReply m = LEASE_REPLY__INIT;
+    leases_on_reply(h->leases, &m);
+    m.number = h->number;
+    m.leases = &lease;
+    m.n_leases = lease != NULL ? 1 : 0;
+    loop_manual_advance(loop, delay_ms);
+    leases_on_reply(h->leases, &m);
+    loop_manual_advance(loop, 0);
+}
+
+static void tell(struct host *h, Lease__State state, uint64_t delay_ms)
+{
+    uint8_t key[32] = {7};
+    LeaseWitness w = LEASE_WITNESS__INIT, *list = &w;
+    w.addr = (char *)"10.0.0.2";
+    Lease lease = LEASE__INIT;
+    lease.task_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)task.b};
+    lease.holder = (ProtobufCBinaryData){ID_BYTES, holder.id.b};
+    lease.key = (ProtobufCBinaryData){sizeof(key), key};
+    lease.state = state;
+    lease.revision = revision_of(state);
+    lease.witnesses = &list;
+    lease.n_witnesses = 1;
+    lease.duration_ms = LEASE_MS;
+    reply(h, &lease, delay_ms);
+}
+
+static void begin(Lease__State state)
+{
+    loop = loop_manual_new(1, 0);
+    holder = (struct host){.id = {{1}}};
+    witness = (struct host){.id = {{2}}};
+    is_cut = is_over = false;
+    restart(&holder);
+    restart(&witness);
+    tell(&holder, state, 0);
+    tell(&witness, state, 0);
+}
+
+static void end(void)
+{
+    struct host *const hosts[] = {&holder, &witness};
+    for (size_t i = 0; i < 2; i++) {
+        leases_free(hosts[i]->leases);
+        message_wipe_free(hosts[i]->file);
+        buf_done(&hosts[i]->sent);
+    }
+    loop_free(loop);
+}
+
+static bool may_run_after(uint64_t ms)
+{
+    loop_manual_advance(loop, ms);
+    return leases_allow_start(holder.leases, task);
+}
+
+START_TEST(a_witness_renews_without_a_leader_and_across_restarts)
+{
+    begin(LEASE__STATE__ACTIVE);
+    size_t n_requests = holder.n_requests;
+    ck_assert(may_run_after(600000));
+    ck_assert_uint_eq(holder.n_requests, n_requests);
+    restart(&holder);
+    restart(&witness);
+    ck_assert(may_run_after(600000));
+    ck_assert_str_eq(holder.file->leases[0]->cgroup, "/db");
+    ck_assert_uint_eq(holder.file->leases[0]->deadline_ms, now_ms(NULL) + LEASE_MS);
+    end();
+}
+END_TEST
+
+START_TEST(an_offer_is_confirmed_once_a_witness_has_answered_and_the_disk_has_it)
+{
+    begin(LEASE__STATE__OFFERED);
+    is_cut = holder.has_bad_disk = true;
+    ck_assert(may_run_after(600000));
+    ck_assert_str_eq(holder.file->leases[0]->cgroup, "");
+    is_cut = false;
+    loop_manual_advance(loop, 60000);
+    ck_assert_uint_eq(holder.confirmed, 0);
+    holder.has_bad_disk = false;
+    loop_manual_advance(loop, 10000);
+    ck_assert_uint_eq(holder.confirmed, revision_of(LEASE__STATE__OFFERED));
+    end();
+}
+END_TEST
+
+START_TEST(a_renewal_counts_from_its_request)
+{
+    begin(LEASE__STATE__ACTIVE);
+    is_cut = true;
+    size_t n_requests = holder.n_requests;
+    loop_manual_advance(loop, 10000);
+    ck_assert_uint_gt(holder.n_requests, n_requests);
+    tell(&holder, LEASE__STATE__ACTIVE, 5000);
+    ck_assert(may_run_after(LEASE_MS - 5001));
+    ck_assert(!may_run_after(1));
+    ck_assert(!leases_cover_start(holder.leases, task));
+    end();
+}
+END_TEST
+
+START_TEST(a_witness_confirms_a_revocation_only_after_the_task_is_dead)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        begin(LEASE__STATE__ACTIVE);
+        loop_manual_advance(loop, 60000);
+        if (restarts) {
+            witness.file->leases[0]->deadline_ms = 0;
+            restart(&witness);
+            is_cut = true;
+        }
+        tell(&witness, LEASE__STATE__REVOKED, 0);
+        ck_assert(!may_run_after(lease_wait_ms(LEASE_MS) - 1));
+        ck_assert_uint_eq(witness.confirmed, 0);
+        loop_manual_advance(loop, LEASE_RENEW_MS);
+        ck_assert_uint_eq(witness.confirmed, revision_of(LEASE__STATE__REVOKED));
+        end();
+    }
+}
+END_TEST
+
+START_TEST(a_repeated_reflected_or_altered_datagram_renews_nothing)
+{
+    begin(LEASE__STATE__ACTIVE);
+    loop_manual_advance(loop, 60000);
+    is_cut = true;
+    ck_assert(!may_run_after(LEASE_MS));
+    const struct ip from = {0};
+    leases_on_datagram(holder.leases, from, witness.sent.data, witness.sent.len);
+    leases_on_datagram(holder.leases, from, holder.sent.data, holder.sent.len);
+    leases_on_datagram(witness.leases, from, holder.sent.data, holder.sent.len);
+    for (size_t i = 0; i < witness.sent.len; i++) {
+        leases_on_datagram(holder.leases, from, witness.sent.data, i);
+        witness.sent.data[i] ^= 1;
+        leases_on_datagram(holder.leases, from, witness.sent.data, witness.sent.len);
+        witness.sent.data[i] ^= 1;
+    }
+    ck_assert(!may_run_after(0));
+    leases_on_datagram(holder.leases, from, witness.sent.data, witness.sent.len);
+    ck_assert(may_run_after(0));
+    end();
+}
+END_TEST
+
+START_TEST(a_withdrawn_lease_frees_its_task_unless_it_had_run_out)
+{
+    begin(LEASE__STATE__ACTIVE);
+    is_cut = true;
+    reply(&holder, NULL, 0);
+    ck_assert(may_run_after(600000));
+    tell(&holder, LEASE__STATE__ACTIVE, 0);
+    loop_manual_advance(loop, LEASE_MS);
+    reply(&holder, NULL, 0);
+    ck_assert(!may_run_after(0));
+    is_over = true;
+    reply(&holder, NULL, 0);
+    ck_assert_uint_eq(holder.file->n_leases, 0);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/lease/leases", a_witness_renews_without_a_leader_and_across_restarts,
+          an_offer_is_confirmed_once_a_witness_has_answered_and_the_disk_has_it,
+          a_renewal_counts_from_its_request,
+          a_witness_confirms_a_revocation_only_after_the_task_is_dead,
+          a_repeated_reflected_or_altered_datagram_renews_nothing,
+          a_withdrawn_lease_frees_its_task_unless_it_had_run_out)
