@@ -140,6 +140,8 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
     } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE) {
         if (e->resource == RESOURCE__KIND__VOLUME)
             on_volume_event(s, e->name);
+        else if (e->resource == RESOURCE__KIND__LEASE)
+            wake(s, WAKE_ROOM);
     } else if (e->type == STORE_CREATED && is_partner(s, e->id)) {
         wake(s, WAKE_PARTNERS); /* it may close a cycle */
     } else if ((e->changed & CHANGED_SPEC) != 0 || e->type == STORE_REMOVED) {
