@@ -31,6 +31,7 @@
 #include "agent/swarmd/network/neighbour_limits.h"
 #include "agent/swarmd/network/network.h"
 #include "agent/swarmd/network/overlay/ingress/ingress_table.h"
+#include "agent/swarmd/network/overlay/liveness/liveness_key.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 #include "agent/swarmd/network/ports/listeners.h"
 #include "agent/swarmd/options/options.h"
@@ -141,6 +142,7 @@ static int open_overlay(struct agent *g, struct err *e)
 {
     CLEANUP(freep) char *dir = below(g->options->data_root, "network/overlay");
     struct overlay_options opt = {.state_dir = dir, .bridge = g->options->bridge};
+    g->description.liveness_key = liveness_key_load(g->loop, dir);
     return overlay_open(&g->overlay, g->loop, &opt, &agent_overlay_ops, g, e);
 }
 

@@ -426,12 +426,20 @@ static void on_network_probed(void *arg, const NetworkProbed *p)
     agent_send_answer(arg, METHOD__NETWORK_PROBED, &p->base);
 }
 
+static void on_verdicts(void *arg)
+{
+    struct agent *g = arg;
+    if (g->proxy != NULL)
+        route_proxy_on_table(g->proxy);
+}
+
 const struct overlay_ops agent_overlay_ops = {
     .on_set = on_endpoints_set,
     .on_esp_life = on_esp_life,
     .on_verified = agent_on_network_verified,
     .on_probed = on_network_probed,
     .on_refused = agent_report_refused,
+    .on_verdicts = on_verdicts,
 };
 
 static void look_up(void *arg, const char *container_id, const char *name, int family,

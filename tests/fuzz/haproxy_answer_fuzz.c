@@ -30,6 +30,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 
     CLEANUP(freep) char *connections = xstrndup(text, n);
     (void)answer_has_busy_server(connections, &l.servers);
+    CLEANUP(freep) char *streams = xstrndup(text, n);
+    struct task_connection c;
+    for (char *rest = streams; answer_next_waiting_get(&rest, &c);)
+        assert(!ip_is_none(c.proxy) && !ip_is_none(c.task));
     counters_learn_backends(&counts, &l);
     CLEANUP(freep) char *table = xstrndup(text, n);
     CLEANUP(message_freep) RouteTraffic *t = counters_take(&counts, table, &r);

@@ -106,3 +106,27 @@ bool answer_has_busy_server(char *answer, const struct map *servers)
     }
     return false;
 }
+
+static bool read_address(const char *line, struct ip *ret, uint16_t *ret_port)
+{
+    const char *word = strstr(line, " addr=");
+    char host[HOST_BYTES];
+    return word != NULL && host_port_parse(word + strlen(" addr="), 1, host, ret_port, NULL) == 0 &&
+           ip_parse(host, ret);
+}
+
+bool answer_next_waiting_get(char **answer, struct task_connection *ret)
+{
+    bool has_proxy = false, has_task = false;
+    for (const char *line = NULL; (line = strsep(answer, "\n")) != NULL;) {
+        if (strstr(line, "  backend=") == line)
+            has_proxy = read_address(line, &ret->proxy, &ret->proxy_port);
+        else if (strstr(line, "  server=") == line)
+            has_task = read_address(line, &ret->task, &ret->task_port);
+        else if (has_proxy && has_task && strstr(line, "  txn=") == line &&
+                 (strstr(line, " meth=1 status=-1 ") != NULL ||
+                  strstr(line, " meth=2 status=-1 ") != NULL))
+            return true;
+    }
+    return false;
+}

@@ -3,6 +3,7 @@
 #ifndef AGENT_PROXY_ANSWERS_H
 #define AGENT_PROXY_ANSWERS_H
 
+#include "common/ip.h"
 #include "common/map.h"
 
 #define ANSWER_WORDS_MAX 48
@@ -40,5 +41,12 @@ const char *loaded_entry(const struct loaded *l, const char *key);
 
 /* `show servers conn`: has one of the servers (keys of `servers`) a request in flight? */
 bool answer_has_busy_server(char *answer, const struct map *servers);
+
+struct task_connection {
+    struct ip proxy, task;
+    uint16_t proxy_port, task_port;
+};
+/* `show sess all`: reads on to the next GET or HEAD request whose response has not begun. */
+bool answer_next_waiting_get(char **answer, struct task_connection *ret);
 
 #endif

@@ -7,6 +7,7 @@
 #include <signal.h>
 
 #include "agent/swarmd/proxy/proxy_internal.h"
+#include "agent/swarmd/proxy/redispatch.h"
 #include "agent/swarmd/runtime/runtime.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -112,6 +113,8 @@ static bool is_awaited(struct route_proxy *p, uint64_t now_ms)
 static void on_plan_done(struct route_proxy *p)
 {
     struct follower *f = &p->follower;
+    f->has_disabled =
+        f->has_disabled && redispatch_is_needed(p->options.table(p->options.arg).table);
     certificates_on_loaded(&p->certificates);
     gaps_follow(&p->gaps, &p->routing);
     if (!f->is_ready)
@@ -197,7 +200,7 @@ static void on_written(struct route_proxy *p, char *answer)
     if (strncmp(c->text, PLAN_DISABLE, strlen(PLAN_DISABLE)) == 0) {
         free(map_sets(&f->draining, c->text + strlen(PLAN_DISABLE), xstrdup("")));
         f->drain_until_ms = loop_now_ms(p->loop) + ACKS_DRAIN_MS;
-        p->acks.is_draining = true;
+        p->acks.is_draining = f->has_disabled = true;
     }
     if (f->step == f->plan.n)
         on_plan_done(p);
@@ -255,6 +258,9 @@ void follow_on_answer(struct runtime_api *a, char *answer, const struct err *e)
         loaded_questions[f->step++].read(&f->loaded, answer);
     } else if (f->phase == FOLLOW_WRITING) {
         on_written(p, answer);
+    } else if (f->phase == FOLLOW_REDISPATCHING) {
+        redispatch_start(p->loop, p->options.table(p->options.arg).table, answer);
+        end_round(f);
     } else if (f->phase == FOLLOW_MARKING) {
         f->marked_ms = now_ms;
         end_round(f);
@@ -281,17 +287,21 @@ static void choose_phase(struct follower *f, uint64_t now_ms)
         f->phase = FOLLOW_MARKING;
     else if (f->is_dirty)
         f->phase = FOLLOW_READING;
+    else if (f->has_disabled)
+        f->phase = FOLLOW_REDISPATCHING;
     else if (f->draining.len > 0)
         f->phase = FOLLOW_DRAINING;
+    f->has_disabled &= f->phase != FOLLOW_REDISPATCHING;
 }
 
 static const char *next_command(const struct follower *f)
 {
-    return f->phase == FOLLOW_READING    ? loaded_questions[f->step].command
-           : f->phase == FOLLOW_WRITING  ? f->plan.v[f->step].text
-           : f->phase == FOLLOW_DRAINING ? "show servers conn"
-           : f->phase == FOLLOW_MARKING  ? COUNTERS_MARK
-                                         : COUNTERS_QUESTION;
+    return f->phase == FOLLOW_READING         ? loaded_questions[f->step].command
+           : f->phase == FOLLOW_WRITING       ? f->plan.v[f->step].text
+           : f->phase == FOLLOW_DRAINING      ? "show servers conn"
+           : f->phase == FOLLOW_REDISPATCHING ? REDISPATCH_QUESTION
+           : f->phase == FOLLOW_MARKING       ? COUNTERS_MARK
+                                              : COUNTERS_QUESTION;
 }
 
 void follow_advance(struct route_proxy *p, const char *log_path)

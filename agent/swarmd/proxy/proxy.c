@@ -79,7 +79,8 @@ void route_proxy_on_table(struct route_proxy *p)
 {
     const struct route_proxy_table now = p->options.table(p->options.arg);
     const struct table *t = now.table;
-    uint64_t version = t != NULL ? t->version : 0, checksum = t != NULL ? table_checksum(t) : 0;
+    uint64_t version = t != NULL ? t->version : 0,
+             checksum = t != NULL ? table_checksum(t) + t->n_verdicts : 0;
     if (version == p->table_version && checksum == p->table_checksum &&
         now.is_from_disk == p->is_from_disk)
         return;

@@ -21,6 +21,7 @@ struct follower {
         FOLLOW_IDLE,
         FOLLOW_READING,
         FOLLOW_WRITING,
+        FOLLOW_REDISPATCHING,
         FOLLOW_DRAINING,
         FOLLOW_MARKING,
         FOLLOW_COUNTING
@@ -42,6 +43,7 @@ struct follower {
     struct err reload_failure; /* the old process serves on */
     struct err hang;           /* it has to be killed */
 
+    bool has_disabled;   /* a server, since redispatch.h was last considered */
     struct map draining; /* servers that were just disabled */
     uint64_t drain_until_ms;
 

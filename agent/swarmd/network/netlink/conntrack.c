@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <netinet/in.h>
@@ -112,6 +113,12 @@ static struct nlmsghdr *begin(struct conntrack *c, void *at, uint16_t type, uint
     nfg->nfgen_family = family;
     nfg->version = NFNETLINK_V0;
     return nlh;
+}
+
+bool conntrack_is_in_scope(const struct conntrack_flow *f, enum conntrack_scope scope)
+{
+    return scope == CONNTRACK_ALL || f->proto == IPPROTO_UDP ||
+           (f->proto == IPPROTO_TCP && f->tcp_state == TCP_CONNTRACK_SYN_SENT);
 }
 
 int conntrack_forget(struct conntrack *c, int family,

@@ -35,6 +35,13 @@ struct conntrack_flow {
     struct conntrack_way there, back;
 };
 
+/* Which flows with a task are to be forgotten. */
+enum conntrack_scope {
+    CONNTRACK_ALL,
+    CONNTRACK_MOVABLE, /* those that another task can take over: UDP, and unanswered SYNs */
+};
+bool conntrack_is_in_scope(const struct conntrack_flow *f, enum conntrack_scope scope);
+
 /* Shows every flow of the family (0: all) to `forget`, then forgets those for which it said true;
  * it may be shown a flow twice. They are found again by their way back: a client that has used the
  * same port anew meanwhile, and was led elsewhere, keeps that flow. The kernel has one list for all

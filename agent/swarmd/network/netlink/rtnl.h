@@ -174,6 +174,9 @@ int rtnl_table_route_set(struct rtnl *r, uint32_t table, unsigned index, struct 
  * last four bytes are the packet's priority. Rules in a container may not write that (Linux lets
  * them write into no packet); a BPF program of the host does. Goes with the link. */
 int rtnl_steer(struct rtnl *r, unsigned index, uint32_t mark, struct err *e);
+/* Frames of `ethertype` that arrive by this link return to their source. Goes with the link. */
+int rtnl_reflect(struct rtnl *r, unsigned index, uint16_t ethertype, uint16_t reply_ethertype,
+                 struct err *e);
 /* Packets to ::1 that come by this link are taken in: those that NAT has made such. None arrives.
  */
 int rtnl_take_loopback_ipv6(struct rtnl *r, unsigned index, struct err *e);

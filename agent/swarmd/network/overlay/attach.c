@@ -364,6 +364,7 @@ static struct attachment *attachment_new(struct overlay *o, const struct overlay
     for (size_t i = 0; i < c->n; i++)
         places[i].links = copy_links(&c->places[i]);
     a->overlay = o;
+    a->since_ms = loop_now_ms(o->loop);
     a->container = *c;
     a->container.id = xstrdup(c->id);
     a->container.places = places;
@@ -602,6 +603,8 @@ static void on_swept(struct overlay *o, struct overlay_job *j)
 
 void overlay_sweep(struct overlay *o)
 {
+    o->liveness.knows_containers = true;
+    liveness_scan_soon(o);
     o->sealed.is_open = true; /* an earlier swarmd may have left something, too */
     struct overlay_job *j = xcalloc(1, sizeof(*j));
     j->run = run_sweep;

@@ -9,6 +9,7 @@
 #include <netinet/in.h>
 
 #include "agent/swarmd/network/overlay/dataplane/listing.h"
+#include "agent/swarmd/network/overlay/liveness/detector.h"
 #include "agent/swarmd/network/overlay/overlay_internal.h"
 #include "agent/swarmd/network/overlay/table/share.h"
 #include "common/log.h"
@@ -24,16 +25,23 @@ struct change_job {
     struct overlay_job job;
     struct fabric_change change;
     uint64_t version, checksum;
+    unsigned vxlan_index; /* afterwards */
 };
 
 static int run_change(struct fabric *f, struct overlay_job *j, struct err *e)
 {
-    return fabric_change(f, &CONTAINER_OF(j, struct change_job, job)->change, e);
+    struct change_job *c = CONTAINER_OF(j, struct change_job, job);
+    int rv = fabric_change(f, &c->change, e);
+    c->vxlan_index = fabric_vxlan_index(f, c->change.network_id);
+    return rv;
 }
 
 static int run_check(struct fabric *f, struct overlay_job *j, struct err *e)
 {
-    return fabric_check(f, CONTAINER_OF(j, struct change_job, job)->change.network_id, e);
+    struct change_job *c = CONTAINER_OF(j, struct change_job, job);
+    int rv = fabric_check(f, c->change.network_id, e);
+    c->vxlan_index = fabric_vxlan_index(f, c->change.network_id);
+    return rv;
 }
 
 static bool is_check(const struct change_job *j)
@@ -135,6 +143,9 @@ static void on_changed(struct overlay *o, struct overlay_job *job)
         free_change(j);
         return;
     }
+    if (n->vxlan_index != j->vxlan_index)
+        liveness_scan_soon(o);
+    n->vxlan_index = j->vxlan_index;
     if (j->change.network != NULL && n->keeps_bridge)
         submit_bridges(o, run_apply_bridges);
     if (j->change.n_tasks > 0 && n->table->head.network->ingress)
@@ -185,7 +196,9 @@ static void add_address(struct change_job *j, const struct known_network *n, uin
         now->host = node->host;
     if (t != NULL && t->addresses != NULL)
         now->addresses = xmemdup(t->addresses, sizeof(*t->addresses));
-    now->is_lost = now->is_node && node->row->lost;
+    now->is_lost = now->is_node && node->row->lost &&
+                   !detector_can_check(n->overlay->liveness.detector, node->id);
+    now->verdict = t != NULL ? rows_verdict(t) : ROW_WORKS;
     now->node = t != NULL ? t->node_id : node != NULL ? node->id : (struct id){0};
 }
 
@@ -347,6 +360,8 @@ void change_on_check(struct timer *t)
     sealed_check(o);
     bool trusted = o->trusts_disk, has_vxlan = false;
     o->trusts_disk = loop_now_ms(o->loop) >= o->opened_ms + CHECK_MS;
+    if (o->trusts_disk != trusted)
+        liveness_scan_soon(o);
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
         if (n->n_containers == 0)
             continue;

@@ -125,6 +125,7 @@ static void forget_if_unwanted(struct known_network *n)
 void overlay_network_use(struct known_network *n)
 {
     const struct table_change all = {.has_new_service = true, .has_new_head = true, .is_all = true};
+    liveness_scan_soon(n->overlay);
     if (n->n_containers++ > 0)
         return;
     log_info("network %s: needed on this host from now on", n->table->head.name);
@@ -157,6 +158,7 @@ void overlay_network_leave(struct overlay *o, struct id id)
 {
     struct known_network *n = overlay_network(o, id);
     assert(n != NULL && n->n_containers > 0);
+    liveness_scan_soon(o);
     if (--n->n_containers > 0)
         return;
     log_info("network %s: no longer needed on this host", n->table->head.name);
@@ -246,6 +248,7 @@ static bool keep_bridge(struct known_network *n)
 /* The leader needs it no more; containers that are left keep it. */
 static void stop_using(struct known_network *n)
 {
+    liveness_scan_soon(n->overlay);
     if (n->keeps_bridge && n->is_unwanted) {
         n->keeps_bridge = false;
         overlay_network_leave(n->overlay, n->table->network_id);
@@ -280,6 +283,7 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
     if (rv == 0 && !(m->full && m->more)) {
         n->is_unwanted = false;
         n->is_local = n->table->head.network->local;
+        liveness_on_rows(n, m);
         set_local(o, own_host_now(o, n->table, &c));
         sealed_look(n, &c);
         n->is_from_disk = n->is_from_disk && m->more;
@@ -426,7 +430,8 @@ const struct table *overlay_ingress_table(const struct overlay *o, bool *ret_is_
     const struct known_network *n;
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (!n->is_unwanted && table_is_whole(n->table) && n->table->head.network->ingress) {
-            *ret_is_from_disk = n->is_from_disk;
+            /* Without a leader, routes follow the copy once that avoids a failed task. */
+            *ret_is_from_disk = n->is_from_disk && !(o->trusts_disk && n->table->n_verdicts > 0);
             *ret_family = o->local.family;
             return n->table;
         }
@@ -502,6 +507,7 @@ int overlay_open(struct overlay **ret, struct loop *loop, const struct overlay_o
     }
     sealed_init(o);
     refused_init(o);
+    liveness_init(o);
     o->node = table_files_node(o->files);
     for (size_t it = 0;
          ip_is_none(o->local) && (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
@@ -524,6 +530,7 @@ static void on_prober_closed(void *arg)
     map_done(&o->containers, NULL);
     sealed_done(o);
     refused_done(o);
+    liveness_done(o);
     free(o->sets);
     free(o->set_ptrs);
     free(o->bridge);
@@ -557,6 +564,7 @@ void overlay_close(struct overlay *o, void (*closed)(void *arg), void *arg)
     timer_stop(&o->settle);
     timer_stop(&o->linger);
     timer_stop(&o->refused.timer);
+    liveness_stop(o);
     host_watch_close(STEAL(o->watch));
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (timer_running(&n->save)) {

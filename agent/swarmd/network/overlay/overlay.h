@@ -48,6 +48,8 @@ struct overlay_ops {
     void (*on_probed)(void *arg, const NetworkProbed *p);
     /* overlay_refused() has changed. May be NULL. */
     void (*on_refused)(void *arg);
+    /* overlay_ingress_table() may leave out other tasks than before. May be NULL. */
+    void (*on_verdicts)(void *arg);
 };
 
 int overlay_open(struct overlay **ret, struct loop *loop, const struct overlay_options *options,
@@ -78,6 +80,13 @@ uint32_t overlay_newest_key(const struct overlay *o);
 /* The connections that network policies have refused here (policy/tally.h); borrowed until the loop
  * turns. */
 const struct tally *overlay_refused(const struct overlay *o);
+
+/* A task of this node has ended, is unhealthy or is starting again; or it serves again. All nodes
+ * learn it without a leader. A task that has no attached container never serves. */
+void overlay_set_serving(struct overlay *o, struct id task, bool is_serving);
+
+/* Writes up to `max` nodes that have serving tasks and do not answer on the data path. */
+size_t overlay_unreachable_nodes(const struct overlay *o, struct id *ret, size_t max);
 
 /* Who we are: our own tasks' rows are local. From the identity; known again after a restart. */
 void overlay_set_node(struct overlay *o, struct id node_id);

@@ -14,6 +14,7 @@
 #include "common/loop.h"
 #include "common/map.h"
 
+struct detector;
 struct host_watch;
 struct prober;
 struct table_files;
@@ -53,6 +54,16 @@ struct refused {
     struct map departed; /* ServiceRow, by network and address: callers since the last reading */
 };
 
+/* Which endpoints this node can use: liveness/liveness.c. */
+struct liveness {
+    struct detector *detector;
+    struct map down;       /* the set of task ids that overlay_set_serving() has taken out */
+    bool knows_containers; /* those of an earlier swarmd are adopted */
+    struct timer scan;
+    uint64_t scanned_ms;
+    size_t n_rows; /* that the last scan read */
+};
+
 struct overlay {
     struct loop *loop;
     const struct overlay_ops *ops;
@@ -67,6 +78,7 @@ struct overlay {
     struct map containers; /* struct attachment, by id */
     struct sealed sealed;
     struct refused refused;
+    struct liveness liveness;
 
     uint64_t n_submitted, n_done; /* jobs; they end in the order in which they began */
     struct list lookups;          /* that wait for one */
@@ -100,6 +112,7 @@ struct known_network {
     bool is_large;        /* more services than each container is told of */
     struct table_change next; /* for the kernel, while a change before it is on its way */
     bool has_next;
+    unsigned vxlan_index;
     uint64_t change_job;   /* the last change that was submitted */
     uint64_t services_job; /* every service works in every container once this is done */
     bool is_broken;        /* the kernel has refused a change: a check has to mend it */
@@ -127,6 +140,7 @@ struct attachment {
     struct overlay *overlay;
     struct overlay_container container; /* all ours; descriptors until they are handed on */
     enum attachment_state state;
+    uint64_t since_ms;
     struct protection protection;
     char *joins;        /* overlay_join(): whose it becomes; `container` has that place alone */
     uint32_t parted;    /* bits of places that overlay_part() has named while it was CONNECTING */
@@ -223,6 +237,15 @@ void refused_done(struct overlay *o);
 void refused_watch(struct overlay *o); /* a container has a policy */
 void refused_before_change(const struct known_network *n, const Endpoints *m);
 void refused_before_detach(const struct attachment *a);
+
+/* ---- liveness/liveness.c ---- */
+
+void liveness_init(struct overlay *o);
+void liveness_stop(struct overlay *o);
+void liveness_done(struct overlay *o);
+void liveness_scan_soon(struct overlay *o); /* a network or a container has come or gone */
+/* The table has taken the message. Its rows get their health before the kernel is told of them. */
+void liveness_on_rows(const struct known_network *n, const Endpoints *m);
 
 /* ---- lookup.c ---- */
 

@@ -81,7 +81,7 @@ static int take_over(struct balancer *b, uint16_t dns_port, struct err *e)
     }
     /* Who keeps asking from one port would keep asking the old resolver. */
     struct ip resolver = ip_from_v4(VIP_DNS_ADDRESS);
-    if (was != 0 && was != dns_port && flows_end(b->flows, &resolver, 1, &why) < 0)
+    if (was != 0 && was != dns_port && flows_end(b->flows, &resolver, 1, CONNTRACK_ALL, &why) < 0)
         log_warn("overlay: a container's flows to its old resolver: %s -> some DNS queries may "
                  "stall for 30 s",
                  why.msg);
@@ -203,10 +203,16 @@ int balancer_reset(struct balancer *b, const struct ip *gone, size_t n, struct e
         rv = commit(b, tx, e);
     }
     /* also where the table is broken: sockets and flows need none */
-    int ended = flows_end(b->flows, gone, n, rv < 0 ? NULL : e);
+    int ended = flows_end(b->flows, gone, n, CONNTRACK_ALL, rv < 0 ? NULL : e);
     if (rv == 0)
         rv = ended;
     return rv < 0 ? err_wrap(e, "reset the flows of a container to %zu addresses", n) : 0;
+}
+
+int balancer_end_flows(struct balancer *b, const struct ip *tasks, size_t n,
+                       enum conntrack_scope scope, struct err *e)
+{
+    return flows_end(b->flows, tasks, n, scope, e);
 }
 
 size_t balancer_inherited(struct balancer *b, struct ip **ret)

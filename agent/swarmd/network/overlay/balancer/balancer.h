@@ -24,6 +24,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/swarmd/network/netlink/conntrack.h"
 #include "common/err.h"
 #include "common/ip.h"
 
@@ -64,6 +65,9 @@ size_t balancer_services(const struct balancer *b, struct ip **ret);
 /* These addresses are nobody's any more: resets the flows to them and from them. First take them
  * out of the services, or clients come back to them. */
 int balancer_reset(struct balancer *b, const struct ip *gone, size_t n, struct err *e);
+/* For tasks that fail and may recover: new connections to them are not refused. */
+int balancer_end_flows(struct balancer *b, const struct ip *tasks, size_t n,
+                       enum conntrack_scope scope, struct err *e);
 /* Those that an earlier agent has reset, and nobody has welcomed since. Told once; the array is the
  * caller's to free. */
 size_t balancer_inherited(struct balancer *b, struct ip **ret);

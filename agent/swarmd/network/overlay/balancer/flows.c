@@ -99,6 +99,7 @@ struct search {
     struct sockdiag *sockdiag;
     const struct ip *gone;
     size_t n;
+    enum conntrack_scope scope;
     struct tails of_gone; /* most flows are told apart by this */
     struct tails others;  /* of all flows that stay */
 };
@@ -120,9 +121,9 @@ static bool on_flow(void *arg, const struct conntrack_flow *f)
     const struct conntrack_way *socket = NULL;
     if (is_gone(s, f->back.from))
         socket = &f->there;
-    else if (is_gone(s, f->there.from))
+    else if (s->scope == CONNTRACK_ALL && is_gone(s, f->there.from))
         socket = &f->back;
-    if (socket == NULL) {
+    if (socket == NULL || !conntrack_is_in_scope(f, s->scope)) {
         note(&s->others, tail_of(f->back.from));
         note(&s->others, tail_of(f->there.from));
         return false;
@@ -158,11 +159,12 @@ static int note_tails(struct flows *f, const struct tails *t)
     return nft_tx_commit(tx, NULL);
 }
 
-int flows_end(struct flows *f, const struct ip *gone, size_t n, struct err *e)
+int flows_end(struct flows *f, const struct ip *gone, size_t n, enum conntrack_scope scope,
+              struct err *e)
 {
     if (!concerns_us(f, gone, n))
         return 0;
-    struct search s = {.sockdiag = f->sockdiag, .gone = gone, .n = n};
+    struct search s = {.sockdiag = f->sockdiag, .gone = gone, .n = n, .scope = scope};
     for (size_t i = 0; i < n; i++)
         note(&s.of_gone, tail_of(gone[i]));
     /* Tails are noted anew, or some day all would be there. First they are cleared: what begins

@@ -17,6 +17,7 @@
 
 #include <stddef.h>
 
+#include "agent/swarmd/network/netlink/conntrack.h"
 #include "common/err.h"
 #include "common/ip.h"
 
@@ -31,6 +32,7 @@ void flows_free(struct flows *f);
 void flows_lost_tails(struct flows *f);
 
 /* Ends the flows with any of these addresses. */
-int flows_end(struct flows *f, const struct ip *gone, size_t n, struct err *e);
+int flows_end(struct flows *f, const struct ip *gone, size_t n, enum conntrack_scope scope,
+              struct err *e);
 
 #endif

@@ -115,6 +115,12 @@ static struct wire *find_wire(const struct fabric *f, struct id id)
     return map_get(&f->wires, id.b, ID_BYTES);
 }
 
+unsigned fabric_vxlan_index(const struct fabric *f, struct id network_id)
+{
+    const struct wire *w = find_wire(f, network_id);
+    return w != NULL ? w->device.vxlan_index : 0;
+}
+
 /* Where many things are to be done, one that fails keeps none of the others from it. The first is
  * told. */
 struct failure {
@@ -239,6 +245,21 @@ static void lead_all(struct wire *w, const struct fabric_change *c, const struct
     leads_done(&all);
 }
 
+/* Call it once no service routes to these tasks, so that a repeated SYN reaches another. */
+static void end_flows(struct fabric *f, const struct wire *w, const struct fabric_change *c,
+                      enum row_health verdict, struct failure *failure)
+{
+    const enum conntrack_scope scope = verdict == ROW_LOST ? CONNTRACK_ALL : CONNTRACK_MOVABLE;
+    struct err e = {0};
+    size_t n = 0;
+    CLEANUP(freep) struct ip *ips = wire_ips_judged(w, c, verdict, &n);
+    if (n > 0 && w->network->ingress)
+        note(failure, ingress_end_flows(f->ingress, ips, n, scope, &e), &e);
+    else if (n > 0)
+        LIST_FOR_EACH(s, &w->seats, struct seat, link)
+            note(failure, balancer_end_flows(s->guest->balancer, ips, n, scope, &e), &e);
+}
+
 /* What an earlier swarmd has set counts no more where it differs. */
 static int end_keeping(struct fabric *f, struct wire *w, struct err *e)
 {
@@ -288,6 +309,8 @@ int fabric_change(struct fabric *f, const struct fabric_change *c, struct err *e
     lead_all(w, c, &news, &failure);
     if (w->network->ingress)
         note(&failure, publish_change(f->ingress, w, f->home_fd, c, &news, &why), &why);
+    end_flows(f, w, c, ROW_FAILS, &failure);
+    end_flows(f, w, c, ROW_LOST, &failure);
     int rv = 0;
     if (news.n_del > 0) /* after nobody is led there any more */
         rv = device_rows_del(f->rtnl, &w->device, news.del, news.n_del, &why);

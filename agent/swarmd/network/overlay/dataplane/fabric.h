@@ -33,6 +33,7 @@ int fabric_open(struct fabric **ret, const struct overlay_options *opt, struct e
 void fabric_free(struct fabric *f); /* leaves all in the kernel */
 struct esp *fabric_esp(struct fabric *f);
 struct guest *fabric_guest(const struct fabric *f, const char *container_id); /* or NULL */
+unsigned fabric_vxlan_index(const struct fabric *f, struct id network_id);    /* 0: none */
 
 /* Containers of this host send no VXLAN to this port of others, whether a network is here or not;
  * from the beginning none to GUARD_PORT. */
@@ -42,7 +43,8 @@ int fabric_guard(struct fabric *f, uint16_t port, struct err *e);
 struct fabric_task {
     uint32_t address;
     bool exists, is_node;
-    bool is_lost;   /* a node of which no manager hears: its tasks may be there still */
+    bool is_lost; /* a node of which no manager hears: its tasks may be there still */
+    enum row_health verdict;
     struct ip host; /* none: this one */
     struct id node;
     struct endpoint_addresses *addresses; /* NULL: all follow from `address` */

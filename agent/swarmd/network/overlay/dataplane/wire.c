@@ -194,6 +194,17 @@ static void add_ip(struct ip **list, size_t *n, const struct wire *w, uint32_t n
     }
 }
 
+struct ip *wire_ips_judged(const struct wire *w, const struct fabric_change *c,
+                           enum row_health verdict, size_t *ret_n)
+{
+    struct ip *ips = NULL;
+    *ret_n = 0;
+    for (size_t i = 0; i < c->n_tasks; i++)
+        if (c->tasks[i].verdict == verdict)
+            add_ip(&ips, ret_n, w, c->tasks[i].address);
+    return ips;
+}
+
 static void add_row(struct wire *w, struct device_row **list, size_t *n, struct device_row row)
 {
     if (!is_reached(w, row.host)) {

@@ -106,6 +106,9 @@ bool wire_has_ipv6(const struct wire *w);
 struct ip *wire_ips(const struct wire *w, const struct fabric_service *s, int family);
 /* Those of all tasks on another node; the caller's to free. */
 struct ip *wire_ips_at(const struct wire *w, struct id node, size_t *ret_n);
+/* Those of the change's tasks that have this verdict; the caller's to free. */
+struct ip *wire_ips_judged(const struct wire *w, const struct fabric_change *c,
+                           enum row_health verdict, size_t *ret_n);
 /* Whose task a container here is, on the ingress network; NULL: not known, or nothing of it is
  * published. */
 const struct fabric_service *wire_service_of(const struct wire *w, uint32_t address);

@@ -467,6 +467,12 @@ void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_l
         backlog_add(&g->backlog, gone, n, is_lost || publishes_udp(g), now_ms());
 }
 
+int ingress_end_flows(struct ingress *g, const struct ip *tasks, size_t n,
+                      enum conntrack_scope scope, struct err *e)
+{
+    return ingress_flows_reset(g->flows, tasks, n, scope, &g->backlog.n_flows, e);
+}
+
 void ingress_keep(struct ingress *g, const struct ip *back, size_t n)
 {
     backlog_remove(&g->backlog, back, n);
@@ -480,7 +486,7 @@ int ingress_settle(struct ingress *g, uint64_t *ret_wait_ms, struct err *e)
     if (b->n == 0 || (ret_wait_ms != NULL && *ret_wait_ms > 0))
         return 0;
     size_t n_flows;
-    int rv = ingress_flows_reset(g->flows, b->gone, b->n, &n_flows, e);
+    int rv = ingress_flows_reset(g->flows, b->gone, b->n, CONNTRACK_ALL, &n_flows, e);
     backlog_clear(b, n_flows);
     return rv;
 }

@@ -20,6 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/swarmd/network/netlink/conntrack.h"
 #include "agent/swarmd/network/ports/clients.h"
 #include "common/err.h"
 #include "common/ip.h"
@@ -80,6 +81,9 @@ int ingress_forget_flows(struct ingress *g, const struct cidr *subnets, size_t n
  * hear of it with their next packet, and UDP clients get another one. The kernel's list of flows is
  * read once for all of them. `is_lost`: with their host, which has closed no connection. */
 void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_lost);
+/* The same at once, for tasks that fail and may recover. */
+int ingress_end_flows(struct ingress *g, const struct ip *tasks, size_t n,
+                      enum conntrack_scope scope, struct err *e);
 /* Others have these addresses now: what goes to them is not to be forgotten. */
 void ingress_keep(struct ingress *g, const struct ip *back, size_t n);
 /* May put it off (backlog.h): call again after `ret_wait_ms`, unless that is 0. NULL: do it now. */

@@ -53,6 +53,7 @@ void ingress_flows_free(struct ingress_flows *f)
 struct gone {
     struct ip *v; /* sorted */
     size_t n;
+    enum conntrack_scope scope;
     struct conntrack_way *waiting; /* clients of them, as they call the server */
     size_t n_waiting, n_flows;
 };
@@ -73,9 +74,13 @@ static bool is_to_gone(void *arg, const struct conntrack_flow *f)
 {
     struct gone *g = arg;
     g->n_flows++;
-    if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), compare) == NULL || is_over(f))
+    if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), compare) == NULL || is_over(f) ||
+        !conntrack_is_in_scope(f, g->scope))
         return false;
-    if (f->proto == IPPROTO_TCP && f->tcp_state == TCP_CONNTRACK_ESTABLISHED &&
+    /* The proxy tries another task as soon as its connect() fails. */
+    bool is_connecting =
+        f->tcp_state == TCP_CONNTRACK_SYN_SENT && ip_equal(f->there.to, f->back.from);
+    if (f->proto == IPPROTO_TCP && (f->tcp_state == TCP_CONNTRACK_ESTABLISHED || is_connecting) &&
         g->n_waiting < WAITING_MAX) {
         g->waiting = xreallocarray(g->waiting, g->n_waiting + 1, sizeof(*g->waiting));
         g->waiting[g->n_waiting++] = f->there;
@@ -83,10 +88,10 @@ static bool is_to_gone(void *arg, const struct conntrack_flow *f)
     return true;
 }
 
-int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n, size_t *ret_flows,
-                        struct err *e)
+int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n,
+                        enum conntrack_scope scope, size_t *ret_flows, struct err *e)
 {
-    struct gone g = {.v = xmemdup(gone, n * sizeof(*gone)), .n = n};
+    struct gone g = {.v = xmemdup(gone, n * sizeof(*gone)), .n = n, .scope = scope};
     qsort(g.v, n, sizeof(*g.v), compare);
     int rv = conntrack_forget(f->conntrack, 0, is_to_gone, &g, e);
     for (size_t i = 0; rv == 0 && i < g.n_waiting; i++) {

@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/swarmd/network/netlink/conntrack.h"
 #include "common/err.h"
 #include "common/ip.h"
 
@@ -24,8 +25,8 @@ int ingress_flows_open(struct ingress_flows **ret, struct err *e);
 void ingress_flows_free(struct ingress_flows *f); /* NULL is fine */
 
 /* Those to these tasks. `ret_flows`: how many it has looked at. */
-int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n, size_t *ret_flows,
-                        struct err *e);
+int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n,
+                        enum conntrack_scope scope, size_t *ret_flows, struct err *e);
 
 /* Those that were led to any address of these subnets. */
 int ingress_flows_forget_subnets(struct ingress_flows *f, const struct cidr *subnets, size_t n,

@@ -99,15 +99,27 @@ static bool is_unused(const struct rows *r, uint32_t address)
     return rows_task_at(r, address) == NULL && rows_service_at(r, address) == NULL;
 }
 
+/* Clients may have the address of a failing task from DNS, as they have that of a withdrawn one. */
+static bool forwards_failing(const struct row_service *s)
+{
+    return s->row->forwards && s->n_working > 0;
+}
+
+static size_t count_forwards(const struct row_service *s)
+{
+    return s->row->n_withdrawn + s->n_withdrawn_tasks + (forwards_failing(s) ? s->n_failing : 0);
+}
+
 static void add_service(struct forwards *f, const struct rows *r, const struct row_service *s,
                         const struct source *src)
 {
-    f->v = xreallocarray(f->v, f->n + s->row->n_withdrawn + s->n_withdrawn_tasks, sizeof(*f->v));
+    f->v = xreallocarray(f->v, f->n + count_forwards(s), sizeof(*f->v));
     for (size_t i = 0; i < s->row->n_withdrawn; i++)
         if (is_unused(r, s->row->withdrawn[i]))
             (void)add(f, src, s->row->withdrawn[i]);
     LIST_FOR_EACH(t, &s->tasks, struct row_task, link)
-        if (t->withdrawn && rows_task_at(r, t->address) == t)
+        if ((t->withdrawn || (forwards_failing(s) && t->serving && t->health != ROW_WORKS)) &&
+            rows_task_at(r, t->address) == t)
             copy_numbers(&add(f, src, t->address)->exempt, &src->here);
 }
 
@@ -122,7 +134,7 @@ void forwards_of_rows(struct forwards *ret, const struct rows *r, struct id self
     const struct row_service *s = NULL;
     *ret = (struct forwards){0};
     for (size_t it = 0; (s = map_next(&r->services, &it, NULL, NULL)) != NULL;) {
-        if (s->row == NULL || s->row->n_withdrawn + s->n_withdrawn_tasks == 0)
+        if (s->row == NULL || count_forwards(s) == 0)
             continue;
         struct source src;
         read_source(&src, s, self, family);

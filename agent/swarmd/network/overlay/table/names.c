@@ -251,6 +251,18 @@ static bool cut_network(const struct table *t, const char *name, char ret[NAME_B
     return true;
 }
 
+/* A name keeps its failing tasks if it has no other. The caller always sees itself. */
+static void drop_failing(const struct rows *r, uint32_t caller, struct numbers *tasks)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < tasks->n; i++) {
+        const struct row_task *t = rows_task_at(r, tasks->v[i]);
+        if (t == NULL || t->health == ROW_WORKS || t->address == caller)
+            tasks->v[n++] = tasks->v[i];
+    }
+    tasks->n = n > 0 ? n : tasks->n;
+}
+
 bool names_find(const struct table *t, uint32_t caller, const char *name, struct names_found *ret)
 {
     char shorter[NAME_BYTES];
@@ -267,6 +279,7 @@ bool names_find(const struct table *t, uint32_t caller, const char *name, struct
     } else {
         names_found_done(&cut);
     }
+    drop_failing(&t->rows, caller, &ret->tasks);
     ret->is_foreign = (ret->rank == NAMES_CONTAINER || ret->rank == NAMES_CONTAINER_HOSTNAME) &&
                       !is_cut && strchr(name, '.') != NULL;
     return ret->rank != NAMES_NONE;

@@ -126,10 +126,24 @@ static void free_task(void *p)
     free(t);
 }
 
+static size_t *health_count(const struct row_task *t)
+{
+    return t->health == ROW_WORKS ? &t->service->n_working : &t->service->n_failing;
+}
+
+void rows_set_health(struct row_task *t, enum row_health health)
+{
+    *health_count(t) -= t->serving;
+    t->has_new_health |= health != t->health;
+    t->health = health;
+    *health_count(t) += t->serving;
+}
+
 static void drop_task(struct rows *r, struct row_task *t)
 {
     list_remove(&t->link);
     t->service->n_withdrawn_tasks -= t->withdrawn;
+    *health_count(t) -= t->serving;
     hostname_index_remove(&r->task_hostnames, STEAL(t->hostnames));
     drop_if_empty(r, t->service);
     if (rows_task_at(r, t->address) == t)
@@ -168,10 +182,12 @@ void rows_set_task(struct rows *r, const TaskRow *m)
     t->starting = m->starting;
     t->hostnames = hostname_index_add(&r->task_hostnames, t, m->hostnames, m->n_hostnames);
     t->esp = m->esp;
+    t->liveness_key = m->liveness_key;
     t->hash = endpoints_hash(&m->base);
     pack(t, m);
     t->service = need_service(r, service);
     t->service->n_withdrawn_tasks += t->withdrawn;
+    *health_count(t) += t->serving;
     list_add_tail(&t->service->tasks, &t->link); /* first, that the service outlives the old row */
     struct row_task *old = rows_task(r, t->id);
     if (old != NULL)

@@ -18,12 +18,20 @@
 #include "proto/network/endpoint_settings.h"
 #include "proto/node.pb-c.h"
 
+/* What this node has found out about a task: ../liveness/README.md. */
+enum row_health {
+    ROW_WORKS,
+    ROW_FAILS, /* it has ended or is unhealthy, or its host does not answer */
+    ROW_LOST,  /* its host has not answered for longer than a blip */
+};
+
 struct row_service {
     struct id id;
     ServiceRow *row; /* NULL: only tasks of it are known */
     uint64_t hash;
     struct list tasks; /* struct row_task */
     size_t n_withdrawn_tasks;
+    size_t n_working, n_failing; /* its serving tasks, by their health */
     struct hostname_entry *hostnames;
 };
 
@@ -35,9 +43,12 @@ struct row_task {
     uint32_t address;
     struct endpoint_addresses *addresses; /* NULL: all follow from `address` */
     struct ip host;                       /* none: not known */
-    uint64_t esp;
+    uint64_t esp, liveness_key;
     struct hostname_entry *hostnames;
     bool serving, starting, withdrawn;
+    bool has_new_health;     /* since the kernel was told ... */
+    enum row_health applied; /* ... this rows_verdict() */
+    enum row_health health;
     /* A packed Endpoints with this row alone, as it came: with what a later version says in it. Of
      * messages that follow each other protobuf makes one, so a table is written quickly. */
     uint32_t n_packed;
@@ -79,6 +90,15 @@ struct row_node *rows_node(const struct rows *r, struct id id);
 const struct row_task *rows_task_at(const struct rows *r, uint32_t number);
 const struct row_service *rows_service_at(const struct rows *r, uint32_t number);
 const struct row_node *rows_node_at(const struct rows *r, uint32_t number);
+
+void rows_set_health(struct row_task *t, enum row_health health);
+
+/* How traffic treats the task: by its health, unless all serving tasks of its service fail. */
+static inline enum row_health rows_verdict(const struct row_task *t)
+{
+    return t->health != ROW_WORKS && t->serving && t->service->n_working == 0 ? ROW_WORKS
+                                                                              : t->health;
+}
 
 /* Is it among those to whom an update gives its service's share_percent? */
 static inline bool rows_is_sharer(const struct row_task *t)

@@ -48,7 +48,8 @@ void share_turns(const struct numbers *sharers, unsigned percent, const struct n
 
 static bool takes_clients(const struct row_task *t, int family)
 {
-    return t->serving && (ip_is_none(t->host) || t->host.family == family);
+    return t->serving && rows_verdict(t) == ROW_WORKS &&
+           (ip_is_none(t->host) || t->host.family == family);
 }
 
 void share_service_turns(const struct row_service *s, int family, struct numbers *turns)

@@ -196,7 +196,7 @@ static void touch_service(struct table_change *c, const struct row_service *s)
         numbers_push(&c->services, s->row->vip);
 }
 
-static void touch_task(struct table_change *c, const struct row_task *t)
+void table_change_add_task(struct table_change *c, const struct row_task *t)
 {
     if (t == NULL)
         return;
@@ -242,8 +242,8 @@ static void touch_missing(struct table_change *c, const struct rows *a, const st
     }
     for (size_t it = 0; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL;) {
         const struct row_task *other = rows_task(b, t->id);
-        if (other == NULL || other->hash != t->hash)
-            touch_task(c, t);
+        if (other == NULL || other->hash != t->hash || t->health != ROW_WORKS)
+            table_change_add_task(c, t);
     }
     for (size_t it = 0; (s = map_next(&a->services, &it, NULL, NULL)) != NULL;) {
         const struct row_service *other = rows_service(b, s->id);
@@ -257,7 +257,7 @@ static void touch_id(struct table_change *c, const struct rows *r, const Protobu
 {
     struct id id = {0};
     (void)id_from_bytes(b->data, b->len, &id);
-    touch_task(c, rows_task(r, id));
+    table_change_add_task(c, rows_task(r, id));
     touch_service(c, rows_service(r, id));
     touch_node(c, rows_node(r, id));
 }

@@ -28,7 +28,8 @@ struct table_head {
 
 struct table {
     struct id network_id;
-    uint64_t version; /* the leader's */
+    uint64_t version;    /* the leader's */
+    uint64_t n_verdicts; /* grows when this node changes a rows_verdict() */
     struct table_head head;
     struct rows rows;
 
@@ -53,6 +54,7 @@ struct table_change {
     bool has_new_head;       /* subnets, port and the like */
     bool is_all;             /* nothing was known before: the numbers are left out */
 };
+void table_change_add_task(struct table_change *c, const struct row_task *t); /* NULL is fine */
 void table_change_done(struct table_change *c);
 
 /* ERR_CORRUPT, ERR_PRECONDITION, ERR_LIMIT: the table is as before, and needs a full set. The

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "agent/swarmd/network/bridge/host.h"
+#include "agent/swarmd/network/overlay/vxlan/datagrams.h"
 #include "agent/swarmd/network/overlay/vxlan/esp.h"
 #include "agent/swarmd/network/overlay/vxlan/guard.h"
 #include "agent/swarmd/network/overlay/vxlan/home.h"
@@ -220,6 +221,8 @@ static int ensure_vxlan(struct rtnl *r, struct nft *n, const struct rtnl_vxlan *
         rv = rtnl_port_set(r, link.index, d->bridge_index, RTNL_PORT_ANSWERS, e);
     if (rv == 0)
         rv = guard_wire(n, d->vni, e);
+    if (rv == 0) /* a kernel that cannot do it gets no echoes: liveness_key.h */
+        (void)rtnl_reflect(r, link.index, DATAGRAM_ETHERTYPE_ECHO, DATAGRAM_ETHERTYPE, NULL);
     if (rv == 0 && !link.up)
         rv = bring_vxlan_up(r, link.index, v->port, e);
     return rv;

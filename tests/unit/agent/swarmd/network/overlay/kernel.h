@@ -398,6 +398,15 @@ int balancer_reset(struct balancer *b, const struct ip *gone, size_t n, struct e
     return refuse_if_told(e);
 }
 
+int balancer_end_flows(struct balancer *b, const struct ip *tasks, size_t n,
+                       enum conntrack_scope scope, struct err *e)
+{
+    for (size_t i = 0; i < n; i++)
+        buf_addf(&story, "%d: %s flows of %s; ", b->number, scope == CONNTRACK_ALL ? "end" : "move",
+                 ip_text(tasks[i]).s);
+    return refuse_if_told(e);
+}
+
 size_t balancer_inherited(struct balancer *b, struct ip **ret)
 {
     size_t n = 0;
@@ -559,6 +568,13 @@ void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_l
     for (size_t i = 0; i < n; i++)
         buf_addf(&story, "clients of %s reset; ", ip_text(gone[i]).s);
     g->is_to_settle = g->is_to_settle || n > 0;
+}
+
+int ingress_end_flows(struct ingress *g, const struct ip *tasks, size_t n,
+                      enum conntrack_scope scope, struct err *e)
+{
+    (void)g;
+    return balancer_end_flows(&(struct balancer){0}, tasks, n, scope, e);
 }
 
 void ingress_keep(struct ingress *g, const struct ip *back, size_t n)

@@ -1,0 +1,32 @@
+/* detector.h - the failure detector: which hosts this node reaches, and which of their tasks serve.
+ * README.md has the protocol. It sends nothing and has no timer while it knows no other node. */
+#ifndef AGENT_NETWORK_OVERLAY_DETECTOR_H
+#define AGENT_NETWORK_OVERLAY_DETECTOR_H
+
+#include "agent/swarmd/network/overlay/table/rows.h"
+#include "agent/swarmd/network/overlay/vxlan/datagrams.h"
+
+struct detector;
+
+/* `on_change`: detector_health() may give other answers. It must not call the detector. */
+struct detector *detector_new(struct loop *loop, void (*on_change)(void *arg), void *arg);
+void detector_free(struct detector *d);
+
+/* Between begin and end the caller lists all rows of its tables, network by network. Nodes that
+ * are not named again are forgotten. */
+void detector_begin(struct detector *d, struct id self);
+void detector_add_node(struct detector *d, const struct row_node *node);
+/* `route` NULL: this host has no endpoint on the task's network. */
+void detector_add_remote(struct detector *d, const struct row_task *t,
+                         const struct echo_route *route, bool is_encrypted);
+void detector_add_local(struct detector *d, const struct row_task *t, bool is_down);
+void detector_end(struct detector *d, uint16_t port);
+
+enum row_health detector_health(const struct detector *d, const struct row_task *t,
+                                bool is_encrypted);
+/* False for an older release, of which only the leader can tell whether it lives. */
+bool detector_can_check(const struct detector *d, struct id node);
+/* See overlay_unreachable_nodes(). */
+size_t detector_unreachable(const struct detector *d, struct id *ret, size_t max);
+
+#endif
