@@ -44,12 +44,17 @@ class _UnixConnection(http.client.HTTPConnection):
         self.sock.connect(self._path)
 
 
+def enter_network(path: str) -> None:
+    """Moves the calling thread into a network namespace."""
+    with open(path, "rb") as namespace:
+        if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) < 0:
+            raise OSError(ctypes.get_errno(), f"enter the network namespace {path}")
+
+
 def _socket_in(pid: int) -> socket.socket:
     """A TCP socket in the network namespace of a process. The thread that enters it ends here."""
     def enter_and_open() -> socket.socket:
-        with open(f"/proc/{pid}/ns/net", "rb") as namespace:
-            if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) < 0:
-                raise OSError(ctypes.get_errno(), f"enter the network namespace of process {pid}")
+        enter_network(f"/proc/{pid}/ns/net")
         return socket.socket()
 
     with ThreadPoolExecutor(1) as pool:
@@ -193,26 +198,31 @@ class Cluster:
 
 
 class Swarm(Cluster):
-    """`count` managers that also work, each with the image."""
+    """`count` hosts that work, each with the image. The first `managers` also manage; by default all do."""
+
+    def __init__(self, kind, count, managers=None):
+        super().__init__(kind, count)
+        self._workers = self.names[managers or count:]
 
     def start(self):
         self.hosts.up(len(self.names))
         archive = image_archive()
         for name in self.names:
             self.client(name).ok("POST", "/images/load?quiet=1", archive, content_type="application/x-tar")
-        self._form()
+        self.form()
 
-    def _form(self):
+    def form(self):
         first = self.names[0]
         ips = {name: self.hosts.ip(name) for name in self.names}
         self.client(first).ok("POST", "/swarm/init", {
             "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": ips[first], "ForceNewCluster": False, "Spec": {}})
         self.await_ready(1)
-        token = self.client(first).ok("GET", "/swarm")["JoinTokens"]["Manager"]
+        tokens = self.client(first).ok("GET", "/swarm")["JoinTokens"]
         for i, name in enumerate(self.names[1:]):
             self.client(name).ok("POST", "/swarm/join", {
                 "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": ips[name],
-                "RemoteAddrs": [f"{ips[first]}:2377"], "JoinToken": token})
+                "RemoteAddrs": [f"{ips[first]}:2377"],
+                "JoinToken": tokens["Worker" if name in self._workers else "Manager"]})
             self.await_ready(2 + i)
 
     def start_daemon(self, name):
@@ -238,7 +248,8 @@ class Swarm(Cluster):
             nodes = self.nodes(via)
             return len(nodes) == count and all(
                 n["Status"]["State"] == "ready" and
-                n.get("ManagerStatus", {}).get("Reachability") == "reachable" for n in nodes)
+                (n["Spec"]["Role"] == "worker" or n.get("ManagerStatus", {}).get("Reachability") == "reachable")
+                for n in nodes)
         wait_for(ready, timeout_s, f"{self.kind}: {count} nodes ready and reachable", 0.05)
 
     def leader(self):
@@ -317,7 +328,7 @@ def drained_managers():
     swarm = Swarm("ours", 3)
     try:
         swarm.hosts.up(4)
-        swarm._form()  # pylint: disable=protected-access
+        swarm.form()
         for node in swarm.nodes():
             spec = {**node["Spec"], "Availability": "drain"}
             swarm.client("h1").ok("POST", f"/nodes/{node['ID']}/update?version={node['Version']['Index']}", spec)

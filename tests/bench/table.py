@@ -53,6 +53,8 @@ class Row:
         return str(series)
 
     def _ratio(self):
+        if self.peer is None or self._value(self.peer) == 0:
+            return None
         if self.paired:
             return statistics.median(a / b for a, b in zip(self.ours.samples, self.peer.samples))
         return self._value(self.ours) / self._value(self.peer)
@@ -62,11 +64,11 @@ class Row:
         def side(series):
             return series and {"value": self._value(series), "samples": series.samples}
         return {"what": self.what, "unit": self.unit, "percentile": self.percent, "ours": side(self.ours),
-                "peer_name": self.peer_name, "peer": side(self.peer), "ratio": self.peer and self._ratio(),
+                "peer_name": self.peer_name, "peer": side(self.peer), "ratio": self._ratio(),
                 "peer_fault": self.fault, "target": self.target, "load": self.load}
 
     def cells(self):
-        ratio = "-" if self.peer is None else f"{_figure(self._ratio())} ×"
+        ratio = "-" if self._ratio() is None else f"{_figure(self._ratio())} ×"
         peer = "-" if self.peer is None else f"{self.peer_name} {self._side(self.peer)}"
         if self.fault:
             peer = f"{self.peer_name} failed: {textwrap.shorten(self.fault, 90, placeholder=' …').replace('|', '/')}"
@@ -84,8 +86,11 @@ def _figure(x):
 
 
 def render(rows):
-    """A Markdown table, its columns aligned."""
-    lines = [["what", "ours", "peer", "ratio", "target", "load"]] + [row.cells() for row in rows]
+    return markdown([["what", "ours", "peer", "ratio", "target", "load"]] + [row.cells() for row in rows])
+
+
+def markdown(lines):
+    """A Markdown table, its columns aligned. The first line is its head."""
     widths = [max(len(line[i]) for line in lines) for i in range(len(lines[0]))]
     lines.insert(1, ["-" * w for w in widths])
     return "\n".join("| " + " | ".join(c.ljust(w) for c, w in zip(line, widths)) + " |" for line in lines)

@@ -3,6 +3,8 @@
 import glob
 import pathlib
 import shutil
+import socket
+import struct
 import subprocess
 import tempfile
 
@@ -49,3 +51,34 @@ def psql(addresses):
     """The start of a command line that runs one statement on the first of the servers that answers."""
     return [PSQL, "-Atq", "-d", f"host={','.join(addresses)} user=postgres connect_timeout=2 tcp_user_timeout=2000 "
             "keepalives_idle=1 keepalives_interval=1", "-c"]
+
+
+class Refused(Exception):
+    """PostgreSQL answered with an error. The argument is its fields, by their one-letter types."""
+
+
+class Connection:
+    """The simple query protocol of PostgreSQL, without authentication. A psql for each row would cost too much CPU."""
+
+    def __init__(self, address, timeout_s):
+        with socket.create_connection((address, 5432), timeout_s) as connected:
+            self._stream = connected.makefile("rwb")
+        self._exchange(b"", struct.pack("!HH", 3, 0) + b"user\0postgres\0\0")
+
+    def query(self, statement):
+        """The values of a result that has one column."""
+        return self._exchange(b"Q", statement.encode() + b"\0")
+
+    def _exchange(self, kind, body):
+        self._stream.write(kind + struct.pack("!I", len(body) + 4) + body)
+        self._stream.flush()
+        values = []
+        while len(head := self._stream.read(5)) == 5:
+            kind, body = head[:1], self._stream.read(int.from_bytes(head[1:], "big") - 4)
+            if kind == b"Z":  # ReadyForQuery, which follows the commit
+                return values
+            if kind == b"E":
+                raise Refused({field[0]: field[1:] for field in body.decode().split("\0") if field})
+            if kind == b"D":  # DataRow: the number of columns, the length of the first, and its text
+                values.append(body[6:].decode())
+        raise ConnectionError("the database closed the connection")
