@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import datetime
 import json
+import pathlib
 import subprocess
 import time
 
@@ -27,13 +28,14 @@ class Stored:
     has_agent: bool = False  # whether the stack has its global service
     has_peer: bool = False  # whether it has the service with a stable address and affinity
     peer_address: tuple = ("", "")  # that service's ID and address, as first seen
+    has_ledger: bool = False  # whether it has the sole writer on shared storage
     secret: str = "first"
     tokens: tuple = ()  # (name, token) of the valid API tokens
     receivers: tuple = ()  # the names of those that get alerts
     jobs: tuple = ()  # the names of the scheduled jobs: each is paused, and has had one good run
     unlock_key: str = ""
     root: int = 0  # the step that began the last root rotation
-    has_level: bool = False  # whether all managers were upgraded, so that the newest features work
+    has_level: bool = False  # whether no manager is older than release 0.3, so that its features work
     has_standby: bool = False  # whether the database asks for one
     is_sticky: bool = False  # whether web keeps each client with one task
     route: str = ""  # the host name at which web is served
@@ -61,6 +63,11 @@ def seconds(time_text):
     return datetime.datetime.fromisoformat(time_text).timestamp()
 
 
+def is_older_than_0_3(programs):
+    said = subprocess.check_output([f"{programs}/swarm", "--version"], text=True)
+    return " 0.1." in said or " 0.2." in said
+
+
 def side_by_side(function, items):
     with concurrent.futures.ThreadPoolExecutor(max(len(items), 1)) as pool:
         return list(pool.map(function, items))
@@ -69,17 +76,18 @@ def side_by_side(function, items):
 class Cluster:
     """The sets of hosts depend on the seed alone. What depends on timing, such as who leads, is asked for."""
 
-    def __init__(self, programs, release, patience_s, journal):
+    def __init__(self, programs, release, patience_s, has_disks, journal):
         self.lab = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify", LAB_WAIT_S=str(patience_s),
                        SWARM_HISTORY_STEP=str(HISTORY_STEP_S))
         self.programs, self.release, self.patience_s = programs, release, patience_s
+        self.has_disks = has_disks  # whether disks can fail, and lose unsynced writes
         self._journal = journal
         self.random = None  # of the current step
         self.number = 0  # of the current step; it makes names unique
         self.ids = {}  # host: node ID, for every node of the swarm
         self.managers, self.off = set(), set()
         self.old = set()  # hosts that run the release
-        self.stored = Stored(has_level=not release)
+        self.stored = Stored(has_level=not (release and is_older_than_0_3(release)))
         self.backups = []
         self.issued_tokens = []  # also those that must be refused by now
         self.receiver = None  # the mock behind all of them, from the first on
@@ -124,6 +132,10 @@ class Cluster:
     @staticmethod
     def address(host):
         return f"10.77.0.{host[1:]}"
+
+    def disk(self, host):
+        """The directory of a host that runs, with its data root as the host has mounted it."""
+        return pathlib.Path(f"/proc/{self.lab.init_pid(host)}/root{self.lab.dir}/{host}")
 
     # ---- Commands and requests
 
@@ -282,7 +294,7 @@ class Cluster:
     def hosts_in_a_lab(self, size, *options):
         try:
             self.lab.run("registry", "start")
-            self.lab.up(ADDRESSES, "--no-daemon")
+            self.lab.up(ADDRESSES, "--no-daemon", *(["--disks"] if self.has_disks else []))
             hosts, others = self.spare[:size], self.spare[size:]
             self.power_off(*others)
             self.old = set(hosts) if self.release else set()

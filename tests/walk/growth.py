@@ -30,7 +30,7 @@ def measure(c, hosts):
         ruleset = c.lab.exec(host, "nft", "list", "ruleset").stdout
         held["nftables rules and elements"] += ruleset.count("\n") + ruleset.count(",")
         for root in ("data", "run/swarm"):
-            held.update(count_files(pathlib.Path(c.lab.dir, host), root))
+            held.update(count_files(c.disk(host) if root == "data" else pathlib.Path(c.lab.dir, host), root))
     return held, pids
 
 

@@ -8,6 +8,7 @@ import re
 import time
 
 from cluster import HISTORY_STEP_S, Fault, seconds, side_by_side
+from lib import writers
 from lib.bearer import Port
 from lib.networks import VERIFY
 from own_sigstore import Sigstore
@@ -40,13 +41,14 @@ def check_all(c, shop, writer):
               lambda: check_audit(c), lambda: check_records(c), lambda: check_history(c), lambda: check_timeline(c),
               lambda: check_mixed(c), lambda: c.stored.has_standby and not c.off and shop.await_standby(),
               lambda: check_doctor(c, has_database), lambda: c.stored.has_peer and check_peer(c),
-              writer.check_rows if has_database else writer.check_not_empty]
+              lambda: check_one_writer(c, shop), writer.check_rows if has_database else writer.check_not_empty]
     side_by_side(lambda check: check(), checks)
 
 
 def running_containers(c, has_database):
     """(host, container ID, service) of each container, once they are those that the manager calls running."""
     wanted = collections.Counter(shop_web=c.stored.replicas, shop_db=int(has_database),
+                                 shop_ledger=int(c.stored.has_ledger),
                                  shop_peer=int(c.stored.has_peer), shop_agent=len(c.up) * c.stored.has_agent)
     names = {service["ID"]: service["Spec"]["Name"] for service in c.get("/services")}
     hosts = {c.ids[host]: host for host in c.up}
@@ -91,6 +93,14 @@ def check_peer(c):
     if c.stored.peer_address[0] != service["ID"]:
         c.stored.peer_address = (service["ID"], slot["Addr"])
     assert slot["Addr"] == c.stored.peer_address[1], f"{slot} for {c.stored.peer_address[1]}"
+
+
+def check_one_writer(c, shop):
+    before = len(writers.stamps(shop.shared))
+    if c.stored.has_ledger:
+        c.wait(lambda: len(writers.stamps(shop.shared)) > before, "shop_ledger writes")
+    overlap_s = writers.overlap_s(writers.stamps(shop.shared))
+    assert not overlap_s, f"a task of shop_ledger wrote for {overlap_s:.1f} s after its successor had begun"
 
 
 def check_mesh(c):

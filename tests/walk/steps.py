@@ -9,6 +9,7 @@ import typing
 
 from cluster import Backup, side_by_side
 from invariants import check_history
+from lib import writers
 from lib.backups import write_passphrase
 from lib.furnished import busybox_index
 from lib.plugin_images import log_plugin
@@ -115,6 +116,13 @@ def scale(c, _shop, _host):
 def stable_peer(c, shop, _host):
     """Adds a service that has affinity rules and reads a node label. Its address is checked after each later step."""
     c.stored.has_peer = True
+    shop.deploy()
+
+
+@step(4, when(lambda c: not c.off and not c.stored.has_ledger))
+def sole_writer(c, shop, _host):
+    """Adds a service of one task that writes to shared storage. No later step may give it a second writer."""
+    c.stored.has_ledger = True
     shop.deploy()
 
 
@@ -278,7 +286,7 @@ def prune_volumes(c, shop, _host):
 @step(2, lambda c: sorted(set(c.up) - c.old))
 def plugin(c, shop, host):
     """Installs a log plugin, or upgrades the one that the host's disk has had since an earlier step."""
-    lines = pathlib.Path(c.lab.dir, host, "data", "lines")
+    lines = c.disk(host) / "data/lines"
     remote = push(c.lab, log_plugin(str(c.number)), f"logger{c.number}")
     if lines.exists():
         assert c.on(host, "plugin", "ls", "--format", "{{.Name}} {{.Enabled}}") == "logger:latest true"
@@ -287,10 +295,11 @@ def plugin(c, shop, host):
         c.on(host, "plugin", "enable", "logger")
     else:
         c.on(host, "plugin", "install", "--grant-all-permissions", "--alias", "logger", remote, "NAME=lines",
-             f"out.source={lines.parent}")
+             f"out.source={c.lab.dir}/{host}/data")
     c.on(host, "run", "--rm", "--log-driver", "logger", "--entrypoint", "echo", shop.image, f"step {c.number}")
     c.wait(lambda: f'"step {c.number}"' in lines.read_text().partition(f'"started": "{c.number}"')[2],
            "the new version of the plugin receives the line")
+    c.lab.exec(host, "sync", f"{c.lab.dir}/{host}/data/lines")  # the next such step needs it, also after a power cut
 
 
 # ---- Keys and tokens
@@ -413,7 +422,7 @@ def promote(c, _shop, host):
 def snapshot(c, _shop, _host):
     """Writes until every manager has compacted its log."""
     def snapshots(host):
-        return set(pathlib.Path(c.lab.dir, host, "data/manager/raft").glob("snapshot-*.meta"))
+        return set(c.disk(host).glob("data/manager/raft/snapshot-*.meta"))
     before = {host: snapshots(host) for host in c.up_managers}
     data = c.random.randbytes(450_000)
     body = json.dumps({"Name": "ballast", "Data": base64.b64encode(data).decode()})
@@ -453,22 +462,84 @@ def power_cut(c, _shop, host):
     c.unlock(host)
 
 
-@step(3, lambda c: c.up, keeps=NONE)
-def partition(c, _shop, host):
-    """Cuts a host off until the leader has missed its heartbeat, or until no leader answers."""
+def await_missed(c, host):
+    """Until the leader has missed the host's heartbeat, or until no leader answers."""
     observer = next((other for other in c.up_managers if other != host), host)
 
     def is_noticed():
-        """the partition is noticed"""
+        """the outage is noticed"""
         try:
             nodes = c.get("/nodes", observer, timeout_s=2)
         except (AssertionError, TimeoutError):
             return True
         return any(node["Status"]["State"] == "down" or node["Status"].get("Message") == "no heartbeat"
                    for node in nodes if node["Description"]["Hostname"] in c.up)
-    c.lab.cut(host)
     c.wait(is_noticed)
+
+
+def separable(c):
+    """The releases start a second writer beside one that is cut off."""
+    return [] if c.old and c.stored.has_ledger else c.up
+
+
+@step(3, separable, keeps=NONE)
+def partition(c, _shop, host):
+    c.lab.cut(host)
+    await_missed(c, host)
     c.lab.heal(host)
+
+
+@step(2, separable, keeps=NONE)
+def pause(c, _shop, host):
+    c.lab.pause(host)
+    await_missed(c, host)
+    c.lab.resume(host)
+
+
+@step(2, when(lambda c: c.stored.has_ledger and len(c.managers) >= 3 and not c.off and not c.old), keeps=NONE)
+def cut_off_writer(c, shop, _host):
+    """The sole writer loses its network and keeps its storage, until a successor writes."""
+    task, = [task for task in tasks_of(c.lab, c.a_manager(), "shop_ledger") if task["Status"]["State"] == "running"]
+    host, = [host for host in c.up if c.ids[host] == task["NodeID"]]
+    before = set(writers.stamps(shop.shared))
+    c.lab.cut(host)
+    c.wait(lambda: set(writers.stamps(shop.shared)) - before, "a successor writes")
+    c.lab.heal(host)
+
+
+def update_over_bad_links(c, shop, hosts, **link):
+    """A rolling update succeeds, and the database keeps its task."""
+    def database_tasks():
+        return {task["ID"] for task in tasks_of(c.lab, c.a_manager(), "shop_db")}
+    before = database_tasks()
+    side_by_side(lambda host: c.lab.degrade(host, **link), hosts)
+    rolling_update(c, shop, None)
+    side_by_side(c.lab.heal, hosts)
+    assert database_tasks() == before, "a bad link replaced the database's task"
+
+
+@step(2, when(lambda c: not c.old and not c.off), keeps=NONE)
+def slow_links(c, shop, _host):
+    update_over_bad_links(c, shop, c.up, delay_ms=75, loss_percent=2)
+
+
+@step(1, lambda c: [] if c.old or c.off else c.up, keeps=NONE)
+def narrow_link(c, shop, host):
+    update_over_bad_links(c, shop, [host], rate="5mbit")
+
+
+@step(2, lambda c: list(filter(c.can_spare, c.up)) if c.has_disks and not c.off and not c.old else [], keeps=NONE)
+def dying_disk(c, shop, host):
+    """The disk fails until the timeline names its host. A reboot brings it back."""
+    observer = next(other for other in c.up_managers if other != host)
+
+    def mentions():
+        return {entry["Number"] for entry in c.get("/swarm.v1/timeline", observer)["Entries"]
+                if c.ids[host] in json.dumps(entry)}
+    before = mentions()
+    c.lab.fail_disk(host)
+    c.wait(lambda: mentions() - before, f"the timeline names {host}")
+    power_cut(c, shop, host)
 
 
 @step(3, demotable)

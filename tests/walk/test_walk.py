@@ -13,6 +13,9 @@ if os.environ.get("SWARM_TEST_LONG") == "1":
     WALKS["left alone"] = ["--steps", "16", "--first", (
         "promote promote standby alert_receiver certificate route offsite_backup upgrade_command backup standby "
         "restore:h1 rolling_update promote:h2 demote:h1 offsite_backup alert_receiver")]
+    WALKS["outages"] = ["--disks", "--first", (
+        "sole_writer promote promote slow_links narrow_link pause cut_off_writer dying_disk power_cut "
+        "power_cut_of_all")]
 
 
 @pytest.mark.timeout(600)

@@ -1,14 +1,14 @@
 """What runs in the swarm, and its clients: a web service under load, and PostgreSQL under writes."""
 import itertools
 import json
-import socket
-import struct
+import pathlib
 import threading
 import time
 
 from cluster import Fault, seconds
-from lib import postgres
+from lib import postgres, writers
 from lib.load import server_image
+from lib.postgres import Connection, Refused
 
 WEB_PORT, DB_PORT = 8080, 5432
 SECRET, VOLUME = "password", "shop_pgdata"
@@ -24,6 +24,9 @@ class Shop:
     def __init__(self, cluster):
         self._cluster = cluster
         self._database_host = None
+        self.shared = pathlib.Path(cluster.lab.dir, "shared")  # every host has it, also while it is cut off
+        self.shared.mkdir()
+        (self.shared / "writers").touch()
         self.image = server_image(cluster.lab)
         postgres.load(cluster.lab, [cluster.a_manager()])
 
@@ -63,6 +66,10 @@ class Shop:
             labels = {"swarm.endpoint.stable": "true", "swarm.affinity": "prefer:db", "swarm.anti-affinity": "peer"}
             services["peer"] = {"image": self.image, "deploy": {**deploy, "labels": labels}, "environment": {
                 "VERSION": str(stored.version), "ZONE": '{{index .Node.Labels "zone"}}'}}
+        if stored.has_ledger:
+            script = f"trap exit TERM; {writers.STAMP} & wait".replace("$", "$$")
+            services["ledger"] = {"image": self.image, "command": ["sh", "-c", script], "deploy": deploy,
+                                  "volumes": [f"{self.shared}:/data"]}
         if stored.route:
             services["web"]["deploy"]["labels"] = {"swarm.route": f"{stored.route},tls=local"}
         if stored.is_sticky:
@@ -103,37 +110,6 @@ class Shop:
         if self._database_host not in self._cluster.off:
             self._database_host = self._cluster.wait(current)
         return self._database_host
-
-
-class Refused(Exception):
-    """PostgreSQL answered with an error. The argument is its fields, by their one-letter types."""
-
-
-class Connection:
-    """The simple query protocol of PostgreSQL, without authentication. A psql for each row would cost too much CPU."""
-
-    def __init__(self, address, timeout_s):
-        with socket.create_connection((address, DB_PORT), timeout_s) as connected:
-            self._stream = connected.makefile("rwb")
-        self._exchange(b"", struct.pack("!HH", 3, 0) + b"user\0postgres\0\0")
-
-    def query(self, statement):
-        """The values of a result that has one column."""
-        return self._exchange(b"Q", statement.encode() + b"\0")
-
-    def _exchange(self, kind, body):
-        self._stream.write(kind + struct.pack("!I", len(body) + 4) + body)
-        self._stream.flush()
-        values = []
-        while len(head := self._stream.read(5)) == 5:
-            kind, body = head[:1], self._stream.read(int.from_bytes(head[1:], "big") - 4)
-            if kind == b"Z":  # ReadyForQuery, which follows the commit
-                return values
-            if kind == b"E":
-                raise Refused({field[0]: field[1:] for field in body.decode().split("\0") if field})
-            if kind == b"D":  # DataRow: the number of columns, the length of the first, and its text
-                values.append(body[6:].decode())
-        raise ConnectionError("the database closed the connection")
 
 
 class Writer:
