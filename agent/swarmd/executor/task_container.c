@@ -8,6 +8,7 @@
 #include "agent/swarmd/container/image_mounts.h"
 #include "agent/swarmd/container/spec/nvidia.h"
 #include "agent/swarmd/container/waiter.h"
+#include "agent/swarmd/executor/listen_wait.h"
 #include "agent/swarmd/executor/named_resources.h"
 #include "agent/swarmd/executor/resolve_task.h"
 #include "common/log.h"
@@ -209,8 +210,10 @@ static void free_inputs(struct task_container *t)
 
 static void on_free(struct container *c)
 {
-    free_inputs(c->owner);
-    free(c->owner);
+    struct task_container *t = c->owner;
+    listen_wait_free(t->listen_wait);
+    free_inputs(t);
+    free(t);
 }
 
 /* ---------------------------------------------------------------- what the task is told */
@@ -355,6 +358,24 @@ static void on_moved(struct container *c, enum life_state from)
     }
 }
 
+static void on_listen_wait_ended(void *arg)
+{
+    struct task_container *t = arg;
+    t->has_awaited_listener = true;
+    if (container_is_running(t->container))
+        t->container->ops->changed(t->container);
+}
+
+/* Of a running container without a health check. Begins the wait, if its task asks for one. */
+static bool awaits_listener(struct task_container *t)
+{
+    const struct container *c = t->container;
+    if (t->task->awaits_listener && t->listen_wait == NULL)
+        t->listen_wait = listen_wait_new(c->runner->loop, t->task->spec->spec,
+                                         container_runtime_info(c).pid, on_listen_wait_ended, t);
+    return t->listen_wait != NULL && !t->has_awaited_listener;
+}
+
 static void on_changed(struct container *c)
 {
     struct task_container *t = c->owner;
@@ -364,7 +385,7 @@ static void on_changed(struct container *c)
         if (health == HEALTH_UNHEALTHY && !t->is_unhealthy)
             give_up(t);
         else if (is_starting(t) && t->end == NULL && !container_runtime_info(c).paused &&
-                 (health == HEALTH_NONE || health == HEALTH_HEALTHY))
+                 (health == HEALTH_NONE ? !awaits_listener(t) : health == HEALTH_HEALTHY))
             task_container_answer(t, &t->step, 0, NULL);
     } else if (container_has_ended(c) && !container_volumes_are_detaching(c)) {
         answer_end(t); /* not earlier: its successor may need a volume on another node */

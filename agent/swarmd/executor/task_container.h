@@ -38,6 +38,8 @@ struct task_container {
     struct resolve_node node; /* a copy for the worker that renders them */
     char *note;
 
+    struct listen_wait *listen_wait; /* NULL: it has not begun */
+    bool has_awaited_listener;
     bool is_unhealthy;
     bool is_at_gate; /* gate_try.h */
 };

@@ -46,6 +46,8 @@ struct executor_task {
     /* It has ended, and is being prepared to run again. It gets a new container with the image and
      * the anonymous volumes of its last one, which is removed when the new one starts. */
     bool is_restarting;
+    /* Its predecessor serves on, so without a health check its start lasts until it listens. */
+    bool awaits_listener;
 };
 
 /* What an adopting agent finds of a task. */

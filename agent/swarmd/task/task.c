@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/time_units.h"
+#include "proto/relocation_cause.h"
 #include "proto/spec/generic.h"
 #include "proto/spec/userns.h"
 #include "proto/task_state.h"
@@ -110,6 +111,7 @@ struct task *task_new(struct loop *loop, struct executor *executor, const struct
     t->desired = a->desired;
     t->identity.is_held = t->desired < TASK_STATE__RUNNING;
     t->not_before_ns = a->not_before_ns;
+    t->identity.awaits_listener = a->not_before_ns == RELOCATION_AUTOMATIC;
     t->last_end.attempt = a->attempt;
     timer_init(&t->timer, loop, on_timer);
     timer_init(&t->failing, loop, on_overdue);

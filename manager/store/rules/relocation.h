@@ -6,7 +6,7 @@
  *
  * The pair of tasks is all that is kept, so the next leader goes on with it. If the successor does
  * not come to run, it is the one to go. A successor is known by a restart delay that ended in the
- * first nanosecond of 1970, which holds nothing up; a manager that does not know this takes it for
+ * first nanoseconds of 1970, which holds nothing up; a manager that does not know this takes it for
  * one task too many, and stops it.
  *
  * Which tasks to move the scheduler says, in a plan that is not kept. */
@@ -15,11 +15,9 @@
 
 #include "manager/store/change/change.h"
 #include "manager/store/store.h"
+#include "proto/relocation_cause.h"
 
 #define REBALANCE_LABEL "swarm.rebalance" /* "false": its tasks are moved only on request */
-
-/* A successor's not_before_ns. The second needs STORE_LEVEL_OUTAGES. */
-enum relocation_cause { RELOCATION_REQUESTED = 1, RELOCATION_AUTOMATIC = 2 };
 
 static inline bool task_is_respread(const struct task *t)
 {

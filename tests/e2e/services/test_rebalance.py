@@ -31,7 +31,7 @@ def running(lab, name):
 def on_h1_alone(lab, *specs):
     lab.swarm("h1", "node", "update", "--availability", "pause", "h2")
     for spec in specs:
-        create(lab, "h1", spec)
+        create(lab, "h1", {"Labels": {"swarm.rebalance": "false"}, **spec})
     for spec in specs:
         wait_until(lambda: len(running(lab, spec["Name"])) == spec["Mode"]["Replicated"]["Replicas"], PATIENCE_S)
     lab.swarm("h1", "node", "update", "--availability", "active", "h2")
@@ -86,6 +86,41 @@ def test_tasks_move_to_an_empty_node_and_no_request_fails(swarm):
     assert [again] == [t["ID"] for t in tasks_of(swarm, "h1", "web") if t["Slot"] == 4]
     assert swarm.swarm("h1", "rebalance", "--apply", "web").stdout == "nothing to move\n"
     swarm.swarm("h1", "service", "rm", "web", "store")
+
+
+def test_only_stateless_replicas_spread_again_after_an_outage_and_no_request_fails(swarm):
+    """`late` has no health check, and listens only after two seconds. `queue` has a volume by its image alone."""
+    def warnings():
+        findings = json.loads(swarm.swarm("h1", "doctor", "--json", check=False).stdout)["Findings"]
+        return [finding["Message"] for finding in findings if finding["Check"] == "redundancy"]
+
+    h1, h2 = node_id(swarm, "h1"), node_id(swarm, "h2")
+    with_volume = swarm.counted.replace(":v1", ":volume")
+    swarm.swarm("h1", "create", "--name", "base", swarm.counted)
+    swarm.swarm("h1", "commit", "-c", "VOLUME /data", "base", with_volume)
+    swarm.swarm("h1", "rm", "base")
+    swarm.swarm("h1", "push", with_volume)
+    late = service_spec("late", swarm.counted, 2, ["sh", "-c", "sleep 2; exec /bin/counted"])
+    create(swarm, "h1", {**late, "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": 8081}]}})
+    wait_until(lambda: set(running(swarm, "late")) == {h1, h2}, PATIENCE_S)
+    on_h1_alone(swarm, {**service_spec("queue", with_volume, 2), "Labels": {}}, service_spec("off", swarm.counted, 2))
+    swarm.swarm("h1", "update", "--dispatcher-heartbeat", "1s")
+    swarm.kill("h2")
+    wait_until(lambda: running(swarm, "late").count(h1) == 2, PATIENCE_S)
+    swarm.swarm("h1", "update", "--dispatcher-heartbeat", "6s")
+    swarm.restart("h2")
+    wait_until(lambda: running(swarm, "late") == [h1, h1], PATIENCE_S)
+    for slot in (1, 2):
+        wait_until(lambda: ":80 " in swarm.swarm("h1", "exec", f"late.{slot}", "netstat", "-ltn").stdout, PATIENCE_S)
+    with Load(network_of(swarm, "registry"), 100, 8081, [swarm.ip("h1")]) as load:
+        wait_until(lambda: sorted(running(swarm, "late")) == sorted([h1, h2]), 2 * PATIENCE_S)
+        told = load.finish()
+    assert told["failed"] == 0 and told["answered"] == told["sent"] > 0, told
+    assert nodes_of(swarm, "h1", "queue") == nodes_of(swarm, "h1", "off") == [h1, h1]
+    assert warnings() == ["queue has 2 of its 2 replicas on h1: its image has a VOLUME, whose data a move would lose"]
+    refused = swarm.swarm("h1", "service", "update", "--label-add", "swarm.rebalance=never", "off", check=False)
+    assert refused.returncode != 0 and "label swarm.rebalance" in refused.stderr
+    swarm.swarm("h1", "service", "rm", "late", "queue", "off")
 
 
 def test_a_task_goes_to_its_partner_and_knows_the_labels_of_that_node(swarm):
