@@ -1,4 +1,4 @@
-"""Broken, slow and saturated links to the leader, on the defaults: no node is down, no task is replaced, nobody is elected."""
+"""Broken, slow and saturated links, on the defaults: no node is down, no task is replaced, nobody is elected."""
 import re
 import subprocess
 import time
@@ -117,10 +117,12 @@ def test_a_manager_that_is_cut_from_the_leader_keeps_its_session(lab: Lab, head:
     assert is_well(lab, head)
 
 
-@pytest.mark.parametrize("role, seconds", [("leader", 10), *(pytest.param(role, 60, marks=pytest.mark.long) for role in ("leader", "worker"))])
+@pytest.mark.parametrize("role, seconds", [
+    ("leader", 10), *(pytest.param(role, 60, marks=pytest.mark.long) for role in ("leader", "worker"))])
 def test_a_saturated_uplink(lab: Lab, head: str, role: str, seconds: int) -> None:
     def python(host: str, *args: str) -> subprocess.Popen[str]:
-        return subprocess.Popen(["nsenter", f"--net={network_of(lab, host)}", "python3", "-c", *args], stdout=subprocess.PIPE, text=True)
+        return subprocess.Popen(["nsenter", f"--net={network_of(lab, host)}", "python3", "-c", *args],
+                                stdout=subprocess.PIPE, text=True)
 
     source, sink = head if role == "leader" else "h4", followers(head)[0]
     lab.degrade(source, rate="2mbit")
@@ -143,4 +145,3 @@ def test_ten_minutes_at_150_ms_with_2_percent_loss(lab: Lab) -> None:
     for host in HOSTS:
         lab.degrade(host, delay_ms=75, loss_percent=2)
     stays_calm(lab, 600)
-    print("sessions lost:", log(lab, *HOSTS).count("-> looking for the leader"), "suspects:", log(lab, *HOSTS).count("-> suspect"))

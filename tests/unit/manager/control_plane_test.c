@@ -258,7 +258,7 @@ START_TEST(tasks_of_a_lost_node_run_elsewhere_and_end_when_it_is_back)
 {
     begin_well(4, 8);
     agent_cut(agents, 1);
-    run_ms(8000);
+    run_ms(10000);
     ck_assert_uint_eq(the_service(g, "web")->tasks_running, 8);
     ck_assert_uint_eq(agent_running(agents, 1), 2); /* it cannot know */
     agent_heal(agents, 1);

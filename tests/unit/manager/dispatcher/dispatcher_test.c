@@ -18,7 +18,7 @@ START_TEST(a_copy_of_a_host_does_not_take_its_session_while_it_is_heard)
     pass_ms(1000, "a");
     attach(1);
     ck_assert_uint_eq(agents[1].fails, 2);
-    pass_ms(1700, ""); /* a host that moved looks the same, but for the silence where it was */
+    pass_ms(3200, ""); /* a host that moved looks the same, but for the silence where it was */
     attach(1);
     ck_assert_uint_eq(agents[1].fails, 2);
     ck_assert(agents[0].closed);

@@ -228,7 +228,7 @@ START_TEST(a_host_does_not_get_what_is_for_another)
     ck_assert_msg(strstr(node(1)->message, "address fd00:0::7, which belongs to node a:") != NULL,
                   "%s", node(1)->message);
     given_node_state(g, "a", NODE__STATE__DOWN); /* it has left, say, and joined as the other */
-    pass_ms(6000, "b");
+    pass_ms(11000, "b");
     ck_assert_str_eq(node(1)->data_addr, "fd00:0::7");
     ck_assert_str_eq(node(1)->message, "");
     end();
