@@ -37,11 +37,8 @@
 #define WRONG_CLOCK_MS    60000 /* until the next try, where even a new certificate has ended */
 /* These leave the time to get through to the leader before it declares this node down. */
 #define TRY_OTHERS_MS 2500 /* of silence: a node of a small swarm then tries other managers */
-#define SECOND_TRY_MS                                                                              \
-    400 /* to connect to a leader that has just failed, while a relay is offered */
-#define OWN_WAIT_MS                                                                                \
-    300 /* for this host's manager to know a leader: it may be cut off as we are                   \
-         */
+#define SECOND_TRY_MS 400  /* to connect to a leader that has just failed, if a relay is offered */
+#define OWN_WAIT_MS   300  /* for this host's manager to know a leader: it may be cut off too */
 
 enum phase {
     IDLE,      /* nobody wants a session, or we have no papers */

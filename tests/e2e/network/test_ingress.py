@@ -340,7 +340,7 @@ def test_when_a_node_dies_the_others_go_on(story):
     assert load.stdout.readline() == "calling\n"
     lab.kill(host)
     outage_s = float(load.communicate(timeout=40)[0])
-    assert outage_s < 10  # the node is found out in 2.4 s, and one that led has to be replaced first
+    assert outage_s < 10  # the leader misses the node after 3 s, and one that led has to be replaced first
     wait_until(lambda: all(story.ask(CLIENT, lab.ip(n)) for n in rest for _ in range(4)), 10, "only answers")
     wait_until(lambda: len(story.place("web")) == 3, 30, "three tasks of web again")
     for node in rest:

@@ -200,7 +200,7 @@ START_TEST(a_host_that_moves_into_a_network_is_told_and_goes_on)
     const char *words = "this host's address 10.7.0.9 is in subnet 10.7.0.0/24 of the swarm "
                         "network web";
     ck_assert_msg(strncmp(node(0)->message, words, strlen(words)) == 0, "%s", node(0)->message);
-    pass_ms(1800, ""); /* silent, and heard again */
+    pass_ms(3300, ""); /* silent, and heard again */
     then_node(0, NODE__STATE__SUSPECT);
     pass_ms(1000, "a");
     then_node(0, NODE__STATE__READY);
