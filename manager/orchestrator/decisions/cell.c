@@ -17,6 +17,7 @@
 #include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
 #include "manager/store/change/renewal.h"
+#include "manager/store/rules/fence.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/relocation.h"
 #include "manager/store/rules/rollout.h"
@@ -394,8 +395,11 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         cell_is_occupied(d, cell, NULL))
         desired = TASK_STATE__READY; /* also for one that is still starting, or stopping */
     /* If the silent node returns, the scheduler may choose it before the successor is given up.
-     * Two tasks must not write to one directory, so the successor is held until it is ready. */
-    bool holds = silent != NULL && task_writes_to_mount(silent);
+     * Two tasks must not write to one directory, so the successor is held until it is ready.
+     * So is a sole writer's: if its node has just died, it certainly never ran and needs no fence.
+     */
+    bool holds = (silent != NULL && task_writes_to_mount(silent)) ||
+                 (cell->n > 0 && task_is_sole_writer(d->store, cell->tasks[cell->n - 1]));
     if (holds)
         desired = TASK_STATE__READY;
     if (live.n == 2 && move_is_asked_for(cell->svc, live.oldest, live.newest))

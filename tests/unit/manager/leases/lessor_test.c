@@ -293,6 +293,19 @@ START_TEST(removing_and_deploying_again_starts_no_second_writer)
 }
 END_TEST
 
+START_TEST(a_restart_that_a_dying_node_never_prepared_needs_no_fence)
+{
+    begin(2, binding("/nas", NULL));
+    given_availability(g, "m", NODE_SPEC__AVAILABILITY__PAUSE);
+    given_report(g, db, TASK_STATE__FAILED);
+    given_wait(g, 200);
+    given_availability(g, "m", NODE_SPEC__AVAILABILITY__ACTIVE);
+    when_is("a", NODE__STATE__DOWN);
+    ck_assert(has_successor_after(500));
+    end();
+}
+END_TEST
+
 START_TEST(a_socket_is_no_storage)
 {
     begin(2, binding("/var/run/docker.sock", NULL));
@@ -343,6 +356,7 @@ UNIT_MAIN("manager/leases/lessor", a_successor_waits_for_the_last_renewal_by_the
           the_label_asks_for_a_lease_with_two_hosts, a_task_that_cannot_fail_over_has_no_lease,
           a_removed_node_is_still_fenced_first, an_update_starts_no_second_writer,
           scaling_to_zero_and_back_starts_no_second_writer,
-          removing_and_deploying_again_starts_no_second_writer, a_socket_is_no_storage,
+          removing_and_deploying_again_starts_no_second_writer,
+          a_restart_that_a_dying_node_never_prepared_needs_no_fence, a_socket_is_no_storage,
           replicas_are_sole_writers_only_of_their_own_directories,
           a_volume_of_the_image_makes_a_replica_wait_out_a_blip)
