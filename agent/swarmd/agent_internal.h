@@ -98,7 +98,7 @@ struct agent {
     struct disk_collector *disk_collector;
     struct self_upgrade *self_upgrade;
     struct selftest *selftest;
-    struct timer path_report;
+    struct timer path_report, disk_watch;
     struct acme_job *acme_jobs;      /* a list: orders for certificates, newest first */
     struct offsite_job *offsite_job; /* NULL: no off-site backup runs here */
 

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "proto/path_report.pb-c.h"
 
+#define DISK_WATCH_MS  1000
 #define PATH_REPORT_MS 5000 /* these two: path_report.proto */
 #define PEERS_MAX      16
 
@@ -29,15 +30,24 @@ static void on_fault(void *arg, const char *fault, bool is_of_disk)
     agent_on_description(g);
 }
 
+/* Tasks on a dead disk answer requests with errors, so that cannot wait for the next self-test. */
+static void on_disk_watch_due(struct timer *t)
+{
+    struct agent *g = CONTAINER_OF(t, struct agent, disk_watch);
+    if (host_test_is_shut_down(g->lock_fd))
+        selftest_suspect_disk(g->selftest);
+    timer_start_beat(t, DISK_WATCH_MS);
+}
+
 static void on_path_report_due(struct timer *t)
 {
     struct agent *g = CONTAINER_OF(t, struct agent, path_report);
     struct id peers[PEERS_MAX];
-    size_t n = 0;
+    size_t n = overlay_unreachable_nodes(g->overlay, peers, PEERS_MAX);
     PathReport m = PATH_REPORT__INIT;
     m.unreachable = (ProtobufCBinaryData){n * sizeof(*peers), (uint8_t *)peers};
     if (n > 0)
-        agent_send_answer(g, 550, &m.base);
+        agent_send_answer(g, METHOD__PATH_REPORT, &m.base);
     timer_start_beat(t, PATH_REPORT_MS);
 }
 
@@ -46,6 +56,8 @@ void agent_watch_faults(struct agent *g)
     static const struct selftest_ops ops = {test_disk, test_container, on_fault};
     host_test_remove_leftover(g->runtime);
     g->selftest = selftest_new(g->loop, g->reporter, &ops, g);
+    timer_init(&g->disk_watch, g->loop, on_disk_watch_due);
+    timer_start_beat(&g->disk_watch, DISK_WATCH_MS);
     timer_init(&g->path_report, g->loop, on_path_report_due);
     timer_start_beat(&g->path_report, PATH_REPORT_MS);
 }
@@ -55,5 +67,6 @@ void agent_unwatch_faults(struct agent *g)
     if (g->selftest == NULL)
         return;
     timer_stop(&g->path_report);
+    timer_stop(&g->disk_watch);
     g->description.fault = ""; /* the self-test frees its text */
 }

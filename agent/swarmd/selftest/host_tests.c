@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "agent/swarmd/container/runner.h"
@@ -81,6 +82,12 @@ void host_test_disk(struct loop *loop, const char *data_root, enum disk_test how
     struct disk_run *r = xmalloc(sizeof(*r));
     *r = (struct disk_run){.data_root = data_root, .how = how, .cb = cb, .arg = arg};
     work_start(loop, WORK_THREAD, write_to_disks, on_written, r); /* a busy pool is no slow disk */
+}
+
+bool host_test_is_shut_down(int fd)
+{
+    char byte = 0;
+    return preadv2(fd, &(struct iovec){&byte, 1}, 1, 0, RWF_NOWAIT) < 0 && is_disk_error(errno);
 }
 
 /* A removal that fails is repeated by the next test, before it creates the container. A leftover

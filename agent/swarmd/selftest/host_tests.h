@@ -10,6 +10,10 @@ struct runtime;
 void host_test_disk(struct loop *loop, const char *data_root, enum disk_test how, selftest_cb *cb,
                     void *arg);
 
+/* Has the kernel shut down the file system of the open file `fd`? Never waits for the disk, and
+ * costs one system call. */
+bool host_test_is_shut_down(int fd);
+
 /* Creates a container, up to the exec of its program, and removes it. */
 void host_test_container(struct loop *loop, struct runtime *runtime, const char *data_root,
                          selftest_cb *cb, void *arg);

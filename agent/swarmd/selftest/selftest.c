@@ -102,6 +102,12 @@ static bool begin(struct test *t)
     return true;
 }
 
+void selftest_suspect_disk(struct selftest *s)
+{
+    if (s->disk.fault == NULL && begin(&s->disk))
+        s->ops->test_disk(s->arg, DISK_TEST_CACHED, on_result, &s->disk);
+}
+
 static void on_held(void *arg, enum task_failure kind)
 {
     struct selftest *s = arg;
@@ -111,8 +117,7 @@ static void on_held(void *arg, enum task_failure kind)
         timer_start(&t->hold, kind == FAILURE_TO_START ? start_hold_ms : CRASH_HOLD_MS);
     if (blames_host(t))
         return;
-    if (begin(&s->disk))
-        s->ops->test_disk(s->arg, DISK_TEST_CACHED, on_result, &s->disk);
+    selftest_suspect_disk(s);
     if (kind == FAILURE_TO_START && begin(t))
         s->ops->test_container(s->arg, on_result, t);
 }

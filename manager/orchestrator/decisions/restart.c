@@ -1,6 +1,7 @@
 /* restart.c - see restart.h. */
 #include "manager/orchestrator/decisions/restart.h"
 
+#include "manager/store/rules/host_fault.h"
 #include "proto/task_state.h"
 
 bool restart_ended_by_itself(const struct task *t)
@@ -11,6 +12,8 @@ bool restart_ended_by_itself(const struct task *t)
 
 struct restart restart_decide(const struct task *ended, const TaskSpec *spec)
 {
+    if (ended->state == TASK_STATE__REJECTED && task_ended_by_host_fault(ended))
+        return (struct restart){.allowed = true, .attempt = ended->attempt}; /* it never ran */
     int64_t began_ns =
         ended->not_before_ns > ended->created_at_ns ? ended->not_before_ns : ended->created_at_ns;
     const struct restart_verdict v = restart_rule_apply(

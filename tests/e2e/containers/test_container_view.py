@@ -14,6 +14,7 @@ from lib.wait import wait_until
 # The lines of lib/view.sh on swarmd that may differ, and why. docs/containers.md has the same list.
 INTENDED = {
     "process /proc/self/uid_map: *": "containers have user ids of their own",
+    "process /proc/self/oom_score_adj: 900": "where swarmd may not lower its own score, it raises that of tasks",
     "file /dev/mqueue: drwxrwxrwt 65534:65534 *": "the kernel makes it before the user ids are mapped",
     "sysctl net/ipv4/ping_group_range: 65534 65534": "the groups of the host's range are not mapped",
     "mount /proc/interrupts: tmpfs *": "masked, as by newer Docker releases",

@@ -1,0 +1,89 @@
+/* host_fault_test.c - updates and restarts when a node reports a fault of its host. */
+#include "tests/lib/unit.h"
+#include "tests/unit/manager/orchestrator/updating.h"
+
+static void given_fault(const char *hostname, const char *fault)
+{
+    const struct node *n = the_node(g, hostname);
+    NodeDescription description = *n->o->description;
+    description.fault = (char *)fault;
+    description.disk_failed = fault[0] != '\0';
+    NodeReport r = NODE_REPORT__INIT;
+    r.node_id = n->o->id;
+    r.keep_state = true;
+    r.description = &description;
+    Change *c = given_change(g);
+    change_report_node(c, message_copy(&r.base));
+    given_update(g, c);
+    given_wait(g, 200);
+}
+
+START_TEST(a_successor_that_hangs_on_a_failed_disk_fails_no_update)
+{
+    given_running(1);
+    given_update_service(g, pausing("new", 1));
+    given_wait(g, 200);
+    struct id stuck = task_in(g, "web", 1);
+    given_node(g, "b");
+    given_fault("a", "EIO");
+    ck_assert_int_eq(store_task(g->store, stuck)->state, TASK_STATE__REJECTED);
+    lead_for(g, 7000);
+    ck_assert_str_eq(web()->update_status->message, "update completed");
+    ck_assert(id_equal(store_task(g->store, task_in(g, "web", 1))->node_id, the_node(g, "b")->id));
+    done();
+}
+END_TEST
+
+START_TEST(without_another_node_the_old_task_stays_and_the_update_waits)
+{
+    given_running(1);
+    given_fault("a", "EIO");
+    given_update_service(g, pausing("new", 1));
+    lead_for(g, 7000);
+    ck_assert_uint_eq(serving("old"), 1);
+    ck_assert_int_eq(web()->update_status->state, STATE(UPDATING));
+    ck_assert_str_eq(store_task(g->store, task_in(g, "web", 1))->error,
+                     "no suitable node (host fault on 1 node)");
+    given_fault("a", "");
+    lead_for(g, 7000);
+    ck_assert_uint_eq(serving("new"), 1);
+    done();
+}
+END_TEST
+
+static ServiceSpec *global(const char *image)
+{
+    ServiceSpec *spec = pausing(image, 0);
+    spec->mode = SERVICE_SPEC__MODE__GLOBAL;
+    return spec;
+}
+
+START_TEST(a_global_update_needs_one_sound_node_and_says_what_it_left_out)
+{
+    g = given_new();
+    given_node(g, "a");
+    given_node(g, "b");
+    given_service_of(g, global("old"));
+    l = leader_of(g);
+    lead_for(g, 300);
+    given_fault("a", "EIO");
+    given_fault("b", "EIO");
+    given_update_service(g, global("new"));
+    lead_for(g, 7000);
+    ck_assert_int_eq(web()->update_status->state, STATE(UPDATING));
+    given_fault("a", "");
+    lead_for(g, 7000);
+    ck_assert_ptr_nonnull(
+        strstr(web()->update_status->message, "except on faulty nodes such as b"));
+    given_fault("b", "");
+    lead_for(g, 7000);
+    ck_assert_str_eq(web()->update_status->message, "update completed");
+    ck_assert_uint_eq(serving("new"), 2);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("manager/orchestrator/host_fault",
+          a_successor_that_hangs_on_a_failed_disk_fails_no_update,
+          without_another_node_the_old_task_stays_and_the_update_waits,
+          a_global_update_needs_one_sound_node_and_says_what_it_left_out)
