@@ -52,6 +52,15 @@ static void when_a_is(Node__State state, const char *message)
     given_wait(g, 50);
 }
 
+/* A node is down after 8 s of silence, and a service's only task waits out an outage of 15 s. */
+static void when_a_stays_down(void)
+{
+    when_a_is(NODE__STATE__DOWN, "");
+    given_wait(g, 9000);
+    then_tasks(g, "web.1 running a\n");
+    given_wait(g, 1000);
+}
+
 static void when_newest_is(TaskState state)
 {
     given_report(g, task_in(g, "web", 1), state);
@@ -79,7 +88,7 @@ START_TEST(a_successor_that_does_not_run_yet_is_given_up_when_the_node_returns)
 {
     begin(given_spec("web", 1));
     given_node(g, "b");
-    when_a_is(NODE__STATE__DOWN, "");
+    when_a_stays_down();
     when_newest_is(TASK_STATE__STARTING);
     given_wait(g, 3600000);
     ck_assert_uint_eq(service_counts(g->store, the_service(g, "web")).wanted, 1);
@@ -101,7 +110,7 @@ START_TEST(a_successor_without_room_replaces_nothing)
     struct id first = task_in(g, "web", 1);
     given_node(g, "b");
     given_resources(g, "b", 1, INT64_C(1) << 30);
-    when_a_is(NODE__STATE__DOWN, "");
+    when_a_stays_down();
     lead_for(g, 500);
     when_a_is(NODE__STATE__READY, "");
     lead_for(g, 500);
@@ -113,9 +122,12 @@ END_TEST
 
 START_TEST(the_successor_of_a_task_that_writes_to_its_host_is_held_until_it_is_ready)
 {
-    begin(one_that_writes_to_its_host());
+    ServiceSpec *spec = one_that_writes_to_its_host();
+    spec->task->container->mounts[0]->type = MOUNT__TYPE__VOLUME; /* a bind mount needs a fence */
+    field_set(&spec->task->container->mounts[0]->source, "");
+    begin(spec);
     given_node(g, "b");
-    when_a_is(NODE__STATE__DOWN, "");
+    when_a_stays_down();
     then_tasks(g, "web.1 running a\n"
                   "web.1 assigned b -> ready\n");
     lead_for(g, 300);

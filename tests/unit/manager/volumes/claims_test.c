@@ -154,6 +154,8 @@ START_TEST(labels_choose_otherwise)
 
     r = with_database(with_label(database(), VOLUME_PIN_LABEL, "false"));
     set_state(r, "a", DOWN);
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    run_for(r, 10000);
     ck_assert_str_eq(nodes_of(r, "db"), "b");
     ck_assert_ptr_null(volume_record(r->g->store, "data"));
     rig_free(r);
@@ -221,7 +223,20 @@ START_TEST(what_is_not_a_named_local_directory_binds_nothing)
     deploy(r, spec);
     ck_assert_str_eq(nodes_of(r, "db"), "a");
     set_state(r, "a", DOWN);
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN); /* a local volume would still wait */
     ck_assert_str_eq(nodes_of(r, "db"), "b");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_volume_that_the_node_has_on_nfs_gets_no_second_writer)
+{
+    struct rig *r = rig_new();
+    volume_host_create(&r->hosts, host(r, "a"), "data")->is_nfs = true;
+    deploy(r, database());
+    set_state(r, "a", DOWN);
+    run_for(r, 60000);
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
     rig_free(r);
 }
 END_TEST
@@ -464,6 +479,7 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           a_renamed_service_gets_the_copy_that_was_used_last,
           services_share_a_volume_unless_constraints_keep_them_apart,
           what_is_not_a_named_local_directory_binds_nothing,
+          a_volume_that_the_node_has_on_nfs_gets_no_second_writer,
           a_first_task_that_was_rejected_binds_nothing,
           slots_of_an_older_release_are_bound_before_and_after_the_level_rises,
           a_removed_holder_is_waited_for_and_followed_when_its_host_joins_again,
