@@ -5,6 +5,7 @@
 #include "common/time_units.h"
 #include "manager/store/rules/fence.h"
 #include "manager/store/rules/node_status.h"
+#include "manager/store/rules/rollout.h"
 #include "manager/store/volumes/volume_record.h"
 #include "proto/spec/task_storage.h"
 
@@ -35,6 +36,8 @@ static int64_t end_ns(const struct deciding *d, const struct task *t)
         (t->state != TASK_STATE__STARTING && t->state != TASK_STATE__RUNNING))
         return 0;
     const struct service *svc = store_task_service(d->store, t);
+    if (t->spec != svc->spec && rollout_is_under_way(svc->o) && rollout_step(svc->o) == NULL)
+        return 0; /* the update replaces it anyway */
     bool is_costly = svc->o->spec->replicas == 1 || t->mounts == TASK_STATUS__MOUNTS__STATEFUL ||
                      task_storage(t->spec->spec) != STORAGE_NONE;
     if (!is_costly || follows_its_volume(d->store, t) || task_is_fenced(d->store, t))
