@@ -5,6 +5,7 @@
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
 #include "manager/store/rules/attachment.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/service_counter.h"
 #include "proto/spec/stack_label.h"
 
@@ -67,7 +68,8 @@ static void add_node(struct request *q, const void *wanted, struct id id, struct
     jw_key_string(w, "Role", node_role_name(n->o->spec->role));
     jw_key_string(w, "Availability", node_availability_name(n->o->spec->availability));
     jw_key_string(w, "State", node_state_name(n->o->state));
-    jw_opt_string(w, "Message", n->o->message);
+    bool shows_fault = n->o->message[0] == '\0' && node_is_faulty(n);
+    jw_opt_string(w, "Message", shows_fault ? n->o->description->fault : n->o->message);
     encode_down_since(w, n->o);
     jw_key_string(w, "Addr", n->o->addr);
     if (n->o->spec->role == NODE_SPEC__ROLE__MANAGER && n->o->manager_addr[0] != '\0')

@@ -43,6 +43,14 @@ static bool is_stuck_on_disk(const struct deciding *d, const struct task *t)
              !task_must_not_be_repeated(t)));
 }
 
+/* It is also told to stop, so that this very change cannot release a task that is held. */
+static void reject_stuck(struct deciding *d, const struct task *t)
+{
+    change_advance_task(d->change, t->id, TASK_STATE__REJECTED, t->message,
+                        TASK_ERROR_HOST_FAULT "the disk of its node fails");
+    change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, NULL);
+}
+
 /* Ends what nobody reports about. A task without a node cannot get one any more once it is wanted
  * to stop, so nothing is ended here that just began elsewhere. */
 static void end_abandoned(struct deciding *d, const struct task *t)
@@ -54,8 +62,7 @@ static void end_abandoned(struct deciding *d, const struct task *t)
     else if (t->state < TASK_STATE__ASSIGNED && t->desired > TASK_STATE__COMPLETE)
         change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, REAPER_UNPLACED, t->error);
     else if (is_stuck_on_disk(d, t))
-        change_advance_task(d->change, t->id, TASK_STATE__REJECTED, t->message,
-                            TASK_ERROR_HOST_FAULT "the disk of its node fails");
+        reject_stuck(d, t);
     else if (must_yield_address(d, t))
         change_advance_task(d->change, t->id, TASK_STATE__ORPHANED,
                             "node is down; its address passes to the slot's next task", t->error);
