@@ -3,6 +3,7 @@
 #include "agent/swarmd/agent_internal.h"
 #include "agent/swarmd/api/tasks/sampler.h"
 #include "agent/swarmd/api/tasks/task_server.h"
+#include "agent/swarmd/lease/leases.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 #include "agent/swarmd/task/tasks.h"
 
@@ -10,9 +11,9 @@ static enum start_right start_right(void *arg, const struct executor_task *t)
 {
     const struct agent *g = arg;
     if (g->closing || g->node == NULL || node_state(g->node) == NODE_LOCKED ||
-        node_has_no_swarm(g->node))
+        node_has_no_swarm(g->node) || !leases_allow_start(g->leases, t->id))
         return START_BARRED;
-    return local_restart_right(t);
+    return leases_is_held(g->leases, t->id) ? START_LEASED : local_restart_right(t);
 }
 
 static void on_serving(void *arg, struct id task, bool is_serving)

@@ -31,6 +31,8 @@ struct report {
     struct list link;
     struct id task_id;
     TaskStatus *status;
+    reporter_ping_cb *on_answered; /* NULL: it is no ping */
+    void *arg;
     bool is_sent; /* in `sent`; false again when newer news came meanwhile */
     bool is_held;
 };
@@ -139,6 +141,7 @@ void reporter_note(struct reporter *r, struct id task_id, const TaskStatus *stat
         task_status__free_unpacked(rep->status, NULL);
     }
     rep->status = message_copy(&status->base);
+    rep->on_answered = NULL;
     if (r->on_held != NULL &&
         (status->state == TASK_STATE__REJECTED || status->state == TASK_STATE__FAILED)) {
         hold(r, rep);
@@ -166,6 +169,16 @@ void reporter_release(struct reporter *r, enum task_failure kind, const char *pr
         move_to(rep, &r->waiting);
         send_soon(r);
     }
+}
+
+void reporter_ping(struct reporter *r, struct id task_id, reporter_ping_cb *cb, void *arg)
+{
+    TaskStatus known = TASK_STATUS__INIT;
+    known.state = TASK_STATE__ASSIGNED;
+    reporter_note(r, task_id, &known);
+    struct report *rep = map_get(&r->by_task, task_id.b, ID_BYTES);
+    rep->on_answered = cb;
+    rep->arg = arg;
 }
 
 void reporter_online(struct reporter *r, void (*send)(void *arg, StatusUpdate **updates, size_t n),
@@ -206,8 +219,12 @@ void reporter_sent(struct reporter *r, int rv, const struct err *e)
         timer_start(&r->timer, delay_ms);
         return;
     }
-    LIST_FOR_EACH(rep, &r->sent, struct report, link)
+    LIST_FOR_EACH(rep, &r->sent, struct report, link) {
+        const struct report answered = *rep;
         report_free(r, rep);
+        if (answered.on_answered != NULL)
+            answered.on_answered(answered.arg, answered.task_id);
+    }
     r->in_flight = false;
     if (!list_empty(&r->waiting))
         timer_start(&r->timer, REPORTER_GATHER_MS);

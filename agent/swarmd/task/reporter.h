@@ -40,6 +40,11 @@ void reporter_hold_failures(struct reporter *r, void (*on_held)(void *arg, enum 
 /* Reports the held failures of one kind, with `prefix` before their errors. */
 void reporter_release(struct reporter *r, enum task_failure kind, const char *prefix);
 
+/* In place of a status, sends one that is no news to the leader. `cb` comes when that has been
+ * acknowledged, unless reporter_note() has replaced it by then. */
+typedef void reporter_ping_cb(void *arg, struct id task_id);
+void reporter_ping(struct reporter *r, struct id task_id, reporter_ping_cb *cb, void *arg);
+
 /* A session has begun: `send` gets batches until reporter_offline(). It borrows the updates for the
  * call and answers each batch with exactly one reporter_sent(), never from inside the call. */
 void reporter_online(struct reporter *r, void (*send)(void *arg, StatusUpdate **updates, size_t n),

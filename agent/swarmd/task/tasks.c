@@ -161,6 +161,26 @@ static void tell_serving(struct tasks *ts, const struct task *t)
                                 !task_state_is_failing(s->state, s->message));
 }
 
+static void report(void *arg, struct id id)
+{
+    struct tasks *ts = arg;
+    struct task *t = map_get(&ts->by_id, id.b, ID_BYTES);
+    if (t == NULL)
+        return; /* it was removed during a ping */
+    if (ts->is_attached)
+        task_on_reporting(t);
+    reporter_note(ts->reporter, id, task_status(t));
+}
+
+/* Sending a writer's end gives up the right to restart it, and a session outlasts its leader by
+ * seconds. So the leader first has to show that it is alive. */
+static bool needs_live_leader(const struct tasks *ts, const struct task *t)
+{
+    return ts->is_attached && ts->ops != NULL && task_state_is_over(task_status(t)->state) &&
+           task_desired(t) == TASK_STATE__RUNNING &&
+           ts->ops->start_right(ts->ops_arg, task_identity(t)) < START_AT_ANY_TIME;
+}
+
 static void on_status(void *arg, struct task *t)
 {
     struct tasks *ts = arg;
@@ -169,11 +189,12 @@ static void on_status(void *arg, struct task *t)
     if ((state == TASK_STATE__READY || state > TASK_STATE__RUNNING) &&
         (task_identity(t)->spec->registry_auth[0] != '\0' || ts->is_stopping))
         put_task(ts, t);
-    if (ts->is_attached)
-        task_on_reporting(t);
     tell_serving(ts, t);
     task_files_put_status(ts->files, id, task_status(t));
-    reporter_note(ts->reporter, id, task_status(t)); /* also of one that nobody knows: harmless */
+    if (needs_live_leader(ts, t))
+        reporter_ping(ts->reporter, id, report, ts);
+    else
+        report(ts, id); /* also of one that nobody knows: harmless */
     if (task_state_is_over(state))
         wake_waiting(ts);
 }
@@ -411,7 +432,7 @@ static void correct_store(struct tasks *ts, const Assignments *a)
         const struct task *t = task_of_link(l);
         if (task_status(t)->state > TASK_STATE__ASSIGNED &&
             assignment_is_in(differing, task_identity(t)->id))
-            reporter_note(ts->reporter, task_identity(t)->id, task_status(t));
+            report(ts, task_identity(t)->id);
     }
 }
 

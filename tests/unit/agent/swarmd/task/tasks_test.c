@@ -643,6 +643,35 @@ START_TEST(a_writer_is_restarted_only_if_no_leader_can_know_of_its_end)
 }
 END_TEST
 
+static void note_sent_state(void *arg, StatusUpdate **updates, size_t n)
+{
+    *(TaskState *)arg = updates[n - 1]->status->state;
+}
+
+START_TEST(a_writer_s_end_is_sent_only_to_a_leader_that_has_answered_since)
+{
+    TaskState sent = TASK_STATE__NEW;
+    right = START_UNFENCED;
+    given_running_task(NULL, 0);
+    for (int answers = 0; answers <= 1; answers++) {
+        tasks_on_attached(tasks);
+        reporter_online(reporter, note_sent_state, &sent);
+        fake_exit(&fake, 0, 1, false);
+        pass(REPORTER_GATHER_MS);
+        if (answers)
+            reporter_sent(reporter, 0, NULL);
+        pass(REPORTER_GATHER_MS);
+        ck_assert_int_eq(task_state_is_over(sent), answers);
+        reporter_offline(reporter);
+        tasks_on_detached(tasks);
+        ck_assert_int_eq(prepares_within(60000), !answers);
+        if (!answers)
+            finish_start();
+    }
+    done();
+}
+END_TEST
+
 START_TEST(after_a_reboot_a_writer_needs_its_lease_up_to_the_start)
 {
     right = START_UNFENCED;
@@ -760,6 +789,7 @@ UNIT_MAIN("agent/swarmd/task/tasks", assigned_tasks_begin_and_lie_on_disk,
           a_writer_is_restarted_only_if_no_leader_can_know_of_its_end,
           after_a_reboot_a_writer_needs_its_lease_up_to_the_start,
           a_first_start_waits_for_its_lease,
+          a_writer_s_end_is_sent_only_to_a_leader_that_has_answered_since,
           a_returning_leader_takes_over_a_restart_that_has_not_started,
           a_successor_waits_for_the_task_that_was_restarted_in_vain,
           a_restart_that_the_disk_has_missed_is_adopted,
