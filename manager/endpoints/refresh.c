@@ -134,7 +134,9 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     if (slot_address_is_on(e->store, svc)) /* who calls a slot must not reach another */
         r.n_withdrawn = 0;
     const ServiceSpec *spec = svc->o->spec;
-    r.forwards = forwards(e, t, svc);
+    /* A failing task keeps a hostname of its own, and who calls that must not reach another. */
+    const ContainerSpec *c = svc->spec->spec->container;
+    r.forwards = forwards(e, t, svc) && (c == NULL || strstr(c->hostname, "{{") == NULL);
     r.is_sticky = sticky_is_on(spec);
     KeyValue *policy[NETWORK_POLICY_RULES_MAX + 1];
     if (t == e->ingress) {

@@ -68,14 +68,16 @@ def swarm(lab):
     flags += " -e NODE={{.Node.Hostname}} --label swarm.route=web.test:80,http,tls=local"
     lab.swarm("h1", "service", "create", "-d", *flags.split(), image, "sh", "-c", SERVE)
     wait_until(lambda: running(lab, "h1", "web") == 3, PATIENCE_S, "three tasks")
-    lab.swarm("h2", "run", "-d", "--name", "client", "--network", "net", image, "sleep", "9999")
+    for host, name in (("h2", "client"), ("h3", "bystander")):
+        lab.swarm(host, "run", "-d", "--name", name, "--network", "net", image, "sleep", "9999")
     wait_for_answers(lab, HOSTS)
     return lab
 
 
 @pytest.mark.parametrize("hook", ["input", "output"])
 def test_no_request_is_lost_when_a_firewall_drops_vxlan_one_way(swarm, hook):
-    swarm.exec("h3", "nft", f"table inet t {{ chain c {{ type filter hook {hook} priority 0; udp dport 4789 drop; }}; }}")
+    chain = f"chain c {{ type filter hook {hook} priority 0; udp dport 4789 drop; }}"
+    swarm.exec("h3", "nft", f"table inet t {{ {chain}; }}")
     try:
         assert_only(swarm, {"h1", "h2"})
     finally:
@@ -93,6 +95,20 @@ def test_a_blip_resets_no_connection_of_the_routing_mesh(swarm):
         assert mesh() == 3
 
 
+@pytest.mark.long
+def test_a_slow_and_lossy_network_takes_nobody_out(swarm):
+    def verdicts():
+        return swarm.log_tails(100000).count("does not answer on the data path")
+
+    for host in HOSTS:
+        swarm.degrade(host, delay_ms=75, loss_percent=2)
+    before = verdicts()
+    never(lambda: verdicts() > before, 60, "a verdict", interval_s=5)
+    for host in HOSTS:
+        swarm.heal(host)
+    wait_for_answers(swarm, HOSTS)
+
+
 def test_the_dead_manager_gets_no_requests_and_its_connections_are_reset(swarm):
     """Meanwhile h3 has no swarmd, and is no dead host."""
     vip = swarm.swarm("h2", "exec", "client", "nslookup", "-type=a", "web.").stdout.split()[-1]
@@ -106,6 +122,7 @@ def test_the_dead_manager_gets_no_requests_and_its_connections_are_reset(swarm):
 
 
 def test_a_task_that_ends_without_a_leader_gets_no_requests(swarm):
+    """h3 keeps its VXLAN devices, so that only its swarmd can tell."""
     swarm.swarm("h3", "kill", container_on(swarm, "h3"))
     wait_for_answers(swarm, {"h2"})
     assert_only(swarm, {"h2"})

@@ -54,7 +54,7 @@ struct refused {
     struct map departed; /* ServiceRow, by network and address: callers since the last reading */
 };
 
-/* Which endpoints this node can use: liveness/liveness.c. */
+/* Which endpoints this node can use: liveness.c. */
 struct liveness {
     struct detector *detector;
     struct map down;       /* the set of task ids that overlay_set_serving() has taken out */
@@ -238,7 +238,7 @@ void refused_watch(struct overlay *o); /* a container has a policy */
 void refused_before_change(const struct known_network *n, const Endpoints *m);
 void refused_before_detach(const struct attachment *a);
 
-/* ---- liveness/liveness.c ---- */
+/* ---- liveness.c ---- */
 
 void liveness_init(struct overlay *o);
 void liveness_stop(struct overlay *o);

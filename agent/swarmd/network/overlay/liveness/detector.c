@@ -1,6 +1,8 @@
 /* detector.c - see detector.h. */
 #include "agent/swarmd/network/overlay/liveness/detector.h"
 
+#include <assert.h>
+
 #include "agent/swarmd/network/overlay/liveness/data_path.h"
 #include "agent/swarmd/network/overlay/liveness/notice.h"
 #include "agent/swarmd/network/overlay/table/numbers.h"
@@ -168,6 +170,7 @@ static void on_tick(struct timer *t)
     const bool is_slow = now_ms > d->due_ms + BEAT_MS || d->n_received > FLOOD_PER_TICK;
     bool has_suspect = false;
     size_t n = 0;
+    assert(d->n > 0);
     d->n_received = d->n_answered = 0;
     if (now_ms / BEAT_MS != d->beat)
         mark_due(d);
