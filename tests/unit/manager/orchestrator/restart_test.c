@@ -15,6 +15,8 @@ static RestartPolicy policy_of(RestartPolicy__Condition condition)
 static struct task ended(TaskState state, int64_t lived_ns, uint32_t attempt)
 {
     return (struct task){.state = (uint8_t)state,
+                         .message = "",
+                         .error = "",
                          .created_at_ns = 100 * S,
                          .status_at_ns = 100 * S + lived_ns,
                          .attempt = attempt};
