@@ -8,7 +8,8 @@ HOLD = "/bin/dd if=/dev/zero bs={}M count=1 | sleep 999"
 
 
 def start(lab, name, script, *flags):
-    lab.swarm("h1", "service", "create", "-d", "--no-resolve-image", "--name", name, *flags, "box:1", "sh", "-c", script)
+    lab.swarm("h1", "service", "create", "-d", "--no-resolve-image", "--name", name, *flags,
+              "box:1", "sh", "-c", script)
     return wait_until(lambda: lab.swarm("h1", "ps", "-q", "--filter", f"name={name}").stdout.strip(), 30, name)
 
 
@@ -23,7 +24,8 @@ def test_a_leak_spares_the_task_that_is_within_its_reservation(lab):
     plain = start(lab, "plain", "sleep 999")
     own = start(lab, "own", HOLD.format(20), "--reserve-memory", "8M", "--oom-score-adj", "123")
     grown = start(lab, "grown", HOLD.format(20), "--reserve-memory", "8M")
-    daemons = lab.exec("h1", "sh", "-c", "for p in $(pidof swarmd swarm-manager swarm-shim); do cat /proc/$p/oom_score_adj; done")
+    daemons = lab.exec("h1", "sh", "-c",
+                       "for p in $(pidof swarmd swarm-manager swarm-shim); do cat /proc/$p/oom_score_adj; done")
     assert max(map(int, daemons.stdout.split())) < score(db) < score(plain)
     wait_until(lambda: score(grown) == score(plain), 20, "the end of its protection")
     lab.swarm("h1", "exec", grown, "killall", "dd")

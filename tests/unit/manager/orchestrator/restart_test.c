@@ -19,6 +19,7 @@ static struct task ended(TaskState state, int64_t lived_ns, uint32_t attempt)
                          .error = "",
                          .created_at_ns = 100 * S,
                          .status_at_ns = 100 * S + lived_ns,
+                         .error = "",
                          .attempt = attempt};
 }
 
@@ -65,6 +66,9 @@ START_TEST(the_condition_says_which_ends_are_restarted)
     ck_assert(decide(&failed, &on_failure).allowed);
     ck_assert(decide(&rejected, &on_failure).allowed);
     ck_assert(decide(&complete, &any).allowed);
+    rejected.error = failed.error = "host fault: EIO";
+    ck_assert(decide(&rejected, &none).allowed);
+    ck_assert(!decide(&failed, &none).allowed); /* it may have done its work */
 }
 END_TEST
 
