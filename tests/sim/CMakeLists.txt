@@ -17,6 +17,8 @@ seeds(seeds_of_cron 8 --fsm cron)
 seeds(seeds_of_updates 100 --fsm updates)
 seeds(seeds_of_volumes 60 --fsm volumes)
 seeds(seeds_of_alerts 8 --fsm alerts)
+add_test(NAME sim/update_of_an_unfenced_writer COMMAND raft-sim --fsm updates --seed 611)
+set_tests_properties(sim/update_of_an_unfenced_writer PROPERTIES LABELS sim TIMEOUT 60)
 # Seconds here; the time limit is for a build with sanitizers on a busy machine.
 set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs sim/seeds_of_updates
                      sim/seeds_of_cron sim/seeds_of_volumes sim/seeds_of_alerts

@@ -3,10 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -16,7 +19,7 @@
 #include "common/mem.h"
 #include "proto/message.h"
 
-#define LOOK_US 500000
+#define LOOK_NS 500000000
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -100,15 +103,19 @@ int watchdog_main(int argc, char **argv)
     if (argc != 3 || cgroups_new(&cg, NULL, &e) < 0)
         return EXIT_FAILURE;
     CLEANUP(message_freep) KeptLeases *kept = NULL;
-    /* The clock is read before the file, so that a stall in between kills no renewed task. */
-    for (uint64_t now_ms = lease_clock_ms(); goes_on(argv[2], &kept); now_ms = lease_clock_ms()) {
+    /* When a paused host resumes, the kill races with the task's next write. So this process asks
+     * to run before all others, and kills before it reads the file again. */
+    if (sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){.sched_priority = 1}) < 0)
+        (void)setpriority(PRIO_PROCESS, 0, PRIO_MIN);
+    while (goes_on(argv[2], &kept)) {
+        (void)clock_nanosleep(CLOCK_BOOTTIME, 0, &(struct timespec){.tv_nsec = LOOK_NS}, NULL);
+        uint64_t now_ms = lease_clock_ms();
         for (size_t i = 0; i < kept->n_leases; i++) {
             KeptLease *k = kept->leases[i];
             if (k->cgroup[0] != '\0' && now_ms >= k->deadline_ms &&
                 cgroup_kill(cg, k->cgroup, &e) == 0)
                 field_set(&k->cgroup, "");
         }
-        usleep(LOOK_US);
     }
     cgroups_free(cg);
     return EXIT_SUCCESS;

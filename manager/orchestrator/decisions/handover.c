@@ -2,6 +2,7 @@
 #include "manager/orchestrator/decisions/handover.h"
 
 #include "manager/store/rules/affinity_rules.h"
+#include "manager/store/rules/fence.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
 #include "manager/store/slot_address.h"
@@ -60,6 +61,9 @@ static bool is_port_taken(struct deciding *d, const struct task *successor,
 bool handover_is_ready(struct deciding *d, const struct task *successor)
 {
     if (successor->state != TASK_STATE__READY)
+        return false;
+    const struct task *old = succession_predecessor(d->store, successor);
+    if (old != NULL && task_awaits_fence(d->store, old))
         return false;
     if (successor->not_before_ns > d->now_ns) {
         deciding_wake_at(d, successor->not_before_ns);
