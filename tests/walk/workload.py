@@ -57,6 +57,7 @@ class Shop:
                 "healthcheck": {"test": ["CMD", "/bin/counted", "check"], "interval": "60s", "start_period": "600s",
                                 "start_interval": "100ms"},
                 "deploy": {**deploy, "replicas": stored.replicas,
+                           "labels": {"swarm.rebalance": "false"},  # no task may move while it is checked
                            "update_config": {"order": "start-first", "parallelism": 2, "monitor": "100ms"}}},
             "db": {"image": postgres.IMAGE, "ports": [f"{DB_PORT}:5432"], "volumes": ["pgdata:/data"],
                    "environment": {"INITDB_OPTIONS": "--wal-segsize=1"}, "stop_grace_period": "60s", "deploy": deploy}}
@@ -71,9 +72,9 @@ class Shop:
             services["ledger"] = {"image": self.image, "command": ["sh", "-c", script], "deploy": deploy,
                                   "volumes": [f"{self.shared}:/data"]}
         if stored.route:
-            services["web"]["deploy"]["labels"] = {"swarm.route": f"{stored.route},tls=local"}
+            services["web"]["deploy"]["labels"]["swarm.route"] = f"{stored.route},tls=local"
         if stored.is_sticky:
-            services["web"]["deploy"].setdefault("labels", {})["swarm.balance"] = "client-ip"
+            services["web"]["deploy"]["labels"]["swarm.balance"] = "client-ip"
         if stored.has_agent:
             services["agent"] = {"image": self.image, "deploy": {**deploy, "mode": "global"}}
         return {"services": services, "volumes": {"pgdata": {}}, "secrets": {SECRET: {"external": True}}}
