@@ -27,7 +27,7 @@ class Packet:
 
 @pytest.fixture(scope="module")
 def nodes(machines):
-    image, made = archive(), [Node(machines()) for _ in range(2)]
+    image, made = archive(), [Node(machines(packages=("nftables",))) for _ in range(2)]
     for node in made:
         node.machine.boot()
         node.start()
@@ -100,6 +100,7 @@ def vxlan(sender, receiver, port, vni):
 def test_what_comes_in_clear_meets_nobody(nodes):
     sender, receiver = (node.machine for node in nodes)
     devices = {name: device_of(nodes[0], name) for name in ("open", "secret")}
+    wait_until(lambda: devices["secret"][0] not in sender.check("ls /sys/class/net"), 120, "no more echoes are sent")
 
     def count(network, port):
         device, vni = devices[network]
@@ -111,6 +112,20 @@ def test_what_comes_in_clear_meets_nobody(nodes):
     assert count("open", PLAIN) == 5  # so it would be taken in
     assert count("secret", PLAIN) == 0
     assert count("secret", SEALED) == 0
+
+
+def test_a_host_whose_esp_is_lost_is_left_out_until_it_answers(nodes):
+    def verdicts():
+        log = nodes[0].machine.log.read_bytes()
+        return log.count(b"does not answer on the data path") - log.count(b"answers on the data path again")
+    nodes[0].service("watcher", f"{READ}; sleep 100000", "--network secret", "--constraint node.hostname==vm1")
+    wait_until(lambda: SECRET in nodes[0].logs("watcher"), 180, "the server answers")
+    before = verdicts()
+    nodes[1].machine.check("nft 'table inet t { chain c { type filter hook input priority 0; ip protocol 50 drop; }; }'")
+    wait_until(lambda: verdicts() > before, 60, "the echoes are missed")
+    nodes[1].machine.check("nft delete table inet t")
+    wait_until(lambda: verdicts() == before, 60, "the echoes return")
+    nodes[0].swarm("service rm watcher")
 
 
 def test_a_machine_that_boots_anew_is_heard(nodes):

@@ -205,7 +205,7 @@ static void on_echo(struct detector *d, struct peer *p, const struct notice *m)
     if (path->state >= DATA_PATH_UNREACHABLE) {
         if (path->has_serving)
             log_info("overlay: host %s answers on the data path again", ip_text(p->host).s);
-        p->wants_status = true; /* it may have booted */
+        p->wants_status |= path->has_serving; /* it may have booted */
         d->on_change(d->arg);
     }
     data_path_on_echo(path, body[1]);
