@@ -490,6 +490,7 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
         lose(s, "a leader without an address");
     } else {
         hang_up(s, false);
+        dialer_use_direct(&s->dialer);
         /* A large swarm's new leader is slow to answer, and relays would add to its load. */
         if (w->relays && (!is_large_swarm(s) || has_failed(s, w->leader_addr)))
             dialer_offer_relay(&s->dialer, own_manager_route(&s->own, s->addr));
@@ -609,18 +610,19 @@ static void attach(struct session *s)
 static void advance(struct session *s)
 {
     assert(s->phase == WAITING && s->conn == NULL);
-    if (s->dialer.state == DIALER_RELAYED) {
-        dial(s, s->leader, /* wants_leader */ false);
-        attach(s);
-        return;
-    }
-    dialer_use_direct(&s->dialer); /* an offer holds for one attempt */
+    /* Also a relayed leader is asked who leads: the follower may have connected to another address
+     * than it had named, and the probes for a direct path need the right one. */
+    if (s->dialer.state == DIALER_RELAYED)
+        s->leader_is = LEADER_TO_TRY;
+    else
+        dialer_use_direct(&s->dialer); /* an offer holds for one attempt */
     const char *addr = s->leader_is == LEADER_TO_TRY ? s->leader : managers_take(&s->managers);
     if (s->guesses > 0 && addr != NULL && strcmp(addr, s->leader) == 0)
         addr = managers_take(&s->managers);
     if (s->leader_is == LEADER_TO_TRY)
         s->leader_is = LEADER_IN_TURN;
     if (addr == NULL || s->papers.tls == NULL) {
+        dialer_use_direct(&s->dialer);
         log_warn("session: %s -> waiting",
                  s->papers.tls == NULL ? "no certificate yet" : "no manager is known");
         s->phase = IDLE;
@@ -653,7 +655,11 @@ static void on_finish_close(struct defer *d)
 
 static void on_direct_again(struct dialer *d)
 {
-    session_renew(CONTAINER_OF(d, struct session, dialer));
+    struct session *s = CONTAINER_OF(d, struct session, dialer);
+    if (s->phase == ATTACHED)
+        session_renew(s);
+    else /* an attempt that is under way must not pass for a direct one */
+        retry_later(s, "the relay is no longer needed", RETRY_SAME_LEADER);
 }
 
 struct session *session_new(struct loop *loop, const char *dir, const struct session_ops *ops,

@@ -10,6 +10,8 @@
 #include "common/crypto/x509.h"
 #include "common/fs.h"
 #include "common/net/rpc.h"
+#include "common/net/tunnels.h"
+#include "proto/node/relay.h"
 #include "tests/unit/common/net/net_fixture.h"
 
 /* ---- A manager that answers as the test says ---- */
@@ -33,6 +35,9 @@ struct manager {
     size_t n_asked;            /* WHO_LEADS */
     char unreachable_addr[32]; /* as the last one said */
     struct manager *other;     /* is in its list of managers too */
+    struct manager *relays_to;
+    struct tunnels tunnels;
+    bool is_relayed; /* as the last SESSION said */
 };
 
 static struct cert root, server_cert, node_cert;
@@ -55,6 +60,7 @@ static void on_session_call(struct manager *m, struct rpc *c, uint64_t call_id, 
     ck_assert_ptr_nonnull(q);
     snprintf(m->data_addr, sizeof(m->data_addr), "%s", q->data_addr);
     m->endpoints_version = q->n_endpoints > 0 ? q->endpoints[0]->version : 0;
+    m->is_relayed = q->is_relayed;
     session_request__free_unpacked(q, NULL);
     m->n_sessions++;
     if (m->refuse != 0) {
@@ -87,6 +93,7 @@ static void on_call(struct rpc *c, void *arg, uint16_t method, uint64_t call_id,
         m->n_asked++;
         WhoLeads w = WHO_LEADS__INIT;
         w.leader_addr = (char *)(m->leader != NULL ? m->leader : m->addr);
+        w.relays = m->relays_to != NULL;
         reply(c, call_id, &w.base);
     } else if (method == METHOD__SESSION) {
         on_session_call(m, c, call_id, p, n);
@@ -144,6 +151,12 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
 {
     struct manager *m = arg;
     (void)ln;
+    if (strcmp(stream_alpn(s), RELAY_ALPN) == 0) {
+        uint16_t port = listener_port(m->relays_to->ln);
+        tunnels_add(&m->tunnels, (struct id){0}, s,
+                    stream_connect_tcp(loop, "127.0.0.1", port, NULL, NULL, NULL));
+        return;
+    }
     ck_assert_str_eq(stream_alpn(s), "swarm-rpc");
     m->n_conns++;
     m->conn = rpc_new(s, NULL, &manager_rpc_ops, m);
@@ -154,11 +167,13 @@ static inline void manager_start(struct manager *m)
     const struct listener_options opt = {.stream = {.tls = server_tls}};
     ck_assert_int_eq(listener_new_tcp(&m->ln, loop, "127.0.0.1", m->port, &opt, on_accept, m, NULL),
                      0);
+    tunnels_init(&m->tunnels);
     snprintf(m->addr, sizeof(m->addr), "127.0.0.1:%u", listener_port(m->ln));
 }
 
 static inline void manager_stop(struct manager *m)
 {
+    tunnels_close(&m->tunnels);
     net_close_listener(m->ln);
     if (m->conn != NULL)
         rpc_close(m->conn, false);
@@ -262,7 +277,7 @@ static const struct session_ops ops = {.on_assignments = on_assignments,
 
 static inline void given_session(void)
 {
-    static const char *const alpn[] = {"swarm-rpc", NULL};
+    static const char *const alpn[] = {RELAY_ALPN, "swarm-rpc", NULL};
     struct err e = {0};
     net_start();
     ck_assert_ptr_nonnull(mkdtemp(dir));

@@ -511,10 +511,47 @@ START_TEST(in_a_large_swarm_a_follower_refuses_the_first_guess_and_answers_the_n
 }
 END_TEST
 
-UNIT_MAIN("agent/swarmd/session/session", a_session_attaches_beats_and_says_goodbye,
-          a_follower_sends_it_to_the_leader, a_dead_manager_is_passed_over,
-          it_waits_until_somebody_leads, a_lost_line_is_made_again, a_shorter_period_counts_at_once,
-          a_silent_leader_is_left, who_says_something_else_than_answers_is_not_silent,
+/* The follower names an address at which nobody answers, and relays to the leader. */
+static void attach_through_a_follower(bool has_leader_moved)
+{
+    struct manager gone = {0}, leader = {.leader = has_leader_moved ? NULL : gone.addr};
+    struct manager follower = {.leader = gone.addr, .relays_to = &leader};
+    given_session();
+    manager_start(&leader);
+    manager_start(&follower);
+    manager_start(&gone);
+    manager_stop(&gone);
+    session_add_manager(session, (struct id){0}, follower.addr);
+    session_add_manager(session, (struct id){0}, gone.addr);
+    session_start(session);
+    run_until(attached == 1);
+    ck_assert(leader.is_relayed == !has_leader_moved);
+    close_session();
+    run_until(leader.n_goodbyes == 1);
+    manager_stop(&follower);
+    manager_stop(&leader);
+    done();
+}
+
+START_TEST(a_leader_that_does_not_answer_is_reached_through_a_follower)
+{
+    attach_through_a_follower(/* has_leader_moved */ false);
+}
+END_TEST
+
+START_TEST(a_relayed_leader_with_a_new_address_is_dialled_there)
+{
+    attach_through_a_follower(/* has_leader_moved */ true);
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/session/session",
+          a_leader_that_does_not_answer_is_reached_through_a_follower,
+          a_relayed_leader_with_a_new_address_is_dialled_there,
+          a_session_attaches_beats_and_says_goodbye, a_follower_sends_it_to_the_leader,
+          a_dead_manager_is_passed_over, it_waits_until_somebody_leads, a_lost_line_is_made_again,
+          a_shorter_period_counts_at_once, a_silent_leader_is_left,
+          who_says_something_else_than_answers_is_not_silent,
           who_says_that_it_leads_no_more_is_left_for_the_next_leader,
           assignments_that_do_not_fit_lead_to_a_new_session, the_passwords_in_assignments_are_wiped,
           endpoints_go_to_who_keeps_them_and_the_next_session_says_what_is_here,
