@@ -19,7 +19,6 @@ static struct task ended(TaskState state, int64_t lived_ns, uint32_t attempt)
                          .error = "",
                          .created_at_ns = 100 * S,
                          .status_at_ns = 100 * S + lived_ns,
-                         .error = "",
                          .attempt = attempt};
 }
 
