@@ -8,9 +8,9 @@
 #include "manager/scheduler/homes.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/successors.h"
-#include "manager/store/rules/fence.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/succession.h"
+#include "manager/store/volumes/fence.h"
 
 #define MESSAGE_WAITS     "pending task scheduling"
 #define MESSAGE_CONFIRMED "scheduler confirmed task can run on preassigned node"

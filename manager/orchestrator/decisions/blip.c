@@ -3,9 +3,9 @@
 
 #include "common/mem.h"
 #include "common/time_units.h"
-#include "manager/store/rules/fence.h"
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/fence.h"
 #include "manager/store/volumes/volume_record.h"
 #include "proto/spec/task_storage.h"
 

@@ -17,12 +17,12 @@
 #include "manager/orchestrator/decisions/update.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
 #include "manager/store/change/renewal.h"
-#include "manager/store/rules/fence.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/relocation.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
 #include "manager/store/slot_address.h"
+#include "manager/store/volumes/fence.h"
 #include "manager/store/volumes/volume_record.h"
 #include "proto/task_state.h"
 

@@ -2,10 +2,10 @@
 #include "manager/orchestrator/decisions/handover.h"
 
 #include "manager/store/rules/affinity_rules.h"
-#include "manager/store/rules/fence.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
 #include "manager/store/slot_address.h"
+#include "manager/store/volumes/fence.h"
 #include "proto/task_state.h"
 
 /* The tasks of another service do not wake this one. */

@@ -5,8 +5,8 @@
 #include "manager/orchestrator/decisions/node_fit.h"
 #include "manager/orchestrator/decisions/restart.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
-#include "manager/store/rules/fence.h"
 #include "manager/store/rules/loss.h"
+#include "manager/store/volumes/fence.h"
 #include "proto/task_state.h"
 
 #define GIVEN_UP_ERROR "lost: its node is unreachable and was given up, so its outcome is unknown"

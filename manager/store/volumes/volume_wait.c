@@ -1,6 +1,6 @@
 /* volume_wait.c - see volume_wait.h. */
 #include "manager/store/volumes/volume_wait.h"
-#include "manager/store/rules/fence.h"
+#include "manager/store/volumes/fence.h"
 
 #include "common/mem.h"
 #include "common/text/units.h"

@@ -1,6 +1,6 @@
 /* lessor_test.c - when a sole writer on a lost node gets a successor. */
 #include "manager/leases/lessor.h"
-#include "manager/store/rules/fence.h"
+#include "manager/store/volumes/fence.h"
 #include "manager/store/volumes/volume_use.h"
 #include "proto/message.h"
 #include "proto/node/lease_times.h"

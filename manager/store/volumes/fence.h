@@ -2,8 +2,8 @@
  *
  * docs/fencing.md has the rule. manager/leases writes the leases; the orchestrator, the scheduler
  * and manager/volumes ask here. Pure. */
-#ifndef MANAGER_STORE_RULES_FENCE_H
-#define MANAGER_STORE_RULES_FENCE_H
+#ifndef MANAGER_STORE_VOLUMES_FENCE_H
+#define MANAGER_STORE_VOLUMES_FENCE_H
 
 #include "manager/store/store.h"
 #include "proto/lease.pb-c.h"

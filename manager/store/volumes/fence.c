@@ -1,5 +1,5 @@
 /* fence.c - see fence.h. */
-#include "manager/store/rules/fence.h"
+#include "manager/store/volumes/fence.h"
 
 #include "common/mem.h"
 #include "manager/store/objects/change_object.h"
