@@ -33,6 +33,9 @@
 #include "proto/message.h"
 #include "proto/port.h"
 
+/* Five in a follower's shortest election timeout (raft/ticks.h); two in an older manager's. */
+#define RAFT_HEARTBEAT_MS 200
+
 /* ---------------------------------------------------------------- who is where */
 
 const struct node *manager_node_of(const struct manager *m, uint64_t raft_id)
@@ -447,6 +450,7 @@ static int open_raft(struct manager *m, struct err *e)
                                     .io = raft_disk_io(m->disk),
                                     .raft_id = m->start.raft_id,
                                     .keys = &m->start.keys,
+                                    .heartbeat_ms = RAFT_HEARTBEAT_MS,
                                     .ops = &raft_ops,
                                     .arg = m};
     m->raft = raft_node_new(&opt, e);
