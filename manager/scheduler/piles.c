@@ -119,7 +119,8 @@ static char *describe(struct nodeset *set, const struct service *svc)
         filter_explain(empty, &wish, &out);
     } else {
         buf_addf(&out,
-                 "%s has none; it has not been steady for long enough, or a replica did not start",
+                 "%s has none; it has not been steady for long enough, its data path is broken, "
+                 "or a replica did not start",
                  node_view_name(empty));
     }
     return buf_steal_str(&out);

@@ -13,6 +13,8 @@
 #include "manager/scheduler/steadiness.h"
 #include "manager/scheduler/views/nodeset.h"
 #include "manager/store/rules/pass.h"
+#include "manager/store/timeline/timeline.h"
+#include "proto/message.h"
 #include "proto/task_state.h"
 
 #define GATHER_MS 5000U /* from an event to the sweep that it causes */
@@ -28,6 +30,7 @@ struct respread {
     struct pass pass;
     struct timer timer;
     struct steadiness steadiness;
+    struct map cut_off;    /* during a pass: the set of nodes whose data path is broken */
     uint64_t sweep_due_ms; /* STEADY_NEVER: no further sweep is needed */
     uint64_t rests_until_ms;
     bool is_sweeping;
@@ -79,7 +82,7 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct respread *r = CONTAINER_OF(w, struct respread, watcher);
     const uint64_t now_ms = loop_now_ms(r->loop);
-    if (e->kind == OBJECT_KIND__OBJECT_RESOURCE)
+    if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && !timeline_is_event(e))
         return;
     if (e->kind == OBJECT_KIND__OBJECT_TASK)
         note_failed_move(r, e);
@@ -109,9 +112,23 @@ static void forget_finished_moves(struct respread *r)
     }
 }
 
+/* A replica on such a node would run, but the other nodes could not reach it. */
+static void list_cut_off(struct respread *r)
+{
+    CLEANUP(message_freep) TimelineHead *head = timeline_head(r->store);
+    map_init(&r->cut_off, 0);
+    for (size_t i = 0; i < head->n_open; i++) {
+        const TimelineEntry *incident = head->open[i];
+        if (strcmp(incident->kind, TIMELINE_DATA_PATH) == 0 && incident->node_id.len == ID_BYTES)
+            (void)map_set(&r->cut_off, incident->node_id.data, ID_BYTES, r);
+    }
+}
+
 static bool may_receive(void *arg, const struct service *svc, struct id node)
 {
     struct respread *r = arg;
+    if (map_get(&r->cut_off, node.b, ID_BYTES) != NULL)
+        return false;
     const uint64_t due_ms = steadiness_due_ms(&r->steadiness, node, svc);
     if (due_ms <= loop_now_ms(r->loop))
         return true;
@@ -160,6 +177,7 @@ static bool decide(struct pass *p, Change *c)
         r->cursor = (struct id){0};
     }
     forget_finished_moves(r);
+    list_cut_off(r);
     struct nodeset *set = r->is_sweeping ? scheduler_nodes(r->scheduler) : NULL;
     while (set != NULL && r->n_successors < RESPREAD_MOVES_MAX && !pass_is_full(p, c)) {
         const struct service *svc = store_service_after(r->store, r->cursor);
@@ -169,6 +187,7 @@ static bool decide(struct pass *p, Change *c)
         r->cursor = svc->id;
         spread_service(r, set, svc, c);
     }
+    map_done(&r->cut_off, NULL);
     if (set != NULL)
         nodeset_roll_back(set);
     const bool must_wait = set == NULL || r->n_successors == RESPREAD_MOVES_MAX;

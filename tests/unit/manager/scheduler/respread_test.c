@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "manager/scheduler/steadiness.h"
 #include "manager/store/rules/relocation.h"
+#include "manager/store/timeline/timeline.h"
 #include "tests/unit/manager/scheduler/placed.h"
 
 #include "tests/unit/manager/orchestrator/leading.h"
@@ -146,6 +147,33 @@ START_TEST(replicas_return_to_a_steady_node_new_ones_first_also_under_a_new_lead
 }
 END_TEST
 
+static void given_data_path_incidents(const char *node, size_t n)
+{
+    struct id id = the_node(g, node)->id;
+    TimelineEntry incident = TIMELINE_ENTRY__INIT, *open[] = {&incident};
+    incident.kind = (char *)TIMELINE_DATA_PATH;
+    incident.node_id = (ProtobufCBinaryData){ID_BYTES, id.b};
+    TimelineHead head = TIMELINE_HEAD__INIT;
+    head.format = TIMELINE_FORMAT;
+    head.open = open;
+    head.n_open = n;
+    Change *c = given_change(g);
+    change_put_resource(c, timeline_head_resource(&head));
+    given_update(g, c);
+}
+
+START_TEST(a_node_receives_no_replica_until_its_data_path_works)
+{
+    given_stateless(given_spec("web", 6));
+    given_data_path_incidents("c", 1);
+    then_stays("data path");
+    given_data_path_incidents("c", 0);
+    when_seconds_pass(20);
+    then_running("222");
+    end();
+}
+END_TEST
+
 START_TEST(every_drain_is_undone_within_a_minute)
 {
     given_stateless(given_spec("web", 3));
@@ -265,6 +293,7 @@ END_TEST
 
 UNIT_MAIN("manager/scheduler/respread",
           replicas_return_to_a_steady_node_new_ones_first_also_under_a_new_leader,
+          a_node_receives_no_replica_until_its_data_path_works,
           every_drain_is_undone_within_a_minute, a_flapping_node_causes_no_churn,
           a_node_where_the_new_task_fails_is_tried_ever_more_rarely,
           what_may_hold_state_or_must_not_run_again_stays_with_a_warning,
