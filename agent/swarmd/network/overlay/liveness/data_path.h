@@ -8,10 +8,10 @@
 
 #include "agent/swarmd/network/overlay/vxlan/datagrams.h"
 
-/* Both must be reached. With the wait for the next echo, the time is within the second after which
+/* Both must be reached. With the wait for the next echo, the time is about the second after which
  * TCP repeats a SYN. The count makes loss harmless, and makes a slow sender wait longer. */
 #define DATA_PATH_SILENT_MS 700
-#define DATA_PATH_MISSES    10
+#define DATA_PATH_MISSES    12
 #define DATA_PATH_LOST_MS   16000 /* the longest blip, and a second for ARP after it */
 
 enum data_path_state {

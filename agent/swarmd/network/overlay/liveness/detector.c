@@ -11,10 +11,10 @@
 #include "common/loop.h"
 #include "common/mem.h"
 
-#define BEAT_MS          250
-#define TICK_MS          50 /* between beats, while a peer is suspect or work is left */
-#define PEERS_PER_BEAT   32
-#define PEERS_PER_TICK   512
+#define BEAT_MS          500
+#define TICK_MS          25 /* between beats, while a peer is suspect or work is left */
+#define PEERS_PER_BEAT   64
+#define PEERS_PER_TICK   256
 #define ANSWERS_PER_TICK 1024
 #define FLOOD_PER_TICK                                                                             \
     4096               /* with more datagrams than this, the socket may have dropped echoes        \
@@ -167,7 +167,7 @@ static void on_tick(struct timer *t)
 {
     struct detector *d = CONTAINER_OF(t, struct detector, tick);
     const uint64_t now_ms = loop_now_ms(d->loop);
-    const bool is_slow = now_ms > d->due_ms + BEAT_MS || d->n_received > FLOOD_PER_TICK;
+    const bool is_slow = now_ms > d->due_ms + BEAT_MS / 2 || d->n_received > FLOOD_PER_TICK;
     bool has_suspect = false;
     size_t n = 0;
     assert(d->n > 0);
