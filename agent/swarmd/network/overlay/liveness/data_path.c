@@ -5,6 +5,9 @@
 
 #include "common/mem.h"
 
+/* The other host may have returned while this one stood still, so time alone loses none. */
+#define LOST_MISSES 4
+
 void data_path_begin_routes(struct data_path *p)
 {
     p->had_serving = p->has_serving;
@@ -37,7 +40,7 @@ const struct echo_route *data_path_advance(struct data_path *p, uint64_t now_ms)
 {
     assert(p->n_routes > 0);
     if (p->state >= DATA_PATH_UNREACHABLE) {
-        if (now_ms - p->since_ms >= DATA_PATH_LOST_MS)
+        if (now_ms - p->since_ms >= DATA_PATH_LOST_MS && p->misses >= LOST_MISSES)
             p->state = DATA_PATH_LOST;
     } else if (p->misses == 0) {
         p->since_ms = now_ms;
@@ -63,4 +66,6 @@ void data_path_excuse(struct data_path *p)
 {
     if (p->state < DATA_PATH_UNREACHABLE)
         data_path_on_echo(p, p->turn + (p->misses > 0));
+    else
+        p->misses = 1; /* with none, the path would be checked only in its turn */
 }
