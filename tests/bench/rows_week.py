@@ -21,8 +21,10 @@ SHAPES = {"two-hosts": (2, 1), "one-manager": (3, 1), "three-managers": (3, 3)} 
 SIDES = {"ours": ("ours", "dnsrr"), "vip": ("ours", "vip"), "docker": ("docker", "dnsrr")}
 REQUESTS_PER_SECOND, WRITES_PER_SECOND = 20, 5
 BEFORE_S, AFTER_S = 3, 25  # of load, around each fault
+SLOW_S = 1
 # Each figure: how those of several faults combine, and its target.
-FIGURES = {"requests": (sum, ""), "failed requests": (sum, "0.25 × (aim 0.1)"), "lost rows": (sum, "0"),
+FIGURES = {"requests": (sum, ""), "failed requests": (sum, "0.25 × (aim 0.1)"),
+           "slow requests": (sum, ""), "lost rows": (sum, "0"),
            "seconds with two writers": (sum, "0"), "healthy tasks replaced": (sum, ""), "failed writes": (sum, ""),
            "longest time without a write in s": (max, ""), "still failing at the end": (sum, "0"),
            "swarms rebuilt": (sum, "0")}
@@ -93,6 +95,7 @@ class Week:
         last_second = requests[-REQUESTS_PER_SECOND:] + writes[-WRITES_PER_SECOND:]
         return {"requests": len(requests),
                 "failed requests": sum(call.failed for call in requests),
+                "slow requests": sum(not call.failed and call.ended_s - call.due_s > SLOW_S for call in requests),
                 "lost rows": len(acknowledged.keys() - week_database.durable_rows(site.storage)),
                 "seconds with two writers": round(writers.overlap_s(writers.stamps(site.storage)), 1),
                 "healthy tasks replaced": site.healthy_tasks_replaced(),
