@@ -72,7 +72,7 @@ static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, c
 {
     if (cell->key.slot == 0 || id_is_none(t->node_id))
         return NODE_FITS;
-    enum node_fit fit = volume_fit(d, t);
+    enum node_fit fit = outage_evicts(d, t) ? NODE_DOWN : volume_fit(d, t);
     if (fit >= NODE_DOWN && outage_spares(d, cell, t))
         return NODE_KEEPS;
     /* An update counts on its successors, also on those that have no node. */

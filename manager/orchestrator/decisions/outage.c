@@ -5,16 +5,30 @@
 #include "manager/orchestrator/decisions/node_fit.h"
 #include "manager/orchestrator/decisions/restart.h"
 #include "manager/orchestrator/decisions/volume_fit.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/rules/loss.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/slot_address.h"
 #include "manager/store/volumes/fence.h"
 #include "proto/task_state.h"
 
 #define GIVEN_UP_ERROR "lost: its node is unreachable and was given up, so its outcome is unknown"
 
+bool outage_evicts(const struct deciding *d, const struct task *t)
+{
+    const struct fit_cache *known = fit_cache_get(d->fits, d->store, t);
+    if (known->fit != NODE_KEEPS || !node_has_failed_disk(known->node))
+        return false;
+    const struct service *svc = store_task_service(d->store, t);
+    return t->mounts == TASK_STATUS__MOUNTS__STATELESS && task_runs_well(t) &&
+           !task_must_not_be_repeated(t) && !rollout_is_under_way(svc->o) &&
+           !slot_address_is_on(d->store, svc);
+}
+
 static bool may_return(const struct deciding *d, const struct task *t)
 {
     return task_is_live(t) && t->state >= TASK_STATE__ASSIGNED &&
-           fit_cache_get(d->fits, d->store, t)->may_return;
+           (fit_cache_get(d->fits, d->store, t)->may_return || outage_evicts(d, t));
 }
 
 /* Whether it has room is for the scheduler to say: a successor that waits for room replaces

@@ -26,6 +26,10 @@ struct outage {
     bool awaits_node;          /* a task has no alternative: ask outage_has_ended() */
 };
 
+/* Is `t` replaced as if its node were down, because that node's disk has failed and nothing is lost
+ * with the task? */
+bool outage_evicts(const struct deciding *d, const struct task *t);
+
 /* True, once, when a node could run the tasks that had no alternative. */
 bool outage_has_ended(const struct deciding *d, const struct service *svc);
 

@@ -51,6 +51,34 @@ START_TEST(without_another_node_the_old_task_stays_and_the_update_waits)
 }
 END_TEST
 
+static void given_mounts(uint64_t slot, TaskStatus__Mounts mounts)
+{
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__RUNNING;
+    status.at_ns = loop_wall_ns(g->loop);
+    status.mounts = mounts;
+    Change *c = given_change(g);
+    change_report_task(c, task_in(g, "web", slot), the_node(g, "a")->id, &status);
+    given_update(g, c);
+}
+
+START_TEST(a_stateless_task_leaves_a_failed_disk_once_its_successor_runs)
+{
+    given_running(2);
+    given_mounts(1, TASK_STATUS__MOUNTS__STATELESS);
+    given_mounts(2, TASK_STATUS__MOUNTS__STATEFUL);
+    given_fault("a", "EIO");
+    lead_for(g, 60000);
+    then_tasks(g, "web.1 running a\nweb.2 running a\n");
+    given_node(g, "b");
+    given_wait(g, 60000);
+    then_tasks(g, "web.1 running a\nweb.1 assigned b\nweb.2 running a\n");
+    lead_for(g, 500);
+    then_tasks(g, "web.1 shutdown a -> shutdown\nweb.1 running b\nweb.2 running a\n");
+    done();
+}
+END_TEST
+
 static ServiceSpec *global(const char *image)
 {
     ServiceSpec *spec = pausing(image, 0);
@@ -84,6 +112,7 @@ START_TEST(a_global_update_needs_one_sound_node_and_says_what_it_left_out)
 END_TEST
 
 UNIT_MAIN("manager/orchestrator/host_fault",
+          a_stateless_task_leaves_a_failed_disk_once_its_successor_runs,
           a_successor_that_hangs_on_a_failed_disk_fails_no_update,
           without_another_node_the_old_task_stays_and_the_update_waits,
           a_global_update_needs_one_sound_node_and_says_what_it_left_out)
