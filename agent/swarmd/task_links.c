@@ -6,6 +6,7 @@
 #include "agent/swarmd/lease/leases.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 #include "agent/swarmd/task/tasks.h"
+#include "agent/swarmd/transfer/transfers.h"
 
 static enum start_right start_right(void *arg, const struct executor_task *t)
 {
@@ -13,7 +14,9 @@ static enum start_right start_right(void *arg, const struct executor_task *t)
     if (g->closing || g->node == NULL || node_state(g->node) == NODE_LOCKED ||
         node_has_no_swarm(g->node) || !leases_allow_start(g->leases, t->id))
         return START_BARRED;
-    return leases_is_held(g->leases, t->id) ? START_LEASED : local_restart_right(t);
+    if (leases_is_held(g->leases, t->id))
+        return START_LEASED;
+    return local_restart_right(t, transfers_volumes(g->transfers));
 }
 
 static void on_serving(void *arg, struct id task, bool is_serving)

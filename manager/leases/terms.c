@@ -37,7 +37,7 @@ static bool is_other_and_up(const struct node *n, const struct task *t)
 
 static bool can_witness(const struct store *s, const struct node *n, const struct task *t)
 {
-    return is_other_and_up(n, t) && fence_is_supported(s, n);
+    return is_other_and_up(n, t) && fence_can_witness(s, n);
 }
 
 /* The search begins at the task's random id, which spreads the leases over the workers. */

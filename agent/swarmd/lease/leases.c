@@ -2,7 +2,9 @@
 #include "agent/swarmd/lease/leases.h"
 
 #include <assert.h>
-#include <sodium.h>
+#include <openssl/crypto.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
 
 #include "common/log.h"
 #include "common/loop.h"
@@ -23,7 +25,7 @@ struct renewal {
     struct id task;
     struct id run;
     uint8_t sent_ms[sizeof(uint64_t)];
-    uint8_t mac[crypto_auth_BYTES]; /* of the above, with Lease.key */
+    uint8_t mac[SHA256_DIGEST_LENGTH]; /* of the above, with Lease.key */
 };
 
 struct leases {
@@ -37,6 +39,7 @@ struct leases {
     struct defer flush;
     uint64_t ticked_ms;
     uint64_t request, asked_ms; /* the unanswered LeaseRequest; 0: none */
+    uint64_t unnamed_ms; /* since when this session omits a lease that has run out; 0: none */
     bool is_unsaved, is_saving, is_guarded;
 };
 
@@ -137,7 +140,7 @@ void leases_on_session(struct leases *l, struct id self, uint32_t port)
 {
     l->self = self;
     l->kept->port = port;
-    l->request = 0;
+    l->request = l->unnamed_ms = 0;
     if (l->kept->n_leases > 0)
         ask(l);
 }
@@ -195,9 +198,27 @@ static bool is_named(const LeaseReply *reply, struct id task)
     return false;
 }
 
+/* The leader also forgets the lease of a task that it has replaced. So one that has run out bars
+ * its task until the order to stop it would long have arrived. */
+static void drop_unnamed(struct leases *l, const LeaseReply *reply)
+{
+    uint64_t since_ms = l->unnamed_ms != 0 ? l->unnamed_ms : l->ops->now_ms(l->arg);
+    l->unnamed_ms = 0;
+    for (size_t i = l->kept->n_leases; i-- > 0;) {
+        struct id task = id_in(l->kept->leases[i]->lease->task_id);
+        if (is_named(reply, task))
+            continue;
+        if (leases_allow_start(l, task) || !l->ops->may_run(l->arg, task) ||
+            l->asked_ms >= since_ms + LEASE_MS)
+            drop(l, i);
+        else
+            l->unnamed_ms = since_ms;
+    }
+}
+
 static bool is_well_formed(const Lease *lease)
 {
-    return lease != NULL && lease->key.len == crypto_auth_KEYBYTES;
+    return lease != NULL && lease->key.len == SHA256_DIGEST_LENGTH;
 }
 
 void leases_on_reply(struct leases *l, const LeaseReply *reply)
@@ -210,13 +231,7 @@ void leases_on_reply(struct leases *l, const LeaseReply *reply)
     for (size_t i = 0; i < reply->n_leases; i++)
         if (is_well_formed(reply->leases[i]))
             take(l, reply->leases[i]);
-    for (size_t i = l->kept->n_leases; i-- > 0;) {
-        /* The leader also forgets the lease of a task that it has replaced. */
-        struct id task = id_in(l->kept->leases[i]->lease->task_id);
-        if (!is_named(reply, task) &&
-            (leases_allow_start(l, task) || !l->ops->may_run(l->arg, task)))
-            drop(l, i);
-    }
+    drop_unnamed(l, reply);
     flush(&l->flush);
 }
 
@@ -234,10 +249,16 @@ void leases_on_saved(struct leases *l, bool is_saved)
 
 /* ---- the witnesses */
 
+static void sign(const KeptLease *k, struct renewal *m)
+{
+    const uint8_t *mac = HMAC(EVP_sha256(), k->lease->key.data, (int)k->lease->key.len,
+                              (const uint8_t *)m, offsetof(struct renewal, mac), m->mac, NULL);
+    assert(mac != NULL);
+}
+
 static void send_renewal(struct leases *l, const KeptLease *k, struct renewal *m, struct ip to)
 {
-    (void)crypto_auth(m->mac, (const uint8_t *)m, offsetof(struct renewal, mac),
-                      k->lease->key.data);
+    sign(k, m);
     l->ops->send(l->arg, to, m, sizeof(*m));
 }
 
@@ -258,8 +279,10 @@ void leases_on_datagram(struct leases *l, struct ip from, const uint8_t *p, size
         return;
     memcpy(&m, p, sizeof(m));
     KeptLease *k = find(l, m.task);
-    if (k == NULL || !is_renewable(k) ||
-        crypto_auth_verify(m.mac, p, offsetof(struct renewal, mac), k->lease->key.data) != 0)
+    if (k == NULL || !is_renewable(k))
+        return;
+    sign(k, &m);
+    if (CRYPTO_memcmp(&m, p, sizeof(m)) != 0)
         return;
     uint64_t now_ms = l->ops->now_ms(l->arg), sent_ms;
     memcpy(&sent_ms, m.sent_ms, sizeof(sent_ms));

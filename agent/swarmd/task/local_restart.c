@@ -3,7 +3,9 @@
 
 #include <assert.h>
 #include <string.h>
+#include <strings.h>
 
+#include "common/mem.h"
 #include "proto/spec/task_storage.h"
 #include "proto/task_state.h"
 
@@ -15,11 +17,53 @@ static bool label_differs(const AssignedSpec *s, const char *key, const char *us
     return false;
 }
 
-enum start_right local_restart_right(const struct executor_task *t)
+/* The task was placed here, so a constraint that names one node names this one. */
+static bool names_one_node(const Placement *p)
+{
+    static const char *const keys[] = {"node.hostname", "node.id"};
+    for (size_t i = 0; p != NULL && i < p->n_constraints; i++)
+        for (size_t k = 0; k < ARRAY_SIZE(keys); k++) {
+            const char *text = p->constraints[i] + strspn(p->constraints[i], " ");
+            size_t n = strlen(keys[k]);
+            if (strncasecmp(text, keys[k], n) == 0 && text[n + strspn(text + n, " ")] == '=')
+                return true;
+        }
+    return false;
+}
+
+/* A volume that looks local in the spec may have been created on this node as an NFS mount. Of a
+ * template, only the text before it is compared. */
+static bool may_be_mounted(const char *source, const VolumeReport *volumes)
+{
+    size_t n = strcspn(source, "{");
+    for (size_t i = 0; volumes != NULL && i < volumes->n_volumes; i++) {
+        const NodeVolume *v = volumes->volumes[i];
+        if (v->kind != NODE_VOLUME__KIND__DIRECTORY && v->kind != NODE_VOLUME__KIND__MEMORY &&
+            strncmp(v->name, source, n) == 0 && (source[n] == '{' || v->name[n] == '\0'))
+            return true;
+    }
+    return volumes == NULL;
+}
+
+static bool writes_only_here(const TaskSpec *spec, const VolumeReport *volumes)
+{
+    for (size_t i = 0; i < spec->container->n_mounts; i++) {
+        const Mount *m = spec->container->mounts[i];
+        enum task_storage storage = mount_storage(m);
+        if (storage == STORAGE_LOCAL && may_be_mounted(m->source, volumes))
+            return false;
+        if (storage == STORAGE_SHARED &&
+            (m->type != MOUNT__TYPE__BIND || !names_one_node(spec->placement)))
+            return false;
+    }
+    return true;
+}
+
+enum start_right local_restart_right(const struct executor_task *t, const VolumeReport *volumes)
 {
     enum task_storage storage = task_storage(t->spec->spec);
     bool is_global = t->slot == 0; /* its successor can only be on this node */
-    bool is_pinned = storage == STORAGE_LOCAL &&
+    bool is_pinned = storage != STORAGE_NONE && writes_only_here(t->spec->spec, volumes) &&
                      !label_differs(t->spec, "swarm.volume.pin", "true") &&
                      !label_differs(t->spec, "swarm.volume.failover", "never") &&
                      !label_differs(t->spec, "swarm.volume.standby", "off");

@@ -7,6 +7,7 @@
 
 #include "agent/swarmd/task/executor.h"
 #include "proto/spec/restart_rule.h"
+#include "proto/volume.pb-c.h"
 
 /* What this node may do with a task unless a leader says so. Each allows more than the last. */
 enum start_right {
@@ -16,8 +17,8 @@ enum start_right {
     START_AT_ANY_TIME /* no task of another node can get its data */
 };
 
-/* The right of a task that has no lease. */
-enum start_right local_restart_right(const struct executor_task *t);
+/* The right of a task that has no lease. `volumes` are this node's; NULL: not known yet. */
+enum start_right local_restart_right(const struct executor_task *t, const VolumeReport *volumes);
 
 struct task_end {
     TaskState state;  /* SHUTDOWN: it went down with its host */

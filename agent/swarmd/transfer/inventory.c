@@ -272,11 +272,18 @@ bool inventory_has_reported(const struct inventory *inv, uint64_t refresh)
     return inv->answered >= refresh;
 }
 
+const VolumeReport *inventory_volumes(struct inventory *inv)
+{
+    if (inv->report == NULL && !timer_running(&inv->list_timer))
+        timer_start(&inv->list_timer, GATHER_MS);
+    return inv->report;
+}
+
 void inventory_on_session(struct inventory *inv)
 {
     inv->is_active = true;
     inv->sent.len = 0;
-    if (inv->report != NULL)
+    if (inv->answered > 0) /* a list from before the first session lacks users and standbys */
         send_report(inv);
     (void)inventory_refresh(inv, NULL);
 }

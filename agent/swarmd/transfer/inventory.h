@@ -1,12 +1,14 @@
 /* inventory.h - keeps the leader informed of this node's volumes, their users and their sizes.
  *
  * Sizes are measured on a thread, one volume after the other, and for at most about a hundredth of
- * the time. Nothing is listed or measured before the first session. */
+ * the time. Nothing is measured before the first session. */
 #ifndef AGENT_TRANSFER_INVENTORY_H
 #define AGENT_TRANSFER_INVENTORY_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "proto/volume.pb-c.h"
 
 struct inventory;
 struct transfer_context;
@@ -21,6 +23,9 @@ void inventory_on_session(struct inventory *inv);
  * inventory_has_reported(). */
 uint64_t inventory_refresh(struct inventory *inv, const char *changed);
 bool inventory_has_reported(const struct inventory *inv, uint64_t refresh);
+
+/* As transfers_volumes(). */
+const VolumeReport *inventory_volumes(struct inventory *inv);
 
 /* Begins no more work. Free it once the context is idle. */
 void inventory_stop(struct inventory *inv);

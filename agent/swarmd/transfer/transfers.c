@@ -428,6 +428,11 @@ void transfers_on_left(struct transfers *t)
     take_orders(t, &none);
 }
 
+const VolumeReport *transfers_volumes(struct transfers *t)
+{
+    return inventory_volumes(t->inventory);
+}
+
 void transfers_on_users(struct transfers *t)
 {
     (void)inventory_refresh(t->inventory, NULL);

@@ -69,6 +69,8 @@ void transfers_on_note(struct transfers *t, const ProtobufCMessage *m);
 void transfers_on_left(struct transfers *t);
 /* A container with a volume has started or ended. */
 void transfers_on_users(struct transfers *t);
+/* This node's volumes, borrowed until the loop turns. NULL: not listed yet, ask again soon. */
+const VolumeReport *transfers_volumes(struct transfers *t);
 
 /* Listens on the volume port for at least so long, so that other nodes can test it or fetch an
  * image; no request is allowed by that. Returns why it cannot, or "", borrowed until the loop

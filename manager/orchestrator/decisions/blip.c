@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "common/time_units.h"
+#include "manager/orchestrator/decisions/update.h"
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/volumes/fence.h"
@@ -15,6 +16,8 @@
 #define SILENCE_NS (8 * (int64_t)SECOND_NS)
 /* Neither a lease nor its witnesses wake the orchestrator. */
 #define LEASE_POLL_NS (500 * (int64_t)MS_NS)
+/* For a node that leaves to begin stopping its tasks, and to kill those that do not stop. */
+#define LEAVE_MARGIN_NS (5 * (int64_t)SECOND_NS)
 
 /* Such a slot waits for its node until its claim is released, by a person or by a label. */
 static bool follows_its_volume(const struct store *s, const struct task *t)
@@ -28,10 +31,23 @@ static bool follows_its_volume(const struct store *s, const struct task *t)
     return false;
 }
 
+/* A node that leaves tells the leader first, then stops its tasks, and reports no more. */
+static int64_t leave_end_ns(const struct store *s, const struct task *t, const struct node *n)
+{
+    if (!task_state_holds_resources(task_state(t)) || t->desired < TASK_STATE__RUNNING ||
+        !task_is_sole_writer(s, t) || task_is_fenced(s, t))
+        return 0;
+    return node_down_since_ns(n) + update_stop_grace_ns(t) + LEAVE_MARGIN_NS;
+}
+
 /* 0: it does not wait. */
 static int64_t end_ns(const struct deciding *d, const struct task *t)
 {
     const struct fit_cache *known = fit_cache_get(d->fits, d->store, t);
+    if (known->node == NULL)
+        return 0;
+    if (known->node->o->left)
+        return leave_end_ns(d->store, t, known->node);
     if (!known->may_return || t->slot == 0 || t->desired != TASK_STATE__RUNNING ||
         (t->state != TASK_STATE__STARTING && t->state != TASK_STATE__RUNNING))
         return 0;

@@ -107,6 +107,7 @@ int64_t update_monitor_ns(const struct service *svc);
 int64_t update_delay_ns(const struct service *svc);
 /* A duration from a spec, cut to a year so that sums do not overflow. */
 int64_t update_bounded_ns(int64_t ns);
+int64_t update_stop_grace_ns(const struct task *t); /* bounded likewise */
 /* The spec of a task that the update does not make itself (a restart, a scale): while it is in a
  * step or paused, the proven one, so that what is not proven spreads no further. */
 const struct spec_version *update_spec_for_others(const struct store *s, const struct service *svc);

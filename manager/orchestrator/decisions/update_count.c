@@ -18,6 +18,13 @@
 
 #define STOP_GRACE_NS (INT64_C(10) * 1000000000) /* Docker's default */
 
+int64_t update_stop_grace_ns(const struct task *t)
+{
+    const ContainerSpec *c = t->spec->spec->container;
+    return c != NULL && c->has_stop_grace_period ? update_bounded_ns(c->stop_grace_period_ns)
+                                                 : STOP_GRACE_NS;
+}
+
 void update_init(struct update *u, const struct service *svc)
 {
     *u = (struct update){.svc = svc};
@@ -176,10 +183,7 @@ static void count_stops(struct update *u, const struct cell *cell)
         const struct task *t = cell->tasks[i];
         if (t->spec == u->svc->spec || t->desired < TASK_STATE__SHUTDOWN)
             continue;
-        const ContainerSpec *c = t->spec->spec->container;
-        int64_t grace_ns = c != NULL && c->has_stop_grace_period
-                               ? update_bounded_ns(c->stop_grace_period_ns)
-                               : STOP_GRACE_NS;
+        int64_t grace_ns = update_stop_grace_ns(t);
         if (task_state_holds_resources(task_state(t)) && grace_ns > u->stop_grace_ns)
             u->stop_grace_ns = grace_ns;
         if (t->state == TASK_STATE__SHUTDOWN && t->status_at_ns > u->stopped_at_ns)

@@ -3,6 +3,8 @@
 
 #include "common/mem.h"
 #include "manager/store/objects/change_object.h"
+#include "manager/store/rules/host_fault.h"
+#include "manager/store/rules/node_status.h"
 #include "manager/store/volumes/volume_record.h"
 #include "manager/store/volumes/volume_use.h"
 #include "proto/message.h"
@@ -22,6 +24,12 @@ bool fence_is_supported(const struct store *s, const struct node *n)
 {
     return store_has_level(s, STORE_LEVEL_OUTAGES) && n->o->description != NULL &&
            n->o->description->keeps_leases;
+}
+
+bool fence_can_witness(const struct store *s, const struct node *n)
+{
+    return !volume_node_is_lost(n) && fence_is_supported(s, n) && !node_has_failed_disk(n) &&
+           !n->o->description->disk_full;
 }
 
 static bool is_replica_with_storage(const struct task *t)
@@ -86,9 +94,22 @@ static bool can_expire(const struct store *s, const Lease *lease)
     if (lease == NULL || lease->state == LEASE__STATE__OFFERED)
         return false;
     for (size_t i = 0; i < lease->n_witnesses; i++)
-        if (volume_node_is_lost(store_node(s, field_id(lease->witnesses[i]->node_id))))
+        if (!fence_can_witness(s, store_node(s, field_id(lease->witnesses[i]->node_id))))
             return false;
     return true;
+}
+
+/* A successor has run since `n` went down, so `t` was given up then: by a drain that has been
+ * undone, by a lease from before a restore, or by an older release. */
+static bool was_replaced(const struct store *s, const struct task *t, const struct node *n)
+{
+    if (t->desired <= TASK_STATE__COMPLETE)
+        return false;
+    while ((t = store_next_of_slot(s, t)) != NULL)
+        if (t->created_at_ns >= node_down_since_ns(n) && task_has_run(t) &&
+            is_replica_with_storage(t))
+            return true;
+    return false;
 }
 
 static bool may_run_on_lost_node(const struct store *s, const struct task *t)
@@ -104,6 +125,8 @@ static bool may_run_on_lost_node(const struct store *s, const struct task *t)
         CLEANUP(message_freep) Lease *lease = fence_lease(s, t->id);
         return can_expire(s, lease) && lease->duration_ms <= LEASE_MS;
     }
+    if (was_replaced(s, t, n))
+        return false;
     /* On an older release the label keeps its meaning: failover by time alone. */
     const struct service *svc = store_task_service(s, t);
     return fence_is_supported(s, n) || !volume_failover_is_set(svc) ||
@@ -154,10 +177,25 @@ static char *lost_writer_text(const struct store *s, const struct task *t)
                      host, host);
 }
 
-static char *predecessor_text(const struct store *s, const struct service *svc, uint64_t slot)
+static bool has_run_in_slot(const struct store *s, const struct service *svc, uint64_t slot)
 {
     for (const struct task *t = store_slot_tasks(s, svc, slot); t != NULL;
-         t = store_next_of_slot(s, t)) {
+         t = store_next_of_slot(s, t))
+        if (task_has_run(t))
+            return true;
+    return false;
+}
+
+static char *predecessor_text(const struct store *s, const struct service *svc,
+                              const struct task *next)
+{
+    /* After a scale down the only replica can have any slot, but a new one gets the first. */
+    const struct service *own = store_task_service(s, next);
+    bool any_slot = own->o->spec->replicas == 1 && svc->o->spec->replicas <= 1 &&
+                    !has_run_in_slot(s, own, next->slot);
+    for (const struct task *t = any_slot ? store_service_tasks(s, svc)
+                                         : store_slot_tasks(s, svc, next->slot);
+         t != NULL; t = any_slot ? store_next_of_service(s, t) : store_next_of_slot(s, t)) {
         if (task_awaits_fence(s, t))
             return lost_writer_text(s, t);
         if (t->desired == TASK_STATE__REMOVE && task_state_holds_resources(task_state(t)) &&
@@ -176,13 +214,15 @@ char *fence_wait_text(const struct store *s, const struct task *t)
     if (t->state >= TASK_STATE__ASSIGNED)
         return task_awaits_fence(s, t) ? lost_writer_text(s, t) : NULL;
     const struct service *own = store_task_service(s, t);
-    char *text = predecessor_text(s, own, t->slot);
-    if (!task_is_sole_writer(s, t))
+    char *text = predecessor_text(s, own, t);
+    /* Without a node, `t` cannot tell whether a volume that looks local is an NFS mount. */
+    bool may_be_sole_writer = own->o->spec->replicas == 1 || task_is_sole_writer(s, t);
+    if (!may_be_sole_writer || has_run_in_slot(s, own, t->slot))
         return text;
     /* After `stack rm` and a deploy, the predecessor belongs to a removed service. */
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL && text == NULL;
          svc = store_next_service(s, svc))
         if (service_is_deleted(svc) && strcmp(svc->o->spec->name, own->o->spec->name) == 0)
-            text = predecessor_text(s, svc, t->slot);
+            text = predecessor_text(s, svc, t);
     return text;
 }

@@ -15,6 +15,7 @@ SERVICES = {
     "db": (WRITER, "--mount", "source=db,target=/data"),
     "cache": (WRITER, "--mount", "target=/data"),
     "shared": (WRITER, "--mount", "type=bind,source=/tmp,target=/data"),
+    "pinned": (WRITER, "--mount", "type=bind,source=/tmp,target=/data"),
     "vault": (SERVER, "--secret", "key"),
     "checked": (SERVER, "--health-cmd", "test ! -e /sick", "--health-interval", "1s", "--health-retries", "1"),
     "twice": (SERVER, "--restart-max-attempts", "1"),
@@ -31,8 +32,9 @@ def swarm(lab):
     lab.swarm("h1", "network", "create", "-d", "overlay", "--attachable", "inner")
     lab.swarm("h1", "secret", "create", "key", "-", stdin=SECRET)
     for name, (command, *flags) in SERVICES.items():
+        constraints = ("!=h1", "!=h3") if name == "shared" else ("==h2",)
         lab.swarm("h1", "service", "create", "-d", "--name", name, "--network", "inner", "--stop-grace-period", "0s",
-                  "--constraint", "node.hostname==h2", *flags, image, *command)
+                  *(f"--constraint=node.hostname{c}" for c in constraints), *flags, image, *command)
     lab.swarm("h3", "run", "-d", "--name", "client", "--network", "inner", image, "sleep", "9999")
     wait_until(lambda: all(running(lab, "h1", name) for name in SERVICES), PATIENCE_S)
     wait_for_every_path(lab)
@@ -68,7 +70,7 @@ def wait_for_new(lab, before, *names):
 def tasks_that_end_are_restarted_with_their_data(swarm):
     before = containers(swarm)
     swarm.kill("h1")
-    swarm.swarm("h2", "kill", *(before[name] for name in ("web", "db", "cache", "shared", "vault", "twice")))
+    swarm.swarm("h2", "kill", *(before[name] for name in ("web", "db", "cache", "shared", "pinned", "vault", "twice")))
     swarm.swarm("h2", "rm", "-f", before["agent"])
     inside(swarm, "checked", "touch", "/sick")
     wait_for_new(swarm, before, *SERVICES)

@@ -306,6 +306,87 @@ START_TEST(a_restart_that_a_dying_node_never_prepared_needs_no_fence)
 }
 END_TEST
 
+START_TEST(a_predecessor_in_another_slot_is_fenced_too)
+{
+    ServiceSpec *spec = binding("/nas", NULL);
+    spec->replicas = 2;
+    begin(3, spec);
+    Change *c = given_change(g);
+    change_desire(c, db, TASK_STATE__REMOVE, NULL);
+    given_update(g, c);
+    given_update_service(g, binding("/nas", NULL));
+    lead_for(g, 500);
+    then_tasks(g, "db.2 running a\n");
+    db = task_in(g, "db", 2);
+    confirm("a");
+    when_is("a", NODE__STATE__DOWN);
+    c = given_change(g);
+    change_remove_service(c, the_service(g, "db")->id);
+    given_update(g, c);
+    given_service_of(g, binding("/nas", NULL));
+    then_only_the_fence_lets_it_run();
+}
+END_TEST
+
+START_TEST(a_node_that_leaves_gets_the_time_to_stop_its_writer)
+{
+    begin(2, binding("/nas", NULL));
+    Node *n = message_copy(&the_node(g, "a")->o->base);
+    n->left = true;
+    Change *c = given_change(g);
+    change_put_node(c, n);
+    given_update(g, c);
+    when_is("a", NODE__STATE__DOWN);
+    then_fails_over_after(15000);
+    end();
+}
+END_TEST
+
+START_TEST(a_writer_that_was_given_up_holds_up_no_later_restart)
+{
+    begin(2, binding("/nas", NULL));
+    when_is("a", NODE__STATE__DOWN);
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    ck_assert(has_successor_after(500));
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    db = task_in(g, "db", 1);
+    given_report(g, db, TASK_STATE__FAILED);
+    ck_assert(has_successor_after(10000));
+    end();
+}
+END_TEST
+
+static void when_disk_is_full(const char *host)
+{
+    CLEANUP(message_freep) Node *n = message_copy(&the_node(g, host)->o->base);
+    n->description->disk_full = true;
+    NodeReport r = NODE_REPORT__INIT;
+    r.node_id = n->id;
+    r.keep_state = true;
+    r.description = n->description;
+    Change *c = given_change(g);
+    change_report_node(c, message_copy(&r.base));
+    given_update(g, c);
+    lead_for(g, 200);
+}
+
+START_TEST(a_witness_that_cannot_write_is_replaced_and_blocks_no_drain)
+{
+    begin(3, binding("/nas", NULL));
+    given_host("x", NODE_SPEC__ROLE__WORKER);
+    when_disk_is_full("w");
+    confirm("a");
+    CLEANUP(message_freep) Lease *lease = fence_lease(g->store, db);
+    ck_assert(id_equal(field_id(lease->witnesses[0]->node_id), the_node(g, "x")->id));
+    when_is("a", NODE__STATE__DOWN);
+    when_disk_is_full("x");
+    ck_assert(!has_successor_after(LONG_MS));
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    ck_assert(has_successor_after(1500));
+    end();
+}
+END_TEST
+
 START_TEST(a_socket_is_no_storage)
 {
     begin(2, binding("/var/run/docker.sock", NULL));
@@ -357,6 +438,10 @@ UNIT_MAIN("manager/leases/lessor", a_successor_waits_for_the_last_renewal_by_the
           a_removed_node_is_still_fenced_first, an_update_starts_no_second_writer,
           scaling_to_zero_and_back_starts_no_second_writer,
           removing_and_deploying_again_starts_no_second_writer,
+          a_predecessor_in_another_slot_is_fenced_too,
+          a_node_that_leaves_gets_the_time_to_stop_its_writer,
+          a_writer_that_was_given_up_holds_up_no_later_restart,
+          a_witness_that_cannot_write_is_replaced_and_blocks_no_drain,
           a_restart_that_a_dying_node_never_prepared_needs_no_fence, a_socket_is_no_storage,
           replicas_are_sole_writers_only_of_their_own_directories,
           a_volume_of_the_image_makes_a_replica_wait_out_a_blip)

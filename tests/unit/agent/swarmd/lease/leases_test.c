@@ -258,9 +258,26 @@ START_TEST(a_withdrawn_lease_frees_its_task_unless_it_had_run_out)
 }
 END_TEST
 
+START_TEST(a_withdrawn_lease_that_had_run_out_bars_no_task_for_ever)
+{
+    begin(LEASE__STATE__ACTIVE);
+    is_cut = true;
+    ck_assert(!may_run_after(LEASE_MS));
+    reply(&holder, NULL, 0);
+    ck_assert(!may_run_after(LEASE_MS));
+    leases_on_session(holder.leases, holder.id, 4789);
+    reply(&holder, NULL, 0);
+    ck_assert(!may_run_after(LEASE_MS));
+    reply(&holder, NULL, 0);
+    ck_assert(may_run_after(0));
+    end();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/lease/leases", a_witness_renews_without_a_leader_and_across_restarts,
           an_offer_is_confirmed_once_a_witness_has_answered_and_the_disk_has_it,
           a_renewal_counts_from_its_request,
           a_witness_confirms_a_revocation_only_after_the_task_is_dead,
           a_repeated_reflected_or_altered_datagram_renews_nothing,
+          a_withdrawn_lease_that_had_run_out_bars_no_task_for_ever,
           a_withdrawn_lease_frees_its_task_unless_it_had_run_out)

@@ -3,15 +3,20 @@
 
 #include "tests/lib/unit.h"
 
+static Placement placement = PLACEMENT__INIT;
+static VolumeReport volumes = VOLUME_REPORT__INIT;
+
 static enum start_right right_of(Mount__Type type, uint64_t slot, char *key, char *value)
 {
     Mount mount = MOUNT__INIT;
     mount.type = type;
+    mount.source = (char *)"data-{{.Task.Slot}}";
     ContainerSpec container = CONTAINER_SPEC__INIT;
     container.mounts = (Mount *[]){&mount};
     container.n_mounts = 1;
     TaskSpec spec = TASK_SPEC__INIT;
     spec.container = &container;
+    spec.placement = &placement;
     KeyValue label = KEY_VALUE__INIT;
     label.key = key;
     label.value = value;
@@ -19,7 +24,7 @@ static enum start_right right_of(Mount__Type type, uint64_t slot, char *key, cha
     assigned.spec = &spec;
     assigned.service_labels = (KeyValue *[]){&label};
     assigned.n_service_labels = key != NULL ? 1 : 0;
-    return local_restart_right(&(struct executor_task){.slot = slot, .spec = &assigned});
+    return local_restart_right(&(struct executor_task){.slot = slot, .spec = &assigned}, &volumes);
 }
 
 START_TEST(data_that_another_node_could_get_limits_the_right)
@@ -33,6 +38,38 @@ START_TEST(data_that_another_node_could_get_limits_the_right)
     ck_assert_int_eq(right_of(MOUNT__TYPE__VOLUME, 1, standby, minute), START_UNFENCED);
     ck_assert_int_eq(right_of(MOUNT__TYPE__BIND, 1, NULL, NULL), START_UNFENCED);
     ck_assert_int_eq(right_of(MOUNT__TYPE__BIND, 0, NULL, NULL), START_AT_ANY_TIME);
+}
+END_TEST
+
+static bool pins(const char *constraint)
+{
+    placement.constraints = (char *[]){(char *)constraint};
+    placement.n_constraints = 1;
+    enum start_right right = right_of(MOUNT__TYPE__BIND, 1, NULL, NULL);
+    placement__init(&placement);
+    return right == START_AT_ANY_TIME;
+}
+
+START_TEST(a_constraint_that_names_the_node_pins_a_bind_mount)
+{
+    ck_assert(pins("node.hostname==a"));
+    ck_assert(pins(" Node.ID == a"));
+    ck_assert(!pins("node.hostname != b"));
+    ck_assert(!pins("node.labels.node.id==a"));
+}
+END_TEST
+
+START_TEST(an_external_volume_on_a_file_server_is_not_local)
+{
+    NodeVolume v = NODE_VOLUME__INIT;
+    v.kind = NODE_VOLUME__KIND__FILE_SERVER;
+    v.name = (char *)"other";
+    volumes.volumes = (NodeVolume *[]){&v};
+    volumes.n_volumes = 1;
+    ck_assert_int_eq(right_of(MOUNT__TYPE__VOLUME, 1, NULL, NULL), START_AT_ANY_TIME);
+    v.name = (char *)"data-1";
+    ck_assert_int_eq(right_of(MOUNT__TYPE__VOLUME, 1, NULL, NULL), START_UNFENCED);
+    volume_report__init(&volumes);
 }
 END_TEST
 
@@ -60,4 +97,6 @@ START_TEST(the_condition_applies_and_a_job_waits_for_the_leader)
 END_TEST
 
 UNIT_MAIN("agent/swarmd/task/local_restart", data_that_another_node_could_get_limits_the_right,
+          a_constraint_that_names_the_node_pins_a_bind_mount,
+          an_external_volume_on_a_file_server_is_not_local,
           the_condition_applies_and_a_job_waits_for_the_leader)
