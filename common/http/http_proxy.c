@@ -188,6 +188,8 @@ struct proxy {
     struct http_spare *spare; /* where the connection goes afterwards; NULL: it ends */
     void (*lost)(struct http_request *r, void *arg, enum http_lost how);
     void *lost_arg;
+    struct list link; /* in `unanswered`, if it is recallable */
+    bool is_recalled;
     const char *upstream_name; /* NULL: the manager */
 };
 
@@ -244,8 +246,11 @@ static void on_up_drain(struct http_client *c, void *arg)
 static void on_abort(struct http_request *r, void *arg)
 {
     struct proxy *x = arg;
+    if (x->is_recalled)
+        return; /* the upstream is closed already */
     struct stream *up = http_client_stream(x->client);
     x->spare = NULL;
+    list_remove(&x->link);
     if (http_request_stream(r) != NULL && up != NULL && REQUEST_OF(r)->body_done &&
         !x->is_long_poll)
         stream_shutdown_write(up);
@@ -304,6 +309,7 @@ static void on_up_head(struct http_client *c, void *arg, const struct http_respo
 {
     struct proxy *x = arg;
     struct request *q = REQUEST_OF(x->r);
+    list_remove(&x->link);
     if (resp->status == 421 && can_give_back(x)) {
         x->refused = true;
         http_client_close(c); /* on_up_end() follows */
@@ -338,13 +344,14 @@ static void on_up_data(struct http_client *c, void *arg, const uint8_t *p, size_
 static void on_up_end(struct http_client *c, void *arg, int rv, const struct err *e)
 {
     struct proxy *x = arg;
+    list_remove(&x->link);
     if (rv == 0 && x->whole_status != 0) {
         http_reply(x->r, x->whole_status, NULL, x->whole.data, x->whole.len);
     } else if (rv == 0) {
         http_reply_end(x->r);
     } else if (x->begun) {
         http_drop(x->r);
-    } else if ((rv != ERR_CANCELED || x->refused) && can_give_back(x)) {
+    } else if ((rv != ERR_CANCELED || x->refused || x->is_recalled) && can_give_back(x)) {
         http_watch(x->r, NULL, NULL);
         x->lost(x->r, x->lost_arg, x->refused ? HTTP_LOST_REFUSED : HTTP_LOST_CUT);
     } else {
@@ -369,6 +376,8 @@ static void pass_on(struct proxy *x, struct http_request *r, struct stream *upst
     struct request *q = REQUEST_OF(r);
     assert(q->reply == REPLY_NONE);
     x->r = r;
+    if (x->link.next == NULL)
+        list_init(&x->link);
     x->client = http_client_new(upstream);
 
     struct http_fields headers = {0};
@@ -413,6 +422,26 @@ void http_proxy_long_poll(struct http_request *r, struct stream *upstream,
     struct proxy *x = xmalloc(sizeof(*x));
     *x = (struct proxy){.lost = lost, .lost_arg = arg, .is_long_poll = true};
     pass_on(x, r, upstream);
+}
+
+void http_proxy_recallable(struct http_request *r, struct stream *upstream, struct list *unanswered,
+                           void (*lost)(struct http_request *r, void *arg, enum http_lost how),
+                           void *arg)
+{
+    struct proxy *x = xmalloc(sizeof(*x));
+    *x = (struct proxy){.lost = lost, .lost_arg = arg};
+    list_add_tail(unanswered, &x->link);
+    pass_on(x, r, upstream);
+}
+
+void http_proxy_recall(struct list *unanswered)
+{
+    while (!list_empty(unanswered)) {
+        struct proxy *x = LIST_FIRST(unanswered, struct proxy, link);
+        list_remove(&x->link);
+        x->is_recalled = true;
+        http_client_close(x->client); /* on_up_end() follows */
+    }
 }
 
 void http_proxy_named(struct http_request *r, struct stream *upstream, const char *name)

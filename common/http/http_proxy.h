@@ -45,6 +45,13 @@ void http_proxy_long_poll(struct http_request *r, struct stream *upstream,
                           void (*lost)(struct http_request *r, void *arg, enum http_lost how),
                           void *arg);
 
+/* As http_proxy(), and the request is in `unanswered` until its answer begins. http_proxy_recall()
+ * gives up the upstreams of all that are there, as if their connections were cut. */
+void http_proxy_recallable(struct http_request *r, struct stream *upstream, struct list *unanswered,
+                           void (*lost)(struct http_request *r, void *arg, enum http_lost how),
+                           void *arg);
+void http_proxy_recall(struct list *unanswered);
+
 /* For an upstream that is no manager. The 503 calls it `name`, which is borrowed. */
 void http_proxy_named(struct http_request *r, struct stream *upstream, const char *name);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/http/http_proxy.h"
 #include "common/mem.h"
 #include "common/net/listener.h"
 #include "common/net/stream.h"
@@ -70,6 +71,7 @@ struct api *api_new(struct loop *loop, struct store *store, const struct api_ops
     a->arg = arg;
     a->handler_of = route_handler;
     list_init(&a->requests);
+    list_init(&a->forwarded_reads);
     list_init(&a->log_streams);
     listings_init(&a->listings, loop);
     a->cache = json_cache_new(store);
@@ -138,6 +140,8 @@ void api_on_leadership(struct api *a, bool is_leader)
 
 void api_on_new_leader(struct api *a)
 {
+    /* A leader that hangs on its disk neither answers nor closes its connections. */
+    http_proxy_recall(&a->forwarded_reads);
     request_advance_waiting(a);
 }
 

@@ -241,6 +241,8 @@ static void on_upstream_open(struct stream *s, void *arg)
     struct api *a = q->api;
     if (watched_version(q) != NULL)
         http_proxy_long_poll(request_release(q), s, on_leader_lost, a);
+    else if (strcmp(q->http->method, "GET") == 0 && q->route->manager != MANAGER_STREAM)
+        http_proxy_recallable(request_release(q), s, &a->forwarded_reads, on_leader_lost, a);
     else
         http_proxy(request_release(q), s, on_leader_lost, a);
 }

@@ -50,7 +50,8 @@ struct api {
 
     struct door *doors[2]; /* the unix socket, the gate */
     struct listener *listener;
-    struct list requests; /* struct request.link */
+    struct list forwarded_reads; /* that the leader has not begun to answer */
+    struct list requests;        /* struct request.link */
     struct events *events;
     struct store_watcher clients_watcher;
     struct list log_streams;

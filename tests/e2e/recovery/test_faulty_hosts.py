@@ -111,7 +111,7 @@ def test_the_disk_of_a_manager(managers, fault, leads):
     asked, other = (host for host in HOSTS if host != first)
     faulty = first if leads else other
     with fault(managers, faulty):
-        if not leads:
+        if fault is hanging_disk:  # it is not noticed yet
             update(managers, "web", asked)
         wait_until(lambda: incidents(managers, "host-fault", asked) == [faulty], 60, "the incident")
         update(managers, "web", asked)
