@@ -260,6 +260,8 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.hostnames = hostnames->list;
     r.n_hostnames = hostnames->n;
     r.esp = t->is_encrypted ? h->esp : 0;
+    r.given_up =
+        h->is_down && task_desired(task) >= TASK_STATE__SHUTDOWN && !task_is_attachment(task);
     r.liveness_key = h->liveness_key;
     struct endpoint_settings settings;
     TaskAddresses chosen;

@@ -13,6 +13,7 @@
 /* A table from disk may be behind the kernel. The leader has so long to replace it, before verdicts
  * write its services to the kernel. */
 #define DISK_GRACE_MS 2000
+#define BLIP_MS       15000
 
 static void scan_at(struct overlay *o, uint64_t due_ms)
 {
@@ -105,8 +106,19 @@ static void list_network(const struct known_network *n, struct map *down)
 
 /* ---------------------------------------------------------------- to the tables */
 
+/* A task that the leader has given up may still answer, and keep its clients from its successor. */
 static void judge(const struct known_network *n, struct row_task *t)
 {
+    const uint64_t now_ms = loop_now_ms(n->overlay->loop);
+    if (t->given_up) {
+        if (t->lost_at_ms == 0)
+            t->lost_at_ms = now_ms + BLIP_MS;
+        if (now_ms >= t->lost_at_ms) {
+            rows_set_health(t, ROW_LOST);
+            return;
+        }
+        scan_at(n->overlay, t->lost_at_ms);
+    }
     rows_set_health(
         t, detector_health(n->overlay->liveness.detector, t, n->table->head.network->encrypted));
 }

@@ -179,6 +179,7 @@ void rows_set_task(struct rows *r, const TaskRow *m)
     t->host = network_ip_of(m->host);
     t->serving = m->serving;
     t->withdrawn = m->withdrawn && !m->serving;
+    t->given_up = m->given_up;
     t->starting = m->starting;
     t->hostnames = hostname_index_add(&r->task_hostnames, t, m->hostnames, m->n_hostnames);
     t->esp = m->esp;

@@ -22,7 +22,7 @@
 enum row_health {
     ROW_WORKS,
     ROW_FAILS, /* it has ended or is unhealthy, or its host does not answer */
-    ROW_LOST,  /* its host has not answered for longer than a blip */
+    ROW_LOST,  /* its host is silent, or it is given up, for longer than a blip */
 };
 
 struct row_service {
@@ -45,7 +45,8 @@ struct row_task {
     struct ip host;                       /* none: not known */
     uint64_t esp, liveness_key;
     struct hostname_entry *hostnames;
-    bool serving, starting, withdrawn;
+    bool serving, starting, withdrawn, given_up;
+    uint64_t lost_at_ms;     /* if given up: when that is no blip any more; 0: not set yet */
     bool has_new_health;     /* since the kernel was told ... */
     enum row_health applied; /* ... this rows_verdict() */
     enum row_health health;

@@ -138,6 +138,18 @@ START_TEST(if_all_look_dead_all_are_used_until_the_leader_gives_one_up)
 }
 END_TEST
 
+START_TEST(a_given_up_task_that_still_answers_is_reset_after_a_blip)
+{
+    given_web();
+    leader_serves(&leader, 12, false);
+    leader.rows[12].t.given_up = true;
+    take(DIFFERENCE);
+    then_within(14900, "10.0.1.2 > 10.0.1.7; ", "flows");
+    then_within(200, "end flows of 10.0.1.6", "flows of 10.0.1.7");
+    finish();
+}
+END_TEST
+
 START_TEST(loss_an_older_release_and_this_host_s_own_trouble_accuse_nobody)
 {
     given_web();
@@ -225,6 +237,7 @@ END_TEST
 UNIT_MAIN("agent/swarmd/network/overlay/liveness/liveness",
           a_dead_host_is_left_out_in_about_a_second_and_reset_only_after_a_blip,
           if_all_look_dead_all_are_used_until_the_leader_gives_one_up,
+          a_given_up_task_that_still_answers_is_reset_after_a_blip,
           loss_an_older_release_and_this_host_s_own_trouble_accuse_nobody,
           only_a_fresh_and_signed_status_takes_a_task_out,
           a_node_tells_of_its_own_task_while_that_does_not_serve,
