@@ -1,6 +1,7 @@
 /* task_container.c - see task_container.h. */
 #include "agent/swarmd/executor/task_container.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "agent/image/reclaim.h"
@@ -315,6 +316,7 @@ static void on_moved(struct container *c, enum life_state from)
 {
     struct task_container *t = c->owner;
     const struct err *failure = &c->life.failure;
+    assert(t != NULL);
     if (from < LIFE_DISCONNECTING && c->life.state >= LIFE_DISCONNECTING &&
         c->record.spec != NULL && c->runner->ipam != NULL)
         c->runner->ipam->release(c->runner->ipam, c);

@@ -235,6 +235,12 @@ int runtime_pids(const struct runtime *rt, const char *id, struct buf *ret, stru
     return err_set(e, ERR_NOT_FOUND, "nobody asks");
 }
 
+bool runtime_memory_exceeds(const struct runtime *rt, const char *id, uint64_t bytes)
+{
+    (void)rt, (void)id, (void)bytes;
+    return false;
+}
+
 void runtime_on_exit(struct runtime *rt, void (*cb)(void *arg, const struct container_info *info),
                      void *arg)
 {
