@@ -9,6 +9,8 @@
 #include "manager/store/rules/pass.h"
 #include "manager/store/rules/rollout.h"
 
+#define NODE_VISITS 2 /* what it costs to look at a node's count and its labels */
+
 /* The tasks of the service's present spec, by node; never NULL. */
 static const struct counters *counts_of(struct nodeset *set, const struct service *svc)
 {
@@ -46,10 +48,15 @@ bool piles_may_be_uneven(struct nodeset *set, const struct service *svc)
     const uint32_t most = fullest(set, counts).count;
     if (has_preferences(svc) || most < 2)
         return has_preferences(svc);
-    store_add_visits(set->store, set->n);
-    for (size_t i = 0; i < set->n; i++)
-        if (counters_get(counts, set->views[i]->index) + 1 < most && is_available(set->views[i]))
+    CLEANUP(wish_done) struct wish wish = {0};
+    wish_init(&wish, set->store, svc, svc->spec);
+    store_add_visits(set->store, set->n * NODE_VISITS);
+    for (size_t i = 0; i < set->n; i++) {
+        const struct node_view *v = set->views[i];
+        if (counters_get(counts, v->index) + 1 < most &&
+            !filter_refuses(FILTER_CONSTRAINTS, v, &wish) && is_available(v))
             return true;
+    }
     return false;
 }
 
