@@ -21,6 +21,8 @@
 /* The pause after a pass is a millisecond for so many store_visits(). That keeps the sweeps of a
  * large swarm, where events never cease, at a few percent of a core. */
 #define VISITS_PER_MS 100U
+/* Among thousands of nodes most visits miss the cache, so the pause grows with each so many. */
+#define NODES_PER_PAUSE 1000U
 
 struct respread {
     struct loop *loop;
@@ -192,7 +194,8 @@ static bool decide(struct pass *p, Change *c)
         nodeset_roll_back(set);
     const bool must_wait = set == NULL || r->n_successors == RESPREAD_MOVES_MAX;
     r->rests_until_ms = loop_now_ms(r->loop) + (must_wait ? GATHER_MS : 0) +
-                        (store_visits(r->store) - p->visits_before) / VISITS_PER_MS;
+                        (store_visits(r->store) - p->visits_before) / VISITS_PER_MS *
+                            (1 + store_node_count(r->store) / NODES_PER_PAUSE);
     set_timer(r);
     return false;
 }
