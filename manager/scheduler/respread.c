@@ -145,13 +145,15 @@ static void spread_service(struct respread *r, struct nodeset *set, const struct
     const int64_t now_ns = loop_wall_ns(r->loop);
     const bool is_settled =
         svc->tasks_running == svc->tasks_wanted && svc->tasks_wanted <= replicas;
-    if (!is_settled || !relocation_is_automatic(svc) || !piles_may_be_uneven(set, svc))
+    if (!is_settled || !relocation_is_automatic(svc))
         return;
     const uint64_t age_ms = (uint64_t)llabs(now_ns - svc->o->updated_at_ns) / 1000000;
     if (age_ms < STEADY_MS) { /* whoever has changed the service may still be watching its tasks */
         sweep_at(r, now_ms + STEADY_MS - age_ms);
         return;
     }
+    if (!piles_may_be_uneven(set, svc))
+        return;
     const struct rebalance_limits limits = {
         MIN((replicas + 1) / 2, RESPREAD_MOVES_MAX - r->n_successors), may_receive, r};
     CLEANUP(rebalance_plan_done) struct rebalance_plan plan = {0};
