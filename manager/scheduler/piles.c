@@ -4,12 +4,12 @@
 #include <inttypes.h>
 
 #include "common/mem.h"
-#include "manager/scheduler/filter.h"
+#include "manager/scheduler/eligible.h"
 #include "manager/scheduler/rebalance.h"
 #include "manager/store/rules/pass.h"
 #include "manager/store/rules/rollout.h"
 
-#define NODE_VISITS 2 /* what it costs to look at a node's count and its labels */
+#define COUNTS_PER_VISIT 8 /* so many nodes' counts are read in the time of a visit */
 
 /* The tasks of the service's present spec, by node; never NULL. */
 static const struct counters *counts_of(struct nodeset *set, const struct service *svc)
@@ -50,13 +50,11 @@ bool piles_may_be_uneven(struct nodeset *set, const struct service *svc)
         return has_preferences(svc);
     CLEANUP(wish_done) struct wish wish = {0};
     wish_init(&wish, set->store, svc, svc->spec);
-    store_add_visits(set->store, set->n * NODE_VISITS);
-    for (size_t i = 0; i < set->n; i++) {
-        const struct node_view *v = set->views[i];
-        if (counters_get(counts, v->index) + 1 < most &&
-            !filter_refuses(FILTER_CONSTRAINTS, v, &wish) && is_available(v))
+    CLEANUP(freep) uint8_t *refused_by = eligible_nodes(set, &wish);
+    store_add_visits(set->store, set->n / COUNTS_PER_VISIT);
+    for (uint32_t i = 0; i < set->n_indexes; i++)
+        if (refused_by[i] == FILTERS && counters_get(counts, i) + 1 < most)
             return true;
-    }
     return false;
 }
 

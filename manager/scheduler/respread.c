@@ -21,8 +21,8 @@
 /* The pause after a pass is a millisecond for so many store_visits(). That keeps the sweeps of a
  * large swarm, where events never cease, at a few percent of a core. */
 #define VISITS_PER_MS 100U
-/* Among thousands of nodes most visits miss the cache, so the pause grows with each so many. */
-#define NODES_PER_PAUSE 1000U
+/* Of one pass. Nobody waits for a sweep, but a user's request waits for the pass. */
+#define VISITS_MAX (PASS_VISITS_MAX / 16)
 
 struct respread {
     struct loop *loop;
@@ -183,7 +183,8 @@ static bool decide(struct pass *p, Change *c)
     forget_finished_moves(r);
     list_cut_off(r);
     struct nodeset *set = r->is_sweeping ? scheduler_nodes(r->scheduler) : NULL;
-    while (set != NULL && r->n_successors < RESPREAD_MOVES_MAX && !pass_is_full(p, c)) {
+    while (set != NULL && r->n_successors < RESPREAD_MOVES_MAX &&
+           store_visits(r->store) - p->visits_before < VISITS_MAX) {
         const struct service *svc = store_service_after(r->store, r->cursor);
         r->is_sweeping = svc != NULL;
         if (svc == NULL)
@@ -196,8 +197,7 @@ static bool decide(struct pass *p, Change *c)
         nodeset_roll_back(set);
     const bool must_wait = set == NULL || r->n_successors == RESPREAD_MOVES_MAX;
     r->rests_until_ms = loop_now_ms(r->loop) + (must_wait ? GATHER_MS : 0) +
-                        (store_visits(r->store) - p->visits_before) / VISITS_PER_MS *
-                            (1 + store_node_count(r->store) / NODES_PER_PAUSE);
+                        (store_visits(r->store) - p->visits_before) / VISITS_PER_MS;
     set_timer(r);
     return false;
 }
