@@ -232,6 +232,7 @@ static void advance(struct timer *t)
         return;
     }
     measure(d);
+    d->o.on_measured(d->o.arg);
     if (d->phase == IDLE && (!s->is_low || now_ms < d->next_round_ms)) {
         timer_start_beat(t, CHECK_MS);
         judge_fullness(d);

@@ -27,6 +27,7 @@ struct disk_collector_options {
     struct runner *runner;
     struct disk_status *status; /* kept up to date */
     leader_call *call_leader;
+    void (*on_measured)(void *arg); /* every few seconds */
     void (*on_full_changed)(void *arg);
     void (*on_image_removed)(void *arg, const char *image_id);
     void *arg;

@@ -2,6 +2,14 @@
 #include "agent/swarmd/agent_internal.h"
 #include "agent/swarmd/disk_collector.h"
 #include "agent/swarmd/options/options.h"
+#include "agent/swarmd/transfer/transfers.h"
+
+static void on_measured(void *arg)
+{
+    const struct agent *g = arg;
+    if (g->transfers != NULL)
+        transfers_check_space(g->transfers);
+}
 
 static void on_full_changed(void *arg)
 {
@@ -25,6 +33,7 @@ void agent_open_disk_collector(struct agent *g)
                                              .runner = g->runner,
                                              .status = &g->disk,
                                              .call_leader = agent_call_for_container,
+                                             .on_measured = on_measured,
                                              .on_full_changed = on_full_changed,
                                              .on_image_removed = agent_on_image_removed,
                                              .arg = g};

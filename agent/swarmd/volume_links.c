@@ -63,6 +63,7 @@ void agent_open_transfers(struct agent *g)
                                                              .volumes = g->volumes,
                                                              .program = "/proc/self/exe",
                                                              .port = g->options->volume_port,
+                                                             .disk_limits = g->options->disk_limits,
                                                              .ops = &ops,
                                                              .arg = g});
     g->description.volume_port = g->options->volume_port;

@@ -15,6 +15,7 @@ struct transfer_context {
     struct server *server;
     struct standbys *standbys;
     atomic_bool is_closing;
+    bool is_disk_short; /* reserve.h; as transfers.c last saw it */
     size_t holds;
     struct defer on_idle;   /* called when the last hold is released */
     bool is_instant_in_use; /* responder.c's */

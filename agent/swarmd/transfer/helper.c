@@ -21,6 +21,7 @@
 #include "agent/swarmd/transfer/browse.h"
 #include "agent/swarmd/transfer/lego_child.h"
 #include "agent/swarmd/transfer/omissions.h"
+#include "agent/swarmd/transfer/reserve.h"
 #include "agent/swarmd/transfer/restic_child.h"
 #include "agent/swarmd/transfer/survey.h"
 #include "agent/swarmd/transfer/tarball.h"
@@ -31,8 +32,7 @@
 #include "common/text/units.h"
 
 #define SURVEY_BYTES_MAX ((SURVEY_ENTRIES_MAX + 1) * sizeof(struct survey_entry))
-#define SETTLE_S         2                    /* a write that began so long ago has ended */
-#define SPARE_BYTES      ((uint64_t)32 << 20) /* stay free on the target */
+#define SETTLE_S         2 /* a write that began so long ago has ended */
 #define FLUSH_MS         500
 #define RSYNC_PARTIAL    23
 #define RSYNC_VANISHED   24
@@ -137,22 +137,18 @@ static int verb_survey(const struct call *c)
 struct survey_files {
     int synced, next; /* `synced` is -1 before the first pass */
     int large;        /* -1: not wanted */
+    uint64_t room;    /* reserve_room() */
 };
 
-static int check_space(const struct survey *source, const struct survey_findings *copy)
+static int check_space(uint64_t bytes, uint64_t present_bytes, uint64_t room)
 {
-    struct statfs fs;
-    if (source->totals.bytes <= copy->bytes || statfs(".", &fs) < 0)
+    if (bytes <= present_bytes || bytes - present_bytes <= room)
         return HELPER_DONE;
-    uint64_t missing = source->totals.bytes - copy->bytes;
-    uint64_t available = fs.f_bavail * (uint64_t)fs.f_bsize;
-    if (available >= SPARE_BYTES && missing <= available - SPARE_BYTES)
-        return HELPER_DONE;
-    CLEANUP(freep) char *needed = units_size_text((int64_t)((missing + SPARE_BYTES) & INT64_MAX));
-    CLEANUP(freep) char *has = units_size_text((int64_t)available);
+    CLEANUP(freep) char *needed = units_size_text((int64_t)((bytes - present_bytes) & INT64_MAX));
+    CLEANUP(freep) char *has = units_size_text((int64_t)room);
     dprintf(STDERR_FILENO,
-            "not enough space on the target: the volume needs %s more, and %s is free; free space "
-            "there, or choose another node\n",
+            "not enough space on the target: the volume needs %s more, and %s is free above the "
+            "node's reserve; free space there, or choose another node\n",
             needed, has);
     return HELPER_NO_SPACE;
 }
@@ -172,7 +168,7 @@ static int compare_with_survey(void *arg)
         survey_parse(&now_bytes, &now, &e) < 0 ||
         survey_compare(&now, &synced, &found, &large, &e) < 0)
         return fail(&e);
-    if (check_space(&now, &found) != HELPER_DONE)
+    if (check_space(now.totals.bytes, found.bytes, files->room) != HELPER_DONE)
         return HELPER_NO_SPACE;
     if (fs_write_all(files->next, now_bytes.data, now_bytes.len, &e) < 0 ||
         (files->large >= 0 && fs_write_all(files->large, large.data, large.len, &e) < 0))
@@ -209,7 +205,7 @@ static int verb_compare(const struct call *c)
     CLEANUP(closep) int large = has_word(c, "blocks") ? open(HELPER_LARGE_FILE, anew, 0600) : -1;
     if (next < 0 || (large < 0 && has_word(c, "blocks")))
         return fail_errno("write in", c->dir);
-    struct survey_files files = {synced, next, large};
+    struct survey_files files = {synced, next, large, reserve_room(".", c->words)};
     return run_sandbox(&(struct volume_child){
         .dir = data, .is_writable = true, .run = compare_with_survey, .arg = &files});
 }
@@ -328,7 +324,7 @@ static int verb_seed(const struct call *c)
     if (c->words[1] == NULL ||
         units_parse_uint(c->words[1], INT64_MAX, &good.totals.bytes, NULL) < 0)
         return HELPER_FAILED;
-    if (check_space(&good, &(struct survey_findings){0}) != HELPER_DONE)
+    if (check_space(good.totals.bytes, 0, reserve_room(".", c->words)) != HELPER_DONE)
         return HELPER_NO_SPACE;
     const struct volume_child child = {.dir = c->dir, .is_writable = true, .argv = argv};
     return run_sandbox(&child) == 0 ? HELPER_DONE : HELPER_FAILED;

@@ -116,7 +116,7 @@ static void copy_next(struct instant *in)
     const char *const words[] = {"mirror", dir, in->paths[in->next],
                                  in->stage == COPYING_FROZEN ? "frozen" : "live", NULL};
     in->next++;
-    in->relay = relay_start(opt->loop, opt->program, words, NULL, on_copied, in);
+    in->relay = relay_start(opt, words, NULL, on_copied, in);
 }
 
 static void begin_round(struct instant *in, enum stage stage)

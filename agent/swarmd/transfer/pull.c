@@ -141,6 +141,15 @@ static void commit(void *arg)
         w->arrival = ARRIVAL_COMMITTED;
 }
 
+static void discard(void *arg)
+{
+    const struct disk_work *w = arg;
+    CLEANUP(freep) char *survey = xasprintf("%s/" HELPER_SURVEY_FILE, w->dir);
+    CLEANUP(freep) char *data = xasprintf("%s/_data", w->dir);
+    (void)unlink(survey);
+    (void)fs_remove_tree(AT_FDCWD, data, NULL); /* the next pass compares whatever is left */
+}
+
 static void on_work_done(void *arg)
 {
     struct disk_work *w = arg;
@@ -275,8 +284,7 @@ static void advance_request(struct pull *p)
                                      compresses(p) ? "compress" : NULL,
                                      NULL};
         p->has_helper = true;
-        p->relay = relay_start(p->context->opt.loop, p->context->opt.program, words, p->channel,
-                               on_helper_done, p);
+        p->relay = relay_start(&p->context->opt, words, p->channel, on_helper_done, p);
         channel_resume(p->channel);
     }
 }
@@ -317,6 +325,9 @@ static void retry_later(struct pull *p)
     p->rounds = 0;
     uint64_t delay_ms = p->is_failure_shown ? RETRY_MS : QUICK_RETRY_MS;
     timer_start(&p->timer, needs_person(&p->failure) ? FAILED_RETRY_MS : delay_ms);
+    /* A partial copy that does not fit only takes the space that the node needs. */
+    if (p->failure.code == ERR_LIMIT && !p->order->is_standby && p->done_step == NO_STEP)
+        work(p, discard);
 }
 
 static void begin_pass(struct pull *p)

@@ -9,17 +9,24 @@
 #include <uv.h>
 
 #include "agent/swarmd/transfer/channel.h"
+#include "agent/swarmd/transfer/reserve.h"
+#include "agent/swarmd/transfer/transfers.h"
 #include "common/buf.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
+#include "common/text/units.h"
 
 #define WORDS_MAX      8
 #define TEXT_BYTES_MAX 600 /* the first errors are the cause of the others */
 #define SOCKET_BYTES   (1 << 20)
+#define GUARD_MS       20 /* a fast disk takes some tens of megabytes meanwhile */
 
 struct relay {
     uv_process_t process;
+    const struct transfers_options *opt;
+    struct timer guard;
+    bool lacks_space;           /* the guard has killed the helper */
     struct stream *data, *text; /* NULL: closed */
     struct channel *channel;    /* NULL: gone */
     struct buf said;
@@ -47,6 +54,8 @@ static int error_code(struct relay *r)
     const char *said = buf_str(&r->said);
     if (r->is_killed)
         return ERR_CANCELED;
+    if (r->lacks_space)
+        return ERR_LIMIT;
     if (r->exit_code == HELPER_NOT_FOUND || r->exit_code == HELPER_INVALID)
         return r->exit_code == HELPER_INVALID ? ERR_INVALID : ERR_NOT_FOUND;
     if (r->exit_code == HELPER_NO_SPACE ||
@@ -84,6 +93,7 @@ static void on_process_exit(uv_process_t *process, int64_t exit_status, int term
 {
     struct relay *r = CONTAINER_OF(process, struct relay, process);
     r->is_running = false;
+    timer_stop(&r->guard);
     r->exit_code = term_signal == 0 ? exit_status : -1;
     uv_close((uv_handle_t *)process, on_handle_closed);
 }
@@ -140,31 +150,68 @@ static int open_stream(struct relay *r, struct loop *loop, struct stream **ret)
     return ends[1];
 }
 
-struct relay *relay_start(struct loop *loop, const char *program, const char *const *words,
+static bool is_writer(const char *verb)
+{
+    static const char *const writers[] = {"compare", "receive", "seed", "unpack", "mirror"};
+    for (size_t i = 0; i < ARRAY_SIZE(writers); i++)
+        if (strcmp(verb, writers[i]) == 0)
+            return true;
+    return false;
+}
+
+/* A check beforehand is not enough: the source grows, several copies run at once, and an archive
+ * does not tell its size. */
+static void on_guard(struct timer *t)
+{
+    struct relay *r = CONTAINER_OF(t, struct relay, guard);
+    assert(r->is_running);
+    if (!reserve_is_short(r->opt)) {
+        timer_start(t, GUARD_MS);
+        return;
+    }
+    CLEANUP(freep) char *reserve = units_size_text((int64_t)reserve_of_node(r->opt));
+    r->lacks_space = true;
+    r->said.len = 0;
+    buf_addf(&r->said,
+             "not enough space on the target: the node keeps %s, and some inodes, free for its "
+             "tasks; free space there, or choose another node; ",
+             reserve);
+    (void)uv_process_kill(&r->process, SIGKILL); /* its sandbox follows */
+}
+
+struct relay *relay_start(const struct transfers_options *opt, const char *const *words,
                           struct channel *c, relay_done_cb done, void *arg)
 {
-    const char *args[WORDS_MAX + 3] = {"swarmd", HELPER_COMMAND};
+    struct loop *loop = opt->loop;
+    const char *args[WORDS_MAX + 4] = {"swarmd", HELPER_COMMAND};
+    CLEANUP(freep) char *reserve = NULL;
+    if (is_writer(words[0]))
+        reserve = xasprintf(RESERVE_WORD "%llu", (unsigned long long)reserve_of_node(opt));
     for (size_t i = 0; words[i] != NULL; i++) {
         assert(i < WORDS_MAX);
         args[i + 2] = words[i];
+        args[i + 3] = reserve;
     }
     struct relay *r = xcalloc(1, sizeof(*r));
-    *r =
-        (struct relay){.channel = c, .done = done, .arg = arg, .exit_code = -1, .has_handle = true};
+    *r = (struct relay){
+        .opt = opt, .channel = c, .done = done, .arg = arg, .exit_code = -1, .has_handle = true};
     CLEANUP(closep) int data = open_stream(r, loop, &r->data);
     CLEANUP(closep) int text = open_stream(r, loop, &r->text);
     uv_stdio_container_t stdio[] = {{.flags = UV_INHERIT_FD, .data.fd = data},
                                     {.flags = UV_INHERIT_FD, .data.fd = data},
                                     {.flags = UV_INHERIT_FD, .data.fd = text}};
     const uv_process_options_t options = {.exit_cb = on_process_exit,
-                                          .file = program,
+                                          .file = opt->program,
                                           .args = (char **)args,
                                           .stdio = stdio,
                                           .stdio_count = ARRAY_SIZE(stdio)};
     int rv = uv_spawn(loop_uv(loop), &r->process, &options); /* refuses a descriptor of -1 */
     r->is_running = rv == 0;
+    timer_init(&r->guard, loop, on_guard);
+    if (r->is_running && reserve != NULL)
+        timer_start(&r->guard, 0);
     if (rv < 0) {
-        buf_addf(&r->said, "start %s: %s", program, uv_strerror(rv));
+        buf_addf(&r->said, "start %s: %s", opt->program, uv_strerror(rv));
         uv_close((uv_handle_t *)&r->process, on_handle_closed);
     }
     return r;

@@ -10,8 +10,8 @@
 #include "common/err.h"
 
 struct channel;
-struct loop;
 struct relay;
+struct transfers_options;
 
 struct relay_result {
     /* 0 also for HELPER_PARTIAL. ERR_LIMIT: the disk is full; ERR_PRECONDITION: a program is
@@ -25,8 +25,9 @@ struct relay_result {
 typedef void (*relay_done_cb)(void *arg, const struct relay_result *result);
 
 /* `words` is NULL-terminated: the verb, the directory, and the rest. Borrows `c` until
- * relay_kill(), relay_detach() or `done`. A helper that cannot start is reported to `done`, too. */
-struct relay *relay_start(struct loop *loop, const char *program, const char *const *words,
+ * relay_kill(), relay_detach() or `done`. A helper that cannot start is reported to `done`, too.
+ * One that writes a copy is stopped with ERR_LIMIT when the disk is short (reserve.h). */
+struct relay *relay_start(const struct transfers_options *opt, const char *const *words,
                           struct channel *c, relay_done_cb done, void *arg);
 
 /* For the channel's on_data(), on_end() and on_drain(). */

@@ -198,8 +198,7 @@ static void start_helper(struct responder *r, char **users)
     bool is_part =
         q->kind == TRANSFER_REQUEST__KIND__BACKUP && q->part != TRANSFER_REQUEST__PART__WHOLE;
     r->stage = COPYING;
-    r->relay = relay_start(r->context->opt.loop, r->context->opt.program, is_part ? of_part : words,
-                           r->channel, on_copied, r);
+    r->relay = relay_start(&r->context->opt, is_part ? of_part : words, r->channel, on_copied, r);
 }
 
 static void on_frozen(void *arg)

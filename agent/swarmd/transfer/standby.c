@@ -222,7 +222,7 @@ static void seed(struct standby *s)
     CLEANUP(freep) char *bytes = xasprintf("%" PRIu64, s->bytes[s->n_seeded]);
     const char *const words[] = {"seed", dir, s->orders->standbys[s->n_seeded++]->volume, bytes,
                                  NULL};
-    s->relay = relay_start(opt->loop, opt->program, words, NULL, on_seeded, s);
+    s->relay = relay_start(opt, words, NULL, on_seeded, s);
 }
 
 static void order_pulls(struct standby *s, enum stage stage)
@@ -372,7 +372,7 @@ static void conclude(struct standby *s, bool was_interrupted)
     } else if (!was_interrupted && (s->stage == SWITCHING || s->error.code < 0)) {
         set_failure(s);
         s->due_ms = now_ms(s) + rest_ms(s);
-        s->needs_trim = s->error.code == ERR_LIMIT; /* others need the disk too */
+        s->needs_trim |= s->error.code == ERR_LIMIT; /* others need the disk too */
     }
     if (s->stage >= TRIMMING && !context_of(s)->is_closing)
         context_sweep(context_of(s));
@@ -561,6 +561,14 @@ void standbys_describe(const struct standbys *all, VolumeReport *report)
             field_set(&row->error, s->failure.msg);
             row->is_full = s->failure.code == ERR_LIMIT;
         }
+    }
+}
+
+void standbys_trim(struct standbys *all)
+{
+    LIST_FOR_EACH(s, &all->list, struct standby, link) {
+        s->needs_trim = true;
+        kick(s);
     }
 }
 

@@ -30,4 +30,7 @@ void standbys_describe(const struct standbys *all, VolumeReport *report);
 void standbys_stop(struct standbys *all);
 void standbys_free(struct standbys *all);
 
+/* Deletes the working copies, between two rounds. Each standby's last complete copy stays. */
+void standbys_trim(struct standbys *all);
+
 #endif

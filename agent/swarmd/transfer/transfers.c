@@ -7,6 +7,7 @@
 #include "agent/swarmd/transfer/context.h"
 #include "agent/swarmd/transfer/inventory.h"
 #include "agent/swarmd/transfer/pull.h"
+#include "agent/swarmd/transfer/reserve.h"
 #include "agent/swarmd/transfer/server.h"
 #include "agent/swarmd/transfer/standby.h"
 #include "agent/swarmd/volume/volume_move.h"
@@ -321,7 +322,8 @@ static void remove_volume(void *arg)
 {
     struct removal *r = arg;
     struct err e = {0};
-    int rv = volume_remove(r->context->opt.volumes, r->request->volume, VOLUME_REMOVE,
+    int rv = volume_remove(r->context->opt.volumes, r->request->volume,
+                           r->request->only_superseded ? VOLUME_REMOVE_SUPERSEDED : VOLUME_REMOVE,
                            &r->context->is_closing, &e);
     field_set(&r->request->error, rv < 0 ? e.msg : "");
     if (rv == 0)
@@ -436,6 +438,17 @@ const VolumeReport *transfers_volumes(struct transfers *t)
 void transfers_on_users(struct transfers *t)
 {
     (void)inventory_refresh(t->inventory, NULL);
+}
+
+void transfers_check_space(struct transfers *t)
+{
+    struct transfer_context *c = &t->context;
+    if (c->is_disk_short == reserve_is_short(&c->opt))
+        return;
+    c->is_disk_short = !c->is_disk_short;
+    (void)inventory_refresh(t->inventory, NULL);
+    if (c->is_disk_short)
+        standbys_trim(c->standbys);
 }
 
 const char *transfers_open_port(struct transfers *t, uint32_t duration_ms)

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/disk/disk_space.h"
 #include "common/err.h"
 #include "common/id.h"
 #include "common/net/rpc.h"
@@ -50,6 +51,7 @@ struct transfers_options {
     struct volumes *volumes;
     const char *program; /* whose main() calls helper_main() */
     uint16_t port;
+    struct disk_limits disk_limits; /* reserve.h */
     const struct transfers_ops *ops;
     void *arg;
 };
@@ -69,6 +71,8 @@ void transfers_on_note(struct transfers *t, const ProtobufCMessage *m);
 void transfers_on_left(struct transfers *t);
 /* A container with a volume has started or ended. */
 void transfers_on_users(struct transfers *t);
+/* Call it every few seconds: if the disk has become short, copies give way (reserve.h). */
+void transfers_check_space(struct transfers *t);
 /* This node's volumes, borrowed until the loop turns. NULL: not listed yet, ask again soon. */
 const VolumeReport *transfers_volumes(struct transfers *t);
 

@@ -321,7 +321,8 @@ json_t *volume_list(struct volumes *vs, const struct filters *f, json_t *warning
 /* --- removing -------------------------------------------------------------------------------- */
 
 /* Returns 1, and does nothing, for a plugin's volume. */
-static int take_out(struct volumes *vs, const char *name, char **ret_aside, struct err *e)
+static int take_out(struct volumes *vs, const char *name, enum volume_remove_mode mode,
+                    char **ret_aside, struct err *e)
 {
     struct volume *v;
     LOCKED(vs);
@@ -330,6 +331,8 @@ static int take_out(struct volumes *vs, const char *name, char **ret_aside, stru
         rv = volume_check_unused(v, e);
     if (rv < 0)
         return rv;
+    if (mode == VOLUME_REMOVE_SUPERSEDED && v->mark.state != MARK_SUPERSEDED)
+        return err_set(e, ERR_CONFLICT, "volume %s is not superseded", name);
     if (v->driver != NULL)
         return 1;
     rv = volume_set_take_out(vs, v, ret_aside, e);
@@ -341,7 +344,7 @@ int volume_remove(struct volumes *vs, const char *name, enum volume_remove_mode 
 {
     CLEANUP(freep) char *aside = NULL;
     plugin_volume_discover(vs, name, cancel);
-    int rv = take_out(vs, name, &aside, e);
+    int rv = take_out(vs, name, mode, &aside, e);
     if (rv == 0)
         volume_set_delete(vs, aside);
     return rv > 0 ? plugin_volume_remove(vs, name, mode, cancel, e) : rv;

@@ -101,8 +101,8 @@ json_t *volume_list(struct volumes *vs, const struct filters *f, json_t *warning
 
 /* Gone for everybody at once, its name free; then deletes its files. ERR_EXISTS: "remove V: volume
  * is in use - [ids]"; ERR_NOT_FOUND as above. With FORCE, a volume whose plugin does not answer
- * is forgotten by this node. */
-enum volume_remove_mode { VOLUME_REMOVE, VOLUME_REMOVE_FORCE };
+ * is forgotten by this node. With SUPERSEDED, any other volume is refused. */
+enum volume_remove_mode { VOLUME_REMOVE, VOLUME_REMOVE_FORCE, VOLUME_REMOVE_SUPERSEDED };
 int volume_remove(struct volumes *vs, const char *name, enum volume_remove_mode mode,
                   const atomic_bool *cancel, struct err *e);
 

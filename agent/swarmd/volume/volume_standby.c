@@ -169,7 +169,38 @@ int volume_standby_trim(struct volumes *vs, struct id id, struct err *e)
 
 int volume_standby_discard(struct volumes *vs, struct id id, struct err *e)
 {
+    /* First, so that a standby that is deleted in place never counts as complete. */
+    CLEANUP(freep) char *manifest = path_of(id, "/good/" MANIFEST);
+    (void)unlinkat(vs->dirfd, manifest, 0);
     return discard(vs, id, "", e);
+}
+
+int volume_standby_remove(struct volumes *vs, const char *name, struct err *e)
+{
+    CLEANUP(buf_done) struct buf ids = {0};
+    size_t n_removed = 0;
+    if (volume_check_name(name, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *rest = xasprintf("/good/%s", name);
+    volume_standby_list(vs, &ids);
+    for (size_t i = 0; i < ids.len / sizeof(struct id); i++) {
+        struct id id = ((struct id *)ids.data)[i];
+        CLEANUP(freep) char *path = path_of(id, rest);
+        if (faccessat(vs->dirfd, path, F_OK, 0) < 0)
+            continue;
+        if (volume_standby_discard(vs, id, e) < 0)
+            return e->code;
+        n_removed++;
+    }
+    if (n_removed == 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "this host has no standby of volume %s: name its node with --node", name);
+    {
+        LOCKED(vs);
+        volume_set_changed(vs, NULL);
+    }
+    volumes_sweep(vs);
+    return 0;
 }
 
 void volume_standby_report(const struct volumes *vs, VolumeReport *report)

@@ -38,6 +38,9 @@ int volume_standby_switch(struct volumes *vs, const VolumeOrders *orders, const 
 int volume_standby_trim(struct volumes *vs, struct id id, struct err *e);
 /* Leaves all of it to volumes_sweep(). */
 int volume_standby_discard(struct volumes *vs, struct id id, struct err *e);
+/* Deletes every standby that has the volume, and returns when the space is free. It may overlap
+ * with a round, which then fails. */
+int volume_standby_remove(struct volumes *vs, const char *name, struct err *e);
 
 /* Adds the volumes of all complete standbys. Called with the lock held. */
 void volume_standby_report(const struct volumes *vs, VolumeReport *report);
