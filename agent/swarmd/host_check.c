@@ -4,7 +4,9 @@
 #include "agent/swarmd/agent_internal.h"
 #include "agent/swarmd/doctor/host_findings.h"
 #include "agent/swarmd/doctor/host_security.h"
+#include "agent/swarmd/doctor/oom_kills.h"
 #include "agent/swarmd/doctor/peer_check.h"
+#include "agent/swarmd/doctor/volume_findings.h"
 #include "agent/swarmd/managed/managed.h"
 #include "agent/swarmd/network/peer_probe.h"
 #include "agent/swarmd/network/ports/listeners.h"
@@ -35,17 +37,28 @@ struct host_check {
     size_t n_security_checks;
     struct leader_request *periodic; /* the one that is being answered, or NULL */
     struct host_survey periodic_survey;
+    HostChecked *of_volumes, *periodic_of_volumes; /* read with each of the two surveys */
+    struct oom_kills oom_kills;
     struct defer finish_close;
     void (*closed)(void *arg);
     void *closed_arg;
 };
 
-static void survey(void *arg)
+static void check_volumes(const struct agent *g, HostChecked **found)
 {
-    host_survey_read(&((struct host_check *)arg)->survey);
+    message_freep(found);
+    *found = volume_findings(g->volumes, g->options->data_root, g->options->disk_limits);
 }
 
-static HostChecked *judge(const struct host_check *c, const struct host_survey *survey)
+static void survey(void *arg)
+{
+    struct host_check *c = arg;
+    host_survey_read(&c->survey);
+    check_volumes(c->agent, &c->of_volumes);
+}
+
+static HostChecked *judge(struct host_check *c, const struct host_survey *survey,
+                          const HostChecked *of_volumes)
 {
     const struct agent *g = c->agent;
     CLEANUP(freep) char *plugin_warning = g->plugins != NULL ? managed_warning(g->plugins) : NULL;
@@ -64,7 +77,13 @@ static HostChecked *judge(const struct host_check *c, const struct host_survey *
                            .root = c->root,
                            .now_ns = loop_wall_ns(g->loop)};
     node_info(g->node, &h.node);
-    return host_findings(&h);
+    HostChecked *all = host_findings(&h);
+    all->findings = xreallocarray((void *)all->findings, all->n_findings + of_volumes->n_findings,
+                                  sizeof(HostFinding *));
+    for (size_t i = 0; i < of_volumes->n_findings; i++)
+        all->findings[all->n_findings++] = message_copy(&of_volumes->findings[i]->base);
+    oom_kills_check(&c->oom_kills, g->runner, loop_now_ms(g->loop), all);
+    return all;
 }
 
 static void close_if_idle(struct host_check *c)
@@ -77,7 +96,7 @@ static void close_if_idle(struct host_check *c)
 static void on_scanned(void *arg)
 {
     struct host_check *c = arg;
-    HostChecked *result = c->closed == NULL ? judge(c, &c->survey) : NULL;
+    HostChecked *result = c->closed == NULL ? judge(c, &c->survey, c->of_volumes) : NULL;
     while (c->n_waiters > 0) {
         c->n_waiters--;
         c->waiters[c->n_waiters].cb(c->waiters[c->n_waiters].arg, result);
@@ -287,12 +306,14 @@ static void renew_survey(void *arg)
     struct host_check *c = arg;
     c->periodic->of_peers = peer_check_run(c->periodic->request, "");
     host_survey_renew(&c->periodic_survey);
+    check_volumes(c->agent, &c->periodic_of_volumes);
 }
 
 static void on_survey_renewed(void *arg)
 {
     struct host_check *c = arg;
-    c->periodic->of_host = c->closed == NULL ? judge(c, &c->periodic_survey) : NULL;
+    c->periodic->of_host =
+        c->closed == NULL ? judge(c, &c->periodic_survey, c->periodic_of_volumes) : NULL;
     on_part_done(c->periodic);
 }
 
@@ -357,6 +378,9 @@ static void on_finish_close(struct defer *d)
     struct host_check *c = CONTAINER_OF(d, struct host_check, finish_close);
     void (*closed)(void *arg) = c->closed;
     void *arg = c->closed_arg;
+    message_freep(&c->of_volumes);
+    message_freep(&c->periodic_of_volumes);
+    oom_kills_done(&c->oom_kills);
     free(c);
     closed(arg);
 }

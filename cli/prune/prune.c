@@ -314,8 +314,14 @@ static int prune_host(void *arg, struct client *c, const char *node, json_t *res
         json_t *response = json_null();
         if (is_included(p->opts, kind) &&
             (make_query(&q, p, node, kind, includes_all(p->opts, kind), e) < 0 ||
-             post(p, c, query_path(&q), p->is_dry_run ? body : NULL, &response, e) < 0))
-            return e->code;
+             post(p, c, query_path(&q), p->is_dry_run ? body : NULL, &response, e) < 0)) {
+            /* Networks need the manager, which a full disk stops. The later kinds make room. */
+            if (kind != NETWORKS || node != NULL)
+                return e->code;
+            (void)err_wrap(e, "the networks were not pruned");
+            first = first.code < 0 ? first : *e;
+            response = json_null();
+        }
         json_array_append_new(responses, response);
         add_gone(json_get(body, "Gone"), kind, response);
         note_errors(response, &first);

@@ -127,6 +127,20 @@ static void check_host_names(struct app *a, json_t *findings)
     }
 }
 
+/* A warning: the swarm works, but a person has yet to look at the copy that was left. */
+static void check_lost_data(struct app *a, json_t *findings)
+{
+    CLEANUP(json_decrefp) json_t *timeline = NULL;
+    size_t i;
+    json_t *open;
+    (void)app_get(a, "/swarm.v1/timeline?limit=1", &timeline, NULL); /* as for the images */
+    json_array_foreach(json_get(timeline, "Open"), i, open)
+        if (spec_says(open, "Kind", "data-loss") || spec_says(open, "Kind", "anonymous-volume"))
+            doctor_add(findings,
+                       (struct finding_head){"", "data", "warning", spec_text(open, "Command")},
+                       "%s %s", spec_text(open, "Subject"), spec_text(open, "Message"));
+}
+
 static void check_swarm(struct app *a, const json_t *info, json_t *findings)
 {
     CLEANUP(json_decrefp) json_t *quorum = ask(a, findings, "quorum", "/swarm.v1/quorum");
@@ -156,6 +170,7 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
     check_redundancy(a, findings);
     check_images(a, findings);
     check_alerts(a, findings);
+    check_lost_data(a, findings);
     CLEANUP(json_decrefp) json_t *scanners = NULL;
     if (app_get(a, "/swarm.v1/advisories?prove=1", &scanners, NULL) == 0) /* as for the images */
         doctor_judge_scanners(findings, scanners, app_now_ns());

@@ -143,16 +143,34 @@ static int check_standby(struct app *a, const char *name, const char *node, stru
     return rv < 0 ? err_set(e, rv, "node %s has no standby of volume %s", node, name) : 0;
 }
 
+/* A full disk stops the manager. This host can still delete a copy that no task may use. */
+static int rm_without_leader(struct app *a, const struct opts *o, const char *name, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL, *volume = NULL;
+    const char *node = opts_text(o, "node");
+    struct err ignored = {0};
+    bool is_here = app_get(a, "/info", &info, &ignored) == 0 &&
+                   (spec_says(info, "Name", node) || spec_says(info, "Swarm.NodeID", node));
+    if (is_here && opts_switch(o, "standby"))
+        return app_remove(a, "/swarm.v1/standbys/%s", name, opts_switch(o, "force"), e);
+    if (is_here && app_getf(a, "/volumes/%s", name, &volume, &ignored) == 0 &&
+        spec_says(volume, "Status.State", "superseded"))
+        return app_remove(a, "/volumes/%s", name, false, e);
+    return err_wrap(e, "--node needs the leader; on that host, the command works without --node");
+}
+
 static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
 {
     bool is_standby = opts_switch(o, "standby");
     if (is_standby && !opts_is_set(o, "node"))
-        return err_set(e, ERR_INVALID, "--standby needs --node: see `%s volume ls`", a->prog);
+        return app_remove(a, "/swarm.v1/standbys/%s", arg, opts_switch(o, "force"), e);
     if (!opts_is_set(o, "node"))
         return app_remove(a, "/volumes/%s", arg, opts_switch(o, "force"), e);
     int rv = is_standby ? check_standby(a, arg, opts_text(o, "node"), e) : 0;
     if (rv == 0)
         rv = remove_from_node(a, arg, opts_text(o, "node"), is_standby ? "standby" : NULL, e);
+    if (rv == ERR_UNAVAILABLE)
+        return rm_without_leader(a, o, arg, e);
     if (rv == 0)
         app_print_line(a, arg);
     return rv == ERR_NOT_FOUND && opts_switch(o, "force") ? 0 : rv;
@@ -184,6 +202,9 @@ static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
         !app_confirm(a, "the copies that moves have left behind on all nodes"))
         return 0;
     int rv = app_get(a, "/swarm.v1/volumes", &answer, e);
+    if (rv == ERR_UNAVAILABLE)
+        return err_wrap(e, "only the leader knows which copies are spare; if the disk is full, "
+                           "`swarm doctor` lists this host's, and how to delete each");
     size_t i, removed = 0;
     json_int_t bytes = 0;
     json_t *row;
@@ -219,6 +240,23 @@ static int volume_prune(struct app *a, const struct opts *o, struct err *e)
     return opts_switch(o, "superseded") ? prune_superseded(a, o, e) : prune_volumes(a, o, e);
 }
 
+static int settle_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    (void)o;
+    query_init(&q, "/swarm.v1/volumes/%s/settle", arg);
+    int rv = client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
+    if (rv == 0)
+        app_print_line(a, arg);
+    return rv;
+}
+
+static int volume_settle(struct app *a, const struct opts *o, struct err *e)
+{
+    (void)e;
+    return app_for_each_arg(a, o, settle_one);
+}
+
 /* ---- the table ---- */
 
 static const struct flag create_own[] = {
@@ -237,7 +275,7 @@ static const struct flag rm_own[] = {
     {"node", 0, FLAG_TEXT, "node",
      "Remove the volume from this node instead of the local host (not in docker)", NULL},
     {"standby", 0, FLAG_SWITCH, NULL,
-     "With --node: remove its standby copy, and those made with it (not in docker)", NULL},
+     "Remove the volume's standby copy, and those made with it (not in docker)", NULL},
     {0},
 };
 static const struct flag prune_own[] = {
@@ -255,6 +293,7 @@ static const struct flag *const pruning_flags[] = {prune_own, prune_flags, NULL}
 static const struct flag *const release_flags[] = {volume_release_flags, NULL};
 static const struct flag *const restore_flags[] = {volume_restore_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
+static const struct flag *const settle_flags[] = {NULL};
 
 const struct command volume_commands[] = {
     /* clang-format off */
@@ -267,6 +306,7 @@ const struct command volume_commands[] = {
     {"volume", "release", "VOLUME", 1, 1, false, release_flags, volume_release, "Let the tasks that wait for a volume start with its standby, another copy, or without its data (not in docker)"},
     {"volume", "restore", "VOLUME FILE|-", 2, 2, false, restore_flags, volume_restore, "Create or replace a volume on any node from a tar archive (not in docker)"},
     {"volume", "rm", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, rm_flags, volume_rm, "Remove volumes"},
+    {"volume", "settle", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, settle_flags, volume_settle, "Accept that a volume lost data, which ends its alert; deletes nothing (not in docker)"},
     {0},
     /* clang-format on */
 };

@@ -25,7 +25,10 @@
 #include "manager/store/schedule/schedule.h"
 #include "manager/store/upgrade/upgrade_record.h"
 #include "manager/store/volumes/volume_standby.h"
+#include "manager/store/volumes/volume_wait.h"
+#include "manager/timeline/data_conditions.h"
 #include "manager/timeline/entry.h"
+#include "proto/node/host_finding.h"
 #include "proto/spec/stack_label.h"
 
 #define COMMIT_NS_MAX        (3 * SECOND_NS) /* from a decision to its event */
@@ -356,7 +359,7 @@ static void check_errors(struct check *c, const json_t *findings)
     json_array_foreach(findings, i, f) {
         const char *name = text_of(f, "Check");
         if (strcmp(text_of(f, "Level"), "error") == 0 && strcmp(name, "disk") != 0 &&
-            strcmp(name, "certificates") != 0)
+            strcmp(name, "certificates") != 0 && strcmp(name, HOST_CHECK_VOLUMES) != 0)
             check_fails(c, (struct failure){.key = name, .command = text_of(f, "Remedy")},
                         "fails the %s check: %s", name, text_of(f, "Message"));
     }
@@ -456,9 +459,12 @@ static void check_health(struct check *c, bool holds, bool is_outage)
         const struct failure f = {.is_warning = h->level != HEALTH_ERROR,
                                   .key = is_outage ? "outage" : NULL,
                                   .command = command};
-        check_fails(c, f, "%s%s",
+        CLEANUP(freep) char *wait = NULL;
+        if (h->cause != NULL && h->cause->error[0] == '\0' && c->ops->volume_reports != NULL)
+            wait = volume_wait_of_task(c->store, c->ops->volume_reports(c->arg), h->cause);
+        check_fails(c, f, "%s%s%s%s",
                     is_outage && h->state != HEALTH_DOWN ? "has no running task, and " : "",
-                    message);
+                    message, wait != NULL ? ": " : "", wait != NULL ? wait : "");
     } else if (h->state > HEALTH_RUNNING && h->state != HEALTH_UPDATE_PAUSED) {
         check_unknown(c);
     }
@@ -569,12 +575,16 @@ const struct condition conditions[] = {
     {"image-missing",      OF_SWARM,   30,    5, 0,                       check_images},
     {"alert-receiver",     OF_SWARM,  300,    5, FOR_ADMINS,              check_receivers},
     {"standby",            OF_SWARM,   60,    0, 0,                       check_standbys},
+    {"data-loss",          OF_SWARM,    0,    0, 0,                       check_data_losses},
+    {"anonymous-volume",   OF_SWARM,   10,    5, 0,                       check_anonymous_volumes},
     {"upgrade-stopped",    OF_SWARM,    0,    0, FOR_ADMINS,              check_upgrade},
     {"offsite-backup",     OF_SWARM,    0,    0, 0,                       check_offsite},
     {"https-certificate",  OF_SWARM,   60,    0, 0,                       check_host_names},
     {"proxy",              OF_SWARM,   30,    5, 0,                       check_proxies},
     {"node-down",          OF_NODE,     0,    5, ESCALATES,               check_node_down},
     {"disk",               OF_NODE,     0,    5, ASKS_HOSTS,              check_disk},
+    {"volume-full",        OF_NODE,     0,   10, ASKS_HOSTS,              check_full_volumes},
+    {"oom-kill",           OF_NODE,     0,    0, 0,                       check_oom_kills},
     {"host-fault",         OF_NODE,     0,    5, 0,                       check_fault},
     {"certificate",        OF_NODE,     0,    0, ASKS_HOSTS,              check_certificate},
     {"doctor",             OF_NODE,    30,    5, ASKS_HOSTS | FOR_ADMINS, check_doctor},

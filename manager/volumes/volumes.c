@@ -3,11 +3,13 @@
 
 #include "common/mem.h"
 #include "manager/store/rules/pass.h"
+#include "manager/store/volumes/volume_loss.h"
 #include "manager/volumes/claims.h"
 #include "manager/volumes/kept.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/orders.h"
 #include "manager/volumes/standbys.h"
+#include "manager/volumes/superseded.h"
 #include "proto/node.pb-c.h"
 
 #define RESEND_MS     500
@@ -31,6 +33,7 @@ struct round {
 struct removal {
     struct id request, node;
     char *answer; /* NULL: none yet */
+    char *volume; /* until the losses whose writes were in that copy are settled; else NULL */
 };
 
 struct volumes {
@@ -230,6 +233,7 @@ static const struct resource *review_claims(struct volumes *v, struct review *r,
     while (record != NULL) {
         claims_review(r, record);
         standbys_review(r, record, v->ops, v->arg);
+        superseded_review(r, record, v->ops, v->arg);
         record = volume_next_record(v->store, record);
         if (is_full(v, r->edits, c))
             break;
@@ -279,6 +283,15 @@ static void remove_kept_of_lost_services(struct volumes *v)
         kept_remove_orphans(v->store, v->reports, &v->removed_services, n->id, v->ops, v->arg);
 }
 
+/* A person who deletes the copy that was left has settled the loss of its writes. */
+static void settle_removed(struct volumes *v, struct volume_edits *edits)
+{
+    for (struct removal *r = v->removals; r < v->removals + REMOVALS_KEPT; r++)
+        if (r->volume != NULL && r->answer != NULL && r->answer[0] == '\0' &&
+            volume_loss_settle(edits, r->volume, r->node) == 0)
+            free(STEAL(r->volume));
+}
+
 /* Claims come first: a move must know all users of its volume. */
 static bool decide(struct pass *p, Change *c)
 {
@@ -286,6 +299,7 @@ static bool decide(struct pass *p, Change *c)
     struct volume_edits edits;
     volume_edits_init(&edits, v->store, v->loop);
     remove_kept_of_lost_services(v);
+    settle_removed(v, &edits);
     mark_slots_of_ready_nodes(v, c);
     adopt_marked(v, &edits, c);
     bool is_adopted = edits.n == 0 && v->slots.len == 0 && v->ready.len == 0;
@@ -339,8 +353,10 @@ void volumes_free(struct volumes *v)
     buf_done(&v->ready);
     volume_orders_done(&v->orders);
     volume_reports_free(v->reports);
-    for (size_t i = 0; i < REMOVALS_KEPT; i++)
+    for (size_t i = 0; i < REMOVALS_KEPT; i++) {
         free(v->removals[i].answer);
+        free(v->removals[i].volume);
+    }
     free(v);
 }
 
@@ -358,6 +374,7 @@ static void on_removed(struct volumes *v, struct id node, const uint8_t *p, size
     struct removal *r = said != NULL ? find_removal(v, field_id(said->request_id), node) : NULL;
     if (r != NULL && r->answer == NULL)
         r->answer = xstrndup(said->error, STORE_TEXT_BYTES_MAX);
+    pass_mark(&v->pass);
     object_free(said);
 }
 
@@ -405,6 +422,10 @@ const char *volumes_remove(struct volumes *v, struct id request, struct id node,
         return "the node has no connection to the leader";
     r = &v->removals[v->next_removal++ % REMOVALS_KEPT];
     free(r->answer);
+    free(r->volume);
     *r = (struct removal){.request = request, .node = node};
+    if (id_is_none(standby) &&
+        volume_reports_find(v->reports, node, name, NODE_VOLUME__STATE__CURRENT) != NULL)
+        r->volume = xstrdup(name);
     return NULL;
 }

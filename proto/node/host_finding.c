@@ -36,9 +36,11 @@ json_t *host_findings_json(HostFinding *const *findings, size_t n, HostFinding__
     for (size_t i = 0; i < n; i++) {
         const HostFinding *f = findings[i];
         if (f->level >= least)
-            json_array_append_new(all, json_pack("{so ss so so}", "Check", text(f->check), "Level",
-                                                 level_name(f->level), "Message", text(f->message),
-                                                 "Remedy", text(f->remedy)));
+            json_array_append_new(all,
+                                  json_pack("{so ss so so so*}", "Check", text(f->check), "Level",
+                                            level_name(f->level), "Message", text(f->message),
+                                            "Remedy", text(f->remedy), "Subject",
+                                            f->subject[0] != '\0' ? text(f->subject) : NULL));
     }
     return all;
 }

@@ -6,6 +6,10 @@
 
 #include "proto/health.pb-c.h"
 
+/* The checks whose findings have a subject, which is the member "Subject" of their JSON. */
+#define HOST_CHECK_VOLUMES "volumes"
+#define HOST_CHECK_MEMORY  "memory"
+
 #define HOST_CHECK_PEERS_MAX   16
 #define HOST_CHECK_MISSING_MAX 64 /* tasks in HostChecked.missing_tasks */
 

@@ -11,6 +11,7 @@
 #include "manager/api/request/scoped_names.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/volumes/volume_choice.h"
+#include "manager/store/volumes/volume_loss.h"
 #include "manager/store/volumes/volume_standby.h"
 #include "manager/store/volumes/volume_wait.h"
 
@@ -360,10 +361,11 @@ static int check_delete(const struct request *q, const struct node **ret, struct
     const VolumeRecord *r = volume_record(s, name);
     const char *host = volume_node_name(s, r, node);
     if (!volume_reports_are_fresh(volumes_reported(q), node) || q->api->ops->remove_volume == NULL)
-        return err_set(e, ERR_PRECONDITION,
-                       "cannot remove volume %s: node %s is down, or its swarmd is too old; run "
-                       "`swarm volume rm %s` on that host",
-                       name, host, name);
+        return err_set(
+            e, ERR_PRECONDITION,
+            "cannot remove volume %s: node %s is down, or its swarmd is too old; run "
+            "`swarm volume rm %s%s` on that host, or `swarm volume settle %s` if the host is gone",
+            name, host, request_flag(q, "standby") ? "--standby " : "", name, name);
     const VolumeCopy *copy = volume_copy_on(r, node);
     if (copy != NULL && copy->promotes.len > 0 && request_flag(q, "standby"))
         return err_set(e, ERR_CONFLICT, "node %s is turning its standby into volume %s", host,
@@ -391,6 +393,42 @@ static int check_delete(const struct request *q, const struct node **ret, struct
     return 0;
 }
 
+/* A manager with a low disk accepts no changes, and a removal must still make room there. */
+static bool can_write(const struct request *q)
+{
+    return q->api->ops->is_recording == NULL || q->api->ops->is_recording(q->api->arg);
+}
+
+static void on_settled(struct request *q)
+{
+    reply_nothing(q, 204);
+}
+
+/* True: a change was proposed, which ends the request. */
+static bool settles(struct request *q)
+{
+    CLEANUP(volume_edits_done) struct volume_edits edits;
+    volume_edits_init(&edits, q->api->store, q->api->loop);
+    if (volume_loss_settle(&edits, q->word, (struct id){0}) == 0)
+        return false;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    volume_edits_commit(&edits, c);
+    propose_choice(q, c, on_settled);
+    return true;
+}
+
+void volumes_settle(struct request *q)
+{
+    struct err e = {0};
+    if (repeat_is_answered(q, on_settled))
+        return;
+    if (volumes_check_scope(q, &e) == 0 && !settles(q))
+        (void)err_set(&e, ERR_NOT_FOUND,
+                      "volume %s has no loss of data to settle: see `swarm report`", q->word);
+    if (e.code < 0)
+        reply_error(q, &e);
+}
+
 static void on_history_dropped(struct request *q)
 {
     if (!request_wait(q))
@@ -403,7 +441,7 @@ static bool drops_history(struct request *q, const struct node *n)
 {
     const struct store *s = q->api->store;
     const VolumeCopy *copy = volume_copy_on(volume_record(s, q->word), n->id);
-    if (q->was_applied || q->done_index != 0 || copy == NULL)
+    if (q->was_applied || q->done_index != 0 || copy == NULL || !can_write(q))
         return false;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t))

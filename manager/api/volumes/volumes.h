@@ -13,6 +13,7 @@ const struct volume_reports *volumes_reported(const struct request *q);
 /* volumes.c */
 request_handler volumes_list; /* all, or those of the name q->word */
 request_handler volumes_delete;
+request_handler volumes_settle;
 
 /* volume_steer.c */
 request_handler volumes_move;

@@ -7,6 +7,7 @@
 #include "agent/swarmd/api/events/tell.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "agent/swarmd/volume/volume.h"
+#include "agent/swarmd/volume/volume_standby.h"
 #include "common/api/field_effect.h"
 #include "common/api/fields.h"
 #include "common/json.h"
@@ -123,6 +124,11 @@ static int act_remove(struct volume_call *c, struct err *e)
     return rv == ERR_NOT_FOUND && c->force ? 0 : rv;
 }
 
+static int act_remove_standby(struct volume_call *c, struct err *e)
+{
+    return volume_standby_remove(c->api->volumes, c->name, e);
+}
+
 static int act_prune(struct volume_call *c, struct err *e)
 {
     (void)e;
@@ -179,6 +185,12 @@ void api_volume_remove(struct api *a, struct http_request *r, const char *name)
                                 .action = "destroy",
                                 .name = xstrdup(name),
                                 .force = http_param_bool(&r->query, "force", false)});
+}
+
+void api_standby_remove(struct api *a, struct http_request *r, const char *name)
+{
+    begin(a, r,
+          &(struct volume_call){.act = act_remove_standby, .status = 204, .name = xstrdup(name)});
 }
 
 void api_volume_prune(struct api *a, struct http_request *r, const char *name)

@@ -7,7 +7,7 @@
 /* ---- volumes.c ---- */
 
 api_handler api_volume_list, api_volume_create, api_volume_inspect, api_volume_remove,
-    api_volume_prune;
+    api_volume_prune, api_standby_remove;
 
 /* ---- volume_archive.c ---- */
 

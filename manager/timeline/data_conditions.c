@@ -1,0 +1,171 @@
+/* data_conditions.c - see data_conditions.h. */
+#include "manager/timeline/data_conditions.h"
+
+#include <inttypes.h>
+
+#include "common/clock.h"
+#include "common/mem.h"
+#include "common/time_units.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_loss.h"
+#include "manager/store/volumes/volume_reports.h"
+#include "manager/timeline/entry.h"
+#include "proto/filters.h"
+#include "proto/node/host_finding.h"
+#include "proto/spec/stack_label.h"
+
+#define ANONYMOUS_LOOK_NS (10 * SECOND_NS)
+#define LOST_TASKS_MAX    10000 /* that one look visits */
+
+static const char *stack_of_service(const struct store *s, const char *name)
+{
+    const struct service *svc = store_service_named(s, name);
+    return svc != NULL ? stack_of_service_labels(svc->o->spec->labels, svc->o->spec->n_labels)
+                       : NULL;
+}
+
+static const char *stack_of_volume(const struct store *s, const char *name)
+{
+    const VolumeRecord *r = volume_record(s, name);
+    return r != NULL && r->n_claims > 0 ? stack_of_service(s, r->claims[0]->service) : NULL;
+}
+
+void check_data_losses(struct check *c)
+{
+    for (const struct resource *r = NULL; (r = volume_next_record(c->store, r)) != NULL;) {
+        for (size_t i = 0; i < r->o->volume->n_losses; i++) {
+            const VolumeLoss *loss = r->o->volume->losses[i];
+            CLEANUP(freep) char *text = volume_loss_text(loss);
+            CLEANUP(freep)
+            char *key = xasprintf("%s/%s/%" PRId64, id_text(r->id).s,
+                                  id_text(field_id(loss->node_id)).s, loss->at_ns);
+            CLEANUP(freep)
+            char *command = xasprintf("rescue what you need from the copies in `swarm volume ls`, "
+                                      "then: swarm volume settle %s",
+                                      r->o->name);
+            const struct failure f = {.key = key,
+                                      .subject = r->o->name,
+                                      .stack = stack_of_volume(c->store, r->o->name),
+                                      .command = command,
+                                      .since_ns = loss->at_ns};
+            check_fails(c, f, "%s", text);
+        }
+    }
+}
+
+/* ---- anonymous volumes */
+
+/* One incident for a service, however many of its tasks have left a volume behind. */
+static void fail_anonymous(struct check *c, struct map *told, const struct service *svc,
+                           const struct node *n, const char *volume, int64_t created_ns)
+{
+    if (svc == NULL || spec_is_job(svc->o->spec) ||
+        filters_is_label(VOLUME_PIN_LABEL "=false", svc->o->spec->labels, svc->o->spec->n_labels) ||
+        map_set(told, svc->id.b, ID_BYTES, told) != NULL)
+        return;
+    const struct id_text key = id_text(svc->id);
+    CLEANUP(freep) char *host = entry_node_name(n);
+    const struct failure f = {
+        .is_warning = true,
+        .key = key.s,
+        .subject = svc->o->spec->name,
+        .stack = stack_of_service(c->store, svc->o->spec->name),
+        .command = "mount a named volume or a tmpfs there, rescue what you need from the copies in "
+                   "`swarm volume ls`, then on their nodes: swarm system prune --volumes"};
+    check_fails(c, f,
+                "lost the writes from %.19sZ until its task ended: they are in the anonymous "
+                "volume %s on node %s, and every task gets a new one",
+                time_rfc3339(created_ns).s, volume, host);
+}
+
+static void check_kept_volumes(struct check *c, struct map *told, const struct node *n,
+                               const VolumeReport *said)
+{
+    for (size_t i = 0; i < said->n_volumes; i++) {
+        const NodeVolume *v = said->volumes[i];
+        if (v->kept_from[0] == '\0' || v->n_users > 0 || v->bytes == 0)
+            continue;
+        CLEANUP(freep) char *service = xstrndup(v->kept_from, strcspn(v->kept_from, ".:"));
+        CLEANUP(freep) char *volume = xasprintf("%s (%s)", v->name, v->kept_from);
+        fail_anonymous(c, told, store_service_named(c->store, service), n, volume, v->created_ns);
+    }
+}
+
+/* A node that is down reports nothing, so only the spec can tell that its task had one. */
+static void check_lost_task(struct check *c, struct map *told, const struct node *n,
+                            const struct task *t)
+{
+    const ContainerSpec *spec = t->spec->spec->container;
+    if (spec == NULL || t->slot == 0 || t->desired != TASK_STATE__SHUTDOWN ||
+        t->state != TASK_STATE__RUNNING)
+        return;
+    for (size_t i = 0; i < spec->n_mounts; i++) {
+        const Mount *m = spec->mounts[i];
+        if (m->type != MOUNT__TYPE__VOLUME || m->source[0] != '\0' || m->read_only)
+            continue;
+        CLEANUP(freep) char *volume = xasprintf("at %s", m->target);
+        fail_anonymous(c, told, store_task_service(c->store, t), n, volume, t->created_at_ns);
+    }
+}
+
+/* It walks all nodes, so it looks only now and then until it finds a problem. */
+void check_anonymous_volumes(struct check *c)
+{
+    if (c->ops->volume_reports == NULL ||
+        (!c->has_incident && c->since_ns / ANONYMOUS_LOOK_NS == c->now_ns / ANONYMOUS_LOOK_NS))
+        return;
+    const struct volume_reports *reports = c->ops->volume_reports(c->arg);
+    size_t n_visited = 0;
+    struct map told;
+    map_init(&told, 0);
+    for (const struct node *n = NULL; (n = store_next_node(c->store, n)) != NULL;) {
+        const VolumeReport *said = volume_reports_of(reports, n->id);
+        if (said != NULL)
+            check_kept_volumes(c, &told, n, said);
+        if (!n->o->left && volume_node_can_move(c->store, n) &&
+            !volume_reports_are_fresh(reports, n->id))
+            check_unknown(c);
+        for (const struct task *t = volume_node_is_lost(n) ? store_node_tasks(c->store, n) : NULL;
+             t != NULL && n_visited++ < LOST_TASKS_MAX; t = store_next_of_node(c->store, t))
+            check_lost_task(c, &told, n, t);
+    }
+    map_done(&told, NULL);
+}
+
+/* ---- what the hosts' checks find */
+
+/* A subject's warning stays open while it has an error. */
+static void check_subjects(struct check *c, const char *name,
+                           const char *(*stack_of)(const struct store *s, const char *subject))
+{
+    size_t i;
+    json_t *finding;
+    if (c->host == NULL)
+        check_unknown(c);
+    json_array_foreach(json_object_get(c->host, "Findings"), i, finding) {
+        const char *check, *level, *message;
+        struct failure f = {0};
+        if (json_unpack(finding, "{ss ss ss ss ss}", "Check", &check, "Level", &level, "Message",
+                        &message, "Remedy", &f.command, "Subject", &f.subject) < 0 ||
+            strcmp(check, name) != 0)
+            continue;
+        CLEANUP(freep) char *key = xasprintf("%s/%s", level, f.subject);
+        CLEANUP(freep) char *host = entry_node_name(c->node);
+        f.key = key;
+        f.is_warning = strcmp(level, "warning") == 0;
+        f.stack = stack_of(c->store, f.subject);
+        check_fails(c, f, "on node %s: %s", host, message);
+        if (!f.is_warning)
+            check_unknown(c);
+    }
+}
+
+void check_full_volumes(struct check *c)
+{
+    check_subjects(c, HOST_CHECK_VOLUMES, stack_of_volume);
+}
+
+void check_oom_kills(struct check *c)
+{
+    check_subjects(c, HOST_CHECK_MEMORY, stack_of_service);
+}

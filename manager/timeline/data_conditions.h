@@ -1,0 +1,15 @@
+/* data_conditions.h - the rows of conditions.c that are about the data of tasks. */
+#ifndef MANAGER_TIMELINE_DATA_CONDITIONS_H
+#define MANAGER_TIMELINE_DATA_CONDITIONS_H
+
+#include "manager/timeline/conditions.h"
+
+/* OF_SWARM */
+void check_data_losses(struct check *c);
+void check_anonymous_volumes(struct check *c);
+
+/* OF_NODE */
+void check_full_volumes(struct check *c);
+void check_oom_kills(struct check *c);
+
+#endif
