@@ -9,31 +9,59 @@
 #include "agent/swarmd/transfer/transfers.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/spec/mount_handle.h"
 
 struct user_visit {
     volume_user_cb each;
     void *arg;
 };
 
-static bool is_named_volume(const Mount *m)
-{
-    return m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0';
-}
+struct mount_visit {
+    mount_cb each;
+    void *arg;
+};
 
 static void visit_container(void *arg, const struct container_view *v)
 {
     const struct user_visit *visit = arg;
     if (v->state == CONTAINER_EXITED && !v->restarting)
         return;
-    for (size_t i = 0; i < v->n_mounts; i++)
-        if (is_named_volume(v->mounts[i]))
-            visit->each(visit->arg, v->mounts[i]->source, v->name);
+    for (size_t i = 0; i < v->n_mounts; i++) {
+        CLEANUP(freep) char *handle = mount_handle(v->mounts[i]);
+        if (handle != NULL)
+            visit->each(visit->arg, handle, v->name);
+    }
 }
 
 static void each_user(void *arg, volume_user_cb each, void *each_arg)
 {
     struct agent *g = arg;
     containers_each(g->runner, visit_container, &(struct user_visit){each, each_arg});
+}
+
+static void visit_mounts(void *arg, const struct container_view *v)
+{
+    const struct mount_visit *visit = arg;
+    for (size_t i = 0; i < v->n_mounts; i++) {
+        CLEANUP(freep) char *handle = mount_handle(v->mounts[i]);
+        if (handle == NULL || v->mounts[i]->read_only)
+            continue;
+        NodeMount m = NODE_MOUNT__INIT;
+        m.container = (char *)v->name;
+        m.target = v->mounts[i]->target;
+        m.handle = handle;
+        m.is_task = v->standalone == NULL;
+        m.is_running = v->state == CONTAINER_RUNNING;
+        if (handle[0] == MOUNT_HANDLE_BIND)
+            m.source = v->mount_sources[i];
+        visit->each(visit->arg, &m, m.is_running ? v->pid : 0);
+    }
+}
+
+static void each_mount(void *arg, mount_cb each, void *each_arg)
+{
+    struct agent *g = arg;
+    containers_each(g->runner, visit_mounts, &(struct mount_visit){each, each_arg});
 }
 
 static void on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q)
@@ -52,6 +80,7 @@ static struct freeze *begin_freeze(void *arg, char *const *volumes, uint32_t lim
 void agent_open_transfers(struct agent *g)
 {
     static const struct transfers_ops ops = {.each_user = each_user,
+                                             .each_mount = each_mount,
                                              .note = agent_note,
                                              .call = agent_call_for_container,
                                              .on_image_request = on_image_request,
@@ -82,8 +111,10 @@ void agent_transfers_on_container(struct agent *g, const struct container_view *
                                   const char *action)
 {
     bool has_volume = false;
-    for (size_t i = 0; i < v->n_mounts; i++)
-        has_volume = has_volume || is_named_volume(v->mounts[i]);
+    for (size_t i = 0; i < v->n_mounts; i++) {
+        CLEANUP(freep) char *handle = mount_handle(v->mounts[i]);
+        has_volume = has_volume || handle != NULL;
+    }
     if (has_volume && strncmp(action, "exec_", strlen("exec_")) != 0 && g->transfers != NULL)
         transfers_on_users(g->transfers);
 }

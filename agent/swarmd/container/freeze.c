@@ -23,6 +23,7 @@
 #include "common/text/units.h"
 #include "common/time_units.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/mount_handle.h"
 
 #define AGAIN_MS    50
 #define WAIT_MS_MAX (15 * 60 * 1000) /* longer than another freeze may last */
@@ -64,10 +65,12 @@ static uint64_t monotonic_ms(void)
 static bool may_write(const struct freeze *f, const struct container *c)
 {
     const ContainerSpec *spec = c->record.spec != NULL ? c->record.spec->spec->container : NULL;
-    for (size_t i = 0; spec != NULL && i < spec->n_mounts; i++)
-        if (spec->mounts[i]->type == MOUNT__TYPE__VOLUME && !mount_is_read_only(spec->mounts[i]) &&
-            strv_has((const char *const *)f->volumes, spec->mounts[i]->source))
+    for (size_t i = 0; spec != NULL && i < spec->n_mounts; i++) {
+        CLEANUP(freep) char *handle = mount_handle(spec->mounts[i]);
+        if (handle != NULL && !mount_is_read_only(spec->mounts[i]) &&
+            strv_has((const char *const *)f->volumes, handle))
             return true;
+    }
     return false;
 }
 

@@ -19,6 +19,7 @@
 
 #include "agent/swarmd/transfer/blocks.h"
 #include "agent/swarmd/transfer/browse.h"
+#include "agent/swarmd/transfer/census.h"
 #include "agent/swarmd/transfer/lego_child.h"
 #include "agent/swarmd/transfer/omissions.h"
 #include "agent/swarmd/transfer/reserve.h"
@@ -426,6 +427,11 @@ static int verb_fetch(const struct call *c)
     return browse_fetch(c->dir, c->words[0] != NULL ? c->words[0] : "");
 }
 
+static int verb_census(const struct call *c)
+{
+    return census_print(c->dir, c->words[0] != NULL ? c->words[0] : "");
+}
+
 int helper_main(int argc, char **argv)
 {
     static const struct {
@@ -434,7 +440,8 @@ int helper_main(int argc, char **argv)
     } verbs[] = {{"survey", verb_survey},   {"compare", verb_compare}, {"send", verb_send},
                  {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack},
                  {"list", verb_list},       {"fetch", verb_fetch},     {"seed", verb_seed},
-                 {"mirror", verb_mirror},   {"restic", verb_restic},   {"lego", verb_lego}};
+                 {"mirror", verb_mirror},   {"restic", verb_restic},   {"lego", verb_lego},
+                 {"census", verb_census}};
     prctl(PR_SET_NAME, HELPER_COMMAND);
     prctl(PR_SET_DUMPABLE, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);

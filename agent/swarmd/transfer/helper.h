@@ -14,6 +14,7 @@
  *     pack              the data                                out: tar
  *     unpack            an empty directory                      in: tar, perhaps compressed
  *     list              the data            PATH                out: browse.h
+ *     census            the data            TIME                out: census.h
  *     fetch             the data            PATH                out: browse.h
  *
  * With the word `blocks`, `compare` lists the large stale files, and `send` and `receive` update

@@ -2,6 +2,7 @@
 #include "agent/swarmd/transfer/instant.h"
 
 #include "agent/swarmd/container/freeze.h"
+#include "agent/swarmd/transfer/backup_source.h"
 #include "agent/swarmd/transfer/context.h"
 #include "agent/swarmd/transfer/relay.h"
 #include "agent/swarmd/volume/volume_move.h"
@@ -22,6 +23,7 @@ struct instant {
     struct id id;
     uint32_t pause_ms_max;
     char **names, **paths; /* a volume with a path is held */
+    struct backup_source **sources;
     enum stage stage;
     size_t next; /* the volume that this round copies next */
     unsigned rounds;
@@ -56,8 +58,8 @@ static void open_volumes(void *arg)
     struct volumes *vs = in->context->opt.volumes;
     volumes_delete_instants(vs);
     for (size_t i = 0; in->names[i] != NULL; i++) {
-        if (volume_backup_begin(vs, in->names[i], in->id, &in->context->is_closing, &in->paths[i],
-                                &in->disk_error) < 0)
+        if (backup_source_open(in->sources[i], in->id, &in->context->is_closing, &in->paths[i],
+                               &in->disk_error) < 0)
             return;
         CLEANUP(freep) char *dir = volume_instant_dir(vs, in->id, in->names[i]);
         CLEANUP(freep) char *data = xasprintf("%s/_data", dir);
@@ -71,7 +73,7 @@ static void close_volumes(void *arg)
     struct instant *in = arg;
     struct volumes *vs = in->context->opt.volumes;
     for (size_t i = 0; in->paths[i] != NULL; i++)
-        volume_backup_end(vs, in->names[i], in->id, &in->context->is_closing);
+        backup_source_close(in->sources[i], in->id);
     if (in->discards)
         volumes_delete_instants(vs);
 }
@@ -186,6 +188,9 @@ static void advance(struct instant *in)
             work(in, CLOSING, close_volumes);
     } else {
         in->done(in->arg, in->error.code < 0 ? &in->error : &in->warning);
+        for (size_t i = 0; in->names[i] != NULL; i++)
+            backup_source_free(in->sources[i]);
+        free((void *)in->sources);
         strv_free(in->names);
         strv_free(in->paths);
         free(in);
@@ -200,11 +205,14 @@ struct instant *instant_take(struct transfer_context *c, const TransferRequest *
                            .pause_ms_max = q->pause_ms_max,
                            .names = xcalloc(q->n_together + 1, sizeof(char *)),
                            .paths = xcalloc(q->n_together + 1, sizeof(char *)),
+                           .sources = xcalloc(q->n_together + 1, sizeof(struct backup_source *)),
                            .done = done,
                            .arg = arg};
     (void)id_from_bytes(q->instant.data, q->instant.len, &in->id); /* the caller has checked it */
-    for (size_t i = 0; i < q->n_together; i++)
+    for (size_t i = 0; i < q->n_together; i++) {
         in->names[i] = xstrdup(q->together[i]);
+        in->sources[i] = backup_source_new(c, in->names[i]);
+    }
     work(in, OPENING, open_volumes);
     return in;
 }

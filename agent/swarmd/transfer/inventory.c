@@ -9,11 +9,14 @@
 #include "agent/swarmd/volume/volume_move.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "proto/message.h"
 #include "proto/node.pb-c.h"
 
 #define GATHER_MS          20
 #define REPORT_BYTES_MAX   ((size_t)900 * 1024) /* a manager takes 1 MiB from a node */
-#define REMEASURE_MS       10000                /* of a volume in use */
+#define MOUNTS_BYTES_MAX   ((size_t)256 * 1024)
+#define ANONYMOUS_CHARS    64    /* of the name of an anonymous volume */
+#define REMEASURE_MS       10000 /* of a volume in use */
 #define REMEASURE_IDLE_MS  600000
 #define REMEASURE_EMPTY_MS 1000 /* files that are copied in by hand decide where a task goes */
 #define REST_FACTOR        100  /* times as long as the measuring took */
@@ -65,6 +68,8 @@ static void send_report(struct inventory *inv)
     report.wants_space = inv->context->is_disk_short && collect.percent > 0 && collect.bytes > 0;
     report.standbys = all->standbys;
     report.n_standbys = all->n_standbys;
+    report.mounts = all->mounts;
+    report.n_mounts = all->n_mounts;
     size_t bytes = volume_report__get_packed_size(&report);
     for (int wants_used = 1; wants_used >= 0; wants_used--) {
         for (size_t i = 0; i < all->n_volumes; i++) {
@@ -209,6 +214,29 @@ static void add_user(void *arg, const char *volume, const char *container)
     v->users[v->n_users++] = xstrdup(container);
 }
 
+struct mount_list {
+    VolumeReport *report;
+    const struct map *volumes; /* the named and the kept ones */
+    bool wants_running;
+    size_t bytes;
+};
+
+static void add_mount(void *arg, const NodeMount *m, pid_t pid)
+{
+    struct mount_list *l = arg;
+    const NodeVolume *v = map_gets(l->volumes, m->handle);
+    bool is_anonymous = v != NULL ? v->kept_from[0] != '\0' : strlen(m->handle) == ANONYMOUS_CHARS;
+    size_t bytes = node_mount__get_packed_size(m);
+    (void)pid;
+    if ((m->source[0] == '\0' && !is_anonymous) || (bool)m->is_running != l->wants_running ||
+        l->bytes + bytes > MOUNTS_BYTES_MAX)
+        return;
+    l->bytes += bytes;
+    VolumeReport *r = l->report;
+    r->mounts = xreallocarray((void *)r->mounts, r->n_mounts + 1, sizeof(NodeMount *));
+    r->mounts[r->n_mounts++] = message_copy(&m->base);
+}
+
 static void add_users(const struct inventory *inv)
 {
     const struct transfers_options *opt = &inv->context->opt;
@@ -221,6 +249,10 @@ static void add_users(const struct inventory *inv)
     }
     if (by_name.len > 0)
         opt->ops->each_user(opt->arg, add_user, &by_name);
+    struct mount_list mounts = {.report = inv->report, .volumes = &by_name, .wants_running = true};
+    opt->ops->each_mount(opt->arg, add_mount, &mounts);
+    mounts.wants_running = false;
+    opt->ops->each_mount(opt->arg, add_mount, &mounts);
     map_done(&by_name, NULL);
 }
 

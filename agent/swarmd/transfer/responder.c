@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/swarmd/container/freeze.h"
+#include "agent/swarmd/transfer/backup_source.h"
 #include "agent/swarmd/transfer/channel.h"
 #include "agent/swarmd/transfer/context.h"
 #include "agent/swarmd/transfer/instant.h"
@@ -14,6 +15,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "proto/message.h"
+#include "proto/spec/mount_handle.h"
 
 /* What was begun last. An error, or the channel's end, skips to CLEANING_UP. */
 enum stage {
@@ -37,6 +39,7 @@ struct responder {
     struct relay *relay;
     struct freeze *freeze;
     struct instant *taking;
+    struct backup_source *source;
     struct id instant; /* none: the volume itself is read */
     bool is_working, has_all_input;
     atomic_bool is_canceled;
@@ -72,7 +75,7 @@ static void open_instant(struct responder *r)
 {
     const char *name = r->client.request->volume;
     CLEANUP(freep) char *dir = volume_instant_dir(r->context->opt.volumes, r->instant, name);
-    if (volume_check_name(name, &r->error) < 0)
+    if (volume_check_name(name + (name[0] == MOUNT_HANDLE_BIND), &r->error) < 0)
         return;
     if (access(dir, F_OK) == 0)
         r->path = xasprintf("%s/_data", dir);
@@ -92,7 +95,7 @@ static void open_volume(void *arg)
     else if (!id_is_none(r->instant))
         open_instant(r);
     else if (r->order == NULL)
-        (void)volume_backup_begin(vs, q->volume, r->ticket, &r->is_canceled, &r->path, &r->error);
+        (void)backup_source_open(r->source, r->ticket, &r->is_canceled, &r->path, &r->error);
     else if (volume_move_check(vs, r->order, q->is_final, &r->description, &r->error) == 0)
         r->path = volumes_path(vs, q->volume);
     if (q->kind == TRANSFER_REQUEST__KIND__BACKUP)
@@ -115,8 +118,7 @@ static void clean_up(void *arg)
     else if (!id_is_none(r->instant))
         volume_delete_instant(r->context->opt.volumes, r->instant, restore.name);
     else
-        volume_backup_end(r->context->opt.volumes, restore.name, r->ticket,
-                          &r->context->is_closing);
+        backup_source_close(r->source, r->ticket);
 }
 
 static void on_work_done(void *arg)
@@ -193,7 +195,9 @@ static void start_helper(struct responder *r, char **users)
                                  r->order != NULL && r->order->is_standby ? "blocks" : "rsync",
                                  q->compresses ? "compress" : NULL,
                                  NULL};
-    const char *const of_part[] = {q->part == TRANSFER_REQUEST__PART__LISTING ? "list" : "fetch",
+    const char *const of_part[] = {q->part == TRANSFER_REQUEST__PART__LISTING  ? "list"
+                                   : q->part == TRANSFER_REQUEST__PART__CENSUS ? "census"
+                                                                               : "fetch",
                                    r->path, q->path, NULL};
     bool is_part =
         q->kind == TRANSFER_REQUEST__KIND__BACKUP && q->part != TRANSFER_REQUEST__PART__WHOLE;
@@ -289,6 +293,7 @@ static bool begin_next_step(struct responder *r)
 static void responder_free(struct responder *r)
 {
     list_remove(&r->client.link);
+    backup_source_free(r->source);
     transfer_request__free_unpacked(r->client.request, NULL);
     volume_order__free_unpacked(r->order, NULL);
     free(r->path);
@@ -343,6 +348,7 @@ static void on_request(void *arg, const TransferRequest *q)
     if (r->ops->admit(r->arg, &r->client, &order, &r->error) == 0) {
         bool is_valid = id_from_bytes(q->ticket.data, q->ticket.len, &r->ticket);
         assert(is_valid);
+        r->source = backup_source_new(r->context, r->client.request->volume);
         r->order = order != NULL ? message_copy(&order->base) : NULL;
     }
     advance(r);

@@ -6,6 +6,8 @@
 #ifndef AGENT_TRANSFER_TRANSFERS_H
 #define AGENT_TRANSFER_TRANSFERS_H
 
+#include <sys/types.h>
+
 #include <protobuf-c/protobuf-c.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -26,10 +28,13 @@ struct transfers;
 struct volumes;
 
 typedef void (*volume_user_cb)(void *arg, const char *volume, const char *container);
+typedef void (*mount_cb)(void *arg, const NodeMount *m, pid_t pid); /* 0: it does not run */
 
 struct transfers_ops {
-    /* Every named volume of every container that runs, or is about to. */
+    /* The mount_handle() of each mount of every container that runs, or is about to. */
     void (*each_user)(void *arg, volume_user_cb each, void *each_arg);
+    /* Every writable mount with a handle, of every container. */
+    void (*each_mount)(void *arg, mount_cb each, void *each_arg);
     /* To the leader, as session_note() and session_call(). */
     void (*note)(void *arg, uint16_t method, const void *p, size_t n);
     void (*call)(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,

@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/openat2.h>
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -105,13 +107,20 @@ int volume_child_execute(const char *program, const json_t *words, const json_t 
     return SANDBOX_FAILED;
 }
 
+int volume_child_open(const char *dir)
+{
+    const struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
+                                 .resolve = strncmp(dir, "//", 2) == 0 ? RESOLVE_NO_SYMLINKS : 0};
+    return (int)syscall(SYS_openat2, AT_FDCWD, dir, &how, sizeof(how));
+}
+
 /* The new root is a tmpfs that covers the volume's directory, in this mount namespace alone. */
 static int enter_root(const struct volume_child *s, struct err *e)
 {
     /* A process group of its own: a signal to the group would cross the pid namespace. */
     if (setsid() < 0)
         return err_errno(e, errno, "setsid");
-    CLEANUP(closep) int volume = open(s->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP(closep) int volume = volume_child_open(s->dir);
     if (volume < 0)
         return err_errno(e, errno, "open %s", s->dir);
     CLEANUP(freep) char *source = xasprintf("/proc/self/fd/%d", volume);

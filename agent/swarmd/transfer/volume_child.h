@@ -43,4 +43,8 @@ const char *volume_child_find_program(const char *const *paths);
  */
 int volume_child_execute(const char *program, const json_t *words, const json_t *variables);
 
+/* As open() with O_PATH | O_DIRECTORY. A `dir` that begins with "//" is a path of the host that a
+ * container may be able to change, so no symbolic link in it is followed. */
+int volume_child_open(const char *dir);
+
 #endif

@@ -198,6 +198,8 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     if (row->reported != NULL) {
         jw_opt_string(w, "LastMoveWarning", row->reported->move_warning);
         jw_opt_string(w, "KeptFrom", row->reported->kept_from);
+        if (http_param_bool(&q->http->query, "details", false))
+            jw_key_time(w, "CreatedAt", row->reported->created_ns);
     }
     jw_end(w, '}');
 }
@@ -296,6 +298,42 @@ static size_t add_standbys(struct json_writer *w, const struct request *q)
     return rows;
 }
 
+static void add_mount(struct json_writer *w, const struct store *s, const struct node *n,
+                      const NodeMount *m)
+{
+    const struct task *t = m->is_task ? volume_user_task(s, m->container) : NULL;
+    if (m->is_task && t == NULL)
+        return;
+    jw_begin(w, '{');
+    jw_key_string(w, "Kind", m->source[0] != '\0' ? "bind" : "anonymous");
+    jw_key_string(w, "NodeID", id_text(n->id).s);
+    jw_key_string(w, "Node", volume_node_name(s, NULL, n->id));
+    jw_key_string(w, "NodeState", volume_node_is_lost(n) ? "down" : "ready");
+    jw_key_string(w, "Container", m->container);
+    jw_key_string(w, "Target", m->target);
+    jw_key_bool(w, "IsRunning", m->is_running && !volume_node_is_lost(n));
+    if (t != NULL) {
+        jw_key_string(w, "Service", store_task_service(s, t)->o->spec->name);
+        if (t->slot != 0)
+            jw_key_uint(w, "Slot", task_slot_shown(t));
+        jw_opt_string(w, "Source", m->source);
+        jw_key_string(w, "Handle", m->handle);
+    }
+    jw_end(w, '}');
+}
+
+static void add_mounts(struct json_writer *w, const struct request *q)
+{
+    const struct store *s = q->api->store;
+    jw_key_array(w, "Mounts");
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        const VolumeReport *said = volume_reports_of(volumes_reported(q), n->id);
+        for (size_t i = 0; said != NULL && i < said->n_mounts; i++)
+            add_mount(w, s, n, said->mounts[i]);
+    }
+    jw_end(w, ']');
+}
+
 static void add_warnings(struct json_writer *w, const struct request *q)
 {
     const struct store *s = q->api->store;
@@ -331,6 +369,8 @@ void volumes_list(struct request *q)
     rows += add_standbys(&w, q); /* last: a client that takes a node's first row gets its volume */
     jw_end(&w, ']');
     add_warnings(&w, q);
+    if (http_param_bool(&q->http->query, "details", false) && !scope_is_limited(&q->scope))
+        add_mounts(&w, q);
     jw_end(&w, '}');
     if (rows > 0 || q->word[0] == '\0') {
         reply_json(q, 200, &w);

@@ -71,12 +71,11 @@ static void on_accepted(void *arg, const TransferResult *accepted)
 
 static void begin_reply(struct exchange *x)
 {
-    static const char *const types[] = {[TRANSFER_REQUEST__PART__WHOLE] = "application/x-tar",
-                                        [TRANSFER_REQUEST__PART__LISTING] = "application/json",
-                                        [TRANSFER_REQUEST__PART__CONTENT] =
-                                            "application/octet-stream"};
+    const char *type = x->part == TRANSFER_REQUEST__PART__WHOLE     ? "application/x-tar"
+                       : x->part == TRANSFER_REQUEST__PART__CONTENT ? "application/octet-stream"
+                                                                    : "application/json";
     if (!x->has_begun)
-        (void)http_reply_begin(x->r, 200, types[x->part]); /* the chunk tells if it is full */
+        (void)http_reply_begin(x->r, 200, type); /* the chunk tells if it is full */
     x->has_begun = true;
 }
 
@@ -222,7 +221,8 @@ static void open_archive(struct exchange *x)
         return;
     }
     const char *node = http_param_get(&x->r->query, "node");
-    const char *path = http_param_get(&x->r->query, "path");
+    const char *path =
+        http_param_get(&x->r->query, x->part == TRANSFER_REQUEST__PART__CENSUS ? "census" : "path");
     if (path != NULL && strlen(path) >= PATH_MAX) {
         on_closed(x, err_set(&e, ERR_INVALID, "path must be shorter than %d bytes", PATH_MAX), &e);
         return;
@@ -324,7 +324,9 @@ void api_volume_restore(struct api *a, struct http_request *r, const char *name)
 
 void api_volume_files(struct api *a, struct http_request *r, const char *name)
 {
-    begin(a, r, name, false, TRANSFER_REQUEST__PART__LISTING);
+    begin(a, r, name, false,
+          http_param_get(&r->query, "census") != NULL ? TRANSFER_REQUEST__PART__CENSUS
+                                                      : TRANSFER_REQUEST__PART__LISTING);
 }
 
 void api_volume_download(struct api *a, struct http_request *r, const char *name)

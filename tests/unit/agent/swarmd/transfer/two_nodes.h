@@ -48,6 +48,11 @@ struct two_nodes {
     struct test_node a, b;
 };
 
+static inline void each_mount(void *arg, mount_cb each, void *each_arg)
+{
+    (void)arg, (void)each, (void)each_arg;
+}
+
 static inline void each_user(void *arg, volume_user_cb each, void *each_arg)
 {
     const struct test_node *n = arg;
@@ -87,7 +92,8 @@ static inline uint64_t deadline(struct two_nodes *w)
 
 static inline void node_start(struct two_nodes *w, struct test_node *n)
 {
-    static const struct transfers_ops ops = {.each_user = each_user, .note = take_note};
+    static const struct transfers_ops ops = {
+        .each_user = each_user, .each_mount = each_mount, .note = take_note};
     CLEANUP(freep) char *dir = xasprintf("%s/%s", w->dir, n->name);
     struct err e = {0};
     ck_assert_msg(volumes_open(&n->volumes, dir, &e) == 0, "%s", e.msg);
