@@ -183,6 +183,13 @@ static void print_contents(FILE *out, const struct backup_input *in)
 static int backup_verify(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(backup_input_done) struct backup_input in = {0};
+    if (offsite_is_meant(o))
+        return offsite_verify(a, o, e);
+    if (o->n_args == 0) {
+        (void)fprintf(a->err, "%s backup verify: name a file, or add --offsite or --repository\n",
+                      a->prog);
+        return EXIT_USAGE;
+    }
     if (backup_input_read(&in, o->args[0], e) < 0)
         return e->code;
     if (!opts_switch(o, "checksum-only") &&
@@ -322,6 +329,8 @@ static const struct flag create_own[] = {
 static const struct flag verify_own[] = {
     {"checksum-only", 0, FLAG_SWITCH, NULL, "Check the checksum only; needs no passphrase", NULL},
     {"json", 0, FLAG_SWITCH, NULL, "Print the result as JSON", NULL},
+    {"offsite", 0, FLAG_SWITCH, NULL, "Have a manager read all data of the off-site repository",
+     NULL},
     {0},
 };
 static const struct flag ls_own[] = {
@@ -331,19 +340,26 @@ static const struct flag ls_own[] = {
     {0},
 };
 static const struct flag schedule_own[] = {
+    {"at", 0, FLAG_TEXT, "time", "Time of day of off-site backups (03:00), or a cron expression",
+     NULL},
     {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait for the first off-site backup", NULL},
     {"every", 0, FLAG_TEXT, "duration", "Time between backups (default 24h)", NULL},
     {"keep", 0, FLAG_TEXT, "uint", "Number of backups to keep (default 7)", NULL},
     {"keep-daily", 0, FLAG_TEXT, "uint", "Also keep an off-site backup for each of so many days",
      NULL},
+    {"keep-emptied", 0, FLAG_TEXT, "uint",
+     "Days to keep the last one from before a volume vanished or was emptied (default 90)", NULL},
     {"keep-monthly", 0, FLAG_TEXT, "uint", "Also keep one for each of so many months", NULL},
     {"keep-weekly", 0, FLAG_TEXT, "uint", "Also keep one for each of so many weeks", NULL},
     {"off", 0, FLAG_SWITCH, NULL, "Stop writing scheduled backups", NULL},
     {"offsite", 0, FLAG_SWITCH, NULL, "Show or change the schedule of off-site backups", NULL},
+    {"timezone", 0, FLAG_TEXT, "string", "Time zone of --at, such as Europe/Berlin (default UTC)",
+     NULL},
     {0},
 };
 static const struct flag *const create_flags[] = {create_own, passphrase_flags, NULL};
-static const struct flag *const verify_flags[] = {verify_own, passphrase_flags, NULL};
+static const struct flag *const verify_flags[] = {verify_own, repository_flags, passphrase_flags,
+                                                  NULL};
 static const struct flag *const ls_flags[] = {ls_own, format_flags, repository_flags,
                                               passphrase_flags, NULL};
 static const struct flag *const schedule_flags[] = {schedule_own, repository_flags,
@@ -352,7 +368,7 @@ static const struct flag *const schedule_flags[] = {schedule_own, repository_fla
 const struct command backup_commands[] = {
     /* clang-format off */
     {"backup", "create", "[FILE|DIRECTORY|-]", 0, 1, false, create_flags, backup_create, "Write an encrypted backup of the swarm's state (the default command)"},
-    {"backup", "verify", "FILE|-", 1, 1, false, verify_flags, backup_verify, "Verify a backup and show its metadata; needs no swarm"},
+    {"backup", "verify", "[FILE|-]", 0, 1, false, verify_flags, backup_verify, "Verify a backup file and show its metadata, or read a whole off-site repository"},
     {"backup", "ls", "", 0, 0, false, ls_flags, backup_ls, "List this manager's scheduled backups, or the off-site ones"},
     {"backup", "schedule", "", 0, 0, false, schedule_flags, backup_schedule, "Show or set how often backups are written, on the managers or off-site"},
     {0},

@@ -2,16 +2,20 @@
 #include "cli/backup/offsite.h"
 
 #include <string.h>
+#include <time.h>
 
 #include "cli/backup/offsite_catalog.h"
+#include "cli/backup/offsite_mounts.h"
 #include "cli/backup/restic_access.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/format.h"
 #include "cli/spec/spec.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/time_units.h"
 
 #define POLL_MS       250
 #define OUTAGE_MS_MAX 60000
@@ -21,7 +25,8 @@ static const struct {
 } counts[] = {{"keep", "Keep", NULL},
               {"keep-daily", "KeepDaily", "days"},
               {"keep-weekly", "KeepWeekly", "weeks"},
-              {"keep-monthly", "KeepMonthly", "months"}};
+              {"keep-monthly", "KeepMonthly", "months"},
+              {"keep-emptied", "KeepEmptied", NULL}};
 
 static bool has(const struct opts *o, const char *flag)
 {
@@ -31,7 +36,8 @@ static bool has(const struct opts *o, const char *flag)
 bool offsite_is_meant(const struct opts *o)
 {
     return opts_switch(o, "offsite") || has(o, "repository") || has(o, "credentials-file") ||
-           has(o, "keep-daily") || has(o, "keep-weekly") || has(o, "keep-monthly");
+           has(o, "keep-daily") || has(o, "keep-weekly") || has(o, "keep-monthly") ||
+           has(o, "keep-emptied") || has(o, "at") || has(o, "timezone");
 }
 
 static void print_schedule(struct app *a, const json_t *status)
@@ -43,17 +49,40 @@ static void print_schedule(struct app *a, const json_t *status)
     CLEANUP(freep) char *where = app_escaped(spec_text(status, "Repository"));
     CLEANUP(freep) char *every = units_duration_text(spec_number(status, "Interval"));
     const char *last = spec_text(status, "LastSuccess");
-    (void)fprintf(a->out, "An off-site backup goes to %s every %s. Kept: ", where, every);
+    if (json_get(status, "Cron") != NULL)
+        (void)fprintf(
+            a->out, "An off-site backup goes to %s at \"%s\" (%s), next at %.19sZ. Kept: ", where,
+            spec_text(status, "Cron"), spec_text(status, "TimeZone"), spec_text(status, "NextAt"));
+    else
+        (void)fprintf(a->out, "An off-site backup goes to %s every %s. Kept: ", where, every);
     if (spec_number(status, "Keep") == 0)
         (void)fputs("all", a->out);
     else
         (void)fprintf(a->out, "the last %lld", spec_number(status, "Keep"));
     for (size_t i = 1; i < ARRAY_SIZE(counts) && spec_number(status, "Keep") > 0; i++)
-        if (spec_number(status, counts[i].key) > 0)
+        if (counts[i].period != NULL && spec_number(status, counts[i].key) > 0)
             (void)fprintf(a->out, ", one for each of %lld %s", spec_number(status, counts[i].key),
                           counts[i].period);
     (void)fprintf(a->out, ".\nThe last complete one: %.19s%s.\n", last,
                   last[0] != '\0' ? "Z" : "none");
+}
+
+static void print_left_out(struct app *a, const json_t *left_out)
+{
+    json_t *item;
+    size_t i;
+    json_array_foreach(left_out, i, item) {
+        CLEANUP(freep) char *of_older_index = offsite_mounts_explain(item);
+        app_warn(a, "%s",
+                 json_get(item, "Text") != NULL ? spec_text(item, "Text") : of_older_index);
+    }
+}
+
+static void print_waiting(struct app *a, const json_t *status)
+{
+    if (json_get(status, "Waiting") != NULL)
+        app_warn(a, "the off-site backup waits for %s; the other services are backed up meanwhile",
+                 spec_text(status, "Waiting"));
 }
 
 /* An error unless the last backup is complete and recent. */
@@ -61,6 +90,8 @@ static int judge(struct app *a, const json_t *status, struct err *e)
 {
     if (spec_text(status, "Warning")[0] != '\0')
         app_warn(a, "off-site backup: %s", spec_text(status, "Warning"));
+    print_left_out(a, json_get(json_array_get(json_get(status, "Backups"), 0), "LeftOut"));
+    print_waiting(a, status);
     if (spec_says(status, "State", "ok"))
         return 0;
     if (spec_says(status, "State", "off"))
@@ -88,9 +119,12 @@ void offsite_mention(struct app *a, bool summarizes)
         app_warn(a, "%s", e.msg);
 }
 
-/* `asked` is the answer to the request. The backup goes on if this command is interrupted. */
-static int wait_for_backup(struct app *a, const json_t *asked, struct err *e)
+/* `asked` is the answer to a request, which goes on if this command is interrupted. `*ret` is the
+ * status once its counter `served` has reached `requested`. */
+static int wait_until_served(struct app *a, const json_t *asked, const char *requested,
+                             const char *served, json_t **ret, struct err *e)
 {
+    CLEANUP(json_decrefp) json_t *before = NULL;
     int64_t heard_ms = app_monotonic_ms();
     if (json_get(asked, "AwaitedBackup") != NULL)
         return err_set(e, ERR_PRECONDITION,
@@ -105,18 +139,77 @@ static int wait_for_backup(struct app *a, const json_t *asked, struct err *e)
         if (rv < 0)
             continue;
         heard_ms = app_monotonic_ms();
-        if (!spec_says(status, "State", "off") &&
-            spec_number(status, "Served") < spec_number(asked, "Requested"))
-            continue;
-        /* One that took very long is overdue when it ends. */
-        if (judge(a, status, e) < 0 && !spec_says(status, "State", "overdue"))
-            return e->code;
-        CLEANUP(freep)
-        char *id = app_escaped(spec_text(json_array_get(json_get(status, "Backups"), 0), "ID"));
-        (void)fprintf(a->out, "Off-site backup %s is complete.\n", id);
-        return 0;
+        if (spec_says(status, "State", "off") ||
+            spec_number(status, served) >= spec_number(asked, requested)) {
+            *ret = STEAL(status);
+            return 0;
+        }
+        if (!spec_says(status, "Waiting", spec_text(before, "Waiting")))
+            print_waiting(a, status);
+        json_decref(before);
+        before = STEAL(status);
     }
     return EXIT_INTERRUPTED;
+}
+
+static int wait_for_backup(struct app *a, const json_t *asked, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *status = NULL;
+    int rv = wait_until_served(a, asked, "Requested", "Served", &status, e);
+    if (rv != 0)
+        return rv;
+    /* One that took very long is overdue when it ends. */
+    if (judge(a, status, e) < 0 && !spec_says(status, "State", "overdue"))
+        return e->code;
+    const json_t *backup = json_array_get(json_get(status, "Backups"), 0);
+    CLEANUP(freep) char *id = app_escaped(spec_text(backup, "ID"));
+    (void)fprintf(a->out, "Off-site backup %s is complete.\n", id);
+    if (json_array_size(json_get(backup, "LeftOut")) > 0)
+        (void)fprintf(a->out, "It leaves out data, which `%s backup ls --offsite` names.\n",
+                      a->prog);
+    return 0;
+}
+
+/* An older leader ignores the members of a request that it does not know. */
+static int check_understood(const json_t *status, struct err *e)
+{
+    if (json_get(status, "VerifyRequested") != NULL)
+        return 0;
+    return err_set(e, ERR_UNIMPLEMENTED,
+                   "the leader runs an older version, which ignores `verify`, --at, "
+                   "--timezone and --keep-emptied: upgrade all managers");
+}
+
+static int verify_on_manager(struct app *a, struct err *e)
+{
+    CLEANUP(json_decrefp)
+    json_t *body = json_pack("{sb}", "Verify", true),
+           *asked = NULL, *status = NULL;
+    if (client_json(a->client, "POST", OFFSITE_PATH, body, &asked, e) < 0 ||
+        check_understood(asked, e) < 0)
+        return e->code;
+    int rv = wait_until_served(a, asked, "VerifyRequested", "VerifyServed", &status, e);
+    if (rv == 0 && json_get(status, "VerifyError") != NULL)
+        return err_set(e, ERR_IO, "%s", spec_text(status, "VerifyError"));
+    return rv == 0 && spec_says(status, "State", "off") ? judge(a, status, e) : rv;
+}
+
+int offsite_verify(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *access = NULL;
+    if (o->n_args > 0 || has(o, "checksum-only") || has(o, "json"))
+        return err_set(e, ERR_INVALID,
+                       "a repository is verified without a file, --checksum-only and --json");
+    if (!has(o, "repository") && (has(o, "passphrase-file") || has(o, "credentials-file")))
+        return err_set(e, ERR_INVALID,
+                       "--offsite uses the schedule's passphrase and credentials: to test yours, "
+                       "add --repository");
+    if (has(o, "repository") && restic_access_read(o, PASSPHRASE_KNOWN, &access, e) < 0)
+        return e->code;
+    int rv = access != NULL ? offsite_catalog_verify(access, NULL, e) : verify_on_manager(a, e);
+    if (rv == 0)
+        (void)fputs("All data of the repository was read, and is intact.\n", a->out);
+    return rv;
 }
 
 int offsite_create(struct app *a, const struct opts *o, struct err *e)
@@ -128,6 +221,22 @@ int offsite_create(struct app *a, const struct opts *o, struct err *e)
     if (client_json(a->client, "POST", OFFSITE_PATH, body, &status, e) < 0)
         return e->code;
     return wait_for_backup(a, status, e);
+}
+
+static void print_holds(struct app *a, const json_t *backups, long long days)
+{
+    json_t *b;
+    size_t i;
+    json_array_foreach(backups, i, b) {
+        if (json_get(b, "HeldFor") == NULL)
+            continue;
+        int64_t until_ns = (spec_number(b, "HeldSince") * SECOND_NS) + (days * DAY_NS);
+        app_warn(a,
+                 "backup %s is the last from before %s vanished, or lost or replaced most of its "
+                 "files%s%.10s",
+                 spec_text(b, "ID"), spec_text(b, "HeldFor"), days > 0 ? "; it is kept until " : "",
+                 days > 0 ? time_rfc3339(until_ns).s : "");
+    }
 }
 
 static int print_backups(struct app *a, const struct opts *o, const json_t *backups, struct err *e)
@@ -163,12 +272,51 @@ int offsite_ls(struct app *a, const struct opts *o, struct err *e)
         if (app_get(a, OFFSITE_PATH, &status, e) < 0 ||
             print_backups(a, o, json_get(status, "Backups"), e) < 0)
             return e->code;
+        print_holds(a, json_get(status, "Backups"), spec_number(status, "KeepEmptied"));
         return judge(a, status, e);
     }
     if (restic_access_read(o, PASSPHRASE_KNOWN, &access, e) < 0 ||
         offsite_catalog_read(&catalog, access, NULL, e) < 0)
         return e->code;
-    return print_backups(a, o, catalog.backups, e);
+    if (print_backups(a, o, catalog.backups, e) < 0)
+        return e->code;
+    CLEANUP(json_decrefp) json_t *index = NULL;
+    const json_t *newest = json_array_get(catalog.backups, 0);
+    if (newest != NULL &&
+        offsite_catalog_index(&catalog, access, spec_text(newest, "ID"), &index, e) < 0)
+        app_warn(a, "%s", e->msg);
+    print_holds(a, catalog.backups, 0);
+    print_left_out(a, json_get(index, "LeftOut"));
+    return 0;
+}
+
+/* Turns --at, and the "Interval" of `body` if it has one, into "Cron". */
+static int add_cron(const char *at, json_t *body, struct err *e)
+{
+    bool has_interval = json_get(body, "Interval") != NULL;
+    int64_t every_ns = has_interval ? spec_number(body, "Interval") : DAY_NS;
+    struct tm time = {0};
+    if (strchr(at, ':') == NULL && strpbrk(at, " @") != NULL) {
+        json_object_set_new(body, "Cron", json_string_nocheck(at));
+        return has_interval
+                   ? err_set(e, ERR_INVALID, "a cron expression says how often: omit --every")
+                   : 0;
+    }
+    const char *rest = strptime(at, "%H:%M", &time);
+    if (rest == NULL || *rest != '\0')
+        return err_set(e, ERR_INVALID,
+                       "--at: \"%s\" is no time such as 03:00, and no cron expression", at);
+    if (every_ns < HOUR_NS || every_ns % HOUR_NS != 0 || DAY_NS % every_ns != 0)
+        return err_set(e, ERR_INVALID,
+                       "with a time of day, --every must divide the day into whole hours; "
+                       "otherwise give --at a cron expression");
+    int hours = (int)(every_ns / HOUR_NS);
+    json_object_del(body, "Interval");
+    json_object_set_new(body, "Cron",
+                        every_ns == DAY_NS ? json_sprintf("%d %d * * *", time.tm_min, time.tm_hour)
+                                           : json_sprintf("%d %d-23/%d * * *", time.tm_min,
+                                                          time.tm_hour % hours, hours));
+    return 0;
 }
 
 static int schedule_body(const struct opts *o, json_t *body, struct err *e)
@@ -179,6 +327,10 @@ static int schedule_body(const struct opts *o, json_t *body, struct err *e)
         return err_wrap(e, "--every");
     if (has(o, "every"))
         json_object_set_new(body, "Interval", json_integer(value));
+    if (has(o, "at") && add_cron(opts_text(o, "at"), body, e) < 0)
+        return e->code;
+    if (has(o, "timezone"))
+        json_object_set_new(body, "TimeZone", json_string_nocheck(opts_text(o, "timezone")));
     for (size_t i = 0; i < ARRAY_SIZE(counts); i++) {
         if (!has(o, counts[i].flag))
             continue;
@@ -212,6 +364,9 @@ int offsite_schedule(struct app *a, const struct opts *o, struct err *e)
         return err_set(e, ERR_INVALID, "--off cannot be combined with other options");
     const char *method = stops ? "DELETE" : sets ? "POST" : "GET";
     if (client_json(a->client, method, OFFSITE_PATH, sets ? body : NULL, &status, e) < 0)
+        return e->code;
+    if ((has(o, "at") || has(o, "timezone") || has(o, "keep-emptied")) &&
+        check_understood(status, e) < 0)
         return e->code;
     print_schedule(a, status);
     if (!has(o, "repository")) {

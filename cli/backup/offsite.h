@@ -15,6 +15,7 @@ struct app;
 bool offsite_is_meant(const struct opts *o);
 
 int offsite_create(struct app *a, const struct opts *o, struct err *e);
+int offsite_verify(struct app *a, const struct opts *o, struct err *e);
 int offsite_ls(struct app *a, const struct opts *o, struct err *e);
 int offsite_schedule(struct app *a, const struct opts *o, struct err *e);
 

@@ -6,14 +6,17 @@
 
 #include "cli/base/format.h"
 #include "cli/spec/spec.h"
+#include "common/api/offsite.h"
 #include "common/clock.h"
 #include "common/crypto/backup_file.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 
-#define DAY_S       86400
-#define REMOVED_MAX 10000 /* they are arguments of one command; the next backup removes more */
+#define DAY_S          86400
+#define HELD_FOR_CHARS 100
+#define REMOVED_MAX    10000 /* they are arguments of one command; the next backup removes more */
 
 /* What follows `prefix` in each tag that begins with it; the caller's. */
 static json_t *tag_values(const json_t *snapshot, const char *prefix)
@@ -58,6 +61,31 @@ static int newest_first(const void *a, const void *b)
                   spec_text(*(json_t *const *)a, "CreatedAt"));
 }
 
+/* The later of two holds wins. restic splits a tag at its commas. */
+static void hold(json_t *backup, const char *volume, long long since_s)
+{
+    if (since_s <= spec_number(backup, "HeldSince") || since_s > UINT32_MAX)
+        return;
+    CLEANUP(freep) char *name = xasprintf("%.*s", HELD_FOR_CHARS, volume);
+    for (char *c = name; *c != '\0'; c++)
+        *c = *c > ' ' && *c <= '~' && strchr(",\"\\", *c) == NULL ? *c : '?';
+    json_object_set_new(backup, "HeldFor", json_string(name));
+    json_object_set_new(backup, "HeldSince", json_integer(since_s));
+}
+
+static void read_holds(struct offsite_catalog *c, const json_t *snapshot)
+{
+    CLEANUP(json_decrefp) json_t *holds = tag_values(snapshot, "hold=");
+    for (size_t i = 0; i < json_array_size(holds); i++) {
+        CLEANUP(freep) char *text = xstrdup(json_string_value(json_array_get(holds, i)));
+        char *volume = text;
+        json_t *backup = offsite_catalog_backup(c, strsep(&volume, ":"));
+        const char *since = strsep(&volume, ":");
+        if (backup != NULL && volume != NULL)
+            hold(backup, volume, strtoll(since, NULL, 10));
+    }
+}
+
 void offsite_catalog_init(struct offsite_catalog *c, const json_t *snapshots, const char *swarm)
 {
     CLEANUP(json_decrefp) json_t *backups = json_array();
@@ -75,6 +103,8 @@ void offsite_catalog_init(struct offsite_catalog *c, const json_t *snapshots, co
         if (has_tag(snapshot, "swarm-backup"))
             json_array_append_new(backups, backup_of(c, key, snapshot));
     c->backups = format_sorted(backups, newest_first);
+    json_object_foreach(c->snapshots, key, snapshot)
+        read_holds(c, snapshot);
 }
 
 int offsite_catalog_read(struct offsite_catalog *c, const json_t *access, const char *swarm,
@@ -107,7 +137,83 @@ json_t *offsite_catalog_backup(const struct offsite_catalog *c, const char *id)
     return NULL;
 }
 
+/* ---- damage ---- */
+
+int offsite_catalog_check_parts(const struct offsite_catalog *c, struct err *e)
+{
+    json_t *backup, *part;
+    size_t i, k;
+    json_array_foreach(c->backups, i, backup)
+        json_array_foreach(json_get(backup, "Parts"), k, part)
+            if (json_object_get(c->snapshots, json_string_value(part)) == NULL)
+                return err_set(
+                    e, ERR_CORRUPT,
+                    "backup %s cannot be restored wholly, for the repository has lost one "
+                    "of its snapshots: does another program remove files there?",
+                    spec_text(backup, "ID"));
+    return 0;
+}
+
+/* Without a lock, for that of a check would keep every backup out if restic were killed. */
+int offsite_catalog_check_data(const json_t *access, const char *subset, struct err *e)
+{
+    if (restic_run(
+            access,
+            json_pack("[sss s+]", "check", "--quiet", "--no-lock", "--read-data-subset=", subset),
+            NULL, e) == 0)
+        return 0;
+    return err_wrap(
+        e,
+        "the repository fails `restic check --read-data-subset=%s`, so its backups may not "
+        "restore; if that lasts, schedule them to a new one",
+        subset);
+}
+
+int offsite_catalog_verify(const json_t *access, const char *swarm, struct err *e)
+{
+    CLEANUP(offsite_catalog_done) struct offsite_catalog c = {0};
+    if (offsite_catalog_read(&c, access, swarm, e) < 0 ||
+        offsite_catalog_check_data(access, "1/1", e) < 0)
+        return e->code;
+    if (json_array_size(c.backups) == 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "the repository holds no backup: see `swarm backup ls --offsite`");
+    return offsite_catalog_check_parts(&c, e);
+}
+
 /* ---- retention ---- */
+
+void offsite_catalog_hold(struct offsite_catalog *c, const char *part, const char *volume,
+                          int64_t now_ns)
+{
+    json_t *backup, *own, *oldest = NULL;
+    size_t i, k;
+    json_array_foreach(c->backups, i, backup)
+        json_array_foreach(json_get(backup, "Parts"), k, own)
+            if (strcmp(json_string_value(own), part) == 0)
+                oldest = backup;
+    if (oldest != NULL)
+        hold(oldest, volume, now_ns / SECOND_NS);
+}
+
+void offsite_catalog_add_hold_tags(const struct offsite_catalog *c, json_t *tags)
+{
+    json_t *b;
+    size_t i;
+    json_array_foreach(c->backups, i, b)
+        if (json_get(b, "HeldFor") != NULL)
+            json_array_append_new(tags, json_sprintf("hold=%s:%lld:%s", spec_text(b, "ID"),
+                                                     spec_number(b, "HeldSince"),
+                                                     spec_text(b, "HeldFor")));
+}
+
+static bool is_held(const json_t *backup, const json_t *job, int64_t now_ns)
+{
+    long long days = spec_number(job, "KeepEmptied");
+    return json_get(backup, "HeldFor") != NULL &&
+           (now_ns / SECOND_NS - spec_number(backup, "HeldSince")) / DAY_S <
+               (days > 0 ? days : OFFSITE_KEEP_EMPTIED_DAYS);
+}
 
 enum { NEWEST, DAILY, WEEKLY, MONTHLY, RULES };
 
@@ -163,7 +269,7 @@ json_t *offsite_catalog_thin(struct offsite_catalog *c, const json_t *job, int64
                      (json_is_true(json_get(item, "Complete"))
                           ? is_kept(&complete, job, item)
                           : is_kept(&incomplete, job, item) && complete.used[NEWEST] == 0);
-        if (!keeps)
+        if (!keeps && !is_held(item, job, began_ns))
             continue;
         json_array_append(c->backups, item);
         note_needed(needed, item);
@@ -212,7 +318,8 @@ int offsite_catalog_index(const struct offsite_catalog *c, const json_t *access,
     if (offsite_catalog_load(c, access, id, &text, e) < 0)
         return err_wrap(e, "read the index of backup %s", id);
     CLEANUP(json_decrefp) json_t *index = json_parse(buf_str(&text), text.len, NULL);
-    if (spec_number(index, "Format") != OFFSITE_INDEX_FORMAT)
+    if (spec_number(index, "Format") < OFFSITE_INDEX_FORMAT_PLAIN ||
+        spec_number(index, "Format") > OFFSITE_INDEX_FORMAT)
         return err_set(e, ERR_UNIMPLEMENTED,
                        "backup %s has a format that this version cannot read: upgrade swarm", id);
     *ret = STEAL(index);

@@ -5,9 +5,11 @@
  * no index names is a leftover. Snapshots are named by tags, for `restic copy` changes their ids:
  *
  *     part    swarm-part    id=ID
- *     index   swarm-backup  id=ID  at=TIME  [complete]  part=ID ...
+ *     index   swarm-backup  id=ID  at=TIME  [complete]  part=ID ...  hold=ID:UNIX_TIME:VOLUME ...
  *
- * Backups share parts: an image's, and the last good one of a volume that could not be read. */
+ * Backups share parts: an image's, and the last good one of a volume that could not be read.
+ * `hold` says that another backup has the last copy of a volume. Each new index repeats these tags.
+ */
 #ifndef CLI_BACKUP_OFFSITE_CATALOG_H
 #define CLI_BACKUP_OFFSITE_CATALOG_H
 
@@ -16,7 +18,8 @@
 
 #include "cli/backup/restic.h"
 
-#define OFFSITE_INDEX_FORMAT 1
+#define OFFSITE_INDEX_FORMAT       2
+#define OFFSITE_INDEX_FORMAT_PLAIN 1 /* no entry has a "Kind", so older programs can restore it */
 
 struct offsite_catalog {
     json_t *backups;   /* [{"ID", "Swarm", "CreatedAt", "Complete", "Parts"}], newest first */
@@ -32,6 +35,21 @@ void offsite_catalog_done(struct offsite_catalog *c);
 
 /* Borrowed; NULL: there is none. */
 json_t *offsite_catalog_backup(const struct offsite_catalog *c, const char *id);
+
+/* The backup that stored `part` outlives the other rules of retention for the job's "KeepEmptied"
+ * days. It gets "HeldFor" and "HeldSince". */
+void offsite_catalog_hold(struct offsite_catalog *c, const char *part, const char *volume,
+                          int64_t now_ns);
+void offsite_catalog_add_hold_tags(const struct offsite_catalog *c, json_t *tags);
+
+/* ERR_CORRUPT if a backup lacks a part, which `restic check` cannot know. */
+int offsite_catalog_check_parts(const struct offsite_catalog *c, struct err *e);
+
+/* `restic check`, which reads the share `subset` of the data: "2/7". */
+int offsite_catalog_check_data(const json_t *access, const char *subset, struct err *e);
+
+/* Both checks, with all data. A repository without a backup fails. `swarm` may be NULL. */
+int offsite_catalog_verify(const json_t *access, const char *swarm, struct err *e);
 
 /* Removes from `c` what the job's Keep* do not keep, and leftovers from before `began_ns`. Returns
  * restic's ids of these snapshots; the caller's. Incomplete backups never displace complete ones.

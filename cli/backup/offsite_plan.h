@@ -5,13 +5,17 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-/* From "Volumes" of GET /swarm.v1/volumes, and GET /services. The caller's:
+#define OFFSITE_MOUNTS "TaskTemplate.ContainerSpec.Mounts"
+
+/* From offsite_mounts_rows(), and GET /services. The caller's:
  *
- *     {"Groups": [{"Node", "NodeID", "IsDown", "Volumes": [name], "Users": {user: service's
- * spec}}], "LeftOut": [{"Name", "Node", "Reason"}]}
+ *     {"Groups": [{"Node", "NodeID", "IsDown", "Volumes": [name], "Rows": {name: its row},
+ *                  "Users": {user: service's spec}, "Owners": {service: spec}, if there is no
+ * user}], "LeftOut": [{"Name", "Node", "Reason", and of its row "Service", "IsIncluded",
+ * "Obstacle"}]}
  *
- * Volumes that share a user on a node are one group, and are read at one instant. A user that is no
- * task has an empty spec. */
+ * Volumes that share a user or an owner on a node are one group, and are read at one instant. A
+ * user that is no task has an empty spec. */
 json_t *offsite_plan(const json_t *copies, const json_t *services);
 
 /* What the swarm says now: GET /nodes, GET /services, and "Volumes" of GET /swarm.v1/volumes. */
@@ -27,6 +31,9 @@ json_t *offsite_last_entry(const struct offsite_listing *now, const json_t *last
 /* Why an entry of the last index is still needed although its volume is not listed. NULL: it is
  * listed, has moved, or is no longer wanted. */
 const char *offsite_why_unlisted(const struct offsite_listing *now, const json_t *entry);
+
+/* May this mount of the service's spec mean the volume? Its source can be a template. */
+bool offsite_mount_names(const json_t *spec, const json_t *mount, const char *volume);
 
 /* A label of a service's spec; "" if it has none. */
 const char *offsite_label(const json_t *spec, const char *key);

@@ -417,6 +417,16 @@ bool doctor_judge_offsite(json_t *findings, const json_t *offsite)
                    spec_text(offsite, "Problem"));
     if (spec_text(offsite, "Warning")[0] != '\0')
         doctor_add(findings, warning, "%s", spec_text(offsite, "Warning"));
+    if (json_get(offsite, "Waiting") != NULL)
+        doctor_add(findings, warning, "the backup waits for %s", spec_text(offsite, "Waiting"));
+    json_t *item;
+    size_t i;
+    json_array_foreach(json_get(json_array_get(json_get(offsite, "Backups"), 0), "LeftOut"), i,
+                       item) {
+        const char *level = json_is_true(json_get(item, "IsDeclined")) ? "ok" : "warning";
+        doctor_add(findings, (struct finding_head){"", "off-site", level, ""}, "%s",
+                   spec_text(item, "Text"));
+    }
     return true;
 }
 

@@ -1,6 +1,7 @@
 /* offsite_runs.c - see offsite_runs.h. */
 #include "manager/recovery/offsite_runs.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/api/offsite.h"
@@ -28,8 +29,9 @@ struct offsite_runs {
     struct attempt {
         uint64_t number; /* 0: there is no attempt */
         struct id node;
-        uint64_t requested;
-        int64_t since_ns; /* of the record: it tells the repositories apart */
+        bool only_verifies;
+        uint64_t requested; /* of the record: `verify_requested` if it only verifies */
+        int64_t since_ns;   /* of the record: it tells the repositories apart */
         int64_t began_ns;
         json_t *result;           /* NULL: it runs */
         struct id without_restic; /* another manager, which could not take over */
@@ -47,18 +49,18 @@ static int send_order(const struct offsite_runs *r, struct id node, uint64_t num
 }
 
 /* A repository that has vanished, as below a lost mount, must not be replaced by an empty one.
- * Each backup checks the same part of the repository until that has passed, and then no more that
- * day. */
-static void write_job(const Offsite *o, int64_t now_ns, struct buf *out)
+ * Each backup checks the same part of the repository until that has passed. */
+static void write_job(const Offsite *o, bool only_verifies, struct buf *out)
 {
-    bool is_checked = o->checked_ns / DAY_NS == now_ns / DAY_NS;
-    buf_reserve(out, strlen(o->access) + 256);
+    uint32_t parts = only_verifies ? 1 : offsite_check_parts(o);
+    buf_reserve(out, strlen(o->access) + 512);
     buf_addf(out,
              "{\"Access\":%s,\"Keep\":%u,\"KeepDaily\":%u,\"KeepWeekly\":%u,\"KeepMonthly\":%u,"
-             "\"MayCreate\":%s,\"CheckPart\":%u}",
-             o->access, o->keep, o->keep_daily, o->keep_weekly, o->keep_monthly,
-             o->backups[0] == '\0' ? "true" : "false",
-             is_checked ? 0 : o->checks % OFFSITE_CHECK_PARTS + 1);
+             "\"KeepEmptied\":%u,\"MayCreate\":%s,\"OnlyVerifies\":%s,\"Since\":%" PRId64 ","
+             "\"CheckSubset\":\"%u/%u\",\"CheckPart\":%u}",
+             o->access, o->keep, o->keep_daily, o->keep_weekly, o->keep_monthly, o->keep_emptied,
+             o->backups[0] == '\0' ? "true" : "false", only_verifies ? "true" : "false",
+             o->since_ns, o->checks % parts + 1, parts, o->checks % OFFSITE_CHECK_PARTS + 1);
 }
 
 static const struct node *manager_after(const struct store *s, const struct node *n)
@@ -86,15 +88,18 @@ static void begin(struct offsite_runs *r, const Offsite *o, int64_t now_ns)
         first = NULL;
     if (first == NULL || o->failures > 0)
         first = manager_after(r->store, first);
-    write_job(o, now_ns, &job);
+    bool only_verifies = o->verify_requested != o->verify_served;
+    write_job(o, only_verifies, &job);
     for (const struct node *n = first; n != NULL;) {
         if (n->o->spec->role == NODE_SPEC__ROLE__MANAGER &&
             send_order(r, n->id, number, (char *)buf_str(&job)) == 0) {
-            r->attempt = (struct attempt){.number = number,
-                                          .node = n->id,
-                                          .requested = o->requested,
-                                          .since_ns = o->since_ns,
-                                          .began_ns = now_ns};
+            r->attempt =
+                (struct attempt){.number = number,
+                                 .node = n->id,
+                                 .only_verifies = only_verifies,
+                                 .requested = only_verifies ? o->verify_requested : o->requested,
+                                 .since_ns = o->since_ns,
+                                 .began_ns = now_ns};
             ask_other_managers(r);
             log_info("off-site backup: due -> node %s makes it", id_text(n->id).s);
             return;
@@ -117,7 +122,15 @@ static const char *hostname_of(const struct offsite_runs *r, struct id node)
     return n != NULL && n->o->description != NULL ? n->o->description->hostname : "(removed)";
 }
 
-static void record(struct offsite_runs *r, Offsite *o, int64_t now_ns)
+static void note_verification(const struct offsite_runs *r, Offsite *o)
+{
+    o->verify_served = r->attempt.requested;
+    field_set(&o->verify_error, text_of(r->attempt.result, "Error", "its result cannot be read"));
+    if (o->verify_error[0] == '\0')
+        o->checked_ns = r->attempt.began_ns;
+}
+
+static void note_backup(const struct offsite_runs *r, Offsite *o, int64_t now_ns)
 {
     const json_t *result = r->attempt.result, *backups = json_get(result, "Backups");
     const char *error = text_of(result, "Error", "its result cannot be read");
@@ -138,6 +151,7 @@ static void record(struct offsite_runs *r, Offsite *o, int64_t now_ns)
     if (json_is_true(json_get(result, "IsChecked"))) {
         o->checked_ns = o->began_ns;
         o->checks++;
+        field_set(&o->verify_error, "");
     }
     free(o->node_id.data);
     o->node_id = (ProtobufCBinaryData){ID_BYTES, xmemdup(r->attempt.node.b, ID_BYTES)};
@@ -145,6 +159,17 @@ static void record(struct offsite_runs *r, Offsite *o, int64_t now_ns)
     field_set(&o->warning, buf_str(&warning));
     if (listed != NULL)
         field_set(&o->backups, listed);
+    if (o->cron_since_ns > now_ns) /* the clock was set back */
+        o->cron_since_ns = now_ns;
+}
+
+static void record(struct offsite_runs *r, Offsite *o, int64_t now_ns)
+{
+    if (r->attempt.only_verifies)
+        note_verification(r, o);
+    else
+        note_backup(r, o, now_ns);
+    field_set(&o->waiting, "");
     Change *c = change_new(now_ns);
     offsite_put(c, r->store, o);
     store_update(r->store, c, NULL, NULL); /* repeated until the record shows it */
@@ -154,7 +179,9 @@ static void record(struct offsite_runs *r, Offsite *o, int64_t now_ns)
 static bool is_attempt_over(const struct offsite_runs *r, const Offsite *o)
 {
     return o == NULL || o->since_ns != r->attempt.since_ns ||
-           (r->attempt.result != NULL && o->began_ns == r->attempt.began_ns);
+           (r->attempt.result != NULL &&
+            (r->attempt.only_verifies ? o->verify_served == r->attempt.requested
+                                      : o->began_ns == r->attempt.began_ns));
 }
 
 static void on_timer(struct timer *t)
@@ -171,7 +198,8 @@ static void on_timer(struct timer *t)
     /* After a restore the volumes are not back yet: their absence must not be backed up. */
     if (o == NULL || store_is_in_grace(r->store))
         return;
-    int64_t wait_ms = (offsite_due_ns(o, now_ns) - now_ns) / 1000000;
+    int64_t due_ns = o->verify_requested != o->verify_served ? now_ns : offsite_due_ns(o, now_ns);
+    int64_t wait_ms = (due_ns - now_ns + MS_NS - 1) / MS_NS; /* too early, it would be due again */
     if (r->attempt.result != NULL)
         record(r, o, now_ns);
     else if (r->attempt.number == 0 && wait_ms <= 0)

@@ -6,6 +6,8 @@
 
 #include "cli/backup/offsite_catalog.h"
 #include "cli/backup/offsite_hosts.h"
+#include "cli/backup/offsite_loss.h"
+#include "cli/backup/offsite_mounts.h"
 #include "cli/backup/offsite_plan.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
@@ -68,6 +70,11 @@ static void as_index(const json_t *index, const struct offsite_listing *now)
                has(now->nodes, "Description.Hostname", node));
         assert(offsite_last_entry(now, index, name, node) != NULL);
         (void)offsite_why_unlisted(now, volume);
+        (void)offsite_mounts_is_dormant(now->copies, now->services, volume);
+        free(offsite_mounts_explain(volume));
+        CLEANUP(json_decrefp) json_t *next = json_object();
+        offsite_loss_judge(next, json_get(volume, "Census"), volume);
+        assert(!offsite_loss_is_last_copy(volume, json_get(index, "Volumes")));
         json_array_foreach(pairs, k, pair)
             free(offsite_hosts_volume_name(pair, now->services, name));
     }

@@ -125,6 +125,19 @@ static int read_backup_pause(const char *value, ServiceSpec *o, struct err *e)
     return rv;
 }
 
+static int read_backup_include(const char *value, ServiceSpec *o, struct err *e)
+{
+    (void)o;
+    if (strcmp(value, "all") == 0 || strcmp(value, "none") == 0)
+        return 0;
+    for (const char *at = value; at[strspn(at, " -")] == '/'; at++)
+        if (*(at = strchrnul(at, ',')) == '\0')
+            return 0;
+    return err_set(e, ERR_INVALID,
+                   "\"%s\" is not all, none, or the targets of mounts, such as /data,/uploads",
+                   value);
+}
+
 static UpdateStep *add_step(UpdateStrategy *s, uint32_t tasks_percent, uint32_t traffic_percent)
 {
     UpdateStep *step = SPEC_HEAP(UpdateStep, update_step);
@@ -312,6 +325,7 @@ static const struct label {
     {OFFSITE_LABEL,           true,  read_any_text},
     {OFFSITE_AFTER_LABEL,     true,  read_any_text},
     {OFFSITE_BEFORE_LABEL,    true,  read_any_text},
+    {OFFSITE_INCLUDE_LABEL,   true,  read_backup_include},
     {OFFSITE_PAUSE_LABEL,     true,  read_backup_pause},
     {REBALANCE_LABEL,         true,  read_rebalance},
     {ROUTE_LABEL,             true,  read_any_text}, /* route_spec.h */

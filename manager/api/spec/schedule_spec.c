@@ -85,12 +85,19 @@ int schedule_spec_read_timeout(const char *value, ServiceSpec *o, struct err *e)
 }
 
 /* "localtime" is a file of tzdata, but another zone on each host. */
-int schedule_spec_read_zone(const char *value, ServiceSpec *o, struct err *e)
+int schedule_spec_check_zone_name(const char *value, struct err *e)
 {
     size_t n = strspn(value, ZONE_CHARACTERS);
     if (value[0] < 'A' || value[0] > 'Z' || value[n] != '\0' || n > ZONE_NAME_BYTES_MAX)
         return err_set(e, ERR_INVALID,
                        "\"%s\" is not the name of a time zone, such as Europe/Berlin", value);
+    return 0;
+}
+
+int schedule_spec_read_zone(const char *value, ServiceSpec *o, struct err *e)
+{
+    if (schedule_spec_check_zone_name(value, e) < 0)
+        return ERR_INVALID;
     if (strcmp(value, "UTC") != 0)
         field_set(&schedule_of(o)->zone, value);
     return need_cron(o, e);

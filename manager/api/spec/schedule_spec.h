@@ -24,4 +24,7 @@ int schedule_spec_check(const struct api *api, const ServiceSpec *spec, const Se
 /* The same for a handler. False: the request was answered or postponed, and `spec` is freed. */
 bool schedule_spec_admit(struct request *q, ServiceSpec *spec, const ServiceSpec *old);
 
+/* May `value` be passed to zones_get()? */
+int schedule_spec_check_zone_name(const char *value, struct err *e);
+
 #endif

@@ -6,15 +6,20 @@
 #include "common/api/offsite.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/cron.h"
+#include "common/time_units.h"
+#include "manager/api/spec/schedule_spec.h"
 #include "manager/api/swarm/recovery.h"
 #include "manager/store/offsite/offsite.h"
 #include "manager/store/rules/recovery.h"
+#include "manager/store/schedule/zones.h"
 
 #define INTERVAL_NS_MIN     (INT64_C(60) * 1000000000)
 #define INTERVAL_NS_DEFAULT (INT64_C(86400) * 1000000000)
 #define INTERVAL_NS_MAX     (366 * INTERVAL_NS_DEFAULT)
 #define KEEP_DEFAULT        7
 #define KEEP_MAX            10000
+#define CRON_SAMPLES        100
 
 static void write_time(struct json_writer *w, const char *key, int64_t ns)
 {
@@ -40,6 +45,17 @@ static void write_record(struct json_writer *w, const Offsite *o, int64_t now_ns
     jw_key_uint(w, "KeepDaily", o->keep_daily);
     jw_key_uint(w, "KeepWeekly", o->keep_weekly);
     jw_key_uint(w, "KeepMonthly", o->keep_monthly);
+    jw_key_uint(w, "KeepEmptied",
+                o->keep_emptied > 0 ? o->keep_emptied : OFFSITE_KEEP_EMPTIED_DAYS);
+    if (o->cron[0] != '\0') {
+        jw_key_string(w, "Cron", o->cron);
+        jw_key_string(w, "TimeZone", o->zone != NULL ? o->zone->name : "UTC");
+        jw_key_time(w, "NextAt", offsite_next_ns(o, now_ns));
+    }
+    jw_opt_string(w, "Waiting", o->waiting);
+    jw_key_uint(w, "VerifyRequested", o->verify_requested);
+    jw_key_uint(w, "VerifyServed", o->verify_served);
+    jw_opt_string(w, "VerifyError", o->verify_error);
     jw_key_uint(w, "Requested", o->requested);
     jw_key_uint(w, "Served", o->served);
     write_time(w, "LastAttempt", o->began_ns);
@@ -88,9 +104,11 @@ static int read_access(const json_t *body, int64_t now_ns, Offsite *o, struct bu
         return err_set(e, ERR_INVALID, "the credentials are larger than %u KiB",
                        OFFSITE_ACCESS_BYTES_MAX >> 10);
     o->access = packed;
+    if (strcmp(o->repository, name) != 0)
+        o->verify_error = (char *)"";
     o->repository = (char *)name;
     o->since_ns = now_ns > o->since_ns ? now_ns : o->since_ns + 1;
-    o->error = o->warning = o->backups = (char *)"";
+    o->error = o->warning = o->waiting = o->backups = (char *)"";
     o->began_ns = o->ended_ns = o->complete_ns = o->checked_ns = 0;
     o->failures = 0;
     o->requested++;
@@ -105,7 +123,8 @@ static int read_schedule(const json_t *body, Offsite *o, struct err *e)
     } counts[] = {{"Keep", &o->keep},
                   {"KeepDaily", &o->keep_daily},
                   {"KeepWeekly", &o->keep_weekly},
-                  {"KeepMonthly", &o->keep_monthly}};
+                  {"KeepMonthly", &o->keep_monthly},
+                  {"KeepEmptied", &o->keep_emptied}};
     if (json_get_int64(body, "Interval", &o->interval_ns, e) < 0)
         return e->code;
     if (o->interval_ns < INTERVAL_NS_MIN || o->interval_ns > INTERVAL_NS_MAX)
@@ -118,7 +137,81 @@ static int read_schedule(const json_t *body, Offsite *o, struct err *e)
             return err_set(e, ERR_INVALID, "%s must be at most %d", counts[i].key, KEEP_MAX);
         *counts[i].value = (uint32_t)count;
     }
+    if (json_get(body, "KeepEmptied") != NULL && o->keep_emptied == 0)
+        return err_set(e, ERR_INVALID, "KeepEmptied must be at least 1 day");
+    o->verify_requested += json_is_true(json_get(body, "Verify"));
     o->requested += json_is_true(json_get(body, "Now"));
+    return 0;
+}
+
+static int64_t mean_interval_ns(const struct cron *c, int64_t now_ns)
+{
+    int64_t first_s = cron_next(c, now_ns / SECOND_NS), last_s = first_s, n = 0;
+    /* At least a week, for the due times may lie close together on some days. */
+    for (; last_s != CRON_NEVER && (n < CRON_SAMPLES || last_s - first_s < 7 * DAY_NS / SECOND_NS);
+         n++)
+        last_s = cron_next(c, last_s);
+    return last_s != CRON_NEVER ? (last_s - first_s) / n * SECOND_NS : INT64_MAX;
+}
+
+/* May return ZONES_WAIT. */
+static int read_time_of_day(const struct api *api, const json_t *body, Offsite *o, struct err *e)
+{
+    const char *text = json_string_value(json_get(body, "Cron"));
+    const char *zone = json_string_value(json_get(body, "TimeZone"));
+    const ZoneRules *rules = NULL;
+    struct cron cron;
+    if (json_get(body, "Interval") != NULL && text != NULL)
+        return err_set(e, ERR_INVALID, "set either Interval or Cron");
+    if (json_get(body, "Interval") != NULL)
+        o->cron = (char *)"";
+    if (text == NULL && zone == NULL)
+        return 0;
+    if (text == NULL && o->cron[0] == '\0')
+        return err_set(e, ERR_INVALID, "a time zone needs a time of day: add --at");
+    if (text != NULL)
+        o->cron = (char *)text;
+    if (cron_parse(&cron, o->cron, e) < 0)
+        return e->code;
+    o->cron_since_ns = loop_wall_ns(api->loop);
+    o->interval_ns = mean_interval_ns(&cron, o->cron_since_ns);
+    if (zone == NULL)
+        return 0;
+    int rv = schedule_spec_check_zone_name(zone, e);
+    if (rv == 0 && strcmp(zone, "UTC") != 0)
+        rv = zones_get(api->ops->zones != NULL ? api->ops->zones(api->arg) : NULL, zone, &rules, e);
+    o->zone = (ZoneRules *)rules;
+    return rv;
+}
+
+/* The running backup says what it has stored, and which hooks it still waits for. */
+static int read_progress(const json_t *progress, Offsite *o, char **ret_backups, struct err *e)
+{
+    const char *waiting = json_string_value(json_get(progress, "Waiting"));
+    if (progress == NULL)
+        return 0;
+    if (json_integer_value(json_get(progress, "Since")) != o->since_ns || waiting == NULL ||
+        !json_is_array(json_get(progress, "Backups")))
+        return err_set(e, ERR_INVALID, "Progress is not that of the running backup");
+    o->waiting = (char *)waiting;
+    o->backups = *ret_backups = json_text(json_get(progress, "Backups"));
+    if (strlen(o->waiting) + strlen(o->backups) > OFFSITE_RESULT_BYTES_MAX)
+        return err_set(e, ERR_INVALID, "Progress is too large");
+    return 0;
+}
+
+static int check_level(const struct store *s, const json_t *body, struct err *e)
+{
+    static const char *const newer[] = {"Cron", "Verify", "KeepEmptied", "Progress"};
+    if (!store_has_level(s, STORE_LEVEL_LIFETIME))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager supports off-site backups yet: upgrade all managers");
+    for (size_t i = 0; i < ARRAY_SIZE(newer); i++)
+        if (json_get(body, newer[i]) != NULL && !store_has_level(s, STORE_LEVEL_OUTAGES))
+            return err_set(
+                e, ERR_UNIMPLEMENTED,
+                "not every manager supports %s for off-site backups yet: upgrade all managers",
+                newer[i]);
     return 0;
 }
 
@@ -128,7 +221,8 @@ void offsite_schedule(struct request *q)
     static const struct shape access[] = {
         TEXT("Repository"), TEXT("Passphrase"), LABELS("Env"), LABELS("Files"), {0}};
     static const struct shape shape[] = {
-        TEXT("Repository"), OBJECT("Access", access), BOOL("Now"), {0}};
+        TEXT("Repository"), OBJECT("Access", access), BOOL("Now"), BOOL("Verify"),
+        TEXT("Cron"),       TEXT("TimeZone"),         {0}};
     if (repeat_is_answered(q, offsite_show))
         return;
     CLEANUP(json_decrefp) json_t *body = request_json_as(q, shape);
@@ -145,10 +239,15 @@ void offsite_schedule(struct request *q)
     if (stored != NULL)
         o = *stored;
     struct err e = {0};
-    if (!store_has_level(s, STORE_LEVEL_LIFETIME))
-        (void)err_set(&e, ERR_UNIMPLEMENTED,
-                      "not every manager supports off-site backups yet: upgrade all managers");
-    if (e.code < 0 || read_access(body, now_ns, &o, &access_text, &e) < 0 ||
+    CLEANUP(freep) char *backups = NULL;
+    int rv = read_time_of_day(q->api, body, &o, &e);
+    if (rv == ZONES_WAIT) {
+        request_postpone_or_end(q);
+        return;
+    }
+    if (rv < 0 || check_level(s, body, &e) < 0 ||
+        read_access(body, now_ns, &o, &access_text, &e) < 0 ||
+        read_progress(json_get(body, "Progress"), &o, &backups, &e) < 0 ||
         read_schedule(body, &o, &e) < 0) {
         reply_error(q, &e);
         return;

@@ -1,14 +1,19 @@
 /* offsite.c - see offsite.h. */
 #include "manager/store/offsite/offsite.h"
 
+#include <sys/param.h>
+
 #include "common/clock.h"
 #include "common/mem.h"
+#include "common/time_units.h"
+#include "manager/store/schedule/due.h"
 #include "proto/message.h"
 
-#define NAME      "offsite"
-#define MINUTE_NS (INT64_C(60) * 1000000000)
-#define SLACK_NS  (10 * MINUTE_NS)
-#define FIRST_NS  (INT64_C(24) * 60 * MINUTE_NS) /* the first backup uploads everything */
+#define NAME            "offsite"
+#define CHECK_DAYS_MAX  30
+#define CHECK_PARTS_MAX 256 /* restic's limit */
+#define SLACK_NS        (10 * MINUTE_NS)
+#define FIRST_NS        (INT64_C(24) * 60 * MINUTE_NS) /* the first backup uploads everything */
 
 static const struct id record_id = {.b = NAME};
 
@@ -46,12 +51,33 @@ void offsite_remove(Change *c, const struct store *s)
         change_remove_resource(c, record_id);
 }
 
+int64_t offsite_next_ns(const Offsite *o, int64_t after_ns)
+{
+    struct timetable t = {.zone = o->zone};
+    if (o->cron[0] == '\0' || cron_parse(&t.cron, o->cron, NULL) < 0)
+        return after_ns + o->interval_ns;
+    int64_t next_s = timetable_next(&t, MAX(after_ns, o->cron_since_ns) / SECOND_NS);
+    return next_s != CRON_NEVER ? next_s * SECOND_NS : after_ns + o->interval_ns;
+}
+
+uint32_t offsite_check_parts(const Offsite *o)
+{
+    if (o->verify_error[0] != '\0' || o->interval_ns <= 0)
+        return 1;
+    /* The newest backup is itself the one of this day, week and month. */
+    int64_t days = MAX((int64_t)o->keep_daily - 1, 7 * ((int64_t)o->keep_weekly - 1));
+    days = MAX(days, 28 * ((int64_t)o->keep_monthly - 1));
+    int64_t most = MIN(CHECK_DAYS_MAX * DAY_NS / o->interval_ns, CHECK_PARTS_MAX);
+    int64_t retained = MAX(o->keep, MIN(days, CHECK_DAYS_MAX) * DAY_NS / o->interval_ns);
+    return (uint32_t)MAX(1, o->keep == 0 ? most : MIN(retained, most));
+}
+
 /* Each attempt pauses the databases, so failures are repeated ever more slowly. */
 int64_t offsite_due_ns(const Offsite *o, int64_t now_ns)
 {
     if (o->requested != o->served || o->ended_ns > now_ns + SLACK_NS) /* the clock was set back */
         return now_ns;
-    int64_t scheduled_ns = o->began_ns + o->interval_ns, wait_ns = MINUTE_NS;
+    int64_t scheduled_ns = offsite_next_ns(o, o->began_ns), wait_ns = MINUTE_NS;
     for (uint32_t i = 1; i < o->failures && wait_ns < o->interval_ns; i++)
         wait_ns *= 4;
     return o->failures > 0 && o->ended_ns + wait_ns < scheduled_ns ? o->ended_ns + wait_ns
@@ -60,11 +86,11 @@ int64_t offsite_due_ns(const Offsite *o, int64_t now_ns)
 
 enum offsite_state offsite_state(const Offsite *o, int64_t now_ns)
 {
-    if (o->error[0] != '\0')
+    if (o->error[0] != '\0' || o->verify_error[0] != '\0')
         return OFFSITE_FAILED;
     if (o->complete_ns == 0)
         return now_ns - o->since_ns > FIRST_NS ? OFFSITE_OVERDUE : OFFSITE_PENDING;
-    return now_ns - o->complete_ns > o->interval_ns + o->interval_ns / 2 + SLACK_NS
+    return now_ns - offsite_next_ns(o, o->complete_ns) > o->interval_ns / 2 + SLACK_NS
                ? OFFSITE_OVERDUE
                : OFFSITE_OK;
 }
@@ -72,6 +98,8 @@ enum offsite_state offsite_state(const Offsite *o, int64_t now_ns)
 char *offsite_problem(const Offsite *o, int64_t now_ns)
 {
     enum offsite_state state = offsite_state(o, now_ns);
+    if (state == OFFSITE_FAILED && o->error[0] == '\0')
+        return xasprintf("the off-site backups failed verification: %s", o->verify_error);
     if (state == OFFSITE_FAILED)
         return xasprintf("the last off-site backup failed: %s", o->error);
     if (state != OFFSITE_OVERDUE)

@@ -17,13 +17,20 @@ void offsite_freep(Offsite **o);
 void offsite_put(Change *c, const struct store *s, const Offsite *o);
 void offsite_remove(Change *c, const struct store *s);
 
+/* The time of the schedule that follows a backup which began at `after_ns`. */
+int64_t offsite_next_ns(const Offsite *o, int64_t after_ns);
+
+/* Each backup reads one of so many parts of the repository: all of it within the retention period,
+ * and within 30 days. */
+uint32_t offsite_check_parts(const Offsite *o);
+
 /* When the next attempt is to begin. */
 int64_t offsite_due_ns(const Offsite *o, int64_t now_ns);
 
 enum offsite_state {
     OFFSITE_OK,
     OFFSITE_PENDING, /* the first attempt has not ended */
-    OFFSITE_FAILED,  /* the last attempt stored nothing, or not everything */
+    OFFSITE_FAILED,  /* the last attempt stored nothing, or not everything, or found damage */
     OFFSITE_OVERDUE,
 };
 enum offsite_state offsite_state(const Offsite *o, int64_t now_ns);

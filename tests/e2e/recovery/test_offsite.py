@@ -1,4 +1,4 @@
-"""docs/off-site-backups.md: backups go to a restic repository, and new hosts get the swarm back from it.
+"""docs/reference/backups.md: backups go to a restic repository, and new hosts get the swarm back from it.
 
 h1 is the manager. The repositories are directories of the lab, a REST server on h1's own loopback, and
 an SFTP server on the registry's host."""
@@ -15,7 +15,6 @@ import pytest
 
 from lib import postgres
 from lib.backups import PASSPHRASE, nodes, write_passphrase
-from lib.fleet import metrics
 from lib.furnished import busybox_index
 from lib.lab import Lab
 from lib.programs import BUILT
@@ -199,8 +198,9 @@ def test_a_failed_backup_is_red_and_displaces_no_good_one(shop):
 
     lab.swarm("h1", "service", "update", "-d", "--label-rm", "swarm.backup.before", "pair")
     lab.swarm("h1", "backup", "--offsite")
-    assert states(lab) == ["complete"]
-    assert len(json.loads(restic(access, "snapshots", "--json"))) == 6  # the index, the state and four volumes
+    # A restore replaces the volumes, so the backups that stored them are held: the pair's, and the others'.
+    assert states(lab) == ["complete", "incomplete", "complete"]
+    assert len(json.loads(restic(access, "snapshots", "--json"))) == 6 + 4 + 6  # an index, the state and volumes
 
 
 @pytest.mark.long
@@ -259,13 +259,9 @@ def leave_lock(access, minutes_old):
 
 @pytest.mark.long
 def test_a_stale_lock_is_removed_and_damage_is_found(shop):
-    def day_of_last_backup():
-        return metrics(lab, "h1")["swarm_offsite_backup_last_success_timestamp_seconds"] // 86400
-
     lab = shop
     access = repository(lab, "repository")
     lab.swarm("h1", "backup", "schedule", *access, "--keep", 1)
-    first_day = day_of_last_backup()
     in_use = leave_lock(access, 1)
     assert "already locked" in lab.swarm("h1", "backup", "--offsite", check=False).stderr
     in_use.unlink()
@@ -273,18 +269,18 @@ def test_a_stale_lock_is_removed_and_damage_is_found(shop):
     lab.swarm("h1", "backup", "--offsite")
     assert states(lab) == ["complete"] and not list((access[1] / "locks").iterdir())
 
-    # Only reading finds a changed byte. restic selects files by their names, so it takes some tries to get one.
-    part, chosen = 2 if day_of_last_backup() == first_day else 3, []  # each day's first backup has checked one part
-    while not chosen:
-        subprocess.run(["restic", "--no-cache", "-q", "-r", access[1], "-p", access[3], "backup", "--pack-size", "4",
-                        "--stdin"], input=os.urandom(64 << 20), check=True)
-        chosen = [p for p in access[1].glob("data/*/*") if int(p.name[:2], 16) % 30 == part - 1
-                  and p.stat().st_size > 1 << 20]
-    content = bytearray(chosen[0].read_bytes())
+    # Only reading finds a changed byte. With one backup kept, each reads everything.
+    assert "is intact" in lab.swarm("h1", "backup", "verify", "--offsite").stdout
+    earlier = set(access[1].glob("data/*/*"))
+    subprocess.run(["restic", "--no-cache", "-q", "-r", access[1], "-p", access[3], "backup", "--stdin"],
+                   input=os.urandom(1 << 20), check=True)
+    pack = max(set(access[1].glob("data/*/*")) - earlier, key=lambda path: path.stat().st_size)
+    content = bytearray(pack.read_bytes())
     content[100] ^= 1
-    chosen[0].write_bytes(content)
-    failed = lab.swarm("h1", "backup", "schedule", *access, check=False)  # that makes a check due
-    assert failed.returncode == 1 and f"restic check --read-data-subset={part}/30" in failed.stderr, failed.stderr
+    pack.write_bytes(content)
+    for command in (("--offsite",), ("verify", "--offsite"), ("verify", *access)):
+        failed = lab.swarm("h1", "backup", *command, check=False)
+        assert failed.returncode == 1 and "restic check --read-data-subset=1/1" in failed.stderr, failed.stderr
     assert_is_red(lab, "repository contains errors")
     assert len(states(lab)) >= 3  # none was removed
 

@@ -1,6 +1,8 @@
 /* offsite_test.c - tests the decisions of cli/backup about off-site backups */
 #include "cli/backup/offsite_catalog.h"
 #include "cli/backup/offsite_hosts.h"
+#include "cli/backup/offsite_loss.h"
+#include "cli/backup/offsite_mounts.h"
 #include "cli/backup/offsite_plan.h"
 #include "cli/backup/restic_access.h"
 #include "cli/spec/spec.h"
@@ -211,7 +213,125 @@ START_TEST(a_node_without_volumes_is_needed_only_if_a_constraint_asks_for_it)
 }
 END_TEST
 
-UNIT_MAIN("cli/offsite", incomplete_backups_displace_no_complete_one_and_keep_their_parts,
+#define CENSUS(files, bytes, born)                                                                 \
+    "'Census':{'Files':" #files ",'Bytes':" #bytes ",'BornBefore':" #born ",'ModifiedBefore':1}"
+
+START_TEST(an_emptied_volume_is_noticed_also_if_it_was_initialised_anew)
+{
+    static const struct {
+        const char *what, *last, *now;
+        bool is_lost;
+    } cases[] = {
+        /* clang-format off */
+        {"in use",            "{" CENSUS(900, 50, 0) "}", "{" CENSUS(950, 45, 880) "}", false},
+        {"empty",             "{" CENSUS(900, 50, 0) "}", "{" CENSUS(0, 0, 0) "}", true},
+        {"initialised anew",  "{" CENSUS(900, 50, 0) "}", "{" CENSUS(900, 60, 0) "}", true},
+        {"but for a dotfile", "{" CENSUS(2, 50, 0) "}", "{" CENSUS(2, 50, 1) "}", true},
+        {"truncated",         "{" CENSUS(1, 50, 0) "}", "{" CENSUS(1, 2, 1) "}", true},
+        {"always empty",      "{'IsEmpty':true}", "{" CENSUS(0, 0, 0) "}", false},
+        {"always rewritten",  "{'Renewals':2," CENSUS(1, 50, 0) "}", "{" CENSUS(1, 50, 0) "}", false},
+        {"and then flushed",  "{'Renewals':2," CENSUS(1, 50, 0) "}", "{" CENSUS(1, 5, 0) "}", true},
+        {"mostly, then all",  "{'Renewals':2," CENSUS(9, 50, 2) "}", "{" CENSUS(9, 50, 0) "}", true},
+        {"moved",             "{'NodeID':'a'," CENSUS(9, 50, 0) "}", "{" CENSUS(9, 50, 0) "}", false},
+        {"made elsewhere",    "{'NodeID':'a','CreatedAt':'1'}", "{'CreatedAt':'2'," CENSUS(9, 50, 0) "}", true},
+        {"older index",       "{}", "{" CENSUS(9, 50, 9) "}", false},
+        {"older index, anew", "{}", "{" CENSUS(9, 50, 0) "}", true},
+        {"older node",        "{'Size':900}", "{'Size':100}", true},
+        /* clang-format on */
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        JSON last = parsed(cases[i].last);
+        JSON entry = parsed(cases[i].now);
+        JSON entries = json_pack("[O]", entry);
+        json_object_set_new(last, "Part", json_string("p"));
+        offsite_loss_judge(entry, json_get(entry, "Census"), last);
+        ck_assert_msg(offsite_loss_is_last_copy(last, entries) == cases[i].is_lost, "%s",
+                      cases[i].what);
+    }
+}
+END_TEST
+
+START_TEST(a_held_backup_outlives_retention_for_its_days)
+{
+    CLEANUP(offsite_catalog_done) struct offsite_catalog c = {0};
+    JSON all = json_array();
+    int64_t noticed_ns = 0;
+    ck_assert(time_parse_rfc3339("2026-03-03T03:00:00Z", &noticed_ns));
+    given_snapshot(all, "rows", "2026-03-01", json_pack("[s]", "swarm-part"));
+    given_snapshot(all, "empty", "2026-03-03", json_pack("[s]", "swarm-part"));
+    given_backup(all, "1", "2026-03-01", "complete", "rows");
+    given_backup(all, "2", "2026-03-02", "x", "rows");
+    given_backup(all, "3", "2026-03-03", "complete", "empty");
+    offsite_catalog_init(&c, all, "ours");
+    offsite_catalog_hold(&c, "rows", "db.1:/a,b", noticed_ns);
+    offsite_catalog_add_hold_tags(&c, json_get(json_array_get(all, 4), "tags"));
+    then_removed(all, "{'Keep':1}", "['2']");
+    then_removed(all, "{'Keep':1,'KeepEmptied':16}", "['rows','1','2']");
+    ck_assert_int_eq(offsite_catalog_check_parts(&c, NULL), 0);
+    json_object_del(c.snapshots, "rows");
+    ck_assert_int_eq(offsite_catalog_check_parts(&c, NULL), ERR_CORRUPT);
+}
+END_TEST
+
+START_TEST(what_the_label_does_not_include_is_named)
+{
+    static const struct {
+        const char *label, *read;
+        size_t n_left_out, n_declined;
+    } cases[] = {{"", "[]", 4, 0},
+                 {"none", "[]", 4, 4},
+                 {"/typo", "[]", 4, 0},
+                 {"/b/, -/n", "['/srv']", 3, 1},
+                 {"all", "['db.1:/image','/srv','nfs']", 1, 0}};
+    JSON services = parsed(
+        "[{'Spec':{'Name':'db','Labels':{},'TaskTemplate':{'ContainerSpec':{'Mounts':["
+        "{'Type':'bind','Source':'/srv','Target':'/b'},{'Type':'volume','Source':'nfs','Target':'/"
+        "n'},"
+        "{'Type':'bind','Source':'/unreported','Target':'/u'},{'Type':'tmpfs','Target':'/t'},"
+        "{'Type':'bind','Source':'/etc','ReadOnly':true},{'Type':'bind','Source':'/var/run/"
+        "x'}]}}}}]");
+    JSON listed = parsed(
+        "{'Volumes':[{'Name':'nfs','Driver':'local','Kind':'file-server','State':'current',"
+        "'Users':['db.1']}],'Mounts':["
+        "{'Kind':'bind','Service':'db','Slot':1,'Source':'/srv','Target':'/b','IsRunning':true},"
+        "{'Kind':'bind','Service':'db','Slot':1,'Source':'/former','Target':'/b'},"
+        "{'Kind':'anonymous','Service':'db','Slot':1,'Target':'/image','IsRunning':true}]}");
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        json_object_set_new(spec_get(json_array_get(services, 0), "Spec.Labels"),
+                            "swarm.backup.include", json_string(cases[i].label));
+        JSON rows = offsite_mounts_rows(listed, services);
+        JSON plan = offsite_plan(rows, services);
+        JSON read = json_array();
+        const json_t *left_out = json_get(plan, "LeftOut");
+        size_t n_declined = 0;
+        json_array_extend(read, json_get(json_array_get(json_get(plan, "Groups"), 0), "Volumes"));
+        then_equal(read, cases[i].read);
+        for (size_t k = 0; k < json_array_size(left_out); k++)
+            n_declined += offsite_mounts_is_declined(json_array_get(left_out, k));
+        ck_assert_uint_eq(json_array_size(left_out), cases[i].n_left_out);
+        ck_assert_uint_eq(n_declined, cases[i].n_declined);
+    }
+}
+END_TEST
+
+START_TEST(the_volumes_of_a_service_without_tasks_are_one_unit)
+{
+    JSON services =
+        parsed("[{'Spec':{'Name':'db','TaskTemplate':{'ContainerSpec':{'Mounts':["
+               "{'Source':'data'},{'Source':'{{.Service.Name}}-wal-{{.Task.Slot}}'}]}}}}]");
+    JSON copies = parsed("[{'Name':'data'},{'Name':'db-wal-1'},{'Name':'other-wal-1'}]");
+    JSON usual = parsed("{'State':'current','Kind':'directory'}");
+    for (size_t i = 0; i < json_array_size(copies); i++)
+        json_object_update_missing(json_array_get(copies, i), usual);
+    JSON plan = offsite_plan(copies, services);
+    ck_assert_uint_eq(json_array_size(json_get(plan, "Groups")), 2);
+}
+END_TEST
+
+UNIT_MAIN("cli/offsite", an_emptied_volume_is_noticed_also_if_it_was_initialised_anew,
+          a_held_backup_outlives_retention_for_its_days, what_the_label_does_not_include_is_named,
+          the_volumes_of_a_service_without_tasks_are_one_unit,
+          incomplete_backups_displace_no_complete_one_and_keep_their_parts,
           the_last_backup_of_each_week_and_month_is_kept,
           volumes_that_share_a_task_are_read_together, constraints_follow_the_hosts_that_take_over,
           credentials_go_by_file_where_restic_reads_one,

@@ -3,12 +3,14 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "manager/store/offsite/offsite.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 
 #define MINUTE_MS 60000
 #define HOUR_MS   3600000
+#define CHECKED   "{\"Error\":\"\",\"IsChecked\":true}"
 #define COMPLETE  "{\"Error\":\"\",\"Backups\":[]}"
 
 static struct given *g;
@@ -18,7 +20,8 @@ static struct {
     struct id node;
     uint64_t number;
     bool may_create;
-    long check_part;
+    bool only_verifies;
+    long check_part, check_parts;
 } ordered;
 
 static int on_order(void *arg, struct id node, uint16_t method, const void *p, size_t n)
@@ -32,7 +35,10 @@ static int on_order(void *arg, struct id node, uint16_t method, const void *p, s
     ordered.node = node;
     ordered.number = order->number;
     ordered.may_create = strstr(order->job, "\"MayCreate\":true") != NULL;
-    ordered.check_part = strtol(strrchr(order->job, ':') + 1, NULL, 10);
+    ordered.only_verifies = strstr(order->job, "\"OnlyVerifies\":true") != NULL;
+    char *subset = strstr(order->job, "CheckSubset") + strlen("CheckSubset\":\"");
+    ordered.check_part = strtol(subset, &subset, 10);
+    ordered.check_parts = strtol(subset + 1, NULL, 10);
     return 0;
 }
 
@@ -54,6 +60,7 @@ static void given_hourly_backups(void)
     o.interval_ns = INT64_C(1000000) * HOUR_MS;
     o.since_ns = loop_wall_ns(g->loop);
     o.requested = 1;
+    o.keep = 7;
     Change *c = given_change(g);
     offsite_put(c, g->store, &o);
     given_update(g, c);
@@ -134,27 +141,80 @@ START_TEST(a_manager_without_restic_is_named_before_it_is_needed)
 }
 END_TEST
 
-START_TEST(a_part_of_the_repository_is_checked_until_it_passes_and_the_next_on_the_next_day)
+START_TEST(a_part_of_the_repository_is_checked_until_it_passes_and_all_within_the_retention)
 {
     given_hourly_backups();
     ck_assert_int_eq(ordered.check_part, 1);
     when_answered(ordered.node, "{\"Error\":\"damaged\",\"IsChecked\":false}");
     given_wait(g, MINUTE_MS);
     ck_assert(ordered.count == 2 && ordered.check_part == 1);
-    long n_checks = 1;
-    for (int hour = 0; hour < 48; hour++) {
-        when_answered(ordered.node,
-                      ordered.check_part > 0 ? "{\"Error\":\"\",\"IsChecked\":true}" : COMPLETE);
+    for (int hour = 0; hour < 14; hour++) {
+        ck_assert(ordered.check_part == hour % 7 + 1 && ordered.check_parts == 7);
+        when_answered(ordered.node, CHECKED);
         given_wait(g, HOUR_MS - 1000);
-        ck_assert(ordered.check_part == 0 || ordered.check_part == ++n_checks);
     }
-    ck_assert_int_eq(n_checks, 3);
+    Offsite o = OFFSITE__INIT;
+    o.interval_ns = 6 * HOUR_NS;
+    ck_assert_uint_eq(offsite_check_parts(&o), 120); /* all are kept: 30 days */
+    o.keep = 1;
+    ck_assert_uint_eq(offsite_check_parts(&o), 1);
+    o.keep_daily = 8;
+    ck_assert_uint_eq(offsite_check_parts(&o), 28);
+    finish();
+}
+END_TEST
+
+static void given_record(const Offsite *o)
+{
+    Change *c = given_change(g);
+    offsite_put(c, g->store, o);
+    given_update(g, c);
+    given_wait(g, 1000);
+}
+
+START_TEST(damage_that_a_verification_found_stays_until_everything_was_read_again)
+{
+    given_hourly_backups();
+    when_answered(ordered.node, CHECKED);
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(g->store);
+    o->verify_requested++;
+    given_record(o);
+    ck_assert(ordered.count == 2 && ordered.only_verifies);
+    when_answered(ordered.node, "{\"Error\":\"damaged\"}");
+    then_state(OFFSITE_FAILED);
+    given_wait(g, HOUR_MS);
+    ck_assert(ordered.count == 3 && !ordered.only_verifies && ordered.check_parts == 1);
+    when_answered(ordered.node, CHECKED);
+    then_state(OFFSITE_OK);
+    finish();
+}
+END_TEST
+
+START_TEST(a_backup_begins_at_its_time_of_day_and_only_then)
+{
+    given_hourly_backups();
+    when_answered(ordered.node, COMPLETE);
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(g->store);
+    field_set(&o->cron, "0 3 * * *");
+    o->interval_ns = DAY_NS;
+    given_record(o);
+    for (unsigned count = 1; count <= 3; count++) {
+        int64_t since_three_ns = (loop_wall_ns(g->loop) + (21 * HOUR_NS)) % DAY_NS;
+        given_wait(g, (uint64_t)((DAY_NS - since_three_ns) / MS_NS) - 1000);
+        then_state(OFFSITE_OK);
+        ck_assert_uint_eq(ordered.count, count);
+        given_wait(g, 2000);
+        ck_assert_uint_eq(ordered.count, count + 1);
+        when_answered(ordered.node, COMPLETE);
+    }
     finish();
 }
 END_TEST
 
 UNIT_MAIN("manager/recovery/offsite_runs",
+          damage_that_a_verification_found_stays_until_everything_was_read_again,
+          a_backup_begins_at_its_time_of_day_and_only_then,
           a_backup_follows_the_interval_and_one_that_hangs_is_overdue,
           after_a_failure_another_manager_tries_and_waits_longer_each_time,
           a_manager_without_restic_is_named_before_it_is_needed,
-          a_part_of_the_repository_is_checked_until_it_passes_and_the_next_on_the_next_day)
+          a_part_of_the_repository_is_checked_until_it_passes_and_all_within_the_retention)

@@ -1,0 +1,135 @@
+"""docs/reference/backups.md: what an off-site backup holds, what it says it lacks, and what retention spares."""
+import io
+import json
+import pathlib
+import subprocess
+import tarfile
+
+import pytest
+
+from lib.backups import write_passphrase
+from lib.lab import Lab
+from lib.wait import wait_until
+
+STATUS = "/swarm.v1/backups/offsite"
+
+
+@pytest.fixture(name="site")
+def fixture_site():
+    """The manager h1, and the worker h2 for the tasks."""
+    lab = Lab()
+    try:
+        lab.run("registry", "start")
+        lab.up(2)
+        lab.form_cluster(managers=("h1",), workers=("h2",))
+        for name in ("repository", "srv", "private"):
+            pathlib.Path(lab.dir, name).mkdir()
+        yield lab
+    finally:
+        lab.down()
+
+
+def create(lab, name, script, *flags):
+    lab.swarm("h1", "service", "create", "-q", "--timeout", "60s", "--stop-grace-period", "0s", "--entrypoint", "sh",
+              "--name", name, "--constraint", "node.role==worker", *flags, lab.image("box:v1"), "-c",
+              f"{script}; exec sleep 1d")
+    wait_until(lambda: f'"{name}.1' in lab.api("h1").get("/swarm.v1/volumes?details=1").text, 30, "it is reported")
+
+
+def schedule(lab, *flags):
+    return lab.swarm("h1", "backup", "schedule", "--repository", f"{lab.dir}/repository", "--passphrase-file",
+                     write_passphrase(lab), *flags)
+
+
+def status(lab):
+    return lab.api("h1").get(STATUS).json
+
+
+def stored(lab, backup):
+    """The file `table` of each volume of a backup."""
+    def dump(tag, *words):
+        return subprocess.run(["restic", "--no-cache", "--no-lock", "-r", f"{lab.dir}/repository", "-p",
+                               write_passphrase(lab), "dump", "--tag", f"id={tag}", "latest", *words],
+                              check=True, capture_output=True).stdout
+
+    def table(part):
+        with tarfile.open(fileobj=io.BytesIO(dump(part, "/"))) as outer:
+            with tarfile.open(fileobj=outer.extractfile(outer.next())) as archive:
+                return archive.extractfile("./table").read().decode()
+
+    return {v["Name"]: table(v["Part"]) for v in json.loads(dump(backup["ID"], "/index.json"))["Volumes"]}
+
+
+def test_a_backup_names_what_it_leaves_out_and_a_label_includes_it(site):
+    lab, srv, single = site, pathlib.Path(site.dir, "srv"), pathlib.Path(site.dir, "single")
+    single.touch()
+    create(lab, "db", "while :; do echo >>/a/table; echo >>/b/table; usleep 5000; done", "--mount",
+           f"type=bind,src={srv},dst=/a", "--mount", "type=volume,dst=/b", "--mount", f"type=bind,src={single},dst=/c")
+    schedule(lab, "--at", "03:00", "--timezone", "Asia/Tokyo")
+    assert "T18:00:00" in status(lab)["NextAt"]
+    for said in (lab.swarm("h1", "backup", "ls", "--offsite").stderr, lab.swarm("h1", "doctor", check=False).stdout):
+        assert f"bind mount {srv} of service db" in said and "anonymous volume db.1:/b" in said, said
+    for flags in (("--at", "25:00"), ("--at", "3"), ("--at", "0 3 30 2 *"), ("--at", "03:00", "--every", "5h"),
+                  ("--timezone", "Mars/Base"), ("--keep-emptied", 0)):
+        assert lab.swarm("h1", "backup", "schedule", *flags, check=False).returncode == 1, flags
+    assert "30 1-23/6 * * *" in lab.swarm("h1", "backup", "schedule", "--at", "07:30", "--every", "6h").stdout
+    assert "every 2h" in lab.swarm("h1", "backup", "schedule", "--offsite", "--every", "2h").stdout
+
+    label = ("service", "update", "-d", "db", "--label-add")
+    assert "is not all, none" in lab.swarm("h1", *label, "swarm.backup.include=yes", check=False).stderr
+    lab.swarm("h1", *label, "swarm.backup.include=all")
+    lab.swarm("h1", "backup", "--offsite")
+    backup = status(lab)["Backups"][0]
+    assert ["it is no directory" in item["Text"] for item in backup["LeftOut"]] == [True], backup
+    tables = stored(lab, backup)
+    assert tables[str(srv)] and len(tables[str(srv)]) - len(tables["db.1:/b"]) in (0, 1)  # one instant
+
+    handle, = [m["Handle"] for m in lab.api("h1").get("/swarm.v1/volumes?details=1").json["Mounts"]
+               if m["Target"] == "/a"]
+    srv.rename(f"{srv}.away")
+    srv.symlink_to("private")
+    assert "no longer the directory" in lab.api("h1").get(f"/swarm.v1/volumes/{handle}/archive?node=h2").text
+
+
+@pytest.mark.long
+def test_retention_keeps_the_last_backup_before_a_volume_was_emptied_or_removed(site):
+    def back_up():
+        lab.swarm("h1", "backup", "--offsite")
+        return [backup.get("HeldFor") for backup in status(lab)["Backups"]]
+
+    lab = site
+    create(lab, "db", "echo rows >/data/table", "--mount", "src=data,dst=/data")
+    schedule(lab, "--keep", 1)
+    lab.swarm("h1", "exec", "db", "sh", "-c", "echo more >/data/table")
+    assert back_up() == [None]
+    lab.swarm("h1", "exec", "db", "sh", "-c", "rm /data/table; echo anew >/data/table")
+    assert back_up() == back_up() == [None, "data"]
+    lab.swarm("h1", "service", "rm", "db")
+    wait_until(lambda: lab.swarm("h2", "volume", "rm", "-f", "data", check=False).returncode == 0
+               and not lab.api("h1").get("/swarm.v1/volumes").json["Volumes"], 30, "the volume is gone")
+    assert back_up() == [None, "data", "data"]
+    assert [stored(lab, b) for b in status(lab)["Backups"]] == [{}, {"data": "anew\n"}, {"data": "more\n"}]
+    assert "it is kept until" in lab.swarm("h1", "backup", "ls", "--offsite").stderr
+
+
+@pytest.mark.long
+def test_a_hanging_hook_is_shown_and_delays_no_other_backup(site):
+    lab = site
+    create(lab, "stuck", "echo s >/data/table", "--mount", "src=a,dst=/data",
+           "--label", "swarm.backup.before=echo ran >>/data/table; until [ -e /data/go ]; do sleep 0.1; done")
+    create(lab, "fine", "echo 1 >/data/table", "--mount", "src=b,dst=/data", "--label", "swarm.backup.before=true")
+    schedule(lab, "--detach")
+    first, = wait_until(lambda: status(lab)["Backups"], 120, "the other service is backed up")
+    assert not first["Complete"] and stored(lab, first) == {"b": "1\n"}
+    assert "swarm.backup.before of stuck.1" in lab.swarm("h1", "backup", "ls", "--offsite", check=False).stderr
+    assert "swarm.backup.before of stuck.1" in lab.swarm("h1", "doctor", check=False).stdout
+
+    lab.swarm("h1", "exec", "fine", "sh", "-c", "echo 2 >/data/table")
+    lab.api("h1").post(STATUS, {"Now": True})
+    wait_until(lambda: len(status(lab)["Backups"]) == 2, 120, "its next backup is made too")
+    assert stored(lab, status(lab)["Backups"][0]) == {"b": "2\n"}
+
+    lab.swarm("h1", "exec", "stuck", "touch", "/data/go")
+    wait_until(lambda: status(lab)["State"] == "ok", 120, "the backup ends")
+    assert "Waiting" not in status(lab) and all(backup["Complete"] for backup in status(lab)["Backups"])
+    assert stored(lab, status(lab)["Backups"][-1]) == {"a": "s\nran\n", "b": "2\n"}
