@@ -77,7 +77,7 @@ static int add_variable(json_t *access, const char *line, struct err *e)
         return add_file(json_get(access, "Files"), name, line + len + 1, e);
     if (!has_prefix(name, known))
         return err_set(e, ERR_INVALID,
-                       "%s is no variable of a back end: see docs/off-site-backups.md", name);
+                       "%s is no variable of a back end: see docs/reference/backups.md", name);
     if (json_object_set_new(json_get(access, "Env"), name, json_string(line + len + 1)) < 0)
         return err_set(e, ERR_INVALID, "the value of %s is not UTF-8", name);
     return 0;

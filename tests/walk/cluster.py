@@ -46,6 +46,7 @@ class Stored:
     signed_image: str = ""  # the one that the image policy admits, by a signature that only the swarm has
     upgrade: str = ""  # the ID of the last `swarm upgrade`
     repository: str = ""  # of the off-site backups
+    backup_cron: str = ""  # and their time of day
     anchor: str = ""  # an earlier head of the audit trail
     sampled_at: int = 0  # the time of a sample of the history that every manager has had
     timeline: frozenset = frozenset()  # (number, kind, time) of the timeline's entries so far

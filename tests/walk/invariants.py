@@ -149,6 +149,7 @@ def check_records(c):
                 for job in c.get("/swarm.v1/jobs")] == [(name, "paused", 1, "succeeded") for name in c.stored.jobs]
         assert c.get("/swarm.v1/upgrade").get("ID", "") == c.stored.upgrade
         assert c.get("/swarm.v1/backups/offsite").get("Repository", "") == c.stored.repository
+        assert c.get("/swarm.v1/backups/offsite").get("Cron", "") == c.stored.backup_cron
         assert c.get("/services/shop_web").get("Autoscale", {}).get("Max") == (
             c.stored.replicas if c.stored.is_autoscaled else None)
         if c.stored.signed_image:

@@ -629,6 +629,11 @@ def offsite_backup(c, _shop, _host):
     pathlib.Path(c.stored.repository).mkdir(exist_ok=True)
     c.swarm("backup", "schedule", "--repository", c.stored.repository, "--passphrase-file", write_passphrase(c.lab),
             "--every", "720h", "--keep", 1)
+    if not c.old:
+        c.stored.backup_cron = f"0 3 {(time.gmtime().tm_mday + 14) % 28 + 1} * *"  # not during the walk
+        c.wait(lambda: c.attempt(c.a_manager(), "backup", "schedule", "--at", c.stored.backup_cron,
+                                 "--timezone", "Asia/Tokyo").returncode == 0,
+               "all managers know a time of day")
 
 
 @step(4, lambda c: c.up if c.backups and not c.old else [], keeps=NONE, restarts_others=True)
