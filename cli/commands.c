@@ -29,7 +29,8 @@ extern const struct command audit_commands[], client_cert_commands[], stack_comm
 extern const struct command token_commands[], route_commands[];
 extern const struct command alert_commands[], job_commands[];
 extern const struct command certificate_commands[];
-extern const struct command backup_commands[], restore_commands[], recover_commands[];
+extern const struct command backup_commands[], backup_restore_commands[], restore_commands[],
+    recover_commands[];
 extern const struct command rebalance_commands[], doctor_commands[], report_commands[];
 extern const struct command volume_commands[], login_commands[], prune_commands[];
 extern const struct command disk_usage_commands[], inspect_commands[];
@@ -50,17 +51,47 @@ static const struct command help_commands[] = {
     {0},
 };
 
-static const struct command *const tables[] = {
-    swarm_commands,       node_commands,    service_commands,     task_commands,
-    network_commands,     secret_commands,  image_commands,       container_commands,
-    standalone_commands,  system_commands,  client_cert_commands, token_commands,
-    audit_commands,       stack_commands,   rebalance_commands,   doctor_commands,
-    report_commands,      backup_commands,  restore_commands,     recover_commands,
-    volume_commands,      login_commands,   disk_usage_commands,  prune_commands,
-    inspect_commands,     trust_commands,   policy_commands,      scan_commands,
-    advisory_commands,    ui_commands,      oidc_rule_commands,   token_exchange_commands,
-    plugin_commands,      migrate_commands, alert_commands,       upgrade_commands,
-    certificate_commands, route_commands,   job_commands,         help_commands};
+static const struct command *const tables[] = {swarm_commands,
+                                               node_commands,
+                                               service_commands,
+                                               task_commands,
+                                               network_commands,
+                                               secret_commands,
+                                               image_commands,
+                                               container_commands,
+                                               standalone_commands,
+                                               system_commands,
+                                               client_cert_commands,
+                                               token_commands,
+                                               audit_commands,
+                                               stack_commands,
+                                               rebalance_commands,
+                                               doctor_commands,
+                                               report_commands,
+                                               backup_commands,
+                                               backup_restore_commands,
+                                               restore_commands,
+                                               recover_commands,
+                                               volume_commands,
+                                               login_commands,
+                                               disk_usage_commands,
+                                               prune_commands,
+                                               inspect_commands,
+                                               trust_commands,
+                                               policy_commands,
+                                               scan_commands,
+                                               advisory_commands,
+                                               ui_commands,
+                                               oidc_rule_commands,
+                                               token_exchange_commands,
+                                               plugin_commands,
+                                               migrate_commands,
+                                               alert_commands,
+                                               upgrade_commands,
+                                               certificate_commands,
+                                               route_commands,
+                                               job_commands,
+                                               help_commands};
 
 static const struct {
     const char *noun, *help;

@@ -8,7 +8,9 @@
 #include "cli/base/app.h"
 #include "cli/commands.h"
 #include "cli/console/stack_command.h"
+#include "cli/restore/job.h"
 #include "common/api/offsite.h"
+#include "common/api/offsite_restore.h"
 #include "common/api/stack_command.h"
 #include "common/linux/standard_fds.h"
 
@@ -26,6 +28,8 @@ int main(int argc, char **argv)
         _exit(stack_command_main(&app, argv[2], command_main));
     if (argc == 3 && strcmp(argv[1], OFFSITE_JOB_ARGUMENT) == 0)
         return offsite_job_main(&app, argv[2]);
+    if (argc == 2 && strcmp(argv[1], RESTORE_JOB_ARGUMENT) == 0)
+        return restore_job_main(&app);
     int rv = command_main(&app, argc, argv);
     /* A full disk behind `> file` must not look like success. */
     errno = 0;

@@ -15,11 +15,13 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/api/offsite_restore.h"
 #include "common/json.h"
 #include "common/linux/startup_trim.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/describe.h"
 #include "manager/manager.h"
 
 /* libraft's disk writes run on libuv's pool: its four threads would queue behind snapshots. */
@@ -123,6 +125,8 @@ int main(int argc, char **argv)
 {
     struct program p = {0};
     int control_fd;
+    if (argc == 2 && strcmp(argv[1], RESTORE_DESCRIBE_ARGUMENT) == 0)
+        _exit(describe_main()); /* without its privileges, no exit handler may run */
     int rv = options_parse(argc, argv, &control_fd);
     if (rv >= 0)
         return rv;

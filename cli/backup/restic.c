@@ -24,13 +24,13 @@
 #define SECRET_BYTES_MIN 8
 
 /* It is beside swarm in a build tree, and in sbin/ where swarm is in bin/. */
-static char *swarmd_path(void)
+char *restic_daemon_path(const char *name)
 {
     char self[PATH_MAX] = "";
     (void)!readlink("/proc/self/exe", self, sizeof(self) - 1); /* then the spawn fails */
     const char *dir = dirname(self);
-    CLEANUP(freep) char *beside = xasprintf("%s/swarmd", dir);
-    return access(beside, X_OK) == 0 ? STEAL(beside) : xasprintf("%s/../sbin/swarmd", dir);
+    CLEANUP(freep) char *beside = xasprintf("%s/%s", dir, name);
+    return access(beside, X_OK) == 0 ? STEAL(beside) : xasprintf("%s/../sbin/%s", dir, name);
 }
 
 static int open_access(const json_t *access, struct err *e)
@@ -51,7 +51,7 @@ static pid_t spawn(const json_t *access, const json_t *words, int pipe_fd, int a
     CLEANUP(closep) int access_fd = open_access(access, e);
     if (access_fd < 0)
         return e->code;
-    CLEANUP(freep) char *program = swarmd_path();
+    CLEANUP(freep) char *program = restic_daemon_path("swarmd");
     CLEANUP(freep) const char **argv = xcalloc(json_array_size(words) + 4, sizeof(*argv));
     argv[0] = "swarmd";
     argv[1] = "volume-helper";

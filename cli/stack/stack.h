@@ -50,6 +50,8 @@ int stack_find_service(const struct pipeline *p, const json_t *services, const c
                        json_t **ret, struct err *e);
 /* Makes the spec of a stopped service what it was before. False: it is not stopped. */
 bool stack_unstop(json_t *spec);
+/* The opposite, as `stack stop` does it. False: it was stopped already. */
+bool stack_stop_spec(json_t *spec);
 
 int stack_plan(struct app *a, const struct opts *o, struct err *e);
 int stack_apply(struct app *a, const struct opts *o, struct err *e);

@@ -47,6 +47,11 @@ static enum effect stop(json_t *spec)
     return SENT;
 }
 
+bool stack_stop_spec(json_t *spec)
+{
+    return stop(spec) == SENT;
+}
+
 bool stack_unstop(json_t *spec)
 {
     json_t *constraints = spec_get(spec, CONSTRAINTS), *now = spec_get(spec, REPLICAS);

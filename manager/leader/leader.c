@@ -40,6 +40,7 @@
 #include "manager/scans/scans.h"
 #include "manager/scheduler/respread.h"
 #include "manager/scheduler/scheduler.h"
+#include "manager/store/offsite/offsite.h"
 #include "manager/store/routes/proxy_reports.h"
 #include "manager/store/rules/route_traffic.h"
 #include "manager/store/store.h"
@@ -408,6 +409,21 @@ static void answer_volume_access(struct leader *l, struct rpc *conn, struct id n
         wire_rpc.reply(conn, call_id, reply.data, reply.len);
 }
 
+/* A manager's swarmd receives the same with each order for a backup. */
+static void answer_offsite_access(struct leader *l, struct rpc *conn, struct id node,
+                                  uint64_t call_id)
+{
+    CLEANUP(offsite_freep) Offsite *o = offsite_read(l->store);
+    const struct node *caller = store_node(l->store, node);
+    if (caller == NULL || caller->o->spec->role != NODE_SPEC__ROLE__MANAGER)
+        wire_rpc.fail(conn, call_id, ERR_DENIED, "only a manager may read the backups");
+    else if (o == NULL)
+        wire_rpc.fail(conn, call_id, ERR_NOT_FOUND,
+                      "no off-site backups are scheduled: name the repository with --repository");
+    else
+        wire_rpc.reply(conn, call_id, o->access, strlen(o->access));
+}
+
 void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
                     uint64_t call_id, const uint8_t *p, size_t n)
 {
@@ -434,6 +450,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         join_probe_on_call(l->join_probe, conn, node, call_id);
     else if (method == METHOD__VOLUME_ACCESS && dispatcher_has_session(l->dispatcher, conn, node))
         answer_volume_access(l, conn, node, call_id, p, n);
+    else if (method == METHOD__OFFSITE_ACCESS && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_offsite_access(l, conn, node, call_id);
     else if (method == METHOD__AUDIT_REPORT && dispatcher_has_session(l->dispatcher, conn, node))
         audit_intake_on_call(l->audit_intake, conn, node, call_id, p, n);
     else /* which refuses who has no session */

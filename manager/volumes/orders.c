@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/store/volumes/volume_pause.h"
+#include "manager/store/volumes/volume_restore.h"
 #include "proto/node.pb-c.h"
 
 static void buf_free(void *p)
@@ -109,8 +110,11 @@ static void add_standby(struct map *wanted, const struct store *s, const struct 
     order.role = VOLUME_ORDER__ROLE__TARGET;
     order.peer_id = copy->node_id;
     order.peer_name = (char *)volume_node_name(s, record->o->volume, node);
+    if (volume_is_restoring(copy) && volume_has_task_on(s, record->o->name, node))
+        return; /* after a reboot, the node could restart that task between two renames */
     if (copy->promotes.len == ID_BYTES) {
         order.move_id = copy->promotes;
+        order.download = copy->restores_from;
         order.step = VOLUME_ORDER__STEP__COMMIT;
         order.sets_aside = true;
         add_order(wanted, node, &order);

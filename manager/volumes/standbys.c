@@ -4,6 +4,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_restore.h"
 #include "manager/store/volumes/volume_standby.h"
 #include "proto/node.pb-c.h"
 
@@ -353,6 +354,8 @@ void standbys_review(struct review *r, const struct resource *record, const stru
         const VolumeRecord *seen = volume_edits_read(r->edits, name);
         const VolumeCopy *copy = seen->copies[i];
         struct id node = field_id(copy->node_id);
+        if (volume_is_restoring(copy))
+            continue; /* restores.c */
         if (copy->promotes.len > 0 && is_promotion_over(r, name, seen, copy))
             field_set_id(&volume_edit_copy(r->edits, name, node)->promotes, (struct id){0});
         else if (is_wanted || copy->standby != NULL)

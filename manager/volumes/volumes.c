@@ -8,6 +8,7 @@
 #include "manager/volumes/kept.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/orders.h"
+#include "manager/volumes/restores.h"
 #include "manager/volumes/standbys.h"
 #include "manager/volumes/superseded.h"
 #include "proto/node.pb-c.h"
@@ -233,6 +234,7 @@ static const struct resource *review_claims(struct volumes *v, struct review *r,
     while (record != NULL) {
         claims_review(r, record);
         standbys_review(r, record, v->ops, v->arg);
+        restores_review(r, record, v->ops, v->arg);
         superseded_review(r, record, v->ops, v->arg);
         record = volume_next_record(v->store, record);
         if (is_full(v, r->edits, c))

@@ -225,6 +225,7 @@ struct archive *archive_open(struct transfers *t, const struct archive_request *
     a->request.ticket = (ProtobufCBinaryData){ID_BYTES, a->ticket.b};
     a->request.volume = xstrdup(q->volume);
     a->request.replaces = q->replaces;
+    a->request.directory_step = q->directory_step;
     a->request.part = q->part;
     a->request.path = xstrdup(q->path != NULL ? q->path : "");
     a->request.labels = xstrdup(q->labels != NULL ? q->labels : "");

@@ -68,6 +68,7 @@ static struct volume_restore restore_of(const struct responder *r)
                                    .ticket = r->ticket,
                                    .replaces = q->replaces,
                                    .labels = q->labels,
+                                   .directory_step = q->directory_step,
                                    .now_ns = r->now_ns};
 }
 
@@ -187,6 +188,10 @@ static void start_helper(struct responder *r, char **users)
     accepted.users = users;
     accepted.n_users = strv_len(users);
     channel_accept(r->channel, &accepted);
+    if (is_restore(r) && q->directory_step > TRANSFER_REQUEST__DIRECTORY_STEP__UNPACK) {
+        work(r, COMMITTING, commit); /* there is no archive */
+        return;
+    }
     const struct id_text salt = id_text(r->ticket);
     const char *const words[] = {verbs[q->kind],
                                  r->path,

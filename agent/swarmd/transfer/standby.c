@@ -134,7 +134,8 @@ static void run(void *arg)
         break;
     default:
         assert(s->stage == DISCARDING);
-        (void)volume_standby_discard(vs, s->id, &s->error);
+        if (!s->removal->sets_aside || volume_standby_set_aside(vs, s->id, &s->error) == 0)
+            (void)volume_standby_discard(vs, s->id, &s->error);
     }
 }
 

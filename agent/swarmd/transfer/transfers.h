@@ -98,6 +98,7 @@ struct archive_request {
     const char *volume;
     const char *node; /* id or hostname; NULL: this one. Only a manager may name another */
     bool is_restore, replaces;
+    TransferRequest__DirectoryStep directory_step;
     TransferRequest__Part part;
     const char *path;     /* of a part; NULL: the root */
     struct id instant;    /* these three: as in TransferRequest; none: the volume as it is read */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "agent/swarmd/volume/host_directory.h"
 #include "agent/swarmd/volume/volume_marks.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -126,6 +127,8 @@ static int check_replaceable(const struct volumes *vs, const struct volume *v,
 int volume_restore_begin(struct volumes *vs, const struct volume_restore *r, char **ret_path,
                          struct err *e)
 {
+    if (r->directory_step != 0)
+        return host_directory_begin(vs->dir, r, ret_path, e);
     if (volume_check_name(r->name, e) < 0)
         return e->code;
     CLEANUP(freep) char *dir = staging_dir(r);
@@ -157,6 +160,8 @@ static int commit_as_new(struct volumes *vs, const struct volume_restore *r, str
 
 int volume_restore_commit(struct volumes *vs, const struct volume_restore *r, struct err *e)
 {
+    if (r->directory_step != 0)
+        return host_directory_commit(r, e);
     LOCKED(vs);
     struct volume *v = volume_set_find_on_disk(vs, r->name);
     if (v == NULL)
@@ -174,7 +179,10 @@ int volume_restore_commit(struct volumes *vs, const struct volume_restore *r, st
 void volume_restore_end(struct volumes *vs, const struct volume_restore *r)
 {
     CLEANUP(freep) char *dir = staging_dir(r);
-    volume_set_delete(vs, dir);
+    if (r->directory_step != 0)
+        host_directory_end(r);
+    else
+        volume_set_delete(vs, dir);
 }
 
 void volumes_discard_restores(struct volumes *vs)

@@ -152,6 +152,27 @@ static int free_name(struct volumes *vs, struct volume *v, struct err *e)
     return rv;
 }
 
+/* The download of a restore is a volume itself. `old` has the order's name, or is NULL. */
+static int commit_download(struct volumes *vs, struct volume *old, const VolumeOrder *order,
+                           bool is_in_use, struct err *e)
+{
+    struct volume *v = NULL;
+    if (volume_set_get(vs, order->download, &v, e) < 0 || volume_check_unused(v, e) < 0)
+        return e->code;
+    if (v == old || v->driver != NULL || v->options != NULL)
+        return err_set(e, ERR_PRECONDITION, "volume %s is no download", v->name);
+    if (check_name_is_free(vs, old, order, is_in_use, e) < 0 ||
+        volume_set_mark(vs, v, volume_mark_of_order(order, MARK_ARRIVED), e) < 0 ||
+        (old != NULL && free_name(vs, old, e) < 0))
+        return e->code;
+    if (renameat2(vs->dirfd, v->name, vs->dirfd, order->volume, RENAME_NOREPLACE) < 0)
+        return err_errno(e, errno, "rename %s to %s in %s", v->name, order->volume, vs->dir);
+    map_dels(&vs->by_name, v->name);
+    volume_free(v);
+    (void)volume_set_find_on_disk(vs, order->volume); /* takes it in */
+    return fs_sync_dir(vs->dirfd, e);
+}
+
 int volume_incoming_commit(struct volumes *vs, const VolumeOrder *order, bool is_in_use,
                            struct err *e)
 {
@@ -160,6 +181,8 @@ int volume_incoming_commit(struct volumes *vs, const VolumeOrder *order, bool is
     struct volume *v = volume_set_find_on_disk(vs, order->volume);
     if (v != NULL && volume_mark_is(&v->mark, order, MARK_ARRIVED))
         return sync_both_dirs(vs, dir, e);
+    if (order->download[0] != '\0')
+        return commit_download(vs, v, order, is_in_use, e);
     struct move_mark mark = move_mark_read(vs->dirfd, dir);
     if (!volume_mark_is(&mark, order, MARK_ARRIVED))
         return err_set(e, ERR_UNAVAILABLE, "volume %s has not arrived completely", order->volume);

@@ -20,6 +20,9 @@ bool volume_is_spared(const struct volumes *vs, const struct volume *v);
 /* A container is about to get the volume: an error while it is frozen. */
 int volume_admit_container(struct volumes *vs, struct volume *v, struct err *e);
 
+/* Renames `dir` to the first free <stem>.old-<n>, which the caller frees. Does not sync. */
+int volume_rename_as_old(const struct volumes *vs, const char *dir, const char *stem, char **ret,
+                         struct err *e);
 /* Frees the name: `v` becomes the volume <name>.old-<n> with `mark`, and nobody holds it. */
 int volume_set_aside(struct volumes *vs, struct volume *v, struct move_mark mark, struct err *e);
 

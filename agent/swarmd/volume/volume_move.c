@@ -216,20 +216,28 @@ int volume_admit_container(struct volumes *vs, struct volume *v, struct err *e)
     return volume_set_mark(vs, v, mark, e);
 }
 
+int volume_rename_as_old(const struct volumes *vs, const char *dir, const char *stem, char **ret,
+                         struct err *e)
+{
+    for (unsigned n = 1;; n++) {
+        CLEANUP(freep) char *name = xasprintf("%.*s.old-%u", OLD_NAME_STEM_MAX, stem, n);
+        if (volume_set_find(vs, name) != NULL)
+            continue;
+        if (renameat2(vs->dirfd, dir, vs->dirfd, name, RENAME_NOREPLACE) == 0) {
+            *ret = STEAL(name);
+            return 0;
+        }
+        if (errno != EEXIST)
+            return err_errno(e, errno, "rename volume %s to %s", stem, name);
+    }
+}
+
 int volume_set_aside(struct volumes *vs, struct volume *v, struct move_mark mark, struct err *e)
 {
     CLEANUP(freep) char *name = NULL;
     assert(v->driver == NULL && v->options == NULL);
-    for (unsigned n = 1;; n++) {
-        free(name);
-        name = xasprintf("%.*s.old-%u", OLD_NAME_STEM_MAX, v->name, n);
-        if (volume_set_find(vs, name) != NULL)
-            continue;
-        if (renameat2(vs->dirfd, v->name, vs->dirfd, name, RENAME_NOREPLACE) == 0)
-            break;
-        if (errno != EEXIST)
-            return err_errno(e, errno, "rename volume %s to %s", v->name, name);
-    }
+    if (volume_rename_as_old(vs, v->name, v->name, &name, e) < 0)
+        return e->code;
     log_info("volume %s: its name is needed -> kept as %s", v->name, name);
     map_dels(&vs->by_name, v->name);
     free(v->name);

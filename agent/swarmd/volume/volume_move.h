@@ -89,6 +89,7 @@ struct volume_restore {
     bool replaces;      /* also a volume that has files */
     const char *labels; /* for a new volume: as from volume_labels_text(); may be NULL */
     int64_t now_ns;
+    TransferRequest__DirectoryStep directory_step; /* not 0: see host_directory.h */
 };
 /* Makes the empty directory `*ret_path` to unpack into; the caller frees the path. Fails if
  * volume_restore_commit() would. */

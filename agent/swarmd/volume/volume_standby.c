@@ -167,6 +167,23 @@ int volume_standby_trim(struct volumes *vs, struct id id, struct err *e)
     return discard(vs, id, is_empty ? "" : "/next", e);
 }
 
+int volume_standby_set_aside(struct volumes *vs, struct id id, struct err *e)
+{
+    CLEANUP(message_freep) StandbyManifest *m = read_manifest(vs, id);
+    CLEANUP(freep) char *good = path_of(id, "/good");
+    if (m == NULL)
+        return err_set(e, ERR_NOT_FOUND, "the standby's manifest is missing or damaged");
+    LOCKED(vs);
+    for (size_t i = 0; i < m->n_volumes; i++) {
+        CLEANUP(freep) char *dir = xasprintf("%s/%s", good, m->volumes[i]->volume), *name = NULL;
+        if (lineage_write(vs->dirfd, dir, &(struct lineage){.is_abandoned = true}, e) < 0 ||
+            volume_rename_as_old(vs, dir, m->volumes[i]->volume, &name, e) < 0)
+            return e->code;
+        (void)volume_set_find_on_disk(vs, name); /* takes it in */
+    }
+    return fs_sync_dir(vs->dirfd, e);
+}
+
 int volume_standby_discard(struct volumes *vs, struct id id, struct err *e)
 {
     /* First, so that a standby that is deleted in place never counts as complete. */

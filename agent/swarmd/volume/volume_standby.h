@@ -36,6 +36,8 @@ int volume_standby_switch(struct volumes *vs, const VolumeOrders *orders, const 
 
 /* Leaves `next` to volumes_sweep(), and the rest too if no volume is left in `good`. */
 int volume_standby_trim(struct volumes *vs, struct id id, struct err *e);
+/* Turns each volume of `good` into the abandoned volume <name>.old-<n>. */
+int volume_standby_set_aside(struct volumes *vs, struct id id, struct err *e);
 /* Leaves all of it to volumes_sweep(). */
 int volume_standby_discard(struct volumes *vs, struct id id, struct err *e);
 /* Deletes every standby that has the volume, and returns when the space is free. It may overlap

@@ -19,6 +19,9 @@ request_handler volumes_settle;
 request_handler volumes_move;
 request_handler volumes_release;
 
+/* volume_switch.c */
+request_handler volumes_switch;
+
 /* May the caller move, release or remove the volume in the request's path? */
 int volumes_check_scope(const struct request *q, struct err *e);
 /* The same for all volumes of the standby that `row` of the node's report is in. */

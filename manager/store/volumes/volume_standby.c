@@ -263,6 +263,7 @@ static void promote(struct volume_edits *e, const struct volume_reports *reports
     copy->revives = false;
     object_free(STEAL(copy->standby));
     field_set_id(&copy->promotes, field_id(row->id));
+    field_set(&copy->restores_from, "");
     CLEANUP(freep)
     char *age = units_duration_text(volume_standby_age_s(row, loop_wall_ns(e->loop)) * SECOND_NS);
     CLEANUP(freep)
@@ -295,6 +296,10 @@ char *volume_standby_wait(const struct store *s, const struct volume_reports *re
     struct id node = field_id(copy->node_id), id = field_id(copy->promotes);
     const NodeStandby *row = volume_standby_row(reports, node, name, id);
     bool has_failed = row != NULL && row->error[0] != '\0';
+    if (copy->restores_from[0] != '\0')
+        return xasprintf("waiting until all nodes have switched to the restored volumes, such as "
+                         "%s%s%s; if a node is lost, run `swarm backup restore` again",
+                         name, has_failed ? ": " : "", has_failed ? row->error : "");
     return xasprintf("waiting for node %s to turn its standby into volume %s%s%s",
                      volume_node_name(s, NULL, node), name, has_failed ? ": " : "",
                      has_failed ? row->error : "");

@@ -16,17 +16,23 @@
 #include "agent/swarmd/api/proxy/proxy.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "common/api/json_shape_table.h"
+#include "common/api/offsite.h"
+#include "common/api/offsite_restore.h"
 #include "common/api/stack_command.h"
 #include "common/api/stack_name.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
+#include "proto/node.pb-c.h"
 
 #define COMMANDS_MAX            16
 #define COMMANDS_PER_CALLER_MAX 4
 #define CONNECTIONS_MAX         16 /* of one child */
 #define COMMAND_MS_MAX          (6 * 3600 * 1000ULL)
+#define RESTORE_MS_MAX          (3600 * 1000ULL * OFFSITE_JOB_HOURS_MAX)
+#define ACCESS_TIMEOUT_MS       10000
 
 /* Freed when its process, its output and its listener are closed. */
 struct stack_command {
@@ -35,7 +41,7 @@ struct stack_command {
     struct caller caller;
     struct http_request *request; /* NULL once it has ended */
     uv_process_t process;
-    bool is_running, has_exited_normally, has_begun;
+    bool is_running, has_exited_normally, has_begun, is_restore;
     struct stream *output;
     int socket_fd; /* until `listener` takes it */
     struct listener *listener;
@@ -176,10 +182,13 @@ static void on_drain(struct http_request *r, void *arg)
         stream_resume_read(c->output);
 }
 
-/* The command goes on: a closed browser tab must not leave half a deployment. */
+/* The command goes on: a closed browser tab must not leave half a deployment. A restore ends,
+ * unless it has begun to replace data. */
 static void on_abort(struct http_request *r, void *arg)
 {
     struct stack_command *c = arg;
+    if (c->is_restore && c->is_running)
+        (void)uv_process_kill(&c->process, SIGTERM); /* it may have just ended */
     if (http_request_stream(r) != NULL && !c->api->closing)
         return; /* a half-close: it still reads */
     http_drop(STEAL(c->request));
@@ -189,12 +198,12 @@ static void on_abort(struct http_request *r, void *arg)
 /* ---- starting ---- */
 
 /* The body holds secrets, so it goes through no file system. */
-static int open_body(const struct http_request *r, struct err *e)
+static int open_body(const struct buf *body, struct err *e)
 {
     int fd = memfd_create("swarm-stack-command", MFD_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "memfd_create");
-    if (fs_write_all(fd, r->body.data, r->body.len, e) == 0 && lseek(fd, 0, SEEK_SET) == 0)
+    if (fs_write_all(fd, body->data, body->len, e) == 0 && lseek(fd, 0, SEEK_SET) == 0)
         return fd;
     close(fd);
     return err_set(e, ERR_IO, "cannot pass the request to the stack command: out of memory");
@@ -213,8 +222,10 @@ char *api_cli_path(void)
 
 static int spawn(struct stack_command *c, const char *stack, int body_fd, int output_fd)
 {
-    CLEANUP(freep) char *program = api_cli_path(), *name = xstrdup(stack);
-    char *args[] = {program, (char[]){STACK_COMMAND_ARGUMENT}, name, NULL};
+    CLEANUP(freep) char *program = api_cli_path(), *name = stack != NULL ? xstrdup(stack) : NULL;
+    char *args[] = {
+        program, c->is_restore ? (char[]){RESTORE_JOB_ARGUMENT} : (char[]){STACK_COMMAND_ARGUMENT},
+        name, NULL};
     char *no_environment[] = {NULL};
     uv_stdio_container_t stdio[] = {
         [STDIN_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = body_fd},
@@ -232,13 +243,15 @@ static int spawn(struct stack_command *c, const char *stack, int body_fd, int ou
     return uv_spawn(loop_uv(c->api->loop), &c->process, &options);
 }
 
-static int start(struct api *a, struct http_request *r, const char *stack, struct err *e)
+/* `stack` NULL: a restore. */
+static int start(struct api *a, struct http_request *r, const char *stack, const struct buf *body,
+                 struct err *e)
 {
     static const struct http_watch watch = {.on_drain = on_drain, .on_abort = on_abort};
     static const struct stream_ops output_ops = {
         .on_data = on_output, .on_eof = on_output_eof, .on_closed = on_output_closed};
     int ends[2];
-    CLEANUP(closep) int body_fd = open_body(r, e);
+    CLEANUP(closep) int body_fd = open_body(body, e);
     if (body_fd < 0)
         return e->code;
     int socket_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -251,6 +264,7 @@ static int start(struct api *a, struct http_request *r, const char *stack, struc
     *c = (struct stack_command){.in_api.stop = on_api_close,
                                 .api = a,
                                 .caller = api_caller(r),
+                                .is_restore = stack == NULL,
                                 .socket_fd = socket_fd,
                                 .open_parts = 2};
     a->pending++;
@@ -267,7 +281,7 @@ static int start(struct api *a, struct http_request *r, const char *stack, struc
     c->is_running = true;
     c->request = r;
     http_watch(r, &watch, c);
-    timer_start(&c->deadline, COMMAND_MS_MAX);
+    timer_start(&c->deadline, c->is_restore ? RESTORE_MS_MAX : COMMAND_MS_MAX);
     return 0;
 }
 
@@ -317,6 +331,54 @@ void api_stack_command(struct api *a, struct http_request *r, const char *name)
     if (body == NULL)
         return;
     if (check_manager(a, &e) < 0 || stack_name_check(name, &e) < 0 || check_room(a, r, &e) < 0 ||
-        start(a, r, name, &e) < 0)
+        start(a, r, name, &r->body, &e) < 0)
         api_reply_err(r, &e);
+}
+
+/* ---- a restore ---- */
+
+struct access_call {
+    struct api *api;
+    struct http_request *request;
+    char *body;
+};
+
+static void on_access(void *arg, int rv, const uint8_t *p, size_t n, const struct err *failure)
+{
+    CLEANUP(freep) struct access_call *call = arg;
+    CLEANUP(buf_wipe) struct buf job = {0};
+    struct err e = {0};
+    if (rv < 0) {
+        e = *failure;
+        (void)err_wrap(&e, "ask the leader for the repository");
+    } else if (check_manager(call->api, &e) == 0 && check_room(call->api, call->request, &e) == 0) {
+        buf_addf(&job, "{\"Request\":%s,\"Access\":%.*s}", call->body, (int)n, (const char *)p);
+        (void)start(call->api, call->request, NULL, &job, &e);
+    }
+    if (e.code < 0)
+        api_reply_err(call->request, &e);
+    free(call->body);
+    api_unref(call->api);
+}
+
+void api_backup_restore(struct api *a, struct http_request *r, const char *name)
+{
+    static const struct shape shape[] = {
+        TEXT("Kind"), TEXTS("Names"), TEXT("At"),           TEXT("Backup"),  TEXT("As"),
+        TEXT("Node"), BOOL("DryRun"), BOOL("AllowMissing"), BOOL("Partial"), {0}};
+    struct err e;
+    (void)name;
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, shape);
+    if (body == NULL)
+        return;
+    if (check_manager(a, &e) < 0) {
+        api_reply_err(r, &e);
+    } else if (a->ops->call_leader == NULL) {
+        http_reply_error(r, 503, "this swarmd has no connection to the leader");
+    } else {
+        const struct access_call call = {a, r, json_text(body)};
+        a->pending++;
+        a->ops->call_leader(a->ops_arg, METHOD__OFFSITE_ACCESS, "", 0, ACCESS_TIMEOUT_MS, on_access,
+                            xmemdup(&call, sizeof(call)));
+    }
 }

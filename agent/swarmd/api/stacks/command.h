@@ -7,6 +7,9 @@
 #include "agent/swarmd/api/request/context.h"
 
 api_handler api_stack_command;
+/* POST /swarm.v1/backups/offsite/restore: the same for `swarm backup restore`, whose child is not
+ * confined, and gets the repository's credentials (common/api/offsite_restore.h). */
+api_handler api_backup_restore;
 
 /* Of the program `swarm`; the caller frees it. */
 char *api_cli_path(void);

@@ -210,6 +210,29 @@ static int read_instant(const struct exchange *x, struct archive_request *q, str
     return 0;
 }
 
+static int read_directory(const struct exchange *x, struct archive_request *q, struct err *e)
+{
+    static const char *const steps[] = {[TRANSFER_REQUEST__DIRECTORY_STEP__UNPACK] = "unpack",
+                                        [TRANSFER_REQUEST__DIRECTORY_STEP__REPLACE] = "replace",
+                                        [TRANSFER_REQUEST__DIRECTORY_STEP__DISCARD] = "discard"};
+    const struct scope scope = scope_of_headers(&x->r->headers);
+    const char *path = http_param_get(&x->r->query, "directory");
+    const char *step = http_param_get(&x->r->query, "step");
+    if (path == NULL || !x->is_restore)
+        return 0;
+    if (scope_is_limited(&scope))
+        return err_set(e, ERR_DENIED,
+                       "a token that is limited to stacks cannot restore a directory of the host");
+    for (size_t i = 1; step != NULL && i < ARRAY_SIZE(steps); i++)
+        if (strcmp(step, steps[i]) == 0)
+            q->directory_step = (TransferRequest__DirectoryStep)i;
+    if (q->directory_step == 0 || path[0] != '/' || strlen(path) >= PATH_MAX)
+        return err_set(e, ERR_INVALID,
+                       "directory must be an absolute path, and step unpack, replace or discard");
+    q->volume = path;
+    return 0;
+}
+
 static void open_archive(struct exchange *x)
 {
     static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_client_drained};
@@ -237,7 +260,7 @@ static void open_archive(struct exchange *x)
                                 .node = node != NULL && node[0] != '\0' ? node : NULL,
                                 .is_restore = x->is_restore,
                                 .replaces = http_param_bool(&x->r->query, "force", false)};
-    if (read_instant(x, &q, &e) < 0) {
+    if (read_instant(x, &q, &e) < 0 || read_directory(x, &q, &e) < 0) {
         on_closed(x, e.code, &e);
         return;
     }

@@ -1,5 +1,5 @@
 /* offsite_restore.c - see offsite_restore.h. offsite_job.c describes the index. */
-#include "cli/backup/offsite_restore.h"
+#include "cli/restore/offsite_restore.h"
 
 #include <string.h>
 
@@ -10,43 +10,34 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
-#include "cli/image/image.h"
-#include "cli/service/progress.h"
-#include "cli/service/service.h"
+#include "cli/restore/mounts.h"
+#include "cli/restore/parts.h"
+#include "cli/restore/services.h"
+#include "cli/restore/wait.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
 
-#define POLL_MS          100
-#define WAIT_MS          30000 /* for a node's first session, and for its report of a volume */
-#define SERVICES_POLL_MS 500
-#define START_MS_MAX     (INT64_C(15) * 60000)
+#define POLL_MS 100
+#define WAIT_MS 30000 /* for a node's first session, and for its report of a volume */
 
 struct restore {
     struct app *app;
     const struct opts *opts;
     json_t *access, *index, *services, *pairs;
+    json_t *mounts; /* the restored bind mounts and anonymous volumes, as items of plan.h */
     struct offsite_catalog catalog;
+    struct restore_source source;
     const json_t *backup;
     size_t n_problems;
 };
 
 static void restore_done(struct restore *r)
 {
-    json_t *const owned[] = {r->access, r->index, r->services, r->pairs};
+    json_t *const owned[] = {r->access, r->index, r->services, r->pairs, r->mounts};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         json_decref(owned[i]);
     offsite_catalog_done(&r->catalog);
-}
-
-__attribute__((format(printf, 2, 3))) static void say(struct restore *r, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    CLEANUP(freep) char *text = xvasprintf(format, arguments);
-    va_end(arguments);
-    app_print_line(r->app, text);
-    (void)fflush(r->app->out);
 }
 
 /* The restore goes on with the rest, and then does not start the services. */
@@ -77,19 +68,6 @@ static int choose_backup(struct restore *r, const char *id, struct err *e)
     return offsite_catalog_index(&r->catalog, r->access, spec_text(r->backup, "ID"), &r->index, e);
 }
 
-static int load_state(struct restore *r, struct backup_input *in, struct err *e)
-{
-    const char *key = spec_text(r->index, "StateKey");
-    const struct backup_part text = {key, strlen(key)};
-    in->name = "the backup's state";
-    if (offsite_catalog_load(&r->catalog, r->access, spec_text(r->index, "State"), &in->file, e) <
-            0 ||
-        backup_check(&in->file, &in->header, e) < 0 ||
-        backup_file_key(&in->file, text, in->file_key, e) < 0)
-        return err_wrap(e, "%s", in->name);
-    return 0;
-}
-
 /* Continues a restore that is under way, unless --force begins anew. */
 static int begin(struct restore *r, offsite_state_cb *restore_state, struct err *e)
 {
@@ -107,12 +85,13 @@ static int begin(struct restore *r, offsite_state_cb *restore_state, struct err 
     if (offsite_catalog_read(&r->catalog, r->access, NULL, e) < 0 ||
         choose_backup(r, awaited[0] != '\0' ? awaited : asked, e) < 0)
         return e->code;
-    say(r, "%s backup %s of %.19sZ%s.", awaited[0] != '\0' ? "Continuing with" : "Restoring",
-        spec_text(r->backup, "ID"), spec_text(r->backup, "CreatedAt"),
-        json_is_true(json_get(r->backup, "Complete")) ? "" : ", which is incomplete");
+    restore_say(r->app, "%s backup %s of %.19sZ%s.",
+                awaited[0] != '\0' ? "Continuing with" : "Restoring", spec_text(r->backup, "ID"),
+                spec_text(r->backup, "CreatedAt"),
+                json_is_true(json_get(r->backup, "Complete")) ? "" : ", which is incomplete");
     if (awaited[0] != '\0')
         return 0;
-    if (load_state(r, &in, e) < 0)
+    if (restore_load_state(&r->source, r->index, &in, e) < 0)
         return e->code;
     return restore_state(r->app, r->opts, &in, spec_text(r->backup, "ID"), e);
 }
@@ -185,20 +164,6 @@ static int label_node(struct restore *r, const json_t *pair, const char *progres
 
 /* ---- volumes ---- */
 
-struct upload {
-    struct app *app;
-    const char *path;
-};
-
-static int put_archive(void *arg, int fd, struct err *e)
-{
-    const struct upload *u = arg;
-    const struct request q = {.method = "PUT", .path = u->path, .upload = true, .upload_fd = fd};
-    CLEANUP(response_done) struct response answer = {0};
-    int rv = client_call_once(u->app->client, &q, &answer, e);
-    return rv == 0 && answer.status >= 400 ? response_error(&answer, e) : rv;
-}
-
 static bool has_volume(const json_t *listed, const json_t *pair, const char *name)
 {
     json_t *row;
@@ -239,8 +204,7 @@ static int unpack_volume(struct restore *r, const json_t *pair, const json_t *li
         progress->len = len_before;
         return e->code;
     }
-    int rv = offsite_catalog_dump(&r->catalog, r->access, spec_text(volume, "Part"), put_archive,
-                                  &(struct upload){r->app, query_path(&q)}, e);
+    int rv = restore_put_part(&r->source, volume, query_path(&q), e);
     if (rv != ERR_EXISTS || strstr(e->msg, "has files") == NULL)
         return rv;
     if (was_begun)
@@ -268,6 +232,46 @@ static int hand_over(struct restore *r, const json_t *pair, const char *name, st
     return rv == ERR_NOT_FOUND ? 0 : rv; /* the old node is removed, and binds no task */
 }
 
+/* An entry that is no named local volume. A directory goes to its path, and an anonymous volume
+ * gets a name. */
+static int restore_mount(struct restore *r, const json_t *pair, const json_t *listed,
+                         const json_t *entry, struct buf *progress, struct err *e)
+{
+    const char *name = spec_text(entry, "Name"), *service = spec_text(entry, "Service");
+    json_t *item = json_deep_copy(entry);
+    json_object_set(item, "To", json_get(pair, "New"));
+    spec_set(item, "Mounts", restore_mounts_of(r->services, entry, json_get(pair, "Old")));
+    json_array_append_new(r->mounts, item);
+    if (spec_says(entry, "Kind", "bind")) {
+        CLEANUP(freep) char *mark = xasprintf(",%s,", spec_text(entry, "Part"));
+        spec_set(item, "Directory", json_string(name));
+        if (strstr(buf_str(progress), mark) != NULL)
+            return 0;
+        if (restore_directory(&r->source, item, "unpack", e) < 0 ||
+            restore_directory(&r->source, item, "replace", e) < 0)
+            return e->code;
+        buf_adds(progress, mark + 1);
+        return label_node(r, pair, buf_str(progress), e);
+    }
+    CLEANUP(json_decrefp)
+    json_t *spec =
+        json_deep_copy(json_get(restore_find(r->services, "Spec.Name", service), "Spec"));
+    CLEANUP(freep) char *volume = NULL;
+    if (spec != NULL && spec_says(entry, "Kind", "anonymous")) {
+        restore_adapt_spec(spec, r->mounts, NULL);
+        volume = restore_source_at(spec, spec_text(entry, "Target"), restore_slot_of(name, service),
+                                   NULL);
+    }
+    if (volume == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "it is no local volume, and is not overwritten: if its files are lost, get "
+                       "them with `%s backup restore volume %s --as NEW`",
+                       r->app->prog, name);
+    return unpack_volume(r, pair, listed, entry, volume, progress, e) < 0
+               ? e->code
+               : hand_over(r, pair, volume, e);
+}
+
 static void replace_node(struct restore *r, const json_t *pair)
 {
     CLEANUP(freep) char *key = xasprintf(OFFSITE_PROGRESS_LABEL "%s", spec_text(pair, "Old.ID"));
@@ -286,16 +290,19 @@ static void replace_node(struct restore *r, const json_t *pair)
         report(r, &e);
         return;
     }
-    say(r, "%s takes the place of the lost node %s.", host, spec_text(pair, "Old.Hostname"));
+    restore_say(r->app, "%s takes the place of the lost node %s.", host,
+                spec_text(pair, "Old.Hostname"));
     json_array_foreach(json_get(r->index, "Volumes"), i, volume) {
         if (!spec_says(volume, "NodeID", spec_text(pair, "Old.ID")))
             continue;
         CLEANUP(freep)
         char *name = offsite_hosts_volume_name(pair, r->services, spec_text(volume, "Name"));
-        if (unpack_volume(r, pair, listed, volume, name, &progress, &e) == 0 &&
-            hand_over(r, pair, name, &e) == 0) {
-            say(r, "Volume %s is on %s, as it was at %.19sZ.", name, host,
-                spec_text(volume, "TakenAt"));
+        if (json_get(volume, "Kind") != NULL
+                ? restore_mount(r, pair, listed, volume, &progress, &e) == 0
+                : unpack_volume(r, pair, listed, volume, name, &progress, &e) == 0 &&
+                      hand_over(r, pair, name, &e) == 0) {
+            restore_say(r->app, "Volume %s is on %s, as it was at %.19sZ.", name, host,
+                        spec_text(volume, "TakenAt"));
             continue;
         }
         (void)err_wrap(&e, "volume %s", name);
@@ -324,27 +331,13 @@ static void replace_nodes(struct restore *r)
 
 /* ---- images ---- */
 
-static int load_image(void *arg, int fd, struct err *e)
-{
-    const struct request q = {
-        .method = "POST", .path = "/images/load?quiet=1", .upload = true, .upload_fd = fd};
-    int rv = image_run_stream(arg, &q, true, NULL, e);
-    return rv > 0 ? err_set(e, ERR_IO, "it was not loaded") : rv;
-}
-
-/* On this node, from which the others fetch it. */
 static int restore_image(struct restore *r, const json_t *image, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *here = NULL;
     const char *id = spec_text(image, "ID");
     json_t *tag;
     size_t i;
-    /* Of an index, the node may have only its own platform. */
-    bool is_index = json_array_size(json_get(image, "Platforms")) > 1;
-    if ((is_index || app_getf(r->app, "/images/%i/json", id, &here, e) < 0) &&
-        offsite_catalog_dump(&r->catalog, r->access, spec_text(image, "Part"), load_image, r->app,
-                             e) < 0)
-        return err_wrap(e, "image %s", id);
+    if (restore_load_image(&r->source, image, e) < 0)
+        return e->code;
     json_array_foreach(json_get(image, "Tags"), i, tag) {
         CLEANUP(query_done) struct query q;
         query_init(&q, "/images/%i/tag", id);
@@ -377,6 +370,8 @@ static void report_gaps(struct restore *r)
                      "`%s volume release %s` starts it empty",
                      spec_text(item, "Name"), spec_text(item, "Node"), r->app->prog,
                      spec_text(item, "Name"));
+        else if (json_get(item, "Text") != NULL)
+            app_warn(r->app, "%s", spec_text(item, "Text"));
 }
 
 static int rewrite_constraints(struct restore *r, struct err *e)
@@ -390,85 +385,10 @@ static int rewrite_constraints(struct restore *r, struct err *e)
         char *now = json_joined(spec_get(service, "Spec.TaskTemplate.Placement.Constraints"), ", ");
         if (update(r, "services", service, e) < 0)
             return err_wrap(e, "change the constraints of %s", spec_text(service, "Spec.Name"));
-        say(r, "Service %s now has the constraints %s. Change its compose file too.",
-            spec_text(service, "Spec.Name"), now);
+        restore_say(r->app, "Service %s now has the constraints %s. Change its compose file too.",
+                    spec_text(service, "Spec.Name"), now);
     }
     return 0;
-}
-
-static bool has_no_node(const json_t *service)
-{
-    return spec_get(service, "Spec.Mode.Global") != NULL &&
-           spec_number(service, "ServiceStatus.DesiredTasks") == 0;
-}
-
-/* How long a service may stay as it is before the restore gives up on it; 0: it is well. */
-static int64_t patience_ms(const json_t *service)
-{
-    const json_t *status = json_get(service, "ServiceStatus");
-    if (json_get(service, "JobStatus") != NULL || spec_says(status, "Health.State", "completed") ||
-        spec_says(status, "Health.State", "scheduled"))
-        return 0;
-    if (spec_says(status, "Health.State", "pending") || has_no_node(service))
-        return PROGRESS_PLACEMENT_MS;
-    if (spec_says(status, "Health.Level", "error") &&
-        !spec_says(status, "Health.State", "rollback-paused"))
-        return PROGRESS_CRASH_LOOP_MS; /* it may need another one that is still starting */
-    return spec_number(status, "RunningTasks") < spec_number(status, "DesiredTasks") ||
-                   spec_says(status, "Health.State", "starting") ||
-                   spec_says(status, "Health.State", "restarting")
-               ? START_MS_MAX
-               : 0;
-}
-
-static int report_services(struct restore *r, struct err *e)
-{
-    json_t *service;
-    size_t i;
-    json_array_foreach(r->services, i, service) {
-        const char *why = spec_text(service, "ServiceStatus.Health.Message");
-        if (has_no_node(service))
-            why = "is global, and no node that is up meets its constraints";
-        if (patience_ms(service) > 0)
-            app_warn(r->app, "service %s %s", spec_text(service, "Spec.Name"),
-                     why[0] != '\0' ? why : "has not started yet");
-    }
-    return err_set(e, ERR_PRECONDITION,
-                   "the restore has ended, but the services above do not run: see `%s service "
-                   "explain NAME`; they start once the cause is gone, without another restore",
-                   r->app->prog);
-}
-
-/* Returns once all services have run for a moment. */
-static int wait_for_services(struct restore *r, struct err *e)
-{
-    int64_t verify_ms = service_verify_ms(r->app), last_patience_ms = -1;
-    int64_t began_ms = app_monotonic_ms(), changed_ms = began_ms;
-    while (client_pause(r->app->client, SERVICES_POLL_MS)) {
-        CLEANUP(json_decrefp) json_t *status = NULL;
-        int64_t now_ms = app_monotonic_ms(), longest_ms = 0;
-        json_decref(STEAL(r->services));
-        if (app_get(r->app, OFFSITE_PATH, &status, e) < 0 ||
-            app_get(r->app, "/services?status=true", &r->services, e) < 0)
-            return err_wrap(e, "the restore has ended, but the state of the services is unknown");
-        if (json_get(status, "IsInGrace") != NULL) {
-            began_ms = now_ms;
-            continue;
-        }
-        for (size_t i = 0; i < json_array_size(r->services); i++) {
-            int64_t ms = patience_ms(json_array_get(r->services, i));
-            longest_ms = ms > longest_ms ? ms : longest_ms;
-        }
-        if (longest_ms != last_patience_ms)
-            changed_ms = now_ms;
-        last_patience_ms = longest_ms;
-        if (longest_ms == 0 && now_ms - changed_ms > verify_ms)
-            return 0;
-        if (longest_ms > 0 &&
-            (now_ms - changed_ms > longest_ms || now_ms - began_ms > START_MS_MAX))
-            return report_services(r, e);
-    }
-    return EXIT_INTERRUPTED;
 }
 
 /* A lost node without a successor stays: it may come back, and tasks wait for its volumes. */
@@ -476,7 +396,14 @@ static int finish(struct restore *r, struct err *e)
 {
     json_t *pair;
     size_t i;
-    if (rewrite_constraints(r, e) < 0)
+    CLEANUP(json_decrefp) json_t *users = json_object();
+    for (i = 0; i < json_array_size(r->mounts); i++) {
+        const json_t *mounts = json_get(json_array_get(r->mounts, i), "Mounts");
+        for (size_t k = 0; k < json_array_size(mounts); k++)
+            json_object_set_new(users, spec_text(json_array_get(mounts, k), "Service"),
+                                json_true());
+    }
+    if (rewrite_constraints(r, e) < 0 || restore_services_start(r->app, users, r->mounts, e) < 0)
         return e->code;
     json_array_foreach(r->pairs, i, pair) {
         CLEANUP(freep) char *path = xasprintf("/nodes/%s?force=1", spec_text(pair, "Old.ID"));
@@ -491,28 +418,32 @@ static int finish(struct restore *r, struct err *e)
     json_array_foreach(r->pairs, i, pair) {
         const char *old = spec_text(pair, "Old.Hostname");
         if (json_get(pair, "New") == NULL && spec_get(pair, "Old.IsRemoved") == NULL)
-            say(r, "If node %s is lost for good, run `%s node rm --force %s`.", old, r->app->prog,
-                spec_text(pair, "Old.ID"));
+            restore_say(r->app, "If node %s is lost for good, run `%s node rm --force %s`.", old,
+                        r->app->prog, spec_text(pair, "Old.ID"));
         else if (json_get(pair, "New") != NULL && label_node(r, pair, NULL, e) < 0)
             app_warn(r->app, "a label " OFFSITE_PROGRESS_LABEL "* stays on a node: %s", e->msg);
         if (spec_says(pair, "Old.Role", "manager") && spec_says(pair, "New.Spec.Role", "worker"))
-            say(r, "%s was a manager: run `%s node promote %s`.", old, r->app->prog,
-                spec_text(pair, "New.ID"));
+            restore_say(r->app, "%s was a manager: run `%s node promote %s`.", old, r->app->prog,
+                        spec_text(pair, "New.ID"));
     }
-    say(r, "Waiting for the services, which start also if you interrupt this.");
-    int rv = wait_for_services(r, e);
+    restore_say(r->app, "Waiting for the services, which start also if you interrupt this.");
+    int rv = restore_wait_for_services(r->app, NULL, e);
     if (rv == 0)
-        say(r, "The restore %s, and the services run.",
-            r->n_problems == 0 ? "is complete" : "has ended without what is missing");
+        rv = restore_services_check_nodes(r->app, r->mounts, e);
+    if (rv == 0)
+        restore_say(r->app, "The restore %s, and the services run.",
+                    r->n_problems == 0 ? "is complete" : "has ended without what is missing");
     return rv;
 }
 
 int offsite_restore(struct app *a, const struct opts *o, offsite_state_cb *restore_state,
                     struct err *e)
 {
-    CLEANUP(restore_done) struct restore r = {.app = a, .opts = o};
-    if (restic_access_read(o, PASSPHRASE_KNOWN, &r.access, e) < 0 ||
-        begin(&r, restore_state, e) < 0 || match_hosts(&r, e) < 0 ||
+    CLEANUP(restore_done) struct restore r = {.app = a, .opts = o, .mounts = json_array()};
+    if (restic_access_read(o, PASSPHRASE_KNOWN, &r.access, e) < 0)
+        return e->code;
+    r.source = (struct restore_source){a, r.access, &r.catalog};
+    if (begin(&r, restore_state, e) < 0 || match_hosts(&r, e) < 0 ||
         app_get(a, "/services", &r.services, e) < 0)
         return e->code;
     replace_nodes(&r);

@@ -5,8 +5,8 @@
  * The restored swarm starts no task until the last step has told it that the data is back. Until
  * then the command is run again after more hosts have joined, or after a failure, and continues. It
  * succeeds once the services run. */
-#ifndef CLI_BACKUP_OFFSITE_RESTORE_H
-#define CLI_BACKUP_OFFSITE_RESTORE_H
+#ifndef CLI_RESTORE_OFFSITE_RESTORE_H
+#define CLI_RESTORE_OFFSITE_RESTORE_H
 
 #include "cli/backup/backup_input.h"
 

@@ -6,13 +6,13 @@
 #include <unistd.h>
 
 #include "cli/backup/backup_input.h"
-#include "cli/backup/offsite_restore.h"
 #include "cli/backup/passphrase.h"
 #include "cli/backup/restic_access.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
 #include "cli/base/query.h"
+#include "cli/restore/offsite_restore.h"
 #include "cli/spec/schedule_flags.h"
 #include "cli/spec/spec.h"
 #include "common/clock.h"

@@ -1,0 +1,103 @@
+/* host_directory.c - see host_directory.h. */
+#include "agent/swarmd/volume/host_directory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/fs.h"
+#include "common/mem.h"
+
+#define STAGING ".swarm-restoring"
+#define READY   "ready"
+
+/* A bind mount follows links, so the directory behind them is the one to replace. */
+static char *resolved(const char *path, const char *suffix)
+{
+    CLEANUP(freep) char *real = realpath(path, NULL);
+    return xasprintf("%s%s", real != NULL ? real : path, suffix);
+}
+
+static int check_replaceable(const char *volumes_dir, const char *path, struct err *e)
+{
+    CLEANUP(freep) char *ours = resolved(volumes_dir, "/"), *below = xasprintf("%s/", path);
+    struct statx st;
+    if (path[0] != '/' || strstr(below, "/../") != NULL || strstr(below, "//") != NULL ||
+        strncmp(ours, below, strlen(below)) == 0 || strncmp(ours, below, strlen(ours)) == 0)
+        return err_set(e, ERR_INVALID,
+                       "%s is no absolute path, or overlaps the node's volumes: restore a copy "
+                       "with --as",
+                       path);
+    if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) < 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "stat %s", path);
+    if (!S_ISDIR(st.stx_mode) || (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "%s is a mount point or no directory, so one rename cannot replace it: "
+                       "restore a copy with --as",
+                       path);
+    return 0;
+}
+
+int host_directory_begin(const char *volumes_dir, const struct volume_restore *r, char **ret_path,
+                         struct err *e)
+{
+    CLEANUP(freep) char *path = r->name[0] == '/' ? resolved(r->name, "") : xstrdup(r->name);
+    CLEANUP(freep) char *staging = xasprintf("%s" STAGING, path);
+    CLEANUP(freep) char *own = xasprintf("%s/%s", staging, id_text(r->ticket).s);
+    if (check_replaceable(volumes_dir, path, e) < 0 ||
+        (r->directory_step != TRANSFER_REQUEST__DIRECTORY_STEP__REPLACE &&
+         fs_remove_tree(AT_FDCWD, staging, e) < 0))
+        return e->code;
+    if (r->directory_step == TRANSFER_REQUEST__DIRECTORY_STEP__UNPACK) {
+        strrchr(path, '/')[1] = '\0';
+        if (fs_mkdirs(path, 0755, e) < 0)
+            return e->code;
+        if (mkdir(staging, 0700) < 0 || mkdir(own, 0755) < 0)
+            return err_errno(e, errno, "mkdir %s", staging);
+    }
+    *ret_path = STEAL(own);
+    return 0;
+}
+
+/* The old files never lie in the staging directory, which the next restore deletes. */
+static int replace(int staging_fd, const char *path, struct err *e)
+{
+    if (renameat2(staging_fd, READY, AT_FDCWD, path, RENAME_NOREPLACE) == 0)
+        return 0;
+    for (unsigned n = 1; errno == EEXIST; n++) {
+        CLEANUP(freep) char *old = xasprintf("%s.old-%u", path, n);
+        if (renameat2(staging_fd, READY, AT_FDCWD, old, RENAME_NOREPLACE) == 0 &&
+            renameat2(AT_FDCWD, old, AT_FDCWD, path, RENAME_EXCHANGE) == 0)
+            return 0;
+    }
+    return err_errno(e, errno, "replace %s", path);
+}
+
+int host_directory_commit(const struct volume_restore *r, struct err *e)
+{
+    CLEANUP(freep) char *path = resolved(r->name, ""), *staging = resolved(r->name, STAGING);
+    struct stat st;
+    if (r->directory_step == TRANSFER_REQUEST__DIRECTORY_STEP__DISCARD)
+        return 0;
+    CLEANUP(closep) int fd = open(staging, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st) < 0 || st.st_uid != geteuid())
+        return err_set(e, ERR_NOT_FOUND, "the download for %s is gone: restore again", path);
+    if (r->directory_step == TRANSFER_REQUEST__DIRECTORY_STEP__REPLACE) {
+        if (replace(fd, path, e) < 0)
+            return e->code;
+    } else if (renameat2(fd, id_text(r->ticket).s, fd, READY, RENAME_NOREPLACE) < 0) {
+        return err_errno(e, errno, "rename the download in %s", staging);
+    }
+    return syncfs(fd) < 0 ? err_errno(e, errno, "sync %s", path) : 0;
+}
+
+void host_directory_end(const struct volume_restore *r)
+{
+    CLEANUP(freep) char *staging = resolved(r->name, STAGING);
+    CLEANUP(freep) char *own = xasprintf("%s/%s", staging, id_text(r->ticket).s);
+    (void)fs_remove_tree(AT_FDCWD, own, NULL); /* or the next restore deletes it */
+    (void)rmdir(staging);                      /* it stays while it has READY */
+}
