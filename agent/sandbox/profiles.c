@@ -2,6 +2,8 @@
 #include "agent/sandbox/profiles.h"
 
 #include <errno.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <sched.h>
 #include <unistd.h>
 
@@ -72,6 +74,7 @@ static const char copying[] =
 // clang-format off
 #define WITHOUT_FLAGS(flags) .when = {0, SCMP_CMP_MASKED_EQ, flags, 0}
 #define ON_FD(fd)            .when = {0, SCMP_CMP_EQ, fd, 0}
+#define IOCTL(request)       "ioctl", .when = {1, SCMP_CMP_MASKED_EQ, UINT32_MAX, (uint32_t)(request)}
 
 const struct sandbox_profile sandbox_profiles[] = {
     [SANDBOX_FETCH] = {
@@ -108,6 +111,12 @@ const struct sandbox_profile sandbox_profiles[] = {
         ISOLATED, {.kept = WRITE_VOLUME, .passed_on = WRITE_VOLUME}, .keeps_descriptors = true,
         .otherwise = HIDE,
         .rules = {{ALLOW, .calls = copying}, {ALLOW, "clone", WITHOUT_FLAGS(ISOLATED | CLONE_NEWUSER)}}},
+    [SANDBOX_VOLUME_CLONE] = {
+        ISOLATED, {.kept = WRITE_VOLUME}, .keeps_descriptors = true,
+        .otherwise = HIDE,
+        .rules = {{ALLOW, .calls = copying}, {ALLOW, "clone", WITHOUT_FLAGS(ISOLATED | CLONE_NEWUSER)},
+                  {ALLOW, .calls = "madvise syncfs"}, {ALLOW, IOCTL(FICLONERANGE)}, {ALLOW, IOCTL(FS_IOC_FIEMAP)},
+                  {ALLOW, IOCTL(FS_IOC_GETFLAGS)}, {ALLOW, IOCTL(FS_IOC_SETFLAGS)}}},
     [SANDBOX_RESTIC_NETWORK] = {
         ISOLATED & ~CLONE_NEWNET, {.id = SANDBOX_RESTIC_UID}, .keeps_descriptors = true,
         .otherwise = ALLOW, .rules = {{REFUSE, .calls = dangerous}}},

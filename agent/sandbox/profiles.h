@@ -7,7 +7,7 @@
 
 #include "common/linux/privileges.h"
 
-#define SANDBOX_RULES_MAX 4
+#define SANDBOX_RULES_MAX 7
 
 struct sandbox_rule {
     uint32_t action;

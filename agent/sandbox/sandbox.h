@@ -21,6 +21,7 @@ enum sandbox {
     SANDBOX_SCANNER,        /* runs syft or osv-scanner */
     SANDBOX_VOLUME_READ,    /* runs rsync, tar or the survey on a volume */
     SANDBOX_VOLUME_WRITE,   /* the same, and changes the volume */
+    SANDBOX_VOLUME_CLONE,   /* copies a volume into a directory, with reflinks */
     SANDBOX_RESTIC_NETWORK, /* runs restic, and ssh or rclone, on the host's network */
     SANDBOX_RESTIC_DIRECTORY, /* runs restic on a directory of any owner */
     SANDBOX_LEGO,             /* runs lego, on the host's network */

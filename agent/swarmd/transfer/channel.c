@@ -10,6 +10,7 @@
 #include "common/net/stream.h"
 
 #define PING_MS        1000
+#define CLOSE_PING_MS  125 /* the same number of silent pings then takes two seconds */
 #define DATA_BYTES_MAX ((size_t)256 * 1024)
 
 enum stage { CONNECTING, AWAITS_REQUEST, AWAITS_ANSWER, ACCEPTED, ENDED, FINISHED, CLOSING };
@@ -22,6 +23,7 @@ struct channel {
     bool is_client, is_paused;
     struct frame_reader reader;
     struct timer ping;
+    unsigned ping_ms;
     unsigned silent_pings; /* counted, so that a stall of our own is no silence */
     struct err result;     /* CLOSING */
     /* Of one that is dialled. */
@@ -64,14 +66,14 @@ static void on_ping(struct timer *t)
     }
     if (stream_queued_bytes(c->stream) == 0)
         (void)send_frame(c, FRAME_PING, NULL, 0);
-    timer_start(&c->ping, PING_MS);
+    timer_start(&c->ping, c->ping_ms);
 }
 
 static void send_request(struct channel *c)
 {
     c->stage = AWAITS_ANSWER;
     (void)send_frame(c, FRAME_REQUEST, c->request.data, c->request.len);
-    timer_start(&c->ping, PING_MS);
+    timer_start(&c->ping, c->ping_ms);
 }
 
 static void on_open(struct stream *s, void *arg)
@@ -215,6 +217,7 @@ static struct channel *channel_new(struct loop *loop, const TransferRequest *q,
     c->ops = ops;
     c->arg = arg;
     c->is_client = q != NULL;
+    c->ping_ms = PING_MS;
     timer_init(&c->ping, loop, on_ping);
     if (q != NULL)
         pack(&c->request, &q->base);
@@ -257,7 +260,7 @@ struct channel *channel_serve(struct stream *s, const struct channel_ops *ops, v
     struct channel *c = channel_new(stream_loop(s), NULL, ops, arg);
     c->stage = AWAITS_REQUEST;
     take_stream(c, s);
-    timer_start(&c->ping, PING_MS);
+    timer_start(&c->ping, c->ping_ms);
     return c;
 }
 
@@ -333,6 +336,13 @@ void channel_end(struct channel *c)
     assert(c->is_client);
     if (c->stage == ACCEPTED)
         (void)send_frame(c, FRAME_END, NULL, 0);
+}
+
+void channel_watch_closely(struct channel *c)
+{
+    c->ping_ms = CLOSE_PING_MS;
+    if (c->stage != CLOSING)
+        timer_start(&c->ping, c->ping_ms);
 }
 
 void channel_pause(struct channel *c)

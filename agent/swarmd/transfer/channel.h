@@ -68,6 +68,9 @@ void channel_finish(struct channel *c, const struct err *result);
 bool channel_send(struct channel *c, const void *p, size_t n);
 void channel_end(struct channel *c);
 
+/* From now on it gives up after two seconds of silence, which is one missing PING. */
+void channel_watch_closely(struct channel *c);
+
 /* While paused, nothing of the peer's is delivered. */
 void channel_pause(struct channel *c);
 void channel_resume(struct channel *c);

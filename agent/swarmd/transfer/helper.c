@@ -4,17 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/magic.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "agent/swarmd/transfer/blocks.h"
@@ -24,6 +21,7 @@
 #include "agent/swarmd/transfer/omissions.h"
 #include "agent/swarmd/transfer/reserve.h"
 #include "agent/swarmd/transfer/restic_child.h"
+#include "agent/swarmd/transfer/snapshot.h"
 #include "agent/swarmd/transfer/survey.h"
 #include "agent/swarmd/transfer/tarball.h"
 #include "agent/swarmd/transfer/volume_child.h"
@@ -33,7 +31,6 @@
 #include "common/text/units.h"
 
 #define SURVEY_BYTES_MAX ((SURVEY_ENTRIES_MAX + 1) * sizeof(struct survey_entry))
-#define SETTLE_S         2 /* a write that began so long ago has ended */
 #define FLUSH_MS         500
 #define RSYNC_PARTIAL    23
 #define RSYNC_VANISHED   24
@@ -99,46 +96,49 @@ static int open_dir(const char *path)
 
 /* ---- survey and compare ---- */
 
+struct surveying {
+    struct survey_options opt;
+    int sent; /* HELPER_SENT_SURVEY_FILE; -1: none */
+};
+
 static int write_survey(void *arg)
 {
-    const struct survey_options *opt = arg;
+    const struct surveying *s = arg;
     struct err e = {0};
-    if (survey_write(STDOUT_FILENO, opt, &e) < 0)
+    if (survey_write(STDOUT_FILENO, s->sent, &s->opt, &e) < 0)
         return fail(&e);
-    omissions_print(opt->omissions, STDERR_FILENO);
+    omissions_print(s->opt.omissions, STDERR_FILENO);
     return HELPER_DONE;
 }
 
-/* A write through a mapping moves the change time only if the page was clean. So a live volume is
- * synced first, and what has changed around that time gets no stamp; in memory, where pages are
- * never cleaned, nothing does. A reboot may lose data and keep the time: it changes the salt. */
+/* A reboot may lose data and keep the change time, so it changes the salt. */
+static int make_salt(const char *word, struct buf *ret, struct err *e)
+{
+    int rv = fs_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 64, ret, e);
+    buf_adds(ret, word != NULL ? word : "");
+    return rv;
+}
+
 static int verb_survey(const struct call *c)
 {
     CLEANUP(buf_done) struct buf salt = {0};
     struct omissions omissions = {0};
-    struct survey_options opt = {.settled_s = INT64_MAX, .omissions = &omissions};
     struct err e = {0};
-    if (fs_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 64, &salt, &e) < 0)
+    if (make_salt(c->words[0], &salt, &e) < 0)
         return fail(&e);
-    buf_adds(&salt, c->words[0] != NULL ? c->words[0] : "");
-    opt.salt = buf_str(&salt);
     omissions_add_mounts(&omissions, c->dir);
-    if (!has_word(c, "frozen")) {
-        CLEANUP(closep) int fd = open_dir(c->dir);
-        struct statfs fs;
-        opt.settled_s = time(NULL) - SETTLE_S;
-        if (fd < 0 || fstatfs(fd, &fs) < 0)
-            return fail_errno("open", c->dir);
-        if (fs.f_type == TMPFS_MAGIC || syncfs(fd) < 0)
-            opt.settled_s = INT64_MIN;
-    }
-    return run_sandbox(&(struct volume_child){.dir = c->dir, .run = write_survey, .arg = &opt});
+    CLEANUP(freep) char *path = xasprintf("%s/../" HELPER_SENT_SURVEY_FILE, c->dir);
+    CLEANUP(closep) int sent = has_word(c, "before-snapshot") ? creat(path, 0600) : -1;
+    int64_t settled_s = has_word(c, "frozen") ? INT64_MAX : survey_settle(c->dir);
+    struct surveying s = {{buf_str(&salt), settled_s, &omissions}, sent};
+    return run_sandbox(&(struct volume_child){.dir = c->dir, .run = write_survey, .arg = &s});
 }
 
 struct survey_files {
     int synced, next; /* `synced` is -1 before the first pass */
     int large;        /* -1: not wanted */
     uint64_t room;    /* reserve_room() */
+    enum survey_pass pass;
 };
 
 static int check_space(uint64_t bytes, uint64_t present_bytes, uint64_t room)
@@ -167,7 +167,7 @@ static int compare_with_survey(void *arg)
         (void)survey_parse(&synced_bytes, &synced, NULL); /* without it every file is stale */
     if (fs_read_fd(STDIN_FILENO, SURVEY_BYTES_MAX, &now_bytes, &e) < 0 ||
         survey_parse(&now_bytes, &now, &e) < 0 ||
-        survey_compare(&now, &synced, &found, &large, &e) < 0)
+        survey_compare(&now, &synced, files->pass, &found, &large, &e) < 0)
         return fail(&e);
     if (check_space(now.totals.bytes, found.bytes, files->room) != HELPER_DONE)
         return HELPER_NO_SPACE;
@@ -206,7 +206,11 @@ static int verb_compare(const struct call *c)
     CLEANUP(closep) int large = has_word(c, "blocks") ? open(HELPER_LARGE_FILE, anew, 0600) : -1;
     if (next < 0 || (large < 0 && has_word(c, "blocks")))
         return fail_errno("write in", c->dir);
-    struct survey_files files = {synced, next, large, reserve_room(".", c->words)};
+    struct survey_files files = {synced, next, large, reserve_room(".", c->words), SURVEY_PLAIN};
+    if (has_word(c, "before-snapshot"))
+        files.pass = SURVEY_BEFORE_SNAPSHOT;
+    if (has_word(c, "of-snapshot"))
+        files.pass = SURVEY_OF_SNAPSHOT;
     return run_sandbox(&(struct volume_child){
         .dir = data, .is_writable = true, .run = compare_with_survey, .arg = &files});
 }
@@ -247,8 +251,15 @@ static int fetch_blocks(const struct reception *r, struct err *e)
 {
     CLEANUP(buf_done) struct buf paths = {0};
     CLEANUP(buf_done) struct buf changed = {0};
-    int rv = fs_read_fd(r->large, SURVEY_BYTES_MAX, &paths, e);
-    (void)buf_str(&paths); /* terminates the last path in any case */
+    CLEANUP(buf_done) struct buf large = {0};
+    int rv = fs_read_fd(r->large, SURVEY_BYTES_MAX, &large, e);
+    const char *text = buf_str(&large); /* terminates the last path in any case */
+    for (size_t at = 0; rv == 0 && at < large.len; at += strlen(text + at) + 1) {
+        if (text[at] == '/') /* left to the snapshot */
+            rv = fs_write_all(r->excluded, text + at, strlen(text + at) + 1, e);
+        else
+            buf_add(&paths, text + at, strlen(text + at) + 1);
+    }
     if (rv == 0)
         rv = blocks_fetch(STDIN_FILENO, STDOUT_FILENO, &paths, &changed, e);
     for (size_t at = 0; rv == 0 && r->is_live && at < changed.len;) {
@@ -276,12 +287,10 @@ static int prepare_rsync(void *arg)
 static int verb_receive(const struct call *c)
 {
     CLEANUP(freep) char *data = xasprintf("%s/_data", c->dir);
-    bool is_scratch = has_word(c, "scratch"); /* on this node, and of no use after a power cut */
     const char *const argv[] = {
-        "rsync", "-aHAXX", "--numeric-ids", "--delete", "--inplace", "--modify-window=-1",
-        has_word(c, "compress") ? "--compress" : "--no-compress",
-        has_word(c, "sparse") ? "--sparse" : "--no-sparse",
-        is_scratch ? "--whole-file" : "--no-whole-file",
+        "rsync", "-aHAXX", "--numeric-ids", has_word(c, "of-snapshot") ? "--force" : "--delete",
+        "--inplace", "--modify-window=-1", has_word(c, "compress") ? "--compress" : "--no-compress",
+        has_word(c, "sparse") ? "--sparse" : "--no-sparse", "--no-whole-file",
         /* The extended attributes that survey.c compares; -A copies the ACLs. */
         "--filter=+x user.*", "--filter=+x trusted.*", "--filter=+x security.capability",
         "--filter=-x *", "--from0", "--exclude-from=-",
@@ -297,13 +306,12 @@ static int verb_receive(const struct call *c)
     struct reception r = {large, excluded, has_word(c, "live")};
     const struct volume_child child = {
         .dir = data, .is_writable = true, .run = prepare_rsync, .arg = &r, .argv = argv};
-    int code = is_scratch ? run_sandbox(&child) : run_sandbox_and_flush(&child);
+    int code = run_sandbox_and_flush(&child);
     if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
         return HELPER_FAILED;
     /* rsync sets the time of a file only once its checksum is right, so the others stay stale. */
-    if ((!is_scratch && syncfs(dir) < 0) ||
-        renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, survey_file(c)) < 0 ||
-        (!is_scratch && fsync(dir) < 0))
+    if (syncfs(dir) < 0 || renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, survey_file(c)) < 0 ||
+        fsync(dir) < 0)
         return fail_errno("sync", c->dir);
     return code == 0 ? HELPER_DONE : HELPER_PARTIAL;
 }
@@ -331,63 +339,55 @@ static int verb_seed(const struct call *c)
     return run_sandbox(&child) == 0 ? HELPER_DONE : HELPER_FAILED;
 }
 
-/* ---- both sides on one node ---- */
+/* ---- snapshots ---- */
 
-struct side {
-    int (*verb)(const struct call *c);
-    struct call call;
-    int text_fd;
-};
-
-static pid_t start_side(const struct side *s, int data_fd)
+static int take_snapshot(void *arg)
 {
-    pid_t pid = fork();
-    if (pid != 0)
-        return pid;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (dup2(data_fd, STDIN_FILENO) < 0 || dup2(data_fd, STDOUT_FILENO) < 0 ||
-        dup2(s->text_fd, STDERR_FILENO) < 0 || close_range(STDERR_FILENO + 1, ~0U, 0) < 0)
-        _exit(HELPER_FAILED);
-    _exit(s->verb(&s->call));
-}
-
-static int run_sides(const struct side *source, const struct side *target)
-{
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) < 0)
-        return fail_errno("connect", "the two sides");
-    pid_t pids[] = {start_side(source, ends[0]), start_side(target, ends[1])};
-    close(ends[0]);
-    close(ends[1]);
-    if (pids[0] < 0 || pids[1] < 0)
-        return fail_errno("start", "the two sides");
-    int sent = volume_child_wait(pids[0]), received = volume_child_wait(pids[1]);
-    return sent != HELPER_DONE && received != HELPER_NO_SPACE ? HELPER_FAILED : received;
-}
-
-static int verb_mirror(const struct call *c)
-{
-    CLEANUP(closep) int text_fd = memfd_create("comparison", MFD_CLOEXEC);
-    struct helper_comparison compared;
-    char text[ERR_MSG_BYTES] = "", *blocks[] = {(char *)"blocks", NULL};
-    if (text_fd < 0 || c->words[0] == NULL || c->words[1] == NULL)
-        return fail_errno("prepare the copy", c->dir);
-    const struct call source = {c->words[0], (char *[]){(char *)c->dir, c->words[1], NULL}};
-    int code = run_sides(&(struct side){verb_survey, source, STDERR_FILENO},
-                         &(struct side){verb_compare, {c->dir, blocks}, text_fd});
-    (void)!pread(text_fd, text, sizeof(text) - 1, 0);
-    if (code != HELPER_DONE || !helper_parse_comparison(text, &compared)) {
-        dprintf(STDERR_FILENO, "%s",
-                code != HELPER_NO_SPACE
-                    ? text
-                    : "the node has no room for a second copy of the volume: free space there, or, "
-                      "if it holds no database, give its service the label " OFFSITE_LABEL "=live");
-        return code == HELPER_NO_SPACE ? code : HELPER_FAILED;
+    const struct snapshot_options *opt = arg;
+    struct err e = {0};
+    if (snapshot_run(opt, &e) == 0) {
+        omissions_print(opt->survey.omissions, STDERR_FILENO);
+        return HELPER_DONE;
     }
-    char *words[] = {(char *)"scratch", blocks[0], c->words[1],
-                     compared.hole_bytes > 0 ? (char *)"sparse" : NULL, NULL};
-    return run_sides(&(struct side){verb_send, {c->words[0], blocks}, STDERR_FILENO},
-                     &(struct side){verb_receive, {c->dir, words}, STDERR_FILENO});
+    if (e.code != ERR_LIMIT || opt->sent != NULL)
+        return fail(&e);
+    dprintf(STDERR_FILENO,
+            "%s: make room there, or, if the volume holds no database, give its service the "
+            "label " OFFSITE_LABEL "=live",
+            e.msg);
+    return HELPER_NO_SPACE;
+}
+
+static int verb_snapshot(const struct call *c)
+{
+    CLEANUP(buf_done) struct buf salt = {0};
+    CLEANUP(buf_done) struct buf sent_bytes = {0};
+    const char *source = c->words[0];
+    struct omissions omissions = {0};
+    struct survey sent = {0};
+    struct err e = {0};
+    if (source == NULL || make_salt(c->words[1], &salt, &e) < 0)
+        return fail(&e);
+    struct snapshot_options opt = {.survey = {buf_str(&salt), INT64_MAX, &omissions},
+                                   .sent = has_word(c, "changes") ? &sent : NULL,
+                                   .room_bytes = reserve_room(c->dir, c->words)};
+    CLEANUP(freep) char *path = xasprintf("%s/../" HELPER_SENT_SURVEY_FILE, source);
+    if (opt.sent != NULL &&
+        fs_read_file(AT_FDCWD, path, SURVEY_BYTES_MAX, &sent_bytes, NULL) == 0) {
+        (void)survey_parse(&sent_bytes, &sent, NULL); /* without it every file is copied */
+        (void)unlink(path);                           /* it only takes space */
+    }
+    omissions_add_mounts(&omissions, source);
+    return run_sandbox(
+        &(struct volume_child){.dir = source, .output = c->dir, .run = take_snapshot, .arg = &opt});
+}
+
+/* Clones take space as the task writes. relay.c ends this helper if the disk runs short. */
+static int verb_hold(const struct call *c)
+{
+    char byte;
+    (void)c;
+    return read(STDIN_FILENO, &byte, 1) == 0 ? HELPER_DONE : HELPER_FAILED;
 }
 
 static int verb_restic(const struct call *c)
@@ -437,11 +437,11 @@ int helper_main(int argc, char **argv)
     static const struct {
         const char *name;
         int (*run)(const struct call *c);
-    } verbs[] = {{"survey", verb_survey},   {"compare", verb_compare}, {"send", verb_send},
-                 {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack},
-                 {"list", verb_list},       {"fetch", verb_fetch},     {"seed", verb_seed},
-                 {"mirror", verb_mirror},   {"restic", verb_restic},   {"lego", verb_lego},
-                 {"census", verb_census}};
+    } verbs[] = {{"survey", verb_survey},     {"compare", verb_compare}, {"send", verb_send},
+                 {"receive", verb_receive},   {"pack", verb_pack},       {"unpack", verb_unpack},
+                 {"list", verb_list},         {"fetch", verb_fetch},     {"seed", verb_seed},
+                 {"snapshot", verb_snapshot}, {"hold", verb_hold},       {"restic", verb_restic},
+                 {"lego", verb_lego},         {"census", verb_census}};
     prctl(PR_SET_NAME, HELPER_COMMAND);
     prctl(PR_SET_DUMPABLE, 0);
     prctl(PR_SET_PDEATHSIG, SIGKILL);

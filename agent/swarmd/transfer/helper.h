@@ -8,7 +8,8 @@
  *     compare   target  incoming directory  [blocks]            in: survey.h
  *     receive   target  incoming directory  the same, [sparse]  rsync's protocol
  *     seed      target  a standby's directory VOLUME BYTES      none: copies `good` to a new `next`
- *     mirror            an instant's copy   SOURCE live|frozen  none: one pass of the first four
+ *     snapshot  source  an empty directory  SOURCE SALT whole|changes   snapshot.h
+ *     hold      source  a snapshot                              none: lasts until its input ends
  *     restic            restic's command    its arguments       restic_child.h
  *     lego              the host name, for ps                   lego_child.h
  *     pack              the data                                out: tar
@@ -24,6 +25,9 @@
  * Such stamps hold only during the pause: afterwards a task can write to a page that it has mapped
  * without moving the change time. So a standby's next round starts from the last live survey.
  *
+ * In a round with a snapshot, live passes have the word `before-snapshot`: `survey` then keeps what
+ * it sends, for `snapshot`. The final ones have `of-snapshot`. See enum survey_pass.
+ *
  * The data goes over one socket, which is standard input and output. Standard error has the reason
  * of a failure, the result of `compare`, or a warning (omissions.h). The work is done in a sandbox
  * (volume_child.h), and what it has written is on disk when the helper exits with HELPER_DONE or
@@ -38,6 +42,7 @@
 #define HELPER_SURVEY_FILE        "survey" /* in the incoming directory: of the last synced pass */
 #define HELPER_NEXT_SURVEY_FILE   "survey.next" /* of the pass that is under way */
 #define HELPER_PAUSED_SURVEY_FILE "survey.paused"
+#define HELPER_SENT_SURVEY_FILE   "survey.sent"  /* beside the source's data */
 #define HELPER_LARGE_FILE         "survey.large" /* for the word `blocks` */
 
 enum helper_exit {

@@ -36,6 +36,7 @@ struct pull {
     void *arg;
     VolumeOrder *order;
     char *dir;
+    struct id snapshot; /* none: the final pass reads the volume itself */
     enum stage stage;
     int done_step;
     bool is_canceled;
@@ -52,7 +53,7 @@ struct pull {
     struct channel *channel;
     struct relay *relay;
     char *description; /* NULL: not accepted yet */
-    bool is_prepared, has_helper, is_source_in_use;
+    bool is_prepared, has_helper, is_source_in_use, uses_snapshot;
     struct relay_result result;
     struct err warning; /* of the source's last survey, with code 0 */
     struct err error;
@@ -190,6 +191,7 @@ static void on_accepted(void *arg, const TransferResult *r)
     struct pull *p = arg;
     p->description = xstrdup(r->description);
     p->is_source_in_use = r->n_users > 0;
+    p->uses_snapshot = r->uses_snapshot;
     channel_pause(p->channel);
     advance(p);
 }
@@ -222,7 +224,7 @@ static void on_closed(void *arg, int rv, const struct err *e)
     struct pull *p = arg;
     p->channel = NULL;
     note_error(p, e);
-    if (rv == 0 && p->stage == SURVEYING)
+    if (rv == 0 && p->stage == SURVEYING && !(p->uses_snapshot && p->is_final))
         p->warning = *e;
     if (p->relay != NULL && rv == 0)
         relay_detach(p->relay);
@@ -247,6 +249,7 @@ static void ask_source(struct pull *p, enum stage stage)
     q.volume = o->volume;
     q.is_final = p->is_final;
     q.compresses = compresses(p);
+    q.snapshot = (ProtobufCBinaryData){id_is_none(p->snapshot) ? 0 : ID_BYTES, p->snapshot.b};
     p->stage = stage;
     p->has_helper = false;
     free(STEAL(p->description));
@@ -276,9 +279,11 @@ static void advance_request(struct pull *p)
     } else if (p->description != NULL && !p->has_helper) {
         bool is_of_pause =
             p->order->is_standby && (p->stage == SURVEYING ? p->has_final_copy : p->is_final);
+        const char *pass = p->is_final ? "of-snapshot" : "before-snapshot";
         const char *const words[] = {p->stage == SURVEYING ? "compare" : "receive",
                                      p->dir,
                                      is_of_pause ? "paused" : "live",
+                                     p->uses_snapshot ? pass : "plain",
                                      p->order->is_standby ? "blocks" : "rsync",
                                      p->hole_bytes > 0 ? "sparse" : "dense",
                                      compresses(p) ? "compress" : NULL,
@@ -510,6 +515,12 @@ void pull_set_order(struct pull *p, const VolumeOrder *order)
     p->order = message_copy(&order->base);
     if (is_other)
         timer_start(&p->timer, 0);
+}
+
+void pull_set_snapshot(struct pull *p, struct id snapshot)
+{
+    assert(p->stage == STARTING);
+    p->snapshot = snapshot;
 }
 
 void pull_status(const struct pull *p, VolumeMoveStatus *ret)

@@ -13,6 +13,7 @@
 #define AGENT_TRANSFER_PULL_H
 
 #include "common/err.h"
+#include "common/id.h"
 #include "proto/volume.pb-c.h"
 
 struct pull;
@@ -27,6 +28,9 @@ struct pull_ops {
 struct pull *pull_new(struct transfer_context *c, const VolumeOrder *order,
                       const struct pull_ops *ops, void *arg);
 void pull_set_order(struct pull *p, const VolumeOrder *order);
+
+/* Directly after pull_new(): TransferRequest.snapshot of all its requests. */
+void pull_set_snapshot(struct pull *p, struct id snapshot);
 
 /* Sets all but the id and the step; the error is borrowed until the loop turns. */
 void pull_status(const struct pull *p, VolumeMoveStatus *ret);

@@ -33,6 +33,7 @@ struct relay {
     bool is_running, has_handle, is_killed, has_input_ended;
     int64_t exit_code; /* -1: it did not exit by itself */
     relay_done_cb done;
+    void (*answered)(void *arg); /* may be NULL */
     void *arg;
 };
 
@@ -103,6 +104,8 @@ static void on_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
     struct relay *r = arg;
     if (s == r->text)
         add_text(&r->said, p, n);
+    else if (r->answered != NULL)
+        r->answered(r->arg);
     else if (r->channel != NULL && !channel_send(r->channel, p, n))
         stream_pause_read(s);
 }
@@ -152,7 +155,8 @@ static int open_stream(struct relay *r, struct loop *loop, struct stream **ret)
 
 static bool is_writer(const char *verb)
 {
-    static const char *const writers[] = {"compare", "receive", "seed", "unpack", "mirror"};
+    static const char *const writers[] = {"compare", "receive",  "seed",
+                                          "unpack",  "snapshot", "hold"};
     for (size_t i = 0; i < ARRAY_SIZE(writers); i++)
         if (strcmp(verb, writers[i]) == 0)
             return true;
@@ -215,6 +219,11 @@ struct relay *relay_start(const struct transfers_options *opt, const char *const
         uv_close((uv_handle_t *)&r->process, on_handle_closed);
     }
     return r;
+}
+
+void relay_on_answer(struct relay *r, void (*answered)(void *arg))
+{
+    r->answered = answered;
 }
 
 void relay_feed(struct relay *r, const uint8_t *p, size_t n)

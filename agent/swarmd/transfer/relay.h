@@ -30,6 +30,10 @@ typedef void (*relay_done_cb)(void *arg, const struct relay_result *result);
 struct relay *relay_start(const struct transfers_options *opt, const char *const *words,
                           struct channel *c, relay_done_cb done, void *arg);
 
+/* For a helper without a channel: `answered` gets the `arg` of `done` when the helper sends data.
+ */
+void relay_on_answer(struct relay *r, void (*answered)(void *arg));
+
 /* For the channel's on_data(), on_end() and on_drain(). */
 void relay_feed(struct relay *r, const uint8_t *p, size_t n);
 void relay_feed_end(struct relay *r);

@@ -10,6 +10,7 @@
 #include "agent/swarmd/transfer/context.h"
 #include "agent/swarmd/transfer/instant.h"
 #include "agent/swarmd/transfer/relay.h"
+#include "agent/swarmd/transfer/snapshot.h"
 #include "agent/swarmd/volume/volume_move.h"
 #include "common/api/offsite.h"
 #include "common/json.h"
@@ -40,7 +41,9 @@ struct responder {
     struct freeze *freeze;
     struct instant *taking;
     struct backup_source *source;
-    struct id instant; /* none: the volume itself is read */
+    struct id instant;  /* none: the volume itself is read */
+    struct id snapshot; /* of a standby's round; none: it has none */
+    struct instant_pause pause;
     bool is_working, has_all_input;
     atomic_bool is_canceled;
     struct id ticket;
@@ -57,6 +60,16 @@ static void advance(struct responder *r);
 static bool is_restore(const struct responder *r)
 {
     return r->client.request->kind == TRANSFER_REQUEST__KIND__RESTORE;
+}
+
+static bool owns_snapshot(const struct responder *r)
+{
+    return !id_is_none(r->snapshot) && r->client.request->kind == TRANSFER_REQUEST__KIND__FREEZE;
+}
+
+static bool reads_snapshot(const struct responder *r)
+{
+    return !id_is_none(r->snapshot) && r->client.request->is_final;
 }
 
 /* ---- on a thread ---- */
@@ -98,7 +111,8 @@ static void open_volume(void *arg)
     else if (r->order == NULL)
         (void)backup_source_open(r->source, r->ticket, &r->is_canceled, &r->path, &r->error);
     else if (volume_move_check(vs, r->order, q->is_final, &r->description, &r->error) == 0)
-        r->path = volumes_path(vs, q->volume);
+        r->path = reads_snapshot(r) ? volume_snapshot_dir(vs, r->snapshot, q->volume)
+                                    : volumes_path(vs, q->volume);
     if (q->kind == TRANSFER_REQUEST__KIND__BACKUP)
         r->labels = volume_labels_text(vs, q->volume);
 }
@@ -116,6 +130,8 @@ static void clean_up(void *arg)
     const struct volume_restore restore = restore_of(r);
     if (is_restore(r))
         volume_restore_end(r->context->opt.volumes, &restore);
+    else if (owns_snapshot(r))
+        volume_delete_snapshot(r->context->opt.volumes, r->snapshot);
     else if (!id_is_none(r->instant))
         volume_delete_instant(r->context->opt.volumes, r->instant, restore.name);
     else
@@ -185,6 +201,7 @@ static void start_helper(struct responder *r, char **users)
     accepted.sends_parts = true;
     accepted.verifies_archives = accepted.knows_instants = true;
     accepted.labels = r->labels != NULL ? r->labels : "";
+    accepted.uses_snapshot = !id_is_none(r->snapshot);
     accepted.users = users;
     accepted.n_users = strv_len(users);
     channel_accept(r->channel, &accepted);
@@ -193,10 +210,12 @@ static void start_helper(struct responder *r, char **users)
         return;
     }
     const struct id_text salt = id_text(r->ticket);
+    const char *live = accepted.uses_snapshot ? "before-snapshot" : "live";
+    CLEANUP(freep) char *data = xasprintf("%s%s", r->path, reads_snapshot(r) ? "/_data" : "");
     const char *const words[] = {verbs[q->kind],
-                                 r->path,
+                                 data,
                                  salt.s,
-                                 q->is_final ? "frozen" : "live",
+                                 q->is_final ? "frozen" : live,
                                  r->order != NULL && r->order->is_standby ? "blocks" : "rsync",
                                  q->compresses ? "compress" : NULL,
                                  NULL};
@@ -206,14 +225,20 @@ static void start_helper(struct responder *r, char **users)
                                    r->path, q->path, NULL};
     bool is_part =
         q->kind == TRANSFER_REQUEST__KIND__BACKUP && q->part != TRANSFER_REQUEST__PART__WHOLE;
+    const char *const of_survey[] = {"fetch", r->path, SNAPSHOT_SURVEY_FILE, NULL};
+    const char *const *chosen = is_part ? of_part : words;
+    if (reads_snapshot(r) && q->kind == TRANSFER_REQUEST__KIND__SURVEY)
+        chosen = of_survey;
     r->stage = COPYING;
-    r->relay = relay_start(&r->context->opt, is_part ? of_part : words, r->channel, on_copied, r);
+    r->relay = relay_start(&r->context->opt, chosen, r->channel, on_copied, r);
 }
 
 static void on_frozen(void *arg)
 {
     const TransferResult accepted = TRANSFER_RESULT__INIT;
-    channel_accept(((struct responder *)arg)->channel, &accepted);
+    const struct responder *r = arg;
+    channel_accept(r->channel, &accepted);
+    channel_watch_closely(r->channel); /* the task must not wait for a host that has died */
 }
 
 static void on_freeze_failed(void *arg, const struct err *e)
@@ -271,6 +296,28 @@ static void begin_instant(struct responder *r)
     }
 }
 
+static void take_snapshot(struct responder *r)
+{
+    r->stage = TAKING_INSTANT;
+    r->path = volume_snapshot_dir(r->context->opt.volumes, r->snapshot, "");
+    r->taking =
+        instant_take_changes(r->context, r->order, r->snapshot,
+                             r->ops->volumes_of(r->arg, r->order), &r->pause, on_instant_taken, r);
+}
+
+static void hold_snapshot(struct responder *r)
+{
+    const struct transfers_options *opt = &r->context->opt;
+    const char *const words[] = {"hold", r->path, NULL};
+    TransferResult accepted = TRANSFER_RESULT__INIT;
+    accepted.uses_snapshot = true;
+    accepted.pause_ms = (uint32_t)(r->pause.ended_ms - r->pause.began_ms);
+    accepted.age_ms = (uint32_t)(loop_now_ms(opt->loop) - r->pause.began_ms);
+    channel_accept(r->channel, &accepted);
+    r->stage = COPYING;
+    r->relay = relay_start(opt, words, r->channel, on_copied, r);
+}
+
 static bool is_busy(const struct responder *r)
 {
     return r->is_working || r->relay != NULL || r->freeze != NULL || r->taking != NULL;
@@ -280,7 +327,11 @@ static bool is_busy(const struct responder *r)
 static bool begin_next_step(struct responder *r)
 {
     char **users = context_users(r->context, r->client.request->volume);
-    if (r->stage == ADMITTED && r->client.request->kind == TRANSFER_REQUEST__KIND__FREEZE)
+    if (r->stage == ADMITTED && owns_snapshot(r))
+        take_snapshot(r);
+    else if (r->stage == TAKING_INSTANT && owns_snapshot(r))
+        hold_snapshot(r);
+    else if (r->stage == ADMITTED && r->client.request->kind == TRANSFER_REQUEST__KIND__FREEZE)
         start_freeze(r);
     else if (r->stage == ADMITTED && r->client.request->kind == TRANSFER_REQUEST__KIND__BACKUP &&
              r->client.request->instant.len > 0)
@@ -326,7 +377,7 @@ static void advance(struct responder *r)
         r->stage = CLEANING_UP;
         if (!id_is_none(r->instant))
             r->context->is_instant_in_use = false;
-        if (r->path != NULL && r->order == NULL) {
+        if (r->path != NULL && (r->order == NULL || owns_snapshot(r))) {
             work(r, CLEANING_UP, clean_up);
             return;
         }
@@ -355,6 +406,8 @@ static void on_request(void *arg, const TransferRequest *q)
         assert(is_valid);
         r->source = backup_source_new(r->context, r->client.request->volume);
         r->order = order != NULL ? message_copy(&order->base) : NULL;
+        if (order != NULL && order->is_standby) /* otherwise it stays none */
+            (void)id_from_bytes(q->snapshot.data, q->snapshot.len, &r->snapshot);
     }
     advance(r);
 }

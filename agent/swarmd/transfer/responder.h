@@ -1,6 +1,6 @@
 /* responder.h - answers one request for a volume of this node: opens the volume, runs the helper on
- * it, commits a restore, and cleans up; or holds a freeze for a standby. It frees itself when its
- * channel has closed. */
+ * it, commits a restore, and cleans up; or holds a snapshot or a freeze for a standby. It frees
+ * itself when its channel has closed. */
 #ifndef AGENT_TRANSFER_RESPONDER_H
 #define AGENT_TRANSFER_RESPONDER_H
 

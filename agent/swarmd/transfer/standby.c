@@ -20,6 +20,7 @@
 #define FULL_RETRY_MS    600000
 #define PROMOTE_RETRY_MS 500
 #define REST_MS_MIN      200
+#define SNAPSHOT_TRIES   2  /* then a round does without */
 #define FAILED_PAUSES    10 /* after a pause in vain, the task runs for so many times as long */
 
 /* What was begun last. The last three are outside a round. */
@@ -63,6 +64,8 @@ struct standby {
     uint64_t due_ms;
     bool is_timed, needs_trim; /* due_ms takes the copy on disk into account */
     struct err failure;        /* the last one, until something succeeds */
+    unsigned failed_snapshots; /* in a row */
+    bool has_warned;           /* of those */
 
     /* The round. A thread's while is_working. */
     bool is_working;
@@ -72,6 +75,8 @@ struct standby {
     struct relay *relay;
     struct channel *channel;
     bool is_frozen, has_held;
+    struct id snapshot; /* none: the round asks for none */
+    bool uses_snapshot, has_source_failed;
     uint64_t began_ms, frozen_ms, thawed_ms;
     int64_t taken_ns;
     struct err error;
@@ -186,10 +191,11 @@ static const struct pull_ops pull_ops = {.on_status = on_pull_status, .on_ended 
 static void on_frozen(void *arg, const TransferResult *r)
 {
     struct standby *s = arg;
-    (void)r;
     s->is_frozen = true;
-    s->frozen_ms = now_ms(s);
-    s->taken_ns = loop_wall_ns(s->wake.loop);
+    s->uses_snapshot = r->uses_snapshot;
+    s->frozen_ms = now_ms(s) - r->age_ms;
+    s->thawed_ms = s->frozen_ms + r->pause_ms;
+    s->taken_ns = loop_wall_ns(s->wake.loop) - ((int64_t)r->age_ms * MS_NS);
     kick(s);
 }
 
@@ -203,7 +209,10 @@ static void on_thawed(void *arg, int rv, const struct err *e)
 {
     struct standby *s = arg;
     s->channel = NULL;
-    s->thawed_ms = now_ms(s);
+    if (!s->uses_snapshot)
+        s->thawed_ms = s->is_frozen || rv == ERR_TIMEOUT ? now_ms(s) : s->frozen_ms;
+    s->has_source_failed =
+        rv < 0 && rv != ERR_TIMEOUT && rv != ERR_UNAVAILABLE && rv != ERR_CANCELED;
     s->has_held = rv == 0 && s->stage == THAWING;
     note_error(s, e);
     if (!s->has_held && s->error.code == 0)
@@ -232,10 +241,12 @@ static void order_pulls(struct standby *s, enum stage stage)
     for (size_t i = 0; i < n_parts(s); i++) {
         VolumeOrder order = *s->orders->standbys[i];
         order.step = stage == COPYING ? VOLUME_ORDER__STEP__COPY : VOLUME_ORDER__STEP__FINAL;
-        if (stage == COPYING)
+        if (stage == COPYING) {
             s->parts[i].pull = pull_new(context_of(s), &order, &pull_ops, &s->parts[i]);
-        else
+            pull_set_snapshot(s->parts[i].pull, s->snapshot);
+        } else {
             pull_set_order(s->parts[i].pull, &order);
+        }
     }
 }
 
@@ -262,6 +273,7 @@ static void ask_for_freeze(struct standby *s)
     q.kind = TRANSFER_REQUEST__KIND__FREEZE;
     q.ticket = o->move_id;
     q.volume = o->volume;
+    q.snapshot = (ProtobufCBinaryData){id_is_none(s->snapshot) ? 0 : ID_BYTES, s->snapshot.b};
     s->stage = FREEZING;
     s->frozen_ms = now_ms(s);
     s->channel = channel_dial(s->wake.loop, context_of(s)->client_tls, &peer, &q, &channel_ops, s);
@@ -354,6 +366,24 @@ static void answer_removal(struct standby *s, const VolumeRemoval *request, cons
     context_send_note(context_of(s), METHOD__VOLUME_REMOVED, &answer.base);
 }
 
+/* The source could not take or keep it, or it lacked a file that the live passes had missed. */
+static bool has_snapshot_failed(const struct standby *s)
+{
+    return !id_is_none(s->snapshot) &&
+           (s->has_source_failed || (s->uses_snapshot && s->error.code == ERR_CORRUPT));
+}
+
+static void retry_after_snapshot(struct standby *s)
+{
+    s->failed_snapshots += s->has_source_failed ? SNAPSHOT_TRIES : 1;
+    s->due_ms = now_ms(s) + REST_MS_MIN;
+    if (s->failed_snapshots < SNAPSHOT_TRIES || s->has_warned)
+        return;
+    s->has_warned = true;
+    log_warn("volume %s: no snapshot on node %s: %s -> its task pauses for the whole last pass",
+             s->orders->standbys[0]->volume, s->orders->standbys[0]->peer_name, s->error.msg);
+}
+
 static void conclude(struct standby *s, bool was_interrupted)
 {
     if (s->stage == DISCARDING) {
@@ -370,7 +400,11 @@ static void conclude(struct standby *s, bool was_interrupted)
     } else if (s->stage == PROMOTING) {
         set_failure(s);
         s->due_ms = s->error.code < 0 ? now_ms(s) + PROMOTE_RETRY_MS : UINT64_MAX;
+    } else if (!was_interrupted && has_snapshot_failed(s)) {
+        retry_after_snapshot(s);
     } else if (!was_interrupted && (s->stage == SWITCHING || s->error.code < 0)) {
+        s->failed_snapshots = 0;
+        s->has_warned = s->has_warned && !s->uses_snapshot;
         set_failure(s);
         s->due_ms = now_ms(s) + rest_ms(s);
         s->needs_trim |= s->error.code == ERR_LIMIT; /* others need the disk too */
@@ -403,7 +437,8 @@ static void begin(struct standby *s)
             .standby = s,
             .is_in_use = context_is_in_use(context_of(s), s->orders->standbys[i]->volume)};
     s->n_seeded = 0;
-    s->is_frozen = s->has_held = false;
+    s->is_frozen = s->has_held = s->uses_snapshot = s->has_source_failed = false;
+    s->snapshot = s->failed_snapshots < SNAPSHOT_TRIES ? id_new(s->wake.loop) : (struct id){0};
     s->began_ms = now_ms(s);
     s->frozen_ms = s->thawed_ms = 0;
     work(s, s->orders->standbys[0]->step == VOLUME_ORDER__STEP__COMMIT ? PROMOTING : OPENING);

@@ -8,9 +8,11 @@
 #include <fts.h>
 #include <inttypes.h>
 #include <linux/limits.h>
+#include <linux/magic.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
@@ -24,6 +26,7 @@
 #define WRITE_BYTES     ((size_t)64 * 1024)
 #define HOLE_BYTES_MIN  4096 /* less is data that a file system keeps in the inode */
 #define LARGE_BYTES     (4 << 20)
+#define SETTLE_S        2 /* a write that began so long ago has ended */
 #define STALE_MTIME_AGE ((time_t)10 * 365 * 24 * 3600)
 
 static_assert(sizeof(struct survey_entry) == 32, "the format has no padding");
@@ -41,19 +44,20 @@ struct walk {
     struct survey_totals totals;
     struct map link_groups; /* by device and inode */
     struct buf text;        /* what is hashed next */
-    char *xattr_names, *xattr_value;
+    bool is_of_snapshot;
 };
 
 struct writing {
     struct walk walk;
     const struct survey_options *opt;
-    int fd;
+    int fd, spare_fd;
     struct buf out;
 };
 
 struct comparing {
     struct walk walk;
     const struct survey *now, *synced;
+    enum survey_pass pass;
     struct survey_findings findings;
     struct buf *large;
 };
@@ -85,29 +89,52 @@ static bool is_copied_xattr(const char *name)
     return strcmp(name, "security.capability") == 0;
 }
 
-/* A sum, because file systems list them in any order. What cannot be read is a difference later. */
-static uint64_t hash_xattrs(struct walk *w, const char *path)
+/* What cannot be read is a difference later. */
+void survey_file_read(struct survey_file *f, struct omissions *o)
 {
-    uint64_t sum = 0;
-    ssize_t list_len = llistxattr(path, w->xattr_names, XATTR_LIST_MAX);
-    for (ssize_t at = 0; at < list_len; at += (ssize_t)strlen(w->xattr_names + at) + 1) {
-        const char *name = w->xattr_names + at;
-        if (w->omissions != NULL && !is_copied_xattr(name))
-            omissions_add_xattr(w->omissions, path, name);
-        ssize_t n =
-            is_copied_xattr(name) ? lgetxattr(path, name, w->xattr_value, XATTR_SIZE_MAX) : -1;
+    char names[XATTR_LIST_MAX], value[XATTR_SIZE_MAX];
+    survey_file_done(f);
+    /* Asking for the size first saves the kernel a large buffer for most files. */
+    ssize_t list_len =
+        llistxattr(f->path, NULL, 0) != 0 ? llistxattr(f->path, names, sizeof(names)) : 0;
+    for (ssize_t at = 0; at < list_len; at += (ssize_t)strlen(names + at) + 1) {
+        const char *name = names + at;
+        if (o != NULL && !is_copied_xattr(name))
+            omissions_add_xattr(o, f->path, name);
+        ssize_t n = is_copied_xattr(name) ? lgetxattr(f->path, name, value, sizeof(value)) : -1;
         if (n < 0)
             continue;
-        buf_add(&w->text, name, strlen(name) + 1);
-        buf_add(&w->text, w->xattr_value, (size_t)n);
-        sum += take_hash(&w->text);
+        struct survey_xattr *x = xmalloc(sizeof(*x) + strlen(name) + 1 + (size_t)n);
+        *x = (struct survey_xattr){.next = f->xattrs, .value_bytes = (size_t)n};
+        memcpy(mempcpy(x->name, name, strlen(name) + 1), value, (size_t)n);
+        f->xattrs = x;
     }
-    return sum;
+    if (S_ISLNK(f->st.st_mode)) {
+        ssize_t n = readlink(f->path, value, PATH_MAX);
+        f->target = xstrndup(value, n > 0 ? (size_t)n : 0);
+    }
+    if (o != NULL)
+        omissions_add_file(o, f->path, &f->st);
 }
 
-static uint64_t hash_attributes(struct walk *w, const char *path, const struct stat *st)
+void survey_file_done(struct survey_file *f)
 {
-    uint64_t xattrs = hash_xattrs(w, path);
+    free(STEAL(f->target));
+    while (f->xattrs != NULL) {
+        struct survey_xattr *x = f->xattrs;
+        f->xattrs = x->next;
+        free(x);
+    }
+}
+
+static uint64_t hash_attributes(struct walk *w, const struct survey_file *f)
+{
+    const struct stat *st = &f->st;
+    uint64_t xattrs = 0; /* a sum, because file systems list them in any order */
+    for (const struct survey_xattr *x = f->xattrs; x != NULL; x = x->next) {
+        buf_add(&w->text, x->name, strlen(x->name) + 1 + x->value_bytes);
+        xattrs += take_hash(&w->text);
+    }
     add_number(&w->text, xattrs);
     add_number(&w->text, st->st_mode);
     add_number(&w->text, st->st_uid);
@@ -116,9 +143,11 @@ static uint64_t hash_attributes(struct walk *w, const char *path, const struct s
         add_number(&w->text, (uint64_t)st->st_size);
     if (S_ISCHR(st->st_mode) || S_ISBLK(st->st_mode))
         add_number(&w->text, st->st_rdev);
-    if (S_ISLNK(st->st_mode)) {
-        ssize_t n = readlink(path, (char *)buf_reserve(&w->text, PATH_MAX), PATH_MAX);
-        w->text.len += n > 0 ? (size_t)n : 0;
+    if (f->target != NULL)
+        buf_adds(&w->text, f->target);
+    if (S_ISREG(st->st_mode) && w->is_of_snapshot) {
+        add_number(&w->text, (uint64_t)st->st_mtim.tv_sec);
+        add_number(&w->text, (uint64_t)st->st_mtim.tv_nsec);
     }
     return take_hash(&w->text);
 }
@@ -139,12 +168,20 @@ static bool add_to_link_group(struct walk *w, const struct stat *st,
     return ++group->paths > 1;
 }
 
-static int walk_entry(struct walk *w, const char *path, const struct stat *st, struct err *e)
+static struct survey_entry entry_for(const char *path)
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];
-    struct survey_entry entry = {.attributes = htobe64(hash_attributes(w, path, st))};
+    struct survey_entry entry = {0};
     SHA256((const uint8_t *)path, strlen(path), digest);
     memcpy(entry.path, digest, sizeof(entry.path));
+    return entry;
+}
+
+static int walk_entry(struct walk *w, const struct survey_file *f, struct err *e)
+{
+    const struct stat *st = &f->st;
+    struct survey_entry entry = entry_for(f->path);
+    entry.attributes = htobe64(hash_attributes(w, f));
     if (++w->totals.entries > SURVEY_ENTRIES_MAX)
         return err_set(e, ERR_LIMIT, "the volume has more than %zu files", SURVEY_ENTRIES_MAX);
     if (S_ISDIR(st->st_mode) || st->st_nlink < 2 || !add_to_link_group(w, st, &entry)) {
@@ -153,9 +190,7 @@ static int walk_entry(struct walk *w, const char *path, const struct stat *st, s
         if (S_ISREG(st->st_mode) && st->st_size - bytes >= HOLE_BYTES_MIN)
             w->totals.hole_bytes += (uint64_t)(st->st_size - bytes);
     }
-    if (w->omissions != NULL)
-        omissions_add_file(w->omissions, path, st);
-    return w->visit != NULL ? w->visit(w, path, st, &entry, e) : 0;
+    return w->visit != NULL ? w->visit(w, f->path, st, &entry, e) : 0;
 }
 
 static int walk_files(struct walk *w, struct err *e)
@@ -176,19 +211,18 @@ static int walk_files(struct walk *w, struct err *e)
             if (f->fts_errno != ENOENT && f->fts_errno != ENOTDIR) /* removed meanwhile */
                 rv = err_errno(e, f->fts_errno, "read %.200s", f->fts_path);
         } else if (f->fts_info != FTS_DP) {
-            rv = walk_entry(w, f->fts_path, f->fts_statp, e);
+            struct survey_file file = {.path = f->fts_path, .st = *f->fts_statp};
+            survey_file_read(&file, w->omissions);
+            rv = walk_entry(w, &file, e);
+            survey_file_done(&file);
         }
     }
     fts_close(tree);
     return rv;
 }
 
-static int walk(struct walk *w, struct err *e)
+static void end_walk(struct walk *w)
 {
-    map_init(&w->link_groups, 0);
-    w->xattr_names = xmalloc(XATTR_LIST_MAX);
-    w->xattr_value = xmalloc(XATTR_SIZE_MAX);
-    int rv = walk_files(w, e);
     const struct link_group *group;
     for (size_t it = 0; (group = map_next(&w->link_groups, &it, NULL, NULL)) != NULL;) {
         if (group->paths < 2) /* its other links are outside the volume */
@@ -198,47 +232,97 @@ static int walk(struct walk *w, struct err *e)
     }
     map_done(&w->link_groups, free);
     buf_done(&w->text);
-    free(w->xattr_names);
-    free(w->xattr_value);
+}
+
+static int walk(struct walk *w, struct err *e)
+{
+    map_init(&w->link_groups, 0);
+    int rv = walk_files(w, e);
+    end_walk(w);
     return rv;
 }
 
 /* ---- the source ---- */
+
+/* A write through a mapping moves the change time only if the page was clean. So a live volume is
+ * synced first, and what has changed around that time gets no stamp; in memory, where pages are
+ * never cleaned, nothing does. */
+int64_t survey_settle(const char *dir)
+{
+    int64_t settled_s = time(NULL) - SETTLE_S;
+    CLEANUP(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct statfs fs;
+    bool is_clean = fd >= 0 && fstatfs(fd, &fs) == 0 && fs.f_type != TMPFS_MAGIC && syncfs(fd) == 0;
+    return is_clean ? settled_s : INT64_MIN;
+}
+
+static uint64_t stamp_of(const struct stat *st, const char *salt)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    buf_adds(&text, salt);
+    add_number(&text, st->st_dev);
+    add_number(&text, st->st_ino);
+    add_number(&text, (uint64_t)st->st_ctim.tv_sec);
+    add_number(&text, (uint64_t)st->st_ctim.tv_nsec);
+    return htobe64(take_hash(&text) | 1U);
+}
+
+static int flush(struct writing *w, struct err *e)
+{
+    if (w->spare_fd >= 0 && fs_write_all(w->spare_fd, w->out.data, w->out.len, NULL) < 0)
+        w->spare_fd = -1;
+    int rv = fs_write_all(w->fd, w->out.data, w->out.len, e);
+    w->out.len = 0;
+    return rv;
+}
 
 static int write_entry(struct walk *walk, const char *path, const struct stat *st,
                        struct survey_entry *entry, struct err *e)
 {
     struct writing *w = CONTAINER_OF(walk, struct writing, walk);
     (void)path;
-    if (st->st_ctim.tv_sec < w->opt->settled_s) {
-        buf_adds(&walk->text, w->opt->salt);
-        add_number(&walk->text, st->st_dev);
-        add_number(&walk->text, st->st_ino);
-        add_number(&walk->text, (uint64_t)st->st_ctim.tv_sec);
-        add_number(&walk->text, (uint64_t)st->st_ctim.tv_nsec);
-        entry->stamp = htobe64(take_hash(&walk->text) | 1U);
-    }
+    if (st->st_ctim.tv_sec < w->opt->settled_s)
+        entry->stamp = stamp_of(st, w->opt->salt);
     buf_add(&w->out, entry, sizeof(*entry));
-    if (w->out.len < WRITE_BYTES)
-        return 0;
-    int rv = fs_write_all(w->fd, w->out.data, w->out.len, e);
-    w->out.len = 0;
+    return w->out.len < WRITE_BYTES ? 0 : flush(w, e);
+}
+
+/* `rv` is the walk's result. */
+static int end_writing(struct writing *w, int rv, struct err *e)
+{
+    add_number(&w->out, w->walk.totals.entries);
+    add_number(&w->out, w->walk.totals.bytes);
+    add_number(&w->out, w->walk.totals.hole_bytes);
+    add_number(&w->out, w->walk.totals.links);
+    if (rv == 0)
+        rv = flush(w, e);
+    buf_done(&w->out);
     return rv;
 }
 
-int survey_write(int fd, const struct survey_options *opt, struct err *e)
+int survey_write(int fd, int spare_fd, const struct survey_options *opt, struct err *e)
 {
-    struct writing w = {
-        .walk = {.visit = write_entry, .omissions = opt->omissions}, .opt = opt, .fd = fd};
-    int rv = walk(&w.walk, e);
-    add_number(&w.out, w.walk.totals.entries);
-    add_number(&w.out, w.walk.totals.bytes);
-    add_number(&w.out, w.walk.totals.hole_bytes);
-    add_number(&w.out, w.walk.totals.links);
-    if (rv == 0)
-        rv = fs_write_all(fd, w.out.data, w.out.len, e);
-    buf_done(&w.out);
-    return rv;
+    struct writing w = {.walk = {.visit = write_entry, .omissions = opt->omissions},
+                        .opt = opt,
+                        .fd = fd,
+                        .spare_fd = spare_fd};
+    return end_writing(&w, walk(&w.walk, e), e);
+}
+
+int survey_write_snapshot(int fd, const struct survey_options *opt,
+                          const struct survey_file *(*file_at)(const void *files, size_t i),
+                          const void *files, struct err *e)
+{
+    struct writing w = {.walk = {.visit = write_entry, .is_of_snapshot = true},
+                        .opt = opt,
+                        .fd = fd,
+                        .spare_fd = -1};
+    int rv = 0;
+    map_init(&w.walk.link_groups, 0);
+    for (size_t i = 0; rv == 0 && file_at(files, i) != NULL; i++)
+        rv = walk_entry(&w.walk, file_at(files, i), e);
+    end_walk(&w.walk);
+    return end_writing(&w, rv, e);
 }
 
 int survey_find_omissions(struct omissions *o, struct err *e)
@@ -278,6 +362,12 @@ static const struct survey_entry *find(const struct survey *s, const struct surv
     return bsearch(like, s->entries, s->totals.entries, sizeof(*like), by_path);
 }
 
+bool survey_has(const struct survey *s, const struct survey_file *f, const char *salt)
+{
+    const struct survey_entry like = entry_for(f->path), *found = find(s, &like);
+    return found != NULL && found->stamp == stamp_of(&f->st, salt);
+}
+
 static void note_difference(struct comparing *c, const char *what, const char *path)
 {
     if (c->findings.difference[0] == '\0')
@@ -306,21 +396,30 @@ static int compare_entry(struct walk *walk, const char *path, const struct stat 
         note_difference(c, "the source does not have ", path);
     else if (now->attributes != entry->attributes)
         note_difference(c, "type, mode, owner, size or extended attributes differ in ", path);
+    if (now == NULL && c->pass == SURVEY_OF_SNAPSHOT)
+        return fs_remove_tree(AT_FDCWD, path, e);
     if (S_ISDIR(st->st_mode) ||
         (now != NULL && synced != NULL && now->stamp != 0 && now->stamp == synced->stamp))
         return 0;
     note_difference(c, "the source has changed ", path);
     c->findings.stale_bytes += (uint64_t)st->st_blocks * BLOCK_BYTES;
-    if (now != NULL && S_ISREG(st->st_mode) && st->st_nlink == 1 && st->st_size >= LARGE_BYTES)
-        buf_add(c->large, path, strlen(path) + 1);
+    if (now != NULL && S_ISREG(st->st_mode) && st->st_nlink == 1 && st->st_size >= LARGE_BYTES) {
+        bool is_left =
+            c->pass == SURVEY_BEFORE_SNAPSHOT && now->stamp == 0 && strpbrk(path, "*?[\\") == NULL;
+        buf_add(c->large, path + is_left, strlen(path + is_left) + 1);
+    }
     return invalidate(path, st, e);
 }
 
-int survey_compare(const struct survey *now, const struct survey *synced,
+int survey_compare(const struct survey *now, const struct survey *synced, enum survey_pass pass,
                    struct survey_findings *ret, struct buf *ret_large, struct err *e)
 {
     struct comparing c = {
-        .walk.visit = compare_entry, .now = now, .synced = synced, .large = ret_large};
+        .walk = {.visit = compare_entry, .is_of_snapshot = pass == SURVEY_OF_SNAPSHOT},
+        .pass = pass,
+        .now = now,
+        .synced = synced,
+        .large = ret_large};
     int rv = walk(&c.walk, e);
     if (rv < 0)
         return rv;

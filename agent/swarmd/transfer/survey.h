@@ -10,6 +10,10 @@
  * The entries have a hash of each file's attributes, too. A copy is verified when a new survey
  * finds no stale file and no difference.
  *
+ * A snapshot (snapshot.h) has only the changed files, so rsync neither deletes nor checks the
+ * others. Its survey does both: there the attributes include a regular file's modification time,
+ * which a stale file has lost until it is copied.
+ *
  * On the wire and on disk: the entries, then the totals; numbers are big-endian. No paths travel.
  * The functions work on the current directory, and block. */
 #ifndef AGENT_TRANSFER_SURVEY_H
@@ -18,6 +22,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "common/buf.h"
 #include "common/err.h"
@@ -50,7 +55,37 @@ struct survey_options {
     struct omissions *omissions; /* what a copy will lack is added to it; may be NULL */
 };
 
-int survey_write(int fd, const struct survey_options *opt, struct err *e);
+/* Syncs the file system of a volume that is in use, and returns `settled_s`. */
+int64_t survey_settle(const char *dir);
+
+/* `spare_fd` gets the survey too, as far as its disk has room; it may be -1. */
+int survey_write(int fd, int spare_fd, const struct survey_options *opt, struct err *e);
+
+struct survey_xattr {
+    struct survey_xattr *next;
+    size_t value_bytes;
+    char name[]; /* the value follows its NUL */
+};
+
+/* All that a copy keeps of a file, but its content. */
+struct survey_file {
+    const char *path;
+    struct stat st;
+    char *target; /* of a symbolic link */
+    struct survey_xattr *xattrs;
+};
+
+/* Given `path` and `st`, reads the rest, also anew. `o` may be NULL. */
+void survey_file_read(struct survey_file *f, struct omissions *o);
+void survey_file_done(struct survey_file *f);
+
+/* Whether the survey has the file with its present stamp. */
+bool survey_has(const struct survey *s, const struct survey_file *f, const char *salt);
+
+/* `file_at` returns NULL after the last file. */
+int survey_write_snapshot(int fd, const struct survey_options *opt,
+                          const struct survey_file *(*file_at)(const void *files, size_t i),
+                          const void *files, struct err *e);
 
 /* Only adds to `o` what a copy will lack. */
 int survey_find_omissions(struct omissions *o, struct err *e);
@@ -64,9 +99,16 @@ struct survey_findings {
     char difference[256]; /* the first one; "": the copy is identical */
 };
 
+enum survey_pass {
+    SURVEY_PLAIN,
+    SURVEY_BEFORE_SNAPSHOT, /* which will have the files without a stamp in any case */
+    SURVEY_OF_SNAPSHOT,
+};
+
 /* Compares the copy with `now`, and invalidates its stale files. `synced` may be empty. Adds the
- * paths of the large ones to `ret_large`, as blocks.h takes them. */
-int survey_compare(const struct survey *now, const struct survey *synced,
+ * paths of the large ones to `ret_large`, as blocks.h takes them: "./a". One that is left to
+ * the snapshot is added as rsync's pattern instead: "/a". */
+int survey_compare(const struct survey *now, const struct survey *synced, enum survey_pass pass,
                    struct survey_findings *ret, struct buf *ret_large, struct err *e);
 
 #endif

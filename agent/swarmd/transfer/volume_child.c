@@ -124,12 +124,18 @@ static int enter_root(const struct volume_child *s, struct err *e)
     if (volume < 0)
         return err_errno(e, errno, "open %s", s->dir);
     CLEANUP(freep) char *source = xasprintf("/proc/self/fd/%d", volume);
+    CLEANUP(closep) int output = s->output != NULL ? open(s->output, O_PATH | O_CLOEXEC) : -1;
+    CLEANUP(freep) char *output_source = xasprintf("/proc/self/fd/%d", output);
     if (mount("sandbox", s->dir, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=755") < 0 ||
         chdir(s->dir) < 0 || mkdir("." VOLUME, 0755) < 0)
         return err_errno(e, errno, "create a root directory");
     if (sandbox_bind(source, "." VOLUME, MS_NODEV | MS_NOEXEC | (s->is_writable ? 0 : MS_RDONLY),
                      e) < 0 ||
         (s->argv != NULL && volume_child_add_programs(e) < 0))
+        return e->code;
+    if (s->output != NULL &&
+        (fs_mkdirs("." VOLUME_CHILD_OUTPUT, 0755, e) < 0 ||
+         sandbox_bind(output_source, "." VOLUME_CHILD_OUTPUT, MS_NODEV | MS_NOEXEC, e) < 0))
         return e->code;
     if (mount(NULL, ".", NULL, MS_BIND | MS_REMOUNT | MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC,
               NULL) < 0)
@@ -170,8 +176,9 @@ static int on_run(void *arg)
 
 pid_t volume_child_start(const struct volume_child *s, struct err *e)
 {
-    return sandbox_spawn_entering(s->is_writable ? SANDBOX_VOLUME_WRITE : SANDBOX_VOLUME_READ, NULL,
-                                  0, 0, on_enter, on_run, (void *)s, e);
+    enum sandbox kind = s->is_writable ? SANDBOX_VOLUME_WRITE : SANDBOX_VOLUME_READ;
+    return sandbox_spawn_entering(s->output != NULL ? SANDBOX_VOLUME_CLONE : kind, NULL, 0, 0,
+                                  on_enter, on_run, (void *)s, e);
 }
 
 int volume_child_wait(pid_t pid)

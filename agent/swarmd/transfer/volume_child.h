@@ -14,9 +14,12 @@
 
 #include "common/err.h"
 
+#define VOLUME_CHILD_OUTPUT "/output"
+
 struct volume_child {
     const char *dir;
     bool is_writable;
+    const char *output; /* a directory that it may fill, as VOLUME_CHILD_OUTPUT; may be NULL */
     /* Runs first, or alone if `argv` is NULL; may be NULL. Anything but 0 is the exit code. */
     int (*run)(void *arg);
     void *arg;

@@ -12,6 +12,7 @@
 
 #define RESTORING_DIR ".restoring"
 #define INSTANTS_DIR  RESTORING_DIR "/instants" /* so that the next swarmd discards them too */
+#define SNAPSHOTS_DIR RESTORING_DIR "/snapshots"
 
 /* A backup holds the volume as a container does. */
 static char *holder_of(struct id ticket)
@@ -91,6 +92,17 @@ void volume_delete_instant(const struct volumes *vs, struct id instant, const ch
 void volumes_delete_instants(const struct volumes *vs)
 {
     volume_set_delete(vs, INSTANTS_DIR);
+}
+
+char *volume_snapshot_dir(const struct volumes *vs, struct id snapshot, const char *name)
+{
+    return xasprintf("%s/" SNAPSHOTS_DIR "/%s/%s", vs->dir, id_text(snapshot).s, name);
+}
+
+void volume_delete_snapshot(const struct volumes *vs, struct id snapshot)
+{
+    CLEANUP(freep) char *dir = xasprintf(SNAPSHOTS_DIR "/%s", id_text(snapshot).s);
+    volume_set_delete(vs, dir);
 }
 
 static char *staging_dir(const struct volume_restore *r)

@@ -82,6 +82,9 @@ char *volume_labels_text(struct volumes *vs, const char *name);
 char *volume_instant_dir(const struct volumes *vs, struct id instant, const char *name);
 void volume_delete_instant(const struct volumes *vs, struct id instant, const char *name);
 void volumes_delete_instants(const struct volumes *vs);
+/* Likewise for the snapshot of a standby's round. */
+char *volume_snapshot_dir(const struct volumes *vs, struct id snapshot, const char *name);
+void volume_delete_snapshot(const struct volumes *vs, struct id snapshot);
 
 struct volume_restore {
     const char *name;

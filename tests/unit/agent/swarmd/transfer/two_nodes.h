@@ -97,8 +97,12 @@ static inline void node_start(struct two_nodes *w, struct test_node *n)
     CLEANUP(freep) char *dir = xasprintf("%s/%s", w->dir, n->name);
     struct err e = {0};
     ck_assert_msg(volumes_open(&n->volumes, dir, &e) == 0, "%s", e.msg);
-    n->transfers = transfers_new(
-        &(struct transfers_options){w->loop, n->volumes, w->program, n->port, &ops, n});
+    n->transfers = transfers_new(&(struct transfers_options){.loop = w->loop,
+                                                             .volumes = n->volumes,
+                                                             .program = w->program,
+                                                             .port = n->port,
+                                                             .ops = &ops,
+                                                             .arg = n});
     ck_assert_int_eq(
         transfers_set_certificate(n->transfers, n->id, n->certificate, n->key, w->root, &e), 0);
     transfers_on_session(n->transfers);
