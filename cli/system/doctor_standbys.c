@@ -7,12 +7,26 @@
 #include "common/json.h"
 #include "common/mem.h"
 
+#define LONG_PAUSE_MS 2000
+
 /* The service of the first user that is a slot: "db.1" gives "db". The caller's. */
 static char *service_of(const json_t *volume)
 {
     const char *user = json_string_value(json_array_get(json_get(volume, "Users"), 0));
     const char *dot = user != NULL ? strrchr(user, '.') : NULL;
     return dot != NULL ? xstrndup(user, (size_t)(dot - user)) : xstrdup("SERVICE");
+}
+
+static void judge_pause(json_t *findings, const json_t *volume)
+{
+    json_int_t pause_ms = json_integer_value(json_get(json_get(volume, "Standby"), "PauseMs"));
+    const struct finding_head head = {
+        spec_text(volume, "Node"), "standby", "warning",
+        "put this node's data root on XFS or btrfs, with Linux 5.18 or later and free space for "
+        "a snapshot: the manual's \"Standby copies\" has the other causes"};
+    if (pause_ms > LONG_PAUSE_MS)
+        doctor_add(findings, head, "the last standby of volume %s paused its task for %.1f s",
+                   spec_text(volume, "Name"), (double)pause_ms / 1000);
 }
 
 static void judge_copy(json_t *findings, const json_t *volume)
@@ -41,6 +55,7 @@ static void judge_copy(json_t *findings, const json_t *volume)
         doctor_add(findings, (struct finding_head){head.node, "standby", "ok", ""},
                    "the standby of volume %s on %s is %s old", name, keeper, age);
     }
+    judge_pause(findings, volume);
 }
 
 static void judge_left_over(json_t *findings, const json_t *volume)

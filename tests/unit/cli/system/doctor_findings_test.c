@@ -98,6 +98,23 @@ START_TEST(an_image_that_lacks_a_copy_is_a_warning_and_a_lost_one_an_error)
 }
 END_TEST
 
+START_TEST(a_long_pause_is_named_with_its_cure)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    for (int pause_ms = 2000; pause_ms <= 5200; pause_ms += 3200) {
+        CLEANUP(json_decrefp)
+        json_t *volumes = json_pack("{s[{ss ss ss s{ss ss si}}]}", "Volumes", "Name", "pgdata",
+                                    "Node", "a", "NodeState", "ready", "Standby", "Node", "b",
+                                    "TakenAt", "2026-01-01T00:00:00Z", "PauseMs", pause_ms);
+        doctor_judge_standbys(findings, volumes, 2);
+        json_array_remove(findings, 0); /* the standby's age */
+    }
+    then_found(findings,
+               "warning a: the last standby of volume pgdata paused its task for 5.2 s\n");
+    ck_assert_ptr_nonnull(strstr(spec_text(json_array_get(findings, 0), "Remedy"), "XFS or btrfs"));
+}
+END_TEST
+
 /* A letter for each manager, of which the first leads: v votes, s is a standby, x is not in Raft's
  * configuration, - does not answer. Capitals are behind; ? and ! are voters that the leader cannot
  * reach, and that have no leader. */
@@ -154,7 +171,8 @@ START_TEST(services_of_an_older_leader_are_not_called_well)
 }
 END_TEST
 
-UNIT_MAIN("cli/doctor_findings", a_manager_must_keep_up_and_only_one_of_an_even_number_may_not_vote,
+UNIT_MAIN("cli/doctor_findings", a_long_pause_is_named_with_its_cure,
+          a_manager_must_keep_up_and_only_one_of_an_even_number_may_not_vote,
           services_of_an_older_leader_are_not_called_well,
           an_image_that_lacks_a_copy_is_a_warning_and_a_lost_one_an_error,
           older_versions_and_wrong_clocks_are_named, the_message_of_a_ready_node_is_a_warning,
