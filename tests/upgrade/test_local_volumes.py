@@ -147,3 +147,24 @@ def test_archives_are_exchanged_with_0_2_which_replaces_no_files_unverified(lab)
     lab.swarm("h1", "restore", "--force", "--grace", "0s", "--advertise-addr", lab.ip("h1"), *state)
     assert "has no effect" in lab.swarm("h1", "service", "update", "-d", "--label-add", "a=b", "idle").stderr
     wait_until(lambda: lab.api("h1").get("/swarm.v1/timeline").json["RecordedSince"], PATIENCE_S, "the timeline begins")
+
+
+def test_a_node_of_0_3_keeps_a_standby_and_has_one_kept(lab):
+    lab.use_programs(os.environ["RELEASE_0_3_BIN"])
+    lab.run("registry", "start")
+    lab.up(2)
+    lab.use_programs(BUILT)
+    lab.daemon("h1", "restart")
+    lab.form_cluster(("h1",), ("h2",))
+    box = lab.image("box:v1")
+    for source, target in (("h1", "h2"), ("h2", "h1")):
+        lab.swarm("h1", "node", "update", "--availability", "pause", target)
+        lab.swarm("h1", "service", "create", "-d", "--name", source, "--label", "swarm.volume.standby=1s",
+                  "--mount", f"src={source},dst=/data", box)
+        task = f"{source}.1.{await_tasks(lab, source, source)}"
+        lab.swarm("h1", "node", "update", "--availability", "active", target)
+        standbys = pathlib.Path(lab.dir, target, "data/volumes/.standby")
+        for name in ("first", "second"):
+            lab.swarm(source, "exec", task, "sh", "-c", f"rm -f /data/*; echo rows >/data/{name}")
+            wait_until(lambda: {path.name: path.read_text() for path in standbys.glob("*/good/*/_data/*")}
+                       == {name: "rows\n"}, PATIENCE_S, f"{target} has the {name} file alone")

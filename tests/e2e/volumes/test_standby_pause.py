@@ -1,5 +1,5 @@
 """A PostgreSQL of 1 GB under pgbench gets its standby within the default limit on the pause, and returns from it.
-With -s it prints the figures of docs/standby.md."""
+With -s it prints the pauses and the traffic."""
 
 import re
 import subprocess
