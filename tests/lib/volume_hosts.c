@@ -281,6 +281,18 @@ static void renew_standby(struct volume_hosts *all, struct volume_host *h, const
     s->taken_ns = all->now_ns;
 }
 
+static void take_download(struct volume_host *h, const VolumeOrder *o)
+{
+    struct host_volume *download = volume_host_find(h, o->download);
+    struct host_standby *s = standby_for(h, o);
+    if (download == NULL || volume_host_uses(h, place_of(h, o->volume)))
+        return;
+    s->content = download->content;
+    s->taken_ns = 1;
+    *download = (struct host_volume){0};
+    promote_standby(h, s);
+}
+
 static void keep_standbys(struct volume_hosts *all, struct volume_host *h)
 {
     for (struct host_standby *s = h->standbys; s < h->standbys + HOST_VOLUMES_MAX; s++) {
@@ -290,7 +302,9 @@ static void keep_standbys(struct volume_hosts *all, struct volume_host *h)
     }
     for (size_t i = 0; h->orders != NULL && i < h->orders->n_standbys; i++) {
         const VolumeOrder *o = h->orders->standbys[i];
-        if (o->step == VOLUME_ORDER__STEP__COMMIT)
+        if (o->download[0] != '\0')
+            take_download(h, o);
+        else if (o->step == VOLUME_ORDER__STEP__COMMIT)
             promote_standby(h, standby_for(h, o));
         else if (o->role == VOLUME_ORDER__ROLE__TARGET)
             renew_standby(all, h, o, standby_for(h, o));
@@ -384,7 +398,7 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
         }
     }
     NodeStandby standbys[HOST_VOLUMES_MAX], *standby_list[HOST_VOLUMES_MAX];
-    report.keeps_standbys = true;
+    report.keeps_standbys = report.takes_downloads = true;
     report.standbys = standby_list;
     for (struct host_standby *s = h->standbys; s < h->standbys + HOST_VOLUMES_MAX; s++) {
         if (s->taken_ns == 0 && s->error == NULL)
