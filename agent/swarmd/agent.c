@@ -222,6 +222,7 @@ static int open_parts(struct agent *g, struct err *e)
     g->resolver = resolver_new(g->loop, &agent_resolver_ops, g);
     if (volumes_open(&g->volumes, volumes, e) < 0)
         return err_wrap(e, "volumes");
+    volumes_read_expected(g->volumes, o->data_root);
     g->secrets = secrets_new();
     CLEANUP(freep) char *swarm_probe = agent_program("swarm-probe");
     g->runner = runner_new(g->loop,

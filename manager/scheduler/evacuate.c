@@ -334,6 +334,16 @@ bool evacuate_start(struct homing *h)
         h->why = xstrdup("no suitable node (its volumes follow the task of the new spec)");
         return true;
     }
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const struct volume_use *use = &h->uses.v[i];
+        if (!use->is_per_node || !use->is_of_member || !excludes(h, h->homes[i]))
+            continue;
+        h->why = xasprintf(VOLUME_WAIT_CANNOT_MOVE
+                           " %s: its name depends on the node; to start "
+                           "without its data, run: swarm volume release --empty '%s')",
+                           use->name, use->name);
+        return true;
+    }
     CLEANUP(volume_group_done) struct volume_group all = {0};
     gather(h, &all);
     if (all.n_members == 0 || !id_is_none(common_source(h, &all))) {

@@ -58,7 +58,7 @@ static bool was_used_last(const struct homing *h, size_t use, struct id node)
     const VolumeRecord *r = homing_record(h, use);
     for (size_t i = 0; r != NULL && i < r->n_claims; i++)
         if (volume_claim_binds_to(r->claims[i], node))
-            return !volume_reports_rule_out(h->reports, node, h->uses.v[use].name);
+            return !volume_reports_deny(h->reports, node, h->uses.v[use].name);
     return false;
 }
 
@@ -172,11 +172,11 @@ static bool waits_among_rivals(struct homing *h, size_t use, const struct node_l
     CLEANUP(buf_done) struct buf nodes = {0};
     for (size_t i = 0; i < holders->n && i < RIVALS_NAMED_MAX; i++)
         buf_addf(&nodes, "%s%s", i > 0 ? ", " : "", volume_node_name(s, NULL, holders->v[i]));
-    h->why =
-        xasprintf("no suitable node (volume %s has files on %zu nodes, and " VOLUME_UNRANKED_WORDS
-                  ": %s); compare them with `swarm volume ls`, then run: swarm "
-                  "volume release --to NODE %s",
-                  u->name, holders->n, buf_str(&nodes), u->name);
+    h->why = xasprintf(
+        "no suitable node (volume %s has files on %zu nodes, and it is unknown "
+        "which copy is current: %s); compare them with `swarm volume ls`, then run: swarm "
+        "volume release --to NODE %s",
+        u->name, holders->n, buf_str(&nodes), u->name);
     return true;
 }
 
@@ -189,7 +189,7 @@ static bool has_moved_out_of_reach(const struct homing *h, const char *name)
         const NodeVolume *v =
             volume_reports_find(h->reports, holders[i], name, NODE_VOLUME__STATE__SUPERSEDED);
         if (v != NULL && v->bytes != 0 &&
-            !volume_reports_rule_out(h->reports, field_id(v->moved_to), name))
+            !volume_reports_deny(h->reports, field_id(v->moved_to), name))
             return true;
     }
     return false;

@@ -1,15 +1,20 @@
 /* homes.c - see homes.h. */
 #include "manager/scheduler/homes.h"
 
+#include <inttypes.h>
+
 #include "common/mem.h"
 #include "manager/scheduler/evacuate.h"
 #include "manager/scheduler/first_claim.h"
 #include "manager/scheduler/holders.h"
-#include "manager/scheduler/home_checks.h"
+#include "manager/store/rules/host_fault.h"
+#include "manager/store/rules/job.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/succession.h"
 #include "manager/store/volumes/volume_group.h"
 #include "manager/store/volumes/volume_lineage.h"
+#include "manager/store/volumes/volume_loss.h"
+#include "manager/store/volumes/volume_wait.h"
 
 static bool may_claim(const struct homing *h, size_t use)
 {
@@ -74,6 +79,11 @@ static char *why_barred(const struct homing *h, size_t use, struct id node)
         return xasprintf("node %s takes part in a move of volume %s", host, name);
     if (copy != NULL && copy->promotes.len > 0)
         return xasprintf("node %s is turning its standby into volume %s", host, name);
+    if (volume_reports_vanished(h->reports, node, name))
+        return xasprintf(
+            "volume %s has vanished from node %s: mount its disk, or run `swarm volume "
+            "rm --node %s %s`",
+            name, host, host, name);
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED && !h->uses.v[use].is_shared)
         return xasprintf("node %s has an outdated copy of volume %s: bring the current one there "
                          "with `swarm volume move %s %s`, or use the outdated one with `swarm "
@@ -102,7 +112,8 @@ static struct node_list barred_nodes(const struct homing *h, char **ret_why)
         for (size_t k = 0; r != NULL && k < r->n_copies; k++) {
             const VolumeCopy *copy = r->copies[k];
             if (copy->move != NULL || copy->promotes.len > 0 ||
-                copy->state != VOLUME_COPY__STATE__CURRENT)
+                copy->state != VOLUME_COPY__STATE__CURRENT ||
+                volume_reports_vanished(h->reports, field_id(copy->node_id), h->uses.v[i].name))
                 bar(h, i, field_id(copy->node_id), &barred, ret_why);
             if (copy->move != NULL)
                 bar(h, i, field_id(copy->move->target), &barred, ret_why);
@@ -161,6 +172,28 @@ static struct node_view *place_unbound(struct homing *h)
 
 /* ---- slots that are bound */
 
+/* True unless each of the slot's nodes can give it its data. h->why stays NULL if a report is about
+ * to come. A failover is for manager/volumes to carry out. */
+static bool waits_for_copy(struct homing *h)
+{
+    const struct store *s = h->set->store;
+    bool waits = false;
+    for (size_t i = 0; i < h->uses.n && h->why == NULL; i++) {
+        struct id home = h->homes[i];
+        if (id_is_none(home) || (i > 0 && id_equal(home, h->homes[i - 1])))
+            continue;
+        CLEANUP(volume_start_done)
+        struct volume_start st = {
+            .store = s, .reports = h->reports, .edits = h->edits, .task = h->task, .home = home};
+        volume_start_gather(&st);
+        h->why = volume_wait_for_copy(&st);
+        waits = waits || start_rule(&st.facts) != START_ON_OWN ||
+                (h->reports_are_due && volume_node_can_move(s, store_node(s, home)) &&
+                 volume_reports_of(h->reports, home) == NULL);
+    }
+    return waits;
+}
+
 /* Unless the service starts first, two of its tasks never write to one volume at once. The
  * orchestrator holds back a successor that it knows to have a predecessor; this is for the rest.
  * A task that only reads may be serving until this one runs, so it is not waited for. */
@@ -199,8 +232,8 @@ static bool waits_for_task(struct homing *h, struct id home)
 static bool leaves_nothing_behind(const struct homing *h)
 {
     for (size_t i = 0; i < h->uses.n; i++)
-        if (!id_is_none(h->homes[i]) &&
-            (!h->uses.v[i].is_shared || !holders_serve_other_slot(h, i, h->homes[i])))
+        if (!id_is_none(h->homes[i]) && (!h->uses.v[i].is_shared || h->uses.v[i].is_of_member ||
+                                         !holders_serve_other_slot(h, i, h->homes[i])))
             return false;
     return true;
 }
@@ -232,6 +265,27 @@ static struct node_view *place_at_home(struct homing *h, size_t use)
 }
 
 /* ---- claims */
+
+/* The loss of a copy that is missing or abandoned was recorded when that was decided. */
+static void record_loss(struct homing *h, size_t use, struct id from, struct id to)
+{
+    const struct volume_use *u = &h->uses.v[use];
+    const VolumeCopy *copy = volume_copy_on(homing_record(h, use), from);
+    const NodeVolume *v =
+        volume_reports_find(h->reports, from, u->name, NODE_VOLUME__STATE__CURRENT);
+    bool is_empty = v != NULL && v->bytes == 0 &&
+                    volume_copy_status(h->set->store, h->reports, homing_record(h, use), u->name,
+                                       from) == COPY_READY;
+    bool is_missing = !u->is_per_node && !node_has_failed_disk(store_node(h->set->store, from)) &&
+                      volume_reports_rule_out(h->reports, from, u->name);
+    if (!u->is_written || is_empty || is_missing || copy == NULL ||
+        copy->state != VOLUME_COPY__STATE__CURRENT)
+        return;
+    CLEANUP(freep)
+    char *why = xasprintf("%s.%" PRIu64 " was released, and starts on another node",
+                          homing_service_name(h), task_slot_shown(h->task));
+    volume_loss_record(h->edits, u->name, from, to, VOLUME_LOSS_ALL, why);
+}
 
 static void abandon_released_copy(struct homing *h, size_t use, struct id from, struct id to)
 {
@@ -278,15 +332,17 @@ static void claim(struct homing *h, size_t use, struct id node)
     bind_to(h, use, node, is_first);
     if (volume_copy_on(homing_record(h, use), node)->state == VOLUME_COPY__STATE__ABANDONED)
         volume_lineage_detach(h->edits, u->name, node, VOLUME_COPY__STATE__CURRENT);
-    if (!id_is_none(from) && !id_equal(from, node))
+    if (!id_is_none(from) && !id_equal(from, node)) {
+        record_loss(h, use, from, node);
         abandon_released_copy(h, use, from, node);
-    else if (was_dropped && !u->is_shared)
+    } else if (was_dropped && !u->is_shared) {
         replace_successor(h, use, node);
+    }
 }
 
 static struct node_view *decide(struct homing *h)
 {
-    if (!find_homes(h) || evacuate_follow(h) || home_checks_hold_back(h))
+    if (!find_homes(h) || evacuate_follow(h) || waits_for_copy(h))
         return NULL;
     if (evacuate_is_needed(h) && evacuate_start(h))
         return NULL;

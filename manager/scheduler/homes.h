@@ -1,7 +1,7 @@
 /* homes.h - placing a task that has local volumes (store/volumes/volume_record.h).
  *
  *     its slot is bound to a node that takes it        -> there
- *     ... that is down, or has no room                 -> it waits
+ *     ... that lacks its data, or has no room          -> it waits (store/volumes/start_rule.h)
  *     ... that is drained or excluded; to several      -> the volumes move (evacuate.h); it waits
  *     not bound, and one eligible node has the volume  -> it is bound to that node
  *     ... several have files, or only abandoned copies -> it waits until a person chooses

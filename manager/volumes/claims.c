@@ -1,16 +1,14 @@
 /* claims.c - see claims.h. */
 #include "manager/volumes/claims.h"
 
-#include <inttypes.h>
-
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/time_units.h"
 #include "manager/store/rules/recovery.h"
-#include "manager/store/volumes/fence.h"
 #include "manager/store/volumes/volume_lineage.h"
 #include "manager/store/volumes/volume_recovery.h"
-#include "manager/store/volumes/volume_standby.h"
+#include "manager/store/volumes/volume_start.h"
 
 /* The slot's task, if it is the only one that is wanted, and runs on a node that is ready. */
 static const struct task *settled_task(const struct store *s, const struct service *svc,
@@ -42,7 +40,8 @@ static void adopt_task(struct volume_edits *edits, const struct service *svc, co
         const VolumeClaim *claim = volume_claim_of(r, service, t->slot);
         const VolumeCopy *copy = volume_copy_on(r, t->node_id);
         struct id node = {0};
-        if (is_settled && (copy == NULL || copy->state == VOLUME_COPY__STATE__CURRENT))
+        if (is_settled &&
+            (copy == NULL || (copy->state == VOLUME_COPY__STATE__CURRENT && !copy->stops_tasks)))
             node = t->node_id;
         else if (claim == NULL)
             node = volume_home(edits->store, r, svc, t->slot, name);
@@ -66,49 +65,69 @@ void claims_adopt_slot(struct volume_edits *edits, const struct service *svc, ui
         adopt_task(edits, svc, newest, false);
 }
 
-/* A standby on another node than the recorded one is older, so it is used only if that has none. */
-static void fail_over(struct review *r, const char *name, const VolumeCopy *copy, const char *why)
+enum condition { IS_UNLISTED, IS_NOT_READY, IS_LOST_ON_LIVE_NODE };
+
+/* A condition of one copy, for review.h. */
+static struct id subject_of(struct id record, struct id node, enum condition condition)
 {
-    struct id from = field_id(copy->node_id), keeper = field_id(copy->standby->node_id), to = {0};
-    const NodeStandby *row = volume_standby_of(r->store, r->reports, name, copy, &to);
-    const VolumeCopy *now = volume_copy_on(volume_edits_read(r->edits, name), from);
-    struct err e = {0};
-    if (row != NULL && now != NULL && now->state == VOLUME_COPY__STATE__CURRENT &&
-        !id_equal(from, to) && !standby_awaits_fence(r->store, copy) &&
-        (store_node(r->store, keeper) == NULL || volume_reports_are_fresh(r->reports, keeper)))
-        (void)volume_standby_promote(r->edits, r->reports, from, to, row, why, &e); /* or later */
+    for (size_t i = 0; i < ID_BYTES; i++)
+        record.b[i] ^= node.b[i];
+    record.b[ID_BYTES - 1] ^= (uint8_t)condition;
+    return record;
 }
 
-/* A slot whose service asks for a standby never starts empty by itself. `trouble` completes "the
- * node has ... for 1m". */
-static void release_overdue(struct review *r, const char *name, const VolumeRecord *record,
-                            struct id node, const char *trouble)
+/* `subject` has lasted as long as the slot's copy has been lost. */
+static void apply_policy(struct review *r, struct volume_start *st, struct id subject)
 {
-    const VolumeCopy *copy = volume_copy_on(record, node);
-    const struct service *slowest = volume_standby_slowest_user(r->store, r->reports, name, copy);
-    r->depends_on_tasks = true;
+    st->facts.lost_for_ns = (int64_t)review_duration_ms(r, subject) * MS_NS;
+    volume_start_gather(st);
+    if (st->facts.failover_ns == VOLUME_FAILOVER_NEVER)
+        return;
+    /* This repeats the review when the time is over. */
+    (void)review_has_lasted(r, subject, (uint64_t)((st->facts.failover_ns + MS_NS - 1) / MS_NS));
+    const char *trouble = st->facts.own == COPY_NODE_DOWN     ? "been down"
+                          : st->facts.own == COPY_DISK_FAILED ? "had a failed disk"
+                                                              : "lacked the volume";
+    CLEANUP(freep) char *limit = units_duration_text(st->facts.failover_ns);
+    CLEANUP(freep) char *why = xasprintf("the node has %s for %s", trouble, limit);
+    struct err e = {0};
+    (void)volume_start_apply(st, start_rule(&st->facts), why, &e); /* or in a later review */
+}
+
+static void review_failover(struct review *r, const struct resource *resource,
+                            const VolumeCopy *copy)
+{
+    const char *name = resource->o->name;
+    const VolumeRecord *record = resource->o->volume;
+    struct id node = field_id(copy->node_id);
+    enum copy_status status = volume_copy_status(r->store, r->reports, record, name, node);
+    r->depends_on_tasks = r->depends_on_tasks || status >= COPY_MISSING || copy->stops_tasks;
+    if (copy->stops_tasks && (status == COPY_READY || !volume_has_task_on(r->store, name, node)))
+        volume_edit_copy(r->edits, name, node)->stops_tasks = false;
+    if (status == COPY_READY || copy->state != VOLUME_COPY__STATE__CURRENT ||
+        (copy->move != NULL && copy->move->step == VOLUME_MOVE__STEP__COMMIT))
+        return;
+    /* This time goes on through a reboot after which the disk is missing. */
+    uint64_t not_ready_ms = review_duration_ms(r, subject_of(resource->id, node, IS_NOT_READY));
+    bool is_down = status == COPY_NODE_DOWN;
+    struct id subject = is_down ? node : subject_of(resource->id, node, IS_LOST_ON_LIVE_NODE);
+    if (status < COPY_MISSING || !review_has_lasted(r, subject, is_down ? 0 : CLAIMS_MISSING_MS))
+        return;
     for (size_t i = 0; i < record->n_claims; i++) {
         const VolumeClaim *claim = record->claims[i];
-        const struct service *svc =
-            volume_claim_binds_to(claim, node) ? volume_claim_user(r->store, name, claim) : NULL;
-        int64_t limit_ns = svc != NULL ? volume_failover_ns(svc) : VOLUME_FAILOVER_NEVER;
-        if (svc != NULL && slowest != NULL) /* a failover gives up the latest writes of all */
-            limit_ns = volume_failover_ns(slowest);
-        if (limit_ns == VOLUME_FAILOVER_NEVER ||
-            !review_has_lasted(r, node, (uint64_t)limit_ns / 1000000))
+        const struct task *t =
+            volume_claim_binds_to(claim, node) ? volume_claim_task(r->store, name, claim) : NULL;
+        if (t == NULL || !volume_failover_is_set(store_task_service(r->store, t)))
             continue;
-        CLEANUP(freep) char *limit = units_duration_text(limit_ns);
-        CLEANUP(freep) char *why = xasprintf("the node has %s for %s", trouble, limit);
-        if (copy->standby != NULL)
-            fail_over(r, name, copy, why);
-        if (copy->standby != NULL || copy->promotes.len > 0 ||
-            volume_standby_wish(svc).interval_s > 0)
-            continue;
-        CLEANUP(freep)
-        char *reason = xasprintf("%s, so %s.%" PRIu64 " starts elsewhere without its data", why,
-                                 claim->service, claim->slot);
-        volume_edit_release(r->edits, name, claim->service, claim->slot);
-        volume_edit_event(r->edits, name, "release", node, (struct id){0}, reason);
+        CLEANUP(volume_start_done)
+        struct volume_start st = {.store = r->store,
+                                  .reports = r->reports,
+                                  .edits = r->edits,
+                                  .task = t,
+                                  .home = node,
+                                  .lost_at_ns =
+                                      loop_wall_ns(r->edits->loop) - (int64_t)not_ready_ms * MS_NS};
+        apply_policy(r, &st, subject);
     }
 }
 
@@ -121,6 +140,10 @@ static const struct node *rejoined_host(const struct review *r, const char *name
     for (size_t i = 0; i < n_holders; i++) {
         const struct node *n = store_node(r->store, holders[i]);
         const VolumeCopy *known = volume_copy_on(record, holders[i]);
+        const NodeVolume *v =
+            volume_reports_find(r->reports, holders[i], name, NODE_VOLUME__STATE__CURRENT);
+        if (v->bytes <= 0 && v->lineage == NULL && copy->lineage.len > 0)
+            continue; /* a container has created it on a new disk */
         if (n != NULL && !volume_node_is_lost(n) && !volume_is_arriving_at(record, n->id) &&
             (known == NULL ||
              (known->state == VOLUME_COPY__STATE__CURRENT && known->move == NULL)) &&
@@ -170,9 +193,7 @@ static void forget_copy(struct review *r, const char *name, const VolumeRecord *
 /* A node reports a new volume a moment after its task has created it. */
 static bool has_been_missing(struct review *r, struct id record, struct id node)
 {
-    for (size_t i = 0; i < ID_BYTES; i++)
-        record.b[i] ^= node.b[i];
-    return review_has_lasted(r, record, CLAIMS_MISSING_MS);
+    return review_has_lasted(r, subject_of(record, node, IS_UNLISTED), CLAIMS_MISSING_MS);
 }
 
 /* Is a missing copy kept in the record, because it may return from another node? For a service
@@ -192,9 +213,7 @@ static void review_copy(struct review *r, const struct resource *resource, const
     struct id node = field_id(copy->node_id);
     const struct node *n = store_node(r->store, node);
     bool is_current = copy->state == VOLUME_COPY__STATE__CURRENT;
-    bool is_committing = copy->move != NULL && copy->move->step == VOLUME_MOVE__STEP__COMMIT;
-    if (is_current && !is_committing && volume_node_is_lost(n))
-        release_overdue(r, name, record, node, "been down");
+    review_failover(r, resource, copy);
     if (copy->move != NULL || volume_is_arriving_at(record, node) || copy->promotes.len > 0)
         return; /* moves.c, standbys.c */
     const VolumeCopy *now = volume_copy_on(volume_edits_read(r->edits, name), node);
@@ -202,7 +221,7 @@ static void review_copy(struct review *r, const struct resource *resource, const
         return; /* a failover has just changed it */
     const struct node *host =
         is_current && (n == NULL || n->o->left) ? rejoined_host(r, name, record, copy) : NULL;
-    bool is_gone = n == NULL || volume_reports_rule_out(r->reports, node, name);
+    bool is_gone = n == NULL || volume_reports_deny(r->reports, node, name);
     struct id heir = host != NULL
                          ? host->id
                          : volume_reports_unknown_move(r->reports, r->store, record, name, node);
@@ -217,9 +236,9 @@ static void review_copy(struct review *r, const struct resource *resource, const
     } else if (is_gone && copy->state == VOLUME_COPY__STATE__ABANDONED) {
         if (n == NULL || !volume_has_task_on(r->store, name, node)) /* or it would be adopted */
             forget_copy(r, name, record, node);
-    } else if (is_awaited(r, name, record, node)) {
-        if (has_been_missing(r, resource->id, node))
-            release_overdue(r, name, record, node, "lacked the volume");
+    } else if (volume_reports_vanished(r->reports, node, name) ||
+               is_awaited(r, name, record, node)) {
+        return;
     } else if (is_gone && !is_claimed_by_a_service(r->store, record, node) &&
                (n == NULL || has_been_missing(r, resource->id, node))) {
         volume_edit_remove_copy(r->edits, name, node);

@@ -201,6 +201,25 @@ static void add_lineage(struct map *wanted, const struct store *s,
     add_part(wanted, field_id(copy->node_id), &one);
 }
 
+/* A vanished volume may be created anew once all slots that use it have been released. */
+static void add_given_up(struct map *wanted, const struct store *s,
+                         const struct volume_reports *reports, const struct resource *record,
+                         struct id node)
+{
+    const VolumeRecord *r = record->o->volume;
+    char *name = record->o->name;
+    if (!volume_reports_vanished(reports, node, name) || volume_is_used_on(s, name, r, node) ||
+        volume_has_task_on(s, name, node))
+        return;
+    VolumeOrders one = VOLUME_ORDERS__INIT;
+    one.given_up = &name;
+    for (size_t i = 0; i < r->n_claims; i++)
+        if (r->claims[i]->is_released && id_equal(field_id(r->claims[i]->node_id), node))
+            one.n_given_up = 1;
+    if (one.n_given_up > 0)
+        add_part(wanted, node, &one);
+}
+
 static bool are_equal(const struct buf *a, const struct buf *b)
 {
     return a->len == b->len && (a->len == 0 || memcmp(a->data, b->data, a->len) == 0);
@@ -251,6 +270,7 @@ bool volume_orders_send(struct volume_orders *o, const struct store *s,
             if (r->o->volume->copies[i]->state == VOLUME_COPY__STATE__CURRENT)
                 add_standby(&wanted, s, r, r->o->volume->copies[i]);
             add_lineage(&wanted, s, reports, r, r->o->volume->copies[i]);
+            add_given_up(&wanted, s, reports, r, field_id(r->o->volume->copies[i]->node_id));
         }
     }
     CLEANUP(buf_done) struct buf ids = {0};

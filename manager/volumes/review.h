@@ -21,5 +21,7 @@ struct review {
 /* The condition of `subject` holds now. Has it for `limit_ms`? If not, the review is repeated when
  * it will have. */
 bool review_has_lasted(struct review *r, struct id subject, uint64_t limit_ms);
+/* The condition of `subject` holds now. For how long has it? */
+uint64_t review_duration_ms(struct review *r, struct id subject);
 
 #endif

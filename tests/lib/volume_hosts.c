@@ -55,7 +55,7 @@ static struct host_volume *place_of(struct volume_host *h, const char *name)
 struct host_volume *volume_host_find(struct volume_host *h, const char *name)
 {
     struct host_volume *v = place_of(h, name);
-    return v->exists && !v->is_superseded ? v : NULL;
+    return v->exists && !v->is_superseded && !v->has_vanished ? v : NULL;
 }
 
 struct host_volume *volume_host_create(struct volume_hosts *all, struct volume_host *h,
@@ -67,6 +67,7 @@ struct host_volume *volume_host_create(struct volume_hosts *all, struct volume_h
         v->lineage = (struct host_lineage){0};
     }
     v->exists = true;
+    v->has_vanished = false;
     v->is_superseded = false;
     return v;
 }
@@ -90,6 +91,14 @@ static struct volume_uses uses_of(const struct store *s, const struct task *t)
                                                .is_written = !c->mounts[i]->read_only};
     }
     return uses;
+}
+
+bool volume_host_lacks_data(struct volume_host *h, const struct store *s, const struct task *t)
+{
+    for (const struct host_volume *v = h->volumes; v->name[0] != '\0'; v++)
+        if (v->has_vanished && task_uses_volume(s, t, v->name))
+            return true;
+    return false;
 }
 
 bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const struct store *s,
@@ -159,6 +168,11 @@ void volume_host_take_orders(struct volume_host *h, const void *p, size_t n)
         const VolumeOrder *o = order_for(h, v->name);
         v->has_copy = v->has_copy && o != NULL && id_equal(field_id(o->move_id), v->move);
     }
+    for (size_t i = 0; i < h->orders->n_given_up; i++) {
+        struct host_volume *v = place_of(h, h->orders->given_up[i]);
+        v->exists = v->exists && !v->has_vanished;
+        v->has_vanished = false;
+    }
     h->told_moves.len = 0;
 }
 
@@ -216,6 +230,7 @@ static void receive(struct volume_hosts *all, struct volume_host *h, const Volum
         v->lineage = (struct host_lineage){0};
         v->copy_step = o->step;
         v->exists = true;
+        v->has_vanished = false;
         status->is_done = true;
         v->is_superseded = false;
     }
@@ -261,6 +276,7 @@ static void promote_standby(struct volume_host *h, struct host_standby *s)
     v->lineage = (struct host_lineage){0};
     v->arrived_by = s->id;
     v->exists = true;
+    v->has_vanished = false;
     v->is_superseded = false;
     *s = (struct host_standby){0};
 }
@@ -272,6 +288,10 @@ static void renew_standby(struct volume_hosts *all, struct volume_host *h, const
     struct volume_host *source = volume_host(all, field_id(o->peer_id));
     const struct host_volume *original = volume_host_find(source, o->volume);
     s->error = h->is_full ? "no space left" : NULL;
+    for (size_t i = 0; i < h->orders->n_standbys; i++) /* all of its volumes, or none */
+        if (id_equal(field_id(h->orders->standbys[i]->move_id), s->id) &&
+            volume_host_find(source, h->orders->standbys[i]->volume) == NULL)
+            return;
     if (h->is_full || h->is_slow || !source->is_reachable || original == NULL ||
         (int64_t)original->content.origin != o->created_ns)
         return;
@@ -375,8 +395,12 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
     VolumeReport report = VOLUME_REPORT__INIT;
     report.keeps_lineages = true;
     report.volumes = list;
+    char *vanished[HOST_VOLUMES_MAX];
+    report.vanished = vanished;
     for (struct host_volume *v = h->volumes; v->name[0] != '\0'; v++) {
-        for (int is_copy = 0; is_copy <= 1; is_copy++) {
+        if (v->has_vanished)
+            vanished[report.n_vanished++] = v->name;
+        for (int is_copy = v->has_vanished; is_copy <= 1; is_copy++) {
             if (is_copy ? !v->has_copy || v->copy_step == VOLUME_ORDER__STEP__COMMIT : !v->exists)
                 continue;
             NodeVolume *row = list[report.n_volumes] = &rows[report.n_volumes];

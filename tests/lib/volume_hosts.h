@@ -27,6 +27,7 @@ struct host_volume {
     struct content content;
     struct host_lineage lineage;
     bool is_superseded, is_nfs;
+    bool has_vanished; /* its disk is not mounted, and the agent knows */
     struct id moved_to, arrived_by;
     bool has_stranger; /* a standalone container runs with it */
     /* what it receives as the target of a move */
@@ -82,6 +83,7 @@ struct host_volume *volume_host_find(struct volume_host *h, const char *name);
 struct host_volume *volume_host_create(struct volume_hosts *all, struct volume_host *h,
                                        const char *name);
 
+bool volume_host_lacks_data(struct volume_host *h, const struct store *s, const struct task *t);
 /* False: a volume of it is in the last step of a move. */
 bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const struct store *s,
                        const struct task *t);

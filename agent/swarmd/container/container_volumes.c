@@ -15,6 +15,7 @@
 #include "common/linux/lost_mount.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/text/units.h"
 #include "common/work.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
@@ -151,6 +152,16 @@ static json_t *object_of(KeyValue *const *pairs, size_t n)
     return o;
 }
 
+/* False if the service has declared its volumes a cache. */
+static bool is_pinned(const AssignedSpec *s)
+{
+    bool pins = true;
+    for (size_t i = 0; i < s->n_service_labels; i++)
+        if (strcmp(s->service_labels[i]->key, "swarm.volume.pin") == 0)
+            (void)units_parse_bool(s->service_labels[i]->value, &pins, NULL); /* or the default */
+    return pins;
+}
+
 static struct volume_spec volume_spec_of(struct container *c, const Mount *m)
 {
     json_t *labels = object_of(m->labels, m->n_labels);
@@ -236,6 +247,8 @@ static int attach_volume(struct container *c, size_t index, struct err *e)
     const Mount *m = spec_of(c)->mounts[index];
     char **path = &c->volumes.paths[index];
     CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, m);
+    spec.is_expected = spec.is_of_task && !m->read_only && is_pinned(c->record.spec) &&
+                       !is_anonymous_volume_of_task(c, m);
     free(STEAL(*path));
     if (host_paths_check_volume(c, index, e) < 0)
         return e->code;

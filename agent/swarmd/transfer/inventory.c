@@ -19,6 +19,7 @@
 #define REMEASURE_MS       10000 /* of a volume in use */
 #define REMEASURE_IDLE_MS  600000
 #define REMEASURE_EMPTY_MS 1000 /* files that are copied in by hand decide where a task goes */
+#define RECHECK_MS         2000 /* whether a vanished volume is back */
 #define REST_FACTOR        100  /* times as long as the measuring took */
 
 struct size {
@@ -40,7 +41,7 @@ struct inventory {
     void (*reported)(void *arg);
     void *arg;
     uv_async_t changed;
-    struct timer list_timer, measure_timer;
+    struct timer list_timer, measure_timer, recheck_timer;
     bool is_active, is_listing, is_measuring;
     uint64_t asked, listing, answered; /* refreshes */
     VolumeReport *listed;              /* the thread's */
@@ -69,6 +70,8 @@ static void send_report(struct inventory *inv)
     report.wants_space = inv->context->is_disk_short && collect.percent > 0 && collect.bytes > 0;
     report.standbys = all->standbys;
     report.n_standbys = all->n_standbys;
+    report.vanished = all->vanished;
+    report.n_vanished = all->n_vanished;
     report.mounts = all->mounts;
     report.n_mounts = all->n_mounts;
     size_t bytes = volume_report__get_packed_size(&report);
@@ -263,6 +266,21 @@ static void list(void *arg)
     inv->listed = volumes_report(inv->context->opt.volumes);
 }
 
+/* No event tells of a disk that fails, goes or returns. */
+static void plan_recheck(struct inventory *inv)
+{
+    bool is_used = false;
+    for (size_t i = 0; i < inv->report->n_volumes; i++)
+        is_used = is_used || inv->report->volumes[i]->n_users > 0;
+    if (is_used || inv->report->n_vanished > 0)
+        timer_start(&inv->recheck_timer, inv->report->n_vanished > 0 ? RECHECK_MS : REMEASURE_MS);
+}
+
+static void on_recheck_timer(struct timer *t)
+{
+    (void)inventory_refresh(CONTAINER_OF(t, struct inventory, recheck_timer), NULL);
+}
+
 static void on_listed(void *arg)
 {
     struct inventory *inv = arg;
@@ -274,6 +292,7 @@ static void on_listed(void *arg)
     add_users(inv);
     standbys_describe(inv->context->standbys, inv->report);
     keep_listed_sizes(inv);
+    plan_recheck(inv);
     send_report(inv);
     inv->answered = inv->listing;
     timer_start(&inv->measure_timer, 0);
@@ -344,6 +363,7 @@ struct inventory *inventory_new(struct transfer_context *c, void (*reported)(voi
     map_init(&inv->sizes, 0);
     timer_init(&inv->list_timer, c->opt.loop, on_list_timer);
     timer_init(&inv->measure_timer, c->opt.loop, on_measure_timer);
+    timer_init(&inv->recheck_timer, c->opt.loop, on_recheck_timer);
     int rv = uv_async_init(loop_uv(c->opt.loop), &inv->changed, on_changed);
     assert(rv == 0);
     context_hold(c);
@@ -361,6 +381,7 @@ void inventory_stop(struct inventory *inv)
     inv->is_active = false;
     timer_stop(&inv->list_timer);
     timer_stop(&inv->measure_timer);
+    timer_stop(&inv->recheck_timer);
     volumes_watch(inv->context->opt.volumes, NULL, NULL);
     uv_close((uv_handle_t *)&inv->changed, on_handle_closed);
 }

@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
 #include "agent/swarmd/volume/plugin_volume.h"
 #include "agent/swarmd/volume/volume_change.h"
@@ -90,6 +91,9 @@ static int create_local(struct volumes *vs, const struct volume_spec *spec, cons
     if (rv < 0)
         return rv;
     LOCKED(vs);
+    rv = expected_check(vs, name, e);
+    if (rv < 0)
+        return rv;
     struct volume *v = volume_set_find_on_disk(vs, name);
     if (v != NULL && !(spec->is_of_task && v->mark.state == MARK_SUPERSEDED))
         return volume_change(vs, v, spec, e);
@@ -326,6 +330,11 @@ static int take_out(struct volumes *vs, const char *name, enum volume_remove_mod
 {
     struct volume *v;
     LOCKED(vs);
+    if (mode != VOLUME_REMOVE_SUPERSEDED && expected_check(vs, name, NULL) < 0 &&
+        volume_set_find(vs, name) == NULL) {
+        expected_forget(vs, name);
+        return 0;
+    }
     int rv = volume_set_get(vs, name, &v, e);
     if (rv == 0)
         rv = volume_check_unused(v, e);
@@ -345,7 +354,7 @@ int volume_remove(struct volumes *vs, const char *name, enum volume_remove_mode 
     CLEANUP(freep) char *aside = NULL;
     plugin_volume_discover(vs, name, cancel);
     int rv = take_out(vs, name, mode, &aside, e);
-    if (rv == 0)
+    if (aside != NULL)
         volume_set_delete(vs, aside);
     return rv > 0 ? plugin_volume_remove(vs, name, mode, cancel, e) : rv;
 }

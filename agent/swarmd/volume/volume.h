@@ -38,6 +38,9 @@ struct volumes;
  * containers cannot use it. */
 int volumes_open(struct volumes **ret, const char *dir, struct err *e);
 void volumes_free(struct volumes *vs); /* leaves mounts as they are: containers run on */
+/* From now on a task's volume that vanishes is not created anew (expected.h). Once, before other
+ * threads call. */
+void volumes_read_expected(struct volumes *vs, const char *data_root);
 
 /* Deletes what an earlier swarmd had removed and not deleted yet. Once, after volumes_open(); takes
  * long, and others may call meanwhile. */
@@ -70,6 +73,7 @@ struct volume_spec {
     const json_t *labels;
     bool is_of_task;     /* an existing volume must take these options: volume_change.h */
     bool by_deploy_role; /* then a difference is an error: that role changes no volume */
+    bool is_expected;    /* a task keeps its data in it: expected.h */
     const atomic_bool *cancel;
 };
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/host_directory.h"
 #include "agent/swarmd/volume/volume_marks.h"
 #include "common/fs.h"
@@ -27,12 +28,20 @@ static bool needs_mount(struct volumes *vs, const char *name)
     return v != NULL && (v->driver != NULL || v->options != NULL);
 }
 
+static int check_presence(struct volumes *vs, const char *name, struct err *e)
+{
+    LOCKED(vs);
+    return expected_check(vs, name, e);
+}
+
 int volume_backup_begin(struct volumes *vs, const char *name, struct id ticket,
                         const atomic_bool *cancel, char **ret_path, struct err *e)
 {
     CLEANUP(freep) char *holder = holder_of(ticket);
     const struct volume_spec spec = {.name = name, .cancel = cancel};
-    int rv = volume_hold(vs, name, holder, e);
+    int rv = check_presence(vs, name, e);
+    if (rv == 0)
+        rv = volume_hold(vs, name, holder, e);
     if (rv < 0)
         return rv;
     if (!needs_mount(vs, name)) {
@@ -166,6 +175,7 @@ static int commit_as_new(struct volumes *vs, const struct volume_restore *r, str
         return rv;
     if (renameat2(vs->dirfd, dir, vs->dirfd, r->name, RENAME_NOREPLACE) < 0)
         return err_errno(e, errno, "rename %s to %s in %s", dir, r->name, vs->dir);
+    expected_forget(vs, r->name);
     (void)volume_set_find_on_disk(vs, r->name); /* takes it in */
     return fs_sync_dir(vs->dirfd, e);
 }
@@ -185,6 +195,7 @@ int volume_restore_commit(struct volumes *vs, const struct volume_restore *r, st
     CLEANUP(freep) char *data = volumes_path(vs, v->name);
     if (renameat2(vs->dirfd, unpacked, AT_FDCWD, data, RENAME_EXCHANGE) < 0)
         return err_errno(e, errno, "replace %s", data);
+    expected_forget(vs, r->name);
     return volume_set_mark(vs, v, (struct move_mark){0}, e); /* syncs the exchange, too */
 }
 

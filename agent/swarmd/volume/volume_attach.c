@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/local_mount.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
 #include "agent/swarmd/volume/mount/volume_mount.h"
@@ -80,13 +81,18 @@ static int plan_attachment(struct volumes *vs, const struct volume_spec *spec,
 {
     struct volume *v;
     LOCKED(vs);
-    int rv = volume_set_get(vs, spec->name, &v, e);
+    int rv = expected_check(vs, spec->name, e);
+    if (rv < 0)
+        return rv;
+    rv = volume_set_get(vs, spec->name, &v, e);
     if (rv == 0)
         rv = volume_admit_container(vs, v, e);
     if (rv == 0)
         rv = volume_change(vs, v, spec, e);
     if (rv < 0)
         return rv;
+    if (spec->is_expected)
+        expected_note(vs, v);
     ret->is_of_plugin = v->driver != NULL;
     if (v->driver == NULL && v->options == NULL) {
         ret->path = volumes_path(vs, v->name);

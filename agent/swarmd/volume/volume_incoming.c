@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/mount/volume_mount.h"
 #include "agent/swarmd/volume/volume_marks.h"
 #include "agent/swarmd/volume/volume_standby.h"
@@ -169,6 +170,7 @@ static int commit_download(struct volumes *vs, struct volume *old, const VolumeO
         return err_errno(e, errno, "rename %s to %s in %s", v->name, order->volume, vs->dir);
     map_dels(&vs->by_name, v->name);
     volume_free(v);
+    expected_forget(vs, order->volume);
     (void)volume_set_find_on_disk(vs, order->volume); /* takes it in */
     return fs_sync_dir(vs->dirfd, e);
 }
@@ -191,6 +193,7 @@ int volume_incoming_commit(struct volumes *vs, const VolumeOrder *order, bool is
         return e->code;
     if (renameat2(vs->dirfd, dir, vs->dirfd, order->volume, RENAME_NOREPLACE) < 0)
         return err_errno(e, errno, "rename %s to %s in %s", dir, order->volume, vs->dir);
+    expected_forget(vs, order->volume);
     (void)volume_set_find_on_disk(vs, order->volume); /* takes it in */
     return sync_both_dirs(vs, dir, e);
 }

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/volume_marks.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -30,7 +31,7 @@ static int find_movable(const struct volumes *vs, const char *name, struct volum
                         struct err *e)
 {
     struct volume *v = *ret = volume_set_find(vs, name);
-    if (v == NULL) {
+    if (v == NULL || expected_has_vanished(vs, name)) {
         (void)err_set(e, ERR_NOT_FOUND, "the source has no volume %s", name);
         return ERR_NOT_FOUND;
     }
@@ -139,6 +140,8 @@ static int take_lineage(struct volumes *vs, struct volume *v, const VolumeLineag
         }
     }
     l.is_claimed = sent != NULL && sent->is_claimed;
+    if (l.is_claimed)
+        expected_note(vs, v);
     return set_lineage(vs, v, l, e);
 }
 
@@ -152,7 +155,11 @@ int volumes_take_lineages(struct volumes *vs, const VolumeOrders *orders, struct
     int rv = 0;
     LOCKED(vs);
     for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
-        if (v->driver == NULL && take_lineage(vs, v, map_gets(&sent, v->name), e) < 0)
+        if (v->driver == NULL && !expected_has_vanished(vs, v->name) &&
+            take_lineage(vs, v, map_gets(&sent, v->name), e) < 0)
+            rv = ERR_IO;
+    for (size_t i = 0; i < orders->n_given_up; i++)
+        if (expected_give_up(vs, orders->given_up[i], e) < 0)
             rv = ERR_IO;
     map_done(&sent, NULL);
     return rv;
@@ -160,6 +167,8 @@ int volumes_take_lineages(struct volumes *vs, const VolumeOrders *orders, struct
 
 bool volume_is_spared(const struct volumes *vs, const struct volume *v)
 {
+    if (expected_has_vanished(vs, v->name))
+        return true;
     bool is_older = v->lineage.is_abandoned || v->mark.state == MARK_SUPERSEDED ||
                     v->mark.state == MARK_DAMAGED;
     return (is_older || v->lineage.is_claimed) && v->driver == NULL && v->options == NULL &&
@@ -191,6 +200,8 @@ int volume_set_mark(struct volumes *vs, struct volume *v, struct move_mark mark,
         return rv;
     bool was_superseded = v->mark.state == MARK_SUPERSEDED;
     v->mark = mark;
+    if (mark.state == MARK_SUPERSEDED)
+        expected_forget(vs, v->name);
     volume_set_changed(vs, v);
     /* It was restored or chosen, so its old rank no longer describes it. */
     return was_superseded && mark.state == MARK_NONE ? set_lineage(vs, v, (struct lineage){0}, e)
@@ -239,6 +250,7 @@ int volume_set_aside(struct volumes *vs, struct volume *v, struct move_mark mark
     if (volume_rename_as_old(vs, v->name, v->name, &name, e) < 0)
         return e->code;
     log_info("volume %s: its name is needed -> kept as %s", v->name, name);
+    expected_forget(vs, v->name);
     map_dels(&vs->by_name, v->name);
     free(v->name);
     v->name = STEAL(name);

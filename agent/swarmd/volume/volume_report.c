@@ -1,6 +1,7 @@
 /* volume_report.c - see volume_move.h: this node's volumes as the leader sees them. */
 #include <dirent.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
 #include "agent/swarmd/volume/volume_marks.h"
@@ -94,10 +95,11 @@ VolumeReport *volumes_report(struct volumes *vs)
     volume_report__init(report);
     size_t n = 0;
     LOCKED(vs);
+    expected_report(vs, report);
     struct volume **all = volume_set_sorted(vs, &n);
     for (size_t i = 0; i < n; i++) {
         const struct volume *v = all[i];
-        if (!volume_is_reported(v))
+        if (!volume_is_reported(v) || expected_has_vanished(vs, v->name))
             continue;
         NodeVolume *row = add(report, v->name, v->driver);
         const char *stack = json_string_value(json_object_get(v->labels, SCOPE_STACK_LABEL));

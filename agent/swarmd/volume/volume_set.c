@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/mount/volume_mount.h"
 #include "agent/swarmd/volume/plugin/plugin.h"
@@ -201,8 +202,7 @@ bool volume_is_reported(const struct volume *v)
            json_object_get(v->labels, KEPT_FROM_LABEL) != NULL;
 }
 
-/* Other than `except`. True if it cannot be read. */
-static bool has_entries(const char *path, const char *except)
+bool volume_set_has_entries(const char *path, const char *except)
 {
     DIR *list = opendir(path);
     if (list == NULL)
@@ -218,7 +218,7 @@ static bool has_entries(const char *path, const char *except)
 bool volume_set_has_files(const struct volumes *vs, const struct volume *v)
 {
     CLEANUP(freep) char *path = volumes_path(vs, v->name);
-    return has_entries(path, "");
+    return volume_set_has_entries(path, "");
 }
 
 static int make_dirs(struct volumes *vs, const struct volume *v, struct err *e)
@@ -274,6 +274,7 @@ int volume_set_take_out(struct volumes *vs, struct volume *v, char **ret_aside, 
     if (aside == NULL)
         return e != NULL ? e->code : ERR_IO;
     volume_set_changed(vs, v);
+    expected_forget(vs, v->name);
     map_dels(&vs->by_name, v->name);
     volume_free(v);
     *ret_aside = STEAL(aside);
@@ -344,7 +345,7 @@ static bool remove_if_leftover(const struct volumes *vs, const char *name)
     if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode) || lstat(meta, &st) == 0 || errno != ENOENT)
         return false;
     fs_sweep_unfinished(dir);
-    return !has_entries(dir, DATA) && rmdir(data) == 0 && rmdir(dir) == 0;
+    return !volume_set_has_entries(dir, DATA) && rmdir(data) == 0 && rmdir(dir) == 0;
 }
 
 /* The _data of a volume with options is empty. Were the options just dropped, containers would get
@@ -364,8 +365,11 @@ static struct volume *without_record(const struct volumes *vs, int fd, const cha
     return v;
 }
 
-static void read_one(struct volumes *vs, const char *name)
+void volume_set_read(struct volumes *vs, const char *name)
 {
+    struct volume *known = volume_set_find(vs, name);
+    if (known != NULL && (known->driver != NULL || known->options != NULL))
+        return; /* its data is elsewhere */
     struct err e = {0};
     CLEANUP(closep)
     int fd = openat(vs->dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -375,24 +379,57 @@ static void read_one(struct volumes *vs, const char *name)
     if (v == NULL)
         v = without_record(vs, fd, name, &e);
     CLEANUP(freep) char *dir = volume_set_dir(vs, v);
-    if (populate_finish(dir, &e) < 0)
+    if (known == NULL && populate_finish(dir, &e) < 0)
         log_warn("volume %s: the image's files were not completely copied into it: %s", name,
                  e.msg);
     v->mark = move_mark_read(vs->dirfd, name);
     v->lineage = lineage_read(vs->dirfd, name);
-    map_sets(&vs->by_name, v->name, v);
     volume_set_changed(vs, v);
+    if (known == NULL) {
+        map_sets(&vs->by_name, v->name, v);
+        return;
+    }
+    json_decref(known->labels);
+    known->labels = STEAL(v->labels);
+    known->options = STEAL(v->options);
+    known->created_ns = v->created_ns;
+    known->is_damaged = v->is_damaged;
+    known->mark = v->mark;
+    known->lineage = v->lineage;
+    volume_free(v);
+}
+
+void volume_set_follow_mount(struct volumes *vs)
+{
+    struct stat now, opened;
+    if (stat(vs->dir, &now) < 0 || (fstat(vs->dirfd, &opened) == 0 && now.st_dev == opened.st_dev &&
+                                    now.st_ino == opened.st_ino))
+        return;
+    DIR *list = opendir(vs->dir);
+    if (list == NULL)
+        return;
+    /* Other threads use `dirfd` without the lock, so its number stays. */
+    if (fchmod(dirfd(list), 0700) == 0 && dup3(dirfd(list), vs->dirfd, O_CLOEXEC) >= 0) {
+        log_info("volumes: %s is another directory now -> read again", vs->dir);
+        for (const struct dirent *d; (d = readdir(list)) != NULL;)
+            if (d->d_name[0] != '.')
+                volume_set_read(vs, d->d_name);
+    }
+    closedir(list);
 }
 
 struct volume *volume_set_find_on_disk(struct volumes *vs, const char *name)
 {
     CLEANUP(freep) char *data = volumes_path(vs, name);
     if (volume_set_find(vs, name) == NULL)
-        read_one(vs, name);
+        volume_set_read(vs, name);
     struct volume *v = volume_set_find(vs, name);
-    if (v != NULL && v->driver == NULL && v->options == NULL)
-        (void)mkdir(data, 0755); /* usually it exists; otherwise the mount reports the failure */
-    return v;
+    /* Usually _data exists. The mount reports any failure but that the whole volume is gone. */
+    if (v == NULL || v->driver != NULL || v->options != NULL || mkdir(data, 0755) == 0 ||
+        errno != ENOENT)
+        return v;
+    volume_free(map_dels(&vs->by_name, name));
+    return NULL;
 }
 
 int volumes_open(struct volumes **ret, const char *dir, struct err *e)
@@ -426,10 +463,11 @@ int volumes_open(struct volumes **ret, const char *dir, struct err *e)
     vs->dirfd = fd;
     map_init(&vs->by_name, 0);
     map_init(&vs->busy_names, 0);
+    map_init(&vs->expected, 0);
     for (struct dirent *d; (d = readdir(list)) != NULL;)
         /* No volume's name begins with a dot; ASIDE_PREFIX does. */
         if (d->d_name[0] != '.' && !remove_if_leftover(vs, d->d_name))
-            read_one(vs, d->d_name);
+            volume_set_read(vs, d->d_name);
     closedir(list);
     plugin_records_load(vs);
     *ret = vs;
@@ -461,6 +499,8 @@ void volumes_free(struct volumes *vs)
         return;
     map_done(&vs->by_name, free_value);
     map_done(&vs->busy_names, NULL);
+    map_done(&vs->expected, free);
+    free(vs->expected_dir);
     plugins_free(vs->plugins);
     closep(&vs->dirfd);
     free(vs->dir);

@@ -9,6 +9,7 @@
 #define AGENT_VOLUME_VOLUME_SET_H
 
 #include <pthread.h>
+#include <sys/types.h>
 
 #include "agent/swarmd/volume/lineage.h"
 #include "agent/swarmd/volume/move_mark.h"
@@ -55,6 +56,9 @@ struct volumes {
     struct map busy_names;      /* a plugin is being asked to change them: plugin_volume.h */
     void (*changed)(void *arg); /* volumes_watch() */
     void *changed_arg;
+    struct map expected; /* these three: expected.c */
+    char *expected_dir;  /* NULL: nothing is noted */
+    dev_t expected_device;
 };
 
 static inline void volume_set_unlockp(pthread_mutex_t **m)
@@ -89,6 +93,8 @@ int volume_set_save_in(const struct volumes *vs, const struct volume *v, const c
 bool volume_is_reported(const struct volume *v);
 /* Notifies the watcher if `v` is reported, or NULL. */
 void volume_set_changed(const struct volumes *vs, const struct volume *v);
+/* Has the directory an entry other than `except`? True if it cannot be read. */
+bool volume_set_has_entries(const char *path, const char *except);
 /* Of a volume without a mount: is there a file in _data? True if it cannot be read. */
 bool volume_set_has_files(const struct volumes *vs, const struct volume *v);
 
@@ -101,6 +107,11 @@ int volume_check_unused(const struct volume *v, struct err *e);
 struct volume *volume_set_find(const struct volumes *vs, const char *name);
 /* Also takes in a directory of this valid name that appeared since the start, as by a restore. */
 struct volume *volume_set_find_on_disk(struct volumes *vs, const char *name);
+/* Reads the directory of this valid name, if there is one. A known volume keeps its holders. */
+void volume_set_read(struct volumes *vs, const char *name);
+/* If a disk was mounted on `dir`, or unmounted, points `dirfd` at what is there now, and reads it.
+ */
+void volume_set_follow_mount(struct volumes *vs);
 /* All, sorted by name; the array is the caller's to free. */
 struct volume **volume_set_sorted(const struct volumes *vs, size_t *ret_n);
 

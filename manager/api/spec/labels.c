@@ -78,6 +78,13 @@ static int read_failover(const char *value, ServiceSpec *o, struct err *e)
     return volume_failover_parse(value, &ns, e);
 }
 
+static int read_max_age(const char *value, ServiceSpec *o, struct err *e)
+{
+    int64_t ns = 0;
+    (void)o;
+    return volume_max_age_parse(value, &ns, e);
+}
+
 static int read_standby(const char *value, ServiceSpec *o, struct err *e)
 {
     return volume_standby_check(value, o, e);
@@ -346,6 +353,7 @@ static const struct label {
     {"swarm.update.strategy", false, read_strategy},
     {USERNS_LABEL,            true,  userns_spec_read_label},
     {VOLUME_FAILOVER_LABEL,   true,  read_failover},
+    {VOLUME_MAX_AGE_LABEL,    true,  read_max_age},
     {VOLUME_MAX_PAUSE_LABEL,  true,  read_max_pause},
     {VOLUME_PIN_LABEL,        true,  read_pin},
     {VOLUME_STANDBY_LABEL,    true,  read_standby},

@@ -1,18 +1,17 @@
 /* volume_steer.c - what a person decides about a local volume: move it, or go on without it. */
-#include <inttypes.h>
-
 #include "common/mem.h"
 #include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
+#include "manager/api/request/scoped_names.h"
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/explained.h"
-#include "manager/store/rules/job.h"
 #include "manager/store/rules/task_walk.h"
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
-#include "manager/store/volumes/volume_lineage.h"
 #include "manager/store/volumes/volume_standby.h"
+#include "manager/store/volumes/volume_start.h"
+#include "manager/store/volumes/volume_unit.h"
 
 /* One request. */
 struct steering {
@@ -231,12 +230,6 @@ void volumes_move(struct request *q)
 
 /* ---- release */
 
-static bool is_waiting(const struct store *s, const struct task *t)
-{
-    return t->state < TASK_STATE__ASSIGNED ? t->error[0] != '\0'
-                                           : volume_node_is_lost(store_node(s, t->node_id));
-}
-
 static struct id home_of(const struct steering *st, const struct task *t, const char *name)
 {
     return volume_home(st->store, volume_record(st->store, name), store_task_service(st->store, t),
@@ -265,39 +258,48 @@ static const struct task *next_user(const struct steering *st, const struct task
     return NULL;
 }
 
-/* With all that the task has on that node, or it would go on waiting. */
-static void release_task(struct steering *st, const struct task *t)
+/* Also binds the slots that were released, or have no claim. */
+static void claim_for_tasks(struct steering *st)
 {
-    const char *service = store_task_service(st->store, t)->o->spec->name;
-    struct id home = home_of(st, t, st->name);
-    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(st->store, t);
-    CLEANUP(freep)
-    char *reason = xasprintf("%s, so %s.%" PRIu64 " may start without its data", st->reason,
-                             service, task_slot_shown(t));
-    for (size_t i = 0; i < uses.n; i++) {
-        const char *name = uses.v[i].name;
-        const VolumeClaim *claim =
-            volume_claim_of(volume_edits_read(&st->edits, name), service, t->slot);
-        if (!id_equal(home_of(st, t, name), home) || (claim != NULL && claim->is_released))
-            continue;
-        volume_edit_release(&st->edits, name, service, t->slot);
-        volume_edit_event(&st->edits, name, "release", home, (struct id){0}, reason);
-    }
+    for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t))
+        if (id_equal(home_of(st, t, st->name), st->from))
+            (void)volume_edit_claim(&st->edits, st->name,
+                                    store_task_service(st->store, t)->o->spec->name, t->slot,
+                                    st->to);
+}
+
+/* The restore of a whole swarm hands its volumes over one by one, while no task starts. */
+static int find_unit(struct steering *st, struct volume_unit *u, struct err *e)
+{
+    const Cluster *cluster = store_cluster(st->store);
+    bool is_restoring = cluster != NULL && cluster->recovery != NULL &&
+                        cluster->recovery->awaited_backup[0] != '\0';
+    *u = (struct volume_unit){
+        .edits = &st->edits, .reports = volumes_reported(st->q), .from = st->from};
+    volume_unit_add(u, st->name);
+    if (!request_flag(st->q, "only") && !is_restoring)
+        volume_unit_grow(u);
+    for (size_t i = 1; i < u->n; i++)
+        if (!scoped_owns_volume(&st->q->scope, st->q->api, u->names[i]) ||
+            scoped_volume_has_other_users(&st->q->scope, st->store, u->names[i]))
+            return err_set(
+                e, ERR_DENIED,
+                "volume %s belongs with a volume outside this token's scope: ask an admin",
+                st->name);
+    return 0;
 }
 
 /* Makes the standby on `to` the copy of the tasks that use the one on `from`. */
-static int use_standby(struct steering *st, struct id from, struct id to, const NodeStandby *row,
-                       struct err *e)
+static int use_standby(struct steering *st, const NodeStandby *row, struct err *e)
 {
-    if (volumes_check_standby_scope(st->q, to, row, e) < 0 ||
+    CLEANUP(volume_unit_done) struct volume_unit u = {0};
+    if (volumes_check_standby_scope(st->q, st->to, row, e) < 0 || find_unit(st, &u, e) < 0 ||
+        volume_unit_check_standby(&u, st->to, row, e) < 0 ||
         volume_standby_promote(&st->edits, volumes_reported(st->q),
-                               id_equal(from, to) ? (struct id){0} : from, to, row, st->reason,
-                               e) < 0)
+                               id_equal(st->from, st->to) ? (struct id){0} : st->from, st->to, row,
+                               st->reason, e) < 0)
         return e->code;
-    for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t))
-        if (id_equal(home_of(st, t, st->name), from))
-            (void)volume_edit_claim(&st->edits, st->name,
-                                    store_task_service(st->store, t)->o->spec->name, t->slot, to);
+    claim_for_tasks(st);
     return 0;
 }
 
@@ -316,60 +318,53 @@ static bool is_promoting(const struct steering *st, struct id node)
            (v != NULL && id_equal(field_id(v->arrived_by), id));
 }
 
-/* A waiting task gets the standby of its copy, if there is one. Returns 1 then, or 0, or an error.
- */
-static int release_to_standby(struct steering *st, const struct task *t, struct err *e)
+static int release_slot(struct steering *st, struct volume_start *start, struct err *e)
 {
-    struct id home = home_of(st, t, st->name), to = {0};
-    const VolumeCopy *copy = volume_copy_on(volume_edits_read(&st->edits, st->name), home);
-    if (is_promoting(st, home) || (copy != NULL && copy->state != VOLUME_COPY__STATE__CURRENT))
-        return 1;
-    if (!volume_node_is_lost(store_node(st->store, home)) && reported_on(st, home) != NULL)
-        return 0; /* it waits for another reason, and a standby would only lose data */
-    const NodeStandby *row =
-        volume_standby_of(st->store, volumes_reported(st->q), st->name, copy, &to);
-    if (row != NULL)
-        return use_standby(st, home, to, row, e) < 0 ? e->code : 1;
-    if (copy == NULL || !volume_standby_is_out_of_reach(st->store, volumes_reported(st->q), copy))
-        return 0;
-    to = field_id(copy->standby->node_id);
-    if (volume_node_is_lost(store_node(st->store, to)))
-        return 0;
-    st->awaits_report = true;
-    return err_set(e, ERR_CONFLICT,
-                   "node %s, which keeps the standby of volume %s, has not reported it yet: try "
-                   "again when `swarm volume ls` shows it, or when that node is down",
-                   host_of(st, to), st->name);
-}
-
-/* A release gives up only the copies on lost nodes: between the others the task would wait on. */
-static bool needs_a_choice(const struct steering *st, const struct task *t)
-{
-    size_t n = 0;
-    const struct id *holders = volume_reports_holders(volumes_reported(st->q), st->name, &n);
-    for (size_t i = 0; i < n; i++)
-        if (volume_node_is_lost(store_node(st->store, holders[i])))
-            return false;
-    return n > 1 && strstr(t->error, VOLUME_UNRANKED_WORDS) != NULL;
+    enum start_verdict verdict = start_rule(&start->facts);
+    st->awaits_report =
+        verdict == WAIT_FOR_REPORT ||
+        (verdict == START_EMPTY && !volume_reports_are_complete(start->reports, st->store));
+    if (st->awaits_report)
+        return err_set(e, ERR_CONFLICT,
+                       "a node that may have a copy of volume %s has not reported it yet: try "
+                       "again when `swarm volume ls` shows it, or when that node is down",
+                       st->name);
+    if (verdict == WAIT_FOR_CHOICE) {
+        CLEANUP(freep) char *advice = volume_start_advice(start);
+        return err_set(
+            e, ERR_CONFLICT,
+            "volume %s was not released, because a copy of the task's data is known: %s; "
+            "to start with empty volumes all the same, add --empty",
+            st->name, advice != NULL ? advice : "see `swarm volume ls`");
+    }
+    if (verdict == START_ON_STANDBY &&
+        volumes_check_standby_scope(st->q, start->keeper, start->standby, e) < 0)
+        return e->code;
+    return volume_start_apply(start, verdict, st->reason, e);
 }
 
 static int release_waiting(struct steering *st, struct err *e)
 {
     bool has_waiting = false;
     for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t)) {
-        if (!is_waiting(st->store, t))
+        CLEANUP(volume_start_done)
+        struct volume_start start = {.store = st->store,
+                                     .reports = volumes_reported(st->q),
+                                     .edits = &st->edits,
+                                     .task = t,
+                                     .home = home_of(st, t, st->name),
+                                     .facts.request = request_flag(st->q, "empty")
+                                                          ? START_BY_RELEASE_EMPTY
+                                                          : START_BY_RELEASE};
+        volume_start_gather(&start);
+        bool is_lost = id_is_none(start.home)
+                           ? volume_node_is_lost(store_node(st->store, t->node_id))
+                           : start.facts.own >= COPY_MISSING;
+        if (t->state < TASK_STATE__ASSIGNED ? t->error[0] == '\0' : !is_lost)
             continue;
-        if (needs_a_choice(st, t))
-            return err_set(e, ERR_CONFLICT,
-                           "several nodes have files in volume %s, so a task would keep waiting: "
-                           "choose a copy with `swarm volume release --to NODE %s`",
-                           st->name, st->name);
         has_waiting = true;
-        int rv = release_to_standby(st, t, e);
-        if (rv < 0)
-            return rv;
-        if (rv == 0)
-            release_task(st, t);
+        if (!is_promoting(st, start.home) && release_slot(st, &start, e) < 0)
+            return e->code;
     }
     if (has_waiting)
         return 0;
@@ -421,17 +416,10 @@ static int switch_copy(struct steering *st, struct err *e)
         return e->code;
     if (id_equal(st->from, st->to))
         return 0;
-    (void)volume_lineage_learn(&st->edits, reports, st->name); /* the choice must outrank them */
-    for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t))
-        if (id_equal(home_of(st, t, st->name), st->from))
-            (void)volume_edit_claim(&st->edits, st->name,
-                                    store_task_service(st->store, t)->o->spec->name, t->slot,
-                                    st->to);
-    volume_choose(&st->edits, reports, st->name, st->from, st->to);
-    if (id_is_none(st->from))
-        volume_edit_event(&st->edits, st->name, "adopt", st->to, (struct id){0}, st->reason);
-    else
-        volume_edit_event(&st->edits, st->name, "release", st->from, st->to, st->reason);
+    CLEANUP(volume_unit_done) struct volume_unit u = {0};
+    if (find_unit(st, &u, e) < 0 || volume_unit_switch(&u, st->to, st->reason, e) < 0)
+        return e->code;
+    claim_for_tasks(st);
     return 0;
 }
 
@@ -456,7 +444,8 @@ static int switch_copy_or_standby(struct steering *st, struct err *e)
         return switch_copy(st, e);
     if (id_is_none(st->from) && find_only_home(st, e) < 0)
         return e->code;
-    bool is_lost = !id_is_none(st->from) && volume_node_is_lost(store_node(st->store, st->from));
+    bool is_lost = !id_is_none(st->from) && volume_copy_status(st->store, reports, st->record,
+                                                               st->name, st->from) >= COPY_MISSING;
     const VolumeCopy *copy = volume_copy_on(st->record, st->from);
     bool is_its_own = copy != NULL && copy->standby != NULL &&
                       volume_standby_is_of(row, copy, copy->standby->created_ns);
@@ -474,13 +463,15 @@ static int switch_copy_or_standby(struct steering *st, struct err *e)
                        "reach: run `swarm volume move %s %s`, or add --standby to give up the "
                        "latest writes",
                        host_of(st, st->to), st->name, st->name, host_of(st, st->to));
-    return use_standby(st, st->from, st->to, row, e);
+    return use_standby(st, row, e);
 }
 
 static int decide_release(struct steering *st, struct err *e)
 {
     if (id_is_none(st->to) && request_flag(st->q, "standby"))
         return err_set(e, ERR_INVALID, "name the node that has the standby: --to NODE");
+    if (request_flag(st->q, id_is_none(st->to) ? "only" : "empty"))
+        return err_set(e, ERR_INVALID, "--only needs --to, and --empty cannot be combined with it");
     return id_is_none(st->to) ? release_waiting(st, e) : switch_copy_or_standby(st, e);
 }
 

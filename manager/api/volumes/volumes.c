@@ -181,7 +181,11 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
                                            : "ready");
     jw_key_string(w, "Driver", row->reported != NULL ? row->reported->driver : "local");
     jw_key_string(w, "Kind", kind_of(row->reported));
-    jw_key_string(w, "State", state_of(row, copy));
+    bool is_missing = row->reported == NULL && copy != NULL &&
+                      copy->state == VOLUME_COPY__STATE__CURRENT && copy->move == NULL &&
+                      copy->promotes.len == 0 &&
+                      volume_reports_vanished(volumes_reported(q), row->node, row->name);
+    jw_key_string(w, "State", is_missing ? "missing" : state_of(row, copy));
     if (is_last_copy(q, row->node, row->reported))
         jw_key_bool(w, "IsLastCopy", true);
     jw_key_int(w, "Size", row->reported != NULL ? row->reported->bytes : -1);
@@ -256,7 +260,7 @@ static size_t add_reported(struct json_writer *w, const struct request *q)
     return rows;
 }
 
-/* Copies on nodes that are down, removed, or too old to report. */
+/* Copies on nodes that are down, removed, or too old to report, and vanished ones. */
 static size_t add_recorded(struct json_writer *w, const struct request *q)
 {
     const struct store *s = q->api->store;
@@ -270,8 +274,9 @@ static size_t add_recorded(struct json_writer *w, const struct request *q)
             const VolumeCopy *copy = r->o->volume->copies[i];
             struct id node = field_id(copy->node_id);
             const struct volume_reports *reports = volumes_reported(q);
-            bool is_missing = volume_reports_are_fresh(reports, node) && copy->move == NULL;
-            if (is_missing ||
+            bool is_gone = volume_reports_are_fresh(reports, node) && copy->move == NULL &&
+                           !volume_reports_vanished(reports, node, name);
+            if (is_gone ||
                 volume_reports_find(reports, node, name, NODE_VOLUME__STATE__CURRENT) != NULL ||
                 volume_reports_find(reports, node, name, NODE_VOLUME__STATE__SUPERSEDED) != NULL)
                 continue;

@@ -146,7 +146,7 @@ static void add_standbys(struct offer *o)
         o->n = 1;
     } else if (copy != NULL && copy->standby != NULL) {
         node = field_id(copy->standby->node_id);
-        if (store_node(o->store, node) != NULL && !volume_reports_are_fresh(o->reports, node))
+        if (volume_standby_is_out_of_reach(o->store, o->reports, copy))
             o->detour = xasprintf("node %s has a standby of volume %s, but is not ready: start one "
                                   "of the nodes that have the data",
                                   volume_node_name(o->store, NULL, node), o->name);
@@ -231,7 +231,11 @@ static void overrule_rivals(struct volume_edits *e, const struct volume_reports 
     const VolumeRecord *r = volume_edits_write(e, name);
     for (size_t i = 0; i < n + r->n_copies; i++) {
         struct id node = i < n ? holders[i] : field_id(r->copies[i - n]->node_id);
-        if (!id_equal(node, chosen) && is_rival(r, reports, name, node))
+        if (id_equal(node, chosen) || !is_rival(r, reports, name, node))
+            continue;
+        if (id_is_none(chosen))
+            volume_lineage_detach(e, name, node, VOLUME_COPY__STATE__ABANDONED);
+        else
             volume_lineage_overrule(e, name, node, chosen);
     }
 }
@@ -260,6 +264,13 @@ void volume_choose(struct volume_edits *e, const struct volume_reports *reports,
     chosen->revives = superseded != NULL;
     if (id_is_none(from) && !volume_is_per_node(e->store, name))
         overrule_rivals(e, reports, name, to);
+}
+
+void volume_choose_none(struct volume_edits *e, const struct volume_reports *reports,
+                        const char *name)
+{
+    if (!volume_is_per_node(e->store, name))
+        overrule_rivals(e, reports, name, (struct id){0});
 }
 
 /* ---- pruning */

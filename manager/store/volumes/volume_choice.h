@@ -20,13 +20,14 @@ char *volume_choice_advice(const struct store *s, const struct volume_reports *r
 bool volume_choice_is_possible(const struct store *s, const struct volume_reports *reports,
                                const char *name, struct id node);
 
-/* In the error of a task that waits between copies with files. */
-#define VOLUME_UNRANKED_WORDS "it is unknown which copy is current"
-
 /* Makes the copy on `to` the current one, in place of that on `from`, whose claims it gets. With
  * `from` none, in place of all copies with files that nothing is bound to. */
 void volume_choose(struct volume_edits *e, const struct volume_reports *reports, const char *name,
                    struct id from, struct id to);
+
+/* A slot is to start empty: abandons the copies with files that nothing is bound to. */
+void volume_choose_none(struct volume_edits *e, const struct volume_reports *reports,
+                        const char *name);
 
 /* `old` is a superseded copy that `node` reports. Is it the last one with its data within reach,
  * because no ready node has the current copy that descends from it? */

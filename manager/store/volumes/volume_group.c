@@ -84,7 +84,7 @@ bool volume_group_leaves(const struct volume_group *g, const struct volume_use *
                          struct id source)
 {
     struct id node = g->settles_on;
-    if (id_is_none(node) || id_equal(node, source))
+    if (id_is_none(node) || id_equal(node, source) || use->is_of_member)
         return false;
     if (use->is_shared) /* below STORE_LEVEL_VOLUMES only the tasks tell */
         return has_namesake(g, use->name, node) ||
@@ -141,8 +141,9 @@ char *volume_group_target_refusal(const struct volume_group *g, const struct nod
         if (is_wanted_by_slots(g, m->name, target->id))
             return xasprintf("node %s has its own volume %s, which a service uses; to continue "
                              "with that copy in place of this one, run: swarm volume release "
-                             "--from %s --to %s %s",
-                             node, m->name, volume_node_name(s, r, m->source), node, m->name);
+                             "--from %s --to %s %s%s",
+                             node, m->name, volume_node_name(s, r, m->source), node, m->name,
+                             g->n_members > 1 ? " --only" : "");
         if (!g->sets_aside && has_files_in_use(g, m->name, target->id))
             return xasprintf("node %s has its own volume %s, which a container uses; to set that "
                              "copy aside, run: swarm volume move --force %s %s",

@@ -284,7 +284,7 @@ static void take(struct volume_edits *e, const struct volume_reports *reports, c
         copy->state = VOLUME_COPY__STATE__CURRENT;
     /* The successor counts also while its node is down: the tasks wait for it. */
     const VolumeCopy *known = volume_copy_on(volume_edits_read(e, name), successor);
-    if (!id_is_none(successor) && !volume_reports_rule_out(reports, successor, name) &&
+    if (!id_is_none(successor) && !volume_reports_deny(reports, successor, name) &&
         (known == NULL || (is_in(known, lineage) && known->generation < copy->generation &&
                            known->state != VOLUME_COPY__STATE__MOVED))) {
         VolumeCopy *heir = volume_edit_copy(e, name, successor);

@@ -84,15 +84,22 @@ bool volume_is_claimed_on(const VolumeRecord *r, struct id node)
 const struct service *volume_claim_user(const struct store *s, const char *name,
                                         const VolumeClaim *claim)
 {
+    const struct task *t = volume_claim_task(s, name, claim);
+    return t != NULL ? store_task_service(s, t) : NULL;
+}
+
+const struct task *volume_claim_task(const struct store *s, const char *name,
+                                     const VolumeClaim *claim)
+{
     const struct service *svc = store_service_named(s, claim->service);
     const struct task *newest = NULL;
     for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, claim->slot) : NULL;
          t != NULL; t = store_next_of_slot(s, t)) {
         if (t->desired <= TASK_STATE__COMPLETE && task_uses_volume(s, t, name))
-            return svc;
+            return t;
         newest = t->desired != TASK_STATE__REMOVE ? t : newest;
     }
-    return newest != NULL && task_uses_volume(s, newest, name) ? svc : NULL;
+    return newest != NULL && task_uses_volume(s, newest, name) ? newest : NULL;
 }
 
 bool volume_is_used_on(const struct store *s, const char *name, const VolumeRecord *r,
@@ -202,9 +209,9 @@ bool task_must_follow_volume(const struct store *s, const struct task *t)
     CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
     for (size_t i = 0; i < uses.n; i++) {
         const VolumeCopy *copy = volume_copy_on(volume_record(s, uses.v[i].name), t->node_id);
-        if (copy != NULL &&
-            (copy->state == VOLUME_COPY__STATE__ABANDONED || copy->promotes.len > 0 ||
-             (copy->move != NULL && copy->move->step != VOLUME_MOVE__STEP__COPY)))
+        if (copy != NULL && (copy->state == VOLUME_COPY__STATE__ABANDONED ||
+                             copy->promotes.len > 0 || copy->stops_tasks ||
+                             (copy->move != NULL && copy->move->step != VOLUME_MOVE__STEP__COPY)))
             return true;
     }
     return false;

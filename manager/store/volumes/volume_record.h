@@ -33,6 +33,9 @@ bool volume_is_claimed_on(const VolumeRecord *r, struct id node);
 /* The service of a claim on the volume `name`, if the slot is in use and still mounts it. */
 const struct service *volume_claim_user(const struct store *s, const char *name,
                                         const VolumeClaim *claim);
+/* The slot's task that makes it so; NULL: none. */
+const struct task *volume_claim_task(const struct store *s, const char *name,
+                                     const VolumeClaim *claim);
 /* Does a claim with a user bind to the node? */
 bool volume_is_used_on(const struct store *s, const char *name, const VolumeRecord *r,
                        struct id node);

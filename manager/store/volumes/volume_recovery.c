@@ -62,18 +62,34 @@ static bool has_successor(const struct volume_reports *reports, const VolumeReco
     return false;
 }
 
+/* For an agent of an older release, which does not report that a volume has vanished. */
+static bool was_used_on(const struct store *s, const char *name, struct id node)
+{
+    const struct resource *r = store_resource_named(s, RESOURCE__KIND__VOLUME, name);
+    for (const struct task *t = store_tasks_on(s, node); r != NULL && t != NULL;
+         t = store_next_of_node(s, t))
+        if (task_has_run(t) && task_uses_volume(s, t, name))
+            return true;
+    return false;
+}
+
 bool volume_may_be_elsewhere(const struct store *s, const struct volume_reports *reports,
                              const VolumeRecord *record, const char *name, struct id node)
 {
     struct id keeper;
     const VolumeCopy *copy = volume_copy_on(record, node);
-    if ((volume_standby_of(s, reports, name, copy, &keeper) != NULL ||
-         volume_standby_is_out_of_reach(s, reports, copy)) &&
-        volume_reports_miss_copy(reports, s, record, name, node))
+    if (volume_reports_vanished(reports, node, name))
         return true;
-    return last_recovery(s) != NULL && volume_reports_miss_copy(reports, s, record, name, node) &&
-           !volume_reports_saw_deletion(reports, node, name) && !has_whole_history(s, name, copy) &&
-           is_claimed_for_data(s, record, node) &&
+    if (!volume_reports_miss_copy(reports, s, record, name, node))
+        return false;
+    if (volume_standby_of(s, reports, name, copy, &keeper) != NULL ||
+        volume_standby_is_out_of_reach(s, reports, copy))
+        return true;
+    if (volume_reports_saw_deletion(reports, node, name))
+        return false;
+    if (last_recovery(s) == NULL || has_whole_history(s, name, copy))
+        return was_used_on(s, name, node);
+    return is_claimed_for_data(s, record, node) &&
            (!has_successor(reports, record, name) || silent_node(s, reports, node) != NULL);
 }
 
@@ -82,7 +98,7 @@ void volume_recovery_caution(const struct store *s, const struct volume_reports 
 {
     const Recovery *last = last_recovery(s);
     const struct node *n = store_node(s, holder);
-    if (last == NULL ||
+    if (last == NULL || volume_reports_vanished(reports, holder, name) ||
         volume_reports_find(reports, holder, name, NODE_VOLUME__STATE__CURRENT) != NULL ||
         (n != NULL && volume_node_is_lost(n) && !is_down_since(n, last)))
         return;

@@ -9,8 +9,8 @@
 #include "manager/store/volumes/volume_record.h"
 #include "manager/store/volumes/volume_reports.h"
 
-/* Is the record's copy missing on `node`, and may it have moved away rather than been deleted, or
- * has it a standby? Then the slots that are bound to it wait, as for a node that is down. */
+/* Is the record's copy missing on `node`, although it had data and was not seen to be deleted, or
+ * has a standby? It may be on a disk that is not mounted, or have moved away. */
 bool volume_may_be_elsewhere(const struct store *s, const struct volume_reports *reports,
                              const VolumeRecord *record, const char *name, struct id node);
 

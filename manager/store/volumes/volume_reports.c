@@ -10,6 +10,7 @@
 #define NAME_CHARS_MAX  255u
 #define ERROR_CHARS_MAX 1000u
 #define DELETIONS_MAX   256u  /* remembered for one node */
+#define VANISHED_MAX    1024u /* of one node; it reports fewer */
 #define STANDBYS_MAX    4096u /* of one node; it is given far fewer */
 
 _Static_assert((int)VOLUME_MOVE__STEP__FINAL == (int)VOLUME_ORDER__STEP__FINAL &&
@@ -168,10 +169,11 @@ static int compare_volumes(const void *a, const void *b)
 static void note_deletions(struct volume_reports *r, struct id node, const VolumeReport *before)
 {
     struct node_report *o = find(r, node);
-    for (size_t i = 0; before != NULL && i < before->n_volumes; i++) {
-        const char *name = before->volumes[i]->name;
-        if (before->volumes[i]->state != NODE_VOLUME__STATE__CURRENT ||
-            !volume_reports_rule_out(r, node, name) ||
+    for (size_t i = 0; before != NULL && i < before->n_volumes + before->n_vanished; i++) {
+        const NodeVolume *v = i < before->n_volumes ? before->volumes[i] : NULL;
+        const char *name = v != NULL ? v->name : before->vanished[i - before->n_volumes];
+        if ((v != NULL && v->state != NODE_VOLUME__STATE__CURRENT) ||
+            !volume_reports_deny(r, node, name) ||
             volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED) != NULL)
             continue;
         if (o->deleted == NULL)
@@ -186,8 +188,10 @@ bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const
                                  size_t n)
 {
     VolumeReport *said = message_unpack_within(&volume_report__descriptor, FIELDS_MAX, n, p, NULL);
-    if (said == NULL)
+    if (said == NULL || said->n_vanished > VANISHED_MAX) {
+        object_free(said);
         return false;
+    }
     for (size_t i = 0; i < said->n_volumes; i++) {
         NodeVolume *v = said->volumes[i];
         make_printable(v->name, NAME_CHARS_MAX);
@@ -213,8 +217,9 @@ bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const
     VolumeReport *before = o->volumes;
     o->volumes = said;
     for_volumes_of(r, node, add_holder);
+    if (o->is_fresh) /* between two sessions the host may have booted without its disk */
+        note_deletions(r, node, before);
     o->is_fresh = true;
-    note_deletions(r, node, before);
     object_free(before);
     return true;
 }
@@ -328,11 +333,25 @@ bool volume_reports_await_revival(const struct volume_reports *r, const VolumeRe
            v != NULL && (v->lineage == NULL || v->lineage->generation < copy->generation);
 }
 
+bool volume_reports_vanished(const struct volume_reports *r, struct id node, const char *name)
+{
+    const VolumeReport *said = volume_reports_of(r, node);
+    for (size_t i = 0; said != NULL && i < said->n_vanished; i++)
+        if (strcmp(said->vanished[i], name) == 0)
+            return true;
+    return false;
+}
+
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name)
 {
     return volume_reports_are_fresh(r, node) && volume_reports_of(r, node)->left_out == 0 &&
            volume_reports_find(r, node, name, NODE_VOLUME__STATE__CURRENT) == NULL &&
            volume_reports_find(r, node, name, NODE_VOLUME__STATE__INCOMING) == NULL;
+}
+
+bool volume_reports_deny(const struct volume_reports *r, struct id node, const char *name)
+{
+    return volume_reports_rule_out(r, node, name) && !volume_reports_vanished(r, node, name);
 }
 
 bool volume_reports_miss_copy(const struct volume_reports *r, const struct store *s,
@@ -371,7 +390,7 @@ struct id volume_reports_unknown_move(const struct volume_reports *r, const stru
         node = field_id(v->moved_to);
     }
     bool is_known = volume_copy_on(record, node) != NULL || volume_is_arriving_at(record, node);
-    bool is_gone = store_node(s, node) == NULL || volume_reports_rule_out(r, node, name);
+    bool is_gone = store_node(s, node) == NULL || volume_reports_deny(r, node, name);
     return is_known || is_gone ? (struct id){0} : node;
 }
 

@@ -48,14 +48,18 @@ const struct id *volume_reports_standby_holders(const struct volume_reports *r, 
 /* Was the node's superseded copy chosen, and has its agent yet to make it current? */
 bool volume_reports_await_revival(const struct volume_reports *r, const VolumeRecord *record,
                                   const char *name, struct id node);
+/* Does the node say that the volume's data is gone, although nobody has removed it? */
+bool volume_reports_vanished(const struct volume_reports *r, struct id node, const char *name);
 /* Is it certain that the node has no such volume, neither current nor incoming? */
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name);
+/* The same, and it has not vanished, so no disk can bring it back. */
+bool volume_reports_deny(const struct volume_reports *r, struct id node, const char *name);
 /* Is the record's current copy missing on its node, with no task there that is about to create it?
  * A node reports a new volume a moment late, so this may hold briefly for one that exists. */
 bool volume_reports_miss_copy(const struct volume_reports *r, const struct store *s,
                               const VolumeRecord *record, const char *name, struct id node);
-/* Has this leader seen the node's current volume of that name disappear? Only the latest deletions
- * are remembered. */
+/* Has this leader seen the node's current volume of that name being deleted? Only the latest
+ * deletions are remembered. */
 bool volume_reports_saw_deletion(const struct volume_reports *r, struct id node, const char *name);
 /* The node that the copy on `node` has gone to by moves that its record does not know, as after the
  * restore of an older backup. None: there is no sign of that. */

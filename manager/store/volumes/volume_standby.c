@@ -5,8 +5,10 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_lineage.h"
+#include "manager/store/volumes/volume_loss.h"
 
 #define GRACE_S      60   /* beyond two intervals */
 #define FIRST_COPY_S 3600 /* likewise: the first copy sends everything */
@@ -43,7 +45,9 @@ bool volume_standby_is_of(const NodeStandby *row, const VolumeCopy *copy, int64_
 static bool is_reachable(const struct store *s, const struct volume_reports *reports,
                          struct id node)
 {
-    return !volume_node_is_lost(store_node(s, node)) && volume_reports_are_fresh(reports, node);
+    const struct node *n = store_node(s, node);
+    return !volume_node_is_lost(n) && !node_has_failed_disk(n) &&
+           volume_reports_are_fresh(reports, node);
 }
 
 const NodeStandby *volume_standby_of(const struct store *s, const struct volume_reports *reports,
@@ -73,15 +77,14 @@ bool volume_standby_is_out_of_reach(const struct store *s, const struct volume_r
     return n != NULL && !n->o->left && !is_reachable(s, reports, n->id);
 }
 
-const struct service *volume_standby_slowest_user(const struct store *s,
-                                                  const struct volume_reports *reports,
-                                                  const char *name, const VolumeCopy *copy)
+struct standby_policy volume_standby_policy(const struct store *s,
+                                            const struct volume_reports *reports,
+                                            const VolumeCopy *copy, struct id keeper,
+                                            const NodeStandby *row)
 {
-    struct id keeper = {0};
-    const NodeStandby *row = volume_standby_of(s, reports, name, copy, &keeper);
     const VolumeReport *said = volume_reports_of(reports, keeper);
-    const struct service *slowest = NULL;
-    for (size_t i = 0; row != NULL && i < said->n_standbys; i++) {
+    struct standby_policy all = {0};
+    for (size_t i = 0; i < said->n_standbys; i++) {
         const NodeStandby *other = said->standbys[i];
         const VolumeRecord *r = volume_record(s, other->volume);
         if (r == NULL || !id_equal(field_id(other->id), field_id(row->id)))
@@ -90,12 +93,16 @@ const struct service *volume_standby_slowest_user(const struct store *s,
             const struct service *svc = volume_claim_binds_to(r->claims[k], field_id(copy->node_id))
                                             ? volume_claim_user(s, other->volume, r->claims[k])
                                             : NULL;
-            if (svc != NULL &&
-                (slowest == NULL || volume_failover_ns(svc) > volume_failover_ns(slowest)))
-                slowest = svc;
+            int64_t age_ns_max = svc != NULL ? volume_max_age_ns(svc) : 0;
+            if (age_ns_max != 0 && (all.age_ns_max == 0 || age_ns_max < all.age_ns_max))
+                all.age_ns_max = age_ns_max;
+            if (svc != NULL && volume_failover_ns(svc) > all.failover_ns)
+                all.failover_ns = volume_failover_ns(svc);
         }
     }
-    return slowest;
+    if (all.age_ns_max == 0) /* it must not be overdue */
+        all.age_ns_max = (2 * (int64_t)copy->standby->interval_s + GRACE_S) * SECOND_NS;
+    return all;
 }
 
 const VolumeCopy *volume_standby_source(const struct store *s, struct id node,
@@ -255,6 +262,8 @@ static void promote(struct volume_edits *e, const struct volume_reports *reports
     (void)volume_lineage_learn(e, reports, name); /* the choice must outrank them */
     if (volume_copy_on(volume_edits_read(e, name), from) == NULL)
         from = (struct id){0};
+    if (!id_is_none(from))
+        volume_loss_record(e, name, from, to, row->taken_ns, why);
     volume_choose(e, reports, name, from, to);
     VolumeRecord *r = volume_edits_write(e, name);
     for (size_t i = 0; i < r->n_claims; i++)

@@ -22,14 +22,19 @@ bool volume_standby_is_of(const NodeStandby *row, const VolumeCopy *copy, int64_
 /* The youngest complete standby of `copy` on a node that can use it now; NULL: none. */
 const NodeStandby *volume_standby_of(const struct store *s, const struct volume_reports *reports,
                                      const char *name, const VolumeCopy *copy, struct id *ret_node);
-/* Has `copy` a standby on a node of the swarm that is down or has yet to report? */
+/* Has `copy` a standby on a node of the swarm that is down, has a failed disk, or has yet to
+ * report? */
 bool volume_standby_is_out_of_reach(const struct store *s, const struct volume_reports *reports,
                                     const VolumeCopy *copy);
-/* Of the services whose volumes would go along with the standby of `copy`, the one with the longest
- * failover limit. NULL: there is none, or no standby within reach. */
-const struct service *volume_standby_slowest_user(const struct store *s,
-                                                  const struct volume_reports *reports,
-                                                  const char *name, const VolumeCopy *copy);
+/* A failover gives up the latest writes of all services whose volumes are in the standby of `row`,
+ * which `keeper` reports. So the strictest of their labels hold. */
+struct standby_policy {
+    int64_t failover_ns, age_ns_max;
+};
+struct standby_policy volume_standby_policy(const struct store *s,
+                                            const struct volume_reports *reports,
+                                            const VolumeCopy *copy, struct id keeper,
+                                            const NodeStandby *row);
 /* The current copy whose standby is, or is being promoted from, that row; NULL: none. */
 const VolumeCopy *volume_standby_source(const struct store *s, struct id node,
                                         const NodeStandby *row);

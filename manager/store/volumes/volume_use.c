@@ -8,6 +8,7 @@
 #include "common/text/units.h"
 #include "common/time_units.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/member.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/task_template.h"
 
@@ -120,6 +121,16 @@ static void add_use(struct volume_uses *uses, const struct service *svc, const M
     uses->v[uses->n++] = use;
 }
 
+/* A member that has no volume named for its slot keeps its data in those of its node. */
+static void mark_data_of_member(struct volume_uses *uses, const struct service *svc)
+{
+    for (size_t i = 0; i < uses->n; i++)
+        if (uses->v[i].is_written && !uses->v[i].is_shared && !uses->v[i].is_per_node)
+            return;
+    for (size_t i = 0; i < uses->n; i++)
+        uses->v[i].is_of_member = uses->v[i].is_written && spec_has_members(svc->o->spec);
+}
+
 struct volume_uses volume_uses_of_slot(const struct service *svc, const TaskSpec *spec,
                                        uint64_t slot)
 {
@@ -130,6 +141,7 @@ struct volume_uses volume_uses_of_slot(const struct service *svc, const TaskSpec
         if (is_named_and_local(spec->container->mounts[i]))
             add_use(&uses, svc, spec->container->mounts[i],
                     spec->job != NULL ? slot - 1 : slot); /* task_slot_shown() */
+    mark_data_of_member(&uses, svc);
     return uses;
 }
 
@@ -168,7 +180,7 @@ int64_t volume_failover_ns(const struct service *svc)
     int64_t ns = 0;
     if (label != NULL && volume_failover_parse(label, &ns, &e) == 0)
         return ns;
-    return volume_tasks_at_once(svc->o->spec) > 1 ? VOLUME_FAILOVER_NS : VOLUME_FAILOVER_NEVER;
+    return VOLUME_FAILOVER_NEVER;
 }
 
 bool volume_failover_is_set(const struct service *svc)
@@ -182,6 +194,24 @@ int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e)
     if (strcmp(text, "never") != 0 &&
         (units_parse_duration(text, &ns, NULL) < 0 || ns < 0 || ns > FAILOVER_NS_MAX))
         return err_set(e, ERR_INVALID, "\"%s\" is neither never nor a duration from 0s to 720h",
+                       text);
+    *ret_ns = ns;
+    return 0;
+}
+
+int64_t volume_max_age_ns(const struct service *svc)
+{
+    const char *label = label_of(svc, VOLUME_MAX_AGE_LABEL);
+    int64_t ns = 0;
+    return label != NULL && volume_max_age_parse(label, &ns, NULL) == 0 ? ns : 0;
+}
+
+int volume_max_age_parse(const char *text, int64_t *ret_ns, struct err *e)
+{
+    int64_t ns = INT64_MAX;
+    if (strcmp(text, "unlimited") != 0 &&
+        (units_parse_duration(text, &ns, NULL) < 0 || ns < SECOND_NS || ns > FAILOVER_NS_MAX))
+        return err_set(e, ERR_INVALID, "\"%s\" is neither unlimited nor a duration from 1s to 720h",
                        text);
     *ret_ns = ns;
     return 0;

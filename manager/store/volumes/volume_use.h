@@ -8,24 +8,25 @@
 
 #include "manager/store/store.h"
 
-#define VOLUME_PIN_LABEL       "swarm.volume.pin"       /* "false": tasks go anywhere */
-#define VOLUME_FAILOVER_LABEL  "swarm.volume.failover"  /* "never", or a duration */
-#define VOLUME_STANDBY_LABEL   "swarm.volume.standby"   /* "off", or the interval */
-#define VOLUME_MAX_PAUSE_LABEL "swarm.volume.max-pause" /* a duration */
+#define VOLUME_PIN_LABEL       "swarm.volume.pin"              /* "false": tasks go anywhere */
+#define VOLUME_FAILOVER_LABEL  "swarm.volume.failover"         /* "never", or a duration */
+#define VOLUME_STANDBY_LABEL   "swarm.volume.standby"          /* "off", or the interval */
+#define VOLUME_MAX_PAUSE_LABEL "swarm.volume.max-pause"        /* a duration */
+#define VOLUME_MAX_AGE_LABEL   "swarm.volume.failover-max-age" /* "unlimited", or a duration */
 
 #define VOLUME_MAX_PAUSE_MS 30000u /* without the label */
 
 #define VOLUME_FAILOVER_NEVER INT64_MAX
-#define VOLUME_FAILOVER_NS    (INT64_C(60) * 1000000000)
 
 /* Stands in a name for everything that a template takes from the node. */
 #define VOLUME_NODE_PLACEHOLDER "{node}"
 
 struct volume_use {
-    char *name;       /* with its templates filled in */
-    bool is_shared;   /* other replicas use the same name, so each node has its own copy */
-    bool is_written;  /* a mount of it is not read-only */
-    bool is_per_node; /* the name depends on the node, so it cannot move */
+    char *name;        /* with its templates filled in */
+    bool is_shared;    /* other replicas use the same name, so each node has its own copy */
+    bool is_written;   /* a mount of it is not read-only */
+    bool is_per_node;  /* the name depends on the node, so it cannot move */
+    bool is_of_member; /* shared or per node, yet a member's data: no other copy will do */
 };
 
 struct volume_uses {
@@ -52,10 +53,13 @@ bool task_has_run(const struct task *t);
 /* The replicas of a service, or the tasks of a job that run side by side. */
 uint64_t volume_tasks_at_once(const ServiceSpec *spec);
 
-/* How long a slot waits for the node of its volumes when that is down. */
+/* How long a slot waits for its volumes when they are lost. */
 int64_t volume_failover_ns(const struct service *svc);
 bool volume_failover_is_set(const struct service *svc); /* by the label */
 int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e);
+/* The oldest standby that may take over by itself; 0: the service does not say. */
+int64_t volume_max_age_ns(const struct service *svc);
+int volume_max_age_parse(const char *text, int64_t *ret_ns, struct err *e);
 
 struct standby_wish {
     uint32_t interval_s; /* 0: the service asks for no standby */

@@ -1,93 +1,98 @@
 /* volume_wait.c - see volume_wait.h. */
 #include "manager/store/volumes/volume_wait.h"
-#include "manager/store/volumes/fence.h"
 
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_group.h"
 #include "manager/store/volumes/volume_recovery.h"
 #include "manager/store/volumes/volume_standby.h"
 
-/* A release gives up all that the task has on the node, so a copy of any of those counts. */
-static char *advice_for_task(const struct store *s, const struct volume_reports *reports,
-                             const struct task *t, const VolumeRecord *r, const char *name,
-                             struct id node)
+/* Adds what the failover policy does once its time is over. */
+static void add_policy(struct buf *out, const struct volume_start *st)
 {
-    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
-    char *advice = volume_choice_advice(s, reports, r, name, node);
-    for (size_t i = 0; i < uses.n && advice == NULL; i++) {
-        const char *other = uses.v[i].name;
-        const VolumeRecord *its = volume_record(s, other);
-        if (strcmp(other, name) != 0 &&
-            id_equal(volume_home(s, its, store_task_service(s, t), t->slot, other), node))
-            advice = volume_choice_advice(s, reports, its, other, node);
-    }
-    return advice;
-}
-
-/* Adds how the task can go on without its copy on `node`, the way that loses least first. */
-static void add_ways_out(struct buf *out, const struct store *s,
-                         const struct volume_reports *reports, const struct task *t,
-                         const VolumeRecord *r, const char *name, struct id node)
-{
-    const struct service *svc = store_task_service(s, t);
-    int64_t failover_ns = volume_failover_ns(svc);
-    const struct service *slowest =
-        volume_standby_slowest_user(s, reports, name, volume_copy_on(r, node));
-    if (slowest != NULL && volume_failover_ns(slowest) > failover_ns) {
+    struct start_facts f = st->facts;
+    if (f.failover_ns > volume_failover_ns(store_task_service(st->store, st->task))) {
         buf_adds(out, "another service shares the standby, and its " VOLUME_FAILOVER_LABEL
                       " is longer or never; ");
-    } else if (failover_ns != VOLUME_FAILOVER_NEVER) {
-        CLEANUP(freep) char *limit = units_duration_text(failover_ns);
-        buf_addf(out, "the limit is %s; ", limit);
-        if (standby_awaits_fence(s, volume_copy_on(r, node)))
-            buf_adds(out, "the standby takes over by itself only once the task is fenced; ");
+        return;
     }
-    volume_recovery_caution(s, reports, name, node, out);
-    bool can_release = store_has_level(s, STORE_LEVEL_VOLUMES);
-    CLEANUP(freep)
-    char *advice = can_release ? advice_for_task(s, reports, t, r, name, node) : NULL;
+    if (f.failover_ns == VOLUME_FAILOVER_NEVER)
+        return;
+    f.lost_for_ns = f.failover_ns;
+    enum start_verdict verdict = start_rule(&f);
+    CLEANUP(freep) char *limit = units_duration_text(f.failover_ns);
+    CLEANUP(freep) char *age_max = units_duration_text(f.standby_age_ns_max);
+    if (verdict == WAIT_WITH_OLD_STANDBY)
+        buf_addf(out, "the standby is older than " VOLUME_MAX_AGE_LABEL " (%s); ", age_max);
+    else if (verdict == START_ON_STANDBY && f.standby_age_ns < 0 &&
+             f.standby_age_ns_max < INT64_MAX)
+        buf_addf(out, "the limit is %s, for a standby at most %s old; ", limit, age_max);
+    else if (verdict != WAIT_FOR_CHOICE)
+        buf_addf(out, "the limit is %s; ", limit);
+    if (verdict == WAIT_FOR_FENCE && f.standby == STANDBY_USABLE)
+        buf_adds(out, "the standby takes over by itself only once the task is fenced; ");
+}
+
+/* Adds how the task can go on without its copy, the way that loses least first. */
+static void add_ways_out(struct buf *out, const struct volume_start *st)
+{
+    volume_recovery_caution(st->store, st->reports, st->worst, st->home, out);
+    bool can_release = store_has_level(st->store, STORE_LEVEL_VOLUMES);
+    CLEANUP(freep) char *advice = can_release ? volume_start_advice(st) : NULL;
     if (advice != NULL)
         buf_adds(out, advice);
     else if (can_release)
-        buf_addf(out, "to start elsewhere without its data, run: swarm volume release %s", name);
+        buf_addf(out, "to start elsewhere without its data, run: swarm volume release %s%s",
+                 st->facts.has_own_files ? "--empty " : "", st->worst);
     else
         buf_addf(out,
                  "to start elsewhere without its data, run: swarm service update --label-add "
                  "%s=0s %s",
-                 VOLUME_FAILOVER_LABEL, svc->o->spec->name);
+                 VOLUME_FAILOVER_LABEL, store_task_service(st->store, st->task)->o->spec->name);
 }
 
-char *volume_wait_for_node(const struct store *s, const struct volume_reports *reports,
-                           const struct task *t, const VolumeRecord *r, const char *name,
-                           struct id node)
+static void add_node(struct buf *out, const struct volume_start *st, const char *host)
 {
-    const struct node *n = store_node(s, node);
-    const char *host = volume_node_name(s, r, node);
-    const char *state = n == NULL                ? "was removed"
-                        : n->o->left             ? "has left the swarm"
-                        : volume_node_is_lost(n) ? "is down"
-                                                 : "is not ready";
-    struct buf out = {0};
-    if (n == NULL && strcmp(host, volume_node_name(s, NULL, node)) == 0) { /* it has no name */
-        buf_addf(&out, "waiting for node %s, which holds volume %s and is not in the swarm; ",
-                 id_text(node).s, name);
-    } else {
-        buf_addf(&out, "waiting for node %s, which holds volume %s and %s; ", host, name, state);
-    }
-    add_ways_out(&out, s, reports, t, r, name, node);
-    return buf_steal_str(&out);
+    const struct node *n = store_node(st->store, st->home);
+    bool is_unknown = n == NULL && strcmp(host, volume_node_name(st->store, NULL, st->home)) == 0;
+    const char *state = is_unknown                          ? "is not in the swarm"
+                        : n == NULL                         ? "was removed"
+                        : n->o->left                        ? "has left the swarm"
+                        : st->facts.own == COPY_NODE_DOWN   ? "is down"
+                        : st->facts.own == COPY_DISK_FAILED ? "has a failed disk"
+                                                            : "is not ready";
+    const struct id_text id = id_text(st->home);
+    buf_addf(out, "waiting for node %s, which holds volume %s and %s; ", is_unknown ? id.s : host,
+             st->worst, state);
 }
 
-char *volume_wait_for_missing(const struct store *s, const struct volume_reports *reports,
-                              const struct task *t, const VolumeRecord *r, const char *name,
-                              struct id node)
+char *volume_wait_for_copy(const struct volume_start *st)
 {
+    enum copy_status own = st->facts.own;
+    if (own <= COPY_UNCONFIRMED)
+        return NULL;
+    const VolumeRecord *r = volume_start_record(st, st->worst);
+    const char *host = volume_node_name(st->store, r, st->home);
+    if (own == COPY_PROMOTING)
+        return volume_standby_wait(st->store, st->reports, st->worst, volume_copy_on(r, st->home));
     struct buf out = {0};
-    buf_addf(&out, "no suitable node (volume %s is no longer on node %s); ", name,
-             volume_node_name(s, r, node));
-    add_ways_out(&out, s, reports, t, r, name, node);
+    if (own == COPY_MOVED_AWAY)
+        buf_addf(&out,
+                 "no suitable node (volume %s has moved from node %s to a node that no longer has "
+                 "it, or is not in the swarm); ",
+                 st->worst, host);
+    else if (own == COPY_MISSING)
+        buf_addf(&out, "no suitable node (volume %s is no longer on node %s); %s", st->worst, host,
+                 volume_reports_vanished(st->reports, st->home, st->worst)
+                     ? "mount its disk there, or restore it; "
+                     : "");
+    else
+        add_node(&out, st, host);
+    if (own != COPY_MOVED_AWAY)
+        add_policy(&out, st);
+    add_ways_out(&out, st);
     return buf_steal_str(&out);
 }
 
@@ -182,10 +187,13 @@ char *volume_wait_of_task(const struct store *s, const struct volume_reports *re
         return NULL;
     if (t->state < TASK_STATE__ASSIGNED)
         return progress_of_task(s, reports, t);
-    if (!volume_node_is_lost(store_node(s, t->node_id)))
-        return NULL;
-    CLEANUP(freep) char *name = task_held_volume(s, t);
-    if (name == NULL)
-        return NULL;
-    return volume_wait_for_node(s, reports, t, volume_record(s, name), name, t->node_id);
+    const struct node *n = store_node(s, t->node_id);
+    const VolumeReport *said = volume_reports_of(reports, t->node_id);
+    if (!volume_node_is_lost(n) && !node_has_failed_disk(n) &&
+        (said == NULL || said->n_vanished == 0))
+        return NULL; /* a list of all tasks asks for each */
+    CLEANUP(volume_start_done)
+    struct volume_start st = {.store = s, .reports = reports, .task = t, .home = t->node_id};
+    volume_start_gather(&st);
+    return st.facts.own >= COPY_MISSING ? volume_wait_for_copy(&st) : NULL;
 }

@@ -1,4 +1,4 @@
-"""A database stays with its volume, and the volume goes along: the commands of docs/stateful-services.md.
+"""A database stays with its volume, and the volume goes along: the commands of docs/reference/volumes.md.
 
 The tests follow one service through its life, in order. h1 manages; h2 and h3 are workers.
 """
@@ -14,7 +14,7 @@ from lib.services import node_id, running, tasks_of
 from lib.wait import wait_until
 
 PATIENCE_S = 60
-MANUAL = pathlib.Path(ROOT, "docs", "stateful-services.md").read_text(encoding="utf-8")
+MANUAL = pathlib.Path(ROOT, "docs", "reference", "volumes.md").read_text(encoding="utf-8")
 
 
 def documented(lab, command):
@@ -85,7 +85,7 @@ def swarm(lab):
 
 def test_an_update_keeps_the_task_with_its_data(swarm):
     before = serving(swarm, "h2")
-    documented(swarm, "swarm service update --force db")
+    swarm.swarm("h1", "service", "update", "--force", "db")
     assert serving(swarm, "h2") != before
     assert shell(swarm, "h2", "cat /data/rows") == "precious\n"
     header, row = documented(swarm, "swarm volume ls").stdout.splitlines()
@@ -152,6 +152,7 @@ def test_the_last_copy_within_reach_is_neither_pruned_nor_passed_over(swarm):
     assert "pgdata on h3 was kept" in documented(swarm, "swarm volume prune --superseded --force").stderr
     assert "was kept" in swarm.api("h1").delete("/swarm.v1/volumes/pgdata?node=h3&superseded=1").json["message"]
     assert "pgdata was kept" in swarm.swarm("h3", "volume", "prune", "-af").stderr
+    assert "add --empty" in refusal(swarm, "volume", "release", "pgdata")
     assert "run: swarm volume release --to h3 pgdata" in swarm.swarm("h1", "service", "ps", "--no-trunc", "db").stdout
     documented(swarm, "swarm volume release --to h3 pgdata")
     assert shell(swarm, "h3", "cat /data/rows") == "precious\nmore\n"
@@ -170,7 +171,7 @@ def test_mistakes_are_refused_and_lose_nothing(swarm):
     assert "no node has a volume named nothing" in refusal(swarm, "volume", "move", "nothing", "h2")
     assert "not found" in refusal(swarm, "volume", "move", "pgdata", "h9")
     assert "invalid filter" in refusal(swarm, "volume", "ls", "--filter", "colour=red")
-    for label in ("swarm.volume.failover", "swarm.volume.pin"):
+    for label in ("swarm.volume.failover", "swarm.volume.failover-max-age", "swarm.volume.pin"):
         assert f"label {label}:" in refusal(swarm, "service", "update", "--label-add", f"{label}=maybe", "db")
     assert serving(swarm, "h3") == before
 

@@ -116,10 +116,10 @@ START_TEST(after_a_release_the_old_copy_is_never_taken_for_the_current_one)
 }
 END_TEST
 
-START_TEST(several_replicas_spread_and_go_on_after_a_minute_with_an_event)
+START_TEST(several_replicas_spread_and_go_on_after_their_limit_with_an_event)
 {
     struct rig *r = rig_new();
-    deploy(r, with_volume(given_spec("web", 3), "cache"));
+    deploy(r, with_label(with_volume(given_spec("web", 3), "cache"), VOLUME_FAILOVER_LABEL, "1m"));
     ck_assert_str_eq(nodes_of(r, "web"), "abc");
     given_node_state(r->g, "a", DOWN);
     run_for(r, 59000);
@@ -474,7 +474,8 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           a_service_deployed_again_waits_for_its_old_container_to_stop,
           one_replica_waits_for_its_node_and_keeps_its_task,
           after_a_release_the_old_copy_is_never_taken_for_the_current_one,
-          several_replicas_spread_and_go_on_after_a_minute_with_an_event, labels_choose_otherwise,
+          several_replicas_spread_and_go_on_after_their_limit_with_an_event,
+          labels_choose_otherwise,
           a_new_service_goes_where_its_volume_exists_also_under_a_new_leader,
           a_renamed_service_gets_the_copy_that_was_used_last,
           services_share_a_volume_unless_constraints_keep_them_apart,

@@ -128,6 +128,8 @@ static inline bool rig_step_task(struct rig *r)
             next = TASK_STATE__REJECTED;
         if (next == TASK_STATE__REJECTED && r->rejects_late)
             (void)volume_host_start(&r->hosts, h, s, t);
+        if (next == TASK_STATE__RUNNING && volume_host_lacks_data(h, s, t))
+            next = TASK_STATE__REJECTED;
         if (next == TASK_STATE__RUNNING && !volume_host_start(&r->hosts, h, s, t))
             continue;
         if (task_state_is_over(next))
