@@ -163,6 +163,7 @@ int host_description_init(struct agent *g, struct err *e)
     g->description.resources = &g->resources;
     g->description.engine = &g->engine;
     g->description.defers_host_ports = true;
+    g->description.readdresses_held = true;
     g->description.node_local_networks = true;
     g->description.routes_ingress_subnets = true;
     g->description.mounts_images = true;

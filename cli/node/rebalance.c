@@ -14,6 +14,7 @@
 #include "cli/base/summary.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
+#include "cli/volume/volume.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -26,9 +27,10 @@ struct run {
     struct app *a;
     const struct opts *o;
     uint64_t parallelism, moves_max;
-    int64_t delay_ms, deadline_ms;
+    int64_t delay_ms, deadline_ms, next_batch_ms;
     struct outage outage;
-    json_t *held; /* by service id: said once */
+    json_t *held;    /* by service id: said once */
+    json_t *members; /* the names of those that were moved, as keys */
     size_t planned, begun, moved, stayed;
     bool has_more; /* than was listed, or made */
 };
@@ -39,7 +41,7 @@ struct move {
     char *successor;  /* its id; NULL: not known yet */
     int64_t began_ns; /* by our clock, if the successor's record does not say */
     bool was_sent;    /* without an answer: it may have begun */
-    bool is_over;
+    bool has_begun, has_volumes_moved, is_over;
 };
 
 static int read_duration(const struct opts *o, const char *flag, int64_t *ret_ms, struct err *e)
@@ -100,6 +102,7 @@ static int get_plan(struct run *r, const char *from, json_t **ret, struct err *e
     query_init(&q, "/swarm.v1/rebalance", NULL);
     query_add(&q, "services", buf_str(&names));
     query_add(&q, "from", from);
+    query_add(&q, "members", "1");
     int rv = app_get(r->a, query_path(&q), ret, e);
     while (r->begun > 0 && bears(r, rv, e))
         rv = app_get(r->a, query_path(&q), ret, e);
@@ -222,8 +225,13 @@ static int begin(struct run *r, struct move *m, struct err *e)
     char *slot =
         xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(json_get(m->planned, "Slot")));
     struct query q;
-    query_init(&q, "/swarm.v1/services/%s/move", spec_text(m->planned, "ServiceID"));
-    query_add(&q, "slot", slot);
+    const char *volume = spec_text(m->planned, "Volume");
+    if (volume[0] != '\0') {
+        query_init(&q, "/swarm.v1/volumes/%s/move", volume);
+    } else {
+        query_init(&q, "/swarm.v1/services/%s/move", spec_text(m->planned, "ServiceID"));
+        query_add(&q, "slot", slot);
+    }
     query_add(&q, "from", spec_text(m->planned, "From.ID"));
     query_add(&q, "to", spec_text(m->planned, "To.ID"));
     int rv = client_json(r->a->client, "POST", query_path(&q), NULL, &answer, e);
@@ -236,7 +244,8 @@ static int begin(struct run *r, struct move *m, struct err *e)
         return end_unmoved(r, m, EXIT_ERROR, e->msg);
     if (rv < 0)
         return rv;
-    m->successor = xstrdup(spec_text(answer, "ID"));
+    m->has_begun = true;
+    m->successor = volume[0] == '\0' ? xstrdup(spec_text(answer, "ID")) : NULL;
     m->began_ns = app_now_ns();
     tell_move(r, "begun", m->planned, spec_text(m->planned, "Reason"));
     return 0;
@@ -301,8 +310,52 @@ static int end_overtaken(struct run *r, struct move *m, const json_t *old, struc
     return end_unmoved(r, m, EXIT_CONFLICT, why);
 }
 
+/* Finds the task that the swarm starts where the member's volumes have arrived. */
+static int find_successor(struct run *r, struct move *m, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *tasks = NULL;
+    struct query q;
+    query_init(&q, "/tasks", NULL);
+    query_filter(&q, "service", spec_text(m->planned, "ServiceID"));
+    int rv = app_get(r->a, query_path(&q), &tasks, e);
+    query_done(&q);
+    bool has_slot = false;
+    size_t i;
+    json_t *task;
+    json_array_foreach(tasks, i, task) {
+        if (spec_number(task, "Slot") != spec_number(m->planned, "Slot"))
+            continue;
+        has_slot = true;
+        if (m->successor == NULL && is_wanted(task) &&
+            spec_says(task, "NodeID", spec_text(m->planned, "To.ID")))
+            m->successor = xstrdup(spec_text(task, "ID"));
+    }
+    if (rv == ERR_NOT_FOUND || (rv == 0 && !has_slot))
+        return end_unmoved(r, m, EXIT_CONFLICT, "the service was removed or scaled down");
+    return rv;
+}
+
+static int look_at_volumes(struct run *r, struct move *m, struct err *e)
+{
+    if (m->has_volumes_moved)
+        return find_successor(r, m, e);
+    CLEANUP(json_decrefp) json_t *copies = NULL;
+    const char *name = spec_text(m->planned, "Volume");
+    int rv = app_getf(r->a, "/swarm.v1/volumes/%s", name, &copies, e);
+    if (rv < 0)
+        return rv;
+    rv = volume_move_outcome(r->a, copies, name, spec_text(m->planned, "From.ID"),
+                             spec_text(m->planned, "To.ID"), e);
+    if (rv == ERR_UNKNOWN)
+        return end_unmoved(r, m, EXIT_ROLLED_BACK, e->msg);
+    m->has_volumes_moved = rv == 0;
+    return rv < 0 ? rv : 0;
+}
+
 static int look(struct run *r, struct move *m, struct err *e)
 {
+    if (m->successor == NULL)
+        return look_at_volumes(r, m, e);
     CLEANUP(json_decrefp) json_t *successor = NULL, *old = NULL, *node = NULL;
     int rv = get(r, "/tasks/%s", m->successor, &successor, e);
     if (rv < 0 || (is_wanted(successor) && strcmp(task_list_state(successor), "running") != 0))
@@ -342,7 +395,7 @@ static int make_batch(struct run *r, const json_t *moves, size_t at, size_t n, s
             if (m->is_over || (code != 0 && !m->was_sent))
                 continue;
             do
-                rv = m->successor == NULL ? begin(r, m, e) : look(r, m, e);
+                rv = m->has_begun ? look(r, m, e) : begin(r, m, e);
             while (bears(r, rv, e));
             code = code == 0 && rv > 0 ? rv : code;
             open += !m->is_over;
@@ -355,25 +408,52 @@ static int make_batch(struct run *r, const json_t *moves, size_t at, size_t n, s
     for (size_t i = 0; i < n; i++) {
         if (batch[i].was_sent && !batch[i].is_over)
             tell_move(r, "open", batch[i].planned,
-                      batch[i].successor != NULL ? "its outcome is unknown"
-                                                 : "it may have started");
+                      batch[i].has_begun ? "its outcome is unknown" : "it may have started");
         free(batch[i].successor);
     }
     return rv < 0 ? rv : code;
+}
+
+static void await_delay(const struct run *r)
+{
+    while (app_monotonic_ms() < r->next_batch_ms && !is_late(r))
+        (void)poll(NULL, 0, 10);
 }
 
 static int make_moves(struct run *r, const json_t *moves, struct err *e)
 {
     int rv = 0;
     for (size_t at = 0, n = json_array_size(moves); at < n && rv == 0; at += r->parallelism) {
-        int64_t until_ms = app_monotonic_ms() + (r->begun > 0 ? r->delay_ms : 0);
-        while (app_monotonic_ms() < until_ms && !is_late(r))
-            (void)poll(NULL, 0, 10);
+        await_delay(r);
         if (r->begun > 0 && is_late(r))
             return err_set(e, ERR_TIMEOUT, "--timeout expired");
         rv = make_batch(r, moves, at, n - at < r->parallelism ? n - at : r->parallelism, e);
+        r->next_batch_ms = app_monotonic_ms() + r->delay_ms;
     }
     return rv;
+}
+
+/* A member moves alone, and first in its plan: the leader has then just seen all its peers run. It
+ * moves once, even if it has not arrived where it was planned. True: plan again afterwards. */
+static bool cut_at_member(struct run *r, json_t *moves)
+{
+    for (size_t i = 0; i < json_array_size(moves);) {
+        const json_t *move = json_array_get(moves, i);
+        CLEANUP(freep) char *name = task_name(move);
+        if (json_get(move, "StopsMember") == NULL) {
+            i++;
+        } else if (json_object_get(r->members, name) != NULL) {
+            (void)json_array_remove(moves, i);
+            r->has_more = true;
+        } else {
+            if (i == 0)
+                (void)json_object_set_new(r->members, name, json_true());
+            while (json_array_size(moves) > (i > 0 ? i : 1))
+                (void)json_array_remove(moves, json_array_size(moves) - 1);
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A large swarm is planned in parts. `listed` gets the moves of a dry run. */
@@ -384,6 +464,7 @@ static int go_through_plans(struct run *r, json_t *listed, struct err *e)
         CLEANUP(json_decrefp) json_t *plan = NULL;
         size_t i;
         json_t *held;
+        await_delay(r);
         int rv = get_plan(r, from, &plan, e);
         if (rv < 0)
             return rv;
@@ -391,6 +472,7 @@ static int go_through_plans(struct run *r, json_t *listed, struct err *e)
         bool is_cut = json_is_true(json_get(plan, "IsCut")), is_dry = opts_switch(r->o, "dry-run");
         json_array_foreach(json_get(plan, "Held"), i, held)
             (void)json_object_set(r->held, spec_text(held, "ServiceID"), held);
+        is_cut = (!is_dry && cut_at_member(r, moves)) || is_cut;
         bool is_enough = json_array_size(moves) > r->moves_max - r->planned;
         while (json_array_size(moves) > r->moves_max - r->planned)
             (void)json_array_remove(moves, json_array_size(moves) - 1);
@@ -413,8 +495,9 @@ static int go_through_plans(struct run *r, json_t *listed, struct err *e)
 
 static int rebalance(struct app *a, const struct opts *o, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *listed = json_array(), *held = json_object();
-    struct run r = {.a = a, .o = o, .held = held};
+    CLEANUP(json_decrefp)
+    json_t *listed = json_array(), *held = json_object(), *members = json_object();
+    struct run r = {.a = a, .o = o, .held = held, .members = members};
     int rv = read_flags(&r, e);
     if (rv == 0)
         rv = go_through_plans(&r, listed, e);
@@ -428,8 +511,7 @@ static int rebalance(struct app *a, const struct opts *o, struct err *e)
 static const struct flag own[] = {
     {"dry-run", 0, FLAG_SWITCH, NULL, "List the planned moves and their reasons; change nothing",
      NULL},
-    {"apply", 0, FLAG_SWITCH, NULL, "Perform the moves; each task stops once its replacement runs",
-     NULL},
+    {"apply", 0, FLAG_SWITCH, NULL, "Perform the moves", NULL},
     {"parallelism", 0, FLAG_TEXT, "uint", "Number of simultaneous moves (default 1)", "1"},
     {"delay", 0, FLAG_TEXT, "duration", "Delay between batches of moves (default 1s)", "1s"},
     {"max-moves", 0, FLAG_TEXT, "uint", "Maximum number of moves (0 = unlimited)", "0"},

@@ -32,6 +32,10 @@ int volume_list(struct app *a, const struct opts *o, struct err *e);
 /* volume_move.c */
 extern const struct flag volume_move_flags[], volume_release_flags[];
 int volume_move(struct app *a, const struct opts *o, struct err *e);
+/* From the answer of GET /swarm.v1/volumes/NAME, and two node ids. 1: the move is under way; 0: it
+ * has succeeded, and its warnings are printed; else why it has failed. */
+int volume_move_outcome(struct app *a, const json_t *answer, const char *name, const char *from,
+                        const char *to, struct err *e);
 int volume_release(struct app *a, const struct opts *o, struct err *e);
 
 #endif

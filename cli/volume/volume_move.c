@@ -95,6 +95,16 @@ static int outcome(const json_t *source, const json_t *target, const char *name,
                    target != NULL ? "; --force renames the target's volume" : "");
 }
 
+int volume_move_outcome(struct app *a, const json_t *answer, const char *name, const char *from,
+                        const char *to, struct err *e)
+{
+    const json_t *source = copy_on(answer, from);
+    if (source != NULL && spec_says(source, "Move.TargetID", to))
+        return 1;
+    int rv = outcome(source, copy_on(answer, to), name, e);
+    return rv < 0 ? rv : report_omissions(a, from, to, e);
+}
+
 static int wait_for_move(struct app *a, const struct opts *o, const char *from, const char *to,
                          struct err *e)
 {
@@ -108,11 +118,10 @@ static int wait_for_move(struct app *a, const struct opts *o, const char *from, 
             continue;
         if (rv < 0)
             return rv;
+        rv = volume_move_outcome(a, answer, o->args[0], from, to, e);
+        if (rv <= 0)
+            return rv;
         const json_t *source = copy_on(answer, from);
-        if (source == NULL || !spec_says(source, "Move.TargetID", to)) {
-            rv = outcome(source, copy_on(answer, to), o->args[0], e);
-            return rv < 0 ? rv : report_omissions(a, from, to, e);
-        }
         if (opts_switch(o, "quiet") || spec_says(source, "Move.Message", told) ||
             (spec_says(source, "Move.Step", step) && now_ms - told_ms < PROGRESS_MS))
             continue;

@@ -349,9 +349,12 @@ static void allocate_task(struct allocator *a, Change *c, const struct service *
     bool is_stable = slot_address_is_on(a->store, svc);
     if (is_stable && awaits_slot_address(a, c, t))
         return;
+    bool takes_kept =
+        is_stable || (svc->o->n_withdrawn > 0 && slot_address_is_inherited(a->store, svc) &&
+                      slot_address_blocker(a->store, t) == NULL);
     for (uint32_t i = 0; i < t->spec->n_networks; i++) {
         struct id network = t->spec->networks[i];
-        numbers[i] = is_stable ? slot_address_kept_for(svc, t, network) : 0;
+        numbers[i] = takes_kept ? slot_address_kept_for(svc, t, network) : 0;
         if (numbers[i] == 0)
             numbers[i] = networks_take(&a->networks, network, t->id);
         if (numbers[i] == 0) {

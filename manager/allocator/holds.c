@@ -48,7 +48,8 @@ struct hold *holds_on(const struct holds *h, struct id network, size_t *ret_n)
     size_t n = 0;
     for (size_t it = 0; map_next(&h->services, &it, &key, NULL) != NULL;) {
         const struct service *svc = store_service(h->store, id_of_key(key));
-        if (svc == NULL || slot_address_is_on(h->store, svc))
+        if (svc == NULL || slot_address_is_on(h->store, svc) ||
+            slot_address_is_inherited(h->store, svc))
             continue;
         all = xreallocarray(all, n + svc->o->n_withdrawn + 1, sizeof(*all));
         for (size_t i = 0; i < svc->o->n_withdrawn; i++) {
@@ -83,9 +84,10 @@ void holds_expire(struct holds *h, int64_t now_ns, Change *c)
         }
         int64_t hold_ns = withdrawn_hold_ns(svc);
         bool is_stable = slot_address_is_on(h->store, svc);
+        bool keeps = is_stable || slot_address_is_inherited(h->store, svc);
         for (size_t i = 0; i < svc->o->n_withdrawn && change_bytes(c) < CHANGE_BYTES_GOOD; i++) {
             const WithdrawnAddress *w = svc->o->withdrawn[i];
-            if (is_stable && slot_address_is_awaited(h->store, svc, w))
+            if (keeps && slot_address_is_awaited(h->store, svc, w))
                 continue;
             if (!is_stable && !is_over(h, w->since_ns, hold_ns, now_ns))
                 break; /* the oldest come first */

@@ -37,7 +37,8 @@ static bool is_task_of_interest(const struct endpoints *e, const struct store_ev
     enum standing is = standing_of(ev->state, ev->desired);
     if (ev->type == STORE_CREATED && is == ABSENT)
         return false;
-    if (ev->type == STORE_UPDATED && (ev->changed & (CHANGED_NODE | CHANGED_FAILING)) == 0 &&
+    if (ev->type == STORE_UPDATED &&
+        (ev->changed & (CHANGED_NODE | CHANGED_FAILING | CHANGED_ADDRESSES)) == 0 &&
         is == standing_of(ev->old_state, ev->old_desired))
         return false;
     if (ev->type == STORE_REMOVED)

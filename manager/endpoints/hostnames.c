@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/member.h"
 #include "proto/dns_name.h"
 #include "proto/spec/stack_label.h"
 #include "proto/spec/task_template.h"
@@ -139,19 +139,8 @@ const char *hostnames_stack(const struct service *svc)
     return stack_of_labels(svc->o->spec->labels, svc->o->spec->n_labels);
 }
 
-/* The length of an image reference without its tag and digest. */
-static size_t repository_len(const char *image)
-{
-    size_t n = strcspn(image, "@");
-    const char *slash = memrchr(image, '/', n);
-    const char *last = slash != NULL ? slash : image;
-    return (size_t)(last - image) + strcspn(last, ":@");
-}
-
 uint64_t hostnames_peer_group(const struct service *svc)
 {
-    if (!is_in_stack_with_hostname(svc))
-        return 0;
-    const char *image = svc->spec->spec->container->image;
-    return hash_bytes(image, repository_len(image), 0) | 1;
+    const ServiceSpec *spec = svc->o->spec;
+    return is_in_stack_with_hostname(svc) || spec_has_members(spec) ? member_group(spec) : 0;
 }

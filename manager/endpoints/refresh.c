@@ -13,6 +13,7 @@
 #include "manager/store/change/change.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/member.h"
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/rules/sticky.h"
@@ -98,11 +99,17 @@ static uint32_t *withdrawn_on(const Service *o, struct id network, size_t *ret_n
     return addresses;
 }
 
+/* Who calls such a slot must not reach another. */
+static bool slots_own_addresses(const struct endpoints *e, const struct service *svc)
+{
+    return slot_address_is_on(e->store, svc) || slot_address_is_implied(svc->o->spec);
+}
+
 /* Whether connections to a task that does not serve go to the service's other tasks. */
 static bool forwards(const struct endpoints *e, const struct net_table *t,
                      const struct service *svc)
 {
-    return t != e->ingress && withdrawn_hold_ns(svc) > 0 && !slot_address_is_on(e->store, svc);
+    return t != e->ingress && withdrawn_hold_ns(svc) > 0 && !slots_own_addresses(e, svc);
 }
 
 static struct row *put_service(struct endpoints *e, struct net_table *t, const struct service *svc)
@@ -131,13 +138,14 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     r.vip = vip_on(svc->o, t->network);
     CLEANUP(freep) uint32_t *withdrawn = withdrawn_on(svc->o, t->network, &r.n_withdrawn);
     r.withdrawn = withdrawn;
-    if (slot_address_is_on(e->store, svc)) /* who calls a slot must not reach another */
+    if (slots_own_addresses(e, svc))
         r.n_withdrawn = 0;
     const ServiceSpec *spec = svc->o->spec;
     /* A failing task keeps a hostname of its own, and who calls that must not reach another. */
     const ContainerSpec *c = svc->spec->spec->container;
     r.forwards = forwards(e, t, svc) && (c == NULL || strstr(c->hostname, "{{") == NULL);
     r.is_sticky = sticky_is_on(spec);
+    r.is_member = spec_has_members(spec);
     KeyValue *policy[NETWORK_POLICY_RULES_MAX + 1];
     if (t == e->ingress) {
         r.ports = ports = published_ports(svc->o, &r.n_ports);
@@ -262,6 +270,8 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.esp = t->is_encrypted ? h->esp : 0;
     r.given_up =
         h->is_down && task_desired(task) >= TASK_STATE__SHUTDOWN && !task_is_attachment(task);
+    r.keeps_hostname = task_state(task) >= TASK_STATE__STARTING && !r.serving && !r.starting &&
+                       !r.given_up && spec_has_members(store_task_service(e->store, task)->o->spec);
     r.liveness_key = h->liveness_key;
     struct endpoint_settings settings;
     TaskAddresses chosen;

@@ -131,8 +131,9 @@ static void tell_choice(const struct asked *a, uint32_t takers, struct buf *out)
     bool is_preferred =
         a->wish.affinity != NULL &&
         affinity_score(a->wish.affinity, a->next, 0) > affinity_score(a->wish.affinity, a->here, 0);
-    if (a->next == a->here || (!fails && !is_preferred && parted == NULL && own == other &&
-                               a->here->wanted == a->next->wanted)) {
+    bool is_gathered = peers_load(&a->wish.peers, a->here) > peers_load(&a->wish.peers, a->next);
+    if (a->next == a->here || (!fails && !is_preferred && !is_gathered && parted == NULL &&
+                               own == other && a->here->wanted == a->next->wanted)) {
         buf_addf(out,
                  "of the %" PRIu32 " eligible nodes none is a better choice%s: not counting this "
                  "task, this one has %" PRIu32 " of the service's tasks, and %" PRIu32 " in all",
@@ -145,6 +146,8 @@ static void tell_choice(const struct asked *a, uint32_t takers, struct buf *out)
         buf_adds(out, ", because the service has failed here repeatedly");
     else if (is_preferred)
         buf_adds(out, ", because affinity prefers it");
+    else if (is_gathered)
+        buf_addf(out, ", because its peer %s runs here", peers_name_on(&a->wish.peers, a->here));
     else if (parted != NULL)
         buf_addf(
             out,

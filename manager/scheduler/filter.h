@@ -10,6 +10,7 @@
 #include "common/buf.h"
 #include "manager/scheduler/affinity.h"
 #include "manager/scheduler/node_list.h"
+#include "manager/scheduler/peers.h"
 #include "manager/scheduler/views/nodeset.h"
 #include "manager/store/rules/constraint.h"
 
@@ -40,6 +41,7 @@ struct wish {
     struct volume_nodes volume_nodes;
     const ServiceSpec *templated; /* its service, if its templates read node labels; else NULL */
     struct affinity *affinity;    /* from wish_add_affinity(); NULL: no rule concerns it */
+    struct peers peers;           /* likewise */
 };
 
 /* Borrows `spec`. `svc` is its service: a start-first update has the old tasks beside the new, so

@@ -167,6 +167,19 @@ static void read_counts(const struct picker *p, uint32_t *of_service, bool *fail
     }
 }
 
+/* Adds peers_load() of every node, by index. */
+static void add_peers(const struct picker *p, uint32_t *of_service)
+{
+    for (size_t i = 0; i < p->wish->peers.n; i++) {
+        const struct peer *peer = &p->wish->peers.v[i];
+        for (const struct spec_counts *c = counts_of_service(&p->set->counts, peer->service.id);
+             c != NULL; c = c->next) {
+            add_counters(of_service, &c->of[COUNT_WANTED], (int)peer->weight);
+            add_counters(of_service, &c->of[COUNT_PAIRED], -(int)peer->weight);
+        }
+    }
+}
+
 /* Keeps those of the `n` nodes that affinity prefers most. Returns their number. */
 static size_t keep_preferred(struct picker *p, size_t n)
 {
@@ -195,6 +208,7 @@ static void fill(struct picker *p)
     CLEANUP(freep) uint32_t *of_service = xcalloc(set->n_indexes + 1, sizeof(*of_service));
     CLEANUP(freep) bool *fails = xcalloc(set->n_indexes + 1, sizeof(*fails));
     read_counts(p, of_service, fails);
+    add_peers(p, of_service);
     size_t n = 0;
     uint32_t refused[FILTERS + 1] = {0};
     for (size_t i = 0; i < set->n; i++) { /* with no branch that a constraint would mispredict */

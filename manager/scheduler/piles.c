@@ -6,10 +6,13 @@
 #include "common/mem.h"
 #include "manager/scheduler/eligible.h"
 #include "manager/scheduler/rebalance.h"
+#include "manager/store/rules/member.h"
 #include "manager/store/rules/pass.h"
 #include "manager/store/rules/rollout.h"
 
 #define COUNTS_PER_VISIT 8 /* so many nodes' counts are read in the time of a visit */
+
+#define ON_REQUEST "members of a cluster move only on request: run `swarm rebalance --apply`"
 
 /* The tasks of the service's present spec, by node; never NULL. */
 static const struct counters *counts_of(struct nodeset *set, const struct service *svc)
@@ -80,6 +83,8 @@ static const struct node_view *find_empty(const struct nodeset *set, const struc
 /* Why the service's tasks on the node stay, whichever other node there is; NULL: one may move. */
 static char *why_unmovable(const struct store *s, const struct service *svc, const struct node *n)
 {
+    if (relocation_moves_volumes(svc))
+        return xstrdup(ON_REQUEST);
     char *why = relocation_hindrance(svc);
     const char *risk = NULL;
     if (why != NULL)
@@ -131,6 +136,26 @@ static char *describe(struct nodeset *set, const struct service *svc)
     return buf_steal_str(&out);
 }
 
+/* The same for a member whose peers are other services. */
+static char *describe_member(struct nodeset *set, const struct service *svc)
+{
+    const struct counter own = fullest(set, counts_of(set, svc));
+    CLEANUP(wish_done) struct wish wish = {0};
+    wish_init(&wish, set->store, svc, svc->spec);
+    wish_add_affinity(&wish, set, svc);
+    const struct node_view *here = own.count > 0 ? set->by_index[own.key] : NULL;
+    const uint32_t load = here != NULL ? peers_load(&wish.peers, here) : 0;
+    for (size_t i = 0; i < set->n && load >= PEERS_MAX; i++) { /* the names leave no doubt */
+        const struct node_view *v = set->views[i];
+        store_add_visits(set->store, 1);
+        if (filter_first_refusal(v, &wish) == FILTERS && peers_load(&wish.peers, v) < PEERS_MAX)
+            return xasprintf("shares %s with its peer %s, and %s has none: " ON_REQUEST,
+                             node_view_name(here), peers_name_on(&wish.peers, here),
+                             node_view_name(v));
+    }
+    return NULL;
+}
+
 void piles_list(struct nodeset *set, const struct rebalance_question *q, struct rebalance_plan *ret)
 {
     const uint64_t visits_end = store_visits(set->store) + PASS_VISITS_MAX;
@@ -140,6 +165,8 @@ void piles_list(struct nodeset *set, const struct rebalance_question *q, struct 
         char *why = relocation_is_automatic(svc) && !rollout_is_under_way(svc->o)
                         ? describe(set, svc)
                         : NULL;
+        if (spec_is_single_member(svc->o->spec) && !relocation_is_declined(svc))
+            why = describe_member(set, svc);
         if (why != NULL)
             ret->held[ret->n_held++] = (struct held_service){svc->id, why};
     }

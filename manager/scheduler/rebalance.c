@@ -6,6 +6,10 @@
 #include "common/mem.h"
 #include "manager/scheduler/filter.h"
 #include "manager/scheduler/views/nodeset.h"
+#include "manager/store/rules/member.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_record.h"
+#include "manager/store/volumes/volume_use.h"
 #include "proto/task_state.h"
 
 #define SPREADS_MAX 8 /* preferences of one service */
@@ -21,7 +25,7 @@ struct branch {
 /* A node, for one service. */
 struct place {
     struct node_view *view;
-    uint32_t of_service;
+    uint32_t of_service, of_peers;    /* the first includes the second */
     uint32_t branch[SPREADS_MAX + 1]; /* from the root down */
     uint32_t movable;                 /* the first of a list in `tasks` */
     bool takes, is_barred;
@@ -41,14 +45,15 @@ struct spread {
     uint32_t n_places, n_branches;
     size_t levels; /* preferences */
     bool is_moving, is_held;
-    bool may_repair; /* it is held, except for the tasks that break an affinity rule */
+    bool may_repair;    /* it is held, except for the tasks that break an affinity rule */
+    bool stops_members; /* a move stops a member, so none is made for the nodes' totals alone */
 };
 
 struct planning {
     struct nodeset *set;
     struct rebalance_plan *plan;
     uint64_t steps;
-    bool is_automatic;
+    bool is_automatic, moves_members;
 };
 
 static bool takes(const struct spread *s, const struct place *p)
@@ -62,8 +67,14 @@ static void ask_places(struct spread *s)
 {
     if (s->wish.affinity != NULL)
         affinity_recount(s->wish.affinity);
-    for (struct place *p = s->places; p < s->places + s->n_places; p++)
+    for (struct place *p = s->places; p < s->places + s->n_places; p++) {
+        uint32_t of_peers = peers_load(&s->wish.peers, p->view);
+        for (size_t level = 1; level <= s->levels; level++)
+            s->branches[p->branch[level]].of_service += of_peers - p->of_peers;
+        p->of_service += of_peers - p->of_peers;
+        p->of_peers = of_peers;
         p->takes = takes(s, p);
+    }
 }
 
 static void grow_branches(struct spread *s, struct place *p, struct map *index)
@@ -239,6 +250,12 @@ static char *reason_of(const struct spread *s, const struct gain *g)
     struct buf rule = {0};
     if (is_misplaced(s, g->from, &rule))
         return buf_steal_str(&rule);
+    if (g->by == s->levels && g->from->of_peers > 0)
+        return xasprintf("%s also has its peer %s", from,
+                         peers_name_on(&s->wish.peers, g->from->view));
+    if (g->by < s->levels && s->wish.peers.n > 0)
+        return xasprintf("fewer of its peers share the %s of %s",
+                         s->wish.spec->spec->placement->spread[g->by], to);
     uint32_t more = load(s, g->from, g->by), less = load(s, g->to, g->by);
     if (g->by >= s->levels)
         return xasprintf("%s has %" PRIu32 " %s, %s has %" PRIu32, from, more,
@@ -253,14 +270,17 @@ static void plan_move(struct planning *pl, struct spread *s, const struct gain *
 {
     struct place *from = g->from, *to = g->to;
     const struct movable *m = &s->tasks[from->movable];
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(pl->set->store, m->task);
     pl->plan->moves[pl->plan->n_moves++] =
         (struct planned_move){.task = m->task->id,
                               .from = from->view->id,
                               .to = to->view->id,
-                              .from_of_service = from->of_service,
-                              .to_of_service = to->of_service,
+                              .from_of_service = from->of_service - from->of_peers,
+                              .to_of_service = to->of_service - to->of_peers,
                               .from_tasks = from->view->wanted,
                               .to_tasks = to->view->wanted,
+                              .stops_member = s->stops_members,
+                              .volume = uses.n > 0 ? xstrdup(uses.v[0].name) : NULL,
                               .reason = reason_of(s, g)};
     from->movable = m->next;
     from->of_service--;
@@ -280,9 +300,9 @@ static void plan_move(struct planning *pl, struct spread *s, const struct gain *
 static void plan_service(struct planning *pl, struct spread *s, size_t round)
 {
     struct gain g;
+    const size_t by_last = round == 0 || s->stops_members ? s->levels : s->levels + 1;
     ask_places(s);
-    while (find_repair(s, &g) ||
-           (!s->is_held && find_move(s, round == 0 ? s->levels : s->levels + 1, &g))) {
+    while (find_repair(s, &g) || (!s->is_held && find_move(s, by_last, &g))) {
         pl->plan->is_cut =
             pl->plan->n_moves == REBALANCE_MOVES_MAX || pl->steps > REBALANCE_STEPS_MAX;
         if (pl->plan->is_cut)
@@ -290,6 +310,34 @@ static void plan_service(struct planning *pl, struct spread *s, size_t round)
         pl->steps += s->n_places * (s->levels + 1) * (s->levels + 1);
         plan_move(pl, s, &g);
     }
+}
+
+static bool is_whole(const struct nodeset *set, const struct service *svc)
+{
+    uint64_t running = 0;
+    for (const struct task *t = store_service_tasks(set->store, svc); t != NULL;
+         t = store_next_of_service(set->store, t)) {
+        if (t->desired != TASK_STATE__RUNNING || !task_runs_well(t))
+            continue;
+        const struct node *n = store_node(set->store, t->node_id);
+        running += n != NULL && n->o->state == NODE__STATE__READY &&
+                   task_volume_move(set->store, t) == NULL;
+    }
+    return running >= svc->o->spec->replicas && !rollout_is_under_way(svc->o);
+}
+
+/* Stopping a second member could cost the cluster its quorum. NULL: all of them run. */
+static char *why_no_member_may_stop(const struct planning *pl, const struct spread *s,
+                                    const struct service *svc)
+{
+    for (size_t i = 0; i <= s->wish.peers.n; i++) {
+        const struct service *other = i < s->wish.peers.n ? s->wish.peers.v[i].service.svc : svc;
+        if (!is_whole(pl->set, other))
+            return xasprintf("a task of %s is down, moving or being updated, and only one member "
+                             "may stop at a time; try again when all are running",
+                             other->o->spec->name);
+    }
+    return NULL;
 }
 
 /* Makes `s`, held if none of the service's tasks moves. Why is said if one would, or somebody has
@@ -307,7 +355,11 @@ static void consider(struct planning *pl, struct spread *s, const struct service
         return;
     }
     spread_init(s, pl, svc);
-    CLEANUP(freep) char *why = relocation_hindrance(svc);
+    s->stops_members = pl->moves_members && spec_has_members(svc->o->spec) &&
+                       (svc->o->spec->replicas > 1 || s->wish.peers.n > 0) &&
+                       (relocation_moves_volumes(svc) || relocation_stops_first(svc));
+    CLEANUP(freep)
+    char *why = s->stops_members ? why_no_member_may_stop(pl, s, svc) : relocation_hindrance(svc);
     if (why == NULL && s->is_moving)
         why = xstrdup("one of its tasks is being moved; try again when that has finished");
     if (why == NULL && preferences_of(svc) > SPREADS_MAX)
@@ -316,7 +368,7 @@ static void consider(struct planning *pl, struct spread *s, const struct service
     if (!s->is_held)
         return;
     ask_places(s);
-    s->may_repair = relocation_stops_first(svc);
+    s->may_repair = !s->stops_members && relocation_stops_first(svc);
     bool has_repair = find_repair(s, &g);
     if (has_repair ? !s->may_repair : is_named || s->is_moving || find_move(s, s->levels + 1, &g))
         pl->plan->held[pl->plan->n_held++] = (struct held_service){svc->id, STEAL(why)};
@@ -371,7 +423,7 @@ void rebalance_plan_automatic(struct nodeset *set, const struct service *svc,
 void rebalance_plan(struct nodeset *set, const struct rebalance_question *q,
                     struct rebalance_plan *ret)
 {
-    struct planning pl = {.set = set, .plan = ret};
+    struct planning pl = {.set = set, .plan = ret, .moves_members = q->moves_members};
     *ret = (struct rebalance_plan){.moves = xcalloc(REBALANCE_MOVES_MAX, sizeof(*ret->moves)),
                                    .held = xcalloc(q->n + 1, sizeof(*ret->held))};
     CLEANUP(freep) struct spread *spreads = xcalloc(q->n + 1, sizeof(*spreads));

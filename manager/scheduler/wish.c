@@ -73,11 +73,13 @@ void wish_init(struct wish *w, const struct store *store, const struct service *
 void wish_add_affinity(struct wish *w, struct nodeset *set, const struct service *svc)
 {
     w->affinity = affinity_new(set, svc->o->spec, w->spec);
+    w->peers = peers_of(set, svc->o->spec);
 }
 
 void wish_done(struct wish *w)
 {
     affinity_free(w->affinity);
+    free(w->peers.v);
     for (size_t i = 0; i < w->n_constraints; i++)
         constraint_done(&w->constraints[i]);
     free(w->constraints);

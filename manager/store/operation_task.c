@@ -163,6 +163,9 @@ static void done(struct store *s, struct moment now, struct touched *x, unsigned
     count(x->svc, x->t, 1);
     if (task_state_is_over(task_state(x->t)) && !task_state_is_over(x->state))
         withdrawn_add(s, x->t, x->state, now.at_ns);
+    else if (x->t->n_addresses > 0 && x->state == TASK_STATE__PENDING &&
+             x->t->state == TASK_STATE__ASSIGNED)
+        withdrawn_inherit(s, x->t);
     if (task_state(x->t) != x->state)
         changed |= CHANGED_STATUS | CHANGED_STATE;
     if (task_desired(x->t) != x->desired)
@@ -328,6 +331,17 @@ void advance_tasks(struct store *s, struct moment now, const AdvanceTasks *a)
     }
 }
 
+/* See slot_address_hand_over(). */
+static void readdress_held(struct store *s, struct moment now, const struct task *t)
+{
+    if (t->desired >= TASK_STATE__RUNNING || t->state >= TASK_STATE__STARTING ||
+        !store_has_level(s, STORE_LEVEL_OUTAGES))
+        return;
+    struct touched x = touch(s, t);
+    withdrawn_inherit(s, x.t);
+    done(s, now, &x, CHANGED_ADDRESSES);
+}
+
 void allocate_tasks(struct store *s, struct moment now, const AllocateTasks *a)
 {
     struct address_columns rest = ADDRESS_COLUMNS(a);
@@ -335,6 +349,10 @@ void allocate_tasks(struct store *s, struct moment now, const AllocateTasks *a)
         size_t n;
         const uint32_t *addresses = address_columns_next(&rest, i, &n);
         const struct task *t = task_at(s, a->task_ids, i);
+        if (t != NULL && n == 0 && t->n_addresses > 0) {
+            readdress_held(s, now, t);
+            continue;
+        }
         if (t == NULL || t->state != TASK_STATE__NEW || t->spec->n_networks != n)
             continue;
         struct touched x = touch(s, t);

@@ -7,6 +7,8 @@
 #include "common/text/units.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/member.h"
+#include "manager/store/withdrawn.h"
 
 bool slot_address_is_asked_for(const ServiceSpec *spec)
 {
@@ -22,6 +24,36 @@ bool slot_address_is_on(const struct store *s, const struct service *svc)
 {
     return slot_address_is_asked_for(svc->o->spec) && !service_is_deleted(svc) &&
            store_has_level(s, STORE_LEVEL_LIFETIME);
+}
+
+bool slot_address_is_implied(const ServiceSpec *spec)
+{
+    if (!spec_has_members(spec))
+        return false;
+    for (size_t i = 0; i < spec->n_labels; i++)
+        if (strcmp(spec->labels[i]->key, SLOT_ADDRESS_LABEL) == 0 ||
+            strcmp(spec->labels[i]->key, WITHDRAWN_LABEL) == 0)
+            return false;
+    return true;
+}
+
+bool slot_address_is_inherited(const struct store *s, const struct service *svc)
+{
+    return svc->o->spec->replicas <= SLOT_ADDRESS_REPLICAS_MAX &&
+           slot_address_is_implied(svc->o->spec) && !service_is_deleted(svc) &&
+           store_has_level(s, STORE_LEVEL_OUTAGES);
+}
+
+/* The leader decides this, and not the store: a manager that was upgraded later than the node does
+ * not have the flag in its copy of the description. */
+void slot_address_hand_over(Change *c, const struct store *s, const struct task *t)
+{
+    const struct service *svc = store_task_service(s, t);
+    if (t->n_addresses == 0 || svc->o->n_withdrawn == 0 || !slot_address_is_inherited(s, svc))
+        return;
+    const struct node *n = store_node(s, t->node_id);
+    if (n != NULL && n->o->description != NULL && n->o->description->readdresses_held)
+        change_allocate_task(c, t->id, NULL, 0, "");
 }
 
 /* The slot's records, oldest first; `after` NULL: the first. */
@@ -74,6 +106,22 @@ static bool is_on(const struct spec_version *spec, struct id network)
     return false;
 }
 
+bool slot_address_is_provisional(const struct store *s, const struct task *t, struct id network)
+{
+    const struct service *svc = store_task_service(s, t);
+    for (const struct task *o = NULL;
+         (o = next_in_slot(s, svc, t->slot, t->node_id, o)) != NULL && !id_equal(o->id, t->id);)
+        if (has_addresses(o) && is_on(o->spec, network))
+            return true;
+    return slot_address_kept_for(svc, t, network) != 0;
+}
+
+static bool may_yet_inherit(const struct store *s, const struct task *t)
+{
+    return (t->state < TASK_STATE__ASSIGNED || t->desired < TASK_STATE__RUNNING) &&
+           slot_address_is_inherited(s, store_task_service(s, t));
+}
+
 bool slot_address_is_awaited(const struct store *s, const struct service *svc,
                              const WithdrawnAddress *w)
 {
@@ -81,7 +129,7 @@ bool slot_address_is_awaited(const struct store *s, const struct service *svc,
     const uint64_t slot = spec_is_global(svc->o->spec) ? 0 : w->slot;
     bool exists = slot == 0 && store_node(s, node) != NULL;
     for (const struct task *t = NULL; (t = next_in_slot(s, svc, slot, node, t)) != NULL;) {
-        if (has_addresses(t) && is_on(t->spec, network))
+        if (has_addresses(t) && is_on(t->spec, network) && !may_yet_inherit(s, t))
             return false;
         exists = exists || (slot != 0 && t->desired != TASK_STATE__REMOVE);
     }

@@ -2,10 +2,16 @@
  *
  *     task's ── it ends ──► service's (withdrawn.h) ── allocated ──► the slot's next task
  *
- * An address has one owner at a time. So a slot's new task stays NEW until the old one has ended,
- * and these services always stop first. A task that must leave a node that is down is ORPHANED,
- * which ends it. For a global service the node takes the place of the slot. The ingress network has
- * no such addresses. */
+ * An address has one owner at a time. For a global service the node takes the place of the slot.
+ * The ingress network has no such addresses.
+ *
+ * With the label, a slot's new task stays NEW until the old one has ended, and the service always
+ * stops first. A task that must leave a node that is down is ORPHANED, which ends it.
+ *
+ * A member (rules/member.h) needs no label, and nothing waits for its address. Its new task gets a
+ * provisional one, so that images and volumes are copied while the old task serves. It inherits the
+ * slot's address when it is assigned, or released from READY. If the old task has not ended by
+ * then, the provisional address becomes the slot's. */
 #ifndef MANAGER_STORE_SLOT_ADDRESS_H
 #define MANAGER_STORE_SLOT_ADDRESS_H
 
@@ -19,6 +25,15 @@
 bool slot_address_is_asked_for(const ServiceSpec *spec);
 /* The same, and every manager understands it. */
 bool slot_address_is_on(const struct store *s, const struct service *svc);
+
+/* Are its tasks members, with no label that says what becomes of their addresses? */
+bool slot_address_is_implied(const ServiceSpec *spec);
+/* The same, and every manager passes their addresses on. */
+bool slot_address_is_inherited(const struct store *s, const struct service *svc);
+/* Has the slot of `t` another address on the network, kept or in use by an older task? */
+bool slot_address_is_provisional(const struct store *s, const struct task *t, struct id network);
+/* Lets the held task inherit its slot's addresses, if there are any. Call it before the release. */
+void slot_address_hand_over(Change *c, const struct store *s, const struct task *t);
 
 /* The task that must end before the NEW task `t` can have its slot's addresses, or NULL. */
 const struct task *slot_address_blocker(const struct store *s, const struct task *t);

@@ -6,10 +6,12 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "manager/store/change/change.h"
+#include "manager/store/objects/addresses.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/slot_address.h"
 #include "manager/store/state.h"
+#include "proto/network/network_address.h"
 
 /* The label is read here, and not into a field of the spec: a manager of an older version drops
  * fields that it does not know, and its copy of the state would differ after its upgrade. */
@@ -101,12 +103,15 @@ void withdrawn_add(struct store *s, const struct task *t, TaskState last, int64_
     struct service *svc = table_get(&s->services, t->spec->service_id);
     size_t n = 0;
     const uint32_t *addresses = task_addresses(t, &n);
-    bool keeps = n > 0 && slot_address_is_on(s, svc);
+    bool is_member = n > 0 && slot_address_is_inherited(s, svc);
+    bool keeps = is_member || (n > 0 && slot_address_is_on(s, svc));
     bool holds = keeps || (n > 0 && last == TASK_STATE__RUNNING &&
                            store_has_level(s, STORE_LEVEL_WITHDRAWN) && withdrawn_hold_ns(svc) > 0);
     for (size_t i = 0; i < n; i++) {
         struct id network = t->spec->networks[i];
-        if (!holds || addresses[i] == 0 || !is_held_on(s, network)) {
+        bool was_provisional =
+            is_member && last < TASK_STATE__STARTING && slot_address_is_provisional(s, t, network);
+        if (!holds || was_provisional || addresses[i] == 0 || !is_held_on(s, network)) {
             watching_note_freed(s->watching, network, addresses[i]);
             continue;
         }
@@ -117,6 +122,9 @@ void withdrawn_add(struct store *s, const struct task *t, TaskState last, int64_
         w->since_ns = at_ns;
         w->slot = slot_of(t);
         Service *o = edit(s, svc);
+        uint32_t outdated = is_member ? slot_address_kept_for(svc, t, network) : 0;
+        if (outdated != 0) /* or the next task would inherit one after the other */
+            free_at(s, o, find(o, network, outdated));
         if (!keeps)
             make_room(s, o, network, w->slot);
         else if (t->slot == 0)
@@ -136,6 +144,27 @@ void withdrawn_pass_on(struct store *s, const struct task *t)
         if (at < svc->o->n_withdrawn)
             remove_at(edit(s, svc), at);
     }
+}
+
+void withdrawn_inherit(struct store *s, struct task *t)
+{
+    const struct service *svc = t->spec->service;
+    if (t->n_addresses == 0 || svc->o->n_withdrawn == 0 || !slot_address_is_inherited(s, svc))
+        return;
+    uint32_t numbers[TASK_NETWORKS_MAX] = {0};
+    size_t n = 0;
+    const uint32_t *provisional = task_addresses(t, &n);
+    for (size_t i = 0; i < n; i++) {
+        numbers[i] = slot_address_kept_for(svc, t, t->spec->networks[i]);
+        if (numbers[i] == 0)
+            numbers[i] = provisional[i];
+        else
+            watching_note_freed(s->watching, t->spec->networks[i], provisional[i]);
+    }
+    addresses_unref(t);
+    t->n_addresses = 0;
+    addresses_set(t, numbers, n);
+    withdrawn_pass_on(s, t);
 }
 
 void withdrawn_release(struct store *s, const ReleaseAddress *r)

@@ -9,7 +9,7 @@
  * The store has no clock: the allocator proposes the release, when the hold time is over or the
  * network has no other address left. Needs STORE_LEVEL_WITHDRAWN.
  *
- * A service with stable addresses (slot_address.h) keeps each for its slot's next task
+ * A service with stable addresses or members (slot_address.h) keeps each for its slot's next task
  * instead, without a time limit and without forwarding. */
 #ifndef MANAGER_STORE_WITHDRAWN_H
 #define MANAGER_STORE_WITHDRAWN_H
@@ -35,6 +35,8 @@ bool withdrawn_has(const struct service *svc, struct id network, uint32_t addres
 void withdrawn_add(struct store *s, const struct task *t, TaskState last, int64_t at_ns);
 /* The task has just been given its addresses. Those that its service held are never free. */
 void withdrawn_pass_on(struct store *s, const struct task *t);
+/* A member that has not started exchanges its addresses for those that are kept for its slot. */
+void withdrawn_inherit(struct store *s, struct task *t);
 void withdrawn_release(struct store *s, const ReleaseAddress *r);
 /* The service is about to be removed. */
 void withdrawn_free_all(struct store *s, const struct service *svc);

@@ -139,6 +139,7 @@ static NodeDescription *description_of(const char *hostname)
     node_description__init(d);
     d->routes_ingress_subnets = true;
     d->defers_host_ports = true;
+    d->readdresses_held = true;
     d->serves_routes = true;
     d->hostname = text(hostname);
     d->platform = xmalloc(sizeof(*d->platform));

@@ -164,6 +164,8 @@ static int prepare(struct container *c, struct err *e)
     if (earlier != NULL && earlier->life.state != LIFE_STOPPED)
         return CONTAINER_WAIT; /* it still has the task's addresses and ports */
     if (!waits_for_release(t)) {
+        for (size_t i = 0; i < c->record.n_addresses; i++) /* see task_readdress() */
+            c->record.addresses[i] = t->task->addresses[i];
         int rv = named_resources_take(c, e);
         if (rv == 0 && c->runner->ipam != NULL)
             rv = c->runner->ipam->take(c->runner->ipam, c, e);

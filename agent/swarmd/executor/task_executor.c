@@ -78,6 +78,14 @@ static void watch(struct container *c)
     c->ops->changed(c);
 }
 
+static bool was_readdressed(const struct record *r, const struct executor_task *task)
+{
+    for (size_t i = 0; i < r->n_addresses && i < task->n_addresses; i++)
+        if (r->addresses[i] != task->addresses[i])
+            return true;
+    return false;
+}
+
 static void x_start(struct executor *verbs, const struct executor_task *task,
                     struct executor_req *req)
 {
@@ -85,8 +93,8 @@ static void x_start(struct executor *verbs, const struct executor_task *task,
     if (t == NULL)
         return;
     t->task = task;
-    if (t->container->life.state == LIFE_CREATED && t->container->life.was_seen_waiting &&
-        !task->is_held)
+    if (t->container->life.state == LIFE_CREATED && !task->is_held &&
+        (t->container->life.was_seen_waiting || was_readdressed(&t->container->record, task)))
         container_remove(t->container); /* the request goes on with a new one */
     else if (t->container->life.state == LIFE_CREATED)
         container_start(t->container);

@@ -512,6 +512,17 @@ void task_begin(struct task *t)
     defer_call(&t->advance);
 }
 
+void task_readdress(struct task *t, const uint32_t *addresses, size_t n)
+{
+    if (n == 0 || n != t->identity.n_addresses || task_state_is_over(t->state) ||
+        memcmp(addresses, t->identity.addresses, n * sizeof(*addresses)) == 0)
+        return;
+    if (t->identity.is_held)
+        memcpy((uint32_t *)t->identity.addresses, addresses, n * sizeof(*addresses));
+    else
+        task_halt(t); /* a backup from before its release was restored: nobody would reach it */
+}
+
 void task_want(struct task *t, TaskState desired, int64_t not_before_ns)
 {
     if (desired <= t->desired && not_before_ns == t->not_before_ns)

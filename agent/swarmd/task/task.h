@@ -65,6 +65,8 @@ void task_begin(struct task *t);
 /* Carries on from `status`, which an earlier agent wrote: looks first what is left of it. */
 void task_adopt(struct task *t, const TaskStatus *status);
 
+/* A member of a cluster inherits its predecessor's addresses while it is held. */
+void task_readdress(struct task *t, const uint32_t *addresses, size_t n);
 /* What the leader wants now. A desired state never falls; a lower one is ignored. */
 void task_want(struct task *t, TaskState desired, int64_t not_before_ns);
 /* Its spec has other secrets and configs, for the `renewals`th time; the same count is no news.

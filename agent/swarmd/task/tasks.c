@@ -372,6 +372,7 @@ static void change(struct tasks *ts, struct task *t, const AssignedTask *a, stru
 {
     AssignedTask was = task_assigned(t);
     task_renew(t, a->renewals, spec);
+    task_readdress(t, a->addresses, a->n_addresses);
     task_want(t, a->desired, a->not_before_ns);
     ts->has_strays |= is_stray(ts, t);
     if (task_desired(t) != was.desired || a->renewals != was.renewals)

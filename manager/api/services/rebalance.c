@@ -1,9 +1,9 @@
 /* rebalance.c - which tasks to move, and moving one (store/relocation.h). Who wants all of a plan
  * made asks for each move in turn, at its own pace.
  *
- * GET /swarm.v1/rebalance?services=a,b&from=ID     both may be left out
+ * GET /swarm.v1/rebalance?services=a,b&from=ID&members=1     each may be left out
  *
- *     {"Moves": [{"Service", "ServiceID", "Slot", "TaskID", "Reason",
+ *     {"Moves": [{"Service", "ServiceID", "Slot", "TaskID", "Reason", "StopsMember", "Volume",
  *                 "From": {"ID", "Hostname", "Tasks", "AllTasks"}, "To": {the same}}],
  *      "Held": [{"Service", "ServiceID", "Why"}],
  *      "IsCut",   these services need more moves: ask again when these are made
@@ -59,6 +59,10 @@ static void add_plan(struct json_writer *w, const struct store *s, const struct 
         jw_key_uint(w, "Slot", t->slot);
         jw_key_string(w, "TaskID", id_text(t->id).s);
         jw_key_string(w, "Reason", m->reason);
+        if (m->stops_member)
+            jw_key_bool(w, "StopsMember", true);
+        if (m->volume != NULL)
+            jw_key_string(w, "Volume", m->volume);
         add_end(w, s, "From", m->from, m->from_of_service, m->from_tasks);
         add_end(w, s, "To", m->to, m->to_of_service, m->to_tasks);
         jw_end(w, '}');
@@ -101,8 +105,12 @@ static int read_question(const struct request *q, const struct service **service
     struct map named;
     map_init(&named, 0);
     int rv = find_named(q, request_param(q, "services"), &named, e);
-    *ret = (struct rebalance_question){
-        .services = services, .are_named = named.len > 0, .lists_piles = request_flag(q, "piled")};
+    *ret = (struct rebalance_question){.services = services,
+                                       .are_named = named.len > 0,
+                                       .moves_members =
+                                           request_flag(q, "members") &&
+                                           q->role != ROLE_DEPLOY /* it may move no volume */,
+                                       .lists_piles = request_flag(q, "piled")};
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
         if (!service_is_deleted(svc) && !service_is_attachment(svc) &&

@@ -2,7 +2,9 @@
 #include "manager/api/services/volume_warnings.h"
 
 #include "common/mem.h"
+#include "manager/store/rules/job.h"
 #include "manager/store/store.h"
+#include "manager/store/volumes/volume_use.h"
 #include "proto/spec/mount.h"
 
 static bool has_option(const Mount *m, const KeyValue *option)
@@ -56,4 +58,47 @@ char *volume_warning(const struct store *s, const Service *service, const Mount 
                          "an existing volume: give the volume a new name, or remove it first",
                          m->source, plugin);
     return NULL;
+}
+
+static uint64_t most_replicas(const ServiceSpec *spec)
+{
+    return spec->autoscale != NULL ? spec->autoscale->max : spec->replicas;
+}
+
+static void warn_of_split(const ServiceSpec *spec, json_t *lines)
+{
+    ServiceSpec largest = *spec;
+    largest.replicas = most_replicas(spec);
+    const struct service planned = {.o = &(Service){.spec = &largest}};
+    CLEANUP(volume_uses_done)
+    struct volume_uses uses = volume_uses_of_slot(&planned, spec->task, 1);
+    for (size_t i = 0; i < uses.n; i++)
+        if (uses.v[i].is_shared && uses.v[i].is_written && !uses.v[i].is_per_node)
+            json_array_append_new(
+                lines,
+                json_sprintf("scaling %s splits volume %s: a replica on another node gets a "
+                             "separate, empty volume, and replicas on one node write to the same "
+                             "files; keep one replica, or use shared storage, or give each member "
+                             "of a cluster its own volume with {{.Task.Slot}} in the name",
+                             spec->name, uses.v[i].name));
+}
+
+static bool asks_for_standby(const ServiceSpec *spec)
+{
+    const struct service planned = {.o = &(Service){.spec = (ServiceSpec *)spec}};
+    return volume_standby_wish(&planned).interval_s > 0;
+}
+
+void volume_warn_of_change(const ServiceSpec *spec, const ServiceSpec *old, json_t *lines)
+{
+    if (old == NULL)
+        return;
+    if (!spec_is_job(spec) && most_replicas(spec) > most_replicas(old))
+        warn_of_split(spec, lines);
+    if (asks_for_standby(old) && !asks_for_standby(spec))
+        json_array_append_new(
+            lines, json_sprintf("this drops the standby of %s: its volumes are no longer copied to "
+                                "another node; to keep it, set the label " VOLUME_STANDBY_LABEL
+                                " (in a stack file, under deploy.labels)",
+                                spec->name));
 }

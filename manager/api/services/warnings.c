@@ -198,6 +198,7 @@ static void add_placement(struct warnings *all, const struct request *q, const s
 {
     CLEANUP(json_decrefp) json_t *lines = json_array();
     placement_spec_warn(q, svc, svc->o->spec, NULL, lines);
+    volume_warn_of_change(svc->o->spec, svc->o->previous_spec, lines);
     add_lines(all, lines);
 }
 

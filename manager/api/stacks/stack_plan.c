@@ -25,6 +25,7 @@
 #include "manager/api/networks/policy_checks.h"
 #include "manager/api/request/scoped.h"
 #include "manager/api/secrets/resources.h"
+#include "manager/api/services/volume_warnings.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/autoscale_spec.h"
 #include "manager/api/spec/confine.h"
@@ -365,6 +366,7 @@ static void add_warnings(const struct plan *p, json_t *change, const ServiceSpec
         warnings = json_array();
     placement_spec_warn(p->q, old, new, p->wanted, warnings);
     route_spec_warn(p->q, new, old != NULL ? old->o->spec : NULL, warnings);
+    volume_warn_of_change(new, old != NULL ? old->o->spec : NULL, warnings);
     if (json_array_size(warnings) > 0)
         json_object_set(change, "Warnings", warnings);
 }

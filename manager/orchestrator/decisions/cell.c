@@ -259,6 +259,7 @@ static void release(struct deciding *d, const struct cell *cell, struct cell_vie
 {
     if (cell_is_occupied(d, cell, v->live) || handover_awaits_port(d, v->live))
         return;
+    slot_address_hand_over(d->change, d->store, v->live);
     change_desire(d->change, v->live->id, TASK_STATE__RUNNING, NULL);
     v->acted = true;
 }

@@ -2,12 +2,15 @@
 #include "manager/store/rules/partners.h"
 
 #include "common/mem.h"
+#include "manager/store/rules/member.h"
 
 void partners_init(struct partners *p, const struct store *store)
 {
     *p = (struct partners){.store = store};
     map_init(&p->rules, 0);
     map_init(&p->owners, 0);
+    map_init(&p->groups, 0);
+    map_init(&p->group_of, 0);
     map_init(&p->planned, 0);
 }
 
@@ -27,6 +30,8 @@ void partners_done(struct partners *p)
 {
     map_done(&p->rules, free_rules);
     map_done(&p->owners, free_owners);
+    map_done(&p->groups, free_owners);
+    map_done(&p->group_of, free);
     map_done(&p->planned, free);
 }
 
@@ -43,10 +48,33 @@ static void forget(struct partners *p, const char *owner)
     free_rules(rules);
 }
 
+static void leave_group(struct partners *p, const char *name)
+{
+    CLEANUP(freep) uint64_t *group = p->group_of.len > 0 ? map_dels(&p->group_of, name) : NULL;
+    struct map *names = group != NULL ? map_get(&p->groups, group, sizeof(*group)) : NULL;
+    if (names != NULL && map_dels(names, name) != NULL && names->len == 0)
+        free_owners(map_del(&p->groups, group, sizeof(*group)));
+}
+
+static void join_group(struct partners *p, const char *name, uint64_t group)
+{
+    struct map *names = map_get(&p->groups, &group, sizeof(group));
+    if (names == NULL) {
+        names = xmalloc(sizeof(*names));
+        map_init(names, 0);
+        (void)map_set(&p->groups, &group, sizeof(group), names);
+    }
+    (void)map_sets(names, name, p);
+    (void)map_sets(&p->group_of, name, xmemdup(&group, sizeof(group)));
+}
+
 /* `spec` may be NULL. */
 static void put(struct partners *p, const char *owner, const ServiceSpec *spec)
 {
     forget(p, owner);
+    leave_group(p, owner);
+    if (spec != NULL && spec_is_single_member(spec))
+        join_group(p, owner, member_group(spec));
     struct affinity_rules rules =
         spec != NULL ? affinity_rules_of(spec) : (struct affinity_rules){0};
     if (rules.n == 0) {
@@ -99,6 +127,12 @@ const struct affinity_rules *partners_rules(const struct partners *p, const char
 const struct map *partners_owners(const struct partners *p, const char *name)
 {
     return p->owners.len > 0 ? map_gets(&p->owners, name) : NULL;
+}
+
+const struct map *partners_group(const struct partners *p, const char *name)
+{
+    const uint64_t *group = p->group_of.len > 0 ? map_gets(&p->group_of, name) : NULL;
+    return group != NULL ? map_get(&p->groups, group, sizeof(*group)) : NULL;
 }
 
 void partners_plan(struct partners *p, const char *name, struct partner planned)

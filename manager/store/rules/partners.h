@@ -3,7 +3,9 @@
  *
  * A rule also concerns the service that it names, so placing any task needs the second
  * direction, and so does noticing a broken rule. Each user keeps its own. In a swarm without rules
- * that is one look at an empty map. */
+ * that is one look at an empty map.
+ *
+ * Services that are one member each (member.h) concern each other without a rule. */
 #ifndef MANAGER_STORE_PARTNERS_H
 #define MANAGER_STORE_PARTNERS_H
 
@@ -19,9 +21,11 @@ struct partner {
 
 struct partners {
     const struct store *store;
-    struct map rules;   /* owner's name -> struct affinity_rules */
-    struct map owners;  /* name in a rule -> map of the owners' names */
-    struct map planned; /* name -> struct partner */
+    struct map rules;    /* owner's name -> struct affinity_rules */
+    struct map owners;   /* name in a rule -> map of the owners' names */
+    struct map planned;  /* name -> struct partner */
+    struct map groups;   /* member_group() -> map of the names of its single members */
+    struct map group_of; /* such a name -> uint64_t */
     struct id loaded_to;
     bool is_loaded;
 };
@@ -38,6 +42,8 @@ struct partner partners_find(const struct partners *p, const char *name);
 const struct affinity_rules *partners_rules(const struct partners *p, const char *owner);
 /* The names of the services whose rules have `name`, as keys; NULL: none. */
 const struct map *partners_owners(const struct partners *p, const char *name);
+/* The names of the single members in the group of `name`, as keys; NULL: it is not one. */
+const struct map *partners_group(const struct partners *p, const char *name);
 
 /* For a stack's plan: `planned` takes the place of the service `name`, until partners_unplan(). Its
  * spec is borrowed. */

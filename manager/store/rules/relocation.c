@@ -8,20 +8,29 @@
 #include "manager/store/rules/affinity_rules.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/loss.h"
+#include "manager/store/rules/member.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/slot_address.h"
+#include "manager/store/volumes/volume_use.h"
+#include "proto/spec/task_storage.h"
 #include "proto/task_state.h"
 
-bool relocation_is_automatic(const struct service *svc)
+bool relocation_is_declined(const struct service *svc)
 {
     const ServiceSpec *spec = svc->o->spec;
     bool is_on = true;
     for (size_t i = 0; i < spec->n_labels; i++)
         if (strcmp(spec->labels[i]->key, REBALANCE_LABEL) == 0 &&
             units_parse_bool(spec->labels[i]->value, &is_on, NULL) < 0)
-            return false; /* an older release has stored any text */
-    return is_on && spec->mode == SERVICE_SPEC__MODE__REPLICATED && spec->replicas > 1 &&
-           !service_is_deleted(svc);
+            return true; /* an older release has stored any text */
+    return !is_on;
+}
+
+bool relocation_is_automatic(const struct service *svc)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    return !relocation_is_declined(svc) && spec->mode == SERVICE_SPEC__MODE__REPLICATED &&
+           spec->replicas > 1 && !service_is_deleted(svc);
 }
 
 const char *relocation_risk(const struct task *t)
@@ -83,7 +92,26 @@ bool relocation_stops_first(const struct service *svc)
 {
     CLEANUP(affinity_rules_done) struct affinity_rules rules = affinity_rules_of(svc->o->spec);
     CLEANUP(freep) char *to_any = hindrance_to_any_move(svc), *to_pair = relocation_hindrance(svc);
-    return rules.n > 0 && to_any == NULL && to_pair != NULL;
+    return (rules.n > 0 || spec_has_members(svc->o->spec)) && to_any == NULL && to_pair != NULL;
+}
+
+bool relocation_moves_volumes(const struct service *svc)
+{
+    const TaskSpec *spec = svc->spec->spec;
+    if (!spec_has_members(svc->o->spec) || rollout_is_under_way(svc->o) ||
+        rollout_is_paused(svc->o) || spec->n_host_ports > 0)
+        return false;
+    for (size_t i = 0; i < spec->container->n_mounts; i++) {
+        const Mount *m = spec->container->mounts[i];
+        if (mount_storage(m) == STORAGE_SHARED ||
+            (mount_storage(m) == STORAGE_LOCAL && m->source[0] == '\0'))
+            return false;
+    }
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of_slot(svc, spec, 1);
+    for (size_t i = 0; i < uses.n; i++)
+        if (uses.v[i].is_shared || uses.v[i].is_per_node)
+            return false;
+    return uses.n > 0;
 }
 
 const struct task *relocation_candidate(const struct store *s, const struct service *svc,
@@ -135,8 +163,10 @@ void relocation_begin(Change *c, const struct store *s, const struct task *t, st
 
 void rebalance_plan_done(struct rebalance_plan *p)
 {
-    for (size_t i = 0; i < p->n_moves; i++)
+    for (size_t i = 0; i < p->n_moves; i++) {
         free(p->moves[i].reason);
+        free(p->moves[i].volume);
+    }
     for (size_t i = 0; i < p->n_held; i++)
         free(p->held[i].why);
     free(p->moves);

@@ -29,6 +29,7 @@ static inline bool task_is_relocated(const struct task *t)
     return t->not_before_ns == RELOCATION_REQUESTED || task_is_respread(t);
 }
 
+bool relocation_is_declined(const struct service *svc); /* by REBALANCE_LABEL */
 /* The service has several replicas, and REBALANCE_LABEL does not turn their spreading off. */
 bool relocation_is_automatic(const struct service *svc);
 
@@ -40,9 +41,12 @@ const char *relocation_risk(const struct task *t);
 char *relocation_hindrance(const struct service *svc);
 
 /* The only hindrance is that a slot cannot have two tasks at once, and the service has affinity
- * rules. To meet them a task is moved all the same: it stops first, and the scheduler chooses the
- * node of its successor. */
+ * rules or members. To meet the rules, or to part members, a task is moved all the same: it stops
+ * first, and the scheduler chooses the node of its successor. */
 bool relocation_stops_first(const struct service *svc);
+
+/* Its tasks are members that only their own local volumes bind. Moving those moves a task. */
+bool relocation_moves_volumes(const struct service *svc);
 
 /* The task of a slot that could be moved: the only one that is wanted there, it runs, and has the
  * service's present spec. Else NULL. */
@@ -58,8 +62,9 @@ void relocation_begin(Change *c, const struct store *s, const struct task *t, st
 struct rebalance_question {
     const struct service *const *services; /* each once */
     size_t n;
-    bool are_named;   /* say of each why it cannot move, also if none of its tasks would */
-    bool lists_piles; /* plan nothing: `held` gets the services of scheduler/piles.h */
+    bool are_named;     /* say of each why it cannot move, also if none of its tasks would */
+    bool moves_members; /* the client can carry out moves with `stops_member` */
+    bool lists_piles;   /* plan nothing: `held` gets the services of scheduler/piles.h */
 };
 
 /* Begins as {0}; owns its texts. */
@@ -68,7 +73,9 @@ struct rebalance_plan {
         struct id task, from, to;
         uint32_t from_of_service, to_of_service, from_tasks, to_tasks; /* just before it */
         char *reason;
-    } * moves; /* in the order in which they are to be made */
+        bool stops_member; /* make no other move meanwhile, and plan again afterwards */
+        char *volume;      /* move this, and the task follows; NULL: move the task */
+    } * moves;             /* in the order in which they are to be made */
     size_t n_moves;
     struct held_service {
         struct id service;

@@ -151,6 +151,14 @@ def test_members_find_each_other_before_they_are_healthy(hosts):
     resolves(h1, client, "tasks.db", address(h2, dbs[0], "kv_default"))
 
 
+def test_a_starting_task_finds_itself_by_the_name_of_its_service(hosts):
+    h1, _ = hosts
+    deploy(h1, "rs", mongo1={"host": "h1", "healthcheck": GATED})
+    [task] = tasks(h1, "rs_mongo1")
+    for name in ("mongo1", "rs_mongo1", "tasks.mongo1"):
+        resolves(h1, task, name, address(h1, task, "rs_default"))
+
+
 def test_dns_may_name_the_container_itself_another_container_or_the_host(hosts):
     h1, h2 = hosts
     server = h2.start("pihole", "sleep 1000", "--network=proxy", "--dns=127.0.0.1")

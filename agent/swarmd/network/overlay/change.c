@@ -198,6 +198,7 @@ static void add_address(struct change_job *j, const struct known_network *n, uin
         now->addresses = xmemdup(t->addresses, sizeof(*t->addresses));
     now->is_lost = now->is_node && node->row->lost &&
                    !detector_can_check(n->overlay->liveness.detector, node->id);
+    now->task = t != NULL ? t->id : (struct id){0};
     now->verdict = t != NULL ? rows_verdict(t) : ROW_WORKS;
     now->node = t != NULL ? t->node_id : node != NULL ? node->id : (struct id){0};
 }

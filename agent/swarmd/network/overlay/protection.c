@@ -44,7 +44,10 @@ bool protection_is_ready(const struct attachment *a, const struct known_network 
     if (a->container.was_connected || !carries_policies(n) ||
         (!a->container.has_policy && n->table->rows.n_policies == 0))
         return true;
-    const struct row_task *t = rows_task_at(&n->table->rows, address);
+    const struct row_task *t = rows_task(&n->table->rows, a->container.task);
+    if (t != NULL && t->service->row != NULL && t->service->row->is_member)
+        return true; /* its row may have the slot's other address: see task_readdress() */
+    t = rows_task_at(&n->table->rows, address);
     return t != NULL && is_own_row(a, t);
 }
 

@@ -119,7 +119,7 @@ START_TEST(a_peer_group_has_one_image_repository)
     ck_assert_uint_eq(service_row(0, net, b)->peer_group, group);
     ck_assert_uint_ne(service_row(0, net, other)->peer_group, group);
     ck_assert_uint_eq(service_row(0, net, unnamed)->peer_group, 0);
-    ck_assert_uint_eq(service_row(0, net, no_stack)->peer_group, 0);
+    ck_assert_uint_ne(service_row(0, net, no_stack)->peer_group, group);
     end();
 }
 END_TEST

@@ -215,6 +215,8 @@ static int lead(struct balancer *b, const struct leads *l, const struct wire_new
         rv = balancer_set(b, l->set, l->n_set, e);
     if (rv == 0 && news->n_gone > 0) /* last: who connects again is led elsewhere */
         rv = balancer_reset(b, news->gone, news->n_gone, e);
+    if (rv == 0 && news->n_passed > 0) /* after a power cut, nobody else would end them */
+        rv = balancer_end_flows(b, news->passed, news->n_passed, CONNTRACK_ALL, e);
     return rv;
 }
 

@@ -46,7 +46,7 @@ struct fabric_task {
     bool is_lost; /* a node of which no manager hears: its tasks may be there still */
     enum row_health verdict;
     struct ip host; /* none: this one */
-    struct id node;
+    struct id node, task;
     struct endpoint_addresses *addresses; /* NULL: all follow from `address` */
 };
 

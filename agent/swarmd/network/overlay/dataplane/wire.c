@@ -62,6 +62,7 @@ void wire_news_done(struct wire_news *n)
         free(n->retired[i]);
     free(n->retired);
     free(n->gone);
+    free(n->passed);
     free(n->back);
     numbers_done(&n->forwards);
     *n = (struct wire_news){0};
@@ -273,7 +274,7 @@ static void spare_assigned(const struct wire *w, struct wire_news *news)
 static void take_task(struct wire *w, const struct fabric_task *t, struct wire_news *news)
 {
     take_addresses(w, t, news);
-    const struct place now = {.host = t->host, .node = t->node};
+    const struct place now = {.host = t->host, .node = t->node, .task = t->task};
     const struct place *at = map_get(&w->hosts, &t->address, sizeof(t->address));
     bool was_node = numbers_has(&w->nodes, t->address);
     /* A restored swarm may give a node the address of a task that its backup lacks. */
@@ -283,6 +284,8 @@ static void take_task(struct wire *w, const struct fabric_task *t, struct wire_n
         free(map_del(&w->hosts, &t->address, sizeof(t->address)));
         at = NULL;
     }
+    if (at != NULL && t->exists && !w->only_adds && !id_equal(at->task, t->task))
+        add_ip(&news->passed, &news->n_passed, w, t->address);
     if (t->is_node)
         (void)numbers_add(&w->nodes, t->address);
     else if (t->exists && !ip_is_none(t->host))

@@ -37,7 +37,7 @@ struct wire {
 /* Where an address is. */
 struct place {
     struct ip host;
-    struct id node;
+    struct id node, task;
 };
 
 /* A container of this host. */
@@ -86,6 +86,8 @@ struct wire_news {
     size_t n_retired;
     struct ip *gone, *back; /* addresses that nobody has any more; that somebody has again */
     size_t n_gone, n_back;
+    struct ip *passed; /* addresses that went from a task on another host straight to the next */
+    size_t n_passed;
     struct numbers forwards; /* whose forward is new, gone or different */
 };
 void wire_news_done(struct wire_news *n);

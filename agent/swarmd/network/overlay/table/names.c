@@ -34,15 +34,19 @@ static bool is_in_own_stack(const struct search *q, const struct row_service *s)
 
 static bool is_peer(const struct search *q, const struct row_service *s)
 {
-    return is_in_own_stack(q, s) && s->row->peer_group != 0 &&
-           s->row->peer_group == q->caller->service->row->peer_group;
+    const ServiceRow *own = q->caller != NULL ? q->caller->service->row : NULL;
+    return own != NULL && s->row != NULL && own->peer_group != 0 &&
+           own->peer_group == s->row->peer_group && strcmp(own->stack, s->row->stack) == 0;
 }
 
 /* The caller sees itself before the leader knows that it has started. */
 static bool is_visible(const struct search *q, const struct row_task *t)
 {
-    return t->serving || t == q->caller ||
-           (t->starting && q->caller != NULL && t->service == q->caller->service);
+    if (t->serving || t == q->caller)
+        return true;
+    return t->starting && q->caller != NULL &&
+           (t->service == q->caller->service ||
+            (is_peer(q, t->service) && t->service->row->is_member));
 }
 
 /* Only the meanings of the best rank are kept. False: a better one was found before. */
@@ -91,8 +95,10 @@ static bool push_starting_peers(const struct search *q, const struct row_service
         return false;
     const struct list *entries = hostname_index_find(&q->table->rows.task_hostnames, q->name);
     size_t before = q->found->tasks.n;
-    if (entries == NULL)
-        return false;
+    if (s->row->is_member)
+        push_tasks(q, s);
+    if (s->row->is_member || entries == NULL)
+        return q->found->tasks.n > before;
     LIST_FOR_EACH(x, entries, struct hostname_entry, link) {
         const struct row_task *t = x->row;
         if (t->service == s && t->starting)
@@ -105,7 +111,9 @@ static void push_service(const struct search *q, const struct row_service *s)
 {
     if (push_starting_peers(q, s))
         return;
-    if (s->row->vip != 0)
+    if (s->row->vip != 0 && q->caller != NULL && q->caller->service == s && !has_serving_task(s))
+        numbers_push(&q->found->tasks, q->caller->address); /* MongoDB looks for itself this way */
+    else if (s->row->vip != 0)
         numbers_push(&q->found->services, s->row->vip);
     else
         push_tasks_with_a_share(q, s);
@@ -199,7 +207,8 @@ static enum names_rank rank_of_hostname(const struct search *q, const struct row
     return is_in_own_stack(q, t->service) ? NAMES_OWN_HOSTNAME : NAMES_HOSTNAME;
 }
 
-/* A task that waits for its image, or stops, does not hold its hostname. */
+/* A task that waits for its image, or stops, does not hold its hostname. For its peers a member
+ * holds it until another task has it: they hand work over, and find out themselves who is down. */
 static void find_hostnames(const struct search *q)
 {
     const struct list *entries = hostname_index_find(&q->table->rows.task_hostnames, q->name);
@@ -209,6 +218,12 @@ static void find_hostnames(const struct search *q)
         const struct row_task *t = x->row;
         bool is_seen = is_visible(q, t) || (t->starting && is_peer(q, t->service));
         if ((is_seen || t->starting) && accept_rank(q, rank_of_hostname(q, t)) && is_seen)
+            numbers_push(&q->found->tasks, t->address);
+    }
+    LIST_FOR_EACH(x, entries, struct hostname_entry, link) {
+        const struct row_task *t = x->row;
+        if (t->keeps_hostname && is_peer(q, t->service) && accept_rank(q, rank_of_hostname(q, t)) &&
+            q->found->tasks.n == 0)
             numbers_push(&q->found->tasks, t->address);
     }
 }

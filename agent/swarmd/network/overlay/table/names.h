@@ -10,7 +10,9 @@
  * and each with ".NETWORK" behind. Where a name has several meanings, enum names_rank decides.
  *
  * A caller sees the tasks that serve, itself, and the starting tasks of its own service. By
- * hostname it also sees the starting tasks of its peer group (ServiceRow.peer_group).
+ * hostname it also sees the starting tasks of its peer group (ServiceRow.peer_group), and members
+ * of a cluster by all their names. While no task serves, a service's name means these tasks, or the
+ * caller itself, and not the virtual IP.
  *
  * Names in lower case, without a dot at the end. Pure. */
 #ifndef AGENT_NETWORK_OVERLAY_NAMES_H

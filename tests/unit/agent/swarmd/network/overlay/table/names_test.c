@@ -331,10 +331,43 @@ START_TEST(a_peer_group_finds_its_starting_members_by_hostname)
 }
 END_TEST
 
+START_TEST(members_find_themselves_and_their_peers_by_every_name)
+{
+    given_empty_network();
+    for (unsigned i = 1; i <= 2; i++) {
+        ServiceRow *row = leader_service(&leader, i, i == 1 ? "mongo1" : "mongo2", i + 1);
+        row->peer_group = 7;
+        row->is_member = true;
+    }
+    leader_service(&leader, 3, "app", 4);
+    starting_task(1, 11, "one");
+    starting_task(2, 12, "two");
+    starting_task(3, 13, "three");
+    deliver(DIFFERENCE);
+    then_from(11, "mongo1", "t11 ");
+    then_from(11, "mongo2.net", "t12 ");
+    then_from(11, "tasks.mongo2", "t12 ");
+    then_from(13, "app", "t13 ");
+    then_from(13, "mongo2", "s3 ");
+
+    TaskRow *stopping = named_task(2, 12, "two");
+    stopping->serving = stopping->starting = false;
+    stopping->keeps_hostname = true;
+    deliver(DIFFERENCE);
+    then_from(11, "two", "t12 ");
+    then_from(13, "two", "-");
+    starting_task(2, 14, "two");
+    deliver(DIFFERENCE);
+    then_from(11, "two", "t14 ");
+    table_free(table);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/network/overlay/table/names", services_are_found_by_name_and_alias,
           tasks_are_found_if_they_serve_and_each_by_its_container, addresses_have_names,
           containers_answer_to_names_that_mean_no_service,
           hostnames_resolve_and_take_over_no_other_name,
           the_callers_own_stack_wins_even_without_a_serving_task,
           only_its_own_service_sees_a_starting_task,
+          members_find_themselves_and_their_peers_by_every_name,
           a_peer_group_finds_its_starting_members_by_hostname)
