@@ -15,6 +15,7 @@
 #include "cli/base/client.h"
 #include "cli/base/command.h"
 #include "cli/base/format.h"
+#include "cli/base/output_file.h"
 #include "cli/spec/spec.h"
 #include "common/clock.h"
 #include "common/fs.h"
@@ -95,8 +96,9 @@ static int write_file(const char *target, const struct buf *file, const struct b
     *ret_path = xstrdup(target);
     if (exists && !S_ISREG(st.st_mode)) { /* a pipe or a device cannot be replaced */
         CLEANUP(closep) int fd = open(target, O_WRONLY | O_CLOEXEC | O_NOCTTY);
-        return fd < 0 ? err_errno(e, errno, "open %s", target)
-                      : fs_write_all(fd, file->data, file->len, e);
+        if (fd < 0)
+            return err_errno(e, errno, "open %s", target);
+        return fs_write_all(fd, file->data, file->len, e) < 0 ? e->code : output_file_sync(fd, e);
     }
     if (exists && check_replaceable(target, e) < 0)
         return e->code;
@@ -132,6 +134,8 @@ static int backup_create(struct app *a, const struct opts *o, struct err *e)
         return e->code;
     if (is_stdout(target) && (fwrite(file.data, 1, file.len, a->out) != file.len || fflush(a->out)))
         return err_errno(e, errno, "write to standard output");
+    if (is_stdout(target) && output_file_sync(fileno(a->out), e) < 0)
+        return e->code;
     if (h.without_quorum)
         (void)fputs("WARNING: this manager has no quorum. The backup holds all of its log, but "
                     "other managers may have later changes.\n",

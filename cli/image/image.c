@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,6 +14,7 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/json_stream.h"
+#include "cli/base/output_file.h"
 #include "cli/base/query.h"
 #include "cli/image/image_progress.h"
 #include "cli/image/push_swarm.h"
@@ -258,30 +258,13 @@ static int archive_write(void *arg, const char *p, size_t n, struct err *e)
     return fs_write_all(f->fd, p, n, e);
 }
 
-/* A pipe or a terminal has nothing to sync. A directory that cannot be opened is synced with
- * its file system. */
-static int archive_commit(const struct archive *f, struct err *e)
-{
-    const char *name = f->path != NULL ? f->path : "the output";
-    struct stat st;
-    if (fstat(f->fd, &st) == 0 && !S_ISREG(st.st_mode) && !S_ISBLK(st.st_mode))
-        return 0;
-    if (fsync(f->fd) < 0 || (f->path != NULL && rename(f->unfinished, f->path) < 0))
-        return err_errno(e, errno, "write %s", name);
-    CLEANUP(freep) char *link = xasprintf("/proc/self/fd/%d", f->fd);
-    CLEANUP(freep) char *path = realpath(f->path != NULL ? f->path : link, NULL);
-    CLEANUP(closep)
-    int dir = path != NULL ? open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    if ((dir >= 0 ? fsync(dir) : syncfs(f->fd)) < 0 && errno != EINVAL)
-        return err_errno(e, errno, "sync the directory of %s", name);
-    return 0;
-}
-
 /* `rv`: whether all of it came. */
 static int archive_close(struct archive *f, int rv, struct err *e)
 {
+    if (rv == 0 && f->path != NULL && (fsync(f->fd) < 0 || rename(f->unfinished, f->path) < 0))
+        rv = err_errno(e, errno, "write %s", f->path);
     if (rv == 0)
-        rv = archive_commit(f, e);
+        rv = output_file_sync(f->fd, e);
     if (rv < 0 && f->unfinished != NULL && f->fd >= 0)
         (void)unlink(f->unfinished);
     closep(&f->fd);

@@ -285,6 +285,34 @@ static void note_older_parts(struct restore_plan *p)
                              spec_text(item, "Name"), spec_text(item, "TakenAt")));
 }
 
+/* How many slots of the service have an item that was copied after `ns`. */
+static size_t count_members(const struct restore_plan *p, const char *service, int64_t ns)
+{
+    CLEANUP(json_decrefp) json_t *members = json_object();
+    json_t *item, *user;
+    size_t i, k;
+    json_array_foreach(p->items, i, item)
+        json_array_foreach(json_get(item, "Slots"), k, user)
+            if (restore_slot_of(json_string_value(user), service) > 0 &&
+                time_of(item, "TakenAt") > ns)
+                json_object_set_new(members, json_string_value(user), json_true());
+    return json_object_size(members);
+}
+
+static void mark_late_members(struct restore_plan *p)
+{
+    json_t *item, *mount;
+    size_t i, k;
+    json_array_foreach(p->items, i, item) {
+        json_array_foreach(json_get(item, "Mounts"), k, mount) {
+            const char *service = spec_text(mount, "Service");
+            if (writes(item, mount) && count_members(p, service, time_of(item, "TakenAt")) >
+                                           count_members(p, service, -1) / 2)
+                json_object_set_new(item, "IsLate", json_true());
+        }
+    }
+}
+
 int restore_plan_select(struct restore_plan *p, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *rest = json_array();
@@ -298,6 +326,9 @@ int restore_plan_select(struct restore_plan *p, struct err *e)
         if (choose(p, json_string_value(it), e) < 0)
             return e->code;
     json_array_foreach(json_get(p->index, "Volumes"), i, it) {
+        if (spec_says(it, "Name", ""))
+            return err_set(e, ERR_CORRUPT,
+                           "the backup's index has a volume without a name: choose another backup");
         json_t *item = item_of(p, it);
         json_array_append_new(is_named(p, item) ? p->items : rest, item);
     }
@@ -305,6 +336,8 @@ int restore_plan_select(struct restore_plan *p, struct err *e)
         return e->code;
     note_omissions(p);
     note_older_parts(p);
+    if (json_object_size(p->chosen) > 0 || !restore_plan_is_copy(p))
+        mark_late_members(p);
     return 0;
 }
 

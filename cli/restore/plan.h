@@ -7,6 +7,7 @@
  *     "Slots"      ["db.1"]: the slots that were bound to it
  *     "From"       the id of the node whose copy it replaces, if there is one
  *     "To"         its new node, as GET /nodes lists it
+ *     "IsLate"     its task starts after the members with newer data (manager/volumes/restores.h)
  *     "Volume"     its new name, or
  *     "Directory"  the path of the host that it replaces */
 #ifndef CLI_RESTORE_PLAN_H

@@ -36,7 +36,7 @@ struct run {
     json_t *affected; /* restore_services_affected() */
     json_t *stopped;  /* restore_services_stop() */
     bool must_stop;
-    bool may_have_switched;
+    bool may_have_switched, has_started;
     size_t n_downloads; /* the first so many items may have one */
 };
 
@@ -138,8 +138,9 @@ static void print_plan(struct run *r)
 
 static char *download_name(const json_t *item)
 {
-    return xasprintf("%s" RESTORE_DOWNLOAD_INFIX "%s", spec_text(item, "Volume"),
-                     spec_text(item, "Part"));
+    return xasprintf("%s" RESTORE_DOWNLOAD_INFIX "%s%s", spec_text(item, "Volume"),
+                     spec_text(item, "Part"),
+                     json_get(item, "IsLate") != NULL ? RESTORE_LATE_SUFFIX : "");
 }
 
 /* Each slot gets the data that it had, also where replicas share the volume's name. */
@@ -299,7 +300,9 @@ static int check_switched(const struct run *r, const json_t *copies, struct err 
         if (!spec_says(row, "NodeState", "ready") || spec_says(row, "State", "abandoned"))
             return err_set(e, ERR_IO, "node %s is down, or has not switched volume %s",
                            spec_text(item, "To.Description.Hostname"), name);
-        is_done = is_done && json_get(row, "IsPromoting") == NULL &&
+        is_done = is_done &&
+                  (json_get(row, "IsPromoting") == NULL ||
+                   (json_get(item, "IsLate") != NULL && !r->has_started)) &&
                   row_of(copies, download, node) == NULL;
     }
     return is_done;
@@ -332,10 +335,10 @@ static int wait_for_switch(struct run *r, struct err *e)
         CLEANUP(json_decrefp) json_t *copies = NULL;
         int rv =
             app_get(r->app, VOLUMES_PATH, &copies, e) < 0 ? e->code : check_switched(r, copies, e);
-        if (rv > 0) {
+        if (rv > 0 && r->has_started)
             print_kept(r, copies);
+        if (rv > 0)
             return 0;
-        }
         if (rv == 0)
             well_ms = app_monotonic_ms();
         else if (app_monotonic_ms() - well_ms > SILENT_MS_MAX)
@@ -369,7 +372,8 @@ static int switch_data(struct run *r, struct err *e)
             return err_wrap(e, "create service %s", spec_text(it, "Name"));
         json_object_set_new(r->affected, spec_text(it, "Name"), json_true());
     }
-    return 0;
+    r->has_started = true;
+    return wait_for_switch(r, e); /* of the late members */
 }
 
 /* The signals stay blocked: the process ends with the restore. */

@@ -16,5 +16,7 @@
 #define RESTORE_JOB_ARGUMENT      "__restore-job"
 #define RESTORE_DESCRIBE_ARGUMENT "--describe-snapshot"
 #define RESTORE_DOWNLOAD_INFIX    ".restoring-" /* between a volume's name and its part's id */
+/* Ends the name of a download whose task starts after the others: manager/volumes/restores.h. */
+#define RESTORE_LATE_SUFFIX "-late"
 
 #endif

@@ -1,10 +1,24 @@
 /* restores.c - see restores.h. */
 #include "manager/volumes/restores.h"
 
+#include "common/api/offsite_restore.h"
 #include "common/mem.h"
 #include "manager/store/volumes/volume_restore.h"
 #include "manager/store/volumes/volume_standby.h"
 #include "proto/node.pb-c.h"
+
+#define LOOK_MS     1000   /* a task that begins to run causes no review */
+#define ELECTION_MS 15000  /* MongoDB begins one after 10 s */
+#define LATE_MS_MAX 120000 /* a health check may need all members */
+
+/* What a restore waits for. The earliest stage among its copies counts. */
+enum stage { SWITCHING, RELEASING_FIRST, STARTING_FIRST, ELECTING };
+
+static bool is_late(const VolumeCopy *copy)
+{
+    const char *suffix = strrchr(copy->restores_from, '-');
+    return suffix != NULL && strcmp(suffix, RESTORE_LATE_SUFFIX) == 0;
+}
 
 static bool is_part_of(const VolumeCopy *copy, struct id restore)
 {
@@ -29,28 +43,66 @@ static bool is_switched(const struct review *r, const Resource *record, const Vo
     return v != NULL && id_equal(field_id(v->arrived_by), field_id(copy->promotes));
 }
 
-static bool are_all_switched(const struct review *r, struct id restore)
+static bool has_running_quorum(const struct store *s, const VolumeRecord *record)
 {
-    for (const struct resource *at = NULL; (at = volume_next_record(r->store, at)) != NULL;)
-        for (size_t i = 0; i < at->o->volume->n_copies; i++)
-            if (is_part_of(at->o->volume->copies[i], restore) &&
-                !is_switched(r, at->o, at->o->volume->copies[i]))
-                return false;
-    return true;
+    for (size_t i = 0; i < record->n_claims; i++) {
+        const struct service *svc = store_service_named(s, record->claims[i]->service);
+        uint64_t running = 0;
+        for (const struct task *t = svc != NULL ? store_service_tasks(s, svc) : NULL; t != NULL;
+             t = store_next_of_service(s, t))
+            running += t->state == TASK_STATE__RUNNING && t->desired == TASK_STATE__RUNNING;
+        if (svc != NULL && running > svc->o->spec->replicas / 2)
+            return true;
+    }
+    return false;
 }
 
-static void end_restore(struct review *r, struct id restore)
+static enum stage stage_of(const struct review *r, struct id restore)
+{
+    enum stage stage = ELECTING;
+    for (const struct resource *at = NULL; (at = volume_next_record(r->store, at)) != NULL;) {
+        for (size_t i = 0; i < at->o->volume->n_copies; i++) {
+            const VolumeCopy *copy = at->o->volume->copies[i];
+            if (!is_part_of(copy, restore))
+                continue;
+            if (!is_switched(r, at->o, copy))
+                return SWITCHING;
+            if (!is_late(copy))
+                stage = RELEASING_FIRST;
+            else if (stage == ELECTING && !has_running_quorum(r->store, at->o->volume))
+                stage = STARTING_FIRST;
+        }
+    }
+    return stage;
+}
+
+static void release_tasks(struct review *r, struct id restore, enum stage stage)
 {
     for (const struct resource *at = NULL; (at = volume_next_record(r->store, at)) != NULL;) {
         const VolumeRecord *seen = volume_edits_read(r->edits, at->o->name);
         for (size_t i = 0; i < seen->n_copies; i++) {
-            if (!is_part_of(seen->copies[i], restore))
+            if (!is_part_of(seen->copies[i], restore) ||
+                (stage == RELEASING_FIRST && is_late(seen->copies[i])))
                 continue;
             VolumeCopy *copy = volume_edits_write(r->edits, at->o->name)->copies[i];
             field_set_id(&copy->promotes, (struct id){0});
             field_set(&copy->restores_from, "");
         }
     }
+}
+
+static void advance(struct review *r, struct id restore)
+{
+    enum stage stage = stage_of(r, restore);
+    struct id election = restore; /* a second subject for review_has_lasted() */
+    election.b[0] ^= 1;
+    if (stage == SWITCHING)
+        return;
+    if (stage == RELEASING_FIRST || review_has_lasted(r, restore, LATE_MS_MAX) ||
+        (stage == ELECTING && review_has_lasted(r, election, ELECTION_MS)))
+        release_tasks(r, restore, stage);
+    else if (r->wake_ms > r->now_ms + LOOK_MS)
+        r->wake_ms = r->now_ms + LOOK_MS;
 }
 
 static void set_old_standbys_aside(const struct review *r, const Resource *record, struct id node,
@@ -90,8 +142,8 @@ void restores_review(struct review *r, const struct resource *record, const stru
         if (!volume_is_restoring(copy))
             continue;
         is_under_way = r->depends_on_tasks = true;
-        if (is_switched(r, o, copy) && are_all_switched(r, field_id(copy->promotes)))
-            end_restore(r, field_id(copy->promotes));
+        if (is_switched(r, o, copy))
+            advance(r, field_id(copy->promotes));
     }
     size_t n = 0;
     const struct id *holders = volume_reports_standby_holders(r->reports, o->name, &n);

@@ -9,6 +9,7 @@
 #include "cli/backup/offsite_loss.h"
 #include "cli/backup/offsite_mounts.h"
 #include "cli/backup/offsite_plan.h"
+#include "cli/restore/plan.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -85,12 +86,32 @@ static void as_index(const json_t *index, const struct offsite_listing *now)
     (void)offsite_hosts_rewrite(pairs, json_get(json_array_get(now->services, 0), "Spec"));
 }
 
+/* Every item of a plan has a node. */
+static void as_single_restore(json_t *all)
+{
+    const json_t *first = json_array_get(spec_get(all, "Index.Volumes"), 0);
+    CLEANUP(json_decrefp)
+    json_t *request = json_pack("{ss s[s]}", "Kind", "volume", "Names", spec_text(first, "Name"));
+    CLEANUP(restore_plan_done)
+    struct restore_plan p = {.request = request,
+                             .index = json_incref(json_get(all, "Index")),
+                             .state = json_incref(all),
+                             .nodes = json_incref(json_get(all, "Nodes")),
+                             .services = json_incref(json_get(all, "Services")),
+                             .copies = json_incref(all)};
+    struct err e = {0};
+    if (restore_plan_select(&p, &e) == 0 && restore_plan_place(&p, &e) == 0)
+        for (size_t i = 0; i < json_array_size(p.items); i++)
+            assert(json_get(json_array_get(p.items, i), "To") != NULL);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     CLEANUP(json_decrefp) json_t *all = json_parse((const char *)p, n, NULL);
     const struct offsite_listing now = {json_get(all, "Nodes"), json_get(all, "Services"),
                                         json_get(all, "Volumes")};
     as_snapshots(json_get(all, "Snapshots"));
+    as_single_restore(all);
     as_index(json_get(all, "Index"), &now);
     return 0;
 }

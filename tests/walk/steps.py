@@ -647,6 +647,17 @@ def offsite_backup(c, _shop, _host):
                "all managers know a time of day")
 
 
+@step(1, when(lambda c: c.stored.repository and not c.old and not c.off and not c.is_rotating))
+def restore_volume(c, _shop, _host):
+    """As a copy: in place it would give up rows that the walk checks."""
+    name = f"copy-{c.number}"
+    c.swarm("backup", "--offsite")
+    c.swarm("backup", "restore", "volume", VOLUME, "--as", name)
+    node = c.get(f"/swarm.v1/volumes/{name}")["Volumes"][0]["NodeID"]
+    assert c.get(f"/swarm.v1/volumes/{name}/files?node={node}")["Entries"]
+    c.swarm("volume", "rm", "--node", node, name)
+
+
 @step(4, lambda c: c.up if c.backups and not c.old else [], keeps=NONE, restarts_others=True)
 def restore(c, _shop, host):
     """Takes the swarm back to one of its last backups. The other managers are lost for a while, or keep running."""

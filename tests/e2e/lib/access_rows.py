@@ -256,6 +256,8 @@ GET    /swarm.v1/backups/offsite               read    closed
 GET    /swarm.v1/backups/offsite/local         read    closed
 POST   /swarm.v1/backups/offsite               admin   closed
 DELETE /swarm.v1/backups/offsite               admin   closed
+POST   /swarm.v1/backups/offsite/restore       admin   closed
+POST   /swarm.v1/backups/offsite/switch        admin   closed
 POST   /swarm.v1/backups/offsite/restored      admin   closed
 POST   /swarm.v1/restore                       admin   closed
 GET    /swarm.v1/quorum                        read    closed

@@ -160,6 +160,10 @@ GOOD = {
     # Without an Access it is refused, so that no corrupted request makes restic write anywhere.
     "POST /swarm.v1/backups/offsite": Good(400, body={"Interval": 10**14, "Keep": 1, "KeepDaily": 1, "Now": True}),
     "DELETE /swarm.v1/backups/offsite": Good(),
+    "POST /swarm.v1/backups/offsite/restore": Good(404, body={"Kind": "volume", "Names": ["vol"], "DryRun": True}),
+    "POST /swarm.v1/backups/offsite/switch": Good(400, body={"Backup": "b", "DryRun": True, "Volumes": [{
+        "Name": "vol", "Download": "vol.restoring-1", "To": "0" * 24 + "1", "TakenAt": "2026-12-30T12:00:00Z",
+        "Claims": [{"Service": "web", "Slot": 1}]}]}),
     "POST /swarm.v1/backups/offsite/restored": Good(),
     "POST /swarm.v1/quorum/fence": Good(204, body={"Managers": [{"ID": "1" * 25, "Addr": "127.0.0.1:1"}]}),
     "POST /swarm/unlock": Good(409, body={"UnlockKey": "SWMKEY-1-" + "A" * 43}),

@@ -1,0 +1,224 @@
+"""`swarm backup restore`: a volume, a service or a stack comes back from the off-site backups.
+
+The stack has a cluster of two members with two volumes each. Every task copies the state that it
+finds to the file `seen`, so a start on mixed or empty data leaves a trace."""
+import datetime
+import json
+import pathlib
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from lib.backups import PASSPHRASE, nodes, write_passphrase
+from lib.wait import wait_until
+
+STACK = """
+services:
+  db:
+    image: IMAGE
+    entrypoint: [sh, -c, 'echo $$(cat /a/state /b/state /run/secrets/word) >>/a/seen; exec sleep 1d']
+    stop_grace_period: 0s
+    secrets: [word]
+    ports: ["8080:80"]
+    volumes: ["data:/a", "log:/b", "DIR/files:/files"]
+    deploy: {replicas: 2, labels: {swarm.volume.standby: 1h}}
+volumes:
+  data: {name: "shop_data-{{.Task.Slot}}"}
+  log: {name: "shop_log-{{.Task.Slot}}"}
+secrets:
+  word: {file: word}
+"""
+VOLUMES = ["shop_data-1", "shop_data-2", "shop_log-1", "shop_log-2"]
+
+
+def copies(lab, state="current"):
+    return {v["Name"]: v for v in lab.api("h1").get("/swarm.v1/volumes").json["Volumes"] if v["State"] == state}
+
+
+def path(lab, volume, name, state="current"):
+    return pathlib.Path(lab.dir, copies(lab, state)[volume]["Node"], "data/volumes", volume, "_data", name)
+
+
+def write(lab, text):
+    for volume in VOLUMES:
+        path(lab, volume, "state").write_text(f"{text}{volume[-1]}\n")
+
+
+def assert_started_on(lab, text, stack="shop"):
+    for slot in "12":
+        seen = path(lab, f"{stack}_data-{slot}", "seen")
+        wait_until(lambda: seen.read_text().splitlines()[1:] == [f"{text}{slot} {text}{slot} hush"], 10, str(seen))
+
+
+def running(lab):
+    return {t["ID"] for t in lab.api("h1").get("/tasks").json if t["Status"]["State"] == "running"}
+
+
+def restore(lab, *words, **options):
+    return lab.swarm("h1", "backup", "restore", *words, **options)
+
+
+def assert_refused(lab, why, *words):
+    before = running(lab), copies(lab).keys()
+    done = restore(lab, *words, check=False)
+    assert done.returncode != 0 and why in done.stderr, done
+    wait_until(lambda: (running(lab), copies(lab).keys()) == before, 10, "nothing has changed")
+
+
+def schedule(lab):
+    pathlib.Path(lab.dir, "repository").mkdir()
+    access = ("--repository", f"{lab.dir}/repository", "--passphrase-file", write_passphrase(lab))
+    lab.swarm("h1", "backup", "schedule", *access)
+    return access
+
+
+def form(lab):
+    lab.run("registry", "start")
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    pathlib.Path(lab.dir, "files").mkdir()
+    return lab.image("box:v1")
+
+
+def backed_up_shop(lab):
+    pathlib.Path(lab.dir, "shop.yml").write_text(STACK.replace("IMAGE", form(lab)).replace("DIR", str(lab.dir)))
+    pathlib.Path(lab.dir, "word").write_text("hush")
+    lab.swarm("h1", "stack", "deploy", "-c", f"{lab.dir}/shop.yml", "shop")
+    wait_until(lambda: sorted(copies(lab, "standby")) == VOLUMES, 60, "the volumes have standbys")
+    write(lab, "good")
+    access = schedule(lab)
+    write(lab, "bad")
+    return access
+
+
+def test_a_stack_goes_back_as_a_whole_and_the_replaced_data_is_kept(lab):
+    backed_up_shop(lab)
+    day = lab.swarm("h1", "backup", "ls", "--offsite", "--format", "{{.CreatedAt}}").stdout[:10]
+    done = restore(lab, "stack", "shop", "--at", day)
+    assert_started_on(lab, "good")
+    assert f"{lab.dir}/files" in done.stderr and "kept as volume shop_log-2.old-1" in done.stdout
+    home = copies(lab)["shop_log-2"]["Node"]
+    assert pathlib.Path(lab.dir, home, "data/volumes/shop_log-2.old-1/_data/state").read_text() == "bad2\n"
+
+    def standbys():
+        return [(p / "state").exists() and (p / "state").read_text()
+                for p in pathlib.Path(lab.dir).glob("h?/data/volumes/.standby/*/good/shop_log-2/_data")]
+    wait_until(lambda: standbys() == ["good2\n"], 30, "the only standby has the restored data")
+    assert len(list(pathlib.Path(lab.dir).glob("h?/data/volumes/shop_log-2.old-1"))) == 2
+    trail = lab.swarm("h1", "audit", "export").stdout
+    assert "backup.switch" in trail and PASSPHRASE not in trail + lab.log_tails(10000)
+
+
+@pytest.mark.long
+def test_a_copy_shares_nothing_and_lost_things_come_back(lab):
+    access = backed_up_shop(lab)
+    before = running(lab)
+    restore(lab, "stack", "shop", "--as", "drill")
+    assert_started_on(lab, "good", "drill")
+    assert before < running(lab) and path(lab, "shop_data-1", "state").read_text() == "bad1\n"
+    spec = lab.api("h1").get("/services/drill_db").json["Spec"]
+    assert "8080" not in json.dumps(spec.get("EndpointSpec")) and "/files" not in json.dumps(spec)
+    assert [lab.api("h1").get(f"/networks/{n['Target']}").json["Internal"] for n in spec["TaskTemplate"]["Networks"]] == [True]
+    assert_refused(lab, "exists", "stack", "shop", "--as", "drill")
+    restore(lab, "volume", "shop_log-2", "--as", "peek", *access)
+    assert path(lab, "peek", "state").read_text() == "good2\n"
+
+    lab.swarm("h1", "stack", "rm", "--detach=false", "drill", "shop")
+    lab.swarm("h1", "backup", "--offsite")  # it has no such stack, so the restore takes the one before
+    restore(lab, "stack", "shop")
+    assert_started_on(lab, "good")
+    lab.swarm("h1", "stack", "deploy", "-c", f"{lab.dir}/shop.yml", "shop")
+
+
+@pytest.mark.long
+def test_a_vanished_volume_and_one_on_a_dead_node_come_back(lab):
+    backed_up_shop(lab)
+    lab.kill("h2")
+    for volume in VOLUMES:
+        shutil.rmtree(f"{lab.dir}/h2/data/volumes/{volume}", ignore_errors=True)
+    lab.restart("h2")
+    wait_until(lambda: len(copies(lab)) == 2, 60, "h2 has lost its volumes")
+    restore(lab, "service", "shop_db")
+    assert_started_on(lab, "good")
+
+    write(lab, "late")
+    lab.kill("h2")
+    wait_until(lambda: nodes(lab, "h1")["h2"] == "Down", 60, "h2 is down")
+    assert "make sure that it is off" in restore(lab, "service", "shop_db").stderr
+    lab.restart("h2")
+    wait_until(lambda: nodes(lab, "h1")["h2"] == "Ready" and len(running(lab)) == 2, 60, "h2 is back")
+    assert_started_on(lab, "good")
+    assert [path(lab, v, "state", "abandoned").read_text()[:4] for v in VOLUMES if v in copies(lab, "abandoned")] == ["late"] * 2
+
+
+@pytest.mark.long
+def test_a_restore_that_fails_or_is_interrupted_mixes_nothing(lab):
+    access = backed_up_shop(lab)
+    assert_refused(lab, "no backup of this swarm", "stack", "shop", "--at", datetime.date(2020, 1, 1))
+    assert_refused(lab, "--partial", "volume", "shop_data-1")
+    assert_refused(lab, "--as is empty", "stack", "shop", "--as=")
+
+    def interrupt_at(words):
+        command = ("swarm", "h1", "backup", "restore", "stack", "shop")
+        with lab.popen(*command, stdout=subprocess.PIPE) as client:
+            assert any(words in line for line in client.stdout)
+            client.send_signal(signal.SIGKILL)
+
+    before = running(lab)
+    interrupt_at("Downloading shop_log")
+    wait_until(lambda: "volume.remove" in lab.swarm("h1", "audit", "export").stdout and sorted(copies(lab)) == VOLUMES,
+               30, "the downloads are removed")
+    assert running(lab) == before and path(lab, "shop_data-1", "state").read_text() == "bad1\n"
+
+    interrupt_at("Switching")
+    wait_until(lambda: not running(lab) & before, 30, "the tasks stop")
+    for host in ("h1", "h2"):
+        lab.kill(host)
+    for host in ("h1", "h2"):
+        lab.restart(host)
+    wait_until(lambda: lab.api("h1").get("/tasks").status == 200 and len(running(lab) - before) == 2 and
+               sorted(copies(lab)) == VOLUMES, 90, "the leader completes the restore")
+    for slot in "12":
+        seen = path(lab, f"shop_data-{slot}", "seen")
+        wait_until(lambda: set(seen.read_text().splitlines()[1:]) == {f"good{slot} good{slot} hush"}, 30, str(seen))
+
+    restic = ["restic", "--no-cache", "-r", access[1], "-p", access[3]]
+    found = json.loads(subprocess.check_output([*restic, "snapshots", "--json", "--path", "/volume.shop_log-2.tar"]))
+    subprocess.run([*restic, "forget", found[0]["id"]], check=True)
+    write(lab, "late")
+    assert "no data was changed" in restore(lab, "stack", "shop", check=False).stderr
+    assert {path(lab, v, "state").read_text()[:4] for v in VOLUMES} == {"late"}
+
+
+@pytest.mark.long
+def test_bind_mounts_and_anonymous_volumes_come_back(lab):
+    image = form(lab)
+    lab.swarm("h1", "service", "create", "--name", "app", "--stop-grace-period", "0s", "--entrypoint", "sleep",
+              "--label", "swarm.backup.include=all", "--mount", f"type=bind,src={lab.dir}/files,dst=/a",
+              "--mount", "dst=/b", "--mount", "src=named,dst=/c", "--constraint", "node.role==manager", image, "1d")
+
+    def put(text):
+        lab.swarm("h1", "exec", "app", "sh", "-c", f"for d in a b c; do echo {text} >/$d/state; done")
+
+    def get(service):
+        return lab.swarm("h1", "exec", service, "cat", "/a/state", "/b/state", "/c/state").stdout.split()
+
+    put("good")
+    access = schedule(lab)
+    put("bad")
+    restore(lab, "service", "app", "--as", "drill")
+    assert (get("drill"), get("app")) == (["good"] * 3, ["bad"] * 3)
+    assert "compose file" in restore(lab, "service", "app").stderr
+    assert get("app") == ["good"] * 3
+    assert {p.name: (p / "state").read_text() for p in pathlib.Path(lab.dir).glob("files*")} == {
+        "files": "good\n", "files.old-1": "bad\n"}
+    assert [path(lab, name, "state").read_text() for name, v in copies(lab).items() if "KeptFrom" in v] == ["bad\n"]
+
+    lab.kill("h2")
+    lab.run("wipe", "h1")
+    shutil.rmtree(f"{lab.dir}/files")
+    lab.restart("h1")
+    lab.swarm("h1", "restore", *access, "--advertise-addr", lab.ip("h1"))
+    assert get("app") == ["good"] * 3

@@ -1,0 +1,35 @@
+"""An off-site backup of release 0.3 brings a removed service back after the upgrade."""
+import os
+import pathlib
+
+from lib.backups import write_passphrase
+from lib.programs import BUILT
+from lib.wait import wait_until
+
+
+def test_a_service_is_restored_from_a_backup_of_0_3(lab):
+    lab.use_programs(os.environ["RELEASE_0_3_BIN"])
+    lab.run("registry", "start")
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    lab.swarm("h1", "secret", "create", "word", "-", stdin="hush")
+    lab.swarm("h1", "service", "create", "--name", "db", "--secret", "word", "--mount", "src=data,dst=/data",
+              "--constraint", "node.role==worker", "--stop-grace-period", "0s", "--entrypoint", "sleep",
+              lab.image("box:v1"), "1d")
+    rows = pathlib.Path(lab.dir, "h2/data/volumes/data/_data/rows")
+    rows.write_text("good ")
+    pathlib.Path(lab.dir, "repository").mkdir()
+    lab.swarm("h1", "backup", "schedule", "--repository", f"{lab.dir}/repository", "--passphrase-file", write_passphrase(lab))
+    rows.write_text("bad ")
+    lab.swarm("h1", "service", "rm", "db")
+    wait_until(lambda: lab.swarm("h1", "secret", "rm", "word"), 30, "the secret is unused")
+
+    lab.use_programs(BUILT)
+    command = ("backup", "restore", "service", "db")
+    lab.daemon("h1", "restart")
+    wait_until(lambda: "node h2 runs an older version" in lab.swarm("h1", *command, "--dry-run", check=False).stderr,
+               60, "the old node is refused")
+    lab.daemon("h2", "restart")
+    wait_until(lambda: lab.swarm("h1", *command, "--node", "h2", "--dry-run"), 60, "h2 is back")
+    lab.swarm("h1", *command)
+    assert lab.swarm("h1", "exec", "db", "cat", "/data/rows", "/run/secrets/word").stdout == "good hush"
