@@ -26,7 +26,11 @@ const struct flag volume_move_flags[] = {
 };
 
 const struct flag volume_release_flags[] = {
+    {"empty", 0, FLAG_SWITCH, NULL, "Start with empty volumes, even if a copy of the data is known",
+     NULL},
     {"from", 0, FLAG_TEXT, "node", "Release only the tasks whose copy is on this node", NULL},
+    {"only", 0, FLAG_SWITCH, NULL, "With --to: switch this volume without the tasks' other volumes",
+     NULL},
     {"standby", 0, FLAG_SWITCH, NULL,
      "With --to: use that node's standby, even if the current copy is within reach", NULL},
     {"to", 0, FLAG_TEXT, "node",
@@ -35,7 +39,8 @@ const struct flag volume_release_flags[] = {
 };
 
 static int post(struct app *a, const char *path_fmt, const char *name, const char *from,
-                const char *to, const char *flag, json_t **ret, struct err *e)
+                const char *to, const struct opts *o, const char *const *switches, json_t **ret,
+                struct err *e)
 {
     struct query q;
     query_init(&q, path_fmt, name);
@@ -43,8 +48,9 @@ static int post(struct app *a, const char *path_fmt, const char *name, const cha
         query_add(&q, "from", from);
     if (to != NULL)
         query_add(&q, "to", to);
-    if (flag != NULL)
-        query_add(&q, flag, "true");
+    for (; *switches != NULL; switches++)
+        if (opts_switch(o, *switches))
+            query_add(&q, *switches, "true");
     int rv = client_json(a->client, "POST", query_path(&q), NULL, ret, e);
     query_done(&q);
     return rv;
@@ -145,8 +151,8 @@ int volume_move(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     const char *from = spec_text(source, "NodeID"), *to = spec_text(target, "ID");
-    rv = post(a, "/swarm.v1/volumes/%s/move", name, from, to,
-              opts_switch(o, "force") ? "force" : NULL, NULL, e);
+    rv = post(a, "/swarm.v1/volumes/%s/move", name, from, to, o, (const char *[]){"force", NULL},
+              NULL, e);
     if (rv == 0 && !opts_switch(o, "detach") && strcmp(from, to) != 0)
         rv = wait_for_move(a, o, from, to, e);
     if (rv == 0)
@@ -223,8 +229,9 @@ static int wait_for_standby(struct app *a, const char *name, const json_t *stand
 int volume_release(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
-    int rv = post(a, "/swarm.v1/volumes/%s/release", o->args[0], opts_text(o, "from"),
-                  opts_text(o, "to"), opts_switch(o, "standby") ? "standby" : NULL, &answer, e);
+    int rv =
+        post(a, "/swarm.v1/volumes/%s/release", o->args[0], opts_text(o, "from"),
+             opts_text(o, "to"), o, (const char *[]){"standby", "empty", "only", NULL}, &answer, e);
     if (rv == 0 && json_get(answer, "Standby") != NULL)
         rv = wait_for_standby(a, o->args[0], json_get(answer, "Standby"), e);
     else if (rv == 0 && opts_switch(o, "standby"))
