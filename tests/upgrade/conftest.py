@@ -6,6 +6,11 @@ import pytest
 from lib.lab import Lab, take_down_orphans
 
 
+def pytest_collection_modifyitems(items):
+    """The walks take longest, so they start first."""
+    items.sort(key=lambda item: not item.path.name.startswith("test_walk"))
+
+
 def lab_of_the_release():
     take_down_orphans()
     made = Lab(LAB_BIN=os.environ["RELEASE_BIN"])
