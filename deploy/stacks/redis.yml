@@ -1,0 +1,58 @@
+# Three Redis servers, and three Sentinels that choose the master. See docs/databases.md.
+#
+#     swarm stack deploy -c redis.yml redis
+#
+# Clients on the network redis_default ask sentinel-1, sentinel-2 and sentinel-3 (port 26379) for the master "main".
+# There is no password: whoever is on that network has full access.
+#
+# Both programs record the current master in their configuration file, so it is in the volume and is written only once.
+services:
+  server:
+    image: redis:8
+    hostname: "redis-{{.Task.Slot}}"
+    user: redis
+    entrypoint: [bash, -ec]
+    command:
+      - |
+        if [ ! -s redis.conf ]; then
+          [ $$HOSTNAME = redis-1 ] || echo replicaof redis-1 6379
+        fi >>redis.conf
+        exec redis-server /data/redis.conf --protected-mode no --replica-announce-ip $$HOSTNAME \
+          --appendonly yes --appendfsync always --min-replicas-to-write 1 --repl-diskless-sync-delay 0
+    volumes: ["server:/data"]
+    healthcheck:
+      test: [CMD, redis-cli, -e, ping]
+      start_period: 1h
+      start_interval: 1s
+    stop_grace_period: 1m
+    deploy:
+      replicas: 3
+      update_config: {delay: 15s} # time for the Sentinels to see that a server is back
+
+  sentinel:
+    image: redis:8
+    hostname: "sentinel-{{.Task.Slot}}"
+    user: redis
+    entrypoint: [bash, -ec]
+    command:
+      - |
+        [ -s sentinel.conf ] || cat >sentinel.conf <<END
+        sentinel resolve-hostnames yes
+        sentinel announce-hostnames yes
+        sentinel announce-ip $$HOSTNAME
+        sentinel monitor main redis-1 6379 2
+        sentinel down-after-milliseconds main 5000
+        sentinel failover-timeout main 10000
+        END
+        exec redis-server /data/sentinel.conf --sentinel
+    volumes: ["sentinel:/data"]
+    healthcheck:
+      test: [CMD, redis-cli, -e, -p, "26379", ping]
+      start_interval: 1s
+    deploy: {replicas: 3}
+
+networks:
+  default: {attachable: true}
+volumes:
+  server: {name: "{{.Service.Name}}-{{.Task.Slot}}"}
+  sentinel: {name: "{{.Service.Name}}-{{.Task.Slot}}"}

@@ -1,0 +1,96 @@
+"""Stand-ins for the official images: the real programs in one shared layer, and a configuration for each image."""
+import hashlib
+import json
+import pathlib
+import re
+import shutil
+import tempfile
+
+from qemu.apt import ROOT, Apt, cache_lock, run
+
+HERE = pathlib.Path(__file__).parent
+KEPT = ROOT / "build/apps"
+PACKAGES = """base-files bash dash coreutils grep sed hostname libc-bin curl postgresql-17 patroni python3-etcd
+    etcd-server etcd-client redis-server mariadb-server wordpress apache2 libapache2-mod-php php-xml
+    python3-pymongo python3-redis""".split()
+# conda-forge has no mongosh. The last release of its predecessor runs the same health check.
+FROM_CONDA = {"mongod": ("mongodb=8.0", "mongod"), "mongosh": ("mongodb=5.0", "mongo")}
+UNUSED = """usr/share/doc usr/share/man usr/share/locale usr/share/i18n usr/share/perl* usr/lib/*/perl* libLLVM* libz3*
+    llvmjit* bitcode etcdutl usr/bin/aria_* usr/bin/myisam* usr/bin/mariadb-[a-hj-z]* usr/share/wordpress/.htaccess
+    usr/share/wordpress/wp-config.php ca-bundle.crt""".split()
+# Each user's id, and the directories that it owns.
+USERS = {"root": (0, []), "www-data": (33, ["var/www/html"]), "mysql": (996, ["var/lib/mysql", "run/mysqld"]),
+         "redis": (997, ["data"]), "mongodb": (998, ["data/db"]),
+         "postgres": (999, ["var/lib/postgresql/data", "run/postgresql"])}
+ENV = ["PATH=/usr/local/bin:/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin", "PGDATA=/var/lib/postgresql/data"]
+CONFIGS = {
+    "postgres:17": {"Cmd": ["start-postgres"], "User": "postgres", "StopSignal": "SIGINT",
+                    "Volumes": {"/var/lib/postgresql/data": {}}},
+    "quay.io/coreos/etcd:v3.5.16": {"Cmd": ["etcd"]},
+    "redis:8": {"WorkingDir": "/data", "Volumes": {"/data": {}}},
+    "mongo:8.0": {"User": "mongodb", "Volumes": {"/data/db": {}, "/data/configdb": {}}},
+    "mariadb:11.8": {"Cmd": ["start-mariadb"], "User": "mysql", "Volumes": {"/var/lib/mysql": {}}},
+    "wordpress:6": {"Cmd": ["start-wordpress"], "StopSignal": "SIGWINCH", "Volumes": {"/var/www/html": {}}},
+    "client:1": {},
+}
+
+
+def write_archive(target, names):
+    """An archive for `swarm load`. `names` maps each tag to a key of CONFIGS; each tag becomes a different image."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        (folder / "programs.tar").symlink_to(programs_layer())
+        run("tar", "-cf", folder / "scripts.tar", "-C", HERE, "--transform=s,^image,usr/local/bin,", "--mode=a+rX",
+            "image")
+        layers, digests, manifest = ["programs.tar", "scripts.tar"], [], []
+        for layer in layers:
+            with open(folder / layer, "rb") as file:
+                digests.append("sha256:" + hashlib.file_digest(file, "sha256").hexdigest())
+        for number, (tag, official) in enumerate(names.items()):
+            (folder / f"{number}.json").write_text(json.dumps({
+                "architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": digests},
+                "config": {"Env": ENV, "Labels": {"tag": tag}, **CONFIGS[official]}}))
+            manifest.append({"Config": f"{number}.json", "RepoTags": [tag], "Layers": layers})
+        (folder / "manifest.json").write_text(json.dumps(manifest))
+        run("tar", "-chf", target, *(path.name for path in folder.iterdir()), cwd=folder)
+
+
+def programs_layer():
+    """It is kept until one of the lists above changes."""
+    layer = KEPT / (hashlib.sha256(repr((PACKAGES, FROM_CONDA, UNUSED, USERS)).encode()).hexdigest()[:12] + ".tar")
+    with cache_lock():
+        if not layer.exists():
+            shutil.rmtree(KEPT, ignore_errors=True)
+            work = KEPT / "work"
+            work.mkdir(parents=True)
+            unpack_debian(work / "root")
+            for name, (package, program) in FROM_CONDA.items():
+                run("micromamba", "create", "-qy", "-p", work / name, "-c", "conda-forge", package)
+                copy_with_libraries(work / name, program, work / "root", name)
+            run("tar", "-cf", work / "layer", "--numeric-owner", *(f"--exclude={path}" for path in UNUSED),
+                "-C", work / "root", ".")
+            (work / "layer").rename(layer)
+            shutil.rmtree(work)
+    return layer
+
+
+def unpack_debian(root):
+    apt = Apt("trixie")
+    apt.update()
+    apt.unpack_with_dependencies(PACKAGES, root)
+    (root / "var/run").rmdir()
+    (root / "var/run").symlink_to("../run")
+    (root / "etc/passwd").write_text("".join(f"{user}:x:{n}:{n}::/tmp:/bin/sh\n" for user, (n, _) in USERS.items()))
+    (root / "etc/group").write_text("".join(f"{user}:x:{n}:\n" for user, (n, _) in USERS.items()))
+    for number, directories in USERS.values():
+        for directory in directories:
+            run("install", "-d", "-o", number, "-g", number, root / directory)
+    run("chroot", root, "/usr/bin/python3", "-m", "compileall", "-qq", "/usr/lib/python3", "/usr/lib/python3.13")
+
+
+def copy_with_libraries(prefix, program, root, name):
+    """conda's programs find their libraries in ../lib."""
+    run("install", "-Ds", prefix / "bin" / program, root / "opt" / name / "bin" / name)
+    libraries = re.findall(rf"=> ({re.escape(str(prefix))}\S+)", run("ldd", prefix / "bin" / program))
+    run("install", "-Dt", root / "opt" / name / "lib", *libraries)
+    (root / "usr/bin" / name).symlink_to(f"/opt/{name}/bin/{name}")
