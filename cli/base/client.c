@@ -311,10 +311,12 @@ static int send_all(int fd, const void *p, size_t n, struct err *e)
     return 0;
 }
 
-static int send_upload(int sock, int from, struct err *e)
+static int send_upload(const struct client *c, int sock, int from, struct err *e)
 {
     CLEANUP(freep) char *chunk = xmalloc(READ_BYTES);
     for (;;) {
+        if (wait_readable(c, from, 0, e) < 0)
+            return e->code;
         ssize_t n = read(from, chunk, READ_BYTES);
         if (n < 0 && errno == EINTR)
             continue;
@@ -375,7 +377,7 @@ static int send_request(const struct client *c, int fd, const struct request *r,
     q.content_length = r->upload ? -1 : (int64_t)q.body_len;
     http_request_write(&q, &b);
     int rv = send_all(fd, b.data, b.len, e);
-    return rv == 0 && r->upload ? send_upload(fd, r->upload_fd, e) : rv;
+    return rv == 0 && r->upload ? send_upload(c, fd, r->upload_fd, e) : rv;
 }
 
 /* ---- one request ---- */

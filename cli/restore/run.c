@@ -100,7 +100,7 @@ static int choose_backup(struct run *r, struct err *e)
     for (size_t i = 0; rv == ERR_NOT_FOUND && i < json_array_size(candidates); i++) {
         restore_plan_done(p);
         p->backup = json_array_get(candidates, i);
-        if (!client_pause(r->app->client, 0))
+        if (!client_pause(r->app->client, 1))
             return err_set(e, ERR_CANCELED, "interrupted");
         if (offsite_catalog_index(&r->catalog, r->source.access, spec_text(p->backup, "ID"),
                                   &p->index, e) < 0 ||
@@ -250,7 +250,7 @@ static int prepare(struct run *r, struct err *e)
         if (restore_service_prepare(r->app, &r->plan, name, spec, e) < 0)
             return err_wrap(e, "service %s", name);
     }
-    return client_pause(r->app->client, 0) ? 0 : err_set(e, ERR_CANCELED, "interrupted");
+    return client_pause(r->app->client, 1) ? 0 : err_set(e, ERR_CANCELED, "interrupted");
 }
 
 static const json_t *row_of(const json_t *copies, const char *name, const char *node)

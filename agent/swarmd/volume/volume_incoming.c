@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/mount/volume_mount.h"
@@ -144,7 +145,9 @@ int volume_incoming_complete(struct volumes *vs, const VolumeOrder *order, struc
 static int free_name(struct volumes *vs, struct volume *v, struct err *e)
 {
     CLEANUP(freep) char *aside = NULL;
-    if (v->users.len > 0 || volume_set_has_files(vs, v))
+    bool is_deleted =
+        faccessat(vs->dirfd, v->name, F_OK, AT_SYMLINK_NOFOLLOW) < 0 && errno == ENOENT;
+    if (!is_deleted && (v->users.len > 0 || volume_set_has_files(vs, v)))
         return volume_set_aside(
             vs, v, v->mark.state == MARK_SUPERSEDED ? v->mark : (struct move_mark){0}, e);
     int rv = volume_set_take_out(vs, v, &aside, e);

@@ -140,6 +140,7 @@ def test_a_vanished_volume_and_one_on_a_dead_node_come_back(lab):
         shutil.rmtree(f"{lab.dir}/h2/data/volumes/{volume}", ignore_errors=True)
     lab.restart("h2")
     wait_until(lambda: len(copies(lab)) == 2, 60, "h2 has lost its volumes")
+    shutil.rmtree(path(lab, min(copies(lab)), "").parent)  # and h1 one, under its running task
     restore(lab, "service", "shop_db")
     assert_started_on(lab, "good")
 
