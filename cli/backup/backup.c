@@ -189,11 +189,8 @@ static int backup_verify(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(backup_input_done) struct backup_input in = {0};
     if (offsite_is_meant(o))
         return offsite_verify(a, o, e);
-    if (o->n_args == 0) {
-        (void)fprintf(a->err, "%s backup verify: name a file, or add --offsite or --repository\n",
-                      a->prog);
-        return EXIT_USAGE;
-    }
+    if (o->n_args == 0)
+        return err_set(e, ERR_INVALID, "name a backup file, or add --offsite or --repository");
     if (backup_input_read(&in, o->args[0], e) < 0)
         return e->code;
     if (!opts_switch(o, "checksum-only") &&

@@ -183,8 +183,7 @@ static int check_understood(const json_t *status, struct err *e)
 static int verify_on_manager(struct app *a, struct err *e)
 {
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{sb}", "Verify", true),
-           *asked = NULL, *status = NULL;
+    json_t *body = json_pack("{sb}", "Verify", true), *asked = NULL, *status = NULL;
     if (client_json(a->client, "POST", OFFSITE_PATH, body, &asked, e) < 0 ||
         check_understood(asked, e) < 0)
         return e->code;
@@ -206,7 +205,8 @@ int offsite_verify(struct app *a, const struct opts *o, struct err *e)
                        "add --repository");
     if (has(o, "repository") && restic_access_read(o, PASSPHRASE_KNOWN, &access, e) < 0)
         return e->code;
-    int rv = access != NULL ? offsite_catalog_verify(access, NULL, e) : verify_on_manager(a, e);
+    int rv =
+        access != NULL ? offsite_catalog_verify(access, NULL, NULL, e) : verify_on_manager(a, e);
     if (rv == 0)
         (void)fputs("All data of the repository was read, and is intact.\n", a->out);
     return rv;

@@ -139,10 +139,19 @@ json_t *offsite_catalog_backup(const struct offsite_catalog *c, const char *id)
 
 /* ---- damage ---- */
 
-int offsite_catalog_check_parts(const struct offsite_catalog *c, struct err *e)
+int offsite_catalog_check_parts(const struct offsite_catalog *c, const json_t *known, struct err *e)
 {
     json_t *backup, *part;
     size_t i, k;
+    /* A later backup, which the swarm has not recorded, may have removed those that it knows. */
+    bool is_known = strcmp(spec_text(json_array_get(c->backups, 0), "CreatedAt"),
+                           spec_text(json_array_get(known, 0), "CreatedAt")) <= 0;
+    json_array_foreach(known, i, backup)
+        if (is_known && offsite_catalog_backup(c, spec_text(backup, "ID")) == NULL)
+            return err_set(
+                e, ERR_CORRUPT,
+                "the repository has lost backup %s: does another program remove files there?",
+                spec_text(backup, "ID"));
     json_array_foreach(c->backups, i, backup)
         json_array_foreach(json_get(backup, "Parts"), k, part)
             if (json_object_get(c->snapshots, json_string_value(part)) == NULL)
@@ -169,7 +178,8 @@ int offsite_catalog_check_data(const json_t *access, const char *subset, struct 
         subset);
 }
 
-int offsite_catalog_verify(const json_t *access, const char *swarm, struct err *e)
+int offsite_catalog_verify(const json_t *access, const char *swarm, const json_t *known,
+                           struct err *e)
 {
     CLEANUP(offsite_catalog_done) struct offsite_catalog c = {0};
     if (offsite_catalog_read(&c, access, swarm, e) < 0 ||
@@ -178,7 +188,7 @@ int offsite_catalog_verify(const json_t *access, const char *swarm, struct err *
     if (json_array_size(c.backups) == 0)
         return err_set(e, ERR_NOT_FOUND,
                        "the repository holds no backup: see `swarm backup ls --offsite`");
-    return offsite_catalog_check_parts(&c, e);
+    return offsite_catalog_check_parts(&c, known, e);
 }
 
 /* ---- retention ---- */

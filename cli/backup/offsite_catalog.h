@@ -42,14 +42,17 @@ void offsite_catalog_hold(struct offsite_catalog *c, const char *part, const cha
                           int64_t now_ns);
 void offsite_catalog_add_hold_tags(const struct offsite_catalog *c, json_t *tags);
 
-/* ERR_CORRUPT if a backup lacks a part, which `restic check` cannot know. */
-int offsite_catalog_check_parts(const struct offsite_catalog *c, struct err *e);
+/* ERR_CORRUPT if a backup lacks a part, or one of `known` is gone: `restic check` sees neither.
+ * `known` is the swarm's list of backups, or NULL. */
+int offsite_catalog_check_parts(const struct offsite_catalog *c, const json_t *known,
+                                struct err *e);
 
 /* `restic check`, which reads the share `subset` of the data: "2/7". */
 int offsite_catalog_check_data(const json_t *access, const char *subset, struct err *e);
 
 /* Both checks, with all data. A repository without a backup fails. `swarm` may be NULL. */
-int offsite_catalog_verify(const json_t *access, const char *swarm, struct err *e);
+int offsite_catalog_verify(const json_t *access, const char *swarm, const json_t *known,
+                           struct err *e);
 
 /* Removes from `c` what the job's Keep* do not keep, and leftovers from before `began_ns`. Returns
  * restic's ids of these snapshots; the caller's. Incomplete backups never displace complete ones.

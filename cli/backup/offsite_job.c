@@ -39,8 +39,9 @@
 
 #define POLL_MS          500
 #define INTERIM_AFTER_MS 3000
-#define ROUNDS_FOR_MS    3600000 /* then slow hooks that take turns cannot keep the job from ending \
-                                  */
+#define ROUNDS_FOR_MS                                                                              \
+    3600000 /* then slow hooks that take turns cannot keep the job from ending                     \
+             */
 #define CLOCK_SLACK_NS     (10 * MINUTE_NS)
 #define LEFT_OUT_BYTES_MAX (OFFSITE_RESULT_BYTES_MAX / 3)
 
@@ -152,7 +153,7 @@ static int open_repository(struct offsite_job *j, struct err *e)
         return err_wrap(e, "open the repository");
     const json_t *last = last_backup(j);
     struct err why = {0};
-    if (offsite_catalog_check_parts(&j->catalog, &why) < 0)
+    if (offsite_catalog_check_parts(&j->catalog, json_get(j->status, "Backups"), &why) < 0)
         offsite_note(&j->warnings, "%s", why.msg);
     if (last == NULL || offsite_catalog_index(&j->catalog, j->access, spec_text(last, "ID"),
                                               &j->last_index, &why) == 0)
@@ -402,9 +403,11 @@ static int back_up(struct offsite_job *j, struct err *e)
 
 static int verify(struct offsite_job *j, struct err *e)
 {
-    if (app_get(j->app, "/swarm", &j->swarm, e) < 0)
+    if (app_get(j->app, "/swarm", &j->swarm, e) < 0 ||
+        app_get(j->app, OFFSITE_PATH, &j->status, e) < 0)
         return e->code;
-    return offsite_catalog_verify(j->access, spec_text(j->swarm, "ID"), e);
+    return offsite_catalog_verify(j->access, spec_text(j->swarm, "ID"),
+                                  json_get(j->status, "Backups"), e);
 }
 
 int offsite_job_main(struct app *a, const char *socket)

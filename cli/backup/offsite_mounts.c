@@ -153,13 +153,32 @@ static void add_declared(json_t *rows, const json_t *reported, const json_t *spe
     json_array_append_new(rows, row);
 }
 
+/* The mount that a kept volume is from, "db.1:/data". Its container may be gone. */
+static json_t *mount_of_kept(const json_t *volume)
+{
+    const char *from = spec_text(volume, "KeptFrom"), *colon = strchr(from, ':');
+    size_t n = strcspn(from, ".:");
+    if (colon == NULL)
+        return NULL;
+    char *end = NULL;
+    long long slot = strtoll(from + n + 1, &end, 10);
+    return json_pack("{ss ss% ss% so* ss sO* sO* ss}", "Kind", "anonymous", "Service", from, n,
+                     "Container", from, n, "Slot", end == colon ? json_integer(slot) : NULL,
+                     "Target", colon + 1, "Node", json_get(volume, "Node"), "NodeID",
+                     json_get(volume, "NodeID"), "NodeState", "ready");
+}
+
 json_t *offsite_mounts_rows(const json_t *listed, const json_t *services)
 {
-    const json_t *mounts = json_get(listed, "Mounts");
+    CLEANUP(json_decrefp) json_t *mounts = json_array();
     json_t *rows = json_array(), *item, *mount;
     size_t i, k;
-    json_array_foreach(json_get(listed, "Volumes"), i, item)
+    json_array_extend(mounts, json_get(listed, "Mounts"));
+    json_array_foreach(json_get(listed, "Volumes"), i, item) {
         json_array_append_new(rows, json_copy(item));
+        if (spec_says(item, "NodeState", "ready"))
+            json_array_append_new(mounts, mount_of_kept(item)); /* NULL adds nothing */
+    }
     json_array_foreach(mounts, i, item) {
         const json_t *spec = spec_of(services, spec_text(item, "Service"));
         if (is_current(mounts, item, spec))

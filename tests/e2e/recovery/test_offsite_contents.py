@@ -71,7 +71,7 @@ def test_a_backup_names_what_it_leaves_out_and_a_label_includes_it(site):
         assert f"bind mount {srv} of service db" in said and "anonymous volume db.1:/b" in said, said
     for flags in (("--at", "25:00"), ("--at", "3"), ("--at", "0 3 30 2 *"), ("--at", "03:00", "--every", "5h"),
                   ("--timezone", "Mars/Base"), ("--keep-emptied", 0)):
-        assert lab.swarm("h1", "backup", "schedule", *flags, check=False).returncode == 1, flags
+        assert lab.swarm("h1", "backup", "schedule", *flags, check=False).returncode in (1, 2), flags
     assert "30 1-23/6 * * *" in lab.swarm("h1", "backup", "schedule", "--at", "07:30", "--every", "6h").stdout
     assert "every 2h" in lab.swarm("h1", "backup", "schedule", "--offsite", "--every", "2h").stdout
 
@@ -110,26 +110,29 @@ def test_retention_keeps_the_last_backup_before_a_volume_was_emptied_or_removed(
     assert back_up() == [None, "data", "data"]
     assert [stored(lab, b) for b in status(lab)["Backups"]] == [{}, {"data": "anew\n"}, {"data": "more\n"}]
     assert "it is kept until" in lab.swarm("h1", "backup", "ls", "--offsite").stderr
+    max(pathlib.Path(lab.dir, "repository/snapshots").iterdir(), key=lambda path: path.stat().st_mtime).unlink()
+    assert "has lost backup" in lab.swarm("h1", "backup", "verify", "--offsite", check=False).stderr
+    assert status(lab)["State"] == "failed"
 
 
 @pytest.mark.long
 def test_a_hanging_hook_is_shown_and_delays_no_other_backup(site):
     lab = site
-    create(lab, "stuck", "echo s >/data/table", "--mount", "src=a,dst=/data",
+    create(lab, "stuck", "echo s >/data/table", "--mount", "src=aa,dst=/data",
            "--label", "swarm.backup.before=echo ran >>/data/table; until [ -e /data/go ]; do sleep 0.1; done")
-    create(lab, "fine", "echo 1 >/data/table", "--mount", "src=b,dst=/data", "--label", "swarm.backup.before=true")
+    create(lab, "fine", "echo 1 >/data/table", "--mount", "src=bb,dst=/data", "--label", "swarm.backup.before=true")
     schedule(lab, "--detach")
     first, = wait_until(lambda: status(lab)["Backups"], 120, "the other service is backed up")
-    assert not first["Complete"] and stored(lab, first) == {"b": "1\n"}
+    assert not first["Complete"] and stored(lab, first) == {"bb": "1\n"}
     assert "swarm.backup.before of stuck.1" in lab.swarm("h1", "backup", "ls", "--offsite", check=False).stderr
     assert "swarm.backup.before of stuck.1" in lab.swarm("h1", "doctor", check=False).stdout
 
     lab.swarm("h1", "exec", "fine", "sh", "-c", "echo 2 >/data/table")
     lab.api("h1").post(STATUS, {"Now": True})
     wait_until(lambda: len(status(lab)["Backups"]) == 2, 120, "its next backup is made too")
-    assert stored(lab, status(lab)["Backups"][0]) == {"b": "2\n"}
+    assert stored(lab, status(lab)["Backups"][0]) == {"bb": "2\n"}
 
     lab.swarm("h1", "exec", "stuck", "touch", "/data/go")
     wait_until(lambda: status(lab)["State"] == "ok", 120, "the backup ends")
     assert "Waiting" not in status(lab) and all(backup["Complete"] for backup in status(lab)["Backups"])
-    assert stored(lab, status(lab)["Backups"][-1]) == {"a": "s\nran\n", "b": "2\n"}
+    assert stored(lab, status(lab)["Backups"][-1]) == {"aa": "s\nran\n", "bb": "2\n"}

@@ -267,9 +267,9 @@ START_TEST(a_held_backup_outlives_retention_for_its_days)
     offsite_catalog_add_hold_tags(&c, json_get(json_array_get(all, 4), "tags"));
     then_removed(all, "{'Keep':1}", "['2']");
     then_removed(all, "{'Keep':1,'KeepEmptied':16}", "['rows','1','2']");
-    ck_assert_int_eq(offsite_catalog_check_parts(&c, NULL), 0);
+    ck_assert_int_eq(offsite_catalog_check_parts(&c, NULL, NULL), 0);
     json_object_del(c.snapshots, "rows");
-    ck_assert_int_eq(offsite_catalog_check_parts(&c, NULL), ERR_CORRUPT);
+    ck_assert_int_eq(offsite_catalog_check_parts(&c, NULL, NULL), ERR_CORRUPT);
 }
 END_TEST
 
@@ -328,7 +328,23 @@ START_TEST(the_volumes_of_a_service_without_tasks_are_one_unit)
 }
 END_TEST
 
-UNIT_MAIN("cli/offsite", an_emptied_volume_is_noticed_also_if_it_was_initialised_anew,
+START_TEST(a_kept_anonymous_volume_is_named_and_its_last_copy_stays)
+{
+    JSON services = parsed("[{'Spec':{'Name':'db','Labels':{'swarm.backup.include':'all'}}}]");
+    JSON listed = parsed("{'Volumes':[{'Name':'f00','NodeState':'ready','KeptFrom':'db.1:/d'}]}");
+    JSON last = parsed("{'Name':'db.1:/d','Kind':'anonymous','Service':'db','Target':'/d'}");
+    JSON rows = offsite_mounts_rows(listed, services);
+    JSON plan = offsite_plan(rows, services);
+    CLEANUP(freep)
+    char *text = offsite_mounts_explain(json_array_get(json_get(plan, "LeftOut"), 0));
+    ck_assert_str_eq(
+        text, "anonymous volume db.1:/d of service db is not backed up: its task does not run");
+    ck_assert(offsite_mounts_is_dormant(rows, services, last));
+}
+END_TEST
+
+UNIT_MAIN("cli/offsite", a_kept_anonymous_volume_is_named_and_its_last_copy_stays,
+          an_emptied_volume_is_noticed_also_if_it_was_initialised_anew,
           a_held_backup_outlives_retention_for_its_days, what_the_label_does_not_include_is_named,
           the_volumes_of_a_service_without_tasks_are_one_unit,
           incomplete_backups_displace_no_complete_one_and_keep_their_parts,
