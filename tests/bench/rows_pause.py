@@ -109,6 +109,7 @@ def _files():
         task.start_standby()
         pauses = Series(map(task.gap_s, task.next_pauses()))
         silent = _silence_in_pause(task)
+        task.await_copy(time.time())
         task.hosts.exec("h1", "mount", "-t", "tmpfs", "-o", "size=64k", "none", f"{task.volumes}/.restoring")
         return [Row(f"pause with {FILES} unchanged files, ext4", "s", pauses, None, "", "1"),
                 Row("… if the standby's host falls silent in it", "s", silent, None, "", "3"),
@@ -119,7 +120,9 @@ def _database(file_system, gigabytes):
     """The pauses, and the slowest transaction of each round."""
     with _task(file_system) as task:
         hosts = task.hosts
-        pgbench = ["env", "PGDATABASE=postgres", f"{postgres.HOME}/bin/pgbench", "-h", hosts.ip("h1"), "-U", "postgres"]
+        # Commits do not wait for the disk, which the standby's host shares here: that would lower the load.
+        pgbench = ["env", "PGDATABASE=postgres", "PGOPTIONS=-c synchronous_commit=off",
+                   f"{postgres.HOME}/bin/pgbench", "-h", hosts.ip("h1"), "-U", "postgres"]
         hosts.exec("h1", *pgbench, "-iq", "-I", "dtgp", "-F", FILL_PERCENT, "-s", round(gigabytes * SCALE_PER_GB),
                    timeout_s=PATIENCE_S)
         task.start_standby()

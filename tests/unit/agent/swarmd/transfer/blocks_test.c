@@ -60,7 +60,7 @@ static void mirror(const struct two_nodes *w, const char *mode)
         "/usr/bin/python3 -c \"import socket, subprocess\n"
         "def start(verb, folder, end):\n"
         "    with end: return subprocess.Popen(['%s', 'volume-helper', verb, '$PWD/' + folder, "
-        "'blocks', '%s'], stdin=end, stdout=end)\n"
+        "'blocks', 'sparse', '%s'], stdin=end, stdout=end)\n"
         "for verbs in ('survey', 'compare'), ('send', 'receive'):\n"
         "    sides = list(map(start, verbs, ('from', 'to'), socket.socketpair()))\n"
         "    assert [side.wait() for side in sides] == [0, 0]\"",

@@ -9,7 +9,7 @@
 
 #define SOURCE       "a/data/_data"
 #define GOOD         "b/.standby/*/good/data/_data"
-#define MAPPED_BYTES ((size_t)8 << 20)
+#define MAPPED_BYTES ((size_t)4 << 20)
 #define MOUNT(mkfs)  "truncate -s 2G disk && " mkfs " -q disk >/dev/null && mount -o loop disk a"
 #define NO_ROOM      "mkdir -p a/.restoring && mount -t tmpfs -o size=64k none a/.restoring"
 #define POKE(file, block)                                                                          \
@@ -89,6 +89,7 @@ static struct freeze *given_volume(const char *prepare)
     timer_init(&f->tell, f->w->loop, tell);
     ck_assert_int_eq(create_volume(&f->w->a, "data", false), 0);
     furnish(SOURCE);
+    in_volume("truncate -s 5M sparse"); /* rsync reads its holes */
     return f;
 }
 
@@ -145,8 +146,9 @@ static void each_copy_is_one_instant(const char *prepare, const char *check_in_p
     struct freeze *f = given_volume(prepare);
     in_volume("mkdir -p old/deep gone/deep to-file && touch to-file/x to-dir gone/deep/x nocow && "
               "echo 1 >old/deep/x && echo 1 >idle && echo 1 >hidden && "
-              "{ chattr +C nocow 2>/dev/null; head -c 8M /dev/urandom >m0; } && "
-              "for f in m1 table shrinks grows punched nocow; do dd if=m0 of=$f bs=1M status=none; "
+              "{ chattr +C nocow 2>/dev/null; head -c 4M /dev/urandom >m0; } && "
+              "for f in shrinks grows punched nocow; do head -c 3M m0 >$f; done && "
+              "for f in m1 table; do dd if=m0 of=$f bs=1M status=none; "
               "done && fallocate -l 1M reserved && sleep 3");
     for (size_t i = 0; i < ARRAY_SIZE(f->mapped); i++) {
         CLEANUP(closep) int fd = open(i == 0 ? SOURCE "/m0" : SOURCE "/m1", O_RDWR | O_CLOEXEC);
@@ -158,7 +160,7 @@ static void each_copy_is_one_instant(const char *prepare, const char *check_in_p
     char *before = xasprintf(
         "%s && mv old new && rm -r gone to-file to-dir && mkdir to-dir && touch to-file && "
         "touch -r hidden fifo && echo 2 >hidden && touch -r fifo hidden && ln d/file third && "
-        "ln -sfn elsewhere absolute && truncate -s 5000001 shrinks && cat large >>grows && "
+        "ln -sfn elsewhere absolute && truncate -s 2000001 shrinks && cat large >>grows && "
         "fallocate -p -o 1M -l 1M punched && touch setuid null empty && echo 2 >>sparse && "
         "for f in table nocow reserved large; do " POKE("$f", 77) "; done",
         check_in_pause);
