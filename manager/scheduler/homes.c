@@ -51,6 +51,7 @@ static bool find_homes(struct homing *h)
             return false;
         if (!h->uses.v[i].is_shared || homing_record(h, i) == NULL)
             (void)volume_lineage_learn(h->edits, h->reports, name);
+        volume_start_settle_release(h->edits, h->reports, &h->uses.v[i], homing_claim(h, i));
         h->homes[i] = volume_home(h->set->store, homing_record(h, i), h->svc, h->task->slot, name);
         if (id_is_none(h->homes[i]) && (homing_claim(h, i) != NULL || !h->uses.v[i].is_shared))
             first_claims_drop_rejected(h->edits, name);

@@ -214,7 +214,9 @@ static void add_given_up(struct map *wanted, const struct store *s,
     VolumeOrders one = VOLUME_ORDERS__INIT;
     one.given_up = &name;
     for (size_t i = 0; i < r->n_claims; i++)
-        if (r->claims[i]->is_released && id_equal(field_id(r->claims[i]->node_id), node))
+        if (r->claims[i]->is_released &&
+            r->claims[i]->starts_empty != VOLUME_CLAIM__EMPTY__UNLESS_NODE_RETURNS &&
+            id_equal(field_id(r->claims[i]->node_id), node))
             one.n_given_up = 1;
     if (one.n_given_up > 0)
         add_part(wanted, node, &one);

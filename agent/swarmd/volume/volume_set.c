@@ -420,6 +420,7 @@ void volume_set_follow_mount(struct volumes *vs)
 
 struct volume *volume_set_find_on_disk(struct volumes *vs, const char *name)
 {
+    volume_set_follow_mount(vs);
     CLEANUP(freep) char *data = volumes_path(vs, name);
     if (volume_set_find(vs, name) == NULL)
         volume_set_read(vs, name);

@@ -228,8 +228,8 @@ static void overrule_rivals(struct volume_edits *e, const struct volume_reports 
 {
     size_t n;
     const struct id *holders = volume_reports_holders(reports, name, &n);
-    const VolumeRecord *r = volume_edits_write(e, name);
-    for (size_t i = 0; i < n + r->n_copies; i++) {
+    for (size_t i = 0; i < n + volume_edits_read(e, name)->n_copies; i++) {
+        const VolumeRecord *r = volume_edits_read(e, name);
         struct id node = i < n ? holders[i] : field_id(r->copies[i - n]->node_id);
         if (id_equal(node, chosen) || !is_rival(r, reports, name, node))
             continue;

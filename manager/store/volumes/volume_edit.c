@@ -165,13 +165,16 @@ VolumeClaim *volume_edit_claim(struct volume_edits *e, const char *name, const c
     field_set_id(&claim->node_id, node);
     field_set_id(&claim->only_task, (struct id){0});
     claim->is_released = false;
+    claim->starts_empty = VOLUME_CLAIM__EMPTY__NO;
     return claim;
 }
 
 void volume_edit_release(struct volume_edits *e, const char *name, const char *service,
                          uint64_t slot)
 {
-    claim_of(volume_edits_write(e, name), service, slot)->is_released = true;
+    VolumeClaim *claim = claim_of(volume_edits_write(e, name), service, slot);
+    claim->is_released = true;
+    claim->starts_empty = VOLUME_CLAIM__EMPTY__NO;
 }
 
 void volume_edit_rebind(struct volume_edits *e, const char *name, struct id from, struct id to)

@@ -252,10 +252,14 @@ static void release(struct volume_start *st, const struct volume_use *use, const
         else if (!use->is_shared)
             volume_lineage_detach(st->edits, use->name, st->home, VOLUME_COPY__STATE__ABANDONED);
     }
-    if (use->is_written && !use->is_per_node)
-        volume_choose_none(st->edits, st->reports, use->name);
     volume_edit_release(st->edits, use->name, service_name(st), st->task->slot);
     volume_edit_event(st->edits, use->name, "release", st->home, (struct id){0}, reason);
+    VolumeClaim *claim =
+        volume_claim_of(volume_edits_write(st->edits, use->name), service_name(st), st->task->slot);
+    if (store_has_level(st->store, STORE_LEVEL_OUTAGES))
+        claim->starts_empty = st->facts.own > COPY_MISSING
+                                  ? VOLUME_CLAIM__EMPTY__UNLESS_NODE_RETURNS
+                                  : VOLUME_CLAIM__EMPTY__YES;
 }
 
 int volume_start_apply(struct volume_start *st, enum start_verdict verdict, const char *why,
@@ -275,9 +279,29 @@ int volume_start_apply(struct volume_start *st, enum start_verdict verdict, cons
     for (size_t i = 0; i < st->uses.n; i++) {
         const VolumeMove *move =
             volume_move_from(volume_start_record(st, st->uses.v[i].name), st->home);
+        const VolumeClaim *claim = volume_claim_of(volume_start_record(st, st->uses.v[i].name),
+                                                   service_name(st), st->task->slot);
+        if (claim != NULL && claim->is_released && claim->starts_empty != VOLUME_CLAIM__EMPTY__NO)
+            continue; /* a repeated request */
         if (move != NULL && st->facts.own == COPY_MISSING)
             volume_edit_abort(st->edits, field_id(move->group), "the volume was released");
         release(st, &st->uses.v[i], reason);
     }
     return 0;
+}
+
+void volume_start_settle_release(struct volume_edits *e, const struct volume_reports *reports,
+                                 const struct volume_use *use, const VolumeClaim *claim)
+{
+    if (claim == NULL || !claim->is_released || claim->starts_empty == VOLUME_CLAIM__EMPTY__NO)
+        return;
+    const VolumeRecord *r = volume_edits_read(e, use->name);
+    struct id node = field_id(claim->node_id);
+    const VolumeCopy *copy = volume_copy_on(r, node);
+    if (claim->starts_empty == VOLUME_CLAIM__EMPTY__UNLESS_NODE_RETURNS && copy != NULL &&
+        copy->state == VOLUME_COPY__STATE__CURRENT &&
+        volume_copy_status(e->store, reports, r, use->name, node) <= COPY_MISSING)
+        (void)volume_edit_claim(e, use->name, claim->service, claim->slot, node);
+    else if (use->is_written && !use->is_shared && !use->is_per_node)
+        volume_choose_none(e, reports, use->name);
 }

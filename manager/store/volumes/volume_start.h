@@ -42,4 +42,10 @@ char *volume_start_advice(const struct volume_start *st);
 int volume_start_apply(struct volume_start *st, enum start_verdict verdict, const char *why,
                        struct err *e);
 
+/* Before a slot is placed, for its claim (may be NULL) on each volume. If START_EMPTY has released
+ * it, binds it to its node again if that has returned, or else abandons the unused copies that it
+ * would get in place of an empty one. */
+void volume_start_settle_release(struct volume_edits *e, const struct volume_reports *reports,
+                                 const struct volume_use *use, const VolumeClaim *claim);
+
 #endif

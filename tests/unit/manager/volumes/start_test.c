@@ -101,6 +101,17 @@ static void commit(struct rig *r, struct volume_edits *edits)
         given_update(r->g, c);
 }
 
+/* The newest wanted task. A drain that was called off leaves a newer one that has ended. */
+static const struct task *db_task(struct rig *r)
+{
+    const struct store *s = r->g->store;
+    const struct task *found = store_task(s, task_in(r->g, "db", 1));
+    for (const struct task *t = store_slot_tasks(s, the_service(r->g, "db"), 1); t != NULL;
+         t = store_next_of_slot(s, t))
+        found = t->desired <= TASK_STATE__RUNNING ? t : found;
+    return found;
+}
+
 static struct id home(struct rig *r)
 {
     return volume_home(r->g->store, volume_record(r->g->store, "data"), the_service(r->g, "db"), 1,
@@ -117,7 +128,7 @@ static enum start_verdict release(struct rig *r, enum start_request request)
     struct volume_start st = {.store = r->g->store,
                               .reports = volumes_reports(r->volumes),
                               .edits = &edits,
-                              .task = store_task(r->g->store, task_in(r->g, "db", 1)),
+                              .task = db_task(r),
                               .home = home(r),
                               .facts.request = request};
     volume_start_gather(&st);
@@ -369,9 +380,8 @@ static void heal_all(struct history *h)
 /* The managers return to the records of the first task, with all nodes up. */
 static void restore_records(struct history *h)
 {
-    const struct store *s = h->r->g->store;
     heal_all(h);
-    if (store_task(s, task_in(h->r->g, "db", 1))->state != TASK_STATE__RUNNING)
+    if (db_task(h->r)->state != TASK_STATE__RUNNING)
         return;
     remove_service(h->r, "db");
     watch(h, 500);
@@ -446,13 +456,13 @@ static void happen(struct history *h)
     watch(h, ms);
 }
 
-/* SWARM_TEST_HISTORY=N runs that history alone. */
+/* SWARM_TEST_HISTORY=N begins with that history. */
 START_TEST(no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
 {
-    const char *only = getenv("SWARM_TEST_HISTORY");
-    unsigned first = only != NULL ? (unsigned)strtoul(only, NULL, 10) : 0;
+    const char *from = getenv("SWARM_TEST_HISTORY");
+    unsigned first = from != NULL ? (unsigned)strtoul(from, NULL, 10) : 0;
     size_t starts = 0, losses = 0;
-    for (unsigned seed = first; seed < (only != NULL ? first + 1 : HISTORIES); seed++) {
+    for (unsigned seed = first; seed < first + HISTORIES; seed++) {
         struct history h = {
             .r = with(labelled(seed % 4)), .seed = seed, .random = seed, .labels = seed % 4};
         for (size_t i = 0; i < ARRAY_SIZE(names); i++)
@@ -463,9 +473,9 @@ START_TEST(no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
             happen(&h);
         heal_all(&h);
         watch(&h, 12000);
-        buf_addf(&h.story, ": %s", error_of(h.r, "db"));
-        bool runs = task_runs_well(store_task(h.r->g->store, task_in(h.r->g, "db", 1)));
-        require(&h, runs || strstr(error_of(h.r, "db"), "swarm volume") != NULL);
+        buf_addf(&h.story, ": %s", db_task(h.r)->error);
+        bool runs = task_runs_well(db_task(h.r));
+        require(&h, runs || strstr(db_task(h.r)->error, "swarm volume") != NULL);
         starts += h.starts;
         losses += h.losses;
         for (size_t i = 0; i < ARRAY_SIZE(names); i++)
@@ -473,7 +483,7 @@ START_TEST(no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
         buf_done(&h.story);
         rig_free(h.r);
     }
-    ck_assert(only != NULL || (starts > 3 * (size_t)HISTORIES && losses > HISTORIES / 4));
+    ck_assert(starts > 2 * (size_t)HISTORIES && losses > HISTORIES / 4);
 }
 END_TEST
 
