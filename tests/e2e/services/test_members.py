@@ -62,16 +62,16 @@ def test_rebalance_moves_members_with_their_volumes_one_at_a_time(h1):
 
 
 def test_the_plan_warns_of_a_split_volume_and_a_dropped_standby(h1):
-    def deploy(flag, **settings):
+    def stack(*command, **settings):
         db = {"image": h1.image, "command": ["sleep", "1000"], "volumes": ["data:/data"], "stop_grace_period": "0s", "deploy": settings}
-        done = h1.lab.swarm("h1", "stack", "deploy", flag, "-c", "-", "shop",
-                            stdin=json.dumps({"services": {"db": db}, "volumes": {"data": {}}}))
+        done = h1.lab.swarm("h1", "stack", *command, "-c", "-", "shop",
+                            stdin=json.dumps({"services": {"db": db}, "volumes": {"data": {}}}), check=False)
         return done.stdout + done.stderr
 
     standby = {"swarm.volume.standby": "1h"}
-    deploy("--detach", labels=standby)
-    scaled, dropped = deploy("--dry-run", labels=standby, replicas=2), deploy("--dry-run")
+    stack("deploy", "--detach", labels=standby)
+    scaled, dropped = stack("plan", labels=standby, replicas=2), stack("plan")
     assert "splits volume shop_data" in scaled and "drops the standby" not in scaled
     assert "drops the standby of shop_db" in dropped and "splits" not in dropped
-    assert deploy("--detach").count("drops the standby") == 1
+    assert stack("deploy", "--detach").count("drops the standby") == 1
     assert "splits volume shop_data" in h1.lab.swarm("h1", "service", "scale", "-d", "shop_db=2").stderr
