@@ -50,6 +50,7 @@
 #include "agent/swarmd/transfer/transfers.h"
 #include "agent/swarmd/trust/trust.h"
 #include "agent/swarmd/volume/volume.h"
+#include "common/disk/ballast.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -293,6 +294,7 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     g->failed = failed;
     g->failed_arg = arg;
     startup_trim_init(&g->trim, loop);
+    ballast_drop_if_full(o->data_root);
     if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
         take_lock(g, e) < 0 || netns_lock_take(&g->netns_lock, loop, e) < 0 ||
         host_description_init(g, e) < 0 || open_parts(g, e) < 0)

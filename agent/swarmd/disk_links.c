@@ -3,10 +3,12 @@
 #include "agent/swarmd/disk_collector.h"
 #include "agent/swarmd/options/options.h"
 #include "agent/swarmd/transfer/transfers.h"
+#include "common/disk/ballast.h"
 
 static void on_measured(void *arg)
 {
     const struct agent *g = arg;
+    ballast_keep(g->options->data_root, &g->disk.space);
     if (g->transfers != NULL)
         transfers_check_space(g->transfers);
 }

@@ -169,7 +169,7 @@ static int rm_one(struct app *a, const struct opts *o, const char *arg, struct e
     int rv = is_standby ? check_standby(a, arg, opts_text(o, "node"), e) : 0;
     if (rv == 0)
         rv = remove_from_node(a, arg, opts_text(o, "node"), is_standby ? "standby" : NULL, e);
-    if (rv == ERR_UNAVAILABLE)
+    if (rv == ERR_SWARM_STATE || rv == ERR_NOT_LEADER)
         return rm_without_leader(a, o, arg, e);
     if (rv == 0)
         app_print_line(a, arg);
@@ -202,7 +202,7 @@ static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
         !app_confirm(a, "the copies that moves have left behind on all nodes"))
         return 0;
     int rv = app_get(a, "/swarm.v1/volumes", &answer, e);
-    if (rv == ERR_UNAVAILABLE)
+    if (rv == ERR_SWARM_STATE || rv == ERR_NOT_LEADER)
         return err_wrap(e, "only the leader knows which copies are spare; if the disk is full, "
                            "`swarm doctor` lists this host's, and how to delete each");
     size_t i, removed = 0;

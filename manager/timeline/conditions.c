@@ -25,7 +25,6 @@
 #include "manager/store/schedule/schedule.h"
 #include "manager/store/upgrade/upgrade_record.h"
 #include "manager/store/volumes/volume_standby.h"
-#include "manager/store/volumes/volume_wait.h"
 #include "manager/timeline/data_conditions.h"
 #include "manager/timeline/entry.h"
 #include "proto/node/host_finding.h"
@@ -459,9 +458,7 @@ static void check_health(struct check *c, bool holds, bool is_outage)
         const struct failure f = {.is_warning = h->level != HEALTH_ERROR,
                                   .key = is_outage ? "outage" : NULL,
                                   .command = command};
-        CLEANUP(freep) char *wait = NULL;
-        if (h->cause != NULL && h->cause->error[0] == '\0' && c->ops->volume_reports != NULL)
-            wait = volume_wait_of_task(c->store, c->ops->volume_reports(c->arg), h->cause);
+        CLEANUP(freep) char *wait = check_volume_wait(c);
         check_fails(c, f, "%s%s%s%s",
                     is_outage && h->state != HEALTH_DOWN ? "has no running task, and " : "",
                     message, wait != NULL ? ": " : "", wait != NULL ? wait : "");

@@ -23,8 +23,9 @@ enum condition_object { OF_SWARM, OF_NODE, OF_SERVICE };
 struct check {
     const struct store *store;
     int64_t now_ns;
-    int64_t since_ns;  /* what happened to the object until then has been checked */
-    bool has_incident; /* of this kind, for any object */
+    int64_t since_ns;     /* what happened to the object until then has been checked */
+    bool has_incident;    /* of this kind, for any object */
+    bool may_have_losses; /* a volume's record has changed since the swarm's last check */
     const struct tracker_ops *ops;
     void *arg;
 

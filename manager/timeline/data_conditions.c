@@ -9,6 +9,7 @@
 #include "manager/store/rules/job.h"
 #include "manager/store/volumes/volume_loss.h"
 #include "manager/store/volumes/volume_reports.h"
+#include "manager/store/volumes/volume_wait.h"
 #include "manager/timeline/entry.h"
 #include "proto/filters.h"
 #include "proto/node/host_finding.h"
@@ -32,6 +33,8 @@ static const char *stack_of_volume(const struct store *s, const char *name)
 
 void check_data_losses(struct check *c)
 {
+    if (!c->has_incident && !c->may_have_losses)
+        return;
     for (const struct resource *r = NULL; (r = volume_next_record(c->store, r)) != NULL;) {
         for (size_t i = 0; i < r->o->volume->n_losses; i++) {
             const VolumeLoss *loss = r->o->volume->losses[i];
@@ -51,6 +54,21 @@ void check_data_losses(struct check *c)
             check_fails(c, f, "%s", text);
         }
     }
+}
+
+char *check_volume_wait(const struct check *c)
+{
+    const struct task *cause = c->health.cause;
+    if (c->ops->volume_reports == NULL || (cause != NULL && cause->error[0] != '\0') ||
+        !volume_use_is_possible(c->service, c->service->spec->spec))
+        return NULL;
+    char *wait = NULL;
+    size_t n_visited = 0;
+    for (const struct task *t = store_service_tasks(c->store, c->service);
+         t != NULL && wait == NULL && n_visited++ < LOST_TASKS_MAX;
+         t = store_next_of_service(c->store, t))
+        wait = volume_wait_of_task(c->store, c->ops->volume_reports(c->arg), t);
+    return wait;
 }
 
 /* ---- anonymous volumes */
@@ -73,7 +91,7 @@ static void fail_anonymous(struct check *c, struct map *told, const struct servi
         .command = "mount a named volume or a tmpfs there, rescue what you need from the copies in "
                    "`swarm volume ls`, then on their nodes: swarm system prune --volumes"};
     check_fails(c, f,
-                "lost the writes from %.19sZ until its task ended: they are in the anonymous "
+                "lost any writes from %.19sZ until its task ended: they are in the anonymous "
                 "volume %s on node %s, and every task gets a new one",
                 time_rfc3339(created_ns).s, volume, host);
 }
@@ -91,20 +109,33 @@ static void check_kept_volumes(struct check *c, struct map *told, const struct n
     }
 }
 
-/* A node that is down reports nothing, so only the spec can tell that its task had one. */
-static void check_lost_task(struct check *c, struct map *told, const struct node *n,
-                            const struct task *t)
+/* The task, which may be NULL, has an anonymous volume at `target` on a node that is down. */
+static void check_lost_mount(struct check *c, struct map *told, const struct node *n,
+                             const struct task *t, const char *target)
 {
-    const ContainerSpec *spec = t->spec->spec->container;
-    if (spec == NULL || t->slot == 0 || t->desired != TASK_STATE__SHUTDOWN ||
-        t->state != TASK_STATE__RUNNING)
+    if (t == NULL || t->slot == 0 || t->desired != TASK_STATE__SHUTDOWN ||
+        t->state != TASK_STATE__RUNNING || !id_equal(t->node_id, n->id))
         return;
-    for (size_t i = 0; i < spec->n_mounts; i++) {
-        const Mount *m = spec->mounts[i];
-        if (m->type != MOUNT__TYPE__VOLUME || m->source[0] != '\0' || m->read_only)
-            continue;
-        CLEANUP(freep) char *volume = xasprintf("at %s", m->target);
-        fail_anonymous(c, told, store_task_service(c->store, t), n, volume, t->created_at_ns);
+    CLEANUP(freep) char *volume = xasprintf("at %s", target);
+    fail_anonymous(c, told, store_task_service(c->store, t), n, volume, t->created_at_ns);
+}
+
+/* The node's last report also has the volumes of images. A new leader has only the specs. */
+static void check_lost_node(struct check *c, struct map *told, const struct node *n,
+                            const VolumeReport *said, size_t *n_visited)
+{
+    for (size_t i = 0; said != NULL && i < said->n_mounts && (*n_visited)++ < LOST_TASKS_MAX; i++)
+        if (said->mounts[i]->source[0] == '\0')
+            check_lost_mount(c, told, n, volume_user_task(c->store, said->mounts[i]->container),
+                             said->mounts[i]->target);
+    for (const struct task *t = store_node_tasks(c->store, n);
+         t != NULL && (*n_visited)++ < LOST_TASKS_MAX; t = store_next_of_node(c->store, t)) {
+        const ContainerSpec *spec = t->spec->spec->container;
+        for (size_t i = 0; spec != NULL && i < spec->n_mounts; i++) {
+            const Mount *m = spec->mounts[i];
+            if (m->type == MOUNT__TYPE__VOLUME && m->source[0] == '\0' && !m->read_only)
+                check_lost_mount(c, told, n, t, m->target);
+        }
     }
 }
 
@@ -125,9 +156,8 @@ void check_anonymous_volumes(struct check *c)
         if (!n->o->left && volume_node_can_move(c->store, n) &&
             !volume_reports_are_fresh(reports, n->id))
             check_unknown(c);
-        for (const struct task *t = volume_node_is_lost(n) ? store_node_tasks(c->store, n) : NULL;
-             t != NULL && n_visited++ < LOST_TASKS_MAX; t = store_next_of_node(c->store, t))
-            check_lost_task(c, &told, n, t);
+        if (volume_node_is_lost(n))
+            check_lost_node(c, &told, n, said, &n_visited);
     }
     map_done(&told, NULL);
 }

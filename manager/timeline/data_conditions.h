@@ -12,4 +12,7 @@ void check_anonymous_volumes(struct check *c);
 void check_full_volumes(struct check *c);
 void check_oom_kills(struct check *c);
 
+/* Which data a task of c->service waits for, unless its health says so; else NULL. The caller's. */
+char *check_volume_wait(const struct check *c);
+
 #endif

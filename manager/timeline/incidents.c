@@ -72,7 +72,7 @@ struct incidents {
     json_t *hosts, *backups; /* node id -> row */
     uint64_t round;          /* how often `hosts` was set */
     struct partners partners;
-    bool checks_all_services, checks_all_rules;
+    bool checks_all_services, checks_all_rules, checks_losses;
 };
 
 static struct tally *tally_of(const struct incidents *all, const struct condition *condition)
@@ -322,6 +322,7 @@ static void check_subject(struct incidents *all, struct subject *s)
     struct check c = {.store = all->store,
                       .now_ns = loop_wall_ns(all->loop),
                       .since_ns = s->since_ns,
+                      .may_have_losses = all->checks_losses,
                       .ops = all->ops,
                       .arg = all->ops_arg};
     bool exists = find_object(all, s, &c);
@@ -332,6 +333,7 @@ static void check_subject(struct incidents *all, struct subject *s)
         if (c.condition->object == s->object)
             check_condition(all, s, &c, outcome);
     s->since_ns = c.now_ns + 1;
+    all->checks_losses &= s->object != OF_SWARM;
 
     uint64_t now_ms = loop_now_ms(all->loop);
     uint64_t rest_ms = s->object == OF_SWARM ? SWARM_REST_MS : 0;
@@ -408,6 +410,7 @@ struct incidents *incidents_new(struct loop *loop, const struct store *store,
                               .ops_arg = ops_arg,
                               .record = record,
                               .record_arg = record_arg,
+                              .checks_losses = true,
                               .began_ms = loop_now_ms(loop),
                               .tallies = xcalloc(n_conditions, sizeof(struct tally))};
     map_init(&all->subjects, 0);
@@ -440,6 +443,8 @@ void incidents_free(struct incidents *all)
 void incidents_on_event(struct incidents *all, const struct store_event *e)
 {
     watch_rules(all, e);
+    all->checks_losses |=
+        e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__VOLUME;
     if (e->kind == OBJECT_KIND__OBJECT_TASK || e->kind == OBJECT_KIND__OBJECT_SERVICE)
         (void)watch(all, OF_SERVICE, e->kind == OBJECT_KIND__OBJECT_TASK ? e->service_id : e->id);
     if (e->kind != OBJECT_KIND__OBJECT_NODE)

@@ -277,6 +277,14 @@ def standby(c, shop, _host):
     c.swarm("volume", "release", "--standby", "--to", c.ids[target], VOLUME)
     c.swarm("service", "scale", "shop_db=1")
     assert shop.database_host() == target
+
+    def losses():
+        return [row for row in c.get("/swarm.v1/timeline?limit=1")["Open"]
+                if row["Kind"] == "data-loss" and f"on node {source}:" in row["Message"]]
+    if not c.release:
+        c.wait(losses, "the loss is an open incident")
+        c.swarm("volume", "settle", VOLUME)
+        c.wait(lambda: not losses(), "the loss is settled")
     c.swarm("volume", "rm", "--node", c.ids[source], VOLUME)
 
 

@@ -29,7 +29,7 @@ static void judge_space(void *arg, const char *name, const struct disk_space *s)
     CLEANUP(buf_done) struct buf message = {0};
     buf_addf(&message, "the file system of volume %s is %s (%s of %s", name,
              is_full ? "full" : "nearly full", available, size);
-    if (s->free_inodes < s->inodes / 5)
+    if (s->inodes > 0 && s->free_inodes <= s->inodes / 5)
         buf_addf(&message, " and %llu inodes", (unsigned long long)s->free_inodes);
     buf_adds(&message, " free)");
     host_finding_add(&all->findings, &all->n_findings, HOST_CHECK_VOLUMES,

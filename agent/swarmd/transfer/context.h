@@ -18,7 +18,7 @@ struct transfer_context {
     bool is_disk_short; /* reserve.h; as transfers.c last saw it */
     size_t holds;
     struct defer on_idle;   /* called when the last hold is released */
-    bool is_instant_in_use; /* responder.c's */
+    bool is_instant_in_use; /* a backup's copies are being made, read or deleted */
     unsigned live_passes;   /* pull.c's */
 };
 

@@ -177,7 +177,7 @@ static void on_guard(struct timer *t)
     r->lacks_space = true;
     r->said.len = 0;
     buf_addf(&r->said,
-             "not enough space on the target: the node keeps %s, and some inodes, free for its "
+             "not enough space for the copy: the node keeps %s, and some inodes, free for its "
              "tasks; free space there, or choose another node; ",
              reserve);
     (void)uv_process_kill(&r->process, SIGKILL); /* its sandbox follows */

@@ -440,6 +440,17 @@ void transfers_on_users(struct transfers *t)
     (void)inventory_refresh(t->inventory, NULL);
 }
 
+/* A backup that was interrupted leaves its copies until the next one. */
+static void delete_instants(void *arg)
+{
+    volumes_delete_instants(((struct transfer_context *)arg)->opt.volumes);
+}
+
+static void on_instants_deleted(void *arg)
+{
+    ((struct transfer_context *)arg)->is_instant_in_use = false;
+}
+
 void transfers_check_space(struct transfers *t)
 {
     struct transfer_context *c = &t->context;
@@ -449,6 +460,10 @@ void transfers_check_space(struct transfers *t)
     (void)inventory_refresh(t->inventory, NULL);
     if (c->is_disk_short)
         standbys_trim(c->standbys);
+    if (c->is_disk_short && !c->is_instant_in_use) {
+        c->is_instant_in_use = true;
+        context_work(c, delete_instants, on_instants_deleted, c);
+    }
 }
 
 const char *transfers_open_port(struct transfers *t, uint32_t duration_ms)

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/volumes/volume_lineage.h"
+#include "manager/store/volumes/volume_loss.h"
 #include "manager/store/volumes/volume_standby.h"
 
 #define NODES_NAMED_MAX 8u /* in one message */
@@ -233,6 +234,10 @@ static void overrule_rivals(struct volume_edits *e, const struct volume_reports 
         struct id node = i < n ? holders[i] : field_id(r->copies[i - n]->node_id);
         if (id_equal(node, chosen) || !is_rival(r, reports, name, node))
             continue;
+        const NodeVolume *v = volume_reports_find(reports, node, name, NODE_VOLUME__STATE__CURRENT);
+        volume_loss_record(e, name, node, chosen,
+                           v != NULL && v->created_ns > 0 ? v->created_ns : VOLUME_LOSS_ALL,
+                           "that copy was not chosen");
         if (id_is_none(chosen))
             volume_lineage_detach(e, name, node, VOLUME_COPY__STATE__ABANDONED);
         else

@@ -5,6 +5,7 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/store/volumes/volume_loss.h"
 
 /* What a node reports about its copy, and the record does not know. */
 struct news {
@@ -250,6 +251,9 @@ static void settle(struct volume_edits *e, const struct volume_reports *reports,
         if (was_current && was_unaware && is_member(e->store, node) &&
             was_written_since(e->store, name, node, head->generation)) {
             int64_t generation = next_generation(e, r);
+            const char *why = "two copies have changed since a failover, and only one can go on";
+            volume_loss_record(e, name, node, heir, head->generation, why);
+            volume_loss_record(e, name, heir, node, head->generation, why);
             abandon(e, copy);
             abandon(e, head);
             set_rank(copy, lineage, generation, (struct id){0});

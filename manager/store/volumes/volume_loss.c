@@ -66,7 +66,9 @@ void volume_loss_record(struct volume_edits *e, const char *name, struct id from
     loss->at_ns = loop_wall_ns(e->loop);
     loss->is_in_place = id_equal(from, to);
     set_beginning(loss, e, name, to, kept_until_ns);
-    if (kept_until_ns == VOLUME_LOSS_OLDER && !id_is_none(to) && !loss->is_in_place)
+    const VolumeCopy *chosen = volume_copy_on(r, to);
+    if (kept_until_ns == VOLUME_LOSS_OLDER && chosen != NULL &&
+        chosen->state == VOLUME_COPY__STATE__ABANDONED)
         (void)volume_loss_settle(e, name, to); /* the writes that were left there are back */
     if (r->n_losses >= VOLUME_LOSSES_MAX)
         absorb_newest(r, loss);

@@ -245,8 +245,8 @@ static void release(struct volume_start *st, const struct volume_use *use, const
     if (use->is_written && st->facts.own == COPY_MISSING) {
         bool has_files = has_files_in_reach(st, use);
         if (!has_files || !use->is_shared)
-            volume_loss_record(st->edits, use->name, st->home, (struct id){0}, VOLUME_LOSS_ALL,
-                               reason);
+            volume_loss_record(st->edits, use->name, st->home,
+                               has_files ? (struct id){0} : st->home, VOLUME_LOSS_ALL, reason);
         if (!has_files)
             volume_lineage_succeed_empty(st->edits, use->name, (struct id){0}, st->home);
         else if (!use->is_shared)

@@ -12,6 +12,7 @@
 #include "common/api/api_version.h"
 #include "common/api/routes.h"
 #include "common/api/task_api.h"
+#include "common/disk/ballast.h"
 #include "common/mem.h"
 
 #define IDLE_MS 10000 /* the leader sends its request at once */
@@ -28,6 +29,7 @@ static void open_terminal(struct api *a, struct http_request *r, const char *con
 
 static void prune(struct api *a, struct http_request *r, const char *kind)
 {
+    ballast_drop_if_full(a->host.data_root);
     prune_handler_of(kind)(a, r, kind);
 }
 

@@ -1,0 +1,139 @@
+"""Lost data, full volumes and killed processes are told; copies of volumes leave a node the space that it needs."""
+import json
+import os
+
+import pytest
+
+from lib.receiver import PATIENCE_S, Receiver
+from lib.services import running
+from lib.wait import wait_until
+
+MIB = 1 << 20
+DISK_MIB, RESERVE_MIB = 400, 128
+
+
+@pytest.fixture(scope="module")
+def receiver(lab):
+    """h1 is the only manager, and has a small disk."""
+    lab.run("registry", "start")
+    lab.up(2, "--no-daemon")
+    lab.exec("h1", "mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}m,mode=755", "small", f"{lab.dir}/h1/data")
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    with Receiver(lab) as made:
+        lab.swarm("h1", "alert", "add", made.url)
+        yield made
+
+
+def create_on(lab, host, name, *flags, script="date >/d/rows"):
+    other = "h1" if host == "h2" else "h2"
+    lab.swarm("h1", "node", "update", "--availability", "pause", other)
+    lab.swarm("h1", "service", "create", "-d", "--name", name, "--stop-grace-period", "0s", *flags,
+              lab.image("box:v1"), "sh", "-c", f"{script}; exec sleep 1000")
+    wait_until(lambda: running(lab, "h1", name), PATIENCE_S, f"{name} runs")
+    lab.swarm("h1", "node", "update", "--availability", "active", other)
+
+
+def on_h1(lab, path=""):
+    return f"/proc/{lab.init_pid('h1')}/root{lab.dir}/h1/data/{path}"
+
+
+def free_mib(lab):
+    disk = os.statvfs(on_h1(lab))
+    return disk.f_bavail * disk.f_frsize // MIB
+
+
+def leave_free(lab, mib):
+    with open(on_h1(lab, "filler"), "ab") as filler:
+        os.posix_fallocate(filler.fileno(), filler.tell(), (free_mib(lab) - mib) * MIB)
+
+
+def findings(lab, check, *flags):
+    found = json.loads(lab.swarm("h1", "doctor", "--json", *flags, check=False).stdout)["Findings"]
+    return "\n".join(f"{row['Message']}: {row['Remedy']}" for row in found if row["Check"] == check)
+
+
+def copies(lab, volume):
+    return {row["State"]: row for row in lab.api("h1").get(f"/swarm.v1/volumes/{volume}").json["Volumes"]}
+
+
+def create_troubled(lab, name):
+    """Its two volumes are full, and it has lost a process."""
+    tmpfs = "volume-opt=type=tmpfs,volume-opt=device=tmpfs,volume-opt=o="
+    create_on(lab, "h1", name, "--limit-memory", "16m", "--mount", f"src={name}-bytes,dst=/b,{tmpfs}size=1m",
+              "--mount", f"src={name}-inodes,dst=/i,{tmpfs}nr_inodes=3",
+              script="cat /dev/zero >/b/f; touch /i/1 /i/2 /i/3; dd if=/dev/zero of=/dev/null bs=200M count=1")
+
+
+def test_doctor_names_full_volumes_and_a_killed_child(lab, receiver):
+    create_troubled(lab, "tight")
+    wait_until(lambda: "killed 1 of its processes" in findings(lab, "memory", "--local"), 30, "the kill is found")
+    full = findings(lab, "volumes", "--local")
+    assert "tight-bytes is full" in full and "tight-inodes is full" in full and " 0 inodes free" in full
+    lab.swarm("h1", "service", "rm", "tight")
+
+
+@pytest.mark.long
+def test_those_and_an_anonymous_volume_alert(lab, receiver):
+    create_troubled(lab, "loud")
+    create_on(lab, "h1", "nameless", "--mount", "dst=/d")
+    lab.swarm("h1", "service", "update", "--force", "nameless")
+    assert "nameless.1:/d" in receiver.await_alert(kind="anonymous-volume", subject="nameless")["summary"]
+    receiver.await_alert(kind="oom-kill", subject="loud")
+    receiver.await_alert(kind="volume-full", subject="loud-inodes", severity="error")
+    lab.swarm("h1", "service", "rm", "loud")
+    lab.swarm("h1", "system", "prune", "--volumes", "--force")
+    receiver.await_alert(kind="volume-full", subject="loud-bytes", status="resolved")
+    receiver.await_alert(kind="anonymous-volume", status="resolved")
+    lab.swarm("h1", "service", "rm", "nameless")
+
+
+def test_no_copy_takes_the_reserve(lab, receiver):
+    leave_free(lab, RESERVE_MIB + 20)
+    create_on(lab, "h2", "big", "--mount", "src=big,dst=/d")
+    lab.exec("h2", "sh", "-c", f"yes | head -c {110 * MIB} >{lab.dir}/h2/data/volumes/big/_data/blob")
+    lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.volume.standby=1h", "big")
+    wait_until(lambda: "not enough space" in str(copies(lab, "big")), 30, "the standby is refused")
+    lab.swarm("h1", "volume", "backup", "big", "-o", f"{lab.dir}/big.tar")
+    refused = lab.swarm("h1", "volume", "restore", "again", f"{lab.dir}/big.tar", check=False)
+    assert refused.returncode != 0 and "not enough space" in refused.stderr
+    wait_until(lambda: free_mib(lab) >= RESERVE_MIB, 30, "no partial copy is left")
+    lab.swarm("h1", "service", "rm", "big")
+    os.unlink(on_h1(lab, "filler"))
+
+
+def test_spare_copies_give_way_and_a_standby_is_removed_without_the_manager(lab, receiver):
+    create_on(lab, "h1", "mover", "--mount", "src=moved,dst=/d")
+    lab.swarm("h1", "volume", "move", "moved", "h2")
+    lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.volume.standby=1h", "mover")
+    wait_until(lambda: copies(lab, "moved").keys() == {"current", "superseded", "standby"}, 30, "two copies on h1")
+    leave_free(lab, RESERVE_MIB * 2 // 3)
+    wait_until(lambda: copies(lab, "moved").keys() == {"current", "standby"}, 30, "the superseded copy is removed")
+
+    lab.exec("h1", "sh", "-c", "tar -c /etc/hostname | docker -H unix:///run/swarm/swarm.sock import - spare:1")
+    lab.exec("h1", "sh", "-c", f"cat /dev/zero >>{lab.dir}/h1/data/filler", check=False)
+    wait_until(lambda: "MiB are free in" in lab.run("logs", "h1").stdout, 30, "the manager gives up")
+    assert "swarm volume rm --standby moved" in findings(lab, "copies", "--local")
+    assert "untagged: spare:1" in lab.swarm("h1", "system", "prune", "--all", "--force", check=False).stdout
+    lab.swarm("h1", "volume", "rm", "--standby", "--node", "h1", "moved")
+    assert os.listdir(on_h1(lab, "volumes/.standby")) == []
+    os.unlink(on_h1(lab, "filler"))
+    wait_until(lambda: lab.swarm("h1", "service", "rm", "mover"), PATIENCE_S, "the manager is back")
+
+
+def test_a_failover_and_an_empty_start_alert_until_they_are_settled(lab, receiver):
+    failover = ("--label", "swarm.volume.failover=0s")
+    create_on(lab, "h2", "queue", *failover, "--mount", "src=spool,dst=/d")
+    create_on(lab, "h2", "db", *failover, "--mount", "src=ledger,dst=/d", "--label", "swarm.volume.standby=1h")
+    taken_at = wait_until(lambda: copies(lab, "ledger").get("standby"), 30, "a standby")["Standby"]["TakenAt"]
+    lab.kill("h2")
+    assert "lost all its data" in receiver.await_alert(kind="data-loss", subject="spool")["summary"]
+    assert f"the writes from {taken_at[:19]}Z to " in receiver.await_alert(kind="data-loss", subject="ledger")["summary"]
+    lab.restart("h2")
+    wait_until(lambda: lab.swarm("h1", "volume", "rm", "--node", "h2", "spool"), PATIENCE_S, "the left copy is deleted")
+    receiver.await_alert(kind="data-loss", subject="spool", status="resolved")
+    assert "swarm volume settle ledger" in findings(lab, "data")
+    assert "ledger lost the writes" in lab.swarm("h1", "report").stdout.split("Ended")[0]
+    lab.swarm("h1", "node", "rm", "--force", "h2")
+    lab.swarm("h1", "volume", "settle", "ledger")
+    assert "no loss of data" in lab.swarm("h1", "volume", "settle", "ledger", check=False).stderr
