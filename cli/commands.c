@@ -388,7 +388,8 @@ static int check_args(const struct command *c, const struct opts *o, struct err 
 static int run_connected(struct app *a, const struct command *c, const struct opts *o,
                          struct err *e)
 {
-    if (is_in(help_commands, c) || c == find_exact("backup", "verify") ||
+    if (is_in(help_commands, c) ||
+        (c == find_exact("backup", "verify") && !opts_switch(o, "offsite")) ||
         c == find_exact("", "logout") || (c == find_exact("audit", "verify") && o->n_args > 0))
         return c->run(a, o, e);
     int rv = context_open_client(a, &a->client, e);
