@@ -18,13 +18,18 @@ static bool is_current(const json_t *row)
            spec_says(row, "State", "missing");
 }
 
+static bool is_ready(const json_t *node)
+{
+    return spec_says(node, "Status.State", "ready") && spec_says(node, "Status.Fault", "");
+}
+
 /* `word` is an id or a hostname. NULL: no such node is ready. */
 static json_t *ready_node(const struct restore_plan *p, const char *word)
 {
     json_t *node;
     size_t i;
     json_array_foreach(p->nodes, i, node)
-        if (spec_says(node, "Status.State", "ready") &&
+        if (is_ready(node) &&
             (spec_says(node, "ID", word) || spec_says(node, "Description.Hostname", word)))
             return node;
     return NULL;
@@ -184,8 +189,7 @@ static json_t *other_node(const struct restore_plan *p, const json_t *item)
         size_t load = 0;
         for (size_t k = 0; k < json_array_size(p->items); k++)
             load += json_get(json_array_get(p->items, k), "To") == node;
-        if (spec_says(node, "Status.State", "ready") &&
-            spec_says(node, "Spec.Availability", "active") && load < least &&
+        if (is_ready(node) && spec_says(node, "Spec.Availability", "active") && load < least &&
             is_free(p, item, node)) {
             best = node;
             least = load;
@@ -275,7 +279,9 @@ int restore_plan_place(struct restore_plan *p, struct err *e)
             place_item(p, it, (enum place)place);
     for (i = json_array_size(p->items); i-- > 0;) {
         it = json_array_get(p->items, i);
-        if (json_get(it, "From") != NULL && ready_node(p, spec_text(it, "From")) == NULL)
+        if (json_get(it, "From") != NULL &&
+            !spec_says(restore_find(p->nodes, "ID", spec_text(it, "From")), "Status.State",
+                       "ready"))
             json_array_append_new(
                 p->notes, json_sprintf("the node of volume %s is down: make sure that it is off, "
                                        "or its task runs on the replaced data until it reconnects",

@@ -314,13 +314,14 @@ static void print_kept(struct run *r, const json_t *copies)
     size_t i, k;
     json_array_foreach(json_get(copies, "Volumes"), i, row) {
         const char *name = spec_text(row, "Name");
-        if (!spec_says(row, "State", "abandoned") ||
-            spec_says(row_of(r->plan.copies, name, spec_text(row, "NodeID")), "State", "abandoned"))
-            continue;
+        const json_t *before = row_of(r->plan.copies, name, spec_text(row, "NodeID"));
+        bool is_left =
+            spec_says(row, "State", "abandoned") && spec_says(before, "State", "current");
         bool is_ours = false;
         json_array_foreach(r->plan.items, k, item) {
             CLEANUP(freep) char *old = xasprintf("%s.old-", spec_text(item, "Volume"));
-            is_ours |= spec_says(item, "Volume", name) || strncmp(name, old, strlen(old)) == 0;
+            is_ours |= is_left ? spec_says(item, "Volume", name)
+                               : before == NULL && strncmp(name, old, strlen(old)) == 0;
         }
         if (is_ours)
             restore_say(r->app, "The replaced data is kept as volume %s on %s.", name,

@@ -22,7 +22,7 @@ static uint64_t slot_of(const json_t *claim)
 }
 
 /* The download's name begins with the volume's, so that one is valid on the node too. */
-static int read_copy(const struct store *s, const json_t *row, struct restored_copy *c,
+static int read_copy(const struct request *q, const json_t *row, struct restored_copy *c,
                      struct err *e)
 {
     *c = (struct restored_copy){.name = text_of(row, "Name"), .download = text_of(row, "Download")};
@@ -34,14 +34,21 @@ static int read_copy(const struct store *s, const json_t *row, struct restored_c
         return err_set(e, ERR_INVALID,
                        "each of Volumes needs Name, Download (NAME" RESTORE_DOWNLOAD_INFIX
                        "X), the node id To, and the time TakenAt");
+    const VolumeRecord *r = volume_record(q->api->store, c->name);
+    const VolumeCopy *old = volume_copy_on(r, c->from);
+    if (old != NULL
+            ? old->state == VOLUME_COPY__STATE__ABANDONED || old->state == VOLUME_COPY__STATE__MOVED
+            : volume_reports_find(volumes_reported(q), c->from, c->name,
+                                  NODE_VOLUME__STATE__SUPERSEDED) != NULL)
+        return err_set(e, ERR_INVALID,
+                       "volume %s has gone to another node meanwhile: restore again", c->name);
     json_t *claim;
     size_t i;
     json_array_foreach(json_get(row, "Claims"), i, claim) {
         if (text_of(claim, "Service")[0] == '\0' || slot_of(claim) == 0 || i >= VOLUME_CLAIMS_MAX)
             return err_set(e, ERR_INVALID, "Claims takes up to %u pairs of Service and Slot",
                            VOLUME_CLAIMS_MAX);
-        const VolumeClaim *now =
-            volume_claim_of(volume_record(s, c->name), text_of(claim, "Service"), slot_of(claim));
+        const VolumeClaim *now = volume_claim_of(r, text_of(claim, "Service"), slot_of(claim));
         if (now != NULL && id_is_none(c->from)) /* the client cannot see a vanished copy */
             c->from = field_id(now->node_id);
     }
@@ -97,9 +104,13 @@ static void propose_switch(struct request *q, const json_t *body, const struct r
     volume_edits_init(&edits, q->api->store, q->api->loop);
     json_array_foreach(json_get(body, "Volumes"), i, row) {
         volume_restore_begin(&edits, volumes_reported(q), &all[i], q->id, why);
-        json_array_foreach(json_get(row, "Claims"), k, claim)
-            (void)volume_edit_claim(&edits, all[i].name, text_of(claim, "Service"), slot_of(claim),
-                                    all[i].to);
+        json_array_foreach(json_get(row, "Claims"), k, claim) {
+            const char *name = all[i].name, *service = text_of(claim, "Service");
+            const VolumeClaim *now =
+                volume_claim_of(volume_edits_read(&edits, name), service, slot_of(claim));
+            if (now == NULL || now->is_released)
+                (void)volume_edit_claim(&edits, name, service, slot_of(claim), all[i].to);
+        }
     }
     Change *c = change_new(loop_wall_ns(q->api->loop));
     volume_edits_commit(&edits, c);
@@ -127,7 +138,7 @@ void volumes_switch(struct request *q)
         (void)err_set(&e, ERR_INVALID, "one restore takes at most %d volumes: name fewer services",
                       VOLUME_RESTORE_COPIES_MAX);
     for (size_t i = 0; i < json_array_size(rows) && e.code == 0; i++)
-        if (read_copy(q->api->store, json_array_get(rows, i), &all[i], &e) == 0 &&
+        if (read_copy(q, json_array_get(rows, i), &all[i], &e) == 0 &&
             check_distinct(all, i, &e) == 0 &&
             volume_restore_check(q->api->store, volumes_reported(q), &all[i], &e) == 0)
             (void)check_users(q, &all[i], is_dry, &e);

@@ -34,7 +34,8 @@ VOLUMES = ["shop_data-1", "shop_data-2", "shop_log-1", "shop_log-2"]
 
 
 def copies(lab, state="current"):
-    return {v["Name"]: v for v in lab.api("h1").get("/swarm.v1/volumes").json["Volumes"] if v["State"] == state}
+    return {v["Name"]: v for v in lab.api("h1").get("/swarm.v1/volumes").json["Volumes"]
+            if v["State"] == state and ".old-" not in v["Name"]}
 
 
 def path(lab, volume, name, state="current"):
