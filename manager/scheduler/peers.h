@@ -1,4 +1,4 @@
-/* peers.h - the other members of a cluster that has one service for each (store/rules/member.h).
+/* peers.h - the other members of a cluster that has one service for each (store/member.h).
  *
  * Their tasks count as tasks of the service that is being placed, so members spread as replicas do.
  * Peers run the same image, are in one stack or on one network, and share no volume. Those whose

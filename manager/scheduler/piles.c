@@ -6,7 +6,7 @@
 #include "common/mem.h"
 #include "manager/scheduler/eligible.h"
 #include "manager/scheduler/rebalance.h"
-#include "manager/store/rules/member.h"
+#include "manager/store/member.h"
 #include "manager/store/rules/pass.h"
 #include "manager/store/rules/rollout.h"
 
@@ -83,7 +83,7 @@ static const struct node_view *find_empty(const struct nodeset *set, const struc
 /* Why the service's tasks on the node stay, whichever other node there is; NULL: one may move. */
 static char *why_unmovable(const struct store *s, const struct service *svc, const struct node *n)
 {
-    if (relocation_moves_volumes(svc))
+    if (rebalance_moves_volumes(svc))
         return xstrdup(ON_REQUEST);
     char *why = relocation_hindrance(svc);
     const char *risk = NULL;

@@ -6,10 +6,11 @@
 #include "common/mem.h"
 #include "manager/scheduler/filter.h"
 #include "manager/scheduler/views/nodeset.h"
-#include "manager/store/rules/member.h"
+#include "manager/store/member.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/volumes/volume_record.h"
 #include "manager/store/volumes/volume_use.h"
+#include "proto/spec/task_storage.h"
 #include "proto/task_state.h"
 
 #define SPREADS_MAX 8 /* preferences of one service */
@@ -312,6 +313,25 @@ static void plan_service(struct planning *pl, struct spread *s, size_t round)
     }
 }
 
+bool rebalance_moves_volumes(const struct service *svc)
+{
+    const TaskSpec *spec = svc->spec->spec;
+    if (!spec_has_members(svc->o->spec) || rollout_is_under_way(svc->o) ||
+        rollout_is_paused(svc->o) || spec->n_host_ports > 0)
+        return false;
+    for (size_t i = 0; i < spec->container->n_mounts; i++) {
+        const Mount *m = spec->container->mounts[i];
+        if (mount_storage(m) == STORAGE_SHARED ||
+            (mount_storage(m) == STORAGE_LOCAL && m->source[0] == '\0'))
+            return false;
+    }
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of_slot(svc, spec, 1);
+    for (size_t i = 0; i < uses.n; i++)
+        if (uses.v[i].is_shared || uses.v[i].is_per_node)
+            return false;
+    return uses.n > 0;
+}
+
 static bool is_whole(const struct nodeset *set, const struct service *svc)
 {
     uint64_t running = 0;
@@ -357,7 +377,7 @@ static void consider(struct planning *pl, struct spread *s, const struct service
     spread_init(s, pl, svc);
     s->stops_members = pl->moves_members && spec_has_members(svc->o->spec) &&
                        (svc->o->spec->replicas > 1 || s->wish.peers.n > 0) &&
-                       (relocation_moves_volumes(svc) || relocation_stops_first(svc));
+                       (rebalance_moves_volumes(svc) || relocation_stops_first(svc));
     CLEANUP(freep)
     char *why = s->stops_members ? why_no_member_may_stop(pl, s, svc) : relocation_hindrance(svc);
     if (why == NULL && s->is_moving)

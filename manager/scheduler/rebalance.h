@@ -39,4 +39,7 @@ struct rebalance_limits {
 void rebalance_plan_automatic(struct nodeset *set, const struct service *svc,
                               const struct rebalance_limits *limits, struct rebalance_plan *ret);
 
+/* Its tasks are members that only their own local volumes bind. Moving those moves a task. */
+bool rebalance_moves_volumes(const struct service *svc);
+
 #endif

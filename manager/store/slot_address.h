@@ -8,7 +8,7 @@
  * With the label, a slot's new task stays NEW until the old one has ended, and the service always
  * stops first. A task that must leave a node that is down is ORPHANED, which ends it.
  *
- * A member (rules/member.h) needs no label, and nothing waits for its address. Its new task gets a
+ * A member (member.h) needs no label, and nothing waits for its address. Its new task gets a
  * provisional one, so that images and volumes are copied while the old task serves. It inherits the
  * slot's address when it is assigned, or released from READY. If the old task has not ended by
  * then, the provisional address becomes the slot's. */

@@ -2,7 +2,7 @@
 #include "manager/store/rules/partners.h"
 
 #include "common/mem.h"
-#include "manager/store/rules/member.h"
+#include "manager/store/member.h"
 
 void partners_init(struct partners *p, const struct store *store)
 {

@@ -5,14 +5,12 @@
 
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "manager/store/member.h"
 #include "manager/store/rules/affinity_rules.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/loss.h"
-#include "manager/store/rules/member.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/slot_address.h"
-#include "manager/store/volumes/volume_use.h"
-#include "proto/spec/task_storage.h"
 #include "proto/task_state.h"
 
 bool relocation_is_declined(const struct service *svc)
@@ -93,25 +91,6 @@ bool relocation_stops_first(const struct service *svc)
     CLEANUP(affinity_rules_done) struct affinity_rules rules = affinity_rules_of(svc->o->spec);
     CLEANUP(freep) char *to_any = hindrance_to_any_move(svc), *to_pair = relocation_hindrance(svc);
     return (rules.n > 0 || spec_has_members(svc->o->spec)) && to_any == NULL && to_pair != NULL;
-}
-
-bool relocation_moves_volumes(const struct service *svc)
-{
-    const TaskSpec *spec = svc->spec->spec;
-    if (!spec_has_members(svc->o->spec) || rollout_is_under_way(svc->o) ||
-        rollout_is_paused(svc->o) || spec->n_host_ports > 0)
-        return false;
-    for (size_t i = 0; i < spec->container->n_mounts; i++) {
-        const Mount *m = spec->container->mounts[i];
-        if (mount_storage(m) == STORAGE_SHARED ||
-            (mount_storage(m) == STORAGE_LOCAL && m->source[0] == '\0'))
-            return false;
-    }
-    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of_slot(svc, spec, 1);
-    for (size_t i = 0; i < uses.n; i++)
-        if (uses.v[i].is_shared || uses.v[i].is_per_node)
-            return false;
-    return uses.n > 0;
 }
 
 const struct task *relocation_candidate(const struct store *s, const struct service *svc,

@@ -45,9 +45,6 @@ char *relocation_hindrance(const struct service *svc);
  * first, and the scheduler chooses the node of its successor. */
 bool relocation_stops_first(const struct service *svc);
 
-/* Its tasks are members that only their own local volumes bind. Moving those moves a task. */
-bool relocation_moves_volumes(const struct service *svc);
-
 /* The task of a slot that could be moved: the only one that is wanted there, it runs, and has the
  * service's present spec. Else NULL. */
 const struct task *relocation_candidate(const struct store *s, const struct service *svc,

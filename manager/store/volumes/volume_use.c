@@ -7,8 +7,8 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
+#include "manager/store/member.h"
 #include "manager/store/rules/job.h"
-#include "manager/store/rules/member.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/task_template.h"
 

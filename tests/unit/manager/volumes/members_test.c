@@ -1,5 +1,5 @@
 /* members_test.c - members of a cluster keep their addresses and stay apart, without a label. */
-#include "manager/store/rules/member.h"
+#include "manager/store/member.h"
 
 #include "manager/store/rules/relocation.h"
 #include "tests/lib/owned_twice.h"

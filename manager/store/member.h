@@ -9,8 +9,8 @@
  * (endpoints/hostnames.h), and is placed apart from them (scheduler/peers.h).
  *
  * The store applies this rule, so changing it needs a new feature level. Pure. */
-#ifndef MANAGER_STORE_RULES_MEMBER_H
-#define MANAGER_STORE_RULES_MEMBER_H
+#ifndef MANAGER_STORE_MEMBER_H
+#define MANAGER_STORE_MEMBER_H
 
 #include <stdbool.h>
 

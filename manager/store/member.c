@@ -1,5 +1,5 @@
 /* member.c - see member.h. */
-#include "manager/store/rules/member.h"
+#include "manager/store/member.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* volume_warnings.c - see volume_warnings.h. */
-#include "manager/api/services/volume_warnings.h"
+#include "manager/api/spec/volume_warnings.h"
 
 #include "common/mem.h"
 #include "manager/store/rules/job.h"
