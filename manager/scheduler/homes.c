@@ -293,7 +293,8 @@ static void abandon_released_copy(struct homing *h, size_t use, struct id from, 
     const struct volume_use *u = &h->uses.v[use];
     const VolumeCopy *copy = volume_copy_on(homing_record(h, use), from);
     if (u->is_shared || u->is_per_node || !u->is_written || copy == NULL ||
-        copy->state != VOLUME_COPY__STATE__CURRENT ||
+        (copy->state != VOLUME_COPY__STATE__CURRENT &&
+         (copy->state != VOLUME_COPY__STATE__ABANDONED || copy->successor.len > 0)) ||
         volume_is_wanted_on(h->set->store, u->name, homing_record(h, use), from))
         return;
     if (copy->move != NULL)

@@ -481,6 +481,22 @@ def power_cut(c, _shop, host):
     c.unlock(host)
 
 
+@step(2, when(lambda c: c.stored.has_level and not c.off and not c.old), keeps=NONE)
+def mount_disk_late(c, shop, _host):
+    """The database's host boots without its volume, which returns once the swarm misses it."""
+    host = shop.database_host()
+    if host not in restartable(c):
+        return
+    root = f"{c.lab.dir}/{host}/data"
+    c.wait(lambda: c.lab.exec(host, "test", "-e", f"{root}/expected-volumes/{VOLUME}", check=False).returncode == 0,
+           "the node knows that it needs the volume")
+    c.lab.exec(host, "sh", "-ec", f"cd {root}; mv volumes/{VOLUME} unmounted; sync . volumes")
+    c.boot(host)
+    c.unlock(host)
+    c.wait(lambda: any(row["State"] == "missing" for row in shop.copies()), "the volume is missing")
+    c.lab.exec(host, "sh", "-ec", f"cd {root}; mv -T unmounted volumes/{VOLUME}; sync . volumes")
+
+
 def await_missed(c, host):
     """Until the leader has missed the host's heartbeat, or until no leader answers."""
     observer = next((other for other in c.up_managers if other != host), host)

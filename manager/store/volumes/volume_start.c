@@ -69,7 +69,7 @@ static bool has_moved_away(const struct volume_start *st, const char *name)
         return false;
     const struct task *only = store_task(st->store, field_id(claim->only_task));
     const VolumeCopy *copy = own_copy(st, name);
-    return claim->only_task.len == 0 || (only != NULL && task_has_run(only)) ||
+    return only == NULL || task_has_run(only) ||
            (copy != NULL && v->lineage != NULL &&
             id_equal(field_id(copy->lineage), field_id(v->lineage->id)) &&
             copy->generation <= v->lineage->generation);
@@ -242,15 +242,12 @@ static void stop_tasks(struct volume_start *st)
  * may return first. If one is missing, its node creates it anew, so all are given up here. */
 static void release(struct volume_start *st, const struct volume_use *use, const char *reason)
 {
-    if (use->is_written && st->facts.own == COPY_MISSING) {
-        bool has_files = has_files_in_reach(st, use);
-        if (!has_files || !use->is_shared)
-            volume_loss_record(st->edits, use->name, st->home,
-                               has_files ? (struct id){0} : st->home, VOLUME_LOSS_ALL, reason);
-        if (!has_files)
-            volume_lineage_succeed_empty(st->edits, use->name, (struct id){0}, st->home);
-        else if (!use->is_shared)
-            volume_lineage_detach(st->edits, use->name, st->home, VOLUME_COPY__STATE__ABANDONED);
+    bool has_files = has_files_in_reach(st, use);
+    if (use->is_written && st->facts.own == COPY_MISSING && !(has_files && use->is_shared)) {
+        volume_loss_record(st->edits, use->name, st->home, (struct id){0}, VOLUME_LOSS_ALL, reason);
+        volume_lineage_succeed_empty(st->edits, use->name, (struct id){0}, st->home);
+        if (has_files)
+            volume_edit_copy(st->edits, use->name, st->home)->state = VOLUME_COPY__STATE__ABANDONED;
     }
     volume_edit_release(st->edits, use->name, service_name(st), st->task->slot);
     volume_edit_event(st->edits, use->name, "release", st->home, (struct id){0}, reason);

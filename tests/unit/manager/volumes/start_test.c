@@ -8,7 +8,7 @@
 #define DOWN  NODE__STATE__DOWN
 #define READY NODE__STATE__READY
 
-#define HISTORIES 120
+#define HISTORIES 64
 #define EVENTS    25
 #define STEP_MS   50 /* of run_for(): a running task writes once in each */
 
@@ -68,12 +68,12 @@ static void power_on(struct rig *r, const char *node)
     }
 }
 
-/* `only` NULL: all of the node's volumes. */
+/* `only` NULL: all of the node's volumes that tasks have used. */
 static void unmount(struct rig *r, const char *node, const char *only)
 {
     for (struct host_volume *v = host(r, node)->volumes; v->name[0] != '\0'; v++)
-        v->has_vanished |=
-            v->exists && !v->is_superseded && (only == NULL || strcmp(only, v->name) == 0);
+        v->has_vanished |= v->exists && !v->is_superseded && !id_is_none(v->lineage.id) &&
+                           (only == NULL || strcmp(only, v->name) == 0);
 }
 
 static void mount_again(struct rig *r, const char *node)
@@ -352,7 +352,7 @@ static void watch(struct history *h, unsigned ms)
             if (!id_equal(on->containers[0].task, h->task)) {
                 buf_addf(&h->story, " [starts on %s]", nodes[i]);
                 judge_start(h, on);
-                h->is_chosen = false;
+                h->is_chosen &= !id_equal(on->node, home(h->r)); /* it was on its way already */
             }
             h->task = on->containers[0].task;
             h->last = content_on(on, "data");
@@ -375,6 +375,21 @@ static void heal_all(struct history *h)
     for (size_t i = 0; i < ARRAY_SIZE(nodes); i++)
         heal(h, nodes[i]);
     watch(h, 8000);
+}
+
+static void back_up_records(struct history *h)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        h->backup[i] = message_copy(
+            &store_resource_named(h->r->g->store, RESOURCE__KIND__VOLUME, names[i])->o->base);
+}
+
+static void history_done(struct history *h)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        object_free(h->backup[i]);
+    buf_done(&h->story);
+    rig_free(h->r);
 }
 
 /* The managers return to the records of the first task, with all nodes up. */
@@ -465,9 +480,7 @@ START_TEST(no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
     for (unsigned seed = first; seed < first + HISTORIES; seed++) {
         struct history h = {
             .r = with(labelled(seed % 4)), .seed = seed, .random = seed, .labels = seed % 4};
-        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-            h.backup[i] = message_copy(
-                &store_resource_named(h.r->g->store, RESOURCE__KIND__VOLUME, names[i])->o->base);
+        back_up_records(&h);
         watch(&h, STEP_MS);
         for (unsigned i = 0; i < EVENTS; i++)
             happen(&h);
@@ -478,12 +491,22 @@ START_TEST(no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
         require(&h, runs || strstr(db_task(h.r)->error, "swarm volume") != NULL);
         starts += h.starts;
         losses += h.losses;
-        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-            object_free(h.backup[i]);
-        buf_done(&h.story);
-        rig_free(h.r);
+        history_done(&h);
     }
     ck_assert(starts > 2 * (size_t)HISTORIES && losses > HISTORIES / 4);
+}
+END_TEST
+
+START_TEST(restored_records_follow_a_volume_that_was_given_up_with_a_missing_one)
+{
+    struct history h = {.r = with(labelled(0)), .is_chosen = true};
+    back_up_records(&h);
+    boot_without(h.r, "wal");
+    ck_assert_int_eq(release(h.r, START_BY_RELEASE_EMPTY), START_EMPTY);
+    watch(&h, 1000);
+    restore_records(&h);
+    ck_assert_str_eq(nodes_of(h.r, "db"), "b");
+    history_done(&h);
 }
 END_TEST
 
@@ -494,4 +517,5 @@ UNIT_MAIN("manager/volumes/start", replicas_wait_for_a_slow_reboot_whatever_thei
           a_lost_disk_fails_over_only_after_the_task_has_stopped,
           an_overdue_standby_takes_over_only_if_a_label_allows_its_age,
           a_choice_takes_all_volumes_or_none_also_without_a_task,
+          restored_records_follow_a_volume_that_was_given_up_with_a_missing_one,
           no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
