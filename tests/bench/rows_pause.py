@@ -18,6 +18,9 @@ DATABASES = os.environ.get("BENCH_PAUSE_DATABASES", "xfs:1,xfs:10,btrfs:1,ext4:1
 PATIENCE_S = 900
 FILL_PERCENT, SCALE_PER_GB = 20, 14.3  # pages that are a fifth full load sooner, and change as often
 PER_SECOND = 500
+# PostgreSQL writes to the tables' files only once its 16,384 buffers are dirty.
+WARM_UP = ("update pgbench_accounts set abalance = 0 where aid = any(array(select "
+           "(random() * (select max(aid) from pgbench_accounts))::int from generate_series(1, 20000)))")
 # Prints the time every 2 ms, and starts no process for it.
 CLOCK = "busybox mkfifo /dev/shm/idle; while echo $EPOCHREALTIME; do read -t 0.002 _; done <>/dev/shm/idle"
 
@@ -126,6 +129,7 @@ def _database(file_system, gigabytes):
         hosts.exec("h1", *pgbench, "-iq", "-I", "dtgp", "-F", FILL_PERCENT, "-s", round(gigabytes * SCALE_PER_GB),
                    timeout_s=PATIENCE_S)
         task.start_standby()
+        hosts.exec("h1", *postgres.psql([hosts.ip("h1")]), WARM_UP, timeout_s=PATIENCE_S)
         with hosts.popen("exec", "h1", *pgbench, "-n", "-c", 4, "-R", PER_SECOND, "-T", 86400, "-l", "--log-prefix",
                          f"{hosts.dir}/pgbench", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
             try:

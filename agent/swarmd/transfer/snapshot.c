@@ -428,9 +428,13 @@ static const struct survey_file *file_at(const void *files, size_t i)
 /* Attributes come last: a new file would inherit a default ACL, and move its directory's time. */
 static int build(struct snapshot *s, struct err *e)
 {
-    for (size_t i = s->files.n; i-- > 1;)
-        s->files.at[i]->parent->is_wanted |= s->files.at[i]->is_wanted;
-    s->files.at[0]->is_wanted = true;
+    for (size_t i = s->files.n; i-- > 0;) {
+        struct file *f = s->files.at[i];
+        if (f->parent == NULL)
+            f->is_wanted = true;
+        else
+            f->parent->is_wanted |= f->is_wanted;
+    }
     if (mkdir(TREE, 0700) < 0 || chdir(TREE) < 0)
         return err_errno(e, errno, "create the snapshot");
     if (for_each_wanted(s, create, e) < 0 || for_each_wanted(s, set_attributes, e) < 0 ||

@@ -59,8 +59,8 @@ def test_a_snapshot_equals_the_files_of_the_pause(lab, file_system):
         (root.parent / str(seed)).mkdir()
         if seed % 5 == 4:  # only files of some age are trusted by their change time
             time.sleep(3)
-        with subprocess.Popen(["nsenter", "-t", str(lab.init_pid("h1")), "-m", "-p", swarmd, "volume-helper", "snapshot",
-                               f"{top}/{seed}", f"{top}/data", "salt", "whole"],
+        with subprocess.Popen(["nsenter", "-t", str(lab.init_pid("h1")), "-m", "-p", swarmd, "volume-helper",
+                               "snapshot", f"{top}/{seed}", f"{top}/data", "salt", "whole"],
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as helper:
             for _ in range(3):
                 run_pass(helper, b"l", lambda: seed % 5 == 4 or change(root, dice))

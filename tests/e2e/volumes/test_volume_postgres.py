@@ -4,6 +4,7 @@ runs on h2 or h3. With SWARM_TEST_LONG=1 it has 1 GB."""
 
 import contextlib
 import datetime
+import glob
 import os
 import pathlib
 import re
@@ -167,6 +168,16 @@ def await_standby(db, host, after_s):
     return wait_until(is_young, PATIENCE_S, f"{host} has a young standby")
 
 
+@contextlib.contextmanager
+def long_pauses(db, host):
+    """Leaves the host no room for a snapshot, whose pause is too short to be caught."""
+    folder = db.volumes(host) / ".restoring"
+    db.lab.exec(host, "mount", "--mkdir", "-t", "tmpfs", "-o", "size=4k", "none", folder)
+    await_standby(db, next(other for other in WORKERS if other != host), time.time())
+    yield
+    db.lab.exec(host, "umount", "--lazy", folder)
+
+
 def is_paused(lab, host):
     """By the process that limits a pause, which can be seen also while swarmd is stopped."""
     return subprocess.run(["pgrep", "-x", "freeze-guard", "--ns", str(lab.init_pid(host)), "--nslist", "pid"],
@@ -197,12 +208,16 @@ def test_postgres_loses_its_host_and_returns_from_the_standby(lab, db):
             assert standby["PauseMs"] > 0
             wait_until(lambda: re.search(rf"standby of volume pgdata on {target} is \w+ old",
                                          lab.swarm("h1", "doctor", check=False).stdout), PATIENCE_S, "doctor's age")
-            paused = wait_until(lambda: [c for c in lab.api(source).get("/containers/json").json
-                                         if c["State"] == "paused"], PATIENCE_S, "the task is paused", 0.01)
-            assert lab.swarm(source, "exec", paused[0]["Id"], "/bin/sh", "-c", "echo waited").stdout == "waited\n"
+            with long_pauses(db, source):
+                paused = wait_until(lambda: [c for c in lab.api(source).get("/containers/json").json
+                                             if c["State"] == "paused"], PATIENCE_S, "the task is paused", 0.01)
+                assert lab.swarm(source, "exec", paused[0]["Id"], "/bin/sh", "-c", "echo waited").stdout == "waited\n"
             lab.swarm(target, "volume", "prune", "-af")
             lab.swarm("h1", "volume", "prune", "--superseded", "--force")
-            wait_until(lambda: is_paused(lab, source), PATIENCE_S, "the next copy is half made", 0.005)
+            pattern = f"{db.volumes(source)}/.restoring/snapshots/*/pgdata/survey"
+            for what in ("a copy is made from a snapshot", "the next copy is half made"):
+                earlier = set(glob.glob(pattern))
+                wait_until(lambda: set(glob.glob(pattern)) - earlier, PATIENCE_S, what, 0.005)
             lab.kill(source)
         finally:
             stop.touch()
@@ -247,7 +262,8 @@ def test_a_pause_ends_although_a_swarmd_hangs_or_dies(lab, db, victim, number):
             os.kill(pid, signal.SIGCONT)
             return False
         return True
-    wait_until(stops_in_a_pause, PATIENCE_S, "swarmd is stopped during a pause", 0.005)
+    with long_pauses(db, source):
+        wait_until(stops_in_a_pause, PATIENCE_S, "swarmd is stopped during a pause", 0.005)
     os.kill(pid, number)
     wait_until(lambda: db.sql("select 1"), PATIENCE_S, "PostgreSQL answers")
     if number == signal.SIGSTOP:
