@@ -6,13 +6,14 @@
 
 #include "common/mem.h"
 
-#define BALLAST_BYTES (2L << 20)
+#define BALLAST_BYTES  (2L << 20)
+#define DISK_BYTES_MIN (64L << 20) /* a smaller disk cannot spare it */
 
 void ballast_keep(const char *dir, const struct disk_space *space)
 {
     CLEANUP(freep) char *path = xasprintf("%s/ballast", dir);
-    const struct disk_threshold plenty = {.percent = 100, .bytes = 32 * BALLAST_BYTES};
-    if (space->bytes < plenty.bytes || disk_is_below(plenty, space, false) ||
+    const struct disk_threshold plenty = {.percent = 100, .bytes = 4 * BALLAST_BYTES};
+    if (space->bytes < DISK_BYTES_MIN || disk_is_below(plenty, space, false) ||
         access(path, F_OK) == 0)
         return;
     CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

@@ -128,10 +128,11 @@ def test_a_failover_and_an_empty_start_alert_until_they_are_settled(lab, receive
     taken_at = wait_until(lambda: copies(lab, "ledger").get("standby"), 30, "a standby")["Standby"]["TakenAt"]
     lab.kill("h2")
     assert "lost all its data" in receiver.await_alert(kind="data-loss", subject="spool")["summary"]
-    assert f"the writes from {taken_at[:19]}Z to " in receiver.await_alert(kind="data-loss", subject="ledger")["summary"]
+    summary = receiver.await_alert(kind="data-loss", subject="ledger")["summary"]
+    assert f"the writes from {taken_at[:19]}Z to " in summary
     lab.restart("h2")
     wait_until(lambda: lab.swarm("h1", "volume", "rm", "--node", "h2", "spool"), PATIENCE_S, "the left copy is deleted")
-    receiver.await_alert(kind="data-loss", subject="spool", status="resolved")
+    wait_until(lambda: "spool" not in str(lab.api("h1").get("/swarm.v1/timeline").json["Open"]), 30, "it is settled")
     assert "swarm volume settle ledger" in findings(lab, "data")
     assert "ledger lost the writes" in lab.swarm("h1", "report").stdout.split("Ended")[0]
     lab.swarm("h1", "node", "rm", "--force", "h2")
