@@ -29,7 +29,7 @@ static json_t *ready_node(const struct restore_plan *p, const char *word)
     json_t *node;
     size_t i;
     json_array_foreach(p->nodes, i, node)
-        if (is_ready(node) &&
+        if (word[0] != '\0' && is_ready(node) &&
             (spec_says(node, "ID", word) || spec_says(node, "Description.Hostname", word)))
             return node;
     return NULL;

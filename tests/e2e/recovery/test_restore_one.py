@@ -12,6 +12,7 @@ import subprocess
 import pytest
 
 from lib.backups import PASSPHRASE, nodes, write_passphrase
+from lib.lab import Lab
 from lib.wait import wait_until
 
 STACK = """
@@ -31,6 +32,14 @@ secrets:
   word: {file: word}
 """
 VOLUMES = ["shop_data-1", "shop_data-2", "shop_log-1", "shop_log-2"]
+
+
+@pytest.fixture(name="lab")
+def fixture_lab():
+    made = Lab()
+    yield made
+    print(made.log_tails())  # shown beside a failure
+    made.down()
 
 
 def copies(lab, state="current"):
@@ -121,7 +130,8 @@ def test_a_copy_shares_nothing_and_lost_things_come_back(lab):
     assert before < running(lab) and path(lab, "shop_data-1", "state").read_text() == "bad1\n"
     spec = lab.api("h1").get("/services/drill_db").json["Spec"]
     assert "8080" not in json.dumps(spec.get("EndpointSpec")) and "/files" not in json.dumps(spec)
-    assert [lab.api("h1").get(f"/networks/{n['Target']}").json["Internal"] for n in spec["TaskTemplate"]["Networks"]] == [True]
+    assert [lab.api("h1").get(f"/networks/{n['Target']}").json["Internal"]
+            for n in spec["TaskTemplate"]["Networks"]] == [True]
     assert_refused(lab, "exists", "stack", "shop", "--as", "drill")
     restore(lab, "volume", "shop_log-2", "--as", "peek", *access)
     assert path(lab, "peek", "state").read_text() == "good2\n"
@@ -152,7 +162,8 @@ def test_a_vanished_volume_and_one_on_a_dead_node_come_back(lab):
     lab.restart("h2")
     wait_until(lambda: nodes(lab, "h1")["h2"] == "Ready" and len(running(lab)) == 2, 60, "h2 is back")
     assert_started_on(lab, "good")
-    assert [path(lab, v, "state", "abandoned").read_text()[:4] for v in VOLUMES if v in copies(lab, "abandoned")] == ["late"] * 2
+    assert [path(lab, v, "state", "abandoned").read_text()[:4]
+            for v in VOLUMES if v in copies(lab, "abandoned")] == ["late"] * 2
 
 
 @pytest.mark.long
