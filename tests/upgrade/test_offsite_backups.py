@@ -2,7 +2,7 @@
 import os
 import pathlib
 
-from lib.backups import write_passphrase
+from lib.backups import nodes, write_passphrase
 from lib.programs import BUILT
 from lib.wait import wait_until
 
@@ -19,7 +19,8 @@ def test_a_service_is_restored_from_a_backup_of_0_3(lab):
     rows = pathlib.Path(lab.dir, "h2/data/volumes/data/_data/rows")
     rows.write_text("good ")
     pathlib.Path(lab.dir, "repository").mkdir()
-    lab.swarm("h1", "backup", "schedule", "--repository", f"{lab.dir}/repository", "--passphrase-file", write_passphrase(lab))
+    lab.swarm("h1", "backup", "schedule", "--repository", f"{lab.dir}/repository", "--passphrase-file",
+              write_passphrase(lab))
     rows.write_text("bad ")
     lab.swarm("h1", "service", "rm", "db")
     wait_until(lambda: lab.swarm("h1", "secret", "rm", "word"), 30, "the secret is unused")
@@ -33,3 +34,31 @@ def test_a_service_is_restored_from_a_backup_of_0_3(lab):
     wait_until(lambda: lab.swarm("h1", *command, "--node", "h2", "--dry-run"), 60, "h2 is back")
     lab.swarm("h1", *command)
     assert lab.swarm("h1", "exec", "db", "cat", "/data/rows", "/run/secrets/word").stdout == "good hush"
+
+
+def test_a_schedule_of_0_3_goes_on_and_its_backup_is_kept_when_the_volume_is_emptied(lab):
+    def upgrade_and_back_up(host):
+        lab.daemon(host, "restart")
+        wait_until(lambda: nodes(lab, "h1").get("h2") == "Ready" and lab.swarm("h1", "backup", "--offsite"), 120,
+                   "a backup is complete")
+        return lab.api("h1").get("/swarm.v1/backups/offsite").json["Backups"]
+
+    lab.use_programs(os.environ["RELEASE_0_3_BIN"])
+    lab.run("registry", "start")
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    for name in ("repository", "srv"):
+        pathlib.Path(lab.dir, name).mkdir()
+    lab.swarm("h1", "service", "create", "--name", "db", "--mode", "global", "--mount", "src=data,dst=/data",
+              "--mount", f"type=bind,src={lab.dir}/srv,dst=/srv", "--entrypoint", "sh", lab.image("box:v1"), "-c",
+              "echo rows >/data/rows; exec sleep 1d")
+    access = ("--repository", f"{lab.dir}/repository", "--passphrase-file", write_passphrase(lab))
+    lab.swarm("h1", "backup", "schedule", *access, "--keep", 1)
+    first = lab.swarm("h1", "backup", "ls", "--offsite", "-q").stdout.strip()
+    pathlib.Path(lab.dir, "h1/data/volumes/data/_data/rows").unlink()
+    lab.use_programs(BUILT)
+    for host in ("h1", "h2"):
+        newest, held = upgrade_and_back_up(host)
+        assert held["ID"] == first and "of service db" in newest["LeftOut"][0]["Text"]
+    lab.use_programs(os.environ["RELEASE_0_3_BIN"])
+    assert lab.swarm("h1", "backup", "ls", *access, "-q").stdout.split() == [newest["ID"], first]

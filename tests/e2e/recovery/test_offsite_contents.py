@@ -29,9 +29,9 @@ def fixture_site():
         lab.down()
 
 
-def create(lab, name, script, *flags):
+def create(lab, name, script, *flags, image=None):
     lab.swarm("h1", "service", "create", "-q", "--timeout", "60s", "--stop-grace-period", "0s", "--entrypoint", "sh",
-              "--name", name, "--constraint", "node.role==worker", *flags, lab.image("box:v1"), "-c",
+              "--name", name, "--constraint", "node.role==worker", *flags, image or lab.image("box:v1"), "-c",
               f"{script}; exec sleep 1d")
     wait_until(lambda: f'"{name}.1' in lab.api("h1").get("/swarm.v1/volumes?details=1").text, 30, "it is reported")
 
@@ -63,8 +63,14 @@ def stored(lab, backup):
 def test_a_backup_names_what_it_leaves_out_and_a_label_includes_it(site):
     lab, srv, single = site, pathlib.Path(site.dir, "srv"), pathlib.Path(site.dir, "single")
     single.touch()
+    private = pathlib.Path(lab.dir, "private")
+    (private / "table").write_text("of the host")
+    (private / "Dockerfile").write_text(f"FROM {lab.image('box:v1')}\nVOLUME /b\n")
+    lab.swarm("h2", "build", "-t", "127.0.0.1:1/db:1", private)
     create(lab, "db", "while :; do echo >>/a/table; echo >>/b/table; usleep 5000; done", "--mount",
-           f"type=bind,src={srv},dst=/a", "--mount", "type=volume,dst=/b", "--mount", f"type=bind,src={single},dst=/c")
+           f"type=bind,src={srv},dst=/a", "--mount", f"type=bind,src={single},dst=/c", "--mount",
+           f"src=disk,dst=/d,volume-opt=type=none,volume-opt=o=bind,volume-opt=device={private}",
+           "--no-resolve-image", image="127.0.0.1:1/db:1")
     schedule(lab, "--at", "03:00", "--timezone", "Asia/Tokyo")
     assert "T18:00:00" in status(lab)["NextAt"]
     for said in (lab.swarm("h1", "backup", "ls", "--offsite").stderr, lab.swarm("h1", "doctor", check=False).stdout):
@@ -82,13 +88,15 @@ def test_a_backup_names_what_it_leaves_out_and_a_label_includes_it(site):
     backup = status(lab)["Backups"][0]
     assert ["it is no directory" in item["Text"] for item in backup["LeftOut"]] == [True], backup
     tables = stored(lab, backup)
+    assert tables["disk"] == "of the host"
     assert tables[str(srv)] and len(tables[str(srv)]) - len(tables["db.1:/b"]) in (0, 1)  # one instant
 
     handle, = [m["Handle"] for m in lab.api("h1").get("/swarm.v1/volumes?details=1").json["Mounts"]
                if m["Target"] == "/a"]
     srv.rename(f"{srv}.away")
     srv.symlink_to("private")
-    assert "no longer the directory" in lab.api("h1").get(f"/swarm.v1/volumes/{handle}/archive?node=h2").text
+    refused = lab.api("h1").get(f"/swarm.v1/volumes/{handle}/archive?node=h2")
+    assert refused.status == 500 and "no longer the directory" in refused.text, refused
 
 
 @pytest.mark.long
