@@ -35,8 +35,10 @@ CONFIGS = {
 }
 
 
-def write_archive(target, names):
-    """An archive for `swarm load`. `names` maps each tag to a key of CONFIGS; each tag becomes a different image."""
+def archives(names):
+    """Yields archives for `swarm load`. `names` maps each tag to a key of CONFIGS; each tag is a different image.
+
+    Only the first archive has the layers, because a load copies them once for each of its images."""
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         (folder / "programs.tar").symlink_to(programs_layer())
@@ -51,8 +53,10 @@ def write_archive(target, names):
                 "architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": digests},
                 "config": {"Env": ENV, "Labels": {"tag": tag}, **CONFIGS[official]}}))
             manifest.append({"Config": f"{number}.json", "RepoTags": [tag], "Layers": layers})
-        (folder / "manifest.json").write_text(json.dumps(manifest))
-        run("tar", "-chf", target, *(path.name for path in folder.iterdir()), cwd=folder)
+        for entries, files in ((manifest[:1], layers), (manifest[1:], [])):
+            (folder / "manifest.json").write_text(json.dumps(entries))
+            run("tar", "-chf", "images", "manifest.json", *files, *(entry["Config"] for entry in entries), cwd=folder)
+            yield folder / "images"
 
 
 def programs_layer():

@@ -31,10 +31,8 @@ def stand_in(official, version):
 def start_swarm(lab):
     lab.run("registry", "start")
     lab.up(len(HOSTS) + 1, "--disks")
-    archive = pathlib.Path(lab.dir, "images.tar")
-    images.write_archive(archive, {stand_in(name, version): name for name in images.CONFIGS for version in (1, 2)})
-    side_by_side(lambda host: lab.swarm(host, "load", "-i", archive, timeout_s=600), (*HOSTS, CLIENT_HOST))
-    archive.unlink()
+    for archive in images.archives({stand_in(name, version): name for name in images.CONFIGS for version in (1, 2)}):
+        side_by_side(lambda host: lab.swarm(host, "load", "-i", archive, timeout_s=600), (*HOSTS, CLIENT_HOST))
     lab.form_cluster(HOSTS, (CLIENT_HOST,))
     lab.swarm("h1", "node", "update", "--availability", "drain", CLIENT_HOST)
 
@@ -93,7 +91,7 @@ class Stack:
         return re.findall(r"(\S+) Running", tasks)
 
     def wait_until_whole(self):
-        """Waits until all tasks run and a new write is on every member. Gives the acknowledged writes that one lacks."""
+        """Waits until all tasks run and a new write is on every member. Gives the writes that are lost."""
         def every_member_has_a_new_write():
             for name, service in self.services.items():
                 nodes = self.nodes_of(name)
@@ -111,7 +109,7 @@ class Stack:
         """Patroni would not notice a member that is out, or that has other keys."""
         host = self.nodes_of("etcd")[0]
         container = self.lab.swarm(host, "ps", "-q", "--filter", f"name={self.name}_etcd").stdout.split()[0]
-        said = self.lab.swarm(host, "exec", container, "etcdctl", "endpoint", "hashkv", "--cluster", "-w", "json").stdout
+        said = self.lab.swarm(host, "exec", container, "etcdctl", "endpoint", "hashkv", "--cluster", "-wjson").stdout
         hashes = [member["HashKV"]["hash"] for member in json.loads(said)]
         assert hashes == [hashes[0]] * 3, said
 
@@ -124,7 +122,7 @@ class Stack:
 
 
 def each(stacks, function):
-    """Calls `function` for the stacks side by side. A failure is recorded in its stack, and does not stop the others."""
+    """Calls `function` for the stacks side by side. A failure is recorded in its stack, and stops no other."""
     def attempt(stack):
         try:
             function(stack)
