@@ -17,7 +17,8 @@
 static bool is_candidate(const json_t *row, const char *node)
 {
     if (node == NULL)
-        return spec_says(row, "State", "current") || spec_says(row, "State", "moving");
+        return spec_says(row, "State", "current") || spec_says(row, "State", "moving") ||
+               spec_says(row, "State", "missing");
     return !spec_says(row, "State", "incoming") && !spec_says(row, "State", "standby") &&
            (spec_says(row, "Node", node) ||
             (node[0] != '\0' && strncmp(spec_text(row, "NodeID"), node, strlen(node)) == 0));

@@ -138,7 +138,8 @@ static void wait_until_listed(struct app *a, const char *volume, const char *nod
     for (int i = 0; i < LISTED_POLLS; i++) {
         CLEANUP(json_decrefp) json_t *row = NULL;
         int rv = volume_find_copy(a, volume, node, "--node", &row, &e);
-        bool is_awaited = rv == ERR_NOT_FOUND || spec_says(row, "State", "superseded");
+        bool is_awaited = rv == ERR_NOT_FOUND || spec_says(row, "State", "superseded") ||
+                          spec_says(row, "State", "missing");
         if (!is_awaited || !client_pause(a->client, LISTED_POLL_MS))
             return;
     }

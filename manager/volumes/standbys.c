@@ -3,6 +3,7 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/store/rules/host_fault.h"
 #include "manager/store/volumes/volume_group.h"
 #include "manager/store/volumes/volume_restore.h"
 #include "manager/store/volumes/volume_standby.h"
@@ -184,7 +185,8 @@ static bool has_failed(const struct set *set, struct place place)
 {
     struct review *r = set->review;
     const NodeStandby *row = volume_standby_row(r->reports, place.node, set->names[0], place.id);
-    if (volume_node_is_lost(store_node(r->store, place.node)))
+    const struct node *n = store_node(r->store, place.node);
+    if (volume_node_is_lost(n) || node_has_failed_disk(n))
         return review_has_lasted(r, place.node, STANDBYS_DOWN_MS);
     return row != NULL && row->is_full && review_has_lasted(r, place.id, STANDBYS_FULL_MS);
 }
@@ -213,7 +215,7 @@ static struct place choose(const struct set *set, struct id failed)
         const VolumeReport *said = volume_reports_of(r->reports, n->id);
         if (!volume_reports_are_fresh(r->reports, n->id) || !said->keeps_standbys ||
             said->n_standbys >= STANDBYS_PER_NODE_MAX || volume_node_is_lost(n) ||
-            id_equal(n->id, failed) ||
+            node_has_failed_disk(n) || id_equal(n->id, failed) ||
             n->o->spec->availability != NODE_SPEC__AVAILABILITY__ACTIVE || !suits(set, n))
             continue;
         struct id has = standby_at(set, n->id);

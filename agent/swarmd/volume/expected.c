@@ -18,8 +18,7 @@
 
 #define NOTE_VERSION   1
 #define NOTE_BYTES_MAX 4096
-#define REPORTED_MAX   256u /* keeps a report within its limit; the others are refused all the same \
-                             */
+#define REPORTED_MAX   256u /* in one report; further ones are refused all the same */
 
 /* A volume's _data. */
 struct directory {
@@ -100,6 +99,10 @@ void expected_note(struct volumes *vs, const struct volume *v)
                    note->data.identity == data.identity && note->data.is_apart == data.is_apart;
     if (data.identity == 0 || (is_same && note->is_saved))
         return;
+    CLEANUP(freep) char *record = xasprintf("%s/volume.json", v->name);
+    if (faccessat(vs->dirfd, record, F_OK, 0) < 0 && errno == ENOENT)
+        (void)volume_set_save(vs, v,
+                              &(struct err){0}); /* or, if empty, it is swept as a leftover */
     if (note == NULL) {
         note = xmalloc(sizeof(*note));
         (void)map_sets(&vs->expected, v->name, note);

@@ -3,6 +3,7 @@
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_unit.h"
 #include "manager/volumes/claims.h"
+#include "manager/volumes/standbys.h"
 #include "tests/unit/manager/volumes/rig.h"
 
 #define DOWN  NODE__STATE__DOWN
@@ -252,6 +253,16 @@ START_TEST(a_lost_disk_fails_over_only_after_the_task_has_stopped)
         ck_assert_uint_eq(r->hosts.origins, 2);
         rig_free(r);
     }
+}
+END_TEST
+
+START_TEST(a_standby_leaves_a_failed_disk)
+{
+    struct rig *r = with(labelled(STANDBY));
+    set_disk_failed(r, "b", true);
+    run_for(r, STANDBYS_DOWN_MS + 1000);
+    ck_assert_ptr_nonnull(volume_host_standby(host(r, "c"), "data"));
+    rig_free(r);
 }
 END_TEST
 
@@ -514,7 +525,7 @@ UNIT_MAIN("manager/volumes/start", replicas_wait_for_a_slow_reboot_whatever_thei
           a_drain_gives_a_member_neither_an_empty_volume_nor_that_of_another,
           a_slot_waits_for_its_disk_also_if_an_older_agent_does_not_miss_it,
           starting_empty_takes_the_flag_while_a_copy_is_known,
-          a_lost_disk_fails_over_only_after_the_task_has_stopped,
+          a_lost_disk_fails_over_only_after_the_task_has_stopped, a_standby_leaves_a_failed_disk,
           an_overdue_standby_takes_over_only_if_a_label_allows_its_age,
           a_choice_takes_all_volumes_or_none_also_without_a_task,
           restored_records_follow_a_volume_that_was_given_up_with_a_missing_one,
