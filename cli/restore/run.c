@@ -113,6 +113,21 @@ static int choose_backup(struct run *r, struct err *e)
                : rv;
 }
 
+/* The chosen backup may be from after the loss that the restore is meant to undo. */
+static void note_emptied(struct run *r)
+{
+    json_t *older;
+    size_t i;
+    json_array_foreach(r->catalog.backups, i, older)
+        if (restore_find(r->plan.items, "Name", spec_text(older, "HeldFor")) != NULL &&
+            strcmp(spec_text(older, "CreatedAt"), spec_text(r->plan.backup, "CreatedAt")) < 0)
+            json_array_append_new(
+                r->plan.notes, json_sprintf("volume %s was emptied or replaced after %.19sZ: for "
+                                            "its data until then, use --backup %s",
+                                            spec_text(older, "HeldFor"),
+                                            spec_text(older, "CreatedAt"), spec_text(older, "ID")));
+}
+
 static void print_plan(struct run *r)
 {
     const struct restore_plan *p = &r->plan;
@@ -197,6 +212,7 @@ static int make_plan(struct run *r, struct err *e)
         restore_services_to_create(p, &r->specs, e) < 0)
         return e->code;
     r->affected = restore_services_affected(p, &r->must_stop);
+    note_emptied(r);
     print_plan(r);
     if (json_array_size(p->gaps) > 0 && !json_is_true(json_get(p->request, "AllowMissing")))
         return err_set(e, ERR_PRECONDITION,
