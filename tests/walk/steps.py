@@ -672,7 +672,7 @@ def offsite_backup(c, _shop, _host):
 
 
 @step(1, when(lambda c: c.stored.repository and not c.old and not c.off and not c.is_rotating))
-def restore_volume(c, _shop, _host):
+def offsite_restore(c, _shop, _host):
     """As a copy: in place it would give up rows that the walk checks."""
     name = f"copy-{c.number}"
     c.swarm("backup", "--offsite")

@@ -389,7 +389,8 @@ static void conclude(struct standby *s, bool was_interrupted)
     if (s->stage == DISCARDING) {
         assert(s->removal != NULL);
         if (s->error.code == 0)
-            log_info("volume %s: its standby was removed", s->removal->volume);
+            log_info("volume %s: its standby was %s", s->removal->volume,
+                     s->removal->sets_aside ? "set aside" : "removed");
         answer_removal(s, s->removal, s->error.msg);
         volume_removal__free_unpacked(STEAL(s->removal), NULL);
         s->due_ms = 0;

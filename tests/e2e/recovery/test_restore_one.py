@@ -157,7 +157,7 @@ def test_a_vanished_volume_and_one_on_a_dead_node_come_back(lab):
 
     write(lab, "late")
     lab.kill("h2")
-    wait_until(lambda: nodes(lab, "h1")["h2"] == "Down", 60, "h2 is down")
+    wait_until(lambda: "h2" not in nodes(lab, "h1"), 60, "h2 is down")
     assert "make sure that it is off" in restore(lab, "service", "shop_db").stderr
     lab.restart("h2")
     wait_until(lambda: nodes(lab, "h1")["h2"] == "Ready" and len(running(lab)) == 2, 60, "h2 is back")
