@@ -14,7 +14,7 @@ from table import Row, Series
 
 ROUNDS = rounds(3)
 FILES = int(os.environ.get("BENCH_PAUSE_FILES", 200_000))
-DATABASES = os.environ.get("BENCH_PAUSE_DATABASES", "xfs:1,xfs:10,btrfs:1,ext4:1,ext4:3")
+DATABASES = os.environ.get("BENCH_PAUSE_DATABASES", "xfs:1,xfs:10,ext4:3")
 PATIENCE_S = 900
 FILL_PERCENT, SCALE_PER_GB = 20, 14.3  # pages that are a fifth full load sooner, and change as often
 PER_SECOND = 500
