@@ -192,7 +192,7 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     add_users(w, q, row, r);
     if (q->word[0] != '\0' && scoped_volume_has_other_users(&q->scope, s, row->name))
         jw_key_bool(w, "InUseOutsideScope", true);
-    if (volume_move_from(r, row->node) != NULL)
+    if (copy != NULL && volume_move_from(r, row->node) != NULL)
         add_move(w, q, row, copy->move);
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT && copy->standby != NULL)
         add_standby(w, q, row->name, copy);

@@ -40,6 +40,7 @@ def on_h1(lab, path=""):
 
 def free_mib(lab):
     disk = os.statvfs(on_h1(lab))
+    assert disk.f_blocks * disk.f_frsize == DISK_MIB * MIB, "only the small disk may be filled"
     return disk.f_bavail * disk.f_frsize // MIB
 
 
@@ -111,7 +112,7 @@ def test_spare_copies_give_way_and_a_standby_is_removed_without_the_manager(lab,
     wait_until(lambda: copies(lab, "moved").keys() == {"current", "standby"}, 30, "the superseded copy is removed")
 
     lab.exec("h1", "sh", "-c", "tar -c /etc/hostname | docker -H unix:///run/swarm/swarm.sock import - spare:1")
-    lab.exec("h1", "sh", "-c", f"cat /dev/zero >>{lab.dir}/h1/data/filler", check=False)
+    lab.exec("h1", "sh", "-c", f"head -c {DISK_MIB}M /dev/zero >>{lab.dir}/h1/data/filler", check=False)
     wait_until(lambda: "MiB are free in" in lab.run("logs", "h1").stdout, 30, "the manager gives up")
     assert "swarm volume rm --standby moved" in findings(lab, "copies", "--local")
     assert "untagged: spare:1" in lab.swarm("h1", "system", "prune", "--all", "--force", check=False).stdout
