@@ -183,7 +183,7 @@ static void on_request(struct http_request *r, void *arg)
     const struct api_route *route = find(r, &name);
     assert(route != NULL); /* on_head() has answered the others */
     assert(route->swarmd == SWARMD_BODY || route->swarmd == SWARMD_FORWARD);
-    if (strcmp(route->method, "DELETE") == 0 || strcmp(strrchr(route->pattern, '/'), "/prune") == 0)
+    if (strcmp(r->method, "DELETE") == 0 || strcmp(strrchr(route->pattern, '/'), "/prune") == 0)
         ballast_drop_if_full(((struct api *)arg)->host.data_root);
     if (route->swarmd == SWARMD_FORWARD)
         api_proxy_when_started(arg, r);
