@@ -12,4 +12,7 @@ require_once ABSPATH . 'wp-includes/plugin.php';
 add_filter('pre_http_request', fn() => new WP_Error('blocked', 'The test makes no outgoing requests.'));
 add_filter('pre_wp_mail', fn() => false);
 
+// Each request of the client logs in, which would take half of a core.
+add_filter('wp_hash_password_options', fn() => ['cost' => 4]);
+
 require_once ABSPATH . 'wp-settings.php';
