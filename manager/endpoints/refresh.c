@@ -102,7 +102,9 @@ static uint32_t *withdrawn_on(const Service *o, struct id network, size_t *ret_n
 /* Who calls such a slot must not reach another. */
 static bool slots_own_addresses(const struct endpoints *e, const struct service *svc)
 {
-    return slot_address_is_on(e->store, svc) || slot_address_is_implied(svc->o->spec);
+    /* Until a single member can keep its address, forwarding leads to its own successor. */
+    return slot_address_is_on(e->store, svc) || slot_address_is_inherited(e->store, svc) ||
+           (slot_address_is_implied(svc->o->spec) && !spec_is_single_member(svc->o->spec));
 }
 
 /* Whether connections to a task that does not serve go to the service's other tasks. */

@@ -346,10 +346,16 @@ static bool is_whole(const struct nodeset *set, const struct service *svc)
     return running >= svc->o->spec->replicas && !rollout_is_under_way(svc->o);
 }
 
-/* Stopping a second member could cost the cluster its quorum. NULL: all of them run. */
+/* Stopping a second member could cost the cluster its quorum. NULL: all of them run, and a move
+ * loses no data. */
 static char *why_no_member_may_stop(const struct planning *pl, const struct spread *s,
                                     const struct service *svc)
 {
+    const bool moves_volumes = rebalance_moves_volumes(svc);
+    for (const struct task *t = store_service_tasks(pl->set->store, svc);
+         t != NULL && !moves_volumes; t = store_next_of_service(pl->set->store, t))
+        if (task_runs_well(t) && relocation_risk(t) != NULL)
+            return xstrdup(relocation_risk(t));
     for (size_t i = 0; i <= s->wish.peers.n; i++) {
         const struct service *other = i < s->wish.peers.n ? s->wish.peers.v[i].service.svc : svc;
         if (!is_whole(pl->set, other))
@@ -375,8 +381,11 @@ static void consider(struct planning *pl, struct spread *s, const struct service
         return;
     }
     spread_init(s, pl, svc);
+    bool has_peer = false; /* two databases of one stack may have only their image in common */
+    for (size_t i = 0; i < s->wish.peers.n; i++)
+        has_peer = has_peer || is_named || s->wish.peers.v[i].weight == PEERS_MAX;
     s->stops_members = pl->moves_members && spec_has_members(svc->o->spec) &&
-                       (svc->o->spec->replicas > 1 || s->wish.peers.n > 0) &&
+                       (svc->o->spec->replicas > 1 || has_peer) &&
                        (rebalance_moves_volumes(svc) || relocation_stops_first(svc));
     CLEANUP(freep)
     char *why = s->stops_members ? why_no_member_may_stop(pl, s, svc) : relocation_hindrance(svc);

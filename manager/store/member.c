@@ -44,10 +44,9 @@ static bool is_behind_proxy(const ServiceSpec *spec)
     return false;
 }
 
-static bool runs_alone(const ServiceSpec *spec)
+static bool stops_first(const ServiceSpec *spec)
 {
-    return !spec_is_global(spec) && spec->replicas <= 1 && spec->autoscale == NULL &&
-           (spec->update == NULL || spec->update->order != UPDATE_CONFIG__ORDER__START_FIRST) &&
+    return (spec->update == NULL || spec->update->order != UPDATE_CONFIG__ORDER__START_FIRST) &&
            (spec->strategy == NULL || spec->strategy->n_steps == 0);
 }
 
@@ -61,16 +60,16 @@ bool spec_has_members(const ServiceSpec *spec)
     for (size_t i = 0; i < c->n_mounts; i++) {
         if (!is_lasting(c->mounts[i]))
             continue;
-        if (differs_by_task(c->mounts[i]) ||
-            (names_slot_or_node(c->hostname) && mount_storage(c->mounts[i]) == STORAGE_LOCAL))
+        if (differs_by_task(c->mounts[i]))
             return true;
         has_data = true;
     }
     /* Web applications have the remaining traits too. */
     bool has_own_name = spec_is_global(spec) || has_data ? names_slot_or_node(c->hostname)
                                                          : names_slot(c->hostname);
-    return (has_own_name || (runs_alone(spec) && (has_data || c->hostname[0] != '\0'))) &&
-           !is_behind_proxy(spec);
+    bool is_single = !spec_is_global(spec) && spec->replicas <= 1 && spec->autoscale == NULL;
+    return (has_own_name || (is_single && (has_data || c->hostname[0] != '\0'))) &&
+           stops_first(spec) && !is_behind_proxy(spec);
 }
 
 bool spec_is_single_member(const ServiceSpec *spec)

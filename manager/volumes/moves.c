@@ -9,6 +9,7 @@
 #include "manager/store/volumes/volume_pause.h"
 #include "manager/store/volumes/volume_recovery.h"
 #include "manager/store/volumes/volume_wait.h"
+#include "manager/volumes/turns.h"
 
 struct member {
     const char *name;
@@ -165,7 +166,8 @@ static void advance(struct review *r, const struct group *g)
     if (is_step_done(r, g)) {
         if (g->move->step == VOLUME_MOVE__STEP__COMMIT)
             finish(r, g);
-        else
+        else if (g->move->step != VOLUME_MOVE__STEP__COPY ||
+                 !turns_must_wait(r, g->move, g->v[0].source))
             set_all(r, g, g->move->step + 1, false);
         return;
     }

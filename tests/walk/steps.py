@@ -218,8 +218,8 @@ def route(c, _shop, _host):
 def restart_member(c, _shop, _host):
     """The database has a volume of its own, so its next task inherits its address."""
     def addresses():
-        return [n["Addresses"] for task in tasks_of(c.lab, c.a_manager(), "shop_db") for n in task["NetworksAttachments"]
-                if n["Network"]["Spec"]["Name"] != "ingress"]
+        return [n["Addresses"] for task in tasks_of(c.lab, c.a_manager(), "shop_db")
+                for n in task["NetworksAttachments"] if n["Network"]["Spec"]["Name"] != "ingress"]
     before = addresses()
     c.swarm("service", "update", "--force", "shop_db")
     assert before and addresses() == before

@@ -22,6 +22,7 @@
 #include "manager/api/request/scoped.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/services/services.h"
+#include "manager/store/member.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/relocation.h"
 #include "proto/task_state.h"
@@ -195,6 +196,9 @@ static int check_move(const struct wanted_move *m, const struct task *t, struct 
     if (t == NULL || !id_equal(t->node_id, m->from->id))
         return err_set(e, ERR_PRECONDITION, "%s.%" PRIu64 " is not a single running task on %s",
                        name, m->slot, hostname_of(m->from));
+    if (why != NULL && spec_has_members(m->svc->o->spec) &&
+        t->mounts == TASK_STATUS__MOUNTS__STATEFUL)
+        return err_set(e, ERR_PRECONDITION, "no task of %s may move: %s", name, relocation_risk(t));
     if (m->to == m->from)
         return err_set(e, ERR_INVALID, "from and to are the same node");
     if (m->to->o->state != NODE__STATE__READY || m->to->o->left ||

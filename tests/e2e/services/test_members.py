@@ -23,9 +23,11 @@ def h1(lab):
 
 def create(h1, name, replicas, *options):
     h1("service", "create", "-d", "--no-resolve-image", "--name", name, f"--replicas={replicas}", "--network=back",
-       "--hostname=m{{.Task.Slot}}", "--stop-grace-period=0s", "--update-monitor=1ms", *options, h1.image, "sh", "-c", SERVE)
+       "--hostname=m{{.Task.Slot}}", "--stop-grace-period=0s", "--update-monitor=1ms", *options,
+       h1.image, "sh", "-c", SERVE)
     wait_until(lambda: running(h1.lab, "h1", name) == replicas, 60)
-    return {f"m{t['Slot']}": t["NetworksAttachments"][0]["Addresses"][0].split("/")[0] for t in tasks_of(h1.lab, "h1", name)}
+    return {f"m{t['Slot']}": t["NetworksAttachments"][0]["Addresses"][0].split("/")[0]
+            for t in tasks_of(h1.lab, "h1", name)}
 
 
 def fetch(h1, url):
@@ -63,7 +65,8 @@ def test_rebalance_moves_members_with_their_volumes_one_at_a_time(h1):
 
 def test_the_plan_warns_of_a_split_volume_and_a_dropped_standby(h1):
     def stack(*command, **settings):
-        db = {"image": h1.image, "command": ["sleep", "1000"], "volumes": ["data:/data"], "stop_grace_period": "0s", "deploy": settings}
+        db = {"image": h1.image, "command": ["sleep", "1000"], "volumes": ["data:/data"],
+              "stop_grace_period": "0s", "deploy": settings}
         done = h1.lab.swarm("h1", "stack", *command, "-c", "-", "shop",
                             stdin=json.dumps({"services": {"db": db}, "volumes": {"data": {}}}), check=False)
         return done.stdout + done.stderr

@@ -132,6 +132,22 @@ START_TEST(a_drain_takes_a_member_to_the_empty_node_that_has_its_old_copy)
 }
 END_TEST
 
+START_TEST(a_drain_stops_the_next_member_only_when_the_last_one_runs)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_volume(given_spec("db", 4), "db-{{.Task.Slot}}"));
+    r->pulling = "db";
+    set_availability(r, "a", DRAIN);
+    run_for(r, 60000);
+    ck_assert_uint_eq(the_service(r->g, "db")->tasks_running, 3);
+    r->pulling = NULL;
+    run_for(r, 5000);
+    ck_assert_uint_eq(the_service(r->g, "db")->tasks_running, 4);
+    ck_assert_ptr_null(strchr(nodes_of(r, "db"), 'a'));
+    rig_free(r);
+}
+END_TEST
+
 static void deploy_member(struct rig *r, const char *name)
 {
     deploy(r,
@@ -180,6 +196,7 @@ END_TEST
 
 UNIT_MAIN("manager/volumes/members", a_member_has_a_volume_or_a_hostname_of_its_own,
           a_member_keeps_its_address_and_serves_while_its_successor_pulls,
+          a_drain_stops_the_next_member_only_when_the_last_one_runs,
           no_address_is_inherited_beside_an_older_manager,
           a_drain_takes_a_member_to_the_empty_node_that_has_its_old_copy,
           services_of_one_member_each_are_placed_and_rebalanced_apart)
