@@ -2,6 +2,7 @@
 
 The stack has a cluster of two members with two volumes each. Every task copies the state that it
 finds to the file `seen`, so a start on mixed or empty data leaves a trace."""
+import contextlib
 import datetime
 import json
 import pathlib
@@ -12,6 +13,7 @@ import subprocess
 import pytest
 
 from lib.backups import PASSPHRASE, nodes, write_passphrase
+from lib.bearer import Port
 from lib.lab import Lab
 from lib.wait import wait_until
 
@@ -36,7 +38,7 @@ VOLUMES = ["shop_data-1", "shop_data-2", "shop_log-1", "shop_log-2"]
 
 @pytest.fixture(name="lab")
 def fixture_lab():
-    made = Lab()
+    made = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify")
     yield made
     print(made.log_tails())  # shown beside a failure
     made.down()
@@ -119,6 +121,23 @@ def test_a_stack_goes_back_as_a_whole_and_the_replaced_data_is_kept(lab):
     assert len(list(pathlib.Path(lab.dir).glob("h?/data/volumes/shop_log-2.old-1"))) == 2
     trail = lab.swarm("h1", "audit", "export").stdout
     assert "backup.switch" in trail and PASSPHRASE not in trail + lab.log_tails(10000)
+
+
+@pytest.mark.long
+def test_a_remote_admin_restores_in_its_own_name(lab):
+    lab.up(1)
+    lab.form_cluster(managers=("h1",))
+    lab.swarm("h1", "volume", "create", "data")
+    token = lab.api("h1").post("/swarm.v1/tokens/create", {"Name": "alice", "Role": "admin"}).json["Token"]
+    wait_until(lambda: path(lab, "data", "state"), 10, "the volume is listed").write_text("good")
+    schedule(lab)
+    path(lab, "data", "state").write_text("bad")
+    with contextlib.closing(Port(lab, "h1", lab.swarm("h1", "ca").stdout)) as port:
+        answer = port.ask(token, "POST", "/swarm.v1/backups/offsite/restore", {"Kind": "volume", "Names": ["data"]})
+    assert path(lab, "data", "state").read_text() == "good", answer
+    for action in ("backup.restore", "volume.restore", "backup.switch"):
+        wait_until(lambda: any(action in line and "alice" in line
+                               for line in lab.swarm("h1", "audit", "export").stdout.splitlines()), 30, action)
 
 
 @pytest.mark.long
