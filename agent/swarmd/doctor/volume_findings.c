@@ -38,12 +38,11 @@ static void judge_space(void *arg, const char *name, const struct disk_space *s)
     field_set(&all->findings[all->n_findings - 1]->subject, name);
 }
 
-static void add_copy(HostChecked *all, const char *what, const char *flag, const char *name)
+static void add_copy(HostChecked *all, const char *what, const char *command, const char *name)
 {
     CLEANUP(freep) char *message = xasprintf("%s of volume %s takes space here", what, name);
     CLEANUP(freep)
-    char *remedy =
-        xasprintf("if its data is not needed, on that host: swarm volume rm %s%s", flag, name);
+    char *remedy = xasprintf("if its data is not needed, on that host: %s %s", command, name);
     if (all->n_findings < FINDINGS_MAX)
         host_finding_add(&all->findings, &all->n_findings, "copies", HOST_FINDING__LEVEL__WARNING,
                          message, remedy);
@@ -53,13 +52,15 @@ static void list_copies(HostChecked *all, struct volumes *vs)
 {
     CLEANUP(message_freep) VolumeReport *report = volumes_report(vs);
     for (size_t i = 0; i < report->n_standbys; i++)
-        add_copy(all, "a standby", "--standby ", report->standbys[i]->volume);
+        add_copy(all, "a standby", "swarm volume rm --standby", report->standbys[i]->volume);
     for (size_t i = 0; i < report->n_volumes; i++) {
         const NodeVolume *v = report->volumes[i];
         if (v->state == NODE_VOLUME__STATE__SUPERSEDED)
-            add_copy(all, "a superseded copy", "", v->name);
+            add_copy(all, "a superseded copy", "swarm volume rm", v->name);
         else if (v->lineage != NULL && v->lineage->is_abandoned)
-            add_copy(all, "an abandoned copy", "", v->name);
+            add_copy(all, "an abandoned copy", "swarm container prune && swarm volume rm", v->name);
+        else if (strstr(v->name, ".restoring-") != NULL)
+            add_copy(all, "the download", "swarm volume rm", v->name);
     }
 }
 

@@ -254,9 +254,14 @@ char *volume_set_discard(const struct volumes *vs, const char *dir, struct err *
     /* ENOENT: somebody was quicker with his own hands */
     if (renameat(vs->dirfd, dir, vs->dirfd, aside) == 0 || errno == ENOENT)
         return STEAL(aside);
-    /* On a full disk even the new name may not fit, and deleting is what makes room. */
-    if (errno == ENOSPC || errno == EDQUOT)
-        return fs_remove_tree(vs->dirfd, dir, e) < 0 ? NULL : STEAL(aside);
+    /* On a full disk even the new name may not fit, and deleting is what makes room. The marks
+     * go last, so that a half-deleted copy never counts as current. */
+    if (errno == ENOSPC || errno == EDQUOT) {
+        CLEANUP(freep) char *data = xasprintf("%s/" DATA, dir);
+        bool is_gone =
+            fs_remove_tree(vs->dirfd, data, e) == 0 && fs_remove_tree(vs->dirfd, dir, e) == 0;
+        return is_gone ? STEAL(aside) : NULL;
+    }
     (void)err_errno(e, errno, "rename %s to %s", dir, aside);
     return NULL;
 }
