@@ -338,10 +338,11 @@ bool evacuate_start(struct homing *h)
         const struct volume_use *use = &h->uses.v[i];
         if (!use->is_per_node || !use->is_of_member || !excludes(h, h->homes[i]))
             continue;
-        h->why = xasprintf(VOLUME_WAIT_CANNOT_MOVE
-                           " %s: its name depends on the node; to start "
-                           "without its data, run: swarm volume release --empty '%s')",
-                           use->name, use->name);
+        h->why =
+            xasprintf(VOLUME_WAIT_CANNOT_MOVE
+                      " %s: its name depends on the node; to start "
+                      "without its data, run: swarm volume release --empty --from %s '%s')",
+                      use->name, volume_node_name(h->set->store, NULL, h->homes[i]), use->name);
         return true;
     }
     CLEANUP(volume_group_done) struct volume_group all = {0};

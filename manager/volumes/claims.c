@@ -117,7 +117,9 @@ static void review_failover(struct review *r, const struct resource *resource,
         const VolumeClaim *claim = record->claims[i];
         const struct task *t =
             volume_claim_binds_to(claim, node) ? volume_claim_task(r->store, name, claim) : NULL;
-        if (t == NULL || !volume_failover_is_set(store_task_service(r->store, t)))
+        const struct service *svc = t != NULL ? store_task_service(r->store, t) : NULL;
+        if (svc == NULL || volume_failover_ns(svc) == VOLUME_FAILOVER_NEVER ||
+            !(is_down || volume_failover_is_set(svc)))
             continue;
         CLEANUP(volume_start_done)
         struct volume_start st = {.store = r->store,

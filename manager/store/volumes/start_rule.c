@@ -7,7 +7,7 @@ enum start_verdict start_rule(const struct start_facts *f)
     bool is_overdue = is_lost && f->failover_ns != INT64_MAX && f->lost_for_ns >= f->failover_ns;
     bool takes_standby = is_lost && f->standby == STANDBY_USABLE;
     bool passes_over_copy =
-        f->has_own_files || (is_policy ? f->standby != STANDBY_NONE : f->has_other_copy);
+        f->has_own_files || f->has_other_copy || (is_policy && f->standby != STANDBY_NONE);
 
     if (f->request == START_BY_RELEASE_EMPTY)
         return START_EMPTY;

@@ -39,7 +39,7 @@ struct start_facts {
     enum start_request request;
     enum copy_status own; /* the worst of the slot's volumes */
     bool has_own_files;   /* one of them is within reach, and not empty */
-    bool has_other_copy;  /* another node has files of one, however old; only for a request */
+    bool has_other_copy;  /* another node has files of one, however old */
     bool may_be_written;  /* a task that is neither stopped nor fenced may use the lost copy */
     enum standby_status standby;
     int64_t standby_age_ns, standby_age_ns_max; /* when the copy was lost */

@@ -264,6 +264,8 @@ static void promote(struct volume_edits *e, const struct volume_reports *reports
         from = (struct id){0};
     if (!id_is_none(from))
         volume_loss_record(e, name, from, to, row->taken_ns, why);
+    else if (volume_is_claimed_on(volume_edits_read(e, name), to))
+        volume_loss_record(e, name, to, to, row->taken_ns, why);
     volume_choose(e, reports, name, from, to);
     VolumeRecord *r = volume_edits_write(e, name);
     for (size_t i = 0; i < r->n_claims; i++)

@@ -218,7 +218,10 @@ void volume_start_gather(struct volume_start *st)
     f->standby = find_standby(st);
     if (f->standby == STANDBY_USABLE)
         weigh_standby(st);
-    CLEANUP(freep) char *advice = f->request == START_BY_RELEASE ? volume_start_advice(st) : NULL;
+    /* The label of several replicas says that an empty one gets its data from the others. */
+    bool heeds_copies = f->request == START_BY_RELEASE ||
+                        volume_tasks_at_once(store_task_service(st->store, st->task)->o->spec) <= 1;
+    CLEANUP(freep) char *advice = heeds_copies ? volume_start_advice(st) : NULL;
     f->has_other_copy = advice != NULL;
 }
 

@@ -15,6 +15,9 @@
 #define NAME_BYTES_MAX  255 /* of a directory, and of a resource */
 #define FAILOVER_NS_MAX (INT64_C(30) * 86400 * 1000000000)
 
+/* Replicas that only read have no data of their own. */
+#define READERS_FAILOVER_NS (60 * (int64_t)SECOND_NS)
+
 static const char *label_in(const ServiceSpec *spec, const char *key)
 {
     for (size_t i = 0; i < spec->n_labels; i++)
@@ -180,7 +183,11 @@ int64_t volume_failover_ns(const struct service *svc)
     int64_t ns = 0;
     if (label != NULL && volume_failover_parse(label, &ns, &e) == 0)
         return ns;
-    return VOLUME_FAILOVER_NEVER;
+    const ContainerSpec *c = svc->spec->spec->container;
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+        if (!c->mounts[i]->read_only && is_named_and_local(c->mounts[i]))
+            return VOLUME_FAILOVER_NEVER;
+    return volume_tasks_at_once(svc->o->spec) > 1 ? READERS_FAILOVER_NS : VOLUME_FAILOVER_NEVER;
 }
 
 bool volume_failover_is_set(const struct service *svc)

@@ -256,6 +256,20 @@ START_TEST(a_lost_disk_fails_over_only_after_the_task_has_stopped)
 }
 END_TEST
 
+START_TEST(readers_go_on_after_a_minute_and_no_label_passes_over_an_older_copy)
+{
+    struct rig *r = with(labelled(FAILOVER));
+    deploy(r, read_only(with_volume(given_spec("web", 3), "assets")));
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    const char lost[] = {nodes_of(r, "db")[0], '\0'};
+    power_off(r, lost);
+    run_for(r, 62000);
+    ck_assert_ptr_null(strstr(nodes_of(r, "web"), lost));
+    ck_assert_str_eq(nodes_of(r, "db"), lost);
+    rig_free(r);
+}
+END_TEST
+
 START_TEST(a_standby_leaves_a_failed_disk)
 {
     struct rig *r = with(labelled(STANDBY));
@@ -526,6 +540,7 @@ UNIT_MAIN("manager/volumes/start", replicas_wait_for_a_slow_reboot_whatever_thei
           a_slot_waits_for_its_disk_also_if_an_older_agent_does_not_miss_it,
           starting_empty_takes_the_flag_while_a_copy_is_known,
           a_lost_disk_fails_over_only_after_the_task_has_stopped, a_standby_leaves_a_failed_disk,
+          readers_go_on_after_a_minute_and_no_label_passes_over_an_older_copy,
           an_overdue_standby_takes_over_only_if_a_label_allows_its_age,
           a_choice_takes_all_volumes_or_none_also_without_a_task,
           restored_records_follow_a_volume_that_was_given_up_with_a_missing_one,
