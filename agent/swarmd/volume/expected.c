@@ -15,6 +15,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/time_units.h"
 
 #define NOTE_VERSION   1
 #define NOTE_BYTES_MAX 4096
@@ -29,7 +30,8 @@ struct directory {
 struct note {
     struct directory data;
     int64_t created_ns;
-    int64_t seen_identity; /* at the last check */
+    int64_t seen_identity;     /* at the last check */
+    int64_t given_up_identity; /* of the directory that vanished before this one began */
     bool is_saved, has_vanished;
 };
 
@@ -46,7 +48,9 @@ static struct directory look_at(const struct volumes *vs, const char *name)
     if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) < 0 ||
         (getxattr(path, "user.swarm", NULL, 0) < 0 && errno == EIO))
         return (struct directory){0};
-    uint64_t identity = st.stx_ino ^ ((uint64_t)st.stx_btime.tv_nsec << 32);
+    /* The roots of two ext4 file systems differ only in the seconds. */
+    uint64_t born_ns = ((uint64_t)st.stx_btime.tv_sec * SECOND_NS) + st.stx_btime.tv_nsec;
+    uint64_t identity = (st.stx_ino << 32) ^ born_ns;
     return (struct directory){.identity = (int64_t)(identity & INT64_MAX),
                               .is_apart = makedev(st.stx_dev_major, st.stx_dev_minor) !=
                                           vs->expected_device};
@@ -67,6 +71,7 @@ static struct note *read_note(const struct volumes *vs, const char *name)
         return note;
     note->created_ns = json_integer_value(json_object_get(o, "created_ns"));
     note->data.identity = json_integer_value(json_object_get(o, "directory"));
+    note->given_up_identity = json_integer_value(json_object_get(o, "given_up"));
     note->data.is_apart = json_is_true(json_object_get(o, "apart"));
     return note;
 }
@@ -104,15 +109,18 @@ void expected_note(struct volumes *vs, const struct volume *v)
         (void)volume_set_save(vs, v,
                               &(struct err){0}); /* or, if empty, it is swept as a leftover */
     if (note == NULL) {
-        note = xmalloc(sizeof(*note));
+        note = xcalloc(1, sizeof(*note));
         (void)map_sets(&vs->expected, v->name, note);
     }
-    *note =
-        (struct note){.data = data, .created_ns = v->created_ns, .seen_identity = data.identity};
+    *note = (struct note){.data = data,
+                          .created_ns = v->created_ns,
+                          .seen_identity = data.identity,
+                          .given_up_identity = note->given_up_identity};
     CLEANUP(json_decrefp)
-    json_t *o = json_pack("{s:i s:I s:I s:b}", "version", NOTE_VERSION, "created_ns",
-                          (json_int_t)v->created_ns, "directory", (json_int_t)data.identity,
-                          "apart", (int)data.is_apart);
+    json_t *o =
+        json_pack("{s:i s:I s:I s:b s:I}", "version", NOTE_VERSION, "created_ns",
+                  (json_int_t)v->created_ns, "directory", (json_int_t)data.identity, "apart",
+                  (int)data.is_apart, "given_up", (json_int_t)note->given_up_identity);
     CLEANUP(freep) char *text = json_text(o), *path = note_path(vs, v->name);
     struct err e = {0};
     note->is_saved =
@@ -154,6 +162,8 @@ static const char *why_vanished(const struct volumes *vs, const char *name)
         return "is no longer on its own disk";
     if (data.identity == note->data.identity)
         return NULL;
+    if (data.identity == note->given_up_identity)
+        return "holds the data that was given up";
     if (v != NULL && v->created_ns != 0 && v->created_ns < note->created_ns)
         return "belongs to an earlier volume of that name";
     return is_empty(vs, name) ? "has been replaced by an empty directory" : NULL;
@@ -216,19 +226,23 @@ int expected_give_up(struct volumes *vs, const char *name, struct err *e)
         return e->code;
     if (expected_check(vs, name, NULL) == 0)
         return 0;
-    const struct note *note = map_gets(&vs->expected, name);
+    struct note *note = map_gets(&vs->expected, name);
     assert(note != NULL);
     struct volume *v = volume_set_find_on_disk(vs, name);
     if (v != NULL && (look_at(vs, name).identity == 0 || !is_empty(vs, name)))
         return volume_set_aside(vs, v, (struct move_mark){0}, e);
-    if (v != NULL) {
-        /* The directory stays, as a new disk may be mounted on it. With another creation time the
-         * volume does not overwrite the standby of the lost data. */
-        v->created_ns = note->created_ns + 1;
-        if (volume_set_save(vs, v, e) < 0)
-            return e->code;
-    }
     log_info("volume %s: its data was given up -> it may begin again, empty", name);
-    expected_forget(vs, name);
+    if (v == NULL) {
+        expected_forget(vs, name);
+        return 0;
+    }
+    /* The directory stays, as a new disk may be mounted on it. With another creation time the
+     * volume does not overwrite the standby of the lost data. */
+    v->created_ns = note->created_ns + 1;
+    if (volume_set_save(vs, v, e) < 0)
+        return e->code;
+    note->given_up_identity = note->data.identity;
+    expected_note(vs, v);
+    volume_set_changed(vs, NULL);
     return 0;
 }

@@ -146,15 +146,18 @@ END_TEST
 
 START_TEST(a_disk_that_returns_after_a_new_beginning_does_not_bring_the_old_data_back)
 {
-    given_rows();
-    unmount("volumes");
-    give_up();
-    ck_assert_int_eq(start_task(200), 0);
-    mount_again("volumes");
-    ck_assert_int_eq(start_task(300), ERR_PRECONDITION);
-    give_up();
-    ck_assert_int_eq(access("volumes/db.old-1/_data/rows", F_OK), 0);
-    done();
+    for (size_t i = 0; i < ARRAY_SIZE(mount_points); i++) {
+        given_rows();
+        unmount(mount_points[i]);
+        give_up();
+        ck_assert_int_eq(start_task(200), 0);
+        mount_again(mount_points[i]);
+        restart();
+        ck_assert_int_eq(start_task(300), ERR_PRECONDITION);
+        give_up();
+        ck_assert_int_eq(access("volumes/db.old-1/_data/rows", F_OK), 0);
+        done();
+    }
 }
 END_TEST
 
