@@ -14,6 +14,7 @@ from table import Row, Series
 
 ROUNDS = rounds(3)
 FILES = int(os.environ.get("BENCH_PAUSE_FILES", 200_000))
+FEW_FILES = 5000
 DATABASES = os.environ.get("BENCH_PAUSE_DATABASES", "xfs:1,xfs:10,ext4:3")
 PATIENCE_S = 900
 FILL_PERCENT, SCALE_PER_GB = 20, 14.3  # pages that are a fifth full load sooner, and change as often
@@ -101,22 +102,31 @@ def _silence_in_pause(task):
     return Series([gap_s])
 
 
+def _add_files(task, numbers):
+    root = pathlib.Path(f"/proc/{task.hosts.init_pid('h1')}/root{task.volumes}/data/_data/uploads")
+    for number in numbers:
+        if number % 1000 == 0:
+            (root / str(number // 1000)).mkdir(parents=True)
+        (root / f"{number // 1000}/{number}").write_text(str(number))
+
+
 def _files():
+    """The silence is tried with the first few files, since rounds with all of them take long."""
     with _task("ext4") as task:
-        root = pathlib.Path(f"/proc/{task.hosts.init_pid('h1')}/root{task.volumes}")
-        for number in range(FILES):
-            folder = root / f"data/_data/uploads/{number // 1000}"
-            if number % 1000 == 0:
-                folder.mkdir(parents=True)
-            (folder / str(number)).write_text(str(number))
+        _add_files(task, range(FILES)[:FEW_FILES])
+        task.start_standby()
+        silent = _silence_in_pause(task)
+        task.hosts.exec("h1", "mount", "-t", "tmpfs", "-o", "size=4k", "none", f"{task.volumes}/.restoring")
+        task.await_copy(time.time())
+        without_room = _silence_in_pause(task)
+        task.hosts.exec("h1", "umount", "--lazy", f"{task.volumes}/.restoring")
+        task.hosts.swarm("h1", "service", "update", "-d", "--label-add", "swarm.volume.standby=1h", "db")
+        _add_files(task, range(FILES)[FEW_FILES:])
         task.start_standby()
         pauses = Series(map(task.gap_s, task.next_pauses()))
-        silent = _silence_in_pause(task)
-        task.await_copy(time.time())
-        task.hosts.exec("h1", "mount", "-t", "tmpfs", "-o", "size=64k", "none", f"{task.volumes}/.restoring")
         return [Row(f"pause with {FILES} unchanged files, ext4", "s", pauses, None, "", "1"),
-                Row("… if the standby's host falls silent in it", "s", silent, None, "", "3"),
-                Row("… and there is no room for a snapshot", "s", _silence_in_pause(task), None, "", "3")]
+                Row("pause in which the standby's host falls silent", "s", silent, None, "", "3"),
+                Row("… and there is no room for a snapshot", "s", without_room, None, "", "3")]
 
 
 def _database(file_system, gigabytes):
