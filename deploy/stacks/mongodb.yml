@@ -23,7 +23,9 @@ services:
       retries: 20 # a rollback must not be cut short
       start_period: 24h # a new member first copies the database
     stop_grace_period: 1m
-    deploy: {replicas: 3}
+    deploy:
+      replicas: 3
+      update_config: {monitor: 10s}
 
 networks:
   default: {attachable: true}

@@ -24,7 +24,9 @@ services:
       test: [CMD, etcdctl, endpoint, health]
       start_period: 1h
       start_interval: 2s
-    deploy: {replicas: 3}
+    deploy:
+      replicas: 3
+      update_config: {monitor: 10s}
 
   pg:
     build: # Patroni has no official image
@@ -73,7 +75,7 @@ services:
     stop_grace_period: 1m
     deploy:
       replicas: 3
-      update_config: {delay: 10s} # time to choose the next synchronous replica
+      update_config: {monitor: 10s, delay: 10s} # time to choose the next synchronous replica
 
 networks:
   default: {attachable: true}

@@ -27,7 +27,7 @@ services:
     stop_grace_period: 1m
     deploy:
       replicas: 3
-      update_config: {delay: 15s} # time for the Sentinels to see that a server is back
+      update_config: {monitor: 10s, delay: 15s} # time for the Sentinels to see that a server is back
 
   sentinel:
     image: redis:8
@@ -49,7 +49,9 @@ services:
     healthcheck:
       test: [CMD, redis-cli, -e, -p, "26379", ping]
       start_interval: 1s
-    deploy: {replicas: 3}
+    deploy:
+      replicas: 3
+      update_config: {monitor: 10s}
 
 networks:
   default: {attachable: true}

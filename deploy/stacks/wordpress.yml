@@ -18,6 +18,7 @@ services:
       test: [CMD, curl, -fsSo, /dev/null, "http://127.0.0.1/wp-includes/version.php"] # needs no database
       start_interval: 1s
     deploy:
+      update_config: {monitor: 10s}
       labels: {swarm.route: "${ROUTE:?the host name of the site}"}
 
   db:
@@ -35,6 +36,8 @@ services:
       start_period: 1h # crash recovery must not be cut short
       start_interval: 1s
     stop_grace_period: 1m
+    deploy:
+      update_config: {monitor: 10s}
 
 volumes:
   html:
