@@ -57,6 +57,11 @@ int host_directory_begin(const char *volumes_dir, const struct volume_restore *r
             return e->code;
         if (mkdir(staging, 0700) < 0 || mkdir(own, 0755) < 0)
             return err_errno(e, errno, "mkdir %s", staging);
+        /* Others may write to the parent. With "//" the unpacking follows no link that they put in
+         * the staging directory's place: see volume_child_open(). */
+        CLEANUP(freep) char *parent = resolved(path, "");
+        *ret_path = xasprintf("/%s/%s", parent, own + strlen(path));
+        return 0;
     }
     *ret_path = STEAL(own);
     return 0;
