@@ -1,6 +1,6 @@
 /* offsite_job.c - see offsite_job.h.
  *
- *     open the repository ─► state ─► volumes ─► images ─► index ─► check ─► remove old backups
+ *     open the repository ─► state ─► images ─► volumes ─► index ─► check ─► remove old backups
  *     └──────────────────── a round ──────────────────────────┘
  *
  * A volume or an image that cannot be read does not stop the others. It makes the backup
@@ -200,7 +200,8 @@ static int store_index(struct offsite_job *j, const char *id, struct offsite_not
         if (json_get(entry, "Kind") != NULL)
             json_object_set_new(index, "Format", json_integer(OFFSITE_INDEX_FORMAT));
     json_array_foreach(json_get(j->last_index, "Volumes"), i, entry)
-        if (offsite_loss_is_last_copy(entry, json_get(index, "Volumes")))
+        if (offsite_loss_is_last_copy(entry, json_get(index, "Volumes")) ||
+            offsite_mounts_is_dormant(j->rows, j->services, entry))
             offsite_catalog_hold(&j->catalog, spec_text(entry, "Part"), spec_text(entry, "Name"),
                                  j->began_ns);
     json_t *tags = tags_of(j, index);
@@ -349,9 +350,9 @@ static int begin_round(struct offsite_job *j, struct err *e)
         app_get(a, "/swarm.v1/volumes?details=1", &j->listed, e) < 0 ||
         app_get(a, "/swarm.v1/images", &images, e) < 0 || store_state(j, e) < 0)
         return e->code;
+    store_images(j, images);
     offsite_units_plan(j);
     (void)offsite_units_advance(j);
-    store_images(j, images);
     return 0;
 }
 

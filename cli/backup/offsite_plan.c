@@ -16,6 +16,12 @@ const char *offsite_label(const json_t *spec, const char *key)
     return value != NULL ? value : "";
 }
 
+bool offsite_has_hooks(const json_t *spec)
+{
+    return offsite_label(spec, OFFSITE_BEFORE_LABEL)[0] != '\0' ||
+           offsite_label(spec, OFFSITE_AFTER_LABEL)[0] != '\0';
+}
+
 bool offsite_users_say(const json_t *users, const char *value)
 {
     const char *user;
@@ -157,9 +163,22 @@ static const char *first_user(const void *group)
     return user != NULL ? user : "";
 }
 
-/* The members of a cluster follow each other closely, and the lowest slots get the newest data. */
-static int highest_slot_first(const void *a, const void *b)
+static bool group_has_hooks(const void *group)
 {
+    const char *user;
+    json_t *spec;
+    json_object_foreach(json_get(*(json_t *const *)group, "Users"), user, spec)
+        if (offsite_has_hooks(spec))
+            return true;
+    return false;
+}
+
+/* Groups with hooks come last, so that their locks wait for few uploads. The members of a cluster
+ * follow each other closely, and the lowest slots get the newest data. */
+static int in_reading_order(const void *a, const void *b)
+{
+    if (group_has_hooks(a) != group_has_hooks(b))
+        return group_has_hooks(a) ? 1 : -1;
     return strverscmp(first_user(b), first_user(a));
 }
 
@@ -190,7 +209,7 @@ json_t *offsite_plan(const json_t *copies, const json_t *services)
                                                       "IsIncluded", json_get(copy, "IsIncluded"),
                                                       "Obstacle", json_get(copy, "Obstacle")));
     }
-    return json_pack("{so so}", "Groups", format_sorted(groups, highest_slot_first), "LeftOut",
+    return json_pack("{so so}", "Groups", format_sorted(groups, in_reading_order), "LeftOut",
                      left_out);
 }
 

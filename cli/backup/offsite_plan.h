@@ -38,6 +38,8 @@ bool offsite_mount_names(const json_t *spec, const json_t *mount, const char *vo
 /* A label of a service's spec; "" if it has none. */
 const char *offsite_label(const json_t *spec, const char *key);
 
+bool offsite_has_hooks(const json_t *spec);
+
 /* Do all users of a group, and at least one, have this value of the label swarm.backup? */
 bool offsite_users_say(const json_t *users, const char *value);
 

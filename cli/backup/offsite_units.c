@@ -189,10 +189,24 @@ static const json_t *vanished_sibling(const struct offsite_job *j, const json_t 
     return NULL;
 }
 
+static bool share_a_service(const json_t *group, const json_t *other)
+{
+    const char *user, *other_user;
+    json_t *spec, *other_spec;
+    json_object_foreach(json_get(group, "Users"), user, spec)
+        json_object_foreach(json_get(other, "Users"), other_user, other_spec)
+            if (offsite_has_hooks(spec) && spec_says(other_spec, "Name", spec_text(spec, "Name")))
+                return true;
+    return false;
+}
+
 static int check_readable(const struct offsite_job *j, const json_t *group, struct err *e)
 {
     const char *name;
     json_t *row;
+    for (const struct offsite_unit *u = j->units; u != NULL; u = u->next)
+        if (u->stage == DONE && u->error.code == ERR_TIMEOUT && share_a_service(group, u->group))
+            return err_set(e, ERR_TIMEOUT, "a hook in another task of its service has not ended");
     if (json_is_true(json_get(group, "IsDown")))
         return err_set(e, ERR_UNAVAILABLE, "the node is down");
     json_object_foreach(json_get(group, "Rows"), name, row) {
@@ -257,11 +271,23 @@ static void step(struct offsite_job *j, struct offsite_unit *u)
     }
 }
 
+/* A hook may lock its task, so those of one service run one at a time. */
+static bool can_step(const struct offsite_job *j, const struct offsite_unit *u)
+{
+    if (u->stage != NEW)
+        return u->stage != DONE && u->have_hooks_ended;
+    for (const struct offsite_unit *other = j->units; other != NULL; other = other->next)
+        if ((other->stage == BEFORE || other->stage == AFTER) &&
+            share_a_service(u->group, other->group))
+            return false;
+    return true;
+}
+
 /* The first in the list, so that an application is released before another one is prepared. */
 static struct offsite_unit *next_to_step(const struct offsite_job *j)
 {
     struct offsite_unit *u = j->units;
-    while (u != NULL && u->stage != NEW && (u->stage == DONE || !u->have_hooks_ended))
+    while (u != NULL && !can_step(j, u))
         u = u->next;
     return u;
 }
@@ -281,7 +307,7 @@ char *offsite_units_waiting(const struct offsite_job *j)
     CLEANUP(buf_done) struct buf text = {0};
     for (const struct offsite_unit *u = j->units; u != NULL && text.len < WAITING_BYTES_MAX;
          u = u->next) {
-        if (u->stage == DONE)
+        if (u->stage == DONE || u->stage == NEW) /* a new one waits for one that is named */
             continue;
         CLEANUP(json_decrefp) json_t *users = keys_of(json_get(u->group, "Users"));
         CLEANUP(freep) char *names = json_joined(users, " or ");
