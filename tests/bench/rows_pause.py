@@ -120,6 +120,7 @@ def _files():
         task.await_copy(time.time())
         without_room = _silence_in_pause(task)
         task.hosts.exec("h1", "umount", "--lazy", f"{task.volumes}/.restoring")
+        task.await_copy(time.time())
         task.hosts.swarm("h1", "service", "update", "-d", "--label-add", "swarm.volume.standby=1h", "db")
         _add_files(task, range(FILES)[FEW_FILES:])
         task.start_standby()

@@ -327,7 +327,7 @@ static int try_reflinks(struct snapshot *s, size_t i, struct err *e)
  * full. Copies that the page cache cannot hold are compared more slowly than two nodes do it. */
 static int check_room(const struct snapshot *s, struct err *e)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes = s->opt->sent != NULL ? s->files.n * sizeof(struct survey_entry) : 0;
     for (size_t i = 0; i < s->files.n; i++) {
         const struct file *f = s->files.at[i];
         if (f->copy != NULL && (s->opt->sent == NULL || !f->copy->content.is_clone))
