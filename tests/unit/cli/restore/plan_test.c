@@ -49,8 +49,7 @@ static struct restore_plan swarm(void)
 static void then_planned(struct restore_plan p, const char *request, const char *expected)
 {
     CLEANUP(json_decrefp)
-    json_t *asked = parsed(request),
-           *backup = parsed("{'CreatedAt':'" NOON "'}");
+    json_t *asked = parsed(request), *backup = parsed("{'CreatedAt':'" NOON "'}");
     CLEANUP(buf_done) struct buf out = {0};
     struct err e = {0};
     p.request = asked;
