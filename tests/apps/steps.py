@@ -1,4 +1,5 @@
 """What an ordinary week does to the stacks. A sleep here is the length of a fault."""
+import os
 import threading
 import time
 
@@ -60,6 +61,7 @@ def power_cut(lab, stacks):
 def restore(lab, stacks):
     """Writes from before the backup must stay, and those from after it must be gone."""
     before_backup = {stack: stack.acknowledged() for stack in stacks}
+    os.mkdir(f"{lab.dir}/repository")
     lab.swarm("h1", "backup", "schedule", "--repository", f"{lab.dir}/repository",
               "--passphrase-file", write_passphrase(lab), timeout_s=600)
 
