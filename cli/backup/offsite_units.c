@@ -35,7 +35,8 @@ struct offsite_unit {
     pthread_t thread; /* in BEFORE and AFTER; it owns the members below until `have_hooks_ended` */
     int64_t hooks_began_ns;
     atomic_bool have_hooks_ended;
-    struct app app; /* with a client of its own */
+    bool has_hook_timed_out; /* it may still lock its task, so no other of the service is locked */
+    struct app app;          /* with a client of its own */
     struct offsite_hook *hooks;
     struct err error;
 };
@@ -205,7 +206,7 @@ static int check_readable(const struct offsite_job *j, const json_t *group, stru
     const char *name;
     json_t *row;
     for (const struct offsite_unit *u = j->units; u != NULL; u = u->next)
-        if (u->stage == DONE && u->error.code == ERR_TIMEOUT && share_a_service(group, u->group))
+        if (u->stage == DONE && u->has_hook_timed_out && share_a_service(group, u->group))
             return err_set(e, ERR_TIMEOUT, "a hook in another task of its service has not ended");
     if (json_is_true(json_get(group, "IsDown")))
         return err_set(e, ERR_UNAVAILABLE, "the node is down");
@@ -236,6 +237,7 @@ static void *run_hooks(void *arg)
     client_free(STEAL(u->app.client));
     if (rv < 0 && u->error.code == 0)
         u->error = e;
+    u->has_hook_timed_out |= rv == ERR_TIMEOUT;
     u->have_hooks_ended = true;
     return NULL;
 }

@@ -3,6 +3,7 @@
 
 #include "agent/swarmd/volume/volume_move.h"
 #include "agent/swarmd/volume/volume_space.h"
+#include "common/api/offsite_restore.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "proto/message.h"
@@ -58,8 +59,9 @@ static void list_copies(HostChecked *all, struct volumes *vs)
         if (v->state == NODE_VOLUME__STATE__SUPERSEDED)
             add_copy(all, "a superseded copy", "swarm volume rm", v->name);
         else if (v->lineage != NULL && v->lineage->is_abandoned)
-            add_copy(all, "an abandoned copy", "swarm container prune && swarm volume rm", v->name);
-        else if (strstr(v->name, ".restoring-") != NULL)
+            add_copy(all, "an abandoned copy",
+                     "remove the ended containers that used it, then swarm volume rm", v->name);
+        else if (strstr(v->name, RESTORE_DOWNLOAD_INFIX) != NULL)
             add_copy(all, "the download", "swarm volume rm", v->name);
     }
 }

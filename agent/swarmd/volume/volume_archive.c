@@ -6,7 +6,9 @@
 
 #include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/host_directory.h"
+#include "agent/swarmd/volume/mount/volume_mount.h"
 #include "agent/swarmd/volume/volume_marks.h"
+#include "common/api/offsite_restore.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -145,12 +147,29 @@ static int check_replaceable(const struct volumes *vs, const struct volume *v,
     return 0;
 }
 
+/* A download later takes its volume's place by a rename. That must not fail with the tasks stopped.
+ */
+static int check_download(const struct volumes *vs, const char *download, struct err *e)
+{
+    const char *infix = strstr(download, RESTORE_DOWNLOAD_INFIX);
+    if (infix == NULL)
+        return 0;
+    CLEANUP(freep) char *name = xstrndup(download, (size_t)(infix - download));
+    CLEANUP(freep) char *data = volumes_path(vs, name), *top = xasprintf("%s/%s", vs->dir, name);
+    if (volume_mount_is_there(data) || volume_mount_is_there(top))
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %s is a mount point, so a rename cannot replace it: unmount it, or "
+                       "use --node or --as",
+                       name);
+    return 0;
+}
+
 int volume_restore_begin(struct volumes *vs, const struct volume_restore *r, char **ret_path,
                          struct err *e)
 {
     if (r->directory_step != 0)
         return host_directory_begin(vs->dir, r, ret_path, e);
-    if (volume_check_name(r->name, e) < 0)
+    if (volume_check_name(r->name, e) < 0 || check_download(vs, r->name, e) < 0)
         return e->code;
     CLEANUP(freep) char *dir = staging_dir(r);
     CLEANUP(freep) char *path = xasprintf("%s/%s/_data", vs->dir, dir);

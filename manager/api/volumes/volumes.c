@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "common/api/offsite_restore.h"
 #include "common/mem.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
@@ -12,6 +13,7 @@
 #include "manager/store/rules/job.h"
 #include "manager/store/volumes/volume_choice.h"
 #include "manager/store/volumes/volume_loss.h"
+#include "manager/store/volumes/volume_restore.h"
 #include "manager/store/volumes/volume_standby.h"
 #include "manager/store/volumes/volume_wait.h"
 
@@ -393,6 +395,16 @@ void volumes_list(struct request *q)
     reply_error(q, &e);
 }
 
+static bool is_awaited_download(const struct store *s, const char *name, struct id node)
+{
+    const char *infix = strstr(name, RESTORE_DOWNLOAD_INFIX);
+    if (infix == NULL)
+        return false;
+    CLEANUP(freep) char *volume = xstrndup(name, (size_t)(infix - name));
+    const VolumeCopy *copy = volume_copy_on(volume_record(s, volume), node);
+    return copy != NULL && volume_is_restoring(copy) && strcmp(copy->restores_from, name) == 0;
+}
+
 static int check_delete(const struct request *q, const struct node **ret, struct err *e)
 {
     const struct store *s = q->api->store;
@@ -417,6 +429,9 @@ static int check_delete(const struct request *q, const struct node **ret, struct
                        name);
     if (request_flag(q, "standby"))
         return 0;
+    if (is_awaited_download(s, name, node))
+        return err_set(e, ERR_CONFLICT, "a restore is switching to %s on node %s: let it finish",
+                       name, host);
     if (volume_move_from(r, node) != NULL || volume_is_arriving_at(r, node))
         return err_set(e, ERR_CONFLICT, "volume %s on node %s is being moved", name, host);
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&

@@ -124,6 +124,14 @@ def test_a_stack_goes_back_as_a_whole_and_the_replaced_data_is_kept(lab):
 
 
 @pytest.mark.long
+def test_a_volume_that_is_a_mount_point_is_refused_before_any_task_stops(lab):
+    backed_up_shop(lab)
+    data = path(lab, "shop_log-2", "")
+    lab.exec(copies(lab)["shop_log-2"]["Node"], "mount", "--bind", data, data)
+    assert_refused(lab, "is a mount point", "stack", "shop")
+
+
+@pytest.mark.long
 def test_a_remote_admin_restores_in_its_own_name(lab):
     lab.up(1)
     lab.form_cluster(managers=("h1",))
