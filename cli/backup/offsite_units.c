@@ -7,12 +7,14 @@
 #include <string.h>
 
 #include "cli/backup/offsite_hook.h"
+#include "cli/backup/offsite_instant.h"
 #include "cli/backup/offsite_loss.h"
 #include "cli/backup/offsite_mounts.h"
 #include "cli/base/app.h"
 #include "cli/base/query.h"
 #include "cli/spec/spec.h"
 #include "common/api/offsite.h"
+#include "common/api/scope.h"
 #include "common/clock.h"
 #include "common/id.h"
 #include "common/json.h"
@@ -25,6 +27,7 @@
 #define POLL_MS           10
 #define PROBE_MS          30000 /* a directory may be on a server that is gone */
 #define WAITING_BYTES_MAX 1000
+#define MEMBERS_MAX       9 /* each makes the pause of all a little longer */
 
 enum stage { NEW, BEFORE, AFTER, DONE };
 
@@ -32,6 +35,7 @@ struct offsite_unit {
     struct offsite_unit *next;
     json_t *group, *entries;
     enum stage stage;
+    bool is_copied_alone; /* an instant of its whole cluster has been tried */
     pthread_t thread; /* in BEFORE and AFTER; it owns the members below until `have_hooks_ended` */
     int64_t hooks_began_ns;
     atomic_bool have_hooks_ended;
@@ -136,21 +140,39 @@ static int store_volume(struct offsite_job *j, const json_t *row, struct offsite
     return 0;
 }
 
-/* The first request makes the node copy all volumes of the unit at one instant. Several volumes are
- * copied also if nothing uses them, for a task could run between the reading of two. */
-static int store_volumes(struct offsite_job *j, struct offsite_unit *u, struct err *e)
+static int add_entries(struct offsite_job *j, struct offsite_unit *u, json_t *handles,
+                       struct err *e)
 {
-    json_t *users = json_get(u->group, "Users"), *rows = json_get(u->group, "Rows"), *row;
-    CLEANUP(buf_done) struct buf handles = {0};
     const char *name;
-    json_object_foreach(rows, name, row) {
-        buf_addf(&handles, "%s%s", handles.len > 0 ? "," : "", handle_of(row));
+    json_t *row;
+    json_array_clear(u->entries);
+    json_object_foreach(json_get(u->group, "Rows"), name, row) {
+        json_array_append_new(handles, json_string(handle_of(row)));
         if (add_entry(j, u, row, e) < 0)
             return e->code;
     }
-    CLEANUP(freep) char *instant = offsite_new_id(ID_BYTES);
+    return 0;
+}
+
+/* The copies that the nodes have made for all members of a cluster. */
+struct shared_instant {
+    const char *id;
+    int64_t at_ns;
+};
+
+/* Without `shared`, the first request makes the node copy all volumes of the unit at one instant.
+ * Several volumes are copied also if nothing uses them, for a task could run between the reading of
+ * two. */
+static int store_volumes(struct offsite_job *j, struct offsite_unit *u,
+                         const struct shared_instant *shared, struct err *e)
+{
+    json_t *users = json_get(u->group, "Users"), *rows = json_get(u->group, "Rows"), *row;
+    CLEANUP(json_decrefp) json_t *handles = json_array();
+    if (shared == NULL && add_entries(j, u, handles, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *instant = offsite_new_id(ID_BYTES), *names = json_joined(handles, ",");
     CLEANUP(freep) char *pause = xasprintf("%lld", (long long)pause_ms_of(users));
-    const struct time_text now = time_rfc3339(app_now_ns());
+    const struct time_text now = time_rfc3339(shared != NULL ? shared->at_ns : app_now_ns());
     bool is_idle = json_object_size(users) == 0;
     bool is_copied = (!is_idle || json_object_size(rows) > 1) &&
                      !offsite_users_say(is_idle ? json_get(u->group, "Owners") : users, "live");
@@ -160,9 +182,9 @@ static int store_volumes(struct offsite_job *j, struct offsite_unit *u, struct e
         row = json_object_get(rows, spec_text(entry, "Name"));
         query_row(&q, "/swarm.v1/volumes/%s/archive", row);
         if (is_copied)
-            query_add(&q, "instant", instant);
-        if (is_copied && i == 0) {
-            query_add(&q, "volumes", buf_str(&handles));
+            query_add(&q, "instant", shared != NULL ? shared->id : instant);
+        if (is_copied && i == 0 && shared == NULL) {
+            query_add(&q, "volumes", names);
             query_add(&q, "pause", pause);
         }
         CLEANUP(offsite_download_done)
@@ -185,7 +207,8 @@ static const json_t *vanished_sibling(const struct offsite_job *j, const json_t 
     size_t i;
     json_array_foreach(json_get(j->last_index, "Volumes"), i, other)
         if (last != NULL && spec_says(other, "TakenAt", spec_text(last, "TakenAt")) &&
-            json_get(other, "Kind") == NULL && offsite_why_unlisted(&now, other) != NULL)
+            spec_says(other, "Unit", spec_text(last, "Unit")) && json_get(other, "Kind") == NULL &&
+            offsite_why_unlisted(&now, other) != NULL)
             return other;
     return NULL;
 }
@@ -227,6 +250,82 @@ static int check_readable(const struct offsite_job *j, const json_t *group, stru
     return 0;
 }
 
+/* Tasks of one service, or of one stack and image, may replicate each other's data. */
+static bool are_peers(const json_t *spec, const json_t *other)
+{
+    static const char image[] = "TaskTemplate.ContainerSpec.Image";
+    const char *stack = offsite_label(spec, SCOPE_STACK_LABEL);
+    return json_get(spec, "Name") != NULL &&
+           (spec_says(other, "Name", spec_text(spec, "Name")) ||
+            (stack[0] != '\0' && strcmp(stack, offsite_label(other, SCOPE_STACK_LABEL)) == 0 &&
+             spec_says(other, image, spec_text(spec, image))));
+}
+
+static bool can_share_instant(const struct offsite_job *j, const struct offsite_unit *u,
+                              const struct offsite_unit *first)
+{
+    json_t *users = json_get(u->group, "Users"), *spec, *other_spec;
+    const char *user, *other_user;
+    bool has_peer = false;
+    if (u->stage != NEW || u->is_copied_alone || offsite_users_say(users, "live"))
+        return false;
+    json_object_foreach(users, user, spec) {
+        if (offsite_has_hooks(spec))
+            return false;
+        json_object_foreach(json_get(first->group, "Users"), other_user, other_spec)
+            has_peer = has_peer || are_peers(spec, other_spec);
+    }
+    return has_peer && check_readable(j, u->group, &(struct err){0}) == 0;
+}
+
+static int copy_members(struct offsite_job *j, struct offsite_unit **members, size_t n,
+                        const char *instant, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *volumes = json_object(), *users = json_object();
+    for (size_t i = 0; i < n; i++) {
+        struct offsite_unit *u = members[i];
+        if (add_entries(j, u, spec_array(volumes, spec_text(u->group, "NodeID")), e) < 0)
+            return e->code;
+        if (json_get(json_array_get(u->entries, 0), "Census") == NULL)
+            return err_set(e, ERR_PRECONDITION, "node %s runs an older version: upgrade it",
+                           spec_text(u->group, "Node"));
+        json_object_update(users, json_get(u->group, "Users"));
+    }
+    return offsite_instant_take(j, instant, volumes, pause_ms_of(users), e);
+}
+
+/* Stores `first` and its peers from one instant. False: each has yet to be stored alone. */
+static bool store_cluster(struct offsite_job *j, struct offsite_unit *first)
+{
+    struct offsite_unit *members[MEMBERS_MAX];
+    struct err e = {0};
+    size_t n = 0;
+    if (!can_share_instant(j, first, first))
+        return false;
+    for (struct offsite_unit *u = first; u != NULL; u = u->next) {
+        if (!can_share_instant(j, u, first))
+            continue;
+        u->is_copied_alone = true;
+        members[n++ % MEMBERS_MAX] = u;
+    }
+    if (n < 2 || n > MEMBERS_MAX)
+        return false;
+    CLEANUP(freep) char *id = offsite_new_id(ID_BYTES);
+    const struct shared_instant shared = {id, app_now_ns()};
+    if (copy_members(j, members, n, id, &e) < 0) {
+        CLEANUP(freep) char *names = json_joined(json_get(first->group, "Volumes"), ", ");
+        offsite_note(&j->warnings, "volume %s and those of its peers are of different instants: %s",
+                     names, e.msg);
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (store_volumes(j, members[i], &shared, &e) < 0)
+            members[i]->error = e;
+        members[i]->stage = DONE;
+    }
+    return true;
+}
+
 /* The command for afterwards undoes what the first has done, so it runs after a failure too. */
 static void *run_hooks(void *arg)
 {
@@ -263,9 +362,10 @@ static void step(struct offsite_job *j, struct offsite_unit *u)
     if (u->stage != NEW)
         pthread_join(u->thread, NULL);
     if (u->stage == NEW && check_readable(j, u->group, &u->error) == 0) {
-        begin_hooks(j, u, BEFORE);
+        if (!store_cluster(j, u))
+            begin_hooks(j, u, BEFORE);
     } else if (u->stage == BEFORE) {
-        if (u->error.code == 0 && store_volumes(j, u, &e) < 0)
+        if (u->error.code == 0 && store_volumes(j, u, NULL, &e) < 0)
             u->error = e;
         begin_hooks(j, u, AFTER);
     } else {

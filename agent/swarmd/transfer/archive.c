@@ -205,6 +205,7 @@ static void set_instant(struct archive *a, const struct archive_request *q)
     a->instant = q->instant;
     r->instant = (ProtobufCBinaryData){ID_BYTES, a->instant.b};
     r->pause_ms_max = q->pause_ms_max;
+    r->instant_step = q->instant_step;
     r->together = xcalloc(strlen(list) + 1, sizeof(char *));
     for (const char *at = list; *(at += strspn(at, ",")) != '\0'; at += strcspn(at, ","))
         r->together[r->n_together++] = xstrndup(at, strcspn(at, ","));

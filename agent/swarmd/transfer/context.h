@@ -17,9 +17,10 @@ struct transfer_context {
     atomic_bool is_closing;
     bool is_disk_short; /* reserve.h; as transfers.c last saw it */
     size_t holds;
-    struct defer on_idle;   /* called when the last hold is released */
-    bool is_instant_in_use; /* a backup's copies are being made, read or deleted */
-    unsigned live_passes;   /* pull.c's */
+    struct defer on_idle;           /* called when the last hold is released */
+    bool is_instant_in_use;         /* a backup's copies are being made, read or deleted */
+    struct instant *shared_instant; /* the one that waits for instant_allow(); NULL: none */
+    unsigned live_passes;           /* pull.c's */
 };
 
 struct transfer_context *transfers_context(struct transfers *t); /* in transfers.c */

@@ -22,6 +22,8 @@
 /* What was begun last. An error skips to CLOSING. */
 enum stage { OPENING, COPYING_LIVE, FREEZING, COPYING_FROZEN, THAWING, BUILDING, CLOSING };
 
+#define STEP(name) TRANSFER_REQUEST__INSTANT_STEP__##name
+
 /* The helper of one volume. */
 struct copier {
     struct instant *instant;
@@ -49,6 +51,11 @@ struct instant {
     bool discards;
     void (*done)(void *arg, const struct err *result);
     void *arg;
+
+    TransferRequest__InstantStep allowed, reached;
+    bool is_held; /* nothing happens until more is allowed */
+    void (*on_reached)(void *arg, const struct err *result);
+    void *reached_arg;
 };
 
 static void advance(struct instant *in);
@@ -74,6 +81,22 @@ static void fail(struct instant *in, const struct err *e)
             relay_kill(in->copiers[i].relay);
     if (in->freeze != NULL)
         in->context->opt.ops->freeze_end(in->freeze);
+}
+
+static void reach(struct instant *in, TransferRequest__InstantStep step)
+{
+    void (*on_reached)(void *, const struct err *) = in->on_reached;
+    in->reached = step;
+    if (on_reached == NULL || step < in->allowed)
+        return;
+    in->on_reached = NULL;
+    on_reached(in->reached_arg, &in->error);
+}
+
+static bool may_take(struct instant *in, TransferRequest__InstantStep step)
+{
+    in->is_held = in->allowed != STEP(ALONE) && in->allowed < step;
+    return !in->is_held;
 }
 
 /* ---- on a thread ---- */
@@ -198,6 +221,7 @@ static void begin_round(struct instant *in, enum stage stage, uint8_t command)
 static void on_frozen(void *arg)
 {
     begin_round(arg, COPYING_FROZEN, SNAPSHOT_FROZEN);
+    reach(arg, STEP(PAUSE));
 }
 
 static void on_freeze_failed(void *arg, const struct err *e)
@@ -239,15 +263,19 @@ static void step(struct instant *in)
     static const struct freeze_ops ops = {
         .frozen = on_frozen, .failed = on_freeze_failed, .ended = on_freeze_ended};
     uint64_t took_ms = loop_now_ms(in->context->opt.loop) - in->round_began_ms;
-    bool is_converging = in->rounds < 3 || took_ms < in->last_took_ms * 4 / 5;
+    bool is_converging =
+        in->reached < STEP(PREPARE) && (in->rounds < 3 || took_ms < in->last_took_ms * 4 / 5);
     in->last_took_ms = took_ms;
     if (in->stage == COPYING_FROZEN) {
-        thaw(in, took_ms);
+        if (may_take(in, STEP(RESUME)))
+            thaw(in, took_ms);
     } else if (in->stage == THAWING) {
         begin_round(in, BUILDING, SNAPSHOT_BUILD);
     } else if (in->stage == OPENING ||
                (took_ms > SHORT_PASS_MS && is_converging && in->rounds < ROUNDS_MAX)) {
         begin_round(in, COPYING_LIVE, SNAPSHOT_LIVE);
+    } else if (!may_take(in, STEP(PAUSE))) {
+        reach(in, STEP(PREPARE));
     } else {
         in->stage = FREEZING;
         in->freeze = in->context->opt.ops->freeze_begin(in->context->opt.arg, in->names,
@@ -268,6 +296,9 @@ static void advance(struct instant *in)
         if (in->freeze == NULL)
             work(in, CLOSING, is_backup(in) ? close_volumes : check_volumes);
     } else {
+        if (in->context->shared_instant == in)
+            in->context->shared_instant = NULL;
+        reach(in, STEP(RESUME));
         in->done(in->arg, in->error.code < 0 ? &in->error : &in->warning);
         for (size_t i = 0; in->sources != NULL && in->names[i] != NULL; i++)
             backup_source_free(in->sources[i]);
@@ -285,6 +316,7 @@ struct instant *instant_take(struct transfer_context *c, const TransferRequest *
     struct instant *in = xmalloc(sizeof(*in));
     *in = (struct instant){.context = c,
                            .pause_ms_max = q->pause_ms_max,
+                           .allowed = q->instant_step,
                            .names = xcalloc(q->n_together + 1, sizeof(char *)),
                            .paths = xcalloc(q->n_together + 1, sizeof(char *)),
                            .sources = xcalloc(q->n_together + 1, sizeof(struct backup_source *)),
@@ -296,8 +328,31 @@ struct instant *instant_take(struct transfer_context *c, const TransferRequest *
         in->names[i] = xstrdup(q->together[i]);
         in->sources[i] = backup_source_new(c, in->names[i]);
     }
+    assert(c->shared_instant == NULL && in->allowed <= STEP(HOLD));
+    c->shared_instant = in->allowed == STEP(HOLD) ? in : NULL;
     work(in, OPENING, open_volumes);
     return in;
+}
+
+int instant_allow(struct transfer_context *c, const TransferRequest *q,
+                  void (*reached)(void *arg, const struct err *result), void *arg, struct err *e)
+{
+    struct instant *in = c->shared_instant;
+    struct id id;
+    if (in == NULL || !id_from_bytes(q->instant.data, q->instant.len, &id) || !id_equal(id, in->id))
+        return err_set(e, ERR_NOT_FOUND, "this node is making no copy for that instant");
+    bool waits = q->instant_step < STEP(RESUME) && in->reached < q->instant_step;
+    if (q->instant_step < in->allowed || q->instant_step > STEP(RESUME) ||
+        (waits && in->on_reached != NULL))
+        return err_set(e, ERR_INVALID, "the steps of an instant must come one by one, in order");
+    in->allowed = q->instant_step;
+    if (waits) {
+        in->on_reached = reached;
+        in->reached_arg = arg;
+    }
+    if (in->is_held && in->error.code == 0)
+        step(in);
+    return waits;
 }
 
 struct instant *instant_take_changes(struct transfer_context *c, const VolumeOrder *order,

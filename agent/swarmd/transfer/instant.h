@@ -19,6 +19,11 @@ struct transfer_context;
 struct instant *instant_take(struct transfer_context *c, const TransferRequest *q,
                              void (*done)(void *arg, const struct err *result), void *arg);
 
+/* Lets the shared instant that `q` names go as far as the step of `q`. 0: there is nothing to wait
+ * for. 1: `reached` comes once, from the loop, at the latest when the instant ends. */
+int instant_allow(struct transfer_context *c, const TransferRequest *q,
+                  void (*reached)(void *arg, const struct err *result), void *arg, struct err *e);
+
 /* By the loop's clock. */
 struct instant_pause {
     uint64_t began_ms, ended_ms;

@@ -44,7 +44,7 @@ struct responder {
     struct id instant;  /* none: the volume itself is read */
     struct id snapshot; /* of a standby's round; none: it has none */
     struct instant_pause pause;
-    bool is_working, has_all_input;
+    bool is_working, has_all_input, awaits_step;
     atomic_bool is_canceled;
     struct id ticket;
     VolumeOrder *order; /* of a move or a standby */
@@ -60,6 +60,12 @@ static void advance(struct responder *r);
 static bool is_restore(const struct responder *r)
 {
     return r->client.request->kind == TRANSFER_REQUEST__KIND__RESTORE;
+}
+
+/* Of a shared instant. It has no data. */
+static bool is_step(const struct responder *r)
+{
+    return r->client.request->instant_step != TRANSFER_REQUEST__INSTANT_STEP__ALONE;
 }
 
 static bool owns_snapshot(const struct responder *r)
@@ -272,6 +278,7 @@ static void on_instant_taken(void *arg, const struct err *result)
 {
     struct responder *r = arg;
     r->taking = NULL;
+    r->awaits_step = false;
     *(result->code < 0 ? &r->error : &r->warning) = *result;
     advance(r);
 }
@@ -280,7 +287,10 @@ static void on_instant_taken(void *arg, const struct err *result)
 static void begin_instant(struct responder *r)
 {
     const TransferRequest *q = r->client.request;
-    if (r->context->is_instant_in_use) {
+    if (q->instant_step > TRANSFER_REQUEST__INSTANT_STEP__HOLD) {
+        r->stage = TAKING_INSTANT;
+        r->awaits_step = instant_allow(r->context, q, on_instant_taken, r, &r->error) > 0;
+    } else if (r->context->is_instant_in_use) {
         (void)err_set(&r->error, ERR_EXISTS, "this node is copying volumes for another backup");
     } else if (q->pause_ms_max > OFFSITE_PAUSE_MS_MAX ||
                !id_from_bytes(q->instant.data, q->instant.len, &r->instant) ||
@@ -294,6 +304,13 @@ static void begin_instant(struct responder *r)
         else
             work(r, OPENING, open_volume);
     }
+}
+
+static void accept_step(struct responder *r)
+{
+    TransferResult accepted = TRANSFER_RESULT__INIT;
+    accepted.knows_instants = true;
+    channel_accept(r->channel, &accepted);
 }
 
 static void take_snapshot(struct responder *r)
@@ -320,7 +337,8 @@ static void hold_snapshot(struct responder *r)
 
 static bool is_busy(const struct responder *r)
 {
-    return r->is_working || r->relay != NULL || r->freeze != NULL || r->taking != NULL;
+    return r->is_working || r->relay != NULL || r->freeze != NULL || r->taking != NULL ||
+           r->awaits_step;
 }
 
 /* Returns whether it has begun something. */
@@ -336,7 +354,7 @@ static bool begin_next_step(struct responder *r)
     else if (r->stage == ADMITTED && r->client.request->kind == TRANSFER_REQUEST__KIND__BACKUP &&
              r->client.request->instant.len > 0)
         begin_instant(r);
-    else if (r->stage == ADMITTED || r->stage == TAKING_INSTANT)
+    else if (r->stage == ADMITTED || (r->stage == TAKING_INSTANT && !is_step(r)))
         work(r, OPENING, open_volume);
     else if (r->stage == OPENING && check_users(r, users) == 0)
         start_helper(r, users);
@@ -372,6 +390,8 @@ static void advance(struct responder *r)
         }
         if (r->error.code == 0 && r->order == NULL && r->warning.msg[0] != '\0')
             log_warn("volume %s: %s", r->client.request->volume, r->warning.msg);
+        if (r->channel != NULL && r->error.code == 0 && r->stage == TAKING_INSTANT && is_step(r))
+            accept_step(r);
         if (r->channel != NULL)
             channel_finish(r->channel, r->error.code < 0 ? &r->error : &r->warning);
         r->stage = CLEANING_UP;

@@ -104,6 +104,7 @@ struct archive_request {
     struct id instant;    /* these three: as in TransferRequest; none: the volume as it is read */
     const char *together; /* names, separated by commas; may be NULL */
     uint32_t pause_ms_max;
+    TransferRequest__InstantStep instant_step;
     const char *labels; /* likewise; may be NULL */
 };
 

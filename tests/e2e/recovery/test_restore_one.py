@@ -123,6 +123,40 @@ def test_a_stack_goes_back_as_a_whole_and_the_replaced_data_is_kept(lab):
     assert "backup.switch" in trail and PASSPHRASE not in trail + lab.log_tails(10000)
 
 
+def test_the_members_of_a_cluster_are_backed_up_at_one_instant(lab):
+    """They count in turns, each noting its number before it passes the turn on. Two share a host."""
+    image, turn = form(lab), pathlib.Path(lab.dir, "files/turn")
+    turn.write_text("0\n")
+    count = ("while usleep 2000; do read n </files/turn && [ $((n % 3 + 1)) = $SLOT ] || continue; "
+             "echo $n >>/data/numbers; echo $((n + 1)) >/files/turn; done")
+    lab.swarm("h1", "service", "create", "--name", "db", "--replicas", 3, "--env", "SLOT={{.Task.Slot}}",
+              "--mount", "source=db-{{.Task.Slot}},target=/data", "--entrypoint", "sh",
+              "--mount", f"type=bind,source={turn.parent},target=/files", image, "-c", count)
+    wait_until(lambda: len(copies(lab)) == 3 and int(turn.read_text()) > 3, 20, "all members count")
+    _, repository, _, passphrase = schedule(lab)
+
+    numbers = []
+    for slot in "123":
+        file = f"/volume.db-{slot}.tar"
+        archive = subprocess.check_output(["restic", "--no-cache", "-r", repository, "-p", passphrase, "dump",
+                                           "--path", file, "latest", file])
+        numbers += map(int, subprocess.check_output(["tar", "-xO", "./numbers"], input=archive).split())
+    assert len(numbers) > 3 and sorted(numbers) == list(range(len(numbers)))
+    before = wait_until(lambda: int(turn.read_text()), 10, "the turn is readable")
+    wait_until(lambda: int(turn.read_text()) > before + 3, 10, "all members go on")
+
+
+@pytest.mark.long
+def test_a_member_without_room_for_its_copy_leaves_no_other_paused_or_unsaved(lab):
+    lab.swarm("h1", "service", "create", "--name", "db", "--replicas", 2, "--entrypoint", "sh",
+              "--mount", "source=db-{{.Task.Slot}},target=/data", form(lab), "-c", "seq 99999 >/data/rows; sleep 1d")
+    lab.exec("h2", "mount", "--mkdir", "-t", "tmpfs", "-o", "size=4k", "none", f"{lab.dir}/h2/data/volumes/.restoring")
+    with pytest.raises(AssertionError, match="on node h2: .*no room") as failure:
+        schedule(lab)
+    assert "on node h1" not in str(failure.value)
+    assert [c["State"] for host in ("h1", "h2") for c in lab.api(host).get("/containers/json").json] == ["running"] * 2
+
+
 @pytest.mark.long
 def test_a_volume_that_is_a_mount_point_is_refused_before_any_task_stops(lab):
     backed_up_shop(lab)

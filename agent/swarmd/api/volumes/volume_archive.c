@@ -191,6 +191,11 @@ static void on_body_end(struct http_request *r, void *arg)
 /* It pauses containers, whose stacks are not checked. */
 static int read_instant(const struct exchange *x, struct archive_request *q, struct err *e)
 {
+    static const char *const steps[] = {[TRANSFER_REQUEST__INSTANT_STEP__HOLD] = "hold",
+                                        [TRANSFER_REQUEST__INSTANT_STEP__PREPARE] = "prepare",
+                                        [TRANSFER_REQUEST__INSTANT_STEP__PAUSE] = "pause",
+                                        [TRANSFER_REQUEST__INSTANT_STEP__RESUME] = "resume"};
+    const char *step = http_param_get(&x->r->query, "step");
     const struct scope scope = scope_of_headers(&x->r->headers);
     const char *instant = http_param_get(&x->r->query, "instant");
     const char *pause = http_param_get(&x->r->query, "pause");
@@ -202,6 +207,11 @@ static int read_instant(const struct exchange *x, struct archive_request *q, str
         return err_set(e, ERR_DENIED, "a token that is limited to stacks cannot pause containers");
     if (!hex_parse(instant, q->instant.b, ID_BYTES, &n) || n != ID_BYTES || id_is_none(q->instant))
         return err_set(e, ERR_INVALID, "instant must be %d random bytes in hex", ID_BYTES);
+    for (size_t i = 1; step != NULL && i < ARRAY_SIZE(steps); i++)
+        if (strcmp(step, steps[i]) == 0)
+            q->instant_step = (TransferRequest__InstantStep)i;
+    if (step != NULL && q->instant_step == 0)
+        return err_set(e, ERR_INVALID, "step must be hold, prepare, pause or resume");
     q->together = http_param_get(&x->r->query, "volumes");
     if (q->together != NULL &&
         units_parse_int(pause != NULL ? pause : "", 1, OFFSITE_PAUSE_MS_MAX, &pause_ms, e) < 0)
