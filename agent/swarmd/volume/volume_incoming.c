@@ -164,7 +164,7 @@ static int commit_download(struct volumes *vs, struct volume *old, const VolumeO
     if (volume_set_get(vs, order->download, &v, e) < 0 || volume_check_unused(v, e) < 0)
         return e->code;
     if (v == old || v->driver != NULL || v->options != NULL)
-        return err_set(e, ERR_PRECONDITION, "volume %s is no download", v->name);
+        return err_set(e, ERR_PRECONDITION, "volume %s is no download", order->download);
     if (check_name_is_free(vs, old, order, is_in_use, e) < 0 ||
         volume_set_mark(vs, v, volume_mark_of_order(order, MARK_ARRIVED), e) < 0 ||
         (old != NULL && free_name(vs, old, e) < 0))

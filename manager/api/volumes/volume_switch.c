@@ -134,7 +134,10 @@ void volumes_switch(struct request *q)
     bool is_dry = json_is_true(json_get(body, "DryRun"));
     CLEANUP(freep) struct restored_copy *all = xcalloc(VOLUME_RESTORE_COPIES_MAX, sizeof(*all));
     struct err e = {0};
-    if (json_array_size(rows) > VOLUME_RESTORE_COPIES_MAX)
+    if (!json_is_array(rows))
+        (void)err_set(&e, ERR_INVALID,
+                      "the body needs Volumes, the list of downloads to switch to");
+    else if (json_array_size(rows) > VOLUME_RESTORE_COPIES_MAX)
         (void)err_set(&e, ERR_INVALID, "one restore takes at most %d volumes: name fewer services",
                       VOLUME_RESTORE_COPIES_MAX);
     for (size_t i = 0; i < json_array_size(rows) && e.code == 0; i++)

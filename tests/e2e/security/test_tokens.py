@@ -505,7 +505,8 @@ def test_another_stacks_held_image_cannot_be_run(swarm: Swarm) -> None:
         for image in ("used:1", f"used@{used}", used, "left:1", labelled):
             assert status_of_create(swarm, image) == 403, image
         assert status_of_create(swarm, swarm.images["shop"].removesuffix(":1") + "@" + used) == 403
-        assert [status_of_create(swarm, image) for image in ("free:1", free)] == [201, 201]
+        assert status_of_create(swarm, "free:1") == 201
+        wait_until(lambda: status_of_create(swarm, free) == 201, 30, "the removed service no longer needs the image")
         guest = swarm.token("guest", "deploy", Stacks=["shop"], External=["image:used"])
         assert status_of_create(swarm, "used:1", token=guest) == 201
     finally:
