@@ -3,7 +3,9 @@ of its own, a group of cgroups, processes."""
 import collections
 import contextlib
 import glob
+import mmap
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -37,6 +39,27 @@ def memory_kb(pids):
         with contextlib.suppress(OSError), open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as f:
             total.update({name: int(kb) for name, kb, *_ in map(str.split, f) if name.startswith("Pss")})
     return Memory(total["Pss:"], total["Pss_Anon:"])
+
+
+def resident_kb(pids):
+    """The pages that these processes have in memory, each counted once and whole: their PSS if no other process
+    shared any. The format is in Linux's admin-guide/mm/pagemap."""
+    entry_bytes, present, frame_mask, zero_page = 8, 1 << 63, (1 << 55) - 1, 1 << 24
+
+    def entries(file, first, count):
+        return memoryview(os.pread(file.fileno(), count * entry_bytes, first * entry_bytes)).cast("Q")
+
+    frames = set()
+    for pid in pids:
+        with open(f"/proc/{pid}/smaps", "rb") as smaps, open(f"/proc/{pid}/pagemap", "rb") as pagemap:
+            for *bounds, rss in re.findall(rb"(?ms)^([0-9a-f]+)-([0-9a-f]+) .*?^Rss: +(\d+)", smaps.read()):
+                first, end = (int(address, 16) // mmap.PAGESIZE for address in bounds)
+                if int(rss) > 0:
+                    frames.update(e & frame_mask for e in entries(pagemap, first, end - first) if e & present)
+    if frames == {0}:
+        raise RuntimeError("the kernel hides page frame numbers: run with CAP_SYS_ADMIN, outside a user namespace")
+    with open("/proc/kpageflags", "rb") as flags:
+        return sum(not entries(flags, frame, 1)[0] & zero_page for frame in frames) * mmap.PAGESIZE // 1024
 
 
 @contextlib.contextmanager

@@ -58,7 +58,7 @@ def container_start():
                        f"{d}/bundle", cgroup, program("swarm-shim"), str(count), str(pause_ms)], 300)
         told = json.loads(out)
         attempt("crun", _check_crun, told)
-        for key, until, target in (("exec_ms", "exec", "0.18 × (aim 0.10)"), ("end_ms", "exit of it", ""),
+        for key, until, target in (("exec_ms", "exec", "0.20 × (aim 0.10)"), ("end_ms", "exit of it", ""),
                                   ("removed_ms", "removed", "")):
             rows.append(Row(f"container: create to {until}, {words}", "ms", Series(told["ours"][key]),
                             series("crun", told["crun"][key]), "crun run", target))

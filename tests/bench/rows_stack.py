@@ -17,7 +17,9 @@ from table import Row, Series
 
 ROUNDS = {"ours": rounds(3), "docker": rounds(2)}  # each on a new swarm
 REPEATS = 3  # of the unchanged deploy, in each round
-PORTS = {f"web{i}": 8000 + i for i in range(10)}
+SERVICES = 10
+PORTS = {stack: {f"web{i}": first + i for i in range(SERVICES)} for stack, first in (("shop", 8000), ("mall", 8100))}
+Seconds = dict[str, list[float]]  # by what was timed
 # Docker's virtual IPs and routing mesh need IPVS, so both sides do without theirs.
 SERVICE = """
   {name}:
@@ -45,15 +47,16 @@ def _deploy(swarm: Swarm, command: list[str], env: dict[str, str]) -> float:
     return time.monotonic()
 
 
-def _serving(swarm: Swarm, addresses: dict[str, str]) -> set[str]:
+def _serving(swarm: Swarm, stack_name: str, addresses: dict[str, str]) -> set[str]:
     """The ids of the tasks, if all are healthy and each has sent its own page to a client on another host."""
     client = swarm.client("h1")
-    tasks = [task for task in client.ok("GET", "/tasks") if task["Status"]["State"] == "running"]
-    if len(tasks) != len(PORTS):
+    tasks = [task for task in client.ok("GET", "/tasks") if task["Status"]["State"] == "running" and
+             task["Spec"]["ContainerSpec"]["Labels"]["com.docker.stack.namespace"] == stack_name]
+    if len(tasks) != SERVICES:
         return set()
-    names = {service["ID"]: service["Spec"]["Name"].removeprefix("shop_") for service in client.ok("GET", "/services")}
+    names = {service["ID"]: service["Spec"]["Name"].partition("_")[2] for service in client.ok("GET", "/services")}
     nodes = {names[task["ServiceID"]]: task["NodeID"] for task in tasks}
-    for name, port in PORTS.items():
+    for name, port in PORTS[stack_name].items():
         connection = HostConnection(swarm.hosts.init_pid("registry"), addresses[nodes[name]], port, 3)
         with contextlib.closing(Client(connection, "")) as visitor:
             page = visitor.ok("GET", "/")
@@ -62,14 +65,14 @@ def _serving(swarm: Swarm, addresses: dict[str, str]) -> set[str]:
     return {task["ID"] for task in tasks}
 
 
-def _measure(swarm: Swarm, home: str, seconds: dict[str, list[float]]) -> None:
-    swarm.hosts.run("registry", "start")
-    image = swarm.hosts.image("web:1")
-    file = pathlib.Path(home, "shop.yml")
-    file.write_text("services:" + "".join(SERVICE.format(name=n, port=p, image=image) for n, p in PORTS.items()))
+def _measure(swarm: Swarm, stack_name: str, images: list[str], seconds: Seconds) -> None:
+    home = tempfile.mkdtemp(dir=f"{swarm.hosts.dir}/h1")  # it goes with the lab
+    file = pathlib.Path(home, "stack.yml")
+    file.write_text("services:" + "".join(SERVICE.format(name=name, port=port, image=image)
+                                          for (name, port), image in zip(PORTS[stack_name].items(), images)))
     docker, env = peers.docker(home)
     command = [program("swarm") if swarm.kind == "ours" else docker, "-H", "unix://" + swarm.endpoint("h1"),
-               "stack", "deploy", "-c", str(file), "shop"]
+               "stack", "deploy", "-c", str(file), stack_name]
     addresses = {swarm.node_id(name): swarm.hosts.ip(name) for name in swarm.names}
 
     with ThreadPoolExecutor(1) as pool:  # ours is still watching the tasks when they answer; Docker's has long ended
@@ -79,37 +82,50 @@ def _measure(swarm: Swarm, home: str, seconds: dict[str, list[float]]) -> None:
         def serving() -> set[str]:
             if deploying.done():
                 deploying.result()
-            return _serving(swarm, addresses)
+            return _serving(swarm, stack_name, addresses)
         tasks = wait_for(serving, 90, f"{swarm.kind}: all services answer", 0.05)
         seconds["cold"].append(time.monotonic() - begin)
         seconds["command"].append(deploying.result() - begin)
 
     for _ in range(REPEATS):
         begin = time.monotonic()
-        _deploy(swarm, command, env)
-        if _serving(swarm, addresses) != tasks:
+        seconds["unchanged command"].append(_deploy(swarm, command, env) - begin)
+        if _serving(swarm, stack_name, addresses) != tasks:
             raise RuntimeError(f"{swarm.kind}: an unchanged deploy replaced or stopped tasks")
         seconds["unchanged"].append(time.monotonic() - begin)
 
 
-def _round(kind: str, seconds: dict[str, list[float]]) -> None:
+def _round(kind: str, one_image: Seconds, own_images: Seconds | None) -> None:
+    def measure() -> None:
+        swarm.hosts.run("registry", "start")
+        _measure(swarm, "shop", [swarm.hosts.image("web:1")] * SERVICES, one_image)
+        if own_images is not None:
+            images = [swarm.hosts.image(f"app{i}:1", f"/app={i}") for i in range(SERVICES)]
+            _measure(swarm, "mall", images, own_images)
+
     with mock.patch.dict(os.environ, DOCKER_SERVICE_PREFER_OFFLINE_IMAGE="0"):
         swarm = Swarm(kind, 3)
-    with started([swarm]), tempfile.TemporaryDirectory() as home:
-        attempt(kind, _measure, swarm, home, seconds)
+    with started([swarm]):
+        attempt(kind, measure)
 
 
 def stack() -> list[Row]:
-    seconds: dict[str, dict[str, list[float]]] = {kind: collections.defaultdict(list) for kind in KINDS}
+    def rows(what: str, seconds: dict[str, Seconds], state: str, target: str = "") -> list[Row]:
+        return peer_rows(what, "s", {kind: seconds[kind][state] for kind in KINDS}, target)
+
+    one_image, own_images = ({kind: collections.defaultdict(list) for kind in KINDS} for _ in range(2))
     for number in range(ROUNDS["ours"]):
         for kind in KINDS:
             if number < ROUNDS[kind]:
-                _round(kind, seconds[kind])
-    cold, unchanged = ({kind: seconds[kind][state] for kind in KINDS} for state in ("cold", "unchanged"))
-    return [*peer_rows(f"stack deploy of {len(PORTS)} services until all are healthy and answer, cold", "s", cold, ""),
-            Row("… until swarm stack deploy has watched them and ends", "s", Series(seconds["ours"]["command"]),
+                _round(kind, one_image[kind], own_images[kind] if number == 0 else None)
+    return [*rows(f"stack deploy of {SERVICES} services until all are healthy and answer, cold", one_image, "cold",
+                  "0.25 × (aim 0.1)"),
+            Row("… until swarm stack deploy has watched them and ends", "s", Series(one_image["ours"]["command"]),
                 None, "", ""),
-            *peer_rows("… unchanged, until the command has ended and all have answered", "s", unchanged, "")]
+            *rows("… unchanged, until the command has ended and all have answered", one_image, "unchanged",
+                  "0.7 × (aim 0.3)"),
+            *rows("… unchanged, the command alone", one_image, "unchanged command"),
+            *rows("… the same with an image for each service", own_images, "unchanged command")]
 
 
 ROWS = {"stack": stack}

@@ -6,7 +6,7 @@ import time
 
 from daemons import at_once, elapsed, peer_rows
 from faults import attempt
-from machine import memory_kb, program, rounds, wait_for
+from machine import memory_kb, program, resident_kb, rounds, wait_for
 from nomad import swarms_and_nomad
 
 SETTLE_S, IDLE_S = 10, 60  # a whole minute: the history is sampled and copied once in each
@@ -90,7 +90,7 @@ def scale(replicas=50):
 
 def idle():
     """Three managers with nothing to do: the leader's host, all clusters at the same time."""
-    cpu, pss, anonymous = {}, {}, {}
+    cpu, pss, anonymous, alone = {}, {}, {}, {}
 
     def watch(cluster):
         kind, leader = cluster.kind, cluster.leader()
@@ -101,6 +101,7 @@ def idle():
         daemons = cluster.daemon_pids(leader)
         memory = memory_kb(daemons)
         pss[kind], anonymous[kind] = [memory.pss / 1024], [memory.anonymous / 1024]
+        alone[kind] = [resident_kb(daemons) / 1024]
         found = set(daemons.values())
         if found != DAEMONS[kind]:
             raise RuntimeError(f"{kind}: weighed {found}, not {DAEMONS[kind]}")
@@ -109,6 +110,7 @@ def idle():
         at_once(watch, clusters)
     return [*peer_rows("PSS of the daemons on an idle leader's host", "MB", pss, "0.12 × (aim 0.05)"),
             *peer_rows("… its anonymous part", "MB", anonymous, ""),
+            *peer_rows("… with no page shared, as on a host of its own", "MB", alone, ""),
             *peer_rows(f"idle CPU of a leader's host over {IDLE_S} s", "% of a CPU", cpu, "0.4 × (aim 0.1)")]
 
 
