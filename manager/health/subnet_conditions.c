@@ -58,9 +58,9 @@ static void advise_network(struct check *c, const struct resource *r)
         struct cidr routed,
             subnet = network_subnet(r->o->network, (size_t)__builtin_ctzll(subnets));
         (void)host_networks_find(n->o->description, subnet, &routed);
-        overlap =
-            xasprintf("the subnet %s of network %s overlaps with %s, to which node %s has a route",
-                      cidr_text(subnet).s, r->o->name, cidr_text(routed).s, name);
+        overlap = xasprintf(
+            "the subnet %s of network %s overlaps with %s, to which node %s has an IP route",
+            cidr_text(subnet).s, r->o->name, cidr_text(routed).s, name);
     }
     if (overlap != NULL && r->o->network->ingress)
         advise_ingress(c, r, subnets, overlap);

@@ -118,7 +118,7 @@ void advise_receivers(struct check *c)
         if (receiver != NULL && receiver->format != ALERT_RECEIVER__FORMAT__HEARTBEAT)
             return;
     }
-    check_fails(c, (struct failure){.is_warning = true, .command = "swarm alert add"},
+    check_fails(c, (struct failure){.is_warning = true, .command = "swarm alert create"},
                 "the swarm has no alert receiver, so nobody is told of an incident");
 }
 

@@ -251,7 +251,7 @@ static void check_subnets(struct report *r, const struct host_state *h)
         add(r, WARNING,
             "recreate its network with another --subnet; for the default bridge, set \"bip\" in "
             "daemon.json and reboot",
-            "the subnet %s of bridge %s overlaps with this host's route to %s: the host reaches "
+            "the subnet %s of bridge %s overlaps with this host's IP route to %s: the host reaches "
             "only one of them at the shared addresses",
             cidr_text(c->ours.to).s, c->ours.ifname, cidr_text(c->theirs.to).s);
 }
