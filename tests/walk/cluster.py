@@ -14,6 +14,7 @@ from lib.wait import wait_until
 
 ADDRESSES = 7  # hosts that are not in the swarm are off, and have empty disks
 HISTORY_STEP_S = 2
+BALANCER = "127.0.0.9"
 
 
 class Fault(BaseException):
@@ -42,6 +43,7 @@ class Stored:
     route: str = ""  # the host name at which web is served
     route_options: str = ""
     console: str = ""  # and the console
+    behind_balancer: tuple = ()  # the IDs of the nodes that take the PROXY protocol from BALANCER
     compose: dict | None = None  # the file of the last deploy, if it was stored
     deployed_s: float = 0  # when the last rolling update that the timeline must have began
     certificates: tuple[str, ...] = ()  # the names of those that were added

@@ -7,7 +7,7 @@ import pathlib
 import re
 import time
 
-from cluster import HISTORY_STEP_S, Fault, seconds, side_by_side
+from cluster import BALANCER, HISTORY_STEP_S, Fault, seconds, side_by_side
 from lib import writers
 from lib.bearer import Port
 from lib.networks import VERIFY
@@ -168,6 +168,8 @@ def check_records(c):
             curl = ("curl", "-sSk", "--noproxy", "*", "-m", "5", "--resolve", f"{name}:443:127.0.0.1",
                     f"https://{name}/")
             c.lab.exec(host, *curl, "--fail", "--user", c.stored.secret.split(":")[0] + ":pw")
+            if c.ids[host] in c.stored.behind_balancer:
+                c.lab.exec(host, *curl, "--interface", BALANCER, "--haproxy-protocol")
             if c.stored.route_options:
                 assert c.lab.exec(host, *curl, "--write-out", "%{http_code}").stdout == "401"
         for host in set(c.up) - c.old if c.stored.console else ():

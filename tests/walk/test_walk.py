@@ -10,9 +10,9 @@ FIRST = "snapshot promote promote power_cut_of_all backup drain autolock replace
 WALKS = {"new": ["--first", FIRST]}
 if os.environ.get("SWARM_TEST_LONG") == "1":
     WALKS["migrated"] = ["--from-docker", "--first", "stack_deploy backup move_volume power_cut_of_all restore"]
-    WALKS["left alone"] = ["--steps", "17", "--first", (
-        "promote promote standby alert_receiver certificate route route_password offsite_backup upgrade_command "
-        "backup standby restore:h1 rolling_update promote:h2 demote:h1 offsite_backup alert_receiver")]
+    WALKS["left alone"] = ["--steps", "18", "--first", (
+        "promote promote standby alert_receiver certificate route route_password trust_balancer offsite_backup "
+        "upgrade_command backup standby restore:h1 rolling_update promote:h2 demote:h1 offsite_backup alert_receiver")]
     WALKS["outages"] = ["--disks", "--first", (
         "sole_writer promote promote slow_links narrow_link pause cut_off_writer dying_disk power_cut "
         "power_cut_of_all")]

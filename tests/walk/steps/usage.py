@@ -4,6 +4,7 @@ import pathlib
 import subprocess
 import time
 
+from cluster import BALANCER
 from lib.furnished import busybox_index
 from lib.plugin_images import log_plugin
 from lib.receiver import Receiver
@@ -156,6 +157,12 @@ def route_password(c, _shop, _host):
     """From now on, the route admits only the user in web's current secret."""
     c.stored.route_options = f",basic-auth={SECRET},hsts,compress"
     c.swarm("service", "update", "--route-add", f"{c.stored.route},tls=local{c.stored.route_options}", "shop_web")
+
+
+@step(2, lambda c: c.up if c.stored.route and not c.old else [])
+def trust_balancer(c, _shop, host):
+    c.swarm("node", "update", "--label-add", f"swarm.proxy.protocol={BALANCER}", c.ids[host])
+    c.stored.behind_balancer += (c.ids[host],)
 
 
 @step(1, when(lambda c: c.stored.has_level and not c.off and not c.old))
