@@ -4,6 +4,9 @@ check_linker_flag(C -fuse-ld=gold HAVE_GOLD)
 if(HAVE_GOLD)
   add_link_options(-fuse-ld=gold)
 endif()
+if(SANITIZE) # sorting the relocations of the sanitizers' data would take a third of each link
+  add_link_options(-Wl,-z,nocombreloc)
+endif()
 
 # The limit ends a test that hangs. Sanitizers make TLS handshakes and starting a helper several times as slow.
 set(unit_timeout_s 120)
