@@ -13,6 +13,7 @@
 #include "cli/base/format.h"
 #include "cli/base/summary.h"
 #include "cli/base/tunnel.h"
+#include "cli/base/wait_flags.h"
 #include "cli/completion.h"
 #include "cli/context/context.h"
 #include "cli/grammar.h"
@@ -184,6 +185,15 @@ static const struct {
     {"container", "ps", "container", "ls"},
     {"stack", "up", "stack", "deploy"},
     {"stack", "down", "stack", "rm"},
+    {"alert", "add", "alert", "create"},
+    {"certificate", "add", "certificate", "set"},
+    {"policy", "show", "policy", "inspect"},
+    {"trust", "show", "trust", "inspect"},
+    {"migrate", "back", "migrate", "rollback"},
+    {"token", "rm", "token", "revoke"},
+    {"client-cert", "rm", "client-cert", "revoke"},
+    {"service", "unpause", "service", "resume"},
+    {"job", "unpause", "job", "resume"},
     /* clang-format on */
 };
 
@@ -210,13 +220,13 @@ static const struct command *find_exact(const char *noun, const char *verb)
 
 static const struct command *find_command(const char *noun, const char *verb)
 {
+    if (strcmp(verb, "list") == 0)
+        verb = "ls";
+    else if (strcmp(verb, "remove") == 0 && noun[0] != '\0')
+        verb = "rm";
     for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
         if (strcmp(aliases[i].noun, noun) == 0 && strcmp(aliases[i].verb, verb) == 0)
             return find_exact(aliases[i].real_noun, aliases[i].real_verb);
-    if (strcmp(verb, "list") == 0)
-        verb = "ls";
-    else if (strcmp(verb, "remove") == 0)
-        verb = "rm";
     return find_exact(noun, verb);
 }
 
@@ -323,10 +333,10 @@ static void print_usage(const struct app *a, FILE *f)
         "\nOptions:\n"
         "%s\n"
         "Without -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
-        "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image, 6 placement,\n"
-        "            7 rolled back, 8 update paused, 9 timed out, 10 superseded, 11 no manager,\n"
-        "            12 job failed, 13 crash loop; container commands such as run use docker's "
-        "exit codes\n",
+        "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image or policy, 6 placement,\n"
+        "            7 rolled back, 8 update paused or not routed, 9 timed out, 10 superseded,\n"
+        "            11 no manager, 12 job failed, 13 crash loop;\n"
+        "            container commands such as run use docker's exit codes\n",
         buf_str(&b), ADDRESS_DEFAULT);
     buf_done(&b);
 }
@@ -462,7 +472,8 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
     if (opts_switch(&o, "help")) {
         print_command_usage(a, a->out, c);
         rv = 0;
-    } else if (check_args(c, &o, &e) < 0 || format_check(&o, &e) < 0) {
+    } else if (check_args(c, &o, &e) < 0 || format_check(&o, &e) < 0 ||
+               wait_check_flags(&o, &e) < 0) {
         has_error = true;
         rv = usage_error(a, c, &e, EXIT_ERROR);
     } else if ((rv = run_connected(a, c, &o, &e)) < 0) {

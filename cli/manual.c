@@ -40,10 +40,11 @@ static const struct {
     {EXIT_ERROR, "An error."},
     {EXIT_USAGE, "The command line is invalid."},
     {EXIT_CONFLICT, "A conflict with an existing object or a concurrent change."},
-    {EXIT_IMAGE, "The image cannot be pulled, or the image policy refuses it."},
+    {EXIT_IMAGE, "The image cannot be pulled, a build or a scan failed, or an image or admission "
+                 "policy refuses the service."},
     {EXIT_PLACEMENT, "No node can run a task."},
     {EXIT_ROLLED_BACK, "The update was rolled back."},
-    {EXIT_DEGRADED, "The update is paused."},
+    {EXIT_DEGRADED, "The update is paused, or no node serves a route of the service (not routed)."},
     {EXIT_TIMED_OUT, "The timeout expired."},
     {EXIT_SUPERSEDED, "A later change superseded this one."},
     {EXIT_NO_MANAGER, "No manager answers, or the swarm has no quorum."},

@@ -16,9 +16,10 @@
 static const struct {
     const char *word, *verb;
 } synonyms[] = {
-    {"list", "ls"},  {"get", "ls"},           {"remove", "rm"},    {"delete", "rm"},
-    {"del", "rm"},   {"describe", "inspect"}, {"show", "inspect"}, {"status", "ps"},
-    {"tasks", "ps"}, {"add", "create"},       {"new", "create"},   {"run", "create"},
+    {"list", "ls"},    {"get", "ls"},           {"remove", "rm"},    {"delete", "rm"},
+    {"del", "rm"},     {"describe", "inspect"}, {"show", "inspect"}, {"status", "ps"},
+    {"tasks", "ps"},   {"add", "create"},       {"new", "create"},   {"run", "create"},
+    {"create", "set"},
 };
 
 /* In the order in which they are tried for a verb that lacks its group: `deploy`, `scale`. */
@@ -80,7 +81,7 @@ static const struct absence {
     {"config not found: ",        "",                         {"config"}},
     {"network \"",                "\" is declared as external, but could not", {"network"}},
     {"nothing found in stack: ",  "",                         {"stack"}},
-    {"stack ",                    " has no history",          {"stack"}},
+    {"stack ",                    " has no revisions",        {"stack"}},
     {"no such task or service: ", "",                         {"service"}},
     {"No such container: ",       "",                         {"container", "service"}},
     {"service or task \"",        "\" runs on",               {"container", "service"}},

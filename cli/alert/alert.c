@@ -54,7 +54,7 @@ static int test(struct app *a, const struct opts *o, struct err *e)
     const json_t *receivers = json_get(all, "Receivers");
     int code = 0;
     if (json_array_size(receivers) == 0)
-        return err_set(e, ERR_NOT_FOUND, "alerts have no receiver: run `swarm alert add URL`");
+        return err_set(e, ERR_NOT_FOUND, "alerts have no receiver: run `swarm alert create URL`");
     for (size_t i = 0; i < json_array_size(receivers); i++) {
         if (test_one(a, o, spec_text(json_array_get(receivers, i), "Name"), e) < 0) {
             app_report(a, e);
@@ -242,7 +242,7 @@ static const struct flag *const add_flags[] = {add_own, NULL};
 static const struct flag *const list_flags[] = {list_own, format_flags, NULL};
 
 const struct command alert_commands[] = {
-    {"alert", "add", "[URL|-]", 0, 1, false, add_flags, add,
+    {"alert", "create", "[URL|-]", 0, 1, false, add_flags, add,
      "Send alerts to a URL, which is read from standard input if it is not given"},
     {"alert", "ls", "", 0, 0, false, list_flags, list,
      "List the receivers with their last success and error, and the silences"},

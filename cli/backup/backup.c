@@ -16,6 +16,7 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/output_file.h"
+#include "cli/base/wait_flags.h"
 #include "cli/spec/edit/spec.h"
 #include "common/clock.h"
 #include "common/fs.h"
@@ -363,8 +364,8 @@ static const struct flag *const verify_flags[] = {verify_own, repository_flags, 
                                                   NULL};
 static const struct flag *const ls_flags[] = {ls_own, format_flags, repository_flags,
                                               passphrase_flags, NULL};
-static const struct flag *const schedule_flags[] = {schedule_own, repository_flags,
-                                                    passphrase_flags, NULL};
+static const struct flag *const schedule_flags[] = {schedule_own, wait_timeout_flags,
+                                                    repository_flags, passphrase_flags, NULL};
 
 const struct command backup_commands[] = {
     /* clang-format off */

@@ -10,6 +10,7 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/format.h"
+#include "cli/base/wait_flags.h"
 #include "cli/spec/edit/spec.h"
 #include "common/backup/offsite.h"
 #include "common/clock.h"
@@ -133,6 +134,8 @@ static int wait_until_served(struct app *a, const json_t *asked, const char *req
                        "--repository` again",
                        a->prog);
     while (client_pause(a->client, POLL_MS)) {
+        if (wait_check_deadline(a, "the backup", e) < 0)
+            return e->code;
         CLEANUP(json_decrefp) json_t *status = NULL;
         int rv = app_get(a, OFFSITE_PATH, &status, e);
         if (rv < 0 && app_monotonic_ms() - heard_ms > OUTAGE_MS_MAX)

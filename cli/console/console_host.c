@@ -4,6 +4,7 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
+#include "cli/base/format.h"
 #include "cli/flags/user_text.h"
 #include "cli/routes/routed.h"
 #include "common/json.h"
@@ -66,8 +67,13 @@ static int print_console(struct app *a, const json_t *console, struct err *e)
 static int status(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *console = NULL;
-    (void)o;
-    return app_get(a, CONSOLE_PATH, &console, e) < 0 ? e->code : print_console(a, console, e);
+    if (app_get(a, CONSOLE_PATH, &console, e) < 0)
+        return e->code;
+    if (!format_is_set(o))
+        return print_console(a, console, e);
+    if (format_document(a, o, console, e) < 0)
+        return e->code;
+    return json_str(console, "Host")[0] != '\0' && tally_of(console).serving == 0 ? EXIT_ERROR : 0;
 }
 
 /* Waits as long as for the route of a service. */
@@ -129,11 +135,12 @@ static const struct flag enable_own[] = {
     {0},
 };
 static const struct flag *const enable_flags[] = {enable_own, NULL};
+static const struct flag *const status_flags[] = {format_object_flags, NULL};
 
 const struct command console_commands[] = {
     {"console", "enable", "HOST[,OPTION...]", 1, 1, false, enable_flags, enable,
      "Serve the console at a host name, or replace its settings"},
-    {"console", "status", "", 0, 0, false, NULL, status,
+    {"console", "status", "", 0, 0, false, status_flags, status,
      "Show the console's address, and which nodes serve it"},
     {"console", "disable", "", 0, 0, false, NULL, disable,
      "Stop serving the console at a host name"},

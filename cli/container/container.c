@@ -78,8 +78,7 @@ static const struct flag inspect_own[] = {
 };
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
-static const struct flag *const logs_flags[] = {logs_shared_flags, logs_container_flags,
-                                                logs_service_flags, NULL};
+static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, NULL};
 
 static const struct flag *const exec_flags_all[] = {exec_flags, joined_flags, NULL};
 

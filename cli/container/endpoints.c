@@ -27,8 +27,8 @@ const struct flag endpoints_create_flags[] = {
 const struct flag endpoints_connect_flags[] = {
     {"alias", 0, FLAG_LIST, "list", "Aliases of the container on this network", NULL},
     {"driver-opt", 0, FLAG_LIST, "list", "Network driver options: KEY=VALUE", NULL},
-    {"gw-priority", 0, FLAG_TEXT, "int", "Gateway priority; the highest provides the default route",
-     NULL},
+    {"gw-priority", 0, FLAG_TEXT, "int",
+     "Gateway priority; the highest provides the default gateway", NULL},
     {"ip", 0, FLAG_TEXT, "string", "IPv4 address of the container", NULL},
     {"ip6", 0, FLAG_TEXT, "string", "IPv6 address of the container", NULL},
     {"link", 0, FLAG_LIST, "list", "Link to another container: NAME or NAME:ALIAS", NULL},

@@ -13,11 +13,16 @@ struct opt_value {
     char *text;
 };
 
+static bool is_named(const char *word, size_t n, const char *name)
+{
+    return strlen(name) == n && strncmp(name, word, n) == 0;
+}
+
 static const struct flag *find_long(const struct flag *const *tables, const char *name, size_t n)
 {
     for (; *tables != NULL; tables++)
         for (const struct flag *f = *tables; f->name != NULL; f++)
-            if (strlen(f->name) == n && strncmp(f->name, name, n) == 0)
+            if (is_named(name, n, f->name))
                 return f;
     return NULL;
 }
@@ -57,6 +62,14 @@ static struct suggestion suggest_flag(const struct flag *const *tables, const ch
     return s;
 }
 
+/* A command that has --json but no templates also takes docker's spelling, `--format json`. */
+static int add_json_format(struct opts *o, const char *format, struct err *e)
+{
+    if (strcmp(format, "json") != 0)
+        return err_set(e, ERR_INVALID, "--format: this command has only the format json");
+    return add_value(o, find_long(o->tables, "json", strlen("json")), "true", e);
+}
+
 /* "--name", "--name=value" or "--name value". *i moves past a value of its own. */
 static int parse_long(struct opts *o, int argc, char **argv, int *i, struct err *e)
 {
@@ -64,6 +77,13 @@ static int parse_long(struct opts *o, int argc, char **argv, int *i, struct err 
     const char *equals = strchr(name, '=');
     size_t n = equals != NULL ? (size_t)(equals - name) : strlen(name);
     const struct flag *f = find_long(o->tables, name, n);
+    if (f == NULL && is_named(name, n, "out")) /* as `client-cert create` was released */
+        f = find_long(o->tables, "output", strlen("output"));
+    if (f == NULL && is_named(name, n, "format") && opts_has_flag(o, "json")) {
+        if (equals != NULL)
+            return add_json_format(o, equals + 1, e);
+        return add_json_format(o, *i + 1 < argc ? argv[++*i] : "", e);
+    }
     if (f == NULL)
         return err_set(e, ERR_INVALID, "unknown flag: --%.*s%s", (int)n, name,
                        suggest_flag(o->tables, name, n).text);

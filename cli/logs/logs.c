@@ -29,6 +29,8 @@ const struct flag logs_shared_flags[] = {
      NULL},
     {"tail", 'n', FLAG_TEXT, "string", "Number of lines to show from the end", "all"},
     {"timestamps", 't', FLAG_SWITCH, NULL, "Show timestamps", NULL},
+    {"until", 0, FLAG_TEXT, "string", "Show lines before a timestamp or a relative time (42m)",
+     NULL},
     {0},
 };
 const struct flag logs_service_flags[] = {
@@ -36,11 +38,6 @@ const struct flag logs_service_flags[] = {
     {"no-task-ids", 0, FLAG_SWITCH, NULL, "Do not prefix lines with task IDs", NULL},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate task IDs", NULL},
     {"raw", 0, FLAG_SWITCH, NULL, "Do not prefix lines", NULL},
-    {0},
-};
-const struct flag logs_container_flags[] = {
-    {"until", 0, FLAG_TEXT, "string", "Show lines before a timestamp or a relative time (42m)",
-     NULL},
     {0},
 };
 
@@ -274,7 +271,7 @@ static int add_shared(struct query *q, const struct opts *o, struct err *e)
         query_add(q, "follow", "1");
     if (opts_switch(o, "timestamps"))
         query_add(q, "timestamps", "1");
-    return add_moment(q, o, "since", e);
+    return add_moment(q, o, "since", e) < 0 ? e->code : add_moment(q, o, "until", e);
 }
 
 /* The leader then marks missing logs, which makes the command fail. A follower goes on instead: the
@@ -332,8 +329,6 @@ static int read_source(struct app *a, const struct opts *o, enum log_source sour
     if (source == OF_SERVICE)
         ask_for_gaps(&q, o);
     int rv = add_shared(&q, o, e);
-    if (rv == 0)
-        rv = add_moment(&q, o, "until", e);
     if (rv == 0)
         rv = read_logs(&r, query_path(&q), e);
     return rv;
@@ -407,8 +402,10 @@ int logs_follow_task(struct app *a, const char *id, bool as_json, int interrupt_
     return read_logs(&r, query_path(&q), e);
 }
 
-int logs_show_task(struct app *a, const char *id, struct err *e)
+int logs_show_task(struct app *a, const struct opts *o, const char *id, struct err *e)
 {
+    if (o != NULL)
+        return read_source(a, o, OF_TASK, id, e);
     CLEANUP(query_done) struct query q;
     query_init(&q, "/tasks/%s/logs?stdout=1&stderr=1&remarksApart=1", id);
     return read_logs(&(struct log_reader){.app = a}, query_path(&q), e);

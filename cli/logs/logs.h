@@ -8,9 +8,8 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-extern const struct flag logs_shared_flags[];  /* --follow --tail --since --timestamps --details */
+extern const struct flag logs_shared_flags[];  /* --follow --tail --since --until and so on */
 extern const struct flag logs_service_flags[]; /* --no-trunc --raw --no-resolve --no-task-ids */
-extern const struct flag logs_container_flags[]; /* --until */
 
 struct app;
 int logs_container(struct app *a, const struct opts *o, struct err *e);
@@ -19,8 +18,9 @@ int logs_stack(struct app *a, const struct opts *o, struct err *e);
 /* All that a task writes, until it has ended or `interrupt_fd` is readable (ERR_CANCELED): as it
  * is, or a line of JSON for each. */
 int logs_follow_task(struct app *a, const char *id, bool as_json, int interrupt_fd, struct err *e);
-/* What a task has written so far. EXIT_ERROR: some or all of it is missing, which was said. */
-int logs_show_task(struct app *a, const char *id, struct err *e);
+/* What a task has written so far, or with `o` what its logs_shared_flags select. EXIT_ERROR: some
+ * or all of it is missing, which was said. */
+int logs_show_task(struct app *a, const struct opts *o, const char *id, struct err *e);
 
 /* One line of a service's log, as the API gives it with details=1:
  *     [TIMESTAMP ]key=value,key=value message

@@ -276,10 +276,10 @@ int back_show_plan(struct migration *m, struct err *e)
     }
     if (spec_says(m->move, "State", "done"))
         changes_show(m);
-    (void)hosts_show(m, "Drops", "What the way back undoes on the hosts");
+    (void)hosts_show(m, "Drops", "What the rollback undoes on the hosts");
     (void)hosts_show(
         m, "Written",
-        "Written into Docker's volumes since the cut-over, and replaced by the way back");
+        "Written into Docker's volumes since the cut-over, and replaced by the rollback");
     const json_t *services = spec_get(m->move, "Swarm.Services");
     for (size_t i = 0; i < json_array_size(services); i++)
         if (!placement_is_possible(m->move, json_array_get(services, i)))
@@ -348,9 +348,9 @@ int back_run(struct migration *m, enum hosts_need need, struct err *e)
     int rv = start_tasks(m, stopped, misplaced, e);
     if (rv < 0)
         (void)err_wrap(e, "Docker is back, but does not run all that it ran; correct that %s",
-                       m->is_forced ? "in Docker, as the way back has ended"
-                                    : "and run `swarm migrate back` again, or with --force to "
-                                      "end the way back all the same");
+                       m->is_forced ? "in Docker, as the rollback has ended"
+                                    : "and run `swarm migrate rollback` again, or with --force to "
+                                      "end the rollback all the same");
     bool is_over = rv == 0 || m->is_forced;
     run(m, "tidy", json_pack("{sb sO}", "Keep", !is_over, "Mounts", mounts), HOSTS_ALL);
     report_kept_volumes(m, misplaced);
@@ -361,7 +361,7 @@ int back_run(struct migration *m, enum hosts_need need, struct err *e)
     if (json_object_size(m->lost) > 0)
         return err_set(e, ERR_IO,
                        "%zu of the hosts did not return to Docker: correct what the warnings "
-                       "name, and run `swarm migrate back` again",
+                       "name, and run `swarm migrate rollback` again",
                        json_object_size(m->lost));
     if (rv == 0 && json_array_size(misplaced) > 0)
         return err_set(e, ERR_PRECONDITION,

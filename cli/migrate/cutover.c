@@ -198,14 +198,14 @@ int cutover_run(struct migration *m, struct err *e)
     if ((is_new && pause_nodes(m, &why) < 0) || switch_over(m, vault, &why) < 0) {
         app_warn(m->app, "the cut-over failed: %s", why.msg);
         if (back_run(m, HOSTS_THAT_CAN, e) < 0)
-            return err_wrap(e, "the cut-over failed, and the way back is not complete");
+            return err_wrap(e, "the cut-over failed, and the rollback is not complete");
         return EXIT_ROLLED_BACK;
     }
     if (m->unlock_key[0] != '\0')
         rv = turn_on_autolock(m, e);
     if (rv < 0 || changes_begin(m, e) < 0 || hosts_note(m, "done", HOSTS_EVERY, e) < 0)
         return err_wrap(e, "all runs, but run `swarm migrate` again to complete the move");
-    hosts_say(m, "The swarm has moved. `swarm migrate back` returns to Docker; `swarm migrate "
+    hosts_say(m, "The swarm has moved. `swarm migrate rollback` returns to Docker; `swarm migrate "
                  "finish` deletes Docker's data.");
     return 0;
 }

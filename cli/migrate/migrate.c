@@ -256,7 +256,7 @@ static int check_all_have_moved(const struct migration *m, struct err *e)
     if (count_in_phase(m, "moved") == json_object_size(m->answers))
         return 0;
     return err_set(e, ERR_PRECONDITION,
-                   "some hosts have gone back to Docker: run `swarm migrate back`");
+                   "some hosts have gone back to Docker: run `swarm migrate rollback`");
 }
 
 static int migrate_cutover(struct app *a, const struct opts *o, struct err *e)
@@ -273,7 +273,7 @@ static int migrate_cutover(struct app *a, const struct opts *o, struct err *e)
     }
     if (spec_says(m.move, "State", "returning"))
         return err_set(e, ERR_PRECONDITION,
-                       "the way back is not complete: run `swarm migrate back`");
+                       "the rollback is not complete: run `swarm migrate rollback`");
     if (m.move != NULL) {
         if ((rv = survey_briefly(&m, o, e)) < 0)
             return rv;
@@ -441,7 +441,7 @@ static int migrate_finish(struct app *a, const struct opts *o, struct err *e)
         !spec_says(m.move, "State", "finishing"))
         return err_set(e, ERR_PRECONDITION,
                        "run this on one of Docker's managers, after `swarm migrate` or `swarm "
-                       "migrate back` has succeeded");
+                       "migrate rollback` has succeeded");
     if (!has_moved && (rv = read_move_or_this_host(&m, e)) < 0)
         return rv;
     if (survey_briefly(&m, o, e) < 0)
@@ -508,7 +508,7 @@ const struct command migrate_commands[] = {
     {"migrate", "prepare", "", 0, 0, false, prepare_flags, migrate_prepare, "Copy this host's images and volumes while Docker serves"},
     {"migrate", "listen", "", 0, 0, false, listen_flags, migrate_listen, "Let a manager reach this prepared host again after a reboot"},
     {"migrate", "cutover", "", 0, 0, false, cutover_flags, migrate_cutover, "Show the plan, ask, and take the Docker swarm over (the default command)"},
-    {"migrate", "back", "", 0, 0, false, back_flags, migrate_back, "Return to Docker, with the data written meanwhile"},
+    {"migrate", "rollback", "", 0, 0, false, back_flags, migrate_back, "Return to Docker, with the data written meanwhile"},
     {"migrate", "finish", "", 0, 0, false, finish_flags, migrate_finish, "Delete Docker's data, or cancel a migration while Docker serves"},
     {0},
 };

@@ -59,7 +59,7 @@ static void add_findings_of_swarm(struct migration *m, json_t *findings)
     if (m->unlock_key[0] != '\0')
         add(findings, "differs",
             json_string("autolock: the swarm gets a new unlock key. Keep Docker's too, from "
-                        "`docker swarm unlock-key`: the way back needs it"));
+                        "`docker swarm unlock-key`: a rollback needs it"));
 }
 
 static void add_findings_of_host(const json_t *host, const json_t *answer, json_t *findings)

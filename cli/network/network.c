@@ -122,7 +122,7 @@ static const struct flag rm_own[] = {
     {0},
 };
 static const struct flag probe_own[] = {
-    {"all", 0, FLAG_SWITCH, NULL, "Probe from every node to all others, instead of to at most 16",
+    {"all", 'a', FLAG_SWITCH, NULL, "Probe from every node to all others, instead of to at most 16",
      NULL},
     {0},
 };

@@ -41,6 +41,7 @@ const struct flag prune_flags[] = {
     {"filter", 0, FLAG_LIST, "filter",
      "Remove only what matches: label=, label!= or, except for volumes, until=24h", NULL},
     {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
+    {"yes", 'y', FLAG_SWITCH, NULL, "The same as --force", NULL},
     {0},
 };
 
@@ -190,7 +191,7 @@ static int prune_one_kind(struct app *a, const struct opts *o, enum kind kind, s
     int rv = read_filters(a, o, filters, e);
     if (rv < 0)
         return rv;
-    if (!opts_switch(o, "force") &&
+    if (!opts_switch(o, "force") && !opts_switch(o, "yes") &&
         !app_confirm(a, scope_of(kind, all || json_object_get(filters, "all") != NULL)))
         return 0;
     struct pruning p = {.app = a, .opts = o, .filters = filters};
@@ -410,7 +411,8 @@ static int prune_system(struct app *a, const struct opts *o, struct err *e)
         return err_set(e, ERR_INVALID, "--timeout is out of range: 1ms to 24 days");
     if (opts_switch(o, "all-nodes") || opts_is_set(o, "timeout"))
         p.timeout_ms = (int)(timeout_ns / 1000000);
-    if (!p.is_dry_run && !opts_switch(o, "force") && !confirm_system(a, o, filters))
+    if (!p.is_dry_run && !opts_switch(o, "force") && !opts_switch(o, "yes") &&
+        !confirm_system(a, o, filters))
         return 0;
     return prune_hosts(&p, e);
 }

@@ -7,6 +7,7 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/base/row.h"
+#include "cli/base/wait_flags.h"
 #include "cli/flags/user_text.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
@@ -176,6 +177,8 @@ static int renew_one(struct app *a, const struct opts *o, const char *host, stru
         if (c == NULL)
             return err_set(e, ERR_NOT_FOUND, "%s has lost its route or secret meanwhile", host);
         if (json_is_true(json_get(c, "Ordering"))) {
+            if (wait_check_deadline(a, "the order", e) < 0)
+                return err_wrap(e, "%s", host);
             usleep(POLL_US);
             continue;
         }
@@ -357,13 +360,11 @@ static const struct flag *const acme_flags[] = {acme_own, NULL};
 static const struct flag *const add_flags[] = {force_own, add_own, NULL};
 static const struct flag *const force_flags[] = {force_own, NULL};
 static const struct flag *const list_flags[] = {list_own, format_flags, NULL};
-static const struct flag *const renew_flags[] = {renew_own, NULL};
+static const struct flag *const renew_flags[] = {renew_own, wait_timeout_flags, NULL};
 
 const struct command certificate_commands[] = {
     {"certificate", "acme", "", 0, 0, false, acme_flags, acme,
      "Show or change how certificates are ordered"},
-    {"certificate", "add", "NAME FILE|- [FILE...]", 2, ARGS_ANY, false, add_flags, add,
-     "Add or replace your own certificate, from PEM files with its chain and key"},
     {"certificate", "ls", "", 0, 0, false, list_flags, list,
      "List the certificates of host names, and what is wrong with them"},
     {"certificate", "renew", "HOST [HOST...]", 1, ARGS_ANY, false, renew_flags, renew,
@@ -372,5 +373,7 @@ const struct command certificate_commands[] = {
      "Remove your own certificates"},
     {"certificate", "root", "", 0, 0, false, NULL, root,
      "Print the root certificate of the local CA, for clients to trust"},
+    {"certificate", "set", "NAME FILE|- [FILE...]", 2, ARGS_ANY, false, add_flags, add,
+     "Add or replace your own certificate, from PEM files with its chain and key"},
     {0},
 };

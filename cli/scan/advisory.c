@@ -44,11 +44,15 @@ static json_t *manager_row(const json_t *manager)
     return row;
 }
 
+/* Scripts keep the released value. For a reader, a standby is a volume's copy. */
+#define SHOWN_STATUS "{{if eq .Status \"standby\"}}ready{{else}}{{.Status}}{{end}}"
+
 /* EXIT_ERROR if a manager has failed. */
 static int print_managers(struct app *a, const struct opts *o, const json_t *answer, struct err *e)
 {
     static const struct column columns[] = {{"Hostname", "MANAGER", true},
-                                            {"Status", "STATUS", true},
+                                            {"Status", "STATUS", false},
+                                            {SHOWN_STATUS, NULL, true},
                                             {"Updated", "UPDATED", true},
                                             {"Size", "SIZE", true},
                                             {"Ecosystems", "ECOSYSTEMS", true},

@@ -7,6 +7,8 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/base/row.h"
+#include "cli/base/wait_flags.h"
+#include "cli/logs/logs.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -157,30 +159,38 @@ static int job_resume(struct app *a, const struct opts *o, struct err *e)
     return app_for_each_arg(a, o, resume_one);
 }
 
+static int stop_one(struct app *a, const struct opts *o, const char *name, struct err *e)
+{
+    (void)o;
+    return post(a, "/swarm.v1/jobs/%s/stop", name, e);
+}
+
 static int job_stop(struct app *a, const struct opts *o, struct err *e)
 {
-    return post(a, "/swarm.v1/jobs/%s/stop", o->args[0], e);
+    (void)e;
+    return app_for_each_arg(a, o, stop_one);
 }
 
 /* clang-format off */
 static const struct flag quiet_flags[] = {
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only show names", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display names", NULL},
     {0}};
 static const struct flag detach_flags[] = {
     {"detach", 'd', FLAG_SWITCH, NULL, "Print the run's number, and do not wait for it", NULL},
     {0}};
 static const struct flag *const ls_flags[] = {format_flags, quiet_flags, NULL};
 static const struct flag *const history_flags[] = {format_flags, NULL};
-static const struct flag *const run_flags[] = {detach_flags, NULL};
+static const struct flag *const run_flags[] = {detach_flags, wait_timeout_flags, NULL};
+static const struct flag *const logs_flags[] = {logs_shared_flags, NULL};
 
 const struct command job_commands[] = {
     {"job", "history", "JOB", 1, 1, false, history_flags, job_history, "List the last runs of a scheduled job"},
-    {"job", "logs", "JOB [RUN]", 1, 2, false, NULL, job_logs, "Show the output of a run, by default of the last one"},
+    {"job", "logs", "JOB [RUN]", 1, 2, false, logs_flags, job_logs, "Show the output of a run, by default of the last one"},
     {"job", "ls", "", 0, 0, false, ls_flags, job_ls, "List scheduled jobs, with their last and next run"},
     {"job", "pause", "JOB [JOB...]", 1, ARGS_ANY, false, NULL, job_pause, "Start no more runs by the schedule, also after a deploy"},
     {"job", "resume", "JOB [JOB...]", 1, ARGS_ANY, false, NULL, job_resume, "Follow the schedule again, from its next due time"},
     {"job", "run", "JOB", 1, 1, false, run_flags, job_run, "Run a scheduled job now, show its output, and exit with its code"},
-    {"job", "stop", "JOB", 1, 1, false, NULL, job_stop, "Stop the runs that are under way; the schedule goes on"},
+    {"job", "stop", "JOB [JOB...]", 1, ARGS_ANY, false, NULL, job_stop, "Stop the runs that are under way; the schedule goes on"},
     {0},
 };
 /* clang-format on */

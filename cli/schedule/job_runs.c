@@ -1,7 +1,11 @@
 /* job_runs.c - `job run` and `job logs`: the output of one run, task after task. */
+#include <errno.h>
+#include <sys/timerfd.h>
+
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
+#include "cli/base/wait_flags.h"
 #include "cli/logs/logs.h"
 #include "cli/schedule/job.h"
 #include "cli/spec/edit/spec.h"
@@ -24,17 +28,25 @@ static json_t *find_run(const json_t *job, long long number)
     return found;
 }
 
-/* With a heading if it is one of several. */
-static int show_task(struct app *a, const json_t *run, const json_t *task, bool follows,
-                     struct err *e)
+/* Only if the task is one of several. */
+static void print_heading(struct app *a, const json_t *run, const char *id)
 {
-    const char *id = spec_text(task, "ID");
     if (json_array_size(json_get(run, "Tasks")) > 1) {
         CLEANUP(freep) char *shown = app_escaped(id);
         (void)fflush(a->out);
         (void)fprintf(a->err, "==> task %s <==\n", shown);
     }
-    return follows ? logs_follow_task(a, id, false, -1, e) : logs_show_task(a, id, e);
+}
+
+/* Until the task ends, or --timeout passes. */
+static int follow_task(struct app *a, const char *id, struct err *e)
+{
+    const struct itimerspec at = {
+        .it_value = {.tv_sec = a->deadline_ms / 1000, .tv_nsec = a->deadline_ms % 1000 * 1000000}};
+    CLEANUP(closep) int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    if (timer < 0 || timerfd_settime(timer, TFD_TIMER_ABSTIME, &at, NULL) < 0) /* 0: never */
+        return err_errno(e, errno, "set a timer");
+    return logs_follow_task(a, id, false, timer, e);
 }
 
 int job_logs(struct app *a, const struct opts *o, struct err *e)
@@ -58,7 +70,10 @@ int job_logs(struct app *a, const struct opts *o, struct err *e)
         if (!json_is_true(json_get(task, "HasContainer")))
             continue;
         n_shown++;
-        int rv = show_task(a, run, task, false, e);
+        print_heading(a, run, spec_text(task, "ID"));
+        int rv = logs_show_task(a, o, spec_text(task, "ID"), e);
+        if (rv == ERR_INVALID)
+            return rv;
         if (rv < 0)
             app_report(a, e);
         code = rv != 0 ? EXIT_ERROR : code;
@@ -89,7 +104,8 @@ static void show_news(struct app *a, const json_t *run, bool has_ended, json_t *
             continue;
         if (has_started) {
             json_object_set_new(told, id, json_true());
-            if (show_task(a, run, task, !has_ended, &e) < 0)
+            print_heading(a, run, id);
+            if ((has_ended ? logs_show_task(a, NULL, id, &e) : follow_task(a, id, &e)) < 0)
                 app_warn(a, "the output is incomplete: %s", e.msg);
         } else if (spec_says(task, "State", "pending") && why != NULL && !json_equal(why, before)) {
             json_object_set(told, id, why);
@@ -128,6 +144,8 @@ static int await_run(struct app *a, const char *name, long long number, struct e
                 return exit_code_of(a, name, run);
             heard_ms = app_monotonic_ms();
         }
+        if (wait_check_deadline(a, "the run", e) < 0)
+            return e->code;
         (void)client_pause(a->client, rv == 0 ? POLL_MS : RETRY_MS);
     }
 }

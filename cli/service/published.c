@@ -180,7 +180,7 @@ static void print_addresses(FILE *f, const char *subject, const json_t *entry, e
                  "0.0.0.0:%lld in its container, and allows this machine",
                  spec_number(entry, "TargetPort"));
     if (reach == REACH_NONE)
-        buf_adds(&line, " but does not answer this machine: check the route and the firewalls");
+        buf_adds(&line, " but does not answer this machine: check the IP route and the firewalls");
     CLEANUP(freep) char *text = app_escaped(buf_str(&line));
     terminal_print_wrapped(f, "", "  ", text);
 }

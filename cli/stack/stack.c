@@ -196,7 +196,7 @@ static int stack_ls(struct app *a, const struct opts *o, struct err *e)
         json_array_append_new(rows, json_pack("{ss so}", "Name", name, "Services",
                                               json_sprintf("%lld", json_integer_value(v))));
     compose_sort(rows, "Name");
-    return format_rows(a, o, false, columns, rows, e);
+    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
 }
 
 static int nothing_found(const char *stack, struct err *e)
@@ -250,8 +250,8 @@ static int stack_history(struct app *a, const struct opts *o, struct err *e)
         return rv == ERR_NOT_FOUND ? pipeline_need_managers(&(struct pipeline){0}, e) : rv;
     if (json_array_size(rows) == 0)
         return err_set(e, ERR_NOT_FOUND,
-                       "stack %s has no history: `%s stack deploy` records the first revision",
-                       o->args[0], a->prog);
+                       "stack %s has no revisions: `%s stack deploy` records the first", o->args[0],
+                       a->prog);
     json_array_foreach(rows, i, row) {
         spec_set(row, "Revision",
                  json_sprintf("%lld", json_integer_value(json_get(row, "Revision"))));
@@ -418,6 +418,10 @@ static const struct flag rm_own[] = {
     {"timeout", 0, FLAG_TEXT, "duration", "Wait, for at most this time (exit code 9)", NULL},
     {0},
 };
+static const struct flag ls_own[] = {
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display names", NULL},
+    {0},
+};
 static const struct flag services_own[] = {
     {"filter", 'f', FLAG_LIST, "filter", "Filter by id=, label=, mode= or name=", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
@@ -431,7 +435,8 @@ static const struct flag *const stored_flags[] = {stored_own, NULL};
 static const struct flag *const life_flags[] = {pipeline_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, json_flag, NULL};
 static const struct flag *const run_flags[] = {run_own, login_flag, json_summary_flag, NULL};
-static const struct flag *const ls_flags[] = {format_flags, NULL};
+static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
+static const struct flag *const history_flags[] = {format_flags, NULL};
 static const struct flag *const ps_flags[] = {task_list_flags, format_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, json_summary_flag, NULL};
 static const struct flag *const services_flags[] = {services_own, format_flags, NULL};
@@ -441,7 +446,7 @@ const struct command stack_commands[] = {
     {"stack", "config", "", 0, 0, false, config_flags, stack_config, "Print the Compose files, merged and interpolated"},
     {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Create or update a stack and wait for it; STACK defaults to the file's name: key"},
     {"stack", "file", "STACK[@REVISION] [FILE]", 1, 2, false, stored_flags, stack_file, "Print the Compose files that a stack was deployed from, or one of its stored files"},
-    {"stack", "history", "STACK", 1, 1, false, ls_flags, stack_history, "List the revisions of a stack"},
+    {"stack", "history", "STACK", 1, 1, false, history_flags, stack_history, "List the revisions of a stack"},
     {"stack", "logs", "STACK", 1, 1, false, logs_flags, logs_stack, "Show the interleaved logs of a stack's services"},
     {"stack", "ls", "", 0, 0, false, ls_flags, stack_ls, "List stacks"},
     {"stack", "plan", "[STACK]", 0, 1, false, plan_flags, stack_plan, "Show what `stack deploy` would change, why, and where tasks would go"},

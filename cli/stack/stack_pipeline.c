@@ -28,7 +28,7 @@ const struct flag pipeline_flags[] = {
     {"detach", 'd', FLAG_SWITCH, NULL, "Wait only where depends_on requires it", NULL},
     {"json", 0, FLAG_SWITCH, NULL, "Print one JSON line for each event, then a summary", NULL},
     {"lease", 0, FLAG_TEXT, "duration", "Time until the deploy lock expires if this command dies (default 10s)", "10s"},
-    {"message", 'm', FLAG_TEXT, "string", "Note for the history and for waiting deploys, such as a commit or a link", ""},
+    {"message", 'm', FLAG_TEXT, "string", "Note for the revision and for waiting deploys, such as a commit or a link", ""},
     {"on-conflict", 0, FLAG_TEXT, "string", "If another deploy holds the lock: wait, supersede or fail (default wait)", "wait"},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     RERUN_FLAG,
@@ -274,7 +274,7 @@ static void end_turn(struct pipeline *p)
     query_add(&q, "outcome", p->result);
     if (client_json(p->a->client, "DELETE", query_path(&q), NULL, NULL, &e) == 0)
         return;
-    (void)err_wrap(&e, "warning: the history of stack %s may not record the outcome", p->stack);
+    (void)err_wrap(&e, "warning: the revision of stack %s may not record the outcome", p->stack);
     app_report(p->a, &e);
 }
 

@@ -45,7 +45,7 @@ static int check_unused(const char *dir, struct err *e)
     for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
         CLEANUP(freep) char *path = xasprintf("%s/%s", dir, files[i]);
         if (access(path, F_OK) == 0)
-            return err_set(e, ERR_EXISTS, "%s already exists: choose another --out", path);
+            return err_set(e, ERR_EXISTS, "%s already exists: choose another --output", path);
     }
     return 0;
 }
@@ -59,7 +59,7 @@ static int write_pem(const char *dir, const char *file, const char *pem, mode_t 
 /* The key first: where nothing can be written, no certificate is made. */
 static int create_with(struct app *a, const struct opts *o, const char *key, struct err *e)
 {
-    const char *name = o->args[0], *dir = opts_is_set(o, "out") ? opts_text(o, "out") : name;
+    const char *name = o->args[0], *dir = opts_is_set(o, "output") ? opts_text(o, "output") : name;
     CLEANUP(json_decrefp) json_t *body = NULL;
     CLEANUP(json_decrefp) json_t *answer = NULL;
     if (make_body(o, key, &body, e) < 0 || check_unused(dir, e) < 0)
@@ -150,7 +150,7 @@ static int cert_revoke(struct app *a, const struct opts *o, struct err *e)
 
 static const struct flag create_own[] = {
     {"role", 0, FLAG_TEXT, "role", "Role of the client: admin, deploy or read", NULL},
-    {"out", 'o', FLAG_TEXT, "directory",
+    {"output", 'o', FLAG_TEXT, "directory",
      "Directory for ca.pem, cert.pem and key.pem (default ./NAME)", NULL},
     {"expiry", 0, FLAG_TEXT, "duration", "Validity period (default 8760h, one year)", "8760h"},
     {0},

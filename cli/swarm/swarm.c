@@ -9,6 +9,7 @@
 #include "cli/base/prompt.h"
 #include "cli/base/query.h"
 #include "cli/base/summary.h"
+#include "cli/base/wait_flags.h"
 #include "cli/health/doctor.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/swarm/swarm_ca.h"
@@ -453,7 +454,9 @@ static const struct flag ca_own[] = {
     {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait until every node has a new certificate", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {"rotate", 0, FLAG_SWITCH, NULL,
-     "Rotate the root CA; changes the join tokens and revokes all client certificates", NULL},
+     "Rotate the root CA; changes the join tokens, and revokes all client certificates and API "
+     "tokens",
+     NULL},
     {0},
 };
 static const struct flag *const init_flags[] = {node_own, init_own, spec_own, NULL};
@@ -461,7 +464,7 @@ static const struct flag *const join_flags[] = {node_own, join_own, NULL};
 static const struct flag *const leave_flags[] = {leave_own, NULL};
 static const struct flag *const rotate_flags[] = {rotate_own, NULL};
 static const struct flag *const update_flags[] = {spec_own, NULL};
-static const struct flag *const ca_flags[] = {ca_own, summary_flags, NULL};
+static const struct flag *const ca_flags[] = {ca_own, wait_timeout_flags, summary_flags, NULL};
 
 const struct command swarm_commands[] = {
     /* clang-format off */

@@ -8,6 +8,7 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/summary.h"
+#include "cli/base/wait_flags.h"
 #include "cli/spec/edit/spec.h"
 #include "common/buf.h"
 #include "common/crypto/x509.h"
@@ -154,6 +155,9 @@ int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
             (void)err_wrap(e, "the rotation continues in the background");
         } else if (is_over) {
             swarm_ca_print_root(a, spec_text(swarm, "TLSInfo.TrustRoot"));
+        } else if (wait_check_deadline(a, "the rotation", e) < 0) {
+            rv = e->code;
+            break;
         } else {
             if (!quiet)
                 show(a, swarm, &shown);

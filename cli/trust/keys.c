@@ -51,7 +51,7 @@ int trust_keys_ls(struct app *a, const struct opts *o, struct err *e)
             row_set(row, "Fingerprint", fingerprint);
         row_set(row, "Expires", spec_text(json_array_get(keys_of(answer), i), "expires"));
     }
-    return format_rows(a, o, false, columns, json_get(answer, "Keys"), e);
+    return format_rows(a, o, opts_switch(o, "quiet"), columns, json_get(answer, "Keys"), e);
 }
 
 static int append_key(json_t *keys, const char *name, const char *path, struct err *e)

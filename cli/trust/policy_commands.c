@@ -244,10 +244,10 @@ static const struct flag *const show_all[] = {stack_own, format_object_flags, NU
 
 const struct command policy_commands[] = {
     {"policy", "check", "", 0, 0, false, check_all, run_check, "List the services that break an admission rule (exit code 5 if it is enforced)"},
+    {"policy", "inspect", "", 0, 0, false, show_all, run_show, "Print an admission policy"},
     {"policy", "ls", "", 0, 0, false, ls_all, run_ls, "List the admission rules of the swarm and its stacks"},
     {"policy", "rm", "", 0, 0, false, rm_all, run_rm, "Remove an admission policy"},
     {"policy", "set", "FILE", 1, 1, false, set_all, run_set, "Set an admission policy from a YAML or JSON file, or - for standard input"},
-    {"policy", "show", "", 0, 0, false, show_all, run_show, "Print an admission policy"},
     {0},
 };
 /* clang-format on */

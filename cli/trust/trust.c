@@ -16,6 +16,7 @@ static const struct flag check_own[] = {
 };
 static const struct flag keys_own[] = {
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate fingerprints", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display names", NULL},
     {0},
 };
 static const struct flag rotate_own[] = {
@@ -37,13 +38,13 @@ const struct command trust_commands[] = {
     {"trust", "add-key", "NAME FILE", 2, 2, false, NULL, trust_keys_add, "Add a public key to the image policy"},
     {"trust", "attach", "PAYLOAD SIGNATURE", 2, 2, false, NULL, signature_attach, "Store a signature of a file from `trust payload` in the swarm"},
     {"trust", "check", "[IMAGE...]", 0, ARGS_ANY, false, check_flags, policy_check, "List the services that fail the image policy, or check images (exit code 5)"},
+    {"trust", "inspect", "", 0, 0, false, show_flags, policy_show, "Print the image policy"},
     {"trust", "keys", "", 0, 0, false, keys_flags, trust_keys_ls, "List the keys of the image policy"},
     {"trust", "payload", "IMAGE", 1, 1, false, NULL, signature_payload, "Print what to sign with `cosign sign-blob`, for `trust attach`"},
     {"trust", "revoke-key", "NAME|FINGERPRINT", 1, 1, false, revoke_flags, trust_keys_revoke, "Revoke keys, so that their signatures no longer count"},
     {"trust", "rm", "", 0, 0, false, NULL, policy_rm, "Remove the image policy"},
     {"trust", "rotate-key", "NAME FILE", 2, 2, false, rotate_flags, trust_keys_rotate, "Add a new public key under the name of an existing one"},
     {"trust", "set", "FILE", 1, 1, false, set_flags, policy_set, "Set the image policy from a YAML or JSON file, or - for standard input"},
-    {"trust", "show", "", 0, 0, false, show_flags, policy_show, "Print the image policy"},
     {0},
 };
 /* clang-format on */

@@ -201,6 +201,8 @@ static int upgrade(struct app *a, const struct opts *o, struct err *e)
         return err_set(e, ERR_INVALID, "--timeout must be a duration, such as 30m");
     if (opts_switch(o, "cancel") && o->n_args > 0)
         return err_set(e, ERR_INVALID, "--cancel takes no files");
+    if (opts_switch(o, "detach") && o->n_args == 0)
+        return err_set(e, ERR_INVALID, "--detach needs the packages or tarballs");
     if (opts_switch(o, "cancel"))
         return client_json(a->client, "DELETE", PATH, NULL, NULL, e);
     int rv = app_get(a, PATH, &last, e);
@@ -212,12 +214,17 @@ static int upgrade(struct app *a, const struct opts *o, struct err *e)
         return e->code;
     if (spec_says(last, "State", "none"))
         return err_set(e, ERR_INVALID, "no upgrade has begun: name its packages or tarballs");
+    if (opts_switch(o, "detach")) {
+        app_print_line(a, "The upgrade has begun. `swarm upgrade` follows it.");
+        return 0;
+    }
     return follow(a, spec_text(last, "ID"),
                   timeout_ns > 0 ? a->began_ms + timeout_ns / (int64_t)MS_NS : 0, e);
 }
 
 static const struct flag own[] = {
     {"cancel", 0, FLAG_SWITCH, NULL, "Upgrade no further node; one that has begun finishes", NULL},
+    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait once the upgrade has begun", NULL},
     {"timeout", 0, FLAG_TEXT, "duration",
      "Stop waiting after this time, with exit code 9 (default 0: never)", "0s"},
     {0},

@@ -9,6 +9,7 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/base/wait_flags.h"
 #include "cli/prune/prune.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
@@ -199,7 +200,7 @@ static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp) json_t *answer = NULL;
     if (opts_is_set(o, "all") || opts_is_set(o, "filter"))
         return err_set(e, ERR_INVALID, "--superseded cannot be combined with --all or --filter");
-    if (!opts_switch(o, "force") &&
+    if (!opts_switch(o, "force") && !opts_switch(o, "yes") &&
         !app_confirm(a, "the copies that moves have left behind on all nodes"))
         return 0;
     int rv = app_get(a, "/swarm.v1/volumes", &answer, e);
@@ -289,7 +290,7 @@ static const struct flag *const backup_flags[] = {volume_backup_flags, NULL};
 static const struct flag *const create_flags[] = {create_own, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const ls_flags[] = {volume_list_flags, format_flags, NULL};
-static const struct flag *const move_flags[] = {volume_move_flags, NULL};
+static const struct flag *const move_flags[] = {volume_move_flags, wait_timeout_flags, NULL};
 static const struct flag *const pruning_flags[] = {prune_own, prune_flags, NULL};
 static const struct flag *const release_flags[] = {volume_release_flags, NULL};
 static const struct flag *const restore_flags[] = {volume_restore_flags, NULL};

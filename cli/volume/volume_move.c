@@ -7,6 +7,7 @@
 #include "cli/base/client.h"
 #include "cli/base/outage.h"
 #include "cli/base/query.h"
+#include "cli/base/wait_flags.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/volume/volume.h"
 #include "common/json.h"
@@ -120,13 +121,15 @@ static int wait_for_move(struct app *a, const struct opts *o, const char *from, 
         CLEANUP(json_decrefp) json_t *answer = NULL;
         int rv = app_getf(a, "/swarm.v1/volumes/%s", o->args[0], &answer, e);
         int64_t now_ms = app_monotonic_ms();
-        if (outage_is_borne(&outage, a, rv, e, now_ms))
+        if (!outage_is_borne(&outage, a, rv, e, now_ms)) {
+            rv = rv < 0 ? rv : volume_move_outcome(a, answer, o->args[0], from, to, e);
+            if (rv <= 0)
+                return rv;
+        }
+        if (wait_check_deadline(a, "the move", e) < 0)
+            return e->code;
+        if (outage.is_on)
             continue;
-        if (rv < 0)
-            return rv;
-        rv = volume_move_outcome(a, answer, o->args[0], from, to, e);
-        if (rv <= 0)
-            return rv;
         const json_t *source = copy_on(answer, from);
         if (opts_switch(o, "quiet") || spec_says(source, "Move.Message", told) ||
             (spec_says(source, "Move.Step", step) && now_ms - told_ms < PROGRESS_MS))

@@ -114,7 +114,7 @@ static int check_last_is_clear(const struct store *s, const Network *network, st
     struct cidr routed;
     for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
         if (host_networks_find(n->o->description, last, &routed))
-            return err_set(e, ERR_LIMIT, "nodes have routes to all free subnets of the pools");
+            return err_set(e, ERR_LIMIT, "nodes have IP routes to all free subnets of the pools");
     return 0;
 }
 

@@ -223,8 +223,8 @@ int ca_find_node(const struct store *store, struct id node_id, const struct node
     const struct node *node = store_node(store, node_id);
     if (cluster != NULL && is_revoked(cluster, node_id))
         return err_set(e, ERR_DENIED,
-                       "node %s was removed from the swarm and its certificate revoked: leave, and "
-                       "join again with a token",
+                       "node %s was removed from the swarm and its certificate revoked: it leaves "
+                       "by itself, and can then join again with a token",
                        id_text(node_id).s);
     if (node == NULL)
         return err_set(

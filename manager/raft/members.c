@@ -285,7 +285,7 @@ static bool is_handing_over(const struct raft_node *n, uint64_t raft_id)
 static void on_member_timer(struct timer *t)
 {
     static const char *const words[] = {
-        [MEMBER_ADD] = "joins as spare",     [MEMBER_TO_STANDBY] = "becomes standby",
+        [MEMBER_ADD] = "joins as spare",     [MEMBER_TO_STANDBY] = "becomes non-voter",
         [MEMBER_TO_VOTER] = "becomes voter", [MEMBER_TO_SPARE] = "becomes spare",
         [MEMBER_REMOVE] = "leaves",          [MEMBER_TRANSFER] = "becomes leader",
     };

@@ -134,7 +134,7 @@ static void find_missing(const json_t *container, const char *list, const char *
             access(path, F_OK) < 0 && errno == ENOENT)
             findings_add(
                 findings, "blocks",
-                "container %s could not start again, because %s no longer exists; put it back",
+                "container %s could not start again, because %s no longer exists; restore it",
                 objects_container_name(container), path);
     }
 }

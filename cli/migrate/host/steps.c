@@ -92,7 +92,7 @@ int steps_run(const json_t *request, json_t *result, struct err *e)
                    ? 0
                    : err_set(e, ERR_PRECONDITION,
                              "it is in the phase \"%s\", where it cannot %s: run `swarm migrate "
-                             "back` on a manager",
+                             "rollback` on a manager",
                              phase, name);
     }
     return err_set(e, ERR_UNIMPLEMENTED, "it has no step \"%s\": install one release on all hosts",

@@ -260,7 +260,7 @@ static int check_renewal(const struct request *q, const HostCertificate *o, stru
         return err_set(e, ERR_NOT_FOUND, "no route or secret has the host %.253s", q->word);
     if (o->source == HOST_CERTIFICATE__SOURCE__OWN)
         return err_set(e, ERR_PRECONDITION,
-                       "%s has your own certificate: replace it with `swarm certificate add %s "
+                       "%s has your own certificate: replace it with `swarm certificate set %s "
                        "FILE`",
                        q->word, o->own);
     if (o->source != HOST_CERTIFICATE__SOURCE__ACME)

@@ -33,7 +33,7 @@ static void describe(struct certificate_status *status, const HostCertificate *o
     }
     CLEANUP(freep)
     char *replace =
-        xasprintf("replace it with `swarm certificate add %s FILE`, or remove it", o->own);
+        xasprintf("replace it with `swarm certificate set %s FILE`, or remove it", o->own);
     if (o->source == HOST_CERTIFICATE__SOURCE__OWN)
         cause = replace;
     (void)snprintf(status->problem, sizeof(status->problem),
@@ -58,12 +58,12 @@ struct certificate_status certificate_status(const struct store *s, const char *
     if (status.problem[0] == '\0' && o->secret_needs_acme && cause[0] != '\0')
         (void)snprintf(status.problem, sizeof(status.problem),
                        "has a secret that may not hold the certificate %s (see `swarm certificate "
-                       "add --secret`), and none can be ordered for it: %s",
+                       "set --secret`), and none can be ordered for it: %s",
                        o->own, cause);
     if (!is_acme && !is_own && o->expired_own[0] != '\0')
         (void)snprintf(status.problem, sizeof(status.problem),
                        "has a certificate of the local CA, because yours has expired: replace it "
-                       "with `swarm certificate add %s FILE`, or remove it",
+                       "with `swarm certificate set %s FILE`, or remove it",
                        o->expired_own);
     if (is_acme && o->obstacle[0] == '\0' && o->node_id.len == 0) {
         CLEANUP(record_freep) AcmeAccount *a = acme_account_read(s);

@@ -233,7 +233,7 @@ secrets:
     await main.getByLabel("Registry", { exact: true }).fill(setup.repository.split("/")[0]);
     await main.getByLabel("User").fill(setup.login.username);
     await main.getByLabel("Password").fill(setup.login.password);
-    await main.getByLabel("Note for the history").fill(setup.hostile);
+    await main.getByLabel("Note for the revision").fill(setup.hostile);
     await main.getByLabel("Compose file").fill(file(1));
     await visit.click("Plan");
     await main.getByRole("listitem").filter({ hasText: /Create.*shop_web.*tasks: 1 on/ }).waitFor();

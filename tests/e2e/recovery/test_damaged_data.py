@@ -150,7 +150,7 @@ def test_one_of_three_rebuilds_its_log_but_only_once_the_others_have_a_quorum(ow
     assert digests(copy / "raft") == evidence
 
     def steps():
-        return re.findall(f"server {new} (joins as spare|becomes standby|becomes voter)",
+        return re.findall(f"server {new} (joins as spare|becomes non-voter|becomes voter)",
                           "".join(log_of(lab, host) for host in HOSTS))
     wait_until(lambda: len(set(steps())) == 3 and all_reachable(lab), 20, "it enters as a non-voter, then votes")
     gone = next(host for host in (leader(lab, HOSTS), "h1") if host in ("h1", "h2"))

@@ -120,7 +120,7 @@ def ci(swarm, request):
     yield made
     made.stack("rm", made.name)
     assert [made.names(kind) for kind in ("service", "secret", "config", "network")] == [[]] * 4
-    assert "has no history" in made.stack("history", made.name, code=1)
+    assert "has no revisions" in made.stack("history", made.name, code=1)
 
 
 SHOP = """

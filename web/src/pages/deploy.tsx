@@ -172,7 +172,7 @@ export function DeployPage({ stack, source }: { stack?: string; source?: Source 
                         <Uploads uploads={uploads} onChange={(next) => { setUploads(next); onEdit(); }} />
                     </details>
                     <RegistryLogin><Field label="Registry"><input name="registry" placeholder="docker.io" autocapitalize="off" /></Field></RegistryLogin>
-                    <Field label="Note for the history"><input name="message" /></Field>
+                    <Field label="Note for the revision"><input name="message" /></Field>
                     <div class="spread">
                         <label class="inline"><input type="checkbox" name="prune" />Remove what the file no longer has</label>
                         <button type="submit" class={plan === undefined ? "primary" : undefined} aria-disabled={isApplying}>Plan</button>

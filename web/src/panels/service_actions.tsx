@@ -102,7 +102,7 @@ export function ServiceActions({ service }: { service: Service }) {
                 </FormButton>
             )}
             <FormButton label="Remove" look="danger" title={`Remove ${name}?`} action={() => remove(service)}>
-                <p>Its tasks stop, and its logs and history are lost. Its volumes stay.</p>
+                <p>Its tasks stop, and its logs, revisions and history are lost. Its volumes stay.</p>
             </FormButton>
         </>
     );

@@ -160,7 +160,7 @@ int websocket_check(const struct http_request *r, struct err *e)
     if (!http_wants_upgrade(r) || !http_header_has_token(&r->headers, "Upgrade", "websocket") ||
         !http_header_has_token(&r->headers, "Sec-WebSocket-Version", "13") || key == NULL ||
         strlen(key) != KEY_CHARS || !base64_is_strict(key) || r->has_body)
-        return err_set(e, ERR_INVALID, "this route needs a WebSocket handshake, of version 13");
+        return err_set(e, ERR_INVALID, "this endpoint needs a WebSocket handshake, of version 13");
     return 0;
 }
 

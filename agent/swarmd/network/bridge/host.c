@@ -151,7 +151,7 @@ int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *
         taken[n++] = subnet_of(host_aliases[0], 16);
     if (!subnet_choose(taken, n, ret))
         return err_set(e, ERR_EXISTS,
-                       "every default subnet overlaps with an address or route of this host: "
+                       "every default subnet overlaps with an address or IP route of this host: "
                        "configure one");
     return 0;
 }

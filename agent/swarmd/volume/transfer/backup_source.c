@@ -84,10 +84,11 @@ static int open_bind(const struct backup_source *s, char **ret_path, struct err 
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", s->dir);
     if (s->pid != 0 && !is_what_the_task_sees(s, &st))
-        return err_set(e, ERR_IO,
-                       "%s is no longer the directory that the task has mounted: put that back, or "
-                       "restart the task",
-                       s->dir);
+        return err_set(
+            e, ERR_IO,
+            "%s is no longer the directory that the task has mounted: move that back, or "
+            "restart the task",
+            s->dir);
     if (s->pid == 0 && strcmp(real, s->dir) != 0)
         return err_set(e, ERR_INVALID,
                        "its path has a symbolic link, which is followed only while its task runs");

@@ -502,7 +502,7 @@ START_TEST(an_own_certificate_comes_first_and_many_are_sent_in_parts)
     given_wait(g, 200);
     ck_assert(seen.notes == 3 && seen.certificates == 20 && !seen.has_more);
     when_days_pass(70);
-    then_status("n7.example.com", "replace it with `swarm certificate add mine FILE`");
+    then_status("n7.example.com", "replace it with `swarm certificate set mine FILE`");
     when_days_pass(21);
     then_status("n7.example.com", "own expired");
     ck_assert_uint_eq(seen.questions, 0); /* nobody has asked for a public CA */
