@@ -34,8 +34,9 @@ struct task_book {
 
 struct cell_book {
     lately is_used, is_out, is_excused;
-    bool is_taken;      /* and nothing has served in it since */
-    uint64_t failed_in; /* the service's `attempt` in which a task that it made failed here */
+    lately is_passed_over; /* by a global update: its node is paused, drained or down */
+    bool is_taken;         /* and nothing has served in it since */
+    uint64_t failed_in;    /* the service's `attempt` in which a task that it made failed here */
 };
 
 /* A cell in this state. "New" is of the present spec. */
@@ -120,8 +121,12 @@ static void add_cells(struct look *l)
     for (uint64_t slot = 1; !spec_is_global(spec) && slot <= UPDATES_REPLICAS_MAX; slot++)
         add_cell(l, slot, (struct id){0}, false);
     for (const struct node *n = store_next_node(l->s, NULL); spec_is_global(spec) && n != NULL;
-         n = store_next_node(l->s, n))
+         n = store_next_node(l->s, n)) {
         add_cell(l, 0, n->id, takes_tasks(n) && spec->task->placement->n_constraints == 0);
+        note(&l->cells[l->n - 1].book->is_passed_over,
+             n->o->state == NODE__STATE__DOWN ||
+                 n->o->spec->availability != NODE_SPEC__AVAILABILITY__ACTIVE);
+    }
 }
 
 /* NULL: its node is gone. */
@@ -368,7 +373,8 @@ static void judge_pairs(const struct look *l)
     for (const struct cell_now *c = l->cells; c < l->cells + l->n; c++) {
         made += pairs(c);
         only_where_out &= !(pairs(c) && c->is_served_to_stay);
-        bool is_coming = c->counts && c->new_is_coming && c->old_staying > 0;
+        bool is_coming =
+            c->new_is_coming && c->old_staying > 0 && !ever(l->u, c->book->is_passed_over);
         coming += is_coming;
         waiting += is_coming && !pairs(c) && c->new_is_held && c->served_lately > 0;
         begun += c->counts && (pairs(c) || c->had_new);

@@ -60,6 +60,21 @@ static enum cell_want want_of(enum node_fit fit)
     }
 }
 
+/* A silent node soon answers or is down. Until then a replacement that has begun there keeps its
+ * share of the parallelism, and the update does not complete. */
+static void count_silent(struct update *u, const struct cell *cell)
+{
+    const struct task *newest = cell->n > 0 ? cell->tasks[cell->n - 1] : NULL;
+    if (newest == NULL || newest->spec != cell->svc->spec || !rollout_is_under_way(cell->svc->o))
+        return;
+    u->on_trial += task_is_live(newest);
+    if (task_runs_well(newest))
+        return;
+    u->busy++;
+    if (task_is_live(newest))
+        u->late = newest->id;
+}
+
 void global_decide_node(struct deciding *d, const struct cell *cell, struct update *u)
 {
     const struct service *svc = cell->svc;
@@ -88,4 +103,6 @@ void global_decide_node(struct deciding *d, const struct cell *cell, struct upda
     struct cell_view v = cell_decide(d, cell, want, node_fit_text(fit));
     if (fit == NODE_FITS && u != NULL)
         update_count(d, u, cell, &v);
+    else if (fit == NODE_KEEPS && u != NULL && is_candidate(n, svc->o->spec->task))
+        count_silent(u, cell);
 }

@@ -21,8 +21,8 @@ enum excluded {
 };
 enum excluded global_excluded(const struct deciding *d, const struct service *svc);
 
-/* Decides about one node, which may be gone. Counts it in `u` (may be NULL) if it takes new tasks.
- */
+/* Decides about one node, which may be gone. Counts it in `u` (may be NULL) if it takes new tasks,
+ * or has fallen silent while its task is being replaced. */
 void global_decide_node(struct deciding *d, const struct cell *cell, struct update *u);
 
 #endif

@@ -111,7 +111,37 @@ START_TEST(a_global_update_needs_one_sound_node_and_says_what_it_left_out)
 }
 END_TEST
 
+START_TEST(a_global_update_waits_for_a_silent_node_until_it_answers_or_is_down)
+{
+    for (int run = 0; run < 4; run++) {
+        bool answers = run < 2;
+        g = given_new();
+        given_node(g, "a");
+        given_node(g, "b");
+        given_service_of(g, global("old"));
+        l = leader_of(g);
+        lead_for(g, 300);
+        ServiceSpec *spec = global("new");
+        spec->update->order = (UpdateConfig__Order)(run % 2);
+        given_update_service(g, spec);
+        given_wait(g, 200);
+        struct id node = store_task(g->store, task_in(g, "web", 0))->node_id;
+        const char *first = id_equal(node, the_node(g, "a")->id) ? "a" : "b";
+        given_node_state(g, first, NODE__STATE__SUSPECT);
+        lead_for(g, 7000);
+        ck_assert_uint_eq(serving("old"), 2);
+        ck_assert_int_eq(web()->update_status->state, STATE(UPDATING));
+        given_node_state(g, first, answers ? NODE__STATE__READY : NODE__STATE__DOWN);
+        lead_for(g, 7000);
+        ck_assert_int_eq(web()->update_status->state, STATE(COMPLETED));
+        ck_assert_uint_eq(serving("new"), answers ? 2 : 1);
+        done();
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/host_fault",
+          a_global_update_waits_for_a_silent_node_until_it_answers_or_is_down,
           a_stateless_task_leaves_a_failed_disk_once_its_successor_runs,
           a_successor_that_hangs_on_a_failed_disk_fails_no_update,
           without_another_node_the_old_task_stays_and_the_update_waits,
