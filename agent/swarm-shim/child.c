@@ -168,9 +168,10 @@ _Noreturn void child_run(const struct child *c)
     report_send(c->sync, REPORT_READY, 0, master);
     intercept_load(c->plan, c->sync); /* while swarmd sets up the network */
     confine_prepare(c->plan->process.caps, c->sync, init_label);
+    bool has_filter = confine_load_filter_early(c->plan);
     report_wait(c->sync); /* the network is up: go */
 
-    confine_process(c->plan, c->plan, c->plan->process.caps, c->sync);
+    confine_process(c->plan, c->plan, c->plan->process.caps, has_filter, c->sync);
     if ((flags & PLAN_INIT) != 0)
         pid1_split(c->plan, init_label, c->sync); /* returns in the child of our PID 1 */
     confine_exec(c->plan, NULL, c->sync);

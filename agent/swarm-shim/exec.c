@@ -94,7 +94,7 @@ static _Noreturn void run_process(const struct job *j)
     if ((j->plan->flags & PLAN_TTY) != 0)
         take_terminal(j, who->process.uid);
     confine_prepare(caps_of(j), j->sync, -1);
-    confine_process(who, container, caps_of(j), j->sync);
+    confine_process(who, container, caps_of(j), /* has_filter */ false, j->sync);
     if (j->has_deadline)
         keeper_split(j->sync); /* returns in the keeper's child */
     confine_exec(j->plan, container, j->sync);

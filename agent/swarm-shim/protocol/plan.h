@@ -49,6 +49,7 @@ enum plan_flag {
     PLAN_MKNOD = 1 << 12,       /* the shim makes device nodes for it: intercept.h */
     PLAN_RAW_SOCKETS = 1 << 13, /* and raw sockets of the host's network */
     PLAN_JOIN_IPC = 1 << 14,    /* as the other PLAN_JOIN_* */
+    PLAN_OUR_FILTER = 1 << 15,  /* the default one, which allows all calls up to exec */
     PLAN_INTERCEPT_ANY = PLAN_MKNOD | PLAN_RAW_SOCKETS,
 };
 

@@ -105,16 +105,19 @@ static void set_ids(const struct plan *plan, int sync)
         report_fail(sync, "set user id", NULL);
 }
 
-static void load_filter(const struct plan *plan, int sync)
+static bool try_filter(const struct plan *plan)
 {
     struct plan_ref r = plan->process.seccomp;
-    if (plan_at(plan, r) == NULL)
-        return;
     struct sock_fprog prog = {
         .len = (unsigned short)plan_count(r, sizeof(struct sock_filter)),
         .filter = (struct sock_filter *)(uintptr_t)plan_at(plan, r),
     };
-    if (syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &prog) < 0)
+    return syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &prog) == 0;
+}
+
+static void load_filter(const struct plan *plan, int sync)
+{
+    if (plan_at(plan, plan->process.seccomp) != NULL && !try_filter(plan))
         report_fail(sync, "load the system call filter", NULL);
 }
 
@@ -144,15 +147,20 @@ void confine_prepare(uint64_t wanted_caps, int sync, int kept)
     drop_bounding(held_caps(wanted_caps, sync), sync);
 }
 
+bool confine_load_filter_early(const struct plan *plan)
+{
+    return (plan->flags & PLAN_OUR_FILTER) != 0 && !plan->process.no_new_privs && try_filter(plan);
+}
+
 void confine_process(const struct plan *who, const struct plan *limits, uint64_t wanted_caps,
-                     int sync)
+                     bool has_filter, int sync)
 {
     const struct plan_process *proc = &limits->process;
     uint64_t caps = held_caps(wanted_caps, sync);
     confine_unblock_signals();
     /* Without no_new_privs a filter needs CAP_SYS_ADMIN, so it has to come before ids change; with
      * it, it comes last and has the least to allow. */
-    if (!proc->no_new_privs)
+    if (!proc->no_new_privs && !has_filter)
         load_filter(limits, sync);
     set_ids(who, sync);
     set_caps(who->process.uid == 0 ? caps : 0, sync);

@@ -3,6 +3,8 @@
 #ifndef AGENT_SHIM_CONFINE_H
 #define AGENT_SHIM_CONFINE_H
 
+#include <stdbool.h>
+
 #include "agent/swarm-shim/protocol/plan.h"
 
 /* Enters the working directory, which must lie below the container's root. Call it only when all
@@ -27,10 +29,16 @@ void confine_keep_only(const int *fds, size_t n, int sync);
  * above descriptor 2. */
 void confine_prepare(uint64_t caps, int sync, int kept);
 
+/* The kernel takes a third of a millisecond to compile a filter, so the default one is loaded
+ * before the wait for the start. A user's profile may forbid that wait. False if no filter was
+ * loaded: confine_process() then loads it, and reports a failure as the start's. */
+bool confine_load_filter_early(const struct plan *plan);
+
 /* Capabilities, groups, ids, no_new_privs and the system call filter, in the only order that works.
  * Ids come from `who`, what else limits it from `limits`: an exec can choose its user, never those.
  * `caps` is what root gets, as far as we have them ourselves. */
-void confine_process(const struct plan *who, const struct plan *limits, uint64_t caps, int sync);
+void confine_process(const struct plan *who, const struct plan *limits, uint64_t caps,
+                     bool has_filter, int sync);
 
 /* Finds the command of `plan` as execvp() would, in the PATH of its environment, and becomes it.
  * The environment is `plan`'s, over that of `base` where there is one. */

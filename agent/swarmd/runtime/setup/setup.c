@@ -216,6 +216,8 @@ static int put_confinement(struct making *k, struct err *e)
     if (rv == 0 && filter.len > 0)
         proc->seccomp = plan_put_array(&k->w, filter.data, filter.len / sizeof(struct sock_filter),
                                        sizeof(struct sock_filter));
+    if (filter.len > 0 && s->seccomp == SECCOMP_DEFAULT)
+        k->w.head.flags |= PLAN_OUR_FILTER;
     /* A container that asks for no filter gets none, not even the one of intercept.h. */
     if (filter.len > 0 && k->id_base != 0)
         k->w.head.flags |= intercepted_calls(k, proc->caps);

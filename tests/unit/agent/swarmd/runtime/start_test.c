@@ -187,9 +187,48 @@ START_TEST(a_container_that_joins_pids_has_its_own_network)
 }
 END_TEST
 
+static long count_filters(pid_t pid)
+{
+    static const char key[] = "Seccomp_filters:";
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/status", (int)pid);
+    CLEANUP(buf_done) struct buf status = {0};
+    ck_assert_int_eq(fs_read_file(AT_FDCWD, path, 65536, &status, NULL), 0);
+    return strtol(strstr(buf_str(&status), key) + strlen(key), NULL, 10);
+}
+
+START_TEST(the_default_filter_is_loaded_once_and_before_the_start)
+{
+    rig_up(&r);
+    const char *const args[] = {"/bin/sleep", "1000", NULL};
+    struct container_spec spec = rig_spec(&r, args);
+    spec.userns = USERNS_HOST; /* so that no second filter intercepts mknod */
+    ok(rig_create(&r, &spec));
+    pid_t pid = rig_info(&r, spec.id).pid;
+    long expected = count_filters(getpid()) + 1;
+    RIG_AWAIT(&r, count_filters(pid) == expected);
+    ok(RIG_DO(&r, runtime_start, spec.id));
+    ck_assert_int_eq(count_filters(pid), expected);
+    rig_down(&r);
+}
+END_TEST
+
+START_TEST(a_profile_that_forbids_read_does_not_prevent_the_start)
+{
+    rig_up(&r);
+    struct container_spec spec = rig_script(&r, "echo ran");
+    spec.seccomp = SECCOMP_CUSTOM;
+    spec.seccomp_json = "{\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":"
+                        "[{\"names\":[\"read\"],\"action\":\"SCMP_ACT_ERRNO\"}]}";
+    ck_assert_str_eq(rig_run(&r, &spec).out, "ran\n");
+    rig_down(&r);
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/runtime/start", starts_back_to_back_leave_nothing_open,
           many_run_side_by_side, a_create_that_fails_leaves_no_process_and_nothing_open,
           a_shim_that_cannot_be_executed_fails_the_create,
           a_container_inherits_no_blocked_or_ignored_signal,
           a_limit_of_one_process_is_enough_to_start,
-          a_container_that_joins_pids_has_its_own_network)
+          a_container_that_joins_pids_has_its_own_network,
+          the_default_filter_is_loaded_once_and_before_the_start,
+          a_profile_that_forbids_read_does_not_prevent_the_start)
