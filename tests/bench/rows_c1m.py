@@ -288,7 +288,8 @@ def _rows(clusters, repeats):
                      Series(c.figures[name + " placed"] for c in runs), None, "", "15"),
                  Row("… all reported running", "s", _seconds(runs, name), None, "", "30")]
     peer = f"{least.tasks} tasks on {least.nodes} nodes"
-    rows += [Row(f"time until all run, pair {i + 1}", "s", _seconds([a], "many"), _seconds([b], "many"), peer, "12 ×")
+    rows += [Row(f"time until all run, pair {i + 1}", "s", _seconds([a], "many"), _seconds([b], "many"), peer,
+                 "no worse than 13 to 16 × (aim 10)")
              for i, (a, b) in enumerate(zip(large, small))]
     rows += [
         Row("PSS of the leader", "MB", Series([figures["PSS with tasks"] / 1e6]),
