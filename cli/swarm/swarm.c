@@ -267,11 +267,12 @@ static int swarm_init(struct app *a, const struct opts *o, struct err *e)
     rv = print_join_command(a, "worker", &port, e);
     if (rv < 0)
         return rv;
-    (void)fprintf(a->out,
-                  "To add a manager to this swarm, run '%s join-token manager' and follow "
-                  "the instructions.\n"
-                  "Open between nodes: %u/tcp, and %lld/udp for networks.\n",
-                  app_swarm(a), port, data_port != 0 ? data_port : DATA_PATH_PORT);
+    (void)fprintf(
+        a->out,
+        "To add a manager to this swarm, run '%s join-token manager' and follow "
+        "the instructions.\n"
+        "Open between nodes: %u/tcp, %lld/udp for networks, and 7946/tcp for volumes and images.\n",
+        app_swarm(a), port, data_port != 0 ? data_port : DATA_PATH_PORT);
     rv = opts_switch(o, "autolock") ? print_unlock_key(a, false, e) : 0;
     doctor_warn_of_self_test(a);
     return rv;

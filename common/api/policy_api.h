@@ -7,7 +7,7 @@
 /* Every refusal contains this, in an API response and in a task's error. */
 #define POLICY_REFUSAL "the admission policy refuses"
 #define POLICY_WARNING "the admission policy would refuse" /* the same in warn mode */
-#define POLICY_ADVICE  "Change that, or ask an admin for an exception (swarm policy show)"
+#define POLICY_ADVICE  "Change that, or ask an admin for an exception (swarm policy inspect)"
 
 #define POLICIES_BYTES_MAX (256u << 10) /* of all policies together, as nodes receive them */
 
