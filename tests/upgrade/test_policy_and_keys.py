@@ -1,4 +1,6 @@
 """Admission policies and the replacement of node keys, with an upgraded manager and a worker of the release."""
+import json
+import os
 import pathlib
 
 from lib.backups import nodes, write_passphrase
@@ -57,3 +59,15 @@ def test_an_old_worker_gets_no_checked_task_and_keys_change_once_it_is_upgraded(
     lab.swarm("h2", "rejoin", lab.ip("h3"))
     wait_until(lambda: nodes(lab, "h3").get("h2") == "Ready", PATIENCE_S, "the worker follows")
     assert "no_privileged" in lab.swarm("h3", "policy", "ls").stdout
+
+
+def test_the_security_check_crashes_no_daemon_that_has_the_default_settings(lab):
+    lab.up(2, "--no-daemon")
+    for host, programs in (("h2", os.environ["RELEASE_0_3_BIN"]), ("h1", BUILT)):
+        lab.exec(host, "sh", "-c", "echo {} >/etc/swarm/daemon.json")
+        lab.use_programs(programs)
+        lab.daemon(host, "start")
+    lab.form_cluster(("h1",), ("h2",))
+    wait_until(lambda: nodes(lab, "h1").get("h2") == "Ready", PATIENCE_S, "the worker is ready")
+    assert json.loads(lab.swarm("h1", "doctor", "--security", "--json").stdout)["UncheckedNodes"] == ["h2"]
+    lab.swarm("h2", "info")

@@ -34,7 +34,8 @@ void host_security_check_settings(const struct benchmark_subject *host,
                                   const struct security_state *h)
 {
     const struct options *o = h->options;
-    const char *insecure = o->insecure_registries[0], *level = o->debug ? "debug" : o->log_level;
+    const char *insecure = o->insecure_registries != NULL ? o->insecure_registries[0] : NULL;
+    const char *level = o->debug ? "debug" : o->log_level;
     const char *host_ids =
         strcmp(o->userns_mode, "host") == 0 ? "userns-mode is host" : h->host_ids_reason;
     benchmark_note(host, CIS_ICC, o->no_icc, "icc is on");

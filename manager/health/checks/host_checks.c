@@ -13,6 +13,7 @@
 #include "manager/health/checks/swarm_benchmark.h"
 #include "manager/store/attachment.h"
 #include "manager/store/store.h"
+#include "manager/upgrade/state/upgrade_record.h"
 #include "proto/benchmark/benchmark.h"
 #include "proto/message.h"
 #include "proto/node/host_finding.h"
@@ -156,8 +157,19 @@ static void list_running_tasks(const struct store *s, struct id node, struct buf
 
 static void on_checked(const struct node_call *call, const HostChecked *m);
 
+/* These releases do, unless they have an insecure registry. */
+static bool crashes_on_security_check(const struct node *n)
+{
+    const char *version = n != NULL ? upgrade_version_of(n) : "";
+    return strcmp(version, "0.2.0") == 0 || strcmp(version, "0.3.0") == 0;
+}
+
 static void ask(struct host_checks *c, struct asked *a)
 {
+    if (c->is_security && crashes_on_security_check(store_node(c->store, a->node))) {
+        on_checked(&(struct node_call){.caller = &c->caller, .arg = a}, NULL);
+        return;
+    }
     CLEANUP(buf_done) struct buf running = {0};
     HostCheck m = HOST_CHECK__INIT;
     CheckPeer room[HOST_CHECK_PEERS_MAX], *peers[HOST_CHECK_PEERS_MAX];
