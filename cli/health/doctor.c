@@ -56,10 +56,11 @@ static void ask_older_leader(struct app *a, json_t *findings)
     doctor_add_older(findings, &(struct older_leader){nodes, hosts, services, timeline});
 }
 
-static void ask_leader(struct app *a, const json_t *info, json_t *findings)
+static void ask_leader(struct app *a, const struct opts *o, const json_t *info, json_t *findings)
 {
     CLEANUP(freep)
-    char *path = xasprintf("/swarm.v1/doctor?fresh=1&node=%s", spec_text(info, "Swarm.NodeID"));
+    char *path = xasprintf("/swarm.v1/doctor?fresh=1&node=%s%s", spec_text(info, "Swarm.NodeID"),
+                           opts_switch(o, "production") ? "&production=1" : "");
     CLEANUP(json_decrefp) json_t *answer = NULL;
     struct err e = {0};
     if (app_get(a, path, &answer, &e) == 0) {
@@ -83,8 +84,8 @@ static bool blames_a_manager(const json_t *findings)
 }
 
 /* A manager that is an entry behind, or has just been promoted, is well if it catches up soon. */
-static void check_conditions(struct app *a, const json_t *info, json_t *first_quorum,
-                             json_t *findings)
+static void check_conditions(struct app *a, const struct opts *o, const json_t *info,
+                             json_t *first_quorum, json_t *findings)
 {
     CLEANUP(json_decrefp) json_t *quorum = json_incref(first_quorum), *found = json_array();
     int64_t end_ms = app_monotonic_ms() + CATCH_UP_MS;
@@ -93,21 +94,21 @@ static void check_conditions(struct app *a, const json_t *info, json_t *first_qu
         is_last = app_monotonic_ms() >= end_ms;
         json_array_clear(found);
         doctor_judge_logs(found, first_quorum, quorum);
-        ask_leader(a, info, found);
+        ask_leader(a, o, info, found);
         json_decref(STEAL(quorum));
     } while (blames_a_manager(found) && !is_last && client_pause(a->client, RETRY_MS) &&
              app_get(a, "/swarm.v1/quorum", &quorum, NULL) == 0);
     doctor_add_swarm(findings, found);
 }
 
-static void check_swarm(struct app *a, const json_t *info, json_t *findings)
+static void check_swarm(struct app *a, const struct opts *o, const json_t *info, json_t *findings)
 {
     CLEANUP(json_decrefp) json_t *quorum = ask(a, findings, "quorum", "/swarm.v1/quorum");
     if (quorum != NULL)
-        doctor_judge_quorum(findings, quorum);
+        doctor_judge_quorum(findings, quorum, spec_number(info, "Swarm.Nodes"));
     if (json_is_false(json_get(quorum, "HasQuorum")))
         return; /* all else needs a leader */
-    check_conditions(a, info, quorum, findings);
+    check_conditions(a, o, info, quorum, findings);
     CLEANUP(json_decrefp) json_t *scanners = NULL;
     if (app_get(a, "/swarm.v1/advisories?prove=1", &scanners, NULL) == 0) /* else it is too old */
         doctor_judge_scanners(findings, scanners, app_now_ns());
@@ -158,7 +159,7 @@ static void check_all(struct app *a, const struct opts *o, json_t *findings)
     }
     doctor_add_host(findings, spec_text(info, "Name"), json_get(host, "Findings"));
     if (json_is_true(spec_get(info, "Swarm.ControlAvailable")) && !opts_switch(o, "local"))
-        check_swarm(a, info, findings);
+        check_swarm(a, o, info, findings);
 }
 
 static size_t count(const json_t *findings, const char *level)
@@ -200,12 +201,29 @@ static void print_findings(struct app *a, const json_t *findings)
                   count(findings, "warning"));
 }
 
+/* A worker cannot ask for the checklist, and an older leader ignores the request. */
+static void require_checklist(json_t *findings)
+{
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (spec_says(json_array_get(findings, i), "Check", "production"))
+            return;
+    doctor_add(findings,
+               (struct finding_head){"", "production", "error",
+                                     "run this on a manager, with all managers upgraded"},
+               "was not checked: no leader has gone through the checklist");
+}
+
 static int doctor(struct app *a, const struct opts *o, struct err *e)
 {
+    bool is_for_production = opts_switch(o, "production");
+    if (is_for_production && (opts_switch(o, "security") || opts_switch(o, "local")))
+        return err_set(e, ERR_INVALID, "use --production without --security and --local");
     if (opts_switch(o, "security"))
         return doctor_security_run(a, o, e);
     CLEANUP(json_decrefp) json_t *findings = json_array();
     check_all(a, o, findings);
+    if (is_for_production)
+        require_checklist(findings);
     size_t errors = count(findings, "error"), warnings = count(findings, "warning");
     CLEANUP(json_decrefp)
     json_t *reports = json_pack("[{sO sI sI}]", "Findings", findings, "Errors", (json_int_t)errors,
@@ -214,7 +232,8 @@ static int doctor(struct app *a, const struct opts *o, struct err *e)
         print_findings(a, findings);
     else if (format_objects(a, o, reports, e) < 0)
         return e->code;
-    return errors > 0 || (warnings > 0 && opts_switch(o, "strict")) ? EXIT_ERROR : 0;
+    bool is_strict = is_for_production || opts_switch(o, "strict");
+    return errors > 0 || (warnings > 0 && is_strict) ? EXIT_ERROR : 0;
 }
 
 void doctor_warn_of_data_path(struct app *a)
@@ -259,6 +278,7 @@ void doctor_warn_of_self_test(struct app *a)
 
 static const struct flag own_flags[] = {
     {"local", 0, FLAG_SWITCH, NULL, "Check only this host, even on a manager", NULL},
+    {"production", 0, FLAG_SWITCH, NULL, "Add the production checklist; implies --strict", NULL},
     {"security", 0, FLAG_SWITCH, NULL, "Go through the CIS Docker Benchmark instead", NULL},
     {"strict", 0, FLAG_SWITCH, NULL, "Exit with code 1 on warnings too", NULL},
     {0},

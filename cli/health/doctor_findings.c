@@ -45,11 +45,11 @@ static bool is_set(const json_t *object, const char *path)
     return json_is_true(spec_get(object, path));
 }
 
-static void count_voters(json_t *findings, size_t managers, size_t voters, size_t answering)
+static void count_voters(json_t *findings, bool lacks_third, size_t voters, size_t answering)
 {
     if (answering < voters)
         return;
-    if (managers == 2)
+    if (lacks_third)
         doctor_add(findings,
                    (struct finding_head){"", "quorum", "warning", "swarm node promote NODE"},
                    "two managers are no safer than one: three are needed to survive the loss of a "
@@ -60,7 +60,7 @@ static void count_voters(json_t *findings, size_t managers, size_t voters, size_
                    answering, voters, voters > 0 ? (voters - 1) / 2 : 0);
 }
 
-void doctor_judge_quorum(json_t *findings, const json_t *quorum)
+void doctor_judge_quorum(json_t *findings, const json_t *quorum, long long n_nodes)
 {
     size_t i, voters = 0, answering = 0;
     json_t *m;
@@ -80,8 +80,10 @@ void doctor_judge_quorum(json_t *findings, const json_t *quorum)
             findings, (struct finding_head){spec_text(m, "Hostname"), "quorum", "error", remedy},
             "this manager does not answer at %s: %s", spec_text(m, "Addr"), spec_text(m, "Error"));
     }
+    /* On two hosts, two managers are the best there is: each has the state. */
+    bool lacks_third = json_array_size(json_get(quorum, "Managers")) == 2 && n_nodes != 2;
     if (is_set(quorum, "HasQuorum"))
-        count_voters(findings, json_array_size(json_get(quorum, "Managers")), voters, answering);
+        count_voters(findings, lacks_third, voters, answering);
 }
 
 void doctor_judge_logs(json_t *findings, const json_t *earlier, const json_t *quorum)

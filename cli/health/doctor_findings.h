@@ -31,7 +31,9 @@ struct older_leader {
 void doctor_add_older(json_t *findings, const struct older_leader *said);
 
 /* The arguments are the answers to GET of the path that is named. */
-void doctor_judge_quorum(json_t *findings, const json_t *quorum); /* /swarm.v1/quorum */
+
+/* /swarm.v1/quorum */
+void doctor_judge_quorum(json_t *findings, const json_t *quorum, long long n_nodes);
 /* Names the managers that answer, but have no leader, or lack an entry that one had `earlier`. */
 void doctor_judge_logs(json_t *findings, const json_t *earlier, const json_t *quorum);
 /* /swarm.v1/networks/probe, and the UDP port that it used. */

@@ -97,6 +97,7 @@ struct doctor_question {
     bool is_admin;
     bool is_fresh;  /* ask the hosts and managers now; else their last answers count */
     struct id node; /* where doctor runs; may be none */
+    bool is_for_production;
 };
 
 struct explain_question; /* store/explained.h */

@@ -43,15 +43,13 @@ void advise_backups(struct check *c)
 {
     const BackupSchedule *schedule = store_cluster(c->store)->backup_schedule;
     CLEANUP(offsite_freep) Offsite *offsite = offsite_read(c->store);
-    struct failure f = {.is_warning = true,
-                        .command = "swarm backup schedule --every 24h --keep 7"};
+    const struct failure f = {.is_warning = true, .command = CHECK_SCHEDULE_BACKUPS};
     if (schedule == NULL && offsite == NULL)
         check_fails(c, f, "no backups of the swarm's state are scheduled");
     if (schedule != NULL && c->managers != NULL && check_is_clean(c)) {
         CLEANUP(freep) char *interval = units_duration_text(schedule->interval_ns);
         check_passes(c, f, "the managers back up every %s", interval);
     }
-    f.command = "swarm backup schedule --repository REPOSITORY --passphrase-file FILE";
     if (offsite == NULL && volume_next_record(c->store, NULL) != NULL)
         check_fails(c, f, "no backups of the volumes are scheduled");
 }

@@ -22,6 +22,9 @@ enum condition_object { OF_SWARM, OF_NODE, OF_SERVICE };
 
 #define CHECK_TASKS_MAX 20000u /* a larger service is judged by its counters */
 
+#define CHECK_SCHEDULE_BACKUPS                                                                     \
+    "swarm backup schedule --repository REPOSITORY --passphrase-file FILE"
+
 struct open_incident {
     const TimelineEntry *begin;
     bool is_unknown;
@@ -39,7 +42,8 @@ struct check {
     const json_t *hosts, *managers; /* node id -> `host` and `backups`, also of silent nodes */
     struct open_incident *open; /* the object's recorded incidents of this kind; none for doctor */
     size_t n_open;
-    struct id asking_node; /* where doctor runs */
+    struct id asking_node;       /* where doctor runs */
+    const json_t *health_checks; /* FOR_PRODUCTION: service id -> whether its tasks have one */
 
     const struct service *service; /* these two: OF_SERVICE */
     struct service_health health;
@@ -71,6 +75,7 @@ enum {
     IS_ADVICE = 1 << 3,       /* only doctor shows it */
     DOCTOR_WARNS = 1 << 4,    /* the swarm works, so it does not change doctor's exit code */
     DOCTOR_MEASURES = 1 << 5, /* doctor repeats the measurement, and does not read the last one */
+    FOR_PRODUCTION = 1 << 6,  /* only `doctor --production` shows it, which admins may run */
 };
 
 extern const struct condition conditions[];

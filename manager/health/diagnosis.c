@@ -26,7 +26,8 @@ static void list_objects(const struct store *s, struct buf *out)
 
 static void check_object(struct diagnosis *d, struct check c, struct object o)
 {
-    unsigned skipped = DOCTOR_MEASURES | (d->is_for_admin ? 0 : FOR_ADMINS);
+    unsigned skipped = DOCTOR_MEASURES | (d->is_for_admin ? 0 : FOR_ADMINS) |
+                       (d->is_for_production ? 0 : FOR_PRODUCTION);
     if (!check_find_object(&c, o.kind, o.id))
         return;
     d->n_services += o.kind == OF_SERVICE;

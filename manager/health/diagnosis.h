@@ -9,9 +9,9 @@
 #include "common/buf.h"
 #include "manager/health/conditions.h"
 
-/* The caller sets the first two, and zeroes the rest. */
+/* The caller sets the first three, and zeroes the rest. */
 struct diagnosis {
-    bool is_for_admin;
+    bool is_for_admin, is_for_production;
     struct id asking_node; /* its working paths to other nodes are listed too */
     json_t *findings;      /* those of GET /swarm.v1/doctor */
     struct buf objects;    /* that remain to be checked */
@@ -19,7 +19,7 @@ struct diagnosis {
 };
 
 /* Does a bounded part of the work; false: the findings are complete. `base` has the store, the
- * time, the ops, `hosts` and `managers`. Only on the leader. */
+ * time, the ops, `hosts`, `managers` and `health_checks`. Only on the leader. */
 bool diagnosis_step(struct diagnosis *d, struct check base);
 void diagnosis_done(struct diagnosis *d);
 

@@ -197,7 +197,9 @@ static void find_volume_events(const struct occasion *o)
     for (size_t i = 0; i < r->n_events; i++) {
         const VolumeEvent *v = r->events[i];
         const char *colon = v->reason[0] != '\0' ? ": " : "";
+        CLEANUP(freep) char *key = xasprintf(EVENT_RESTORE_KEY "%s", o->e->name);
         struct draft d = {.kind = "volume",
+                          .key = strcmp(v->action, "restore") == 0 ? key : NULL,
                           .level = strcmp(v->action, "move") == 0 ? INFO : WARNING,
                           .at_ns = resource->o->updated_at_ns,
                           .subject = o->e->name,

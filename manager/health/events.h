@@ -8,6 +8,8 @@
 #include "common/map.h"
 #include "manager/health/entry.h"
 
+#define EVENT_RESTORE_KEY "restore/" /* with the volume's name, the key of its restore */
+
 struct event_source {
     const struct store *store;
     void (*found)(struct event_source *source, TimelineEntry *take);

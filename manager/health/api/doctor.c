@@ -29,7 +29,8 @@ void doctor_swarm(struct request *q)
     if (ix != NULL && !image_index_is_complete(ix) && request_rest(q, REPORTS_WAIT_MS))
         return;
     struct doctor_question question = {.is_admin = q->role == ROLE_ADMIN,
-                                       .is_fresh = request_flag(q, "fresh")};
+                                       .is_fresh = request_flag(q, "fresh"),
+                                       .is_for_production = request_flag(q, "production")};
     const char *node = request_param(q, "node");
     bool is_valid = node == NULL || node[0] == '\0' || id_parse(node, &question.node);
     struct http_request *http = request_release(q);
@@ -37,6 +38,8 @@ void doctor_swarm(struct request *q)
         http_reply_error(http, 400, "node must be the full ID of a node");
     else if (question.is_fresh && !question.is_admin)
         http_reply_error(http, 403, "only the role admin may have the hosts checked: omit fresh");
+    else if (question.is_for_production && !question.is_admin)
+        http_reply_error(http, 403, "only the role admin may run the checklist: omit production");
     else if (a->ops->diagnose == NULL)
         http_reply_error(http, 501, "this manager cannot check the swarm");
     else if (!a->ops->diagnose(a->arg, &question, on_checked, http))

@@ -18,6 +18,7 @@
 #include "manager/raft/log_tail.h"
 #include "manager/raft/raft_node.h"
 #include "manager/upgrade/state/upgrade_record.h"
+#include "proto/benchmark/benchmark.h"
 #include "proto/message.h"
 
 #define LOG_BYTES_MAX 4096u /* more than an entry keeps */
@@ -175,6 +176,7 @@ struct doctor {
     unsigned n_awaited; /* of the hosts' and the managers' answers */
     bool has_failed;
     json_t *hosts; /* a periodic check, which tests less, must not replace them meanwhile */
+    json_t *health_checks;
     void (*cb)(void *arg, const char *json);
     void *arg;
 };
@@ -188,7 +190,8 @@ static void advance_doctor(struct timer *t)
                                .ops = &tracker_ops,
                                .arg = m,
                                .hosts = d->hosts != NULL ? d->hosts : m->timeline.hosts,
-                               .managers = m->timeline.managers};
+                               .managers = m->timeline.managers,
+                               .health_checks = d->health_checks};
     if (d->n_awaited > 0)
         return;
     d->has_failed |= m->leader == NULL || m->closing;
@@ -202,6 +205,7 @@ static void advance_doctor(struct timer *t)
     m->timeline.n_doctors--;
     diagnosis_done(&d->diagnosis);
     json_decref(d->hosts);
+    json_decref(d->health_checks);
     free(d);
 }
 
@@ -228,6 +232,24 @@ static void on_doctor_backups(void *arg, const json_t *report, const struct err 
     take_answer(d, &d->manager->timeline.managers, json_object_get(report, "Managers"));
 }
 
+/* A health check may come from the image, which only the nodes know. */
+static void on_doctor_containers(void *arg, const struct benchmark *results)
+{
+    struct doctor *d = arg;
+    assert(d->n_awaited > 0);
+    d->n_awaited--;
+    d->has_failed |= results == NULL;
+    d->health_checks = json_object();
+    for (const struct service *svc = NULL;
+         results != NULL && (svc = store_next_service(d->manager->store, svc)) != NULL;) {
+        const ContainerFacts *facts = benchmark_facts(results, svc->id);
+        if (facts != NULL)
+            json_object_set_new(d->health_checks, id_text(svc->id).s,
+                                json_boolean(!facts->lacks_health_check));
+    }
+    timer_start(&d->step, 0);
+}
+
 bool timeline_hooks_diagnose(void *manager, const struct doctor_question *q,
                              void (*cb)(void *cb_arg, const char *json), void *cb_arg)
 {
@@ -235,7 +257,9 @@ bool timeline_hooks_diagnose(void *manager, const struct doctor_question *q,
     bool asks_managers = q->is_fresh && store_cluster(m->store)->backup_schedule != NULL;
     CLEANUP(freep) struct doctor *d = xmalloc(sizeof(*d));
     *d = (struct doctor){.manager = m,
-                         .diagnosis = {.is_for_admin = q->is_admin, .asking_node = q->node},
+                         .diagnosis = {.is_for_admin = q->is_admin,
+                                       .is_for_production = q->is_for_production,
+                                       .asking_node = q->node},
                          .n_awaited = (unsigned)q->is_fresh + asks_managers,
                          .cb = cb,
                          .arg = cb_arg};
@@ -244,6 +268,8 @@ bool timeline_hooks_diagnose(void *manager, const struct doctor_question *q,
         (q->is_fresh && !m->api_ops->check_hosts(m, on_doctor_hosts, d)))
         return false;
     m->timeline.n_doctors++;
+    if (q->is_for_production && m->api_ops->check_security(m, on_doctor_containers, d))
+        d->n_awaited++;
     if (asks_managers)
         recovery_report_backups(m, on_doctor_backups, d);
     timer_start(&STEAL(d)->step, 0);

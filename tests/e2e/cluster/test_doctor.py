@@ -112,6 +112,10 @@ def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
                  "warning  swarm: backups: no backups", "warning  swarm: alerts: the swarm has no alert receiver",
                  "Errors: 0"):
         assert line in healthy
+    assert "fix: swarm backup schedule --repository" in healthy and "production:" not in healthy
+    for host, line in (("h1", "3 nodes should have 3 managers, not 1"), ("h2", "was not checked")):
+        checklist = hosts.swarm(host, "doctor", "--production", check=False)
+        assert checklist.returncode == 1 and f"production: {line}" in checklist.stdout
 
 
 def test_restarts_of_our_daemons_are_findings_and_incidents(hosts):

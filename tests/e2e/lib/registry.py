@@ -1,7 +1,7 @@
 """Images of our own making in the registry of a lab."""
 
 
-def push(lab, image, name, damage=None):
+def push(lab, image, name, damage=None, tag="v1"):
     """Puts an image of lib/image_tools.py into the lab's registry; `damage` is called with the path
     of its first layer there. Gives the reference."""
     disk = f"{lab.dir}/registry/data/docker/registry/v2"
@@ -19,9 +19,9 @@ def push(lab, image, name, damage=None):
     with open(f"{lab.dir}/registry/manifest", "wb") as f:
         f.write(manifest)
     script.append(f"curl -sSf -X PUT -H 'Content-Type: {image.manifest['mediaType']}' "
-                  f"--data-binary @{lab.dir}/registry/manifest {url}/v2/{name}/manifests/v1")
+                  f"--data-binary @{lab.dir}/registry/manifest {url}/v2/{name}/manifests/{tag}")
     lab.exec("registry", "sh", "-c", "\n".join(script))
     if damage is not None:
         layer = image.manifest["layers"][0]["digest"][7:]
         damage(f"{disk}/blobs/sha256/{layer[:2]}/{layer}/data")
-    return lab.run("registry", "address").stdout.strip() + f"/{name}:v1"
+    return lab.run("registry", "address").stdout.strip() + f"/{name}:{tag}"

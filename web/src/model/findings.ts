@@ -24,11 +24,11 @@ function error(Check: string, Message: string, Remedy: string, Node = ""): Findi
     return { Check, Level: "error", Message, Remedy, Node };
 }
 
-export function quorumFindings({ HasQuorum, Managers }: Quorum): Finding[] {
+export function quorumFindings({ HasQuorum, Managers }: Quorum, nodeCount?: number): Finding[] {
     const findings = Managers.filter((manager) => !manager.Answers).map((manager) =>
         error("quorum", "this manager does not answer", "start it; if it is permanently lost: swarm node demote NODE", manager.Hostname || manager.Addr));
     if (!HasQuorum) findings.push(error("quorum", "the managers have no quorum", "swarm recover"));
-    if (Managers.length === 2) findings.push(warning("quorum", "two managers are no safer than one", "swarm node promote NODE"));
+    if (Managers.length === 2 && nodeCount !== 2) findings.push(warning("quorum", "two managers are no safer than one", "swarm node promote NODE"));
     return findings;
 }
 

@@ -25,7 +25,7 @@ function useFindings(nodes: NodeRow[] | undefined, isThorough: boolean) {
     const dataPath = useResource<findings.DataPath>(isThorough && { key: "/swarm.v1/networks/probe", pollMs: Infinity });
     const sources = [quorum, hosts, swarm, dataPath];
     const all = [
-        quorum.data && findings.quorumFindings(quorum.data),
+        quorum.data && findings.quorumFindings(quorum.data, nodes?.length),
         swarm.data?.Findings,
         dataPath.data && findings.dataPathFindings(dataPath.data),
         sources.flatMap(({ error }): findings.Finding | [] =>

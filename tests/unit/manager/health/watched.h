@@ -33,8 +33,9 @@ struct swarm {
     struct image_index images;
     struct proxy_reports proxies;
     struct route_traffic *traffic; /* may be NULL */
-    const char *host; /* members of the row of node a, for doctor; NULL: it was not asked */
-    bool is_reader;   /* who asks doctor */
+    const char *host;      /* members of the row of node a, for doctor; NULL: it was not asked */
+    bool is_reader;        /* who asks doctor */
+    json_t *health_checks; /* borrowed; not NULL: doctor has --production */
 };
 
 static inline bool is_reachable(void *arg, const struct node *n)
@@ -212,14 +213,17 @@ static inline void then_doctor(struct swarm *s, const char *check, const char *e
     CLEANUP(json_decrefp) json_t *manager = s->backups != NULL ? rows_of(s, s->backups) : NULL;
     CLEANUP(json_decrefp)
     json_t *hosts = check_rows_by_id(host), *managers = check_rows_by_id(manager);
-    CLEANUP(diagnosis_done) struct diagnosis d = {.is_for_admin = !s->is_reader};
+    CLEANUP(diagnosis_done)
+    struct diagnosis d = {.is_for_admin = !s->is_reader,
+                          .is_for_production = s->health_checks != NULL};
     CLEANUP(buf_done) struct buf text = {0};
     const struct check base = {.store = s->g->store,
                                .now_ns = loop_wall_ns(s->g->loop),
                                .ops = &ops,
                                .arg = s,
                                .hosts = hosts,
-                               .managers = managers};
+                               .managers = managers,
+                               .health_checks = s->health_checks};
     while (diagnosis_step(&d, base))
         continue;
     for (size_t i = 0; i < json_array_size(d.findings); i++) {

@@ -1,0 +1,71 @@
+"""What docs/production.md needs from the internet, on the lab's registry host: images, DNS, a CA and a bucket."""
+import contextlib
+import pathlib
+import shutil
+import subprocess
+
+import acme_ca
+from lib import postgres
+from lib.host_programs import Image, directory, libraries, program, symlink, tar
+from lib.lab import ROOT
+from lib.registry import push
+from lib.wait import wait_until
+
+NET = "10.0.0"
+OUTSIDE = f"{NET}.250"
+S3_KEY = "the-key-of-the-bucket"
+NGINX_CONF = """daemon off; user nobody nogroup; pid /tmp/pid; events {}
+http { access_log off; server { listen 80; return 200 "Welcome to nginx!"; } }"""
+PGDATA = "/var/lib/postgresql/data"
+START_POSTGRES = """[ -e $PGDATA/PG_VERSION ] || { initdb --locale=C --pwfile $POSTGRES_PASSWORD_FILE &&
+    echo host all all all scram-sha-256 >>$PGDATA/pg_hba.conf; }; exec postgres -h '*'"""
+
+
+def push_images(lab, web, database):
+    """This machine's nginx and PostgreSQL under these names. Both get psql."""
+    clients = [postgres.PSQL, f"{postgres.HOME}/bin/pg_isready"]
+    base = tar(*map(program, clients), *libraries(*clients), program(shutil.which("busybox"), "bin/busybox"),
+               *(symlink(f"bin/{name}", "busybox") for name in ("sh", "wget", "cat")), directory("tmp", mode=0o1777))
+    env = [f"PATH=/bin:/usr/sbin:{postgres.HOME}/bin", f"PGDATA={PGDATA}"]
+    nginx = tar(program("/usr/sbin/nginx"), *libraries("/usr/sbin/nginx"), directory("var/lib/nginx"),
+                ("etc/nginx/nginx.conf", NGINX_CONF), ("etc/group", "nogroup:x:65534:\n"),
+                ("etc/passwd", "root:x:0:0::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n"))
+    folders = tar(*(directory(path, uid=postgres.UID, gid=postgres.UID) for path in (PGDATA[1:], "var/run/postgresql")))
+    for reference, layers, config in (
+            (web, [nginx], {"Cmd": ["nginx"], "StopSignal": "SIGQUIT"}),
+            (database, [postgres.layer(), folders], {"Cmd": ["sh", "-c", START_POSTGRES], "User": "postgres",
+                                                     "StopSignal": "SIGINT", "Volumes": {PGDATA: {}}})):
+        name, tag = reference.split(":")
+        image = Image(base, *layers, pack=bytes, layer_type="application/vnd.oci.image.layer.v1.tar",
+                      config={"Env": env, **config})
+        push(lab, image, f"library/{name}", tag=tag)
+
+
+def start_s3(lab):
+    """Starts MinIO, which ends with the lab. Returns its certificate."""
+    minio, home = pathlib.Path(ROOT, "build/minio/bin/minio"), pathlib.Path(lab.dir, "s3")
+    if not minio.exists():
+        subprocess.run(["micromamba", "create", "-qy", "-p", minio.parents[1], "-c", "conda-forge", "minio-server"],
+                       check=True)
+    (home / "data/shop").mkdir(parents=True)
+    certificate, key = acme_ca.make_certificate(home / "public", "DNS:s3.example.com")
+    key.rename(home / "private.key")
+    lab.exec("registry", "env", "-i", f"HOME={home}", f"MINIO_ROOT_USER={S3_KEY}", f"MINIO_ROOT_PASSWORD={S3_KEY}",
+             "MINIO_UPDATE=off", "MINIO_BROWSER=off", "sh", "-c",
+             f"{minio} server --address {OUTSIDE}:443 --certs-dir {home} {home}/data >{home}/log 2>&1 &")
+    wait_until(lambda: "API:" in (home / "log").read_text(), 60, "MinIO serves")
+    return certificate.read_text()
+
+
+@contextlib.contextmanager
+def internet(lab, hosts):
+    """Yields the CA. The names lead to the last host, which is not the one that the reader types on."""
+    with contextlib.closing(acme_ca.Pebble(lab)) as ca:
+        roots = start_s3(lab) + ca.root()
+        ca.point("s3.example.com", OUTSIDE)
+        for name in ("shop.example.com", "manager.example.com"):
+            ca.point(name, lab.ip(hosts[-1]))
+        for host in (*hosts, "registry"):
+            lab.exec(host, "sh", "-ec", f"echo nameserver {OUTSIDE} >/etc/resolv.conf; "
+                     "cat >>/etc/ssl/certs/ca-certificates.crt", stdin=roots)
+        yield ca

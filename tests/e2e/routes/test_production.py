@@ -1,0 +1,158 @@
+"""Follows docs/production.md on one, two and three hosts, with the page's own commands, files and addresses.
+
+What differs from a reader's hosts:
+
+- `apt` and `systemctl` do not run, and there is no firewall. The lab runs the built programs, with this machine's
+  HAProxy, lego and restic. /usr/share/doc/swarmd is the source tree.
+- production_world.py stands in for Docker Hub, DNS, Let's Encrypt and S3. One added command selects that CA.
+- The URLs for alerts lead to a mock receiver, and the pipeline is a shell on the registry's host.
+- The checklist may warn of MACHINE_LACKS, which a lab cannot change.
+"""
+import json
+import pathlib
+import re
+import shutil
+
+import acme_ca
+import pytest
+from lib.guides import parse
+from lib.host_programs import load_image
+from lib.lab import ROOT, Lab
+from lib.receiver import Receiver
+from production_world import NET, OUTSIDE, S3_KEY, internet, push_images
+
+PAGE = pathlib.Path(ROOT, "docs/production.md")
+CHECKLIST = "swarm doctor --production"
+MACHINE_LACKS = ("the kernel has no ESP", "no time service")
+# The package's unit passes no -H, which would conflict with the page's daemon.json.
+SWARMD = '#!/bin/bash\nflags="$*"\nexec /run/lab-bin/swarmd ${flags/-H unix:\\/\\/\\/run\\/swarm\\/swarm.sock}\n'
+
+
+class Reader:
+    def __init__(self, lab, hosts, ca, receiver):
+        self.lab, self.hosts, self.ca, self.receiver = lab, hosts, ca, receiver
+        self.screen = ""
+        self.exports = {}
+
+    def home(self, host="h1"):
+        path = pathlib.Path(self.lab.dir, "home", host)
+        path.mkdir(parents=True, exist_ok=True)
+        return path
+
+    def run(self, line, host="h1", **options):
+        done = self.lab.exec("registry" if host == "ci" else host, "env", "-i", f"HOME={self.home(host)}",
+                             "PATH=/run/lab-bin:/usr/sbin:/usr/bin", "bash", "-eo", "pipefail", "-c",
+                             f"cd; {self.exports.get(host, ':')}; {line}", timeout_s=240, **options)
+        print(f"{host}$ {line}\n{done.stdout}{done.stderr}", flush=True)
+        self.screen += done.stdout
+        return done
+
+    def follow(self, block):
+        if block.info == "yaml":
+            with open(self.home() / "shop.yml", "a", encoding="utf-8") as file:
+                file.write(block.content)
+            if not block.content.startswith("services:"):
+                self.run("swarm stack deploy -c shop.yml shop")
+                self.query("create database orders")
+        elif block.content.startswith("AWS_"):
+            (self.home() / "s3.env").write_text(block.content.replace("...", S3_KEY))
+        elif block.content.startswith("{"):
+            for host in self.hosts:
+                self.run("cat >/etc/swarm/daemon.json", host, stdin=block.content)
+                self.lab.daemon(host, "restart")
+        else:
+            for host, line in re.findall(r"^(?:(\w+)\$ )?(.+)", block.content, re.MULTILINE):
+                if host in ("", "ci", *self.hosts) and not line.startswith(("apt ", "systemctl ")):
+                    self.type(host or "h1", self.fill_in(line))
+
+    def fill_in(self, line):
+        if "SWMTKN-1-…" in line:
+            return line.replace("SWMTKN-1-…", re.findall(r"SWMTKN-\S+", self.screen)[-1])
+        if "--node h2" in line:
+            return line.replace("h2", re.search(r"volume rehearsal_data on (\w+)", self.screen)[1])
+        return line.replace("/usr/share/doc/swarmd", ROOT)
+
+    def type(self, host, line):
+        """With what the page's sentences say to do before and after it."""
+        if line.startswith("export "):
+            self.exports[host] = line
+            for name in ("token", "ca.pem"):
+                shutil.move(self.home() / name, self.home(host))
+            shutil.copy(self.home() / "shop.yml", self.home(host))
+        elif line.startswith("swarm backup restore"):
+            self.run("rm passphrase s3.env")
+            assert re.search("no restore.*\n.*no heartbeat", self.open_items())
+        url = f"{self.receiver.url}/{line.split()[-1]}\n" if line.startswith("swarm alert create") else ""
+        output = self.run(line, host, stdin=url).stdout
+        if line.startswith("swarm init"):
+            self.lab.swarm(host, "certificate", "acme", *self.ca.settings)
+        elif line.startswith("cp ") and len(self.hosts) == 1:
+            self.run("sed -i /swarm.volume.standby/d postgres.yml")
+        elif line.startswith("curl "):
+            assert "Welcome to nginx" in output
+        elif line.startswith("swarm exec rehearsal"):
+            assert "orders" in output
+
+    def query(self, statement):
+        """As the application does."""
+        url, password = re.search(r"`(postgresql://.*?)`.*`(/run/secrets/.*?)`", PAGE.read_text()).groups()
+        self.run(f"""swarm exec shop_web.1 sh -c 'PGPASSWORD=$(cat {password}) psql {url} -c "{statement}"'""")
+
+    def open_items(self):
+        done = self.run(f"{CHECKLIST} --json", check=False)
+        problems = [f["Message"] for f in json.loads(done.stdout)["Findings"] if f["Level"] != "ok"]
+        assert done.returncode == (1 if problems else 0)
+        return "\n".join(message for message in problems if not message.startswith(MACHINE_LACKS))
+
+
+@pytest.fixture
+def lab(tmp_path, monkeypatch):
+    monkeypatch.setattr(acme_ca, "ADDRESS", OUTSIDE)
+    swarmd = tmp_path / "swarmd"
+    swarmd.write_text(SWARMD)
+    swarmd.chmod(0o755)
+    made = Lab(LAB_NET=NET, LAB_SWARMD=str(swarmd), LAB_SWARMD_ARGS=f"--registry-mirror http://{OUTSIDE}:5000",
+               SWARM_SELF_TEST="on")
+    yield made
+    made.down()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("count", [3, 2, 1])
+def test_the_path_to_production_works_as_written(lab, count):
+    hosts = ("h1", "h2", "h3")[:count]
+    blocks = [block for block in parse(PAGE) if block.type in ("fence", "code_block")]
+    lab.run("registry", "start")
+    lab.up(count, "--no-daemon")
+    for host in hosts:
+        lab.exec(host, "sh", "-c", "echo {} >/etc/swarm/daemon.json")  # the lab's own settings would hide the defaults
+        lab.daemon(host, "start")
+    push_images(lab, *(re.search(r"image: (\S+)", file.read_text())[1]
+                       for file in (PAGE, pathlib.Path(ROOT, "deploy/stacks/postgres.yml"))))
+    with internet(lab, hosts) as ca, Receiver(lab) as receiver:
+        reader = Reader(lab, hosts, ca, receiver)
+        for block in blocks[:-1]:
+            reader.follow(block)
+        assert blocks[-1].content.strip() == CHECKLIST
+        assert reader.open_items() == ""
+        assert {request.path for request in receiver.accepted} == {"/create", "/heartbeat"}
+
+        reader.run("sed -i s,127.0.0.1/,127.0.0.1:81/, shop.yml", "ci")
+        failed = reader.run("swarm stack deploy -c shop.yml --with-registry-auth shop", "ci", check=False)
+        assert failed.returncode != 0 and "rolled back" in failed.stdout + failed.stderr
+        receiver.await_alert(kind="update-rolled-back")
+        reader.type("h1", "curl https://shop.example.com/")
+
+
+@pytest.mark.long
+def test_the_checklist_knows_what_a_service_gets_from_its_image(lab):
+    lab.up(1)
+    lab.form_cluster(managers=("h1",))
+    check = {"Healthcheck": {"Test": ["CMD", "true"], "Interval": 10**9}}
+    for port, (name, config) in enumerate((("bare", {}), ("stateful", {**check, "Volumes": {"/data": {}}})), 8080):
+        image = load_image(lab, f"{name}:1", config={"Cmd": ["httpd", "-f"], **config})
+        lab.swarm("h1", "service", "create", "--no-resolve-image", "--name", name, "-p", f"{port}:80", image)
+    said = lab.swarm("h1", "doctor", "--production", check=False).stdout
+    assert said.count("production: bare ") == 3 and "bare has no health check" in said
+    assert "production: stateful " not in said
