@@ -308,14 +308,31 @@ int stack_deploy(struct app *a, const struct opts *o, struct err *e)
     return pipeline_run(a, o, deploy, e);
 }
 
-/* The newest good one before the last; 0: none. */
-static uint64_t revision_before(const json_t *history)
+/* The newest good revision before the last. Deploying a stack with a job again makes a revision
+ * that wants the same. A return to what a good one has repeated would undo nothing. */
+static int find_revision_before(struct pipeline *p, uint64_t *ret, struct err *e)
 {
-    for (size_t i = json_array_size(history); i-- > 1;)
-        if (json_is_true(json_get(json_array_get(history, i - 1), "Good")))
-            return (uint64_t)json_integer_value(
-                json_get(json_array_get(history, i - 1), "Revision"));
-    return 0;
+    size_t n = json_array_size(p->history);
+    const json_t *last = n > 0 ? json_array_get(p->history, n - 1) : NULL;
+    CLEANUP(json_decrefp) json_t *last_wanted = NULL;
+    bool is_same = json_is_true(json_get(last, "Good"));
+    if (is_same && stack_read_revision(p, spec_number(last, "Revision"), &last_wanted, e) < 0)
+        return e->code;
+    for (size_t i = n; i-- > 1;) {
+        const json_t *row = json_array_get(p->history, i - 1);
+        CLEANUP(json_decrefp) json_t *wanted = NULL;
+        if (is_same && stack_read_revision(p, spec_number(row, "Revision"), &wanted, e) < 0)
+            return e->code;
+        is_same = is_same && json_equal(wanted, last_wanted);
+        if (!is_same && json_is_true(json_get(row, "Good"))) {
+            *ret = (uint64_t)spec_number(row, "Revision");
+            return 0;
+        }
+    }
+    return err_set(
+        e, ERR_NOT_FOUND,
+        "stack %s has no successful revision before its latest change: see `%s stack history %s`",
+        p->stack, p->a->prog, p->stack);
 }
 
 static int roll_back(struct pipeline *p, struct err *e)
@@ -332,11 +349,8 @@ static int roll_back(struct pipeline *p, struct err *e)
     int rv = stack_rerun_check(p, &t, "rollback", json_string(arg), e);
     if (rv != 0)
         return rv == STACK_RERUN_OVER ? 0 : rv;
-    if (number == 0 && (number = revision_before(p->history)) == 0)
-        return err_set(
-            e, ERR_NOT_FOUND,
-            "stack %s has no successful revision before its latest: see `%s stack history %s`",
-            stack, p->a->prog, stack);
+    if (number == 0 && find_revision_before(p, &number, e) < 0)
+        return e->code;
     /* Before the turn: nobody is superseded for the sake of a mistyped number. */
     if (stack_read_revision(p, (json_int_t)number, &t.wanted, e) < 0)
         return e->code;

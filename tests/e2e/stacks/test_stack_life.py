@@ -314,6 +314,17 @@ def test_a_rollback_brings_back_what_was_changed_and_pruned(ci):
         ("ci", "found", "found", ""), ("ci", "deploy", "converged", "commit 2"), ("ci", "rollback to 1", "converged", "")]
 
 
+def test_a_rollback_passes_over_deploys_that_only_ran_a_job_again(ci):
+    ci.write("a.yml", """services:
+      migrate: {<<: *box, command: ["true"], secrets: [word], deploy: {mode: replicated-job}}
+secrets: {word: {file: word}}""")
+    for word in ("old", "new", "new"):
+        ci.write("word", word)
+        ci.deploy()
+    ci.events("rollback", ci.name)
+    assert ci.history("Action") == ["deploy"] * 3 + ["rollback to 1"]
+
+
 def test_history_and_earlier_data_are_bounded(ci):
     ci.write("a.yml", "services: {web: {<<: *box, configs: [page], deploy: {replicas: 0}}}\nconfigs: {page: {file: page}}")
     for page in (*range(13), 12):
