@@ -139,15 +139,24 @@ static void print_text(struct app *a, const char *first, const char *text)
     terminal_print_wrapped(a->out, first, INDENT, escaped);
 }
 
+/* What was lost does not come back when its incident ends, so that has not "healed". */
+static const char *outcome_of(const json_t *row)
+{
+    if (spec_text(row, "Outcome")[0] != '\0')
+        return spec_text(row, "Outcome");
+    if (spec_says(row, "Kind", "data-loss"))
+        return "settled";
+    return spec_says(row, "Kind", "restored") ? "ended" : "healed";
+}
+
 static void add_remark(struct buf *text, const json_t *row, int64_t now_ns)
 {
-    const char *outcome = spec_text(row, "Outcome");
     if (spec_says(row, "Phase", "begin") && spec_time_ns(row, "Time") != now_ns) {
         buf_adds(text, " (for ");
         add_span(text, spec_time_ns(row, "Time"), now_ns);
         buf_adds(text, ")");
     } else if (spec_says(row, "Phase", "end")) {
-        buf_addf(text, " (%s after ", outcome[0] != '\0' ? outcome : "healed");
+        buf_addf(text, " (%s after ", outcome_of(row));
         add_span(text, spec_time_ns(row, "Began"), spec_time_ns(row, "Time"));
         buf_adds(text, ")");
     }

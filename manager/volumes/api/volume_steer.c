@@ -1,4 +1,5 @@
 /* volume_steer.c - what a person decides about a local volume: move it, or go on without it. */
+#include "common/clock.h"
 #include "common/mem.h"
 #include "common/reason.h"
 #include "manager/api/request/caller.h"
@@ -419,7 +420,12 @@ static int switch_copy(struct steering *st, struct err *e)
     if (id_equal(st->from, st->to))
         return 0;
     CLEANUP(volume_unit_done) struct volume_unit u = {0};
-    if (find_unit(st, &u, e) < 0 || volume_unit_switch(&u, st->to, st->reason, e) < 0)
+    if (find_unit(st, &u, e) < 0)
+        return e->code;
+    const char *taken = request_param(st->q, "taken");
+    if (taken != NULL && !time_parse_rfc3339(taken, &u.taken_ns))
+        return err_set(e, ERR_INVALID, "taken must be a time such as 2026-03-02T03:00:00Z");
+    if (volume_unit_switch(&u, st->to, st->reason, e) < 0)
         return e->code;
     claim_for_tasks(st);
     return 0;

@@ -135,6 +135,11 @@ static enum kind kind_of(const struct volume_unit *u, const char *name, struct i
     return v->bytes == 0 && (own == NULL || own->bytes != 0) ? KIND_EMPTY : KIND_RESTORED;
 }
 
+static int64_t kept_until_ns(const struct volume_unit *u)
+{
+    return u->taken_ns > 0 ? u->taken_ns : VOLUME_LOSS_OLDER;
+}
+
 /* A slot that was released, and has not started since, gets the chosen copy too. */
 static void rebind_released(struct volume_unit *u, const char *name, struct id to, const char *why)
 {
@@ -146,7 +151,7 @@ static void rebind_released(struct volume_unit *u, const char *name, struct id t
         if (!claim->is_released || !(id_is_none(u->from) || id_equal(node, u->from)))
             continue;
         if (left != NULL && left->state == VOLUME_COPY__STATE__CURRENT && !id_equal(node, to))
-            volume_loss_record(u->edits, name, node, to, VOLUME_LOSS_OLDER, why);
+            volume_loss_record(u->edits, name, node, to, kept_until_ns(u), why);
         (void)volume_edit_claim(u->edits, name, claim->service, claim->slot, to);
     }
 }
@@ -164,7 +169,7 @@ int volume_unit_switch(struct volume_unit *u, struct id to, const char *why, str
         (void)volume_lineage_learn(u->edits, u->reports, name); /* the choice must outrank them */
         const VolumeCopy *left = volume_copy_on(volume_edits_read(u->edits, name), u->from);
         if (left != NULL && left->state == VOLUME_COPY__STATE__CURRENT)
-            volume_loss_record(u->edits, name, u->from, to, VOLUME_LOSS_OLDER, why);
+            volume_loss_record(u->edits, name, u->from, to, kept_until_ns(u), why);
         rebind_released(u, name, to, why);
         volume_choose(u->edits, u->reports, name, u->from, to);
         if (id_is_none(u->from))

@@ -17,6 +17,7 @@ struct volume_unit {
     struct id from; /* none: the volumes bind their slots to no node */
     char **names;   /* begins empty */
     size_t n;
+    int64_t taken_ns; /* the instant of the copies that it switches to; 0: unknown */
 };
 
 /* Adds this volume alone. */

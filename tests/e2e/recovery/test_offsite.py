@@ -44,6 +44,10 @@ def join(lab, manager, host):
     wait_until(lambda: nodes(lab, manager).get(host) == "Ready", 30, f"{host} is ready")
 
 
+def report(lab):
+    return lab.swarm("h1", "report", "--all").stdout
+
+
 def sql(lab, host, statement, check=True):
     return lab.exec("h1", *postgres.psql([lab.ip(host)]), statement, check=check).stdout.strip()
 
@@ -93,7 +97,12 @@ def test_new_hosts_get_the_swarm_and_its_database_from_the_repository(lab):
     assert waiting.returncode == 1 and "no host takes the place of node h2" in waiting.stderr, waiting.stderr
     assert "waits for its volumes" in json.dumps(lab.api("h1").get("/info").json)
     join(lab, "h1", "h3")
-    assert "The restore is complete" in lab.swarm("h1", *command).stdout
+    restored = lab.swarm("h1", *command).stdout
+    assert "The restore is complete" in restored
+    taken_at = restored.partition("Volume pgdata is on h3, as it was at ")[2].partition(".")[0]
+    wait_until(lambda: "pgdata lost" in report(lab), 60, "the loss is recorded")
+    assert f"pgdata lost the writes from {taken_at} to" in report(lab)
+    lab.swarm("h1", "volume", "settle", "pgdata")
     assert lab.swarm("h1", "service", "ls", "--format", "{{.Replicas}}").stdout == "1/1\n0/0\n"
     assert lab.api("h1").get("/services").text.count("node.hostname==h3") == 2
     wait_until(lambda: [[node["Platforms"] for node in image["Nodes"]] for image in lab.api("h1").get(
@@ -109,6 +118,7 @@ def test_new_hosts_get_the_swarm_and_its_database_from_the_repository(lab):
     assert said == "1 the secret's own text\n"
     assert {n["Description"]["Hostname"]: n["Spec"]["Labels"] for n in lab.api("h1").get("/nodes").json} == {
         "h1": {}, "h3": {"disk": "ssd"}}
+    wait_until(lambda: "(settled after " in report(lab), 60, "the loss is settled, not healed")
 
 
 @pytest.fixture(name="shop")

@@ -217,7 +217,8 @@ static int unpack_volume(struct restore *r, const json_t *pair, const json_t *li
 }
 
 /* The leader refuses until the node has reported the volume. */
-static int hand_over(struct restore *r, const json_t *pair, const char *name, struct err *e)
+static int hand_over(struct restore *r, const json_t *pair, const json_t *entry, const char *name,
+                     struct err *e)
 {
     CLEANUP(query_done) struct query q;
     int64_t end_ms = app_monotonic_ms() + WAIT_MS;
@@ -225,6 +226,8 @@ static int hand_over(struct restore *r, const json_t *pair, const char *name, st
     query_init(&q, "/swarm.v1/volumes/%s/release", name);
     query_add(&q, "from", spec_text(pair, "Old.ID"));
     query_add(&q, "to", spec_text(pair, "New.ID"));
+    if (spec_time_ns(entry, "TakenAt") > 0)
+        query_add(&q, "taken", spec_text(entry, "TakenAt"));
     query_add(&q, "standby", "0"); /* a node that has survived may have one, with other data */
     do
         rv = client_json(r->app->client, "POST", query_path(&q), NULL, NULL, e);
@@ -270,7 +273,7 @@ static int restore_mount(struct restore *r, const json_t *pair, const json_t *li
                        r->app->prog, name);
     return unpack_volume(r, pair, listed, entry, volume, progress, e) < 0
                ? e->code
-               : hand_over(r, pair, volume, e);
+               : hand_over(r, pair, entry, volume, e);
 }
 
 static void replace_node(struct restore *r, const json_t *pair)
@@ -301,7 +304,7 @@ static void replace_node(struct restore *r, const json_t *pair)
         if (json_get(volume, "Kind") != NULL
                 ? restore_mount(r, pair, listed, volume, &progress, &e) == 0
                 : unpack_volume(r, pair, listed, volume, name, &progress, &e) == 0 &&
-                      hand_over(r, pair, name, &e) == 0) {
+                      hand_over(r, pair, volume, name, &e) == 0) {
             restore_say(r->app, "Volume %s is on %s, as it was at %.19sZ.", name, host,
                         spec_text(volume, "TakenAt"));
             continue;
