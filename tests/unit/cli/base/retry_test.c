@@ -47,6 +47,7 @@ START_TEST(without_a_majority_it_ends_at_once)
     struct said s = answered(WORDS(NO_LEADER("")), REMOVE);
     ck_assert_int_eq(s.code, EXIT_NO_MANAGER);
     ck_assert_ptr_null(strstr(s.err, "again"));
+    ck_assert_ptr_nonnull(strstr(s.err, "`swarm recover`"));
     said_done(&s);
 }
 END_TEST
