@@ -119,7 +119,7 @@ def latency():
     if told["failed"] > 0 or told["given"] != told["answered"]:
         raise RuntimeError(f"requests were lost: {told}")
     return [Row("p99 latency of 2,000 requests a second during an update", "ms", Series(during), Series(before),
-                "before it", "4 × (aim 1.5)", paired=True),
+                "before it", "3 × (aim 1.5)", paired=True),
             Row("… with no update, while another program computes", "ms", Series(crowded), Series(before),
                 "before it", "", paired=True)]
 

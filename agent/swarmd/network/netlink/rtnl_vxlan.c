@@ -6,6 +6,13 @@
 
 #include "agent/swarmd/network/netlink/rtnl_message.h"
 
+/* The kernel hashes each inner flow to a UDP source port, and both hosts track each port as a flow.
+ * With all ephemeral ports, a connection adds two conntrack entries on each host, which slow down
+ * every scan of the table. A few ports suffice to spread traffic over receive queues and paths.
+ * Untracked packets would not pass a firewall that accepts the port by `ct state new`. */
+#define SOURCE_PORT_FIRST 50000 /* in the range that RFC 7348, section 5 recommends */
+#define SOURCE_PORTS      64
+
 static void put_local(struct nlmsghdr *nlh, struct ip local)
 {
     rtnl_put_ip(nlh, local.family == AF_INET ? IFLA_VXLAN_LOCAL : IFLA_VXLAN_LOCAL6, local);
@@ -24,6 +31,9 @@ int rtnl_vxlan_new(struct rtnl *r, const char *name, const uint8_t mac[6], unsig
     struct nlattr *data = mnl_attr_nest_start(nlh, IFLA_INFO_DATA);
     mnl_attr_put_u32(nlh, IFLA_VXLAN_ID, v->vni);
     mnl_attr_put_u16(nlh, IFLA_VXLAN_PORT, htons(v->port));
+    struct ifla_vxlan_port_range sources = {.low = htons(SOURCE_PORT_FIRST),
+                                            .high = htons(SOURCE_PORT_FIRST + SOURCE_PORTS)};
+    mnl_attr_put(nlh, IFLA_VXLAN_PORT_RANGE, sizeof(sources), &sources);
     mnl_attr_put_u8(nlh, IFLA_VXLAN_LEARNING, v->learns);
     mnl_attr_put_u8(nlh, IFLA_VXLAN_PROXY, v->answers);
     put_local(nlh, v->local);

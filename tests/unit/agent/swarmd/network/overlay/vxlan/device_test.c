@@ -106,6 +106,33 @@ START_TEST(a_packet_of_the_mtu_passes_whole_and_none_is_longer)
 }
 END_TEST
 
+/* Each source port is a conntrack entry on both hosts. */
+START_TEST(many_flows_share_few_source_ports)
+{
+    struct hosts w;
+    hosts_start(&w);
+    struct pair p = given_pair(&w, VNI);
+    int tap = socket_at(&w, w.host[1].ns, AF_INET, SOCK_RAW, IPPROTO_UDP);
+    bool seen[UINT16_MAX + 1] = {0};
+    unsigned ports = 0;
+    for (int flow = 0; flow < 300; flow++) {
+        struct {
+            uint8_t ip_header[20];
+            uint16_t source_port;
+        } packet;
+        ck_assert_int_eq(send_whole(&w, &p.a, &p.b, 1), 0);
+        ck_assert(readable(tap, WAIT_MS));
+        ck_assert_int_eq(recv(tap, &packet, sizeof(packet), 0), sizeof(packet));
+        ports += !seen[packet.source_port];
+        seen[packet.source_port] = true;
+    }
+    ck_assert_uint_le(ports, 64);
+    ck_assert_uint_ge(ports, 32); /* receive queues still share the traffic */
+    close(tap);
+    hosts_end(&w);
+}
+END_TEST
+
 static uint32_t offload(int fd, const char *ifname, uint32_t command)
 {
     struct ethtool_value v = {.cmd = command};
@@ -245,7 +272,7 @@ END_TEST
 
 UNIT_MAIN("agent/swarmd/network/overlay/vxlan/device", containers_on_two_hosts_talk,
           hosts_may_have_ipv6_between_them, networks_are_apart,
-          a_packet_of_the_mtu_passes_whole_and_none_is_longer, offloads_stay_on,
-          a_host_that_moves_sends_from_its_new_address,
+          a_packet_of_the_mtu_passes_whole_and_none_is_longer, many_flows_share_few_source_ports,
+          offloads_stay_on, a_host_that_moves_sends_from_its_new_address,
           a_host_may_be_known_by_an_address_that_it_does_not_have, who_has_the_vni_is_named,
           a_program_on_the_vxlan_port_is_told_of, nothing_is_left_of_a_network_that_is_removed)
