@@ -7,6 +7,7 @@
 #include "cli/base/client.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/base/retry.h"
 #include "cli/image/registry.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/image_pin.h"
@@ -15,46 +16,90 @@
 #include "common/reason.h"
 
 /* What the daemon says about an image. */
-struct lookup {
+struct image_lookup {
+    char *image, *path;
+    char *auth;            /* NULL: it is asked without a login */
+    struct question *sent; /* NULL: no request is under way */
+    bool is_answered;
     json_t *body; /* also of an error; may be NULL */
     struct err error;
 };
 
-static void lookup_done(struct lookup *l)
+void image_lookups_done(struct image_lookups *all)
 {
-    json_decref(l->body);
-    *l = (struct lookup){0};
+    for (size_t i = 0; i < all->n; i++) {
+        struct image_lookup *l = &all->v[i];
+        free(l->image);
+        free(l->path);
+        free(l->auth);
+        question_freep(&l->sent);
+        json_decref(l->body);
+    }
+    free(all->v);
 }
 
-/* `auth` may be NULL. */
-static void look_up(struct app *a, const char *image, const char *auth, struct lookup *ret)
+enum login { WITH_LOGIN, ANONYMOUS };
+
+/* Finds or adds a lookup, which is valid until the next is added. An image's first lookup has the
+ * user's login, if there is one. */
+static struct image_lookup *lookup_of(struct image_lookups *all, struct app *a, const char *image,
+                                      enum login login)
 {
-    CLEANUP(response_done) struct response response = {0};
+    for (size_t i = 0; i < all->n; i++)
+        if (strcmp(all->v[i].image, image) == 0 && (login == WITH_LOGIN || all->v[i].auth == NULL))
+            return &all->v[i];
     CLEANUP(query_done) struct query q;
     query_init(&q, "/distribution/%i/json", image);
-    const struct request r = {.method = "GET", .path = query_path(&q), .registry_auth = auth};
-    struct err e = {0};
-    int rv = client_call(a->client, &r, &response, &e);
-    if (rv == 0)
-        ret->body = json_parse(buf_str(&response.body), response.body.len, NULL);
-    if (rv == 0 && response.status >= 400)
-        rv = response_error(&response, &e);
-    if (rv < 0)
-        ret->error = e;
+    all->v = xreallocarray(all->v, all->n + 1, sizeof(*all->v));
+    all->v[all->n] =
+        (struct image_lookup){.image = xstrdup(image),
+                              .path = xstrdup(query_path(&q)),
+                              .auth = login == WITH_LOGIN ? registry_auth(a, image) : NULL};
+    return &all->v[all->n++];
 }
 
-static bool is_missing(const struct lookup *l)
+void image_lookups_start(struct image_lookups *all, struct app *a, const char *image)
+{
+    struct image_lookup *l = lookup_of(all, a, image, WITH_LOGIN);
+    struct request r = {.method = "GET", .path = l->path, .registry_auth = l->auth};
+    r.silence_ms = retry_silence_ms(&r, a->deadline_ms, app_monotonic_ms());
+    if (!l->is_answered && l->sent == NULL)
+        l->sent = client_send_ahead(a->client, &r);
+}
+
+/* Only the daemon's answers are kept: after a lost connection, the next service asks again. */
+static const struct image_lookup *look_up(struct image_lookups *all, struct app *a,
+                                          const char *image, enum login login)
+{
+    struct image_lookup *l = lookup_of(all, a, image, login);
+    if (l->is_answered)
+        return l;
+    CLEANUP(response_done) struct response response = {0};
+    CLEANUP(question_freep) struct question *sent = STEAL(l->sent);
+    const struct request r = {.method = "GET", .path = l->path, .registry_auth = l->auth};
+    l->is_answered = (sent != NULL && client_receive(sent, &response, &l->error) == 0) ||
+                     client_call(a->client, &r, &response, &l->error) == 0;
+    if (!l->is_answered)
+        return l;
+    l->body = json_parse(buf_str(&response.body), response.body.len, NULL);
+    l->error = (struct err){0};
+    if (response.status >= 400)
+        (void)response_error(&response, &l->error);
+    return l;
+}
+
+static bool is_missing(const struct image_lookup *l)
 {
     return l->error.code != 0 && json_is_true(json_get(l->body, "Missing"));
 }
 
 /* The repository is visible and lacks the tag or digest: no other login would help. */
-static bool lacks_manifest(const struct lookup *l)
+static bool lacks_manifest(const struct image_lookup *l)
 {
     return l->error.reason == REASON_MANIFEST_UNKNOWN;
 }
 
-static bool pin(struct app *a, json_t *spec, const char *image, const struct lookup *l)
+static bool pin(struct app *a, json_t *spec, const char *image, const struct image_lookup *l)
 {
     const json_t *found = l->body;
     const char *digest = json_string_value(spec_get(found, "Descriptor.digest"));
@@ -91,10 +136,8 @@ static bool pin(struct app *a, json_t *spec, const char *image, const struct loo
 
 bool service_pin_image(struct app *a, json_t *spec, const char *image)
 {
-    CLEANUP(freep) char *auth = registry_auth(a, image);
-    CLEANUP(lookup_done) struct lookup l = {0};
-    look_up(a, image, auth, &l);
-    return pin(a, spec, image, &l);
+    CLEANUP(image_lookups_done) struct image_lookups all = {0};
+    return pin(a, spec, image, look_up(&all, a, image, WITH_LOGIN));
 }
 
 static bool is_switched_on(const struct opts *o, const char *flag)
@@ -130,7 +173,8 @@ static int exit_code_of(const struct opts *o, const json_t *spec, const char *ru
 }
 
 /* Otherwise the spec would differ from the running one, and every task would be replaced. */
-static void keep_pin(struct app *a, json_t *spec, const json_t *running, const struct lookup *l)
+static void keep_pin(struct app *a, json_t *spec, const json_t *running,
+                     const struct image_lookup *l)
 {
     const char *image = spec_text(running, "TaskTemplate.ContainerSpec.Image");
     json_t *platforms = spec_get(running, "TaskTemplate.Placement.Platforms");
@@ -144,36 +188,40 @@ static void keep_pin(struct app *a, json_t *spec, const json_t *running, const s
 int service_resolve_image(struct app *a, const struct opts *o, json_t *spec, const json_t *running,
                           struct err *e)
 {
+    CLEANUP(image_lookups_done) struct image_lookups all = {0};
+    return image_lookups_resolve(&all, a, o, spec, running, e);
+}
+
+int image_lookups_resolve(struct image_lookups *all, struct app *a, const struct opts *o,
+                          json_t *spec, const json_t *running, struct err *e)
+{
     const char *running_image =
         running != NULL ? spec_text(running, "TaskTemplate.ContainerSpec.Image") : NULL;
     CLEANUP(freep) char *image = xstrdup(spec_text(spec, "TaskTemplate.ContainerSpec.Image"));
-    CLEANUP(freep) char *auth = registry_auth(a, image);
-    CLEANUP(lookup_done) struct lookup l = {0};
-    look_up(a, image, auth, &l);
-    if (l.error.code != 0 && running_image != NULL && strchr(running_image, '@') != NULL &&
+    const struct image_lookup *l = look_up(all, a, image, WITH_LOGIN);
+    if (l->error.code != 0 && running_image != NULL && strchr(running_image, '@') != NULL &&
         image_is_pin_of(running_image, image)) {
-        keep_pin(a, spec, running, &l);
+        keep_pin(a, spec, running, l);
         return 0;
     }
-    bool is_certain = is_missing(&l) && may_refuse(a, o, spec, image, running_image);
-    bool sends_login = auth != NULL && is_switched_on(o, "with-registry-auth");
-    if (is_certain && !lacks_manifest(&l) && !sends_login) {
+    bool is_certain = is_missing(l) && may_refuse(a, o, spec, image, running_image);
+    bool sends_login = l->auth != NULL && is_switched_on(o, "with-registry-auth");
+    if (is_certain && !lacks_manifest(l) && !sends_login) {
         if (running_image != NULL) { /* the service may have a stored login */
             is_certain = false;
-        } else if (auth != NULL) { /* ours may have expired, and the nodes pull without one */
-            lookup_done(&l);
-            look_up(a, image, NULL, &l);
-            is_certain = is_missing(&l);
+        } else if (l->auth != NULL) { /* ours may have expired, and the nodes pull without one */
+            l = look_up(all, a, image, ANONYMOUS);
+            is_certain = is_missing(l);
         }
     }
     if (!is_certain) {
-        (void)pin(a, spec, image, &l); /* it has warned if it could not */
+        (void)pin(a, spec, image, l); /* it has warned if it could not */
         return 0;
     }
     (void)err_because(e, ERR_UNKNOWN,
-                      l.error.reason == REASON_MANIFEST_UNKNOWN ? REASON_TAG_NOWHERE
-                                                                : REASON_IMAGE_NOWHERE,
-                      "image %s is on no node, and its registry says: %s", image, l.error.msg);
+                      l->error.reason == REASON_MANIFEST_UNKNOWN ? REASON_TAG_NOWHERE
+                                                                 : REASON_IMAGE_NOWHERE,
+                      "image %s is on no node, and its registry says: %s", image, l->error.msg);
     return exit_code_of(o, spec, running_image);
 }
 

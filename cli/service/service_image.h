@@ -24,6 +24,20 @@ bool service_pin_image(struct app *a, json_t *spec, const char *image);
 int service_resolve_image(struct app *a, const struct opts *o, json_t *spec, const json_t *running,
                           struct err *e);
 
+/* The lookups of a stack's services. Each image is looked up once, so services that share a tag
+ * get the same digest, even if the tag is pushed meanwhile. Starts as {0}. */
+struct image_lookups {
+    struct image_lookup *v;
+    size_t n;
+};
+
+void image_lookups_done(struct image_lookups *all);
+/* Starts the lookup of an image that will be needed soon, and does not wait for it. */
+void image_lookups_start(struct image_lookups *all, struct app *a, const char *image);
+/* As service_resolve_image(). */
+int image_lookups_resolve(struct image_lookups *all, struct app *a, const struct opts *o,
+                          json_t *spec, const json_t *running, struct err *e);
+
 /* Reports the refusal of a `service` command, and returns `exit_code`. */
 int service_refuse_image(struct app *a, int exit_code, const struct err *e);
 

@@ -20,6 +20,8 @@
 #include "common/json.h"
 #include "common/mem.h"
 
+#define LOOKUPS_AT_ONCE 4 /* for each, the daemon runs a swarm-image */
+
 static const struct stack_kind *const file_kinds[] = {&stack_secrets, &stack_configs};
 
 static int begin_edit(struct target *t, struct pipeline *p, json_int_t revision, struct err *e);
@@ -292,11 +294,11 @@ static const char *image_label(const json_t *spec)
     return json_str_exact(json_get(spec, "Labels"), STACK_IMAGE_LABEL);
 }
 
-static void look_for_image(struct target *t, struct pipeline *p, json_t *spec,
-                           const json_t *running)
+static void look_for_image(struct target *t, struct pipeline *p, struct image_lookups *lookups,
+                           json_t *spec, const json_t *running)
 {
     struct err e = {0};
-    int exit_code = service_resolve_image(p->a, p->o, spec, running, &e);
+    int exit_code = image_lookups_resolve(lookups, p->a, p->o, spec, running, &e);
     if (exit_code == 0)
         return;
     if (t->missing == NULL)
@@ -307,6 +309,7 @@ static void look_for_image(struct target *t, struct pipeline *p, json_t *spec,
 
 void target_look_for_images(struct target *t, struct pipeline *p, const json_t *names)
 {
+    CLEANUP(image_lookups_done) struct image_lookups lookups = {0};
     size_t i;
     json_t *service;
     json_array_foreach(json_get(t->wanted, "Services"), i, service) {
@@ -314,7 +317,7 @@ void target_look_for_images(struct target *t, struct pipeline *p, const json_t *
         if (json_object_get(names, name) == NULL)
             continue;
         CLEANUP(json_decrefp) json_t *spec = json_deep_copy(json_get(service, "Spec"));
-        look_for_image(t, p, spec, json_get(json_object_get(t->services, name), "Spec"));
+        look_for_image(t, p, &lookups, spec, json_get(json_object_get(t->services, name), "Spec"));
     }
 }
 
@@ -353,18 +356,58 @@ static void keep_image(json_t *spec, const json_t *then, const json_t *running)
         spec_set(spec, "TaskTemplate.Placement.Platforms", json_incref(platforms));
 }
 
+static json_t *wanted_spec(const struct target *t, size_t i)
+{
+    return json_get(json_array_get(json_get(t->wanted, "Services"), i), "Spec");
+}
+
+static const json_t *running_spec(const struct target *t, const json_t *spec)
+{
+    return json_get(json_object_get(t->services, spec_text(spec, "Name")), "Spec");
+}
+
+enum image_source { AS_WRITTEN, AS_EDITED, AS_RUNNING, FROM_REGISTRY };
+
 /* An image that is not looked up again stays the one that runs, with its digest. */
-static void resolve_image(struct target *t, struct pipeline *p, json_t *spec, const json_t *running)
+static enum image_source source_of(const struct target *t, const json_t *spec)
 {
     const char *when = t->resolve_image;
+    if (when == NULL || target_builds_image(t, spec))
+        return AS_WRITTEN;
+    const json_t *running = running_spec(t, spec);
     bool same = running != NULL && strcmp(image_label(running), image_label(spec)) == 0;
     const json_t *then = json_object_get(t->edited, spec_text(spec, "Name"));
     if (then != NULL && strcmp(image_label(then), image_label(spec)) == 0)
-        keep_image(spec, then, running);
-    else if (strcmp(when, "always") == 0 || (!same && strcmp(when, "changed") == 0))
-        look_for_image(t, p, spec, running);
-    else if (same)
-        spec_set(spec, STACK_IMAGE, json_string(spec_text(running, STACK_IMAGE)));
+        return AS_EDITED;
+    if (strcmp(when, "always") == 0 || (!same && strcmp(when, "changed") == 0))
+        return FROM_REGISTRY;
+    return same ? AS_RUNNING : AS_WRITTEN;
+}
+
+static int resolve_images(struct target *t, struct pipeline *p, struct err *e)
+{
+    CLEANUP(image_lookups_done) struct image_lookups lookups = {0};
+    const size_t n = json_array_size(json_get(t->wanted, "Services"));
+    for (size_t i = 0, ahead = 0; i < n; i++) {
+        for (; ahead < n && ahead < i + LOOKUPS_AT_ONCE; ahead++) {
+            if (pipeline_renew(p, e) < 0) /* a credential helper may take seconds */
+                return e->code;
+            if (source_of(t, wanted_spec(t, ahead)) == FROM_REGISTRY)
+                image_lookups_start(&lookups, p->a, spec_text(wanted_spec(t, ahead), STACK_IMAGE));
+        }
+        if (pipeline_renew(p, e) < 0)
+            return e->code;
+        json_t *spec = wanted_spec(t, i);
+        const json_t *running = running_spec(t, spec);
+        const enum image_source source = source_of(t, spec);
+        if (source == AS_EDITED)
+            keep_image(spec, json_object_get(t->edited, spec_text(spec, "Name")), running);
+        else if (source == FROM_REGISTRY)
+            look_for_image(t, p, &lookups, spec, running);
+        else if (source == AS_RUNNING)
+            spec_set(spec, STACK_IMAGE, json_string(spec_text(running, STACK_IMAGE)));
+    }
+    return 0;
 }
 
 /* ---- changes ---- */
@@ -438,19 +481,10 @@ static json_t *logins_for_plan(const struct target *t, const struct pipeline *p)
 
 int target_resolve(struct target *t, struct pipeline *p, struct err *e)
 {
-    size_t i;
-    json_t *service;
     if (stack_objects(p->a, p->stack, &stack_services, &t->services, e) < 0 ||
         find_external(t, p->a, e) < 0)
         return e->code;
-    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
-        const json_t *there = json_object_get(t->services, spec_text(service, "Spec.Name"));
-        if (pipeline_renew(p, e) < 0)
-            return e->code;
-        if (t->resolve_image != NULL && !target_builds_image(t, json_get(service, "Spec")))
-            resolve_image(t, p, json_get(service, "Spec"), json_get(there, "Spec"));
-    }
-    return 0;
+    return resolve_images(t, p, e);
 }
 
 int target_look(struct target *t, struct pipeline *p, struct err *e)

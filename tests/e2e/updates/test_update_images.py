@@ -156,3 +156,26 @@ def test_an_unchanged_deploy_restarts_nothing_with_either_client_while_the_regis
         assert template()["ContainerSpec"]["Image"] == tag
         lab.swarm("h1", "stack", "rm", "shop")
         wait_until(lambda: lab.api("h1").get("/v1.47/networks/shop_default").status == 404, 30)
+
+
+def test_a_stack_looks_its_images_up_at_the_same_time_and_each_once(lab, registry, tmp_path):
+    asked, both = [], threading.Barrier(2)
+    manifests = {f"/v2/{name}/manifests/latest": registry.push(name, 1).manifest_bytes() for name in ("front", "back")}
+
+    def answer(handler):
+        if handler.command == "HEAD":  # a lookup begins with one
+            asked.append(handler.path)
+            with contextlib.suppress(threading.BrokenBarrierError):
+                both.wait(20)
+        handler.reply(200, manifests[handler.path], OCI_MANIFEST, {})
+
+    for path in manifests:
+        registry.route(path, answer)
+    file = tmp_path / "stack.yml"
+    file.write_text("services:\n" + "".join(f"  s{i}: {{image: '{registry.host}/{name}', deploy: {{replicas: 0}}}}\n"
+                                            for i, name in enumerate(("front", "back") * 3)))
+    lab.swarm("h1", "stack", "deploy", "-d", "-c", str(file), "pair")
+    assert sorted(asked) == sorted(manifests) and not both.broken
+    for i, manifest in enumerate([*manifests.values()] * 3):
+        spec = lab.api("h1").get(f"/v1.47/services/pair_s{i}").json["Spec"]
+        assert spec["TaskTemplate"]["ContainerSpec"]["Image"].endswith("@" + digest(manifest))

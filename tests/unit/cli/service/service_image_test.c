@@ -14,7 +14,8 @@
 #define UNSURE               ANSWER(404, "{\"message\":\"manifest for x not found\"}")
 #define DENIED               ANSWER(401, "{\"message\":\"unauthorized\",\"Missing\":true}")
 #define DOWN                 ANSWER(500, "{\"message\":\"connection refused\"}")
-#define FOUND                ANSWER(200, "{\"Descriptor\":{\"digest\":\"sha256:1\"}}")
+#define FOUND_AS(n)          ANSWER(200, "{\"Descriptor\":{\"digest\":\"sha256:" #n "\"}}")
+#define FOUND                FOUND_AS(1)
 
 #define PUBLIC  "b.example/x:2"
 #define PRIVATE "a.example/x:2" /* there is a login for it */
@@ -107,5 +108,47 @@ START_TEST(a_failed_lookup_of_the_running_image_keeps_its_digest)
 }
 END_TEST
 
-UNIT_MAIN("cli/service_image", each_deploy_is_refused_or_not,
-          a_failed_lookup_of_the_running_image_keeps_its_digest)
+static void then_resolves_to(struct image_lookups *all, struct app *a, const char *image,
+                             const char *result)
+{
+    CLEANUP(json_decrefp) json_t *spec = json_object();
+    CLEANUP(opts_done) struct opts o;
+    const struct flag *const tables[] = {NULL};
+    struct err e = {0};
+    ck_assert_int_eq(opts_parse(&o, tables, false, 0, (char *[]){NULL}, NULL), 0);
+    spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_string(image));
+    ck_assert_int_eq(image_lookups_resolve(all, a, &o, spec, NULL, &e), 0);
+    ck_assert_str_eq(spec_text(spec, "TaskTemplate.ContainerSpec.Image"), result);
+}
+
+START_TEST(a_stack_looks_each_image_up_once_unless_the_answer_is_lost)
+{
+    const char *const answers[] = {FOUND, DENIED, "", FOUND_AS(2), FOUND_AS(3), NULL};
+    struct image_lookups all = {0};
+    struct app a = {.prog = "swarm", .err = tmpfile()};
+    given_config_dir();
+    given_config("{'auths':{'a.example':{'auth':'bWU6c2VjcmV0'}}}");
+    pid_t pid = given_server(answers);
+    ck_assert_int_eq(client_new(&a.client, host, NULL), 0);
+
+    image_lookups_start(&all, &a, PUBLIC);
+    image_lookups_start(&all, &a, PUBLIC);
+    image_lookups_start(&all, &a, PRIVATE);
+    image_lookups_start(&all, &a, "lost:1");
+
+    for (int service = 0; service < 2; service++) {
+        then_resolves_to(&all, &a, "lost:1", "lost:1@sha256:2");
+        then_resolves_to(&all, &a, PRIVATE, PRIVATE "@sha256:3"); /* without the login */
+        then_resolves_to(&all, &a, PUBLIC, PUBLIC "@sha256:1");
+    }
+    then_server_is_done(pid);
+    then_asked("X-Registry-Auth");
+    image_lookups_done(&all);
+    client_free(a.client);
+    ck_assert_int_eq(fclose(a.err), 0);
+    remove_config_dir();
+}
+END_TEST
+
+UNIT_MAIN("cli/service_image", a_stack_looks_each_image_up_once_unless_the_answer_is_lost,
+          each_deploy_is_refused_or_not, a_failed_lookup_of_the_running_image_keeps_its_digest)
