@@ -38,6 +38,7 @@ struct client {
     char *warning;       /* of the last answer, NULL */
     struct app *retries; /* NULL: nothing is sent again */
     bool has_sent;
+    bool has_connected;
 };
 
 /* One answer being read. */
@@ -183,9 +184,13 @@ int client_dial(struct client *c, int *ret_fd, struct err *e)
         closep(&fd);
         if (wording_matches(why.msg, WORDING_PLACEHOLDER_CERTIFICATE))
             why.reason = REASON_NO_API_CERTIFICATE;
+        /* A manager that has restarted gets its certificate again once it reaches the leader. */
+        if (why.reason == REASON_NO_API_CERTIFICATE && c->has_connected)
+            why.code = ERR_UNAVAILABLE;
         return err_because(e, why.code, why.reason, "cannot connect to %s: %s", c->address.text,
                            why.msg);
     }
+    c->has_connected = true;
     *ret_fd = fd;
     return 0;
 }

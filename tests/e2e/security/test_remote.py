@@ -2,6 +2,7 @@
 
 h1 and h2 manage (h1 leads), h3 is the CI machine and in no swarm.
 """
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -274,6 +275,25 @@ def test_a_revoked_certificate_loses_its_open_connections_too(swarm):
     assert "client certificate gone was revoked" in refusal(swarm, gone, "docker", "ps")
     assert "gone" not in swarm.swarm("h2", "client-cert", "ls", "-q").stdout.split()
     assert running(swarm, "h1", "talk") == 1
+
+
+@pytest.mark.long
+def test_an_update_waits_for_a_restarted_manager_that_has_no_certificate_yet(swarm):
+    swarm.swarm("h1", "service", "create", "-d", "--name=slow", "--stop-grace-period=0s", swarm.box, "sleep", "99")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        update = pool.submit(afar, swarm, swarm.admin, "swarm", "service", "update", "--force", "--update-monitor",
+                             "15s", "slow", timeout_s=120)
+        wait_until(lambda: "updating" in swarm.swarm("h1", "service", "inspect", "slow").stdout, 30, "it has begun")
+        swarm.daemon("h2", "stop")
+        swarm.pause("h1")
+        try:
+            swarm.daemon("h2", "start")
+            assert "no manager of a swarm here" in refusal(swarm, swarm.admin, "swarm", "ping")
+            concurrent.futures.wait([update], timeout=2)  # it asks several times a second
+        finally:
+            swarm.resume("h1")
+        update.result()
+    swarm.swarm("h1", "service", "rm", "slow")
 
 
 def test_a_ca_of_ones_own_works_as_with_dockerd(swarm):
