@@ -15,7 +15,14 @@
 #include "proto/node/host_finding.h"
 
 #define HOST_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-"
-#define LOST_NODE_REMEDY     "on that node: swarm doctor; if it is permanently lost: swarm node rm %s"
+
+static char *lost_node_remedy(const struct node *n)
+{
+    bool is_manager = n->o->spec->role == NODE_SPEC__ROLE__MANAGER;
+    CLEANUP(freep) char *demote = xasprintf("swarm node demote %s, then ", id_text(n->id).s);
+    return xasprintf("on that node: swarm doctor; if it is permanently lost: %sswarm node rm %s",
+                     is_manager ? demote : "", id_text(n->id).s);
+}
 
 void check_node_down(struct check *c)
 {
@@ -28,7 +35,7 @@ void check_node_down(struct check *c)
     CLEANUP(freep)
     char *since = xasprintf("is down since %.19sZ",
                             time_rfc3339(knows_when ? o->down_at_ns : o->updated_at_ns).s);
-    CLEANUP(freep) char *remedy = xasprintf(LOST_NODE_REMEDY, id_text(c->node->id).s);
+    CLEANUP(freep) char *remedy = lost_node_remedy(c->node);
     /* A node chooses its own name, and people paste this command. */
     CLEANUP(freep) char *name = entry_node_name(c->node);
     bool is_plain = name[0] != '-' && name[strspn(name, HOST_NAME_CHARACTERS)] == '\0';
@@ -55,7 +62,7 @@ void advise_nodes(struct check *c)
         CLEANUP(freep) char *name = entry_node_name(n);
         CLEANUP(freep)
         char *command =
-            xasprintf(is_ready ? "swarm node inspect %s" : LOST_NODE_REMEDY, id_text(n->id).s);
+            is_ready ? xasprintf("swarm node inspect %s", id_text(n->id).s) : lost_node_remedy(n);
         const struct failure f = {.is_warning = is_ready || o->spec->availability ==
                                                                 NODE_SPEC__AVAILABILITY__DRAIN,
                                   .node = name,
@@ -215,14 +222,16 @@ void advise_clocks(struct check *c)
                      "the clocks of %zu nodes are within a second of the leader's", n_answers);
 }
 
-/* Of an even number of managers, one is a standby on purpose. */
-static bool lacks_voters(const struct store *s)
+/* Voters are added in pairs, and only if both answer. So one manager may be left over. */
+static bool lacks_voters(const struct check *c)
 {
+    const struct store *s = c->store;
     size_t managers = 0, voters = 0;
     for (const struct node *n = store_next_manager(s, NULL); n != NULL;
          n = store_next_manager(s, n)) {
-        managers++;
-        voters += n->o->membership == NODE__MEMBERSHIP__VOTER;
+        bool votes = n->o->membership == NODE__MEMBERSHIP__VOTER;
+        managers += votes || c->ops->is_reachable(c->arg, n);
+        voters += votes;
     }
     return voters + (managers % 2 == 0) < managers;
 }
@@ -248,7 +257,7 @@ void check_doctor(struct check *c)
         return;
     if (!c->ops->is_reachable(c->arg, c->node))
         check_fails(c, quorum, "the leader cannot replicate to this manager");
-    else if (o->membership != NODE__MEMBERSHIP__VOTER && lacks_voters(c->store))
+    else if (o->membership != NODE__MEMBERSHIP__VOTER && lacks_voters(c))
         check_fails(c, quorum, "this manager should vote, but does not");
 }
 

@@ -250,7 +250,7 @@ def check_doctor(c, has_database):
     def is_explained(finding):
         text = f"{finding['Node']} {finding['Message']}"
         if finding["Check"] == "quorum" and "does not vote:" in text and c.managers & c.off:
-            # Voters are added in pairs, so a standby waits for the manager that is off.
+            # Voters are added in pairs. The releases blame the manager that waits for the one that is off.
             return c.get("/swarm.v1/quorum")["Voters"] < c.voters_wanted
         if finding["Check"] == "standby" and c.off:
             return True

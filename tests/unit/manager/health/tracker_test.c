@@ -543,7 +543,22 @@ START_TEST(a_manager_that_should_vote_and_does_not_is_an_incident)
 }
 END_TEST
 
+START_TEST(a_manager_that_waits_for_a_silent_one_to_vote_is_not_blamed)
+{
+    struct swarm *s = swarm_new();
+    given_node(s->g, "c");
+    given_managers(s, "a");
+    given_managers_that(s, "b", NODE__MEMBERSHIP__STANDBY);
+    given_managers_that(s, "c", NODE__MEMBERSHIP__STANDBY);
+    s->silent = "c";
+    wait_s(s, 120);
+    then_doctor(s, "quorum", "error c: the leader cannot replicate to this manager\n");
+    swarm_free(s);
+}
+END_TEST
+
 UNIT_MAIN("manager/health/tracker", an_idle_swarm_writes_nothing_and_looks_at_no_service,
+          a_manager_that_waits_for_a_silent_one_to_vote_is_not_blamed,
           a_standby_that_fails_or_is_overdue_is_an_incident,
           nothing_is_written_until_every_manager_can_apply_it,
           a_crash_loop_is_one_crash_and_one_incident,
