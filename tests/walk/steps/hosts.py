@@ -177,6 +177,21 @@ def switch_off(c, shop, host):
     c.power_off(host)
     c.off.add(host)
     c.known[host] = (c.managers if c.old else c.ids.keys()) - {host}  # release 0.2 knows only the managers
+    if c.old and c.stored.has_ledger:
+        release_sole_writer(c, host)
+
+
+def release_sole_writer(c, host):
+    """The releases have no fence, so the writer waits for its host until the operator does what its error asks."""
+    def left_there():
+        return [task for task in tasks_of(c.lab, c.a_manager(), "shop_ledger") if task.get("NodeID") == c.ids[host]]
+    c.await_roles()
+    c.wait(lambda: all("--availability drain" in task["Status"].get("Err", "") for task in left_there()),
+           "the sole writer is elsewhere, or asks for a drain")
+    if left_there():
+        c.set_availability(host, "drain")
+        c.wait(lambda: not left_there(), "the sole writer leaves the drained host")
+        c.set_availability(host, "active")
 
 
 @step(12, lambda c: sorted(c.off))
