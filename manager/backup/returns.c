@@ -3,10 +3,12 @@
 
 #include "common/log.h"
 #include "common/loop.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "manager/backup/adoption.h"
 #include "manager/backup/state/recovery.h"
 #include "manager/store/change/change.h"
+#include "proto/task_state.h"
 
 #define LOOK_MS           100
 #define AGENT_REMOVES_MS  6000 /* an agent begins to stop unassigned tasks after 5 s */
@@ -16,6 +18,7 @@
 #define NETWORK_KEY_BYTES 32
 #define NETWORK_KEY_MAX   (UINT32_C(1) << 30) /* an id that leaves room for later ones */
 #define DROPPED_LINES_MAX 1000
+#define STOPPING_MAX      65536
 
 struct returns {
     struct loop *loop;
@@ -25,7 +28,8 @@ struct returns {
     bool is_proposing;
     uint64_t began_ms;
     uint64_t not_before_ms; /* the earliest end of the grace period */
-    uint64_t stopped_ms;    /* when the dropped tasks that get replacements have ended */
+    struct map stopping;    /* the dropped tasks that get replacements, by node id and task id */
+    uint64_t stopped_ms;    /* when they have ended at the latest */
     uint32_t newest_key;    /* the highest id of a network key that a node has reported */
     size_t n_dropped_logged;
 };
@@ -107,7 +111,8 @@ static void on_timer(struct timer *t)
     bool is_over = now_ms - r->began_ms >= (uint64_t)store_cluster(s)->recovery->grace_ns / 1000000;
     bool all_are_back = missing == 0 && now_ms >= r->not_before_ms;
     /* A replacement must not start beside a dropped task that still uses the same volume. */
-    if ((is_over || all_are_back) && now_ms >= r->stopped_ms && !r->is_proposing)
+    bool have_stopped = r->stopping.len == 0 || now_ms >= r->stopped_ms;
+    if ((is_over || all_are_back) && have_stopped && !r->is_proposing)
         end_grace(r, missing);
 }
 
@@ -116,13 +121,20 @@ static void on_timer(struct timer *t)
 struct session_note {
     struct returns *returns;
     struct id node;
-    bool is_logged;
+    bool is_final;
 };
 
 static void on_dropped(void *arg, const RunningTask *t, const char *why)
 {
     struct session_note *note = arg;
-    if (note->is_logged && note->returns->n_dropped_logged++ < DROPPED_LINES_MAX)
+    struct returns *r = note->returns;
+    if (!note->is_final)
+        return;
+    /* Past the limit, a key that no node reports makes the leader wait the whole time. */
+    const struct id key[] = {note->node, field_id(t->id)};
+    if (store_service(r->store, field_id(t->service_id)) != NULL)
+        (void)map_set(&r->stopping, key, r->stopping.len < STOPPING_MAX ? sizeof(key) : 1, r);
+    if (r->n_dropped_logged++ < DROPPED_LINES_MAX)
         log_warn("restore: node %s: task %s of service %.64s is newer than the backup, and %s -> "
                  "removed",
                  id_text(note->node).s, id_text(field_id(t->id)).s, t->service_name, why);
@@ -140,7 +152,7 @@ static Change *decide(struct returns *r, struct id node, const RunningTasks *rep
                      id_text(node).s, a.adopted);
         return c;
     }
-    note.is_logged = true; /* now the decision is final */
+    note.is_final = true;
     if (a.dropped > 0)
         (void)adoption_decide(r->store, node, report, c, on_dropped, &note);
     change_free(c);
@@ -175,6 +187,21 @@ int returns_on_session(struct returns *r, struct id node, const SessionRequest *
     return err_set(e, ERR_UNAVAILABLE, "the restored swarm is adopting this node's tasks");
 }
 
+void returns_on_statuses(struct returns *r, struct id node, const uint8_t *p, size_t n)
+{
+    if (r->stopping.len == 0)
+        return;
+    StatusReport *report =
+        message_unpack_within(&status_report__descriptor, REPORT_FIELDS_MAX, n, p, NULL);
+    for (size_t i = 0; report != NULL && i < report->n_updates; i++) {
+        const StatusUpdate *u = report->updates[i];
+        const struct id key[] = {node, field_id(u->task_id)};
+        if (u->status != NULL && task_state_is_over(u->status->state))
+            (void)map_del(&r->stopping, key, sizeof(key));
+    }
+    message_wipe_free(report);
+}
+
 bool returns_on_unknown_node(struct returns *r, struct id node)
 {
     int64_t now_ns = loop_wall_ns(r->loop);
@@ -207,6 +234,7 @@ struct returns *returns_new(struct loop *loop, struct store *store)
     struct returns *r = xcalloc(1, sizeof(*r));
     r->loop = loop;
     r->store = store;
+    map_init(&r->stopping, (uint64_t)loop_wall_ns(loop));
     timer_init(&r->timer, loop, on_timer);
     return r;
 }
@@ -224,7 +252,9 @@ void returns_lead(struct returns *r, bool leads)
 
 void returns_free(struct returns *r)
 {
-    if (r != NULL)
-        timer_stop(&r->timer);
+    if (r == NULL)
+        return;
+    timer_stop(&r->timer);
+    map_done(&r->stopping, NULL);
     free(r);
 }

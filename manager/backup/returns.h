@@ -26,6 +26,10 @@ void returns_free(struct returns *r); /* after every verdict has come; NULL is f
  * are being adopted (adoption.h), and it should ask again. */
 int returns_on_session(struct returns *r, struct id node, const SessionRequest *q, struct err *e);
 
+/* Reads a node's packed StatusReport for the ends of dropped tasks, which the store does not have.
+ */
+void returns_on_statuses(struct returns *r, struct id node, const uint8_t *p, size_t n);
+
 /* A node with a valid certificate is not in the store. Soon after a restore it becomes a paused
  * worker: it gets no new task before an operator activates it, but those that it runs may be
  * adopted. True: it is being admitted, and should ask again. */

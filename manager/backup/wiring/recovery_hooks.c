@@ -196,6 +196,8 @@ static int receive_node(struct manager *m, X509 *certificate, struct id caller, 
     if (rv == ERR_NOT_FOUND && ca_check_age(certificate, loop_wall_ns(m->loop), e) == 0 &&
         returns_on_unknown_node(m->recovery.returns, caller))
         return err_set(e, ERR_UNAVAILABLE, "the restored swarm is admitting this node");
+    if (rv == 0 && method == METHOD__STATUSES)
+        returns_on_statuses(m->recovery.returns, caller, p, n);
     if (rv < 0 || method != METHOD__SESSION || !store_is_in_grace(m->store))
         return 0;
     SessionRequest *q =
@@ -221,9 +223,10 @@ bool recovery_intercept(void *arg, struct rpc *conn, uint16_t method, uint64_t c
     struct manager *m = arg;
     const Cluster *c = store_cluster(m->store);
     bool is_of_manager = method == METHOD__PEER_STATUS || method == METHOD__SUPERSEDE;
-    bool is_arrival =
-        (method == METHOD__WHO_LEADS || (method == METHOD__SESSION && m->leader != NULL)) &&
-        c != NULL && c->recovery != NULL;
+    bool tells_tasks =
+        method == METHOD__SESSION || (method == METHOD__STATUSES && store_is_in_grace(m->store));
+    bool is_arrival = (method == METHOD__WHO_LEADS || (tells_tasks && m->leader != NULL)) &&
+                      c != NULL && c->recovery != NULL;
     if (m->closing || (!is_of_manager && !is_arrival && m->recovery.successor_addr == NULL))
         return false;
     X509 *certificate = rpc_stream(conn) != NULL ? stream_peer_certificate(rpc_stream(conn)) : NULL;

@@ -327,7 +327,41 @@ START_TEST(the_grace_period_lasts_until_the_volumes_are_back)
 }
 END_TEST
 
+static void when_it_reports(const char *host, struct id task, TaskState state)
+{
+    uint8_t packed[64];
+    TaskStatus status = TASK_STATUS__INIT;
+    StatusUpdate update = STATUS_UPDATE__INIT;
+    StatusReport report = STATUS_REPORT__INIT;
+    status.state = state;
+    update.task_id = (ProtobufCBinaryData){ID_BYTES, task.b};
+    update.status = &status;
+    report.updates = (StatusUpdate *[]){&update};
+    report.n_updates = 1;
+    size_t n = status_report__pack(&report, packed);
+    returns_on_statuses(returns, the_node(g, host)->id, packed, n);
+    given_wait(g, 200);
+}
+
+START_TEST(replacements_start_as_soon_as_the_dropped_tasks_have_ended)
+{
+    given_restored();
+    struct id on_a = id_new(g->loop), on_b = id_new(g->loop);
+    when_it_returns("a", (struct newer){.slot = 1, .has_other_spec = true, .id = on_a});
+    when_it_returns("b", (struct newer){.slot = 2, .has_other_spec = true, .id = on_b});
+    given_wait(g, RETURNS_GRACE_MS_MIN);
+    when_it_reports("a", on_a, TASK_STATE__SHUTDOWN);
+    when_it_reports("a", on_b, TASK_STATE__SHUTDOWN); /* not its task */
+    when_it_reports("b", on_b, TASK_STATE__RUNNING);
+    ck_assert(store_is_in_grace(g->store));
+    when_it_reports("b", on_b, TASK_STATE__SHUTDOWN);
+    ck_assert(!store_is_in_grace(g->store));
+    finish();
+}
+END_TEST
+
 UNIT_MAIN("manager/backup/returns", the_grace_period_lasts_until_the_volumes_are_back,
+          replacements_start_as_soon_as_the_dropped_tasks_have_ended,
           a_newer_task_with_the_same_spec_takes_its_slot_and_address,
           a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip,
           nothing_is_replaced_until_the_missing_node_has_had_its_time,
