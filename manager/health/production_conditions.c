@@ -56,12 +56,13 @@ static void advise_setting(struct check *c, const char *problem, const char *set
 void advise_serving(struct check *c)
 {
     const ServiceSpec *spec = c->service->o->spec;
-    if (spec_is_job(spec) || (spec->routes[0] == '\0' && spec->n_ports == 0))
+    bool is_off = !spec_is_global(spec) && spec->replicas == 0;
+    if (spec_is_job(spec) || is_off || (spec->routes[0] == '\0' && spec->n_ports == 0))
         return;
     const json_t *has_check = json_object_get(c->health_checks, id_text(c->service->id).s);
     if (has_check == NULL)
         check_fails(c, (struct failure){.is_warning = true, .command = "swarm service ps SERVICE"},
-                    "may lack a health check: no node has reported a running task of it");
+                    "may lack a health check: no upgraded node reports a running task of it");
     else if (json_is_false(has_check))
         advise_setting(c, "has no health check, so a broken task gets requests", "healthcheck");
     /* A second replica would have other data, and an older version may not read the new one's. */

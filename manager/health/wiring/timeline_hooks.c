@@ -270,6 +270,8 @@ bool timeline_hooks_diagnose(void *manager, const struct doctor_question *q,
     m->timeline.n_doctors++;
     if (q->is_for_production && m->api_ops->check_security(m, on_doctor_containers, d))
         d->n_awaited++;
+    else if (q->is_for_production)
+        d->has_failed = true;
     if (asks_managers)
         recovery_report_backups(m, on_doctor_backups, d);
     timer_start(&STEAL(d)->step, 0);

@@ -66,7 +66,8 @@ function taskFigure(services: ServiceRow[]): Figure {
 
 function Managers({ quorum, nodes }: { quorum: Quorum; nodes?: NodeRow[] }) {
     const leader = quorum.HasQuorum ? nodes?.find((node) => node.ManagerStatus?.Leader)?.ID : undefined;
-    const nonVoter: Health = lacksVoters(quorum) ? { tone: "warn", label: "Not voting" } : { tone: "idle", label: "Non-voting" };
+    const eligible = quorum.Managers.filter(({ Voter, Answers }) => Voter || Answers);
+    const nonVoter: Health = lacksVoters({ ...quorum, Managers: eligible }) ? { tone: "warn", label: "Not voting" } : { tone: "idle", label: "Non-voting" };
     return (
         <ul class="rows">
             {quorum.Managers.map(({ ID, Hostname, Addr, Answers, Voter, Error }) => (

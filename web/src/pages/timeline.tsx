@@ -59,6 +59,7 @@ async function loadTimeline(hours: number, pagesMax: number, signal: AbortSignal
 
 function stateOf({ Phase, Level, Kind, Outcome }: Entry): Health {
     if (Phase === "begin") return { tone: Level === "error" ? "bad" : "warn", label: "Open" };
+    if (Phase === "end" && !Outcome && (Kind === "data-loss" || Kind === "restored")) return { tone: "idle", label: Kind === "restored" ? "Ended" : "Settled" };
     if (Phase === "end") return { tone: Outcome ? "idle" : "good", label: capitalized(Outcome ?? "healed") };
     return { tone: Level === "info" ? "idle" : "warn", label: KIND_LABELS.get(Kind) ?? capitalized(Kind) };
 }
