@@ -302,6 +302,7 @@ def test_a_host_that_is_cut_off_follows_the_others_back_later(swarm):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(400)  # all hosts boot twice, and each way is begun twice
 @pytest.mark.parametrize("words", ["Stopping Docker", "Forming the swarm", "Checking tasks"])
 def test_the_same_commands_continue_after_a_power_cut_of_all_hosts(swarm, words):
     with swarm.writing(DB):
