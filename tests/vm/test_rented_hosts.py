@@ -7,7 +7,7 @@ import pytest
 from lib.wait import wait_until
 from qemu import lxc
 from qemu.apt import ROOT
-from qemu.main_job import page, run_main_job
+from qemu.main_job import deploy_web, page, run_main_job
 from qemu.node import IMAGE, Node
 
 pytestmark = pytest.mark.timeout(3600)  # the first run compiles ZFS
@@ -27,6 +27,9 @@ MAKE_CLIENT = """set -e; ip netns add client; ip link add outside up type veth p
     ip address add 192.0.2.1/24 dev outside
     ip -n client address add 192.0.2.2/24 dev eth0; ip -n client link set eth0 up"""
 PAGE = ["hidden", "v2"]
+# The machine reaches no time server. This is a time service's adjtimex(ADJ_STATUS | ADJ_MAXERROR), on amd64.
+MARK_CLOCK_SYNCHRONIZED = """perl -e 'syscall(159, my $timex = pack("Lx204", 0x14)) >= 0 or die $!'"""
+RECEIVER = b"#!/bin/sh\nhead -c ${CONTENT_LENGTH:-0} >/dev/null; echo Content-Type: text/plain; echo\n"
 
 
 def then_a_client_is_served(node, outer=None):
@@ -96,6 +99,26 @@ def test_the_tarball_brings_routes_and_backups_to_an_old_distribution(debian_mac
     run_main_job(node)
     then_a_client_is_served(node)
     then_a_backup_is_restored(node)
+    machine.power_cut()
+
+
+def test_a_stock_host_passes_the_production_checklist(debian_machines, deb):
+    machine = debian_machines("trixie", debs=[deb], packages=STORAGE, memory_mib=2048)
+    machine.boot()
+    machine.install(deb)
+    machine.check(MARK_CLOCK_SYNCHRONIZED)
+    node = Node(machine)
+    deploy_web(node)
+    assert machine.run("swarm doctor --production", WAIT_S).code == 1
+    node.swarm("service update -q --health-cmd true web", WAIT_S)
+    then_a_backup_is_restored(node)
+    node.swarm("volume rm copy")
+    machine.put("/tmp/www/cgi-bin/alert", RECEIVER)
+    machine.check("chmod +x /tmp/www/cgi-bin/alert; systemd-run busybox httpd -f -p 127.0.0.1:8000 -h /tmp/www")
+    wait_until(lambda: machine.run("curl -f http://127.0.0.1:8000/cgi-bin/alert").code == 0, WAIT_S, "the receiver")
+    for options in ("", "--type heartbeat"):
+        node.swarm(f"alert create {options} http://127.0.0.1:8000/cgi-bin/alert", WAIT_S)
+    node.swarm("doctor --production", WAIT_S)
     machine.power_cut()
 
 
