@@ -103,7 +103,8 @@ def test_the_tarball_brings_routes_and_backups_to_an_old_distribution(debian_mac
 
 
 def test_a_stock_host_passes_the_production_checklist(debian_machines, deb):
-    machine = debian_machines("trixie", debs=[deb], packages=STORAGE, memory_mib=2048)
+    """Its clock is slowed, because the leader gives a host 5 s for its check."""
+    machine = debian_machines("trixie", debs=[deb], packages=STORAGE, memory_mib=2048, slowdown=3)
     machine.boot()
     machine.install(deb)
     machine.check(MARK_CLOCK_SYNCHRONIZED)
