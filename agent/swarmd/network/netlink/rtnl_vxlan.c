@@ -11,7 +11,7 @@
  * every scan of the table. A few ports suffice to spread traffic over receive queues and paths.
  * Untracked packets would not pass a firewall that accepts the port by `ct state new`. */
 #define SOURCE_PORT_FIRST 50000 /* in the range that RFC 7348, section 5 recommends */
-#define SOURCE_PORTS      64
+#define SOURCE_PORT_LAST  50063 /* some kernels leave it out */
 
 static void put_local(struct nlmsghdr *nlh, struct ip local)
 {
@@ -32,7 +32,7 @@ int rtnl_vxlan_new(struct rtnl *r, const char *name, const uint8_t mac[6], unsig
     mnl_attr_put_u32(nlh, IFLA_VXLAN_ID, v->vni);
     mnl_attr_put_u16(nlh, IFLA_VXLAN_PORT, htons(v->port));
     struct ifla_vxlan_port_range sources = {.low = htons(SOURCE_PORT_FIRST),
-                                            .high = htons(SOURCE_PORT_FIRST + SOURCE_PORTS)};
+                                            .high = htons(SOURCE_PORT_LAST)};
     mnl_attr_put(nlh, IFLA_VXLAN_PORT_RANGE, sizeof(sources), &sources);
     mnl_attr_put_u8(nlh, IFLA_VXLAN_LEARNING, v->learns);
     mnl_attr_put_u8(nlh, IFLA_VXLAN_PROXY, v->answers);

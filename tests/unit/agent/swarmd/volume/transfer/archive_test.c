@@ -133,9 +133,8 @@ START_TEST(a_restore_that_fails_changes_nothing)
 }
 END_TEST
 
-START_TEST(only_a_whole_archive_is_restored_however_it_is_compressed)
+static void then_only_a_whole_archive_is_restored(const char *compressor)
 {
-    static const char *const compressors[] = {"cat", "gzip", "zstd -q", "xz -0", "bzip2"};
     static const struct {
         const char *archive, *refusal;
     } cases[] = {
@@ -153,22 +152,49 @@ START_TEST(only_a_whole_archive_is_restored_however_it_is_compressed)
     struct two_nodes *w = two_nodes_new("head -c 4096 /dev/zero >zeros && echo text >text && "
                                         "tar --format=gnu -cf gnu.tar zeros text && mkdir work");
     restore(w, "data", "gnu.tar", GENTLY, NULL);
-    for (size_t i = 0; i < ARRAY_SIZE(compressors) * ARRAY_SIZE(cases); i++) {
-        const char *compressor = compressors[i / ARRAY_SIZE(cases)];
-        size_t k = i % ARRAY_SIZE(cases);
+    for (size_t k = 0; k < ARRAY_SIZE(cases); k++) {
         CLEANUP(freep) char *file = xasprintf("work/%zu.%.2s", k, compressor);
         CLEANUP(freep)
         char *make = xasprintf("(cd work && %s | %s) >%s", cases[k].archive, compressor, file);
         shell(make);
         restore(w, "data", file, BY_FORCE, cases[k].refusal);
         shell("cmp zeros " DATA "/zeros && cmp text " DATA "/text");
-        if (cases[k].refusal == NULL && i >= ARRAY_SIZE(cases)) { /* its checksum is cut */
+        if (cases[k].refusal == NULL && strcmp(compressor, "cat") != 0) { /* its checksum is cut */
             CLEANUP(freep) char *cut = xasprintf("truncate -s -2 %s", file);
             shell(cut);
             restore(w, "data", file, BY_FORCE, "is unchanged");
         }
     }
     two_nodes_free(w);
+}
+
+START_TEST(only_a_whole_plain_archive_is_restored)
+{
+    then_only_a_whole_archive_is_restored("cat");
+}
+END_TEST
+
+START_TEST(only_a_whole_gzip_archive_is_restored)
+{
+    then_only_a_whole_archive_is_restored("gzip");
+}
+END_TEST
+
+START_TEST(only_a_whole_zstd_archive_is_restored)
+{
+    then_only_a_whole_archive_is_restored("zstd -q");
+}
+END_TEST
+
+START_TEST(only_a_whole_xz_archive_is_restored)
+{
+    then_only_a_whole_archive_is_restored("xz -0");
+}
+END_TEST
+
+START_TEST(only_a_whole_bzip2_archive_is_restored)
+{
+    then_only_a_whole_archive_is_restored("bzip2");
 }
 END_TEST
 
@@ -364,8 +390,9 @@ END_TEST
 
 UNIT_MAIN("agent/swarmd/volume/transfer/archive",
           a_backup_is_a_plain_tar_and_a_restore_brings_back_everything,
-          a_restore_that_fails_changes_nothing,
-          only_a_whole_archive_is_restored_however_it_is_compressed,
+          a_restore_that_fails_changes_nothing, only_a_whole_plain_archive_is_restored,
+          only_a_whole_gzip_archive_is_restored, only_a_whole_zstd_archive_is_restored,
+          only_a_whole_xz_archive_is_restored, only_a_whole_bzip2_archive_is_restored,
           a_backup_that_was_padded_or_damaged_does_not_match_its_checksum,
           the_checksum_is_found_wherever_a_backup_ends, a_backup_reports_what_it_cannot_keep,
           what_a_failed_backup_has_written_cannot_be_restored,

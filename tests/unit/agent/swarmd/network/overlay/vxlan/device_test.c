@@ -123,10 +123,11 @@ START_TEST(many_flows_share_few_source_ports)
         ck_assert_int_eq(send_whole(&w, &p.a, &p.b, 1), 0);
         ck_assert(readable(tap, WAIT_MS));
         ck_assert_int_eq(recv(tap, &packet, sizeof(packet), 0), sizeof(packet));
+        ck_assert_uint_ge(ntohs(packet.source_port), 50000);
+        ck_assert_uint_le(ntohs(packet.source_port), 50063);
         ports += !seen[packet.source_port];
         seen[packet.source_port] = true;
     }
-    ck_assert_uint_le(ports, 64);
     ck_assert_uint_ge(ports, 32); /* receive queues still share the traffic */
     close(tap);
     hosts_end(&w);
