@@ -102,7 +102,6 @@ static int on_listener(const struct nlmsghdr *nlh, void *arg)
     struct sockdiag_listener found = {.ip = {.family = m.idiag_family},
                                       .port = ntohs(m.id.idiag_sport),
                                       .inode = m.idiag_inode,
-                                      .backlog = m.idiag_wqueue,
                                       .uid = m.idiag_uid};
     memcpy(found.ip.b, m.id.idiag_src, m.idiag_family == AF_INET ? 4 : sizeof(found.ip.b));
     const struct nlattr *options = attrs_of(nlh, sizeof(m)).by_type[INET_DIAG_SOCKOPT];

@@ -29,7 +29,6 @@ struct sockdiag_listener {
     struct ip ip; /* that it is bound to: 0.0.0.0 and :: are all */
     uint16_t port;
     uint32_t inode;                /* 0: the kernel's own */
-    uint32_t backlog;              /* of TCP: connections that may wait to be accepted */
     uint32_t uid;                  /* whose it is */
     bool has_bind_address_no_port; /* that socket option */
     bool is_v6_only;               /* IPV6_V6ONLY */

@@ -31,7 +31,6 @@ struct socket {
     uint16_t port;
     struct ip ip; /* none: all addresses */
     uint32_t inode, uid;
-    bool is_silent; /* nobody could be accepted: so are those that hold ports for us */
 };
 
 struct sockets {
@@ -52,7 +51,7 @@ static void on_socket(void *arg, const struct sockdiag_listener *l)
     struct ip ip = l->ip;
     (void)ip_to_sockaddr(l->ip, 0, &sa);
     (void)ip_from_sockaddr((struct sockaddr *)&sa, &ip, NULL); /* ::ffff:10.0.0.1 is 10.0.0.1 */
-    if (ip_is_loopback(ip) || l->has_bind_address_no_port)     /* our proxy's: see port.c */
+    if (ip_is_loopback(ip) || l->has_bind_address_no_port)     /* a published port: see port.c */
         return;
     if ((s->n & (s->n - 1)) == 0)
         s->v = xreallocarray(s->v, s->n == 0 ? 1 : 2 * s->n, sizeof(*s->v));
@@ -60,8 +59,7 @@ static void on_socket(void *arg, const struct sockdiag_listener *l)
                                    .port = l->port,
                                    .ip = ip_is_unspecified(ip) ? (struct ip){0} : ip,
                                    .inode = l->inode,
-                                   .uid = l->uid,
-                                   .is_silent = s->proto == IPPROTO_UDP || l->backlog == 0};
+                                   .uid = l->uid};
 }
 
 static int compare(const void *a, const void *b)
@@ -177,7 +175,7 @@ static HostPorts *find_programs(const struct sockets *s, const char *cgroup_pare
     for (size_t i = 0; i < s->n && all->n_ports < HOST_PORTS_MAX; i++) {
         const struct holder wanted = {.inode = s->v[i].inode};
         const struct holder *h = bsearch(&wanted, holders, s->n, sizeof(*holders), compare_inodes);
-        if (h->pid != getpid() || !s->v[i].is_silent)
+        if (h->pid != getpid() || s->v[i].proto != IPPROTO_UDP)
             all->ports[all->n_ports++] = port_of(&s->v[i], h, cgroup_parent);
     }
     return all;

@@ -61,12 +61,9 @@ static int prepare_to_hold(int fd, uint8_t proto)
 }
 
 /* The minimum TTL applies to IPv4 alone: while our table is missing, IPv4 clients get no answer and
- * try again. IP_BIND_ADDRESS_NO_PORT does nothing where a port is given: listeners.h recognises
- * these sockets by it. */
+ * try again. */
 static int prepare_to_proxy(int fd, uint8_t proto)
 {
-    if (set(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1) < 0)
-        return -1;
     return proto == IPPROTO_UDP ? set(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1)
                                 : set(fd, IPPROTO_IP, IP_MINTTL, UINT8_MAX);
 }
@@ -82,6 +79,9 @@ static int bind_for(enum use use, int fd, uint8_t proto, struct ip ip, uint16_t 
     struct sockaddr_storage sa;
     const bool is_dual = ip_is_none(ip);
     socklen_t len = ip_to_sockaddr(is_dual ? (struct ip){.family = AF_INET6} : ip, port, &sa);
+    /* This option does nothing where a port is given: listeners.h recognises our sockets by it. */
+    if (proto != IPPROTO_SCTP && set(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1) < 0)
+        return -1;
     if ((use == PROXY ? prepare_to_proxy(fd, proto) : prepare_to_hold(fd, proto)) < 0)
         return -1;
     if (proto != IPPROTO_UDP && set(fd, SOL_SOCKET, SO_REUSEADDR, 1) < 0)

@@ -136,8 +136,10 @@ START_TEST(ports_that_we_hold_are_no_program_s)
     CLEANUP(freep) char *expected = xasprintf("tcp 2376 %s; ", name);
     then_listen(expected);
     close(api);
-    close(held[0]);
-    close(held[1]);
+    /* They are not found among our files if we close them during a look. */
+    pid_t pid = given_program("child", held, ARRAY_SIZE(held));
+    then_listen("");
+    end(pid);
     close(lab.host_ns);
 }
 END_TEST
