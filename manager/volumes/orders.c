@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/volumes/standbys.h"
 #include "manager/volumes/state/volume_pause.h"
 #include "manager/volumes/state/volume_restore.h"
 #include "proto/node.pb-c.h"
@@ -99,7 +100,8 @@ static void add_move(struct map *wanted, const struct store *s, const struct res
 }
 
 /* The standby is renewed during a move too, until the source is superseded. */
-static void add_standby(struct map *wanted, const struct store *s, const struct resource *record,
+static void add_standby(struct map *wanted, const struct store *s,
+                        const struct volume_reports *reports, const struct resource *record,
                         const VolumeCopy *copy)
 {
     const VolumeStandby *standby = copy->standby;
@@ -125,7 +127,8 @@ static void add_standby(struct map *wanted, const struct store *s, const struct 
         order.created_ns = standby->created_ns;
         order.generation = copy->generation;
         set_peer(&order, store_node(s, node));
-        add_order(wanted, field_id(standby->node_id), &order);
+        if (!standbys_await_first_start(s, reports, copy))
+            add_order(wanted, field_id(standby->node_id), &order);
         order.role = VOLUME_ORDER__ROLE__SOURCE;
         order.peer_id = standby->node_id;
         order.peer_name = (char *)volume_node_name(s, NULL, field_id(standby->node_id));
@@ -270,7 +273,7 @@ bool volume_orders_send(struct volume_orders *o, const struct store *s,
             if (r->o->volume->copies[i]->move != NULL)
                 add_move(&wanted, s, r, r->o->volume->copies[i]);
             if (r->o->volume->copies[i]->state == VOLUME_COPY__STATE__CURRENT)
-                add_standby(&wanted, s, r, r->o->volume->copies[i]);
+                add_standby(&wanted, s, reports, r, r->o->volume->copies[i]);
             add_lineage(&wanted, s, reports, r, r->o->volume->copies[i]);
             add_given_up(&wanted, s, reports, r, field_id(r->o->volume->copies[i]->node_id));
         }

@@ -15,7 +15,7 @@ struct review {
      * trusted, and a wait only grows. */
     struct map *was_seen, *is_seen;
     uint64_t wake_ms;      /* look again then; 0: no need */
-    bool depends_on_tasks; /* look again when a task comes or ends */
+    bool depends_on_tasks; /* look again when a task comes, runs or ends */
 };
 
 /* The condition of `subject` holds now. Has it for `limit_ms`? If not, the review is repeated when

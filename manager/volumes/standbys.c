@@ -278,6 +278,43 @@ static void plan(struct review *r, const char *name, struct id source)
         record_place(&set, set.names[i], place);
 }
 
+/* ---- the first copy */
+
+static bool initializes_volume_of(const struct store *s, const struct task *t, struct id standby)
+{
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    for (size_t i = 0; i < uses.n; i++) {
+        const VolumeRecord *record = volume_record(s, uses.v[i].name);
+        const VolumeCopy *copy = volume_copy_on(record, t->node_id);
+        if (!uses.v[i].is_written || copy == NULL || copy->standby == NULL ||
+            !id_equal(field_id(copy->standby->id), standby))
+            continue;
+        for (size_t k = 0; k < record->n_claims; k++)
+            if (id_equal(field_id(record->claims[k]->only_task), t->id))
+                return true;
+    }
+    return false;
+}
+
+bool standbys_await_first_start(const struct store *s, const struct volume_reports *reports,
+                                const VolumeCopy *copy)
+{
+    if (copy->standby == NULL)
+        return false;
+    struct id id = field_id(copy->standby->id);
+    const VolumeReport *said = volume_reports_of(reports, field_id(copy->standby->node_id));
+    if (said == NULL)
+        return false;
+    for (size_t i = 0; i < said->n_standbys; i++)
+        if (said->standbys[i]->taken_ns > 0 && id_equal(field_id(said->standbys[i]->id), id))
+            return false;
+    for (const struct task *t = store_tasks_on(s, field_id(copy->node_id)); t != NULL;
+         t = store_next_of_node(s, t))
+        if (task_state(t) < TASK_STATE__RUNNING && initializes_volume_of(s, t, id))
+            return true;
+    return false;
+}
+
 /* ---- promotions, and standbys that were replaced */
 
 static bool is_promotion_over(const struct review *r, const char *name, const VolumeRecord *record,
@@ -360,6 +397,7 @@ void standbys_review(struct review *r, const struct resource *record, const stru
         const VolumeRecord *seen = volume_edits_read(r->edits, name);
         const VolumeCopy *copy = seen->copies[i];
         struct id node = field_id(copy->node_id);
+        r->depends_on_tasks |= standbys_await_first_start(r->store, r->reports, copy);
         if (volume_is_restoring(copy))
             continue; /* restores.c */
         if (copy->promotes.len > 0 && is_promotion_over(r, name, seen, copy))

@@ -19,4 +19,9 @@
 void standbys_review(struct review *r, const struct resource *record, const struct volumes_ops *ops,
                      void *arg);
 
+/* Must the first standby of `copy` wait, because the first task of a new volume in it is not
+ * running and healthy yet? A copy of a half-initialized database may never start. */
+bool standbys_await_first_start(const struct store *s, const struct volume_reports *reports,
+                                const VolumeCopy *copy);
+
 #endif

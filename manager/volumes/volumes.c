@@ -104,7 +104,7 @@ static void on_task_event(struct volumes *v, const struct store_event *e)
     if (has_ended || is_adopted || is_confirmed || (e->changed & CHANGED_DESIRED) != 0)
         mark_task(v, store_task(v->store, e->id));
     if ((v->depends_on_tasks || v->round.depends_on_tasks) &&
-        (has_ended || e->type == STORE_CREATED ||
+        (has_ended || e->type == STORE_CREATED || e->state == TASK_STATE__RUNNING ||
          (e->changed & (CHANGED_DESIRED | CHANGED_NODE)) != 0))
         mark_review(v);
 }

@@ -68,6 +68,36 @@ START_TEST(the_volumes_of_a_task_have_one_standby_whose_renewal_writes_nothing_t
 }
 END_TEST
 
+/* Its container runs, and has not passed a health check. */
+static void deploy_starting(struct rig *r, const char *service, ServiceSpec *take)
+{
+    r->pulling = service;
+    deploy(r, take);
+    const struct task *t = store_task(r->g->store, task_in(r->g, service, 1));
+    ck_assert(volume_host_start(&r->hosts, host(r, "a"), r->g->store, t));
+    given_report(r->g, t->id, TASK_STATE__STARTING);
+    run_for(r, 3000);
+}
+
+START_TEST(only_the_first_copy_waits_until_a_new_volume_is_initialized)
+{
+    struct rig *r = rig_new();
+    deploy_starting(r, "db", protected_database());
+    ck_assert_str_eq(keepers(r, "data"), "");
+    ck_assert_str_eq(problem(r, "a", 0), "");
+    assert_contains(problem(r, "a", 4000), "overdue");
+    given_report(r->g, task_in(r->g, "db", 1), TASK_STATE__RUNNING);
+    given_wait(r->g, 100); /* no node reports anything */
+    ck_assert_uint_eq(host(r, "b")->orders->n_standbys, 2);
+    run_for(r, 1000);
+    ck_assert_str_eq(keepers(r, "data"), "b");
+
+    deploy_starting(r, "tool", with_volume(with_volume(given_spec("tool", 1), "data"), "new"));
+    ck_assert_uint_eq(host(r, "b")->orders->n_standbys, 3);
+    rig_free(r);
+}
+END_TEST
+
 START_TEST(a_slot_whose_volumes_are_claimed_on_two_nodes_causes_no_endless_writes)
 {
     struct rig *r = with(protected_database());
@@ -439,6 +469,7 @@ END_TEST
 
 UNIT_MAIN("manager/volumes/standbys",
           the_volumes_of_a_task_have_one_standby_whose_renewal_writes_nothing_to_the_store,
+          only_the_first_copy_waits_until_a_new_volume_is_initialized,
           a_slot_whose_volumes_are_claimed_on_two_nodes_causes_no_endless_writes,
           a_claim_of_a_slot_that_was_scaled_away_keeps_no_new_volume_from_its_standby,
           without_a_policy_the_task_waits_and_is_told_of_the_standby,
