@@ -198,13 +198,16 @@ static void find_volume_events(const struct occasion *o)
         const VolumeEvent *v = r->events[i];
         const char *colon = v->reason[0] != '\0' ? ": " : "";
         CLEANUP(freep) char *key = xasprintf(EVENT_RESTORE_KEY "%s", o->e->name);
+        bool is_restore = strcmp(v->action, "restore") == 0;
         struct draft d = {.kind = "volume",
-                          .key = strcmp(v->action, "restore") == 0 ? key : NULL,
-                          .level = strcmp(v->action, "move") == 0 ? INFO : WARNING,
+                          .key = is_restore ? key : NULL,
+                          .level = is_restore || strcmp(v->action, "move") == 0 ? INFO : WARNING,
                           .at_ns = resource->o->updated_at_ns,
                           .subject = o->e->name,
                           .stack = user != NULL ? stack_of(user) : NULL};
-        if (d.level == INFO || strcmp(v->action, "move-abort") == 0)
+        if (is_restore)
+            tell(o, d, "on %s was %s", v->target, v->reason[0] != '\0' ? v->reason : "restored");
+        else if (d.level == INFO || strcmp(v->action, "move-abort") == 0)
             tell(o, d, "%s from %s to %s%s%s", d.level == INFO ? "moved" : "did not move", v->node,
                  v->target, colon, v->reason);
         else if (strcmp(v->action, "failover") == 0)

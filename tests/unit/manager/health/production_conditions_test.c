@@ -134,7 +134,19 @@ START_TEST(each_repository_with_volumes_needs_a_restore)
 }
 END_TEST
 
+START_TEST(a_restore_is_recorded_as_a_change_and_not_as_a_failure)
+{
+    struct swarm *s = swarm_new();
+    given_volume_event(s, "restore");
+    CLEANUP(timeline_entries_done) struct timeline_entries all = timeline_read(s->g->store, 0);
+    ck_assert_str_eq(all.v[all.n - 1]->message, "on a was restored");
+    ck_assert_int_eq(all.v[all.n - 1]->level, TIMELINE_ENTRY__LEVEL__INFO);
+    swarm_free(s);
+}
+END_TEST
+
 UNIT_MAIN("manager/health/production_conditions",
+          a_restore_is_recorded_as_a_change_and_not_as_a_failure,
           the_checklist_is_shown_only_on_request_and_raises_no_incident,
           a_service_that_takes_requests_needs_a_check_replicas_and_a_rollback,
           a_lasting_token_is_named_two_weeks_before_it_expires,
