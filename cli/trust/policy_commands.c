@@ -96,10 +96,17 @@ static void warn_of_violations(struct app *a, const struct opts *o)
     int rv = call(a, "POST", CHECK_PATH, body, &answer, &e);
     if (rv < 0 && rv != ERR_PRECONDITION) /* no policy is left */
         app_warn(a, "the policy is changed, but the services could not be checked: %s", e.msg);
-    json_array_foreach(json_get(answer, "Violations"), i, v)
+    bool refuses_tasks = false, refuses_routes = false; /* nodes do not check routes */
+    json_array_foreach(json_get(answer, "Violations"), i, v) {
         app_warn(a, "service %s breaks %s (%s): %s", spec_text(v, "Service"), spec_text(v, "Rule"),
                  spec_text(v, "Mode"), spec_text(v, "Reason"));
-    if (has_enforced(json_get(answer, "Violations")))
+        refuses_routes |= spec_says(v, "Mode", "enforce") && spec_says(v, "Rule", "no_routes");
+        refuses_tasks |= spec_says(v, "Mode", "enforce") && !spec_says(v, "Rule", "no_routes");
+    }
+    if (refuses_routes)
+        app_warn(a, "existing routes are still served, but updates of a service that breaks "
+                    "no_routes are refused: remove the route, or allow its name for the stack");
+    if (refuses_tasks)
         app_warn(
             a,
             "running tasks stay, but nodes refuse new tasks of a service that breaks an enforced "
