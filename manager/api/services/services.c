@@ -426,6 +426,19 @@ static Service *replace_spec(struct request *q, const struct service *svc, Servi
     return o;
 }
 
+static int check_former_files(const struct store *s, const char *kind, FileReference *const *v,
+                              size_t n, struct err *e)
+{
+    for (size_t i = 0; i < n; i++)
+        if (store_resource(s, field_id(v[i]->id)) == NULL)
+            return err_set(e, ERR_INVALID,
+                           "%s not found: %s; the rollback needs its version with the ID %s, which "
+                           "was removed: apply the earlier settings with `swarm service update` or "
+                           "`swarm stack deploy` instead",
+                           kind, v[i]->name, id_text(field_id(v[i]->id)).s);
+    return 0;
+}
+
 ServiceSpec *services_former_spec(struct request *q, const struct service *svc,
                                   const ServiceSpec *former)
 {
@@ -438,7 +451,10 @@ ServiceSpec *services_former_spec(struct request *q, const struct service *svc,
     }
     ServiceSpec *spec = service_spec_copy(former);
     autoscaling_carry_over(spec, svc->o->spec->replicas);
-    if (attachments_complete(q->api->store, spec, &e) == 0 && check_spec(q, spec, &e) == 0)
+    const ContainerSpec *c = spec->task->container;
+    if (check_former_files(q->api->store, "secret", c->secrets, c->n_secrets, &e) == 0 &&
+        check_former_files(q->api->store, "config", c->configs, c->n_configs, &e) == 0 &&
+        attachments_complete(q->api->store, spec, &e) == 0 && check_spec(q, spec, &e) == 0)
         return spec;
     object_free(spec);
     refuse_spec(q, &e);

@@ -48,6 +48,29 @@ START_TEST(registry_credentials_go_with_their_spec_and_are_never_shown)
 }
 END_TEST
 
+START_TEST(a_rollback_to_a_removed_secret_says_which_and_what_to_do)
+{
+    struct world *w = given_two_managers();
+    ask(w, 0, "POST", "/secrets/create", "{\"Name\":\"key\",\"Data\":\"eA==\"}");
+    struct id_text id = id_text(store_resource_named(w->store, RESOURCE__KIND__SECRET, "key")->id);
+    CLEANUP(freep)
+    char *spec = xasprintf("{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{"
+                           "\"Image\":\"nginx\",\"Secrets\":[{\"SecretID\":\"%s\","
+                           "\"SecretName\":\"key\",\"File\":{\"Name\":\"key\"}}]}}}",
+                           id.s);
+    ask(w, 0, "POST", "/services/create", spec);
+    update_web(w, "");
+    ask(w, 0, "DELETE", "/secrets/key", NULL);
+    ck_assert_int_eq(w->status, 204);
+
+    ck_assert_int_eq(status_of_update(w, WEB, "&rollback=previous"), 400);
+    const char *const parts[] = {"secret not found: key", id.s, "was removed", "deploy` instead"};
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+        ck_assert_ptr_nonnull(strstr(buf_str(&w->body), parts[i]));
+    done(w);
+}
+END_TEST
+
 #define MD5 "@md5:0123456789abcdef0123456789abcdef"
 #define SERVICE(name, image, replicas)                                                             \
     "{\"Name\":\"" name "\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}},"       \
@@ -232,6 +255,7 @@ START_TEST(an_incomplete_log_ends_with_an_error_frame)
 END_TEST
 
 UNIT_MAIN("manager/api/api", registry_credentials_go_with_their_spec_and_are_never_shown,
+          a_rollback_to_a_removed_secret_says_which_and_what_to_do,
           a_stored_image_that_is_now_refused_does_not_block_its_service,
           what_is_local_is_answered_without_a_leader,
           events_say_what_something_was_before_and_what_it_is_now,
