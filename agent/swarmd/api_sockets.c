@@ -78,6 +78,7 @@ static int listen_all(struct api *api, const struct options *o, struct err *e)
     if (group == (gid_t)-1)
         log_info("no group \"%s\" on this host -> only root can use the API (groupadd --system %s)",
                  o->group, o->group);
+    api_resume(api); /* first, because a TLS listener starts paused and resumes by itself */
     for (char **h = o->hosts; *h != NULL; h++) {
         int rv = options_host_parse(o, *h, &host, e);
         assert(rv == 0); /* options_check() has accepted it */
@@ -90,7 +91,6 @@ static int listen_all(struct api *api, const struct options *o, struct err *e)
             return e->code;
     }
     docker_socket_listen_for_clients(api, o, group);
-    api_resume(api);
     return 0;
 }
 

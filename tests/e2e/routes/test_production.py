@@ -19,7 +19,6 @@ from lib.guides import parse
 from lib.host_programs import load_image
 from lib.lab import ROOT, Lab
 from lib.receiver import Receiver
-from lib.wait import wait_until
 from production_world import NET, OUTSIDE, S3_KEY, internet, push_images
 
 PAGE = pathlib.Path(ROOT, "docs/production.md")
@@ -83,8 +82,6 @@ class Reader:
         elif line.startswith("swarm backup restore"):
             self.run("rm passphrase s3.env")
             assert re.search("no restore.*\n.*no heartbeat", self.open_items())
-        elif line.startswith("swarm token login"):  # no person is here within a second of the restart
-            wait_until(lambda: self.run(line, host), 30, "the manager has its certificate, and knows of tokens")
         url = f"{self.receiver.url}/{line.split()[-1]}\n" if line.startswith("swarm alert create") else ""
         output = self.run(line, host, stdin=url).stdout
         if line.startswith("swarm init"):

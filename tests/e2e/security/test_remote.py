@@ -278,6 +278,13 @@ def test_a_revoked_certificate_loses_its_open_connections_too(swarm):
 
 
 @pytest.mark.long
+def test_a_command_right_after_a_restart_is_served(swarm):
+    for _ in range(3):
+        swarm.daemon("h2", "restart")
+        afar(swarm, swarm.admin, "swarm", "node", "ls")
+
+
+@pytest.mark.long
 def test_an_update_waits_for_a_restarted_manager_that_has_no_certificate_yet(swarm):
     swarm.swarm("h1", "service", "create", "-d", "--name=slow", "--stop-grace-period=0s", swarm.box, "sleep", "99")
     with concurrent.futures.ThreadPoolExecutor() as pool:

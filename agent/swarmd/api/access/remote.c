@@ -24,6 +24,7 @@
 #define BELIEVE_MS    (REMOTE_TRUST_MS - API_ACCESS_WAIT_MS)
 #define ASK_MS        (API_ACCESS_WAIT_MS + 2000)
 #define AGAIN_MS      250   /* after a question without answer, and where no manager is */
+#define STARTUP_MS    5000  /* how long clients wait in the backlog for our first certificate */
 #define RENEW_MS      57000 /* our certificate, with the wait for it a minute: addresses change */
 #define STRANGER_MS   10000 /* for who was never let in, to ask and hear why */
 #define ANONYMOUS_MS  60000 /* the same for the console's files and the OIDC exchange */
@@ -57,7 +58,8 @@ struct remote {
     bool takes_tokens;        /* `tls` admits clients without a certificate */
     json_t *clients, *tokens; /* NULL: not known */
     uint64_t version;
-    struct timer again, distrust, check;
+    struct timer again, distrust, check, startup;
+    bool is_starting; /* the listeners are paused */
     bool is_checking; /* check_newcomers() */
 };
 
@@ -98,6 +100,19 @@ static void show(struct remote *t, struct tls_ctx *tls, const char *root_pem)
     t->root_pem = root_pem != NULL ? xstrdup(root_pem) : NULL;
     for (size_t i = 0; i < t->n_listeners; i++)
         listener_set_tls(t->listeners[i], tls);
+}
+
+static void accept_clients(struct remote *t)
+{
+    timer_stop(&t->startup);
+    for (size_t i = 0; t->is_starting && i < t->n_listeners; i++)
+        listener_resume(t->listeners[i]);
+    t->is_starting = false;
+}
+
+static void on_startup_over(struct timer *timer)
+{
+    accept_clients(CONTAINER_OF(timer, struct remote, startup));
 }
 
 static int server_tls(struct tls_ctx **ret, const char *chain, const char *key, const char *roots,
@@ -163,6 +178,7 @@ static void take_certificate(struct remote *t, const char *pem, const char *root
     BIO_free(text);
     t->takes_tokens = takes_tokens;
     show(t, tls, root);
+    accept_clients(t);
 }
 
 /* False: it is no answer. */
@@ -243,6 +259,7 @@ static void on_again(struct timer *timer)
         }
         t->renew_at_ms = 0;
         timer_stop(&t->distrust);
+        accept_clients(t); /* no certificate will come: let them hear that */
         timer_start_beat(&t->again, AGAIN_MS);
         return;
     }
@@ -497,6 +514,7 @@ static int use_swarm(struct remote *t, const struct api_tls *o, struct err *e)
         return err_wrap(e, "a key for the API");
     t->request = hex_text(csr, csr_len);
     show(t, t->nobody, NULL);
+    t->is_starting = true;
     timer_start(&t->again, 0);
     return o->certificate_path != NULL ? use_own_certificate(t, o, e) : 0;
 }
@@ -511,6 +529,7 @@ static int remote_start(struct remote **ret, struct api *a, const struct api_tls
     timer_init(&t->again, a->loop, on_again);
     timer_init(&t->distrust, a->loop, on_distrust);
     timer_init(&t->check, a->loop, on_check_pause_over);
+    timer_init(&t->startup, a->loop, on_startup_over);
     return t->is_foreign ? use_files(t, o, e) : use_swarm(t, o, e);
 }
 
@@ -534,6 +553,10 @@ static int listen_tls(struct api *a, int fd, const char *host, uint16_t port,
     if (fd < 0 && listener_new_tcp(&ln, a->loop, host, port, &opt, on_accept, t, e) < 0)
         return err_wrap(e, "listen on tcp://%s:%u", host, port);
     a->listeners[a->n_listeners++] = t->listeners[t->n_listeners++] = ln;
+    if (t->is_starting) {
+        listener_pause(ln);
+        timer_start(&t->startup, STARTUP_MS);
+    }
     log_info("API listens on %s, with TLS", listener_address(ln));
     return 0;
 }
@@ -571,6 +594,7 @@ void remote_close(struct remote *t)
     timer_stop(&t->again);
     timer_stop(&t->distrust);
     timer_stop(&t->check);
+    timer_stop(&t->startup);
     t->n_listeners = 0;
     LIST_FOR_EACH(v, &t->visitors, struct visitor, link)
         if (!v->is_served)

@@ -6,7 +6,8 @@
  * clients: at once when it changes, and every few seconds as a sign of life. Whoever drops off it
  * loses his connections, hijacked ones too. Without word everybody does, within REMOTE_TRUST_MS: a
  * manager that is cut off cannot know who was revoked. A host that is no manager has nothing to
- * show, and shakes hands with nobody.
+ * show, and shakes hands with nobody. A manager that starts lets clients wait a few seconds for
+ * its certificate, because they take a wrong one for a lasting error.
  *
  * Tokens come with the same list. A certificate belongs to its connection, a token to one request:
  * a connection without a certificate counts as the caller of its latest request. The handshake
