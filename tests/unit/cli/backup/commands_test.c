@@ -1,5 +1,6 @@
 /* commands_test.c - the commands for backups and recovery report no success that is none. */
 #include "common/backup/offsite.h"
+#include "tests/lib/scratch.h"
 #include "tests/unit/cli/fake_command.h"
 
 START_TEST(a_recovery_fails_if_the_former_managers_are_not_fenced)
@@ -42,7 +43,18 @@ START_TEST(an_interval_that_is_no_duration_is_not_sent)
 }
 END_TEST
 
+START_TEST(the_wait_for_the_first_backup_ends_at_the_timeout)
+{
+    CLEANUP(scratch_freep) char *dir = scratch_new("umask 077; echo a long enough passphrase >key");
+    FAKE_DAEMON d = fake_daemon_new();
+    given_answer(d, "* " OFFSITE_PATH "*", 200, "{'State':'ok','Requested':1}");
+    then_command(d, "backup schedule --repository /backups --passphrase-file key --timeout 1ms",
+                 EXIT_TIMED_OUT, "*the backup goes on*");
+}
+END_TEST
+
 UNIT_MAIN("cli/backup/commands", a_recovery_fails_if_the_former_managers_are_not_fenced,
+          the_wait_for_the_first_backup_ends_at_the_timeout,
           no_backup_is_waited_for_during_a_restore,
           the_result_of_an_earlier_verification_does_not_count,
           an_interval_that_is_no_duration_is_not_sent)

@@ -28,6 +28,8 @@ START_TEST(the_first_key_makes_a_policy_and_a_name_is_added_once)
     given_answer(d, "GET /swarm.v1/trust*", 200, "{'Policy':{'keys':[{'name':'ci'}]}}");
     then_command(d, "trust add-key ci key.pub", EXIT_ERROR, "*rotate-key*");
     ck_assert_uint_eq(times_asked(d, "POST *{'name':'ci','public_key':*"), 1);
+    given_answer_once(d, "GET /swarm.v1/trust*", 200, "{'Keys':[{'Name':'ci','Status':'valid'}]}");
+    then_command(d, "trust keys -q", EXIT_DONE, "ci\n");
     then_command(d, "trust rm", EXIT_DONE, "*is removed*");
     ck_assert_uint_eq(times_asked(d, "DELETE *"), 1);
 }

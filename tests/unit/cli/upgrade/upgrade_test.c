@@ -49,6 +49,11 @@ START_TEST(an_upgrade_begins_only_when_its_files_have_arrived)
     then_command(d, "upgrade a.deb", EXIT_DONE, "Every node runs*");
     ck_assert_uint_eq(times_asked(d, BEGIN "sha256:* a.deb*'sha256:1'*"), 1);
     ck_assert_uint_eq(times_asked(d, "DELETE *"), 0);
+
+    size_t n_shown = times_asked(d, SHOW);
+    then_command(d, "upgrade -d a.deb", EXIT_DONE, "The upgrade has begun.*");
+    ck_assert_uint_eq(times_asked(d, BEGIN), 2);
+    ck_assert_uint_eq(times_asked(d, SHOW), n_shown + 1); /* only before it begins */
 }
 END_TEST
 
