@@ -66,13 +66,17 @@ def disk_was_in_use(node):
 
 
 def comes_back(node, task_before):
-    """After a boot: the daemon starts, the old task is replaced and the service whole again."""
+    """After a boot: the daemon starts, and the service is whole again in a new container. The old task is
+    replaced, unless the node has restarted it while the manager was starting."""
     node.start()
     boot_id = node.machine.check("cat /proc/sys/kernel/random/boot_id")
     wait_until(lambda: is_whole(node, boot_id), 120, "web is whole again")
     now = node.tasks("web")
     print(now, node.containers())
-    assert now[0]["ID"] != task_before
+    if now[0]["ID"] == task_before:
+        restarted = node.swarm(f"inspect {task_before}")
+        assert "restarted without a leader" in restarted, restarted
+        return
     ended = [t for t in now if t["ID"] == task_before]
     assert ended and ended[0]["CurrentState"].split()[0] in ("Failed", "Shutdown"), now
 
