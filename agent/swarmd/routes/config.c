@@ -52,6 +52,11 @@ static const char settings[] =
     ".else\n"
     "  tune.h2.initial-window-size 1048576\n"
     ".endif\n"
+    /* With zero-copy forwarding, HAProxy 3.0 can stop reading an upload that was answered before
+     * its end. The client then waits for `timeout client`. */
+    ".if version_atleast(2.9)\n"
+    "  tune.h1.zero-copy-fwd-recv off\n"
+    ".endif\n"
     "  ssl-load-extra-files none\n"
     "  ssl-default-bind-options ssl-min-ver TLSv1.2\n"
     "  ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n"

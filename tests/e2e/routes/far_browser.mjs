@@ -31,7 +31,8 @@ const page = await browser.newPage({ ignoreHTTPSErrors: true });
 await page.goto(`https://console.test:${link.address().port}/`, { timeout: 120000 });
 const seen = await page.evaluate(async () => {
     const statuses = [];
-    for (const [method, path, bytes] of [["GET", "/drop"], ["POST", "/drop", 9], ["PATCH", "/drop", 8e6], ["POST", "/read", 16e6]]) {
+    const cutUploads = Array(20).fill(["PATCH", "/drop", 8e6]); // the answer races with the body
+    for (const [method, path, bytes] of [["GET", "/drop"], ["POST", "/drop", 9], ...cutUploads, ["POST", "/read", 16e6]]) {
         const body = bytes && new Blob([new Uint8Array(bytes)]);
         statuses.push(await fetch(path, { method, body }).then((response) => response.status, String));
     }
