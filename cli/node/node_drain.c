@@ -123,6 +123,17 @@ static void note(struct left *left, const json_t *service, const json_t *task, c
     buf_addf(&left->words, ": %s", what);
 }
 
+/* `why` is a task's error, or "". */
+static void note_error(struct left *left, const json_t *service, const json_t *task,
+                       const char *why, const char *otherwise)
+{
+    note(left, service, task, why[0] != '\0' ? why : otherwise);
+    bool is_copying = wording_matches(why, WORDING_TASK_VOLUME_MOVING);
+    left->n_copying += is_copying;
+    left->n_stuck +=
+        why[0] != '\0' && !is_copying && !wording_matches(why, WORDING_TASK_AWAITS_TASK);
+}
+
 /* Notes the replicas that do not run elsewhere yet, and puts their ids into `noted`. */
 static int look_at_replicas(struct app *a, const json_t *node, const json_t *before, json_t *known,
                             json_t *noted, struct left *left, struct err *e)
@@ -141,14 +152,61 @@ static int look_at_replicas(struct app *a, const json_t *node, const json_t *bef
             why_not_moved(t, json_get(service, "Tasks"), spec_text(node, "UpdatedAt"));
         if (why == NULL)
             continue;
-        note(left, service, t, why[0] != '\0' ? why : "its replacement is not running yet");
-        bool is_copying = wording_matches(why, WORDING_TASK_VOLUME_MOVING);
-        left->n_copying += is_copying;
-        left->n_stuck +=
-            why[0] != '\0' && !is_copying && !wording_matches(why, WORDING_TASK_AWAITS_TASK);
+        note_error(left, service, t, why, "its replacement is not running yet");
         json_object_set_new(noted, spec_text(t, "ID"), json_true());
     }
     return 0;
+}
+
+/* Notes the `user` of a volume on `node`, such as "db.1", if it is to run and has no other node. */
+static int look_at_user(struct app *a, const char *node, const char *user, json_t *known,
+                        struct left *left, struct err *e)
+{
+    const char *dot = user != NULL ? strrchr(user, '.') : NULL;
+    if (dot == NULL)
+        return 0;
+    const json_t *service = NULL;
+    CLEANUP(freep) char *name = xstrndup(user, (size_t)(dot - user));
+    int rv = service_of(a, known, name, &service, e);
+    if (rv < 0)
+        return rv;
+    size_t i;
+    json_t *t;
+    json_array_foreach(json_get(service, "Tasks"), i, t) {
+        bool is_pending = spec_says(t, "NodeID", "") && !spec_says(t, "DesiredState", "shutdown") &&
+                          !spec_says(t, "DesiredState", "remove");
+        bool awaits_restart =
+            spec_says(t, "NodeID", node) && spec_says(t, "DesiredState", "running");
+        if (slot_of(t) == strtoll(dot + 1, NULL, 10) && (is_pending || awaits_restart))
+            note_error(left, service, t, is_pending ? spec_text(t, "Status.Err") : "",
+                       "its volume has not moved yet");
+    }
+    return 0;
+}
+
+/* Data can be on its way although no task ran when the command began: the task was restarting, or
+ * an earlier drain had stopped it. */
+static int look_at_volumes(struct app *a, const char *node, json_t *known, struct left *left,
+                           struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    int rv = app_get(a, "/swarm.v1/volumes", &answer, e);
+    if (rv == ERR_NOT_FOUND) /* a manager that moves no volumes */
+        return 0;
+    const json_t *volumes = json_get(answer, "Volumes");
+    for (size_t i = 0; i < json_array_size(volumes) && rv == 0; i++) {
+        const json_t *v = json_array_get(volumes, i), *users = json_get(v, "Users");
+        if (!spec_says(v, "NodeID", node))
+            continue;
+        size_t n_before = left->n;
+        for (size_t k = 0; k < json_array_size(users) && rv == 0; k++)
+            rv = look_at_user(a, node, json_string_value(json_array_get(users, k)), known, left, e);
+        if (left->n == n_before && json_get(v, "Move") != NULL) {
+            note(left, v, NULL, spec_text(v, "Move.Message"));
+            left->n_copying++;
+        }
+    }
+    return rv;
 }
 
 static int look(struct app *a, const char *name, const json_t *before, struct left *left,
@@ -174,6 +232,8 @@ static int look(struct app *a, const char *name, const json_t *before, struct le
         if (rv == 0)
             note(left, service, t, "has not stopped yet");
     }
+    if (rv == 0 && left->n == 0)
+        rv = look_at_volumes(a, spec_text(node, "ID"), known, left, e);
     return rv;
 }
 

@@ -12,8 +12,9 @@ struct app;
 /* The tasks that are on a node, the caller's. To be asked before it is drained. */
 int node_drain_tasks(struct app *a, const char *node, json_t **ret, struct err *e);
 
-/* Returns 0 when nothing runs on the node any more and each replica that ran among `before` runs
- * elsewhere; EXIT_PLACEMENT, having said why, when all that is left are replicas that cannot; and
+/* Returns 0 when nothing runs on the node any more, each replica that ran among `before` runs
+ * elsewhere, and no volume there is moving or waited for;
+ * EXIT_PLACEMENT, having said why, when all that is left are replicas that cannot move; and
  * ERR_TIMEOUT, which names what is left, after `timeout_ms` (-1: never). */
 int node_drain_wait(struct app *a, const char *node, const json_t *before, int64_t timeout_ms,
                     struct err *e);

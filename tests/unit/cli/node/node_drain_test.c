@@ -18,15 +18,15 @@
 #define RAN     TASK("a", "10", "running", "running", "")
 #define STOPPED TASK("a", "10", "shutdown", "shutdown", "")
 #define STARTS  TASK("b", "40", "running", "starting", "")
+#define WEB     "{\"Spec\":{\"Name\":\"web\"}}"
+#define VOLUME(node, more)                                                                         \
+    "{\"Volumes\":[{\"Name\":\"d\",\"NodeID\":\"" node "\",\"Users\":[\"web.1\"]" more "}]}"
 
-/* One look, at which the replica has stopped and its slot has `others`, too. */
-static void then_is_left(const char *others, const char *words)
+/* One look, answered by `bodies`, finds `words` left to do; NULL: nothing. */
+static void then_a_look_finds(const char *const *bodies, size_t n, const char *words)
 {
-    CLEANUP(freep) char *slot = xasprintf("[" STOPPED ",%s]", others);
-    const char *bodies[] = {"[" RAN "]",    NODE, "{}", NODE, "{\"Spec\":{\"Name\":\"web\"}}", slot,
-                            "[" STOPPED "]"};
-    char **answers = xcalloc(ARRAY_SIZE(bodies) + 1, sizeof(*answers));
-    for (size_t i = 0; i < ARRAY_SIZE(bodies); i++)
+    char **answers = xcalloc(n + 1, sizeof(*answers));
+    for (size_t i = 0; i < n; i++)
         answers[i] = xasprintf("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
                                "Content-Length: %zu\r\nConnection: close\r\n\r\n%s",
                                strlen(bodies[i]), bodies[i]);
@@ -39,6 +39,36 @@ static void then_is_left(const char *others, const char *words)
     said_done(&s);
     strv_free(answers);
 }
+
+/* The replica has stopped and its slot has `others`, too. */
+static void then_is_left(const char *others, const char *words)
+{
+    CLEANUP(freep) char *slot = xasprintf("[" STOPPED ",%s]", others);
+    const char *bodies[] = {"[" RAN "]", NODE, "{}", NODE, WEB, slot, "[" STOPPED "]", "{}"};
+    then_a_look_finds(bodies, ARRAY_SIZE(bodies) - (words != NULL), words);
+}
+
+/* No task ran on the node when the command began. With `slot` NULL, nobody asks for the service. */
+static void then_volumes_leave(const char *volumes, const char *slot, const char *words)
+{
+    const char *bodies[] = {"[]", NODE, "{}", NODE, "[]", volumes, WEB, slot};
+    then_a_look_finds(bodies, ARRAY_SIZE(bodies) - (slot == NULL ? 2 : 0), words);
+}
+
+START_TEST(the_data_of_a_replica_that_did_not_run_is_waited_for)
+{
+    then_volumes_leave(VOLUME("a", ""), "[" TASK("", "40", "ready", "new", "") "]",
+                       "web.1: its volume has not moved yet");
+    then_volumes_leave(VOLUME("a", ""), "[" TASK("a", "10", "running", "failed", "exit 1") "]",
+                       "web.1: its volume has not moved yet");
+    then_volumes_leave(VOLUME("a", ""), "[" TASK("", "40", "running", "pending", "no room") "]",
+                       "web.1: no room");
+    then_volumes_leave(VOLUME("a", ",\"Move\":{\"Message\":\"copying\"}"), "[]", "d: copying");
+    then_volumes_leave(VOLUME("a", ""), "[" STOPPED "]", NULL);
+    then_volumes_leave(VOLUME("a", ""), "[" STARTS "]", NULL);
+    then_volumes_leave(VOLUME("b", ""), NULL, NULL);
+}
+END_TEST
 
 START_TEST(a_task_that_was_last_heard_to_run_on_a_lost_node_is_no_successor)
 {
@@ -67,5 +97,6 @@ START_TEST(the_copy_of_a_volume_is_shown_while_it_is_waited_for)
 END_TEST
 
 UNIT_MAIN("cli/node_drain", the_copy_of_a_volume_is_shown_while_it_is_waited_for,
+          the_data_of_a_replica_that_did_not_run_is_waited_for,
           a_task_that_was_last_heard_to_run_on_a_lost_node_is_no_successor,
           nor_is_one_that_ended_in_an_update_before_the_drain)
