@@ -42,10 +42,14 @@ def voters(node):
     return sum(line in ("Leader", "Reachable") for line in lines)
 
 
+def running_containers(nodes):
+    return {name for node in nodes for name, state in node.containers().items() if state == "running"}
+
+
 def test_no_acknowledged_write_is_lost_when_all_lose_power(nodes):
     nodes[0].service("web", "sleep 100000", "--replicas 3", "--stop-grace-period 1s")
     wait_until(lambda: len(nodes[0].running("web")) == 3, 120, "three tasks run")
-    before = {task["ID"] for task in nodes[0].running("web")}
+    before = running_containers(nodes)
     acknowledged = write_until(nodes[0], 30, 1)
     unread = each(nodes, lambda node: node.machine.power_cut())
     acknowledged += unread[0]
@@ -61,7 +65,8 @@ def test_no_acknowledged_write_is_lost_when_all_lose_power(nodes):
         assert len(services - set(acknowledged) - {"web"}) <= 1
 
     def is_whole():
-        tasks = {task["ID"] for task in nodes[2].running("web")}
-        assert len(tasks) == 3 and not tasks & before, tasks
+        """A task keeps its ID if its node restarts it before there is a leader."""
+        tasks, containers = nodes[2].running("web"), running_containers(nodes)
+        assert len(tasks) == len(containers) == 3 and not containers & before, (tasks, containers)
         return True
-    wait_until(is_whole, 180, "three new tasks run")
+    wait_until(is_whole, 180, "three tasks run in new containers")
