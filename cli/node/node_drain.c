@@ -176,7 +176,8 @@ static int look_at_user(struct app *a, const char *node, const char *user, json_
         bool is_pending = spec_says(t, "NodeID", "") && !spec_says(t, "DesiredState", "shutdown") &&
                           !spec_says(t, "DesiredState", "remove");
         bool awaits_restart =
-            spec_says(t, "NodeID", node) && spec_says(t, "DesiredState", "running");
+            spec_says(t, "NodeID", node) &&
+            (spec_says(t, "DesiredState", "running") || spec_says(t, "DesiredState", "ready"));
         if (slot_of(t) == strtoll(dot + 1, NULL, 10) && (is_pending || awaits_restart))
             note_error(left, service, t, is_pending ? spec_text(t, "Status.Err") : "",
                        "its volume has not moved yet");
@@ -194,10 +195,12 @@ static int look_at_volumes(struct app *a, const char *node, json_t *known, struc
     if (rv == ERR_NOT_FOUND) /* a manager that moves no volumes */
         return 0;
     const json_t *volumes = json_get(answer, "Volumes");
+    size_t n_staying = 0;
     for (size_t i = 0; i < json_array_size(volumes) && rv == 0; i++) {
         const json_t *v = json_array_get(volumes, i), *users = json_get(v, "Users");
         if (!spec_says(v, "NodeID", node))
             continue;
+        n_staying += spec_says(v, "State", "current") && spec_says(v, "Kind", "directory");
         size_t n_before = left->n;
         for (size_t k = 0; k < json_array_size(users) && rv == 0; k++)
             rv = look_at_user(a, node, json_string_value(json_array_get(users, k)), known, left, e);
@@ -206,6 +209,11 @@ static int look_at_volumes(struct app *a, const char *node, json_t *known, struc
             left->n_copying++;
         }
     }
+    if (rv == 0 && left->n == 0 && n_staying > 0)
+        app_warn(a,
+                 "volumes that no task waits for stay on the node (%zu): before you give up the "
+                 "host, see `%s volume ls --filter node=%s`",
+                 n_staying, a->prog, node);
     return rv;
 }
 

@@ -29,7 +29,9 @@ def test_a_drain_waits_for_the_data_of_a_task_that_does_not_run(lab):
     assert stuck.returncode == 6 and "db.1" in stuck.stderr and "once" not in stuck.stderr, stuck
 
     swarm("node", "update", "--availability", "active", "h1")
-    swarm(*DRAIN, "--wait", "h2")
+    warning = swarm(*DRAIN, "--wait", "h2").stderr
+    assert "stay on the node (1)" in warning
+    assert "once" in swarm(*warning.split("`")[1].split()[1:]).stdout
     lab.swarm("h2", "leave")
     read = ("run", "--rm", "-v", "db:/data", "--entrypoint", "cat", box, "/data/rows")
     wait_until(lambda: swarm(*read).stdout == "row\nrow\n", 60, "db goes on with its data")
