@@ -17,8 +17,16 @@ services:
         if [ ! -s redis.conf ]; then
           [ $$HOSTNAME = redis-1 ] || echo replicaof redis-1 6379
         fi >>redis.conf
+        # A master that returns during its failover would acknowledge writes that its successor lacks.
+        # So it starts by demanding more replicas than there are, until no Sentinel doubts the master.
+        flags() {
+          for n in 1 2 3; do
+            timeout 3 redis-cli -h sentinel-$$n -p 26379 sentinel master main 2>&1 | sed -n '/^flags$$/{n;p}' &
+          done | sort -u
+        }
+        until [ "$$(flags)" = master ] && redis-cli -e config set min-replicas-to-write 1; do sleep 0.2; done &
         exec redis-server /data/redis.conf --protected-mode no --replica-announce-ip $$HOSTNAME \
-          --appendonly yes --appendfsync always --min-replicas-to-write 1 --repl-diskless-sync-delay 0
+          --appendonly yes --appendfsync always --min-replicas-to-write 99 --repl-diskless-sync-delay 0
     volumes: ["server:/data"]
     healthcheck:
       test: [CMD, redis-cli, -e, ping]

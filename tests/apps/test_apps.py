@@ -26,7 +26,8 @@ def lab():
 @pytest.fixture(scope="module")
 def stacks(lab, request):
     """Those that the selected tests need."""
-    names = dict.fromkeys(item.callspec.params["name"] for item in request.session.items)
+    names = dict.fromkeys(item.callspec.params["name"] for item in request.session.items
+                          if item.module is request.module)
     made = {name: Stack(lab, name) for name in names}
     start_swarm(lab)
     each(made.values(), Stack.start)
