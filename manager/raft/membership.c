@@ -33,14 +33,17 @@ static bool is_ready_standby(const struct member *m)
 
 bool member_may_leave(const struct member *members, size_t n, uint64_t leaving)
 {
-    bool others_vote = false, standby = false;
-    for (size_t i = 0; i < n; i++) {
-        if (members[i].raft_id == leaving)
+    size_t voters = 0, healthy = 0;
+    bool has_standby = false;
+    for (const struct member *m = members; m < members + n; m++) {
+        if (m->raft_id == leaving || !m->wanted)
             continue;
-        others_vote |= members[i].role == MEMBER_VOTER;
-        standby |= is_ready_standby(&members[i]);
+        voters += m->role == MEMBER_VOTER;
+        healthy += m->role == MEMBER_VOTER && m->healthy;
+        has_standby |= is_ready_standby(m);
     }
-    return others_vote ? member_quorum_without(members, n, leaving) : standby;
+    size_t promoted = has_standby && voters % 2 == 0; /* as next_count() will do */
+    return 2 * (healthy + promoted) > voters + promoted;
 }
 
 /* Older managers first, so that all leaders choose alike. */

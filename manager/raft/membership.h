@@ -69,8 +69,8 @@ enum member_role member_first_role(const struct member *m, const struct member_s
 
 /* True if the voters other than `leaving` (0: nobody leaves) have a healthy majority among them. */
 bool member_quorum_without(const struct member *members, size_t n, uint64_t leaving);
-/* True if `leaving` may be demoted: the others have a quorum, or, where it votes alone, a standby
- * that is ready takes its place before it leaves. */
+/* True if `leaving` may be demoted: the voters that stay have a quorum, counting a ready standby
+ * that takes its place before it leaves. */
 bool member_may_leave(const struct member *members, size_t n, uint64_t leaving);
 
 #endif

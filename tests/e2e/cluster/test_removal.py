@@ -4,6 +4,7 @@ import time
 import pytest
 
 from lib.fleet import metrics
+from lib.lab import Lab
 from lib.wait import wait_until
 
 
@@ -47,3 +48,23 @@ def test_a_manager_is_removed_right_after_its_demotion(hosts, host):
     assert {member["Hostname"] for member in members} == {"h1", "h2"} - {host}
     wait_until(lambda: not hosts.api(host).get("/v1.47/info").json["Swarm"]["ControlAvailable"]
                and hosts.api(host).get("/v1.47/nodes").status == 503, 30, f"{host} no longer manages")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("host, stays", [("h3", "h1"), ("h1", "h3")], ids=["a follower", "the leader"])
+def test_the_fourth_manager_takes_a_vote_that_the_quorum_needs(host, stays):
+    lab = Lab()
+    try:
+        lab.up(4)
+        lab.form_cluster(["h1", "h2", "h3", "h4"], [])
+        lab.kill("h2")
+        wait_until(lambda: nodes(lab, "h1")["h2"]["Status"]["State"] == "down", 30, "h2 is down")
+
+        lab.swarm(stays, "node", "demote", host)
+        lab.swarm(stays, "node", "rm", "--force", host)
+        lab.kill(host)
+
+        lab.swarm(stays, "node", "update", "--label-add", "quorum=kept", "h4")
+        assert lab.api(stays).get("/swarm.v1/quorum").json["Voters"] == 3
+    finally:
+        lab.down()

@@ -122,8 +122,23 @@ START_TEST(who_votes_alone_may_leave_when_a_standby_is_ready)
     ck_assert(member_may_leave(members, n_members, 2));
     given("1:voter 2:standby,behind 3:standby,down");
     ck_assert(!member_may_leave(members, n_members, 1));
+}
+END_TEST
+
+START_TEST(a_ready_standby_replaces_a_voter_that_the_quorum_needs)
+{
+    given("1:voter 2:voter,down 3:voter 4:standby,behind");
+    ck_assert(!member_may_leave(members, n_members, 3));
     given("1:voter 2:voter,down 3:voter 4:standby");
+    ck_assert(member_may_leave(members, n_members, 3));
+    given("1:voter 2:voter,down 3:voter,unwanted 4:standby");
+    ck_assert_int_eq(member_next(members, n_members, 1).act, MEMBER_TO_VOTER);
+    given("1:voter 2:voter,down 3:voter,unwanted 4:voter");
+    then_step("remove 3");
+    ck_assert(!member_may_leave(members, n_members, 4));
+    given("1:voter 2:voter,down 3:voter,unwanted 4:standby"); /* it replaces only one */
     ck_assert(!member_may_leave(members, n_members, 1));
+    ck_assert(!member_may_leave(members, n_members, 4));
 }
 END_TEST
 
@@ -228,6 +243,7 @@ UNIT_MAIN("manager/raft/membership",
           a_demoted_voter_leaves_and_the_rest_becomes_odd_again,
           a_voter_does_not_leave_when_that_costs_the_quorum,
           who_votes_alone_may_leave_when_a_standby_is_ready,
+          a_ready_standby_replaces_a_voter_that_the_quorum_needs,
           a_leader_that_is_demoted_hands_over_first, the_last_manager_cannot_leave,
           an_unreachable_newcomer_is_not_added,
           a_standby_takes_the_place_of_a_voter_that_was_removed,
