@@ -177,8 +177,8 @@ char *volume_standby_problem(const struct store *s, const struct volume_reports 
         age_s <= 2 * (int64_t)standby->interval_s + (is_first ? FIRST_COPY_S : GRACE_S))
         return NULL;
     return xasprintf(
-        "the %s copy to node %s is overdue: it takes too long, or the volume is moving",
-        is_first ? "first" : "next", host);
+        "the %s copy to node %s is overdue: it takes too long, %sor the volume is moving",
+        is_first ? "first" : "next", host, is_first ? "the task is not healthy yet, " : "");
 }
 
 static bool is_database(const char *image)
