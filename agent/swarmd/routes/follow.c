@@ -10,6 +10,7 @@
 #include "agent/swarmd/routes/redispatch.h"
 #include "agent/swarmd/routes/users.h"
 #include "agent/swarmd/runtime/runtime.h"
+#include "common/linux/caught_signal.h"
 #include "common/linux/old_library.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -129,8 +130,8 @@ static void reload(struct route_proxy *p)
     }
     log_info("proxy: a new haproxy takes over; the old one finishes its connections");
     f->awaited_run = run;
-    f->is_dirty = p->container.is_busy = true;
-    runtime_signal(p->options.runtime, HAPROXY_ID, SIGUSR2, on_signaled, p);
+    f->is_dirty = f->must_signal = true;
+    timer_start(&p->timer, 0);
 }
 
 /* True: the answers are the old process's, and the new one may still come. */
@@ -155,6 +156,7 @@ static bool is_awaited(struct route_proxy *p, uint64_t now_ms)
         log_warn("proxy: a new haproxy did not start -> the old one serves on");
     }
     f->awaited_run.s[0] = '\0';
+    f->must_signal = false;
     haproxy_remove_keys(&p->haproxy);
     return false;
 }
@@ -377,25 +379,32 @@ static const char *next_command(const struct follower *f)
                                               : COUNTERS_QUESTION;
 }
 
-void follow_advance(struct route_proxy *p, const char *log_path)
+void follow_advance(struct route_proxy *p, const struct container_info *info)
 {
     struct follower *f = &p->follower;
     uint64_t now_ms = loop_now_ms(p->loop);
     if (f->phase == FOLLOW_READING && f->step == LOADED_QUESTIONS)
         make_plan(p, now_ms);
     if (f->phase == FOLLOW_IDLE && now_ms >= f->not_before_ms) {
+        /* HAProxy's master ignores the signal until some time after its worker answers. */
+        if (f->must_signal && signal_is_caught(info->pid, SIGUSR2)) {
+            f->must_signal = false;
+            p->container.is_busy = true;
+            runtime_signal(p->options.runtime, HAPROXY_ID, SIGUSR2, on_signaled, p);
+            return;
+        }
         /* Certificates that wait for a plan would be missing in the new process. */
         bool is_settled = !f->is_dirty || f->n_refusals > 0;
         if (f->must_reload && is_settled && now_ms >= f->next_reload_ms &&
             helper_program_stamp(HELPER_HAPROXY) != 0) {
-            output_read(&f->output, log_path);
+            output_read(&f->output, info->log_path);
             if (follow_check_program(p))
                 reload(p);
             return;
         }
         choose_phase(f, now_ms);
         if (f->phase == FOLLOW_COUNTING || f->awaited_run.s[0] != '\0')
-            output_read(&f->output, log_path);
+            output_read(&f->output, info->log_path);
     }
     if (f->phase != FOLLOW_IDLE) {
         p->container.is_busy = true;

@@ -416,7 +416,7 @@ static void advance(struct timer *t)
     else if (step == SYSTEM_STOP || (step == SYSTEM_WATCH && p->follower.hang.code < 0))
         stop(p);
     else if (step == SYSTEM_WATCH)
-        follow_advance(p, info.log_path);
+        follow_advance(p, &info);
     else if (is_needed)
         haproxy_erase(&p->haproxy);
     else

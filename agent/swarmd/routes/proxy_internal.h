@@ -40,6 +40,7 @@ struct follower {
     bool is_dirty;     /* a plan is due */
     bool must_reload;  /* a plan could not be made or carried out */
     struct id_text awaited_run; /* of the process that a reload starts; "": there is no reload */
+    bool must_signal;           /* the master has not been told of that reload yet */
     bool has_old_library;       /* until a reload has succeeded */
     uint64_t libraries_checked_ms;
     uint64_t reloaded_ms, next_reload_ms;
@@ -113,8 +114,8 @@ uint64_t console_socket_version(const struct route_proxy *p); /* for the report 
 /* For a container that was just started or adopted. */
 void follow_begin(struct route_proxy *p);
 void follow_end(struct route_proxy *p);
-/* Starts what is due, or sets the timer. `log_path` is the container's. */
-void follow_advance(struct route_proxy *p, const char *log_path);
+/* Starts what is due, or sets the timer. */
+void follow_advance(struct route_proxy *p, const struct container_info *info);
 void follow_on_answer(struct runtime_api *a, char *answer, const struct err *e);
 
 #endif

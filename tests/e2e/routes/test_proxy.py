@@ -468,6 +468,23 @@ def test_a_new_program_takes_over_and_serves_for_the_old_one(site):
     site.lab.exec("h2", "umount", "--lazy", PROGRAM)
 
 
+@pytest.mark.long
+def test_a_reload_waits_for_a_master_that_is_still_starting(site):
+    """HAProxy 2 executes itself again after it has started a worker, and ignores signals meanwhile."""
+    master, copy = site.pids("h1")[0], f"{site.lab.dir}/h1/haproxy"
+    slow = f"strace -p {master} -e trace=execve -e inject=execve:delay_exit=5s </dev/null >/dev/null 2>&1 & echo $!"
+    tracer = site.lab.exec("h1", "sh", "-c", slow).stdout.strip()
+    try:
+        wait_until(lambda: f"TracerPid:\t{tracer}\n" in site.lab.exec("h1", "cat", f"/proc/{master}/status").stdout, 10)
+        for n, change in enumerate((f"cp {PROGRAM} {copy} && mount --bind {copy} {PROGRAM}", f"umount -l {PROGRAM}")):
+            before = set(site.pids("h1"))
+            site.lab.exec("h1", "sh", "-c", change)
+            site.update("--route-add", plain(f"reload{n}.test"), "api")
+            wait_until(lambda: set(site.pids("h1")) - before, 40, "a new worker")
+    finally:
+        site.lab.exec("h1", "kill", tracer)
+
+
 def test_it_comes_back_after_a_crash_but_never_takes_the_ports_of_another_program(site):
     lab = site.lab
     lab.exec("h2", "kill", "-KILL", site.pids("h2")[0])
