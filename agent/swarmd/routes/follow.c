@@ -389,6 +389,7 @@ void follow_advance(struct route_proxy *p, const struct container_info *info)
         /* HAProxy's master ignores the signal until some time after its worker answers. */
         if (f->must_signal && signal_is_caught(info->pid, SIGUSR2)) {
             f->must_signal = false;
+            f->reloaded_ms = now_ms;
             p->container.is_busy = true;
             runtime_signal(p->options.runtime, HAPROXY_ID, SIGUSR2, on_signaled, p);
             return;
