@@ -18,13 +18,15 @@ services:
           [ $$HOSTNAME = redis-1 ] || echo replicaof redis-1 6379
         fi >>redis.conf
         # A master that returns during its failover would acknowledge writes that its successor lacks.
-        # So it starts by demanding more replicas than there are, until no Sentinel doubts the master.
-        flags() {
-          for n in 1 2 3; do
+        # So it demands more replicas than there are, until two Sentinels see the master and none replaces it.
+        is_settled() {
+          flags=$$(for n in 1 2 3; do
             timeout 3 redis-cli -h sentinel-$$n -p 26379 sentinel master main 2>&1 | sed -n '/^flags$$/{n;p}' &
-          done | sort -u
+          done)
+          [[ $$(grep -cx master <<<"$$flags") -ge 2 && ! $$flags =~ o_down|failover ]]
         }
-        until [ "$$(flags)" = master ] && redis-cli -e config set min-replicas-to-write 1; do sleep 0.2; done &
+        echo "Writes get NOREPLICAS until two Sentinels see the master"
+        until is_settled && redis-cli -e config set min-replicas-to-write 1; do sleep 0.2; done &
         exec redis-server /data/redis.conf --protected-mode no --replica-announce-ip $$HOSTNAME \
           --appendonly yes --appendfsync always --min-replicas-to-write 99 --repl-diskless-sync-delay 0
     volumes: ["server:/data"]
