@@ -19,7 +19,6 @@
 #include "agent/swarmd/network/nftables/nft.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include <linux/netfilter/nf_conntrack_tcp.h>
 
 #define PORT_WAIT_NS    200000 /* 0.2 s in all: a container that just ended never opens its port */
 #define PORT_WAIT_TRIES 1000
@@ -602,7 +601,7 @@ static bool is_astray(void *arg, const struct conntrack_flow *f)
 {
     const struct subnet *subnet = arg;
     if (!ip_equal(f->there.to, f->back.from) || !ip_equal(f->there.from, f->back.to) ||
-        (f->proto == IPPROTO_TCP && f->tcp_state != TCP_CONNTRACK_SYN_SENT))
+        (f->proto == IPPROTO_TCP && !f->is_unreplied))
         return false;
     return subnet_contains(*subnet, ip_to_v4(f->there.from)) &&
            !subnet_contains(*subnet, ip_to_v4(f->there.to));

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tcp.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
@@ -97,6 +98,8 @@ static int on_flow(const struct nlmsghdr *nlh, void *arg)
     const struct nlattr *state = attrs_get(&tcp, CTA_PROTOINFO_TCP_STATE, MNL_TYPE_U8);
     if (state != NULL)
         f.tcp_state = mnl_attr_get_u8(state);
+    const struct nlattr *status = attrs_get(&t, CTA_STATUS, MNL_TYPE_U32);
+    f.is_unreplied = status != NULL && (ntohl(mnl_attr_get_u32(status)) & IPS_SEEN_REPLY) == 0;
     if (s->forget(s->arg, &f))
         buf_add(&s->found, tuple, (size_t)MNL_ALIGN(tuple->nla_len));
     return MNL_CB_OK;

@@ -32,6 +32,7 @@ struct conntrack_way {
 struct conntrack_flow {
     uint8_t proto;
     uint8_t tcp_state; /* TCP_CONNTRACK_..., linux/netfilter/nf_conntrack_tcp.h */
+    bool is_unreplied; /* also an ESTABLISHED flow, if the kernel first met it in its middle */
     struct conntrack_way there, back;
 };
 

@@ -2,7 +2,6 @@
 #include "agent/swarmd/network/ports/publisher.h"
 
 #include <assert.h>
-#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <netinet/in.h>
 
 #include "agent/swarmd/network/netlink/conntrack.h"
@@ -28,7 +27,7 @@ struct publisher {
  * flows to a port are deleted when the port's destination changes. */
 struct stale_flows {
     uint8_t udp[(UINT16_MAX + 1) / 8], tcp[(UINT16_MAX + 1) / 8]; /* a bit for each host port */
-    bool has_udp;
+    bool may_exist;
     bool only_untranslated; /* those that began while the table was missing */
     struct local_address *own;
     size_t n_own;
@@ -40,7 +39,7 @@ static void note_ports(struct stale_flows *s, const struct publication *pub)
         const struct network_port *p = &pub->ports.v[i];
         uint8_t *bits = p->proto == IPPROTO_UDP ? s->udp : s->tcp;
         bits[p->host_port / 8] |= (uint8_t)(1 << p->host_port % 8);
-        s->has_udp = s->has_udp || p->proto == IPPROTO_UDP;
+        s->may_exist |= p->proto == IPPROTO_UDP || !port_is_proxied(p->proto, p->host_ip);
     }
 }
 
@@ -48,9 +47,9 @@ static bool is_stale(void *arg, const struct conntrack_flow *f)
 {
     const struct stale_flows *s = arg;
     const bool is_translated = !ip_equal(f->there.to, f->back.from);
-    const bool is_connecting = f->proto == IPPROTO_TCP && f->tcp_state == TCP_CONNTRACK_SYN_SENT;
+    const bool is_waiting = f->proto == IPPROTO_TCP && f->is_unreplied;
     const uint8_t *bits = f->proto == IPPROTO_UDP ? s->udp : s->tcp;
-    if ((f->proto != IPPROTO_UDP && !is_connecting) || (s->only_untranslated && is_translated) ||
+    if ((f->proto != IPPROTO_UDP && !is_waiting) || (s->only_untranslated && is_translated) ||
         (bits[f->there.to_port / 8] & 1 << f->there.to_port % 8) == 0)
         return false;
     for (size_t i = 0; i < s->n_own; i++)
@@ -68,12 +67,13 @@ static void forget_flows(struct publisher *p, struct stale_flows *s)
     free(s->own);
 }
 
-/* TCP connections end by themselves, so a container without UDP ports is spared the search. */
-static void forget_udp_flows(struct publisher *p, const struct publication *pub)
+/* A TCP port with a proxy needs no search: the proxy serves the clients that come before its rule.
+ */
+static void forget_stale_flows(struct publisher *p, const struct publication *pub)
 {
     CLEANUP(freep) struct stale_flows *s = xcalloc(1, sizeof(*s));
     note_ports(s, pub);
-    if (s->has_udp)
+    if (s->may_exist)
         forget_flows(p, s);
 }
 
@@ -112,7 +112,7 @@ static int update_table(struct publisher *p, const struct publication *old,
         if (rv < 0)
             return rv;
     }
-    forget_udp_flows(p, added != NULL ? added : old);
+    forget_stale_flows(p, added != NULL ? added : old);
     return 0;
 }
 

@@ -3,7 +3,6 @@
 
 #include <netinet/in.h> /* before the kernel's headers */
 
-#include <linux/netfilter/nf_conntrack_tcp.h>
 #include <string.h>
 #include <time.h>
 
@@ -96,8 +95,7 @@ static bool is_on(const Network *n, struct ip ip)
 static bool is_unmasqueraded(void *arg, const struct conntrack_flow *f)
 {
     const struct networks *networks = arg;
-    if (!ip_equal(f->there.from, f->back.to) ||
-        (f->proto == IPPROTO_TCP && f->tcp_state != TCP_CONNTRACK_SYN_SENT))
+    if (!ip_equal(f->there.from, f->back.to) || (f->proto == IPPROTO_TCP && !f->is_unreplied))
         return false;
     for (size_t i = 0; i < networks->n; i++) {
         const Network *n = networks->all[i].network;

@@ -197,7 +197,7 @@ int ingress_forget_flows(struct ingress *g, const struct cidr *subnets, size_t n
 static void note_flows(struct ingress *g, const struct published *p, bool is_published)
 {
     /* While no rule led them somebody may have knocked in vain, and conntrack remembers. */
-    bool was_shut = p->port.proto == IPPROTO_TCP && g->trust == ANEW;
+    bool was_shut = p->port.proto == IPPROTO_TCP && is_published;
     if (p->port.proto == IPPROTO_UDP || was_shut)
         ingress_flows_note(g->flows, p->port.proto, p->port.port, is_published);
 }

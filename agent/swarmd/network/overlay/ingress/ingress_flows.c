@@ -166,7 +166,7 @@ struct turning {
 static enum turn turn_of(const struct ingress_flows *flows, const struct conntrack_flow *f)
 {
     bool is_udp = f->proto == IPPROTO_UDP;
-    bool knocks = f->proto == IPPROTO_TCP && f->tcp_state == TCP_CONNTRACK_SYN_SENT;
+    bool knocks = f->proto == IPPROTO_TCP && f->is_unreplied;
     return is_udp || knocks ? flows->turns[is_udp][f->there.to_port] : STAYS;
 }
 

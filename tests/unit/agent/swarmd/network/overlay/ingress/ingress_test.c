@@ -8,6 +8,7 @@
 #include "agent/swarmd/network/nftables/nft_read.h"
 #include "agent/swarmd/network/nftables/nft_rule.h"
 #include "agent/swarmd/network/overlay/ingress/ingress_table.h"
+#include "agent/swarmd/network/ports/port.h"
 #include "tests/lib/unit.h"
 
 /* --- every kind of client -------------------------------------------------------------------- */
@@ -576,6 +577,50 @@ START_TEST(what_was_deleted_comes_back)
 }
 END_TEST
 
+/* As after a reboot: conntrack meets the connection in its middle, before the rules are back. */
+START_TEST(a_connection_from_before_the_rules_is_translated_once_they_exist)
+{
+    struct mesh m;
+    struct sockaddr_storage sa;
+    const struct cidr subnet = a_cidr("10.0.0.0/16");
+    given(&m);
+    int fd = socket_at(&m.w, m.w.host[CLIENT].ns, AF_INET, SOCK_STREAM, 0);
+    socklen_t len = ip_to_sockaddr(node_ip(&m, 0), 8080, &sa);
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&sa, len), 0);
+    ck_assert(readable(m.task[0].tcp, WAIT_MS));
+    int conn = accept(m.task[0].tcp, NULL, NULL);
+    delete_table(&m, m.w.host[0].ns);
+    OK(ingress_forget_flows(m.ingress[0], &subnet, 1, &e));
+    ck_assert_int_eq(send(fd, "ping", 4, 0), 4);
+    ck_assert(!check_at(&m, 0));
+    publish_all(&m);
+    ck_assert(readable(conn, WAIT_MS));
+    close(conn);
+    close(fd);
+    mesh_end(&m);
+}
+END_TEST
+
+START_TEST(a_client_that_connects_while_a_port_is_being_published_gets_through)
+{
+    struct mesh m;
+    struct sockaddr_storage sa;
+    int holder = -1;
+    given(&m);
+    publish_ports(&m, NULL, 0, NULL, 0);
+    enter(m.w.host[0].ns);
+    OK(port_hold_everywhere(IPPROTO_TCP, 8080, &holder, &e));
+    int fd = socket_at(&m.w, m.w.host[CLIENT].ns, AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    (void)!connect(fd, (struct sockaddr *)&sa, ip_to_sockaddr(node_ip(&m, 0), 8080, &sa));
+    ck_assert(!readable(fd, 100));
+    close(holder);
+    publish_all(&m);
+    ck_assert_int_eq(wait_for_task(&m, SOCK_STREAM, WAIT_MS), 0);
+    close(fd);
+    mesh_end(&m);
+}
+END_TEST
+
 START_TEST(another_agent_goes_on_without_a_cut)
 {
     struct mesh m;
@@ -694,5 +739,7 @@ UNIT_MAIN("agent/swarmd/network/overlay/ingress/ingress",
           a_node_reaches_the_published_ports_of_a_task_alone, nobody_reaches_what_is_not_published,
           tasks_are_nothing_to_each_other, a_node_is_no_way_out_for_tasks,
           the_owner_s_firewall_has_its_say, what_was_deleted_comes_back,
+          a_connection_from_before_the_rules_is_translated_once_they_exist,
+          a_client_that_connects_while_a_port_is_being_published_gets_through,
           another_agent_goes_on_without_a_cut,
           a_sticky_service_keeps_a_client_with_one_task_through_every_node)
