@@ -365,10 +365,12 @@ def rotate_join_token(c, _shop, _host):
 @step(3)
 def rotate_root(c, _shop, _host):
     c.stored.root = c.number
-    if c.off:
+    listed = {node["ID"] for node in c.get("/nodes")}  # a restored swarm lacks those that joined after its backup
+    if any(c.ids[host] in listed for host in c.off):
         c.swarm("ca", "--rotate", "--detach")
         c.is_rotating = True
         return
+    c.under_other_root |= c.off
     before = c.swarm("ca")
     c.swarm("ca", "--rotate")
     assert c.swarm("ca") != before
