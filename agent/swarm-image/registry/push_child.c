@@ -221,6 +221,15 @@ static int push_blob(struct counterpart *c, const struct fetch_request *r, int f
     }
 }
 
+/* Distribution rewrites its link to a blob in place, so a parallel push of the same blob hides it
+ * for a moment. The code is then the second in the answer, after DIGEST_INVALID. */
+static bool misses_a_blob(const struct exchange *x)
+{
+    static const char code[] = "\"MANIFEST_BLOB_UNKNOWN\"";
+    return x->call.status == 400 && x->body.len > 0 &&
+           memmem(x->body.data, x->body.len, code, strlen(code)) != NULL;
+}
+
 static int push_manifest(struct counterpart *c, const struct fetch_request *r, int file,
                          struct err *e)
 {
@@ -234,6 +243,8 @@ static int push_manifest(struct counterpart *c, const struct fetch_request *r, i
         int rv = exchange(c, &x, e);
         if (rv == 0 && x.call.status != 201 && x.call.status != 200 && x.call.status != 202)
             rv = refused(&x, e);
+        if (misses_a_blob(&x))
+            c->failure.retry = RETRY_DAMAGED;
         exchange_done(&x);
         if (rv == 0 || !back_off(c, &retry, r->id, e))
             return rv;

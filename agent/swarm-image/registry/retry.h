@@ -15,7 +15,7 @@
 /* In ascending order of patience. */
 enum retry_class {
     RETRY_NEVER,     /* 404, a refused login, an untrusted certificate */
-    RETRY_DAMAGED,   /* a wrong length or range: no outage, so a few attempts only */
+    RETRY_DAMAGED,   /* a wrong length or range, a hidden blob: no outage, so a few attempts only */
     RETRY_IF_SERVED, /* a timeout, a peer that does not speak our TLS */
     RETRY_BRIEFLY,   /* an unknown host, a refused connection, 500 */
     RETRY_OUTAGE,    /* 502, 503, 504, a dropped handshake, a token server that is down */

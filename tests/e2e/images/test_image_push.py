@@ -110,6 +110,23 @@ def test_an_upload_that_is_cut_goes_on_where_it_ended(store, registry):
     assert ranges == [str(1 << 20), str(2 << 20)]
 
 
+@pytest.mark.parametrize("codes,refusals,attempts", [
+    (["DIGEST_INVALID", "MANIFEST_BLOB_UNKNOWN"], 2, 3), (["MANIFEST_BLOB_UNKNOWN"], 9, 5), (["MANIFEST_INVALID"], 1, 1)])
+def test_a_manifest_is_sent_again_while_a_parallel_push_hides_its_blob(store, registry, codes, refusals, attempts):
+    def refuse(handler):
+        handler.rfile.read(int(handler.headers["Content-Length"]))
+        hr.status(400, [{"code": code, "message": "not now"} for code in codes])(handler)
+
+    registry.faults += [("PUT", "/manifests/", refuse)] * refusals
+    result = push(store, registry, load(store, Image(tar(("a", "a")))))
+    assert registry.log.count("PUT /v2/app/manifests/1") == attempts
+    if attempts > refusals:
+        assert result.error is None, result.stderr
+        pushed(registry)
+    else:
+        assert "not now" in str(result.error)
+
+
 def test_an_upload_outlives_a_registry_that_is_away_for_a_while(store, registry):
     record = load(store, Image(tar(("noise", NOISE))))
     registry.faults += [("PATCH", "", cut_after(1 << 20)), ("GET", "/uploads/", hr.silence(0)),
