@@ -185,7 +185,12 @@ static void on_closed(struct stream *s, void *arg, int rv, const struct err *e)
 {
     struct channel *c = arg;
     (void)s;
-    if (c->stage == CONNECTING && rv != ERR_DENIED)
+    if (c->stage == CONNECTING && c->peer_port == 0)
+        (void)err_because(&c->result, ERR_UNAVAILABLE, e->reason,
+                          "cannot connect to node %s: the leader has no address for it; if it was "
+                          "removed, `swarm volume ls` shows the copies that are left",
+                          c->peer_name);
+    else if (c->stage == CONNECTING && rv != ERR_DENIED)
         (void)err_because(&c->result, ERR_UNAVAILABLE, e->reason,
                           "cannot connect to node %s: %s; open TCP port %u between the nodes",
                           c->peer_name, e->msg, c->peer_port);

@@ -283,6 +283,17 @@ START_TEST(a_target_without_space_says_so_before_it_copies)
 }
 END_TEST
 
+START_TEST(a_source_without_an_address_is_not_blamed_on_a_firewall)
+{
+    struct two_nodes *w = with_volume("true");
+    struct test_node removed = {.name = "c", .id = id_new(w->loop)};
+    struct test_move m = move_new(w, &removed, &w->b);
+    order(&m, &w->b, COPY);
+    await_error(w, &w->b, "the leader has no address for it");
+    two_nodes_free(w);
+}
+END_TEST
+
 START_TEST(only_the_node_that_the_order_names_gets_the_volume)
 {
     struct two_nodes *w = with_volume("true");
@@ -348,6 +359,7 @@ UNIT_MAIN("agent/swarmd/volume/transfer/transfers",
           a_volume_of_the_same_name_on_the_target_is_never_destroyed,
           a_superseded_copy_outlives_a_move_back_and_no_task_gets_it,
           a_target_without_space_says_so_before_it_copies,
+          a_source_without_an_address_is_not_blamed_on_a_firewall,
           only_the_node_that_the_order_names_gets_the_volume,
           a_damaged_mark_keeps_containers_away_until_it_is_deleted,
           a_volume_that_was_empty_is_measured_as_soon_as_its_container_has_ended)
