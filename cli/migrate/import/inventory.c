@@ -12,6 +12,7 @@
 #include "common/json.h"
 #include "common/linux/command.h"
 #include "common/mem.h"
+#include "common/reason.h"
 #include "common/text/units.h"
 
 #define API_MINOR_MIN  41 /* Docker 20.10 */
@@ -38,18 +39,27 @@ char *inventory_versioned(struct client *docker, const char *path, struct err *e
     return NULL;
 }
 
-int inventory_get(struct client *docker, const char *path, json_t **ret, struct err *e)
+/* An error loses its reason, whose advice (`swarm recover`, `swarm unlock`) cannot help Docker. */
+static int ask_docker(struct client *docker, const char *method, const char *path,
+                      const json_t *body, json_t **ret, struct err *e)
 {
     CLEANUP(freep) char *versioned = inventory_versioned(docker, path, e);
-    if (versioned == NULL || client_json(docker, "GET", versioned, NULL, ret, e) < 0)
+    int rv = versioned == NULL ? e->code : client_json(docker, method, versioned, body, ret, e);
+    if (rv < 0)
+        e->reason = REASON_NONE;
+    return rv;
+}
+
+int inventory_get(struct client *docker, const char *path, json_t **ret, struct err *e)
+{
+    if (ask_docker(docker, "GET", path, NULL, ret, e) < 0)
         return err_wrap(e, "ask Docker for %s", path);
     return 0;
 }
 
 int inventory_post(struct client *docker, const char *path, const json_t *body, struct err *e)
 {
-    CLEANUP(freep) char *versioned = inventory_versioned(docker, path, e);
-    return versioned == NULL ? e->code : client_json(docker, "POST", versioned, body, NULL, e);
+    return ask_docker(docker, "POST", path, body, NULL, e);
 }
 
 static int add_answer(struct client *docker, json_t *inventory, const char *key, const char *path,
