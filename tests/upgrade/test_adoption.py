@@ -85,6 +85,8 @@ def host(module_lab):
     lab = module_lab
     lab.up(1)
     lab.form_cluster(("h1",))
+    # The release's manager outlives swarmd. By default it would give up the tasks within three seconds.
+    lab.swarm("h1", "swarm", "update", "--dispatcher-heartbeat", "20s")
     archive, shared = f"{lab.dir}/image.tar", "/run/shared"
     lab.exec("h1", "sh", "-ec", f"""mkdir -p {shared} /run/image/bin /run/image/tmp && cd /run/image
         cp /bin/busybox bin/ && ./bin/busybox --install bin && tar -cf {archive} .""")

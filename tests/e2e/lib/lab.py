@@ -153,7 +153,7 @@ class Lab:
     def image(self, name, *args):
         """Makes and pushes an image (deploy/lab-image); gives the reference that hosts pull."""
         done = subprocess.run([LAB + "-image", name, *args], env=self._env, text=True,
-                              capture_output=True, timeout=60, check=False)
+                              capture_output=True, timeout=180, check=False)
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
