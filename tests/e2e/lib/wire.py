@@ -12,7 +12,7 @@ JSON = "Content-Type: application/json"
 def connect(path, method, target, *headers):
     """A socket on which the head of a request has been sent."""
     client = socket.socket(socket.AF_UNIX)
-    client.settimeout(30)
+    client.settimeout(45)  # a manager may wait for REQUEST_WAIT_MS, 30 s, before it refuses
     client.connect(path)
     client.sendall("\r\n".join([f"{method} {target} HTTP/1.1", "Host: x", *headers, "", ""]).encode())
     return client
