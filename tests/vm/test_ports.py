@@ -38,6 +38,7 @@ def then_the_sandboxes_work(node):
     assert IMAGE in node.machine.check(f"swarm save {IMAGE} | gzip -1 | swarm load -q", 120)
 
 
+@pytest.mark.timeout(3600)  # the first for arm64 includes the cross build
 @pytest.mark.parametrize("suite, architecture", [("trixie", "amd64"), ("bookworm", "arm64"), ("trixie", "arm64")])
 def test_the_package_runs_the_main_job(debian_machines, request, suite, architecture):
     deb = request.getfixturevalue("arm64_deb" if architecture == "arm64" else "deb")
