@@ -31,7 +31,8 @@ services:
           --appendonly yes --appendfsync always --min-replicas-to-write 99 --repl-diskless-sync-delay 0
     volumes: ["server:/data"]
     healthcheck:
-      test: [CMD, redis-cli, -e, ping]
+      # Not healthy while it loads its data, or waits for the Sentinels.
+      test: redis-cli -e ping && redis-cli config get min-replicas-to-write | grep -qx '[0-9]'
       start_period: 1h
       start_interval: 1s
     stop_grace_period: 1m

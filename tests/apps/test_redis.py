@@ -1,4 +1,4 @@
-"""A Redis master that returns while the Sentinels replace it."""
+"""Redis servers that start while the Sentinels replace the master, or are away."""
 import pytest
 
 from lib.lab import Lab
@@ -30,3 +30,21 @@ def test_a_master_that_returns_during_its_failover_loses_no_write(stack):
         redis_cli("-h", master, "shutdown")
 
         assert not stack.wait_until_whole()
+
+
+def test_servers_that_wait_for_sentinels_are_not_healthy(stack):
+    def scale(*args, **options):
+        return stack.lab.swarm("h1", "service", "scale", *args, timeout_s=180, **options)
+
+    stack.start()
+    assert not stack.wait_until_whole()
+    scale("redis_sentinel=1")
+    scale("redis_server=0")
+
+    waiting = scale("--timeout", "40s", "redis_server=3", check=False)
+
+    assert waiting.returncode == 9 and stack.nodes_of("server") == [], waiting
+    server = stack.lab.swarm("h1", "ps", "-q", "--filter", "name=redis_server").stdout.strip()
+    assert stack.lab.swarm("h1", "exec", server, "redis-cli", "ping").stdout == "PONG\n"
+    scale("redis_sentinel=3")
+    assert not stack.wait_until_whole()
