@@ -212,6 +212,8 @@ ODD_TEXTS = ["../../a/%s%n%2F", "", "x" * 5000, "-1", "\n\x1b\u202e", "{{"]
 ODD_NUMBERS = [-1, 2**63 - 1, 0, 2**32, -2**63, 2**64]
 # The good request names an unknown ecosystem. Naming none asks for all, and the answer's rows say what failed.
 ASKS_FOR_ALL = ("POST /swarm.v1/advisories/update", ("Ecosystems",))
+# The good request names an unknown node. A dry run without volumes, the reference's example, has nothing to refuse.
+SWITCHES_NOTHING = ("POST /swarm.v1/backups/offsite/switch", ("Volumes",), [])
 
 
 def test_an_odd_value_of_the_right_type(sweep):
@@ -221,6 +223,8 @@ def test_an_odd_value_of_the_right_type(sweep):
             odd = [*{str: ODD_TEXTS, int: ODD_NUMBERS, float: [-1, 1e300], dict: [{}], list: [[]]}.get(type(right), []), None]
             for value in odd if LONG else odd[:1] if path == ("Name",) else ():
                 statuses = [200] if (request.route, path) == ASKS_FOR_ALL else None
+                if (request.route, path, value) == SWITCHES_NOTHING:
+                    statuses = [204]
                 sweep.ask(request, f"{path} = {value!r:.30}", statuses, with_value(request.good.body, path, value))
     sweep.end()
 
