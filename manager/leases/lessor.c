@@ -259,8 +259,9 @@ static bool may_be_rolled_back(const struct store *s, struct id node)
     return entry != NULL && id_equal(field_id(entry->id), node);
 }
 
-/* Terms change only while the holder is ready, because it has to confirm them. */
-static void decide_ready(struct writer *w, Change *c, const struct task *t)
+/* New terms fence nothing until the holder confirms them, and a dead node counts as ready for some
+ * seconds. So an active lease gets new terms only when its holder has just renewed it. */
+static void decide_ready(struct writer *w, Change *c, const struct task *t, bool was_renewed)
 {
     assert(w->lease == NULL || w->lease->state != LEASE__STATE__EXPIRED);
     struct lessor *l = w->lessor;
@@ -269,7 +270,10 @@ static void decide_ready(struct writer *w, Change *c, const struct task *t)
         if (store_resource(l->store, t->id) != NULL)
             change_remove_resource(c, t->id);
     } else if (w->lease == NULL || !terms_match(&terms, w->lease)) {
-        offer(l, c, t, &terms);
+        if (w->lease != NULL && w->lease->state == LEASE__STATE__ACTIVE && !was_renewed)
+            prompt(l, t->node_id);
+        else
+            offer(l, c, t, &terms);
     } else if (w->lease->state == LEASE__STATE__REVOKED) {
         put(l, c, *w->lease, LEASE__STATE__ACTIVE, "its node is back -> active");
     } else if (w->lease->state == LEASE__STATE__OFFERED && (w->confirmed & HOLDER_BIT) != 0) {
@@ -299,7 +303,8 @@ static void decide_writer(struct writer *w, Change *c)
 {
     struct lessor *l = w->lessor;
     const struct task *t = store_task(l->store, w->task);
-    if (w->was_renewed)
+    const bool was_renewed = w->was_renewed;
+    if (was_renewed)
         w->renewed_ms = loop_now_ms(l->loop);
     w->is_marked = w->was_renewed = false;
     if (store_resource(l->store, w->task) == NULL && (t == NULL || !terms_apply_to(l->store, t))) {
@@ -309,7 +314,7 @@ static void decide_writer(struct writer *w, Change *c)
     } else if (w->lease == NULL || w->lease->state != LEASE__STATE__EXPIRED) {
         const struct node *holder = store_node(l->store, t->node_id);
         if (holder != NULL && holder->o->state == NODE__STATE__READY)
-            decide_ready(w, c, t);
+            decide_ready(w, c, t, was_renewed);
         else if (w->lease != NULL && volume_node_is_lost(holder))
             decide_lost(w, c, t);
     }

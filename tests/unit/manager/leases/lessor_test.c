@@ -193,10 +193,26 @@ START_TEST(terms_that_the_holder_has_not_confirmed_fence_nothing)
     begin(3, binding("/nas", NULL));
     given_host("x", NODE_SPEC__ROLE__WORKER);
     when_is("w", NODE__STATE__DOWN);
+    confirm("a"); /* the old terms: it is alive, and is offered the new ones */
     confirm("x");
     when_is("a", NODE__STATE__DOWN);
     confirm("x");
     ck_assert(!has_successor_after(LONG_MS));
+    end();
+}
+END_TEST
+
+START_TEST(a_holder_that_is_dead_but_not_yet_down_keeps_the_terms_that_fence_it)
+{
+    begin(2, binding("/nas", "30s"));
+    memset(prompted, 0, sizeof(prompted));
+    given_host("w", NODE_SPEC__ROLE__WORKER); /* a better witness than m */
+    lead_for(g, 5000);
+    ck_assert_ptr_nonnull(strchr(prompted, 'a'));
+    when_is("a", NODE__STATE__DOWN);
+    confirm("m");
+    confirm("w");
+    then_fails_over_after(WAIT_MS - 5000);
     end();
 }
 END_TEST
@@ -379,7 +395,8 @@ START_TEST(a_witness_that_cannot_write_is_replaced_and_blocks_no_drain)
     begin(3, binding("/nas", NULL));
     given_host("x", NODE_SPEC__ROLE__WORKER);
     when_disk_is_full("w");
-    confirm("a");
+    confirm("a"); /* it is alive */
+    confirm("a"); /* and enforces the new terms */
     CLEANUP(message_freep) Lease *lease = fence_lease(g->store, db);
     ck_assert(id_equal(field_id(lease->witnesses[0]->node_id), the_node(g, "x")->id));
     when_is("a", NODE__STATE__DOWN);
@@ -464,6 +481,7 @@ UNIT_MAIN("manager/leases/lessor", a_successor_waits_for_the_last_renewal_by_the
           a_deposed_leader_renews_nothing, a_holder_that_returns_keeps_its_task,
           terms_that_the_holder_has_not_confirmed_fence_nothing, with_two_hosts_a_person_decides,
           the_label_asks_for_a_lease_with_two_hosts, a_task_that_cannot_fail_over_has_no_lease,
+          a_holder_that_is_dead_but_not_yet_down_keeps_the_terms_that_fence_it,
           a_removed_node_is_still_fenced_first, an_update_starts_no_second_writer,
           scaling_to_zero_and_back_starts_no_second_writer,
           removing_and_deploying_again_starts_no_second_writer,
