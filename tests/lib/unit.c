@@ -8,7 +8,14 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { FILES_MAX = 256, TESTS_MAX = 4096, TEST_TIMEOUT_S = 60 };
+enum { FILES_MAX = 256, TESTS_MAX = 4096 };
+
+/* It ends a test that hangs. Sanitizers make a simulation several times as slow. */
+#ifdef __SANITIZE_ADDRESS__
+#define TEST_TIMEOUT_S 240
+#else
+#define TEST_TIMEOUT_S 60
+#endif
 
 static struct test_file {
     const char *path, *name;
