@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <libgen.h>
 #include <linux/fs.h>
-#include <linux/openat2.h>
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -15,6 +14,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "common/linux/open_scoped.h"
 #include "common/mem.h"
 
 int fs_read_fd(int fd, size_t max_bytes, struct buf *ret, struct err *e)
@@ -143,14 +143,8 @@ int fs_open_in_root(int rootfd, const char *path, int flags, mode_t mode, struct
         .mode = (flags & (O_CREAT | O_TMPFILE)) != 0 ? mode : 0,
         .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS,
     };
-    for (int tries = 0;; tries++) {
-        long fd = syscall(SYS_openat2, rootfd, path, &how, sizeof(how));
-        if (fd >= 0)
-            return (int)fd;
-        /* EAGAIN: somebody renamed along the path while the kernel walked it */
-        if (errno != EINTR && (errno != EAGAIN || tries >= 100))
-            return err_errno(e, errno, "open %s", path);
-    }
+    int fd = open_scoped(rootfd, path, &how);
+    return fd >= 0 ? fd : err_errno(e, errno, "open %s", path);
 }
 
 /* A removal under way. Whoever filled the tree chose its depth, so that is not the stack's: what

@@ -12,6 +12,7 @@ else()
 endif()
 file(GLOB_RECURSE shim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 file(GLOB_RECURSE shim_headers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.h)
+list(APPEND shim_headers ${CMAKE_SOURCE_DIR}/common/linux/open_scoped.h)
 
 # musl has no kernel headers of its own: the system's come last, so that its own win. Its CMSG macros
 # mix signs (the ordinary build below warns of ours).

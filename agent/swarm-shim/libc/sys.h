@@ -16,6 +16,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/linux/open_scoped.h"
+
 #define SYS_MNT_DETACH 2
 
 #ifndef AT_RECURSIVE /* fcntl.h of glibc has it only with some feature macros, musl's has it not   \
@@ -79,21 +81,14 @@ static inline int sys_mount_setattr(int fd, unsigned at_flags, struct mount_attr
     return (int)syscall(SYS_mount_setattr, fd, "", at_flags | AT_EMPTY_PATH, attr, sizeof(*attr));
 }
 
-/* Opens below `rootfd`, which neither "..", an absolute path nor a symlink leaves. EAGAIN (somebody
- * renamed along the path while the kernel walked it) is tried again a bounded number of times. */
+/* Opens below `rootfd`, which neither "..", an absolute path nor a symlink leaves. */
 static inline int sys_open_in_root(int rootfd, const char *path, int flags, uint64_t more_resolve)
 {
     struct open_how how = {
         .flags = (uint64_t)(unsigned)(flags | O_CLOEXEC),
         .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS | more_resolve,
     };
-    int fd = -1;
-    for (int tries = 0; tries < 100; tries++) {
-        fd = (int)syscall(SYS_openat2, rootfd, path, &how, sizeof(how));
-        if (fd >= 0 || (errno != EAGAIN && errno != EINTR))
-            break;
-    }
-    return fd;
+    return open_scoped(rootfd, path, &how);
 }
 
 static inline int sys_pidfd_send_signal(int pidfd, int signo)

@@ -1,4 +1,4 @@
-/* fs_test.c - tests common/fs.c: what fs_remove_tree() deletes and what it leaves alone. Needs
+/* fs_test.c - tests common/fs.c: opening below a root, and what fs_remove_tree() deletes. Needs
  * root; mounts only in a mount namespace of its own. */
 #include "common/fs.h"
 
@@ -175,7 +175,55 @@ START_TEST(a_tree_that_is_deeper_than_any_stack_goes_with_few_descriptors)
 }
 END_TEST
 
-UNIT_MAIN("common/fs", a_tree_goes_and_what_its_links_point_to_stays,
+/* Lets `other` run at the same time as this process, if there is a second core. */
+static void given_separate_cores(pid_t other)
+{
+    cpu_set_t ours = {0}, theirs;
+    ck_assert_int_eq(sched_getaffinity(0, sizeof(theirs), &theirs), 0);
+    if (CPU_COUNT(&theirs) < 2)
+        return;
+    CPU_SET((size_t)sched_getcpu(), &ours);
+    CPU_XOR(&theirs, &theirs, &ours);
+    ck_assert_int_eq(sched_setaffinity(0, sizeof(ours), &ours), 0);
+    ck_assert_int_eq(sched_setaffinity(other, sizeof(theirs), &theirs), 0);
+}
+
+START_TEST(a_path_with_dot_dot_opens_while_another_process_keeps_renaming)
+{
+    setup();
+    given_dir("ram");
+    CLEANUP(freep) char *ram = in_dir("ram"); /* where renaming is fastest */
+    ck_assert_int_eq(mount("tmpfs", ram, "tmpfs", 0, NULL), 0);
+    given_dir("ram/var");
+    given_file("ram/a");
+    CLEANUP(closep) int root = open(ram, O_PATH | O_CLOEXEC);
+    CLEANUP(buf_done) struct buf path = {0};
+    for (int i = 0; i < 128; i++)
+        buf_addf(&path, "var/../");
+    pid_t child = fork();
+    ck_assert_int_ge(child, 0);
+    for (; child == 0; usleep(1000)) /* in bursts of some milliseconds */
+        for (int i = 0; i < 2000; i++)
+            if (renameat(root, "a", root, "b") < 0 || renameat(root, "b", root, "a") < 0)
+                _exit(1);
+    given_separate_cores(child);
+    struct err e = {0};
+    for (int i = 0; i < 200 && e.msg[0] == '\0'; i++) {
+        usleep(1000);
+        CLEANUP(closep) int fd = fs_open_in_root(root, buf_str(&path), O_PATH, 0, &e);
+    }
+    int status;
+    ck_assert_int_eq(kill(child, SIGKILL), 0);
+    ck_assert_int_eq(waitpid(child, &status, 0), child);
+    ck_assert_int_eq(umount2(ram, MNT_DETACH), 0);
+    teardown();
+    ck_assert(WIFSIGNALED(status));
+    ck_assert_str_eq(e.msg, "");
+}
+END_TEST
+
+UNIT_MAIN("common/fs", a_path_with_dot_dot_opens_while_another_process_keeps_renaming,
+          a_tree_goes_and_what_its_links_point_to_stays,
           nothing_is_deleted_through_a_mount_of_the_same_file_system,
           what_a_killed_writer_has_left_is_swept_and_nothing_else,
           a_tree_that_is_deeper_than_any_stack_goes_with_few_descriptors)

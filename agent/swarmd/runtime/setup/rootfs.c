@@ -22,7 +22,6 @@
 
 #define LAYERS_MAX        128
 #define DEV_DEPTH_MAX     8
-#define WALKS_MAX         100  /* the kernel gives up a ".." when anything is renamed meanwhile */
 #define MOUNT_OPTIONS_MAX 4095 /* one page for mount(2) */
 #ifndef UMOUNT_NOFOLLOW        /* in sys/mount.h, which linux/mount.h may not be included beside */
 #define UMOUNT_NOFOLLOW 8
@@ -521,11 +520,9 @@ static int clone_subpath(const struct container_mount *m, int userns_fd, int *re
     struct open_how how = {.flags = O_PATH | O_CLOEXEC,
                            .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV};
     CLEANUP(closep) int volume = open(m->source, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    CLEANUP(closep) int part = -1;
     if (volume < 0)
         return err_errno(e, errno, "open %s", m->source);
-    for (int tries = 0; part < 0 && (tries == 0 || errno == EAGAIN) && tries < WALKS_MAX; tries++)
-        part = (int)syscall(SYS_openat2, volume, m->subpath, &how, sizeof(how));
+    CLEANUP(closep) int part = open_scoped(volume, m->subpath, &how);
     if (part >= 0)
         return idmap_clone_open(part, m->source, userns_fd, 0, ret_fd, e);
     if (errno == EXDEV)
