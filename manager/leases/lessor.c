@@ -30,6 +30,7 @@ struct writer {
     unsigned confirmed; /* role_of() each node that has confirmed this revision */
     uint64_t renewed_ms;
     bool was_renewed; /* since the last pass, which reads the clock: the loop's time lags */
+    bool has_asked;   /* the holder, since the last pass; a new leader only assumes a renewal */
     bool is_marked;
     struct timer expiry;
 };
@@ -138,7 +139,7 @@ static void reply(struct lessor *l, struct id node, uint64_t number)
         if (role != 0)
             m.leases[m.n_leases++] = w->lease;
         if (role == HOLDER_BIT && w->lease->state < LEASE__STATE__REVOKED) {
-            w->was_renewed = true;
+            w->was_renewed = w->has_asked = true;
             mark(w);
         }
     }
@@ -261,7 +262,7 @@ static bool may_be_rolled_back(const struct store *s, struct id node)
 
 /* New terms fence nothing until the holder confirms them, and a dead node counts as ready for some
  * seconds. So an active lease gets new terms only when its holder has just renewed it. */
-static void decide_ready(struct writer *w, Change *c, const struct task *t, bool was_renewed)
+static void decide_ready(struct writer *w, Change *c, const struct task *t, bool has_asked)
 {
     assert(w->lease == NULL || w->lease->state != LEASE__STATE__EXPIRED);
     struct lessor *l = w->lessor;
@@ -270,7 +271,7 @@ static void decide_ready(struct writer *w, Change *c, const struct task *t, bool
         if (store_resource(l->store, t->id) != NULL)
             change_remove_resource(c, t->id);
     } else if (w->lease == NULL || !terms_match(&terms, w->lease)) {
-        if (w->lease != NULL && w->lease->state == LEASE__STATE__ACTIVE && !was_renewed)
+        if (w->lease != NULL && w->lease->state == LEASE__STATE__ACTIVE && !has_asked)
             prompt(l, t->node_id);
         else
             offer(l, c, t, &terms);
@@ -303,10 +304,10 @@ static void decide_writer(struct writer *w, Change *c)
 {
     struct lessor *l = w->lessor;
     const struct task *t = store_task(l->store, w->task);
-    const bool was_renewed = w->was_renewed;
-    if (was_renewed)
+    const bool has_asked = w->has_asked;
+    if (w->was_renewed)
         w->renewed_ms = loop_now_ms(l->loop);
-    w->is_marked = w->was_renewed = false;
+    w->is_marked = w->was_renewed = w->has_asked = false;
     if (store_resource(l->store, w->task) == NULL && (t == NULL || !terms_apply_to(l->store, t))) {
         writer_free(map_del(&l->writers, w->task.b, ID_BYTES));
     } else if (t == NULL || task_state_is_over(task_state(t))) {
@@ -314,7 +315,7 @@ static void decide_writer(struct writer *w, Change *c)
     } else if (w->lease == NULL || w->lease->state != LEASE__STATE__EXPIRED) {
         const struct node *holder = store_node(l->store, t->node_id);
         if (holder != NULL && holder->o->state == NODE__STATE__READY)
-            decide_ready(w, c, t, was_renewed);
+            decide_ready(w, c, t, has_asked);
         else if (w->lease != NULL && volume_node_is_lost(holder))
             decide_lost(w, c, t);
     }

@@ -209,10 +209,13 @@ START_TEST(a_holder_that_is_dead_but_not_yet_down_keeps_the_terms_that_fence_it)
     given_host("w", NODE_SPEC__ROLE__WORKER); /* a better witness than m */
     lead_for(g, 5000);
     ck_assert_ptr_nonnull(strchr(prompted, 'a'));
+    lessor_free(lessor); /* a new leader has not heard from it either */
+    lessor = lessor_new(g->loop, g->store, on_send, NULL);
+    lead_for(g, 200);
     when_is("a", NODE__STATE__DOWN);
     confirm("m");
     confirm("w");
-    then_fails_over_after(WAIT_MS - 5000);
+    then_fails_over_after(WAIT_MS);
     end();
 }
 END_TEST
