@@ -8,7 +8,7 @@
 # Both programs record the current master in their configuration file, so it is in the volume and is written only once.
 services:
   server:
-    image: redis:8
+    image: &image redis:8 # for both: the Sentinels find a starting server only if they run the same image
     hostname: "redis-{{.Task.Slot}}"
     user: redis
     entrypoint: [bash, -ec]
@@ -41,7 +41,7 @@ services:
       update_config: {monitor: 10s, delay: 15s} # time for the Sentinels to see that a server is back
 
   sentinel:
-    image: redis:8
+    image: *image
     hostname: "sentinel-{{.Task.Slot}}"
     user: redis
     entrypoint: [bash, -ec]
