@@ -202,14 +202,14 @@ START_TEST(a_path_with_dot_dot_opens_while_another_process_keeps_renaming)
         buf_addf(&path, "var/../");
     pid_t child = fork();
     ck_assert_int_ge(child, 0);
-    for (; child == 0; usleep(1000)) /* in bursts of some milliseconds */
+    for (; child == 0; usleep(1000)) /* real time: between two bursts */
         for (int i = 0; i < 2000; i++)
             if (renameat(root, "a", root, "b") < 0 || renameat(root, "b", root, "a") < 0)
                 _exit(1);
     given_separate_cores(child);
     struct err e = {0};
     for (int i = 0; i < 200 && e.msg[0] == '\0'; i++) {
-        usleep(1000);
+        usleep(1000); /* real time: the child must get to run */
         CLEANUP(closep) int fd = fs_open_in_root(root, buf_str(&path), O_PATH, 0, &e);
     }
     int status;
