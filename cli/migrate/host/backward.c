@@ -1,6 +1,7 @@
 /* backward.c - a host's steps from us back to Docker, and the end of a migration. See steps.h. */
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,6 +22,11 @@
 
 #define LEAVE_MS 900000 /* tasks get their grace periods */
 #define POLL_US  100000
+
+#define GOSSIP_SOCKET     ":1F0A 00000000" /* port 7946, and no peer */
+#define GOSSIP_MS         20000
+#define SOCKETS_BYTES_MAX ((size_t)16 << 20)
+#define RESTARTS_MAX      3
 
 #define ADDRESS_ADVICE                                                                             \
     "; if `docker network inspect -v` shows a task with its fixed address, run `docker service "   \
@@ -207,7 +213,7 @@ int step_resume(struct step *s, struct err *e)
     return rv;
 }
 
-int step_unlock(struct step *s, struct err *e)
+static int unlock(struct step *s, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *info = NULL;
     CLEANUP(json_decrefp)
@@ -216,6 +222,40 @@ int step_unlock(struct step *s, struct err *e)
     if (rv == 0 && spec_says(info, "Swarm.LocalNodeState", "locked"))
         rv = inventory_post(s->docker, "/swarm/unlock", body, e);
     return rv;
+}
+
+/* Also true if that cannot be known. `table` is /proc/net/udp or udp6. */
+static bool lists_gossip_port(const char *table)
+{
+    CLEANUP(buf_done) struct buf sockets = {0};
+    int rv = fs_read_file(AT_FDCWD, table, SOCKETS_BYTES_MAX, &sockets, NULL);
+    return rv < 0 ? rv != ERR_NOT_FOUND : strstr(buf_str(&sockets), GOSSIP_SOCKET) != NULL;
+}
+
+static bool await_gossip(void)
+{
+    for (int64_t deadline_ms = app_monotonic_ms() + GOSSIP_MS; app_monotonic_ms() < deadline_ms;
+         usleep(POLL_US))
+        if (lists_gossip_port("/proc/net/udp6") || lists_gossip_port("/proc/net/udp"))
+            return true;
+    return false;
+}
+
+/* By a race in dockerd, an unlocked manager may never start its overlay networking. It counts as
+ * ready, but fails every task that has a network, until it is restarted. */
+int step_unlock(struct step *s, struct err *e)
+{
+    for (int restarts = 0;; restarts++) {
+        int rv = unlock(s, e);
+        if (rv < 0 || spec_says(s->request, "UnlockKey", "") || await_gossip())
+            return rv;
+        if (restarts == RESTARTS_MAX)
+            return err_set(e, ERR_UNAVAILABLE,
+                           "Docker is unlocked, but does not open port 7946 for its overlay "
+                           "networks: see its log");
+        if ((rv = daemon_stop(s->dockerd, e)) < 0 || (rv = daemon_start(s->dockerd, e)) < 0)
+            return rv;
+    }
 }
 
 static bool is_mounted(const json_t *running, const char *volume)

@@ -20,7 +20,7 @@
  *     halt     stops all that we run, and copies the last changes back. Answers
  *              "Mounts"                                                             -> returning
  *     resume   gives Docker's volumes the "Name" that they have in "Mounts", and starts Docker
- *     unlock   gives it "UnlockKey"
+ *     unlock   gives it "UnlockKey", and restarts it if its overlay networking stays down
  *     tidy     starts Docker's standalone containers. Unless "Keep", removes our copies, but
  *              for those that it answers as "Kept": anonymous volumes that Docker has deleted,
  *              or that are in "Mounts" and that Docker does not mount               -> prepared

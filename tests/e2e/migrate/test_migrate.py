@@ -288,6 +288,29 @@ def test_the_votes_have_gone_back(voting):
     voting.vote_and_count()
 
 
+# Keeps the gossip port from the next dockerd, for as long as that runs.
+BLOCK_GOSSIP = """
+import os, socket, time
+with socket.socket() as port:
+    while os.system("pgrep -x dockerd"):
+        time.sleep(0.05)
+    port.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    port.bind(("", 7946))
+    port.listen()
+    os.system("pidwait -x dockerd")
+"""
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_a_docker_that_is_unlocked_without_its_overlay_networking_is_restarted(swarm):
+    move(swarm)
+    blocker = swarm.lab.popen("exec", "h1", "timeout", "300", "/usr/bin/python3", "-c", BLOCK_GOSSIP)
+    go_back(swarm)
+    assert ":7946 " in swarm.lab.exec("h1", "ss", "-lun").stdout
+    assert blocker.wait(PATIENCE_S) == 0
+
+
 @pytest.mark.long
 def test_a_host_that_is_cut_off_follows_the_others_back_later(swarm):
     with swarm.writing(DB):
