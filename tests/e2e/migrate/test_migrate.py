@@ -80,6 +80,8 @@ class Voting:
         for name, port in (("vote", 5000), ("result", 5001)):
             services[name]["ports"] = [{"target": 8080, "published": port, "mode": "host"}]
             services[name]["networks"] = ["front"]  # Docker publishes no host's port on internal networks alone
+        # A replica that moved after a power cut would take its host's port along, and the cut-over would roll back.
+        services["result"]["deploy"]["placement"] = {"constraints": ["node.hostname != h3"]}
         self.swarm.docker("h1", "stack", "deploy", "--resolve-image", "never", "-c", f"{self.FOLDER}/voting.yml",
                           "-c", "-", "voting", stdin=json.dumps({"version": "3.8", "services": services}).encode(),
                           DATA_HOST=DB)
