@@ -15,6 +15,7 @@ from test_three_managers import each
 pytestmark = pytest.mark.timeout(3600)
 
 PATIENCE_S = 900
+SLOWDOWN = 4  # or Docker loses its quorum when the emulators use up the cores
 IMAGE = "127.0.0.1:1/app:1"  # Docker tries a pull for each task
 # Each start adds a row to the volume. The published port answers with the secret and the rows.
 SERVE = "echo row >>/data/rows; cat /run/secrets/key /data/rows >/tmp/index.html; exec httpd -f -p 80 -h /tmp"
@@ -118,8 +119,8 @@ def listens(machine):
 @pytest.fixture(scope="module")
 def story(machines, debian_machines, deb):
     packages = ("docker.io", "docker-compose", "apparmor")
-    s = Story([debian_machines(debs=[deb], packages=packages, memory_mib=2048) for _ in range(3)],
-              machines(packages=(f"postgresql-client-{pathlib.Path(postgres.HOME).name}",)))
+    s = Story([debian_machines(debs=[deb], packages=packages, memory_mib=2048, slowdown=SLOWDOWN) for _ in range(3)],
+              machines(packages=(f"postgresql-client-{pathlib.Path(postgres.HOME).name}",), slowdown=SLOWDOWN))
 
     def boot(host):
         host.boot()
