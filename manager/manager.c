@@ -36,6 +36,9 @@
 
 /* Five in a follower's shortest election timeout (raft/ticks.h); two in an older manager's. */
 #define RAFT_HEARTBEAT_MS 200
+/* A follower offers to relay only if it has heard the leader this recently. After a slow link it
+ * names a lost leader for seconds, and a node that waited for that relay would be declared down. */
+#define RELAY_HEARD_MS 1000
 
 /* ---------------------------------------------------------------- the port */
 
@@ -66,7 +69,7 @@ static uint8_t *who_leads(struct manager *m, size_t *ret_len)
                      ? managers_of_material(known.list, &r.n_managers)
                      : managers_list(m->store, &r.n_managers);
     r.managers_index = known_managers_index(&known);
-    r.relays = relay_target(m)[0] != '\0';
+    r.relays = relay_target(m)[0] != '\0' && raft_node_leaderless_ms(m->raft) < RELAY_HEARD_MS;
     r.wants_tasks = store_is_in_grace(m->store);
     relocate_correct_list(m, r.managers, r.n_managers);
     *ret_len = who_leads__get_packed_size(&r);

@@ -58,6 +58,11 @@ def is_well(lab: Lab, via: str) -> bool:
     return statuses == {host: {"State": "ready", "Addr": lab.ip(host)} for host in HOSTS}
 
 
+def is_direct(lab: Lab, host: str) -> bool:
+    _, relayed, since = log(lab, host).rpartition("through the manager")
+    return not relayed or bool(re.search("connecting directly.*-> attached", since, re.S))
+
+
 def stays_calm(lab: Lab, seconds: float) -> None:
     before = upsets(lab)
     never(lambda: set(upsets(lab)) - set(before), seconds, "an election, or a node that is down", interval_s=1)
@@ -115,6 +120,20 @@ def test_a_manager_that_is_cut_from_the_leader_keeps_its_session(lab: Lab, head:
     lab.cut(followers(head)[0], "--from", head)
     stays_calm(lab, DOWN_S + 1)
     assert is_well(lab, head)
+
+
+@pytest.mark.parametrize("index", [0, 1])  # one of the two asks its own manager first
+def test_a_cut_after_a_slow_link_keeps_the_session(lab: Lab, head: str, index: int) -> None:
+    """The slow link lengthens the election timeout, so the manager still names the leader that it cannot reach."""
+    host = followers(head)[index]
+    wait_until(lambda: is_direct(lab, host), PATIENCE_S)
+    lab.degrade(host, delay_ms=400)
+    stays_calm(lab, 4)
+    seen = len(log(lab, host))
+    lab.cut(host, "--from", head)
+    lab.degrade(host)
+    wait_until(lambda: "-> attached" in log(lab, host)[seen:], PATIENCE_S)
+    assert re.findall(r"through the manager at (.*):", log(lab, host)[seen:]) == [lab.ip(followers(head)[1 - index])]
 
 
 @pytest.mark.parametrize("role, seconds", [
