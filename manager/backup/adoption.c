@@ -13,6 +13,7 @@
 #include "manager/store/attachment.h"
 #include "manager/store/change/change.h"
 #include "manager/store/job.h"
+#include "manager/store/slot_address.h"
 #include "proto/network/network_address.h"
 #include "proto/spec/spec_digest.h"
 
@@ -172,6 +173,35 @@ static void take_addresses(const struct decision *d, const struct service *svc,
     }
 }
 
+/* A member inherits its slot's kept addresses when it is assigned (store/slot_address.h), but an
+ * adopted one already has a container with its own. So the slot must keep none, not even those of
+ * a task that ends before this change is applied. */
+static void release_slot_addresses(const struct decision *d, const struct service *svc,
+                                   uint64_t slot)
+{
+    for (size_t i = 0; i < svc->o->n_withdrawn; i++) {
+        const WithdrawnAddress *w = svc->o->withdrawn[i];
+        if (slot != 0 ? w->slot == slot : id_equal(field_id(w->node_id), d->node))
+            change_release_address(d->change, svc->id, field_id(w->network_id), w->address);
+    }
+    for (const struct task *t = store_slot_tasks(d->store, svc, slot); t != NULL;
+         t = store_next_of_slot(d->store, t)) {
+        if (task_state_is_over(task_state(t)) || (slot == 0 && !id_equal(t->node_id, d->node)))
+            continue;
+        size_t n = 0;
+        const uint32_t *numbers = task_addresses(t, &n);
+        for (size_t i = 0; i < n; i++)
+            change_release_address(d->change, svc->id, t->spec->networks[i], numbers[i]);
+    }
+}
+
+static bool has_other_addresses(const struct task *t, const RunningTask *r)
+{
+    size_t n = 0;
+    const uint32_t *numbers = task_addresses(t, &n);
+    return n > 0 && n == r->n_addresses && memcmp(numbers, r->addresses, n * sizeof(*numbers)) != 0;
+}
+
 /* ---------------------------------------------------------------- slots */
 
 /* The wanted tasks of a slot; all tasks of a global service are in slot 0, one for each node. */
@@ -299,18 +329,23 @@ static void adopt(struct decision *d, const struct service *svc, const RunningTa
         record_end(d, r, &task);
         return;
     }
+    if (slot_address_is_implied(svc->o->spec))
+        release_slot_addresses(d, svc, key.slot);
     change_create_task(d->change, &task);
     change_allocate_task(d->change, task.id, r->addresses, r->n_addresses, "adopted");
     change_assign(d->change, task.id, d->node); /* the agent's next status makes it RUNNING */
 }
 
-/* A task that was pending at the backup would be scheduled a second time. Its record is removed, so
- * that the next decision adopts it. */
-static void forget_if_pending(const struct decision *d, const RunningTask *r)
+/* A task that was pending at the backup would be scheduled a second time, and a member may have
+ * inherited other addresses since. Its record is removed, so that the next decision adopts it. */
+static void forget_if_outdated(const struct decision *d, const RunningTask *r)
 {
     const struct task *t = store_task(d->store, field_id(r->id));
-    if (t != NULL && t->state < TASK_STATE__ASSIGNED && !task_is_attachment(t) &&
-        has_spec_of(r, t->spec))
+    if (t == NULL || task_is_attachment(t))
+        return;
+    bool was_readdressed = t->state < TASK_STATE__STARTING && id_equal(t->node_id, d->node) &&
+                           has_other_addresses(t, r);
+    if ((t->state < TASK_STATE__ASSIGNED || was_readdressed) && has_spec_of(r, t->spec))
         change_remove_task(d->change, t->id);
 }
 
@@ -350,7 +385,7 @@ adoption_decide(const struct store *s, struct id node, const RunningTasks *repor
         find_owners(&d);
     for (size_t i = 0; i < report->n_tasks && change_bytes(c) < CHANGE_BYTES_GOOD; i++) {
         const RunningTask *r = report->tasks[i];
-        forget_if_pending(&d, r);
+        forget_if_outdated(&d, r);
         if (!is_newer_and_live(s, r) && !is_newer_and_final(s, r))
             continue;
         const struct service *svc = store_service(s, field_id(r->service_id));

@@ -7,9 +7,10 @@
  *                                   spec; it replaces the backup's task in its slot. Otherwise the
  *                                   agent removes it, as it does any task that is not assigned
  *
- * A task that the backup has as pending counts as not in it. One that has ended is adopted too if
- * its slot must not run again: a job's that has completed, and any with the restart condition
- * "none". If the node no longer has such a task of the backup, it is recorded as failed.
+ * A task that the backup has as pending, or with other addresses, counts as not in it. One that has
+ * ended is adopted too if its slot must not run again: a job's that has completed, and any with the
+ * restart condition "none". If the node no longer has such a task of the backup, it is recorded as
+ * failed.
  *
  * A node proves with a digest that it was given the spec. So it cannot obtain a service's
  * environment by claiming a task. For secrets and configs the backup must also allow the task on

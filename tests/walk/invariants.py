@@ -52,11 +52,13 @@ def running_containers(c, has_database):
                                  shop_peer=int(c.stored.has_peer), shop_agent=len(c.up) * c.stored.has_agent)
     names = {service["ID"]: service["Spec"]["Name"] for service in c.get("/services")}
     hosts = {c.ids[host]: host for host in c.up}
-    shown, unsettled = set(), []
+    shown, unsettled, addresses = set(), [], {}
     for task in c.get("/tasks"):
         name, status = names.get(task["ServiceID"]), task["Status"]
         if task.get("NodeID") in hosts and status["State"] == "running":
             shown.add((hosts[task["NodeID"]], status["ContainerStatus"]["ContainerID"], name))
+            addresses[status["ContainerStatus"]["ContainerID"]] = {
+                each["Addresses"][0].split("/")[0] for each in task.get("NetworksAttachments", [])}
             assert task["DesiredState"] == "running", f"a task of {name} on {hosts[task['NodeID']]} has not stopped"
             if name == "shop_web":
                 assert task["Spec"]["ContainerSpec"]["Env"] == [f"VERSION={c.stored.version}"], task
@@ -64,9 +66,13 @@ def running_containers(c, has_database):
             unsettled.append((name, hosts.get(task.get("NodeID")), status))
     counted = collections.Counter(name for _, _, name in shown)
     assert counted == +wanted, f"running: {dict(counted)}, wanted: {dict(wanted)}, waiting: {unsettled}"
-    found = {(host, container["Id"], container["Labels"].get(SERVICE_NAME))
-             for host in c.up for container in c.get("/containers/json", host)}
+    listed = [(host, container) for host in c.up for container in c.get("/containers/json", host)]
+    found = {(host, container["Id"], container["Labels"].get(SERVICE_NAME)) for host, container in listed}
     assert found == shown, f"tasks without a container: {shown - found}; containers without a task: {found - shown}"
+    for host, container in listed:
+        has = {each["IPAddress"] for each in container["NetworkSettings"]["Networks"].values()}
+        recorded = addresses[container["Id"]]
+        assert recorded <= has, f"{container['Names']} on {host} has {has}, and the manager says {recorded}"
     return found
 
 

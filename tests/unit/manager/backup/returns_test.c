@@ -128,6 +128,45 @@ START_TEST(a_newer_task_with_the_same_spec_takes_its_slot_and_address)
 }
 END_TEST
 
+static void given_restored_members(void)
+{
+    ServiceSpec *spec = given_spec("web", 2);
+    field_set(&spec->task->container->hostname, "web-{{.Task.Slot}}");
+    given_restored_with(spec);
+}
+
+static void then_address(struct id task, uint32_t address)
+{
+    size_t n = 0;
+    ck_assert_ptr_nonnull(store_task(g->store, task));
+    ck_assert_uint_eq(task_addresses(store_task(g->store, task), &n)[0], address);
+}
+
+START_TEST(an_adopted_member_does_not_inherit_the_address_of_the_backup)
+{
+    const struct id task = {{1}};
+    given_restored_members();
+    when_it_returns("a", (struct newer){0}); /* the service now keeps 10 for the slot */
+    when_it_returns("b", (struct newer){.slot = 1, .address = 21, .id = task});
+    then_address(task, 21);
+    finish();
+}
+END_TEST
+
+START_TEST(a_member_keeps_the_address_that_it_inherited_after_the_backup)
+{
+    given_restored_members();
+    struct id task = given_task(g, "web", 1, TASK_STATE__NEW, NULL);
+    given_addresses(g, task, &(uint32_t){12}, 1); /* provisional, while its predecessor runs */
+    Change *c = given_change(g);
+    change_assign(c, task, the_node(g, "a")->id);
+    given_update(g, c);
+    when_it_returns("a", (struct newer){.slot = 1, .address = 10, .id = task});
+    then_address(task, 10);
+    finish();
+}
+END_TEST
+
 START_TEST(a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip)
 {
     const struct newer cases[] = {{.slot = 1, .address = 12, .has_other_spec = true},
@@ -363,6 +402,8 @@ END_TEST
 UNIT_MAIN("manager/backup/returns", the_grace_period_lasts_until_the_volumes_are_back,
           replacements_start_as_soon_as_the_dropped_tasks_have_ended,
           a_newer_task_with_the_same_spec_takes_its_slot_and_address,
+          an_adopted_member_does_not_inherit_the_address_of_the_backup,
+          a_member_keeps_the_address_that_it_inherited_after_the_backup,
           a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip,
           nothing_is_replaced_until_the_missing_node_has_had_its_time,
           a_node_that_joined_later_is_admitted_paused_and_only_for_a_day,
