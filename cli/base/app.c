@@ -189,13 +189,24 @@ bool app_ask_to_continue(struct app *a, const char *warning)
     app_print_escaped(a->err, warning);
     (void)fputs("\nAre you sure you want to continue? [y/N] ", a->err);
     (void)fflush(a->err);
-    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
+    if (fgets(answer, sizeof(answer), stdin) != NULL)
+        clearerr(stdin); /* an answer without a line end is an answer */
+    return answer[0] == 'y' || answer[0] == 'Y';
 }
 
 bool app_confirm(struct app *a, const char *what)
 {
     CLEANUP(freep) char *warning = xasprintf("WARNING! This will remove %s.", what);
     return app_ask_to_continue(a, warning);
+}
+
+int app_not_confirmed(struct app *a, struct err *e)
+{
+    if (!feof(stdin) && !ferror(stdin))
+        return 0;
+    (void)fputc('\n', a->err);
+    return err_set(e, ERR_CANCELED,
+                   "nothing was removed, because the question got no answer: add --force");
 }
 
 int64_t app_monotonic_ms(void)

@@ -94,6 +94,9 @@ const char *app_swarm(const struct app *a);
 bool app_ask_to_continue(struct app *a, const char *warning);
 /* The same, with a warning that `what` will be removed. */
 bool app_confirm(struct app *a, const char *what);
+/* The result of a removal that was not confirmed: 0 after a no, and an error if there was no
+ * answer, as under cron. */
+int app_not_confirmed(struct app *a, struct err *e);
 
 int64_t app_now_ns(void); /* since 1970, UTC */
 int64_t app_monotonic_ms(void);

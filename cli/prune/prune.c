@@ -193,7 +193,7 @@ static int prune_one_kind(struct app *a, const struct opts *o, enum kind kind, s
         return rv;
     if (!opts_switch(o, "force") && !opts_switch(o, "yes") &&
         !app_confirm(a, scope_of(kind, all || json_object_get(filters, "all") != NULL)))
-        return 0;
+        return app_not_confirmed(a, e);
     struct pruning p = {.app = a, .opts = o, .filters = filters};
     CLEANUP(json_decrefp) json_t *response = NULL;
     CLEANUP(query_done) struct query q;
@@ -413,7 +413,7 @@ static int prune_system(struct app *a, const struct opts *o, struct err *e)
         p.timeout_ms = (int)(timeout_ns / 1000000);
     if (!p.is_dry_run && !opts_switch(o, "force") && !opts_switch(o, "yes") &&
         !confirm_system(a, o, filters))
-        return 0;
+        return app_not_confirmed(a, e);
     return prune_hosts(&p, e);
 }
 

@@ -202,7 +202,7 @@ static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
         return err_set(e, ERR_INVALID, "--superseded cannot be combined with --all or --filter");
     if (!opts_switch(o, "force") && !opts_switch(o, "yes") &&
         !app_confirm(a, "the copies that moves have left behind on all nodes"))
-        return 0;
+        return app_not_confirmed(a, e);
     int rv = app_get(a, "/swarm.v1/volumes", &answer, e);
     if (rv == ERR_SWARM_STATE || rv == ERR_NOT_LEADER)
         return err_wrap(e, "only the leader knows which copies are spare; if the disk is full, "

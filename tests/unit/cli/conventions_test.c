@@ -69,6 +69,18 @@ START_TEST(scripts_get_names_and_json_and_are_not_asked)
 }
 END_TEST
 
-UNIT_MAIN("cli/conventions", a_timeout_ends_the_wait_and_says_that_the_work_goes_on,
+START_TEST(a_question_that_nobody_answers_is_an_error)
+{
+    FAKE_DAEMON d = fake_daemon_new();
+    const char *const prunes[] = {"system prune", "image prune", "volume prune --superseded"};
+    ck_assert_ptr_nonnull(freopen("/dev/null", "r", stdin));
+    for (size_t i = 0; i < sizeof(prunes) / sizeof(prunes[0]); i++)
+        then_command(d, prunes[i], EXIT_ERROR, "*nothing was removed*--force*");
+    ck_assert_uint_eq(times_asked(d, "*"), 0);
+}
+END_TEST
+
+UNIT_MAIN("cli/conventions", a_question_that_nobody_answers_is_an_error,
+          a_timeout_ends_the_wait_and_says_that_the_work_goes_on,
           format_json_stands_for_json_where_there_are_no_templates, all_logs_take_the_same_limits,
           scripts_get_names_and_json_and_are_not_asked)
