@@ -200,7 +200,8 @@ static int look_at_volumes(struct app *a, const char *node, json_t *known, struc
         const json_t *v = json_array_get(volumes, i), *users = json_get(v, "Users");
         if (!spec_says(v, "NodeID", node))
             continue;
-        n_staying += spec_says(v, "State", "current") && spec_says(v, "Kind", "directory");
+        n_staying += (spec_says(v, "State", "current") || spec_says(v, "State", "abandoned")) &&
+                     spec_says(v, "Kind", "directory");
         size_t n_before = left->n;
         for (size_t k = 0; k < json_array_size(users) && rv == 0; k++)
             rv = look_at_user(a, node, json_string_value(json_array_get(users, k)), known, left, e);

@@ -139,6 +139,9 @@ def test_a_released_task_starts_empty_and_can_go_back_to_its_data(swarm):
     documented(swarm, "swarm volume release --to h3 pgdata")
     assert shell(swarm, "h3", "cat /data/rows") == "precious\nmore\n"
     await_copies(swarm, h2=("abandoned", ""), h3=("current", "db.1"))
+    drained = swarm.swarm("h1", "node", "update", "--availability", "drain", "--wait", "h2")
+    swarm.swarm("h1", "node", "update", "--availability", "active", "h2")
+    assert "stay on the node (1)" in drained.stderr  # an abandoned copy may have rows that no other has
     documented(swarm, "swarm volume rm --node h2 pgdata")
     await_copies(swarm, h3=("current", "db.1"))
 
