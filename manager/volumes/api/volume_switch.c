@@ -6,6 +6,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/request/caller.h"
+#include "manager/api/request/subject.h"
 #include "manager/volumes/api/volumes.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_restore.h"
@@ -89,6 +90,7 @@ static void propose_switch(struct request *q, const json_t *body, const struct r
     CLEANUP(freep)
     char *why = xasprintf("restored from backup %.64s by %s", json_str(body, "Backup"), who);
     CLEANUP(volume_edits_done) struct volume_edits edits;
+    const struct service *first = NULL;
     json_t *row, *claim;
     size_t i, k;
     volume_edits_init(&edits, q->api->store, q->api->loop);
@@ -98,12 +100,16 @@ static void propose_switch(struct request *q, const json_t *body, const struct r
             const char *name = all[i].name, *service = json_str(claim, "Service");
             const VolumeClaim *now =
                 volume_claim_of(volume_edits_read(&edits, name), service, slot_of(claim));
+            if (first == NULL)
+                first = store_service_named(q->api->store, service);
             if (now == NULL || now->is_released)
                 (void)volume_edit_claim(&edits, name, service, slot_of(claim), all[i].to);
         }
     }
     Change *c = change_new(loop_wall_ns(q->api->loop));
     volume_edits_commit(&edits, c);
+    if (first != NULL) /* so that the audit trail of its stack has the restore */
+        subject_set(q, first->o->spec->name, first->o->id);
     propose_choice(q, c, reply_no_content);
 }
 

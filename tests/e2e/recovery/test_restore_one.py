@@ -127,6 +127,8 @@ def test_a_stack_goes_back_as_a_whole_and_the_replaced_data_is_kept(lab):
     wait_until(lambda: "current" in states_of_kept(), 10, "a copy in use is backed up again")
     trail = lab.swarm("h1", "audit", "export").stdout
     assert "backup.switch" in trail and PASSPHRASE not in trail + lab.log_tails(10000)
+    wait_until(lambda: "backup.switch" in lab.swarm("h1", "audit", "ls", "--filter", "stack=shop").stdout, 30,
+               "the stack's own trail shows the restore")
 
 
 @pytest.mark.parametrize("members, label", [
