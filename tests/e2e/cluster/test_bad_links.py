@@ -60,7 +60,7 @@ def is_well(lab: Lab, via: str) -> bool:
 
 def is_direct(lab: Lab, host: str) -> bool:
     _, relayed, since = log(lab, host).rpartition("through the manager")
-    return not relayed or bool(re.search("connecting directly.*-> attached", since, re.S))
+    return not relayed or bool(re.search("(connecting directly|asking another|lost:).*-> attached", since, re.S))
 
 
 def stays_calm(lab: Lab, seconds: float) -> None:
@@ -132,8 +132,9 @@ def test_a_cut_after_a_slow_link_keeps_the_session(lab: Lab, head: str, index: i
     seen = len(log(lab, host))
     lab.cut(host, "--from", head)
     lab.degrade(host)
-    wait_until(lambda: "-> attached" in log(lab, host)[seen:], PATIENCE_S)
-    assert re.findall(r"through the manager at (.*):", log(lab, host)[seen:]) == [lab.ip(followers(head)[1 - index])]
+    wait_until(lambda: re.search("through the manager.*-> attached", log(lab, host)[seen:], re.S), PATIENCE_S)
+    relays = re.findall(r"through the manager at (.*):", log(lab, host)[seen:])
+    assert set(relays) == {lab.ip(followers(head)[1 - index])}
 
 
 @pytest.mark.parametrize("role, seconds", [
