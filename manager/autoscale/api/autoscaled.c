@@ -89,6 +89,10 @@ char *autoscaled_warning(const struct request *q, const ServiceSpec *spec)
         (rollback != NULL && strcmp(rollback, "previous") == 0) ||
         asked_replicas(spec) == spec->replicas)
         return NULL;
+    if (autoscaling_clamp(spec->autoscale, asked_replicas(spec)) != asked_replicas(spec))
+        return xasprintf("service %s is autoscaled, and has %" PRIu64 " replicas: %" PRIu64
+                         " is outside its bounds",
+                         spec->name, spec->replicas, asked_replicas(spec));
     return xasprintf("service %s is autoscaled, and has %" PRIu64 " replicas, not %" PRIu64
                      ": to set their number, use swarm service scale",
                      spec->name, spec->replicas, asked_replicas(spec));

@@ -504,5 +504,8 @@ def test_an_autoscaled_count_is_set_by_a_scale_and_outlives_deploys_a_rollback_a
     assert replicas() == 0 and "State:\t\tstopped" in ci.run("service", "inspect", "--pretty", app).stdout
     ci.stack("start", "-d", ci.name)
     assert replicas() == 4 and "is autoscaled between 1 and 4 replicas" in ci.run("service", "explain", app).stdout
+    assert "4 is outside its bounds" in ci.run("service", "update", "-d", "--autoscale-max", "3", app).stderr
+    assert "3 is outside its bounds" in ci.run("service", "update", "-d", "--autoscale-min", "4", "--autoscale-max",
+                                               "5", app).stderr
     ci.run("service", "update", "-d", "--no-autoscale", app)
     assert replicas() == 4 and "Autoscale" not in ci.lab.api("h1").get(f"/v1.47/services/{app}").json

@@ -159,6 +159,7 @@ START_TEST(a_message_is_repeated_until_it_is_accepted_and_then_by_no_leader)
     when_open(0);
     given_wait(g, ALERT_GATHER_MS);
     then_sent(5, "RESOLVED: worker is down");
+    then_sent(5, "  from 20"); /* the time is that of the beginning */
     all_done();
 }
 END_TEST
