@@ -63,7 +63,10 @@ static void add_item(struct buf *out, const struct alert *a)
     CLEANUP(freep) char *summary = summary_of(t);
     const struct time_text at = time_rfc3339(t->entry->at_ns);
     buf_addf(out, "%s: %s\n  %s %.10s %.8s UTC", label_of(a), summary,
-             a->status == ALERT_FIRING ? "since" : "from", at.s, at.s + 11);
+             a->status == ALERT_FIRING  ? "since"
+             : a->status == ALERT_EVENT ? "at"
+                                        : "from",
+             at.s, at.s + 11);
     if (a->status >= ALERT_OVER) {
         int64_t s =
             t->ended_at_ns > t->entry->at_ns ? (t->ended_at_ns - t->entry->at_ns) / SECOND_NS : 0;
