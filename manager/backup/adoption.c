@@ -47,11 +47,6 @@ struct decision {
     Change *change;
 };
 
-static bool is_adopted(const struct decision *d, const struct task *t)
-{
-    return t->created_at_ns == d->restored_at_ns;
-}
-
 static bool is_newer_and_live(const struct store *s, const RunningTask *r)
 {
     struct id id = field_id(r->id);
@@ -116,7 +111,7 @@ static void find_task_owners(const struct decision *d)
                 continue;
             o->task = t;
             o->service = store_task_service(s, t);
-            o->is_kept |= task_is_attachment(t) || is_adopted(d, t);
+            o->is_kept |= task_is_attachment(t) || task_is_adopted(d->store, t);
         }
     }
 }
@@ -228,7 +223,7 @@ static bool slot_is_open(const struct decision *d, const struct service *svc, ui
                                                                   : svc->o->spec->replicas);
     for (const struct task *t = store_slot_tasks(d->store, svc, slot); t != NULL;
          t = store_next_of_slot(d->store, t)) {
-        if ((holds_slot(d, t) && is_adopted(d, t)) || has_completed(d, svc, t))
+        if ((holds_slot(d, t) && task_is_adopted(d->store, t)) || has_completed(d, svc, t))
             return false;
         exists |= holds_slot(d, t);
     }

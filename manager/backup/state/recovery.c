@@ -22,6 +22,12 @@ bool store_is_in_grace(const struct store *s)
     return c != NULL && c->recovery != NULL && c->recovery->grace_ns > 0;
 }
 
+bool task_is_adopted(const struct store *s, const struct task *t)
+{
+    const Recovery *r = store_cluster(s)->recovery;
+    return r != NULL && t->created_at_ns == r->at_ns;
+}
+
 bool grace_waits_for(const struct node *n)
 {
     return n->o->state == NODE__STATE__UNKNOWN &&

@@ -15,6 +15,8 @@
 
 bool store_was_just_restored(const struct store *s, int64_t now_ns); /* within that time */
 bool store_is_in_grace(const struct store *s);
+/* Is it newer than the backup, and was found on its node after the last restore? */
+bool task_is_adopted(const struct store *s, const struct task *t);
 /* Does the grace period wait for this node? */
 bool grace_waits_for(const struct node *n);
 /* For `swarm info`, the caller's; NULL outside the grace period. */

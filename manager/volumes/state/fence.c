@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/mem.h"
+#include "manager/backup/state/recovery.h"
 #include "manager/rules/host_fault.h"
 #include "manager/rules/node_status.h"
 #include "manager/store/objects/change_object.h"
@@ -102,14 +103,15 @@ static bool can_expire(const struct store *s, const Lease *lease)
 }
 
 /* A successor has run since `n` went down, so `t` was given up then: by a drain that has been
- * undone, by a lease from before a restore, or by an older release. */
+ * undone, by a lease from before a restore, or by an older release. An adopted successor counts
+ * too, because a restored swarm does not know when `n` went down. */
 static bool was_replaced(const struct store *s, const struct task *t, const struct node *n)
 {
     if (t->desired <= TASK_STATE__COMPLETE)
         return false;
     while ((t = store_next_of_slot(s, t)) != NULL)
-        if (t->created_at_ns >= node_down_since_ns(n) && task_has_run(t) &&
-            is_replica_with_storage(t))
+        if ((t->created_at_ns >= node_down_since_ns(n) || task_is_adopted(s, t)) &&
+            task_has_run(t) && is_replica_with_storage(t))
             return true;
     return false;
 }

@@ -7,6 +7,7 @@
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/store/change/change.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/fence.h"
 #include "proto/recovery.pb-c.h"
 #include "proto/spec/spec_digest.h"
 #include "tests/lib/given.h"
@@ -164,6 +165,28 @@ START_TEST(a_member_keeps_the_address_that_it_inherited_after_the_backup)
     when_it_returns("a", (struct newer){.slot = 1, .address = 10, .id = task});
     then_address(task, 10);
     finish();
+}
+END_TEST
+
+START_TEST(a_writer_of_the_backup_is_awaited_only_if_it_has_no_adopted_successor)
+{
+    for (unsigned has_successor = 0; has_successor < 2; has_successor++) {
+        const struct id successor = {{1}};
+        ServiceSpec *spec = given_spec("web", 2);
+        ContainerSpec *c = spec->task->container;
+        Mount mount = MOUNT__INIT;
+        mount.source = mount.target = (char *)"/srv/{{.Task.Slot}}";
+        c->mounts = xcalloc(1, sizeof(Mount *));
+        c->mounts[c->n_mounts++] = message_copy(&mount.base);
+        given_restored_with(spec);
+        when_it_returns("b", (struct newer){.slot = has_successor, .address = 21, .id = successor});
+        if (has_successor)
+            given_report(g, successor, TASK_STATE__RUNNING);
+        given_wait(g, GRACE_MS + 1000);
+        const struct task *on_lost_node = store_tasks_on(g->store, the_node(g, "a")->id);
+        ck_assert_int_eq(task_awaits_fence(g->store, on_lost_node), !has_successor);
+        finish();
+    }
 }
 END_TEST
 
@@ -404,6 +427,7 @@ UNIT_MAIN("manager/backup/returns", the_grace_period_lasts_until_the_volumes_are
           a_newer_task_with_the_same_spec_takes_its_slot_and_address,
           an_adopted_member_does_not_inherit_the_address_of_the_backup,
           a_member_keeps_the_address_that_it_inherited_after_the_backup,
+          a_writer_of_the_backup_is_awaited_only_if_it_has_no_adopted_successor,
           a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip,
           nothing_is_replaced_until_the_missing_node_has_had_its_time,
           a_node_that_joined_later_is_admitted_paused_and_only_for_a_day,
