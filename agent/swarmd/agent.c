@@ -211,6 +211,7 @@ static int open_parts(struct agent *g, struct err *e)
     CLEANUP(freep) char *tasks = below(o->data_root, "agent/tasks");
     CLEANUP(freep) char *agent = below(o->data_root, "agent");
     CLEANUP(freep) char *audit = below(o->data_root, "audit");
+    fs_sweep_unfinished(agent); /* keys may lie there; once the parts run, they write there */
     if (open_runtime(g, e) < 0)
         return err_wrap(e, "runtime");
     if (open_network(g, e) < 0)

@@ -196,7 +196,6 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
     CLEANUP(freep) char *dir = xasprintf("%s/agent", opt->data_root);
     if (fs_mkdirs(dir, 0700, e) < 0)
         return err_wrap(e, "directory of the node's identity");
-    fs_sweep_unfinished(dir); /* keys are among what may lie there */
     struct node *n = xcalloc(1, sizeof(*n));
     n->loop = loop;
     n->ops = ops;
