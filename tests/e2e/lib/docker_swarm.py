@@ -108,6 +108,14 @@ class DockerSwarm:
         info = Api(str(self.path(host, "run", "docker.sock")), 30).get("/info").json
         return {"docker": "docker", "data": "swarmd"}[os.path.basename(info["DockerRootDir"])]
 
+    def reconnect(self, host):
+        """Ends a cut, and waits until every host reaches `host`. For up to a second, an ARP lookup that began during
+        the cut still fails new connections."""
+        def reaches(other):
+            return self.lab.exec(other, "busybox", "ping", "-c1", "-W1", self.lab.ip(host), check=False).returncode == 0
+        self.lab.heal(host)
+        wait_until(lambda: all(self.on_all(reaches)), PATIENCE_S, f"{host} answers")
+
     def running(self, service):
         """The hosts of its running tasks."""
         lines = self.docker("h1", "service", "ps", service, "--filter", "desired-state=running",

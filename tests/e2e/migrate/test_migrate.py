@@ -322,7 +322,7 @@ def test_a_host_that_is_cut_off_follows_the_others_back_later(swarm):
         assert command.returncode == 1 and "run `swarm migrate rollback` again" in said, said
         assert swarm.serves("h1") == swarm.serves("h2") == "docker"
         assert "node.id==" in swarm.docker("h1", "service", "inspect", "shop_db"), said
-        swarm.lab.heal("h3")
+        swarm.reconnect("h3")
         go_back(swarm)
 
 

@@ -120,7 +120,7 @@ def test_a_host_that_force_has_left_out_follows_with_its_data(swarm):
         forced = swarm.migrate("h1", "back", "--yes", "--force", check=False)
         assert forced.returncode == 1 and "1 of the hosts did not return" in forced.stderr, forced
     assert swarm.on_all(swarm.serves) == ["docker", "docker", "swarmd"]
-    swarm.lab.heal("h3")
+    swarm.reconnect("h3")
     swarm.migrate("h1", "back", "--yes")
     assert swarm.serves("h3") == "docker" and read_notes(swarm, "everywhere") == notes
 
