@@ -8,6 +8,7 @@
 #include "manager/rules/loss.h"
 #include "manager/rules/rollout.h"
 #include "manager/store/slot_address.h"
+#include "manager/volumes/state/fence.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/task_state.h"
 
@@ -66,6 +67,9 @@ static void end_abandoned(struct deciding *d, const struct task *t)
     else if (must_yield_address(d, t))
         change_advance_task(d->change, t->id, TASK_STATE__ORPHANED,
                             "node is down; its address passes to the slot's next task", t->error);
+    else if (task_is_replaced_writer(d->store, t))
+        change_advance_task(d->change, t->id, TASK_STATE__ORPHANED,
+                            "node is down; another task has taken over its storage", t->error);
 }
 
 /* How many tasks a slot keeps, the one that lives among them, as swarmkit counts. While a service

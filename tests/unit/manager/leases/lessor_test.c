@@ -365,16 +365,84 @@ START_TEST(a_node_that_leaves_gets_the_time_to_stop_its_writer)
 }
 END_TEST
 
-START_TEST(a_writer_that_was_given_up_holds_up_no_later_restart)
+static void begin_with_writer_given_up(uint64_t history_limit)
 {
     begin(2, binding("/nas", NULL));
+    Cluster *cluster = message_copy(&store_cluster(g->store)->base);
+    cluster->task_history_limit = history_limit;
+    Change *c = given_change(g);
+    change_put_cluster(c, cluster);
+    given_update(g, c);
     when_is("a", NODE__STATE__DOWN);
     given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
     ck_assert(has_successor_after(500));
     given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
     db = task_in(g, "db", 1);
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__RUNNING;
+    status.at_ns = loop_wall_ns(g->loop);
+    status.container_id = (char *)"c1"; /* tells that it has run, also once it is shut down */
+    c = given_change(g);
+    change_report_task(c, db, the_node(g, "m")->id, &status);
+    given_update(g, c);
+}
+
+START_TEST(a_writer_that_was_given_up_holds_up_no_later_restart)
+{
+    for (uint64_t history_limit = 0; history_limit <= 5; history_limit++) {
+        begin_with_writer_given_up(history_limit);
+        given_report(g, db, TASK_STATE__FAILED);
+        ck_assert(has_successor_after(10000));
+        end();
+    }
+}
+END_TEST
+
+START_TEST(a_writer_that_was_fenced_before_a_recovery_holds_up_no_later_restart)
+{
+    begin(3, binding("/nas", NULL));
+    when_is("a", NODE__STATE__DOWN);
+    confirm("w");
+    then_fails_over_after(WAIT_MS);
+    Cluster *cluster = message_copy(&store_cluster(g->store)->base);
+    cluster->task_history_limit = 2;
+    cluster->epoch++;
+    Change *c = given_change(g);
+    change_put_cluster(c, cluster);
+    given_update(g, c);
+    ck_assert(!task_is_fenced(g->store, store_task(g->store, db)));
+    db = task_in(g, "db", 1);
     given_report(g, db, TASK_STATE__FAILED);
     ck_assert(has_successor_after(10000));
+    end();
+}
+END_TEST
+
+START_TEST(a_writer_that_was_given_up_holds_up_no_scaling_from_zero)
+{
+    begin_with_writer_given_up(5);
+    ServiceSpec *stopped = binding("/nas", NULL);
+    stopped->replicas = 0;
+    given_update_service(g, stopped);
+    lead_for(g, 1000);
+    given_update_service(g, binding("/nas", NULL));
+    ck_assert(has_successor_after(1000));
+    ck_assert_ptr_null(store_task(g->store, db));
+    end();
+}
+END_TEST
+
+START_TEST(a_writer_that_was_given_up_holds_up_no_new_deploy)
+{
+    begin_with_writer_given_up(5);
+    const struct id removed = the_service(g, "db")->id;
+    Change *c = given_change(g);
+    change_remove_service(c, removed);
+    given_update(g, c);
+    lead_for(g, 1000);
+    given_service_of(g, binding("/nas", NULL));
+    ck_assert(has_successor_after(1000));
+    ck_assert_ptr_null(store_service(g->store, removed));
     end();
 }
 END_TEST
@@ -491,6 +559,9 @@ UNIT_MAIN("manager/leases/lessor", a_successor_waits_for_the_last_renewal_by_the
           a_predecessor_in_another_slot_is_fenced_too,
           a_node_that_leaves_gets_the_time_to_stop_its_writer,
           a_writer_that_was_given_up_holds_up_no_later_restart,
+          a_writer_that_was_given_up_holds_up_no_scaling_from_zero,
+          a_writer_that_was_given_up_holds_up_no_new_deploy,
+          a_writer_that_was_fenced_before_a_recovery_holds_up_no_later_restart,
           a_witness_that_cannot_write_is_replaced_and_blocks_no_drain,
           a_restart_that_a_dying_node_never_prepared_needs_no_fence, a_socket_is_no_storage,
           replicas_are_sole_writers_only_of_their_own_directories,
