@@ -552,6 +552,16 @@ bool task_is_forgotten(const struct task *t)
     return t->forgotten;
 }
 
+void task_set_orphaned(struct task *t)
+{
+    t->is_orphaned = true;
+}
+
+bool task_is_orphaned(const struct task *t)
+{
+    return t->is_orphaned;
+}
+
 AssignedTask task_assigned(const struct task *t)
 {
     AssignedTask a = ASSIGNED_TASK__INIT;

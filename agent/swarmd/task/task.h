@@ -76,6 +76,9 @@ const struct executor_task *task_identity(const struct task *t);
 const TaskStatus *task_status(const struct task *t);
 TaskState task_desired(const struct task *t);
 bool task_is_forgotten(const struct task *t);
+/* Notes that the leader does not wait for it to stop, although it has started here. */
+void task_set_orphaned(struct task *t);
+bool task_is_orphaned(const struct task *t);
 /* As the leader gave it, for the file; borrows from the task. */
 AssignedTask task_assigned(const struct task *t);
 /* Its spec, as last renewed, with a reference for the caller. */

@@ -17,6 +17,7 @@ struct task {
     TaskState state, desired;
     int64_t not_before_ns;
     bool forgotten;
+    bool is_orphaned;
     bool is_overdue; /* failing, and the leader's word has not come */
     bool is_halted;
 

@@ -15,6 +15,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "proto/node/assignment_sums.h"
+#include "proto/spec/task_storage.h"
 #include "proto/task_state.h"
 
 struct tasks {
@@ -63,13 +64,14 @@ static void put_task(struct tasks *ts, struct task *t)
 
 /* A task that still works although the leader does not know it, as after a recovery from an older
  * state. The leader may give its slot, and so its volumes, to another task. So it may if it
- * received the end of a task that this node has restarted since. */
+ * received the end of a task that this node has restarted since, or ended a writer while this
+ * node was down. */
 static bool is_stray(const struct tasks *ts, const struct task *t)
 {
     bool may_be_replaced = task_status(t)->was_restarted && task_desired(t) > TASK_STATE__COMPLETE;
     return !task_state_is_over(task_status(t)->state) &&
            task_identity(t)->spec->spec->attachment == NULL &&
-           (may_be_replaced || task_is_forgotten(t) ||
+           (may_be_replaced || task_is_orphaned(t) || task_is_forgotten(t) ||
             map_get(&ts->unnamed, task_identity(t)->id.b, ID_BYTES) != NULL);
 }
 
@@ -375,6 +377,10 @@ static void change(struct tasks *ts, struct task *t, const AssignedTask *a, stru
     task_renew(t, a->renewals, spec);
     task_readdress(t, a->addresses, a->n_addresses);
     task_want(t, a->desired, a->not_before_ns);
+    if (a->desired > TASK_STATE__COMPLETE && a->started < TASK_STATE__STARTING &&
+        task_status(t)->state >= TASK_STATE__STARTING &&
+        task_storage(task_identity(t)->spec->spec) != STORAGE_NONE)
+        task_set_orphaned(t);
     ts->has_strays |= is_stray(ts, t);
     if (task_desired(t) != was.desired || a->renewals != was.renewals)
         put_task(ts, t);
