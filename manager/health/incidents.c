@@ -273,6 +273,7 @@ static void check_condition(struct incidents *all, struct subject *s, struct che
     struct open_incident open[INCIDENTS_OPEN_MAX];
     c->open = open;
     c->n_open = 0;
+    // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop_incident() unlinks what it frees
     LIST_FOR_EACH(i, &s->incidents, struct incident, link)
         if (i->condition == c->condition && i->is_recorded && c->n_open < ARRAY_SIZE(open))
             open[c->n_open++] = (struct open_incident){.begin = i->begin};

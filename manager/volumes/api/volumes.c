@@ -194,8 +194,9 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
     add_users(w, q, row, r);
     if (q->word[0] != '\0' && scoped_volume_has_other_users(&q->scope, s, row->name))
         jw_key_bool(w, "InUseOutsideScope", true);
-    if (copy != NULL && volume_move_from(r, row->node) != NULL)
-        add_move(w, q, row, copy->move);
+    const VolumeMove *move = volume_move_from(r, row->node);
+    if (move != NULL)
+        add_move(w, q, row, move);
     if (copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT && copy->standby != NULL)
         add_standby(w, q, row->name, copy);
     jw_opt_true(w, "IsPromoting", copy != NULL && copy->promotes.len > 0);
