@@ -121,8 +121,7 @@ bool task_is_replaced_writer(const struct store *s, const struct task *t)
     if (t->desired <= TASK_STATE__COMPLETE || !is_replica_with_storage(t))
         return false;
     const struct node *n = store_node(s, t->node_id);
-    return n != NULL && volume_node_is_lost(n) && !n->o->left &&
-           n->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN && was_replaced(s, t, n) &&
+    return n != NULL && volume_node_is_lost(n) && !n->o->left && was_replaced(s, t, n) &&
            !task_is_fenced(s, t) && task_is_sole_writer(s, t);
 }
 

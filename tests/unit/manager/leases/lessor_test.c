@@ -365,7 +365,7 @@ START_TEST(a_node_that_leaves_gets_the_time_to_stop_its_writer)
 }
 END_TEST
 
-static void begin_with_writer_given_up(uint64_t history_limit)
+static void begin_with_writer_given_up(uint64_t history_limit, NodeSpec__Availability afterwards)
 {
     begin(2, binding("/nas", NULL));
     Cluster *cluster = message_copy(&store_cluster(g->store)->base);
@@ -376,7 +376,7 @@ static void begin_with_writer_given_up(uint64_t history_limit)
     when_is("a", NODE__STATE__DOWN);
     given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
     ck_assert(has_successor_after(500));
-    given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    given_availability(g, "a", afterwards);
     db = task_in(g, "db", 1);
     TaskStatus status = TASK_STATUS__INIT;
     status.state = TASK_STATE__RUNNING;
@@ -390,7 +390,7 @@ static void begin_with_writer_given_up(uint64_t history_limit)
 START_TEST(a_writer_that_was_given_up_holds_up_no_later_restart)
 {
     for (uint64_t history_limit = 0; history_limit <= 5; history_limit++) {
-        begin_with_writer_given_up(history_limit);
+        begin_with_writer_given_up(history_limit, NODE_SPEC__AVAILABILITY__ACTIVE);
         given_report(g, db, TASK_STATE__FAILED);
         ck_assert(has_successor_after(10000));
         end();
@@ -420,7 +420,7 @@ END_TEST
 
 START_TEST(a_writer_that_was_given_up_holds_up_no_scaling_from_zero)
 {
-    begin_with_writer_given_up(5);
+    begin_with_writer_given_up(5, NODE_SPEC__AVAILABILITY__ACTIVE);
     ServiceSpec *stopped = binding("/nas", NULL);
     stopped->replicas = 0;
     given_update_service(g, stopped);
@@ -432,9 +432,24 @@ START_TEST(a_writer_that_was_given_up_holds_up_no_scaling_from_zero)
 }
 END_TEST
 
+START_TEST(a_writer_stays_given_up_if_the_drain_ends_after_its_successor)
+{
+    begin_with_writer_given_up(5, NODE_SPEC__AVAILABILITY__DRAIN);
+    ServiceSpec *stopped = binding("/nas", NULL);
+    stopped->replicas = 0;
+    given_update_service(g, stopped);
+    lead_for(g, 1000);
+    ck_assert_ptr_null(store_task(g->store, db));
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    given_update_service(g, binding("/nas", NULL));
+    ck_assert(has_successor_after(1000));
+    end();
+}
+END_TEST
+
 START_TEST(a_writer_that_was_given_up_holds_up_no_new_deploy)
 {
-    begin_with_writer_given_up(5);
+    begin_with_writer_given_up(5, NODE_SPEC__AVAILABILITY__ACTIVE);
     const struct id removed = the_service(g, "db")->id;
     Change *c = given_change(g);
     change_remove_service(c, removed);
@@ -560,6 +575,7 @@ UNIT_MAIN("manager/leases/lessor", a_successor_waits_for_the_last_renewal_by_the
           a_node_that_leaves_gets_the_time_to_stop_its_writer,
           a_writer_that_was_given_up_holds_up_no_later_restart,
           a_writer_that_was_given_up_holds_up_no_scaling_from_zero,
+          a_writer_stays_given_up_if_the_drain_ends_after_its_successor,
           a_writer_that_was_given_up_holds_up_no_new_deploy,
           a_writer_that_was_fenced_before_a_recovery_holds_up_no_later_restart,
           a_witness_that_cannot_write_is_replaced_and_blocks_no_drain,
