@@ -102,27 +102,19 @@ static bool can_expire(const struct store *s, const Lease *lease)
     return true;
 }
 
-/* A successor has run since `n` went down, so `t` was given up then: by a drain that has been
- * undone, by a lease from before a restore, or by an older release. An adopted successor counts
- * too, because a restored swarm does not know when `n` went down. */
-static bool was_replaced(const struct store *s, const struct task *t, const struct node *n)
+/* A successor has `reached` a state since `n` went down, so `t` was given up then: by a drain that
+ * has been undone, by a lease from before a restore, or by an older release. An adopted successor
+ * counts too, because a restored swarm does not know when `n` went down. */
+static bool was_replaced(const struct store *s, const struct task *t, const struct node *n,
+                         TaskState reached)
 {
     if (t->desired <= TASK_STATE__COMPLETE)
         return false;
     while ((t = store_next_of_slot(s, t)) != NULL)
         if ((t->created_at_ns >= node_down_since_ns(n) || task_is_adopted(s, t)) &&
-            task_has_run(t) && is_replica_with_storage(t))
+            task_state(t) >= reached && task_has_run(t) && is_replica_with_storage(t))
             return true;
     return false;
-}
-
-bool task_is_replaced_writer(const struct store *s, const struct task *t)
-{
-    if (t->desired <= TASK_STATE__COMPLETE || !is_replica_with_storage(t))
-        return false;
-    const struct node *n = store_node(s, t->node_id);
-    return n != NULL && volume_node_is_lost(n) && !n->o->left && was_replaced(s, t, n) &&
-           !task_is_fenced(s, t) && task_is_sole_writer(s, t);
 }
 
 static bool may_run_on_lost_node(const struct store *s, const struct task *t)
@@ -138,12 +130,22 @@ static bool may_run_on_lost_node(const struct store *s, const struct task *t)
         CLEANUP(message_freep) Lease *lease = fence_lease(s, t->id);
         return can_expire(s, lease) && lease->duration_ms <= LEASE_MS;
     }
-    if (was_replaced(s, t, n))
+    if (was_replaced(s, t, n, TASK_STATE__ASSIGNED))
         return false;
     /* On an older release the label keeps its meaning: failover by time alone. */
     const struct service *svc = store_task_service(s, t);
     return fence_is_supported(s, n) || !volume_failover_is_set(svc) ||
            volume_failover_ns(svc) == VOLUME_FAILOVER_NEVER;
+}
+
+bool task_is_replaced_writer(const struct store *s, const struct task *t)
+{
+    if (t->desired <= TASK_STATE__COMPLETE || !is_replica_with_storage(t))
+        return false;
+    const struct node *n = store_node(s, t->node_id);
+    return n != NULL && volume_node_is_lost(n) && !n->o->left &&
+           was_replaced(s, t, n, TASK_STATE__RUNNING) && !may_run_on_lost_node(s, t) &&
+           !task_is_fenced(s, t) && task_is_sole_writer(s, t);
 }
 
 bool task_awaits_fence(const struct store *s, const struct task *t)

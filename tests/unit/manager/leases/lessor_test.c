@@ -365,6 +365,17 @@ START_TEST(a_node_that_leaves_gets_the_time_to_stop_its_writer)
 }
 END_TEST
 
+static void when_successor_reports(TaskState state)
+{
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = state;
+    status.at_ns = loop_wall_ns(g->loop);
+    status.container_id = (char *)"c1"; /* tells that it has run, also once it is shut down */
+    Change *c = given_change(g);
+    change_report_task(c, task_in(g, "db", 1), the_node(g, "m")->id, &status);
+    given_update(g, c);
+}
+
 static void begin_with_writer_given_up(uint64_t history_limit, NodeSpec__Availability afterwards)
 {
     begin(2, binding("/nas", NULL));
@@ -378,14 +389,38 @@ static void begin_with_writer_given_up(uint64_t history_limit, NodeSpec__Availab
     ck_assert(has_successor_after(500));
     given_availability(g, "a", afterwards);
     db = task_in(g, "db", 1);
-    TaskStatus status = TASK_STATUS__INIT;
-    status.state = TASK_STATE__RUNNING;
-    status.at_ns = loop_wall_ns(g->loop);
-    status.container_id = (char *)"c1"; /* tells that it has run, also once it is shut down */
-    c = given_change(g);
-    change_report_task(c, db, the_node(g, "m")->id, &status);
-    given_update(g, c);
+    when_successor_reports(TASK_STATE__RUNNING);
 }
+
+START_TEST(a_successor_that_is_only_prepared_orphans_no_writer)
+{
+    begin(2, binding("/nas", NULL));
+    when_is("a", NODE__STATE__DOWN);
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_wait(g, 500);
+    when_successor_reports(TASK_STATE__READY);
+    given_wait(g, 500);
+    ck_assert_int_eq(store_task(g->store, db)->state, TASK_STATE__RUNNING);
+    ck_assert(has_successor_after(500));
+    ck_assert_int_eq(store_task(g->store, db)->state, TASK_STATE__ORPHANED);
+    end();
+}
+END_TEST
+
+START_TEST(a_writer_whose_lease_can_expire_again_is_not_orphaned)
+{
+    begin(3, binding("/nas", NULL));
+    given_node_state(g, "w", NODE__STATE__DOWN);
+    when_is("a", NODE__STATE__DOWN);
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_wait(g, 500);
+    given_node_state(g, "w", NODE__STATE__READY);
+    when_successor_reports(TASK_STATE__RUNNING);
+    given_wait(g, 500);
+    ck_assert(task_awaits_fence(g->store, store_task(g->store, db)));
+    end();
+}
+END_TEST
 
 START_TEST(a_writer_that_was_given_up_holds_up_no_later_restart)
 {
@@ -575,6 +610,8 @@ UNIT_MAIN("manager/leases/lessor", a_successor_waits_for_the_last_renewal_by_the
           a_node_that_leaves_gets_the_time_to_stop_its_writer,
           a_writer_that_was_given_up_holds_up_no_later_restart,
           a_writer_that_was_given_up_holds_up_no_scaling_from_zero,
+          a_successor_that_is_only_prepared_orphans_no_writer,
+          a_writer_whose_lease_can_expire_again_is_not_orphaned,
           a_writer_stays_given_up_if_the_drain_ends_after_its_successor,
           a_writer_that_was_given_up_holds_up_no_new_deploy,
           a_writer_that_was_fenced_before_a_recovery_holds_up_no_later_restart,
