@@ -80,6 +80,15 @@ static bool is_same_slot(const struct executor_task *a, const struct executor_ta
     return id_equal(a->service_id, b->service_id) && a->slot == b->slot;
 }
 
+/* After `stack rm` and a deploy, a service has a new id and the same storage. */
+static bool is_writer_of_earlier_deploy(const struct executor_task *old,
+                                        const struct executor_task *next)
+{
+    return !id_equal(old->service_id, next->service_id) &&
+           task_storage(old->spec->spec) != STORAGE_NONE &&
+           strcmp(old->spec->service_name, next->spec->service_name) == 0;
+}
+
 static void review_soon(struct tasks *ts)
 {
     if (ts->ops != NULL && !timer_running(&ts->review))
@@ -103,7 +112,7 @@ static bool must_wait(void *arg, const struct task *t)
         if (!is_stray(ts, task_of_link(l)))
             continue;
         ts->has_strays = true;
-        if (is_same_slot(other, own))
+        if (is_same_slot(other, own) || is_writer_of_earlier_deploy(other, own))
             return true;
     }
     return false;

@@ -207,19 +207,42 @@ START_TEST(a_successor_waits_for_the_task_that_was_restarted_in_vain)
 }
 END_TEST
 
-static void when_a_writer_is_replaced(TaskState started_in_store)
+static void given_writer(struct set *s)
 {
-    struct set s;
-    Mount mount = MOUNT__INIT;
+    static Mount mount = MOUNT__INIT, *mounts[] = {&mount};
     mount.source = mount.target = (char *)"/srv";
     given_node();
     tasks_on_attached(tasks);
-    set_init(&s, true, 0, 1);
-    s.container.mounts = (Mount *[]){&mount};
-    s.container.n_mounts = 1;
-    set_task(&s, 1, TASK_STATE__RUNNING);
-    assign(&s);
+    set_init(s, true, 0, 1);
+    s->container.mounts = mounts;
+    s->container.n_mounts = 1;
+    set_task(s, 1, TASK_STATE__RUNNING);
+    assign(s);
     finish_start();
+}
+
+START_TEST(a_service_that_is_deployed_anew_waits_for_its_forgotten_writer)
+{
+    struct set s;
+    given_writer(&s);
+    s.service = id_of(98);
+    s.a.n_tasks = 0;
+    set_task(&s, 2, TASK_STATE__RUNNING);
+    assign(&s);
+    fake_finish(&fake, 1, NULL);
+    pass(TASKS_SETTLE_MS);
+    ck_assert_str_eq(state_of(2), "ready");
+    fake_end(&fake, 0, NULL);
+    pass(0);
+    ck_assert_str_eq(state_of(2), "starting");
+    done();
+}
+END_TEST
+
+static void when_a_writer_is_replaced(TaskState started_in_store)
+{
+    struct set s;
+    given_writer(&s);
     s.tasks[0].desired = TASK_STATE__SHUTDOWN;
     s.tasks[0].started = started_in_store;
     set_task(&s, 2, TASK_STATE__RUNNING);
@@ -284,6 +307,7 @@ UNIT_MAIN("agent/swarmd/task/leaderless", restarts_keep_to_the_delay_the_attempt
           a_returning_leader_takes_over_a_restart_that_has_not_started,
           a_successor_waits_for_the_task_that_was_restarted_in_vain,
           a_successor_waits_for_a_writer_that_the_leader_has_orphaned,
+          a_service_that_is_deployed_anew_waits_for_its_forgotten_writer,
           a_leader_that_knows_of_a_writer_may_start_its_successor_first,
           a_restart_that_the_disk_has_missed_is_adopted,
           what_a_shutdown_stopped_without_a_leader_starts_after_the_boot)
