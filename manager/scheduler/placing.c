@@ -5,12 +5,14 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/rules/rollout.h"
 #include "manager/rules/succession.h"
 #include "manager/scheduler/homes.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/successors.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/fence.h"
+#include "proto/task_state.h"
 
 #define MESSAGE_WAITS     "pending task scheduling"
 #define MESSAGE_CONFIRMED "scheduler confirmed task can run on preassigned node"
@@ -19,6 +21,8 @@
 #define LOG_EACH_MAX 8u
 /* With more pairs of a group and a node, a retry is as sparing as with many tasks. */
 #define SMALL_PAIRS_MAX 100000u
+/* Bounds the search for outgoing tasks. A larger service is left to respread.h. */
+#define DISCOUNT_REPLICAS_MAX 200u
 
 /* One group, while its tasks are placed. */
 struct placing {
@@ -30,7 +34,8 @@ struct placing {
     struct picker *picker;
     char *error; /* once no node is left */
     struct successors successors;
-    const struct task *task; /* the one at hand */
+    struct id_queue outgoing; /* old tasks that do not count during this turn */
+    const struct task *task;  /* the one at hand */
     bool has_volumes, reports_are_due, logs_each;
     size_t placed, refused;
 };
@@ -203,6 +208,37 @@ static void keep_waiting(struct placing *p, const struct task *t, const char *wh
     note_no_room(p);
 }
 
+/* With start-first, old tasks run while their successors are placed. If they counted, successors
+ * would avoid their nodes, and could all land on one. Affinity rules must see the old tasks. */
+static void discount_outgoing(struct placing *p)
+{
+    const Service *o = p->svc->o;
+    if (!rollout_is_under_way(o) || !rollout_starts_first(o) || o->spec->replicas < 2 ||
+        o->spec->replicas > DISCOUNT_REPLICAS_MAX || p->wish->spec != p->svc->spec ||
+        p->wish->affinity != NULL)
+        return;
+    for (const struct task *t = store_service_tasks(p->store, p->svc); t != NULL;
+         t = store_next_of_service(p->store, t)) {
+        bool is_new = t->spec == p->wish->spec && t->desired <= TASK_STATE__RUNNING &&
+                      !task_state_is_over(task_state(t));
+        const struct task *old = is_new ? succession_to_replace(p->store, t) : NULL;
+        struct node_view *v = old != NULL ? nodeset_find(p->pass->nodes, old->node_id) : NULL;
+        if (v == NULL || (task_is_held(t) && id_equal(t->node_id, v->id)))
+            continue; /* such a pair counts as one already */
+        if (nodeset_uncount(v, old->spec))
+            id_queue_push(&p->outgoing, old->id);
+    }
+}
+
+static void recount_outgoing(struct placing *p)
+{
+    while (id_queue_len(&p->outgoing) > 0) {
+        const struct task *old = store_task(p->store, id_queue_pop(&p->outgoing));
+        nodeset_count(nodeset_find(p->pass->nodes, old->node_id), old->spec);
+    }
+    id_queue_done(&p->outgoing);
+}
+
 static void try_task(struct placing *p, struct id id)
 {
     const struct task *t = p->task = waiting_task(p, id);
@@ -331,9 +367,11 @@ bool placing_take_turn(struct placing_pass *pp, struct group *g)
                             pp->logs_each &&
                             id_queue_len(&g->untried) + id_queue_len(&g->tried) <= LOG_EACH_MAX};
     p.reports_are_due = p.has_volumes && pp->reports_are_due(pp->arg);
+    discount_outgoing(&p);
     place_group(&p);
     picker_free(p.picker);
     successors_done(&p.successors);
+    recount_outgoing(&p);
     wish_done(&wish);
     pp->refusals += p.refused;
     if (p.placed > 0 && !p.logs_each)

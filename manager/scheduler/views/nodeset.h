@@ -134,7 +134,7 @@ void nodeset_count(struct node_view *v, const struct spec_version *spec);
 void nodeset_unplace(struct node_view *v, const struct spec_version *spec);
 
 /* The parts of those: a task's count; its reservations and host ports; its host ports alone. */
-void nodeset_uncount(struct node_view *v, const struct spec_version *spec);
+bool nodeset_uncount(struct node_view *v, const struct spec_version *spec); /* false: had none */
 /* A predecessor that was uncounted for a held successor on the same node still counts for its own
  * spec version: it stays if the update is given up. */
 void nodeset_count_paired(struct node_view *v, const struct spec_version *spec);

@@ -111,12 +111,13 @@ void nodeset_unplace(struct node_view *v, const struct spec_version *spec)
     nodeset_release(v, spec->spec);
 }
 
-void nodeset_uncount(struct node_view *v, const struct spec_version *spec)
+bool nodeset_uncount(struct node_view *v, const struct spec_version *spec)
 {
     struct spec_counts *c = counts_of(v, spec);
     bool is_counted = /* one that is ending is not */
         counters_get(&c->of[COUNT_WANTED], v->index) > counters_get(&c->of[COUNT_PAIRED], v->index);
     recount(v, c, COUNT_WANTED, is_counted ? -1 : 0);
+    return is_counted;
 }
 
 void nodeset_count_paired(struct node_view *v, const struct spec_version *spec)

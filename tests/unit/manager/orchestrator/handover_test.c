@@ -213,6 +213,62 @@ START_TEST(start_first_waits_for_room_that_another_slot_will_free)
 }
 END_TEST
 
+static void then_each_node_runs(struct given *g, uint64_t count)
+{
+    for (const struct node *n = store_next_node(g->store, NULL); n != NULL;
+         n = store_next_node(g->store, n)) {
+        unsigned running = 0;
+        for (const struct task *t = store_node_tasks(g->store, n); t != NULL;
+             t = store_next_of_node(g->store, t))
+            running += task_runs_well(t);
+        ck_assert_uint_eq(running, count);
+    }
+}
+
+START_TEST(start_first_leaves_an_even_service_even)
+{
+    for (unsigned i = 0; i < 32; i++) {
+        const char *nodes = (i & 1U) != 0 ? "ab" : "abc";
+        uint64_t each = (i & 2U) != 0 ? 1 : 2;
+        struct shape shape = {
+            .starts_first = true, .replicas = each * strlen(nodes), .parallelism = i / 8};
+        struct world w = world_with(nodes, shape);
+        for (char image[] = "a"; image[0] < 'd'; image[0]++) {
+            ServiceSpec *spec = spec_of("web", image, shape);
+            if ((i & 4U) != 0) { /* then successors are held until they have room */
+                spec->task->reservations = SPEC_HEAP(Resources, resources);
+                spec->task->reservations->nano_cpus = 1000000;
+            }
+            given_update_service(w.g, spec);
+            lead_for(w.g, 15000);
+            ck_assert_uint_eq(serving(w.g, image), shape.replicas);
+            then_each_node_runs(w.g, each);
+        }
+        world_done(&w);
+    }
+}
+END_TEST
+
+START_TEST(a_slot_whose_successor_starts_slowly_counts_once)
+{
+    struct shape shape = {.starts_first = true, .replicas = 6, .parallelism = 3};
+    struct world w = world_with("ab", shape);
+    given_update_service(w.g, spec_of("web", "two", shape));
+    for (int step = 0; step < 300; step++) {
+        given_wait(w.g, 50);
+        for (uint64_t slot = 1; slot <= shape.replicas; slot++) {
+            const struct task *t = store_task(w.g->store, task_in(w.g, "web", slot));
+            if (slot != 1 && slot != 3 && t->state == TASK_STATE__ASSIGNED)
+                given_report(w.g, t->id, TASK_STATE__RUNNING);
+        }
+    }
+    ck_assert_uint_eq(serving(w.g, "two"), 4);
+    lead_for(w.g, 1000);
+    then_each_node_runs(w.g, 3);
+    world_done(&w);
+}
+END_TEST
+
 START_TEST(an_update_of_all_at_once_spreads_as_if_the_old_tasks_had_stopped)
 {
     struct shape shape = {.replicas = 6};
@@ -221,14 +277,7 @@ START_TEST(an_update_of_all_at_once_spreads_as_if_the_old_tasks_had_stopped)
     given_node(w.g, "c");
     given_update_service(w.g, spec_of("web", "two", shape));
     lead_for(w.g, 1000);
-    for (const struct node *n = store_next_node(w.g->store, NULL); n != NULL;
-         n = store_next_node(w.g->store, n)) {
-        unsigned running = 0;
-        for (const struct task *t = store_node_tasks(w.g->store, n); t != NULL;
-             t = store_next_of_node(w.g->store, t))
-            running += task_runs_well(t);
-        ck_assert_uint_eq(running, 2);
-    }
+    then_each_node_runs(w.g, 2);
     world_done(&w);
 }
 END_TEST
@@ -414,6 +463,7 @@ UNIT_MAIN("manager/orchestrator/handover",
           slots_that_serve_nobody_pass_a_held_successor_one_batch_at_a_time,
           start_first_waits_for_room_that_another_slot_will_free,
           an_update_of_all_at_once_spreads_as_if_the_old_tasks_had_stopped,
+          start_first_leaves_an_even_service_even, a_slot_whose_successor_starts_slowly_counts_once,
           two_services_swap_their_host_ports_once_both_have_their_images,
           an_agent_that_binds_ports_at_once_gets_the_successor_after_the_stop,
           on_a_full_network_one_old_task_at_a_time_gives_its_address_to_its_successor,
