@@ -23,7 +23,7 @@ bool task_is_fenced(const struct store *s, const struct task *t);
 
 /* Is `t` a sole writer that may still run on a lost node, and that nobody has given up? */
 bool task_awaits_fence(const struct store *s, const struct task *t);
-/* Is `t` a sole writer on a lost node, and only its successor's record shows that it was given up?
+/* Is `t` a sole writer on a lost node, not fenced, whose successor shows that it was given up?
  * The reaper ends it, or it would be awaited again once that record is deleted. */
 bool task_is_replaced_writer(const struct store *s, const struct task *t);
 /* May a task on a lost node still write to `copy`, or to another volume of the same standby? */
