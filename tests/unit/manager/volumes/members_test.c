@@ -194,9 +194,33 @@ START_TEST(services_of_one_member_each_are_placed_and_rebalanced_apart)
 }
 END_TEST
 
+START_TEST(an_update_that_adds_a_member_gives_it_the_node_without_one)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        struct rig *r = rig_new();
+        deploy(r, with_constraint(given_spec("other", 3), "node.hostname==c"));
+        for (uint64_t replicas = 2; replicas <= 3; replicas++) {
+            ServiceSpec *spec = with_volume(given_spec("db", replicas), "db-{{.Task.Slot}}");
+            UpdateConfig update = UPDATE_CONFIG__INIT;
+            update.order =
+                i < 2 ? UPDATE_CONFIG__ORDER__STOP_FIRST : UPDATE_CONFIG__ORDER__START_FIRST;
+            update.parallelism = i % 2;
+            object_free(spec->update);
+            spec->update = message_copy(&update.base);
+            spec->task->force_update = replicas;
+            deploy(r, spec);
+            run_for(r, 20000);
+        }
+        ck_assert_msg(strcmp(nodes_of(r, "db"), "abc") == 0, "case %u: %s", i, r->text);
+        rig_free(r);
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/members", a_member_has_a_volume_or_a_hostname_of_its_own,
           a_member_keeps_its_address_and_serves_while_its_successor_pulls,
           a_drain_stops_the_next_member_only_when_the_last_one_runs,
+          an_update_that_adds_a_member_gives_it_the_node_without_one,
           no_address_is_inherited_beside_an_older_manager,
           a_drain_takes_a_member_to_the_empty_node_that_has_its_old_copy,
           services_of_one_member_each_are_placed_and_rebalanced_apart)
