@@ -120,11 +120,16 @@ def pause(c, _shop, host):
     c.lab.resume(host)
 
 
+def sole_writer_host(c):
+    task, = [task for task in tasks_of(c.lab, c.a_manager(), "shop_ledger") if task["Status"]["State"] == "running"]
+    host, = [host for host in c.up if c.ids[host] == task["NodeID"]]
+    return host
+
+
 @step(2, when(lambda c: c.stored.has_ledger and len(c.managers) >= 3 and not c.off and not c.old), keeps=NONE)
 def cut_off_writer(c, shop, _host):
     """The sole writer loses its network and keeps its storage, until a successor writes."""
-    task, = [task for task in tasks_of(c.lab, c.a_manager(), "shop_ledger") if task["Status"]["State"] == "running"]
-    host, = [host for host in c.up if c.ids[host] == task["NodeID"]]
+    host = sole_writer_host(c)
     before = set(writers.stamps(shop.shared))
     c.lab.cut(host)
     c.wait(lambda: set(writers.stamps(shop.shared)) - before, "a successor writes")
@@ -177,12 +182,12 @@ def switch_off(c, shop, host):
     c.power_off(host)
     c.off.add(host)
     c.known[host] = (c.managers if c.old else c.ids.keys()) - {host}  # release 0.2 knows only the managers
-    if c.old and c.stored.has_ledger:
+    if c.old and c.stored.has_ledger:  # the releases have no leases
         release_sole_writer(c, host)
 
 
 def release_sole_writer(c, host):
-    """The releases have no fence, so the writer waits for its host until the operator does what its error asks."""
+    """A writer without a lease waits for its host, until the operator does what its error asks."""
     def left_there():
         return [task for task in tasks_of(c.lab, c.a_manager(), "shop_ledger") if task.get("NodeID") == c.ids[host]]
     c.await_roles()
@@ -292,6 +297,7 @@ def restore(c, _shop, host):
     chosen = c.random.choice(c.backups)
     former = [manager for manager in c.up_managers if manager != host]
     lost = former if c.random.random() < 0.5 else []
+    writer_survives = c.stored.has_ledger and sole_writer_host(c) not in lost
     c.power_off(*lost)
     c.on(host, "restore", "--force", "--passphrase-file", write_passphrase(c.lab), "--advertise-addr", c.address(host),
          *(("--grace", "5s") if c.off else ()), chosen.path)
@@ -310,6 +316,9 @@ def restore(c, _shop, host):
         if node["ID"] not in c.ids.values():
             c.swarm("node", "rm", "--force", node["ID"])
     c.await_returned()
+    if c.stored.has_ledger and not writer_survives:  # then nothing proves that the backup's writer has stopped
+        for other in c.off:
+            release_sole_writer(c, other)
 
 
 @step(3, lambda c: c.up_managers if len(c.up_managers) >= 3 and not c.old else [], keeps=NONE, restarts_others=True)
