@@ -33,13 +33,13 @@ bool relocation_is_automatic(const struct service *svc)
 
 const char *relocation_risk(const struct task *t)
 {
+    if (t->mounts == TASK_STATUS__MOUNTS__STATEFUL)
+        return "its image has a VOLUME, whose data a move would lose";
     if (task_is_never_restarted(t))
         return "its restart condition is none";
-    if (t->mounts == TASK_STATUS__MOUNTS__UNKNOWN)
+    if (t->mounts != TASK_STATUS__MOUNTS__STATELESS)
         return "an older release has started its tasks, so it is unknown whether they have volumes";
-    return t->mounts == TASK_STATUS__MOUNTS__STATELESS
-               ? NULL
-               : "its image has a VOLUME, whose data a move would lose";
+    return NULL;
 }
 
 static char *bond_to_host(const TaskSpec *spec)

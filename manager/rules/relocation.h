@@ -33,7 +33,7 @@ bool relocation_is_declined(const struct service *svc); /* by REBALANCE_LABEL */
 /* The service has several replicas, and REBALANCE_LABEL does not turn their spreading off. */
 bool relocation_is_automatic(const struct service *svc);
 
-/* Why only a request may move this running task; NULL: nothing is lost with it. */
+/* Why this running task is not moved automatically; NULL: nothing is lost with it. */
 const char *relocation_risk(const struct task *t);
 
 /* Why no task of the service may be moved ("it publishes host port 80"), the caller's to free;

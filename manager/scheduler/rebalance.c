@@ -366,6 +366,17 @@ static char *why_no_member_may_stop(const struct planning *pl, const struct spre
     return NULL;
 }
 
+/* Only a task tells whether its image has a VOLUME. NULL: none that runs has a volume. */
+static const struct task *task_with_data(const struct store *store, const struct service *svc)
+{
+    for (const struct task *t = store_service_tasks(store, svc); t != NULL;
+         t = store_next_of_service(store, t))
+        if (t->spec == svc->spec && t->state == TASK_STATE__RUNNING &&
+            t->mounts == TASK_STATUS__MOUNTS__STATEFUL)
+            return t;
+    return NULL;
+}
+
 /* Makes `s`, held if none of the service's tasks moves. Why is said if one would, or somebody has
  * named it. */
 static void consider(struct planning *pl, struct spread *s, const struct service *svc,
@@ -389,6 +400,11 @@ static void consider(struct planning *pl, struct spread *s, const struct service
                        (rebalance_moves_volumes(svc) || relocation_stops_first(svc));
     CLEANUP(freep)
     char *why = s->stops_members ? why_no_member_may_stop(pl, s, svc) : relocation_hindrance(svc);
+    const struct task *stateful = s->stops_members ? NULL : task_with_data(pl->set->store, svc);
+    if (stateful != NULL && (why == NULL || relocation_stops_first(svc))) {
+        free(why);
+        why = xstrdup(relocation_risk(stateful));
+    }
     if (why == NULL && s->is_moving)
         why = xstrdup("one of its tasks is being moved; try again when that has finished");
     if (why == NULL && preferences_of(svc) > SPREADS_MAX)
@@ -397,7 +413,7 @@ static void consider(struct planning *pl, struct spread *s, const struct service
     if (!s->is_held)
         return;
     ask_places(s);
-    s->may_repair = !s->stops_members && relocation_stops_first(svc);
+    s->may_repair = !s->stops_members && stateful == NULL && relocation_stops_first(svc);
     bool has_repair = find_repair(s, &g);
     if (has_repair ? !s->may_repair : is_named || s->is_moving || find_move(s, s->levels + 1, &g))
         pl->plan->held[pl->plan->n_held++] = (struct held_service){svc->id, STEAL(why)};

@@ -193,8 +193,7 @@ static int check_move(const struct wanted_move *m, const struct task *t, struct 
     if (t == NULL || !id_equal(t->node_id, m->from->id))
         return err_set(e, ERR_PRECONDITION, "%s.%" PRIu64 " is not a single running task on %s",
                        name, m->slot, node_hostname_or(m->from, ""));
-    if (why != NULL && spec_has_members(m->svc->o->spec) &&
-        t->mounts == TASK_STATUS__MOUNTS__STATEFUL)
+    if (t->mounts == TASK_STATUS__MOUNTS__STATEFUL)
         return err_set(e, ERR_PRECONDITION, "no task of %s may move: %s", name, relocation_risk(t));
     if (m->to == m->from)
         return err_set(e, ERR_INVALID, "from and to are the same node");

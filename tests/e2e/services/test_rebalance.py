@@ -118,6 +118,10 @@ def test_only_stateless_replicas_spread_again_after_an_outage_and_no_request_fai
     assert told["failed"] == 0 and told["answered"] == told["sent"] > 0, told
     assert nodes_of(swarm, "h1", "queue") == nodes_of(swarm, "h1", "off") == [h1, h1]
     assert warnings() == ["queue has 2 of its 2 replicas on h1: its image has a VOLUME, whose data a move would lose"]
+    asked = swarm.swarm("h1", "rebalance", "--apply", "queue")
+    assert "queue is not moved: its image has a VOLUME" in asked.stdout + asked.stderr
+    assert "its image has a VOLUME" in swarm.api("h1").post(f"/swarm.v1/services/queue/move?slot=1&from={h1}&to={h2}").json["message"]
+    assert nodes_of(swarm, "h1", "queue") == [h1, h1]
     refused = swarm.swarm("h1", "service", "update", "--label-add", "swarm.rebalance=never", "off", check=False)
     assert refused.returncode != 0 and "label swarm.rebalance" in refused.stderr
     swarm.swarm("h1", "service", "rm", "late", "queue", "off")

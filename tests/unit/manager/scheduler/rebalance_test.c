@@ -162,6 +162,33 @@ START_TEST(what_must_not_move_says_why)
 }
 END_TEST
 
+/* The task runs on a. */
+static void given_task_with_volume(const char *service, uint64_t slot)
+{
+    const struct id task = given_task(g, service, slot, TASK_STATE__STARTING, "a");
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__RUNNING;
+    status.at_ns = loop_wall_ns(g->loop);
+    status.mounts = TASK_STATUS__MOUNTS__STATEFUL;
+    Change *c = given_change(g);
+    change_report_task(c, task, the_node(g, "a")->id, &status);
+    given_update(g, c);
+}
+
+START_TEST(a_volume_of_the_image_holds_a_task_even_against_an_affinity_rule)
+{
+    begin("ab");
+    given_service(g, "queue", 2);
+    given_service_of(g, labelled(given_spec("single", 1), "swarm.anti-affinity", "queue"));
+    given_task_with_volume("queue", 1);
+    given_task_with_volume("queue", 2);
+    given_task_with_volume("single", 1);
+    then_planned("queue: its image has a VOLUME, whose data a move would lose\n"
+                 "single: its image has a VOLUME, whose data a move would lose\n");
+    end();
+}
+END_TEST
+
 START_TEST(a_service_with_a_move_under_way_is_left_alone)
 {
     begin("ab");
@@ -240,6 +267,8 @@ UNIT_MAIN("manager/scheduler/rebalance",
           a_service_is_spread_by_the_fewest_moves_and_a_difference_of_one_stays,
           services_that_are_even_each_move_for_the_sum,
           the_new_node_has_room_with_the_moves_before_counted, preferences_count_before_nodes,
-          what_must_not_move_says_why, a_service_with_a_move_under_way_is_left_alone,
+          what_must_not_move_says_why,
+          a_volume_of_the_image_holds_a_task_even_against_an_affinity_rule,
+          a_service_with_a_move_under_way_is_left_alone,
           whatever_the_swarm_rebalancing_comes_to_rest_with_each_service_even,
           a_large_swarm_is_planned_in_parts)
