@@ -12,13 +12,14 @@
 #   SWARM_CERT, SWARM_KEY    the paths of what `swarm client-cert create ci --role deploy` wrote
 #   REGISTRY_LOGIN    the path of a config.json as `docker login` writes it; without it, this user's own
 #   MESSAGE           for `swarm stack history`; without it, the image
+#   SWARM_REQUEST_ID  optional; a second attempt with the same ID runs none of the stack's jobs again
 #
 # Secrets are named by their paths alone, so `sh -x` and `ps` show none.
 set -eu
 : "${MANAGER:?}" "${STACK:?}" "${IMAGE:?}" "${SWARM_CA:?}"
 [ -n "${ID_TOKEN_FILE:-}${SWARM_TOKEN_FILE:-}" ] || : "${SWARM_CERT:?}" "${SWARM_KEY:?}"
 
-work=$(mktemp -d) # the plan has the services' environments: it is no artifact
+work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' HUP INT TERM
 if [ -n "${REGISTRY_LOGIN:-}" ]; then
@@ -45,7 +46,5 @@ echo "== build $IMAGE"
 swarm build --tag "$IMAGE" .
 echo "== push"
 swarm push --quiet "$IMAGE"
-echo "== plan"
-manager stack plan --compose-file stack.yml --prune --output "$work/plan" "$STACK"
-echo "== apply"
-manager stack apply --with-registry-auth --message "${MESSAGE:-$IMAGE}" "$work/plan"
+echo "== deploy"
+manager stack deploy --compose-file stack.yml --prune --with-registry-auth --message "${MESSAGE:-$IMAGE}" "$STACK"

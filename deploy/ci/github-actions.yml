@@ -30,7 +30,7 @@ jobs:
           umask 077
           printf '%s\n' "$CA" >"$RUNNER_TEMP/ca.pem"
           printf '%s\n' "$LOGIN" >"$RUNNER_TEMP/login.json"
-      - name: Build, push, plan, apply
+      - name: Build, push, deploy
         env:
           MANAGER: tcp://manager.example.com:2376
           STACK: shop

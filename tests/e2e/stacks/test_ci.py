@@ -80,7 +80,7 @@ def assert_no_secret(key, text):
 
 def test_a_push_deploys_and_a_bad_one_is_rolled_back_and_says_why(lab, demo):
     _, first, second, bad = demo.said.split("$ git push\n")
-    assert re.search(r"== build.*== push.*== plan.*create +service shop_web.*== apply.*is deployed", first, re.S), first
+    assert re.search(r"== build.*== push.*== deploy.*create +service shop_web.*is deployed", first, re.S), first
     assert re.search(r"restart +service shop_web.*image: .*is deployed.*say: shop v2", second, re.S), second
     assert re.search(r"remote: [^\n]*shop.conf sets no GREETING.*was rolled back.*remote rejected.*say: shop v2",
                      bad, re.S), bad
@@ -137,10 +137,11 @@ def shell(job):
 RUNNERS = {"github-actions.yml": github, "gitlab-ci.yml": gitlab, "Jenkinsfile": jenkins, "deploy.sh": shell}
 
 
-def run_job(lab, demo, name, key, conf, where, **other_claims):
+def run_job(lab, demo, name, key, conf, where, request_id="", **other_claims):
     """Commits `conf` and runs the file's steps up to the first that fails; gives its exit code, the log, the commit."""
     write(demo.clone + "/shop.conf", conf + "\n", 0o644)
-    git(demo.clone, "-c", "commit.gpgsign=false", "commit", "-qam", name)
+    if git(demo.clone, "diff"):
+        git(demo.clone, "-c", "commit.gpgsign=false", "commit", "-qam", name)
     for directory in ("bin", "runner", "tmp"):
         (where / directory).mkdir()
     write(where / "bin/swarm", SPY.format(seen=where / "seen"), 0o700)
@@ -154,7 +155,7 @@ def run_job(lab, demo, name, key, conf, where, **other_claims):
     log = ""
     for program, script, env in RUNNERS[name](job):
         write(where / "step", script)
-        env = {"PATH": f"{where}/bin:/usr/bin:/bin", "TMPDIR": where / "tmp", **env}
+        env = {"PATH": f"{where}/bin:/usr/bin:/bin", "TMPDIR": where / "tmp", "SWARM_REQUEST_ID": request_id, **env}
         done = lab.exec("h3", "env", "-i", "-C", demo.clone, *(f"{k}={v}" for k, v in env.items()), *program.split(),
                         where / "step", check=False)
         log += done.stdout + done.stderr
@@ -175,6 +176,21 @@ def test_a_ready_file_deploys_its_commit(lab, demo, name, tmp_path):
     spec = lab.api("h1").get("/services/shop_web").json["Spec"]
     assert f":{job.commit}@sha256:" in spec["TaskTemplate"]["ContainerSpec"]["Image"]
     assert job.url in lab.swarm("h1", "stack", "history", "shop", "--json").stdout.splitlines()[-1]
+
+
+def test_a_second_attempt_with_the_same_request_id_runs_no_migration_again(lab, demo, tmp_path_factory):
+    stack = read(demo.clone + "/stack.yml")
+    write(demo.clone + "/stack.yml", stack + """  migrate:
+    image: ${IMAGE:?}
+    entrypoint: [/bin/busybox, "true"]
+    deploy: {mode: replicated-job}
+""", 0o644)
+    for _ in range(2):
+        code, log, _ = run_job(lab, demo, "gitlab-ci.yml", demo.key, "GREETING=once", tmp_path_factory.mktemp("attempt"),
+                               request_id="7")
+        assert code == 0, log
+    write(demo.clone + "/stack.yml", stack, 0o644)
+    assert len(lab.swarm("h1", "service", "ps", "-q", "shop_migrate").stdout.split()) == 1
 
 
 @pytest.mark.parametrize("name", OIDC)
