@@ -452,7 +452,7 @@ const struct command stack_commands[] = {
     {"stack", "plan", "[STACK]", 0, 1, false, plan_flags, stack_plan, "Show what `stack deploy` would change, why, and where tasks would go"},
     {"stack", "ps", "STACK", 1, 1, false, ps_flags, stack_ps, "List the tasks of a stack"},
     {"stack", "restart", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_restart, "Restart a stack's services, each with its update policy"},
-    {"stack", "rm", "STACK [STACK...]", 1, ARGS_ANY, false, rm_flags, stack_rm, "Remove stacks and keep their volumes"},
+    {"stack", "rm", "STACK [STACK...]", 1, ARGS_ANY, false, rm_flags, stack_rm, "Remove stacks and keep their named volumes"},
     {"stack", "rollback", "STACK[@REVISION]", 1, 1, false, apply_flags, stack_rollback, "Restore a revision with its secrets and configs (default: the previous good one)"},
     {"stack", "run", "STACK SERVICE [COMMAND] [ARG...]", 2, ARGS_ANY, true, run_flags, stack_run, "Run a one-off command with a service's settings, and exit with its code"},
     {"stack", "services", "STACK", 1, 1, false, services_flags, stack_list_services, "List the services of a stack"},

@@ -72,6 +72,23 @@ static json_t *job_of(const struct pipeline *p, const json_t *service)
                      "TotalCompletions", 1, "EndpointSpec", "Mode", "dnsrr", "TaskTemplate", task);
 }
 
+/* Templates are filled with the job's name and slot, so a dump of such a volume would be empty. */
+static void warn_of_new_volumes(struct pipeline *p, const json_t *job)
+{
+    size_t i;
+    json_t *mount;
+    json_array_foreach(spec_get(job, "TaskTemplate.ContainerSpec.Mounts"), i, mount) {
+        const char *source = spec_text(mount, "Source"), *template = strstr(source, "{{");
+        bool is_per_task = template != NULL && (strstr(template, ".Service.") != NULL ||
+                                                strstr(template, ".Task.") != NULL);
+        if (spec_says(mount, "Type", "volume") && (source[0] == '\0' || is_per_task))
+            app_warn(p->a,
+                     "the command gets a volume of its own at %s and not the service's data; use "
+                     "`%s exec` to reach that",
+                     spec_text(mount, "Target"), app_swarm(p->a));
+    }
+}
+
 /* The job's first task, once it has ended or, unless `to_its_end`, runs. */
 static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_t **ret,
                       struct err *e)
@@ -123,6 +140,7 @@ static int run_job(struct pipeline *p, const json_t *job, struct err *e)
     CLEANUP(freep) char *auth = registry_auth_for_nodes(p->a, p->o, spec_text(job, STACK_IMAGE));
     CLEANUP(json_decrefp) json_t *made = NULL;
     const char *name = spec_text(job, "Name");
+    warn_of_new_volumes(p, job);
     struct err not_removed = {0};
     struct query q;
     pipeline_catch_signals(p);

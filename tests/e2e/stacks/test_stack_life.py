@@ -509,3 +509,13 @@ def test_an_autoscaled_count_is_set_by_a_scale_and_outlives_deploys_a_rollback_a
                                                "5", app).stderr
     ci.run("service", "update", "-d", "--no-autoscale", app)
     assert replicas() == 4 and "Autoscale" not in ci.lab.api("h1").get(f"/v1.47/services/{app}").json
+
+
+def test_a_one_off_command_says_which_volumes_are_not_those_of_the_service(ci):
+    ci.write("a.yml", """services: {db: {<<: *box, volumes: ["own:/own", "plain:/plain", "slot:/slot", /anonymous]}}
+volumes: {own: {name: "{{.Service.Name}}-{{.Task.Slot}}"}, plain: {}, slot: {name: "once-{{.Task.Slot}}"}}""")
+    ci.deploy()
+    ci.lab.swarm("h1", "exec", ci.name + "_db", "touch", "/own/row", "/plain/row", "/slot/row", "/anonymous/row")
+    done = ci.run("stack", "run", ci.name, "db", "sh", "-c", "echo /*/row")
+    assert done.stdout == "/plain/row\n"
+    assert sorted(word for word in done.stderr.split() if word.startswith("/")) == ["/anonymous", "/own", "/slot"]
