@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from lib.lab import ROOT
 from lib.services import running
 from lib.wait import wait_until
 from lib.wget import WGET
@@ -138,6 +139,22 @@ def test_docker_user_keeps_its_effect_and_its_rule_is_named(site):
     assert not site.answers(HOST_MODE)
     site.follow(finding)
     assert site.works()
+
+
+@pytest.mark.parametrize("port", [MESH, HOST_MODE])
+@pytest.mark.parametrize("program", ["iptables", "nft"])
+def test_the_rules_in_the_manual_admit_their_range_alone(site, program, port):
+    with open(ROOT + "/docs/firewalls.md", encoding="utf-8") as page:
+        manual = page.read().replace("8080", str(port)).replace("my_rules", "mine")
+    if program == "iptables":
+        script = "iptables-nft -N DOCKER-USER; iptables-nft " + re.search(r"-I DOCKER-USER .*", manual)[0]
+    else:
+        script = "nft '%s'" % re.search(r"table inet mine .*?\n    }", manual, re.S)[0]
+    site.sh(re.sub(r"192[\d.]+/\d+", site.h3, script))
+    from_outside = f"curl -sfm 1 http://{site.h1}:{port}/"
+    wait_until(lambda: site.sh(from_outside, "h2", False).returncode != 0, WAIT_S, "others are blocked")
+    assert site.works()
+    assert site.findings() == []
 
 
 def test_an_nftables_table_is_named_and_not_changed(site):
