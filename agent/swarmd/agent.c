@@ -425,6 +425,7 @@ static void close_last(struct agent *g)
     if (g->lock_fd >= 0)
         close(g->lock_fd);
     strv_free(g->engine.log_drivers);
+    buf_done(&g->unsent_acts);
     free(g->engine_id);
     free(g->labels);
     free(g->label_ptrs);

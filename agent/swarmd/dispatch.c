@@ -1,6 +1,7 @@
 /* dispatch.c - decodes what a manager sends, and gives it to its handler: the requests of
  * proto/node/node_calls.def, and the notes that have no reply. */
 #include "agent/swarmd/executor/log_server.h"
+#include "agent/swarmd/executor/task_sockets.h"
 #include "agent/swarmd/parts/agent_internal.h"
 #include "agent/swarmd/secret/secrets.h"
 #include "common/mem.h"
@@ -17,6 +18,7 @@
     NOTE(VOLUME_GRANT,       volume_access,      agent_on_volume_note(g, m))                       \
     NOTE(IMAGE_ORDERS,       image_orders,       agent_on_image_orders(g, m))                      \
     NOTE(PROXY_CERTIFICATES, proxy_certificates, agent_on_proxy_certificates(g, m))                \
+    NOTE(PREDECESSOR_SOCKETS, task_sockets,      task_sockets_on_predecessor(g->runner, m))        \
     NOTE(LEASE_REPLY,        lease_reply,        agent_on_lease_reply(g, m))
 
 #define NOTE(method, prefix, act) static void take_##method(struct agent *g, const void *m) { act; }

@@ -119,6 +119,7 @@ static void on_left(void *arg)
     session_stop(g->session, false);
     session_forget(g->session);
     secrets_clear(g->secrets);
+    buf_done(&g->unsent_acts);
     agent_drop_trust_policy(g);
     transfers_on_left(g->transfers);
     agent_stop_acme_jobs(g);
@@ -245,6 +246,7 @@ static void on_attached(void *arg, const SessionReply *reply)
     tell_ports(g);
     shutdown_on_attached(g->shutdown, reply);
     agent_leases_on_session(g);
+    agent_send_acts(g);
     transfers_on_session(g->transfers);
     agent_offsite_on_session(g);
     agent_images_on_session(g, reply);

@@ -3,6 +3,7 @@
 #include "agent/swarmd/api/tasks/sampler.h"
 #include "agent/swarmd/api/tasks/task_server.h"
 #include "agent/swarmd/executor/gate_try.h"
+#include "agent/swarmd/executor/task_sockets.h"
 #include "agent/swarmd/lease/leases.h"
 #include "agent/swarmd/network/overlay/overlay.h"
 #include "agent/swarmd/parts/agent_internal.h"
@@ -54,4 +55,15 @@ void agent_on_gate_ask(void *arg, const GateAsk *q)
 {
     struct agent *g = arg;
     gate_try(g->runner, q, on_gate_tried, g);
+}
+
+static void on_sockets_read(void *arg, const TaskSockets *sockets)
+{
+    agent_reply(arg, &sockets->base);
+}
+
+void agent_on_sockets_request(void *arg, const SocketsRequest *q)
+{
+    struct agent *g = arg;
+    task_sockets_read(g->runner, q, on_sockets_read, g);
 }

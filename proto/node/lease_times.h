@@ -9,6 +9,10 @@
 #define LEASE_MS_MIN   20000 /* an outage of 15 s, and the wait for a renewal on either side */
 #define LEASE_KILL_MS  2000  /* from the end of a lease until its task's processes are dead */
 
+#define LEASE_KILL_REASON                                                                          \
+    "neither the leader nor a witness renewed its lease, so another node could take over its "     \
+    "storage"
+
 /* How long after a renewal the task may still run, by the clock of the host that granted it. That
  * clock may be 5 % faster than the holder's. */
 static inline uint64_t lease_wait_ms(uint64_t duration_ms)

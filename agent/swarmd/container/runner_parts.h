@@ -72,7 +72,9 @@ struct runner {
     void *make_room_arg;
     /* Asked just before the process of a task starts; may be NULL. */
     int (*admit_start)(void *arg, struct id task, struct err *e);
-    void *admit_start_arg;
+    /* Has the end of its lease killed the task's container? May be NULL. */
+    bool (*was_fenced)(void *arg, struct id task);
+    void *admit_start_arg; /* of both */
 
     struct runner_ipam *ipam; /* NULL only in tests without standalone containers */
     struct list owners;
@@ -80,7 +82,10 @@ struct runner {
     struct list predecessors; /* container_volumes.h */
 
     runner_container_cb *on_event;
-    void *on_event_arg;
+    /* These two are for the timeline, and may be NULL. */
+    void (*on_grace_kill)(void *arg, struct id task);
+    void (*on_cleanup)(void *arg, const char *text);
+    void *on_event_arg; /* of all three */
     void (*on_other_event)(void *arg, const struct runner_event *event);
     void *on_other_event_arg;
 

@@ -154,6 +154,17 @@ void listen_wait_begin(struct listen_wait *w, struct listening_target own, liste
         timer_start(&w->timer, 0);
 }
 
+void listen_wait_add_sibling(struct listen_wait *w, const TaskSockets *sibling)
+{
+    /* With local siblings, the worker may be writing these facts. */
+    if (w->facts.has_siblings || w->facts.served->n_published == 0 || !sibling->is_known)
+        return;
+    w->facts.has_siblings = true;
+    w->facts.of_siblings.has_any = sibling->listens;
+    for (size_t i = 0; i < sibling->n_ports; i++)
+        listening_add(&w->facts.of_siblings, (uint16_t)sibling->ports[i]);
+}
+
 void listen_wait_free(struct listen_wait *w)
 {
     if (w == NULL)

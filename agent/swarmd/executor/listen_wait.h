@@ -2,7 +2,9 @@
  *
  * Some tasks never listen, so each wait is bounded. A *sibling* is a task of the same service that
  * runs on this node when the new one is prepared: it shows which published ports are in use.
- * The leader names published ports only while other tasks serve: manager/dispatcher/served_ports.h.
+ * If the task that it replaces is on another node, the leader sends that one's ports after a
+ * second. The leader names published ports only while other tasks serve:
+ * manager/dispatcher/served_ports.h.
  *
  *     a routed port                                LISTEN_EXPECTED_MS; in an update it then fails
  *     a published port, unless siblings lack it    LISTEN_EXPECTED_MS
@@ -12,6 +14,7 @@
 #define AGENT_EXECUTOR_LISTEN_WAIT_H
 
 #include "agent/swarmd/executor/listening.h"
+#include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
 
 #define LISTEN_EXPECTED_MS  60000U /* unless the task has a start period */
@@ -48,6 +51,8 @@ struct listen_wait *listen_wait_new_any(struct loop *loop, uint64_t wait_ms_max)
  * Does nothing if the wait has begun already. */
 void listen_wait_begin(struct listen_wait *w, struct listening_target own, listen_wait_cb *ended,
                        void *arg);
+/* Counts a task on another node as a sibling. */
+void listen_wait_add_sibling(struct listen_wait *w, const TaskSockets *sibling);
 void listen_wait_free(struct listen_wait *w); /* NULL is fine */
 
 #endif

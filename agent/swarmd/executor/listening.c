@@ -11,6 +11,7 @@
 struct reading {
     struct listening *found;
     struct ip ingress;
+    struct listening at_any_address;
 };
 
 void listening_add(struct listening *l, uint16_t port)
@@ -24,20 +25,35 @@ bool listening_has(const struct listening *l, uint32_t port)
     return port <= UINT16_MAX && (l->bits[port / 8] & (1U << (port % 8U))) != 0;
 }
 
-static void on_listener(void *arg, const struct sockdiag_listener *l)
+/* False for loopback. */
+static bool read_address(const struct sockdiag_listener *l, struct ip *ret)
+{
+    struct sockaddr_storage address;
+    uint16_t port;
+    /* The round trip turns ::ffff:a.b.c.d, to which Java binds, into a.b.c.d. */
+    (void)ip_to_sockaddr(l->ip, l->port, &address);
+    return ip_from_sockaddr((struct sockaddr *)&address, ret, &port) && !ip_is_loopback(*ret);
+}
+
+static void on_connection(void *arg, const struct sockdiag_listener *l)
 {
     const struct reading *r = arg;
-    struct sockaddr_storage address;
-    struct ip ip = l->ip;
-    uint16_t port = l->port;
-    /* The round trip turns ::ffff:a.b.c.d, to which Java binds, into a.b.c.d. */
-    (void)ip_to_sockaddr(ip, port, &address);
-    if (!ip_from_sockaddr((struct sockaddr *)&address, &ip, &port) || ip_is_loopback(ip))
+    struct ip ip;
+    if (listening_has(&r->at_any_address, l->port) && read_address(l, &ip))
+        r->found->clients++;
+}
+
+static void on_listener(void *arg, const struct sockdiag_listener *l)
+{
+    struct reading *r = arg;
+    struct ip ip;
+    if (!read_address(l, &ip))
         return;
+    listening_add(&r->at_any_address, l->port);
     r->found->has_any = true;
     if (ip_is_none(r->ingress) || ip_equal(ip, r->ingress) ||
         (ip_is_unspecified(ip) && !l->is_v6_only))
-        listening_add(r->found, port);
+        listening_add(r->found, l->port);
 }
 
 void listening_read(struct listening *l, struct listening_target target)
@@ -45,12 +61,13 @@ void listening_read(struct listening *l, struct listening_target target)
     CLEANUP(freep) char *path = xasprintf("/proc/%d/ns/net", (int)target.pid);
     CLEANUP(closep) int netns_fd = open(path, O_RDONLY | O_CLOEXEC);
     CLEANUP(closep) int home_fd = netns_own(NULL);
-    struct reading r = {l, target.ingress};
+    struct reading r = {.found = l, .ingress = target.ingress};
     struct sockdiag *diag = NULL;
     if (netns_fd < 0 || home_fd < 0 || netns_enter(netns_fd, NULL) < 0)
         return; /* the container has ended */
     int rv = sockdiag_open(&diag, NULL);
     netns_return(home_fd);
-    l->is_unknown = rv < 0 || sockdiag_listeners(diag, IPPROTO_TCP, on_listener, &r, NULL) < 0;
+    l->is_unknown = rv < 0 || sockdiag_listeners(diag, IPPROTO_TCP, on_listener, &r, NULL) < 0 ||
+                    (target.counts_clients && !sockdiag_connections(diag, on_connection, &r));
     sockdiag_free(diag);
 }

@@ -13,13 +13,15 @@
 struct listening_target {
     pid_t pid;         /* a process of the container */
     struct ip ingress; /* where routes and the routing mesh reach it; none: any address counts */
+    bool counts_clients;
 };
 
 /* Zeroed is empty. */
 struct listening {
     uint8_t bits[(UINT16_MAX + 1) / 8]; /* the ports that are open at the target's address */
-    bool has_any;                       /* at whichever address */
-    bool is_unknown;                    /* this kernel does not list its sockets */
+    uint32_t clients; /* connections to its listening ports, if the target counts them */
+    bool has_any;     /* at whichever address */
+    bool is_unknown;  /* this kernel does not list its sockets */
 };
 
 void listening_add(struct listening *l, uint16_t port);

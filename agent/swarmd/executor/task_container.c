@@ -2,6 +2,7 @@
 #include "agent/swarmd/executor/task_container.h"
 
 #include <assert.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -16,6 +17,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/gate/probe_target.h"
+#include "proto/node/lease_times.h"
 #include "proto/spec/generic.h"
 #include "proto/spec/task_storage.h"
 
@@ -252,6 +254,17 @@ static bool is_starting(const struct task_container *t)
     return t->step != NULL && t->step_kind == STEP_START;
 }
 
+/* Why this node has killed the container without a request; NULL: it has not. */
+static const char *kill_reason(const struct container *c, const struct container_info *info)
+{
+    const struct runner *r = c->runner;
+    if (info->exit_code != 128 + SIGKILL || info->never_ran || info->lost)
+        return NULL;
+    if (r->was_fenced != NULL && r->was_fenced(r->admit_start_arg, c->record.task_id))
+        return LEASE_KILL_REASON;
+    return info->error; /* its shim has died */
+}
+
 /* Of the start or the wait that the end of the container answers. */
 static int end_result(const struct task_container *t, const struct container_info *info,
                       struct err *e)
@@ -261,6 +274,10 @@ static int end_result(const struct task_container *t, const struct container_inf
         return unhealthy_error(c, e);
     if (t->listen_failure != NULL)
         return err_set(e, ERR_UNAVAILABLE, "%s", t->listen_failure);
+    const char *why = kill_reason(c, info);
+    if (why != NULL)
+        return err_set(e, ERR_UNAVAILABLE, "task: non-zero exit (%d): killed by its node: %s",
+                       info->exit_code, why);
     if (!is_starting(t))
         return 0;
     if (c->life.failure.code != 0) { /* its program is missing, or the like */
@@ -374,7 +391,7 @@ static void on_moved(struct container *c, enum life_state from)
     }
 }
 
-static struct listening_target target_of(const struct container *c)
+struct listening_target task_container_target(const struct container *c)
 {
     const TaskSpec *spec = c->record.spec->spec;
     struct listening_target target = {.pid = container_runtime_info(c).pid};
@@ -397,7 +414,7 @@ static void plan_listen_wait(struct task_container *t)
         if (n < ARRAY_SIZE(siblings) && c->ops->is_task &&
             id_equal(c->record.service_id, t->task->service_id) && container_is_running(c) &&
             !c->stop.is_requested && !is_starting(c->owner))
-            siblings[n++] = target_of(c);
+            siblings[n++] = task_container_target(c);
     t->listen_wait = listen_wait_new(r->loop, t->task, siblings, n);
 }
 
@@ -442,7 +459,7 @@ static bool is_ready(struct task_container *t)
     if (!t->has_passed_check && !t->has_planned_listen_wait) /* it was adopted */
         plan_listen_wait(t);
     if (t->listen_wait != NULL)
-        listen_wait_begin(t->listen_wait, target_of(c), on_listen_wait_ended, t);
+        listen_wait_begin(t->listen_wait, task_container_target(c), on_listen_wait_ended, t);
     return t->listen_wait == NULL && t->listen_failure == NULL;
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/swarmd/container/lifecycle.h"
 #include "agent/swarmd/executor/files.h"
+#include "agent/swarmd/executor/listening.h"
 #include "agent/swarmd/task/answers.h"
 
 struct task_executor {
@@ -49,6 +50,9 @@ struct task_container {
 struct task_container *task_container_of(const struct container *c);
 /* NULL: the task has none. During a restart it has two, and this is the new one. */
 struct task_container *task_container_find(struct runner *r, struct id task_id);
+
+/* Where the sockets of a task's running container are read. */
+struct listening_target task_container_target(const struct container *c);
 
 /* Makes a container for the task; `req` is its prepare, or its start. Takes `wait`, which is that
  * of a container that it replaces, or NULL: the siblings that it saw may have stopped since. */

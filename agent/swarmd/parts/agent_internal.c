@@ -50,6 +50,34 @@ void agent_reply(struct agent *g, const ProtobufCMessage *reply)
     agent_send_answer(g, method, reply);
 }
 
+void agent_report_act(struct agent *g, NodeAct__Kind kind, struct id task, const char *text)
+{
+    enum { UNSENT_BYTES_MAX = 32 << 10 }; /* later acts are only in this node's log */
+    NodeAct act = NODE_ACT__INIT, *list = &act;
+    act.kind = kind;
+    act.at_ns = loop_wall_ns(g->loop);
+    act.task_id = (ProtobufCBinaryData){ID_BYTES, task.b};
+    act.text = (char *)text;
+    NodeActs one = NODE_ACTS__INIT;
+    one.acts = &list;
+    one.n_acts = 1;
+    if (g->unsent_acts.len < UNSENT_BYTES_MAX && g->node != NULL && !node_has_no_swarm(g->node))
+        message_pack(&one.base, &g->unsent_acts); /* joined messages read as one */
+    agent_send_acts(g);
+}
+
+void agent_report_cleanup(void *arg, const char *text)
+{
+    agent_report_act(arg, NODE_ACT__KIND__CLEANUP, (struct id){0}, text);
+}
+
+void agent_send_acts(struct agent *g)
+{
+    if (g->unsent_acts.len > 0 && g->session != NULL &&
+        session_note(g->session, METHOD__NODE_ACTS, g->unsent_acts.data, g->unsent_acts.len) == 0)
+        buf_done(&g->unsent_acts);
+}
+
 void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
                               uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg)
 {

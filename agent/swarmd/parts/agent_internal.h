@@ -100,6 +100,7 @@ struct agent {
     struct self_upgrade *self_upgrade;
     struct selftest *selftest;
     struct timer path_report, disk_watch;
+    struct buf unsent_acts;          /* a packed NodeActs */
     struct acme_job *acme_jobs;      /* a list: orders for certificates, newest first */
     struct offsite_job *offsite_job; /* the last off-site backup; may be NULL */
 
@@ -147,6 +148,10 @@ void agent_reply(struct agent *g, const ProtobufCMessage *reply); /* of a row of
 void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
                               uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);
 void agent_on_description(void *arg);
+/* These go to the timeline, at once or with the next session. `text` is as in NodeAct. */
+void agent_report_act(struct agent *g, NodeAct__Kind kind, struct id task, const char *text);
+void agent_report_cleanup(void *arg, const char *text);
+void agent_send_acts(struct agent *g);
 
 /* dispatch.c, and the handlers that it calls with the agent, never while swarmd stops. Each borrows
  * its request, and copies that one's first field into its reply. */

@@ -114,12 +114,10 @@ static int on_listener(const struct nlmsghdr *nlh, void *arg)
     return MNL_CB_OK;
 }
 
-int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
-                       void (*each)(void *arg, const struct sockdiag_listener *l), void *arg,
-                       struct err *e)
+static int list_sockets(struct sockdiag *s, uint8_t proto, uint32_t states, struct listing l,
+                        struct err *e)
 {
     static const uint8_t families[] = {AF_INET, AF_INET6};
-    struct listing l = {each, arg};
     int error = 0;
     for (size_t i = 0; error == 0 && i < ARRAY_SIZE(families); i++) {
         union {
@@ -133,10 +131,26 @@ int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
         struct inet_diag_req_v2 *req = mnl_nlmsg_put_extra_header(nlh, sizeof(*req));
         req->sdiag_family = families[i];
         req->sdiag_protocol = proto;
-        req->idiag_states = 1U << (proto == IPPROTO_TCP ? TCP_LISTEN : TCP_CLOSE);
+        req->idiag_states = states;
         error = netlink_ask(s->socket, nlh, on_listener, &l);
     }
     return error == 0 ? 0 : err_errno(e, error, "list the listening sockets");
+}
+
+int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
+                       void (*each)(void *arg, const struct sockdiag_listener *l), void *arg,
+                       struct err *e)
+{
+    const uint32_t states = 1U << (proto == IPPROTO_TCP ? TCP_LISTEN : TCP_CLOSE);
+    return list_sockets(s, proto, states, (struct listing){each, arg}, e);
+}
+
+bool sockdiag_connections(struct sockdiag *s,
+                          void (*each)(void *arg, const struct sockdiag_listener *l), void *arg)
+{
+    const uint32_t states = 1U << TCP_SYN_RECV | 1U << TCP_ESTABLISHED | 1U << TCP_CLOSE_WAIT |
+                            1U << TCP_FIN_WAIT1 | 1U << TCP_CLOSING | 1U << TCP_LAST_ACK;
+    return list_sockets(s, IPPROTO_TCP, states, (struct listing){each, arg}, NULL) == 0;
 }
 
 bool sockdiag_can_end(void)

@@ -37,6 +37,10 @@ struct sockdiag_listener {
 int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
                        void (*each)(void *arg, const struct sockdiag_listener *l), void *arg,
                        struct err *e);
+/* Shows the local end of each TCP connection that may still send, or whose last data is not yet
+ * acknowledged. False: the kernel does not list them. */
+bool sockdiag_connections(struct sockdiag *s,
+                          void (*each)(void *arg, const struct sockdiag_listener *l), void *arg);
 
 /* Whether this kernel can, found out with a socket of our own. */
 bool sockdiag_can_end(void);
