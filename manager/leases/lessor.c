@@ -20,6 +20,7 @@
 #define KEY_BYTES         32
 #define REQUEST_BYTES_MAX 65536
 #define GATHER_MS         100 /* changes of nodes come in bursts, and each concerns every writer */
+#define LOCKED_NOTICE_MS  10000 /* for so long a witness's report of a locked holder counts */
 #define HOLDER_BIT        (1U << TERMS_WITNESSES_MAX)
 
 /* A task that has a lease, or may get one. */
@@ -29,6 +30,7 @@ struct writer {
     Lease *lease;       /* as in the store; NULL: none */
     unsigned confirmed; /* role_of() each node that has confirmed this revision */
     uint64_t renewed_ms;
+    uint64_t locked_until_ms;
     bool was_renewed; /* since the last pass, which reads the clock: the loop's time lags */
     bool has_asked;   /* the holder, since the last pass; a new leader only assumes a renewal */
     bool is_marked;
@@ -199,6 +201,11 @@ void lessor_on_request(struct lessor *l, struct id node, const uint8_t *p, size_
                 w->confirmed |= role;
                 mark(w);
             }
+        for (size_t i = 0; role != 0 && i < q->n_locked; i++)
+            if (q->locked[i] == w->lease->revision) {
+                w->locked_until_ms = loop_now_ms(l->loop) + LOCKED_NOTICE_MS;
+                mark(w);
+            }
     }
     if (l->open == NULL) {
         l->open = xcalloc(1, sizeof(*l->open));
@@ -282,10 +289,25 @@ static void decide_ready(struct writer *w, Change *c, const struct task *t, bool
     }
 }
 
+/* The holder is down only because it waits for its unlock key, its task runs, and nobody has asked
+ * for that task to go. Keeping a lease active is always safe: no successor starts meanwhile. */
+static bool is_only_locked(const struct writer *w, const struct task *t)
+{
+    const struct node *holder = store_node(w->lessor->store, t->node_id);
+    return loop_now_ms(w->lessor->loop) < w->locked_until_ms && t->desired == TASK_STATE__RUNNING &&
+           holder != NULL && holder->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN;
+}
+
 static void decide_lost(struct writer *w, Change *c, const struct task *t)
 {
     assert(!w->was_renewed); /* renewed_ms includes the last renewal */
     struct lessor *l = w->lessor;
+    if (is_only_locked(w, t)) {
+        if (w->lease->state == LEASE__STATE__REVOKED)
+            put(l, c, *w->lease, LEASE__STATE__ACTIVE, "its node is only locked -> active");
+        timer_start(&w->expiry, w->locked_until_ms - loop_now_ms(l->loop));
+        return;
+    }
     if (w->lease->state == LEASE__STATE__ACTIVE &&
         terms_have_target(l->store, t, NODE_SPEC__AVAILABILITY__ACTIVE))
         put(l, c, *w->lease, LEASE__STATE__REVOKED, "its node is down -> revoked");

@@ -13,5 +13,8 @@ uint64_t lease_clock_ms(void);
 /* The caller's; NULL: it is missing or unreadable. Leases of an earlier boot have run out. */
 KeptLeases *lease_file_read(const char *path);
 int lease_file_write(const char *path, const KeptLeases *kept, struct err *e);
+/* The same for a file that need not survive a power cut. Once the file exists, this also works on a
+ * full file system. */
+int lease_file_renew(const char *path, const KeptLeases *kept, struct err *e);
 
 #endif

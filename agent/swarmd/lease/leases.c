@@ -17,7 +17,7 @@
 #define FIRST_RENEW_MS                                                                             \
     100 /* the witnesses learn of an offer at about the same time as its holder */
 
-enum { RENEWAL_REQUEST = 1, RENEWAL_GRANT = 2 };
+enum { RENEWAL_REQUEST = 1, RENEWAL_GRANT = 2, RENEWAL_LOCKED_NOTICE = 3 };
 
 /* A datagram. A grant repeats its request, so only the holder interprets `run` and `sent_ms`. */
 struct renewal {
@@ -68,6 +68,12 @@ static bool has_run_out(const struct leases *l, const KeptLease *k)
     return l->ops->now_ms(l->arg) >= k->deadline_ms;
 }
 
+/* The watchdog acts on the same cgroup and deadline. Store the result before either changes. */
+static bool was_killed(const struct leases *l, const KeptLease *k)
+{
+    return k->was_killed || (k->cgroup[0] != '\0' && k->deadline_ms != 0 && has_run_out(l, k));
+}
+
 static void extend(KeptLease *k, uint64_t from_ms)
 {
     uint64_t duration_ms = k->lease->duration_ms;
@@ -80,6 +86,7 @@ static void flush(struct defer *d)
     struct leases *l = CONTAINER_OF(d, struct leases, flush);
     for (size_t i = 0; i < l->kept->n_leases; i++) {
         KeptLease *k = l->kept->leases[i];
+        k->was_killed = was_killed(l, k);
         field_set(&k->cgroup,
                   k->is_enforced ? l->ops->cgroup_of(l->arg, id_in(k->lease->task_id)) : "");
     }
@@ -109,13 +116,20 @@ static void ask(struct leases *l)
     q.number = l->request = loop_random_below(l->loop, UINT64_MAX / 2) + 1;
     l->asked_ms = l->ops->now_ms(l->arg);
     q.confirmed = xcalloc(l->kept->n_leases + 1, sizeof(*q.confirmed));
-    for (size_t i = 0; i < l->kept->n_leases; i++)
-        if (can_confirm(l, l->kept->leases[i]))
-            q.confirmed[q.n_confirmed++] = l->kept->leases[i]->lease->revision;
+    q.locked = xcalloc(l->kept->n_leases + 1, sizeof(*q.locked));
+    for (size_t i = 0; i < l->kept->n_leases; i++) {
+        KeptLease *k = l->kept->leases[i];
+        if (can_confirm(l, k))
+            q.confirmed[q.n_confirmed++] = k->lease->revision;
+        if (k->has_locked_notice)
+            q.locked[q.n_locked++] = k->lease->revision;
+        k->has_locked_notice = false;
+    }
     if (!timer_running(&l->tick))
         timer_start_beat(&l->tick, LEASE_RENEW_MS);
     l->ops->ask_leader(l->arg, &q);
     free(q.confirmed);
+    free(q.locked);
 }
 
 static void ask_if_due(struct leases *l)
@@ -129,7 +143,7 @@ static void ask_if_due(struct leases *l)
     }
     for (size_t i = 0; i < l->kept->n_leases && !is_due; i++) {
         const KeptLease *k = l->kept->leases[i];
-        is_due = can_confirm(l, k) ||
+        is_due = can_confirm(l, k) || k->has_locked_notice ||
                  (k->is_enforced && k->deadline_ms + STALE_MS < now_ms + k->lease->duration_ms);
     }
     if (is_due)
@@ -162,6 +176,8 @@ static void take(struct leases *l, const Lease *lease)
         k == NULL || memcmp(k->lease->key.data, lease->key.data, lease->key.len) != 0;
     l->is_unsaved = l->is_unsaved || k == NULL || k->lease->revision != lease->revision;
     k = k != NULL ? k : add(l);
+    k->was_killed =
+        was_killed(l, k) || (k->cgroup[0] != '\0' && lease->state == LEASE__STATE__EXPIRED);
     message_wipe_free(k->lease);
     k->lease = message_copy(&lease->base);
     if (has_new_terms) {
@@ -260,15 +276,14 @@ static void sign(const KeptLease *k, struct renewal *m)
 
 static void send_renewal(struct leases *l, const KeptLease *k, struct renewal *m, struct ip to)
 {
-    assert(k->is_witness ? m->type == RENEWAL_GRANT && is_renewable(k)
-                         : m->type == RENEWAL_REQUEST);
+    assert(k->is_witness ? m->type == RENEWAL_GRANT && is_renewable(k) : m->type != RENEWAL_GRANT);
     sign(k, m);
     l->ops->send(l->arg, to, m, sizeof(*m));
 }
 
-static void ask_witnesses(struct leases *l, const KeptLease *k, uint64_t now_ms)
+static void ask_witnesses(struct leases *l, const KeptLease *k, uint8_t type, uint64_t now_ms)
 {
-    struct renewal m = {.type = RENEWAL_REQUEST, .task = id_in(k->lease->task_id), .run = l->run};
+    struct renewal m = {.type = type, .task = id_in(k->lease->task_id), .run = l->run};
     memcpy(m.sent_ms, &now_ms, sizeof(now_ms));
     struct ip to;
     for (size_t i = 0; i < k->lease->n_witnesses; i++)
@@ -283,7 +298,7 @@ void leases_on_datagram(struct leases *l, struct ip from, const uint8_t *p, size
         return;
     memcpy(&m, p, sizeof(m));
     KeptLease *k = find(l, m.task);
-    if (k == NULL || !is_renewable(k))
+    if (k == NULL || (!is_renewable(k) && m.type != RENEWAL_LOCKED_NOTICE))
         return;
     sign(k, &m);
     if (CRYPTO_memcmp(&m, p, sizeof(m)) != 0)
@@ -294,10 +309,14 @@ void leases_on_datagram(struct leases *l, struct ip from, const uint8_t *p, size
         extend(k, now_ms);
         m.type = RENEWAL_GRANT;
         send_renewal(l, k, &m, from);
+    } else if (k->is_witness && m.type == RENEWAL_LOCKED_NOTICE && sent_ms > k->locked_sent_ms) {
+        k->locked_sent_ms = sent_ms; /* so a replayed notice delays no failover */
+        k->has_locked_notice = true;
     } else if (!k->is_witness && m.type == RENEWAL_GRANT && id_equal(m.run, l->run) &&
                now_ms - sent_ms < LEASE_MS_MIN / 2) {
         l->is_unsaved = l->is_unsaved || !k->is_enforced;
         k->is_enforced = true;
+        k->was_killed = was_killed(l, k);
         extend(k, sent_ms);
         defer_call(&l->flush);
     }
@@ -315,7 +334,11 @@ static void on_tick(struct timer *t)
                      "because another node may take over its storage",
                      id_text(id_in(k->lease->task_id)).s);
         if (!k->is_witness)
-            ask_witnesses(l, k, now_ms);
+            ask_witnesses(l, k, RENEWAL_REQUEST, now_ms);
+        /* A locked manager has no session, so only a witness can tell the leader that it is well.
+         */
+        if (k->cgroup[0] != '\0' && l->ops->is_locked(l->arg))
+            ask_witnesses(l, k, RENEWAL_LOCKED_NOTICE, now_ms);
     }
     l->ticked_ms = now_ms;
     ask_if_due(l);
@@ -329,6 +352,12 @@ bool leases_is_held(const struct leases *l, struct id task)
     return k != NULL && k->is_enforced && !has_run_out(l, k);
 }
 
+bool leases_have_killed(const struct leases *l, struct id task)
+{
+    const KeptLease *k = find(l, task);
+    return k != NULL && was_killed(l, k);
+}
+
 bool leases_allow_start(const struct leases *l, struct id task)
 {
     const KeptLease *k = find(l, task);
@@ -339,6 +368,7 @@ bool leases_cover_start(struct leases *l, struct id task)
 {
     if (!leases_is_held(l, task))
         return leases_allow_start(l, task);
+    find(l, task)->was_killed = false;
     flush(&l->flush);
     return l->is_guarded;
 }

@@ -25,6 +25,7 @@ struct leases_ops {
     void (*save)(void *arg, const KeptLeases *kept);
     const char *(*cgroup_of)(void *arg, struct id task); /* "": it has no process */
     bool (*may_run)(void *arg, struct id task);          /* it is known here, and not over */
+    bool (*is_locked)(void *arg);                        /* this manager waits for its unlock key */
 };
 
 /* Takes `kept`: what an earlier swarmd has left, or NULL. Borrows `loop` and `ops`. */
@@ -41,6 +42,8 @@ void leases_clear(struct leases *l); /* the node has left the swarm, and its tas
 
 /* Has the task a lease that is valid now? Then it has no successor. */
 bool leases_is_held(const struct leases *l, struct id task);
+/* Did its lease run out while its last container ran? */
+bool leases_have_killed(const struct leases *l, struct id task);
 /* False: its lease has run out, so it may have one. */
 bool leases_allow_start(const struct leases *l, struct id task);
 /* The same, just before the task's container starts: its lease covers that container from now on.

@@ -37,7 +37,7 @@ static bool names_a_cgroup(const KeptLeases *kept)
 int watchdog_set(struct watchdog *w, struct loop *loop, const char *path, const KeptLeases *kept,
                  struct err *e)
 {
-    int rv = lease_file_write(path, kept, e);
+    int rv = lease_file_renew(path, kept, e);
     if (rv < 0 || !names_a_cgroup(kept))
         return rv;
     CLEANUP(freep) char *lock_path = xasprintf("%s.lock", path);

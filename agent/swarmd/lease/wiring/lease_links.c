@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "common/work.h"
 #include "proto/message.h"
+#include "proto/node/lease_times.h"
 
 struct lease_links {
     struct agent *agent;
@@ -116,9 +117,26 @@ static bool may_run(void *arg, struct id task)
     return tasks_may_run(((struct lease_links *)arg)->agent->tasks, task);
 }
 
-static int admit_start(void *arg, struct id task, struct err *e)
+static bool is_locked(void *arg)
+{
+    const struct agent *g = ((struct lease_links *)arg)->agent;
+    return g->node != NULL && node_state(g->node) == NODE_LOCKED;
+}
+
+static bool was_fenced(void *arg, struct id task)
 {
     const struct agent *g = arg;
+    return g->leases != NULL && leases_have_killed(g->leases, task);
+}
+
+static int admit_start(void *arg, struct id task, struct err *e)
+{
+    struct agent *g = arg;
+    /* This restart replaces the failed status, from which the leader would have learned of the
+     * kill. */
+    if (was_fenced(g, task) && leases_is_held(g->leases, task))
+        agent_report_act(g, NODE_ACT__KIND__LEASE_KILL, task,
+                         LEASE_KILL_REASON "; it was started again");
     if (g->leases != NULL && leases_cover_start(g->leases, task))
         return 0;
     return err_set(e, ERR_UNAVAILABLE,
@@ -133,7 +151,8 @@ void agent_open_leases(struct agent *g)
                                           .enforce = enforce,
                                           .save = save,
                                           .cgroup_of = cgroup_of,
-                                          .may_run = may_run};
+                                          .may_run = may_run,
+                                          .is_locked = is_locked};
     struct lease_links *k = g->lease_links = xcalloc(1, sizeof(*k));
     k->agent = g;
     k->run_path = xasprintf("%s/leases", g->options->exec_root);
@@ -141,6 +160,7 @@ void agent_open_leases(struct agent *g)
     KeptLeases *kept = lease_file_read(k->run_path);
     g->leases = leases_new(g->loop, kept != NULL ? kept : lease_file_read(k->disk_path), &ops, k);
     g->runner->admit_start = admit_start;
+    g->runner->was_fenced = was_fenced;
     g->runner->admit_start_arg = g;
 }
 

@@ -15,7 +15,8 @@ static struct leader l;
 static struct lessor *lessor;
 static struct id db;
 static size_t n_replies;
-static char prompted[8]; /* the hosts that were told to ask for their leases */
+static bool is_holder_locked; /* as confirm() reports it */
+static char prompted[8];      /* the hosts that were told to ask for their leases */
 
 static int on_send(void *arg, struct id node, uint16_t method, const void *p, size_t n)
 {
@@ -69,7 +70,8 @@ static void confirm(const char *host)
     uint64_t revision = lease != NULL ? lease->revision : 0;
     LeaseRequest q = LEASE_REQUEST__INIT;
     q.number = q.n_confirmed = 1;
-    q.confirmed = &revision;
+    q.confirmed = q.locked = &revision;
+    q.n_locked = is_holder_locked;
     CLEANUP(buf_done) struct buf packed = {0};
     message_pack(&q.base, &packed);
     lessor_on_request(lessor, the_node(g, host)->id, packed.data, packed.len);
@@ -597,9 +599,38 @@ START_TEST(without_another_worker_a_successor_waits_for_every_manager_that_witne
 }
 END_TEST
 
-UNIT_MAIN("manager/leases/lessor", a_successor_waits_for_the_last_renewal_by_the_leader,
-          a_successor_waits_for_the_witness, a_new_leader_waits_a_whole_lease,
-          a_deposed_leader_renews_nothing, a_holder_that_returns_keeps_its_task,
+static bool fails_over_while_the_witness_answers(void)
+{
+    for (int i = 0; i < 50; i++) {
+        confirm("w");
+        if (has_successor_after(LEASE_RENEW_MS))
+            return true;
+    }
+    return false;
+}
+
+START_TEST(a_locked_holder_keeps_its_task_until_it_falls_silent_or_is_drained)
+{
+    for (int drains = 1; drains >= 0; drains--) {
+        begin(3, binding("/nas", NULL));
+        when_is("a", NODE__STATE__DOWN);
+        is_holder_locked = true;
+        ck_assert(!fails_over_while_the_witness_answers());
+        if (drains)
+            given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+        else
+            is_holder_locked = false;
+        ck_assert(fails_over_while_the_witness_answers());
+        end();
+    }
+}
+END_TEST
+
+UNIT_MAIN("manager/leases/lessor",
+          a_locked_holder_keeps_its_task_until_it_falls_silent_or_is_drained,
+          a_successor_waits_for_the_last_renewal_by_the_leader, a_successor_waits_for_the_witness,
+          a_new_leader_waits_a_whole_lease, a_deposed_leader_renews_nothing,
+          a_holder_that_returns_keeps_its_task,
           terms_that_the_holder_has_not_confirmed_fence_nothing, with_two_hosts_a_person_decides,
           the_label_asks_for_a_lease_with_two_hosts, a_task_that_cannot_fail_over_has_no_lease,
           a_holder_that_is_dead_but_not_yet_down_keeps_the_terms_that_fence_it,

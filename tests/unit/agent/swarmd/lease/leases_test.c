@@ -14,14 +14,14 @@ struct host {
     struct defer saved;
     bool has_bad_disk;
     uint64_t number, confirmed; /* of its last request */
-    size_t n_requests;
+    size_t n_requests, n_locked;
     struct buf sent; /* its last datagram */
 };
 
 static const struct id task = {{9}};
 static struct loop *loop;
 static struct host holder, witness;
-static bool is_cut, is_over;
+static bool is_cut, is_over, awaits_key;
 
 static uint64_t now_ms(void *arg)
 {
@@ -35,6 +35,7 @@ static void ask_leader(void *arg, const LeaseRequest *q)
     h->number = q->number;
     h->confirmed = q->n_confirmed > 0 ? q->confirmed[0] : 0;
     h->n_requests++;
+    h->n_locked += q->n_locked;
 }
 
 static void send_datagram(void *arg, struct ip to, const void *p, size_t n)
@@ -69,7 +70,7 @@ static void on_saved(struct defer *d)
 static const char *cgroup_of(void *arg, struct id id)
 {
     (void)arg, (void)id;
-    return "/db";
+    return is_over ? "" : "/db";
 }
 
 static bool may_run(void *arg, struct id id)
@@ -78,10 +79,16 @@ static bool may_run(void *arg, struct id id)
     return !is_over;
 }
 
+static bool is_locked(void *arg)
+{
+    (void)arg;
+    return awaits_key;
+}
+
 static void restart(struct host *h)
 {
     static const struct leases_ops ops = {now_ms, ask_leader, send_datagram, enforce,
-                                          save,   cgroup_of,  may_run};
+                                          save,   cgroup_of,  may_run,       is_locked};
     leases_free(h->leases);
     defer_init(&h->saved, loop, on_saved);
     h->leases = leases_new(loop, STEAL(h->file), &ops, h);
@@ -128,7 +135,7 @@ static void begin(Lease__State state)
     loop = loop_manual_new(1, 0);
     holder = (struct host){.id = {{1}}};
     witness = (struct host){.id = {{2}}};
-    is_cut = is_over = false;
+    is_cut = is_over = awaits_key = false;
     restart(&holder);
     restart(&witness);
     tell(&holder, state, 0);
@@ -274,7 +281,48 @@ START_TEST(a_withdrawn_lease_that_had_run_out_bars_no_task_for_ever)
 }
 END_TEST
 
-UNIT_MAIN("agent/swarmd/lease/leases", a_witness_renews_without_a_leader_and_across_restarts,
+static bool is_reported_locked(void)
+{
+    witness.n_locked = 0;
+    loop_manual_advance(loop, 10000);
+    return witness.n_locked > 0;
+}
+
+START_TEST(a_witness_reports_a_locked_holder_only_while_its_task_runs)
+{
+    begin(LEASE__STATE__ACTIVE);
+    ck_assert(!is_reported_locked());
+    awaits_key = true;
+    tell(&witness, LEASE__STATE__REVOKED, 0);
+    ck_assert(is_reported_locked());
+    CLEANUP(buf_done) struct buf notice = {0};
+    buf_add(&notice, holder.sent.data, holder.sent.len);
+    is_over = true;
+    ck_assert(!may_run_after(LEASE_MS - 10000)); /* a notice renews nothing */
+    leases_on_datagram(witness.leases, (struct ip){0}, notice.data, notice.len);
+    ck_assert(!is_reported_locked());
+    ck_assert(!leases_have_killed(holder.leases, task));
+    end();
+}
+END_TEST
+
+START_TEST(a_kill_is_remembered_past_a_renewal_until_the_next_start)
+{
+    begin(LEASE__STATE__ACTIVE);
+    is_cut = true;
+    ck_assert(may_run_after(LEASE_MS - 1) && !leases_have_killed(holder.leases, task));
+    ck_assert(!may_run_after(1));
+    is_cut = false;
+    restart(&holder);
+    ck_assert(may_run_after(5000) && leases_have_killed(holder.leases, task));
+    ck_assert(leases_cover_start(holder.leases, task) && !leases_have_killed(holder.leases, task));
+    end();
+}
+END_TEST
+
+UNIT_MAIN("agent/swarmd/lease/leases", a_witness_reports_a_locked_holder_only_while_its_task_runs,
+          a_kill_is_remembered_past_a_renewal_until_the_next_start,
+          a_witness_renews_without_a_leader_and_across_restarts,
           an_offer_is_confirmed_once_a_witness_has_answered_and_the_disk_has_it,
           a_renewal_counts_from_its_request,
           a_witness_confirms_a_revocation_only_after_the_task_is_dead,
