@@ -16,6 +16,7 @@
 #include "manager/clock/clock_watch.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/endpoints/endpoints.h"
+#include "manager/endpoints/overlaps.h"
 #include "manager/health/checks/host_checks.h"
 #include "manager/health/checks/join_probe.h"
 #include "manager/health/checks/path_checks.h"
@@ -60,6 +61,7 @@ struct leader {
     struct dispatcher *dispatcher;
     struct logbroker *logbroker;
     struct endpoints *endpoints;
+    struct overlaps *overlaps;
     struct netkeys *netkeys;
     struct trials *trials;
     struct route_traffic *route_traffic;
@@ -170,7 +172,7 @@ static void each_port(void *arg,
 static bool may_stop(void *arg, struct id task)
 {
     struct leader *l = arg;
-    return endpoints_may_stop(l->endpoints, task);
+    return endpoints_may_stop(l->endpoints, task) && overlaps_may_stop(l->overlaps, task);
 }
 
 static const char *lagged(void *arg, struct id task)
@@ -265,6 +267,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->dispatcher = dispatcher_new(loop, store, &dispatcher_ops, l);
     l->logbroker = logbroker_new(loop, store, &logbroker_ops, l);
     l->endpoints = endpoints_new(loop, store, calls, &endpoints_ops, l);
+    l->overlaps = overlaps_new(loop, store, calls, &endpoints_ops, l);
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
     l->route_traffic = route_traffic_new(loop, store);
     l->trials = trials_new(loop, store, l->route_traffic, calls);
@@ -334,6 +337,7 @@ void leader_free(struct leader *l)
     host_checks_free(l->periodic_checks);
     policy_reports_done(&l->policy_reports);
     netkeys_free(l->netkeys);
+    overlaps_free(l->overlaps);
     endpoints_free(STEAL(l->endpoints));
     path_checks_free(l->path_checks);
     logbroker_free(STEAL(l->logbroker));

@@ -98,8 +98,14 @@ static char *why_unmovable(const struct store *s, const struct service *svc, con
             continue;
         risk = relocation_risk(t);
         if (risk == NULL)
-            return NULL;
+            break;
     }
+    if (risk == NULL && !relocation_serves_requests(svc))
+        return xasprintf(
+            "it has no route or published port for requests, so a move could interrupt its work; "
+            "run `swarm rebalance --apply %s`, or allow moves with the label " REBALANCE_LABEL
+            "=true",
+            svc->o->spec->name);
     return risk != NULL ? xstrdup(risk) : NULL;
 }
 

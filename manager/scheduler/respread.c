@@ -145,7 +145,7 @@ static void spread_service(struct respread *r, struct nodeset *set, const struct
     const int64_t now_ns = loop_wall_ns(r->loop);
     const bool is_settled =
         svc->tasks_running == svc->tasks_wanted && svc->tasks_wanted <= replicas;
-    if (!is_settled || !relocation_is_automatic(svc))
+    if (!is_settled || !relocation_is_automatic(svc) || !relocation_serves_requests(svc))
         return;
     const uint64_t age_ms = (uint64_t)llabs(now_ns - svc->o->updated_at_ns) / 1000000;
     if (age_ms < STEADY_MS) { /* whoever has changed the service may still be watching its tasks */

@@ -84,6 +84,11 @@ static void given_piled(ServiceSpec *take, TaskStatus__Mounts its_mounts, uint32
     given_node_state(g, "c", NODE__STATE__READY);
 }
 
+static ServiceSpec *web(uint64_t replicas)
+{
+    return labelled(given_spec("web", replicas), "traefik.http.routers.web.rule", "Path(`/`)");
+}
+
 static void given_stateless(ServiceSpec *take)
 {
     given_piled(take, TASK_STATUS__MOUNTS__STATELESS, STORE_LEVEL_OUTAGES);
@@ -130,7 +135,7 @@ static void then_stays(const char *warning)
 
 START_TEST(replicas_return_to_a_steady_node_new_ones_first_also_under_a_new_leader)
 {
-    given_stateless(given_spec("web", 6));
+    given_stateless(web(6));
     when_seconds_pass(29);
     then_running("330");
     then_warned("has 3 of its 6 replicas on");
@@ -164,7 +169,7 @@ static void given_data_path_incidents(const char *node, size_t n)
 
 START_TEST(a_node_receives_no_replica_until_its_data_path_works)
 {
-    given_stateless(given_spec("web", 6));
+    given_stateless(web(6));
     given_data_path_incidents("c", 1);
     then_stays("data path");
     given_data_path_incidents("c", 0);
@@ -176,7 +181,7 @@ END_TEST
 
 START_TEST(every_drain_is_undone_within_a_minute)
 {
-    given_stateless(given_spec("web", 3));
+    given_stateless(web(3));
     for (int i = 0; i < 4; i++) {
         given_availability(g, "b", NODE_SPEC__AVAILABILITY__DRAIN);
         given_availability(g, "c", NODE_SPEC__AVAILABILITY__DRAIN);
@@ -204,7 +209,7 @@ static void when_c_flaps(unsigned up_s)
 
 START_TEST(a_flapping_node_causes_no_churn)
 {
-    given_stateless(given_spec("web", 3));
+    given_stateless(web(3));
     when_c_flaps(25);
     ck_assert_uint_eq(moves, 0);
     when_c_flaps(120);
@@ -218,7 +223,7 @@ END_TEST
 START_TEST(a_node_where_the_new_task_fails_is_tried_ever_more_rarely)
 {
     for (enum fate fate = REJECTS; fate < WORKS; fate++) {
-        given_stateless(given_spec("web", 3));
+        given_stateless(web(3));
         const struct id old[] = {task_in(g, "web", 1), task_in(g, "web", 2), task_in(g, "web", 3)};
         on_c = fate;
         when_seconds_pass(3000);
@@ -236,16 +241,16 @@ END_TEST
 
 START_TEST(what_may_hold_state_or_must_not_run_again_stays_with_a_warning)
 {
-    given_piled(given_spec("web", 3), TASK_STATUS__MOUNTS__STATEFUL, STORE_LEVEL_OUTAGES);
+    given_piled(web(3), TASK_STATUS__MOUNTS__STATEFUL, STORE_LEVEL_OUTAGES);
     then_stays("its image has a VOLUME");
     end();
-    given_piled(given_spec("web", 3), TASK_STATUS__MOUNTS__UNKNOWN, STORE_LEVEL_OUTAGES);
+    given_piled(web(3), TASK_STATUS__MOUNTS__UNKNOWN, STORE_LEVEL_OUTAGES);
     then_stays("an older release");
     end();
-    given_piled(given_spec("web", 3), TASK_STATUS__MOUNTS__UNKNOWN, STORE_LEVEL_LIFETIME);
+    given_piled(web(3), TASK_STATUS__MOUNTS__UNKNOWN, STORE_LEVEL_LIFETIME);
     then_stays("until all managers are upgraded");
     end();
-    ServiceSpec *once = given_spec("web", 3);
+    ServiceSpec *once = web(3);
     RestartPolicy none = RESTART_POLICY__INIT;
     none.condition = RESTART_POLICY__CONDITION__NONE;
     once->task->restart = message_copy(&none.base);
@@ -257,14 +262,13 @@ END_TEST
 
 START_TEST(replicas_wait_for_room_and_for_the_label_to_go)
 {
-    given_stateless(reserving(given_spec("web", 3), 1, 0));
+    given_stateless(reserving(web(3), 1, 0));
     given_resources(g, "c", 0.5, GIB);
     then_stays("c takes none: needs 1.00 CPUs");
-    given_update_service(g,
-                         labelled(reserving(given_spec("web", 3), 1, 0), REBALANCE_LABEL, "false"));
+    given_update_service(g, labelled(reserving(web(3), 1, 0), REBALANCE_LABEL, "false"));
     given_resources(g, "c", 4, GIB);
     then_stays(NULL);
-    given_update_service(g, reserving(given_spec("web", 3), 1, 0));
+    given_update_service(g, reserving(web(3), 1, 0));
     when_seconds_pass(45);
     then_running("111");
     end();
@@ -273,11 +277,11 @@ END_TEST
 
 START_TEST(a_large_swarm_is_spread_by_the_fewest_moves_and_a_bounded_number_at_once)
 {
-    given_stateless(given_spec("web", 900));
+    given_stateless(web(900));
     for (int i = 0; i < 100; i++) {
         CLEANUP(freep) char *name = xasprintf("s%d", i);
         given_availability(g, "c", NODE_SPEC__AVAILABILITY__PAUSE);
-        given_service(g, name, 3);
+        given_service_of(g, labelled(given_spec(name, 3), REBALANCE_LABEL, "true"));
     }
     when_seconds_pass(5);
     given_availability(g, "c", NODE_SPEC__AVAILABILITY__ACTIVE);
@@ -291,7 +295,36 @@ START_TEST(a_large_swarm_is_spread_by_the_fewest_moves_and_a_bounded_number_at_o
 }
 END_TEST
 
-UNIT_MAIN("manager/scheduler/respread",
+static ServiceSpec *with_port(PortConfig__Protocol protocol, uint32_t target)
+{
+    ServiceSpec *spec = given_spec("web", 3);
+    PortConfig port = PORT_CONFIG__INIT;
+    port.protocol = protocol;
+    port.target_port = port.published_port = target;
+    spec->ports = xcalloc(1, sizeof(PortConfig *));
+    spec->ports[spec->n_ports++] = message_copy(&port.base);
+    return spec;
+}
+
+START_TEST(what_serves_no_requests_stays_with_a_warning)
+{
+    ServiceSpec *workers[] = {
+        given_spec("web", 3), with_port(PORT_CONFIG__PROTOCOL__TCP, 9100),
+        with_port(PORT_CONFIG__PROTOCOL__UDP, 51820),
+        labelled(with_port(PORT_CONFIG__PROTOCOL__TCP, 8000), "prometheus.io/port", "8000")};
+    for (size_t i = 0; i < ARRAY_SIZE(workers); i++) {
+        given_stateless(workers[i]);
+        then_stays("a move could interrupt its work");
+        end();
+    }
+    given_stateless(with_port(PORT_CONFIG__PROTOCOL__TCP, 8000));
+    when_seconds_pass(45);
+    then_running("111");
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/scheduler/respread", what_serves_no_requests_stays_with_a_warning,
           replicas_return_to_a_steady_node_new_ones_first_also_under_a_new_leader,
           a_node_receives_no_replica_until_its_data_path_works,
           every_drain_is_undone_within_a_minute, a_flapping_node_causes_no_churn,
