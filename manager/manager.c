@@ -14,6 +14,7 @@
 #include "manager/backup/state/recovery.h"
 #include "manager/calls/node_calls.h"
 #include "manager/gate/gate.h"
+#include "manager/health/tracker.h"
 #include "manager/history/history.h"
 #include "manager/leader/leader.h"
 #include "manager/membership/join.h"
@@ -157,8 +158,10 @@ static void on_gate_note(void *arg, struct rpc *conn, struct id node, uint16_t m
                          const uint8_t *p, size_t n)
 {
     struct manager *m = arg;
-    if (m->leader != NULL)
-        leader_on_note(m->leader, conn, node, method, p, n);
+    if (m->leader == NULL)
+        return;
+    tracker_on_note(m->timeline.tracker, node, method, p, n);
+    leader_on_note(m->leader, conn, node, method, p, n);
 }
 
 static void on_gate_closed(void *arg, struct rpc *conn, struct id node)

@@ -16,6 +16,7 @@
 #include "agent/swarm-build/in-swarmd/builder.h"
 #include "agent/swarmd/api_sockets.h"
 #include "agent/swarmd/container/runner.h"
+#include "agent/swarmd/container/runner_parts.h"
 #include "agent/swarmd/container/spec/launch.h"
 #include "agent/swarmd/executor/log_server.h"
 #include "agent/swarmd/executor/task_executor.h"
@@ -204,6 +205,12 @@ static struct container_defaults container_defaults_of(const struct agent *g)
                                        .no_new_privileges = o->no_new_privileges};
 }
 
+static void on_grace_kill(void *arg, struct id task)
+{
+    agent_report_act(arg, NODE_ACT__KIND__GRACE_KILL, task,
+                     "it did not stop within its grace period");
+}
+
 static int open_parts(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
@@ -282,6 +289,8 @@ static int open_parts(struct agent *g, struct err *e)
                                            .audit_dir = audit,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
+    g->runner->on_grace_kill = on_grace_kill;
+    g->runner->on_cleanup = agent_report_cleanup;
     runner_on_other_event(g->runner, agent_on_other_event, g);
     return 0;
 }

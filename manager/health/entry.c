@@ -78,9 +78,17 @@ void entry_set_log(TimelineEntry *e, const char *log)
     field_set(&e->log, cut);
 }
 
+bool entry_is_act(const TimelineEntry *e)
+{
+    return strcmp(e->kind, ENTRY_KILL) == 0 || strcmp(e->kind, ENTRY_MOVE) == 0 ||
+           strcmp(e->kind, ENTRY_CLEANUP) == 0;
+}
+
 bool entry_repeats(const TimelineEntry *e, const TimelineEntry *earlier)
 {
-    bool is_foldable = e->task_id.len > 0 || timeline_stands_for_more(e);
+    bool is_foldable = entry_is_act(e) ? strcmp(e->subject, earlier->subject) == 0 &&
+                                             strcmp(e->message, earlier->message) == 0
+                                       : e->task_id.len > 0 || timeline_stands_for_more(e);
     return is_foldable && e->phase == TIMELINE_ENTRY__PHASE__EVENT &&
            e->exit_code == earlier->exit_code &&
            id_equal(field_id(e->service_id), field_id(earlier->service_id)) &&

@@ -9,6 +9,11 @@
 #define ENTRY_LOG_BYTES     1000
 #define ENTRY_LOG_LINES     10
 
+/* The kinds of acts.h. */
+#define ENTRY_KILL    "kill"
+#define ENTRY_MOVE    "move"
+#define ENTRY_CLEANUP "cleanup"
+
 /* All borrowed; a text may be NULL. */
 struct draft {
     const char *kind;
@@ -25,6 +30,7 @@ struct draft {
 TimelineEntry *entry_new(const struct draft *d);
 /* Keeps the end of `log`. */
 void entry_set_log(TimelineEntry *e, const char *log);
+bool entry_is_act(const TimelineEntry *e);
 /* May `e` be counted in `earlier`, instead of being an entry of its own? */
 bool entry_repeats(const TimelineEntry *e, const TimelineEntry *earlier);
 void entry_fold(const TimelineEntry *e, TimelineEntry *earlier);

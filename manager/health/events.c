@@ -141,6 +141,7 @@ static void find_crash(const struct occasion *o)
     const struct service *svc = store_task_service(o->store, t);
     const struct node *n = store_node(o->store, t->node_id);
     bool is_oom = wording_matches(t->error, WORDING_TASK_OUT_OF_MEMORY);
+    bool is_killed = wording_matches(t->error, WORDING_TASK_KILLED);
     CLEANUP(freep) char *host = n != NULL ? entry_node_name(n) : xstrdup("a removed node");
     CLEANUP(freep)
     char *command = xasprintf(is_oom ? "swarm service update --limit-memory SIZE %s"
@@ -149,14 +150,18 @@ static void find_crash(const struct occasion *o)
     /* A crash during an election is reported late, maybe after the deploy that has fixed it. */
     bool is_late = t->status_at_ns < t->updated_at_ns &&
                    t->status_at_ns > t->updated_at_ns - REPORT_DELAY_NS_MAX;
-    const struct draft d = {.kind = is_oom ? "oom" : "crash",
+    const struct draft d = {.kind = is_oom      ? "oom"
+                                    : is_killed ? ENTRY_KILL
+                                                : "crash",
                             .level = WARNING,
                             .at_ns = is_late ? t->status_at_ns : t->updated_at_ns,
                             .service = svc,
                             .node = n,
                             .command = command,
                             .crashed = t};
-    tell(o, d, "crashed on %s: %s", host, t->error);
+    const char *what =
+        wording_matches(t->error, WORDING_TASK_UNHEALTHY) ? "had a task stopped" : "crashed";
+    tell(o, d, "%s on %s: %s", is_killed ? "had a task killed" : what, host, t->error);
 }
 
 /* The runs by hand, and the first of a row that were cut off or did not start. A job may run every

@@ -4,10 +4,12 @@
 #include "common/mem.h"
 #include "common/time_units.h"
 #include "manager/backup/state/recovery.h"
+#include "manager/health/acts.h"
 #include "manager/health/events.h"
 #include "manager/health/incidents.h"
 #include "manager/health/writer.h"
 #include "manager/rules/pass.h"
+#include "proto/node.pb-c.h"
 
 #define TICK_MS         1000u
 #define REPEATS_WAIT_MS 15000u /* crashes that only raise a count are written together */
@@ -157,6 +159,7 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         r->applied_at_ns = loop_wall_ns(r->loop);
     }
     event_source_read(&r->source, e, r->applied_at_ns);
+    acts_read_event(&r->source, e, r->applied_at_ns);
     if (r->incidents != NULL)
         incidents_on_event(r->incidents, e);
     if (!r->leads && timeline_is_event(e) && strcmp(e->name, TIMELINE_HEAD_NAME) == 0)
@@ -418,4 +421,12 @@ void tracker_on_log(struct tracker *r, struct id task, const char *log)
         entry_set_log(q->entry, log);
         q->log_awaited_until_ms = 1; /* long ago */
     }
+}
+
+void tracker_on_note(struct tracker *r, struct id node, uint16_t method, const uint8_t *p, size_t n)
+{
+    const bool may_have_acts = method == METHOD__NODE_ACTS || method == METHOD__VOLUME_REMOVED;
+    const struct node *sender = may_have_acts ? store_node(r->store, node) : NULL;
+    if (sender != NULL)
+        acts_read_note(&r->source, sender, method, p, n, loop_wall_ns(r->loop));
 }

@@ -71,5 +71,8 @@ void tracker_follow(struct tracker *r); /* also if it did not lead */
 void tracker_on_hosts(struct tracker *r, const json_t *rows);
 void tracker_on_backups(struct tracker *r, const json_t *rows);
 void tracker_on_log(struct tracker *r, struct id task, const char *log);
+/* Any note that a node sends to this leader. */
+void tracker_on_note(struct tracker *r, struct id node, uint16_t method, const uint8_t *p,
+                     size_t n);
 
 #endif

@@ -56,7 +56,7 @@ static TimelineEntry *find_repeated(struct writer *w, const TimelineEntry *e)
             continue;
         if (entry_repeats(e, earlier))
             return earlier;
-        if (earlier->task_id.len == 0 && e->service_id.len > 0 &&
+        if (earlier->task_id.len == 0 && !entry_is_act(earlier) && e->service_id.len > 0 &&
             id_equal(field_id(earlier->service_id), field_id(e->service_id)))
             break;
     }

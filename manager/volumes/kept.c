@@ -41,6 +41,7 @@ void kept_remove_orphans(const struct store *s, const struct volume_reports *rep
         VolumeRemoval removal = VOLUME_REMOVAL__INIT;
         removal.request_id = v->kept_for_service; /* no request waits for the answer */
         removal.volume = v->name;
+        removal.reason = (char *)"it was anonymous, and its service was removed";
         CLEANUP(freep) uint8_t *packed = xmalloc(volume_removal__get_packed_size(&removal));
         (void)ops->send(arg, node, METHOD__VOLUME_REMOVE, packed, /* or in its next session */
                         volume_removal__pack(&removal, packed));

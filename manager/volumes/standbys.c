@@ -367,6 +367,7 @@ static void remove_replaced(const struct review *r, const char *name, struct id 
         VolumeRemoval removal = VOLUME_REMOVAL__INIT;
         removal.request_id = removal.standby = old->id; /* no request waits for the answer */
         removal.volume = old->volume;
+        removal.reason = (char *)"a newer standby is complete";
         CLEANUP(buf_done) struct buf packed = {0};
         message_pack(&removal.base, &packed);
         (void)ops->send(arg, node, METHOD__VOLUME_REMOVE, packed.data, packed.len); /* or later */

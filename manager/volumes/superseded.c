@@ -35,6 +35,7 @@ void superseded_review(const struct review *r, const struct resource *record,
         VolumeRemoval removal = VOLUME_REMOVAL__INIT;
         removal.request_id = record->o->id; /* no request waits for the answer */
         removal.volume = v->name;
+        removal.reason = (char *)"a move had superseded this copy, and the disk is nearly full";
         removal.only_superseded = true;
         CLEANUP(buf_done) struct buf packed = {0};
         message_pack(&removal.base, &packed);

@@ -42,9 +42,9 @@ struct disk_collector {
     char **asked; /* ASKING: the repositories */
 
     /* Of the round. */
-    struct list waiters; /* struct room_waiter */
-    uint64_t goal_bytes; /* what they need free; 0: not decided yet */
-    size_t removed;
+    struct list waiters;                      /* struct room_waiter */
+    uint64_t goal_bytes;                      /* what they need free; 0: not decided yet */
+    size_t images, containers, cache_records; /* removed */
 
     void (*closed)(void *arg);
     void *closed_arg;
@@ -86,10 +86,16 @@ static void answer_waiters(struct disk_collector *d, bool has_freed)
 
 static void end_round(struct disk_collector *d)
 {
-    bool has_freed = d->removed > 0;
+    bool has_freed = d->images + d->containers + d->cache_records > 0;
+    CLEANUP(freep)
+    char *text = xasprintf("unused images (%zu), containers of ended tasks (%zu) and build cache "
+                           "records (%zu): the disk is nearly full",
+                           d->images, d->containers, d->cache_records);
+    if (has_freed)
+        d->o.on_cleanup(d->o.arg, text);
     d->phase = IDLE;
     d->goal_bytes = 0;
-    d->removed = 0;
+    d->images = d->containers = d->cache_records = 0;
     d->next_round_ms = d->o.status->is_low ? loop_now_ms(d->loop) + RETRY_MS : 0;
     timer_start_beat(&d->timer, CHECK_MS);
     judge_fullness(d);
@@ -130,7 +136,8 @@ static void remove_some(struct disk_collector *d, const ImagesNeeded *needed)
         containers = runner_reclaim(d->o.runner);
     d->o.status->images_collected += images;
     d->o.status->containers_collected += containers;
-    d->removed += images + containers;
+    d->images += images;
+    d->containers += containers;
     if (images + containers > 0)
         settle(d);
     else
@@ -183,7 +190,7 @@ static void on_cache_pruned(void *arg, const json_t *records, const struct err *
     assert(d->phase == ASKING);
     if (records == NULL)
         log_warn("disk: the build cache was not pruned: %s", e->msg);
-    d->removed += json_array_size(records);
+    d->cache_records += json_array_size(records);
     if (d->closed != NULL) {
         d->phase = IDLE;
         timer_start(&d->timer, 0);

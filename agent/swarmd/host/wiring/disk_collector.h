@@ -30,6 +30,7 @@ struct disk_collector_options {
     void (*on_measured)(void *arg); /* every few seconds */
     void (*on_full_changed)(void *arg);
     void (*on_image_removed)(void *arg, const char *image_id);
+    void (*on_cleanup)(void *arg, const char *text); /* what a round has deleted, and why */
     void *arg;
 };
 

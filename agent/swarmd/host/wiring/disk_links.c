@@ -38,6 +38,7 @@ void agent_open_disk_collector(struct agent *g)
                                              .on_measured = on_measured,
                                              .on_full_changed = on_full_changed,
                                              .on_image_removed = agent_on_image_removed,
+                                             .on_cleanup = agent_report_cleanup,
                                              .arg = g};
     g->disk_collector = disk_collector_new(g->loop, &o);
 }

@@ -48,12 +48,20 @@ static void on_copy_failed(void *arg, const char *id, const char *error)
     image_inventory_report_failure(g->image_inventory, id, error);
 }
 
+static void on_copy_removed(void *arg, const char *id)
+{
+    CLEANUP(freep)
+    char *text = xasprintf("its copy of the image %.19s: the swarm no longer needs it there", id);
+    agent_report_cleanup(arg, text);
+    agent_on_image_removed(arg, id);
+}
+
 void agent_open_image_links(struct agent *g)
 {
     static const struct image_keeping_ops ops = {.fetch = fetch_copy,
                                                  .cancel = cancel_copy,
                                                  .on_failed = on_copy_failed,
-                                                 .on_removed = agent_on_image_removed};
+                                                 .on_removed = on_copy_removed};
     g->image_keeping = image_keeping_new(g->images, &ops, g);
     g->image_inventory = image_inventory_new(g->images, send_report, g);
     g->description.shares_images = true;

@@ -70,6 +70,7 @@ static ServiceSpec *mixed(ServiceSpec *spec, size_t i)
 {
     static const char *const zones[] = {"node.labels.zone!=z0", "node.labels.zone!=z1",
                                         "node.labels.zone!=z2"};
+    labelled(spec, REBALANCE_LABEL, "true");
     if (i % 2 == 1)
         constrained(spec, zones[i % 3]);
     if (i % 5 == 0)
