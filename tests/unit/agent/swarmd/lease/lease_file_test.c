@@ -2,6 +2,7 @@
 #include "agent/swarmd/lease/lease_file.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "proto/message.h"
