@@ -223,6 +223,16 @@ static json_t *step_of(const struct target *t, const struct pipeline *p, const j
     return step;
 }
 
+static void warn_of_data(const struct target *t, struct pipeline *p)
+{
+    size_t i, k;
+    json_t *change, *warning;
+    json_array_foreach(t->changes, i, change)
+        json_array_foreach(json_get(change, "DataWarnings"), k, warning)
+            if (json_is_string(warning))
+                app_warn(p->a, "%s", json_string_value(warning));
+}
+
 int target_reach(struct target *t, struct pipeline *p, const char *action, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *steps = json_array();
@@ -233,6 +243,7 @@ int target_reach(struct target *t, struct pipeline *p, const char *action, struc
         return e->code;
     if (p->history != NULL && (p->json || !opts_switch(p->o, "quiet")))
         target_show(t, p, false);
+    warn_of_data(t, p);
     if ((!detaches && target_check_placement(t, p, e) < 0) || record_found(t, p, e) < 0 ||
         put_networks(t, p, e) < 0 || put_files(t, p, &stack_secrets, e) < 0 ||
         put_files(t, p, &stack_configs, e) < 0 || (action != NULL && record(t, p, action, e) < 0) ||

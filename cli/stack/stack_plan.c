@@ -206,6 +206,8 @@ static bool is_same(const json_t *a, const json_t *b)
     json_object_del(y, "Placement");
     json_object_del(x, "Warnings");
     json_object_del(y, "Warnings");
+    json_object_del(x, "DataWarnings");
+    json_object_del(y, "DataWarnings");
     return json_equal(x, y);
 }
 

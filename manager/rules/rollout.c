@@ -43,6 +43,12 @@ static uint32_t steps_of(const ServiceSpec *spec)
     return spec->strategy != NULL ? (uint32_t)spec->strategy->n_steps : 0;
 }
 
+/* Two servers would destroy its files, so it has no steps and never starts first. */
+static bool is_database(const Service *o)
+{
+    return o->database_directory[0] != '\0';
+}
+
 const UpdateStep *rollout_step(const Service *o)
 {
     uint32_t n = steps_of(o->spec), left = rollout_is_open(o) ? o->update_status->steps_left : 0;
@@ -59,7 +65,7 @@ bool rollout_awaits_promotion(const Service *o)
 static bool starts_first(const Service *o, const UpdateConfig *config)
 {
     return config != NULL && config->order == UPDATE_CONFIG__ORDER__START_FIRST &&
-           !slot_address_is_asked_for(o->spec);
+           !slot_address_is_asked_for(o->spec) && !is_database(o);
 }
 
 bool rollout_starts_first(const Service *o)
@@ -148,7 +154,8 @@ static UpdateStatus *begin_status(Service *o, UpdateStatus__State state, const c
     u->started_at_ns = u->progress_at_ns = now_ns;
     u->revision = o->revisions[o->n_revisions - 1]->number;
     u->replaces_version = o->version;
-    u->steps_left = state == UPDATE_STATUS__STATE__UPDATING ? steps_of(o->spec) : 0;
+    u->steps_left =
+        state == UPDATE_STATUS__STATE__UPDATING && !is_database(o) ? steps_of(o->spec) : 0;
     field_set(&u->message, message);
     return u;
 }

@@ -11,6 +11,7 @@
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/successors.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/database_use.h"
 #include "manager/volumes/state/fence.h"
 #include "proto/task_state.h"
 
@@ -239,16 +240,25 @@ static void recount_outgoing(struct placing *p)
     id_queue_done(&p->outgoing);
 }
 
+static bool is_being_assigned(void *arg, const struct task *t)
+{
+    const struct placing_pass *pass = arg;
+    return counters_get(&pass->assigned_handles, t->handle) > 0;
+}
+
 static void try_task(struct placing *p, struct id id)
 {
     const struct task *t = p->task = waiting_task(p, id);
     if (t == NULL)
         return;
     CLEANUP(freep) char *why = fence_wait_text(p->store, t);
+    if (why == NULL)
+        why = database_wait_text(
+            &(struct database_placing){p->store, p->pass->reports, is_being_assigned, p->pass}, t);
     if (why != NULL) {
         keep_waiting(p, t, why);
         p->group->is_uniform = false;
-        p->group->wakes |= WAKE_ROOM;
+        p->group->wakes |= WAKE_ROOM | WAKE_VOLUMES;
         return;
     }
     const struct node_view *v = p->has_volumes && id_is_none(t->node_id)

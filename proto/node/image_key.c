@@ -12,9 +12,12 @@ uint64_t node_image_key(const NodeImage *image)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
     uint64_t key;
-    size_t n = node_image__get_packed_size(image);
+    NodeImage keyed = *image; /* without what a leader before version 0.5 drops */
+    keyed.n_volumes = 0;
+    keyed.data_variable = "";
+    size_t n = node_image__get_packed_size(&keyed);
     CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
-    node_image__pack(image, packed);
+    node_image__pack(&keyed, packed);
     if (EVP_Digest(packed, n, digest, NULL, EVP_sha256(), NULL) != 1)
         fail_stop("OpenSSL has no SHA-256");
     memcpy(&key, digest, sizeof(key));
@@ -65,6 +68,10 @@ bool node_image_is_valid(const NodeImage *image)
         ok = is_name(image->tags[i]);
     for (size_t i = 0; ok && i < image->n_swarm_tags; i++)
         ok = is_name(image->swarm_tags[i]->name);
+    ok = ok && image->n_volumes <= NODE_IMAGE_VOLUMES_MAX &&
+         node_image_is_path(image->data_variable);
+    for (size_t i = 0; ok && i < image->n_volumes; i++)
+        ok = node_image_is_path(image->volumes[i]);
     return ok && are_members(image->members, image->n_members) &&
            are_digest_names(image->digests, image->n_digests) &&
            are_digest_names(image->former_digests, image->n_former_digests);
@@ -73,6 +80,11 @@ bool node_image_is_valid(const NodeImage *image)
 bool node_image_is_word(const char *text)
 {
     return is_printable(text, NODE_IMAGE_WORD_MAX);
+}
+
+bool node_image_is_path(const char *text)
+{
+    return is_printable(text, NODE_IMAGE_PATH_MAX);
 }
 
 bool image_is_whole_id(const char *text)

@@ -13,6 +13,8 @@
 #define NODE_IMAGE_WORD_MAX    32    /* characters of os, architecture and variant */
 #define NODE_IMAGE_STACK_MAX   255
 #define NODE_IMAGE_MEMBERS_MAX 64
+#define NODE_IMAGE_VOLUMES_MAX 16
+#define NODE_IMAGE_PATH_MAX    255
 #define IMAGE_SWARM_TAGS_MAX   16
 #define IMAGE_ID_CHARS         71
 
@@ -23,6 +25,7 @@ uint64_t node_image_key(const NodeImage *image);
 /* Within the limits above, and all texts are printable ASCII without spaces. */
 bool node_image_is_valid(const NodeImage *image);
 bool node_image_is_word(const char *text);
+bool node_image_is_path(const char *text);
 
 /* "sha256:" and 64 hex digits. */
 bool image_is_whole_id(const char *text);

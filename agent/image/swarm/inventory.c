@@ -10,6 +10,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "proto/node/image_key.h"
+#include "proto/spec/database.h"
 
 #define DESCRIPTIONS_BYTES (128u << 10) /* in one report; the leader asks for the rest */
 #define RETRY_MS           1000
@@ -33,6 +34,7 @@ struct description {
     SwarmTag tags[IMAGE_SWARM_TAGS_MAX], *tag_pointers[IMAGE_SWARM_TAGS_MAX];
     ImageMember members[NODE_IMAGE_MEMBERS_MAX], *member_pointers[NODE_IMAGE_MEMBERS_MAX];
     struct digest_text member_ids[NODE_IMAGE_MEMBERS_MAX];
+    char *volumes[NODE_IMAGE_VOLUMES_MAX];
 };
 static_assert(PLATFORMS_MAX <= NODE_IMAGE_MEMBERS_MAX, "a report has all members of an index");
 
@@ -65,6 +67,19 @@ static size_t take_names(char **names, char ***ret)
     return n - skipped;
 }
 
+static void describe_data_paths(const struct image_config *config, struct description *ret)
+{
+    NodeImage *m = &ret->image;
+    m->volumes = ret->volumes;
+    m->n_volumes = 0;
+    for (char **path = config->volumes; path != NULL && *path != NULL; path++)
+        if (m->n_volumes < NODE_IMAGE_VOLUMES_MAX && node_image_is_path(*path))
+            m->volumes[m->n_volumes++] = *path;
+    for (char **variable = config->env; variable != NULL && *variable != NULL; variable++)
+        if (database_is_directory_variable(*variable) && node_image_is_path(*variable))
+            m->data_variable = *variable;
+}
+
 /* An index has no config, so its size, its age and its stack are those of its members. */
 static void describe_members(struct image_store *s, const struct image *index,
                              struct description *ret)
@@ -88,6 +103,7 @@ static void describe_members(struct image_store *s, const struct image *index,
         member->is_here = image != NULL;
         if (image == NULL)
             continue;
+        describe_data_paths(image->config, ret);
         m->size += image->size;
         if (image->config->created_ns > m->created_at_ns)
             m->created_at_ns = image->config->created_ns;
@@ -130,6 +146,7 @@ static uint64_t describe(const struct image_inventory *v, const struct image *im
         m->stack = stack_of_image(image->config);
         m->config_bytes = (int64_t)image->config->bytes;
     }
+    describe_data_paths(image->config, ret);
     m->size = image->size;
     m->created_at_ns = image->config->created_ns;
     m->n_tags = take_names(image->tags, &m->tags);

@@ -12,6 +12,7 @@
 #include "agent/swarmd/container/admission/host_paths.h"
 #include "agent/swarmd/container/container_volumes.h"
 #include "agent/swarmd/container/containers.h"
+#include "agent/swarmd/container/database_guard.h"
 #include "agent/swarmd/container/health.h"
 #include "agent/swarmd/container/pull.h"
 #include "agent/swarmd/container/runner_parts.h"
@@ -189,6 +190,7 @@ struct container {
     struct container_endpoints net;
     struct health health;
     struct oom_rank oom;
+    struct database_guard database;
     struct view_cache view;
     container_cb *torn_down; /* teardown.c */
 

@@ -101,6 +101,8 @@ static struct container_view view(struct container *c, const struct container_in
                                .mount_label = info->mount_label,
                                .data_dir = info->data_dir,
                                .upper_path = info->upper_path != NULL ? info->upper_path : ""};
+    if (container_is_running(c) && c->database.known.role == DATABASE_SERVER)
+        v.database = c->database.known.directory;
     fill_spec(&v, c);
     if (c->ops->describe != NULL)
         c->ops->describe(c, &v);

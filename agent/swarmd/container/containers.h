@@ -97,6 +97,7 @@ struct container_view {
 
     const TaskSpec *task;        /* all that was asked for, gaps filled; never NULL */
     char *const *mount_sources;  /* for each mount where on the host its data lies, "" = nowhere */
+    const char *database;        /* the data directory of the server that it runs, or NULL */
     uint32_t id_base;            /* the host's id of its root; 0 = the host's own ids */
     const char *host_ids_reason; /* why it has those, or NULL */
     const char *upper_path;      /* what it wrote over its image */

@@ -85,8 +85,10 @@ static void move(struct container *c, enum life_state to)
     log_debug("container %.12s: %s -> %s", c->id, from->name, life_state_name(to));
     c->life.state = to;
     c->life.moved_ms = loop_now_ms(c->runner->loop);
-    if (to == LIFE_RUNNING)
+    if (to == LIFE_RUNNING) {
         oom_order_on_running(c);
+        database_guard_on_running(c);
+    }
 }
 
 /* ---------------------------------------------------------------- advancing */
@@ -384,8 +386,9 @@ static void enter_starting(struct container *c)
 {
     const struct runner *r = c->runner;
     struct err e = {0};
-    if (c->ops->is_task && r->admit_start != NULL &&
-        r->admit_start(r->admit_start_arg, c->record.task_id, &e) < 0) {
+    if ((c->ops->is_task && r->admit_start != NULL &&
+         r->admit_start(r->admit_start_arg, c->record.task_id, &e) < 0) ||
+        database_guard_admit(c, &e) < 0) {
         note_failure(c, e.code, &e);
         return;
     }
@@ -468,6 +471,7 @@ struct container *container_new(struct runner *r, const char *id, const struct c
     list_init(&c->visits);
     timer_init(&c->stop.grace, r->loop, on_grace);
     health_check_init(c);
+    database_guard_init(c);
     return c;
 }
 
@@ -564,6 +568,7 @@ void container_release(struct container *c)
 void container_stop_timers(struct container *c)
 {
     timer_stop(&c->stop.grace);
+    timer_stop(&c->database.search);
     health_stop(&c->health);
 }
 

@@ -99,6 +99,8 @@ typedef void runner_container_cb(void *arg, const struct container_view *v, cons
 #define RUNNER_AT_REST "at rest"
 /* Likewise: a change of its networks may have published or withdrawn its ports. */
 #define RUNNER_PORTS_CHANGED "ports changed"
+/* Likewise: a database server has been found among its processes. */
+#define RUNNER_DATABASE_FOUND "database found"
 void runner_on_event(struct runner *r, runner_container_cb *cb, void *arg);
 
 /* A "network" of this host was made or removed (create, destroy), or a container that runs has come

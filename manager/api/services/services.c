@@ -45,6 +45,7 @@
 #include "manager/store/job.h"
 #include "manager/store/route_claims.h"
 #include "manager/trust/api/admission.h"
+#include "manager/volumes/spec/data_checks.h"
 #include "proto/filters.h"
 
 #define REGISTRY_AUTH_BYTES_MAX (64 * 1024)
@@ -310,6 +311,26 @@ static bool check_ports(struct request *q, ServiceSpec *spec, const struct servi
     return false;
 }
 
+/* False after answering, and freeing the spec. The plan of a deploy has given the warnings, and has
+ * compared the services as they will be in the end. */
+static bool check_data(struct request *q, const struct data_change *change)
+{
+    CLEANUP(json_decrefp) json_t *warnings = json_array();
+    struct err e = {0};
+    if (data_check_change(q, change, warnings, &e) < 0 ||
+        (!is_in_deploy(q) && data_check_among(q, change, 1, 0, warnings, &e) < 0)) {
+        object_free((ServiceSpec *)change->spec);
+        reply_verdict_because(q, e.code, e.reason, e.msg);
+        return false;
+    }
+    if (!is_in_deploy(q) && json_array_size(warnings) > 0) {
+        json_array_extend(warnings, q->text_warnings);
+        json_decref(q->text_warnings);
+        q->text_warnings = STEAL(warnings);
+    }
+    return true;
+}
+
 /* X-Registry-Auth as it came: the agents hand it to the registry. NULL if none was sent; false
  * after answering. */
 static bool take_registry_auth(struct request *q, const char **ret)
@@ -347,6 +368,10 @@ void services_create(struct request *q)
     if (spec == NULL || !services_check_role(q, spec, NULL) || !check_ports(q, spec, NULL) ||
         !schedule_spec_admit(q, spec, NULL) || !admission_admit(q, spec, NULL, auth))
         return;
+    const struct data_change data = {.spec = spec};
+    /* A migration or a restore brings back what has run. Nodes still start no second server. */
+    if (resume == NULL && !request_flag(q, "restore") && !check_data(q, &data))
+        return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_name_free(c, OBJECT_KIND__OBJECT_SERVICE, q->id, spec->name);
     require_spec(q, c, q->id, spec);
@@ -354,6 +379,7 @@ void services_create(struct request *q)
     service__init(o);
     field_set_id(&o->id, q->id);
     o->spec = spec;
+    data_note_database(q, &data, o);
     if (spec_is_job(spec))
         job_begin_run(spec, NULL, loop_wall_ns(q->api->loop));
     if (auth != NULL)
@@ -421,6 +447,7 @@ static Service *replace_spec(struct request *q, const struct service *svc, Servi
                                       .is_rollback = is_rollback,
                                       .now_ns = loop_wall_ns(q->api->loop)};
     Service *o = service_copy(svc->o);
+    data_note_database(q, &(struct data_change){.old = svc, .spec = take}, o);
     rollout_replace_spec(o, q->api->store, svc, &edit);
     autoscaled_note_scale(o, edit.now_ns);
     return o;
@@ -518,7 +545,8 @@ void services_update(struct request *q)
         userns_spec_mark_role(q->api->store, svc, false, spec->task);
     if (!is_rollback)
         forced_update_follow_tag(q, svc->o->spec, spec);
-    if (!schedule_spec_admit(q, spec, svc->o->spec) || !admission_admit(q, spec, svc, auth))
+    if (!schedule_spec_admit(q, spec, svc->o->spec) || !admission_admit(q, spec, svc, auth) ||
+        !check_data(q, &(struct data_change){.old = svc, .spec = spec, .has_consent = is_rollback}))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);

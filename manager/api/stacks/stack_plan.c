@@ -7,6 +7,7 @@
  *      "Image": {"From", "To"}, "Force": true, "Placement": {"Nodes": {HOST: n}, "Unplaced", "Why"}
  *      "HostAccess"          of a service with devices or privileged mode: those, in words
  *      "Warnings"            of the policies in warn mode, and of routes
+ *      "DataWarnings"        those of them that are about its data, which a deploy prints first
  *      "RoutesGoTo"          the services that take over routes of this one, as keys
  *      "Seal"}               is the same as long as the same is wanted, and tells nothing about it
  *
@@ -46,6 +47,7 @@
 #include "manager/store/versions.h"
 #include "manager/trust/api/admission.h"
 #include "manager/trust/api/lookups.h"
+#include "manager/volumes/spec/data_checks.h"
 #include "manager/volumes/spec/volume_warnings.h"
 #include "proto/spec/pairs.h"
 
@@ -524,6 +526,29 @@ static void note_heirs(struct plan *p)
     }
 }
 
+/* ---------------------------------------------------------------- data */
+
+static int check_data(const struct plan *p, struct err *e)
+{
+    const size_t n = json_array_size(p->changes_of_moves);
+    CLEANUP(freep) struct data_change *all = xcalloc(n + 1, sizeof(*all));
+    for (size_t i = 0; i < n; i++)
+        all[i] = (struct data_change){.old = p->moves[i].old, .spec = p->moves[i].spec};
+    for (size_t i = 0; i < n; i++) {
+        json_t *change = json_array_get(p->changes_of_moves, i);
+        CLEANUP(json_decrefp) json_t *warnings = json_array();
+        if ((all[i].spec != NULL && data_check_change(p->q, &all[i], warnings, e) < 0) ||
+            data_check_among(p->q, all, n, i, warnings, e) < 0)
+            return err_wrap(e, "service %s", json_str(change, "Name"));
+        if (json_array_size(warnings) == 0)
+            continue;
+        json_object_set_new(change, "DataWarnings", json_copy(warnings));
+        json_array_extend(warnings, json_get(change, "Warnings"));
+        json_object_set(change, "Warnings", warnings);
+    }
+    return 0;
+}
+
 /* ---------------------------------------------------------------- where tasks would go */
 
 static void on_foreseen(void *arg, size_t i, struct id node_id, uint64_t tasks, const char *why)
@@ -554,7 +579,7 @@ static int make(struct plan *p, struct err *e)
     json_array_foreach(json_get(p->wanted, "Services"), i, service)
         if (plan_service(p, service, e) < 0)
             return e->code;
-    if (plan_unwanted_services(p, e) < 0)
+    if (plan_unwanted_services(p, e) < 0 || check_data(p, e) < 0)
         return e->code;
     note_heirs(p);
     for (i = 0; i < ARRAY_SIZE(kinds); i++)

@@ -1,0 +1,422 @@
+/* data_checks.c - see data_checks.h. */
+#include "manager/volumes/spec/data_checks.h"
+
+#include "common/mem.h"
+#include "common/text/compare.h"
+#include "manager/api/request/request.h"
+#include "manager/api/request/scoped.h"
+#include "manager/images/state/image_index.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/job.h"
+#include "manager/volumes/state/database_use.h"
+#include "manager/volumes/state/volume_use.h"
+#include "proto/spec/pairs.h"
+
+#define TASKS_MAX 64 /* that are examined to find out what a service runs */
+
+/* ---- before and after */
+
+static const struct volume_reports *reports_of(const struct request *q)
+{
+    return q->api->ops->volume_reports != NULL ? q->api->ops->volume_reports(q->api->arg) : NULL;
+}
+
+/* NULL: no node has it, or none has said where it keeps data. */
+static const NodeImage *image_of(const struct request *q, const TaskSpec *spec)
+{
+    const struct api *a = q->api;
+    const struct image_index *ix = a->ops->image_index != NULL ? a->ops->image_index(a->arg) : NULL;
+    struct image_match m;
+    bool is_known = ix != NULL && image_index_resolve(ix, spec->container->image, NULL, &m) &&
+                    (m.image->n_volumes > 0 || m.image->data_variable[0] != '\0');
+    return is_known ? m.image : NULL;
+}
+
+static struct database_source planned_source(const struct request *q, const struct service *svc,
+                                             const ServiceSpec *spec)
+{
+    return (struct database_source){.service = spec,
+                                    .spec = spec->task,
+                                    .slot = spec_is_global(spec) ? 0 : 1,
+                                    .stored = svc,
+                                    .image = image_of(q, spec->task)};
+}
+
+/* The newest task that runs, or else that has run; NULL: none. */
+static const struct task *last_to_run(const struct store *s, const struct service *svc)
+{
+    const struct task *last = NULL, *t = store_service_tasks(s, svc);
+    for (size_t i = 0; t != NULL && i < TASKS_MAX; i++, t = store_next_of_service(s, t)) {
+        bool runs = t->state == TASK_STATE__RUNNING;
+        if (t->state >= TASK_STATE__STARTING && task_has_run(t) &&
+            (last == NULL ||
+             (runs == (last->state == TASK_STATE__RUNNING) ? t->created_at_ns > last->created_at_ns
+                                                           : runs)))
+            last = t;
+    }
+    return last;
+}
+
+/* After an update that has failed, the data is where the tasks have it and not where the spec says.
+ */
+static struct database_source present_source(const struct request *q, const struct service *svc)
+{
+    struct database_source from = planned_source(q, svc, svc->o->spec);
+    const struct task *t = last_to_run(q->api->store, svc);
+    if (t != NULL) {
+        from.spec = t->spec->spec;
+        from.slot = t->slot;
+        from.image = image_of(q, from.spec);
+        from.observed = database_observed(q->api->store, reports_of(q), t);
+    }
+    return from;
+}
+
+/* Cheaper than a comparison, which a service that fails this test does not need. */
+static bool is_database(const struct request *q, const struct service *svc)
+{
+    const struct task *t = last_to_run(q->api->store, svc);
+    return svc->o->database_directory[0] != '\0' ||
+           (t != NULL && database_observed(q->api->store, reports_of(q), t) != NULL) ||
+           database_of(svc->o->spec->task->container).role >= DATABASE_LIKELY;
+}
+
+/* One slot, before and after a change. */
+struct comparison {
+    struct database_use before; /* without a container if there is nothing before */
+    struct database_use after;
+    bool has_own_files; /* afterwards, the next slot has others */
+};
+
+static void comparison_done(struct comparison *c)
+{
+    database_use_done(&c->before);
+    database_use_done(&c->after);
+}
+
+/* An image that no node has yet is taken to keep its data where the other one does. */
+static void borrow_image(struct database_source *to, const struct database_source *from)
+{
+    if (to->image == NULL &&
+        !database_tag_moves_directory(from->spec->container->image, to->spec->container->image))
+        to->image = from->image;
+}
+
+static struct comparison compare(struct database_source from, struct database_source to)
+{
+    struct comparison c = {0};
+    if (from.spec != NULL) {
+        borrow_image(&to, &from);
+        borrow_image(&from, &to);
+        c.before = database_use_of(&from);
+        to.predecessor = &c.before;
+        to.slot = from.slot;
+    }
+    c.after = database_use_of(&to);
+    to.slot++;
+    CLEANUP(database_use_done) struct database_use next = database_use_of(&to);
+    c.has_own_files = !data_location_equal(&c.after.files, &next.files);
+    return c;
+}
+
+/* `replaced` is the service whose place the change takes, or NULL. */
+static struct comparison compare_with(const struct request *q, const struct service *replaced,
+                                      const struct data_change *change)
+{
+    return compare(replaced != NULL ? present_source(q, replaced) : (struct database_source){0},
+                   planned_source(q, change->old, change->spec));
+}
+
+static bool collides(const struct comparison *c)
+{
+    return database_collides(c->before.container, &c->before.database, c->after.container);
+}
+
+/* ---- data that goes out of use */
+
+/* The label names the data, so one that stays in a file does not allow the next mistake. `stack
+ * rollback` sends an earlier spec, so the label of the present one counts too. */
+static int ask_consent(const struct data_change *change, const char *data, char *take_consequence,
+                       json_t *warnings, struct err *e)
+{
+    CLEANUP(freep) char *consequence = take_consequence;
+    const ServiceSpec *old = change->old != NULL ? change->old->o->spec : change->spec;
+    if (!change->has_consent && !is_same_text(spec_label(change->spec, VOLUME_LEAVE_LABEL), data) &&
+        !is_same_text(spec_label(old, VOLUME_LEAVE_LABEL), data))
+        return err_set(e, ERR_PRECONDITION,
+                       "%s; correct the mount, or if this is intended, set the service "
+                       "label " VOLUME_LEAVE_LABEL "=%s",
+                       consequence, data);
+    json_array_append_new(warnings, json_sprintf("%s: %s", change->spec->name, consequence));
+    return 0;
+}
+
+static char *describe_new_files(const char *left, const struct database_use *after)
+{
+    const Mount *m = after->files.mount;
+    if (after->files.name != NULL)
+        return xasprintf(
+            "the database would leave its data in %s and start on %s, which may be empty", left,
+            after->files.device != NULL ? after->files.device : after->files.name);
+    if (data_mount_hidden_by(after->container, m) != NULL)
+        return xasprintf("the image's VOLUME %s would hide the data in %s, and the database would "
+                         "start empty on an anonymous volume",
+                         m->target, left);
+    return xasprintf("the database would leave its data in %s and start empty, because no writable "
+                     "named volume or bind mount holds %s",
+                     left, after->database.directory);
+}
+
+static int check_database(const struct request *q, const struct data_change *change,
+                          const struct comparison *c, json_t *warnings, struct err *e)
+{
+    const struct database_use *before = &c->before, *after = &c->after;
+    const Mount *hidden = data_mount_hidden_by(after->container, after->files.mount);
+    const char *left = before->files.name;
+    size_t n_copies = 0;
+    if (after->database.role < DATABASE_LIKELY ||
+        data_location_equal(&before->files, &after->files))
+        return 0;
+    if (hidden != NULL && change->old == NULL) /* as after `stack rm` */
+        (void)volume_reports_holders(reports_of(q), hidden->source, &n_copies);
+    left = n_copies > 0 ? hidden->source : left;
+    if (left != NULL)
+        return ask_consent(change, left, describe_new_files(left, after), warnings, e);
+    const Mount *m = before->files.mount;
+    if (m == NULL || m->type != MOUNT__TYPE__VOLUME || m->source[0] != '\0' ||
+        before->database.may_be_cache)
+        return 0;
+    char *consequence = xasprintf("the database has its data in an anonymous volume at %s, which a "
+                                  "new task does not get: see `swarm volume ls` to rescue it",
+                                  m->target);
+    /* Without any mount the database is meant to be temporary, and a new mount may be the rescue.
+     */
+    struct data_change asked = *change;
+    asked.has_consent = change->has_consent || hidden == NULL;
+    return ask_consent(&asked, m->target, consequence, warnings, e);
+}
+
+static void warn_of_unused(const char *service, const struct comparison *c, json_t *warnings)
+{
+    const ContainerSpec *before = c->before.container, *after = c->after.container;
+    for (size_t i = 0; before != NULL && i < before->n_mounts; i++) {
+        const Mount *m = before->mounts[i];
+        CLEANUP(data_location_done) struct data_location was = data_location_of(before, m->target);
+        CLEANUP(data_location_done) struct data_location is = data_location_of(after, m->target);
+        bool is_still_read =
+            is.mount != NULL && is.mount->read_only && strcmp(is.mount->source, m->source) == 0;
+        bool is_judged = m == c->before.files.mount && c->after.database.role >= DATABASE_LIKELY;
+        if (was.name != NULL && !data_location_equal(&was, &is) && !is_still_read && !is_judged)
+            json_array_append_new(
+                warnings, json_sprintf("%s no longer finds the data of %s at %s, which may now be "
+                                       "empty; the data is not deleted",
+                                       service, was.name, m->target));
+    }
+}
+
+/* The spec's own anonymous volumes, such as one for node_modules, hide files on purpose. */
+static void warn_of_hidden(const ServiceSpec *spec, const ContainerSpec *after, json_t *warnings)
+{
+    for (size_t i = spec->task->container->n_mounts; i < after->n_mounts; i++) {
+        const Mount *hidden = data_mount_hidden_by(after, after->mounts[i]);
+        if (hidden != NULL)
+            json_array_append_new(
+                warnings,
+                json_sprintf("%s: the image's VOLUME %s hides that part of %s, so each task "
+                             "gets an empty anonymous volume there; add a mount at that path",
+                             spec->name, after->mounts[i]->target, hidden->source));
+    }
+}
+
+/* ---- a second server in the same service */
+
+static uint64_t most_replicas(const ServiceSpec *spec)
+{
+    return spec->autoscale != NULL ? spec->autoscale->max : spec->replicas;
+}
+
+static int check_scale(const struct data_change *change, const struct comparison *c, struct err *e)
+{
+    const TaskSpec *task = change->spec->task;
+    bool is_cluster = c->after.database.may_be_cluster ||
+                      strstr(task->container->hostname, "{{") != NULL ||
+                      (task->placement != NULL && task->placement->max_replicas == 1);
+    if (change->old == NULL || most_replicas(change->old->o->spec) != 1 ||
+        most_replicas(change->spec) <= 1 || c->has_own_files || is_cluster)
+        return 0;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "cannot scale a database on %s: a second replica would corrupt the same files, "
+        "or serve an empty database on another node; keep one replica, or for a cluster, "
+        "put {{.Task.Slot}} in the volume's name or allow one replica per node",
+        c->after.files.name);
+}
+
+static bool asks_to_start_first(const ServiceSpec *spec)
+{
+    return (spec->update != NULL && spec->update->order == UPDATE_CONFIG__ORDER__START_FIRST) ||
+           (spec->rollback != NULL && spec->rollback->order == UPDATE_CONFIG__ORDER__START_FIRST) ||
+           (spec->strategy != NULL && spec->strategy->n_steps > 0);
+}
+
+/* The first deploy of a service that no node could start has written nothing. */
+static bool has_never_run(const struct store *s, const struct service *svc)
+{
+    return svc->o->previous_spec == NULL && last_to_run(s, svc) == NULL;
+}
+
+int data_check_change(const struct request *q, const struct data_change *change, json_t *warnings,
+                      struct err *e)
+{
+    const ServiceSpec *spec = change->spec;
+    const struct service *old = change->old;
+    if (spec_is_job(spec))
+        return 0;
+    CLEANUP(comparison_done) struct comparison c = compare_with(q, old, change);
+    if (check_scale(change, &c, e) < 0)
+        return e->code;
+    if (old != NULL && renewal_keeps_tasks(old->o->spec->task, spec->task))
+        return 0;
+    if (old == NULL || !has_never_run(q->api->store, old)) {
+        if (check_database(q, change, &c, warnings, e) < 0)
+            return e->code;
+        warn_of_unused(spec->name, &c, warnings);
+    }
+    warn_of_hidden(spec, c.after.container, warnings);
+    if (c.after.files.name != NULL && asks_to_start_first(spec))
+        json_array_append_new(
+            warnings,
+            json_sprintf("%s runs a database on %s, so its old task stops first: start-first, "
+                         "canary and blue-green would put two servers on the same files",
+                         spec->name, c.after.files.name));
+    return 0;
+}
+
+/* ---- a second server in another service */
+
+static bool runs_once(const ServiceSpec *spec)
+{
+    const RestartPolicy *restart = spec->task->restart;
+    return spec_is_job(spec) ||
+           (restart != NULL && restart->condition == RESTART_POLICY__CONDITION__NONE);
+}
+
+static bool keeps_running(const ServiceSpec *spec)
+{
+    return !runs_once(spec) && (spec_is_global(spec) || spec->replicas > 0);
+}
+
+static bool may_meet(const ServiceSpec *spec, const ServiceSpec *other)
+{
+    return database_may_share(spec->task->container, other->task->container) &&
+           keeps_running(other) && !database_is_kept_apart(spec, other);
+}
+
+static int check_rival(const struct request *q, const struct data_change *change,
+                       struct database_source rival, struct err *e)
+{
+    CLEANUP(comparison_done)
+    struct comparison c = compare(rival, planned_source(q, change->old, change->spec));
+    const bool is_one_off = spec_is_job(change->spec);
+    if (is_one_off && c.before.database.role == DATABASE_LIKELY &&
+        strcmp(c.before.container->image, c.after.container->image) == 0)
+        c.before.database.role = DATABASE_SERVER; /* refusing a command takes no service down */
+    if (!collides(&c))
+        return 0;
+    const bool is_visible = scope_has_stack(&q->scope, scoped_stack_of(rival.service));
+    return err_set(
+        e, ERR_PRECONDITION,
+        "service %s runs a database on %s, and a second server would corrupt it; %s; if "
+        "this is no database server, set the container label " DATABASE_LABEL "=false",
+        is_visible ? rival.service->name : "(outside this token's scope)", c.before.files.name,
+        is_one_off ? "stop that service first, or use `swarm exec`"
+                   : "to rename a service, remove the old one first (`stack deploy --prune` does)");
+}
+
+/* A service that goes on with its files adds no server, and must stay updatable. A stack's job may
+ * end before its database starts, so only the node can judge it. */
+static bool adds_server(const struct request *q, const struct data_change *change)
+{
+    const ServiceSpec *spec = change->spec;
+    if (!keeps_running(spec))
+        return spec_label(spec, SCOPED_RUN_LABEL) != NULL;
+    if (change->old == NULL || !keeps_running(change->old->o->spec))
+        return true;
+    CLEANUP(comparison_done) struct comparison c = compare_with(q, change->old, change);
+    return !data_location_equal(&c.before.files, &c.after.files);
+}
+
+static bool is_changed(const struct data_change *changes, size_t n, const struct service *svc)
+{
+    for (size_t i = 0; i < n; i++)
+        if (changes[i].old == svc)
+            return true;
+    return false;
+}
+
+/* A deploy that removes a database and creates one like it is a rename, which should keep the data.
+ */
+static int check_removal(const struct request *q, const struct data_change *changes, size_t n,
+                         const struct service *removed, json_t *warnings, struct err *e)
+{
+    const struct data_change *heir = NULL;
+    for (const struct data_change *change = changes; change < changes + n; change++) {
+        if (change->spec == NULL || spec_is_job(change->spec))
+            continue;
+        CLEANUP(comparison_done) struct comparison c = compare_with(q, removed, change);
+        if (c.before.files.name == NULL || data_location_equal(&c.before.files, &c.after.files))
+            return 0;
+        if (change->old == NULL &&
+            database_runs_same_program(c.before.container, c.after.container))
+            heir = change;
+    }
+    if (heir == NULL)
+        return 0;
+    CLEANUP(comparison_done) struct comparison c = compare_with(q, removed, heir);
+    const struct data_change renaming = {.old = removed, .spec = heir->spec};
+    return check_database(q, &renaming, &c, warnings, e) < 0
+               ? err_wrap(e, "replaced by %s", heir->spec->name)
+               : 0;
+}
+
+int data_check_among(const struct request *q, const struct data_change *changes, size_t n,
+                     size_t index, json_t *warnings, struct err *e)
+{
+    const struct store *s = q->api->store;
+    const struct data_change *change = &changes[index];
+    if (change->spec == NULL)
+        return check_removal(q, changes, n, change->old, warnings, e);
+    if (!data_any_mount_lasts(change->spec->task->container) || !adds_server(q, change))
+        return 0;
+    for (const struct service *svc = NULL; (svc = store_next_service(s, svc)) != NULL;)
+        if (!service_is_deleted(svc) && may_meet(change->spec, svc->o->spec) &&
+            is_database(q, svc) && !is_changed(changes, n, svc) &&
+            check_rival(q, change, present_source(q, svc), e) < 0)
+            return e->code;
+    for (const struct data_change *other = changes; other < changes + n; other++)
+        if (other != change && other->spec != NULL && may_meet(change->spec, other->spec) &&
+            (other->old != NULL ||
+             database_of(other->spec->task->container).role >= DATABASE_LIKELY) &&
+            check_rival(q, change, planned_source(q, other->old, other->spec), e) < 0)
+            return e->code;
+    return 0;
+}
+
+void data_note_database(const struct request *q, const struct data_change *change, Service *o)
+{
+    const ContainerSpec *container = change->spec->task->container;
+    field_set(&o->database_directory, "");
+    if (!data_any_mount_lasts(container))
+        return;
+    /* A renamed service is a database if a node has seen that of the one that it replaces. */
+    const struct service *replaced = change->old, *svc = NULL;
+    while (replaced == NULL && (svc = store_next_service(q->api->store, svc)) != NULL) {
+        if (!database_may_share(container, svc->o->spec->task->container) || !is_database(q, svc))
+            continue;
+        CLEANUP(comparison_done) struct comparison c = compare_with(q, svc, change);
+        replaced = collides(&c) ? svc : NULL;
+    }
+    CLEANUP(comparison_done) struct comparison c = compare_with(q, replaced, change);
+    if (c.after.files.name != NULL)
+        field_set(&o->database_directory, c.after.database.directory);
+}

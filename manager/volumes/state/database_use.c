@@ -1,0 +1,263 @@
+/* database_use.c - see database_use.h. */
+#include "manager/volumes/state/database_use.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/mem.h"
+#include "common/text/path.h"
+#include "manager/rules/succession.h"
+#include "manager/store/objects/change_object.h"
+#include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/volume_record.h"
+#include "manager/volumes/state/volume_use.h"
+#include "proto/message.h"
+#include "proto/spec/mount.h"
+#include "proto/spec/pairs.h"
+#include "proto/spec/task_template.h"
+
+#define TASK_PLACEHOLDER "{task}"
+#define RIVAL_TASKS_MAX  64 /* that are examined in one service */
+
+/* ---- one slot */
+
+static void fill_templates(ContainerSpec *c, const struct database_source *from)
+{
+    const struct id_text id = id_text(from->stored != NULL ? from->stored->id : (struct id){0});
+    CLEANUP(freep) char *slot = xasprintf("%" PRIu64, from->slot);
+    const struct task_facts facts = {.node_id = VOLUME_NODE_PLACEHOLDER,
+                                     .node_hostname = VOLUME_NODE_PLACEHOLDER,
+                                     .node_os = "linux",
+                                     .node_architecture = VOLUME_NODE_PLACEHOLDER,
+                                     .any_node_label = VOLUME_NODE_PLACEHOLDER,
+                                     .service_id =
+                                         from->stored != NULL ? id.s : from->service->name,
+                                     .service_name = from->service->name,
+                                     .service_labels = from->service->labels,
+                                     .n_service_labels = from->service->n_labels,
+                                     .task_id = TASK_PLACEHOLDER,
+                                     .task_name = TASK_PLACEHOLDER,
+                                     .task_slot = from->slot != 0 ? slot : VOLUME_NODE_PLACEHOLDER};
+    (void)task_template_expand_spec(c, &facts, &(struct err){0}); /* its node rejects such a task */
+}
+
+static void add_anonymous_volume(ContainerSpec *c, const char *path)
+{
+    CLEANUP(freep) char *wanted = path_clean(path);
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        CLEANUP(freep) char *target = path_clean(c->mounts[i]->target);
+        if (strcmp(target, wanted) == 0)
+            return;
+    }
+    Mount *m = xmalloc(sizeof(*m));
+    mount__init(m);
+    m->type = MOUNT__TYPE__VOLUME;
+    m->target = STEAL(wanted);
+    c->mounts = (Mount **)xreallocarray((void *)c->mounts, c->n_mounts + 1, sizeof(Mount *));
+    c->mounts[c->n_mounts++] = m;
+}
+
+/* As a node will. The image's variable comes first, so that the spec's overrides it. */
+static void add_image(ContainerSpec *c, const NodeImage *image)
+{
+    for (size_t i = 0; i < image->n_volumes; i++)
+        add_anonymous_volume(c, image->volumes[i]);
+    c->env = (char **)xreallocarray((void *)c->env, c->n_env + 1, sizeof(char *));
+    memmove((void *)(c->env + 1), (void *)c->env, c->n_env++ * sizeof(char *));
+    c->env[0] = xstrdup(image->data_variable);
+}
+
+static void locate_files(struct database_use *use)
+{
+    data_location_done(&use->files);
+    use->files = data_location_of(use->container, use->database.directory);
+}
+
+struct database_use database_use_of(const struct database_source *from)
+{
+    struct database_use use = {.container = message_copy(&from->spec->container->base)};
+    const struct database_use *before = from->predecessor;
+    const char *noted = from->stored != NULL ? from->stored->o->database_directory : "";
+    fill_templates(use.container, from);
+    if (from->image != NULL)
+        add_image(use.container, from->image);
+    use.database = before != NULL
+                       ? database_after(before->container, &before->database, use.container)
+                       : database_of(use.container);
+    if (from->observed != NULL)
+        database_confirm(&use.database, from->observed);
+    locate_files(&use);
+    /* No node reports a server that is stopped, but the service's last update has noted it. */
+    if (use.files.name == NULL && before == NULL && from->observed == NULL && noted[0] != '\0' &&
+        use.database.role != DATABASE_RULED_OUT) {
+        use.database.role = DATABASE_LIKELY;
+        (void)snprintf(use.database.directory, sizeof(use.database.directory), "%s", noted);
+        locate_files(&use);
+    }
+    if (use.files.name != NULL && strstr(use.files.name, TASK_PLACEHOLDER) != NULL) {
+        use.database = (struct database){0}; /* no other task gets these files */
+        locate_files(&use);
+    }
+    return use;
+}
+
+void database_use_done(struct database_use *use)
+{
+    data_location_done(&use->files);
+    container_spec__free_unpacked(use->container, NULL);
+}
+
+const char *database_observed(const struct store *s, const struct volume_reports *reports,
+                              const struct task *t)
+{
+    const VolumeReport *report = volume_reports_of(reports, t->node_id);
+    for (size_t i = 0; report != NULL && i < report->n_databases; i++)
+        if (volume_user_task(s, report->databases[i]->container) == t)
+            return report->databases[i]->directory;
+    return NULL;
+}
+
+/* ---- two services */
+
+static bool names_path(const Mount *m)
+{
+    return m->type == MOUNT__TYPE__BIND || m->n_driver_options > 0;
+}
+
+bool database_may_share(const ContainerSpec *a, const ContainerSpec *b)
+{
+    for (size_t i = 0; a != NULL && b != NULL && i < a->n_mounts; i++) {
+        for (size_t k = 0; k < b->n_mounts; k++) {
+            const Mount *x = a->mounts[i], *y = b->mounts[k];
+            bool may_be_same = strcmp(x->source, y->source) == 0 ||
+                               (names_path(x) && names_path(y)) ||
+                               (strchr(x->source, '{') == NULL) != (strchr(y->source, '{') == NULL);
+            if (may_be_same && data_mount_lasts(x) && data_mount_lasts(y))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool database_is_kept_apart(const ServiceSpec *a, const ServiceSpec *b)
+{
+    const Placement *x = a->task->placement, *y = b->task->placement;
+    if (spec_label(a, "swarm.anti-affinity") != NULL ||
+        spec_label(b, "swarm.anti-affinity") != NULL)
+        return true;
+    if (x == NULL || y == NULL || x->n_constraints == 0 || y->n_constraints == 0)
+        return false;
+    for (size_t i = 0; i < x->n_constraints && i < y->n_constraints; i++)
+        if (strcmp(x->constraints[i], y->constraints[i]) != 0)
+            return true;
+    return false;
+}
+
+/* ---- placing a task */
+
+static struct database_use use_of_task(const struct database_placing *p, const struct task *t)
+{
+    const struct service *svc = store_task_service(p->store, t);
+    return database_use_of(
+        &(struct database_source){.service = svc->o->spec,
+                                  .spec = t->spec->spec,
+                                  .slot = t->slot,
+                                  .stored = svc,
+                                  .observed = database_observed(p->store, p->reports, t)});
+}
+
+enum reach { REACH_ONE_HOST, REACH_UNREPORTED, REACH_ALL_HOSTS };
+
+static enum reach reach_of(const struct database_placing *p, const struct task *t,
+                           const struct database_use *use)
+{
+    const Mount *m = use->files.mount;
+    const char *path = use->files.device != NULL ? use->files.device : use->files.name;
+    const VolumeReport *report = volume_reports_of(p->reports, t->node_id);
+    const NodeVolume *v =
+        volume_reports_find(p->reports, t->node_id, m->source, NODE_VOLUME__STATE__CURRENT);
+    CLEANUP(freep) char *plugin = mount_plugin_name(m->driver);
+    if (strstr(path, VOLUME_NODE_PLACEHOLDER) != NULL)
+        return REACH_ONE_HOST;
+    if (plugin != NULL || (v != NULL && v->kind >= NODE_VOLUME__KIND__FILE_SERVER))
+        return REACH_ALL_HOSTS;
+    for (size_t i = 0; report != NULL && i < report->n_observed; i++) {
+        const ObservedMount *o = report->observed[i];
+        if (id_equal(field_id(o->task_id), t->id) && o->index < use->container->n_mounts &&
+            use->container->mounts[o->index] == m && o->kind != MOUNT_SITE__KIND__UNKNOWN)
+            return o->kind == MOUNT_SITE__KIND__NETWORK ? REACH_ALL_HOSTS : REACH_ONE_HOST;
+    }
+    return names_path(m) ? REACH_UNREPORTED : REACH_ONE_HOST;
+}
+
+static bool is_same_slot(const struct store *s, const struct task *a, const struct task *b)
+{
+    return store_task_service(s, a) == store_task_service(s, b) && a->slot == b->slot &&
+           (a->slot != 0 || id_equal(a->node_id, b->node_id));
+}
+
+/* `other` serves the files that `t` would, if they are the same on both nodes. */
+static bool must_wait_for(const struct database_placing *p, const struct task *t,
+                          const struct task *other, const struct database_use *theirs)
+{
+    const struct store *s = p->store;
+    const struct service *own = store_task_service(s, t), *svc = store_task_service(s, other);
+    const enum reach reach = reach_of(p, other, theirs);
+    const bool is_removed = other->desired == TASK_STATE__REMOVE || service_is_deleted(svc);
+    if (!id_is_none(other->node_id) && volume_node_is_lost(store_node(s, other->node_id)))
+        return is_removed && task_awaits_fence(s, other);
+    if (is_removed) /* it is about to stop, and its own node would refuse `t` until then */
+        return true;
+    if (is_same_slot(s, t, other)) /* the orchestrator releases a held task when its slot is free */
+        return !task_is_held(t) && !task_is_held(other) && reach != REACH_ONE_HOST;
+    /* Each host of a cluster may have its own network disk at the same path. */
+    if (svc == own ? theirs->database.may_be_cluster
+                   : database_is_kept_apart(own->o->spec, svc->o->spec))
+        return false;
+    /* An agent before 0.5, which has no disk stamp either, will never report what the mount is. */
+    bool report_is_due = other->state < TASK_STATE__STARTING
+                             ? !task_is_held(other)
+                             : store_node(s, other->node_id)->o->disk != NULL;
+    return reach == REACH_ALL_HOSTS || (reach == REACH_UNREPORTED && report_is_due);
+}
+
+static char *wait_text_for(const struct database_placing *p, const struct task *t,
+                           const struct database_use *ours, const struct task *other)
+{
+    if (other == t ||
+        (!task_state_holds_resources(task_state(other)) && !p->is_being_assigned(p->arg, other)))
+        return NULL;
+    CLEANUP(database_use_done) struct database_use theirs = use_of_task(p, other);
+    if (!database_collides(theirs.container, &theirs.database, ours->container) ||
+        !must_wait_for(p, t, other, &theirs))
+        return NULL;
+    return xasprintf("waiting for task %s: it runs a database on %s, and a second server would "
+                     "corrupt it",
+                     id_text(other->id).s, theirs.files.name);
+}
+
+char *database_wait_text(const struct database_placing *p, const struct task *t)
+{
+    const struct store *s = p->store;
+    const struct service *own = store_task_service(s, t);
+    const ContainerSpec *c = t->spec->spec->container;
+    if (!data_any_mount_lasts(c))
+        return NULL;
+    bool is_database =
+        own->o->database_directory[0] != '\0' || database_of(c).role >= DATABASE_LIKELY;
+    for (const struct task *other = t->slot != 0 ? store_slot_tasks(s, own, t->slot) : NULL;
+         other != NULL && !is_database; other = store_next_of_slot(s, other))
+        is_database = database_observed(s, p->reports, other) != NULL;
+    if (!is_database)
+        return NULL;
+    CLEANUP(database_use_done) struct database_use ours = use_of_task(p, t);
+    char *text = NULL;
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL && text == NULL;
+         svc = store_next_service(s, svc)) {
+        size_t left = database_may_share(svc->o->spec->task->container, c) ? RIVAL_TASKS_MAX : 0;
+        for (const struct task *other = left > 0 ? store_service_tasks(s, svc) : NULL;
+             other != NULL && text == NULL && left-- > 0; other = store_next_of_service(s, other))
+            text = wait_text_for(p, t, &ours, other);
+    }
+    return text;
+}
