@@ -294,6 +294,19 @@ static void on_removed(void *arg, const char *why)
         node_on_removed(g->node, why);
 }
 
+static void on_clone(void *arg)
+{
+    struct agent *g = arg;
+    if (g->node != NULL)
+        node_on_clone(g->node);
+}
+
+static bool accepts_disk(void *arg)
+{
+    const struct agent *g = arg;
+    return g->node != NULL && node_accepts_disk(g->node);
+}
+
 int agent_send_logs(void *arg, const void *p, size_t n)
 {
     struct agent *g = arg;
@@ -351,6 +364,8 @@ const struct session_ops agent_session_ops = {
     .on_node_changed = on_node_changed,
     .on_must_renew = on_must_renew,
     .on_removed = on_removed,
+    .on_clone = on_clone,
+    .accepts_disk = accepts_disk,
     .on_endpoints = on_endpoints,
     .on_task_stream = agent_on_task_stream,
     .on_note = agent_dispatch,
@@ -579,8 +594,9 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
         log_server_writer_gone(g->log_server, v->id);
     if (v->standalone != NULL && v->task->n_host_ports > 0)
         tell_ports(g); /* it may have taken them, or let them go */
-    bool is_internal =
-        strcmp(action, RUNNER_AT_REST) == 0 || strcmp(action, RUNNER_PORTS_CHANGED) == 0;
+    bool is_internal = strcmp(action, RUNNER_AT_REST) == 0 ||
+                       strcmp(action, RUNNER_PORTS_CHANGED) == 0 ||
+                       strcmp(action, RUNNER_DATABASE_FOUND) == 0;
     if (v->task->n_host_ports > 0 &&
         (is_internal || strcmp(action, "stop") == 0 || strcmp(action, "destroy") == 0))
         overlay_look_at_ports(g->overlay);

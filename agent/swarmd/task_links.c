@@ -16,6 +16,8 @@ static enum start_right start_right(void *arg, const struct executor_task *t)
     if (g->closing || g->node == NULL || node_state(g->node) == NODE_LOCKED ||
         node_has_no_swarm(g->node) || !leases_allow_start(g->leases, t->id))
         return START_BARRED;
+    if (g->session != NULL && session_is_outdated(g->session))
+        return START_BARRED;
     if (leases_is_held(g->leases, t->id))
         return START_LEASED;
     return local_restart_right(t, transfers_volumes(g->transfers));

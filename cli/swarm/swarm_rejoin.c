@@ -10,6 +10,8 @@
 #include "common/mem.h"
 
 static const struct flag rejoin_own[] = {
+    {"accept-disk", 0, FLAG_SWITCH, NULL,
+     "Go on with this host although its disk is a clone or an older snapshot", NULL},
     {"advertise-addr", 0, FLAG_TEXT, "string", "New advertised address (<ip|interface>[:port])",
      NULL},
     {"data-path-addr", 0, FLAG_TEXT, "string",
@@ -25,11 +27,11 @@ int swarm_rejoin(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{ss ss ss ss ss}", "RemoteAddr", o->n_args > 0 ? o->args[0] : "",
-                             "AdvertiseAddr", opts_text_or_empty(o, "advertise-addr"), "ListenAddr",
-                             opts_text_or_empty(o, "listen-addr"), "DataPathAddr",
-                             opts_text_or_empty(o, "data-path-addr"), "JoinToken",
-                             opts_text_or_empty(o, "token"));
+    json_t *body = json_pack(
+        "{ss ss ss ss ss sb}", "RemoteAddr", o->n_args > 0 ? o->args[0] : "", "AdvertiseAddr",
+        opts_text_or_empty(o, "advertise-addr"), "ListenAddr", opts_text_or_empty(o, "listen-addr"),
+        "DataPathAddr", opts_text_or_empty(o, "data-path-addr"), "JoinToken",
+        opts_text_or_empty(o, "token"), "AcceptDisk", (int)opts_switch(o, "accept-disk"));
     if (body == NULL)
         return err_set(e, ERR_INVALID, "an option is not UTF-8");
     int rv = client_json(a->client, "POST", "/swarm.v1/rejoin", body, &answer, e);

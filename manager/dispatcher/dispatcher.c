@@ -44,6 +44,7 @@ struct peer *peer_new(struct dispatcher *d, struct id node)
     p->heard_ms = loop_now_ms(d->loop);
     timer_init(&p->timer, d->loop, peer_on_timer);
     registration_init(p);
+    disk_stamps_init(p);
     goodbye_init(p);
     timer_init(&p->send_timer, d->loop, peer_on_send_timer);
     list_init(&p->to_send);
@@ -68,6 +69,7 @@ static void peer_free(struct peer *p)
     data_address_update(p, NULL);
     timer_stop(&p->timer);
     registration_done(p);
+    disk_stamps_done(p);
     goodbye_end(p);
     free(p);
 }

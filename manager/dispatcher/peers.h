@@ -36,6 +36,17 @@ struct goodbye {
     struct host_watch *host; /* NULL: it is not */
 };
 
+/* See disk_stamps.c. */
+struct disk_stamps {
+    int64_t issued_ns, confirmed_ns, required_ns; /* none is above the one before it */
+    uint64_t due_ms, periods;
+    uint64_t checked_index;  /* of the store, when the node's tasks were last looked at */
+    uint64_t second_host_ms; /* when another host last asked during this session; 0: none has */
+    char *refused_addr;      /* these two: as in NodeDisk */
+    int64_t refused_stamp_ns;
+    struct timer refusal_timer;
+};
+
 /* What has changed that a node may have to be told. */
 enum news {
     NEWS_NODE = 1 << 0,    /* NODE_CHANGED */
@@ -73,6 +84,7 @@ struct peer {
     bool is_stalled;  /* when it was declared down its host answered, and swarmd did not */
     uint64_t suspect_ms; /* when: from suspect to down takes its time even if we were stalled */
     struct registration registration;
+    struct disk_stamps disk;
     char *complaint; /* what a node that is READY should know of itself; "": all is well */
     struct throttle begins, replaces, copies, goodbyes, leaves; /* lines that the node causes */
     struct ip data_address;                                     /* data_addresses.c */
@@ -174,6 +186,17 @@ void session_send_ack(struct peer *p, uint64_t count);  /* with the present peri
 void session_on_heartbeat(struct peer *p, const uint8_t *bytes, size_t n);
 void session_on_goodbye(struct peer *p, const uint8_t *bytes, size_t n);
 void session_on_leave(struct peer *p, uint64_t call_id);
+
+/* disk_stamps.c: `addr` is where the request `q` comes from */
+void disk_stamps_init(struct peer *p);
+void disk_stamps_done(struct peer *p);
+/* Refuses an older copy of the node's disk, with the codes that SessionRequest names. */
+int disk_stamps_check(struct peer *p, const struct node *n, const SessionRequest *q,
+                      const char *addr, struct err *e);
+/* `q` has passed that check, and was refused because the node is heard at another address. */
+void disk_stamps_on_second_host(struct peer *p, const SessionRequest *q, const char *addr);
+void disk_stamps_on_session(struct peer *p, const SessionRequest *q, const char *addr);
+void disk_stamps_on_heartbeat(struct peer *p, int64_t stamp_ns);
 
 /* goodbye.c */
 void goodbye_init(struct peer *p);

@@ -14,6 +14,7 @@
 #define SMALL_FIELDS_MAX      16 /* of a note that says a few numbers */
 #define HEARTBEAT_BYTES_MAX   256
 #define HEARTBEAT_COUNT_FIELD 3
+#define HEARTBEAT_STAMP_FIELD 730
 /* An EndpointsSet has three. */
 #define SESSION_FIELDS_MAX (DESCRIPTION_FIELDS_MAX + 4 * DESCRIPTION_NETWORKS_MAX)
 
@@ -42,6 +43,27 @@ static bool is_a_copy(struct peer *p, const SessionRequest *q, const struct wire
                  "%s -> the second is refused", why);
     wire->fail(conn, call_id, ERR_PRECONDITION, why);
     return true;
+}
+
+/* Answers the call if its host may not have the node's session. */
+static bool is_refused(struct peer *p, const struct node *n, const SessionRequest *q,
+                       const struct wire_ops *wire, void *conn, uint64_t call_id)
+{
+    char seen[64];
+    struct err e = {0};
+    wire->address(conn, seen, sizeof(seen));
+    /* The TCP peer of a relayed session is a follower. */
+    const char *addr = !q->is_relayed ? seen : "an address that the leader cannot see";
+    if (!q->accepts_disk && disk_stamps_check(p, n, q, addr, &e) < 0) {
+        wire->fail(conn, call_id, e.code, e.msg);
+        return true;
+    }
+    if (!q->accepts_disk && is_a_copy(p, q, wire, conn, call_id)) {
+        disk_stamps_on_second_host(p, q, addr);
+        return true;
+    }
+    disk_stamps_on_session(p, q, addr);
+    return false;
 }
 
 static void reply_session(struct peer *p, const struct node *n, uint64_t call_id)
@@ -103,7 +125,7 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
     struct peer *p = dispatcher_peer(d, node);
     if (p == NULL)
         p = peer_new(d, node);
-    if (is_a_copy(p, q, wire, conn, call_id)) {
+    if (is_refused(p, o, q, wire, conn, call_id)) {
         session_request__free_unpacked(q, NULL);
         return;
     }
@@ -171,6 +193,7 @@ void session_send_ack(struct peer *p, uint64_t count)
     ack.count = count;
     ack.period_ns = peer_tell_period_ns(p);
     ack.reconnect_spread_ms = returns_spread_ms(p->dispatcher->peers.len, p->period_ms);
+    ack.disk_stamp_ns = p->disk.issued_ns > p->disk.confirmed_ns ? p->disk.issued_ns : 0;
     uint8_t out[64];
     size_t len = heartbeat_ack__pack(&ack, out);
     (void)p->wire->note(p->conn, METHOD__HEARTBEAT, out, len); /* the next one says it again */
@@ -178,9 +201,11 @@ void session_send_ack(struct peer *p, uint64_t count)
 
 void session_on_heartbeat(struct peer *p, const uint8_t *bytes, size_t n)
 {
-    uint64_t count;
-    if (n > HEARTBEAT_BYTES_MAX || !scan_number(bytes, n, HEARTBEAT_COUNT_FIELD, &count))
+    uint64_t count, stamp_ns;
+    if (n > HEARTBEAT_BYTES_MAX || !scan_number(bytes, n, HEARTBEAT_COUNT_FIELD, &count) ||
+        !scan_number(bytes, n, HEARTBEAT_STAMP_FIELD, &stamp_ns))
         return;
+    disk_stamps_on_heartbeat(p, (int64_t)stamp_ns);
     session_send_ack(p, count);
     peer_heard(p);
 }

@@ -7,14 +7,16 @@
 #include "manager/health/conditions.h"
 #include "manager/health/entry.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_loss.h"
 #include "manager/volumes/state/volume_reports.h"
+#include "manager/volumes/state/volume_standby.h"
 #include "manager/volumes/state/volume_wait.h"
 #include "proto/filters.h"
 #include "proto/spec/stack_label.h"
 
-#define ANONYMOUS_LOOK_NS (10 * SECOND_NS)
-#define LOST_TASKS_MAX    10000 /* that one look visits */
+#define WALK_NODES_NS  (10 * SECOND_NS)
+#define LOST_TASKS_MAX 10000 /* that one look visits */
 
 const char *check_stack_of_service(const struct check *c, const char *name)
 {
@@ -27,6 +29,13 @@ const char *check_stack_of_volume(const struct check *c, const char *name)
 {
     const VolumeRecord *r = volume_record(c->store, name);
     return r != NULL && r->n_claims > 0 ? check_stack_of_service(c, r->claims[0]->service) : NULL;
+}
+
+/* A check that reads the reports of all nodes looks only now and then, until it finds a problem. */
+static bool is_time_to_walk_nodes(const struct check *c)
+{
+    return c->ops->volume_reports != NULL &&
+           (c->has_incident || c->since_ns / WALK_NODES_NS != c->now_ns / WALK_NODES_NS);
 }
 
 void check_data_losses(struct check *c)
@@ -51,6 +60,44 @@ void check_data_losses(struct check *c)
                                       .since_ns = loss->at_ns};
             check_fails(c, f, "%s", text);
         }
+    }
+}
+
+static void check_outdated_volume(struct check *c, const struct volume_reports *reports,
+                                  const struct node *n, const char *name)
+{
+    const VolumeCopy *copy = volume_copy_on(volume_record(c->store, name), n->id);
+    if (!volume_age_needs_choice(reports, name, copy))
+        return;
+    struct id to = n->id;
+    const NodeStandby *row = volume_standby_of(c->store, reports, name, copy, &to);
+    CLEANUP(freep) char *host = entry_node_name(n);
+    CLEANUP(freep) char *key = xasprintf("%s/%s", id_text(n->id).s, name);
+    CLEANUP(freep)
+    char *choice = row != NULL ? xasprintf("the standby from %.19sZ", time_rfc3339(row->taken_ns).s)
+                               : xstrdup("the older state");
+    CLEANUP(freep)
+    char *command = xasprintf("to go on with %s: swarm volume release --from %s --to %s %s", choice,
+                              id_text(n->id).s, id_text(to).s, name);
+    const struct failure f = {
+        .key = key, .subject = name, .stack = check_stack_of_volume(c, name), .command = command};
+    check_fails(c, f,
+                "has gone back in time on node %s, as to a snapshot of its disk: no task starts on "
+                "it, and it replaces no other copy",
+                host);
+}
+
+void check_outdated_volumes(struct check *c)
+{
+    if (!is_time_to_walk_nodes(c))
+        return;
+    const struct volume_reports *reports = c->ops->volume_reports(c->arg);
+    for (const struct node *n = NULL; (n = store_next_node(c->store, n)) != NULL;) {
+        const VolumeReport *said = volume_reports_of(reports, n->id);
+        for (size_t i = 0; said != NULL && i < said->n_outdated; i++)
+            check_outdated_volume(c, reports, n, said->outdated[i]);
+        if (said == NULL && !n->o->left && volume_node_can_move(c->store, n))
+            check_unknown(c);
     }
 }
 
@@ -137,11 +184,9 @@ static void check_lost_node(struct check *c, struct map *told, const struct node
     }
 }
 
-/* It walks all nodes, so it looks only now and then until it finds a problem. */
 void check_anonymous_volumes(struct check *c)
 {
-    if (c->ops->volume_reports == NULL ||
-        (!c->has_incident && c->since_ns / ANONYMOUS_LOOK_NS == c->now_ns / ANONYMOUS_LOOK_NS))
+    if (!is_time_to_walk_nodes(c))
         return;
     const struct volume_reports *reports = c->ops->volume_reports(c->arg);
     size_t n_visited = 0;

@@ -52,6 +52,34 @@ void check_node_down(struct check *c)
     check_fails(c, f, "%s%s", o->message[0] != '\0' ? ": " : "", o->message);
 }
 
+void check_disk_copy(struct check *c)
+{
+    const Node *o = c->node->o;
+    if (o->disk == NULL || o->disk->refused_addr[0] == '\0')
+        return;
+    const char *addr = o->disk->refused_addr;
+    bool is_elsewhere = strcmp(addr, o->addr) != 0;
+    CLEANUP(freep) char *leave = xasprintf("on the host at %s: swarm leave --force", addr);
+    CLEANUP(freep)
+    char *accept =
+        xasprintf("%sto go on with the older disk, on the host at %s: swarm rejoin --accept-disk",
+                  is_elsewhere ? "start the original host; or, " : "", addr);
+    CLEANUP(freep)
+    char *age = o->disk->refused_stamp_ns > 0
+                    ? xasprintf("about %.19sZ", time_rfc3339(o->disk->refused_stamp_ns).s)
+                    : xstrdup("an unknown time");
+    if (is_elsewhere && o->state == NODE__STATE__READY)
+        check_fails(c, (struct failure){.command = leave},
+                    "exists twice: it runs at %s, and the host at %s is refused as its clone, with "
+                    "a disk from %s",
+                    o->addr, addr, age);
+    else
+        check_fails(c, (struct failure){.command = accept},
+                    "has gone back in time: the host at %s is refused, because its disk is a "
+                    "snapshot or clone from %s, and the node was in use until %.19sZ",
+                    addr, age, time_rfc3339(o->disk->stamp_ns).s);
+}
+
 void advise_nodes(struct check *c)
 {
     size_t n_ready = 0;

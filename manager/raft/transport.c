@@ -29,6 +29,7 @@
 #define HELLO_TIMEOUT_MS   3000
 #define PUMP_HIGH_BYTES    (1024 * 1024) /* where one side stops reading because the other is slow */
 #define PEER_TIMEOUT_MS    5000 /* unacknowledged bytes: libraft has no time out of its own */
+#define PEER_ACTIVE_MS     1000 /* a peer that has sent within this time is still at its address */
 #define REASONS_MAX        256  /* peers whose last reason is remembered */
 #define UNPROVEN_LINKS_MAX 64   /* accepted connections that have not said a good hello yet */
 #define UNPROVEN_OF_ONE    8    /* of them of one node: it alone fills no house */
@@ -82,6 +83,8 @@ struct link {
     struct buf hello;            /* what of the peer's hello has arrived */
     struct frames frames;        /* accepted: what libraft reads is looked at first */
     struct timer hello_timer;
+    char *advertised;  /* accepted and welcomed: as in the peer's hello; else NULL */
+    uint64_t heard_ms; /* accepted: when the peer last sent a message */
 };
 
 static const struct stream_ops tls_ops, local_ops, deaf_ops; /* the last hears nothing */
@@ -128,6 +131,7 @@ static void link_free_if_done(struct link *k)
     list_remove(&k->link);
     hello_forget(&k->hello);
     frames_done(&k->frames);
+    free(k->advertised);
     free(k);
     if (t->closing && list_empty(&t->links))
         defer_call(&t->finish_close);
@@ -315,6 +319,18 @@ static void refuse(struct link *k, const char *why)
     timer_start(&k->hello_timer, HELLO_TIMEOUT_MS);
 }
 
+/* A clone of a manager announces its own address, and would receive what is meant for the original.
+ * A manager that has moved is silent at its old address. */
+static int check_single(const struct link *k, const RaftHello *h, struct err *e)
+{
+    LIST_FOR_EACH(other, &k->t->links, struct link, link)
+        if (other->state == LINK_PUMPING && other->peer == k->peer && other->advertised != NULL &&
+            strcmp(other->advertised, h->advertise_addr) != 0 &&
+            loop_now_ms(k->t->loop) - other->heard_ms < PEER_ACTIVE_MS)
+            return err_set(e, ERR_EXISTS, "this server is still connected from another address");
+    return 0;
+}
+
 /* The hello of one who may speak raft: welcome it and give libraft a stream to read, or say why
  * not. */
 static void on_greeting(struct link *k, const RaftHello *h)
@@ -322,7 +338,7 @@ static void on_greeting(struct link *k, const RaftHello *h)
     struct transport *t = k->t;
     struct err e = {0};
     k->peer = h->from_raft_id;
-    if (check_hello(k, h, &e) < 0 || t->accept_cb == NULL) {
+    if (check_hello(k, h, &e) < 0 || check_single(k, h, &e) < 0 || t->accept_cb == NULL) {
         if (is_news(&t->refused, k->peer, e.msg))
             throttle_log(&t->refused_lines, loop_now_ms(t->loop), LOG_INFO,
                          "raft: %s as server %016llx: %s -> refused", stream_peer_address(k->tls),
@@ -342,6 +358,7 @@ static void on_greeting(struct link *k, const RaftHello *h)
     char address[32];
     member_address(k->peer, address);
     k->reader = stream;
+    k->advertised = xstrdup(h->advertise_addr);
     t->accept_cb(&t->raft, k->peer, address, stream);
     if (uv_is_closing((uv_handle_t *)stream))
         link_close(k);
@@ -382,6 +399,7 @@ static void on_tls_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
     if (k->state == LINK_PUMPING) {
         if (k->dialled)
             return; /* libraft never reads what it dialled: anything but TLS's own is dropped */
+        k->heard_ms = loop_now_ms(k->t->loop);
         if (frames_feed(&k->frames, p, n, pass_to_libraft, k, &e) < 0) {
             if (is_news(&k->t->refused, k->peer, e.msg))
                 log_warn("raft: server %016llx at %s: %s -> closed", (unsigned long long)k->peer,

@@ -184,6 +184,17 @@ static unsigned report_root_step(Node *o, const NodeReport *r)
     return CHANGED_STATUS;
 }
 
+/* A new stamp alone is no event: a node with data gets one every few seconds. */
+static unsigned report_disk(Node *o, NodeReport *r)
+{
+    if (r->disk == NULL)
+        return 0;
+    bool is_news = strcmp(r->disk->refused_addr, o->disk != NULL ? o->disk->refused_addr : "") != 0;
+    object_free(o->disk);
+    o->disk = STEAL(r->disk);
+    return is_news ? CHANGED_STATUS : 0;
+}
+
 static unsigned report_membership(Node *o, const NodeReport *r)
 {
     unsigned changed = 0;
@@ -215,7 +226,7 @@ static void report_node(struct store *s, struct moment now, NodeReport *r)
     Node__State old_state = o->state;
     unsigned changed = report_addresses(o, r) | report_state(o, r) |
                        report_description(s, now, o, r) | report_membership(o, r) |
-                       report_root_step(o, r);
+                       report_root_step(o, r) | report_disk(o, r);
     state_index_manager(s, n); /* the loss of a raft id alone does not count in `changed` */
     if (changed == 0)
         return;

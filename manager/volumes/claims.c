@@ -171,6 +171,16 @@ static void note_kind(struct review *r, const char *name, const VolumeCopy *copy
             is_mount ? VOLUME_COPY__STATE__MOUNT : VOLUME_COPY__STATE__CURRENT;
 }
 
+/* A choice that the agent has carried out must not apply again if its disk goes back in time. */
+static void end_revival(struct review *r, const char *name, const VolumeCopy *copy)
+{
+    struct id node = field_id(copy->node_id);
+    const NodeVolume *v = volume_reports_find(r->reports, node, name, NODE_VOLUME__STATE__CURRENT);
+    if (copy->revives && v != NULL && v->lineage != NULL &&
+        v->lineage->generation >= copy->generation)
+        volume_edit_copy(r->edits, name, node)->revives = false;
+}
+
 /* The claims of a service that still exists stay, released: without them its history would bind
  * it to the node again. */
 static void forget_copy(struct review *r, const char *name, const VolumeRecord *record,
@@ -244,6 +254,7 @@ static void review_copy(struct review *r, const struct resource *resource, const
         forget_copy(r, name, record, node);
     } else {
         note_kind(r, name, copy);
+        end_revival(r, name, copy);
     }
 }
 

@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/volumes/standbys.h"
+#include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_pause.h"
 #include "manager/volumes/state/volume_restore.h"
 #include "proto/node.pb-c.h"
@@ -178,7 +179,8 @@ static void add_lineage(struct map *wanted, const struct store *s,
                         const VolumeCopy *copy)
 {
     const NodeVolume *v = recipient(reports, record->o->name, copy);
-    if (v == NULL)
+    struct id node = field_id(copy->node_id);
+    if (v == NULL && !volume_age_needs_choice(reports, record->o->name, copy))
         return;
     const VolumeRecord *r = record->o->volume;
     VolumeLineage lineage = VOLUME_LINEAGE__INIT, *list = &lineage;
@@ -186,10 +188,11 @@ static void add_lineage(struct map *wanted, const struct store *s,
     for (size_t i = 0; i < r->n_claims && !lineage.is_claimed; i++) {
         if (!id_equal(field_id(r->claims[i]->node_id), field_id(copy->node_id)))
             continue;
-        may_be_forgotten = v->n_users == 0 && is_tentative(s, r->claims[i]);
+        may_be_forgotten = v != NULL && v->n_users == 0 && is_tentative(s, r->claims[i]);
         lineage.is_claimed = is_mounted_by(s, r->claims[i], record->o->name);
     }
     lineage.volume = record->o->name;
+    lineage.standby_round = volume_age_lacked_round(reports, node, lineage.volume);
     if (!may_be_forgotten) {
         lineage.id = copy->lineage;
         lineage.generation = copy->generation;

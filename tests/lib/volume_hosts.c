@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "proto/node.pb-c.h"
+#include "proto/node/standby_round.h"
 
 void volume_hosts_init(struct volume_hosts *all)
 {
@@ -64,6 +65,7 @@ struct host_volume *volume_host_create(struct volume_hosts *all, struct volume_h
     struct host_volume *v = place_of(h, name);
     if (volume_host_find(h, name) == NULL) {
         v->content = (struct content){.origin = ++all->origins};
+        v->round = 0;
         v->lineage = (struct host_lineage){0};
     }
     v->exists = true;
@@ -227,6 +229,7 @@ static void receive(struct volume_hosts *all, struct volume_host *h, const Volum
         fail(status, "there is no final copy"); /* a deposed leader has sent older orders */
     } else {
         v->content = v->copy;
+        v->round = 0;
         v->lineage = (struct host_lineage){0};
         v->copy_step = o->step;
         v->exists = true;
@@ -273,6 +276,7 @@ static void promote_standby(struct volume_host *h, struct host_standby *s)
     if (s->taken_ns == 0 || volume_host_uses(h, v))
         return;
     v->content = s->content;
+    v->round = 0;
     v->lineage = (struct host_lineage){0};
     v->arrived_by = s->id;
     v->exists = true;
@@ -281,12 +285,23 @@ static void promote_standby(struct volume_host *h, struct host_standby *s)
     *s = (struct host_standby){0};
 }
 
+/* As expected_compare_round() of agent/swarmd/volume/expected.c. */
+static void compare_round(struct host_volume *v, int64_t standby_round)
+{
+    if (!standby_round_is_before(v->round, standby_round))
+        return;
+    v->lacked_round = standby_round;
+    v->has_vanished = v->is_outdated = true;
+}
+
 /* Unlike an agent, it does not refuse to overwrite other data: the leader must not ask for that. */
 static void renew_standby(struct volume_hosts *all, struct volume_host *h, const VolumeOrder *o,
                           struct host_standby *s)
 {
     struct volume_host *source = volume_host(all, field_id(o->peer_id));
-    const struct host_volume *original = volume_host_find(source, o->volume);
+    struct host_volume *original = volume_host_find(source, o->volume);
+    if (original != NULL && source->is_reachable && !h->is_slow)
+        compare_round(original, s->round);
     s->error = h->is_full ? "no space left" : NULL;
     for (size_t i = 0; i < h->orders->n_standbys; i++) /* all of its volumes, or none */
         if (id_equal(field_id(h->orders->standbys[i]->move_id), s->id) &&
@@ -297,6 +312,9 @@ static void renew_standby(struct volume_hosts *all, struct volume_host *h, const
         return;
     assert(s->taken_ns == 0 || s->content.origin == original->content.origin);
     s->content = original->content;
+    if (original->round == 0)
+        original->round = standby_round_first(++all->series << 2);
+    s->round = ++original->round;
     s->generation = o->generation;
     s->taken_ns = all->now_ns;
 }
@@ -340,6 +358,12 @@ static void take_lineages(struct volume_host *h)
         const VolumeLineage *sent = h->orders->lineages[i];
         struct host_volume *v = place_of(h, sent->volume);
         bool is_later = sent->generation > v->lineage.generation || id_is_none(v->lineage.id);
+        compare_round(v, sent->standby_round);
+        if (v->is_outdated && is_later && sent->revives) {
+            v->has_vanished = v->is_outdated = false;
+            if (standby_round_is_before(v->round, v->lacked_round))
+                v->round = v->lacked_round;
+        }
         if (is_later && sent->id.len > 0 && (!v->is_superseded || sent->revives)) {
             v->lineage = (struct host_lineage){.id = field_id(sent->id),
                                                .successor = field_id(sent->successor),
@@ -395,9 +419,13 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
     VolumeReport report = VOLUME_REPORT__INIT;
     report.keeps_lineages = true;
     report.volumes = list;
-    char *vanished[HOST_VOLUMES_MAX];
+    char *vanished[HOST_VOLUMES_MAX], *outdated[HOST_VOLUMES_MAX];
+    report.outdated = outdated;
     report.vanished = vanished;
     for (struct host_volume *v = h->volumes; v->name[0] != '\0'; v++) {
+        v->is_outdated &= v->has_vanished;
+        if (v->is_outdated)
+            outdated[report.n_outdated++] = v->name;
         if (v->has_vanished)
             vanished[report.n_vanished++] = v->name;
         for (int is_copy = v->has_vanished; is_copy <= 1; is_copy++) {
@@ -415,6 +443,7 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
             row->lineage = is_copy ? NULL : lineage_of(v, &lineages[v - h->volumes]);
             row->arrived_by = (ProtobufCBinaryData){ID_BYTES, v->arrived_by.b};
             row->created_ns = (int64_t)v->content.origin;
+            row->round = v->round;
             row->bytes = v->content.writes > 0;
             users[v - h->volumes] = other_user(h, v);
             row->users = (char **)&users[v - h->volumes];
@@ -434,6 +463,7 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
         row->taken_ns = s->taken_ns;
         row->created_ns = (int64_t)s->content.origin;
         row->generation = s->generation;
+        row->round = s->round;
         row->is_full = s->error != NULL;
         row->error = s->error != NULL ? (char *)s->error : row->error;
     }
@@ -461,6 +491,12 @@ void volume_host_work(struct volume_hosts *all, struct volume_host *h, volume_ho
         }
     }
     keep_standbys(all, h);
+    /* A source reports a round when it begins, so before the keeper does. */
+    for (size_t i = 0; h->orders != NULL && i < h->orders->n_standbys; i++) {
+        struct volume_host *peer = volume_host(all, field_id(h->orders->standbys[i]->peer_id));
+        if (peer != h && peer->is_reachable)
+            tell_volumes(peer, note, arg);
+    }
     take_lineages(h);
     tell_volumes(h, note, arg);
     tell(h, &h->told_moves, METHOD__VOLUME_MOVES, &report.base, note, arg);

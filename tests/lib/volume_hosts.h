@@ -27,7 +27,9 @@ struct host_volume {
     struct content content;
     struct host_lineage lineage;
     bool is_superseded, is_nfs;
-    bool has_vanished; /* its disk is not mounted, and the agent knows */
+    bool has_vanished;           /* its disk is not mounted, and the agent knows */
+    bool is_outdated;            /* with has_vanished: an older state is there */
+    int64_t round, lacked_round; /* proto/node/standby_round.h */
     struct id moved_to, arrived_by;
     bool has_stranger; /* a standalone container runs with it */
     /* what it receives as the target of a move */
@@ -43,7 +45,8 @@ struct host_standby {
     char name[32];
     struct content content;
     int64_t generation, taken_ns; /* taken_ns 0: it is not complete */
-    const char *error;            /* NULL: none */
+    int64_t round;
+    const char *error; /* NULL: none */
 };
 
 struct host_container {
@@ -68,7 +71,8 @@ struct volume_host {
 struct volume_hosts {
     struct map hosts; /* struct volume_host, by node */
     uint64_t origins;
-    int64_t now_ns; /* for standbys; its user's to set */
+    uint32_t series; /* of rounds */
+    int64_t now_ns;  /* for standbys; its user's to set */
 };
 
 typedef void volume_host_note(void *arg, struct id node, uint16_t method, const uint8_t *p,

@@ -131,10 +131,16 @@ struct node_rejoin_request {
     const char *remote_addr; /* host[:port] of a manager; "": those that are known */
     const char *listen_addr, *advertise_addr, *data_path_addr; /* as above; "": unchanged */
     const char *token; /* a join token, if the swarm has a root that this node lacks; NULL or "" */
+    bool accepts_disk; /* this host is the node, even if its disk is an older copy */
 };
 /* See rejoin.h. Answered when the leader has a new session of this node; or, while there is no
  * leader, with 0 and a warning in `e`. The request is borrowed for the call. */
 void node_rejoin(struct node *n, const struct node_rejoin_request *q, node_cb cb, void *arg);
+/* Does such a request with `accepts_disk` wait for its session? */
+bool node_accepts_disk(const struct node *n);
+/* Another host has this node's session, and a later disk. The manager here stops, so that one raft
+ * id does not vote twice. It starts again if this host gets a session, or its disk is accepted. */
+void node_on_clone(struct node *n);
 
 /* ERR_SWARM_STATE: in no swarm, or a manager, locked or not, without `force`, in Docker's words. A
  * node that leaves already, because it was removed, is waited for. */

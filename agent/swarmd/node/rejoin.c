@@ -33,6 +33,15 @@ static void finish(struct node *n, int rv, const struct err *e)
     node_answer(n, rv, e);
 }
 
+static void resume_manager(struct node *n)
+{
+    if (!n->rejoin.is_manager_paused || n->demoting)
+        return;
+    n->rejoin.is_manager_paused = false;
+    if (!n->manager_wanted && n->id.role == NODE_SPEC__ROLE__MANAGER)
+        node_start_manager(n, MANAGER_START__MODE__RESUME);
+}
+
 /* The request is good: from here on the node uses what it says. */
 static void take_addresses(struct node *n)
 {
@@ -52,6 +61,8 @@ static void take_addresses(struct node *n)
         }
     }
     own_addresses_publish(n);
+    if (r->accepts_disk)
+        resume_manager(n); /* the quorum may need it */
     r->awaits_session = true;
     timer_start(&n->patience, REJOIN_SESSION_WAIT_MS);
     n->ops->on_rejoin(n->arg, r->answering, r->addr[0] != '\0' ? r->addr : NULL);
@@ -200,7 +211,7 @@ static int begin(struct node *n, const struct node_rejoin_request *q, struct err
     struct rejoin *r = &n->rejoin;
     const struct address_request wanted = {q->listen_addr, q->advertise_addr, q->data_path_addr};
     if (q->remote_addr[0] == '\0' && wanted.listen[0] == '\0' && wanted.advertise[0] == '\0' &&
-        wanted.data[0] == '\0')
+        wanted.data[0] == '\0' && !q->accepts_disk)
         return err_set(e, ERR_INVALID,
                        "nothing to do: give a manager's address, or a new address for this node");
     bool has_token = q->token != NULL && q->token[0] != '\0';
@@ -209,6 +220,7 @@ static int begin(struct node *n, const struct node_rejoin_request *q, struct err
     r->addr[0] = '\0';
     r->answering = (struct id){0};
     r->has_leader = false;
+    r->accepts_disk = q->accepts_disk;
     int rv = node_choose_new_addresses(n, &wanted, &r->choice, e);
     if (rv == 0 && q->remote_addr[0] != '\0')
         rv = has_token ? ask_for_certificate(n, q, e) : ask_manager(n, q->remote_addr, e);
@@ -229,9 +241,29 @@ void node_rejoin(struct node *n, const struct node_rejoin_request *q, node_cb cb
         take_addresses(n);
 }
 
+bool node_accepts_disk(const struct node *n)
+{
+    return n->rejoin.awaits_session && n->rejoin.accepts_disk;
+}
+
+void node_on_clone(struct node *n)
+{
+    if (!n->manager_wanted)
+        return;
+    node_stop_manager(n);
+    if (n->manager_wanted)
+        return; /* a request is under way: the next refusal stops the manager */
+    n->rejoin.is_manager_paused = true;
+    (void)err_set(&n->error, ERR_SWARM_STATE,
+                  "this host is a clone of a manager that is running, so its own manager is "
+                  "stopped: run `swarm leave --force` here, and join again");
+    log_warn("node: %s", n->error.msg);
+}
+
 void rejoin_on_session(struct node *n)
 {
     struct err e = {0};
+    resume_manager(n);
     if (!n->rejoin.awaits_session)
         return;
     /* Managers from before the restore that still have a quorum hand out their own root again. */
@@ -254,6 +286,14 @@ void rejoin_on_timeout(struct node *n)
                       join_last_error(n->join));
         node_drop_join(n);
         finish(n, e.code, &e);
+        return;
+    }
+    if (n->rejoin.accepts_disk) {
+        finish(n,
+               err_set(&e, ERR_TIMEOUT,
+                       "the disk was not accepted, because no leader has answered: see `swarm "
+                       "doctor`, and run the command again"),
+               &e);
         return;
     }
     if (n->rejoin.has_leader) {

@@ -31,7 +31,9 @@ struct rejoin {
     bool awaits_session, has_leader; /* the second: as that manager said */
     struct id found;                 /* the manager that answered last; none: there was none */
     char found_addr[HOST_BYTES + 8];
-    bool is_certified; /* by a token, during this request */
+    bool is_certified;      /* by a token, during this request */
+    bool accepts_disk;      /* as in the request */
+    bool is_manager_paused; /* by node_on_clone() */
 };
 
 /* The leader has this node's session. */

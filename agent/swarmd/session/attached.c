@@ -28,6 +28,7 @@ static void beat(struct session *s)
     assert(s->period_ms >= PERIOD_MS_MIN && s->period_ms <= PERIOD_MS_MAX);
     Heartbeat h = HEARTBEAT__INIT;
     h.count = ++s->count;
+    h.disk_stamp_ns = s->disk->synced.stamp_ns;
     s->beat_ms = loop_now_ms(s->loop);
     send_note(s->conn, METHOD__HEARTBEAT, &h.base);
     /* On the leader's own host it shares a wake-up with both daemons' periodic checks. */
@@ -95,6 +96,9 @@ static void on_ack(struct session *s, ProtobufCMessage *m)
         session_lose(s, "the leader answers heartbeats that were never sent");
         return;
     }
+    if (a->disk_stamp_ns > s->disk->wanted.stamp_ns)
+        s->disk->wanted.stamp_ns = a->disk_stamp_ns;
+    disk_stamp_save(s->disk);
     uint64_t before_ms = s->period_ms;
     s->unanswered = 0;
     retry_set_spread(&s->retry, a->reconnect_spread_ms);

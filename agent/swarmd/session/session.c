@@ -318,6 +318,12 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
         renew_first(s, e->msg);
         return;
     }
+    if (rv == 0 || ((rv == ERR_CONFLICT || rv == ERR_EXISTS) && is_answer(s))) {
+        s->disk->wanted.is_refused = rv != 0;
+        disk_stamp_save(s->disk);
+        if (rv == ERR_EXISTS && s->ops->on_clone != NULL)
+            s->ops->on_clone(s->arg);
+    }
     s->retry.timeouts += rv == ERR_TIMEOUT;
     SessionReply *r = rv == 0 ? session_reply__unpack(NULL, n, p) : NULL;
     if (r == NULL) {
@@ -352,6 +358,9 @@ static void attach(struct session *s)
     q.description =
         (NodeDescription *)(s->ops->describe != NULL ? s->ops->describe(s->arg) : &nobody);
     q.takes_more = true;
+    q.knows_disk_stamp = s->disk->is_known;
+    q.disk_stamp_ns = s->disk->synced.stamp_ns;
+    q.accepts_disk = s->ops->accepts_disk != NULL && s->ops->accepts_disk(s->arg);
     q.is_relayed = s->dialer.state == DIALER_RELAYED;
     q.shutting_down = s->ops->is_shutting_down != NULL && s->ops->is_shutting_down(s->arg);
     q.manager_addr = s->own.addr;
@@ -429,6 +438,7 @@ static void on_finish_close(struct defer *d)
     void (*closed)(void *arg) = s->closed;
     void *arg = s->closed_arg;
     dialer_done(&s->dialer);
+    disk_stamp_free(s->disk);
     managers_done(&s->managers);
     papers_done(&s->papers);
     free(s);
@@ -456,6 +466,7 @@ struct session *session_new(struct loop *loop, const char *dir, const struct ses
     dialer_init(&s->dialer, loop, &s->papers, on_direct_again);
     task_streams_init(&s->task_streams, &s->dialer, ops->on_task_stream, arg);
     managers_init(&s->managers, dir);
+    s->disk = disk_stamp_new(loop, dir);
     papers_init(&s->papers, loop, &s->managers, s->addr);
     search_init(&s->search, loop, &s->managers, &s->papers, &search_ops, s);
     timer_init(&s->timer, loop, on_timer);
@@ -561,6 +572,11 @@ void session_forget(struct session *s)
 bool session_is_attached(const struct session *s)
 {
     return s->phase == ATTACHED;
+}
+
+bool session_is_outdated(const struct session *s)
+{
+    return s->disk->wanted.is_refused;
 }
 
 const char *session_error(const struct session *s)

@@ -74,6 +74,10 @@ struct session_ops {
     void (*on_must_renew)(void *arg);
     /* The swarm has thrown this node out; the session stays IDLE. */
     void (*on_removed)(void *arg, const char *why);
+    /* The leader has refused this host as a clone of one that has the node's session. */
+    void (*on_clone)(void *arg);
+    /* Has a person chosen this host, however old its disk is? Asked when a session begins. */
+    bool (*accepts_disk)(void *arg);
     /* Any note that has no member here. Below 0: a new session is made. */
     int (*on_note)(void *arg, uint16_t method, const uint8_t *p, size_t n, struct err *e);
     /* Who is on a network of ours. Below 0: a new session is made, which says what we have. */
@@ -119,6 +123,8 @@ void session_stop(struct session *s, bool will_be_back);
 void session_forget(struct session *s);
 
 bool session_is_attached(const struct session *s);
+/* Has the last leader that answered found this host's disk outdated? That outlasts a reboot. */
+bool session_is_outdated(const struct session *s);
 /* This host's data path address; behind NAT, the address that it calls the leader from.
  * False: it is not known now. */
 struct ip;

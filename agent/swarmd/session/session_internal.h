@@ -5,6 +5,7 @@
 
 #include "agent/swarmd/session/calls.h"
 #include "agent/swarmd/session/dialer.h"
+#include "agent/swarmd/session/disk_stamp.h"
 #include "agent/swarmd/session/managers.h"
 #include "agent/swarmd/session/own_manager.h"
 #include "agent/swarmd/session/papers.h"
@@ -41,6 +42,7 @@ struct session {
     struct own_manager own;
     struct search search;
     struct dialer dialer;
+    struct disk_stamp *disk;
     char data_addr[HOST_BYTES]; /* as the leader was told */
     struct id last;             /* session, by its leader's number */
     bool wants_tasks;           /* the manager asked last: SESSION is to report them */

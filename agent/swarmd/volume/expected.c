@@ -3,8 +3,11 @@
 
 #include <assert.h>
 #include <dirent.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
@@ -16,10 +19,16 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/time_units.h"
+#include "proto/node/standby_round.h"
 
 #define NOTE_VERSION   1
 #define NOTE_BYTES_MAX 4096
 #define REPORTED_MAX   256u /* in one report; further ones are refused all the same */
+
+/* No move, standby or backup copies an attribute of this name, and no container can set it. */
+#define STAMP_XATTR "security.swarm.stamp"
+
+static const char outdated[] = "has gone back in time, as to a snapshot of its disk";
 
 /* A volume's _data. */
 struct directory {
@@ -30,8 +39,10 @@ struct directory {
 struct note {
     struct directory data;
     int64_t created_ns;
-    int64_t seen_identity;     /* at the last check */
-    int64_t given_up_identity; /* of the directory that vanished before this one began */
+    int64_t seen_identity;        /* at the last check */
+    int64_t given_up_identity;    /* of the directory that vanished before this one began */
+    int64_t round, standby_round; /* its own; the highest one that it was found to lack */
+    int64_t stamp;                /* synced to the volume's own disk; 0: it has none */
     bool is_saved, has_vanished;
 };
 
@@ -72,8 +83,27 @@ static struct note *read_note(const struct volumes *vs, const char *name)
     note->created_ns = json_integer_value(json_object_get(o, "created_ns"));
     note->data.identity = json_integer_value(json_object_get(o, "directory"));
     note->given_up_identity = json_integer_value(json_object_get(o, "given_up"));
+    note->round = json_integer_value(json_object_get(o, "round"));
+    note->standby_round = json_integer_value(json_object_get(o, "standby_round"));
+    note->stamp = json_integer_value(json_object_get(o, "stamp"));
     note->data.is_apart = json_is_true(json_object_get(o, "apart"));
     return note;
+}
+
+static int save_note(const struct volumes *vs, const char *name, const struct note *note,
+                     struct err *e)
+{
+    CLEANUP(json_decrefp)
+    json_t *o = json_pack("{s:i s:I s:I s:b s:I s:I s:I s:I}", "version", NOTE_VERSION,
+                          "created_ns", (json_int_t)note->created_ns, "directory",
+                          (json_int_t)note->data.identity, "apart", (int)note->data.is_apart,
+                          "given_up", (json_int_t)note->given_up_identity, "round",
+                          (json_int_t)note->round, "standby_round", (json_int_t)note->standby_round,
+                          "stamp", (json_int_t)note->stamp);
+    CLEANUP(freep) char *text = json_text(o), *path = note_path(vs, name);
+    if (fs_mkdirs(vs->expected_dir, 0700, e) < 0)
+        return e->code;
+    return checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, text, strlen(text), e);
 }
 
 void volumes_read_expected(struct volumes *vs, const char *data_root)
@@ -101,7 +131,8 @@ void expected_note(struct volumes *vs, const struct volume *v)
     struct directory data = look_at(vs, v->name);
     struct note *note = map_gets(&vs->expected, v->name);
     bool is_same = note != NULL && note->created_ns == v->created_ns &&
-                   note->data.identity == data.identity && note->data.is_apart == data.is_apart;
+                   note->data.identity == data.identity && note->data.is_apart == data.is_apart &&
+                   note->round != 0;
     if (data.identity == 0 || (is_same && note->is_saved))
         return;
     CLEANUP(freep) char *record = xasprintf("%s/volume.json", v->name);
@@ -112,20 +143,17 @@ void expected_note(struct volumes *vs, const struct volume *v)
         note = xcalloc(1, sizeof(*note));
         (void)map_sets(&vs->expected, v->name, note);
     }
+    uint32_t series =
+        (uint32_t)data.identity; /* differs between volumes too, should the next call fail */
+    (void)!getrandom(&series, sizeof(series), GRND_NONBLOCK);
+    bool is_same_volume = note->round != 0 && note->created_ns == v->created_ns;
     *note = (struct note){.data = data,
                           .created_ns = v->created_ns,
                           .seen_identity = data.identity,
-                          .given_up_identity = note->given_up_identity};
-    CLEANUP(json_decrefp)
-    json_t *o =
-        json_pack("{s:i s:I s:I s:b s:I}", "version", NOTE_VERSION, "created_ns",
-                  (json_int_t)v->created_ns, "directory", (json_int_t)data.identity, "apart",
-                  (int)data.is_apart, "given_up", (json_int_t)note->given_up_identity);
-    CLEANUP(freep) char *text = json_text(o), *path = note_path(vs, v->name);
+                          .given_up_identity = note->given_up_identity,
+                          .round = is_same_volume ? note->round : standby_round_first(series)};
     struct err e = {0};
-    note->is_saved =
-        fs_mkdirs(vs->expected_dir, 0700, &e) == 0 &&
-        checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, text, strlen(text), &e) == 0;
+    note->is_saved = save_note(vs, v->name, note, &e) == 0;
     if (!note->is_saved && !is_same)
         log_warn("volume %s: cannot note that tasks use it: %s -> trying again", v->name, e.msg);
 }
@@ -148,6 +176,32 @@ static bool is_empty(const struct volumes *vs, const char *name)
     return !volume_set_has_entries(path, "lost+found");
 }
 
+/* The directory that has the stamp: one that containers do not see, if that is on the same disk. */
+static int open_stamped(const struct volumes *vs, const char *name)
+{
+    CLEANUP(freep) char *data = volumes_path(vs, name), *dir = xasprintf("%s/%s", vs->dir, name);
+    struct stat inner, outer;
+    if (stat(data, &inner) < 0 || stat(dir, &outer) < 0)
+        return -1;
+    return open(inner.st_dev == outer.st_dev ? dir : data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* 0: the directory has none. Below 0: it cannot be read. */
+static int64_t read_stamp(int fd)
+{
+    uint64_t value = 0;
+    if (fgetxattr(fd, STAMP_XATTR, &value, sizeof(value)) < 0 && errno != ENODATA)
+        return -1;
+    return (int64_t)le64toh(value);
+}
+
+static bool lacks_stamp(const struct volumes *vs, const char *name, const struct note *note)
+{
+    CLEANUP(closep) int fd = note->stamp > 0 ? open_stamped(vs, name) : -1;
+    int64_t stamp = fd >= 0 ? read_stamp(fd) : -1;
+    return stamp >= 0 && stamp < note->stamp;
+}
+
 /* NULL: it has not. */
 static const char *why_vanished(const struct volumes *vs, const char *name)
 {
@@ -160,8 +214,12 @@ static const char *why_vanished(const struct volumes *vs, const char *name)
         return "is missing or unreadable";
     if (note->data.is_apart && !data.is_apart)
         return "is no longer on its own disk";
+    if (standby_round_is_before(note->round, note->standby_round))
+        return outdated;
+    /* Files that a person has copied to another disk are in another directory, and need no stamp.
+     */
     if (data.identity == note->data.identity)
-        return NULL;
+        return lacks_stamp(vs, name, note) ? outdated : NULL;
     if (data.identity == note->given_up_identity)
         return "holds the data that was given up";
     if (v != NULL && v->created_ns != 0 && v->created_ns < note->created_ns)
@@ -214,10 +272,93 @@ void expected_report(struct volumes *vs, VolumeReport *report)
         CLEANUP(freep) char *name = xstrndup(key, len);
         if (expected_check(vs, name, NULL) == 0 || report->n_vanished == REPORTED_MAX)
             continue;
+        if (why_vanished(vs, name) == outdated) {
+            report->outdated = (char **)xreallocarray((void *)report->outdated,
+                                                      report->n_outdated + 1, sizeof(char *));
+            report->outdated[report->n_outdated++] = xstrdup(name);
+        }
         report->vanished = (char **)xreallocarray((void *)report->vanished, report->n_vanished + 1,
                                                   sizeof(char *));
         report->vanished[report->n_vanished++] = STEAL(name);
     }
+}
+
+int64_t expected_round(const struct volumes *vs, const char *name)
+{
+    const struct note *note = map_gets(&vs->expected, name);
+    return note != NULL ? note->round : 0;
+}
+
+void expected_compare_round(struct volumes *vs, const char *name, int64_t standby_round)
+{
+    struct note *note = map_gets(&vs->expected, name);
+    if (note == NULL ||
+        !standby_round_is_before(MAX(note->round, note->standby_round), standby_round))
+        return;
+    note->standby_round = standby_round;
+    (void)save_note(vs, name, note, &(struct err){0}); /* or the standby says it again */
+    volume_set_changed(vs, NULL);
+}
+
+/* Changes the note in memory only if that is on disk too. */
+static int replace_note(struct volumes *vs, const char *name, const struct note *next,
+                        struct err *e)
+{
+    if (save_note(vs, name, next, e) < 0)
+        return e->code;
+    *(struct note *)map_gets(&vs->expected, name) = *next;
+    volume_set_changed(vs, NULL);
+    return 0;
+}
+
+void expected_begin_round(struct volumes *vs, const char *name)
+{
+    const struct note *note = map_gets(&vs->expected, name);
+    if (note == NULL || note->round == 0)
+        return;
+    struct note next = *note;
+    next.round++;
+    (void)replace_note(vs, name, &next, &(struct err){0}); /* a full disk needs its standby most */
+}
+
+int expected_accept(struct volumes *vs, const char *name, struct err *e)
+{
+    if (why_vanished(vs, name) != outdated)
+        return 0;
+    struct note next = *(const struct note *)map_gets(&vs->expected, name);
+    next.round = MAX(next.round, next.standby_round);
+    next.stamp = 0;
+    return replace_note(vs, name, &next, e);
+}
+
+/* The note of a volume that gets stamps; else NULL. */
+static struct note *stamped_note(const struct volumes *vs, const char *name)
+{
+    struct note *note = map_gets(&vs->expected, name);
+    return note != NULL && note->data.is_apart && why_vanished(vs, name) == NULL ? note : NULL;
+}
+
+/* The stamp is synced before the note has it, so a power cut never leaves the disk behind. A disk
+ * that is full, or has no extended attributes, keeps its last stamp. */
+void expected_stamp(struct volumes *vs, const char *name)
+{
+    {
+        LOCKED(vs);
+        if (stamped_note(vs, name) == NULL)
+            return;
+    }
+    CLEANUP(closep) int fd = open_stamped(vs, name);
+    int64_t last = fd >= 0 ? read_stamp(fd) : -1;
+    uint64_t value = htole64((uint64_t)last + 1);
+    if (last < 0 || fsetxattr(fd, STAMP_XATTR, &value, sizeof(value), 0) < 0 || fsync(fd) < 0)
+        return;
+    LOCKED(vs);
+    struct note *note = stamped_note(vs, name);
+    CLEANUP(closep) int now = open_stamped(vs, name); /* the volume may have been replaced */
+    if (note == NULL || now < 0 || read_stamp(now) <= last)
+        return;
+    note->stamp = last + 1;
+    (void)save_note(vs, name, note, &(struct err){0}); /* a lower stamp there refuses nothing */
 }
 
 int expected_give_up(struct volumes *vs, const char *name, struct err *e)

@@ -66,6 +66,21 @@ int volume_move_check(struct volumes *vs, const VolumeOrder *order, bool is_fina
     return 0;
 }
 
+int volume_move_check_round(struct volumes *vs, const TransferRequest *q, int64_t *ret_round,
+                            struct err *e)
+{
+    LOCKED(vs);
+    expected_compare_round(vs, q->volume, q->standby_round);
+    if (expected_has_vanished(vs, q->volume))
+        return err_set(e, ERR_PRECONDITION,
+                       "the source's volume %s is older than the standby, which is kept as it is",
+                       q->volume);
+    if (q->kind == TRANSFER_REQUEST__KIND__SURVEY && !q->is_final) /* not during the pause */
+        expected_begin_round(vs, q->volume);
+    *ret_round = expected_round(vs, q->volume);
+    return 0;
+}
+
 int volume_move_apply(struct volumes *vs, const VolumeOrder *order, struct err *e)
 {
     assert(order->role == VOLUME_ORDER__ROLE__SOURCE);
@@ -124,6 +139,13 @@ static int take_lineage(struct volumes *vs, struct volume *v, const VolumeLineag
 {
     struct lineage l = v->lineage;
     struct id id;
+    if (sent != NULL) {
+        expected_compare_round(vs, v->name, sent->standby_round);
+        if (sent->revives && sent->generation > l.generation && expected_accept(vs, v->name, e) < 0)
+            return e->code;
+    }
+    if (expected_has_vanished(vs, v->name))
+        return 0;
     if (sent != NULL && id_from_bytes(sent->id.data, sent->id.len, &id) &&
         (sent->generation > l.generation || id_is_none(l.id))) {
         l = (struct lineage){.id = id,
@@ -155,8 +177,7 @@ int volumes_take_lineages(struct volumes *vs, const VolumeOrders *orders, struct
     int rv = 0;
     LOCKED(vs);
     for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
-        if (v->driver == NULL && !expected_has_vanished(vs, v->name) &&
-            take_lineage(vs, v, map_gets(&sent, v->name), e) < 0)
+        if (v->driver == NULL && take_lineage(vs, v, map_gets(&sent, v->name), e) < 0)
             rv = ERR_IO;
     for (size_t i = 0; i < orders->n_given_up; i++)
         if (expected_give_up(vs, orders->given_up[i], e) < 0)

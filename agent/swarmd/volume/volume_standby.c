@@ -81,7 +81,7 @@ static int sync_dir(const struct volumes *vs, const char *path, struct err *e)
 }
 
 int volume_standby_open(struct volumes *vs, const VolumeOrders *orders, int64_t *ret_taken_ns,
-                        uint64_t *ret_bytes, struct err *e)
+                        struct standby_state *ret_states, struct err *e)
 {
     struct id id = id_of(orders);
     CLEANUP(message_freep) StandbyManifest *good = read_manifest(vs, id);
@@ -94,7 +94,7 @@ int volume_standby_open(struct volumes *vs, const VolumeOrders *orders, int64_t 
             if (strcmp(o->volume, has->volume) != 0)
                 continue;
             is_renewed = o->created_ns == has->created_ns && o->generation >= has->generation;
-            ret_bytes[k] = has->bytes;
+            ret_states[k] = (struct standby_state){has->bytes, has->round};
         }
         if (!is_renewed)
             return err_set(e, ERR_CONFLICT,
@@ -111,7 +111,7 @@ int volume_standby_open(struct volumes *vs, const VolumeOrders *orders, int64_t 
 }
 
 static int write_manifest(struct volumes *vs, const VolumeOrders *orders, const NodeStandby *like,
-                          const uint64_t *bytes, struct err *e)
+                          const struct standby_state *states, struct err *e)
 {
     StandbyManifest m = STANDBY_MANIFEST__INIT;
     CLEANUP(freep) NodeStandby *rows = xcalloc(orders->n_standbys, sizeof(*rows));
@@ -124,7 +124,8 @@ static int write_manifest(struct volumes *vs, const VolumeOrders *orders, const 
         rows[i].volume = o->volume;
         rows[i].created_ns = o->created_ns;
         rows[i].generation = o->generation;
-        rows[i].bytes = bytes[i];
+        rows[i].bytes = states[i].bytes;
+        rows[i].round = states[i].round;
         m.volumes[m.n_volumes++] = &rows[i];
     }
     CLEANUP(buf_done) struct buf packed = {0};
@@ -135,13 +136,13 @@ static int write_manifest(struct volumes *vs, const VolumeOrders *orders, const 
 }
 
 int volume_standby_switch(struct volumes *vs, const VolumeOrders *orders, const NodeStandby *like,
-                          const uint64_t *bytes, struct err *e)
+                          const struct standby_state *states, struct err *e)
 {
     assert(like->taken_ns != 0);
     struct id id = id_of(orders);
     CLEANUP(freep) char *dir = path_of(id, "");
     CLEANUP(freep) char *good = path_of(id, "/good"), *next = path_of(id, "/next");
-    if (write_manifest(vs, orders, like, bytes, e) < 0)
+    if (write_manifest(vs, orders, like, states, e) < 0)
         return e->code;
     LOCKED(vs);
     if (renameat2(vs->dirfd, next, vs->dirfd, good, RENAME_NOREPLACE) < 0 &&

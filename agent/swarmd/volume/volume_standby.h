@@ -24,15 +24,21 @@ void volume_standby_list(const struct volumes *vs, struct buf *ret);
 /* The caller frees the path. */
 char *volume_standby_dir(const struct volumes *vs, struct id id);
 
+/* As in NodeStandby, for one volume. */
+struct standby_state {
+    uint64_t bytes;
+    int64_t round;
+};
+
 /* Makes `next` ready to be written. `*ret_taken_ns` is the instant of `good`, or 0 if that lacks a
- * volume; `ret_bytes` gets the size there for each order. Refuses orders that would replace other
+ * volume; `ret_states` gets the state there for each order. Refuses orders that would replace other
  * or later data. */
 int volume_standby_open(struct volumes *vs, const VolumeOrders *orders, int64_t *ret_taken_ns,
-                        uint64_t *ret_bytes, struct err *e);
+                        struct standby_state *ret_states, struct err *e);
 /* `next` is complete and synced: it becomes `good`. `like` has the instant and the pause, and
- * `bytes` a size for each order. */
+ * `states` one for each order. */
 int volume_standby_switch(struct volumes *vs, const VolumeOrders *orders, const NodeStandby *like,
-                          const uint64_t *bytes, struct err *e);
+                          const struct standby_state *states, struct err *e);
 
 /* Leaves `next` to volumes_sweep(), and the rest too if no volume is left in `good`. */
 int volume_standby_trim(struct volumes *vs, struct id id, struct err *e);

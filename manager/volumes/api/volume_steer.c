@@ -9,6 +9,7 @@
 #include "manager/rules/explained.h"
 #include "manager/rules/task_walk.h"
 #include "manager/volumes/api/volumes.h"
+#include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_standby.h"
@@ -475,12 +476,26 @@ static int switch_copy_or_standby(struct steering *st, struct err *e)
     return use_standby(st, row, e);
 }
 
+static int accept_outdated(struct steering *st, struct err *e)
+{
+    CLEANUP(volume_unit_done) struct volume_unit u = {0};
+    st->from = st->to;
+    if (find_unit(st, &u, e) < 0)
+        return e->code;
+    volume_age_accept(&u, st->reason);
+    return 0;
+}
+
 static int decide_release(struct steering *st, struct err *e)
 {
     if (id_is_none(st->to) && request_flag(st->q, "standby"))
         return err_set(e, ERR_INVALID, "name the node that has the standby: --to NODE");
     if (request_flag(st->q, id_is_none(st->to) ? "only" : "empty"))
         return err_set(e, ERR_INVALID, "--only needs --to, and --empty cannot be combined with it");
+    if (!request_flag(st->q, "standby") && (id_is_none(st->from) || id_equal(st->from, st->to)) &&
+        volume_age_needs_choice(volumes_reported(st->q), st->name,
+                                volume_copy_on(st->record, st->to)))
+        return accept_outdated(st, e);
     return id_is_none(st->to) ? release_waiting(st, e) : switch_copy_or_standby(st, e);
 }
 

@@ -189,7 +189,7 @@ bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const
                                  size_t n)
 {
     VolumeReport *said = message_unpack_within(&volume_report__descriptor, FIELDS_MAX, n, p, NULL);
-    if (said == NULL || said->n_vanished > VANISHED_MAX) {
+    if (said == NULL || said->n_vanished > VANISHED_MAX || said->n_outdated > said->n_vanished) {
         object_free(said);
         return false;
     }

@@ -9,6 +9,7 @@
 #include "manager/rules/node_status.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_lineage.h"
 #include "manager/volumes/state/volume_loss.h"
@@ -33,6 +34,9 @@ enum copy_status volume_copy_status(const struct store *s, const struct volume_r
     if (volume_node_can_move(s, n) && volume_reports_of(reports, node) != NULL &&
         !volume_reports_are_fresh(reports, node))
         return COPY_UNCONFIRMED; /* the host may have booted without its disk */
+    /* A task would serve older data than the standby has, and the two would then diverge. */
+    if (volume_age_lacked_round(reports, node, name) != 0)
+        return COPY_UNCONFIRMED;
     if (volume_may_be_elsewhere(s, reports, record, name, node))
         return COPY_MISSING;
     if (volume_reports_await_revival(reports, record, name, node) ||
@@ -95,6 +99,8 @@ static bool has_files_in_reach(const struct volume_start *st, const struct volum
 {
     const NodeVolume *v =
         volume_reports_find(st->reports, st->home, use->name, NODE_VOLUME__STATE__CURRENT);
+    if (volume_age_is_outdated(st->reports, st->home, use->name))
+        return use->is_written; /* older files are still better than none */
     return use->is_written && v != NULL && v->bytes != 0 && status_of(st, use) < COPY_MISSING;
 }
 

@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "manager/rules/host_fault.h"
+#include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_recovery.h"
@@ -83,6 +84,11 @@ char *volume_wait_for_copy(const struct volume_start *st)
                  "no suitable node (volume %s has moved from node %s to a node that no longer has "
                  "it, or is not in the swarm); ",
                  st->worst, host);
+    else if (own == COPY_MISSING && volume_age_is_outdated(st->reports, st->home, st->worst))
+        buf_addf(&out,
+                 "no suitable node (volume %s on node %s has gone back in time); to go on with "
+                 "that older state, run `swarm volume release --to %s %s`; ",
+                 st->worst, host, host, st->worst);
     else if (own == COPY_MISSING)
         buf_addf(&out, "no suitable node (volume %s is no longer on node %s); %s", st->worst, host,
                  volume_reports_vanished(st->reports, st->home, st->worst)

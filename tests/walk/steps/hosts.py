@@ -7,7 +7,7 @@ import time
 
 from cluster import Backup, side_by_side
 from invariants import check_history
-from lib import writers
+from lib import snapshots, writers
 from lib.backups import write_passphrase
 from lib.services import tasks_of
 from steps.table import NONE, OTHERS, demotable, promotable, replaceable, restartable, step, when
@@ -29,9 +29,9 @@ def promote(c, _shop, host):
 @step(3)
 def snapshot(c, _shop, _host):
     """Writes until every manager has compacted its log."""
-    def snapshots(host):
+    def files(host):
         return set(c.disk(host).glob("data/manager/raft/snapshot-*.meta"))
-    before = {host: snapshots(host) for host in c.up_managers}
+    before = {host: files(host) for host in c.up_managers}
     data = c.random.randbytes(450_000)
     body = json.dumps({"Name": "ballast", "Data": base64.b64encode(data).decode()})
     api = c.lab.api(c.a_manager(), c.patience_s)
@@ -39,7 +39,7 @@ def snapshot(c, _shop, _host):
         created = api.post("/configs/create", body, {"Content-Type": "application/json"})
         removed = api.delete("/configs/ballast")
         assert (created.status, removed.status) == (201, 204), (created, removed)
-    c.wait(lambda: all(snapshots(host) - old for host, old in before.items()), "every manager has a new snapshot")
+    c.wait(lambda: all(files(host) - old for host, old in before.items()), "every manager has a new snapshot")
 
 
 @step(3, restartable)
@@ -169,6 +169,46 @@ def dying_disk(c, shop, host):
     c.lab.fail_disk(host)
     c.wait(lambda: mentions() - before, f"the timeline names {host}")
     power_cut(c, shop, host)
+
+
+def boot_snapshot(c, host, at):
+    """Boots `at` from a snapshot of the database's host, until the swarm refuses it. Gives the disk that `at` had."""
+    observer = next(other for other in c.up_managers if other != host)
+    taken = snapshots.take(c.lab, host)
+    snapshots.await_stamps(c.lab, host)
+    own = snapshots.install(c.lab, at, taken)
+    c.boot(at)
+    c.keys[at] = c.keys[host]
+    c.unlock(at)
+    c.wait(lambda: snapshots.incidents(c.lab, observer, "disk-copy"), "the snapshot is refused")
+    return own
+
+
+def takes_snapshots(c):
+    return c.has_disks and not c.off and not c.old
+
+
+@step(2, when(takes_snapshots), keeps=NONE, restarts_others=True)
+def older_disk(c, shop, _host):
+    """The database's host is put back to a snapshot by mistake, and then gets its own disk again."""
+    host = shop.database_host()
+    if c.can_spare(host):
+        snapshots.install(c.lab, host, boot_snapshot(c, host, host))
+        power_cut(c, shop, host)
+
+
+@step(2, when(takes_snapshots), keeps=NONE, restarts_others=True)
+def clone(c, shop, _host):
+    """A clone of the database's host runs while the original reboots, and is then deleted."""
+    host, twin = shop.database_host(), c.random.choice(c.spare)
+    if not c.can_spare(host):
+        return
+    c.boot(twin)  # a host that was wiped has no disk before its next boot
+    boot_snapshot(c, host, twin)
+    power_cut(c, shop, host)
+    assert not c.on(twin, "ps", "-q", "--filter", "name=shop_db"), "the clone runs the database"
+    c.lab.run("wipe", twin)
+    c.wait(lambda: not snapshots.incidents(c.lab, c.a_manager(), "disk-copy"), "the incident ends", extra_s=25)
 
 
 @step(3, demotable)

@@ -23,6 +23,7 @@ void api_swarm_rejoin(struct api *a, struct http_request *r, const char *name)
         .remote_addr = "", .listen_addr = "", .advertise_addr = "", .data_path_addr = ""};
     struct err e = {0};
     if (json_get_string(body, "RemoteAddr", &q.remote_addr, &e) < 0 ||
+        json_get_bool(body, "AcceptDisk", &q.accepts_disk, &e) < 0 ||
         json_get_string(body, "JoinToken", &q.token, &e) < 0 ||
         json_get_string(body, "ListenAddr", &q.listen_addr, &e) < 0 ||
         json_get_string(body, "AdvertiseAddr", &q.advertise_addr, &e) < 0 ||

@@ -38,6 +38,7 @@ struct pull {
     VolumeOrder *order;
     char *dir;
     struct id snapshot; /* none: the final pass reads the volume itself */
+    int64_t standby_round, source_round;
     enum stage stage;
     int done_step;
     bool is_canceled;
@@ -193,6 +194,7 @@ static void on_accepted(void *arg, const TransferResult *r)
     p->description = xstrdup(r->description);
     p->is_source_in_use = r->n_users > 0;
     p->uses_snapshot = r->uses_snapshot;
+    p->source_round = r->round;
     channel_pause(p->channel);
     advance(p);
 }
@@ -249,6 +251,7 @@ static void ask_source(struct pull *p, enum stage stage)
     q.ticket = o->move_id;
     q.volume = o->volume;
     q.is_final = p->is_final;
+    q.standby_round = p->standby_round;
     q.compresses = compresses(p);
     q.snapshot = (ProtobufCBinaryData){id_is_none(p->snapshot) ? 0 : ID_BYTES, p->snapshot.b};
     p->stage = stage;
@@ -514,10 +517,16 @@ void pull_set_order(struct pull *p, const VolumeOrder *order)
         timer_start(&p->timer, 0);
 }
 
-void pull_set_snapshot(struct pull *p, struct id snapshot)
+void pull_set_standby(struct pull *p, struct id snapshot, int64_t standby_round)
 {
     assert(p->stage == STARTING);
     p->snapshot = snapshot;
+    p->standby_round = standby_round;
+}
+
+int64_t pull_round(const struct pull *p)
+{
+    return p->source_round;
 }
 
 void pull_status(const struct pull *p, VolumeMoveStatus *ret)

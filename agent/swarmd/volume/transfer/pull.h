@@ -29,8 +29,10 @@ struct pull *pull_new(struct transfer_context *c, const VolumeOrder *order,
                       const struct pull_ops *ops, void *arg);
 void pull_set_order(struct pull *p, const VolumeOrder *order);
 
-/* Directly after pull_new(): TransferRequest.snapshot of all its requests. */
-void pull_set_snapshot(struct pull *p, struct id snapshot);
+/* Directly after pull_new(): TransferRequest.snapshot and standby_round of all its requests. */
+void pull_set_standby(struct pull *p, struct id snapshot, int64_t standby_round);
+/* TransferResult.round of its last request. */
+int64_t pull_round(const struct pull *p);
 
 /* Sets all but the id and the step; the error is borrowed until the loop turns. */
 void pull_status(const struct pull *p, VolumeMoveStatus *ret);

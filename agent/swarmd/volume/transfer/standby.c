@@ -70,7 +70,7 @@ struct standby {
     /* The round. A thread's while is_working. */
     bool is_working;
     struct part *parts;
-    uint64_t *bytes; /* of each part */
+    struct standby_state *states; /* of each part */
     size_t n_seeded;
     struct relay *relay;
     struct channel *channel;
@@ -122,12 +122,12 @@ static void run(void *arg)
     NodeStandby like = NODE_STANDBY__INIT;
     switch (s->stage) {
     case OPENING:
-        (void)volume_standby_open(vs, s->orders, &s->taken_ns, s->bytes, &s->error);
+        (void)volume_standby_open(vs, s->orders, &s->taken_ns, s->states, &s->error);
         break;
     case SWITCHING:
         like.taken_ns = s->taken_ns;
         like.pause_ms = (uint32_t)(s->thawed_ms - s->frozen_ms);
-        (void)volume_standby_switch(vs, s->orders, &like, s->bytes, &s->error);
+        (void)volume_standby_switch(vs, s->orders, &like, s->states, &s->error);
         break;
     case PROMOTING:
         for (size_t i = 0; i < n_parts(s) && s->error.code == 0; i++)
@@ -233,7 +233,7 @@ static void seed(struct standby *s)
     assert(s->relay == NULL && s->n_seeded < n_parts(s));
     const struct transfers_options *opt = &context_of(s)->opt;
     CLEANUP(freep) char *dir = volume_standby_dir(opt->volumes, s->id);
-    CLEANUP(freep) char *bytes = xasprintf("%" PRIu64, s->bytes[s->n_seeded]);
+    CLEANUP(freep) char *bytes = xasprintf("%" PRIu64, s->states[s->n_seeded].bytes);
     const char *const words[] = {"seed", dir, s->orders->standbys[s->n_seeded++]->volume, bytes,
                                  NULL};
     s->relay = relay_start(opt, words, NULL, on_seeded, s);
@@ -248,7 +248,7 @@ static void order_pulls(struct standby *s, enum stage stage)
         order.step = stage == COPYING ? VOLUME_ORDER__STEP__COPY : VOLUME_ORDER__STEP__FINAL;
         if (stage == COPYING) {
             s->parts[i].pull = pull_new(context_of(s), &order, &pull_ops, &s->parts[i]);
-            pull_set_snapshot(s->parts[i].pull, s->snapshot);
+            pull_set_standby(s->parts[i].pull, s->snapshot, s->states[i].round);
         } else {
             pull_set_order(s->parts[i].pull, &order);
         }
@@ -260,7 +260,7 @@ static bool pulls_are_done(struct standby *s)
     for (size_t i = 0; i < n_parts(s); i++) {
         VolumeMoveStatus status = VOLUME_MOVE_STATUS__INIT;
         pull_status(s->parts[i].pull, &status);
-        s->bytes[i] = status.bytes_total;
+        s->states[i] = (struct standby_state){status.bytes_total, pull_round(s->parts[i].pull)};
         if (!status.is_done)
             return false;
     }
@@ -429,9 +429,9 @@ static void take_news(struct standby *s)
     volume_orders__free_unpacked(s->orders, NULL);
     s->orders = STEAL(s->news);
     free(s->parts);
-    free(s->bytes);
+    free(s->states);
     s->parts = xcalloc(n_parts(s) + 1, sizeof(*s->parts));
-    s->bytes = xcalloc(n_parts(s) + 1, sizeof(*s->bytes));
+    s->states = xcalloc(n_parts(s) + 1, sizeof(*s->states));
     s->due_ms = 0;
     s->is_timed = false;
     s->needs_trim = n_parts(s) == 0;
@@ -445,6 +445,8 @@ static void begin(struct standby *s)
         s->parts[i] = (struct part){
             .standby = s,
             .is_in_use = context_is_in_use(context_of(s), s->orders->standbys[i]->volume)};
+    for (size_t i = 0; i < n_parts(s); i++)
+        s->states[i].round = 0; /* only that of a complete copy counts, which OPENING reads */
     s->n_seeded = 0;
     s->is_frozen = s->has_held = s->uses_snapshot = s->has_source_failed = false;
     s->snapshot = s->failed_snapshots < SNAPSHOT_TRIES ? id_new(s->wake.loop) : (struct id){0};
@@ -463,7 +465,7 @@ static void standby_free(struct standby *s)
     volume_orders__free_unpacked(s->news, NULL);
     volume_removal__free_unpacked(s->removal, NULL);
     free(s->parts);
-    free(s->bytes);
+    free(s->states);
     free(s);
 }
 

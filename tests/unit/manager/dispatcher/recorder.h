@@ -17,6 +17,8 @@
 /* One agent as the dispatcher sees it: remembers what it was told, and acts on assignments. */
 struct agent {
     bool is_relayed;
+    bool knows_disk_stamp, accepts_disk, is_disk_full;
+    int64_t disk_stamp_ns;
     struct id node;
     struct map tasks; /* id -> desired + 1 */
     struct map specs; /* task id -> spec_mark(): an agent keeps only the specs of its tasks */
@@ -87,6 +89,8 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
     if (method == METHOD__HEARTBEAT) {
         HeartbeatAck *ack = heartbeat_ack__unpack(NULL, n, p);
         a->period_ns = ack->period_ns;
+        if (a->knows_disk_stamp && !a->is_disk_full && ack->disk_stamp_ns != 0)
+            a->disk_stamp_ns = ack->disk_stamp_ns;
         heartbeat_ack__free_unpacked(ack, NULL);
     }
     if (method != METHOD__ASSIGNMENTS)
@@ -249,6 +253,9 @@ static inline void say_session(struct agent *a)
     q.assignment_sums = sums.of_bucket;
     q.n_assignment_sums = a->sends_sums ? ASSIGNMENT_BUCKETS : 0;
     q.is_relayed = a->is_relayed;
+    q.knows_disk_stamp = a->knows_disk_stamp;
+    q.disk_stamp_ns = a->disk_stamp_ns;
+    q.accepts_disk = a->accepts_disk;
     q.takes_more = a->takes_more;
     q.shutting_down = a->shutting_down;
     q.last_session = (ProtobufCBinaryData){ID_BYTES, a->session.b};
@@ -266,6 +273,7 @@ static inline void attach(int i)
 static inline void say_heartbeat(struct agent *a)
 {
     Heartbeat h = HEARTBEAT__INIT;
+    h.disk_stamp_ns = a->disk_stamp_ns;
     uint8_t out[64];
     size_t n = heartbeat__pack(&h, out);
     dispatcher_on_note(d, a, a->node, METHOD__HEARTBEAT, out, n);

@@ -1,10 +1,12 @@
 /* start_test.c - which data a slot starts on (manager/volumes/state/start_rule.h and
- * volume_unit.h): single stories, and random histories of moves, failovers, restores, reboots and
- * lost disks. */
+ * volume_unit.h): single stories, and random histories of moves, failovers, restores, reboots,
+ * lost disks, older disks and clones. */
 #include "manager/volumes/claims.h"
 #include "manager/volumes/standbys.h"
+#include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_unit.h"
+#include "proto/node/standby_round.h"
 #include "tests/unit/manager/volumes/rig.h"
 
 #define DOWN  NODE__STATE__DOWN
@@ -81,7 +83,7 @@ static void unmount(struct rig *r, const char *node, const char *only)
 static void mount_again(struct rig *r, const char *node)
 {
     for (struct host_volume *v = host(r, node)->volumes; v->name[0] != '\0'; v++)
-        v->has_vanished = false;
+        v->has_vanished = v->is_outdated;
 }
 
 static void boot_without(struct rig *r, const char *only)
@@ -156,6 +158,10 @@ static bool release_to(struct rig *r, const char *node)
     bool is_done = !id_equal(u.from, to) &&
                    volume_choice_is_possible(r->g->store, u.reports, "data", to) &&
                    volume_unit_switch(&u, to, "asked for", &e) == 0;
+    if (id_equal(u.from, to)) {
+        volume_age_accept(&u, "asked for");
+        is_done = edits.n > 0;
+    }
     commit(r, &edits);
     return is_done;
 }
@@ -383,6 +389,61 @@ START_TEST(a_service_that_is_deployed_again_does_not_pass_over_its_standby)
 }
 END_TEST
 
+/* A node's copies of `names`. */
+struct disk {
+    struct host_volume volumes[2];
+};
+
+/* False: the node lacks one. */
+static bool take_snapshot(struct rig *r, const char *node, struct disk *ret)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        const struct host_volume *v = volume_host_find(host(r, node), names[i]);
+        if (v == NULL)
+            return false;
+        ret->volumes[i] = *v;
+    }
+    return true;
+}
+
+static void boot_from(struct rig *r, const char *node, const struct disk *disk)
+{
+    power_off(r, node);
+    for (struct host_volume *v = host(r, node)->volumes; v->name[0] != '\0'; v++)
+        for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+            if (strcmp(v->name, names[i]) == 0)
+                *v = disk->volumes[i];
+    power_on(r, node);
+}
+
+START_TEST(a_copy_that_is_older_than_its_standby_waits_for_a_choice_each_time)
+{
+    struct rig *r = with(labelled(STANDBY));
+    struct disk old;
+    ck_assert(take_snapshot(r, "a", &old));
+    for (int takes_standby = 0; takes_standby <= 1; takes_standby++) {
+        run_for(r, 5000);
+        uint64_t kept = volume_host_standby(host(r, "b"), "data")->content.writes;
+        host(r, "b")->is_slow = true; /* no round is due, so only the leader can tell */
+        boot_from(r, "a", &old);
+        run_for(r, 2 * CLAIMS_MISSING_MS);
+        assert_contains(error_of(r, "db"), "on node a has gone back in time");
+        host(r, "b")->is_slow = false;
+        run_for(r, 1000);
+        ck_assert_uint_eq(volume_host_standby(host(r, "b"), "data")->content.writes, kept);
+        ck_assert(takes_standby ? release(r, START_BY_RELEASE) == START_ON_STANDBY
+                                : release_to(r, "a"));
+        run_for(r, 1000);
+        const char *node = takes_standby ? "b" : "a";
+        ck_assert_str_eq(nodes_of(r, "db"), node);
+        ck_assert_int_eq(volume_host_find(host(r, node), "data")->content.writes > kept,
+                         takes_standby);
+        ck_assert_uint_eq(open_losses(r), 1 + (size_t)takes_standby);
+    }
+    rig_free(r);
+}
+END_TEST
+
 /* ---- random histories */
 
 struct history {
@@ -393,7 +454,7 @@ struct history {
     struct content last; /* what it has left in the volume data */
     bool is_chosen;      /* a person has chosen other data since */
     Resource *backup[2]; /* of the records */
-    size_t starts, losses;
+    size_t starts, losses, older_disks;
 };
 
 #define require(h, holds)                                                                          \
@@ -509,6 +570,40 @@ static void restore_volumes(struct history *h, const char *node)
         volume_host_create(&h->r->hosts, host(h->r, node), names[i])->content.writes = 7;
 }
 
+static bool is_behind_a_standby(struct rig *r, const struct disk *disk)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(nodes); i++) {
+        const struct host_standby *s = volume_host_standby(host(r, nodes[i]), "data");
+        if (s != NULL && host(r, nodes[i])->is_reachable &&
+            standby_round_is_before(disk->volumes[0].round, s->round))
+            return true;
+    }
+    return false;
+}
+
+/* The task's node boots from a snapshot. The dispatcher, which would refuse an older data root, is
+ * left out, as for a sole manager. So either a standby tells, or the agent does, because only the
+ * volumes' disk is older. A clone gives way to its original again. */
+static void go_back(struct history *h, bool is_clone)
+{
+    struct rig *r = h->r;
+    struct disk old, latest;
+    struct id task = db_task(r)->id;
+    const char *node = nodes[db_task(r)->node_id.b[1]];
+    if (volume_host_container(host(r, node), task) == NULL || !take_snapshot(r, node, &old))
+        return;
+    watch(h, 500);
+    if (volume_host_container(host(r, node), task) == NULL || !take_snapshot(r, node, &latest))
+        return;
+    for (size_t i = 0; i < ARRAY_SIZE(names) && !is_behind_a_standby(r, &old); i++)
+        old.volumes[i].has_vanished = old.volumes[i].is_outdated = true;
+    h->older_disks++;
+    boot_from(r, node, &old);
+    watch(h, 1000);
+    if (is_clone)
+        boot_from(r, node, &latest);
+}
+
 static void happen(struct history *h)
 {
     enum {
@@ -524,11 +619,13 @@ static void happen(struct history *h)
         RESTORE,
         REWIND,
         REDEPLOY,
+        OLDER_DISK,
+        CLONE,
         KINDS
     };
-    static const char *const words[] = {"off",    "reboot",  "unmount", "fail",
-                                        "heal",   "drain",   "elect",   "release",
-                                        "choose", "restore", "rewind",  "redeploy"};
+    static const char *const words[] = {"off",    "reboot",   "unmount",    "fail",   "heal",
+                                        "drain",  "elect",    "release",    "choose", "restore",
+                                        "rewind", "redeploy", "older-disk", "clone"};
     struct rig *r = h->r;
     unsigned kind = roll(h, 4) == 0 ? HEAL : roll(h, KINDS);
     const char *node = nodes[roll(h, 3)];
@@ -558,6 +655,8 @@ static void happen(struct history *h)
         restore_volumes(h, node);
     } else if (kind == REWIND) {
         restore_records(h);
+    } else if (kind == OLDER_DISK || kind == CLONE) {
+        go_back(h, kind == CLONE);
     } else if (kind == REDEPLOY) {
         remove_service(r, "db");
         watch(h, roll(h, 2) == 0 ? 12000 : 500);
@@ -573,7 +672,7 @@ START_TEST(no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
 {
     const char *from = getenv("SWARM_TEST_HISTORY");
     unsigned first = from != NULL ? (unsigned)strtoul(from, NULL, 10) : 0;
-    size_t starts = 0, losses = 0;
+    size_t starts = 0, losses = 0, older_disks = 0;
     for (unsigned seed = first; seed < first + HISTORIES; seed++) {
         struct history h = {
             .r = with(labelled(seed % 4)), .seed = seed, .random = seed, .labels = seed % 4};
@@ -588,9 +687,11 @@ START_TEST(no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix)
         require(&h, runs || strstr(db_task(h.r)->error, "swarm volume") != NULL);
         starts += h.starts;
         losses += h.losses;
+        older_disks += h.older_disks;
         history_done(&h);
     }
     ck_assert(starts > 2 * (size_t)HISTORIES && losses > HISTORIES / 4);
+    ck_assert_uint_gt(older_disks, HISTORIES / 2);
 }
 END_TEST
 
@@ -648,6 +749,7 @@ UNIT_MAIN("manager/volumes/start", replicas_wait_for_a_slow_reboot_whatever_thei
           the_copy_that_was_left_settles_a_loss_if_it_is_deleted_but_not_if_it_vanishes,
           a_service_that_is_deployed_again_does_not_pass_over_its_standby,
           restored_records_follow_a_volume_that_was_given_up_with_a_missing_one,
+          a_copy_that_is_older_than_its_standby_waits_for_a_choice_each_time,
           no_history_starts_a_slot_on_other_data_unasked_or_on_a_mix,
           a_release_waits_for_the_report_of_a_keeper_that_has_just_connected,
           a_released_slot_keeps_its_data_if_its_node_returns_before_it_has_started_elsewhere)

@@ -8,6 +8,7 @@
 #include "agent/swarmd/volume/expected_bind.h"
 #include "agent/swarmd/volume/volume.h"
 #include "agent/swarmd/volume/volume_move.h"
+#include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -204,7 +205,45 @@ START_TEST(a_bind_source_may_be_emptied_or_copied_but_not_lose_its_disk)
 }
 END_TEST
 
-UNIT_MAIN("agent/volume/expected", a_bind_source_may_be_emptied_or_copied_but_not_lose_its_disk,
+/* Returns the next round of a standby that has `round`; 0: it is refused. */
+static int64_t renew_standby(int64_t round)
+{
+    TransferRequest q = TRANSFER_REQUEST__INIT;
+    q.volume = (char *)"db";
+    q.standby_round = round;
+    return volume_move_check_round(vs, &q, &round, &(struct err){0}) == 0 ? round : 0;
+}
+
+START_TEST(a_volume_that_lacks_its_standbys_round_is_outdated_but_not_with_a_note_of_0_4)
+{
+    static const char note_of_0_4[] =
+        "{\"version\":1,\"created_ns\":100,\"directory\":1,\"apart\":false,\"given_up\":0}";
+    given_rows();
+    int64_t round = renew_standby(0);
+    ck_assert_int_eq(link("expected-volumes/db", "snapshot"), 0);
+    restart();
+    ck_assert_int_eq(renew_standby(round), round + 1);
+
+    ck_assert_int_eq(rename("snapshot", "expected-volumes/db"), 0);
+    restart();
+    ck_assert_int_eq(renew_standby(round + 1), 0);
+    restart();
+    ck_assert_int_eq(renew_standby(0), 0);
+    ck_assert_int_eq(start_task(200), ERR_PRECONDITION);
+
+    ck_assert_int_eq(checksum_write_file(AT_FDCWD, "expected-volumes/db", CHECKSUM_JSON,
+                                         note_of_0_4, strlen(note_of_0_4), NULL),
+                     0);
+    restart();
+    ck_assert_int_eq(reported_creation(), 100);
+    ck_assert_int_gt(renew_standby(round + 1), 0);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/volume/expected",
+          a_volume_that_lacks_its_standbys_round_is_outdated_but_not_with_a_note_of_0_4,
+          a_bind_source_may_be_emptied_or_copied_but_not_lose_its_disk,
           nothing_uses_it_until_its_disk_returns, a_person_can_end_the_wait,
           a_disk_that_returns_after_a_new_beginning_does_not_bring_the_old_data_back,
           an_emptied_volume_and_a_damaged_note_stop_no_task)

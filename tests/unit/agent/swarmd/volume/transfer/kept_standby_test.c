@@ -21,7 +21,7 @@ static void take_answer(void *arg, uint16_t method, const void *p, size_t n)
 
 static int open_next(struct two_nodes *w)
 {
-    return volume_standby_open(w->b.volumes, &orders, &(int64_t){0}, &(uint64_t){0},
+    return volume_standby_open(w->b.volumes, &orders, &(int64_t){0}, &(struct standby_state){0},
                                &(struct err){0});
 }
 
@@ -52,7 +52,9 @@ static struct two_nodes *given_standby(uint64_t bytes)
     orders.n_standbys = 1;
     ck_assert_int_eq(open_next(w), 0);
     shell("cd b/.standby/*/next && mkdir -p data/_data && echo row >data/_data/rows");
-    ck_assert_int_eq(volume_standby_switch(w->b.volumes, &orders, &like, &bytes, &(struct err){0}),
+    ck_assert_int_eq(volume_standby_switch(w->b.volumes, &orders, &like,
+                                           &(struct standby_state){.bytes = bytes},
+                                           &(struct err){0}),
                      0);
     node_stop(w, &w->b);
     node_start(w, &w->b);

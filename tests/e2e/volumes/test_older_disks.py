@@ -1,0 +1,147 @@
+"""Clones, and disks that are put back to a snapshot: docs/reference/snapshots.md."""
+import pytest
+
+from lib import snapshots
+from lib.lab import Lab
+from lib.snapshots import PATIENCE_S, await_incident, incidents, settle
+from lib.wait import never, wait_until
+
+pytestmark = pytest.mark.timeout(400)
+STANDBY = ("--label", "swarm.volume.standby=2s")
+
+
+@pytest.fixture
+def hosts():
+    lab = Lab()
+    try:
+        lab.run("registry", "start")
+        yield lab
+    finally:
+        print(lab.log_tails())
+        lab.down()
+
+
+def deploy(lab, host, *flags):
+    """The service db starts on the host, and may then go anywhere."""
+    others = set(lab.swarm("h1", "node", "ls", "--format", "{{.Hostname}}").stdout.split()) - {host}
+    for other in others:
+        lab.swarm("h1", "node", "update", "--availability", "pause", other)
+    lab.swarm("h1", "service", "create", "-d", "--name", "db", "--stop-grace-period", "0s", "--restart-delay", "1s",
+              "--mount", "src=data,dst=/d", *flags, lab.image("box:v1"), "sleep", "1000")
+    write(lab, "old")
+    for other in others:
+        lab.swarm("h1", "node", "update", "--availability", "active", other)
+
+
+def shell(lab, script):
+    return wait_until(lambda: lab.swarm("h1", "exec", "db", "sh", "-c", script), PATIENCE_S, "db runs").stdout.split()
+
+
+def write(lab, row):
+    shell(lab, f"touch /d/{row}; sync -f /d")
+
+
+def standby_rows(lab, host):
+    return lab.exec(host, "sh", "-c", f"ls {lab.dir}/{host}/data/volumes/.standby/*/good/data/_data").stdout.split()
+
+
+def containers(lab, host):
+    return lab.swarm(host, "ps", "-q").stdout.split()
+
+
+def test_a_clone_waits_while_its_original_is_off_until_a_person_accepts_it(hosts):
+    hosts.up(3, "--disks")
+    hosts.form_cluster(["h1"], ["h2"])
+    deploy(hosts, "h2")
+    snapshots.install(hosts, "h3", snapshots.take(hosts, "h2"))
+    write(hosts, "new")
+    snapshots.await_stamps(hosts, "h2")
+    hosts.kill("h2")
+    hosts.restart("h3")
+    assert await_incident(hosts, "h1", "disk-copy")["Subject"] == "h2"
+    never(lambda: containers(hosts, "h3"), 12, "the clone restarts db, as a node without a leader does")
+    assert "swarm rejoin --accept-disk" in hosts.swarm("h1", "doctor", check=False).stdout
+    hosts.restart("h2")
+    assert shell(hosts, "ls /d") == ["new", "old"]
+
+    hosts.kill("h2")
+    hosts.swarm("h3", "rejoin", "--accept-disk")
+    assert shell(hosts, "ls /d") == ["old"]
+    wait_until(lambda: not incidents(hosts, "h1", "disk-copy"), PATIENCE_S, "the incident ends")
+
+
+def test_a_sole_manager_that_goes_back_neither_serves_old_rows_nor_overwrites_its_standby(hosts):
+    hosts.up(2, "--disks")
+    hosts.form_cluster(["h1"], ["h2"])
+    deploy(hosts, "h1", *STANDBY)
+    wait_until(lambda: standby_rows(hosts, "h2"), PATIENCE_S, "the first standby")
+    snapshot = snapshots.take(hosts, "h1")
+    write(hosts, "new")
+    wait_until(lambda: "new" in standby_rows(hosts, "h2"), PATIENCE_S, "the standby is renewed")
+    snapshots.await_changes(hosts, "h1", "expected-volumes/data", 3)
+    snapshots.install(hosts, "h1", snapshot)
+    hosts.restart("h1")
+
+    incident = await_incident(hosts, "h1", "volume-outdated")
+    assert not containers(hosts, "h1")
+    settle(hosts, "h1", incident)
+    assert shell(hosts, "ls /d") == ["new", "old"]
+    wait_until(lambda: not incidents(hosts, "h1", "volume-outdated"), PATIENCE_S, "the incident ends")
+
+
+@pytest.mark.parametrize("mount_point",
+                         ["data/volumes", pytest.param("data/volumes/data/_data", marks=pytest.mark.long)])
+def test_a_volume_whose_own_disk_goes_back_waits_for_a_choice(hosts, mount_point):
+    def boot():
+        hosts.restart("h1", "--no-daemon")
+        hosts.exec("h1", "sh", "-ec", f"cd {hosts.dir}/h1; mkdir -p {mount_point}; mount -o loop own.img {mount_point}")
+        hosts.daemon("h1", "start")
+
+    hosts.up(1, "--disks")
+    hosts.exec("h1", "mkfs.ext4", "-q", f"{hosts.dir}/h1/own.img", "8G")
+    boot()
+    hosts.form_cluster(["h1"])
+    deploy(hosts, "h1")
+    snapshot = snapshots.take(hosts, "h1", "own", mount_point)
+    boot()
+    write(hosts, "new")
+    snapshots.await_changes(hosts, "h1", "expected-volumes/data", 1)
+    snapshots.install(hosts, "h1", snapshot, "own")
+    boot()
+
+    incident = await_incident(hosts, "h1", "volume-outdated")
+    assert not containers(hosts, "h1")
+    settle(hosts, "h1", incident)
+    assert shell(hosts, "ls /d | grep -v lost+found") == ["old"]
+    await_incident(hosts, "h1", "data-loss")
+
+
+@pytest.mark.long
+def test_a_disk_that_moves_to_another_server_needs_no_command(hosts):
+    hosts.up(3, "--disks")
+    hosts.form_cluster(["h1"], ["h2"])
+    deploy(hosts, "h2", *STANDBY)
+    snapshots.await_stamps(hosts, "h2")
+    hosts.kill("h2")
+    snapshots.install(hosts, "h3", f"{hosts.dir}/h2/data.img")
+    hosts.restart("h3")
+
+    write(hosts, "new")
+    wait_until(lambda: standby_rows(hosts, "h1") == ["new", "old"], PATIENCE_S, "the standby is renewed")
+    assert "disk-copy" not in str(hosts.api("h1").get("/swarm.v1/timeline").json)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("original", ["h1", "h2"], ids=["leader", "follower"])
+def test_a_clone_of_a_manager_without_data_stops_its_own_manager(hosts, original):
+    hosts.up(4, "--disks")
+    hosts.form_cluster()
+    snapshots.install(hosts, "h4", snapshots.take(hosts, original))
+    hosts.restart("h4")
+
+    incident = await_incident(hosts, "h3", "disk-copy")
+    wait_until(lambda: hosts.exec("h4", "pgrep", "-x", "swarm-manager", check=False).returncode == 1, PATIENCE_S,
+               "the clone's manager stops")
+    settle(hosts, "h4", incident)
+    hosts.kill("h3")
+    wait_until(lambda: not incidents(hosts, original, "disk-copy"), PATIENCE_S, "the other two commit its end")
