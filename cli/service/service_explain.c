@@ -322,6 +322,11 @@ int service_explain(struct app *a, const struct opts *o, struct err *e)
         print_sentence(a, host_ids_line(json_array_get(host_ids, i)));
     if (json_get(answer, "HostAccess") != NULL)
         print_sentence(a, xasprintf("host access: %s", spec_text(answer, "HostAccess")));
+    for (i = 0; i < json_array_size(json_get(answer, "Storage")); i++) {
+        const json_t *mount = json_array_get(json_get(answer, "Storage"), i);
+        print_sentence(
+            a, xasprintf("mount %s: %s", spec_text(mount, "Target"), spec_text(mount, "Text")));
+    }
     const char *unsticky = spec_text(answer, "Balance.Warning");
     if (json_get(answer, "Balance") != NULL)
         print_sentence(a, xasprintf("each client address stays with one task%s%s",

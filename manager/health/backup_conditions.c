@@ -50,7 +50,7 @@ void advise_backups(struct check *c)
         CLEANUP(freep) char *interval = units_duration_text(schedule->interval_ns);
         check_passes(c, f, "the managers back up every %s", interval);
     }
-    if (offsite == NULL && volume_next_record(c->store, NULL) != NULL)
+    if (offsite == NULL && volume_records_have_data(c->store))
         check_fails(c, f, "no backups of the volumes are scheduled");
 }
 

@@ -9,6 +9,7 @@
 #include "manager/health/conditions.h"
 #include "manager/health/events.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_record.h"
 
 #define TOKEN_NOTICE_NS (14 * DAY_NS)
@@ -42,7 +43,7 @@ static bool is_stateful(const struct check *c)
     for (const struct task *t = store_service_tasks(c->store, c->service);
          t != NULL && seen++ < CHECK_TASKS_MAX; t = store_next_of_service(c->store, t))
         if (t->spec == c->service->spec && t->mounts != TASK_STATUS__MOUNTS__UNKNOWN)
-            return t->mounts == TASK_STATUS__MOUNTS__STATEFUL;
+            return !task_is_stateless(c->store, t);
     const ContainerSpec *container = c->service->o->spec->task->container;
     return container != NULL && container->n_mounts > 0;
 }
@@ -122,8 +123,7 @@ void advise_rehearsal(struct check *c)
     }
     CLEANUP(json_decrefp) json_t *backups = json_loads(o->backups, 0, NULL);
     const json_t *volumes = json_get(json_array_get(backups, 0), "Volumes");
-    if (volume_next_record(c->store, NULL) == NULL ||
-        (volumes != NULL && json_array_size(volumes) == 0))
+    if (!volume_records_have_data(c->store) || (volumes != NULL && json_array_size(volumes) == 0))
         return;
     const struct failure f = {.is_warning = true,
                               .command = "swarm backup restore stack STACK --as rehearsal"};

@@ -407,6 +407,11 @@ static void mark_service(struct lessor *l, const struct service *svc)
 
 static void mark_users(struct lessor *l, const VolumeRecord *r)
 {
+    /* What a node has observed of a mount decides whether its tasks need a lease. */
+    for (size_t i = 0; r != NULL && i < r->n_sites; i++)
+        for (const struct task *t = store_tasks_on(l->store, field_id(r->sites[i]->node_id));
+             t != NULL; t = store_next_of_node(l->store, t))
+            mark_task(l, t->id, t);
     for (size_t i = 0; r != NULL && i < r->n_claims; i++) {
         const VolumeCopy *copy = volume_copy_on(r, field_id(r->claims[i]->node_id));
         if (copy == NULL || (copy->standby == NULL && copy->state != VOLUME_COPY__STATE__MOUNT))

@@ -118,6 +118,12 @@ static void on_volume_event(struct orchestrator *o, const struct store_event *e)
             service_queue_mark(&o->services, svc->id,
                                (struct mark){.key.slot = r->claims[i]->slot});
     }
+    for (size_t i = 0; r != NULL && i < r->n_mount_claims; i++) {
+        const struct service *svc = store_service_named(o->store, r->mount_claims[i]->service);
+        if (svc != NULL && !spec_is_global(svc->o->spec))
+            service_queue_mark(&o->services, svc->id,
+                               (struct mark){.key.slot = r->mount_claims[i]->slot});
+    }
     service_queue_mark_volume(&o->services, e->name);
 }
 

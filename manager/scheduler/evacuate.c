@@ -66,8 +66,10 @@ static bool is_at_limit(const struct homing *h, struct id node)
 static bool excludes(const struct homing *h, struct id node)
 {
     const struct node *n = store_node(h->set->store, node);
-    return n != NULL &&
-           (is_drained(n) || !volume_node_suits(n, h->task->spec->spec) || is_at_limit(h, node));
+    bool lacks_host_data =
+        !id_is_none(h->wish->host_data_node) && !id_equal(h->wish->host_data_node, node);
+    return n != NULL && (is_drained(n) || lacks_host_data ||
+                         !volume_node_suits(n, h->task->spec->spec) || is_at_limit(h, node));
 }
 
 bool evacuate_is_needed(const struct homing *h)

@@ -11,6 +11,7 @@
 #include "manager/scheduler/remedy.h"
 #include "manager/scheduler/views/nodeset.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/host_data.h"
 #include "proto/task_state.h"
 
 _Static_assert(FILTERS <= EXPLAINED_FILTERS_MAX, "a node may be refused by all of them");
@@ -168,6 +169,8 @@ static char *why_here(const struct asked *a, uint32_t takers)
     struct buf out = {0};
     if (spec_is_global(a->q->svc->o->spec))
         return xstrdup("the service is global: it has a task on each eligible node");
+    if (task_holds_host_data(a->set->store, a->q->task))
+        return xstrdup("its data is in a directory on this host's own disk, and it stays with it");
     CLEANUP(freep) char *volume = task_held_volume(a->set->store, a->q->task);
     if (volume != NULL)
         return xasprintf("its volume %s is on this node, and it stays with its data; `swarm volume "

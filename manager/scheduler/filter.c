@@ -366,17 +366,23 @@ static void explain_affinity(const struct node_view *v, const struct wish *w, st
     (void)affinity_allows(w->affinity, v, 0, out);
 }
 
+static bool has_host_data(const struct node_view *v, const struct wish *w)
+{
+    return id_is_none(w->host_data_node) || id_equal(w->host_data_node, v->id);
+}
+
 static bool suits_volumes(const struct node_view *v, const struct wish *w)
 {
     const struct volume_nodes *nodes = &w->volume_nodes;
-    return (nodes->only == NULL || node_list_has(nodes->only, v->id)) &&
+    return has_host_data(v, w) && (nodes->only == NULL || node_list_has(nodes->only, v->id)) &&
            (nodes->barred == NULL || !node_list_has(nodes->barred, v->id));
 }
 
 static void explain_volumes(const struct node_view *v, const struct wish *w, struct buf *out)
 {
-    (void)v;
-    if (w->volume_nodes.only != NULL)
+    if (!has_host_data(v, w))
+        buf_adds(out, "the task's data is in a directory of another host");
+    else if (w->volume_nodes.only != NULL)
         buf_addf(out, "does not hold the data of volume %s", w->volume_nodes.volume);
     else
         buf_adds(out, "its copy of a volume is outdated, or is being moved");

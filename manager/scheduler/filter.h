@@ -39,6 +39,8 @@ struct wish {
     const Mount *foreign_mount;         /* one that no node makes; NULL: it has none */
     const Mount *image_mount;           /* likewise, one that version 0.1 does not make */
     struct volume_nodes volume_nodes;
+    struct id
+        host_data_node; /* the only one with the host directory of the task at hand, or none */
     const ServiceSpec *templated; /* its service, if its templates read node labels; else NULL */
     struct affinity *affinity;    /* from wish_add_affinity(); NULL: no rule concerns it */
     struct peers peers;           /* likewise */

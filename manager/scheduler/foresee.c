@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/scheduler/pick.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/network/network_address.h"
@@ -57,6 +58,9 @@ static uint64_t place_some(struct nodeset *set, const struct wish *wish, uint64_
 static struct node_view *home_of(struct nodeset *set, const struct service *svc, uint64_t slot)
 {
     const TaskSpec *spec = svc->o->spec->task;
+    struct id host = host_data_home(set->store, svc, spec, slot, NULL);
+    if (!id_is_none(host))
+        return nodeset_find(set, host);
     CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of_slot(svc, spec, slot);
     for (size_t i = 0; i < uses.n; i++) {
         const VolumeClaim *claim =
@@ -77,7 +81,7 @@ static uint64_t place_slots(struct nodeset *set, const struct wish *wish, const 
 {
     struct refusals at_home = {0};
     uint64_t bound = 0, refused = 0;
-    for (uint64_t slot = 1; slot <= slots && volume_use_is_possible(svc, wish->spec->spec);
+    for (uint64_t slot = 1; slot <= slots && task_storage(wish->spec->spec) != STORAGE_NONE;
          slot++) {
         struct node_view *v = home_of(set, svc, slot);
         if (v == NULL)

@@ -11,6 +11,7 @@
 #include "manager/scheduler/first_claim.h"
 #include "manager/scheduler/holders.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_group.h"
 #include "manager/volumes/state/volume_lineage.h"
 #include "manager/volumes/state/volume_loss.h"
@@ -387,5 +388,5 @@ struct id homes_of_task(const struct store *s, const struct task *t, char **ret_
             return home;
         }
     }
-    return (struct id){0};
+    return host_data_home_of(s, t, ret_volume);
 }

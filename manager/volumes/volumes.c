@@ -5,6 +5,7 @@
 #include "manager/calls/node_calls.h"
 #include "manager/rules/pass.h"
 #include "manager/volumes/claims.h"
+#include "manager/volumes/host_claims.h"
 #include "manager/volumes/kept.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/orders.h"
@@ -14,6 +15,7 @@
 #include "manager/volumes/state/volume_recovery.h"
 #include "manager/volumes/superseded.h"
 #include "proto/node.pb-c.h"
+#include "proto/spec/task_storage.h"
 
 #define RESEND_MS     500
 #define REMOVALS_KEPT 64 /* the newest ones: requests of the API wait for their answers */
@@ -55,6 +57,7 @@ struct volumes {
     struct map slots;       /* struct slot_key -> anything */
     struct slot_key resume; /* how far a whole service has been adopted */
     struct buf ready;       /* struct id of nodes that are back: their slots are to be marked */
+    struct map observers;   /* ids of nodes whose observed mounts are to be taken over */
     struct map seen;        /* review.h */
     struct round round;
     bool must_review, depends_on_tasks;
@@ -79,8 +82,30 @@ static void mark_slot(struct volumes *v, struct id service, uint64_t slot)
     pass_mark(&v->pass);
 }
 
+static void mark_observer(struct volumes *v, struct id node)
+{
+    const VolumeReport *said = volume_reports_of(v->reports, node);
+    if (said == NULL || said->n_observed == 0)
+        return;
+    (void)map_set(&v->observers, node.b, ID_BYTES, v);
+    pass_mark(&v->pass);
+}
+
+static void mark_all_observers(struct volumes *v)
+{
+    for (const struct node *n = NULL; (n = store_next_node(v->store, n)) != NULL;)
+        mark_observer(v, n->id);
+}
+
+/* Whether a directory holds a slot depends on the service's replicas and labels. */
+static bool may_have_host_data(const struct service *svc)
+{
+    return svc != NULL && task_storage(svc->spec->spec) == STORAGE_SHARED;
+}
+
 static void mark_all(struct volumes *v)
 {
+    mark_all_observers(v);
     for (const struct service *svc = store_next_service(v->store, NULL); svc != NULL;
          svc = store_next_service(v->store, svc))
         if (volume_use_is_possible(svc, svc->spec->spec))
@@ -90,6 +115,11 @@ static void mark_all(struct volumes *v)
 
 static void mark_task(struct volumes *v, const struct task *t)
 {
+    if (t != NULL && t->slot != 0 && task_storage(t->spec->spec) == STORAGE_SHARED)
+        for (const struct task *peer =
+                 store_slot_tasks(v->store, store_task_service(v->store, t), t->slot);
+             peer != NULL; peer = store_next_of_slot(v->store, peer))
+            mark_observer(v, peer->node_id); /* one of them may now be the slot's only task */
     if (t == NULL || !volume_use_is_possible(store_task_service(v->store, t), t->spec->spec))
         return;
     mark_slot(v, t->spec->service_id, t->slot);
@@ -119,6 +149,7 @@ static void on_node_event(struct volumes *v, const struct store_event *e)
         free(map_del(&v->seen, e->id.b, ID_BYTES)); /* if it goes down again, time begins anew */
         free(map_del(&v->round.was_seen, e->id.b, ID_BYTES));
         buf_add(&v->ready, &e->id, sizeof(e->id));
+        mark_observer(v, e->id);
     }
     mark_review(v);
 }
@@ -137,6 +168,8 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         const struct service *svc = store_service(v->store, e->id);
         if (svc != NULL && volume_use_is_possible(svc, svc->spec->spec))
             mark_slot(v, e->id, 0);
+        if (may_have_host_data(svc))
+            mark_all_observers(v);
         if (svc == NULL)
             kept_note_removed(&v->removed_services, e->id);
         v->has_lost_service |= svc == NULL;
@@ -212,6 +245,17 @@ static void adopt_marked(struct volumes *v, struct volume_edits *edits, const Ch
         map_done(&v->slots, NULL); /* or every pass would walk its largest size */
 }
 
+static void take_observations(struct volumes *v, struct volume_edits *edits, const Change *c)
+{
+    const void *key;
+    for (size_t it = 0;
+         !is_full(v, edits, c) && map_next(&v->observers, &it, &key, NULL) != NULL;) {
+        struct id node = *(const struct id *)key;
+        if (host_claims_observe(edits, v->reports, node))
+            (void)map_del(&v->observers, node.b, ID_BYTES);
+    }
+}
+
 /* `is_whole`: every record was looked at, so what was not seen again is over. */
 static void end_round(struct volumes *v, bool is_whole)
 {
@@ -238,6 +282,7 @@ static const struct resource *review_claims(struct volumes *v, struct review *r,
 {
     while (record != NULL) {
         claims_review(r, record);
+        host_claims_review(r, record);
         standbys_review(r, record, v->ops, v->arg);
         restores_review(r, record, v->ops, v->arg);
         superseded_review(r, record, v->ops, v->arg);
@@ -323,13 +368,15 @@ static bool decide(struct pass *p, Change *c)
     remove_kept_of_lost_services(v);
     settle_removed(v, &edits);
     mark_slots_of_ready_nodes(v, c);
+    take_observations(v, &edits, c);
     adopt_marked(v, &edits, c);
     bool is_adopted = edits.n == 0 && v->slots.len == 0 && v->ready.len == 0;
     if (is_adopted && (v->must_review || v->round.is_open))
         review(v, &edits, c);
     volume_edits_commit(&edits, c);
     volume_edits_done(&edits);
-    return v->slots.len > 0 || v->ready.len > 0 || v->must_review || v->round.is_open;
+    return v->slots.len > 0 || v->observers.len > 0 || v->ready.len > 0 || v->must_review ||
+           v->round.is_open;
 }
 
 static void failed(struct pass *p)
@@ -354,6 +401,7 @@ struct volumes *volumes_new(struct loop *loop, struct store *store, struct node_
     v->reports = volume_reports_new();
     volume_orders_init(&v->orders);
     map_init(&v->slots, 0);
+    map_init(&v->observers, 0);
     map_init(&v->seen, 0);
     timer_init(&v->wake, loop, on_wake);
     pass_init(&v->pass, loop, store, "volumes", decide, failed);
@@ -371,6 +419,7 @@ void volumes_free(struct volumes *v)
     pass_done(&v->pass);
     timer_stop(&v->wake);
     map_done(&v->slots, NULL);
+    map_done(&v->observers, NULL);
     map_done(&v->seen, free);
     map_done(&v->round.was_seen, free);
     buf_done(&v->ready);
@@ -443,6 +492,7 @@ void volumes_on_note(struct volumes *v, struct id node, uint16_t method, const u
         mark_review(v);
     } else if (method == METHOD__VOLUMES && volume_reports_take_volumes(v->reports, node, p, n)) {
         note_deletions(v, node);
+        mark_observer(v, node);
         volume_orders_expect(&v->orders, node);
         kept_remove_orphans(v->store, v->reports, &v->removed_services, node, v->ops, v->arg);
         mark_review(v);

@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "common/linux/stored_path.h"
 #include "common/mem.h"
 #include "proto/spec/mount.h"
 
@@ -32,6 +33,36 @@ enum task_storage mount_storage(const Mount *m)
             return strcmp(m->driver_options[i]->value, "tmpfs") == 0 ? STORAGE_LOCAL
                                                                      : STORAGE_SHARED;
     return m->n_driver_options > 0 ? STORAGE_SHARED : STORAGE_LOCAL;
+}
+
+/* Whatever is written to these directories of a host is not one service's data. */
+static bool is_hosts_own(const char *path)
+{
+    static const char *const whole[] = {"/", "/tmp", "/var/tmp"};
+    CLEANUP(freep) char *trimmed = xstrndup(path, stored_path_length(path));
+    for (size_t i = 0; i < ARRAY_SIZE(whole); i++)
+        if (strcmp(trimmed, whole[i]) == 0)
+            return true;
+    return !stored_path_may_hold_data(path) || fnmatch("/var/log", path, FNM_LEADING_DIR) == 0;
+}
+
+enum task_storage mount_storage_observed(const Mount *m, MountSite__Kind seen)
+{
+    enum task_storage by_spec = mount_storage(m);
+    if (by_spec == STORAGE_NONE)
+        return STORAGE_NONE;
+    switch (seen) {
+    case MOUNT_SITE__KIND__UNKNOWN:
+        return by_spec; /* a lease for a local directory is cheaper than two writers on a share */
+    case MOUNT_SITE__KIND__SPECIAL:
+    case MOUNT_SITE__KIND__UNCHANGED:
+        return STORAGE_NONE;
+    case MOUNT_SITE__KIND__CHANGED:
+        return m->type == MOUNT__TYPE__BIND && is_hosts_own(m->source) ? STORAGE_NONE
+                                                                       : STORAGE_LOCAL;
+    default:
+        return STORAGE_SHARED;
+    }
 }
 
 enum task_storage task_storage(const TaskSpec *spec)

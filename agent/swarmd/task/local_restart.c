@@ -43,11 +43,25 @@ static bool may_be_mounted(const char *source, const VolumeReport *volumes)
     return volumes == NULL;
 }
 
-static bool writes_only_here(const TaskSpec *spec, const VolumeReport *volumes)
+static bool is_observed_unshared(const struct executor_task *t, size_t index,
+                                 const VolumeReport *volumes)
 {
+    for (size_t i = 0; volumes != NULL && i < volumes->n_observed; i++) {
+        const ObservedMount *o = volumes->observed[i];
+        if (o->index == index && memcmp(o->task_id.data, t->id.b, ID_BYTES) == 0)
+            return mount_storage_observed(t->spec->spec->container->mounts[index], o->kind) !=
+                   STORAGE_SHARED;
+    }
+    return false;
+}
+
+static bool writes_only_here(const struct executor_task *t, const VolumeReport *volumes)
+{
+    const TaskSpec *spec = t->spec->spec;
     for (size_t i = 0; i < spec->container->n_mounts; i++) {
         const Mount *m = spec->container->mounts[i];
-        enum task_storage storage = mount_storage(m);
+        enum task_storage storage =
+            is_observed_unshared(t, i, volumes) ? STORAGE_NONE : mount_storage(m);
         if (storage == STORAGE_LOCAL && may_be_mounted(m->source, volumes))
             return false;
         if (storage == STORAGE_SHARED &&
@@ -61,7 +75,7 @@ enum start_right local_restart_right(const struct executor_task *t, const Volume
 {
     enum task_storage storage = task_storage(t->spec->spec);
     bool is_global = t->slot == 0; /* its successor can only be on this node */
-    bool is_pinned = storage != STORAGE_NONE && writes_only_here(t->spec->spec, volumes) &&
+    bool is_pinned = storage != STORAGE_NONE && writes_only_here(t, volumes) &&
                      !label_differs(t->spec, "swarm.volume.pin", "true") &&
                      !label_differs(t->spec, "swarm.volume.failover", "never") &&
                      !label_differs(t->spec, "swarm.volume.standby", "off");

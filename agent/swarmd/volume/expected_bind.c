@@ -1,6 +1,7 @@
 /* expected_bind.c - see expected_bind.h. */
 #include "agent/swarmd/volume/expected_bind.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <linux/magic.h>
@@ -20,6 +21,7 @@
 
 #define NOTE_VERSION   1
 #define NOTE_BYTES_MAX 4096
+#define REPORTED_MAX   1024
 
 struct directory {
     int64_t identity; /* 0: it is no directory */
@@ -145,4 +147,17 @@ void expected_bind_forget(struct volumes *vs, const char *source)
     CLEANUP(freep) char *path = note_path(vs, source);
     if (path != NULL)
         (void)unlink(path); /* a note that stays makes tasks wait, which loses nothing */
+}
+
+void expected_bind_report(const struct volumes *vs, VolumeReport *report)
+{
+    DIR *list = vs->expected_dir != NULL ? opendir(vs->expected_dir) : NULL;
+    if (list == NULL)
+        return;
+    report->used_binds = xcalloc(REPORTED_MAX, sizeof(char *));
+    for (const struct dirent *d;
+         report->n_used_binds < REPORTED_MAX && (d = readdir(list)) != NULL;)
+        if (d->d_name[0] == MOUNT_HANDLE_BIND)
+            report->used_binds[report->n_used_binds++] = xstrdup(d->d_name);
+    closedir(list);
 }

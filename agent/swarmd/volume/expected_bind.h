@@ -6,13 +6,14 @@
  * neither. One that is created anew while its file system stays mounted has not vanished: somebody
  * wanted that. The note of a directory that a reboot clears counts only until then.
  *
- * Both functions block, and are called without the lock. */
+ * The functions block, and are called without the lock. */
 #ifndef AGENT_VOLUME_EXPECTED_BIND_H
 #define AGENT_VOLUME_EXPECTED_BIND_H
 
 #include <stdatomic.h>
 
 #include "common/err.h"
+#include "proto/volume.pb-c.h"
 
 struct volumes;
 
@@ -22,5 +23,7 @@ int expected_bind_check(struct volumes *vs, const char *source, const atomic_boo
                         struct err *e);
 /* The directory was replaced on purpose. */
 void expected_bind_forget(struct volumes *vs, const char *source);
+/* Sets report->used_binds, by which the leader recognises a host that has joined again. */
+void expected_bind_report(const struct volumes *vs, VolumeReport *report);
 
 #endif

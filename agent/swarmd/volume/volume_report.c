@@ -2,6 +2,7 @@
 #include <dirent.h>
 
 #include "agent/swarmd/volume/expected.h"
+#include "agent/swarmd/volume/expected_bind.h"
 #include "agent/swarmd/volume/kept.h"
 #include "agent/swarmd/volume/mount/mount_options.h"
 #include "agent/swarmd/volume/volume_marks.h"
@@ -96,6 +97,7 @@ VolumeReport *volumes_report(struct volumes *vs)
     VolumeReport *report = xmalloc(sizeof(*report));
     volume_report__init(report);
     size_t n = 0;
+    expected_bind_report(vs, report);
     LOCKED(vs);
     expected_report(vs, report);
     struct volume **all = volume_set_sorted(vs, &n);

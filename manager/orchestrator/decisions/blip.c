@@ -7,8 +7,8 @@
 #include "manager/rules/node_status.h"
 #include "manager/rules/rollout.h"
 #include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_record.h"
-#include "proto/spec/task_storage.h"
 
 /* An outage of 15 s, the heartbeat period before it, and the time to reconnect after it. */
 #define BLIP_NS (18 * (int64_t)SECOND_NS)
@@ -55,7 +55,7 @@ static int64_t end_ns(const struct deciding *d, const struct task *t)
     if (t->spec != svc->spec && rollout_is_under_way(svc->o) && rollout_step(svc->o) == NULL)
         return 0; /* the update replaces it anyway */
     bool is_costly = svc->o->spec->replicas == 1 || t->mounts == TASK_STATUS__MOUNTS__STATEFUL ||
-                     task_storage(t->spec->spec) != STORAGE_NONE;
+                     task_may_have_data(d->store, t);
     if (!is_costly || follows_its_volume(d->store, t) || task_is_fenced(d->store, t))
         return 0;
     int64_t wait_ns = BLIP_NS;

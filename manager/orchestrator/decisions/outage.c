@@ -10,6 +10,7 @@
 #include "manager/rules/rollout.h"
 #include "manager/store/slot_address.h"
 #include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/host_data.h"
 #include "proto/task_state.h"
 
 #define GIVEN_UP_ERROR "lost: its node is unreachable and was given up, so its outcome is unknown"
@@ -20,9 +21,8 @@ bool outage_evicts(const struct deciding *d, const struct task *t)
     if (known->fit != NODE_KEEPS || !node_has_failed_disk(known->node))
         return false;
     const struct service *svc = store_task_service(d->store, t);
-    return t->mounts == TASK_STATUS__MOUNTS__STATELESS && task_runs_well(t) &&
-           !task_must_not_be_repeated(t) && !rollout_is_under_way(svc->o) &&
-           !slot_address_is_on(d->store, svc);
+    return task_is_stateless(d->store, t) && task_runs_well(t) && !task_must_not_be_repeated(t) &&
+           !rollout_is_under_way(svc->o) && !slot_address_is_on(d->store, svc);
 }
 
 static bool may_return(const struct deciding *d, const struct task *t)

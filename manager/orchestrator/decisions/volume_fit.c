@@ -29,8 +29,7 @@ enum node_fit volume_fit(const struct deciding *d, const struct task *t)
     enum node_fit fit = known->fit;
     if (fit >= NODE_DOWN && blip_keeps(d, t))
         return NODE_KEEPS;
-    if (fit == NODE_GONE || c == NULL || c->n_mounts == 0 ||
-        !volume_use_is_possible(store_task_service(s, t), t->spec->spec))
+    if (fit == NODE_GONE || c == NULL || c->n_mounts == 0)
         return fit;
     if (fit == NODE_DOWN && task_holds_volume(s, t))
         fit = fit_if_silent(n, t->spec->spec);

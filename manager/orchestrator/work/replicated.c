@@ -10,6 +10,7 @@
 #include "manager/orchestrator/work/cell_walk.h"
 #include "manager/rules/node_status.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_use.h"
 
 void scale_reset(struct scale *s)
@@ -125,7 +126,8 @@ static void rank_by_number(struct deciding *d, struct scale *s, const struct cel
 
 static void rank(struct deciding *d, struct scale *s, const struct service *svc)
 {
-    bool has_volumes = volume_use_is_possible(svc, svc->spec->spec);
+    bool has_volumes = volume_use_is_possible(svc, svc->spec->spec) ||
+                       !id_is_none(host_data_home(d->store, svc, svc->spec->spec, 1, NULL));
     if (!walk_slots(d, s, svc, has_volumes ? rank_by_number : rank_slot))
         return;
     s->phase = SCALE_SHRINKING;

@@ -10,6 +10,7 @@
  *      "HostUserIDs": [{"Reason", "Tasks"}],                      the first REASONS_SHOWN
  *      "SlotAddresses": [as in the service], "Misplaced": TEXT,   only where they apply
  *      "HostAccess",                                              if it has devices or privileges
+ *      "Storage": [as in host_data_text.h],                       if it has writable mounts
  *      "Balance": {"By", "Warning"},                              if it is sticky
  *      "NodesInAll", "Takers", "Refused": [{"Filter", "Nodes"}],
  *      "Nodes": [{"ID", "Hostname", "Tasks", "AllTasks", "FreeNanoCPUs", "FreeMemoryBytes",
@@ -21,6 +22,7 @@
  * Of the remedies the smallest is first. */
 #include "manager/scheduler/api/explain.h"
 
+#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "manager/api/encode/encode.h"
@@ -35,6 +37,7 @@
 #include "manager/schedule/state/schedule.h"
 #include "manager/store/job.h"
 #include "manager/store/objects/shared.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "proto/spec/userns.h"
 #include "proto/task_state.h"
 
@@ -284,6 +287,16 @@ static void add_service(struct answer *a, const struct service *svc)
     add_pair(&a->w, "By", STICKY_ON, "Warning", warning != NULL ? warning : "");
 }
 
+static void add_storage(struct answer *a, const struct explain_question *asked)
+{
+    CLEANUP(json_decrefp)
+    json_t *rows = host_data_describe(a->store, asked->svc->o->spec,
+                                      asked->task != NULL ? asked->task->slot : 0);
+    CLEANUP(freep) char *text = json_text(rows);
+    if (json_array_size(rows) > 0)
+        jw_key_raw(&a->w, "Storage", text);
+}
+
 void services_explain(struct request *q)
 {
     const struct api *api = q->api;
@@ -313,6 +326,7 @@ void services_explain(struct request *q)
         jobs_write(&a.w, asked.svc, loop_wall_ns(api->loop));
     }
     add_host_ids(&a.w, api->store, &asked);
+    add_storage(&a, &asked);
     encode_slot_addresses(&a.w, api->store, asked.svc);
     CLEANUP(freep) char *misplaced = NULL;
     if (affinity_count_misplaced(api->store, asked.svc, asked.svc->o->spec, &misplaced) > 0)

@@ -11,6 +11,7 @@
 #include "manager/api/request/scoped.h"
 #include "manager/api/request/scoped_names.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_loss.h"
 #include "manager/volumes/state/volume_restore.h"
@@ -326,6 +327,10 @@ static void add_mount(struct json_writer *w, const struct store *s, const struct
             jw_key_uint(w, "Slot", task_slot_shown(t));
         jw_opt_string(w, "Source", m->source);
         jw_key_string(w, "Handle", m->handle);
+        const ContainerSpec *c = t->spec->spec->container;
+        for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+            if (strcmp(c->mounts[i]->target, m->target) == 0)
+                jw_key_string(w, "Storage", host_data_storage_name(task_mount_storage(s, t, i)));
     }
     jw_end(w, '}');
 }

@@ -8,6 +8,7 @@
 #include "manager/rules/host_fault.h"
 #include "manager/rules/node_status.h"
 #include "manager/store/objects/change_object.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/message.h"
@@ -41,31 +42,14 @@ static bool is_replica_with_storage(const struct task *t)
            task_storage(t->spec->spec) != STORAGE_NONE;
 }
 
-static bool depends_on_slot(const Mount *m)
-{
-    static const char slot[] = ".Task.Slot";
-    for (size_t i = 0; i < m->n_driver_options; i++)
-        if (strstr(m->driver_options[i]->value, slot) != NULL)
-            return true;
-    return strstr(m->source, slot) != NULL || strstr(m->subpath, slot) != NULL;
-}
-
 bool task_is_sole_writer(const struct store *s, const struct task *t)
 {
     if (!is_replica_with_storage(t))
         return false;
-    const ContainerSpec *c = t->spec->spec->container;
-    bool is_alone = store_task_service(s, t)->o->spec->replicas <= 1;
-    for (size_t i = 0; i < c->n_mounts; i++)
-        if (mount_storage(c->mounts[i]) == STORAGE_SHARED &&
-            (is_alone || depends_on_slot(c->mounts[i])))
-            return true;
-    /* A volume that looks local in the spec may have been created on the node as an NFS mount. */
-    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
-    for (size_t i = 0; i < uses.n; i++) {
-        const VolumeCopy *copy = volume_copy_on(volume_record(s, uses.v[i].name), t->node_id);
-        if (uses.v[i].is_written && !uses.v[i].is_shared && copy != NULL &&
-            copy->state == VOLUME_COPY__STATE__MOUNT)
+    for (size_t i = 0; i < t->spec->spec->container->n_mounts; i++) {
+        CLEANUP(host_mount_done)
+        struct host_mount m = host_mount_of(s, store_task_service(s, t), t->spec->spec, t->slot, i);
+        if (host_mount_needs_fence(&m, t->node_id))
             return true;
     }
     return false;

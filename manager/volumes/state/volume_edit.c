@@ -26,7 +26,8 @@ static void commit_one(const struct volume_edits *e, struct volume_edit *edit, C
         change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, old->id, old->o->version);
     if (edit->draft == NULL)
         return;
-    if (edit->draft->n_copies == 0 && edit->draft->n_claims == 0 && edit->draft->n_losses == 0) {
+    if (edit->draft->n_copies == 0 && edit->draft->n_claims == 0 && edit->draft->n_losses == 0 &&
+        edit->draft->n_sites == 0) {
         if (old != NULL)
             change_remove_resource(c, old->id);
         return;

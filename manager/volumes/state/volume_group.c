@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/rules/constraint.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_pause.h"
 
 static void add_member(struct volume_group *g, const char *name, struct id source)
@@ -26,6 +27,8 @@ static void add_user(struct volume_group *g, const struct service *svc, uint64_t
             id_equal(volume_home(g->edits->store, r, svc, slot, use->name), source))
             add_member(g, use->name, source);
     }
+    if (id_equal(host_data_home(g->edits->store, svc, svc->spec->spec, slot, NULL), source))
+        g->held = svc;
     for (size_t i = 0; i < g->n_users; i++)
         if (g->users[i] == svc)
             return;
@@ -98,6 +101,10 @@ char *volume_group_source_refusal(const struct volume_group *g, struct id replac
     const struct store *s = g->edits->store;
     if (!store_has_level(s, STORE_LEVEL_VOLUMES))
         return xstrdup("volumes can move only after all managers are upgraded");
+    if (g->held != NULL)
+        return xasprintf("service %s uses it, and also has data in a directory of that host: see "
+                         "`swarm service explain %s`",
+                         g->held->o->spec->name, g->held->o->spec->name);
     for (size_t i = 0; i < g->n_members; i++) {
         const struct volume_member *m = &g->members[i];
         const VolumeRecord *r = volume_edits_read(g->edits, m->name);

@@ -21,6 +21,7 @@ struct volume_group {
     size_t n_members;
     const struct service **users;
     size_t n_users;
+    const struct service *held; /* a user that a host directory keeps on the source; NULL: none */
 };
 
 /* The group begins with its first four members set, and the rest 0. */

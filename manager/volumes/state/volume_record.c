@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/volumes/state/host_data.h"
 
 const VolumeRecord *volume_record(const struct store *s, const char *name)
 {
@@ -16,6 +17,14 @@ const struct resource *volume_next_record(const struct store *s, const struct re
     while (r != NULL && r->o->kind != RESOURCE__KIND__VOLUME)
         r = store_next_resource(s, r);
     return r;
+}
+
+bool volume_records_have_data(const struct store *s)
+{
+    for (const struct resource *r = NULL; (r = volume_next_record(s, r)) != NULL;)
+        if (r->o->volume->n_sites == 0 || r->o->volume->n_copies + r->o->volume->n_mount_claims > 0)
+            return true;
+    return false;
 }
 
 VolumeCopy *volume_copy_on(const VolumeRecord *r, struct id node)
@@ -183,13 +192,16 @@ const char *volume_node_name(const struct store *s, const VolumeRecord *r, struc
     const VolumeCopy *copy = volume_copy_on(r, node);
     if (n != NULL && n->o->description != NULL)
         return n->o->description->hostname;
+    const MountSite *site = host_site_on(r, node);
+    if (site != NULL)
+        return site->hostname;
     return copy != NULL && copy->hostname[0] != '\0' ? copy->hostname : "(unknown)";
 }
 
 bool task_holds_volume(const struct store *s, const struct task *t)
 {
     CLEANUP(freep) char *name = task_held_volume(s, t);
-    return name != NULL;
+    return name != NULL || task_holds_host_data(s, t);
 }
 
 char *task_held_volume(const struct store *s, const struct task *t)

@@ -16,6 +16,8 @@
 const VolumeRecord *volume_record(const struct store *s, const char *name);
 /* The resources of kind VOLUME; `after` NULL: the first. */
 const struct resource *volume_next_record(const struct store *s, const struct resource *after);
+/* Is any of them about a volume, or about a host directory that holds a slot? */
+bool volume_records_have_data(const struct store *s);
 
 /* Like strchr(), these return a pointer that is as writable as the record is. NULL: none. */
 VolumeCopy *volume_copy_on(const VolumeRecord *r, struct id node);
@@ -61,10 +63,10 @@ const char *volume_node_name(const struct store *s, const VolumeRecord *r, struc
 
 /* ---- about a task that has a node */
 
-/* Is its slot bound to that node by a local volume? Such a task is not replaced elsewhere when the
- * node is lost or shuts down: a successor would wait for the same node. */
+/* Is its slot bound to that node by a local volume or a host directory? Such a task is not replaced
+ * elsewhere when the node is lost or shuts down: a successor would wait for the same node. */
 bool task_holds_volume(const struct store *s, const struct task *t);
-/* The name of the first such volume, for the caller to free; NULL: it holds none. */
+/* The name of the first such local volume, for the caller to free; NULL: it holds none. */
 char *task_held_volume(const struct store *s, const struct task *t);
 /* Must it stop, because a volume of it is in the last steps of a move, was abandoned, or is to be
  * replaced by a standby? */

@@ -4,12 +4,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/linux/stored_path.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
 #include "manager/store/job.h"
 #include "manager/store/member.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/mount_handle.h"
 #include "proto/spec/pairs.h"
 #include "proto/spec/task_template.h"
 
@@ -34,11 +36,16 @@ static bool is_named_and_local(const Mount *m)
 bool volume_use_is_possible(const struct service *svc, const TaskSpec *spec)
 {
     const ContainerSpec *c = spec->container;
-    bool has_one = false, pins = true;
+    bool has_one = false;
     for (size_t i = 0; c != NULL && i < c->n_mounts && !has_one; i++)
         has_one = is_named_and_local(c->mounts[i]);
-    if (!has_one || spec_is_global(svc->o->spec) || spec->attachment != NULL)
-        return false;
+    return has_one && !spec_is_global(svc->o->spec) && spec->attachment == NULL &&
+           volume_is_pinned(svc);
+}
+
+bool volume_is_pinned(const struct service *svc)
+{
+    bool pins = true;
     const char *label = label_of(svc, VOLUME_PIN_LABEL);
     return label == NULL || units_parse_bool(label, &pins, NULL) < 0 || pins;
 }
@@ -84,6 +91,27 @@ static char *fill_name(const struct service *svc, const char *text, uint64_t slo
     return buf_steal_str(&out);
 }
 
+char *volume_source_name(const struct service *svc, const Mount *m, uint64_t slot_shown)
+{
+    CLEANUP(freep) char *name = fill_name(svc, m->source, slot_shown, "a");
+    CLEANUP(freep) char *of_next_task = fill_name(svc, m->source, slot_shown, "b");
+    if (name == NULL || name[0] == '\0' || of_next_task == NULL || strcmp(name, of_next_task) != 0)
+        return NULL;
+    name[stored_path_length(name)] = '\0';
+    if (strlen(name) <= NAME_BYTES_MAX)
+        return STEAL(name);
+    return m->type == MOUNT__TYPE__BIND ? mount_handle(&(Mount){.type = m->type, .source = name})
+                                        : NULL;
+}
+
+char *volume_name_for_shell(const char *name)
+{
+    struct buf word = {0};
+    for (const char *p = name; *p != '\0'; p++)
+        buf_addf(&word, "%s%c", strchr(" \t!\"#$&'()*;<>?[\\]`|~", *p) != NULL ? "\\" : "", *p);
+    return buf_steal_str(&word);
+}
+
 static struct volume_use *find_use(const struct volume_uses *uses, const char *name)
 {
     for (size_t i = 0; i < uses->n; i++)
@@ -96,12 +124,9 @@ static struct volume_use *find_use(const struct volume_uses *uses, const char *n
 static void add_use(struct volume_uses *uses, const struct service *svc, const Mount *m,
                     uint64_t slot_shown)
 {
-    const char *text = m->source;
-    CLEANUP(freep) char *name = fill_name(svc, text, slot_shown, "a");
-    CLEANUP(freep) char *of_next_task = fill_name(svc, text, slot_shown, "b");
-    CLEANUP(freep) char *of_next_slot = fill_name(svc, text, slot_shown + 1, "a");
-    if (name == NULL || name[0] == '\0' || strlen(name) > NAME_BYTES_MAX || of_next_task == NULL ||
-        strcmp(name, of_next_task) != 0)
+    CLEANUP(freep) char *name = volume_source_name(svc, m, slot_shown);
+    CLEANUP(freep) char *of_next_slot = fill_name(svc, m->source, slot_shown + 1, "a");
+    if (name == NULL)
         return;
     struct volume_use *known = find_use(uses, name);
     if (known != NULL) {

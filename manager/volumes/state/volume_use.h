@@ -37,6 +37,15 @@ struct volume_uses {
 /* May tasks of this spec of the service have such volumes? Cheap: it fills in no template. */
 bool volume_use_is_possible(const struct service *svc, const TaskSpec *spec);
 
+/* Do its slots stay with their data, as they do without the label? */
+bool volume_is_pinned(const struct service *svc);
+
+/* The name of the record for the mount's source, a volume or a path; the caller's to free. NULL:
+ * the next task would get another source. */
+char *volume_source_name(const struct service *svc, const Mount *m, uint64_t slot_shown);
+/* Such a name as one word of a command; the caller's to free. */
+char *volume_name_for_shell(const char *name);
+
 /* The volumes of a task of `spec` in `slot`, as the store counts slots. */
 struct volume_uses volume_uses_of_slot(const struct service *svc, const TaskSpec *spec,
                                        uint64_t slot);

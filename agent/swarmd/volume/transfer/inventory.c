@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "agent/swarmd/volume/transfer/context.h"
+#include "agent/swarmd/volume/transfer/mount_observer.h"
 #include "agent/swarmd/volume/transfer/standby.h"
 #include "agent/swarmd/volume/volume_move.h"
 #include "common/map.h"
@@ -40,6 +41,7 @@ struct inventory {
     struct transfer_context *context;
     void (*reported)(void *arg);
     void *arg;
+    struct mount_observer *observer;
     uv_async_t changed;
     struct timer list_timer, measure_timer, recheck_timer;
     bool is_active, is_listing, is_measuring;
@@ -74,6 +76,10 @@ static void send_report(struct inventory *inv)
     report.n_vanished = all->n_vanished;
     report.mounts = all->mounts;
     report.n_mounts = all->n_mounts;
+    report.observed = all->observed;
+    report.n_observed = all->n_observed;
+    report.used_binds = all->used_binds;
+    report.n_used_binds = all->n_used_binds;
     size_t bytes = volume_report__get_packed_size(&report);
     for (int wants_used = 1; wants_used >= 0; wants_used--) {
         for (size_t i = 0; i < all->n_volumes; i++) {
@@ -287,6 +293,8 @@ static void on_listed(void *arg)
     inv->is_listing = false;
     volume_report__free_unpacked(inv->report, NULL);
     inv->report = STEAL(inv->listed);
+    mount_observer_sync(inv->observer, inv->report);
+    mount_observer_describe(inv->observer, inv->report);
     if (!inv->is_active)
         return;
     add_users(inv);
@@ -354,12 +362,21 @@ static void on_changed(uv_async_t *handle)
     (void)inventory_refresh(CONTAINER_OF(handle, struct inventory, changed), NULL);
 }
 
+/* Restarts without a leader read the report too, so it is updated without a session. */
+static void on_observed(void *arg)
+{
+    struct inventory *inv = arg;
+    mount_observer_describe(inv->observer, inv->report);
+    (void)inventory_refresh(inv, NULL);
+}
+
 struct inventory *inventory_new(struct transfer_context *c, void (*reported)(void *arg), void *arg)
 {
     struct inventory *inv = xcalloc(1, sizeof(*inv));
     inv->context = c;
     inv->reported = reported;
     inv->arg = arg;
+    inv->observer = mount_observer_new(c, on_observed, inv);
     map_init(&inv->sizes, 0);
     timer_init(&inv->list_timer, c->opt.loop, on_list_timer);
     timer_init(&inv->measure_timer, c->opt.loop, on_measure_timer);
@@ -379,6 +396,7 @@ static void on_handle_closed(uv_handle_t *handle)
 void inventory_stop(struct inventory *inv)
 {
     inv->is_active = false;
+    mount_observer_stop(inv->observer);
     timer_stop(&inv->list_timer);
     timer_stop(&inv->measure_timer);
     timer_stop(&inv->recheck_timer);
@@ -390,6 +408,7 @@ void inventory_free(struct inventory *inv)
 {
     volume_report__free_unpacked(inv->report, NULL);
     map_done(&inv->sizes, free);
+    mount_observer_free(inv->observer);
     buf_done(&inv->sent);
     free(inv);
 }

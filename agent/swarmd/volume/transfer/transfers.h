@@ -30,7 +30,20 @@ struct volumes;
 typedef void (*volume_user_cb)(void *arg, const char *volume, const char *container);
 typedef void (*mount_cb)(void *arg, const NodeMount *m, pid_t pid); /* 0: it does not run */
 
+/* A mount in which a task's container, running or ended, may have stored something. */
+struct task_mount {
+    struct id task;
+    uint32_t index;
+    const char *volume;          /* NULL: a bind mount */
+    const char *source, *target; /* on the host, and in the container */
+    const char *container_dir;
+    pid_t pid; /* 0: it has ended */
+    int64_t started_ns, ended_ns;
+};
+typedef void (*task_mount_cb)(void *arg, const struct task_mount *m);
+
 struct transfers_ops {
+    void (*each_task_mount)(void *arg, task_mount_cb each, void *each_arg); /* may be NULL */
     /* The mount_handle() of each mount of every container that runs, or is about to. */
     void (*each_user)(void *arg, volume_user_cb each, void *each_arg);
     /* Every writable mount with a handle, of every container. */

@@ -9,7 +9,9 @@
 #include "agent/swarmd/volume/transfer/transfers.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "proto/spec/mount_handle.h"
+#include "proto/spec/task_storage.h"
 
 struct user_visit {
     volume_user_cb each;
@@ -64,6 +66,44 @@ static void each_mount(void *arg, mount_cb each, void *each_arg)
     containers_each(g->runner, visit_mounts, &(struct mount_visit){each, each_arg});
 }
 
+struct task_mount_visit {
+    task_mount_cb each;
+    void *arg;
+};
+
+static void visit_task_mounts(void *arg, const struct container_view *v)
+{
+    const struct task_mount_visit *visit = arg;
+    bool runs = v->state == CONTAINER_RUNNING;
+    /* The shim takes the time when the program already runs. */
+    int64_t started_ns = v->started_ns - SECOND_NS;
+    struct task_mount t = {.container_dir = v->data_dir,
+                           .pid = runs ? v->pid : 0,
+                           .started_ns = started_ns > v->created_ns ? started_ns : v->created_ns,
+                           .ended_ns = runs ? 0 : v->finished_ns};
+    if (v->standalone != NULL || v->data_dir == NULL || v->started_ns == 0 ||
+        (!runs && v->state != CONTAINER_EXITED) || !id_parse(v->task_id, &t.task))
+        return;
+    for (; t.index < v->n_mounts; t.index++) {
+        const Mount *m = v->mounts[t.index];
+        if (mount_storage(m) == STORAGE_NONE)
+            continue;
+        CLEANUP(freep)
+        char *source = xasprintf("%s%s%s", v->mount_sources[t.index],
+                                 m->subpath[0] != '\0' ? "/" : "", m->subpath);
+        t.volume = m->type == MOUNT__TYPE__VOLUME ? m->source : NULL;
+        t.source = source;
+        t.target = m->target;
+        visit->each(visit->arg, &t);
+    }
+}
+
+static void each_task_mount(void *arg, task_mount_cb each, void *each_arg)
+{
+    struct agent *g = arg;
+    containers_each(g->runner, visit_task_mounts, &(struct task_mount_visit){each, each_arg});
+}
+
 static void on_image_request(void *arg, struct channel *c, struct id from, const TransferRequest *q)
 {
     const struct agent *g = arg;
@@ -81,6 +121,7 @@ void agent_open_transfers(struct agent *g)
 {
     static const struct transfers_ops ops = {.each_user = each_user,
                                              .each_mount = each_mount,
+                                             .each_task_mount = each_task_mount,
                                              .note = agent_note,
                                              .call = agent_call_for_container,
                                              .on_image_request = on_image_request,
@@ -113,7 +154,7 @@ void agent_transfers_on_container(struct agent *g, const struct container_view *
     bool has_volume = false;
     for (size_t i = 0; i < v->n_mounts; i++) {
         CLEANUP(freep) char *handle = mount_handle(v->mounts[i]);
-        has_volume = has_volume || handle != NULL;
+        has_volume = has_volume || handle != NULL || mount_storage(v->mounts[i]) != STORAGE_NONE;
     }
     if (has_volume && strncmp(action, "exec_", strlen("exec_")) != 0 && g->transfers != NULL)
         transfers_on_users(g->transfers);

@@ -1,0 +1,231 @@
+/* host_data.c - see host_data.h. */
+#include "manager/volumes/state/host_data.h"
+
+#include <assert.h>
+
+#include "common/mem.h"
+#include "manager/store/job.h"
+#include "manager/store/member.h"
+#include "manager/volumes/state/volume_group.h"
+
+static size_t count_mounts(const TaskSpec *spec)
+{
+    return spec->container != NULL ? spec->container->n_mounts : 0;
+}
+
+struct host_mount host_mount_of(const struct store *s, const struct service *svc,
+                                const TaskSpec *spec, uint64_t slot, size_t index)
+{
+    assert(index < count_mounts(spec));
+    struct host_mount m = {.svc = svc, .slot = slot, .mount = spec->container->mounts[index]};
+    if (mount_storage(m.mount) != STORAGE_NONE)
+        m.name = volume_source_name(svc, m.mount, spec->job != NULL && slot > 0 ? slot - 1 : slot);
+    m.record = m.name != NULL ? volume_record(s, m.name) : NULL;
+    return m;
+}
+
+static struct host_mount mount_of_task(const struct store *s, const struct task *t, size_t index)
+{
+    return host_mount_of(s, store_task_service(s, t), t->spec->spec, t->slot, index);
+}
+
+void host_mount_done(struct host_mount *m)
+{
+    free(STEAL(m->name));
+}
+
+/* A volume without options in the spec may have been created on the node as a mount. */
+static bool is_plain_volume(const struct host_mount *m, struct id node)
+{
+    if (mount_storage(m->mount) != STORAGE_LOCAL)
+        return false;
+    const VolumeCopy *copy = volume_copy_on(m->record, node);
+    return copy == NULL || copy->state != VOLUME_COPY__STATE__MOUNT;
+}
+
+MountSite__Kind host_mount_seen(const struct host_mount *m, struct id node)
+{
+    if (is_plain_volume(m, node))
+        return MOUNT_SITE__KIND__UNKNOWN;
+    const MountSite *site = host_site_on(m->record, node);
+    if (site != NULL)
+        return site->kind;
+    /* The node has said that the volume is a mount, but not of what. */
+    return mount_storage(m->mount) == STORAGE_LOCAL && m->mount->n_driver_options == 0
+               ? MOUNT_SITE__KIND__NETWORK
+               : MOUNT_SITE__KIND__UNKNOWN;
+}
+
+enum task_storage host_mount_storage(const struct host_mount *m, struct id node)
+{
+    return mount_storage_observed(m->mount, host_mount_seen(m, node));
+}
+
+bool host_mount_is_exclusive(const struct host_mount *m)
+{
+    static const char slot[] = ".Task.Slot";
+    if (m->svc->o->spec->mode != SERVICE_SPEC__MODE__REPLICATED)
+        return false;
+    for (size_t i = 0; i < m->mount->n_driver_options; i++)
+        if (strstr(m->mount->driver_options[i]->value, slot) != NULL)
+            return true;
+    return m->svc->o->spec->replicas <= 1 || strstr(m->mount->source, slot) != NULL ||
+           strstr(m->mount->subpath, slot) != NULL;
+}
+
+bool host_mount_may_hold(const struct host_mount *m)
+{
+    const ServiceSpec *spec = m->svc->o->spec;
+    return m->name != NULL && spec->mode == SERVICE_SPEC__MODE__REPLICATED &&
+           volume_is_pinned(m->svc) && (host_mount_is_exclusive(m) || spec_has_members(spec));
+}
+
+bool host_mount_needs_fence(const struct host_mount *m, struct id node)
+{
+    if (mount_storage(m->mount) == STORAGE_NONE || !host_mount_is_exclusive(m))
+        return false;
+    enum task_storage storage = host_mount_storage(m, node);
+    if (storage == STORAGE_SHARED)
+        return true;
+    /* Without a local volume, the failover label can only be about this mount. Its owner may
+     * replicate the directory in a way that no node sees, so a failover waits for a fence. */
+    if (!volume_failover_is_set(m->svc) || is_plain_volume(m, node) ||
+        volume_use_is_possible(m->svc, m->svc->o->spec->task))
+        return false;
+    return volume_failover_ns(m->svc) != VOLUME_FAILOVER_NEVER || storage == STORAGE_NONE ||
+           !host_mount_may_hold(m);
+}
+
+/* The slot's newest task that has had a container; NULL: none. A planned service has no tasks. */
+static const struct task *last_to_run(const struct store *s, const struct host_mount *m)
+{
+    const struct service *svc = store_service_named(s, m->svc->o->spec->name);
+    const struct task *last = NULL;
+    for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, m->slot) : NULL; t != NULL;
+         t = store_next_of_slot(s, t))
+        last = task_has_run(t) ? t : last;
+    return last;
+}
+
+/* A claim of another service that the slot could share. Constraints that exclude its node mean
+ * another directory with the same path. */
+static const MountClaim *claim_of_other(const struct store *s, const struct host_mount *m,
+                                        bool must_be_removed)
+{
+    const ServiceSpec *spec = m->svc->o->spec;
+    for (size_t i = 0; m->record != NULL && i < m->record->n_mount_claims; i++) {
+        const MountClaim *claim = m->record->mount_claims[i];
+        const struct node *n = store_node(s, field_id(claim->node_id));
+        if (!claim->is_released && n != NULL && volume_node_suits(n, spec->task) &&
+            (claim->slot == m->slot || volume_tasks_at_once(spec) <= 1) &&
+            (!must_be_removed || store_service_named(s, claim->service) == NULL))
+            return claim;
+    }
+    return NULL;
+}
+
+const MountClaim *host_mount_holder(const struct store *s, const struct host_mount *m)
+{
+    if (m->record == NULL || m->record->n_mount_claims == 0 || !host_mount_may_hold(m))
+        return NULL;
+    const MountClaim *claim = host_claim_of(m->record, m->svc->o->spec->name, m->slot);
+    if (claim == NULL && last_to_run(s, m) == NULL)
+        claim = claim_of_other(s, m, /* must_be_removed */ true);
+    return claim != NULL && !claim->is_released && !is_plain_volume(m, field_id(claim->node_id))
+               ? claim
+               : NULL;
+}
+
+MountSite *host_site_on(const VolumeRecord *r, struct id node)
+{
+    for (size_t i = 0; r != NULL && i < r->n_sites; i++)
+        if (id_equal(field_id(r->sites[i]->node_id), node))
+            return r->sites[i];
+    return NULL;
+}
+
+MountClaim *host_claim_of(const VolumeRecord *r, const char *service, uint64_t slot)
+{
+    for (size_t i = 0; r != NULL && i < r->n_mount_claims; i++)
+        if (r->mount_claims[i]->slot == slot && strcmp(r->mount_claims[i]->service, service) == 0)
+            return r->mount_claims[i];
+    return NULL;
+}
+
+struct id host_data_home(const struct store *s, const struct service *svc, const TaskSpec *spec,
+                         uint64_t slot, char **ret_name)
+{
+    if (ret_name != NULL)
+        *ret_name = NULL;
+    for (size_t i = 0; i < count_mounts(spec); i++) {
+        CLEANUP(host_mount_done) struct host_mount m = host_mount_of(s, svc, spec, slot, i);
+        const MountClaim *claim = host_mount_holder(s, &m);
+        if (claim != NULL && ret_name != NULL)
+            *ret_name = STEAL(m.name);
+        if (claim != NULL)
+            return field_id(claim->node_id);
+    }
+    return (struct id){0};
+}
+
+struct id host_data_home_of(const struct store *s, const struct task *t, char **ret_name)
+{
+    const struct service *svc = count_mounts(t->spec->spec) > 0 ? store_task_service(s, t) : NULL;
+    return host_data_home(s, svc, t->spec->spec, t->slot, ret_name);
+}
+
+bool task_holds_host_data(const struct store *s, const struct task *t)
+{
+    return !id_is_none(t->node_id) && id_equal(host_data_home_of(s, t, NULL), t->node_id);
+}
+
+/* A slot that could be held prefers its last node: the report of its first write may be on its
+ * way, or files that it only reads may be nowhere else. */
+static struct id preference_by(const struct store *s, const struct host_mount *m)
+{
+    const MountClaim *claim = host_claim_of(m->record, m->svc->o->spec->name, m->slot);
+    const struct task *last = claim == NULL && host_mount_may_hold(m) ? last_to_run(s, m) : NULL;
+    if (last != NULL) {
+        MountSite__Kind seen = host_mount_seen(m, last->node_id);
+        return seen == MOUNT_SITE__KIND__NETWORK || seen == MOUNT_SITE__KIND__SPECIAL
+                   ? (struct id){0}
+                   : last->node_id;
+    }
+    if (claim == NULL)
+        claim = claim_of_other(s, m, /* must_be_removed */ false);
+    bool has_given_up = claim != NULL && claim->is_released;
+    return claim != NULL && !has_given_up ? field_id(claim->node_id) : (struct id){0};
+}
+
+struct id host_data_preference(const struct store *s, const struct task *t)
+{
+    struct id node = {0};
+    for (size_t i = 0; i < count_mounts(t->spec->spec) && id_is_none(node); i++) {
+        if (mount_storage(t->spec->spec->container->mounts[i]) != STORAGE_SHARED)
+            continue;
+        CLEANUP(host_mount_done) struct host_mount m = mount_of_task(s, t, i);
+        if (m.name != NULL && volume_is_pinned(m.svc))
+            node = preference_by(s, &m);
+    }
+    return node;
+}
+
+enum task_storage task_mount_storage(const struct store *s, const struct task *t, size_t index)
+{
+    CLEANUP(host_mount_done) struct host_mount m = mount_of_task(s, t, index);
+    return host_mount_storage(&m, t->node_id);
+}
+
+bool task_may_have_data(const struct store *s, const struct task *t)
+{
+    for (size_t i = 0; i < count_mounts(t->spec->spec); i++)
+        if (task_mount_storage(s, t, i) != STORAGE_NONE)
+            return true;
+    return false;
+}
+
+bool task_is_stateless(const struct store *s, const struct task *t)
+{
+    return t->mounts == TASK_STATUS__MOUNTS__STATELESS ||
+           (t->mounts == TASK_STATUS__MOUNTS__BINDS && !task_may_have_data(s, t));
+}

@@ -1,0 +1,76 @@
+/* host_data_edit.c - see host_data_edit.h. */
+#include "manager/volumes/state/host_data_edit.h"
+
+#include <assert.h>
+
+#include "common/mem.h"
+
+void host_edit_site(struct volume_edits *e, const char *name, struct id node, MountSite__Kind kind)
+{
+    assert(store_has_level(e->store, STORE_LEVEL_OBSERVED));
+    MountSite *site = host_site_on(volume_edits_read(e, name), node);
+    if (site != NULL && site->kind == kind)
+        return;
+    VolumeRecord *r = volume_edits_write(e, name);
+    site = host_site_on(r, node);
+    if (site == NULL) {
+        site = xmalloc(sizeof(*site));
+        mount_site__init(site);
+        field_set_id(&site->node_id, node);
+        field_set(&site->hostname, volume_node_name(e->store, NULL, node));
+        r->sites = xreallocarray(r->sites, r->n_sites + 1, sizeof(MountSite *));
+        r->sites[r->n_sites++] = site;
+    }
+    site->kind = kind;
+}
+
+void host_edit_remove_site(struct volume_edits *e, const char *name, struct id node)
+{
+    VolumeRecord *r = volume_edits_write(e, name);
+    MountSite *site = host_site_on(r, node);
+    for (size_t i = r->n_sites; i-- > 0;)
+        if (r->sites[i] == site)
+            r->sites[i] = r->sites[--r->n_sites];
+    object_free(site);
+}
+
+void host_edit_claim(struct volume_edits *e, const char *name, const char *service, uint64_t slot,
+                     struct id node)
+{
+    host_edit_site(e, name, node, MOUNT_SITE__KIND__CHANGED);
+    VolumeRecord *r = volume_edits_write(e, name);
+    MountClaim *claim = xmalloc(sizeof(*claim));
+    mount_claim__init(claim);
+    field_set(&claim->service, service);
+    claim->slot = slot;
+    field_set_id(&claim->node_id, node);
+    host_edit_remove_claim(e, name, claim);
+    for (size_t i = r->n_mount_claims; i-- > 0;) {
+        const MountClaim *old = r->mount_claims[i];
+        if (old->slot == slot && id_equal(field_id(old->node_id), node) &&
+            store_service_named(e->store, old->service) == NULL)
+            host_edit_remove_claim(e, name, old);
+    }
+    r->mount_claims = xreallocarray(r->mount_claims, r->n_mount_claims + 1, sizeof(MountClaim *));
+    r->mount_claims[r->n_mount_claims++] = claim;
+}
+
+void host_edit_remove_claim(struct volume_edits *e, const char *name, const MountClaim *claim)
+{
+    VolumeRecord *r = volume_edits_write(e, name);
+    MountClaim *own = host_claim_of(r, claim->service, claim->slot);
+    for (size_t i = r->n_mount_claims; i-- > 0;)
+        if (r->mount_claims[i] == own)
+            r->mount_claims[i] = r->mount_claims[--r->n_mount_claims];
+    object_free(own);
+}
+
+void host_edit_release(struct volume_edits *e, const char *name, const MountClaim *claim,
+                       const char *reason)
+{
+    MountClaim *own = host_claim_of(volume_edits_write(e, name), claim->service, claim->slot);
+    if (own == NULL || own->is_released)
+        return;
+    own->is_released = true;
+    volume_edit_event(e, name, "release", field_id(own->node_id), (struct id){0}, reason);
+}

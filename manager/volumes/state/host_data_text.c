@@ -1,0 +1,161 @@
+/* host_data_text.c - see host_data_text.h. */
+#include "manager/volumes/state/host_data_text.h"
+
+#include "common/mem.h"
+#include "common/text/units.h"
+#include "manager/store/job.h"
+#include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/volume_group.h"
+#include "manager/volumes/state/volume_wait.h"
+#include "proto/message.h"
+#include "proto/spec/mount.h"
+
+/* ---- waiting */
+
+static bool accepts(const struct node *n, const TaskSpec *spec)
+{
+    return !volume_node_is_lost(n) && n->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN &&
+           volume_node_suits(n, spec);
+}
+
+static bool any_node_accepts(const struct store *s, const TaskSpec *spec)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (accepts(n, spec))
+            return true;
+    return false;
+}
+
+char *host_data_wait_text(const struct store *s, const struct task *t)
+{
+    CLEANUP(freep) char *name = NULL;
+    struct id home = host_data_home_of(s, t, &name);
+    const struct node *n = name != NULL ? store_node(s, home) : NULL;
+    if (name == NULL || accepts(n, t->spec->spec))
+        return NULL;
+    const char *host = volume_node_name(s, volume_record(s, name), home);
+    CLEANUP(freep) char *word = volume_name_for_shell(name);
+    if (volume_node_is_lost(n))
+        return xasprintf("waiting for node %s, which has the data in %s on its own disk and %s; to "
+                         "start elsewhere without it, run: swarm volume release %s (or add --to "
+                         "NODE, if that node has a copy)",
+                         host, name, n == NULL || n->o->left ? "has left the swarm" : "is down",
+                         word);
+    /* With the first wording, the old task runs on. If no node could take it even with its data,
+     * the drain or the constraint is meant to stop it. */
+    return xasprintf(
+        "%s %s: it is a directory on the disk of node %s, which %s); to move it, scale "
+        "the service to 0, copy it, and run: swarm volume release --to NODE %s",
+        any_node_accepts(s, t->spec->spec) ? VOLUME_WAIT_CANNOT_MOVE
+                                           : "no suitable node (its data is in",
+        name, host, volume_node_suits(n, t->spec->spec) ? "is drained" : "the constraints exclude",
+        word);
+}
+
+/* ---- describing */
+
+const char *host_data_storage_name(enum task_storage storage)
+{
+    static const char *const kinds[] = {
+        [STORAGE_NONE] = "none", [STORAGE_LOCAL] = "local", [STORAGE_SHARED] = "shared"};
+    return kinds[storage];
+}
+
+/* The newest task of the slot (0: of the first that has one) with a node; NULL: none. */
+static const struct task *placed_task(const struct store *s, const char *service, uint64_t slot)
+{
+    const struct service *svc = store_service_named(s, service);
+    const struct task *found = NULL;
+    const struct task *first = svc != NULL ? store_service_tasks_from(s, svc, slot) : NULL;
+    for (const struct task *t = first; t != NULL; t = store_next_of_slot(s, t))
+        if (!id_is_none(t->node_id) && (found == NULL || t->desired == TASK_STATE__RUNNING ||
+                                        found->desired > TASK_STATE__COMPLETE))
+            found = t;
+    return found;
+}
+
+static void add_wait(struct buf *out, const struct host_mount *m)
+{
+    int64_t limit_ns = volume_failover_ns(m->svc);
+    bool has_standby =
+        mount_storage(m->mount) == STORAGE_LOCAL && volume_standby_wish(m->svc).interval_s > 0;
+    if (!volume_failover_is_set(m->svc) || limit_ns == VOLUME_FAILOVER_NEVER) {
+        buf_adds(out, "the task waits for it");
+        return;
+    }
+    CLEANUP(freep) char *limit = units_duration_text(limit_ns);
+    buf_addf(out, "the task goes on after %s, %s", limit,
+             has_standby ? "from its standby" : "without this data");
+}
+
+static void add_consequence(struct buf *out, const struct store *s, const struct host_mount *m,
+                            const struct task *t, struct id node)
+{
+    enum task_storage storage = host_mount_storage(m, node);
+    bool is_volume = host_mount_seen(m, node) == MOUNT_SITE__KIND__UNKNOWN;
+    bool holds =
+        is_volume ? m->name != NULL && m->mount->n_driver_options == 0 && volume_is_pinned(m->svc)
+                  : host_mount_may_hold(m);
+    CLEANUP(message_freep) Lease *lease = t != NULL ? fence_lease(s, t->id) : NULL;
+    buf_adds(out, "; if the host is lost, ");
+    if (spec_is_global(m->svc->o->spec))
+        buf_adds(out, "so is its task");
+    else if (storage == STORAGE_LOCAL && holds)
+        add_wait(out, m);
+    else if (storage == STORAGE_LOCAL)
+        buf_adds(out, "the task starts elsewhere without this data");
+    else if (!host_mount_needs_fence(m, node))
+        buf_adds(out, "this mount delays nothing");
+    else if (lease != NULL)
+        buf_adds(out, "the task starts elsewhere once its lease has expired");
+    else
+        buf_adds(out, "the task has no lease, and waits for the host or for a drain");
+}
+
+static json_t *describe(const struct store *s, const struct host_mount *m, const struct task *t)
+{
+    const MountClaim *claim = host_mount_holder(s, m);
+    struct id node = t != NULL ? t->node_id : (struct id){0};
+    node = claim != NULL ? field_id(claim->node_id) : node;
+    enum task_storage storage = host_mount_storage(m, node);
+    MountSite__Kind seen = host_mount_seen(m, node);
+    bool is_unknown = storage == STORAGE_SHARED && seen == MOUNT_SITE__KIND__UNKNOWN;
+    CLEANUP(buf_done) struct buf text = {0};
+    if (is_unknown)
+        buf_adds(&text, "not observed yet, so it counts as shared storage until its node reports");
+    else if (storage == STORAGE_SHARED)
+        buf_adds(&text, "shared storage");
+    else if (storage == STORAGE_LOCAL)
+        buf_addf(&text, "local data on %s",
+                 id_is_none(node) ? "the task's node" : volume_node_name(s, m->record, node));
+    else
+        buf_addf(&text, "no data (%s)",
+                 seen == MOUNT_SITE__KIND__UNCHANGED
+                     ? "no task has written more than logs"
+                     : "a device, a socket or the host's own files");
+    if (!is_unknown)
+        add_consequence(&text, s, m, t, node);
+    return json_pack("{ss ss ss sb ss}", "Source", m->name != NULL ? m->name : m->mount->source,
+                     "Target", m->mount->target, "Kind",
+                     is_unknown ? "unknown" : host_data_storage_name(storage), "IsImmovable",
+                     claim != NULL, "Text", buf_str(&text));
+}
+
+json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint64_t slot)
+{
+    const struct service *stored = store_service_named(s, spec->name);
+    const struct service planned = {.id = stored != NULL ? stored->id : (struct id){0},
+                                    .o = &(Service){.spec = (ServiceSpec *)spec},
+                                    .spec = &(struct spec_version){.spec = spec->task}};
+    const ContainerSpec *c = spec->task->container;
+    const struct task *t = c != NULL && c->n_mounts > 0 ? placed_task(s, spec->name, slot) : NULL;
+    json_t *rows = json_array();
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        if (c->mounts[i]->type == MOUNT__TYPE__TMPFS || mount_is_read_only(c->mounts[i]))
+            continue;
+        CLEANUP(host_mount_done)
+        struct host_mount m = host_mount_of(s, &planned, spec->task, t != NULL ? t->slot : 1, i);
+        (void)json_array_append_new(rows, describe(s, &m, t));
+    }
+    return rows;
+}
