@@ -322,9 +322,11 @@ static int node_update(struct app *a, const struct opts *o, struct err *e)
     for (size_t i = 0; i < ARRAY_SIZE(choices); i++) /* nobody is asked in vain */
         if (check_choice(o, &choices[i], e) < 0)
             return ERR_INVALID;
-    int rv = opts_switch(o, "wait") || opts_is_set(o, "timeout")
-                 ? drain_and_wait(a, o, e)
-                 : edit_node(a, o, o->args[0], change_from_flags, e);
+    const char *availability = opts_text(o, "availability");
+    bool waits = opts_switch(o, "wait") || opts_is_set(o, "timeout");
+    int rv = waits ? drain_and_wait(a, o, e) : edit_node(a, o, o->args[0], change_from_flags, e);
+    if (rv == 0 && !waits && availability != NULL && strcmp(availability, "drain") == 0)
+        node_drain_warn(a, o->args[0]);
     if (a->summary != NULL)
         row_set(a->summary, "Name", o->args[0]);
     else if (rv == 0)

@@ -256,7 +256,7 @@ static int tell_stuck(struct app *a, const char *node, struct left *left)
     (void)fprintf(
         a->err,
         "Remaining tasks are stopped 30 s after the drain began, unless their volume is being "
-        "copied.\n"
+        "copied or cannot move.\n"
         "next: free capacity on other nodes, or `%s node update --availability active %s`\n",
         a->prog, node);
     return EXIT_PLACEMENT;
@@ -303,4 +303,38 @@ int node_drain_wait(struct app *a, const char *node, const json_t *before, int64
         if (!is_borne && (rv != 0 || left.n == 0))
             return rv;
     }
+}
+
+static void warn_of_host_data(struct app *a, const json_t *task)
+{
+    CLEANUP(freep)
+    char *slot = xasprintf("%s.%" JSON_INTEGER_FORMAT, spec_text(task, "ServiceID"), slot_of(task));
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    struct err e = {0};
+    size_t i;
+    json_t *mount;
+    if (app_getf(a, "/swarm.v1/services/%s/explain", slot, &answer, &e) < 0)
+        return;
+    json_array_foreach(json_get(answer, "Storage"), i, mount)
+        if (json_is_true(json_get(mount, "IsImmovable")))
+            app_warn(
+                a,
+                "the drain cannot move %s.%" JSON_INTEGER_FORMAT
+                ": its data is in %s, on this host's own disk; see `%s service ps --no-trunc %s`",
+                spec_text(answer, "Name"), slot_of(task), spec_text(mount, "Source"), a->prog,
+                spec_text(answer, "Name"));
+}
+
+void node_drain_warn(struct app *a, const char *node)
+{
+    CLEANUP(json_decrefp) json_t *tasks = NULL;
+    struct err e = {0};
+    size_t i;
+    json_t *t;
+    if (node_drain_tasks(a, node, &tasks, &e) < 0)
+        return;
+    json_array_foreach(tasks, i, t)
+        if (slot_of(t) != 0 && !task_list_has_ended(t) &&
+            spec_get(t, "Spec.ContainerSpec.Mounts") != NULL)
+            warn_of_host_data(a, t);
 }

@@ -38,6 +38,8 @@ static void add_details(struct buf *out, const json_t *change)
             buf_addf(out, INDENT "%s", json_string_value(v));
     if (json_get(change, "HostAccess") != NULL)
         buf_addf(out, INDENT "host access: %s", spec_text(change, "HostAccess"));
+    json_array_foreach(json_get(change, "Storage"), i, v)
+        buf_addf(out, INDENT "mount %s: %s", spec_text(v, "Target"), spec_text(v, "Text"));
     json_object_foreach(spec_get(change, "Placement.Nodes"), host, v)
         buf_addf(&nodes, "%s%lld on %s", nodes.len > 0 ? ", " : "", json_integer_value(v), host);
     if (nodes.len > 0)
@@ -204,6 +206,8 @@ static bool is_same(const json_t *a, const json_t *b)
     CLEANUP(json_decrefp) json_t *x = json_deep_copy(a), *y = json_deep_copy(b);
     json_object_del(x, "Placement");
     json_object_del(y, "Placement");
+    json_object_del(x, "Storage");
+    json_object_del(y, "Storage");
     json_object_del(x, "Warnings");
     json_object_del(y, "Warnings");
     json_object_del(x, "DataWarnings");

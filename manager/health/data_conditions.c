@@ -7,6 +7,7 @@
 #include "manager/health/conditions.h"
 #include "manager/health/entry.h"
 #include "manager/store/job.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_loss.h"
 #include "manager/volumes/state/volume_reports.h"
@@ -49,10 +50,11 @@ void check_data_losses(struct check *c)
             CLEANUP(freep)
             char *key = xasprintf("%s/%s/%" PRId64, id_text(r->id).s,
                                   id_text(field_id(loss->node_id)).s, loss->at_ns);
+            CLEANUP(freep) char *word = volume_name_for_shell(r->o->name);
             CLEANUP(freep)
-            char *command = xasprintf("rescue what you need from the copies in `swarm volume ls`, "
-                                      "then: swarm volume settle %s",
-                                      r->o->name);
+            char *command =
+                xasprintf("rescue what you need from %s, then: swarm volume settle %s",
+                          word[0] == '/' ? "that host" : "the copies in `swarm volume ls`", word);
             const struct failure f = {.key = key,
                                       .subject = r->o->name,
                                       .stack = check_stack_of_volume(c, r->o->name),
@@ -105,7 +107,8 @@ char *check_volume_wait(const struct check *c)
 {
     const struct task *cause = c->health.cause;
     if (c->ops->volume_reports == NULL || (cause != NULL && cause->error[0] != '\0') ||
-        !volume_use_is_possible(c->service, c->service->spec->spec))
+        (!volume_use_is_possible(c->service, c->service->spec->spec) &&
+         task_storage(c->service->spec->spec) == STORAGE_NONE))
         return NULL;
     char *wait = NULL;
     size_t n_visited = 0;

@@ -7,6 +7,7 @@
 #include "manager/rules/relocation.h"
 #include "manager/rules/rollout.h"
 #include "manager/schedule/state/schedule.h"
+#include "manager/volumes/state/host_data_text.h"
 
 #define COMMIT_NS_MAX (3 * SECOND_NS) /* from a decision to its event */
 
@@ -89,7 +90,8 @@ void check_affinity(struct check *c)
     if (affinity_count_misplaced(c->store, c->service, spec, &why) == 0)
         return;
     CLEANUP(freep) char *hindrance = relocation_hindrance(c->service);
-    bool may_move = hindrance == NULL || relocation_stops_first(c->service);
+    CLEANUP(freep) char *bond = host_data_hindrance(c->store, c->service);
+    bool may_move = bond == NULL && (hindrance == NULL || relocation_stops_first(c->service));
     CLEANUP(freep)
     char *command =
         xasprintf("swarm %s %s", may_move ? "rebalance --apply" : "service explain", spec->name);

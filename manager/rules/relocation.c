@@ -78,7 +78,7 @@ const char *relocation_risk(const struct task *t)
         return "its image has a VOLUME, whose data a move would lose";
     if (task_is_never_restarted(t))
         return "its restart condition is none";
-    if (t->mounts != TASK_STATUS__MOUNTS__STATELESS)
+    if (t->mounts == TASK_STATUS__MOUNTS__UNKNOWN)
         return "an older release has started its tasks, so it is unknown whether they have volumes";
     return NULL;
 }
@@ -94,8 +94,6 @@ static char *bond_to_host(const TaskSpec *spec)
         const Mount *m = spec->container->mounts[i];
         if (m->type == MOUNT__TYPE__VOLUME)
             return xasprintf("its volume at %s would stay behind on the node", m->target);
-        if (m->type == MOUNT__TYPE__BIND && !m->read_only)
-            return xasprintf("it may write to %s of its node, which would stay behind", m->source);
     }
     return NULL;
 }

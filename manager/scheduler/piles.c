@@ -9,6 +9,7 @@
 #include "manager/scheduler/eligible.h"
 #include "manager/scheduler/rebalance.h"
 #include "manager/store/member.h"
+#include "manager/volumes/state/host_data_text.h"
 
 #define COUNTS_PER_VISIT 8 /* so many nodes' counts are read in the time of a visit */
 
@@ -86,6 +87,7 @@ static char *why_unmovable(const struct store *s, const struct service *svc, con
     if (rebalance_moves_volumes(svc))
         return xstrdup(ON_REQUEST);
     char *why = relocation_hindrance(svc);
+    why = why != NULL ? why : host_data_hindrance(s, svc);
     const char *risk = NULL;
     if (why != NULL)
         return why;

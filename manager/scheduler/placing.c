@@ -13,6 +13,7 @@
 #include "manager/store/job.h"
 #include "manager/volumes/state/database_use.h"
 #include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "proto/task_state.h"
 
 #define MESSAGE_WAITS     "pending task scheduling"
@@ -37,7 +38,7 @@ struct placing {
     struct successors successors;
     struct id_queue outgoing; /* old tasks that do not count during this turn */
     const struct task *task;  /* the one at hand */
-    bool has_volumes, reports_are_due, logs_each;
+    bool has_volumes, has_host_mounts, reports_are_due, logs_each;
     size_t placed, refused;
 };
 
@@ -87,6 +88,16 @@ static struct id node_that_needs_slot(const struct placing *p)
     return stays ? v->id : (struct id){0};
 }
 
+/* The node whose host directories the task prefers, if it takes the task; else none. */
+static struct id node_with_its_files(const struct placing *p)
+{
+    const struct node_view *v =
+        nodeset_find(p->pass->nodes, host_data_preference(p->store, p->task));
+    bool stays = v != NULL && filter_first_refusal(v, p->wish) == FILTERS &&
+                 !node_view_fails(v, p->wish->spec);
+    return stays ? v->id : (struct id){0};
+}
+
 /* Finds room for the task at hand: on the node `only`, or with none on the best one. */
 static struct node_view *find_room(struct placing *p, struct id only, char **ret_why)
 {
@@ -102,8 +113,12 @@ static struct node_view *find_room(struct placing *p, struct id only, char **ret
         picker_free(STEAL(p->picker));
     if (is_discounted && successors->repels_itself)
         free(STEAL(p->error)); /* its predecessor's whole domain is open to it */
+    if (id_is_none(only))
+        only = p->wish->host_data_node;
     if (id_is_none(only) && p->wish->affinity != NULL)
         only = node_that_needs_slot(p);
+    if (id_is_none(only) && p->has_host_mounts)
+        only = node_with_its_files(p);
     CLEANUP(freep) char *refusal = NULL;
     struct node_view *v = !id_is_none(only) ? confirm(p, only, &refusal) : pick(p);
     if (old != NULL && v != NULL && successors->starts_first) {
@@ -155,6 +170,25 @@ static struct node_view *find_home(struct placing *p, char **ret_why)
     return v;
 }
 
+static struct node_view *find_node(struct placing *p, char **ret_why)
+{
+    const struct task *t = p->task;
+    CLEANUP(freep) char *directory = NULL;
+    struct id home = p->wish->host_data_node = host_data_home_of(p->store, t, &directory);
+    struct node_view *v = p->has_volumes && id_is_none(t->node_id)
+                              ? find_home(p, ret_why)
+                              : find_room(p, t->node_id, ret_why);
+    p->wish->host_data_node = (struct id){0};
+    if (v == NULL && directory != NULL && !p->has_volumes) {
+        CLEANUP(freep) char *refusal = *ret_why;
+        *ret_why = xasprintf("no suitable node (%s); its data is in %s on node %s: see `swarm "
+                             "service explain %s.%" PRIu64 "`",
+                             refusal, directory, volume_node_name(p->store, NULL, home),
+                             p->svc->o->spec->name, t->slot);
+    }
+    return v;
+}
+
 /* NULL: it no longer waits, or this pass has assigned it. */
 static const struct task *waiting_task(const struct placing *p, struct id id)
 {
@@ -200,11 +234,12 @@ static void keep_waiting(struct placing *p, const struct task *t, const char *wh
         return;
     }
     backlog_push_tried(p->pass->backlog, g, t->id);
-    bool is_special = has_node || is_held || p->has_volumes;
+    bool is_special = has_node || is_held || p->has_volumes || p->has_host_mounts;
     bool needs_room = is_special || succession_needs_room(spec) || counts_tasks;
     g->is_uniform = g->is_uniform && !is_special;
     g->wakes |= WAKE_SPECS | WAKE_FAILURE | (needs_room ? WAKE_ROOM : 0) |
-                (spec->n_host_ports > 0 ? WAKE_PORTS : 0) | (p->has_volumes ? WAKE_VOLUMES : 0) |
+                (spec->n_host_ports > 0 ? WAKE_PORTS : 0) |
+                (p->has_volumes || p->has_host_mounts ? WAKE_VOLUMES : 0) |
                 (p->wish->affinity != NULL ? WAKE_PARTNERS | WAKE_VOLUMES : 0);
     note_no_room(p);
 }
@@ -253,6 +288,8 @@ static void try_task(struct placing *p, struct id id)
         return;
     CLEANUP(freep) char *why = fence_wait_text(p->store, t);
     if (why == NULL)
+        why = host_data_wait_text(p->store, t);
+    if (why == NULL)
         why = database_wait_text(
             &(struct database_placing){p->store, p->pass->reports, is_being_assigned, p->pass}, t);
     if (why != NULL) {
@@ -261,9 +298,7 @@ static void try_task(struct placing *p, struct id id)
         p->group->wakes |= WAKE_ROOM | WAKE_VOLUMES;
         return;
     }
-    const struct node_view *v = p->has_volumes && id_is_none(t->node_id)
-                                    ? find_home(p, &why)
-                                    : find_room(p, t->node_id, &why);
+    const struct node_view *v = find_node(p, &why);
     if (v != NULL)
         assign(p, t, v);
     else
@@ -373,6 +408,8 @@ bool placing_take_turn(struct placing_pass *pp, struct group *g)
                         .svc = svc,
                         .wish = &wish,
                         .has_volumes = volume_use_is_possible(svc, spec->spec),
+                        .has_host_mounts = !spec_is_global(svc->o->spec) &&
+                                           task_storage(spec->spec) == STORAGE_SHARED,
                         .logs_each =
                             pp->logs_each &&
                             id_queue_len(&g->untried) + id_queue_len(&g->tried) <= LOG_EACH_MAX};

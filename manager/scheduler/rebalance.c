@@ -8,6 +8,7 @@
 #include "manager/scheduler/filter.h"
 #include "manager/scheduler/views/nodeset.h"
 #include "manager/store/member.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/spec/task_storage.h"
@@ -395,15 +396,16 @@ static void consider(struct planning *pl, struct spread *s, const struct service
     bool has_peer = false; /* two databases of one stack may have only their image in common */
     for (size_t i = 0; i < s->wish.peers.n; i++)
         has_peer = has_peer || is_named || s->wish.peers.v[i].weight == PEERS_MAX;
-    s->stops_members = pl->moves_members && spec_has_members(svc->o->spec) &&
+    CLEANUP(freep) char *bond = host_data_hindrance(pl->set->store, svc);
+    s->stops_members = bond == NULL && pl->moves_members && spec_has_members(svc->o->spec) &&
                        (svc->o->spec->replicas > 1 || has_peer) &&
                        (rebalance_moves_volumes(svc) || relocation_stops_first(svc));
     CLEANUP(freep)
     char *why = s->stops_members ? why_no_member_may_stop(pl, s, svc) : relocation_hindrance(svc);
     const struct task *stateful = s->stops_members ? NULL : task_with_data(pl->set->store, svc);
-    if (stateful != NULL && (why == NULL || relocation_stops_first(svc))) {
+    if ((bond != NULL || stateful != NULL) && (why == NULL || relocation_stops_first(svc))) {
         free(why);
-        why = xstrdup(relocation_risk(stateful));
+        why = xstrdup(bond != NULL ? bond : relocation_risk(stateful));
     }
     if (why == NULL && s->is_moving)
         why = xstrdup("one of its tasks is being moved; try again when that has finished");
@@ -413,7 +415,8 @@ static void consider(struct planning *pl, struct spread *s, const struct service
     if (!s->is_held)
         return;
     ask_places(s);
-    s->may_repair = !s->stops_members && stateful == NULL && relocation_stops_first(svc);
+    s->may_repair =
+        !s->stops_members && stateful == NULL && bond == NULL && relocation_stops_first(svc);
     bool has_repair = find_repair(s, &g);
     if (has_repair ? !s->may_repair : is_named || s->is_moving || find_move(s, s->levels + 1, &g))
         pl->plan->held[pl->plan->n_held++] = (struct held_service){svc->id, STEAL(why)};
@@ -446,6 +449,7 @@ void rebalance_plan_automatic(struct nodeset *set, const struct service *svc,
 {
     struct planning pl = {.set = set, .plan = ret, .is_automatic = true};
     CLEANUP(freep) char *why = relocation_hindrance(svc);
+    why = why != NULL ? why : host_data_hindrance(set->store, svc);
     *ret = (struct rebalance_plan){.moves = xcalloc(limits->moves_max, sizeof(*ret->moves))};
     if (why != NULL || service_task_count(svc) > REBALANCE_TASKS_MAX ||
         preferences_of(svc) > SPREADS_MAX)

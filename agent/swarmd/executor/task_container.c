@@ -54,6 +54,18 @@ void task_container_remove_earlier(struct task_container *t)
         container_remove(c);
 }
 
+static TaskStatus__Mounts mounts_of(const TaskSpec *spec)
+{
+    if (task_storage(spec) == STORAGE_NONE)
+        return TASK_STATUS__MOUNTS__STATELESS;
+    for (size_t i = 0; i < spec->container->n_mounts; i++) {
+        const Mount *m = spec->container->mounts[i];
+        if (m->type != MOUNT__TYPE__BIND && mount_storage(m) != STORAGE_NONE)
+            return TASK_STATUS__MOUNTS__STATEFUL;
+    }
+    return TASK_STATUS__MOUNTS__BINDS;
+}
+
 void task_container_answer(struct task_container *t, struct executor_req **req, int rv,
                            const struct err *e)
 {
@@ -66,9 +78,7 @@ void task_container_answer(struct task_container *t, struct executor_req **req, 
         c->record.spec != NULL ? generic_names_text(c->record.spec->spec->reservations) : NULL;
     answered->named_resources = names;
     if (c->record.spec != NULL)
-        answered->mounts = task_storage(c->record.spec->spec) != STORAGE_NONE
-                               ? TASK_STATUS__MOUNTS__STATEFUL
-                               : TASK_STATUS__MOUNTS__STATELESS;
+        answered->mounts = mounts_of(c->record.spec->spec);
     if (c->life.state != LIFE_GONE) {
         const struct container_info info = container_runtime_info(c);
         snprintf(answered->container_id, sizeof(answered->container_id), "%s", c->id);

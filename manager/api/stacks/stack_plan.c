@@ -8,6 +8,7 @@
  *      "HostAccess"          of a service with devices or privileged mode: those, in words
  *      "Warnings"            of the policies in warn mode, and of routes
  *      "DataWarnings"        those of them that are about its data, which a deploy prints first
+ *      "Storage"             what its writable mounts are: host_data_text.h
  *      "RoutesGoTo"          the services that take over routes of this one, as keys
  *      "Seal"}               is the same as long as the same is wanted, and tells nothing about it
  *
@@ -49,6 +50,7 @@
 #include "manager/trust/api/lookups.h"
 #include "manager/volumes/spec/data_checks.h"
 #include "manager/volumes/spec/volume_warnings.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "proto/spec/pairs.h"
 
 #define NOT_YET "0000000000000000000000001" /* the id of what would have to be made first */
@@ -399,6 +401,9 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
     add_warnings(p, change, new, svc);
     if (old == NULL)
         stack_reasons_of_routes("", new->routes, json_get(change, "Reasons"));
+    CLEANUP(json_decrefp) json_t *storage = host_data_describe(p->store, new, 0);
+    if (json_array_size(storage) > 0)
+        json_object_set(change, "Storage", storage);
     CLEANUP(freep) char *access = host_access_text(new->task->container);
     if (access != NULL)
         set_text(change, "HostAccess", access);

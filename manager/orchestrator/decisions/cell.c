@@ -93,7 +93,7 @@ static bool serves_on(const struct deciding *d, const struct cell *cell, const s
         return outage_awaits_successor(d, t);
     if (fit == NODE_SHUTTING_DOWN && task_holds_volume(d->store, t))
         return false; /* its successor will run on this node, after the boot */
-    return move_starts_first(cell->svc, t, fit) || volume_fit_serves_on(d->store, t, fit);
+    return move_starts_first(d->store, cell->svc, t, fit) || volume_fit_serves_on(d->store, t, fit);
 }
 
 bool cell_is_leaving(const struct deciding *d, const struct cell *cell, const struct task *t)

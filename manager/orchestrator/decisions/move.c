@@ -5,16 +5,17 @@
 #include "manager/rules/node_status.h"
 #include "manager/rules/relocation.h"
 #include "manager/rules/rollout.h"
-#include "manager/volumes/state/volume_use.h"
+#include "manager/volumes/state/host_data.h"
 
-bool move_starts_first(const struct service *svc, const struct task *t, enum node_fit fit)
+bool move_starts_first(const struct store *s, const struct service *svc, const struct task *t,
+                       enum node_fit fit)
 {
     const ServiceSpec *spec = svc->o->spec;
     if ((fit != NODE_DRAINED && fit != NODE_UNFIT && fit != NODE_SHUTTING_DOWN) ||
         t->state != TASK_STATE__RUNNING || spec->mode != SERVICE_SPEC__MODE__REPLICATED)
         return false;
     return rollout_may_start_first(svc->o) ||
-           ((spec->replicas > 1 || fit == NODE_SHUTTING_DOWN) && !task_writes_to_mount(t));
+           ((spec->replicas > 1 || fit == NODE_SHUTTING_DOWN) && !task_may_have_data(s, t));
 }
 
 static int64_t patience_ns(const struct service *svc, const struct task *successor)

@@ -20,7 +20,8 @@
 /* May `t`, which has to leave its node for `fit`, wait for its successor? Yes if its service says
  * that updates start first; or if it writes to no mount, and has several replicas anyway or a host
  * that is shutting down. */
-bool move_starts_first(const struct service *svc, const struct task *t, enum node_fit fit);
+bool move_starts_first(const struct store *s, const struct service *svc, const struct task *t,
+                       enum node_fit fit);
 
 /* When a task on `from` waits no longer. `successor` is NULL if it is only being made. */
 int64_t move_end_ns(const struct service *svc, const struct node *from,

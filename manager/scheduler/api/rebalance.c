@@ -27,6 +27,7 @@
 #include "manager/rules/relocation.h"
 #include "manager/store/attachment.h"
 #include "manager/store/member.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "proto/task_state.h"
 
 static void add_end(struct json_writer *w, const struct store *s, const char *key, struct id node,
@@ -184,12 +185,16 @@ static const struct task *made_before(const struct request *q, const struct want
 }
 
 /* Whether the node has room is the scheduler's to say. */
-static int check_move(const struct wanted_move *m, const struct task *t, struct err *e)
+static int check_move(const struct store *s, const struct wanted_move *m, const struct task *t,
+                      struct err *e)
 {
     const char *name = m->svc->o->spec->name;
     CLEANUP(freep) char *why = relocation_hindrance(m->svc);
     if (why != NULL && !relocation_stops_first(m->svc))
         return err_set(e, ERR_PRECONDITION, "no task of %s may move: %s", name, why);
+    CLEANUP(freep) char *bond = host_data_hindrance(s, m->svc);
+    if (bond != NULL)
+        return err_set(e, ERR_PRECONDITION, "no task of %s may move: %s", name, bond);
     if (t == NULL || !id_equal(t->node_id, m->from->id))
         return err_set(e, ERR_PRECONDITION, "%s.%" PRIu64 " is not a single running task on %s",
                        name, m->slot, node_hostname_or(m->from, ""));
@@ -232,7 +237,7 @@ void services_move(struct request *q)
         reply_successor(q, made->id);
         return;
     }
-    if (check_move(&m, t, &e) < 0) {
+    if (check_move(q->api->store, &m, t, &e) < 0) {
         reply_error(q, &e);
         return;
     }

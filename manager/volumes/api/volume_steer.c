@@ -8,6 +8,7 @@
 #include "manager/api/request/scoped_names.h"
 #include "manager/rules/explained.h"
 #include "manager/rules/task_walk.h"
+#include "manager/volumes/api/host_release.h"
 #include "manager/volumes/api/volumes.h"
 #include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_choice.h"
@@ -47,6 +48,12 @@ static int find_node(const struct steering *st, const char *param, struct id *re
         struct id node = field_id(st->record->copies[i]->node_id);
         if (strcmp(word, host_of(st, node)) == 0 || strcmp(word, id_text(node).s) == 0) {
             *ret = node;
+            return 0;
+        }
+    }
+    for (size_t i = 0; rv == ERR_NOT_FOUND && st->record != NULL && i < st->record->n_sites; i++) {
+        if (strcmp(word, st->record->sites[i]->hostname) == 0) {
+            *ret = field_id(st->record->sites[i]->node_id);
             return 0;
         }
     }
@@ -206,8 +213,22 @@ static int start_move(struct steering *st, struct err *e)
     return 0;
 }
 
+static bool is_host_directory(const struct steering *st)
+{
+    for (size_t i = 0; st->record != NULL && i < st->record->n_copies; i++)
+        if (st->record->copies[i]->state != VOLUME_COPY__STATE__MOUNT)
+            return false;
+    return st->name[0] == '/' || (st->record != NULL && st->record->n_mount_claims > 0);
+}
+
 static int decide_move(struct steering *st, struct err *e)
 {
+    if (is_host_directory(st))
+        return err_set(
+            e, ERR_CONFLICT,
+            "%s is a mount of a host directory; only local directories in the data root can be "
+            "moved: scale its service to 0, copy it, and run `swarm volume release --to NODE %s`",
+            st->name, st->name);
     if (id_is_none(st->to))
         return err_set(e, ERR_INVALID, "specify the target: ?to=NODE");
     if (id_is_none(st->from) && find_source(st, e) < 0)
@@ -492,6 +513,11 @@ static int decide_release(struct steering *st, struct err *e)
         return err_set(e, ERR_INVALID, "name the node that has the standby: --to NODE");
     if (request_flag(st->q, id_is_none(st->to) ? "only" : "empty"))
         return err_set(e, ERR_INVALID, "--only needs --to, and --empty cannot be combined with it");
+    if (is_host_directory(st) && !request_flag(st->q, "standby"))
+        return host_release(&st->edits,
+                            &(struct host_release){st->name, st->from, st->to,
+                                                   request_flag(st->q, "empty"), st->reason},
+                            e);
     if (!request_flag(st->q, "standby") && (id_is_none(st->from) || id_equal(st->from, st->to)) &&
         volume_age_needs_choice(volumes_reported(st->q), st->name,
                                 volume_copy_on(st->record, st->to)))

@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "manager/rules/host_fault.h"
+#include "manager/volumes/state/host_data_text.h"
 #include "manager/volumes/state/volume_age.h"
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_group.h"
@@ -201,5 +202,7 @@ char *volume_wait_of_task(const struct store *s, const struct volume_reports *re
     CLEANUP(volume_start_done)
     struct volume_start st = {.store = s, .reports = reports, .task = t, .home = t->node_id};
     volume_start_gather(&st);
-    return st.facts.own >= COPY_MISSING ? volume_wait_for_copy(&st) : NULL;
+    if (st.facts.own >= COPY_MISSING)
+        return volume_wait_for_copy(&st);
+    return volume_node_is_lost(n) ? host_data_wait_text(s, t) : NULL;
 }

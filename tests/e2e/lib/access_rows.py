@@ -150,9 +150,9 @@ POST   /volumes/prune                          admin   closed
 GET    /swarm.v1/volumes                       admin   list
 GET    /swarm.v1/volumes/*                     admin   volume
 DELETE /swarm.v1/volumes/*                     admin   volume
-POST   /swarm.v1/volumes/*/move                admin   volume
-POST   /swarm.v1/volumes/*/release             admin   volume
-POST   /swarm.v1/volumes/*/settle              admin   volume
+POST   /swarm.v1/volumes/**/move                admin   volume
+POST   /swarm.v1/volumes/**/release             admin   volume
+POST   /swarm.v1/volumes/**/settle              admin   volume
 DELETE /swarm.v1/standbys/*                    admin   closed
 GET    /swarm.v1/volumes/*/archive             admin   volume
 GET    /swarm.v1/volumes/*/files               admin   volume

@@ -211,9 +211,9 @@ GOOD = {
     "GET /swarm.v1/volumes": Good(),
     "GET /swarm.v1/volumes/*": Good(404, name="nowhere"),
     "DELETE /swarm.v1/volumes/*": Good(404, "node=nobody&superseded=", name="nowhere"),
-    "POST /swarm.v1/volumes/*/settle": Good(404, name="nowhere"),
-    "POST /swarm.v1/volumes/*/move": Good(404, "to=h1&from=&force=", name="nowhere"),
-    "POST /swarm.v1/volumes/*/release": Good(404, "to=&from=", name="nowhere"),
+    "POST /swarm.v1/volumes/**/settle": Good(404, name="nowhere"),
+    "POST /swarm.v1/volumes/**/move": Good(404, "to=h1&from=&force=", name="nowhere"),
+    "POST /swarm.v1/volumes/**/release": Good(404, "to=&from=", name="nowhere"),
     "GET /swarm.v1/rebalance": Good(query="services=&from="),
     "POST /swarm.v1/services/*/move": Good(400, "slot=1&from=h1&to=h1", name="idle"),  # it has no task
     "GET /tasks": Good(query=FILTERS),
