@@ -17,6 +17,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/task_state.h"
 
@@ -161,13 +162,22 @@ void disk_stamps_on_session(struct peer *p, const SessionRequest *q, const char 
     (void)commit(p); /* or with a later heartbeat */
 }
 
+static bool keeps_local_data(const struct store *s, const struct task *t)
+{
+    const ContainerSpec *c = t->spec->spec->container;
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+        if (task_mount_storage(s, t, i) == STORAGE_LOCAL)
+            return true;
+    return false;
+}
+
 /* A task that has ended counts until the next stamp, so a short job is not missed. */
 static bool may_have_written(const struct peer *p)
 {
     const struct store *s = p->dispatcher->store;
     for (const struct task *t = store_tasks_on(s, p->id); t != NULL; t = store_next_of_node(s, t))
         if ((!task_state_is_over(task_state(t)) || t->version > p->disk.checked_index) &&
-            task_has_run(t) && task_writes_to_mount(t))
+            task_has_run(t) && keeps_local_data(s, t))
             return true;
     return false;
 }

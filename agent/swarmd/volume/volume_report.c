@@ -113,6 +113,7 @@ VolumeReport *volumes_report(struct volumes *vs)
         add_kept(row, v);
         add_move_warning(row, vs);
         row->created_ns = v->created_ns;
+        row->round = expected_round(vs, v->name);
         add_lineage(row, v);
         if (v->mark.state == MARK_ARRIVED)
             row->arrived_by = bytes_of(v->mark.move);

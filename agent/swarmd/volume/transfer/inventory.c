@@ -4,10 +4,12 @@
 #include <assert.h>
 #include <uv.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/transfer/context.h"
 #include "agent/swarmd/volume/transfer/mount_observer.h"
 #include "agent/swarmd/volume/transfer/standby.h"
 #include "agent/swarmd/volume/volume_move.h"
+#include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -21,6 +23,7 @@
 #define REMEASURE_IDLE_MS  600000
 #define REMEASURE_EMPTY_MS 1000 /* files that are copied in by hand decide where a task goes */
 #define RECHECK_MS         2000 /* whether a vanished volume is back */
+#define STAMP_MS           1000 /* at least, between two stamps of a volume's disk */
 #define REST_FACTOR        100  /* times as long as the measuring took */
 
 struct size {
@@ -44,6 +47,8 @@ struct inventory {
     struct mount_observer *observer;
     uv_async_t changed;
     struct timer list_timer, measure_timer, recheck_timer;
+    char **stamping; /* the volumes that a thread stamps; NULL: none does */
+    uint64_t stamped_ms;
     bool is_active, is_listing, is_measuring;
     uint64_t asked, listing, answered; /* refreshes */
     VolumeReport *listed;              /* the thread's */
@@ -74,6 +79,8 @@ static void send_report(struct inventory *inv)
     report.n_standbys = all->n_standbys;
     report.vanished = all->vanished;
     report.n_vanished = all->n_vanished;
+    report.outdated = all->outdated;
+    report.n_outdated = all->n_outdated;
     report.mounts = all->mounts;
     report.n_mounts = all->n_mounts;
     report.observed = all->observed;
@@ -287,6 +294,36 @@ static void on_recheck_timer(struct timer *t)
     (void)inventory_refresh(CONTAINER_OF(t, struct inventory, recheck_timer), NULL);
 }
 
+static void stamp(void *arg)
+{
+    const struct inventory *inv = arg;
+    for (char **name = inv->stamping; *name != NULL && !inv->context->is_closing; name++)
+        expected_stamp(inv->context->opt.volumes, *name);
+}
+
+static void on_stamped(void *arg)
+{
+    struct inventory *inv = arg;
+    strv_free(STEAL(inv->stamping));
+    inv->stamped_ms = loop_now_ms(inv->context->opt.loop);
+}
+
+/* A volume that no container uses keeps its stamp, so its disk may be replaced by a copy. */
+static void stamp_used_volumes(struct inventory *inv)
+{
+    if (inv->stamping != NULL || loop_now_ms(inv->context->opt.loop) - inv->stamped_ms < STAMP_MS)
+        return;
+    size_t n = 0;
+    inv->stamping = (char **)xcalloc(inv->report->n_volumes + 1, sizeof(char *));
+    for (size_t i = 0; i < inv->report->n_volumes; i++)
+        if (inv->report->volumes[i]->n_users > 0)
+            inv->stamping[n++] = xstrdup(inv->report->volumes[i]->name);
+    if (n > 0)
+        context_work(inv->context, stamp, on_stamped, inv);
+    else
+        strv_free(STEAL(inv->stamping));
+}
+
 static void on_listed(void *arg)
 {
     struct inventory *inv = arg;
@@ -301,6 +338,7 @@ static void on_listed(void *arg)
     standbys_describe(inv->context->standbys, inv->report);
     keep_listed_sizes(inv);
     plan_recheck(inv);
+    stamp_used_volumes(inv);
     send_report(inv);
     inv->answered = inv->listing;
     timer_start(&inv->measure_timer, 0);
