@@ -46,7 +46,8 @@ static uint32_t steps_of(const ServiceSpec *spec)
 /* Two servers would destroy its files, so it has no steps and never starts first. */
 static bool is_database(const Service *o)
 {
-    return o->database_directory[0] != '\0';
+    /* A plan's service is zeroed but for its spec. */
+    return o->database_directory != NULL && o->database_directory[0] != '\0';
 }
 
 const UpdateStep *rollout_step(const Service *o)

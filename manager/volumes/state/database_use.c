@@ -14,6 +14,7 @@
 #include "proto/message.h"
 #include "proto/spec/mount.h"
 #include "proto/spec/pairs.h"
+#include "proto/spec/task_storage.h"
 #include "proto/spec/task_template.h"
 
 #define TASK_PLACEHOLDER "{task}"
@@ -185,7 +186,8 @@ static enum reach reach_of(const struct database_placing *p, const struct task *
         const ObservedMount *o = report->observed[i];
         if (id_equal(field_id(o->task_id), t->id) && o->index < use->container->n_mounts &&
             use->container->mounts[o->index] == m && o->kind != MOUNT_SITE__KIND__UNKNOWN)
-            return o->kind == MOUNT_SITE__KIND__NETWORK ? REACH_ALL_HOSTS : REACH_ONE_HOST;
+            return mount_storage_observed(m, o->kind) == STORAGE_SHARED ? REACH_ALL_HOSTS
+                                                                        : REACH_ONE_HOST;
     }
     return names_path(m) ? REACH_UNREPORTED : REACH_ONE_HOST;
 }
