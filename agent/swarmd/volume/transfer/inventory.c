@@ -22,6 +22,7 @@
 #define REMEASURE_MS       10000 /* of a volume in use */
 #define REMEASURE_IDLE_MS  600000
 #define REMEASURE_EMPTY_MS 1000 /* files that are copied in by hand decide where a task goes */
+#define DATABASES_MAX      256
 #define RECHECK_MS         2000 /* whether a vanished volume is back */
 #define STAMP_MS           1000 /* at least, between two stamps of a volume's disk */
 #define REST_FACTOR        100  /* times as long as the measuring took */
@@ -83,6 +84,8 @@ static void send_report(struct inventory *inv)
     report.n_outdated = all->n_outdated;
     report.mounts = all->mounts;
     report.n_mounts = all->n_mounts;
+    report.databases = all->databases;
+    report.n_databases = all->n_databases;
     report.observed = all->observed;
     report.n_observed = all->n_observed;
     report.used_binds = all->used_binds;
@@ -254,6 +257,21 @@ static void add_mount(void *arg, const NodeMount *m, pid_t pid)
     r->mounts[r->n_mounts++] = message_copy(&m->base);
 }
 
+/* Once for each container, whose mounts come one after the other. */
+static void add_database(void *arg, const struct task_mount *m)
+{
+    VolumeReport *r = arg;
+    const size_t n = r->n_databases;
+    if (m->database == NULL || n == DATABASES_MAX ||
+        (n > 0 && strcmp(r->databases[n - 1]->container, m->container) == 0))
+        return;
+    NodeDatabase d = NODE_DATABASE__INIT;
+    d.container = (char *)m->container;
+    d.directory = (char *)m->database;
+    r->databases = xreallocarray((void *)r->databases, n + 1, sizeof(NodeDatabase *));
+    r->databases[r->n_databases++] = message_copy(&d.base);
+}
+
 static void add_users(const struct inventory *inv)
 {
     const struct transfers_options *opt = &inv->context->opt;
@@ -270,6 +288,8 @@ static void add_users(const struct inventory *inv)
     opt->ops->each_mount(opt->arg, add_mount, &mounts);
     mounts.wants_running = false;
     opt->ops->each_mount(opt->arg, add_mount, &mounts);
+    if (opt->ops->each_task_mount != NULL)
+        opt->ops->each_task_mount(opt->arg, add_database, inv->report);
     map_done(&by_name, NULL);
 }
 

@@ -37,7 +37,8 @@ struct task_mount {
     const char *volume;          /* NULL: a bind mount */
     const char *source, *target; /* on the host, and in the container */
     const char *container_dir;
-    pid_t pid; /* 0: it has ended */
+    const char *container, *database; /* as in NodeDatabase; `database` may be NULL */
+    pid_t pid;                        /* 0: it has ended */
     int64_t started_ns, ended_ns;
 };
 typedef void (*task_mount_cb)(void *arg, const struct task_mount *m);

@@ -78,6 +78,8 @@ static void visit_task_mounts(void *arg, const struct container_view *v)
     /* The shim takes the time when the program already runs. */
     int64_t started_ns = v->started_ns - SECOND_NS;
     struct task_mount t = {.container_dir = v->data_dir,
+                           .container = v->name,
+                           .database = v->database,
                            .pid = runs ? v->pid : 0,
                            .started_ns = started_ns > v->created_ns ? started_ns : v->created_ns,
                            .ended_ns = runs ? 0 : v->finished_ns};
