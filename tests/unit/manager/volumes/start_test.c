@@ -1,6 +1,6 @@
 /* start_test.c - which data a slot starts on (manager/volumes/state/start_rule.h and
  * volume_unit.h): single stories, and random histories of moves, failovers, restores, reboots,
- * lost disks, older disks and clones. */
+ * lost disks, older disks, clones and renames. */
 #include "manager/volumes/claims.h"
 #include "manager/volumes/standbys.h"
 #include "manager/volumes/state/volume_age.h"
@@ -105,12 +105,18 @@ static void commit(struct rig *r, struct volume_edits *edits)
         given_update(r->g, c);
 }
 
+/* A random history renames the service back and forth. */
+static const char *db_name(struct rig *r)
+{
+    return store_service_named(r->g->store, "renamed") != NULL ? "renamed" : "db";
+}
+
 /* The newest wanted task. A drain that was called off leaves a newer one that has ended. */
 static const struct task *db_task(struct rig *r)
 {
     const struct store *s = r->g->store;
-    const struct task *found = store_task(s, task_in(r->g, "db", 1));
-    for (const struct task *t = store_slot_tasks(s, the_service(r->g, "db"), 1); t != NULL;
+    const struct task *found = store_task(s, task_in(r->g, db_name(r), 1));
+    for (const struct task *t = store_slot_tasks(s, the_service(r->g, db_name(r)), 1); t != NULL;
          t = store_next_of_slot(s, t))
         found = t->desired <= TASK_STATE__RUNNING ? t : found;
     return found;
@@ -118,8 +124,8 @@ static const struct task *db_task(struct rig *r)
 
 static struct id home(struct rig *r)
 {
-    return volume_home(r->g->store, volume_record(r->g->store, "data"), the_service(r->g, "db"), 1,
-                       "data");
+    return volume_home(r->g->store, volume_record(r->g->store, "data"),
+                       the_service(r->g, db_name(r)), 1, "data");
 }
 
 /* As `swarm volume release`, if db's copy is lost. */
@@ -550,7 +556,7 @@ static void restore_records(struct history *h)
     heal_all(h);
     if (db_task(h->r)->state != TASK_STATE__RUNNING)
         return;
-    remove_service(h->r, "db");
+    remove_service(h->r, db_name(h->r));
     watch(h, 500);
     resign(h->r);
     Change *c = given_change(h->r->g);
@@ -604,6 +610,18 @@ static void go_back(struct history *h, bool is_clone)
         boot_from(r, node, &latest);
 }
 
+/* As `stack deploy --prune`. The old task is slow to stop. */
+static void rename_database(struct history *h)
+{
+    ServiceSpec *spec = labelled(h->labels);
+    field_set(&spec->name, strcmp(db_name(h->r), "db") == 0 ? "renamed" : "db");
+    remove_service(h->r, db_name(h->r));
+    given_service_of(h->r->g, spec);
+    h->r->stops_slowly = true;
+    watch(h, 500);
+    h->r->stops_slowly = false;
+}
+
 static void happen(struct history *h)
 {
     enum {
@@ -621,11 +639,12 @@ static void happen(struct history *h)
         REDEPLOY,
         OLDER_DISK,
         CLONE,
+        RENAME,
         KINDS
     };
     static const char *const words[] = {"off",    "reboot",   "unmount",    "fail",   "heal",
                                         "drain",  "elect",    "release",    "choose", "restore",
-                                        "rewind", "redeploy", "older-disk", "clone"};
+                                        "rewind", "redeploy", "older-disk", "clone",  "rename"};
     struct rig *r = h->r;
     unsigned kind = roll(h, 4) == 0 ? HEAL : roll(h, KINDS);
     const char *node = nodes[roll(h, 3)];
@@ -657,8 +676,10 @@ static void happen(struct history *h)
         restore_records(h);
     } else if (kind == OLDER_DISK || kind == CLONE) {
         go_back(h, kind == CLONE);
+    } else if (kind == RENAME) {
+        rename_database(h);
     } else if (kind == REDEPLOY) {
-        remove_service(r, "db");
+        remove_service(r, db_name(r));
         watch(h, roll(h, 2) == 0 ? 12000 : 500);
         given_service_of(r->g, labelled(h->labels));
     }
