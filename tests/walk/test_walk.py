@@ -14,6 +14,7 @@ if os.environ.get("SWARM_TEST_LONG") == "1":
         "promote promote standby alert_receiver certificate route route_password trust_balancer offsite_backup "
         "upgrade_command backup standby restore:h1 rolling_update promote:h2 demote:h1 offsite_backup alert_receiver")]
     WALKS["snapshots"] = ["--disks", "--first", "promote promote standby clone older_disk move_volume older_disk"]
+    WALKS["renames"] = ["--first", "rename_database standby rename_database move_volume backup rename_database restore"]
     WALKS["outages"] = ["--disks", "--first", (
         "sole_writer promote promote slow_links narrow_link pause cut_off_writer dying_disk power_cut "
         "power_cut_of_all")]

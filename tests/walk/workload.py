@@ -35,6 +35,10 @@ class Shop:
         self._cluster.stored.compose = self._stack() if self._cluster.stored.has_level else None
         self._cluster.stored.is_autoscaled = False
 
+    def with_database_renamed(self):
+        """The stack's file, with `database` for `db`."""
+        return json.dumps(self._stack()).replace('"db"', '"database"').replace("prefer:db", "prefer:database")
+
     def deploy_on_docker(self, docker):
         """Docker 20.10 has no `start_interval`, so web gets its health check with the next deploy."""
         stack = {"version": "3.8", **self._stack()}

@@ -185,6 +185,17 @@ def restart_member(c, _shop, _host):
     assert before and addresses() == before
 
 
+@step(2, when(lambda c: c.stored.has_level and not c.off and not c.old))
+def rename_database(c, shop, _host):
+    """Renames its service, and back. Beside the old service, the new one is refused."""
+    beside = json.loads(shop.with_database_renamed())
+    del beside["services"]["database"]["ports"]  # or the port would be refused first
+    c.wait(lambda: "second server" in c.attempt(c.a_manager(), "stack", "plan", "-c", "-", "shop",
+                                                stdin=json.dumps(beside)).stderr, "a second server is refused")
+    c.swarm("stack", "deploy", "--prune", "-c", "-", "shop", stdin=shop.with_database_renamed())
+    shop.deploy()
+
+
 @step(2, lambda c: c.up)
 def move_volume(c, shop, host):
     source = shop.database_host()
