@@ -18,5 +18,7 @@
 #define RESTORE_DOWNLOAD_INFIX    ".restoring-" /* between a volume's name and its part's id */
 /* Ends the name of a download whose task starts after the others: manager/volumes/restores.h. */
 #define RESTORE_LATE_SUFFIX "-late"
+/* The archive of a bind mount of a single file has that file under this name. */
+#define RESTORE_SINGLE_FILE "file"
 
 #endif

@@ -81,7 +81,9 @@ static void as_index(const json_t *index, const struct offsite_listing *now)
     }
     json_array_foreach(pairs, i, pair) {
         bool is_needed = offsite_hosts_need(index, now->services, json_get(pair, "Old"));
-        assert(is_needed || !has(json_get(index, "Volumes"), "NodeID", spec_text(pair, "Old.ID")));
+        json_array_foreach(json_get(index, "Volumes"), k, volume)
+            assert(is_needed || offsite_hosts_is_shared(volume) ||
+                   !spec_says(volume, "NodeID", spec_text(pair, "Old.ID")));
     }
     (void)offsite_hosts_rewrite(pairs, json_get(json_array_get(now->services, 0), "Spec"));
 }

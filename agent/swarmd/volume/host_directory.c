@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/swarmd/volume/nested_restore.h"
+#include "common/backup/offsite_restore.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -21,7 +23,7 @@ static char *resolved(const char *path, const char *suffix)
     return xasprintf("%s%s", real != NULL ? real : path, suffix);
 }
 
-static int check_replaceable(const char *volumes_dir, const char *path, struct err *e)
+static int check_replaceable(const char *volumes_dir, const char *path, mode_t type, struct err *e)
 {
     CLEANUP(freep) char *ours = resolved(volumes_dir, "/"), *below = xasprintf("%s/", path);
     struct statx st;
@@ -33,11 +35,11 @@ static int check_replaceable(const char *volumes_dir, const char *path, struct e
                        path);
     if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) < 0)
         return errno == ENOENT ? 0 : err_errno(e, errno, "stat %s", path);
-    if (!S_ISDIR(st.stx_mode) || (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
+    if ((st.stx_mode & S_IFMT) != type || (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
         return err_set(e, ERR_PRECONDITION,
-                       "%s is a mount point or no directory, so one rename cannot replace it: "
-                       "restore a copy with --as",
-                       path);
+                       "%s is a mount point or no %s, so one rename cannot replace it: restore a "
+                       "copy with --as",
+                       path, type == S_IFDIR ? "directory" : "regular file");
     return 0;
 }
 
@@ -47,7 +49,7 @@ int host_directory_begin(const char *volumes_dir, const struct volume_restore *r
     CLEANUP(freep) char *path = r->name[0] == '/' ? resolved(r->name, "") : xstrdup(r->name);
     CLEANUP(freep) char *staging = xasprintf("%s" STAGING, path);
     CLEANUP(freep) char *own = xasprintf("%s/%s", staging, id_text(r->ticket).s);
-    if (check_replaceable(volumes_dir, path, e) < 0 ||
+    if (check_replaceable(volumes_dir, path, r->is_file ? S_IFREG : S_IFDIR, e) < 0 ||
         (r->directory_step != TRANSFER_REQUEST__DIRECTORY_STEP__REPLACE &&
          fs_remove_tree(AT_FDCWD, staging, e) < 0))
         return e->code;
@@ -68,13 +70,13 @@ int host_directory_begin(const char *volumes_dir, const struct volume_restore *r
 }
 
 /* The old files never lie in the staging directory, which the next restore deletes. */
-static int replace(int staging_fd, const char *path, struct err *e)
+static int replace(int staging_fd, const char *ready, const char *path, struct err *e)
 {
-    if (renameat2(staging_fd, READY, AT_FDCWD, path, RENAME_NOREPLACE) == 0)
+    if (renameat2(staging_fd, ready, AT_FDCWD, path, RENAME_NOREPLACE) == 0)
         return 0;
     for (unsigned n = 1; errno == EEXIST; n++) {
         CLEANUP(freep) char *old = xasprintf("%s.old-%u", path, n);
-        if (renameat2(staging_fd, READY, AT_FDCWD, old, RENAME_NOREPLACE) == 0 &&
+        if (renameat2(staging_fd, ready, AT_FDCWD, old, RENAME_NOREPLACE) == 0 &&
             renameat2(AT_FDCWD, old, AT_FDCWD, path, RENAME_EXCHANGE) == 0)
             return 0;
     }
@@ -85,14 +87,19 @@ int host_directory_commit(const struct volume_restore *r, struct err *e)
 {
     CLEANUP(freep) char *path = resolved(r->name, ""), *staging = resolved(r->name, STAGING);
     struct stat st;
-    if (r->directory_step == TRANSFER_REQUEST__DIRECTORY_STEP__DISCARD)
+    if (r->directory_step == TRANSFER_REQUEST__DIRECTORY_STEP__DISCARD) {
+        nested_restore_discard(path);
         return 0;
+    }
     CLEANUP(closep) int fd = open(staging, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) < 0 || st.st_uid != geteuid())
         return err_set(e, ERR_NOT_FOUND, "the download for %s is gone: restore again", path);
     if (r->directory_step == TRANSFER_REQUEST__DIRECTORY_STEP__REPLACE) {
-        if (replace(fd, path, e) < 0)
+        CLEANUP(freep) char *download = xasprintf("/proc/self/fd/%d/" READY, fd);
+        if (nested_restore_switch(path, download, e) < 0 ||
+            replace(fd, r->is_file ? READY "/" RESTORE_SINGLE_FILE : READY, path, e) < 0)
             return e->code;
+        (void)unlinkat(fd, READY, AT_REMOVEDIR); /* a single file leaves it behind, empty */
     } else if (renameat2(fd, id_text(r->ticket).s, fd, READY, RENAME_NOREPLACE) < 0) {
         return err_errno(e, errno, "rename the download in %s", staging);
     }

@@ -1,4 +1,4 @@
-/* host_directory.h - restores a directory of the host that tasks bind-mount, in two requests.
+/* host_directory.h - restores a directory or a file that tasks bind-mount, in two requests.
  *
  *     PATH.swarm-restoring/<ticket>/  an archive that is being unpacked
  *     PATH.swarm-restoring/ready/     it is whole, and on disk

@@ -8,6 +8,7 @@
 #include "agent/swarmd/volume/expected_bind.h"
 #include "agent/swarmd/volume/host_directory.h"
 #include "agent/swarmd/volume/mount/volume_mount.h"
+#include "agent/swarmd/volume/nested_restore.h"
 #include "agent/swarmd/volume/volume_marks.h"
 #include "common/backup/offsite_restore.h"
 #include "common/fs.h"
@@ -217,9 +218,11 @@ int volume_restore_commit(struct volumes *vs, const struct volume_restore *r, st
     if (check_replaceable(vs, v, r, e) < 0)
         return e->code;
     CLEANUP(freep) char *dir = staging_dir(r);
-    CLEANUP(freep) char *unpacked = xasprintf("%s/_data", dir);
+    CLEANUP(freep) char *unpacked = xasprintf("%s/%s/_data", vs->dir, dir);
     CLEANUP(freep) char *data = volumes_path(vs, v->name);
-    if (renameat2(vs->dirfd, unpacked, AT_FDCWD, data, RENAME_EXCHANGE) < 0)
+    if (nested_restore_switch(data, unpacked, e) < 0)
+        return e->code;
+    if (renameat2(AT_FDCWD, unpacked, AT_FDCWD, data, RENAME_EXCHANGE) < 0)
         return err_errno(e, errno, "replace %s", data);
     expected_forget(vs, r->name);
     return volume_set_mark(vs, v, (struct move_mark){0}, e); /* syncs the exchange, too */

@@ -93,6 +93,7 @@ struct volume_restore {
     const char *labels; /* for a new volume: as from volume_labels_text(); may be NULL */
     int64_t now_ns;
     TransferRequest__DirectoryStep directory_step; /* not 0: see host_directory.h */
+    bool is_file;                                  /* with that: `name` is a single file */
 };
 /* Makes the empty directory `*ret_path` to unpack into; the caller frees the path. Fails if
  * volume_restore_commit() would. */

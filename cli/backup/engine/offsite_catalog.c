@@ -193,8 +193,7 @@ int offsite_catalog_verify(const json_t *access, const char *swarm, const json_t
 
 /* ---- retention ---- */
 
-void offsite_catalog_hold(struct offsite_catalog *c, const char *part, const char *volume,
-                          int64_t now_ns)
+json_t *offsite_catalog_origin(const struct offsite_catalog *c, const char *part)
 {
     json_t *backup, *own, *oldest = NULL;
     size_t i, k;
@@ -202,6 +201,13 @@ void offsite_catalog_hold(struct offsite_catalog *c, const char *part, const cha
         json_array_foreach(json_get(backup, "Parts"), k, own)
             if (strcmp(json_string_value(own), part) == 0)
                 oldest = backup;
+    return oldest;
+}
+
+void offsite_catalog_hold(struct offsite_catalog *c, const char *part, const char *volume,
+                          int64_t now_ns)
+{
+    json_t *oldest = offsite_catalog_origin(c, part);
     if (oldest != NULL)
         hold(oldest, volume, now_ns / SECOND_NS);
 }
@@ -225,22 +231,25 @@ static bool is_held(const json_t *backup, const json_t *job, int64_t now_ns)
                (days > 0 ? days : OFFSITE_KEEP_EMPTIED_DAYS);
 }
 
-enum { NEWEST, DAILY, WEEKLY, MONTHLY, RULES };
+enum { NEWEST, DAILY, WEEKLY, MONTHLY, SCHEDULED, RULES };
 
 struct quota {
     int64_t used[RULES], period[RULES];
+    int64_t interval_ns; /* the period of SCHEDULED; 0: all time is one period */
 };
 
 /* Backups come newest first. Each rule keeps the first that it sees of a period, in UTC. */
 static bool is_kept(struct quota *q, const json_t *job, const json_t *backup)
 {
-    static const char *const keys[RULES] = {"Keep", "KeepDaily", "KeepWeekly", "KeepMonthly"};
+    static const char *const keys[RULES] = {"Keep", "KeepDaily", "KeepWeekly", "KeepMonthly",
+                                            "Keep"};
     int64_t at_ns = spec_time_ns(backup, "CreatedAt"); /* without one, it is the oldest */
     time_t at = at_ns / 1000000000;
     struct tm date;
     gmtime_r(&at, &date);
     const int64_t periods[RULES] = {at_ns, at / DAY_S, (at / DAY_S + 3) / 7, /* from Monday */
-                                    date.tm_year * 12 + date.tm_mon};
+                                    date.tm_year * 12 + date.tm_mon,
+                                    q->interval_ns > 0 ? at_ns / q->interval_ns : 0};
     bool keeps = false;
     for (size_t i = 0; i < RULES; i++) {
         if (q->used[i] >= spec_number(job, keys[i]) ||
@@ -251,6 +260,73 @@ static bool is_kept(struct quota *q, const json_t *job, const json_t *backup)
         keeps = true;
     }
     return keeps;
+}
+
+/* For each backup {file of a volume: {node: is it a new copy, and not an older backup's?}}. The
+ * snapshots of every release say that, so no index is read. The caller's. */
+static json_t *volumes_of_backups(const struct offsite_catalog *c, const json_t *backups)
+{
+    CLEANUP(json_decrefp) json_t *older_parts = json_object();
+    json_t *all = json_object(), *part;
+    for (size_t i = json_array_size(backups), k; i-- > 0;) {
+        const json_t *backup = json_array_get(backups, i);
+        json_t *volumes = json_inside(all, spec_text(backup, "ID"));
+        json_array_foreach(json_get(backup, "Parts"), k, part) {
+            const char *id = json_string_value(part);
+            const json_t *snapshot = json_object_get(c->snapshots, id);
+            const char *file = json_string_value(json_array_get(json_get(snapshot, "paths"), 0));
+            CLEANUP(freep) char *node = tag_value(snapshot, "node=");
+            if (file != NULL && node != NULL)
+                json_object_set_new(json_inside(volumes, file), node,
+                                    json_boolean(json_object_get(older_parts, id) == NULL));
+            json_object_set_new(older_parts, id, json_true());
+        }
+    }
+    return all;
+}
+
+/* `copies` is {node: is it new?} of one name. If `node` is absent, the volume may have moved. */
+static bool has_failed(json_t *copies, const char *node)
+{
+    const char *other;
+    json_t *is_new;
+    json_object_foreach(copies, other, is_new)
+        if (json_is_false(is_new) &&
+            (strcmp(other, node) == 0 || json_object_get(copies, node) == NULL))
+            return true;
+    return false;
+}
+
+/* The set of the backups that the rules keep for the state or for some volume; the caller's.
+ *
+ * A backup that could not read a volume does not count for it, or a long failure would push its
+ * good copies out. One that no longer has the volume does count, or its copies would stay for ever.
+ * SCHEDULED keeps the quick repetitions after another volume's failure from using up "Keep". */
+static json_t *kept_for_volumes(const struct offsite_catalog *c, const json_t *backups,
+                                const json_t *job, int64_t began_ns)
+{
+    CLEANUP(json_decrefp) json_t *volumes = volumes_of_backups(c, backups), *known = json_object();
+    json_t *kept = json_object(), *own, *nodes, *backup;
+    const char *id, *file, *node;
+    size_t i;
+    json_object_foreach(volumes, id, own) {
+        json_object_set_new(own, "state", json_pack("{sb}", "", true));
+        json_object_foreach(own, file, nodes)
+            json_object_update(json_inside(known, file), nodes);
+    }
+    json_object_foreach(known, file, nodes) {
+        json_object_foreach(nodes, node, own) {
+            struct quota q = {.interval_ns = spec_number(job, "Interval")};
+            json_array_foreach(backups, i, backup) {
+                id = spec_text(backup, "ID");
+                json_t *copies = json_object_get(json_object_get(volumes, id), file);
+                if (spec_time_ns(backup, "CreatedAt") <= began_ns && !has_failed(copies, node) &&
+                    is_kept(&q, job, backup) && json_object_get(copies, node) != NULL)
+                    json_object_set_new(kept, id, json_true());
+            }
+        }
+    }
+    return kept;
 }
 
 static void note_needed(json_t *needed, const json_t *backup)
@@ -265,7 +341,8 @@ static void note_needed(json_t *needed, const json_t *backup)
 json_t *offsite_catalog_thin(struct offsite_catalog *c, const json_t *job, int64_t began_ns)
 {
     CLEANUP(json_decrefp) json_t *needed = json_object(), *all = STEAL(c->backups);
-    struct quota complete = {0}, incomplete = {0};
+    CLEANUP(json_decrefp) json_t *for_volumes = kept_for_volumes(c, all, job, began_ns);
+    struct quota complete = {0};
     json_t *removed = json_array(), *item;
     const char *id;
     size_t i;
@@ -276,7 +353,7 @@ json_t *offsite_catalog_thin(struct offsite_catalog *c, const json_t *job, int64
         bool keeps = spec_number(job, "Keep") == 0 || at_ns > began_ns ||
                      (json_is_true(json_get(item, "Complete"))
                           ? is_kept(&complete, job, item)
-                          : is_kept(&incomplete, job, item) && complete.used[NEWEST] == 0);
+                          : json_object_get(for_volumes, spec_text(item, "ID")) != NULL);
         if (!keeps && !is_held(item, job, began_ns))
             continue;
         json_array_append(c->backups, item);

@@ -4,7 +4,7 @@
  * a snapshot of one file, whose host is the swarm's id. The index is written last, so a part that
  * no index names is a leftover. Snapshots are named by tags, for `restic copy` changes their ids:
  *
- *     part    swarm-part    id=ID
+ *     part    swarm-part    id=ID  [node=HOSTNAME, of a volume]
  *     index   swarm-backup  id=ID  at=TIME  [complete]  part=ID ...  hold=ID:UNIX_TIME:VOLUME ...
  *
  * Backups share parts: an image's, and the last good one of a volume that could not be read.
@@ -18,8 +18,10 @@
 
 #include "cli/backup/engine/restic.h"
 
-#define OFFSITE_INDEX_FORMAT       2
-#define OFFSITE_INDEX_FORMAT_PLAIN 1 /* no entry has a "Kind", so older programs can restore it */
+/* An index has the lowest format that describes it. */
+#define OFFSITE_INDEX_FORMAT        3 /* an entry is a single file */
+#define OFFSITE_INDEX_FORMAT_MOUNTS 2
+#define OFFSITE_INDEX_FORMAT_PLAIN  1 /* no entry has a "Kind", so older programs can restore it */
 
 struct offsite_catalog {
     json_t *backups;   /* [{"ID", "Swarm", "CreatedAt", "Complete", "Parts"}], newest first */
@@ -35,6 +37,9 @@ void offsite_catalog_done(struct offsite_catalog *c);
 
 /* Borrowed; NULL: there is none. */
 json_t *offsite_catalog_backup(const struct offsite_catalog *c, const char *id);
+
+/* The oldest backup with `part`, which has stored it. Borrowed; NULL: there is none. */
+json_t *offsite_catalog_origin(const struct offsite_catalog *c, const char *part);
 
 /* The backup that stored `part` outlives the other rules of retention for the job's "KeepEmptied"
  * days. It gets "HeldFor" and "HeldSince". */
@@ -55,8 +60,8 @@ int offsite_catalog_verify(const json_t *access, const char *swarm, const json_t
                            struct err *e);
 
 /* Removes from `c` what the job's Keep* do not keep, and leftovers from before `began_ns`. Returns
- * restic's ids of these snapshots; the caller's. Incomplete backups never displace complete ones.
- */
+ * restic's ids of these snapshots; the caller's. The rules apply to the complete backups, and also
+ * to the copies of each volume. The job may have the schedule's "Interval". */
 json_t *offsite_catalog_thin(struct offsite_catalog *c, const json_t *job, int64_t began_ns);
 
 /* Passes the file of an index or a part to `drain`. */

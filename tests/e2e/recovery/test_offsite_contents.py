@@ -59,7 +59,7 @@ def stored(lab, backup):
     def table(part):
         with tarfile.open(fileobj=io.BytesIO(dump(part, "/"))) as outer:
             with tarfile.open(fileobj=outer.extractfile(outer.next())) as archive:
-                return archive.extractfile("./table").read().decode()
+                return archive.extractfile("./file" if "./file" in archive.getnames() else "./table").read().decode()
 
     return {v["Name"]: table(v["Part"]) for v in json.loads(dump(backup["ID"], "/index.json"))["Volumes"]}
 
@@ -71,7 +71,7 @@ def test_a_backup_names_what_it_leaves_out_and_a_label_includes_it(site):
     (private / "table").write_text("of the host")
     (private / "Dockerfile").write_text(f"FROM {lab.image('box:v1')}\nVOLUME /b\n")
     lab.swarm("h2", "build", "-t", "127.0.0.1:1/db:1", private)
-    create(lab, "db", "while :; do echo >>/a/table; echo >>/b/table; usleep 5000; done", "--mount",
+    create(lab, "db", "echo 1 >/c; while :; do echo >>/a/table; echo >>/b/table; usleep 5000; done", "--mount",
            f"type=bind,src={srv},dst=/a", "--mount", f"type=bind,src={single},dst=/c", "--mount",
            f"src=disk,dst=/d,volume-opt=type=none,volume-opt=o=bind,volume-opt=device={private}",
            "--no-resolve-image", image="127.0.0.1:1/db:1")
@@ -88,11 +88,15 @@ def test_a_backup_names_what_it_leaves_out_and_a_label_includes_it(site):
     label = ("service", "update", "-d", "db", "--label-add")
     assert "is not all, none" in lab.swarm("h1", *label, "swarm.backup.include=yes", check=False).stderr
     lab.swarm("h1", *label, "swarm.backup.include=all")
+    lab.swarm("h1", "backup", "--offsite")
+    assert stored(lab, status(lab)["Backups"][0])[str(single)] == "1\n"
+    single.rename(f"{single}~")
+    single.write_text("as an editor saves it")
     failed = lab.swarm("h1", "backup", "--offsite", check=False)
     assert failed.returncode == 1 and f"{single} of service db" in failed.stderr, failed
     backup = status(lab)["Backups"][0]
     assert not backup["Complete"] and status(lab)["State"] == "failed"
-    assert ["it is no directory" in item["Text"] for item in backup["LeftOut"]] == [True], backup
+    assert ["replaced on the host" in item["Text"] for item in backup["LeftOut"]] == [True], backup
     tables = stored(lab, backup)
     assert tables["disk"] == "of the host"
     assert tables[str(srv)] and len(tables[str(srv)]) - len(tables["db.1:/b"]) in (0, 1)  # one instant
@@ -150,8 +154,9 @@ def test_a_hanging_hook_is_shown_and_delays_no_other_backup(site):
 
     lab.swarm("h1", "exec", "stuck", "touch", "/data/go")
     wait_until(lambda: status(lab)["State"] == "ok", 120, "the backup ends")
-    assert "Waiting" not in status(lab) and all(backup["Complete"] for backup in status(lab)["Backups"])
-    assert stored(lab, status(lab)["Backups"][-1]) == {"aa": "s\nran\n", "bb": "2\n"}
+    assert "Waiting" not in status(lab) and all(backup["Complete"] for backup in status(lab)["Backups"][:-1])
+    assert status(lab)["Backups"][-1]["ID"] == first["ID"]  # it has the only copy of bb from that time
+    assert stored(lab, status(lab)["Backups"][-2]) == {"aa": "s\nran\n", "bb": "2\n"}
 
 
 @pytest.mark.long

@@ -6,12 +6,17 @@
 #include <sys/stat.h>
 
 #include "agent/swarmd/volume/transfer/context.h"
+#include "agent/swarmd/volume/transfer/helper.h"
 #include "agent/swarmd/volume/transfer/volume_child.h"
 #include "agent/swarmd/volume/volume_move.h"
+#include "common/backup/offsite_restore.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/linux/stored_path.h"
 #include "common/mem.h"
 #include "proto/spec/mount_handle.h"
+
+#define CONTAINERS_MAX 16 /* whose mounts are compared with those of the host */
 
 struct backup_source {
     struct transfer_context *context;
@@ -50,6 +55,60 @@ void backup_source_free(struct backup_source *s)
     free(s);
 }
 
+struct container_search {
+    const char *handle;
+    json_t *found;
+};
+
+static void add_container(void *arg, const NodeMount *m, pid_t pid)
+{
+    const struct container_search *s = arg;
+    if (pid != 0 && strcmp(m->handle, s->handle) == 0 && json_array_size(s->found) < CONTAINERS_MAX)
+        json_array_append_new(s->found,
+                              json_pack("{si ss s[]}", "Pid", pid, "Target", m->target, "Targets"));
+}
+
+static void add_target(void *containers, const NodeMount *m, pid_t pid)
+{
+    json_t *container;
+    size_t i;
+    json_array_foreach(containers, i, container)
+        if (json_integer_value(json_get(container, "Pid")) == pid)
+            json_array_append_new(json_get(container, "Targets"), json_string(m->target));
+}
+
+static char *word_with_containers(struct transfer_context *c, const char *handle, json_t *take)
+{
+    CLEANUP(json_decrefp) json_t *source = take;
+    struct container_search search = {handle, json_array()};
+    if (handle != NULL && !c->is_closing) {
+        c->opt.ops->each_mount(c->opt.arg, add_container, &search);
+        c->opt.ops->each_mount(c->opt.arg, add_target, search.found);
+    }
+    json_object_set_new(source, "Containers", search.found);
+    CLEANUP(freep) char *text = json_text(source);
+    return xasprintf(HELPER_SOURCE_WORD "%s", text);
+}
+
+char *backup_source_word(struct transfer_context *c, const char *handle)
+{
+    return word_with_containers(c, handle, json_object());
+}
+
+char *backup_source_word_for_restore(struct transfer_context *c, const char *name)
+{
+    const char *infix = strstr(name, RESTORE_DOWNLOAD_INFIX);
+    CLEANUP(freep)
+    char *handle =
+        name[0] == '/' ? mount_handle(&(Mount){.type = MOUNT__TYPE__BIND, .source = (char *)name})
+                       : xstrndup(name, infix != NULL ? (size_t)(infix - name) : strlen(name));
+    CLEANUP(freep)
+    char *dir = name[0] == '/' ? xstrdup(name) : volumes_path(c->opt.volumes, handle);
+    json_t *source = json_object();
+    json_object_set_new(source, "Replaces", json_string(dir));
+    return word_with_containers(c, handle, source);
+}
+
 /* Since the task started, its source may have been replaced by a link, or its disk unmounted. */
 static bool is_what_the_task_sees(const struct backup_source *s, const struct stat *on_host)
 {
@@ -79,10 +138,15 @@ static int open_bind(const struct backup_source *s, char **ret_path, struct err 
     CLEANUP(freep) char *path = real != NULL ? xasprintf("/%s", real) : NULL; /* volume_child.h */
     CLEANUP(closep) int fd = path != NULL ? volume_child_open(path) : -1;
     struct stat st;
-    if (fd < 0 && errno == ENOTDIR)
-        return err_set(e, ERR_INVALID, "it is no directory: mount the directory around it");
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", s->dir);
+    if (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
+        return err_set(e, ERR_INVALID, "it is neither a directory nor a regular file");
+    /* Editors replace a file. That must not keep the task's volumes out of the backup. */
+    if (s->pid != 0 && S_ISREG(st.st_mode) && !is_what_the_task_sees(s, &st))
+        return err_set(e, ERR_INVALID,
+                       "the file was replaced on the host, and the task still has the old one: "
+                       "restart the task");
     if (s->pid != 0 && !is_what_the_task_sees(s, &st))
         return err_set(
             e, ERR_IO,

@@ -1,7 +1,8 @@
 /* backup_source.h - the directory that a backup reads for a handle (proto/spec/mount_handle.h).
  *
- * A request never names a path of the host. It reaches only a directory that a task of this node
- * has mounted writable, which is what the role `admin` can copy out of that task anyway. */
+ * A request never names a path of the host. It reaches only a directory or a file that a task of
+ * this node has mounted writable, which is what the role `admin` can copy out of that task anyway.
+ */
 #ifndef AGENT_VOLUME_TRANSFER_BACKUP_SOURCE_H
 #define AGENT_VOLUME_TRANSFER_BACKUP_SOURCE_H
 
@@ -16,6 +17,11 @@ struct transfer_context;
 /* On the loop. Borrows both. */
 struct backup_source *backup_source_new(struct transfer_context *c, const char *handle);
 void backup_source_free(struct backup_source *s);
+
+/* On the loop. HELPER_SOURCE_WORD and {"Containers": as in nested_mounts.h}; the caller's. */
+char *backup_source_word(struct transfer_context *c, const char *handle);
+/* The same for a restore of a volume, a download or a path. "Replaces" is the present directory. */
+char *backup_source_word_for_restore(struct transfer_context *c, const char *name);
 
 /* On a thread, as volume_backup_begin() and volume_backup_end(). ERR_INVALID: a bind mount of a
  * kind that no backup can hold. */

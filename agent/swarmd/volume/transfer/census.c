@@ -3,20 +3,24 @@
 
 #include <fcntl.h>
 #include <fts.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "agent/sandbox/program.h"
+#include "agent/swarmd/volume/nested_mounts.h"
 #include "agent/swarmd/volume/transfer/helper.h"
 #include "agent/swarmd/volume/transfer/volume_child.h"
+#include "common/json.h"
+#include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
+#include "common/utf8.h"
 
 struct census {
     int64_t before_ns;
+    json_t *answer;
     uint64_t files, bytes, born_before, modified_before;
 };
 
@@ -49,22 +53,32 @@ static int count_and_print(void *arg)
     for (const FTSENT *f; (f = fts_read(tree)) != NULL;)
         count_file(c, f->fts_accpath);
     fts_close(tree);
-    dprintf(STDOUT_FILENO,
-            "{\"At\":%" PRId64 ",\"Files\":%" PRIu64 ",\"Bytes\":%" PRIu64
-            ",\"BornBefore\":%" PRIu64 ",\"ModifiedBefore\":%" PRIu64 "}\n",
-            (now.tv_sec * SECOND_NS) + now.tv_nsec, c->files, c->bytes & INT64_MAX, c->born_before,
-            c->modified_before);
+    json_object_update_new(c->answer, json_pack("{sI sI sI sI sI}", "At",
+                                                (json_int_t)(now.tv_sec * SECOND_NS) + now.tv_nsec,
+                                                "Files", (json_int_t)c->files, "Bytes",
+                                                (json_int_t)(c->bytes & INT64_MAX), "BornBefore",
+                                                (json_int_t)c->born_before, "ModifiedBefore",
+                                                (json_int_t)c->modified_before));
+    CLEANUP(freep) char *text = json_text(c->answer);
+    dprintf(STDOUT_FILENO, "%s", text);
     return HELPER_DONE;
 }
 
-int census_print(const char *dir, const char *before_ns)
+int census_print(const char *dir, const struct nested_mounts *nested, const char *before_ns)
 {
-    struct census c = {0};
+    CLEANUP(freep)
+    char *unreadable = nested->unreadable != NULL ? utf8_mend(nested->unreadable) : NULL;
+    CLEANUP(json_decrefp)
+    json_t *answer =
+        json_pack("{so* ss*}", "IsFile", volume_child_is_single_file(dir) ? json_true() : NULL,
+                  "Unreadable", unreadable);
+    struct census c = {.answer = answer};
     struct err e = {0};
     pid_t pid = units_parse_int(before_ns, 0, INT64_MAX, &c.before_ns, &e);
     if (pid == 0)
         pid = volume_child_start(
-            &(struct volume_child){.dir = dir, .run = count_and_print, .arg = &c}, &e);
+            &(struct volume_child){.dir = dir, .nested = nested, .run = count_and_print, .arg = &c},
+            &e);
     if (pid >= 0)
         return program_wait(pid);
     dprintf(STDERR_FILENO, "census: %s\n", e.msg);

@@ -3,13 +3,16 @@
  * A database that has initialised itself anew has the names and sizes that it had before. Only the
  * birth times of its files show that the volume was emptied. The output is JSON:
  *
- *     {"At": now, "Files", "Bytes", "BornBefore", "ModifiedBefore"}
+ *     {"At": now, "Files", "Bytes", "BornBefore", "ModifiedBefore",
+ *      "IsFile": true for a single file, "Unreadable": see struct nested_mounts}
  *
  * Times are Unix nanoseconds on this node's clock. */
 #ifndef AGENT_VOLUME_TRANSFER_CENSUS_H
 #define AGENT_VOLUME_TRANSFER_CENSUS_H
 
+struct nested_mounts;
+
 /* Prints the census of `dir`, from a sandbox. Returns an enum helper_exit. */
-int census_print(const char *dir, const char *before_ns);
+int census_print(const char *dir, const struct nested_mounts *nested, const char *before_ns);
 
 #endif

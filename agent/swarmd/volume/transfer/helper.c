@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "agent/sandbox/program.h"
+#include "agent/swarmd/volume/nested_restore.h"
 #include "agent/swarmd/volume/transfer/blocks.h"
 #include "agent/swarmd/volume/transfer/browse.h"
 #include "agent/swarmd/volume/transfer/census.h"
@@ -29,6 +30,7 @@
 #include "agent/swarmd/volume/transfer/volume_child.h"
 #include "common/backup/offsite.h"
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/linux/spawn.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -43,7 +45,8 @@
 
 struct call {
     const char *dir;
-    char **words; /* NULL-terminated */
+    char **words;                       /* NULL-terminated */
+    const struct nested_mounts *nested; /* NULL: the mounts inside are left out */
 };
 
 static int fail(const struct err *e)
@@ -65,6 +68,28 @@ static bool has_word(const struct call *c, const char *word)
         if (strcmp(*w, word) == 0)
             return true;
     return false;
+}
+
+/* The JSON of the last HELPER_SOURCE_WORD, or NULL; the caller's. */
+static json_t *source_of(const struct call *c)
+{
+    const char *text = "";
+    for (char **w = c->words; *w != NULL; w++)
+        if (strncmp(*w, HELPER_SOURCE_WORD, strlen(HELPER_SOURCE_WORD)) == 0)
+            text = *w + strlen(HELPER_SOURCE_WORD);
+    return json_parse(text, strlen(text), NULL);
+}
+
+/* The mounts inside `dir` that a backup holds. */
+static int find_nested(const struct call *c, const char *dir, struct nested_mounts *m,
+                       struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *source = source_of(c);
+    if (nested_mounts_list(m, dir, e) < 0)
+        return e->code;
+    nested_mounts_select(m, json_get(source, "Containers"));
+    nested_mounts_hide_work_dirs(m);
+    return 0;
 }
 
 static const char *survey_file(const struct call *c)
@@ -131,12 +156,19 @@ static int verb_survey(const struct call *c)
     struct err e = {0};
     if (make_salt(c->words[0], &salt, &e) < 0)
         return fail(&e);
-    omissions_add_mounts(&omissions, c->dir);
+    if (c->nested == NULL)
+        omissions_add_mounts(&omissions, c->dir);
     CLEANUP(freep) char *path = xasprintf("%s/../" HELPER_SENT_SURVEY_FILE, c->dir);
     CLEANUP(closep) int sent = has_word(c, "before-snapshot") ? creat(path, 0600) : -1;
     int64_t settled_s = has_word(c, "frozen") ? INT64_MAX : survey_settle(c->dir);
+    for (size_t i = 0; c->nested != NULL && !has_word(c, "frozen") && i < c->nested->n; i++) {
+        CLEANUP(freep) char *inner = xasprintf("%s/%s", c->dir, c->nested->at[i].path);
+        if (c->nested->at[i].source != NULL && survey_settle(inner) == INT64_MIN)
+            settled_s = INT64_MIN;
+    }
     struct surveying s = {{buf_str(&salt), settled_s, &omissions}, sent};
-    return run_sandbox(&(struct volume_child){.dir = c->dir, .run = write_survey, .arg = &s});
+    return run_sandbox(
+        &(struct volume_child){.dir = c->dir, .nested = c->nested, .run = write_survey, .arg = &s});
 }
 
 struct survey_files {
@@ -237,8 +269,11 @@ static int verb_send(const struct call *c)
         has_word(c, "compress") ? "-lHogDtpAXXrze.iLsfxCIv" : "-lHogDtpAXXre.iLsfxCIv";
     const char *const argv[] = {"rsync",     "--server", "--sender", flags, "--numeric-ids",
                                 "--inplace", ".",        "./",       NULL};
-    int code = run_sandbox(&(struct volume_child){
-        .dir = c->dir, .run = has_word(c, "blocks") ? serve_blocks : NULL, .argv = argv});
+    int code =
+        run_sandbox(&(struct volume_child){.dir = c->dir,
+                                           .nested = c->nested,
+                                           .run = has_word(c, "blocks") ? serve_blocks : NULL,
+                                           .argv = argv});
     /* The receiver learns of those two from rsync itself. */
     return code == 0 || code == RSYNC_PARTIAL || code == RSYNC_VANISHED ? HELPER_DONE
                                                                         : HELPER_FAILED;
@@ -387,9 +422,9 @@ static int mirror(const struct call *c, char *mode, int text_fd)
     CLEANUP(closep) int result_fd = memfd_create("comparison", MFD_CLOEXEC);
     struct helper_comparison compared;
     char result[ERR_MSG_BYTES] = "", *blocks[] = {(char *)"blocks", NULL};
-    const struct call source = {c->words[0], (char *[]){(char *)c->dir, mode, NULL}};
+    const struct call source = {c->words[0], (char *[]){(char *)c->dir, mode, NULL}, c->nested};
     int code = run_sides(&(struct side){verb_survey, source, text_fd},
-                         &(struct side){verb_compare, {c->dir, blocks}, result_fd});
+                         &(struct side){verb_compare, {c->dir, blocks, NULL}, result_fd});
     (void)!pread(result_fd, result, sizeof(result) - 1, 0);
     if (code == HELPER_NO_SPACE)
         return code;
@@ -399,8 +434,8 @@ static int mirror(const struct call *c, char *mode, int text_fd)
     }
     char *words[] = {(char *)"scratch", blocks[0], mode,
                      compared.hole_bytes > 0 ? (char *)"sparse" : NULL, NULL};
-    return run_sides(&(struct side){verb_send, {source.dir, blocks}, text_fd},
-                     &(struct side){verb_receive, {c->dir, words}, text_fd});
+    return run_sides(&(struct side){verb_send, {source.dir, blocks, c->nested}, text_fd},
+                     &(struct side){verb_receive, {c->dir, words, NULL}, text_fd});
 }
 
 /* ---- snapshots ---- */
@@ -479,10 +514,16 @@ static int verb_snapshot(const struct call *c)
         (void)survey_parse(&sent_bytes, &sent, NULL); /* without it every file is copied */
         (void)unlink(path);                           /* it only takes space */
     }
-    omissions_add_mounts(&omissions, source);
-    int code = run_sandbox(
-        &(struct volume_child){.dir = source, .output = c->dir, .run = take_snapshot, .arg = &opt});
-    return code == TOO_MANY_FILES ? snapshot_by_mirroring(c) : code;
+    CLEANUP(nested_mounts_done) struct nested_mounts nested = {0};
+    if (opt.sent != NULL)
+        omissions_add_mounts(&omissions, source);
+    else if (find_nested(c, source, &nested, &e) < 0)
+        return fail(&e);
+    opt.nested = &nested;
+    int code = run_sandbox(&(struct volume_child){
+        .dir = source, .nested = &nested, .output = c->dir, .run = take_snapshot, .arg = &opt});
+    return code == TOO_MANY_FILES ? snapshot_by_mirroring(&(struct call){c->dir, c->words, &nested})
+                                  : code;
 }
 
 /* Clones take space as the task writes. relay.c ends this helper if the disk runs short. */
@@ -498,13 +539,26 @@ static int verb_hold(const struct call *c)
 static int verb_pack(const struct call *c)
 {
     struct err e = {0};
-    return tarball_pack(c->dir, &e) < 0 ? fail(&e) : HELPER_DONE;
+    CLEANUP(nested_mounts_done) struct nested_mounts nested = {0};
+    if (find_nested(c, c->dir, &nested, &e) < 0 || tarball_pack(c->dir, &nested, &e) < 0)
+        return fail(&e);
+    return HELPER_DONE;
 }
 
 static int verb_unpack(const struct call *c)
 {
     struct err e = {0};
-    return tarball_unpack(c->dir, &e) < 0 ? fail(&e) : HELPER_DONE;
+    CLEANUP(json_decrefp) json_t *source = source_of(c);
+    CLEANUP(nested_mounts_done) struct nested_mounts nested = {0};
+    if (nested_mounts_list(&nested, json_str(source, "Replaces"), &e) < 0)
+        return fail(&e);
+    nested_mounts_select(&nested, json_get(source, "Containers"));
+    if (nested_restore_prepare(&nested, c->dir, &e) == 0 &&
+        tarball_unpack(c->dir, &nested, &e) == 0 &&
+        nested_restore_seal(&nested, c->dir, STDERR_FILENO, &e) == 0)
+        return HELPER_DONE;
+    nested_restore_discard(json_str(source, "Replaces"));
+    return fail(&e);
 }
 
 /* ---- single files ---- */
@@ -521,7 +575,11 @@ static int verb_fetch(const struct call *c)
 
 static int verb_census(const struct call *c)
 {
-    return census_print(c->dir, c->words[0] != NULL ? c->words[0] : "");
+    CLEANUP(nested_mounts_done) struct nested_mounts nested = {0};
+    struct err e = {0};
+    if (find_nested(c, c->dir, &nested, &e) < 0)
+        return fail(&e);
+    return census_print(c->dir, &nested, c->words[0] != NULL ? c->words[0] : "");
 }
 
 int helper_main(int argc, char **argv)

@@ -26,6 +26,9 @@
  * In a round with a snapshot, live passes have the word `before-snapshot`: `survey` then keeps what
  * it sends, for `snapshot`. The final ones have `of-snapshot`. See enum survey_pass.
  *
+ * `pack`, `unpack`, `census` and a whole `snapshot` include nested mounts, by the word from
+ * backup_source_word().
+ *
  * The data goes over one socket, which is standard input and output. Standard error has the reason
  * of a failure, the result of `compare`, or a warning (omissions.h). The work is done in a sandbox
  * (volume_child.h), and what it has written is on disk when the helper exits with HELPER_DONE or
@@ -37,6 +40,7 @@
 #include <stdint.h>
 
 #define HELPER_COMMAND            "volume-helper"
+#define HELPER_SOURCE_WORD        "source="
 #define HELPER_SURVEY_FILE        "survey" /* in the incoming directory: of the last synced pass */
 #define HELPER_NEXT_SURVEY_FILE   "survey.next" /* of the pass that is under way */
 #define HELPER_PAUSED_SURVEY_FILE "survey.paused"

@@ -198,8 +198,9 @@ static void start_copier(struct instant *in, size_t i)
     const struct transfers_options *opt = &in->context->opt;
     const struct id_text salt = id_text(in->standby);
     CLEANUP(freep) char *dir = dir_of(in, i);
+    CLEANUP(freep) char *source = backup_source_word(in->context, in->names[i]);
     const char *const words[] = {
-        "snapshot", dir, in->paths[i], salt.s, is_backup(in) ? "whole" : "changes", NULL};
+        "snapshot", dir, in->paths[i], salt.s, is_backup(in) ? "whole" : "changes", source, NULL};
     struct copier *c = &in->copiers[i];
     c->instant = in;
     c->relay = relay_start(opt, words, NULL, on_copier_ended, c);

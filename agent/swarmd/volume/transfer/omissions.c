@@ -3,9 +3,9 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <mntent.h>
 #include <stdio.h>
 
+#include "agent/swarmd/volume/nested_mounts.h"
 #include "common/mem.h"
 
 #define FILE_FLAGS (STATX_ATTR_IMMUTABLE | STATX_ATTR_APPEND | STATX_ATTR_NODUMP)
@@ -19,15 +19,15 @@ static void add(struct omissions *o, enum omission kind, const char *prefix, con
 
 void omissions_add_mounts(struct omissions *o, const char *dir)
 {
-    CLEANUP(freep) char *top = realpath(dir, NULL);
-    FILE *mounts = top != NULL ? setmntent("/proc/self/mounts", "re") : NULL;
-    if (mounts == NULL) /* then the sandbox cannot start either */
-        return;
-    size_t n = strlen(top);
-    for (const struct mntent *m; (m = getmntent(mounts)) != NULL;)
-        if (strncmp(m->mnt_dir, top, n) == 0 && m->mnt_dir[n] == '/')
-            add(o, OMITTED_MOUNT, ".", m->mnt_dir + n);
-    endmntent(mounts);
+    CLEANUP(nested_mounts_done) struct nested_mounts m = {0};
+    (void)nested_mounts_list(&m, dir, NULL); /* if it fails, the sandbox cannot start either */
+    for (size_t i = 0; i < m.n; i++)
+        omissions_add_mount(o, m.at[i].path);
+}
+
+void omissions_add_mount(struct omissions *o, const char *path)
+{
+    add(o, OMITTED_MOUNT, "./", path);
 }
 
 static bool is_later(struct timespec a, struct timespec b)
@@ -38,6 +38,8 @@ static bool is_later(struct timespec a, struct timespec b)
 void omissions_add_file(struct omissions *o, const char *path, const struct stat *st)
 {
     struct statx x;
+    if (o->is_of_single_file && S_ISDIR(st->st_mode))
+        return;
     if (o->is_backup && S_ISSOCK(st->st_mode))
         add(o, OMITTED_SOCKET, "", path);
     if (o->is_backup && is_later(st->st_ctim, o->began) && !is_later(st->st_ctim, o->ended))

@@ -18,6 +18,7 @@ enum omission {
 /* All zero at first, which suits a move: rsync copies sockets, and the volume is frozen. */
 struct omissions {
     bool is_backup;
+    bool is_of_single_file;       /* then the directory around it is the sandbox's own */
     struct timespec began, ended; /* a backup read the files between these times */
     struct {
         uint64_t count;
@@ -27,6 +28,7 @@ struct omissions {
 
 /* Outside the sandbox, which has none of the mounts below `dir`. */
 void omissions_add_mounts(struct omissions *o, const char *dir);
+void omissions_add_mount(struct omissions *o, const char *path);
 void omissions_add_file(struct omissions *o, const char *path, const struct stat *st);
 /* For an extended attribute that is not copied. */
 void omissions_add_xattr(struct omissions *o, const char *path, const char *name);

@@ -13,6 +13,7 @@
 #include "agent/swarmd/volume/transfer/snapshot.h"
 #include "agent/swarmd/volume/volume_move.h"
 #include "common/backup/offsite.h"
+#include "common/backup/offsite_restore.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/reason.h"
@@ -88,6 +89,7 @@ static struct volume_restore restore_of(const struct responder *r)
                                    .ticket = r->ticket,
                                    .replaces = q->replaces,
                                    .labels = q->labels,
+                                   .is_file = strcmp(q->path, RESTORE_SINGLE_FILE) == 0,
                                    .directory_step = q->directory_step,
                                    .now_ns = r->now_ns};
 }
@@ -219,6 +221,10 @@ static void start_helper(struct responder *r, char **users)
     const struct id_text salt = id_text(r->ticket);
     const char *live = accepted.uses_snapshot ? "before-snapshot" : "live";
     CLEANUP(freep) char *data = xasprintf("%s%s", r->path, reads_snapshot(r) ? "/_data" : "");
+    CLEANUP(freep)
+    char *source = is_restore(r) ? backup_source_word_for_restore(r->context, q->volume)
+                                 : backup_source_word(r->context, q->volume);
+    const char *const of_archive[] = {verbs[q->kind], data, source, NULL};
     const char *const words[] = {verbs[q->kind],
                                  data,
                                  salt.s,
@@ -229,11 +235,11 @@ static void start_helper(struct responder *r, char **users)
     const char *const of_part[] = {q->part == TRANSFER_REQUEST__PART__LISTING  ? "list"
                                    : q->part == TRANSFER_REQUEST__PART__CENSUS ? "census"
                                                                                : "fetch",
-                                   r->path, q->path, NULL};
+                                   r->path, q->path, source, NULL};
     bool is_part =
         q->kind == TRANSFER_REQUEST__KIND__BACKUP && q->part != TRANSFER_REQUEST__PART__WHOLE;
     const char *const of_survey[] = {"fetch", r->path, SNAPSHOT_SURVEY_FILE, NULL};
-    const char *const *chosen = is_part ? of_part : words;
+    const char *const *chosen = is_part ? of_part : r->order == NULL ? of_archive : words;
     if (reads_snapshot(r) && q->kind == TRANSFER_REQUEST__KIND__SURVEY)
         chosen = of_survey;
     r->stage = COPYING;

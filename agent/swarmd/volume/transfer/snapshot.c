@@ -59,7 +59,10 @@ struct snapshot {
     size_t n_copies;
     bool trusts_directories, is_frozen, has_too_many_files;
     unsigned pass;
+    dev_t device; /* of the root */
     int64_t settled_s;
+    int64_t *nested_settled_s; /* for each nested mount */
+    size_t n_nested;
 };
 
 static void append(struct files *list, struct file *f)
@@ -250,6 +253,15 @@ static struct copy *copy_of(struct snapshot *s, struct file *f)
     return c;
 }
 
+/* Each file system is synced by itself. */
+static int64_t settled_s_of(const struct snapshot *s, const struct file *f)
+{
+    for (size_t i = s->n_nested; f->parent != NULL && i-- > 0;)
+        if (nested_is_within(f->path + strlen("./"), s->opt->nested->at[i].path))
+            return s->nested_settled_s[i];
+    return s->settled_s;
+}
+
 static int read_file(struct snapshot *s, struct file *f, struct map *known, struct err *e)
 {
     const struct snapshot_options *opt = s->opt;
@@ -263,8 +275,8 @@ static int read_file(struct snapshot *s, struct file *f, struct map *known, stru
         return 0;
     }
     survey_file_read(&f->seen, is_new ? opt->survey.omissions : NULL);
-    f->is_settled =
-        st->st_ctim.tv_sec < s->settled_s && (s->trusts_directories || !S_ISDIR(st->st_mode));
+    f->is_settled = st->st_ctim.tv_sec < settled_s_of(s, f) &&
+                    ((s->trusts_directories && st->st_dev == s->device) || !S_ISDIR(st->st_mode));
     f->is_wanted = opt->sent == NULL || !survey_has(opt->sent, &f->seen, opt->survey.salt);
     f->copy = f->is_wanted && !S_ISDIR(st->st_mode) ? copy_of(s, f) : NULL;
     if (f->copy != NULL && S_ISREG(st->st_mode) && f->copy->pass != s->pass) {
@@ -370,6 +382,8 @@ static int run_pass(struct snapshot *s, struct err *e)
     s->updates.n = 0;
     if (!s->is_frozen)
         s->settled_s = survey_settle(".");
+    for (size_t i = 0; !s->is_frozen && i < s->n_nested; i++)
+        s->nested_settled_s[i] = survey_settle(s->opt->nested->at[i].path);
     if (in_parallel(s, howmany(s->files.n, STAT_BATCH), find_changes, e) < 0 ||
         read_changes(s, e) < 0 || in_parallel(s, s->updates.n, try_reflinks, e) < 0 ||
         (!s->is_frozen && check_room(s, e) < 0))
@@ -465,11 +479,17 @@ static int follow_commands(struct snapshot *s, struct err *e)
 int snapshot_run(const struct snapshot_options *opt, struct err *e)
 {
     struct statfs fs;
+    struct stat root;
+    size_t n_nested = opt->nested != NULL ? opt->nested->n : 0;
+    CLEANUP(freep) int64_t *nested_settled_s = xcalloc(n_nested + 1, sizeof(int64_t));
     (void)removexattr(VOLUME_CHILD_OUTPUT, "system.posix_acl_default"); /* if it has one */
-    if (statfs(".", &fs) < 0 || mkdir(COPIES, 0700) < 0)
+    if (statfs(".", &fs) < 0 || stat(".", &root) < 0 || mkdir(COPIES, 0700) < 0)
         return err_errno(e, errno, "create the snapshot");
     struct snapshot s = {
         .opt = opt,
+        .device = root.st_dev,
+        .nested_settled_s = nested_settled_s,
+        .n_nested = n_nested,
         /* Elsewhere, as with FUSE, a new entry may leave its directory's times as they are. */
         .trusts_directories = fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC ||
                               fs.f_type == BTRFS_SUPER_MAGIC};

@@ -13,6 +13,7 @@
 #ifndef AGENT_VOLUME_TRANSFER_SNAPSHOT_H
 #define AGENT_VOLUME_TRANSFER_SNAPSHOT_H
 
+#include "agent/swarmd/volume/nested_mounts.h"
 #include "agent/swarmd/volume/transfer/survey.h"
 
 #define SNAPSHOT_SURVEY_FILE "survey"
@@ -22,6 +23,7 @@ enum snapshot_command { SNAPSHOT_LIVE = 'l', SNAPSHOT_FROZEN = 'f', SNAPSHOT_BUI
 
 struct snapshot_options {
     struct survey_options survey;
+    const struct nested_mounts *nested; /* as the sandbox has them; may be NULL */
     const struct survey *sent; /* what a standby's node has; NULL: a backup, which needs all */
     uint64_t room_bytes;       /* on the output's disk */
     uint64_t memory_bytes;     /* that it may use */

@@ -108,7 +108,7 @@ static int copy_all_but_last(int from, struct tar_digest *digest, struct buf *la
 /* tar skips a file that it cannot read, ends the archive as usual, and only then fails. So its last
  * record, which completes the end-of-archive marker, is held back until it has succeeded. The
  * volume's directory is archived a second time at the end, for a header that takes the digest. */
-int tarball_pack(const char *dir, struct err *e)
+int tarball_pack(const char *dir, const struct nested_mounts *nested, struct err *e)
 {
     const char *const argv[] = {"tar",
                                 "--create",
@@ -128,10 +128,12 @@ int tarball_pack(const char *dir, struct err *e)
     CLEANUP(closep) int out = -1;
     CLEANUP(tar_digest_done) struct tar_digest digest;
     tar_digest_init(&digest);
-    omissions_add_mounts(&check.omissions, dir);
+    check.omissions.is_of_single_file = volume_child_is_single_file(dir);
+    if (nested->unreadable != NULL)
+        omissions_add_mount(&check.omissions, nested->unreadable);
     clock_gettime(CLOCK_REALTIME, &check.omissions.began);
-    pid_t tar =
-        start_filter((struct volume_child){.dir = dir, .argv = argv}, STDIN_FILENO, &out, e);
+    pid_t tar = start_filter((struct volume_child){.dir = dir, .nested = nested, .argv = argv},
+                             STDIN_FILENO, &out, e);
     if (tar < 0 || copy_all_but_last(out, &digest, &last, e) < 0)
         return e->code;
     int code = program_wait(tar);
@@ -140,7 +142,8 @@ int tarball_pack(const char *dir, struct err *e)
     clock_gettime(CLOCK_REALTIME, &check.omissions.ended);
     check.has_tar_seen_change = code == TAR_FILE_CHANGED;
     pid_t checker = volume_child_start(
-        &(struct volume_child){.dir = dir, .run = print_omissions, .arg = &check}, e);
+        &(struct volume_child){.dir = dir, .nested = nested, .run = print_omissions, .arg = &check},
+        e);
     if (checker < 0)
         return checker;
     if (program_wait(checker) != 0)
@@ -230,7 +233,7 @@ static int check_end(struct archive_end end, struct err *e)
     return 0;
 }
 
-static int extract(const char *dir, int in, struct err *e)
+static int extract(const char *dir, const struct nested_mounts *nested, int in, struct err *e)
 {
     const char *const argv[] = {"tar",
                                 "--extract",
@@ -244,8 +247,9 @@ static int extract(const char *dir, int in, struct err *e)
                                 TAR_ATTRIBUTES,
                                 NULL};
     CLEANUP(closep) int out = -1;
-    pid_t tar = start_filter((struct volume_child){.dir = dir, .is_writable = true, .argv = argv},
-                             in, &out, e);
+    pid_t tar = start_filter(
+        (struct volume_child){.dir = dir, .nested = nested, .is_writable = true, .argv = argv}, in,
+        &out, e);
     if (tar < 0)
         return tar;
     FILE *lines = fdopen(out, "r");
@@ -269,7 +273,8 @@ static int reap(pid_t pid, int rv)
 
 /* Unpacks the `n` bytes of `chunk` and the rest of `from`, which are not compressed. Returns an
  * error, or an enum tar_verdict. */
-static int unpack_plain(const char *dir, uint8_t *chunk, size_t n, int from, struct err *e)
+static int unpack_plain(const char *dir, const struct nested_mounts *nested, uint8_t *chunk,
+                        size_t n, int from, struct err *e)
 {
     if (n == 0)
         return check_end((struct archive_end){0}, e);
@@ -277,7 +282,7 @@ static int unpack_plain(const char *dir, uint8_t *chunk, size_t n, int from, str
     pid_t feeder = start_feeder(chunk, n, from, &archive, e);
     if (feeder < 0)
         return feeder;
-    int rv = extract(dir, archive, e);
+    int rv = extract(dir, nested, archive, e);
     int verdict = reap(feeder, rv);
     if (rv < 0 || verdict == TAR_DIGEST_MATCHES || verdict == TAR_DIGEST_ABSENT)
         return rv < 0 ? rv : verdict;
@@ -286,8 +291,8 @@ static int unpack_plain(const char *dir, uint8_t *chunk, size_t n, int from, str
                    "the backup; to restore it anyway, unpack it with tar and pack it again");
 }
 
-static int unpack_compressed(const char *dir, const char *program, uint8_t *chunk, size_t n,
-                             struct err *e)
+static int unpack_compressed(const char *dir, const struct nested_mounts *nested,
+                             const char *program, uint8_t *chunk, size_t n, struct err *e)
 {
     const char *const argv[] = {program, "-d", NULL};
     CLEANUP(closep) int compressed = -1, plain = -1;
@@ -296,7 +301,8 @@ static int unpack_compressed(const char *dir, const char *program, uint8_t *chun
         return feeder;
     pid_t filter =
         start_filter((struct volume_child){.dir = dir, .argv = argv}, compressed, &plain, e);
-    int rv = filter < 0 ? filter : unpack_plain(dir, chunk, read_chunk(plain, chunk), plain, e);
+    int rv =
+        filter < 0 ? filter : unpack_plain(dir, nested, chunk, read_chunk(plain, chunk), plain, e);
     int code = filter < 0 ? 0 : reap(filter, rv);
     if (rv >= 0 && code != 0)
         rv = err_set(e, ERR_IO, "%s exited with code %d", program, code);
@@ -304,7 +310,7 @@ static int unpack_compressed(const char *dir, const char *program, uint8_t *chun
     return rv;
 }
 
-int tarball_unpack(const char *dir, struct err *e)
+int tarball_unpack(const char *dir, const struct nested_mounts *nested, struct err *e)
 {
     /* syncfs() reports the write errors since its descriptor was opened, so that comes first. */
     CLEANUP(closep) int dirfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -313,8 +319,8 @@ int tarball_unpack(const char *dir, struct err *e)
     CLEANUP(freep) uint8_t *chunk = xmalloc(CHUNK_BYTES);
     size_t n = read_chunk(STDIN_FILENO, chunk);
     const char *program = decompressor_of(chunk, n);
-    int verdict = program != NULL ? unpack_compressed(dir, program, chunk, n, e)
-                                  : unpack_plain(dir, chunk, n, STDIN_FILENO, e);
+    int verdict = program != NULL ? unpack_compressed(dir, nested, program, chunk, n, e)
+                                  : unpack_plain(dir, nested, chunk, n, STDIN_FILENO, e);
     if (verdict < 0)
         return verdict;
     if (syncfs(dirfd) < 0)

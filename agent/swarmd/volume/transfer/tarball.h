@@ -4,15 +4,16 @@
 #ifndef AGENT_VOLUME_TRANSFER_TARBALL_H
 #define AGENT_VOLUME_TRANSFER_TARBALL_H
 
+#include "agent/swarmd/volume/nested_mounts.h"
 #include "common/err.h"
 
 /* To standard output. After a failure the output has no end-of-archive marker, so that a restore at
  * the other end of a pipe refuses it. */
-int tarball_pack(const char *dir, struct err *e);
+int tarball_pack(const char *dir, const struct nested_mounts *nested, struct err *e);
 
 /* From standard input, and on disk after a success. Fails unless the archive, after decompression,
  * has at least one entry, then the end-of-archive marker, and then nothing but padding. A backup
  * of ours must also match its digest (tar_digest.h); any other archive gives a warning. */
-int tarball_unpack(const char *dir, struct err *e);
+int tarball_unpack(const char *dir, const struct nested_mounts *nested, struct err *e);
 
 #endif

@@ -13,6 +13,8 @@
 
 #include "agent/sandbox/program.h"
 #include "agent/sandbox/sandbox.h"
+#include "agent/swarmd/volume/nested_mounts.h"
+#include "common/backup/offsite_restore.h"
 #include "common/fs.h"
 #include "common/linux/spawn.h"
 #include "common/mem.h"
@@ -21,12 +23,28 @@
 
 int volume_child_open(const char *dir)
 {
-    const struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
+    const struct open_how how = {.flags = O_PATH | O_CLOEXEC,
                                  .resolve = strncmp(dir, "//", 2) == 0 ? RESOLVE_NO_SYMLINKS : 0};
     return (int)syscall(SYS_openat2, AT_FDCWD, dir, &how, sizeof(how));
 }
 
-/* The new root is a tmpfs that covers the volume's directory, in this mount namespace alone. */
+bool volume_child_is_single_file(const char *dir)
+{
+    struct stat st;
+    return stat(dir, &st) == 0 && S_ISREG(st.st_mode);
+}
+
+static int attach_nested(const struct volume_child *s, int top, struct err *e)
+{
+    CLEANUP(closep) int root = open("." VOLUME, O_PATH | O_CLOEXEC);
+    return nested_mounts_attach(s->nested, top, root,
+                                MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC |
+                                    (s->is_writable ? 0 : MOUNT_ATTR_RDONLY),
+                                e);
+}
+
+/* The new root is a tmpfs that covers the volume's directory, in this mount namespace alone. For a
+ * single file it covers /sys, from which the sandbox takes nothing. */
 static int enter_root(const struct volume_child *s, struct err *e)
 {
     /* A process group of its own: a signal to the group would cross the pid namespace. */
@@ -38,11 +56,17 @@ static int enter_root(const struct volume_child *s, struct err *e)
     CLEANUP(freep) char *source = xasprintf("/proc/self/fd/%d", volume);
     CLEANUP(closep) int output = s->output != NULL ? open(s->output, O_PATH | O_CLOEXEC) : -1;
     CLEANUP(freep) char *output_source = xasprintf("/proc/self/fd/%d", output);
-    if (mount("sandbox", s->dir, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=755") < 0 ||
-        chdir(s->dir) < 0 || mkdir("." VOLUME, 0755) < 0)
+    bool has_nested = s->nested != NULL && s->nested->n > 0;
+    CLEANUP(closep) int top = has_nested ? nested_open(AT_FDCWD, s->nested->top, O_PATH) : -1;
+    bool is_file = volume_child_is_single_file(source);
+    const char *root = is_file ? "/sys" : s->dir;
+    const char *point = is_file ? "." VOLUME "/" RESTORE_SINGLE_FILE : "." VOLUME;
+    if (mount("sandbox", root, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=755") < 0 ||
+        chdir(root) < 0 || mkdir("." VOLUME, 0755) < 0 || (is_file && mknod(point, S_IFREG, 0) < 0))
         return err_errno(e, errno, "create a root directory");
-    if (sandbox_bind(source, "." VOLUME, MS_NODEV | MS_NOEXEC | (s->is_writable ? 0 : MS_RDONLY),
-                     e) < 0 ||
+    if (sandbox_bind(source, point, MS_NODEV | MS_NOEXEC | (s->is_writable ? 0 : MS_RDONLY), e) <
+            0 ||
+        (has_nested && attach_nested(s, top, e) < 0) ||
         (s->argv != NULL && program_add_system_files(e) < 0))
         return e->code;
     if (s->output != NULL &&

@@ -15,8 +15,11 @@
 
 #define VOLUME_CHILD_OUTPUT "/output"
 
+struct nested_mounts;
+
 struct volume_child {
-    const char *dir;
+    const char *dir; /* or a single file, which the child finds as RESTORE_SINGLE_FILE */
+    const struct nested_mounts *nested; /* NULL: it sees no mount inside `dir` */
     bool is_writable;
     const char *output; /* a directory that it may fill, as VOLUME_CHILD_OUTPUT; may be NULL */
     /* Runs first, or alone if `argv` is NULL; may be NULL. Anything but 0 is the exit code. */
@@ -27,8 +30,9 @@ struct volume_child {
 
 /* Starts it with the caller's descriptors. It dies with the caller, which must have one thread. */
 pid_t volume_child_start(const struct volume_child *s, struct err *e);
-/* As open() with O_PATH | O_DIRECTORY. A `dir` that begins with "//" is a path of the host that a
+/* As open() with O_PATH. A `dir` that begins with "//" is a path of the host that a
  * container may be able to change, so no symbolic link in it is followed. */
 int volume_child_open(const char *dir);
+bool volume_child_is_single_file(const char *dir);
 
 #endif

@@ -6,7 +6,10 @@
 
 #include "cli/backup/engine/save/offsite_plan.h"
 #include "cli/spec/edit/spec.h"
+#include "common/api/route_guards.h"
+#include "common/api/route_label.h"
 #include "common/api/scope.h"
+#include "common/backup/offsite_restore.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/template/template.h"
@@ -148,11 +151,30 @@ static void name_anonymous_volume(json_t *spec, const char *target, json_t *chan
                               spec_text(spec, "Name"), spec_text(mount, "Source"), target));
 }
 
+/* Earlier releases stored labels that a new service is refused for. They never had an effect. */
+static void drop_stray_route_labels(json_t *spec, const char *path, json_t *changes)
+{
+    const bool is_routed = json_object_get(json_get(spec, "Labels"), ROUTE_LABEL) != NULL;
+    CLEANUP(json_decrefp) json_t *before = json_copy(spec_get(spec, path));
+    const char *key;
+    json_t *value;
+    json_object_foreach(before, key, value) {
+        struct err why = {0};
+        if (route_guards_check_label(key, json_str_exact(before, key), is_routed, &why) == 0)
+            continue;
+        json_object_del(spec_get(spec, path), key);
+        json_array_append_new(changes, json_sprintf("service %s is created without one label: %s",
+                                                    spec_text(spec, "Name"), why.msg));
+    }
+}
+
 void restore_adapt_spec(json_t *spec, const json_t *items, json_t *changes)
 {
     const char *name = spec_text(spec, "Name");
     json_t *item;
     size_t i;
+    drop_stray_route_labels(spec, "Labels", changes);
+    drop_stray_route_labels(spec, "TaskTemplate.ContainerSpec.Labels", changes);
     json_array_foreach(items, i, item) {
         const char *host = spec_text(item, "To.Description.Hostname");
         if (!spec_says(item, "Service", name) &&
@@ -196,7 +218,7 @@ static void relabel(json_t *labels, const char *as)
     json_object_set_new(labels, SCOPE_STACK_LABEL, json_string(as));
 }
 
-static bool is_restored(const json_t *items, const json_t *spec, const json_t *mount)
+static const json_t *item_at(const json_t *items, const json_t *spec, const json_t *mount)
 {
     json_t *item, *user;
     size_t i, k;
@@ -204,15 +226,16 @@ static bool is_restored(const json_t *items, const json_t *spec, const json_t *m
         json_array_foreach(json_get(item, "Mounts"), k, user)
             if (spec_says(user, "Service", spec_text(spec, "Name")) &&
                 spec_says(user, "Target", spec_text(mount, "Target")))
-                return true;
-    return false;
+                return item;
+    return NULL;
 }
 
 /* Returns whether the copy keeps the mount. A socket is writable also in a read-only mount. */
 static bool separate_mount(json_t *mount, const json_t *spec, const json_t *items, const char *as)
 {
     const char *source = spec_text(mount, "Source");
-    bool is_volume = spec_says(mount, "Type", "volume"), has_data = is_restored(items, spec, mount);
+    const json_t *item = item_at(items, spec, mount);
+    bool is_volume = spec_says(mount, "Type", "volume"), has_data = item != NULL;
     if (!has_data && json_is_true(json_get(mount, "ReadOnly")) &&
         (!is_volume || json_object_size(spec_get(mount, "VolumeOptions.DriverConfig")) > 0))
         return strstr(source, ".sock") == NULL;
@@ -224,6 +247,8 @@ static bool separate_mount(json_t *mount, const json_t *spec, const json_t *item
     if (source[0] != '\0')
         spec_set(mount, "Source", json_string(name));
     spec_set(mount, "Type", json_string("volume"));
+    if (spec_get(item, "Census.IsFile") != NULL)
+        spec_set(mount, "VolumeOptions.Subpath", json_string(RESTORE_SINGLE_FILE));
     spec_remove(mount, "BindOptions");
     spec_remove(mount, "VolumeOptions.DriverConfig");
     relabel(spec_object(mount, "VolumeOptions.Labels"), as);

@@ -142,12 +142,17 @@ static bool asks_for(const char *constraint, const json_t *old)
            compares(constraint, "node.hostname", spec_text(old, "Hostname")) == '=';
 }
 
+bool offsite_hosts_is_shared(const json_t *entry)
+{
+    return spec_says(entry, "Kind", "file-server");
+}
+
 bool offsite_hosts_need(const json_t *index, const json_t *services, const json_t *old)
 {
     json_t *item, *constraint;
     size_t i, k;
     json_array_foreach(json_get(index, "Volumes"), i, item)
-        if (spec_says(item, "NodeID", spec_text(old, "ID")))
+        if (spec_says(item, "NodeID", spec_text(old, "ID")) && !offsite_hosts_is_shared(item))
             return true;
     json_array_foreach(services, i, item)
         json_array_foreach(spec_get(item, "Spec." CONSTRAINTS), k, constraint)

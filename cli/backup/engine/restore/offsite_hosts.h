@@ -29,4 +29,7 @@ bool offsite_hosts_rewrite(const json_t *pairs, json_t *spec);
  * id or hostname. The caller frees it. */
 char *offsite_hosts_volume_name(const json_t *pair, const json_t *services, const char *name);
 
+/* Is this entry of an index a volume on a file server? It was not lost with its node. */
+bool offsite_hosts_is_shared(const json_t *entry);
+
 #endif

@@ -276,6 +276,23 @@ static int restore_mount(struct restore *r, const json_t *pair, const json_t *li
                : hand_over(r, pair, entry, volume, e);
 }
 
+static void report_shortfalls(struct restore *r, const json_t *entry)
+{
+    struct err e;
+    if (json_is_true(json_get(r->backup, "Complete")))
+        return;
+    if (spec_time_ns(entry, "TakenAt") < spec_time_ns(r->backup, "CreatedAt"))
+        app_warn(r->app,
+                 "the backup could not read %s, so its data is older than the other volumes and "
+                 "the services' specs",
+                 spec_text(entry, "Name"));
+    if (spec_get(entry, "Census.Unreadable") == NULL)
+        return;
+    (void)err_set(&e, ERR_NOT_FOUND, "the backup lacks the mount ./%s of %s",
+                  spec_text(entry, "Census.Unreadable"), spec_text(entry, "Name"));
+    report(r, &e);
+}
+
 static void replace_node(struct restore *r, const json_t *pair)
 {
     CLEANUP(freep) char *key = xasprintf(OFFSITE_PROGRESS_LABEL "%s", spec_text(pair, "Old.ID"));
@@ -297,7 +314,8 @@ static void replace_node(struct restore *r, const json_t *pair)
     restore_say(r->app, "%s takes the place of the lost node %s.", host,
                 spec_text(pair, "Old.Hostname"));
     json_array_foreach(json_get(r->index, "Volumes"), i, volume) {
-        if (!spec_says(volume, "NodeID", spec_text(pair, "Old.ID")))
+        if (!spec_says(volume, "NodeID", spec_text(pair, "Old.ID")) ||
+            offsite_hosts_is_shared(volume))
             continue;
         CLEANUP(freep)
         char *name = offsite_hosts_volume_name(pair, r->services, spec_text(volume, "Name"));
@@ -307,6 +325,7 @@ static void replace_node(struct restore *r, const json_t *pair)
                       hand_over(r, pair, volume, name, &e) == 0) {
             restore_say(r->app, "Volume %s is on %s, as it was at %.19sZ.", name, host,
                         spec_text(volume, "TakenAt"));
+            report_shortfalls(r, volume);
             continue;
         }
         (void)err_wrap(&e, "volume %s", name);
@@ -331,6 +350,75 @@ static void replace_nodes(struct restore *r)
             report(r, &e);
         }
     }
+}
+
+/* ---- volumes on file servers ---- */
+
+/* Lists the volume's root, which this host mounts for that under a name of its own. */
+static int list_shared(struct restore *r, const json_t *entry, json_t **ret, struct err *e)
+{
+    const json_t *service = restore_find(r->services, "Spec.Name", spec_text(entry, "Service"));
+    json_t *options = spec_get(restore_find(spec_get(service, "Spec." RESTORE_MOUNTS_PATH),
+                                            "Target", spec_text(entry, "Target")),
+                               "VolumeOptions.DriverConfig.Options");
+    CLEANUP(freep) char *name = xasprintf("restore-check-%s", spec_text(entry, "Part"));
+    CLEANUP(json_decrefp) json_t *body = json_pack("{ss sO*}", "Name", name, "DriverOpts", options);
+    CLEANUP(query_done) struct query removal;
+    query_init(&removal, "/volumes/%s", name);
+    if (json_object_size(options) == 0)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "its service does not say how to mount it: create the volume on the new hosts");
+    if (client_json(r->app->client, "POST", "/volumes/create", body, NULL, e) < 0)
+        return e->code;
+    int rv = app_getf(r->app, "/swarm.v1/volumes/%s/files", name, ret, e);
+    /* The listing holds the volume for a moment longer. The removal deletes none of its files. */
+    for (int64_t end_ms = app_monotonic_ms() + WAIT_MS;
+         client_json(r->app->client, "DELETE", query_path(&removal), NULL, NULL, &(struct err){0}) <
+         0;)
+        if (app_monotonic_ms() > end_ms || !client_pause(r->app->client, POLL_MS))
+            break;
+    return rv;
+}
+
+/* Its files are newer than the backup's, so they stay. But the server may have been lost too. */
+static void check_shared(struct restore *r, const json_t *entry)
+{
+    CLEANUP(json_decrefp) json_t *listing = NULL;
+    const char *name = spec_text(entry, "Name");
+    struct err e = {0};
+    int rv = list_shared(r, entry, &listing, &e);
+    const json_t *files = json_get(listing, "Entries");
+    if (rv == 0 && json_get(entry, "IsEmpty") == NULL &&
+        json_array_size(files) == (restore_find(files, "Name", "lost+found") != NULL ? 1 : 0))
+        rv = err_set(&e, ERR_NOT_FOUND, "it is empty, and is not overwritten");
+    if (rv < 0) {
+        (void)err_wrap(&e,
+                       "the files of volume %s were not found on its server (`%s backup restore "
+                       "volume %s --as NEW` gets those of the backup)",
+                       name, r->app->prog, name);
+        report(r, &e);
+    } else {
+        restore_say(r->app,
+                    "Volume %s keeps the present files on its server. For those of %.19sZ, run `%s "
+                    "backup restore volume %s --as NEW`.",
+                    name, spec_text(entry, "TakenAt"), r->app->prog, name);
+    }
+}
+
+/* Several nodes may have saved one volume. A node that has survived still has its definition. */
+static void check_shared_volumes(struct restore *r)
+{
+    CLEANUP(json_decrefp) json_t *by_name = json_object();
+    const char *name;
+    json_t *entry;
+    size_t i;
+    json_array_foreach(json_get(r->index, "Volumes"), i, entry)
+        if (offsite_hosts_is_shared(entry) &&
+            restore_find(r->pairs, "Old.ID", spec_text(entry, "NodeID")) != NULL)
+            json_object_set(by_name, spec_text(entry, "Name"), entry);
+    json_object_foreach(by_name, name, entry)
+        check_shared(r, entry);
 }
 
 /* ---- images ---- */
@@ -451,6 +539,7 @@ int offsite_restore(struct app *a, const struct opts *o, offsite_state_cb *resto
         app_get(a, "/services", &r.services, e) < 0)
         return e->code;
     replace_nodes(&r);
+    check_shared_volumes(&r);
     report_gaps(&r);
     if (r.n_problems == 0 || opts_switch(o, "allow-missing"))
         return finish(&r, e);

@@ -84,6 +84,8 @@ int restore_directory(const struct restore_source *s, const json_t *item, const 
     query_add(&q, "node", spec_text(item, "To.ID"));
     query_add(&q, "directory", spec_text(item, "Directory"));
     query_add(&q, "step", step);
+    if (spec_get(item, "Census.IsFile") != NULL)
+        query_add(&q, "path", RESTORE_SINGLE_FILE);
     return strcmp(step, "unpack") == 0
                ? restore_put_part(s, item, query_path(&q), e)
                : client_json(s->app->client, "PUT", query_path(&q), NULL, NULL, e);

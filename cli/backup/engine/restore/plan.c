@@ -10,15 +10,22 @@
 #include "common/mem.h"
 #include "common/time_units.h"
 
-int restore_candidates(const json_t *backups, const char *at, json_t **ret, struct err *e)
+/* The last second that `at` means; -1: it is invalid. A day also sets `*first_ns`. */
+static int64_t parse_at(const char *at, int64_t *first_ns)
 {
     static const char *const endings[] = {"T23:59:59Z", ":59Z", "Z", ""};
-    int64_t first_ns = 0, last_ns = at[0] == '\0' ? INT64_MAX : -1;
+    int64_t last_ns = at[0] == '\0' ? INT64_MAX : -1;
     for (size_t i = 0; i < ARRAY_SIZE(endings) && last_ns < 0; i++) {
         CLEANUP(freep) char *text = xasprintf("%s%s", at, endings[i]);
         if (time_parse_rfc3339(text, &last_ns) && i == 0)
-            first_ns = last_ns / DAY_NS * DAY_NS;
+            *first_ns = last_ns / DAY_NS * DAY_NS;
     }
+    return last_ns;
+}
+
+int restore_candidates(const json_t *backups, const char *at, json_t **ret, struct err *e)
+{
+    int64_t first_ns = 0, last_ns = parse_at(at, &first_ns);
     if (last_ns < 0)
         return err_set(e, ERR_INVALID,
                        "--at %s is no day or time: write 2026-12-30 or 2026-12-30T14:00, in UTC",
@@ -246,6 +253,11 @@ static void note_omissions(struct restore_plan *p)
                                              spec_text(it, "Name"), spec_text(it, "Node")));
     json_object_foreach(p->chosen, name, it)
         note_unlisted_mounts(p, name, it);
+    json_array_foreach(p->items, i, it)
+        if (spec_get(it, "Census.Unreadable") != NULL)
+            json_array_append_new(p->gaps, json_sprintf("the backup lacks the mount ./%s of %s",
+                                                        spec_text(it, "Census.Unreadable"),
+                                                        spec_text(it, "Name")));
     json_array_foreach(json_get(p->index, "Missing"), i, it) { /* "volume NAME of node HOST" */
         const char *text = json_is_string(it) ? json_string_value(it) : "";
         const char *end = strstr(text, " of node ");
@@ -261,6 +273,18 @@ static void note_omissions(struct restore_plan *p)
     }
 }
 
+static void note_older_day(struct restore_plan *p)
+{
+    const char *at = spec_text(p->request, "At");
+    if (at[0] != '\0' &&
+        spec_time_ns(p->backup, "CreatedAt") / DAY_NS < parse_at(at, &(int64_t){0}) / DAY_NS)
+        json_array_append_new(
+            p->notes,
+            json_sprintf(
+                "the data is from %.10s, an older day than --at %s: no backup in between has it",
+                spec_text(p->backup, "CreatedAt"), at));
+}
+
 /* An incomplete backup refers to older parts of what it could not read. */
 static void note_older_parts(struct restore_plan *p)
 {
@@ -274,8 +298,9 @@ static void note_older_parts(struct restore_plan *p)
         if (spec_time_ns(item, "TakenAt") < spec_time_ns(p->backup, "CreatedAt"))
             json_array_append_new(
                 spec_time_ns(item, "TakenAt") < newest_ns ? p->gaps : p->notes,
-                json_sprintf("the backup could not read %s, and has it only from %.19sZ",
-                             spec_text(item, "Name"), spec_text(item, "TakenAt")));
+                json_sprintf(
+                    "the backup could not read %s, and has only its older copy from %.19sZ",
+                    spec_text(item, "Name"), spec_text(item, "TakenAt")));
 }
 
 /* How many slots of the service have an item that was copied after `ns`. */
@@ -328,6 +353,7 @@ int restore_plan_select(struct restore_plan *p, struct err *e)
     if (keep_together(p, rest, e) < 0)
         return e->code;
     note_omissions(p);
+    note_older_day(p);
     note_older_parts(p);
     if (json_object_size(p->chosen) > 0 || !restore_plan_is_copy(p))
         mark_late_members(p);

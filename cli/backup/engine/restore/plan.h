@@ -41,6 +41,14 @@ bool restore_items_share_a_task(const json_t *a, const json_t *b);
 /* place.c: gives each item its node and its name, and adds the gaps that the swarm shows. */
 int restore_plan_place(struct restore_plan *p, struct err *e);
 
+/* changes.c: notes how the services differ from those that wrote the data. `origins` has the
+ * "Services" of the backup that stored an item, by its "Part", if that is not the plan's backup. */
+void restore_plan_note_changes(struct restore_plan *p, const json_t *origins);
+/* changes.c: a service that is created again gets the secrets that have its names now. `present` is
+ * GET /secrets or GET /configs, and `list` "Secrets" or "Configs". */
+void restore_plan_note_namesakes(struct restore_plan *p, const json_t *spec, const char *list,
+                                 const json_t *present);
+
 /* The backups that `at` allows, newest first; the caller's. It is "", a day in UTC, or a time. */
 int restore_candidates(const json_t *backups, const char *at, json_t **ret, struct err *e);
 

@@ -107,6 +107,12 @@ static int choose_backup(struct run *r, struct err *e)
             restore_describe_state(&r->source, p->index, &p->state, e) < 0)
             return e->code;
         rv = restore_plan_select(p, e);
+        if (rv == 0 && i > 0)
+            json_array_append_new(
+                p->notes, json_sprintf("the backup of %.19sZ does not have what you named, so the "
+                                       "data is from an older one, of %.19sZ",
+                                       spec_text(json_array_get(candidates, 0), "CreatedAt"),
+                                       spec_text(p->backup, "CreatedAt")));
     }
     return rv == ERR_NOT_FOUND && json_array_size(candidates) > 1
                ? err_wrap(e, "none of %zu backups has it", json_array_size(candidates))
@@ -128,6 +134,45 @@ static void note_emptied(struct run *r)
                                             spec_text(older, "CreatedAt"), spec_text(older, "ID")));
 }
 
+/* A part that a backup could not renew was written by the services of an older backup. */
+static json_t *read_origins(struct run *r)
+{
+    json_t *origins = json_object(), *item;
+    size_t i;
+    json_array_foreach(r->plan.items, i, item) {
+        const json_t *origin = offsite_catalog_origin(&r->catalog, spec_text(item, "Part"));
+        CLEANUP(json_decrefp) json_t *index = NULL, *state = NULL;
+        struct err e = {0};
+        if (origin == NULL || origin == r->plan.backup)
+            continue;
+        if (offsite_catalog_index(&r->catalog, r->source.access, spec_text(origin, "ID"), &index,
+                                  &e) == 0 &&
+            restore_describe_state(&r->source, index, &state, &e) == 0)
+            json_object_set(origins, spec_text(item, "Part"), json_get(state, "Services"));
+        else
+            json_array_append_new(
+                r->plan.notes, json_sprintf("cannot tell what has changed since %s was saved: %s",
+                                            spec_text(item, "Name"), e.msg));
+    }
+    return origins;
+}
+
+static int note_changes(struct run *r, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *origins = read_origins(r), *secrets = NULL, *configs = NULL;
+    const char *name;
+    json_t *spec;
+    restore_plan_note_changes(&r->plan, origins);
+    if (json_object_size(r->specs) > 0 && (app_get(r->app, "/secrets", &secrets, e) < 0 ||
+                                           app_get(r->app, "/configs", &configs, e) < 0))
+        return e->code;
+    json_object_foreach(r->specs, name, spec) {
+        restore_plan_note_namesakes(&r->plan, spec, "Secrets", secrets);
+        restore_plan_note_namesakes(&r->plan, spec, "Configs", configs);
+    }
+    return 0;
+}
+
 static void print_plan(struct run *r)
 {
     const struct restore_plan *p = &r->plan;
@@ -138,7 +183,9 @@ static void print_plan(struct run *r)
                 spec_text(p->backup, "CreatedAt"));
     json_array_foreach(p->items, i, it)
         restore_say(r->app, "  %s %s%s on %s, as it was at %.19sZ",
-                    json_get(it, "Volume") != NULL ? "volume" : "directory",
+                    json_get(it, "Volume") != NULL          ? "volume"
+                    : spec_get(it, "Census.IsFile") != NULL ? "file"
+                                                            : "directory",
                     spec_text(it, "Volume"), spec_text(it, "Directory"),
                     spec_text(it, "To.Description.Hostname"), spec_text(it, "TakenAt"));
     json_object_foreach(r->affected, name, it)
@@ -209,7 +256,7 @@ static int make_plan(struct run *r, struct err *e)
     if (choose_backup(r, e) < 0 || app_get(r->app, "/nodes", &p->nodes, e) < 0 ||
         app_get(r->app, "/services", &p->services, e) < 0 ||
         app_get(r->app, VOLUMES_PATH, &p->copies, e) < 0 || restore_plan_place(p, e) < 0 ||
-        restore_services_to_create(p, &r->specs, e) < 0)
+        restore_services_to_create(p, &r->specs, e) < 0 || note_changes(r, e) < 0)
         return e->code;
     r->affected = restore_services_affected(p, &r->must_stop);
     note_emptied(r);

@@ -45,15 +45,6 @@ static bool has_successor(const struct restore_plan *p, const char *name)
     return false;
 }
 
-static void note_changes(struct restore_plan *p, const json_t *then, const json_t *now)
-{
-    const char *image = spec_text(then, "TaskTemplate.ContainerSpec.Image");
-    if (!spec_says(now, "TaskTemplate.ContainerSpec.Image", image))
-        json_array_append_new(
-            p->notes, json_sprintf("service %s keeps its present image; at the backup it had %s",
-                                   spec_text(now, "Name"), image));
-}
-
 int restore_services_to_create(struct restore_plan *p, json_t **ret, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *specs = json_object();
@@ -76,9 +67,9 @@ int restore_services_to_create(struct restore_plan *p, json_t **ret, struct err 
             return err_set(e, ERR_EXISTS,
                            "service %s exists: remove it, or choose another name with --as",
                            spec_text(spec, "Name"));
-        if (now != NULL) {
-            note_changes(p, it, json_get(now, "Spec"));
-        } else if (stack_is_job(spec) && (is_copy || !schedule_is_set(then))) {
+        if (now != NULL)
+            continue;
+        if (stack_is_job(spec) && (is_copy || !schedule_is_set(then))) {
             json_array_append_new(
                 p->notes, json_sprintf("job %s is not created, because it would run again", name));
         } else if (!is_copy && has_successor(p, name)) {

@@ -114,7 +114,7 @@ int offsite_instant_take(struct offsite_job *j, const char *instant, json_t *vol
         if (rv == 0 && h->error.code < 0)
             rv = err_copy(e, h->error.code, &h->error);
         if (wording_matches(omitted, WORDING_ARCHIVE_OMITS_MOUNTS))
-            offsite_note(&j->warnings, "%s: %s", json_string_value(json_array_get(h->volumes, 0)),
+            offsite_note(&j->errors, "%s: %s", json_string_value(json_array_get(h->volumes, 0)),
                          omitted);
         response_done(&h->answer);
     }

@@ -211,6 +211,9 @@ static int store_index(struct offsite_job *j, const char *id, struct offsite_not
     offsite_units_enter(j, index, errors);
     json_array_foreach(json_get(index, "Volumes"), i, entry)
         if (json_get(entry, "Kind") != NULL)
+            json_object_set_new(index, "Format", json_integer(OFFSITE_INDEX_FORMAT_MOUNTS));
+    json_array_foreach(json_get(index, "Volumes"), i, entry)
+        if (spec_get(entry, "Census.IsFile") != NULL)
             json_object_set_new(index, "Format", json_integer(OFFSITE_INDEX_FORMAT));
     json_array_foreach(json_get(j->last_index, "Volumes"), i, entry)
         if (offsite_loss_is_last_copy(entry, json_get(index, "Volumes")) ||
@@ -254,6 +257,7 @@ static void remove_old_backups(struct offsite_job *j)
     for (size_t i = json_array_size(all); i-- > 0 && spec_number(j->order, "Keep") > 0;)
         if (json_object_get(j->interim, spec_text(json_array_get(all, i), "ID")) != NULL)
             json_array_remove(j->catalog.backups, i); /* which makes its index a leftover */
+    json_object_set(j->order, "Interval", json_get(j->status, "Interval"));
     CLEANUP(json_decrefp)
     json_t *removed = offsite_catalog_thin(
         &j->catalog, j->order, json_object_size(j->interim) > 0 ? app_now_ns() : j->began_ns);

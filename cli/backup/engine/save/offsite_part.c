@@ -131,7 +131,7 @@ int offsite_part_store(struct offsite_job *j, const char *file, const char *node
     int rv = restic_feed(j->access, words, feed_download, d, e);
     const char *omitted = spec_text(d->headers, "swarm-volume-warning");
     if (rv == 0 && wording_matches(omitted, WORDING_ARCHIVE_OMITS_MOUNTS))
-        offsite_note(&j->warnings, "%s: %s", file, omitted);
+        offsite_note(&j->errors, "%s: %s", file, omitted);
     if (rv == 0)
         *ret_id = STEAL(id);
     return rv;

@@ -501,6 +501,13 @@ void offsite_units_enter(const struct offsite_job *j, json_t *index, struct offs
     enter_unlisted(j, index, errors);
     json_t *item;
     size_t i;
+    json_array_foreach(json_get(index, "Volumes"), i, item)
+        if (spec_get(item, "Census.Unreadable") != NULL)
+            offsite_note(errors,
+                         "volume %s on node %s lacks the mount ./%s, which the host cannot read: "
+                         "mount it there again, or restart the task",
+                         spec_text(item, "Name"), spec_text(item, "Node"),
+                         spec_text(item, "Census.Unreadable"));
     json_array_foreach(json_get(index, "LeftOut"), i, item)
         if (is_gap(item))
             offsite_note(errors,

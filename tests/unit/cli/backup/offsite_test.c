@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "tests/lib/unit.h"
 
 #define JSON CLEANUP(json_decrefp) json_t *
@@ -57,6 +58,20 @@ static void then_removed(const json_t *all, const char *job_text, const char *wa
     then_equal(removed, wanted);
 }
 
+/* A backup's id is a digit, and its place in `kept`. */
+static void when_thinned(json_t *all, const json_t *job, int64_t now_ns, char *kept)
+{
+    CLEANUP(offsite_catalog_done) struct offsite_catalog c = {0};
+    offsite_catalog_init(&c, all, "ours");
+    JSON removed = offsite_catalog_thin(&c, job, now_ns);
+    for (size_t i = 0; i < json_array_size(removed); i++) {
+        const char *id = json_string_value(json_array_get(removed, i));
+        json_object_clear(json_object_get(c.snapshots, id));
+        if (id[1] == '\0')
+            kept[id[0] - '0'] = '.';
+    }
+}
+
 START_TEST(incomplete_backups_displace_no_complete_one_and_keep_their_parts)
 {
     JSON all = parsed("[{'id':'foreign','hostname':'ours','time':'2020-01-01T00:00:00Z'}]");
@@ -70,6 +85,60 @@ START_TEST(incomplete_backups_displace_no_complete_one_and_keep_their_parts)
     given_backup(all, "4", "2026-03-04", "x", "good");
     then_removed(all, "{'Keep':1}", "['old','leftover','1','3']");
     then_removed(all, "{'Keep':0}", "[]");
+}
+END_TEST
+
+/* One letter for each backup, a day (d) or an hour (h) after the last: the volume is saved (s),
+ * fails (f), is gone (-), or is saved on another node (m). In `kept`, x marks the backups that are
+ * left in the end. */
+START_TEST(each_volume_keeps_its_days_whatever_failed_elsewhere)
+{
+    static const struct {
+        const char *job, *hours, *volumes[2], *kept;
+    } cases[] = {
+        /* clang-format off */
+        {"{'Keep':7}",               "ddd",        {"sss",        "sfs"},        "xxx"},
+        {"{'Keep':2}",               "dddddddddd", {"ssssssssss", "sssfffffff"}, ".xx.....xx"},
+        {"{'Keep':2}",               "dddddddddd", {"ssssffffff", "sfffssssss"}, "x.xx....xx"},
+        {"{'Keep':2}",               "dddddddddd", {"sssmffffff", "sfffssssss"}, "x.xx....xx"},
+        {"{'Keep':2}",               "ddddddd",    {"sss----",    "sffffss"},    ".....xx"},
+        {"{'Keep':2}",               "ddddddd",    {"sss----",    "sffffff"},    "x....xx"},
+        {"{'Keep':1,'KeepDaily':3}", "ddhdhd",     {"ssssss",     "sffffs"},     "x.x.xx"},
+        {"{'Keep':1,'KeepDaily':2}", "ddhdh",      {"ssfss",      "sfsss"},      "xxx.x"},
+        {"{'Keep':3}",               "ddddhhhh",   {"ssssssss",   "sfffffff"},   "xxx..xxx"},
+        {"{'Keep':2}",               "dddhh",      {"sssss",      "sssss"},      "...xx"},
+        /* clang-format on */
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        JSON all = json_array();
+        JSON job = parsed(cases[i].job);
+        char parts[2][3] = {"a", "b"}, kept[16] = "";
+        int64_t now_ns = 0;
+        json_object_set_new(job, "Interval", json_integer(DAY_NS));
+        for (size_t k = 0; cases[i].hours[k] != '\0'; k++) {
+            now_ns += cases[i].hours[k] == 'd' ? DAY_NS : DAY_NS / 24;
+            json_t *tags = json_pack("[s s+]", "swarm-backup", "at=", time_rfc3339(now_ns).s);
+            for (size_t v = 0; v < 2; v++) {
+                char outcome = cases[i].volumes[v][k];
+                if (outcome == 's' || outcome == 'm') {
+                    parts[v][1] = (char)('0' + k);
+                    given_snapshot(
+                        all, parts[v], "1970-01-01",
+                        json_pack("[ss]", "swarm-part", outcome == 's' ? "node=h1" : "node=h2"));
+                    spec_set(json_array_get(all, json_array_size(all) - 1), "paths",
+                             json_pack("[o]", json_sprintf("/volume.%zu.tar", v)));
+                }
+                if (outcome != '-')
+                    json_array_append_new(tags, json_sprintf("part=%s", parts[v]));
+            }
+            if (cases[i].volumes[0][k] != 'f' && cases[i].volumes[1][k] != 'f')
+                json_array_append_new(tags, json_string("complete"));
+            given_snapshot(all, (char[]){(char)('0' + k), '\0'}, "1970-01-01", tags);
+            kept[k] = 'x';
+            when_thinned(all, job, now_ns, kept);
+        }
+        ck_assert_msg(strcmp(kept, cases[i].kept) == 0, "case %zu: %s", i, kept);
+    }
 }
 END_TEST
 
@@ -359,7 +428,8 @@ START_TEST(the_bind_mount_of_a_stopped_task_is_read_while_its_service_has_it)
 }
 END_TEST
 
-UNIT_MAIN("cli/offsite", a_kept_anonymous_volume_is_named_and_its_last_copy_stays,
+UNIT_MAIN("cli/offsite", each_volume_keeps_its_days_whatever_failed_elsewhere,
+          a_kept_anonymous_volume_is_named_and_its_last_copy_stays,
           an_emptied_volume_is_noticed_also_if_it_was_initialised_anew,
           a_held_backup_outlives_retention_for_its_days, what_the_label_does_not_include_is_named,
           the_volumes_of_a_service_without_tasks_are_one_unit,

@@ -1,6 +1,8 @@
 /* host_directory_test.c - tests agent/swarmd/volume/host_directory.c. */
 #include "agent/swarmd/volume/host_directory.h"
 
+#include <sched.h>
+
 #include "common/mem.h"
 #include "tests/lib/scratch.h"
 #include "tests/lib/unit.h"
@@ -50,6 +52,22 @@ START_TEST(a_file_a_volume_and_a_discarded_download_replace_nothing)
 }
 END_TEST
 
+START_TEST(a_switch_that_was_cut_short_continues_and_a_disk_without_a_share_keeps_its_files)
+{
+    CLEANUP(scratch_freep) char *dir = scratch_new("mkdir -p data/a data/b one two/deep three");
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
+    shell("mount --make-rprivate / && mount --make-rshared / && mount --bind one data/a && mount "
+          "--bind two data/b && mount --make-private data/b && mount --make-shared data/b && mount "
+          "--bind three data/b/deep");
+    ck_assert_int_eq(step(dir, "data", STEP(UNPACK)), 0);
+    shell("mkdir -p one/.swarm-restore/new/placing/second && touch one/first two/kept three/kept");
+    ck_assert_int_eq(step(dir, "data", STEP(REPLACE)), 0);
+    shell("cd data && test -e new -a -e a/first -a -e a/second -a -e b/kept -a -e b/deep/kept");
+    shell("umount -R data/a data/b && rmdir data.old-1/a data.old-1/b");
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/volume/host_directory",
+          a_switch_that_was_cut_short_continues_and_a_disk_without_a_share_keeps_its_files,
           a_restore_keeps_the_old_files_and_the_link_to_the_directory,
           a_file_a_volume_and_a_discarded_download_replace_nothing)

@@ -256,14 +256,16 @@ START_TEST(a_backup_reports_what_it_cannot_keep)
     buf_done(&c.bytes);
 
     furnish_with_omissions(DATA);
+    shell("touch " DATA "/nested/held");
     shell("echo first >" DATA "/a-log && head -c 32M /dev/zero >" DATA "/more-than-all-buffers");
     c.archive = archive_open(w->a.transfers, &(struct archive_request){.volume = "data"}, &ops, &c);
     for (uint64_t until = deadline(w); c.archive != NULL;)
         turn(w, until, "the backup ends");
     shell("umount " DATA "/nested");
+    ck_assert_ptr_nonnull(
+        memmem(c.bytes.data, c.bytes.len, "./nested/held", strlen("./nested/held")));
     ck_assert_int_eq(c.result.code, 0);
-    ck_assert_str_eq(c.result.msg, "mounts inside the volume were not copied: ./nested; "
-                                   "files changed during the backup: ./a-log; "
+    ck_assert_str_eq(c.result.msg, "files changed during the backup: ./a-log; "
                                    "sockets were not copied: ./socket; "
                                    "extended attributes were not copied: security.NTACL of ./acl; "
                                    "file flags (chattr) were not copied: ./flagged");

@@ -162,8 +162,53 @@ START_TEST(all_but_the_newest_quorum_are_late)
 }
 END_TEST
 
-UNIT_MAIN("cli/backup/engine/restore", all_but_the_newest_quorum_are_late,
-          a_task_and_a_cluster_go_back_whole,
+START_TEST(changes_since_the_backup_are_named_without_secret_values)
+{
+    static const struct {
+        const char *at, *name, *then, *now, *said;
+    } cases[] = {
+        {"2026-12-30T23:00", "web", "{'Env':['A=1','B=2'],'Args':[]}",
+         "{'Env':['B=2','A=1'],'Init':true}", ""},
+        {"2026-12-31T01:00", "web", "{}", "{}", "from 2026-12-30, an older day"},
+        {"", "web", "{'Image':'pg:16'}", "{'Image':'pg:17'}", "image was pg:16 and is pg:17"},
+        {"", "web", "{}", "{'User':'70'}", "user was not set and is 70"},
+        {"", "web", "{'Env':['KEY=hush']}", "{'Env':['KEY=hush2']}", "variable KEY has changed"},
+        {"", "web", "{'Env':['KEY=hush']}", "{}", "variable KEY is gone"},
+        {"", "web", "{}", "{'Args':['hush']}", "command is new"},
+        {"", "web", "{'Secrets':[{'SecretName':'pw','SecretID':'1'}]}",
+         "{'Secrets':[{'SecretName':'pw','SecretID':'2'}]}", "secret pw has changed"},
+        {"", "web", "{}", "{'Mounts':[{'Source':'www','Target':'/new'}]}",
+         "mount at /www was www and is not set"},
+        {"", "site", "{'User':'1'}", "{'User':'2'}", "name was web and is site; the user was 1"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(json_decrefp)
+        json_t *request =
+                   json_pack("{ss s[s] ss}", "Kind", "volume", "Names", "www", "At", cases[i].at),
+               *backup = parsed("{'CreatedAt':'" NOON "'}");
+        CLEANUP(restore_plan_done) struct restore_plan p = swarm();
+        json_object_set_new(p.state, "Services", json_deep_copy(p.services));
+        json_t *then = json_array_get(json_get(p.state, "Services"), 1),
+               *now = json_array_get(p.services, 1);
+        json_object_update_new(spec_get(then, "Spec.TaskTemplate.ContainerSpec"),
+                               parsed(cases[i].then));
+        json_object_update_new(spec_get(now, "Spec.TaskTemplate.ContainerSpec"),
+                               parsed(cases[i].now));
+        spec_set(now, "Spec.Name", json_string(cases[i].name));
+        p.request = request;
+        p.backup = backup;
+        ck_assert_int_eq(restore_plan_select(&p, &(struct err){0}), 0);
+        restore_plan_note_changes(&p, NULL);
+        CLEANUP(freep) char *said = json_joined(p.notes, "\n");
+        ck_assert_msg(json_array_size(p.notes) == (cases[i].said[0] != '\0') &&
+                          strstr(said, cases[i].said) != NULL && strstr(said, "hush") == NULL,
+                      "case %zu: %s", i, said);
+    }
+}
+END_TEST
+
+UNIT_MAIN("cli/backup/engine/restore", changes_since_the_backup_are_named_without_secret_values,
+          all_but_the_newest_quorum_are_late, a_task_and_a_cluster_go_back_whole,
           a_member_follows_its_volume_or_leaves_a_dead_node_for_a_free_one,
           data_of_another_time_is_a_gap, a_day_means_that_day_and_a_time_the_last_backup_until_then,
           a_copy_keeps_nothing_that_leads_to_the_original)
