@@ -29,6 +29,11 @@
 int volume_move_check(struct volumes *vs, const VolumeOrder *order, bool is_final,
                       char **ret_description, struct err *e);
 
+/* For each request `q` of a standby's round. Refuses it if the standby has later data than the
+ * volume. `*ret_round` is for TransferResult.round. */
+int volume_move_check_round(struct volumes *vs, const TransferRequest *q, int64_t *ret_round,
+                            struct err *e);
+
 /* Brings the volume to the order's step: frozen, so that no container can start with it and nobody
  * can remove it, or superseded. */
 int volume_move_apply(struct volumes *vs, const VolumeOrder *order, struct err *e);

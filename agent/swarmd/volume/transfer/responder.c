@@ -55,6 +55,7 @@ struct responder {
     /* A thread's while is_working. */
     struct err error;
     char *path, *description, *labels; /* of the opened volume */
+    int64_t round;                     /* likewise, for a standby */
 };
 
 static void advance(struct responder *r);
@@ -119,7 +120,8 @@ static void open_volume(void *arg)
         open_instant(r);
     else if (r->order == NULL)
         (void)backup_source_open(r->source, r->ticket, &r->is_canceled, &r->path, &r->error);
-    else if (volume_move_check(vs, r->order, q->is_final, &r->description, &r->error) == 0)
+    else if (volume_move_check(vs, r->order, q->is_final, &r->description, &r->error) == 0 &&
+             (!r->order->is_standby || volume_move_check_round(vs, q, &r->round, &r->error) == 0))
         r->path = reads_snapshot(r) ? volume_snapshot_dir(vs, r->snapshot, q->volume)
                                     : volumes_path(vs, q->volume);
     if (q->kind == TRANSFER_REQUEST__KIND__BACKUP)
@@ -208,6 +210,7 @@ static void start_helper(struct responder *r, char **users)
     TransferResult accepted = TRANSFER_RESULT__INIT;
     accepted.description = r->description != NULL ? r->description : "";
     accepted.sends_parts = true;
+    accepted.round = r->round;
     accepted.verifies_archives = accepted.knows_instants = true;
     accepted.labels = r->labels != NULL ? r->labels : "";
     accepted.uses_snapshot = !id_is_none(r->snapshot);
