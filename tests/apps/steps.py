@@ -8,7 +8,7 @@ import time
 import client
 from lib.backups import nodes, write_passphrase
 from lib.wait import wait_until
-from stacks import CLIENT_HOST, HOSTS, Stack, each, side_by_side
+from stacks import CLIENT_HOST, HOSTS, Stack, each, side_by_side, stand_in
 
 RESTORES_MAX = 4  # that a manager runs at once for one caller
 REBOOT_S = 75
@@ -101,6 +101,33 @@ def restore(lab, stacks):
     each(stacks, restore_in_place)
 
 
+def failed_hook(lab, stacks):
+    """Another service's dump fails in one backup, and is then mended. PostgreSQL keeps that backup."""
+    def restore_that_backup(stack):
+        hook = ("service", "update", "-d", "blog", "--label-add")
+        lab.swarm("h1", "service", "create", "--name", "blog", "--no-resolve-image", "--mount", "src=blog,dst=/data",
+                  "--stop-grace-period", "0s", stand_in("client:1", 1), "sleep", "1d")
+        back_up(lab)
+        lab.swarm("h1", *hook, "swarm.backup.before=false")
+        stack.wait_for_write()
+        before = stack.acknowledged() - stack.given_up
+        assert "volume blog" in lab.swarm("h1", "backup", "--offsite", check=False, timeout_s=600).stderr
+        then, after = time.strftime("%FT%TZ", time.gmtime()), stack.wait_for_write()
+        lab.swarm("h1", *hook, "swarm.backup.before=true")
+        wait_until(lambda: time.strftime("%FT%TZ", time.gmtime()) > then, 5, "the next backup is of a later second")
+        back_up(lab)
+        lab.swarm("h1", "service", "rm", "blog")
+        host = re.search(r"blog +(\S+)", lab.swarm("h1", "volume", "ls").stdout)[1]
+        wait_until(lambda: lab.swarm("h1", "volume", "rm", "--node", host, "blog"), 30, "the volume is unused")
+        lab.swarm("h1", "backup", "restore", "stack", "postgres", "--at", then, timeout_s=600)
+        restored = client.tick()
+        missing = stack.wait_until_whole()
+        assert after in missing and not missing & before, "the restore has taken another backup"
+        stack.given_up |= {number for number in missing if number < restored}
+
+    each([stack for stack in stacks if stack.name == "postgres"], restore_that_backup)
+
+
 def replace_etcd_member(stack, name):
     def etcdctl(*args):
         return stack.lab.swarm("h1", "exec", "patroni_etcd", "etcdctl", "member", *args).stdout
@@ -152,4 +179,4 @@ def standby_taken_at(lab):
     return datetime.datetime.fromisoformat(text).timestamp() if text else 0
 
 
-STEPS = {step.__name__: step for step in (update, drain, reboots, blips, power_cut, restore, lost_host)}
+STEPS = {step.__name__: step for step in (update, drain, reboots, blips, power_cut, restore, failed_hook, lost_host)}

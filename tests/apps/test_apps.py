@@ -77,5 +77,5 @@ def test_it_needs_no_repair_and_loses_no_write(lab, stacks, step, name, capsys):
             assert outage_s < 60, "the other members did not take over"
     volumes = lab.api("h1").get("/swarm.v1/volumes").json["Volumes"]
     states = [volume["State"] for volume in volumes if volume["Name"].startswith(f"{name}_")]
-    assert step_name in ("restore", "lost_host") or "abandoned" not in states
+    assert step_name in ("restore", "failed_hook", "lost_host") or "abandoned" not in states
     assert name != "postgres" or "standby" in states
