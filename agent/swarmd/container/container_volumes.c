@@ -70,6 +70,19 @@ static void run_job(void *arg)
     c->volumes.error.code = rv < 0 ? rv : 0;
 }
 
+/* A job changes a volume that is not the container's own only when kept_offer() replaces it. */
+static void report_if_replaced(struct container *c, const char *volume)
+{
+    const ContainerSpec *cs = spec_of(c);
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (strcmp(cs->mounts[i]->source, volume) == 0)
+            return;
+    CLEANUP(freep)
+    char *text = xasprintf("the anonymous volume %.12s: task %s has left a newer one", volume,
+                           c->record.name);
+    c->runner->on_cleanup(c->runner->on_event_arg, text);
+}
+
 static void send_events(struct container *c, const char *action)
 {
     struct buf *changed = &c->volumes.changed;
@@ -79,6 +92,8 @@ static void send_events(struct container *c, const char *action)
         event.driver = event.name + strlen(event.name) + 1;
         at += strlen(event.name) + strlen(event.driver) + 2;
         runner_tell(c->runner, &event);
+        if (c->ops->is_task && c->runner->on_cleanup != NULL)
+            report_if_replaced(c, event.name);
     }
     buf_done(changed);
 }

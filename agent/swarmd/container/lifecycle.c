@@ -304,8 +304,11 @@ static void on_grace(struct timer *t)
 {
     struct container *c = CONTAINER_OF(t, struct container, stop.grace);
     log_info("container %.12s: did not stop in its grace period -> killed", c->id);
-    if (container_is_running(c))
-        send_signal(c, SIGKILL);
+    if (!container_is_running(c))
+        return;
+    if (c->ops->is_task && container_grace_ns(c) > 0 && c->runner->on_grace_kill != NULL)
+        c->runner->on_grace_kill(c->runner->on_event_arg, c->record.task_id);
+    send_signal(c, SIGKILL);
 }
 
 static void send_stop(struct container *c)

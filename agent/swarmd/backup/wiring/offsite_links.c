@@ -37,12 +37,24 @@ static void send_result(const struct offsite_job *j)
         agent_reply(j->agent, &m.base);
 }
 
+static void report_expired(const struct offsite_job *j)
+{
+    CLEANUP(json_decrefp) json_t *result = json_loads(j->result, 0, NULL);
+    const long long n = json_integer_value(json_object_get(result, "Expired"));
+    CLEANUP(freep)
+    char *text =
+        xasprintf("off-site snapshots (%lld): no backup within the retention needs them", n);
+    if (n > 0)
+        agent_report_cleanup(j->agent, text);
+}
+
 static void end_job(struct offsite_job *j, const char *output, const struct err *e)
 {
     CLEANUP(json_decrefp) json_t *failure = e->code < 0 ? json_pack("{ss}", "Error", e->msg) : NULL;
     assert(j->result == NULL && !child_is_running(&j->child));
     j->result = failure != NULL ? json_text(failure) : xstrdup(output);
     closep(&j->result_fd);
+    report_expired(j);
     send_result(j);
 }
 

@@ -266,8 +266,10 @@ static void remove_old_backups(struct offsite_job *j)
         return;
     json_t *words = json_pack("[ssss]", "forget", "--quiet", "--prune", "--");
     json_array_extend(words, removed);
-    if (restic_run(j->access, words, NULL, &e) == 0)
+    if (restic_run(j->access, words, NULL, &e) == 0) {
+        j->n_expired = (int)json_array_size(removed);
         return;
+    }
     /* A lock passes. Anything else may be damage, or fills the repository. */
     offsite_note(restic_is_locked(&e) ? &j->warnings : &j->errors,
                  "old backups were not removed: %s", e.msg);
@@ -340,9 +342,10 @@ static json_t *listed_backups(const struct offsite_job *j)
 static char *result_of(struct offsite_job *j)
 {
     CLEANUP(json_decrefp)
-    json_t *result = json_pack("{ss ss sb so*}", "Error", offsite_notes_text(&j->errors), "Warning",
-                               offsite_notes_text(&j->warnings), "IsChecked", j->is_checked,
-                               "Backups", listed_backups(j));
+    json_t *result =
+        json_pack("{si ss ss sb so*}", "Expired", j->n_expired, "Error",
+                  offsite_notes_text(&j->errors), "Warning", offsite_notes_text(&j->warnings),
+                  "IsChecked", j->is_checked, "Backups", listed_backups(j));
     return json_text(result);
 }
 

@@ -23,6 +23,7 @@ struct offsite_job {
     struct offsite_catalog catalog;
     struct offsite_unit *units; /* offsite_units.h */
     bool is_checked;
+    int n_expired; /* restic snapshots that retention has deleted */
     struct outage outage;
 
     /* Of the round. */
