@@ -69,6 +69,14 @@ host_boot() {
     echo "$pid" >"$dir/init.pid"
     ln -sfn "/proc/$pid/root/run" "$dir/run"
     lan_plug "$name" "$pid"
+    [[ ! -e $LAB_DIR/has-share ]] || host_mount_share "$name"
+}
+
+# FUSE makes the directory shared storage to swarmd. Without caches, each host sees the others' writes at once.
+host_mount_share() {
+    [[ $1 != "$REGISTRY_HOST" ]] || return 0
+    (close_inherited_fds && host_exec "$1" bindfs -o attr_timeout=0,entry_timeout=0 "$LAB_DIR/shared" "$LAB_DIR/shared") \
+        </dev/null >/dev/null 2>&1 || die "$1 cannot mount the shared directory: install bindfs"
 }
 
 host_prepare_disk() {

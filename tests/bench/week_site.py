@@ -7,6 +7,7 @@ import time
 import week_database
 from daemons import Swarm
 from lib import postgres, writers
+from lib.storage import shared_dir
 from machine import wait_for
 from week_load import Client
 
@@ -104,8 +105,7 @@ class Site:
                 self._ask("h1", "POST", f"/nodes/{node['ID']}/update?version={node['Version']['Index']}",
                           {**node["Spec"], "Labels": labels})
             return True
-        os.makedirs(f"{self.hosts.dir}/shared", exist_ok=True)
-        self.storage = tempfile.mkdtemp(dir=f"{self.hosts.dir}/shared")
+        self.storage = tempfile.mkdtemp(dir=shared_dir(self.hosts))
         week_database.copy(empty_database, self.storage)
         wait_for(lambda: allow([self.worker]), PATIENCE_S, "one node has the label", 0.5)
         self._create("db", 1, f"{writers.STAMP} & {postgres.SERVE}", ["node.labels.db==yes"],

@@ -58,8 +58,9 @@ struct host_container {
 struct volume_host {
     struct id node;
     bool is_reachable, is_full;
-    bool is_slow;     /* no copy ends */
-    uint64_t session; /* its user's to number; 0: none */
+    bool is_slow;          /* no copy ends */
+    uint64_t session;      /* its user's to number; 0: none */
+    MountSite__Kind binds; /* what it observes of the first mount of each container */
     VolumeOrders *orders;
     struct host_volume volumes[HOST_VOLUMES_MAX];
     struct host_standby standbys[HOST_VOLUMES_MAX];

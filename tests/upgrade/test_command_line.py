@@ -7,7 +7,7 @@ from lib.command_line import ask_for_help, commands
 from lib.lab import ROOT
 
 
-@pytest.mark.parametrize("release", ["RELEASE_BIN", "LAST_RELEASE_BIN", "RELEASE_0_3_BIN"])
+@pytest.mark.parametrize("release", ["RELEASE_BIN", "LAST_RELEASE_BIN", "RELEASE_0_3_BIN", "RELEASE_0_4_BIN"])
 def test_every_released_spelling_is_accepted(release):
     swarm = os.environ.get("LAB_BIN", f"{ROOT}/build/bin") + "/swarm"
     released = commands(os.environ[release] + "/swarm")

@@ -31,6 +31,7 @@ class Stored:
     has_peer: bool = False  # whether it has the service with a stable address and affinity
     peer_address: tuple = ("", "")  # that service's ID and address, as first seen
     has_ledger: bool = False  # whether it has the sole writer on shared storage
+    directory_node: str = ""  # the ID of the node whose local directory has the data of a removed service
     secret: str = "first:{SHA}GpHWL3ymc5liWkNopqtdSjuqYHM="  # a user of basic-auth, with the password "pw"
     tokens: tuple = ()  # (name, token) of the valid API tokens
     receivers: tuple = ()  # the names of those that get alerts

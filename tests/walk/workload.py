@@ -1,7 +1,6 @@
 """What runs in the swarm, and its clients: a web service under load, and PostgreSQL under writes."""
 import itertools
 import json
-import pathlib
 import threading
 import time
 
@@ -9,6 +8,7 @@ from cluster import Fault, seconds
 from lib import postgres, writers
 from lib.load import server_image
 from lib.postgres import Connection, Refused
+from lib.storage import shared_dir
 
 WEB_PORT, DB_PORT = 8080, 5432
 SECRET, VOLUME = "password", "shop_pgdata"
@@ -24,8 +24,7 @@ class Shop:
     def __init__(self, cluster):
         self._cluster = cluster
         self._database_host = None
-        self.shared = pathlib.Path(cluster.lab.dir, "shared")  # every host has it, also while it is cut off
-        self.shared.mkdir()
+        self.shared = shared_dir(cluster.lab)
         (self.shared / "writers").touch()
         self.image = server_image(cluster.lab)
         postgres.load(cluster.lab, [cluster.a_manager()])

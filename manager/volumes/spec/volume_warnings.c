@@ -6,6 +6,7 @@
 #include "manager/store/store.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/task_storage.h"
 
 static bool has_option(const Mount *m, const KeyValue *option)
 {
@@ -99,7 +100,7 @@ static void warn_of_idle_failover(const ServiceSpec *spec, json_t *lines)
     const char *why = NULL;
     if (spec_is_global(spec))
         why = ": each task of a global service belongs to its node; use replicas";
-    else if (uses.n == 0)
+    else if (uses.n == 0 && task_storage(spec->task) != STORAGE_SHARED)
         why = ": no volume binds its tasks to a node; mount a named local volume without driver "
               "options, and do not set " VOLUME_PIN_LABEL "=false";
     for (size_t i = 0; i < uses.n; i++)

@@ -193,8 +193,8 @@ static struct id preference_by(const struct store *s, const struct host_mount *m
     }
     if (claim == NULL)
         claim = claim_of_other(s, m, /* must_be_removed */ false);
-    bool has_given_up = claim != NULL && claim->is_released;
-    return claim != NULL && !has_given_up ? field_id(claim->node_id) : (struct id){0};
+    /* A released slot keeps its data if the node is back before it has started elsewhere. */
+    return claim != NULL ? field_id(claim->node_id) : (struct id){0};
 }
 
 struct id host_data_preference(const struct store *s, const struct task *t)

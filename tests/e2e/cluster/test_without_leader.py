@@ -3,6 +3,7 @@
 import pytest
 
 from lib.services import running, tasks_of
+from lib.storage import own_dir, shared_dir
 from lib.wait import wait_until
 
 PATIENCE_S = 60
@@ -14,8 +15,9 @@ SERVICES = {
     "agent": (SERVER, "--mode", "global", "-p", "mode=host,published=8081,target=80"),
     "db": (WRITER, "--mount", "source=db,target=/data"),
     "cache": (WRITER, "--mount", "target=/data"),
-    "shared": (WRITER, "--mount", "type=bind,source=/tmp,target=/data"),
-    "pinned": (WRITER, "--mount", "type=bind,source=/tmp,target=/data"),
+    "local": (WRITER, "--mount", "type=bind,source={local},target=/data"),
+    "shared": (WRITER, "--mount", "type=bind,source={shared},target=/data"),
+    "pinned": (WRITER, "--mount", "type=bind,source={shared},target=/data"),
     "vault": (SERVER, "--secret", "key"),
     "checked": (SERVER, "--health-cmd", "test ! -e /sick", "--health-interval", "1s", "--health-retries", "1"),
     "twice": (SERVER, "--restart-max-attempts", "1"),
@@ -31,8 +33,10 @@ def swarm(lab):
     image = lab.image("box:v1", "/www/index.html=hello")
     lab.swarm("h1", "network", "create", "-d", "overlay", "--attachable", "inner")
     lab.swarm("h1", "secret", "create", "key", "-", stdin=SECRET)
+    paths = {"shared": shared_dir(lab), "local": own_dir(lab, "h2")}
     for name, (command, *flags) in SERVICES.items():
-        constraints = ("!=h1", "!=h3") if name == "shared" else ("==h2",)
+        flags = [flag.format(**paths) for flag in flags]
+        constraints = ("!=h1", "!=h3") if name in ("shared", "local") else ("==h2",)
         lab.swarm("h1", "service", "create", "-d", "--name", name, "--network", "inner", "--stop-grace-period", "0s",
                   *(f"--constraint=node.hostname{c}" for c in constraints), *flags, image, *command)
     lab.swarm("h3", "run", "-d", "--name", "client", "--network", "inner", image, "sleep", "9999")
@@ -70,7 +74,7 @@ def wait_for_new(lab, before, *names):
 def tasks_that_end_are_restarted_with_their_data(swarm):
     before = containers(swarm)
     swarm.kill("h1")
-    swarm.swarm("h2", "kill", *(before[name] for name in ("web", "db", "cache", "shared", "pinned", "vault", "twice")))
+    swarm.swarm("h2", "kill", *(before[name] for name in SERVICES.keys() - {"agent", "checked"}))
     swarm.swarm("h2", "rm", "-f", before["agent"])
     inside(swarm, "checked", "touch", "/sick")
     wait_for_new(swarm, before, *SERVICES)

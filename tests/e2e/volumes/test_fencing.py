@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from lib.storage import shared_dir
 from lib.wait import never, wait_until
 
 FAILOVER_S = 45
@@ -22,9 +23,7 @@ def swarm(lab):
     lab.up(3)
     lab.form_cluster(["h1"], ["h2"])
     lab.writer = lab.image("writer:1")
-    lab.nas = Path(lab.dir, "nas")
-    lab.nas.mkdir()
-    lab.nas.chmod(0o777)
+    lab.nas = shared_dir(lab)
     lab.swarm("h1", "node", "update", "--availability", "pause", "h1")
     yield lab
     lab.down()

@@ -10,6 +10,7 @@ from invariants import check_history
 from lib import snapshots, writers
 from lib.backups import write_passphrase
 from lib.services import tasks_of
+from lib.storage import kinds
 from steps.table import NONE, OTHERS, demotable, promotable, replaceable, restartable, step, when
 from steps.usage import rolling_update
 from workload import VOLUME
@@ -118,6 +119,31 @@ def pause(c, _shop, host):
     c.lab.pause(host)
     await_missed(c, host)
     c.lab.resume(host)
+
+
+@step(3, when(lambda c: not c.off and not c.old and not c.paused), keeps=NONE, restarts_others=True)
+def local_directory(c, shop, _host):
+    """A service writes to a directory that each host has for itself. It stays with that host through a fault and an
+    update, and the next such step finds the data under another service's name."""
+    def node():
+        """the service runs"""
+        task, = tasks_of(c.lab, c.a_manager(), name)
+        return task["Status"]["State"] == "running" and task["NodeID"]
+    name = f"files-{c.number}"
+    for host in c.up:
+        pathlib.Path(c.lab.dir, host, "files").mkdir(exist_ok=True)
+    c.swarm("service", "create", "-d", "--name", name, "--stop-grace-period", "0s", "--restart-delay", "100ms",
+            "--mount", f"type=bind,src={c.lab.dir}/{{{{.Node.Hostname}}}}/files,dst=/d", shop.image,
+            "sh", "-c", "date >>/d/rows; exec sleep 9999")
+    home = c.wait(node)
+    assert c.stored.directory_node not in set(c.ids.values()) - {home}, "the service has left its data behind"
+    c.stored.directory_node = home
+    c.wait(lambda: kinds(c.lab, name, c.a_manager()) == ["local"], "the directory counts as local data")
+    c.random.choice([partition, restart_swarmd, power_cut])(c, shop, next(h for h in c.up if c.ids[h] == home))
+    c.await_roles()
+    c.swarm("service", "update", "--force", "--update-monitor", "100ms", name)
+    assert c.wait(node) == home
+    c.swarm("service", "rm", name)
 
 
 def sole_writer_host(c):
