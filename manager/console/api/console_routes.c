@@ -119,6 +119,8 @@ static void replace(struct request *q, Console *console)
 {
     Cluster *next = cluster_copy(store_cluster(q->api->store));
     Change *c = change_new(loop_wall_ns(q->api->loop));
+    for (size_t i = 0; i < next->n_oidc_rules; i++)
+        next->oidc_rules[i]->was_for_console = provider_is_for_people(next, next->oidc_rules[i]);
     message_wipe_free(next->console);
     next->console = console;
     change_require_version(c, OBJECT_KIND__OBJECT_CLUSTER, field_id(next->id), next->version);

@@ -9,6 +9,7 @@
 #include "common/mem.h"
 #include "common/text/hex.h"
 #include "manager/api/swarm/tokens.h"
+#include "manager/oidc/api/console_token.h"
 #include "manager/oidc/api/oidc_routes.h"
 #include "manager/oidc/api/provider.h"
 #include "manager/oidc/api/rule_claims.h"
@@ -52,22 +53,35 @@ static int rank_of(const OidcRule *rule)
     return 2 * (int)role_named(rule->role) + (rule->scope[0] == '\0');
 }
 
+static int check_holder(const Cluster *c, const OidcRule *rule, const struct id_token *t,
+                        const struct match *m, struct err *e)
+{
+    if (m->client != NULL)
+        return console_token_check_redeemed(rule, t, e);
+    return provider_is_for_people(c, rule) ? console_token_check(rule, t, e) : 0;
+}
+
 /* Leaves ret->rule NULL, and sets `e`, if none matches. */
 static void find_rule(const Cluster *c, const struct id_token *t, const char *wanted,
                       struct match *ret, struct err *e)
 {
+    bool is_refused = false;
     for (size_t i = 0; i < c->n_oidc_rules; i++) {
         const OidcRule *rule = c->oidc_rules[i];
         if ((wanted[0] != '\0' && strcmp(rule->name, wanted) != 0) ||
             (ret->client != NULL && !provider_has_rule(ret->client, rule)) ||
             !oidc_rule_matches(rule, t->claims))
             continue;
+        if (check_holder(c, rule, t, ret, e) < 0) {
+            is_refused = true;
+            continue;
+        }
         buf_addf(&ret->names, "%s%s", ret->n > 0 ? ", " : "", rule->name);
         ret->n++;
         if (ret->rule == NULL || rank_of(rule) > rank_of(ret->rule))
             ret->rule = rule;
     }
-    if (ret->n > 0)
+    if (ret->n > 0 || is_refused)
         return;
     CLEANUP(freep) char *issuer = printable_claim(t, "iss");
     CLEANUP(freep) char *audience = printable_claim(t, "aud");

@@ -18,6 +18,12 @@ bool provider_has_rule(const OidcClient *client, const OidcRule *rule)
     return strcmp(rule->issuer, client->issuer) == 0 && strcmp(rule->audience, client->id) == 0;
 }
 
+bool provider_is_for_people(const Cluster *c, const OidcRule *rule)
+{
+    return rule->was_for_console || (c->console != NULL && c->console->client != NULL &&
+                                     provider_has_rule(c->console->client, rule));
+}
+
 static void free_call(struct provider_call *c)
 {
     node_caller_cancel(&c->caller);

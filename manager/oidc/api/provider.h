@@ -9,6 +9,8 @@
 #define PROVIDER_WAIT 1 /* the handler must return, and will run again */
 
 bool provider_has_rule(const OidcClient *client, const OidcRule *rule);
+/* Whether the rule is that of the console's client, or has been. */
+bool provider_is_for_people(const Cluster *c, const OidcRule *rule);
 
 /* Redeems `code`; with NULL, reads the discovery document. Returns 0 and the answer, which lives as
  * long as the request; PROVIDER_WAIT; or an error. */

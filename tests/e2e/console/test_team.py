@@ -31,9 +31,9 @@ def two_hosts():
         made.down()
 
 
-@pytest.fixture
-def issuer(lab, tmp_path):
-    made = Issuer(tmp_path, lab.ip("h1"))
+@pytest.fixture(scope="module")
+def issuer(lab, tmp_path_factory):
+    made = Issuer(tmp_path_factory.mktemp("issuer"), lab.ip("h1"))
     with subprocess.Popen([*enter(lab, "h1"), *map(str, made.command)], stdout=subprocess.PIPE, text=True) as server:
         try:
             assert server.stdout.readline() == "listening\n"
@@ -101,6 +101,27 @@ def test_the_console_owns_its_name_and_admits_only_tokens(lab):
     lab.swarm("h1", *create, "--route", "*.shop.test,tls=local", "unused")
     assert "service web" in refusal(lab, "console", "enable", "console.shop.test,tls=local")
     lab.swarm("h1", "service", "rm", "web")
+
+
+def test_a_rule_for_people_refuses_another_clients_token(lab, issuer):
+    def exchange(**claims):
+        token = issuer.token(sub="ada", groups=["ops"], **claims)
+        return lab.api("h1").post("/swarm.v1/oidc/token", {"IDToken": token}).json
+
+    for audience in (CLIENT_ID, "pipelines"):
+        lab.swarm("h1", "oidc-rule", "create", audience, "--issuer", issuer.url, "--audience", audience, "--ca", "-",
+                  "--claim", "groups=ops", "--role", "read", stdin=issuer.ca.read_text())
+    for command in (("enable", f"{HOST},tls=local", "--issuer", issuer.url, "--client-id", CLIENT_ID), ("disable",)):
+        lab.swarm("h1", "console", *command)
+        assert "another client" in exchange(aud=[CLIENT_ID, "account"], azp="wiki", typ="Bearer").get("message", "")
+        assert "Token" in exchange(aud=CLIENT_ID, azp=CLIENT_ID, typ="ID")
+        # As Keycloak, Google and Kubernetes issue them to service accounts.
+        assert "Token" in exchange(aud=["pipelines", "account"], azp="ci", typ="Bearer", scope="profile")
+        assert "Token" in exchange(aud="pipelines", azp="117")
+        assert "Token" in exchange(aud=["pipelines", "k3s"])
+    for token in lab.api("h1").get("/swarm.v1/tokens").json:
+        lab.swarm("h1", "token", "revoke", token["Name"])
+    lab.swarm("h1", "oidc-rule", "rm", CLIENT_ID, "pipelines")
 
 
 @pytest.mark.long
