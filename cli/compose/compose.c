@@ -11,6 +11,9 @@
 #include "cli/compose/source.h"
 #include "cli/compose/variables.h"
 #include "cli/flags/user_text.h"
+#include "cli/spec/edit/spec.h"
+#include "common/api/route_guards.h"
+#include "common/api/route_label.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/utf16.h"
@@ -84,6 +87,31 @@ void compose_read_dotenv(struct compose *c)
         variables_read_dotenv(c->variables, path, buf_str(&text), c->unreadable, c->notes);
 }
 
+static const char *routes_of(const json_t *service)
+{
+    return json_string_value(json_object_get(spec_get(service, "deploy.labels"), ROUTE_LABEL));
+}
+
+/* A later file's label replaces the whole list of routes, though its author may expect a merge. */
+static int check_guards_stay(const struct compose *c, const char *file, const json_t *later,
+                             struct err *e)
+{
+    const char *name;
+    json_t *service;
+    json_object_foreach(json_object_get(later, "services"), name, service) {
+        const json_t *earlier = json_object_get(json_object_get(c->model, "services"), name);
+        struct err why = {0};
+        if (route_guards_check_kept(routes_of(earlier), routes_of(service), &why) < 0)
+            return err_set(e, ERR_INVALID,
+                           "%s: services.%s: label " ROUTE_LABEL
+                           " replaces that of an earlier file, so %s: "
+                           "repeat the route with that option here, or take the option out of the "
+                           "earlier file",
+                           file, name, why.msg);
+    }
+    return 0;
+}
+
 int compose_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e)
 {
     CLEANUP(yaml_freep) struct yaml *root = NULL;
@@ -95,7 +123,8 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
         text = buf_str(&converted);
         len = converted.len;
     }
-    if (yaml_parse(file, text, len, &root, e) < 0 || reading_model(c, file, root, &model, e) < 0)
+    if (yaml_parse(file, text, len, &root, e) < 0 || reading_model(c, file, root, &model, e) < 0 ||
+        check_guards_stay(c, file, model, e) < 0)
         return e->code;
     merge_models(c->model, model);
     CLEANUP(freep) char *copy = xstrndup(text, len);

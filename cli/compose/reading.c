@@ -12,6 +12,8 @@
 #include "cli/compose/schema.h"
 #include "cli/compose/variables.h"
 #include "common/api/known_labels.h"
+#include "common/api/route_guards.h"
+#include "common/api/route_label.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/text/yaml.h"
@@ -321,7 +323,11 @@ static int read_pairs(struct reading *r, const struct yaml *node, json_t *pairs,
             reading_note(r, "an entry without a name is ignored");
             continue;
         }
+        const json_t *earlier = json_object_get(pairs, name);
+        const bool replaces = json_string_length(earlier) > 0 && !json_equal(earlier, value);
         json_object_set_new(pairs, name, value);
+        if (replaces && strcmp(name, ROUTE_LABEL) == 0)
+            return route_guards_refuse_repeat(e);
         remember_label(r, name);
         check_label(r, name);
         if (strlen(name) > YAML_KEY_BYTES_MAX)

@@ -2,6 +2,7 @@
 #include "cli/routes/spec/route_flags.h"
 
 #include "cli/spec/edit/spec.h"
+#include "common/api/route_guards.h"
 #include "common/api/route_label.h"
 #include "common/buf.h"
 #include "common/json.h"
@@ -39,6 +40,29 @@ static int read_flag(const struct opts *o, const char *flag, json_t *by_name, st
     return read_words(buf_str(&all), by_name, e) < 0 ? err_wrap(e, "--%s", flag) : 0;
 }
 
+/* Nothing that one command line says about routes may replace another part of it. */
+static int check_label_flag(const struct opts *o, const char *flag, const json_t *added,
+                            struct err *e)
+{
+    static const char prefix[] = ROUTE_LABEL "=";
+    CLEANUP(route_list_done) struct route_list list = {0};
+    const char *text, *routes = NULL;
+    for (size_t it = 0; opts_has_flag(o, flag) && (text = opts_next(o, flag, &it)) != NULL;) {
+        if (strncmp(text, prefix, strlen(prefix)) != 0)
+            continue;
+        if (routes != NULL && strcmp(routes, text + strlen(prefix)) != 0)
+            return route_guards_refuse_repeat(e);
+        routes = text + strlen(prefix);
+    }
+    (void)route_list_parse(routes, &list, NULL); /* an invalid label is reported later */
+    for (size_t i = 0; i < list.n; i++)
+        if (json_object_get(added, list.v[i].name) != NULL)
+            return err_set(e, ERR_INVALID,
+                           "route %s is in --%s too: write it once, with all its options",
+                           list.v[i].name, flag);
+    return 0;
+}
+
 int route_flags_apply(json_t *spec, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp)
@@ -47,7 +71,8 @@ int route_flags_apply(json_t *spec, const struct opts *o, struct err *e)
     const char *name;
     json_t *word;
     if (read_flag(o, "route", added, e) < 0 || read_flag(o, "route-add", added, e) < 0 ||
-        read_flag(o, "route-rm", removed, e) < 0)
+        read_flag(o, "route-rm", removed, e) < 0 || check_label_flag(o, "label", added, e) < 0 ||
+        check_label_flag(o, "label-add", added, e) < 0)
         return ERR_INVALID;
     if (json_object_size(added) + json_object_size(removed) == 0)
         return 0;

@@ -1,6 +1,9 @@
 /* route_spec.c - see route_spec.h. */
 #include "manager/routes/spec/route_spec.h"
 
+#include <fnmatch.h>
+
+#include "common/api/route_guards.h"
 #include "common/api/route_label.h"
 #include "common/mem.h"
 #include "manager/api/request/request.h"
@@ -173,6 +176,43 @@ static int check_routes(const struct request *q, const ServiceSpec *spec, const 
     return route_claims_check(s, claim, spec->routes, e) < 0 ? e->code : check_opening(q, old, e);
 }
 
+/* The service's labels, and then those of its containers. NULL: there are no more. */
+static const KeyValue *label_at(const ServiceSpec *o, size_t i)
+{
+    const ContainerSpec *c = o->task->container;
+    return i < o->n_labels                 ? o->labels[i]
+           : i - o->n_labels < c->n_labels ? c->labels[i - o->n_labels]
+                                           : NULL;
+}
+
+static int check_stray_label(const ServiceSpec *o, const KeyValue *label, struct err *e)
+{
+    return route_guards_check_label(label->key, label->value, o->routes[0] != '\0', e);
+}
+
+static bool has_stray_label(const ServiceSpec *o, const KeyValue *label)
+{
+    const KeyValue *its;
+    for (size_t i = 0; o != NULL && (its = label_at(o, i)) != NULL; i++)
+        if (strcmp(its->key, label->key) == 0 && strcmp(its->value, label->value) == 0)
+            return check_stray_label(o, its, NULL) < 0;
+    return false;
+}
+
+/* A label that an earlier release has stored gets only a warning, so that its service can still be
+ * scaled, updated and rolled back. */
+static int check_stray_labels(const ServiceSpec *spec, const struct service *old, struct err *e)
+{
+    const KeyValue *label;
+    for (size_t i = 0; (label = label_at(spec, i)) != NULL; i++)
+        if (check_stray_label(spec, label, NULL) < 0 &&
+            (old == NULL || !(has_stray_label(old->o->spec, label) ||
+                              has_stray_label(old->o->previous_spec, label) ||
+                              has_stray_label(old->o->proven_spec, label))))
+            return check_stray_label(spec, label, e);
+    return 0;
+}
+
 int route_spec_check(const struct request *q, const ServiceSpec *spec, const struct service *old,
                      bool may_share, struct err *e)
 {
@@ -182,6 +222,8 @@ int route_spec_check(const struct request *q, const ServiceSpec *spec, const str
                                       .may_share = may_share,
                                       .may_name = is_visible,
                                       .arg = q};
+    if (check_stray_labels(spec, old, e) < 0)
+        return ERR_INVALID;
     for (size_t i = 0; i < spec->n_ports; i++)
         if (route_claims_check_port(q->api->store, &claim, spec->ports[i], e) < 0)
             return e->code;
@@ -258,6 +300,25 @@ static void warn_of_guests(const ServiceSpec *spec, const ServiceSpec *old, json
     }
 }
 
+static void warn_of_guards(const ServiceSpec *spec, const ServiceSpec *old, json_t *lines)
+{
+    const bool is_open = spec->routes[0] != '\0' && strstr(spec->routes, "-auth=") == NULL;
+    const KeyValue *label;
+    struct err why = {0};
+    for (size_t i = 0; (label = label_at(spec, i)) != NULL; i++)
+        if (check_stray_label(spec, label, &why) < 0)
+            json_array_append_new(lines, json_string(why.msg));
+        else if (is_open &&
+                 fnmatch("traefik.http.middlewares.*.*auth.*", label->key, FNM_CASEFOLD) == 0)
+            json_array_append_new(
+                lines, json_sprintf(
+                           "label %s is Traefik's, and does not protect the routes of " ROUTE_LABEL
+                           ": give them basic-auth or forward-auth",
+                           label->key));
+    if (old != NULL && route_guards_check_kept(old->routes, spec->routes, &why) < 0)
+        json_array_append_new(lines, json_sprintf("%s, and is served without it", why.msg));
+}
+
 void route_spec_warn(const struct request *q, const ServiceSpec *spec, const ServiceSpec *old,
                      json_t *lines)
 {
@@ -266,6 +327,7 @@ void route_spec_warn(const struct request *q, const ServiceSpec *spec, const Ser
                                                  "version without routes stored it: remove it, and "
                                                  "add it again"));
     warn_of_host_port(q, spec, lines);
+    warn_of_guards(spec, old, lines);
     if (old == NULL)
         return;
     warn_of_new_port(spec, old, lines);

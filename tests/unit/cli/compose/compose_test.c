@@ -318,6 +318,22 @@ START_TEST(what_the_managers_refuse_gets_its_line)
 }
 END_TEST
 
+START_TEST(a_later_label_does_not_drop_a_password)
+{
+    static const char later[] = "services: {w: {deploy: {labels: {swarm.route: a.test}}}}";
+    CLEANUP(compose_done) struct compose c;
+    struct err e = {0};
+    then_refused("services: {w: {deploy: {labels: [swarm.route=a.test, swarm.route=b.test]}}}",
+                 "f:1:54: services.w.deploy.labels: label swarm.route is there twice");
+    compose_init(&c, "/nonexistent", environment);
+    given_file(&c, "services: {w: {deploy: {labels: ['swarm.route=a.test/x,basic-auth=u']}}}");
+    given_file(&c, "services: {w: {deploy: {labels: [a=1, a=2]}}}");
+    ck_assert_int_eq(compose_add(&c, "g", later, strlen(later), &e), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.msg, "a.test/x loses its option basic-auth"));
+    given_file(&c, "services: {w: {deploy: {labels: [swarm.route=b.test, swarm.route=b.test]}}}");
+}
+END_TEST
+
 UNIT_MAIN("cli/compose/compose", what_the_managers_refuse_gets_its_line,
           a_mistyped_key_or_name_gets_a_suggestion, lines_may_end_in_a_carriage_return_alone,
           a_list_of_dependencies_is_never_a_reason_to_refuse, what_docker_overlooks_is_taken,
@@ -327,4 +343,4 @@ UNIT_MAIN("cli/compose/compose", what_the_managers_refuse_gets_its_line,
           a_later_file_has_the_last_word_and_loses_no_port,
           variables_that_are_kept_stay_as_they_are_written, few_lines_cannot_ask_for_much_memory,
           nothing_of_a_file_that_is_named_is_lost_in_silence,
-          a_byte_order_mark_is_no_part_of_a_name)
+          a_byte_order_mark_is_no_part_of_a_name, a_later_label_does_not_drop_a_password)

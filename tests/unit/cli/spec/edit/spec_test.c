@@ -342,6 +342,21 @@ START_TEST(a_device_is_replaced_by_its_target_and_removed_by_either_path)
 }
 END_TEST
 
+START_TEST(one_flag_does_not_replace_the_route_of_another)
+{
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    struct err e = {0};
+    ck_assert_int_eq(apply(spec, create_tables, &e, ARGV("-l", "swarm.route=a", "--route=b")), 0);
+    ck_assert_int_eq(
+        apply(spec, create_tables, &e, ARGV("-l", "swarm.route=a,basic-auth=u", "--route=a")),
+        ERR_INVALID);
+    ck_assert_int_eq(apply(spec, update_tables, &e,
+                           ARGV("--label-add=swarm.route=a", "--label-add=swarm.route=b")),
+                     ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.msg, "is there twice"));
+}
+END_TEST
+
 UNIT_MAIN("cli/spec", a_route_is_known_by_its_host_and_path, a_new_spec_is_what_docker_sends,
           the_first_value_of_a_group_brings_dockers_defaults,
           names_become_ids_and_missing_ones_are_errors, an_update_keeps_what_it_does_not_know,
@@ -354,4 +369,5 @@ UNIT_MAIN("cli/spec", a_route_is_known_by_its_host_and_path, a_new_spec_is_what_
           ulimits_resources_and_preferences_are_known_by_their_names,
           a_network_is_known_by_its_name_or_its_id,
           secrets_and_configs_are_removed_by_source_and_replaced_by_target,
-          a_device_is_replaced_by_its_target_and_removed_by_either_path)
+          a_device_is_replaced_by_its_target_and_removed_by_either_path,
+          one_flag_does_not_replace_the_route_of_another)

@@ -332,6 +332,34 @@ START_TEST(basic_auth_needs_a_secret_of_the_service)
 }
 END_TEST
 
+START_TEST(a_guard_in_a_label_of_its_own_is_refused_unless_it_is_stored)
+{
+    static const char stray[] = "a.example\",\"swarm.route.allow\":\"10.0.0.1";
+    given();
+    create("web", stray, "");
+    then_said(400, "label swarm.route.allow has no effect");
+    plan(spec_of("shop_web", stray, ""), spec_of("shop_db", "", ""));
+    then_said(400, "label swarm.route.allow has no effect");
+    create("web", "a.example\",\"swarm.route\":\"b.example", "");
+    then_said(400, "duplicate");
+    create("old", "b.example\",\"traefik.http.middlewares.m.basicauth.users\":\"u", "");
+    then_said(201, "is Traefik's");
+
+    create("web", "a.example\",\"other.route.allow\":\"10.0.0.1", "");
+    const ServiceSpec *spec = stored("web")->spec;
+    for (size_t i = 0; i < spec->n_labels; i++) /* as an earlier release has stored it */
+        if (strcmp(spec->labels[i]->key, "other.route.allow") == 0)
+            memcpy(spec->labels[i]->key, "swarm.route.allow", sizeof("swarm.route.allow"));
+    update("web", stray, "");
+    then_said(200, "protects nothing");
+    update("web", "a.example,allow=10.0.0.1", "");
+    then_said(200, "\"Warnings\":null");
+    update("web", "", "&rollback=previous");
+    then_said(200, "route a.example loses its option allow");
+    done(w);
+}
+END_TEST
+
 UNIT_MAIN("manager/routes/spec/route_spec", a_route_that_could_not_answer_is_refused,
           a_host_name_belongs_to_one_stack, the_store_refuses_the_later_of_two_and_names_no_service,
           a_plan_judges_the_end_of_the_deploy,
@@ -340,4 +368,5 @@ UNIT_MAIN("manager/routes/spec/route_spec", a_route_that_could_not_answer_is_ref
           a_policy_limits_the_names_of_a_stack, a_guest_gets_only_what_the_owner_shares,
           only_the_owner_can_come_back_to_a_shared_name, a_scoped_caller_gets_no_catch_all,
           options_wait_for_a_node_that_would_drop_their_route,
-          basic_auth_needs_a_secret_of_the_service)
+          basic_auth_needs_a_secret_of_the_service,
+          a_guard_in_a_label_of_its_own_is_refused_unless_it_is_stored)

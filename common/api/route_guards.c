@@ -1,0 +1,110 @@
+/* route_guards.c - see route_guards.h. */
+#include "common/api/route_guards.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+#include "common/api/route_label.h"
+#include "common/mem.h"
+#include "common/text/near_miss.h"
+
+#define KEY_SEPARATORS "._-/: \t"
+
+/* Whether `outer` gets the requests for `inner` unless another route takes them. */
+static bool covers(const struct route *outer, const struct route *inner)
+{
+    return (route_host_covers(outer->host, inner->host) ||
+            strcmp(outer->host, ROUTE_ANY_HOST) == 0) &&
+           route_covers_path(outer, inner->path) && (!outer->is_exact || inner->is_exact);
+}
+
+/* The narrowest route of `list` that covers `r`; NULL: none does. */
+static const struct route *find_cover(const struct route_list *list, const struct route *r)
+{
+    const struct route *best = NULL;
+    for (size_t i = 0; i < list->n; i++)
+        if (covers(&list->v[i], r) && (best == NULL || covers(best, &list->v[i])))
+            best = &list->v[i];
+    return best;
+}
+
+/* A redirect passes nothing to the tasks. */
+static bool is_weaker(const struct route *now, const struct route *was)
+{
+    return !route_authenticates(now) && route_option(now, "redirect") == NULL &&
+           (route_authenticates(was) || (was->n_allow > 0 && now->n_allow == 0));
+}
+
+int route_guards_check_kept(const char *before, const char *after, struct err *e)
+{
+    CLEANUP(route_list_done) struct route_list had = {0};
+    CLEANUP(route_list_done) struct route_list has = {0};
+    (void)route_list_parse(before, &had, NULL); /* the manager refuses an invalid label */
+    (void)route_list_parse(after, &has, NULL);
+    for (size_t i = 0; i < had.n; i++) {
+        const struct route *was = &had.v[i];
+        const struct route *successor = find_cover(&has, was);
+        for (size_t k = 0; k < has.n; k++) {
+            const struct route *now = &has.v[k];
+            if (is_weaker(now, was) &&
+                (successor != NULL ? now == successor
+                                   : covers(was, now) && find_cover(&had, now) == was))
+                return err_set(e, ERR_INVALID, "route %s loses its option %s", was->name,
+                               route_option(was, "basic-auth") != NULL ? "basic-auth"
+                               : route_authenticates(was)              ? "forward-auth"
+                                                                       : "allow");
+        }
+    }
+    return 0;
+}
+
+static bool is_guard_option(const char *name, const char *value)
+{
+    return near_miss_distance(name, "basic-auth") <= 1 ||
+           near_miss_distance(name, "forward-auth") <= 1 ||
+           (strcasecmp(name, "allow") == 0 &&
+            (isdigit((unsigned char)value[0]) || strchr(value, ':') != NULL));
+}
+
+static bool has_guard_option(const char *routes)
+{
+    return strstr(routes, ",basic-auth") != NULL || strstr(routes, ",forward-auth") != NULL ||
+           strstr(routes, ",allow=") != NULL;
+}
+
+/* One edit in each word: two edits away are other programs' labels, such as swarm.role. */
+static bool is_meant_for_route(const char *key, const char *value)
+{
+    key += strspn(key, KEY_SEPARATORS);
+    CLEANUP(freep) char *prefix = xstrndup(key, strcspn(key, KEY_SEPARATORS));
+    const char *rest = key + strlen(prefix);
+    rest += strspn(rest, KEY_SEPARATORS);
+    CLEANUP(freep) char *topic = xstrndup(rest, strcspn(rest, KEY_SEPARATORS "["));
+    CLEANUP(freep) char *option = xstrndup(rest, strcspn(rest, "."));
+    /* YAML cuts [swarm.route=a.example,basic-auth=users] into two labels at the comma. */
+    if (is_guard_option(key, value) || near_miss_distance(key, ROUTE_LABEL) <= 1)
+        return true;
+    return near_miss_distance(prefix, "swarm") <= 1 &&
+           (near_miss_distance(topic, "route") <= 1 || near_miss_distance(topic, "routes") <= 1 ||
+            is_guard_option(option, value) || has_guard_option(value));
+}
+
+int route_guards_check_label(const char *key, const char *value, bool is_routed, struct err *e)
+{
+    /* Without a route, another service's route may get the path that this one was to guard. */
+    const bool could_open = is_routed || has_guard_option(value) || has_guard_option(key);
+    if (!could_open || strcmp(key, ROUTE_LABEL) == 0 || !is_meant_for_route(key, value))
+        return 0;
+    return err_set(
+        e, ERR_INVALID,
+        "label %.100s has no effect, and so protects nothing: write all routes with their "
+        "options in the one service label \"" ROUTE_LABEL "=HOST HOST/PATH,basic-auth=SECRET\"",
+        key);
+}
+
+int route_guards_refuse_repeat(struct err *e)
+{
+    return err_set(e, ERR_INVALID,
+                   "label " ROUTE_LABEL " is there twice, and only the last would count: "
+                   "write all routes in one label, separated by spaces");
+}

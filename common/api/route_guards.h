@@ -1,0 +1,21 @@
+/* route_guards.h - finds a password, sign-on or allow list that a user has written, and that the
+ * proxies would not get. Pure. */
+#ifndef COMMON_API_ROUTE_GUARDS_H
+#define COMMON_API_ROUTE_GUARDS_H
+
+#include <stdbool.h>
+
+#include "common/err.h"
+
+/* ERR_INVALID if the label `after` still serves requests that the label `before` guards, but lacks
+ * the guard. An exception below a route that stays guarded is meant, and passes. */
+int route_guards_check_kept(const char *before, const char *after, struct err *e);
+
+/* ERR_INVALID if this label was meant as a route or as one's option, and ignoring it could leave a
+ * page open. `is_routed`: the service has a route. */
+int route_guards_check_label(const char *key, const char *value, bool is_routed, struct err *e);
+
+/* For the label swarm.route, written a second time. Returns ERR_INVALID. */
+int route_guards_refuse_repeat(struct err *e);
+
+#endif
