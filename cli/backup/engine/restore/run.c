@@ -432,7 +432,7 @@ static int switch_data(struct run *r, struct err *e)
     if (restore_services_start(r->app, r->affected, r->plan.items, e) < 0)
         return e->code;
     json_object_foreach(r->specs, name, it) {
-        if (client_json(r->app->client, "POST", "/services/create", it, NULL, e) < 0)
+        if (client_json(r->app->client, "POST", "/services/create?restore=true", it, NULL, e) < 0)
             return err_wrap(e, "create service %s", spec_text(it, "Name"));
         json_object_set_new(r->affected, spec_text(it, "Name"), json_true());
     }
