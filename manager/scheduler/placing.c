@@ -38,6 +38,7 @@ struct placing {
     struct successors successors;
     struct id_queue outgoing; /* old tasks that do not count during this turn */
     const struct task *task;  /* the one at hand */
+    bool awaits_writer;       /* it does, perhaps for one on another node */
     bool has_volumes, has_host_mounts, reports_are_due, logs_each;
     size_t placed, refused;
 };
@@ -229,7 +230,7 @@ static void keep_waiting(struct placing *p, const struct task *t, const char *wh
         change_advance_task(p->pass->change, t->id, TASK_STATE__PENDING, MESSAGE_WAITS, why);
     bool has_node = !id_is_none(t->node_id), is_held = task_is_held(t);
     bool counts_tasks = p->wish->replicas_max > 0 || p->wish->affinity != NULL;
-    if (has_node && !is_held && spec->n_host_ports == 0 && !counts_tasks) {
+    if (has_node && !p->awaits_writer && !is_held && spec->n_host_ports == 0 && !counts_tasks) {
         backlog_park(p->pass->backlog, t);
         return;
     }
@@ -292,6 +293,7 @@ static void try_task(struct placing *p, struct id id)
     if (why == NULL)
         why = database_wait_text(
             &(struct database_placing){p->store, p->pass->reports, is_being_assigned, p->pass}, t);
+    p->awaits_writer = why != NULL;
     if (why != NULL) {
         keep_waiting(p, t, why);
         p->group->is_uniform = false;
