@@ -9,6 +9,7 @@
 #include "manager/volumes/state/volume_choice.h"
 #include "manager/volumes/state/volume_lineage.h"
 #include "manager/volumes/state/volume_loss.h"
+#include "proto/spec/database.h"
 
 #define GRACE_S      60   /* beyond two intervals */
 #define FIRST_COPY_S 3600 /* likewise: the first copy sends everything */
@@ -181,22 +182,6 @@ char *volume_standby_problem(const struct store *s, const struct volume_reports 
         is_first ? "first" : "next", host, is_first ? "the task is not healthy yet, " : "");
 }
 
-static bool is_database(const char *image)
-{
-    static const char *const names[] = {
-        "cassandra", "clickhouse-server", "cockroach", "couchdb",        "elasticsearch",
-        "etcd",      "influxdb",          "mariadb",   "mongo",          "mongodb",
-        "mysql",     "mysql-server",      "neo4j",     "opensearch",     "percona",
-        "pgvector",  "postgis",           "postgres",  "percona-server", "postgresql",
-        "redis",     "timescaledb",       "valkey"};
-    const char *last = strrchr(image, '/') != NULL ? strrchr(image, '/') + 1 : image;
-    size_t n = strcspn(last, ":@");
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (strlen(names[i]) == n && strncmp(last, names[i], n) == 0)
-            return true;
-    return false;
-}
-
 bool volume_standby_is_missed(const struct store *s, const VolumeRecord *r, struct id node,
                               const char *name)
 {
@@ -208,8 +193,9 @@ bool volume_standby_is_missed(const struct store *s, const VolumeRecord *r, stru
                                         ? volume_claim_user(s, name, r->claims[i])
                                         : NULL;
         const ContainerSpec *c = svc != NULL ? svc->spec->spec->container : NULL;
-        if (c != NULL && (volume_standby_wish(svc).interval_s > 0 ||
-                          (is_database(c->image) && !volume_standby_is_declined(svc))))
+        if (c != NULL &&
+            (volume_standby_wish(svc).interval_s > 0 ||
+             (database_of(c).role >= DATABASE_LIKELY && !volume_standby_is_declined(svc))))
             return true;
     }
     return false;
