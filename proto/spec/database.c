@@ -11,8 +11,9 @@
 #include "proto/spec/data_location.h"
 #include "proto/spec/pairs.h"
 
-#define BLANKS     " \t\"'\\"
-#define SEPARATORS ";&|()`\n" /* between the commands of a shell script */
+#define BLANKS            " \t\"'\\"
+#define SEPARATORS        ";&|()`\n" /* between the commands of a shell script */
+#define COMMAND_BYTES_MAX 8192       /* that are read */
 
 /* From this major version on, PostgreSQL's image has a data directory for each. */
 #define POSTGRES_VERSIONED_MAJOR 18
@@ -273,24 +274,35 @@ static const struct engine *engine_of_image(const ContainerSpec *c)
     return NULL;
 }
 
+/* The official entrypoints start the server if they get nothing but its options. */
+static bool runs_default(const struct engine *engine, const ContainerSpec *c)
+{
+    if (c->n_args > 0 && c->args[0][0] != '-')
+        return false;
+    if (c->n_command == 0)
+        return is_listed(engine->images, image_name(c->image));
+    return c->n_command == 1 && c->n_args > 0 && strcmp(c->command[0], "docker-entrypoint.sh") == 0;
+}
+
 struct database database_of(const ContainerSpec *c)
 {
     const char *label = pairs_get(c->labels, c->n_labels, DATABASE_LABEL, "");
     CLEANUP(freep) char *line = command_line(c);
+    line[strnlen(line, COMMAND_BYTES_MAX)] = '\0';
     const struct command command = read_command(line);
-    if (strcmp(label, "false") == 0 || (command.runs_tool && command.server == NULL))
+    if (strcmp(label, "false") == 0)
         return (struct database){.role = DATABASE_RULED_OUT};
-    const struct engine *engine = command.server != NULL ? command.server : engine_of_image(c);
+    const struct engine *engine =
+        command.server != NULL || command.runs_tool ? command.server : engine_of_image(c);
     struct database d = {.may_be_cluster = has_mark(cluster_marks, whole(line)) ||
                                            has_mark(cluster_marks, image_name(c->image)) ||
                                            environment_has(c, cluster_marks)};
     if (engine != NULL) {
-        bool runs_default =
-            is_listed(engine->images, image_name(c->image)) && (line[0] == '\0' || line[0] == '-');
         /* With these options, two servers in one directory may have different files. */
         bool names_files = has_mark(".conf .cnf --config --dbfilename", whole(line));
-        d.role = (command.server != NULL || runs_default) && !names_files ? DATABASE_SERVER
-                                                                          : DATABASE_LIKELY;
+        d.role = (command.server != NULL || runs_default(engine, c)) && !names_files
+                     ? DATABASE_SERVER
+                     : DATABASE_LIKELY;
         d.may_be_cluster = d.may_be_cluster || engine->is_cluster;
         d.may_be_cache = engine->may_be_cache;
         (void)find_directory(engine, c, command.server_args, &d); /* it need not be mounted */

@@ -15,7 +15,7 @@
 #define DATABASE_PATH_BYTES 256
 
 enum database_role {
-    DATABASE_RULED_OUT = -1, /* by the label, or its command is a client or a backup tool */
+    DATABASE_RULED_OUT = -1, /* whatever a node may see in it */
     DATABASE_NO_SIGN,
     DATABASE_LIKELY, /* it has a database's image or paths, and a command that does not tell */
     DATABASE_SERVER, /* its command is a server, or a node has seen one in it */

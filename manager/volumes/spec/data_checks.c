@@ -395,7 +395,7 @@ int data_check_among(const struct request *q, const struct data_change *changes,
             return e->code;
     for (const struct data_change *other = changes; other < changes + n; other++)
         if (other != change && other->spec != NULL && may_meet(change->spec, other->spec) &&
-            (other->old != NULL ||
+            ((other->old != NULL && is_database(q, other->old)) ||
              database_of(other->spec->task->container).role >= DATABASE_LIKELY) &&
             check_rival(q, change, planned_source(q, other->old, other->spec), e) < 0)
             return e->code;

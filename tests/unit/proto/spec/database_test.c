@@ -98,6 +98,18 @@ START_TEST(only_two_servers_on_the_same_files_collide)
 }
 END_TEST
 
+START_TEST(options_for_the_official_entrypoint_start_a_server)
+{
+    CLEANUP(message_freep)
+    ContainerSpec *c = container_of((struct sample){"db", "-c x=y", .target = PG});
+    ContainerSpec resolved = *c;
+    resolved.command = (char *[]){"docker-entrypoint.sh"};
+    resolved.n_command = 1;
+    ck_assert_int_eq(database_of(c).role, DATABASE_LIKELY);
+    ck_assert_int_eq(database_of(&resolved).role, DATABASE_SERVER);
+}
+END_TEST
+
 START_TEST(volumes_of_two_stacks_are_the_same_if_they_name_one_export)
 {
     KeyValue device = KEY_VALUE__INIT, o = KEY_VALUE__INIT, *options[] = {&device, &o};
@@ -118,4 +130,5 @@ END_TEST
 
 UNIT_MAIN("proto/spec/database", servers_are_told_from_their_tools_and_from_other_programs,
           only_two_servers_on_the_same_files_collide,
+          options_for_the_official_entrypoint_start_a_server,
           volumes_of_two_stacks_are_the_same_if_they_name_one_export)
