@@ -62,3 +62,28 @@ def test_a_schedule_of_0_3_goes_on_and_its_backup_is_kept_when_the_volume_is_emp
         assert held["ID"] == first and "of service db" in newest["LeftOut"][0]["Text"]
     lab.use_programs(os.environ["RELEASE_0_3_BIN"])
     assert lab.swarm("h1", "backup", "ls", *access, "-q").stdout.split() == [newest["ID"], first]
+
+
+def test_an_incomplete_backup_of_0_4_is_kept_and_leaves_the_disk_that_it_lacks_alone(lab):
+    lab.use_programs(os.environ["RELEASE_0_4_BIN"])
+    lab.run("registry", "start")
+    lab.up(1)
+    lab.form_cluster(managers=("h1",))
+    pathlib.Path(lab.dir, "repository").mkdir()
+    lab.exec("h1", "mount", "--mkdir", "-t", "tmpfs", "none", f"{lab.dir}/srv/disk")
+    for name, mount, label in (("shop", f"type=bind,src={lab.dir}/srv", "include=all"),
+                               ("blog", "src=blog", "before=test -e /data/mended")):
+        lab.swarm("h1", "service", "create", "--name", name, "--mount", f"{mount},dst=/data", "--entrypoint", "sleep",
+                  "--label", f"swarm.backup.{label}", "--stop-grace-period", "0s", lab.image("box:v1"), "1d")
+    lab.swarm("h1", "exec", "shop", "sh", "-c", "echo first | tee /data/f /data/disk/f")
+    assert lab.swarm("h1", "backup", "schedule", "--repository", f"{lab.dir}/repository", "--passphrase-file",
+                     write_passphrase(lab), check=False).returncode == 1
+    first = lab.swarm("h1", "backup", "ls", "--offsite", "-q", check=False).stdout.strip()
+    lab.swarm("h1", "exec", "shop", "sh", "-c", "echo later | tee /data/f /data/disk/f")
+    lab.swarm("h1", "exec", "blog", "touch", "/data/mended")
+
+    lab.use_programs(BUILT)
+    lab.daemon("h1", "restart")
+    wait_until(lambda: lab.swarm("h1", "backup", "--offsite"), 120, "a backup is complete")
+    assert "./disk is not restored" in lab.swarm("h1", "backup", "restore", "service", "shop", "--backup", first).stderr
+    assert lab.swarm("h1", "exec", "shop", "cat", "/data/f", "/data/disk/f").stdout == "first\nlater\n"

@@ -209,6 +209,12 @@ static void add_row(struct json_writer *w, const struct request *q, const struct
         if (http_param_bool(&q->http->query, "details", false))
             jw_key_time(w, "CreatedAt", row->reported->created_ns);
     }
+    Mount volume = MOUNT__INIT;
+    volume.type = MOUNT__TYPE__VOLUME;
+    const MountSite *site = host_site_on(r, row->node);
+    if (site != NULL && http_param_bool(&q->http->query, "details", false))
+        jw_key_string(w, "Storage",
+                      host_data_storage_name(mount_storage_observed(&volume, site->kind)));
     jw_end(w, '}');
 }
 
@@ -335,6 +341,47 @@ static void add_mount(struct json_writer *w, const struct store *s, const struct
     jw_end(w, '}');
 }
 
+/* Where a task of the slot that is meant to run mounts the directory; "": none does. */
+static const char *target_of_claim(const struct store *s, const VolumeRecord *r,
+                                   const MountClaim *claim)
+{
+    const struct service *svc = store_service_named(s, claim->service);
+    for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, claim->slot) : NULL;
+         t != NULL; t = store_next_of_slot(s, t)) {
+        const ContainerSpec *c =
+            t->desired <= TASK_STATE__RUNNING ? t->spec->spec->container : NULL;
+        for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+            CLEANUP(host_mount_done)
+            struct host_mount m = host_mount_of(s, svc, t->spec->spec, t->slot, i);
+            if (m.record == r)
+                return m.mount->target;
+        }
+    }
+    return "";
+}
+
+/* The store knows these also while no container has the directory, or its node is down. */
+static void add_host_data(struct json_writer *w, const struct store *s)
+{
+    jw_key_array(w, "HostData");
+    for (const struct resource *r = NULL; (r = volume_next_record(s, r)) != NULL;) {
+        for (size_t i = 0; r->o->name[0] == '/' && i < r->o->volume->n_mount_claims; i++) {
+            const MountClaim *claim = r->o->volume->mount_claims[i];
+            if (claim->is_released)
+                continue;
+            jw_begin(w, '{');
+            jw_key_string(w, "Source", r->o->name);
+            jw_key_string(w, "NodeID", id_text(field_id(claim->node_id)).s);
+            jw_key_string(w, "Node", volume_node_name(s, r->o->volume, field_id(claim->node_id)));
+            jw_key_string(w, "Service", claim->service);
+            jw_key_uint(w, "Slot", claim->slot);
+            jw_opt_string(w, "Target", target_of_claim(s, r->o->volume, claim));
+            jw_end(w, '}');
+        }
+    }
+    jw_end(w, ']');
+}
+
 static void add_mounts(struct json_writer *w, const struct request *q)
 {
     const struct store *s = q->api->store;
@@ -345,6 +392,7 @@ static void add_mounts(struct json_writer *w, const struct request *q)
             add_mount(w, s, n, said->mounts[i]);
     }
     jw_end(w, ']');
+    add_host_data(w, s);
 }
 
 static void add_warnings(struct json_writer *w, const struct request *q)

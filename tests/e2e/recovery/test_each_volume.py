@@ -5,16 +5,18 @@ import pytest
 
 from lib.backups import write_passphrase
 from lib.lab import Lab
+from lib.storage import own_dir, shared_dir
 from lib.wait import wait_until
 
 
 @pytest.fixture(name="lab")
-def fixture_lab():
+def fixture_lab(request):
+    workers = getattr(request, "param", ())
     lab = Lab()
     try:
         lab.run("registry", "start")
-        lab.up(1)
-        lab.form_cluster(managers=("h1",))
+        lab.up(1 + len(workers))
+        lab.form_cluster(managers=("h1",), workers=workers)
         yield lab
     finally:
         lab.down()
@@ -106,3 +108,57 @@ def test_a_failing_hook_costs_no_other_volume_its_backup_and_a_restore_names_the
     said = restore(lab, "service", "blog", "--dry-run").stderr
     for words in ("from an older one", "older copy", "variable KEY has changed", "secret word has been replaced"):
         assert words in said and "hush" not in said, said
+
+
+def wait_for_verdicts(lab, *wanted):
+    def verdicts():
+        listed = lab.api("h1").get("/swarm.v1/volumes?details=1").json
+        return sorted(row.get("Storage", "") for row in listed["Mounts"] + listed["Volumes"])
+
+    wait_until(lambda: verdicts() == sorted(wanted), 60, "the node has observed the mounts")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lab", [("h2",)], indirect=True)
+def test_only_mounts_with_data_are_named_and_a_slot_follows_its_restored_directory(lab):
+    for host in ("h1", "h2"):
+        own_dir(lab, host, "data", "conf")
+        lab.exec(host, "mkfifo", "/srv/pipe")
+    create(lab, "db", *(f"type=bind,src=/srv/{name},dst=/{name}" for name in ("data", "conf", "pipe")), flags=())
+    in_task(lab, "db", "echo good >/data/f")
+    wait_for_verdicts(lab, "local", "none", "none")
+    schedule(lab)
+    said = lab.swarm("h1", "backup", "ls", "--offsite").stderr
+    assert "/srv/data" in said and "/srv/conf" not in said and "/srv/pipe" not in said, said
+    lab.swarm("h1", "service", "update", "-d", "--label-add", "swarm.backup.include=all", "db")
+    lab.swarm("h1", "backup", "--offsite")
+
+    home, = lab.api("h1").get("/swarm.v1/volumes?details=1").json["HostData"]
+    assert home["Target"] == "/data"
+    other, = {"h1", "h2"} - {home["Node"]}
+    for flags in (("--node", other), ()):
+        in_task(lab, "db", "echo bad >/data/f")
+        restore(lab, "service", "db", *flags)
+        assert in_task(lab, "db", "cat /data/f") == ["good"] and lab.swarm(other, "ps", "-q").stdout
+
+
+@pytest.mark.long
+def test_a_whole_restore_brings_host_directories_back_and_leaves_a_file_server_alone(lab):
+    shared, bound = shared_dir(lab), "volume-opt=type=none,volume-opt=o=bind,volume-opt=device="
+    on_host(lab, "mkdir -p srv/a srv/b; touch srv/one; mount --mkdir -t tmpfs none srv/a/disk")
+    create(lab, "app", f"type=bind,src={lab.dir}/srv/a,dst=/a", f"src=b,dst=/b,{bound}{lab.dir}/srv/b",
+           f"type=bind,src={lab.dir}/srv/one,dst=/one", f"src=nas,dst=/nas,{bound}{shared}")
+    files = "/a/f /a/disk/f /b/f /one /nas/f"
+    in_task(lab, "app", f"echo saved | tee {files}")
+    wait_for_verdicts(lab, "local", "local", "local", "shared")
+    command = ("restore", *schedule(lab), "--advertise-addr", lab.ip("h1"))
+    lab.run("wipe", "h1")
+    lab.restart("h1")
+    on_host(lab, f"rm -r srv {shared}/f")
+
+    refused = lab.swarm("h1", *command, check=False)
+    assert refused.returncode == 1 and "it is empty" in refused.stderr, refused
+    on_host(lab, f"echo newer >{shared}/f")
+    assert "keeps the present files" in lab.swarm("h1", *command).stdout
+    assert in_task(lab, "app", f"cat {files}") == ["saved"] * 4 + ["newer"]
+    assert "restore-check" not in lab.swarm("h1", "volume", "ls").stdout

@@ -144,7 +144,8 @@ static bool asks_for(const char *constraint, const json_t *old)
 
 bool offsite_hosts_is_shared(const json_t *entry)
 {
-    return spec_says(entry, "Kind", "file-server");
+    return spec_says(entry, "Kind", "file-server") ||
+           (spec_says(entry, "Kind", "host") && spec_says(entry, "Storage", "shared"));
 }
 
 bool offsite_hosts_need(const json_t *index, const json_t *services, const json_t *old)

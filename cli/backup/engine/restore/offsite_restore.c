@@ -236,6 +236,27 @@ static int hand_over(struct restore *r, const json_t *pair, const json_t *entry,
     return rv == ERR_NOT_FOUND ? 0 : rv; /* the old node is removed, and binds no task */
 }
 
+static json_t *driver_options_of(const struct restore *r, const json_t *entry)
+{
+    const json_t *service = restore_find(r->services, "Spec.Name", spec_text(entry, "Service"));
+    return spec_get(restore_find(spec_get(service, "Spec." RESTORE_MOUNTS_PATH), "Target",
+                                 spec_text(entry, "Target")),
+                    "VolumeOptions.DriverConfig.Options");
+}
+
+/* The host's path of a bind mount, or of a volume with o=bind. NULL: it has no certain one. */
+static const char *host_path_of(const struct restore *r, const json_t *entry)
+{
+    const json_t *options = driver_options_of(r, entry);
+    const char *device = spec_text(options, "device");
+    if (spec_says(entry, "Kind", "bind"))
+        return spec_text(entry, "Name");
+    return spec_says(entry, "Kind", "host") && strstr(spec_text(options, "o"), "bind") != NULL &&
+                   strstr(device, "{{") == NULL
+               ? device
+               : NULL;
+}
+
 /* An entry that is no named local volume. A directory goes to its path, and an anonymous volume
  * gets a name. */
 static int restore_mount(struct restore *r, const json_t *pair, const json_t *listed,
@@ -246,13 +267,14 @@ static int restore_mount(struct restore *r, const json_t *pair, const json_t *li
     json_object_set(item, "To", json_get(pair, "New"));
     spec_set(item, "Mounts", restore_mounts_of(r->services, entry, json_get(pair, "Old")));
     json_array_append_new(r->mounts, item);
-    if (spec_says(entry, "Kind", "bind")) {
+    if (host_path_of(r, entry) != NULL) {
         CLEANUP(freep) char *mark = xasprintf(",%s,", spec_text(entry, "Part"));
-        spec_set(item, "Directory", json_string(name));
+        spec_set(item, "Directory", json_string(host_path_of(r, entry)));
         if (strstr(buf_str(progress), mark) != NULL)
             return 0;
         if (restore_directory(&r->source, item, "unpack", e) < 0 ||
-            restore_directory(&r->source, item, "replace", e) < 0)
+            restore_directory(&r->source, item, "replace", e) < 0 ||
+            restore_move_slots(r->app, item, spec_text(pair, "Old.ID"), e) < 0)
             return e->code;
         buf_adds(progress, mark + 1);
         return label_node(r, pair, buf_str(progress), e);
@@ -357,14 +379,14 @@ static void replace_nodes(struct restore *r)
 /* Lists the volume's root, which this host mounts for that under a name of its own. */
 static int list_shared(struct restore *r, const json_t *entry, json_t **ret, struct err *e)
 {
-    const json_t *service = restore_find(r->services, "Spec.Name", spec_text(entry, "Service"));
-    json_t *options = spec_get(restore_find(spec_get(service, "Spec." RESTORE_MOUNTS_PATH),
-                                            "Target", spec_text(entry, "Target")),
-                               "VolumeOptions.DriverConfig.Options");
+    json_t *options = driver_options_of(r, entry);
     CLEANUP(freep) char *name = xasprintf("restore-check-%s", spec_text(entry, "Part"));
     CLEANUP(json_decrefp) json_t *body = json_pack("{ss sO*}", "Name", name, "DriverOpts", options);
     CLEANUP(query_done) struct query removal;
     query_init(&removal, "/volumes/%s", name);
+    if (spec_says(entry, "Kind", "host") && host_path_of(r, entry) == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "it may be a disk that only one host can mount: check it yourself");
     if (json_object_size(options) == 0)
         return err_set(
             e, ERR_PRECONDITION,

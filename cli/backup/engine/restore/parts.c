@@ -13,6 +13,7 @@
 #include "common/linux/command.h"
 #include "common/linux/spawn.h"
 #include "common/mem.h"
+#include "common/reason.h"
 #include "common/text/base64.h"
 
 #define DESCRIBE_MS_MAX 600000
@@ -89,6 +90,19 @@ int restore_directory(const struct restore_source *s, const json_t *item, const 
     return strcmp(step, "unpack") == 0
                ? restore_put_part(s, item, query_path(&q), e)
                : client_json(s->app->client, "PUT", query_path(&q), NULL, NULL, e);
+}
+
+int restore_move_slots(struct app *a, const json_t *item, const char *from, struct err *e)
+{
+    if (from[0] == '\0' || spec_says(item, "To.ID", from))
+        return 0;
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/swarm.v1/volumes/%s/release", spec_text(item, "Name"));
+    query_add(&q, "from", from);
+    query_add(&q, "to", spec_text(item, "To.ID"));
+    int rv = client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
+    bool holds_no_slot = rv == ERR_NOT_FOUND || (rv < 0 && e->reason == REASON_VOLUME_NOT_ON_NODE);
+    return holds_no_slot ? 0 : rv;
 }
 
 static int load_image(void *arg, int fd, struct err *e)

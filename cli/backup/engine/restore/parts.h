@@ -27,6 +27,9 @@ int restore_put_part(const struct restore_source *s, const json_t *entry, const 
 /* `item` has "Part", "To" and "Directory" (plan.h). `step` is "unpack", "replace" or "discard". */
 int restore_directory(const struct restore_source *s, const json_t *item, const char *step,
                       struct err *e);
+/* The slots that the item's directory holds on the node `from`, which may be "", follow it to "To".
+ */
+int restore_move_slots(struct app *a, const json_t *item, const char *from, struct err *e);
 /* On this node, from which the others fetch it. It gets no tag. */
 int restore_load_image(const struct restore_source *s, const json_t *image, struct err *e);
 

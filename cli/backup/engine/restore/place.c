@@ -167,6 +167,19 @@ static void match_copy(struct restore_plan *p, json_t *item, enum likeness by)
     }
 }
 
+static void match_host_data(const struct restore_plan *p, json_t *item)
+{
+    json_t *claim;
+    size_t i;
+    json_array_foreach(json_get(p->copies, "HostData"), i, claim) {
+        const char *service = spec_text(claim, "Service");
+        if (spec_says(claim, "Source", spec_text(item, "Directory")) &&
+            spec_says(item, "Service", service) &&
+            spec_number(item, "Slot") == spec_number(claim, "Slot"))
+            json_object_set(item, "Home", json_get(claim, "NodeID"));
+    }
+}
+
 static bool is_free(const struct restore_plan *p, const json_t *item, const json_t *node)
 {
     const char *id = spec_text(node, "ID");
@@ -203,7 +216,8 @@ enum place { ASKED_NODE, PRESENT_NODE, FORMER_NODE, OTHER_NODE };
 
 static void place_item(struct restore_plan *p, json_t *item, enum place place)
 {
-    const char *const words[] = {spec_text(p->request, "Node"), spec_text(item, "From"),
+    const char *const words[] = {spec_text(p->request, "Node"),
+                                 spec_text(item, json_get(item, "Home") != NULL ? "Home" : "From"),
                                  spec_text(item, "Node")};
     json_t *node = place == OTHER_NODE ? other_node(p, item) : ready_node(p, words[place]), *other;
     size_t i;
@@ -271,6 +285,8 @@ int restore_plan_place(struct restore_plan *p, struct err *e)
                        asked);
     if (name_items(p, e) < 0)
         return e->code;
+    json_array_foreach(p->items, i, it)
+        match_host_data(p, it);
     for (int by = SAME_SLOT; by <= SAME_NAME; by++)
         json_array_foreach(p->items, i, it)
             match_copy(p, it, (enum likeness)by);

@@ -225,7 +225,8 @@ static void note_unlisted_mounts(struct restore_plan *p, const char *service, co
 {
     json_t *mount;
     size_t i;
-    if (restore_find(json_get(p->index, "LeftOut"), "Service", service) != NULL ||
+    if (is_true(p->index, "HasVerdicts") ||
+        restore_find(json_get(p->index, "LeftOut"), "Service", service) != NULL ||
         restore_find(p->items, "Service", service) != NULL)
         return;
     json_array_foreach(spec_get(spec, RESTORE_MOUNTS_PATH), i, mount) {

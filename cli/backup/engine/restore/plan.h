@@ -6,6 +6,7 @@
  *                  at the backup. "Slot" is 0 if every task of the service on that node has it
  *     "Slots"      ["db.1"]: the slots that were bound to it
  *     "From"       the id of the node whose copy it replaces, if there is one
+ *     "Home"       the id of the node on which its directory holds its slot now, if it does
  *     "To"         its new node, as GET /nodes lists it
  *     "IsLate"     its task starts after the members with newer data (manager/volumes/restores.h)
  *     "Volume"     its new name, or

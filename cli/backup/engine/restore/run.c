@@ -255,8 +255,9 @@ static int make_plan(struct run *r, struct err *e)
     struct restore_plan *p = &r->plan;
     if (choose_backup(r, e) < 0 || app_get(r->app, "/nodes", &p->nodes, e) < 0 ||
         app_get(r->app, "/services", &p->services, e) < 0 ||
-        app_get(r->app, VOLUMES_PATH, &p->copies, e) < 0 || restore_plan_place(p, e) < 0 ||
-        restore_services_to_create(p, &r->specs, e) < 0 || note_changes(r, e) < 0)
+        app_get(r->app, VOLUMES_PATH "?details=1", &p->copies, e) < 0 ||
+        restore_plan_place(p, e) < 0 || restore_services_to_create(p, &r->specs, e) < 0 ||
+        note_changes(r, e) < 0)
         return e->code;
     r->affected = restore_services_affected(p, &r->must_stop);
     note_emptied(r);
@@ -424,7 +425,8 @@ static int switch_data(struct run *r, struct err *e)
     json_array_foreach(r->plan.items, i, it) {
         if (json_get(it, "Directory") == NULL)
             continue;
-        if (restore_directory(&r->source, it, "replace", e) < 0)
+        if (restore_directory(&r->source, it, "replace", e) < 0 ||
+            restore_move_slots(r->app, it, spec_text(it, "Home"), e) < 0)
             return e->code;
         restore_say(r->app, "Any replaced files are kept in %s.old-N on %s.",
                     spec_text(it, "Directory"), spec_text(it, "To.Description.Hostname"));

@@ -10,8 +10,9 @@
  *     {"Format", "State": part, "StateKey", "Nodes": [{"ID", "Hostname", "Role", "Labels"}],
  *      "Volumes": [{"Name", "Node", "NodeID", "TakenAt", "Unit", "Users", "Labels", "Part",
  *                   those of offsite_loss.h, and unless it is a plain volume
- *                   "Kind", "Service", "Slot", "Target", "Source"}],
+ *                   "Kind", "Service", "Slot", "Target", "Source", "Storage"}],
  *      "Images": [{"ID", "Tags", "Platforms", "Part"}],
+ *      "HasVerdicts": "LeftOut" has all mounts with data, and no others,
  *      "Missing": [text], "LeftOut": as in offsite_plan.h, each with a "Text"} */
 #include "cli/backup/engine/save/offsite_job.h"
 
@@ -384,8 +385,8 @@ static int begin_round(struct offsite_job *j, struct err *e)
     end_round(j);
     j->began_ns = app_now_ns();
     j->interim = json_object();
-    j->index = json_pack("{si s[] s[] s[] s[]}", "Format", OFFSITE_INDEX_FORMAT_PLAIN, "Nodes",
-                         "Volumes", "Images", "Missing");
+    j->index = json_pack("{si sb s[] s[] s[] s[]}", "Format", OFFSITE_INDEX_FORMAT_PLAIN,
+                         "HasVerdicts", true, "Nodes", "Volumes", "Images", "Missing");
     if (offsite_get(j, OFFSITE_PATH, &j->status, e) < 0 ||
         offsite_get(j, "/swarm", &j->swarm, e) < 0 || open_repository(j, e) < 0 ||
         offsite_get(j, "/nodes", &j->nodes, e) < 0 ||

@@ -100,6 +100,20 @@ static bool has_mount(const json_t *list, const char *service, const char *targe
     return false;
 }
 
+/* Is it where the store knows a slot's data to be? */
+static bool is_host_data(const json_t *listed, const json_t *m)
+{
+    json_t *claim;
+    size_t i;
+    json_array_foreach(json_get(listed, "HostData"), i, claim)
+        if (spec_says(m, "Service", spec_text(claim, "Service")) &&
+            spec_says(m, "NodeID", spec_text(claim, "NodeID")) &&
+            spec_says(m, "Source", spec_text(claim, "Source")) &&
+            has_target(m, spec_text(claim, "Target")))
+            return true;
+    return false;
+}
+
 /* The mount of an ended task counts while the service still has it, and no task runs with it. */
 static bool is_current(const json_t *mounts, const json_t *m, const json_t *spec)
 {
@@ -128,10 +142,27 @@ static void add_reported(json_t *rows, const json_t *m, const json_t *spec)
         json_array_append_new(rows, row);
     }
     add_choice(row, spec, m);
+    if (spec_says(row, "Storage", "none") && !spec_says(m, "Storage", "none"))
+        json_object_del(row, "Storage");
     if (is_running)
         json_array_append_new(json_get(row, "Users"), json_string(user));
     else if (source[0] == '\0' && spec_says(m, "NodeState", "ready"))
         json_object_set_new(row, "Obstacle", json_string("its task does not run"));
+}
+
+/* Without this, one member's report would stand for all, and hide that another's data is absent. */
+static void add_unreported(json_t *rows, json_t *claim, const json_t *spec)
+{
+    const char *source = spec_text(claim, "Source");
+    if (json_get(claim, "Target") == NULL ||
+        find_row(rows, source, spec_text(claim, "NodeID")) != NULL)
+        return;
+    json_t *row =
+        json_pack("{ss ss ss ss ss ss}", "Name", source, "Node", spec_text(claim, "Node"), "NodeID",
+                  spec_text(claim, "NodeID"), "State", "current", "Kind", "bind", "Obstacle",
+                  "its node is down, or its task does not start: see `swarm service ps`");
+    add_choice(row, spec, claim);
+    json_array_append_new(rows, row);
 }
 
 static void add_declared(json_t *rows, const json_t *reported, const json_t *spec,
@@ -144,7 +175,8 @@ static void add_declared(json_t *rows, const json_t *reported, const json_t *spe
         if (!spec_says(row, "Kind", "directory") && json_get(row, "Driver") != NULL &&
             offsite_mount_names(spec, mount, spec_text(row, "Name")))
             add_choice(row, spec, mount);
-    if (kind_of(mount)[0] == '\0' || has_mount(reported, service, target, "Kind"))
+    if (kind_of(mount)[0] == '\0' || has_mount(reported, service, target, "Kind") ||
+        has_mount(rows, service, target, "Obstacle"))
         return;
     row = json_pack("{ss++ ss ss ss}", "Name", service, ":", target, "State", "current", "Kind",
                     kind_of(mount), "Obstacle",
@@ -181,9 +213,11 @@ json_t *offsite_mounts_rows(const json_t *listed, const json_t *services)
     }
     json_array_foreach(mounts, i, item) {
         const json_t *spec = spec_of(services, spec_text(item, "Service"));
-        if (is_current(mounts, item, spec))
+        if (is_current(mounts, item, spec) || is_host_data(listed, item))
             add_reported(rows, item, spec);
     }
+    json_array_foreach(json_get(listed, "HostData"), i, item)
+        add_unreported(rows, item, spec_of(services, spec_text(item, "Service")));
     json_array_foreach(services, i, item)
         json_array_foreach(spec_get(item, "Spec." OFFSITE_MOUNTS), k, mount)
             add_declared(rows, mounts, json_get(item, "Spec"), mount);
@@ -197,7 +231,7 @@ bool offsite_mounts_is_dormant(const json_t *rows, const json_t *services, const
     const json_t *row = find_row(rows, spec_text(entry, "Name"), spec_text(entry, "NodeID"));
     return json_is_true(choice_of(spec, entry)) &&
            spec_says(entry, "Kind", kind_of(mount_at(spec, target))) &&
-           (row != NULL ? json_get(row, "Obstacle") != NULL
+           (row != NULL ? json_get(row, "Obstacle") != NULL && !spec_says(row, "Storage", "none")
                         : !has_mount(rows, service, target, "Handle"));
 }
 

@@ -13,7 +13,8 @@
  *     "Service", "Target"   who mounts it, and where
  *     "IsIncluded"          what OFFSITE_INCLUDE_LABEL says; absent: nobody has decided
  *     "Handle"              for reading it, in place of "Name"
- *     "Obstacle"            why it cannot be read although it is included */
+ *     "Obstacle"            why it cannot be read although it is included
+ *     "Storage"             the swarm's verdict; "none" only if that holds for all who mount it */
 json_t *offsite_mounts_rows(const json_t *listed, const json_t *services);
 
 /* Is an entry of the last index still included, while nothing can be read in its place? */

@@ -198,9 +198,10 @@ json_t *offsite_plan(const json_t *copies, const json_t *services)
                  (!json_is_true(json_get(copy, "IsIncluded")) ||
                   json_get(copy, "Obstacle") != NULL))
             reason = spec_text(copy, "Kind");
+        /* A label includes also files that no task has changed: a new host needs them. */
         if (reason == NULL)
             add_group(groups, group);
-        else
+        else if (!spec_says(copy, "Storage", "none"))
             json_array_append_new(left_out, json_pack("{ss ss ss sO* sO* sO*}", "Name",
                                                       spec_text(copy, "Name"), "Node",
                                                       spec_text(copy, "Node"), "Reason", reason,

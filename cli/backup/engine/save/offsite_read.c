@@ -84,8 +84,8 @@ int offsite_read_census(struct offsite_job *j, const json_t *row, json_t **ret, 
 
 static int add_entry(struct offsite_job *j, json_t *entries, const json_t *row, struct err *e)
 {
-    static const char *const keys[] = {"Name", "Node",    "NodeID", "Users",  "CreatedAt",
-                                       "Kind", "Service", "Slot",   "Target", "Source"};
+    static const char *const keys[] = {"Name",    "Node", "NodeID", "Users",  "CreatedAt", "Kind",
+                                       "Service", "Slot", "Target", "Source", "Storage"};
     json_t *census = NULL;
     if (offsite_read_census(j, row, &census, e) < 0)
         return e->code;

@@ -428,7 +428,36 @@ START_TEST(the_bind_mount_of_a_stopped_task_is_read_while_its_service_has_it)
 }
 END_TEST
 
-UNIT_MAIN("cli/offsite", each_volume_keeps_its_days_whatever_failed_elsewhere,
+START_TEST(mounts_without_data_are_not_named_and_no_members_directory_is_overlooked)
+{
+    JSON services = parsed("[{'Spec':{'Name':'db','Labels':{}}}]");
+    JSON listed = parsed(
+        "{'Mounts':["
+        "{'Source':'/conf','Target':'/c','NodeID':'1','Storage':'none','IsRunning':true},"
+        "{'Source':'/fifo','NodeID':'1','Storage':'none','IsRunning':true,'Obstacle':'no file'},"
+        "{'NodeID':'1','Storage':'none','IsRunning':true},{'NodeID':'1','IsRunning':true},"
+        "{'NodeID':'2'},{'NodeID':'former'}],'HostData':["
+        "{'NodeID':'2'},{'NodeID':'down'},{'NodeID':'scaled down','Target':null}]}");
+    JSON usual = parsed("{'Kind':'bind','Service':'db','Source':'/srv','Target':'/d'}");
+    const char *key;
+    json_t *list;
+    json_object_foreach(listed, key, list)
+        for (size_t i = 0; i < json_array_size(list); i++)
+            json_object_update_missing(json_array_get(list, i), usual);
+    JSON rows = offsite_mounts_rows(listed, services);
+    JSON plan = offsite_plan(rows, services);
+    ck_assert_uint_eq(json_array_size(json_get(plan, "LeftOut")), 3);
+
+    spec_set(json_array_get(services, 0), "Spec.Labels", parsed("{'swarm.backup.include':'all'}"));
+    JSON included_rows = offsite_mounts_rows(listed, services);
+    JSON included = offsite_plan(included_rows, services);
+    ck_assert_uint_eq(json_array_size(json_get(included, "Groups")), 2);
+    ck_assert_uint_eq(json_array_size(json_get(included, "LeftOut")), 1);
+}
+END_TEST
+
+UNIT_MAIN("cli/offsite", mounts_without_data_are_not_named_and_no_members_directory_is_overlooked,
+          each_volume_keeps_its_days_whatever_failed_elsewhere,
           a_kept_anonymous_volume_is_named_and_its_last_copy_stays,
           an_emptied_volume_is_noticed_also_if_it_was_initialised_anew,
           a_held_backup_outlives_retention_for_its_days, what_the_label_does_not_include_is_named,
