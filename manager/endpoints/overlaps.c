@@ -54,9 +54,9 @@ static bool can_wait_for_clients(const struct store *s, const struct task *t)
 
 static void release(struct overlap *v)
 {
+    if (v->may_stop)
+        return;
     v->may_stop = true;
-    timer_stop(&v->poll);
-    node_caller_cancel(&v->caller);
     v->owner->ops->on_drained(v->owner->arg, v->task);
 }
 
@@ -110,10 +110,9 @@ static void on_poll(struct timer *timer)
         if (old != NULL && !is_overdue)
             ask(v, old, on_ports);
     } else if (!is_overdue && can_wait_for_clients(s, t)) {
-        ask(v, t, on_clients);
+        ask(v, t, on_clients); /* also after its release: that renews its grace period */
     } else {
-        log_info("task %s: cannot wait for its clients any longer -> stopping it",
-                 id_text(t->id).s);
+        log_info("task %s: cannot wait for its work any longer -> stopping it", id_text(t->id).s);
         release(v);
     }
 }

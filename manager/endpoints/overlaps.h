@@ -2,7 +2,8 @@
  * sockets, so that the overlap lasts as long as it must and no longer.
  *
  *     the new task is still starting   it receives the old one's ports, and waits for no others
- *     the old one was spread away      it is not stopped while clients are connected to it
+ *     the old one was spread away      it is not stopped while clients are connected to it, and
+ *                                      not killed while it handles its stop signal
  *
  * Lives on the leader only. A new leader goes on waiting for clients, but leaves a start that has
  * begun to its own time limit. */

@@ -1,15 +1,25 @@
 /* task_sockets.c - see task_sockets.h. */
 #include "agent/swarmd/executor/task_sockets.h"
 
+#include <fcntl.h>
+#include <sys/param.h>
+
 #include "agent/swarmd/executor/listen_wait.h"
 #include "agent/swarmd/executor/task_container.h"
+#include "common/fs.h"
 #include "common/mem.h"
+#include "common/time_units.h"
 #include "common/work.h"
+
+#define PROC_FILE_BYTES_MAX  65536
+#define RENEWED_GRACE_MS_MIN 10000 /* outlasts an election */
 
 struct sockets_reading {
     struct container *container;
     struct listening_target target;
     struct listening found;
+    int stop_signal; /* 0: the task is not in its grace period */
+    bool is_finishing;
     TaskSockets reply;
     task_sockets_cb *cb;
     void *arg;
@@ -19,6 +29,25 @@ static struct task_container *find_task(struct runner *r, ProtobufCBinaryData ta
 {
     struct id id;
     return id_from_bytes(task_id.data, task_id.len, &id) ? task_container_find(r, id) : NULL;
+}
+
+/* A container's first process never sees a signal unless it catches it, blocks it or, as tini does,
+ * waits for it. Giving such a task more time would not end it. */
+static bool handles_signal(pid_t pid, int signo)
+{
+    static const char *const masks[] = {"\nSigCgt:", "\nSigBlk:"};
+    CLEANUP(freep) char *path = xasprintf("/proc/%d", (int)pid);
+    CLEANUP(closep) int dir = open(path, O_PATH | O_CLOEXEC);
+    CLEANUP(buf_done) struct buf status = {0}, wchan = {0};
+    if (fs_read_file(dir, "status", PROC_FILE_BYTES_MAX, &status, NULL) < 0)
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(masks); i++) {
+        const char *line = strstr(buf_str(&status), masks[i]);
+        if (line != NULL && (strtoull(line + strlen(masks[i]), NULL, 16) >> (signo - 1) & 1) != 0)
+            return true;
+    }
+    return fs_read_file(dir, "wchan", PROC_FILE_BYTES_MAX, &wchan, NULL) == 0 &&
+           strstr(buf_str(&wchan), "sigtimedwait") != NULL;
 }
 
 static void read_sockets(void *arg)
@@ -33,6 +62,7 @@ static void read_sockets(void *arg)
     s->reply.n_ports = ports.len / sizeof(*s->reply.ports);
     s->reply.listens = s->found.has_any;
     s->reply.clients = s->found.clients;
+    s->is_finishing = s->stop_signal > 0 && handles_signal(s->target.pid, s->stop_signal);
 }
 
 static void on_read(void *arg)
@@ -40,6 +70,10 @@ static void on_read(void *arg)
     CLEANUP(freep) struct sockets_reading *s = arg;
     if (!container_is_dead(s->container)) {
         s->reply.is_known = !s->found.is_unknown && container_is_running(s->container);
+        struct timer *grace = &s->container->stop.grace;
+        const uint64_t grace_ms = (uint64_t)(container_grace_ns(s->container) / MS_NS);
+        if (s->is_finishing && timer_running(grace))
+            timer_start(grace, MAX(grace_ms, RENEWED_GRACE_MS_MIN));
         s->cb(s->arg, &s->reply);
     }
     container_unref(s->container);
@@ -62,6 +96,8 @@ void task_sockets_read(struct runner *r, const SocketsRequest *q, task_sockets_c
                                   .cb = cb,
                                   .arg = arg};
     s->target.counts_clients = true;
+    if (timer_running(&t->container->stop.grace))
+        s->stop_signal = container_stop_signal(t->container);
     work_start(r->loop, WORK_LIMITED, read_sockets, on_read, s);
 }
 

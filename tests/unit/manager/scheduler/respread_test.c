@@ -314,7 +314,9 @@ START_TEST(what_serves_no_requests_stays_with_a_warning)
         labelled(with_port(PORT_CONFIG__PROTOCOL__TCP, 8000), "prometheus.io/port", "8000")};
     for (size_t i = 0; i < ARRAY_SIZE(workers); i++) {
         given_stateless(workers[i]);
-        then_stays("a move could interrupt its work");
+        when_seconds_pass(120);
+        ck_assert_uint_eq(moves, 0);
+        then_warned("a move could interrupt its work");
         end();
     }
     given_stateless(with_port(PORT_CONFIG__PROTOCOL__TCP, 8000));
