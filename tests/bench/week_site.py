@@ -1,6 +1,5 @@
 """One swarm of `week` with its services, which are deployed anew before each fault so that all sides begin alike."""
 import contextlib
-import os
 import tempfile
 import time
 

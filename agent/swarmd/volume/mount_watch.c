@@ -70,7 +70,8 @@ static bool matches_any(const char *const *patterns, size_t n, const char *text)
     return false;
 }
 
-bool mount_watch_is_log(const char *path)
+/* Is the file at this path of a container a log or a pid file, whose loss costs no data? */
+static bool is_log(const char *path)
 {
     static const char *const names[] = {"*.log", "*.log[.-]*", "access_log*", "error_log*",
                                         "*.pid"};
@@ -149,7 +150,7 @@ static bool was_written(const struct mount_watch *w, const struct statx *st)
 
 static bool is_data_file(const struct statx *st, const char *path)
 {
-    return S_ISREG(st->stx_mode) && st->stx_nlink > 0 && !mount_watch_is_log(path);
+    return S_ISREG(st->stx_mode) && st->stx_nlink > 0 && !is_log(path);
 }
 
 static MountSite__Kind kind_of_entry(struct mount_watch *w, const FTSENT *f)

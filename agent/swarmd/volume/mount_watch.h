@@ -38,7 +38,4 @@ struct mount_watch *mount_watch_new(const char *source, const char *target,
 void mount_watch_look(struct mount_watch *w, int64_t now_ns);
 void mount_watch_free(struct mount_watch *w);
 
-/* Is the file at this path of a container a log or a pid file, whose loss costs no data? */
-bool mount_watch_is_log(const char *path);
-
 #endif

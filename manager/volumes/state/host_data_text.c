@@ -52,6 +52,23 @@ char *host_data_wait_text(const struct store *s, const struct task *t)
         word);
 }
 
+char *host_data_hindrance(const struct store *s, const struct service *svc)
+{
+    const ContainerSpec *c = svc->spec->spec->container;
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        if (c->mounts[i]->type != MOUNT__TYPE__BIND || mount_storage(c->mounts[i]) == STORAGE_NONE)
+            continue;
+        for (const struct task *t = store_service_tasks(s, svc); t != NULL;
+             t = store_next_of_service(s, t))
+            if (t->spec == svc->spec && t->state == TASK_STATE__RUNNING &&
+                (t->mounts != TASK_STATUS__MOUNTS__BINDS ||
+                 task_mount_storage(s, t, i) != STORAGE_NONE))
+                return xasprintf("it may write to %s of its node, which would stay behind",
+                                 c->mounts[i]->source);
+    }
+    return NULL;
+}
+
 /* ---- describing */
 
 const char *host_data_storage_name(enum task_storage storage)
