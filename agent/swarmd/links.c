@@ -122,6 +122,8 @@ static void on_left(void *arg)
     buf_done(&g->unsent_acts);
     agent_drop_trust_policy(g);
     transfers_on_left(g->transfers);
+    if (session_is_outdated(g->session))
+        transfers_abandon_volumes(g->transfers);
     agent_stop_acme_jobs(g);
     agent_stop_offsite_job(g);
     peers_on_left(g->peers);

@@ -127,6 +127,8 @@ static void put_self(Change *c, const struct store *s, const struct restored_man
         o.description = m->description != NULL ? (NodeDescription *)m->description : &none;
         change_put_node(c, message_copy(&o.base));
     }
+    NodeDisk any_disk = NODE_DISK__INIT; /* who restores on a host has chosen its disk */
+    r.disk = known != NULL && known->o->disk != NULL ? &any_disk : NULL;
     r.state = NODE__STATE__UNKNOWN;
     r.addr = host;
     r.raft_id = m->raft_id;

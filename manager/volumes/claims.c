@@ -139,6 +139,8 @@ static const struct node *rejoined_host(const struct review *r, const char *name
             volume_reports_find(r->reports, holders[i], name, NODE_VOLUME__STATE__CURRENT);
         if (v->bytes <= 0 && v->lineage == NULL && copy->lineage.len > 0)
             continue; /* a container has created it on a new disk */
+        if (v->lineage != NULL && v->lineage->is_abandoned && v->lineage->id.len == 0)
+            continue; /* the host was a clone or an older snapshot */
         if (n != NULL && !volume_node_is_lost(n) && !volume_is_arriving_at(record, n->id) &&
             (known == NULL ||
              (known->state == VOLUME_COPY__STATE__CURRENT && known->move == NULL)) &&

@@ -186,6 +186,19 @@ int volumes_take_lineages(struct volumes *vs, const VolumeOrders *orders, struct
     return rv;
 }
 
+void volumes_abandon(struct volumes *vs)
+{
+    struct volume *v;
+    struct err e = {0};
+    LOCKED(vs);
+    for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;)
+        if (!id_is_none(v->lineage.id) &&
+            set_lineage(vs, v, (struct lineage){.is_abandoned = true}, &e) < 0)
+            log_error("volume %s: cannot mark it as outdated: %s -> remove it before this host "
+                      "joins again",
+                      v->name, e.msg);
+}
+
 bool volume_is_spared(const struct volumes *vs, const struct volume *v)
 {
     if (expected_has_vanished(vs, v->name))

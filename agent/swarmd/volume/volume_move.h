@@ -43,6 +43,8 @@ int volumes_thaw(struct volumes *vs, const VolumeOrders *orders, struct err *e);
 
 /* Stores the lineages of `orders` that are later than the volumes' own, and which are claimed. */
 int volumes_take_lineages(struct volumes *vs, const VolumeOrders *orders, struct err *e);
+/* Every volume with a lineage loses it, and counts as an abandoned copy. A failure is logged. */
+void volumes_abandon(struct volumes *vs);
 
 /* ---- volume_incoming.c: the target ----
  *

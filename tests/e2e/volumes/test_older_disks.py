@@ -2,6 +2,7 @@
 import pytest
 
 from lib import snapshots
+from lib.backups import write_passphrase
 from lib.lab import Lab
 from lib.snapshots import PATIENCE_S, await_incident, incidents, settle
 from lib.wait import never, wait_until
@@ -145,3 +146,43 @@ def test_a_clone_of_a_manager_without_data_stops_its_own_manager(hosts, original
     settle(hosts, "h4", incident)
     hosts.kill("h3")
     wait_until(lambda: not incidents(hosts, original, "disk-copy"), PATIENCE_S, "the other two commit its end")
+
+
+@pytest.mark.long
+def test_a_clone_that_joins_as_a_new_node_does_not_inherit_its_originals_slot(hosts):
+    def join(host):
+        hosts.swarm(host, "join", "--token", hosts.swarm("h1", "join-token", "-q", "worker").stdout.strip(),
+                    hosts.ip("h1"))
+
+    hosts.up(3, "--disks")
+    hosts.form_cluster(["h1"], ["h2"])
+    deploy(hosts, "h2")
+    snapshots.install(hosts, "h3", snapshots.take(hosts, "h2"))
+    write(hosts, "new")
+    snapshots.await_stamps(hosts, "h2")
+    hosts.restart("h3", "--no-daemon")
+    hosts.exec("h3", "hostname", "h2")
+    hosts.daemon("h3", "start")
+    settle(hosts, "h3", await_incident(hosts, "h1", "disk-copy"))
+    join("h3")
+
+    hosts.swarm("h2", "leave")
+    never(lambda: containers(hosts, "h3"), 8, "db starts on the clone's volume")
+    join("h2")
+    assert shell(hosts, "ls /d") == ["new", "old"]
+
+
+@pytest.mark.long
+def test_a_restore_on_an_older_disk_needs_no_further_command(hosts):
+    hosts.up(1, "--disks")
+    hosts.form_cluster(["h1"])
+    deploy(hosts, "h1")
+    snapshot = snapshots.take(hosts, "h1")
+    snapshots.await_stamps(hosts, "h1")
+    backup = ("--passphrase-file", write_passphrase(hosts), f"{hosts.dir}/later.backup")
+    hosts.swarm("h1", "backup", *backup)
+    snapshots.install(hosts, "h1", snapshot)
+    hosts.restart("h1")
+
+    hosts.swarm("h1", "restore", "--force", *backup)
+    assert shell(hosts, "ls /d") == ["old"]

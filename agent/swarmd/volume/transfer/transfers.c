@@ -430,6 +430,16 @@ void transfers_on_left(struct transfers *t)
     take_orders(t, &none);
 }
 
+static void abandon_volumes(void *arg)
+{
+    volumes_abandon(((struct transfers *)arg)->context.opt.volumes);
+}
+
+void transfers_abandon_volumes(struct transfers *t)
+{
+    context_work(&t->context, abandon_volumes, report_moves, t);
+}
+
 const VolumeReport *transfers_volumes(struct transfers *t)
 {
     return inventory_volumes(t->inventory);

@@ -88,6 +88,9 @@ void transfers_on_session(struct transfers *t);
 void transfers_on_note(struct transfers *t, const ProtobufCMessage *m);
 /* The node has left the swarm: every move is aborted. */
 void transfers_on_left(struct transfers *t);
+/* It has left as a clone or an older snapshot: should it join again, its volumes must not rank as
+ * the original's. */
+void transfers_abandon_volumes(struct transfers *t);
 /* A container with a volume has started or ended. */
 void transfers_on_users(struct transfers *t);
 /* Call it every few seconds: if the disk has become short, copies give way (reserve.h). */
