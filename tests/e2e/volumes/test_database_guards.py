@@ -1,0 +1,137 @@
+"""One server on a database's files, and no deploy that leaves them unasked. A script stands in for the server, and
+notes a second one in the file `twice`. tests/apps/test_one_server.py has the real PostgreSQL."""
+import json
+import pathlib
+import shutil
+
+import pytest
+
+from lib.host_programs import Image, program, symlink, tar
+from lib.storage import own_dir, shared_dir
+from lib.wait import wait_until
+
+DATA = "/var/lib/postgresql/data"
+SERVER = ('#!/bin/sh\nmkdir -p $PGDATA; cd $PGDATA; mkdir lock || touch twice\n'
+          'trap "sleep 0.5; rmdir lock; exit" TERM; sleep 999 & wait\n')
+IDLE = ["sh", "-c", "trap exit TERM; sleep 999 & wait"]
+IMAGES = {
+    "postgres:17": {"Cmd": ["postgres"], "Env": [f"PGDATA={DATA}"], "Volumes": {DATA: {}}},
+    "postgres:next": {"Cmd": ["postgres"], "Env": ["PGDATA=/var/lib/postgresql/18/docker"]},
+    "opaque:1": {"Cmd": ["sh", "/start"]},  # only its process tells
+    "web:1": {"Cmd": IDLE, "Volumes": {"/app/cache": {}}},
+}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def swarm(lab):
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    folder = pathlib.Path(lab.dir)
+    (folder / "server").write_text(SERVER)
+    layer = tar(program(shutil.which("busybox"), "bin/busybox"), program(str(folder / "server"), "bin/postgres"),
+                *(symlink(f"bin/{name}", "busybox") for name in ("sh", "ls", "mkdir", "rmdir", "sleep", "touch")),
+                ("start", "PGDATA=/store exec postgres"))
+    for name, config in IMAGES.items():
+        (folder / "image").write_bytes(Image(layer, pack=bytes, config=config).docker_archive(name))
+        for host in ("h1", "h2"):
+            lab.swarm(host, "load", "-i", folder / "image")
+
+
+def service(mount=f"data:{DATA}", image="postgres:17", deploy=(), **more):
+    update = {"order": "start-first", "monitor": "100ms"}
+    return {"image": image, "volumes": [mount] if mount else [], **more,
+            "deploy": {"update_config": update, "rollback_config": update, **dict(deploy)}}
+
+
+def on(host):
+    return {"placement": {"constraints": [f"node.hostname=={host}"]}}
+
+
+def deploy(lab, stack, *options, refusal=None, client="swarm", **services):
+    """Returns the warnings."""
+    file = {"version": "3.8", "services": services, "volumes": {"data": {}, "other": {}, "fixed": {"name": "fixed"}}}
+    done = lab.run(client, "h1", "stack", "deploy", "--resolve-image", "never", *options, "-c", "-", stack,
+                   stdin=json.dumps(file), check=refusal is None)
+    assert refusal is None or (done.returncode != 0 and refusal in done.stderr), done
+    return done.stderr
+
+
+def has_one_server(lab, name, directory=DATA):
+    return wait_until(lambda: lab.swarm("h1", "exec", name, "ls", directory).stdout, 30, "it serves") == "lock\n"
+
+
+def test_every_kind_of_update_stops_a_database_first(lab):
+    deploy(lab, "a", db=service())
+    assert "its old task stops first" in deploy(lab, "a", db=service(environment=["V=2"]))
+    lab.swarm("h1", "service", "rollback", "a_db")
+    for strategy in ("canary", "blue-green"):
+        deploy(lab, "a", db=service(environment=[f"V={strategy}"],
+                                    deploy={"labels": {"swarm.update.strategy": strategy}}))
+    assert has_one_server(lab, "a_db")
+
+
+def test_a_renamed_database_starts_only_when_the_old_one_is_gone(lab):
+    db = service(f"fixed:{DATA}")
+    deploy(lab, "b", db=db)
+    for client in ("swarm", "docker"):
+        deploy(lab, "b", client=client, database=db, refusal="service b_db runs a database on fixed")
+    deploy(lab, "renamed", db=db, refusal="service b_db runs a database on fixed")
+    deploy(lab, "b", "--prune", database=service(), refusal="swarm.volume.leave=fixed")
+    deploy(lab, "b", "--prune", database=db)
+    assert has_one_server(lab, "b_database")
+
+
+def test_neither_scaling_nor_a_command_starts_a_server_that_only_its_process_reveals(lab):
+    db = service("data:/store", "opaque:1", on("h1"))
+    deploy(lab, "c", db=db)
+    copy = json.dumps({"services": {"copy": db}, "volumes": {"data": {}}})
+    wait_until(lambda: "runs a database" in lab.swarm("h1", "stack", "plan", "--resolve-image", "never", "-c", "-", "c",
+                                                      stdin=copy, check=False).stderr, 30, "the node has seen it")
+    assert "cannot scale a database" in lab.docker("h1", "service", "scale", "-d", "c_db=2", check=False).stderr
+    assert "second server" in lab.swarm("h1", "stack", "run", "c", "db", check=False).stderr
+    assert "second server" in lab.docker("h1", "run", "-d", "-v", "c_data:/store", "opaque:1", check=False).stderr
+    lab.swarm("h1", "service", "update", "--force", "c_db")
+    assert lab.swarm("h1", "stack", "run", "c", "db", "ls", "/store").stdout == "lock\n"
+
+
+def test_servers_on_two_hosts_take_turns_on_shared_storage(lab):
+    share = shared_dir(lab)
+    deploy(lab, "d", db=service(f"{share}:{DATA}", deploy=on("h1")))
+    deploy(lab, "d", "--prune", database=service(f"{share}:{DATA}", deploy=on("h2")))
+    deploy(lab, "d", "--prune", "--detach", pair=service(f"{share}:{DATA}", deploy={"replicas": 2}))
+    wait_until(lambda: all(text in lab.swarm("h1", "service", "ps", "--no-trunc", "--format",
+                                             "{{.CurrentState}} {{.Error}}", "d_pair").stdout
+                           for text in ("Running", "second server")), 30, "one replica runs, and one waits")
+    assert has_one_server(lab, "d_pair")
+
+
+def test_what_shares_a_volume_on_purpose_or_only_its_name_runs(lab):
+    for host in ("h1", "h2"):
+        own_dir(lab, host)
+    web = service("other:/data/db", "web:1", {"replicas": 2, **on("h1")})
+    said = deploy(lab, "e", db=service(deploy=on("h1")), sidecar=service(command=IDLE, deploy=on("h1")),
+                  second=service(environment=[f"PGDATA={DATA}/second"], deploy=on("h1")), web=web, worker=web,
+                  exempt=service(labels={"swarm.database": "false"}, deploy=on("h1")),
+                  each=service(f"/srv:{DATA}", deploy={"mode": "global"}))
+    assert "e_web" not in said
+
+
+def test_a_database_leaves_its_data_only_with_consent(lab):
+    deploy(lab, "f", db=service())
+    for db in (service(f"other:{DATA}"), service(None), service("data:/data"), service(f"{lab.dir}:{DATA}"),
+               service(environment=[f"PGDATA={DATA}/sub"]), service(image="postgres:next")):
+        deploy(lab, "f", db=db, refusal="swarm.volume.leave=f_data")
+    deploy(lab, "f", client="docker", db=service("data:/var/lib/postgresql"), refusal=f"VOLUME {DATA} would hide")
+    deploy(lab, "f", db=service("data:/moved", environment=["PGDATA=/moved"]))
+    consent = {"labels": {"swarm.volume.leave": "f_data"}}
+    assert "leave its data in f_data" in deploy(lab, "f", db=service(f"other:{DATA}", deploy=consent))
+    deploy(lab, "f", db=service(None, deploy=consent), refusal="swarm.volume.leave=f_other")
+    assert "leave its data in f_other" in lab.swarm("h1", "service", "rollback", "f_db").stderr
+    lab.swarm("h1", "stack", "rm", "f")
+    deploy(lab, "f", db=service("data:/var/lib/postgresql"), refusal=f"VOLUME {DATA} would hide")
+
+
+def test_other_data_that_goes_out_of_use_is_a_warning(lab):
+    deploy(lab, "g", web=service("data:/app/cache", "web:1"))
+    said = deploy(lab, "g", web=service("data:/app", "web:1"))
+    assert "no longer finds the data of g_data at /app/cache" in said and "VOLUME /app/cache hides" in said
