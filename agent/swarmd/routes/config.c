@@ -143,6 +143,13 @@ static const char request_rules[] =
     "  acl strips var(txn.flags) -m sub s\n"
     "  acl serves_http var(txn.flags) -m sub h\n"
 
+    /* In an odd target, a task may find another path than the one that chose the route. After
+     * CONNECT or an upgrade to h2c, the requests that follow would pass unseen. */
+    "  acl has_path url -i -m reg '^(https?://[][a-z0-9_.:-]+)?(/[!\"$->@-~]*([?]|$)|$)'\n"
+    "  http-request deny deny_status 400"
+    " unless has_path !METH_CONNECT or METH_OPTIONS { url -m str * }\n"
+    "  http-request del-header upgrade if { req.hdr(upgrade) -i h2c h2 }\n"
+
     /* A process that was replaced hears of no more changes, so its successor serves for it. */
     "  http-request set-var(txn.backend) str(successor) if { stopping }\n"
     "  acl is_health_check path /.well-known/swarm-health\n"
@@ -168,6 +175,8 @@ static const char request_rules[] =
     "  http-request set-var(txn.path) path\n"
     "  http-request deny deny_status 404"
     " unless { var(txn.host) -m reg '^[a-z0-9_-][a-z0-9_.-]*$' }\n"
+    /* Tasks join Host and target into a URL, so a port such as "1/admin?" would be their path. */
+    "  http-request deny deny_status 400 if { req.fhdr(host) -m reg ':[0-9]*[^0-9]' }\n"
     "  http-request set-var(txn.route) var(txn.host),concat(,txn.path,//)," CONFIG_LOOKUP "\n"
     "  http-request set-var(txn.host) var(txn.host),regsub(^[^.]+,*)"
     " unless { var(txn.route) -m found }\n"
@@ -191,6 +200,9 @@ static const char request_rules[] =
     " if { var(txn.loose) -m found }\n"
     "  http-request deny deny_status 400"
     " if { var(txn.guard) -m found } { var(txn.loose) -m sub /./ /../ }\n"
+    /* To a WHATWG URL parser, /\x/admin is the path /admin of the host x. */
+    "  http-request deny deny_status 400"
+    " if { var(txn.guard) -m found } { var(txn.path) -m reg '/[\\\\]' }\n"
     "  acl is_guarded var(txn.guard) -m len gt 1\n"
     "  acl has_list var(txn.flags) -m sub a\n"
     "  http-request set-var-fmt(txn.client) " CLIENT_KEY

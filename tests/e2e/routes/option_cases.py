@@ -83,7 +83,8 @@ ROWS = {
 
 # What Traefik has no equal for. The first member is further routes.
 OURS = {
-    "odd": (["odd.test", "odd.test/Staff,forward-auth=web/verify", "odd.test/admin/open,exact"],
+    "odd": (["odd.test", "odd.test/Staff,forward-auth=web/verify", "odd.test/admin/open,exact",
+             "odd.test/office,allow=192.0.2.1"],
             "/admin,basic-auth=users",
             [(path, {}, {"status": status}) for status, paths in {
                 200: "/ /admins /admin/open", 401: "//admin /%61dmin /a/../admin /admin/open/a /admin/open/%2e%2e",
