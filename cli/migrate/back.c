@@ -22,6 +22,8 @@
     90000 /* its managers elect a leader slowly, and then wait for their nodes                     \
            */
 
+#define IMAGE "Spec.TaskTemplate.ContainerSpec.Image"
+
 #define REFUSALS_MIN 5 /* an update also fails if the service has just changed */
 
 static int update(struct migration *m, const json_t *service, struct err *e)
@@ -88,11 +90,19 @@ static int tie_services(struct migration *m, struct view *v, struct err *e)
         CLEANUP(json_decrefp) json_t *service = json_deep_copy(untied);
         const char *name = spec_text(service, "Spec.Name");
         const bool is_changed = placement_tie(m->move, service);
+        const bool has_data = json_object_get(json_get(m->move, "Mounts"), name) != NULL;
         if (is_changed && update(m, service, e) < 0) {
-            json_array_append(refused, untied);
+            if (has_data || v->n_refusals < REFUSALS_MIN - 1)
+                json_array_append(refused, untied);
+            else
+                app_warn(m->app, "%s starts with the image that its tag names now: %s", name,
+                         e->msg);
             continue;
         }
-        if (is_changed)
+        if (!spec_says(untied, IMAGE, spec_text(service, IMAGE)))
+            hosts_say(m, "%s is now pinned to the image that it ran, %s", name,
+                      spec_text(service, IMAGE));
+        if (is_changed && has_data)
             hosts_say(
                 m, "%s is now kept on the nodes that have its data, and mounts its volumes by name",
                 name);

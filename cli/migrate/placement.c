@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "cli/migrate/host/step.h"
+#include "cli/migrate/import/image_pins.h"
 #include "cli/migrate/import/objects.h"
 #include "cli/migrate/tasks.h"
 #include "cli/spec/edit/spec.h"
@@ -11,6 +12,7 @@
 #include "common/mem.h"
 
 #define MOUNTS      "Spec.TaskTemplate.ContainerSpec.Mounts"
+#define IMAGE       "Spec.TaskTemplate.ContainerSpec.Image"
 #define FORCED      "Spec.TaskTemplate.ForceUpdate"
 #define CONSTRAINTS "Spec.TaskTemplate.Placement.Constraints"
 #define PER_NODE    "Spec.TaskTemplate.Placement.MaxReplicas"
@@ -21,6 +23,7 @@
 struct layout {
     const json_t *before; /* the service at the cut-over */
     json_t *data;         /* its "Mounts", and see add_empty_slots(); NULL for a job */
+    json_t *image;        /* what it ran, if its tag could name another; NULL for a job */
     bool is_global;
     size_t n_replicas;       /* at the cut-over */
     size_t n_nodes, n_slots; /* that have data */
@@ -66,9 +69,11 @@ static struct layout layout_of(const json_t *move, const json_t *service)
     struct layout l = {.before = before,
                        .is_global = spec_get(before, "Spec.Mode.Global") != NULL,
                        .n_replicas = (size_t)spec_number(before, REPLICAS)};
-    if (l.is_global || l.n_replicas > 0)
+    if (l.is_global || l.n_replicas > 0) {
+        l.image = json_get(before, IMAGE_PIN_DOCKER_KEY);
         l.data =
             json_copy(json_object_get(json_get(move, "Mounts"), spec_text(service, "Spec.Name")));
+    }
     for (size_t i = 0; i < json_array_size(l.data); i++) {
         const json_t *data = json_array_get(l.data, i);
         CLEANUP(freep) char *slot = xasprintf("%lld", spec_number(data, "Slot"));
@@ -250,15 +255,15 @@ bool placement_tie(const json_t *move, json_t *service)
 {
     CLEANUP(layout_done) const struct layout l = layout_of(move, service);
     CLEANUP(json_decrefp) json_t *old = json_deep_copy(service);
-    if (l.data == NULL)
-        return false;
+    if (l.image != NULL)
+        spec_set(service, IMAGE, json_copy(l.image));
     for (size_t i = 0; i < json_array_size(l.data); i++)
         mount_by_name(service, json_array_get(l.data, i));
     if (starts_one_by_one(&l))
         spec_set(service, REPLICAS, json_integer(0));
     else if (l.n_nodes > 1 && l.n_replicas > 1) /* or they gather on the node that returns first */
         spec_set(service, PER_NODE, json_integer(even_share(&l)));
-    if (!l.is_global)
+    if (l.data != NULL && !l.is_global)
         constrain(move, service, &l);
     if (json_equal(old, service))
         return false;
@@ -335,7 +340,7 @@ bool placement_settle(const json_t *move, json_t *service, const json_t *tasks)
 {
     CLEANUP(layout_done) const struct layout l = layout_of(move, service);
     CLEANUP(json_decrefp) json_t *old = json_deep_copy(service);
-    if (l.data == NULL)
+    if (l.data == NULL && l.image == NULL)
         return false;
     /* Two tasks must not share a volume that each had for itself. */
     const bool is_renamed = differs(spec_get(service, MOUNTS), spec_get(l.before, MOUNTS));
@@ -351,13 +356,14 @@ bool placement_settle(const json_t *move, json_t *service, const json_t *tasks)
 bool placement_has_untied_task(const json_t *move, const json_t *service, const json_t *tasks)
 {
     static const char *const ties[] = {"ContainerSpec.Mounts", "Placement.Constraints",
-                                       "Placement.MaxReplicas"};
+                                       "Placement.MaxReplicas", "ContainerSpec.Image"};
     const json_t *wanted = spec_get(service, "Spec.TaskTemplate");
     CLEANUP(layout_done) const struct layout l = layout_of(move, service);
     size_t i;
     json_t *task;
     json_array_foreach(tasks, i, task) {
-        if (l.data == NULL || !is_wanted_by(task, service) || json_get(task, "NodeID") != NULL)
+        if ((l.data == NULL && l.image == NULL) || !is_wanted_by(task, service) ||
+            json_get(task, "NodeID") != NULL)
             continue;
         for (size_t k = 0; k < ARRAY_SIZE(ties); k++)
             if (starts_one_by_one(&l) ||

@@ -23,7 +23,8 @@ void placement_name_volumes(json_t *move, const json_t *stopped);
 bool placement_is_possible(const json_t *move, const json_t *service);
 
 /* These change the service's spec, in this order, and return whether they have. */
-/* While Docker's nodes are paused. Also makes an update replace all waiting tasks at once. */
+/* While Docker's nodes are paused. Also pins its image (import/image_pins.h), and makes an update
+ * replace all waiting tasks at once. */
 bool placement_tie(const json_t *move, json_t *service);
 /* While Docker, which now has these tasks, places them. */
 bool placement_advance(const json_t *move, json_t *service, const json_t *tasks,

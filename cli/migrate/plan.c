@@ -4,6 +4,7 @@
 #include "cli/base/app.h"
 #include "cli/migrate/host/rehearsal.h"
 #include "cli/migrate/import/findings.h"
+#include "cli/migrate/import/image_pins.h"
 #include "cli/migrate/waiting.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
@@ -38,6 +39,18 @@ static void check_ports(const struct migration *m, const json_t *service, json_t
     }
 }
 
+/* Notes the pins in the move's inventory, which the cut-over and the way back read. */
+static void pin_images(const struct migration *m, const json_t *services, json_t *findings)
+{
+    CLEANUP(json_decrefp) json_t *rows = json_array();
+    size_t i;
+    json_t *object;
+    json_array_foreach(json_get(m->move, "Hosts"), i, object)
+        json_array_extend(rows, json_get(hosts_answer(m, object), "TaskImages"));
+    json_array_foreach(services, i, object)
+        image_pins_choose(object, rows, findings);
+}
+
 static void check_swarm(const struct migration *m, json_t *findings)
 {
     CLEANUP(waiting_endp)
@@ -47,6 +60,7 @@ static void check_swarm(const struct migration *m, json_t *findings)
     for (size_t i = 0; i < json_array_size(services); i++)
         check_ports(m, json_array_get(services, i), findings);
     rehearsal_of_swarm(json_get(m->journal, "Swarmd"), swarm, findings);
+    pin_images(m, services, findings);
 }
 
 static void add_findings_of_swarm(struct migration *m, json_t *findings)

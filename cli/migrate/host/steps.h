@@ -4,7 +4,7 @@
  *
  *     survey   changes nothing. Answers "Phase", "Mounts" and "Current"; while Docker serves and
  *              unless "Brief", also "NodeID", "Release", "Findings" and the bytes needed, free and
- *              changed, and "Listeners"; it also does "Rehearse" and "SelfTest" if asked to.
+ *              changed, "Listeners" and "TaskImages"; it does "Rehearse" and "SelfTest" if asked.
  *              With "Binds" it fails if `finish` would delete files that are in use, and answers
  *              "Written". With "Drops" it answers "Written" and "Drops": see leftovers.c
  *     note     keeps "Move" in the journal, or forgets it

@@ -8,6 +8,7 @@
 #include "cli/migrate/host/step.h"
 #include "cli/migrate/import/daemon_config.h"
 #include "cli/migrate/import/findings.h"
+#include "cli/migrate/import/image_pins.h"
 #include "cli/migrate/import/import_host.h"
 #include "cli/migrate/import/inventory.h"
 #include "cli/migrate/import/written_files.h"
@@ -263,5 +264,7 @@ int step_survey(struct step *s, struct err *e)
     rv = check_swarmd_is_unused(s, findings, e);
     if (rv == 0)
         rv = check_disk(s, host, findings, e);
+    if (rv == 0)
+        rv = image_pins_observe(s->ours, host, spec_array(s->result, "TaskImages"), e);
     return rv < 0 ? rv : list_mounts(s, s->docker, e);
 }

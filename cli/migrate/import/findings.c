@@ -364,6 +364,18 @@ static void check_volume_options(json_t *findings, const json_t *host, const jso
     }
 }
 
+/* containerd's store can drop an image whose tag has moved, even while a container runs it. */
+static void check_image_exists(json_t *findings, const json_t *host, const json_t *c)
+{
+    if (objects_find(json_get(host, "Images"), "Id", spec_text(c, "Image")) == NULL)
+        findings_add(
+            findings, BLOCKS,
+            "container %s: Docker no longer has the image that it was created from as %s; load "
+            "that image, or create the container again (for a task: `docker service update "
+            "--force`)",
+            objects_container_name(c), spec_text(c, "Config.Image"));
+}
+
 static void check_plugin(json_t *findings, const json_t *plugin)
 {
     CLEANUP(freep) char *types = json_joined(spec_get(plugin, "Config.Interface.Types"), " ");
@@ -396,10 +408,15 @@ void findings_of_host(const json_t *host, json_t *findings)
     json_array_foreach(json_get(host, "Plugins"), i, object)
         check_plugin(findings, object);
     check_networks(findings, json_get(host, "Networks"));
-    json_array_foreach(json_get(host, "Containers"), i, object)
+    json_array_foreach(json_get(host, "Containers"), i, object) {
         check_container(findings, host, object);
-    json_array_foreach(json_get(host, "TaskContainers"), i, object)
+        check_image_exists(findings, host, object);
+    }
+    json_array_foreach(json_get(host, "TaskContainers"), i, object) {
         check_volume_options(findings, host, object);
+        if (strchr(spec_text(object, "Config.Image"), '@') == NULL) /* else it can be pulled */
+            check_image_exists(findings, host, object);
+    }
     json_array_foreach(json_get(host, "Volumes"), i, object)
         if (spec_says(object, "Driver", "local") && spec_get(object, "Options.size") != NULL)
             findings_add(

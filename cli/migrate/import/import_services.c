@@ -4,6 +4,7 @@
 #include "cli/base/query.h"
 #include "cli/migrate/import/cronjobs.h"
 #include "cli/migrate/import/findings.h"
+#include "cli/migrate/import/image_pins.h"
 #include "cli/migrate/import/import_swarm.h"
 #include "cli/migrate/import/objects.h"
 #include "cli/spec/edit/spec.h"
@@ -87,6 +88,9 @@ json_t *import_service_body(const json_t *service, const json_t *swarm, const js
     bool converts = json_is_true(json_get(swarm, CRONJOBS_KEY)) && cronjobs_is_enabled(spec);
     json_t *job = converts ? cronjobs_convert(spec, swarm, NULL) : NULL;
     json_t *body = job != NULL ? job : json_deep_copy(spec);
+    if (json_get(service, IMAGE_PIN_KEY) != NULL)
+        spec_set(body, OBJECTS_CONTAINER_SPEC ".Image",
+                 json_copy(json_get(service, IMAGE_PIN_KEY)));
     json_object_set_new(body, RESUME_KEY,
                         json_pack("{so so}", "Tasks",
                                   job != NULL ? json_array() : first_tasks(service, swarm, nodes),
