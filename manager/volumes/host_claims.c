@@ -10,6 +10,7 @@
 #include "manager/volumes/state/host_data_edit.h"
 #include "manager/volumes/state/volume_loss.h"
 #include "proto/spec/mount_handle.h"
+#include "proto/spec/pairs.h"
 
 /* How long a removed service's claim waits for a new deploy. A new leader counts again. */
 #define UNUSED_CLAIM_MS (UINT64_C(90) * 86400 * 1000)
@@ -33,17 +34,29 @@ static bool has_later_run_elsewhere(const struct store *s, const struct task *t)
     return false;
 }
 
-/* What an earlier task wrote stays data. An ended task cannot tell what is mounted there now. */
+/* Such a task cannot tell what is mounted at the source now. */
+static bool is_outdated(const struct task *t)
+{
+    return t->desired > TASK_STATE__COMPLETE || task_state_is_over(task_state(t));
+}
+
+/* Without a local volume, swarm.volume.pin=true can only be about the host's directories. */
+static bool is_declared_data(const struct host_mount *m)
+{
+    return spec_label(m->svc->o->spec, VOLUME_PIN_LABEL) != NULL && host_mount_may_hold(m) &&
+           !volume_use_is_possible(m->svc, m->svc->spec->spec);
+}
+
+/* What an earlier task wrote stays data. */
 static MountSite__Kind merge(const MountSite *site, const struct task *t, MountSite__Kind seen)
 {
     if (site == NULL)
         return seen;
     if (site->kind == MOUNT_SITE__KIND__UNCHANGED && seen == MOUNT_SITE__KIND__CHANGED)
         return seen;
-    bool is_outdated = t->desired > TASK_STATE__COMPLETE || task_state_is_over(task_state(t));
     bool keeps_data =
         site->kind == MOUNT_SITE__KIND__CHANGED && seen == MOUNT_SITE__KIND__UNCHANGED;
-    return is_outdated || keeps_data ? site->kind : seen;
+    return is_outdated(t) || keeps_data ? site->kind : seen;
 }
 
 /* The claim follows the slot's only task. Stopping that task to return to older files would lose
@@ -65,8 +78,7 @@ static void observe(struct volume_edits *edits, const struct task *t, const Obse
 {
     const struct store *s = edits->store;
     CLEANUP(host_mount_done)
-    struct host_mount m =
-        host_mount_of(s, store_task_service(s, t), t->spec->spec, t->slot, o->index);
+    struct host_mount m = host_mount_of_task(s, t, o->index);
     if (m.name == NULL)
         return;
     const VolumeRecord *r = volume_edits_read(edits, m.name);
@@ -75,7 +87,12 @@ static void observe(struct volume_edits *edits, const struct task *t, const Obse
         return;
     bool was_unchanged = site != NULL && site->kind == MOUNT_SITE__KIND__UNCHANGED;
     MountSite__Kind kind = merge(site, t, o->kind);
+    if (kind == MOUNT_SITE__KIND__UNCHANGED && is_declared_data(&m))
+        kind = MOUNT_SITE__KIND__CHANGED;
+    bool has_news_of_share = site == NULL || (site->has_share != o->has_share && !is_outdated(t));
     host_edit_site(edits, m.name, t->node_id, kind);
+    if (has_news_of_share)
+        host_site_on(volume_edits_write(edits, m.name), t->node_id)->has_share = o->has_share;
     r = volume_edits_read(edits, m.name);
     const char *service = m.svc->o->spec->name;
     const MountClaim *claim = host_claim_of(r, service, t->slot);
@@ -173,16 +190,9 @@ static bool is_site_used(const struct store *s, const Resource *record, struct i
     for (size_t i = 0; i < record->volume->n_mount_claims; i++)
         if (id_equal(field_id(record->volume->mount_claims[i]->node_id), node))
             return true;
-    for (const struct task *t = store_tasks_on(s, node); t != NULL; t = store_next_of_node(s, t)) {
-        const ContainerSpec *c = t->spec->spec->container;
-        for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
-            CLEANUP(host_mount_done)
-            struct host_mount m =
-                host_mount_of(s, store_task_service(s, t), t->spec->spec, t->slot, i);
-            if (m.record == record->volume)
-                return true;
-        }
-    }
+    for (const struct task *t = store_tasks_on(s, node); t != NULL; t = store_next_of_node(s, t))
+        if (task_mounts_source(s, t, record->volume))
+            return true;
     return false;
 }
 

@@ -7,6 +7,7 @@
 #include "common/linux/stored_path.h"
 #include "common/mem.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/pairs.h"
 
 /* Stack files bind these without ":ro", although they hold no data. */
 static bool is_system_path(const char *path)
@@ -46,6 +47,12 @@ static bool is_hosts_own(const char *path)
     return !stored_path_may_hold_data(path) || fnmatch("/var/log", path, FNM_LEADING_DIR) == 0;
 }
 
+static bool mounts_device(const Mount *m)
+{
+    const char *options = pairs_get(m->driver_options, m->n_driver_options, "o", "");
+    return m->n_driver_options > 0 && strstr(options, "bind") == NULL;
+}
+
 enum task_storage mount_storage_observed(const Mount *m, MountSite__Kind seen)
 {
     enum task_storage by_spec = mount_storage(m);
@@ -55,8 +62,10 @@ enum task_storage mount_storage_observed(const Mount *m, MountSite__Kind seen)
     case MOUNT_SITE__KIND__UNKNOWN:
         return by_spec; /* a lease for a local directory is cheaper than two writers on a share */
     case MOUNT_SITE__KIND__SPECIAL:
-    case MOUNT_SITE__KIND__UNCHANGED:
         return STORAGE_NONE;
+    case MOUNT_SITE__KIND__UNCHANGED:
+        /* Two hosts that mount one block device damage it, whether or not a task writes. */
+        return mounts_device(m) ? by_spec : STORAGE_NONE;
     case MOUNT_SITE__KIND__CHANGED:
         return m->type == MOUNT__TYPE__BIND && is_hosts_own(m->source) ? STORAGE_NONE
                                                                        : STORAGE_LOCAL;

@@ -467,13 +467,15 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
         row->is_full = s->error != NULL;
         row->error = s->error != NULL ? (char *)s->error : row->error;
     }
-    ObservedMount observed[HOST_CONTAINERS_MAX], *observed_list[HOST_CONTAINERS_MAX];
+    ObservedMount observed[2 * HOST_CONTAINERS_MAX], *observed_list[2 * HOST_CONTAINERS_MAX];
     report.observed = observed_list;
-    for (size_t i = 0; i < HOST_CONTAINERS_MAX && h->binds != MOUNT_SITE__KIND__UNKNOWN; i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(observed) && h->binds != MOUNT_SITE__KIND__UNKNOWN; i++) {
         observed_mount__init(&observed[i]);
-        observed[i].task_id = (ProtobufCBinaryData){ID_BYTES, h->containers[i].task.b};
+        observed[i].task_id = (ProtobufCBinaryData){ID_BYTES, h->containers[i / 2].task.b};
         observed[i].kind = h->binds;
-        if (!id_is_none(h->containers[i].task))
+        observed[i].index = i % 2;
+        observed[i].has_share = h->has_share;
+        if (!id_is_none(h->containers[i / 2].task))
             observed_list[report.n_observed++] = &observed[i];
     }
     tell(h, &h->told_volumes, METHOD__VOLUMES, &report.base, note, arg);

@@ -60,7 +60,8 @@ struct volume_host {
     bool is_reachable, is_full;
     bool is_slow;          /* no copy ends */
     uint64_t session;      /* its user's to number; 0: none */
-    MountSite__Kind binds; /* what it observes of the first mount of each container */
+    MountSite__Kind binds; /* what it observes of the first two mounts of each container */
+    bool has_share;
     VolumeOrders *orders;
     struct host_volume volumes[HOST_VOLUMES_MAX];
     struct host_standby standbys[HOST_VOLUMES_MAX];

@@ -49,8 +49,8 @@ static bool is_observed_unshared(const struct executor_task *t, size_t index,
     for (size_t i = 0; volumes != NULL && i < volumes->n_observed; i++) {
         const ObservedMount *o = volumes->observed[i];
         if (o->index == index && memcmp(o->task_id.data, t->id.b, ID_BYTES) == 0)
-            return mount_storage_observed(t->spec->spec->container->mounts[index], o->kind) !=
-                   STORAGE_SHARED;
+            return !o->has_share && mount_storage_observed(t->spec->spec->container->mounts[index],
+                                                           o->kind) != STORAGE_SHARED;
     }
     return false;
 }

@@ -5,8 +5,10 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <fts.h>
+#include <glob.h>
 #include <limits.h>
 #include <linux/magic.h>
+#include <mntent.h>
 #include <string.h>
 #include <sys/fanotify.h>
 #include <sys/stat.h>
@@ -29,7 +31,7 @@
 #define EVENT_LAG_NS (2 * (int64_t)SECOND_NS)
 
 struct note {
-    int64_t kind, unchanged_until_ns;
+    int64_t kind, has_share, unchanged_until_ns;
 };
 
 struct mount_watch *mount_watch_new(const char *source, const char *target,
@@ -40,6 +42,7 @@ struct mount_watch *mount_watch_new(const char *source, const char *target,
                               .target = xstrdup(target),
                               .container_dir = xstrdup(container_dir),
                               .index = index,
+                              .started_ns = started_ns,
                               .unchanged_until_ns = started_ns,
                               .events_fd = -1};
     return w;
@@ -89,10 +92,18 @@ static bool is_network_disk(const struct statx *st)
 {
     static const char *const paths[] = {"*/session*/target*", "*/rport-*",    "*/nvme-fabrics/*",
                                         "*/block/rbd*",       "*/block/nbd*", "*/block/drbd*"};
-    CLEANUP(freep)
-    char *link = xasprintf("/sys/dev/block/%u:%u", st->stx_dev_major, st->stx_dev_minor);
-    CLEANUP(freep) char *device = realpath(link, NULL);
-    return device != NULL && matches_any(paths, ARRAY_SIZE(paths), device);
+    CLEANUP(buf_done) struct buf pattern = {0};
+    buf_addf(&pattern, "/sys/dev/block/%u:%u", st->stx_dev_major, st->stx_dev_minor);
+    bool is_network = false;
+    /* LVM, LUKS, RAID and multipath list the devices below them. */
+    for (glob_t found; glob(buf_str(&pattern), 0, NULL, &found) == 0; globfree(&found)) {
+        for (size_t i = 0; i < found.gl_pathc && !is_network; i++) {
+            CLEANUP(freep) char *device = realpath(found.gl_pathv[i], NULL);
+            is_network = device != NULL && matches_any(paths, ARRAY_SIZE(paths), device);
+        }
+        buf_adds(&pattern, "/slaves/*");
+    }
+    return is_network;
 }
 
 /* UNCHANGED stands for the host's own disk. */
@@ -127,6 +138,27 @@ static MountSite__Kind kind_of_file_system(int fd)
     default:
         return MOUNT_SITE__KIND__NETWORK;
     }
+}
+
+static bool has_share_inside(const char *source)
+{
+    CLEANUP(freep) char *top = realpath(source, NULL);
+    FILE *table = top != NULL ? setmntent("/proc/self/mounts", "re") : NULL;
+    if (table == NULL)
+        return false;
+    bool has_share = false;
+    char line[2 * PATH_MAX];
+    size_t n = strlen(top);
+    for (struct mntent m; !has_share && getmntent_r(table, &m, line, sizeof(line)) != NULL;) {
+        if (strncmp(m.mnt_dir, top, n) != 0 || (m.mnt_dir[n] != '/' && m.mnt_dir[n] != '\0'))
+            continue;
+        CLEANUP(closep) int fd = open(m.mnt_dir, O_PATH | O_CLOEXEC);
+        MountSite__Kind kind = kind_of_file_system(fd);
+        has_share = kind == MOUNT_SITE__KIND__NETWORK ||
+                    (kind == MOUNT_SITE__KIND__UNKNOWN && errno != ENOENT);
+    }
+    (void)endmntent(table);
+    return has_share;
 }
 
 /* ---- changes */
@@ -164,7 +196,7 @@ static MountSite__Kind kind_of_entry(struct mount_watch *w, const FTSENT *f)
         CLEANUP(closep) int fd = open(f->fts_path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         MountSite__Kind nested = kind_of_file_system(fd);
         if (nested != MOUNT_SITE__KIND__UNCHANGED)
-            return nested == MOUNT_SITE__KIND__UNKNOWN ? MOUNT_SITE__KIND__NETWORK : nested;
+            return nested;
         stop_events(w); /* the mark does not cover a nested mount */
     }
     if (!was_written(w, &st))
@@ -175,7 +207,7 @@ static MountSite__Kind kind_of_entry(struct mount_watch *w, const FTSENT *f)
     return is_data_file(&st, path) ? MOUNT_SITE__KIND__CHANGED : MOUNT_SITE__KIND__UNCHANGED;
 }
 
-/* Local data outranks a nested network mount: a slot that stays here gets no second writer. */
+/* Looks only at the host's own disks. */
 static MountSite__Kind search(struct mount_watch *w)
 {
     FTS *tree = fts_open((char *const[]){w->source, NULL},
@@ -191,7 +223,7 @@ static MountSite__Kind search(struct mount_watch *w)
             time_monotonic_ms() < end_ms ? kind_of_entry(w, f) : MOUNT_SITE__KIND__CHANGED;
         if (found != MOUNT_SITE__KIND__UNCHANGED)
             (void)fts_set(tree, f, FTS_SKIP);
-        if (found == MOUNT_SITE__KIND__CHANGED || found == MOUNT_SITE__KIND__NETWORK)
+        if (found == MOUNT_SITE__KIND__CHANGED)
             kind = found;
     }
     (void)fts_close(tree);
@@ -211,7 +243,10 @@ static bool is_write_of_data(const struct mount_watch *w,
     bool is_whole = strncmp(path, w->target, strlen(w->target)) == 0;
     CLEANUP(freep)
     char *whole = xasprintf("%s%s", is_whole ? "" : w->target, strcmp(path, "/") == 0 ? "" : path);
-    return is_data_file(&st, whole) && ((event->mask & FAN_MODIFY) != 0 || was_written(w, &st));
+    /* Writes through mmap raise no event until the file is closed, which may be much later. */
+    const struct mount_watch whole_run = {.unchanged_until_ns = w->started_ns};
+    return is_data_file(&st, whole) &&
+           ((event->mask & FAN_MODIFY) != 0 || was_written(&whole_run, &st));
 }
 
 /* False: events may have been lost. */
@@ -266,6 +301,7 @@ static void look_first(struct mount_watch *w, const char *note_name)
     struct note note = {0};
     if (getxattr(w->container_dir, note_name, &note, sizeof(note)) == sizeof(note)) {
         w->kind = (MountSite__Kind)note.kind;
+        w->has_share = note.has_share != 0;
         w->unchanged_until_ns = note.unchanged_until_ns;
     }
     bool is_checked = w->ended_ns != 0 && w->unchanged_until_ns >= w->ended_ns;
@@ -296,6 +332,8 @@ void mount_watch_look(struct mount_watch *w, int64_t now_ns)
         look_first(w, note_name);
     else if (w->events_fd < 0 || !read_events(w))
         w->kind = search(w);
+    if (!w->is_final && !w->has_share)
+        w->has_share = has_share_inside(w->source);
     w->is_final = w->is_final || w->pid == 0 || w->kind == MOUNT_SITE__KIND__CHANGED;
     if (w->is_final || w->kind == MOUNT_SITE__KIND__UNKNOWN)
         stop_events(w);
@@ -305,7 +343,7 @@ void mount_watch_look(struct mount_watch *w, int64_t now_ns)
         w->unchanged_until_ns = now_ns;
     else if (now_ns - EVENT_LAG_NS > w->unchanged_until_ns)
         w->unchanged_until_ns = now_ns - EVENT_LAG_NS;
-    const struct note note = {w->kind, w->unchanged_until_ns};
+    const struct note note = {w->kind, w->has_share, w->unchanged_until_ns};
     /* Without the note, the next swarmd searches for changes since the container's start. */
     (void)setxattr(w->container_dir, note_name, &note, sizeof(note), 0);
 }

@@ -23,10 +23,12 @@ struct mount_watch {
     char *source, *target; /* on the host, and in the container */
     char *container_dir;
     uint32_t index;
+    int64_t started_ns;
     pid_t pid;        /* 0: the container has ended */
     int64_t ended_ns; /* 0: it runs, or the time is unknown */
 
     MountSite__Kind kind;
+    bool has_share;
     int64_t unchanged_until_ns;
     int events_fd; /* readable when a look is worthwhile; -1: only a search finds changes */
     bool is_final; /* no further look can change `kind` */
@@ -34,7 +36,7 @@ struct mount_watch {
 
 struct mount_watch *mount_watch_new(const char *source, const char *target,
                                     const char *container_dir, uint32_t index, int64_t started_ns);
-/* Updates the last four members. Blocks, on a dead file server for ever: see reach.h. */
+/* Updates the members from `kind` on. Blocks, on a dead file server for ever: see reach.h. */
 void mount_watch_look(struct mount_watch *w, int64_t now_ns);
 void mount_watch_free(struct mount_watch *w);
 

@@ -24,7 +24,7 @@ struct host_mount host_mount_of(const struct store *s, const struct service *svc
     return m;
 }
 
-static struct host_mount mount_of_task(const struct store *s, const struct task *t, size_t index)
+struct host_mount host_mount_of_task(const struct store *s, const struct task *t, size_t index)
 {
     return host_mount_of(s, store_task_service(s, t), t->spec->spec, t->slot, index);
 }
@@ -49,7 +49,9 @@ MountSite__Kind host_mount_seen(const struct host_mount *m, struct id node)
         return MOUNT_SITE__KIND__UNKNOWN;
     const MountSite *site = host_site_on(m->record, node);
     if (site != NULL)
-        return site->kind;
+        return site->has_share && site->kind != MOUNT_SITE__KIND__CHANGED
+                   ? MOUNT_SITE__KIND__NETWORK
+                   : site->kind;
     /* The node has said that the volume is a mount, but not of what. */
     return mount_storage(m->mount) == STORAGE_LOCAL && m->mount->n_driver_options == 0
                ? MOUNT_SITE__KIND__NETWORK
@@ -85,7 +87,8 @@ bool host_mount_needs_fence(const struct host_mount *m, struct id node)
     if (mount_storage(m->mount) == STORAGE_NONE || !host_mount_is_exclusive(m))
         return false;
     enum task_storage storage = host_mount_storage(m, node);
-    if (storage == STORAGE_SHARED)
+    const MountSite *site = host_site_on(m->record, node);
+    if (storage == STORAGE_SHARED || (site != NULL && site->has_share))
         return true;
     /* Without a local volume, the failover label can only be about this mount. Its owner may
      * replicate the directory in a way that no node sees, so a failover waits for a fence. */
@@ -107,10 +110,10 @@ static const struct task *last_to_run(const struct store *s, const struct host_m
     return last;
 }
 
-/* A claim of another service that the slot could share. Constraints that exclude its node mean
+/* A claim of another slot that this one could share. Constraints that exclude its node mean
  * another directory with the same path. */
 static const MountClaim *claim_of_other(const struct store *s, const struct host_mount *m,
-                                        bool must_be_removed)
+                                        bool must_be_unused)
 {
     const ServiceSpec *spec = m->svc->o->spec;
     for (size_t i = 0; m->record != NULL && i < m->record->n_mount_claims; i++) {
@@ -118,7 +121,7 @@ static const MountClaim *claim_of_other(const struct store *s, const struct host
         const struct node *n = store_node(s, field_id(claim->node_id));
         if (!claim->is_released && n != NULL && volume_node_suits(n, spec->task) &&
             (claim->slot == m->slot || volume_tasks_at_once(spec) <= 1) &&
-            (!must_be_removed || store_service_named(s, claim->service) == NULL))
+            (!must_be_unused || host_claim_is_unused(s, claim)))
             return claim;
     }
     return NULL;
@@ -130,7 +133,7 @@ const MountClaim *host_mount_holder(const struct store *s, const struct host_mou
         return NULL;
     const MountClaim *claim = host_claim_of(m->record, m->svc->o->spec->name, m->slot);
     if (claim == NULL && last_to_run(s, m) == NULL)
-        claim = claim_of_other(s, m, /* must_be_removed */ true);
+        claim = claim_of_other(s, m, /* must_be_unused */ true);
     return claim != NULL && !claim->is_released && !is_plain_volume(m, field_id(claim->node_id))
                ? claim
                : NULL;
@@ -150,6 +153,16 @@ MountClaim *host_claim_of(const VolumeRecord *r, const char *service, uint64_t s
         if (r->mount_claims[i]->slot == slot && strcmp(r->mount_claims[i]->service, service) == 0)
             return r->mount_claims[i];
     return NULL;
+}
+
+bool host_claim_is_unused(const struct store *s, const MountClaim *claim)
+{
+    const struct service *svc = store_service_named(s, claim->service);
+    for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, claim->slot) : NULL;
+         t != NULL; t = store_next_of_slot(s, t))
+        if (t->desired != TASK_STATE__REMOVE)
+            return false;
+    return true;
 }
 
 struct id host_data_home(const struct store *s, const struct service *svc, const TaskSpec *spec,
@@ -192,7 +205,7 @@ static struct id preference_by(const struct store *s, const struct host_mount *m
                    : last->node_id;
     }
     if (claim == NULL)
-        claim = claim_of_other(s, m, /* must_be_removed */ false);
+        claim = claim_of_other(s, m, /* must_be_unused */ false);
     /* A released slot keeps its data if the node is back before it has started elsewhere. */
     return claim != NULL ? field_id(claim->node_id) : (struct id){0};
 }
@@ -203,7 +216,7 @@ struct id host_data_preference(const struct store *s, const struct task *t)
     for (size_t i = 0; i < count_mounts(t->spec->spec) && id_is_none(node); i++) {
         if (mount_storage(t->spec->spec->container->mounts[i]) != STORAGE_SHARED)
             continue;
-        CLEANUP(host_mount_done) struct host_mount m = mount_of_task(s, t, i);
+        CLEANUP(host_mount_done) struct host_mount m = host_mount_of_task(s, t, i);
         if (m.name != NULL && volume_is_pinned(m.svc))
             node = preference_by(s, &m);
     }
@@ -212,8 +225,19 @@ struct id host_data_preference(const struct store *s, const struct task *t)
 
 enum task_storage task_mount_storage(const struct store *s, const struct task *t, size_t index)
 {
-    CLEANUP(host_mount_done) struct host_mount m = mount_of_task(s, t, index);
+    CLEANUP(host_mount_done) struct host_mount m = host_mount_of_task(s, t, index);
     return host_mount_storage(&m, t->node_id);
+}
+
+bool task_mounts_source(const struct store *s, const struct task *t, const VolumeRecord *source)
+{
+    const ContainerSpec *c = t->spec->spec->container;
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        CLEANUP(host_mount_done) struct host_mount m = host_mount_of_task(s, t, i);
+        if (m.record == source)
+            return true;
+    }
+    return false;
 }
 
 bool task_may_have_data(const struct store *s, const struct task *t)

@@ -24,6 +24,7 @@ struct host_mount {
 
 struct host_mount host_mount_of(const struct store *s, const struct service *svc,
                                 const TaskSpec *spec, uint64_t slot, size_t index);
+struct host_mount host_mount_of_task(const struct store *s, const struct task *t, size_t index);
 void host_mount_done(struct host_mount *m);
 MountSite__Kind host_mount_seen(const struct host_mount *m, struct id node);
 /* mount_storage_observed(), with what `node` has observed. */
@@ -34,12 +35,14 @@ bool host_mount_is_exclusive(const struct host_mount *m);
 bool host_mount_may_hold(const struct host_mount *m);
 /* Must a task on `node` be dead before its successor starts? */
 bool host_mount_needs_fence(const struct host_mount *m, struct id node);
-/* The claim that holds the slot: its own or, after a rename, a removed service's. NULL: none. */
+/* The claim that holds the slot: its own or, as after a rename, an unused one. NULL: none. */
 const MountClaim *host_mount_holder(const struct store *s, const struct host_mount *m);
 
 /* As writable as the record, which may be NULL. NULL: none. */
 MountSite *host_site_on(const VolumeRecord *r, struct id node);
 MountClaim *host_claim_of(const VolumeRecord *r, const char *service, uint64_t slot);
+/* Is its service removed, or its slot scaled away? */
+bool host_claim_is_unused(const struct store *s, const MountClaim *claim);
 
 /* The node that holds the slot; none: it is free. `ret_name` may be NULL; else it gets the
  * directory's name or NULL, for the caller to free. */
@@ -53,6 +56,7 @@ struct id host_data_preference(const struct store *s, const struct task *t);
 
 /* Of the mount at `index` in the task's spec, on the task's node. */
 enum task_storage task_mount_storage(const struct store *s, const struct task *t, size_t index);
+bool task_mounts_source(const struct store *s, const struct task *t, const VolumeRecord *source);
 /* Is any mount of its spec not known to be free of data? */
 bool task_may_have_data(const struct store *s, const struct task *t);
 /* Is its container known to have no data, in its image's VOLUMEs either? */

@@ -26,13 +26,41 @@ static bool any_node_accepts(const struct store *s, const TaskSpec *spec)
     return false;
 }
 
+/* `home` accepts the task. But a person may have moved only some of its directories there, or a
+ * removed task may still be writing to one. */
+static char *wait_at_home(const struct store *s, const struct task *t, struct id home)
+{
+    for (size_t i = 0; i < t->spec->spec->container->n_mounts; i++) {
+        CLEANUP(host_mount_done) struct host_mount m = host_mount_of_task(s, t, i);
+        const MountClaim *claim = host_mount_holder(s, &m);
+        if (claim == NULL)
+            continue;
+        CLEANUP(freep) char *word = volume_name_for_shell(m.name);
+        const char *host = volume_node_name(s, NULL, home);
+        if (!id_equal(field_id(claim->node_id), home))
+            return xasprintf("no suitable node (its data in %s is on node %s, and its other data "
+                             "on %s); copy it, and run: swarm volume release --to %s %s",
+                             m.name, volume_node_name(s, m.record, field_id(claim->node_id)), host,
+                             host, word);
+        for (const struct task *old = store_tasks_on(s, home); old != NULL;
+             old = store_next_of_node(s, old))
+            if (old->desired == TASK_STATE__REMOVE && task_state_holds_resources(task_state(old)) &&
+                task_mounts_source(s, old, m.record))
+                return xasprintf("waiting for task %s to stop using %s", id_text(old->id).s,
+                                 m.name);
+    }
+    return NULL;
+}
+
 char *host_data_wait_text(const struct store *s, const struct task *t)
 {
     CLEANUP(freep) char *name = NULL;
     struct id home = host_data_home_of(s, t, &name);
     const struct node *n = name != NULL ? store_node(s, home) : NULL;
-    if (name == NULL || accepts(n, t->spec->spec))
+    if (name == NULL)
         return NULL;
+    if (accepts(n, t->spec->spec))
+        return wait_at_home(s, t, home);
     const char *host = volume_node_name(s, volume_record(s, name), home);
     CLEANUP(freep) char *word = volume_name_for_shell(name);
     if (volume_node_is_lost(n))
@@ -148,7 +176,7 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
     else
         buf_addf(&text, "no data (%s)",
                  seen == MOUNT_SITE__KIND__UNCHANGED
-                     ? "no task has written more than logs"
+                     ? "no task was seen to write more than logs"
                      : "a device, a socket or the host's own files");
     if (!is_unknown)
         add_consequence(&text, s, m, t, node);

@@ -7,8 +7,12 @@
 #include "manager/volumes/state/host_data.h"
 
 /* Why `t` cannot run on the node that holds its slot, and how it can go on; the caller's to free.
- * NULL: its slot is free, or that node is up and accepts it. */
+ * NULL: its slot is free, or nothing is in the way. */
 char *host_data_wait_text(const struct store *s, const struct task *t);
+
+/* Why its bind mounts keep a rebalance from moving the service's tasks; the caller's to free. NULL:
+ * no running task has data in one. */
+char *host_data_hindrance(const struct store *s, const struct service *svc);
 
 /* As the API spells it. */
 const char *host_data_storage_name(enum task_storage storage);

@@ -27,7 +27,7 @@ struct observed {
     int64_t ended_ns;
     struct mount_watch *watch; /* NULL: `kind` is final, or a look has timed out */
     struct look *look;         /* the thread's, as is `watch` while `is_looking` */
-    bool is_looking, is_final, is_listed;
+    bool has_share, is_looking, is_final, is_listed;
     uint64_t began_ms, due_ms;
 };
 
@@ -98,7 +98,8 @@ static void on_looked(void *arg)
     m->due_ms =
         now_ms +
         (m->watch->events_fd >= 0 ? IDLE_MS : SEARCH_MS + ((now_ms - m->began_ms) * REST_FACTOR));
-    bool is_news = m->kind != m->watch->kind;
+    bool is_news = m->kind != m->watch->kind || m->has_share != m->watch->has_share;
+    m->has_share = m->watch->has_share;
     m->kind = m->watch->kind;
     m->is_final = m->watch->is_final;
     if (m->is_final)
@@ -207,6 +208,7 @@ void mount_observer_describe(const struct mount_observer *o, VolumeReport *repor
         row.task_id = (ProtobufCBinaryData){ID_BYTES, m->task.b};
         row.index = m->index;
         row.kind = m->kind;
+        row.has_share = m->has_share;
         if (m->kind != MOUNT_SITE__KIND__UNKNOWN)
             report->observed[report->n_observed++] = message_copy(&row.base);
     }

@@ -76,6 +76,7 @@ START_TEST(what_the_node_saw_and_the_labels_decide_what_a_lost_host_means)
         {"x", "", "a", MOUNT_SITE__KIND__UNKNOWN, true},
         {VOLUME_PIN_LABEL, "false", "b", CHANGED, false},
         {VOLUME_PIN_LABEL, "false", "a", MOUNT_SITE__KIND__NETWORK, true},
+        {VOLUME_PIN_LABEL, "true", "a", UNCHANGED, false},
         {VOLUME_FAILOVER_LABEL, "5s", "b", CHANGED, true},
         {VOLUME_FAILOVER_LABEL, "never", "a", UNCHANGED, true},
     };
@@ -165,6 +166,60 @@ START_TEST(a_source_without_data_is_forgotten_with_its_service)
     remove_service(r, "web");
     run_for(r, 2000);
     ck_assert_ptr_null(volume_record(r->g->store, PATH));
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_slot_waits_until_all_its_directories_are_on_one_node)
+{
+    ServiceSpec *spec = with_volume(bound("db", 1), "/srv/wal");
+    spec->task->container->mounts[1]->type = MOUNT__TYPE__BIND;
+    struct rig *r = observing(CHANGED, spec);
+    lose(r, "a");
+    ck_assert_int_eq(release(r, "c", false), 0);
+    run_for(r, 1000);
+    assert_contains(error_of(r, "db"), "swarm volume release --to c /srv/wal");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_renamed_service_waits_for_the_removed_task_in_its_directory)
+{
+    struct rig *r = observing(CHANGED, bound("db", 1));
+    r->stops_slowly = true;
+    remove_service(r, "db");
+    deploy(r, bound("store", 1));
+    ck_assert_str_eq(nodes_of(r, "store"), "-");
+    r->stops_slowly = false;
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "store"), "a");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_share_inside_local_data_is_fenced_and_the_slot_stays_held)
+{
+    struct rig *r = observing(CHANGED, bound("db", 1));
+    host(r, "a")->binds = UNCHANGED;
+    host(r, "a")->has_share = true;
+    run_for(r, 1000);
+    const struct task *t = store_task(r->g->store, task_in(r->g, "db", 1));
+    ck_assert(task_is_sole_writer(r->g->store, t) && task_holds_host_data(r->g->store, t));
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(the_data_of_a_sole_replica_in_another_slot_holds_the_next_sole_replica)
+{
+    struct rig *r = observing(UNCHANGED, bound("db", 2));
+    given_desired(r->g, task_in(r->g, "db", 1), TASK_STATE__REMOVE);
+    host(r, "b")->binds = CHANGED;
+    deploy(r, bound("db", 1));
+    ck_assert_ptr_nonnull(host_claim_of(volume_record(r->g->store, PATH), "db", 2));
+    deploy(r, bound("db", 0));
+    lose(r, "b");
+    deploy(r, bound("db", 1));
+    assert_contains(error_of(r, "db"), "waiting for node b");
     rig_free(r);
 }
 END_TEST
@@ -280,4 +335,8 @@ UNIT_MAIN("manager/volumes/host_claims",
           other_users_of_the_path_come_to_the_data_unless_their_constraints_mean_another_host,
           a_first_write_on_a_host_that_was_cut_off_is_a_loss,
           a_source_without_data_is_forgotten_with_its_service,
+          a_slot_waits_until_all_its_directories_are_on_one_node,
+          a_renamed_service_waits_for_the_removed_task_in_its_directory,
+          a_share_inside_local_data_is_fenced_and_the_slot_stays_held,
+          the_data_of_a_sole_replica_in_another_slot_holds_the_next_sole_replica,
           no_history_starts_a_slot_in_another_hosts_directory_unasked)

@@ -91,6 +91,18 @@ START_TEST(a_write_to_a_nested_mount_is_found_and_remembered)
 }
 END_TEST
 
+START_TEST(a_share_inside_is_found_whatever_else_was_written)
+{
+    CLEANUP(scratch_freep) char *dir = given_mount();
+    struct mount_watch *w = watch_of(dir, getpid(), now_ns());
+    ck_assert(after(w, ":") == UNCHANGED && !w->has_share);
+    MountSite__Kind kind = after(w, "mkdir nas; bindfs nas host/sub; date >task/rows");
+    shell("umount host/sub task");
+    ck_assert(kind == CHANGED && w->has_share);
+    mount_watch_free(w);
+}
+END_TEST
+
 START_TEST(the_empty_mount_point_of_an_ended_task_proves_nothing)
 {
     CLEANUP(scratch_freep) char *dir = scratch_new("mkdir host");
@@ -102,4 +114,5 @@ END_TEST
 
 UNIT_MAIN("agent/volume/mount_watch", only_the_tasks_writes_to_other_files_than_logs_are_data,
           a_write_to_a_nested_mount_is_found_and_remembered,
+          a_share_inside_is_found_whatever_else_was_written,
           the_empty_mount_point_of_an_ended_task_proves_nothing)
