@@ -86,7 +86,7 @@ def test_neither_a_clone_nor_an_older_disk_replaces_later_rows(lab, acknowledged
     settle(lab, "h1", await_incident(lab, "h1", "volume-outdated"))
     kept = stored(lab) & before
     with capsys.disabled():
-        print(f"\n{len(before)} rows were acknowledged; the snapshot had {in_snapshot}, the standby {len(kept)} ", end="")
+        print(f"\n{len(before)} rows acknowledged; the snapshot had {in_snapshot}, the standby {len(kept)} ", end="")
     assert copied <= kept
 
     lab.kill("h3")  # the manager that went back has caught up, so it makes a quorum

@@ -30,6 +30,7 @@ struct host_state {
     bool is_self_test_overdue;
     struct node_info node;
     bool has_session, is_only_node;
+    bool is_outdated; /* the leader refuses its disk */
     struct validity certificate, root;
     int64_t now_ns;
 };

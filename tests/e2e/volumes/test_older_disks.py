@@ -61,7 +61,8 @@ def test_a_clone_waits_while_its_original_is_off_until_a_person_accepts_it(hosts
     hosts.restart("h3")
     assert await_incident(hosts, "h1", "disk-copy")["Subject"] == "h2"
     never(lambda: containers(hosts, "h3"), 12, "the clone restarts db, as a node without a leader does")
-    assert "swarm rejoin --accept-disk" in hosts.swarm("h1", "doctor", check=False).stdout
+    for host in ("h1", "h3"):
+        assert "swarm rejoin --accept-disk" in hosts.swarm(host, "doctor", check=False).stdout
     hosts.restart("h2")
     assert shell(hosts, "ls /d") == ["new", "old"]
 

@@ -144,6 +144,7 @@ static HostChecked *judge(struct host_check *c, const struct host_survey *survey
                            .disk = g->disk,
                            .plugin_warning = plugin_warning,
                            .has_session = session_is_attached(g->session),
+                           .is_outdated = session_is_outdated(g->session),
                            .is_only_node = g->is_only_node,
                            .certificate = c->certificate,
                            .root = c->root,
