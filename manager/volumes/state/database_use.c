@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "common/text/path.h"
+#include "manager/rules/rollout.h"
 #include "manager/rules/succession.h"
 #include "manager/store/objects/change_object.h"
 #include "manager/volumes/state/fence.h"
@@ -210,8 +211,12 @@ static bool must_wait_for(const struct database_placing *p, const struct task *t
         return is_removed && task_awaits_fence(s, other);
     if (is_removed) /* it is about to stop, and its own node would refuse `t` until then */
         return true;
-    if (is_same_slot(s, t, other)) /* the orchestrator releases a held task when its slot is free */
-        return !task_is_held(t) && !task_is_held(other) && reach != REACH_ONE_HOST;
+    /* The orchestrator keeps a task held until its slot is free, unless it starts first. It does so
+     * for a database that no update has noted yet; a drain then stops the old task after a while.
+     */
+    if (is_same_slot(s, t, other))
+        return (!task_is_held(t) || rollout_may_start_first(own->o)) && !task_is_held(other) &&
+               reach != REACH_ONE_HOST;
     /* Each host of a cluster may have its own network disk at the same path. */
     if (svc == own ? theirs->database.may_be_cluster
                    : database_is_kept_apart(own->o->spec, svc->o->spec))
