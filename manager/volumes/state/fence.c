@@ -166,6 +166,14 @@ static char *lost_writer_text(const struct store *s, const struct task *t)
     assert(volume_node_is_lost(store_node(s, t->node_id)));
     CLEANUP(message_freep) Lease *lease = fence_lease(s, t->id);
     const char *host = volume_node_name(s, NULL, t->node_id);
+    const struct node *n = store_node(s, t->node_id);
+    /* The lease of a node that is down stays active while that node is locked. */
+    if (can_expire(s, lease) && lease->state == LEASE__STATE__ACTIVE && n != NULL &&
+        node_manages(n))
+        return xasprintf(
+            "waiting for the lease of the task on node %s to expire, which it does not if that "
+            "manager is only locked: then run `swarm unlock` there, or drain it",
+            host);
     if (can_expire(s, lease))
         return xasprintf(
             "waiting for the lease of the task on node %s to expire: the node is down, "

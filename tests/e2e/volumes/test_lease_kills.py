@@ -57,7 +57,7 @@ def lock_h2(lab):
     lab.swarm("h1", "update", "--autolock=true")
     wait_until(lambda: "locked with a new unlock key" in Path(lab.dir, "h2", "daemon.log").read_text(), PATIENCE_S)
     lab.exec("h2", "sh", "-c", "kill -KILL $(cat /run/swarmd.pid)")
-    lab.daemon("h2", "start")
+    wait_until(lambda: lab.run("daemon", "h2", "start", check=False).returncode == 0, PATIENCE_S)
     assert "locked" in lab.swarm("h2", "info").stdout
 
 
