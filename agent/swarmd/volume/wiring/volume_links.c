@@ -75,7 +75,7 @@ static void visit_task_mounts(void *arg, const struct container_view *v)
 {
     const struct task_mount_visit *visit = arg;
     bool runs = v->state == CONTAINER_RUNNING;
-    /* The shim takes the time when the program already runs. */
+    /* The shim takes the time when the program already runs, and a power cut loses it. */
     int64_t started_ns = v->started_ns - SECOND_NS;
     struct task_mount t = {.container_dir = v->data_dir,
                            .container = v->name,
@@ -83,8 +83,8 @@ static void visit_task_mounts(void *arg, const struct container_view *v)
                            .pid = runs ? v->pid : 0,
                            .started_ns = started_ns > v->created_ns ? started_ns : v->created_ns,
                            .ended_ns = runs ? 0 : v->finished_ns};
-    if (v->standalone != NULL || v->data_dir == NULL || v->started_ns == 0 ||
-        (!runs && v->state != CONTAINER_EXITED) || !id_parse(v->task_id, &t.task))
+    if (v->standalone != NULL || v->data_dir == NULL || (!runs && v->state != CONTAINER_EXITED) ||
+        !id_parse(v->task_id, &t.task))
         return;
     for (; t.index < v->n_mounts; t.index++) {
         const Mount *m = v->mounts[t.index];
