@@ -51,7 +51,7 @@ def test_a_schedule_of_0_3_goes_on_and_its_backup_is_kept_when_the_volume_is_emp
         pathlib.Path(lab.dir, name).mkdir()
     lab.swarm("h1", "service", "create", "--name", "db", "--mode", "global", "--mount", "src=data,dst=/data",
               "--mount", f"type=bind,src={lab.dir}/srv,dst=/srv", "--entrypoint", "sh", lab.image("box:v1"), "-c",
-              "echo rows >/data/rows; exec sleep 1d")
+              "echo rows >/data/rows; date >/srv/f; exec sleep 1d")
     access = ("--repository", f"{lab.dir}/repository", "--passphrase-file", write_passphrase(lab))
     lab.swarm("h1", "backup", "schedule", *access, "--keep", 1)
     first = lab.swarm("h1", "backup", "ls", "--offsite", "-q").stdout.strip()

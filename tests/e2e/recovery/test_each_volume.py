@@ -24,7 +24,7 @@ def fixture_lab(request):
 
 def create(lab, name, *mounts, flags=("--label", "swarm.backup.include=all")):
     lab.swarm("h1", "service", "create", "-q", "--name", name, "--stop-grace-period", "0s", "--entrypoint", "sleep",
-              *(f"--mount={mount}" for mount in mounts), *flags, lab.image("box:v1"), "1d")
+              "--timeout", "40s", *(f"--mount={mount}" for mount in mounts), *flags, lab.image("box:v1"), "1d")
     wait_until(lambda: f'"{name}.1' in lab.api("h1").get("/swarm.v1/volumes?details=1").text, 30, "it is reported")
 
 
@@ -80,7 +80,8 @@ def test_only_the_mounts_that_the_task_sees_count(lab):
     create(lab, "flat", f"type=bind,src={lab.dir}/flat,dst=/flat,bind-recursive=disabled")
     in_task(lab, "flat", "echo own >/flat/foreign/f")
     schedule(lab)
-    assert "./foreign is not restored" in restore(lab, "service", "flat").stderr
+    done = restore(lab, "service", "flat")
+    assert "./foreign is not restored" in done.stderr and "see the warnings" in done.stdout
     assert in_task(lab, "flat", "cat /flat/foreign/f") == ["own"] and on_host(lab, "cat flat/foreign/f") == "foreign\n"
 
     on_host(lab, "umount app/uploads")
@@ -146,7 +147,7 @@ def test_only_mounts_with_data_are_named_and_a_slot_follows_its_restored_directo
 def test_a_whole_restore_brings_host_directories_back_and_leaves_a_file_server_alone(lab):
     shared, bound = shared_dir(lab), "volume-opt=type=none,volume-opt=o=bind,volume-opt=device="
     on_host(lab, "mkdir -p srv/a srv/b; touch srv/one; mount --mkdir -t tmpfs none srv/a/disk")
-    create(lab, "app", f"type=bind,src={lab.dir}/srv/a,dst=/a", f"src=b,dst=/b,{bound}{lab.dir}/srv/b",
+    create(lab, "app", f"type=bind,src={lab.dir}/srv/a,dst=/a", f"src=own,dst=/b,{bound}{lab.dir}/srv/b",
            f"type=bind,src={lab.dir}/srv/one,dst=/one", f"src=nas,dst=/nas,{bound}{shared}")
     files = "/a/f /a/disk/f /b/f /one /nas/f"
     in_task(lab, "app", f"echo saved | tee {files}")

@@ -21,7 +21,7 @@ STACK = """
 services:
   db:
     image: IMAGE
-    entrypoint: [sh, -c, 'echo $$(cat /a/state /b/state /run/secrets/word) >>/a/seen; exec httpd -f']
+    entrypoint: [sh, -c, 'echo $$(cat /a/state /b/state /run/secrets/word) >>/a/seen; date >/files/f; exec httpd -f']
     stop_grace_period: 0s
     secrets: [word]
     ports: ["8080:80"]

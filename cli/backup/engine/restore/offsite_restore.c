@@ -267,7 +267,9 @@ static int restore_mount(struct restore *r, const json_t *pair, const json_t *li
     json_object_set(item, "To", json_get(pair, "New"));
     spec_set(item, "Mounts", restore_mounts_of(r->services, entry, json_get(pair, "Old")));
     json_array_append_new(r->mounts, item);
-    if (host_path_of(r, entry) != NULL) {
+    /* Without "Storage" a volume's directory may be on a file server, which has newer files. */
+    if (host_path_of(r, entry) != NULL &&
+        (spec_says(entry, "Kind", "bind") || json_get(entry, "Storage") != NULL)) {
         CLEANUP(freep) char *mark = xasprintf(",%s,", spec_text(entry, "Part"));
         spec_set(item, "Directory", json_string(host_path_of(r, entry)));
         if (strstr(buf_str(progress), mark) != NULL)
@@ -556,7 +558,7 @@ int offsite_restore(struct app *a, const struct opts *o, offsite_state_cb *resto
     CLEANUP(restore_done) struct restore r = {.app = a, .opts = o, .mounts = json_array()};
     if (restic_access_read(o, PASSPHRASE_KNOWN, &r.access, e) < 0)
         return e->code;
-    r.source = (struct restore_source){a, r.access, &r.catalog};
+    r.source = (struct restore_source){a, r.access, &r.catalog, NULL};
     if (begin(&r, restore_state, e) < 0 || match_hosts(&r, e) < 0 ||
         app_get(a, "/services", &r.services, e) < 0)
         return e->code;

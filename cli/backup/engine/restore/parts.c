@@ -57,6 +57,7 @@ int restore_describe_state(const struct restore_source *s, const json_t *index, 
 struct upload {
     struct app *app;
     const char *path;
+    json_t *warnings;
 };
 
 static int put_archive(void *arg, int fd, struct err *e)
@@ -67,6 +68,7 @@ static int put_archive(void *arg, int fd, struct err *e)
     int rv = client_call_once(u->app->client, &q, &answer, e);
     if (json_get(answer.headers, "swarm-volume-warning") != NULL)
         app_warn(u->app, "%s", spec_text(answer.headers, "swarm-volume-warning"));
+    json_array_append(u->warnings, json_get(answer.headers, "swarm-volume-warning"));
     return rv == 0 && answer.status >= 400 ? response_error(&answer, e) : rv;
 }
 
@@ -74,7 +76,7 @@ int restore_put_part(const struct restore_source *s, const json_t *entry, const 
                      struct err *e)
 {
     return offsite_catalog_dump(s->catalog, s->access, spec_text(entry, "Part"), put_archive,
-                                &(struct upload){s->app, path}, e);
+                                &(struct upload){s->app, path, s->warnings}, e);
 }
 
 int restore_directory(const struct restore_source *s, const json_t *item, const char *step,

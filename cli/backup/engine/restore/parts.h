@@ -12,6 +12,7 @@ struct restore_source {
     struct app *app;
     const json_t *access;
     const struct offsite_catalog *catalog;
+    json_t *warnings; /* collects the nodes' warnings, which are also printed; may be NULL */
 };
 
 /* Gives `in` the file of the swarm's state, and its key. */

@@ -459,7 +459,7 @@ int restore_run(struct app *a, const json_t *request, const json_t *access, stru
 {
     CLEANUP(closep) int signal_fd = open_signals(e);
     CLEANUP(run_done) struct run r = {.app = a, .plan.request = request, .stopped = json_object()};
-    r.source = (struct restore_source){a, access, &r.catalog};
+    r.source = (struct restore_source){a, access, &r.catalog, NULL};
     if (signal_fd < 0 || restore_check_request(request, e) < 0)
         return e->code;
     client_set_interrupt(a->client, signal_fd);
@@ -468,6 +468,7 @@ int restore_run(struct app *a, const json_t *request, const json_t *access, stru
         restore_say(a, "Nothing was changed, because of --dry-run.");
         return 0;
     }
+    r.source.warnings = r.plan.notes;
     rv = rv < 0 ? rv : prepare(&r, e);
     client_set_interrupt(a->client, -1);
     rv = rv < 0 ? rv : switch_data(&r, e);
