@@ -304,7 +304,7 @@ static void look_first(struct mount_watch *w, const char *note_name)
         w->has_share = note.has_share != 0;
         w->unchanged_until_ns = note.unchanged_until_ns;
     }
-    bool is_checked = w->ended_ns != 0 && w->unchanged_until_ns >= w->ended_ns;
+    bool is_checked = w->unchanged_until_ns == INT64_MAX;
     w->is_final = w->kind == MOUNT_SITE__KIND__CHANGED ||
                   (w->pid == 0 && w->kind != MOUNT_SITE__KIND__UNKNOWN &&
                    (w->kind != MOUNT_SITE__KIND__UNCHANGED || is_checked));
@@ -339,7 +339,9 @@ void mount_watch_look(struct mount_watch *w, int64_t now_ns)
         stop_events(w);
     if (w->kind == MOUNT_SITE__KIND__UNKNOWN)
         return;
-    if (w->pid == 0 || now_ns < w->unchanged_until_ns) /* or the clock was set back */
+    if (w->pid == 0)
+        w->unchanged_until_ns = INT64_MAX;
+    else if (now_ns < w->unchanged_until_ns) /* the clock was set back */
         w->unchanged_until_ns = now_ns;
     else if (now_ns - EVENT_LAG_NS > w->unchanged_until_ns)
         w->unchanged_until_ns = now_ns - EVENT_LAG_NS;
