@@ -22,13 +22,13 @@ def hosts():
         lab.down()
 
 
-def deploy(lab, host, *flags):
+def deploy(lab, host, *flags, source="src=data"):
     """The service db starts on the host, and may then go anywhere."""
     others = set(lab.swarm("h1", "node", "ls", "--format", "{{.Hostname}}").stdout.split()) - {host}
     for other in others:
         lab.swarm("h1", "node", "update", "--availability", "pause", other)
     lab.swarm("h1", "service", "create", "-d", "--name", "db", "--stop-grace-period", "0s", "--restart-delay", "1s",
-              "--mount", "src=data,dst=/d", *flags, lab.image("box:v1"), "sleep", "1000")
+              "--mount", f"{source},dst=/d", *flags, lab.image("box:v1"), "sleep", "1000")
     write(lab, "old")
     for other in others:
         lab.swarm("h1", "node", "update", "--availability", "active", other)
@@ -116,6 +116,24 @@ def test_a_volume_whose_own_disk_goes_back_waits_for_a_choice(hosts, mount_point
     settle(hosts, "h1", incident)
     assert shell(hosts, "ls /d | grep -v lost+found") == ["old"]
     await_incident(hosts, "h1", "data-loss")
+
+
+@pytest.mark.long
+def test_a_leader_with_data_in_a_directory_is_refused_by_its_successor(hosts):
+    hosts.up(3, "--disks")
+    hosts.form_cluster()
+    hosts.exec("h1", "mkdir", f"{hosts.dir}/h1/data/srv")
+    deploy(hosts, "h1", source=f"type=bind,src={hosts.dir}/h1/data/srv")
+    snapshot = snapshots.take(hosts, "h1")
+    write(hosts, "new")
+    snapshots.await_stamps(hosts, "h1")
+    snapshots.install(hosts, "h1", snapshot)
+    hosts.restart("h1")
+
+    incident = await_incident(hosts, "h2", "disk-copy")
+    assert not containers(hosts, "h1")
+    settle(hosts, "h1", incident)
+    assert shell(hosts, "ls /d") == ["old"]
 
 
 @pytest.mark.long
