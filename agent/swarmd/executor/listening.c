@@ -8,6 +8,10 @@
 #include "agent/swarmd/network/netlink/sockdiag.h"
 #include "common/mem.h"
 
+/* Less than the leader waits after a task has left the load balancers. So a request that is this
+ * recent has come on a connection that is being reused. */
+#define RECENT_REQUEST_MS 800
+
 struct reading {
     struct listening *found;
     struct ip ingress;
@@ -39,8 +43,11 @@ static void on_connection(void *arg, const struct sockdiag_listener *l)
 {
     const struct reading *r = arg;
     struct ip ip;
-    if (listening_has(&r->at_any_address, l->port) && read_address(l, &ip))
-        r->found->clients++;
+    if (!listening_has(&r->at_any_address, l->port) || !read_address(l, &ip))
+        return;
+    r->found->clients++;
+    if (l->received_ms_ago < RECENT_REQUEST_MS && l->sent_ms_ago <= l->received_ms_ago)
+        r->found->answered_clients++;
 }
 
 static void on_listener(void *arg, const struct sockdiag_listener *l)

@@ -19,9 +19,10 @@ struct listening_target {
 /* Zeroed is empty. */
 struct listening {
     uint8_t bits[(UINT16_MAX + 1) / 8]; /* the ports that are open at the target's address */
-    uint32_t clients; /* connections to its listening ports, if the target counts them */
-    bool has_any;     /* at whichever address */
-    bool is_unknown;  /* this kernel does not list its sockets */
+    uint32_t clients;          /* connections to its listening ports, if the target counts them */
+    uint32_t answered_clients; /* of these, the ones that have just sent data and got a reply */
+    bool has_any;              /* at whichever address */
+    bool is_unknown;           /* this kernel does not list its sockets */
 };
 
 void listening_add(struct listening *l, uint16_t port);

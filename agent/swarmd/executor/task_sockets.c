@@ -18,8 +18,8 @@ struct sockets_reading {
     struct container *container;
     struct listening_target target;
     struct listening found;
-    int stop_signal; /* 0: the task is not in its grace period */
-    bool is_finishing;
+    int stop_signal;
+    bool is_graceful;
     TaskSockets reply;
     task_sockets_cb *cb;
     void *arg;
@@ -61,8 +61,9 @@ static void read_sockets(void *arg)
     s->reply.ports = (void *)ports.data;
     s->reply.n_ports = ports.len / sizeof(*s->reply.ports);
     s->reply.listens = s->found.has_any;
-    s->reply.clients = s->found.clients;
-    s->is_finishing = s->stop_signal > 0 && handles_signal(s->target.pid, s->stop_signal);
+    s->is_graceful = s->stop_signal > 0 && handles_signal(s->target.pid, s->stop_signal);
+    /* A busy pool never closes its connections, but a server that shuts down gracefully does. */
+    s->reply.clients = s->found.clients - (s->is_graceful ? s->found.answered_clients : 0);
 }
 
 static void on_read(void *arg)
@@ -72,7 +73,7 @@ static void on_read(void *arg)
         s->reply.is_known = !s->found.is_unknown && container_is_running(s->container);
         struct timer *grace = &s->container->stop.grace;
         const uint64_t grace_ms = (uint64_t)(container_grace_ns(s->container) / MS_NS);
-        if (s->is_finishing && timer_running(grace))
+        if (s->is_graceful && timer_running(grace))
             timer_start(grace, MAX(grace_ms, RENEWED_GRACE_MS_MIN));
         s->cb(s->arg, &s->reply);
     }
@@ -96,8 +97,7 @@ void task_sockets_read(struct runner *r, const SocketsRequest *q, task_sockets_c
                                   .cb = cb,
                                   .arg = arg};
     s->target.counts_clients = true;
-    if (timer_running(&t->container->stop.grace))
-        s->stop_signal = container_stop_signal(t->container);
+    s->stop_signal = container_stop_signal(t->container);
     work_start(r->loop, WORK_LIMITED, read_sockets, on_read, s);
 }
 

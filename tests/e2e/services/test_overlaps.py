@@ -8,7 +8,8 @@ from lib.wait import never, wait_until
 PATIENCE_S = 90
 # A request for /cgi-bin/slow is answered when /tmp/go exists.
 SERVER = r"""mkdir -p /tmp/cgi-bin; cd /tmp; echo up >index.html
-printf '#!/bin/sh\necho $QUERY_STRING >>/tmp/begun; until [ -e /tmp/go ]; do sleep 1; done; echo; echo done' >cgi-bin/slow
+printf '#!/bin/sh\necho $QUERY_STRING >>/tmp/begun
+until [ -e /tmp/go ]; do sleep 1; done; echo; echo done' >cgi-bin/slow
 chmod +x cgi-bin/slow; exec httpd -f -p 80"""
 # Like a web server with background jobs, it finishes its work after the stop signal.
 FINISHER = "httpd -p 80; trap 'echo stopping' TERM; until [ -e /tmp/go ]; do sleep 1; done"
@@ -54,7 +55,8 @@ def test_spreading_waits_for_requests_and_leaves_a_worker_alone(swarm):
 
     swarm.swarm("h1", "node", "update", "--availability", "active", "h2")
 
-    wait_until(lambda: "web had a task moved from h1 to h2, to spread its replicas" in report(), PATIENCE_S, interval_s=1)
+    wait_until(lambda: "web had a task moved from h1 to h2, to spread its replicas" in report(), PATIENCE_S,
+               interval_s=1)
     wait_until(lambda: "stopping" in swarm.swarm("h1", "service", "logs", "jobs").stdout, PATIENCE_S)
     never(lambda: any(request.poll() is not None for request in requests), 6, "a request was cut")
     assert len(containers(swarm, "h1", "jobs")) == 2

@@ -24,7 +24,8 @@ def swarm(lab):
     set_others(lab, "pause")
     lab.swarm("h1", "service", "create", "--name", "db", "--mount", f"type=bind,src={shared_dir(lab)},dst=/data",
               "-l", f"swarm.volume.failover={LEASE_S}s", "--health-cmd", "true", "--health-interval", "2s",
-              "--entrypoint", "sh", lab.image("writer:1"), "-c", "umask 0; while date | tee -a /data/log; do sleep 1; done")
+              "--entrypoint", "sh", lab.image("writer:1"), "-c",
+              "umask 0; while date | tee -a /data/log; do sleep 1; done")
     set_others(lab, "active")
     wait_until(lambda: any("its node enforces it" in Path(lab.dir, host, "daemon.log").read_text() for host in HOSTS),
                PATIENCE_S, "an active lease")
@@ -48,7 +49,8 @@ def entries(lab, kind):
 
 def fill(lab, directory):
     """Takes every free block and inode."""
-    lab.exec("h2", "sh", "-c", f"cd {directory}; mount -o remount,size=$(($(df -k --output=used . | tail -n 1) + 999))k,"
+    lab.exec("h2", "sh", "-c",
+             f"cd {directory}; mount -o remount,size=$(($(df -k --output=used . | tail -n 1) + 999))k,"
              f"nr_inodes=$(($(df --output=iused . | tail -n 1) + 50)) {directory} && ! cat /dev/zero >filler && "
              "! touch $(seq 200)")
 
@@ -91,7 +93,8 @@ if os.environ.get("SWARM_TEST_LONG"):
 
     def test_a_kill_is_recorded_although_the_node_restarts_the_task_without_a_leader(swarm):
         for host in HOSTS:
-            swarm.exec(host, "nft", "add table inet split; add chain inet split in { type filter hook input priority 0; };"
+            swarm.exec(host, "nft",
+                       "add table inet split; add chain inet split in { type filter hook input priority 0; };"
                        "add rule inet split in iifname eth0 tcp dport 2377 drop")
         swarm.cut("h2")
         wait_until(lambda: not writers(swarm), PATIENCE_S)

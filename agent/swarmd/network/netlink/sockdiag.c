@@ -110,6 +110,12 @@ static int on_listener(const struct nlmsghdr *nlh, void *arg)
             ((const struct inet_diag_sockopt *)mnl_attr_get_payload(options))->bind_address_no_port;
     const struct nlattr *v6_only = attrs_of(nlh, sizeof(m)).by_type[INET_DIAG_SKV6ONLY];
     found.is_v6_only = v6_only != NULL && mnl_attr_get_u8(v6_only) != 0;
+    const struct nlattr *timing = attrs_of(nlh, sizeof(m)).by_type[INET_DIAG_INFO];
+    struct tcp_info info = {.tcpi_last_data_recv = UINT32_MAX, .tcpi_last_data_sent = UINT32_MAX};
+    if (timing != NULL && mnl_attr_get_payload_len(timing) >= offsetof(struct tcp_info, tcpi_pmtu))
+        memcpy(&info, mnl_attr_get_payload(timing), offsetof(struct tcp_info, tcpi_pmtu));
+    found.received_ms_ago = info.tcpi_last_data_recv;
+    found.sent_ms_ago = info.tcpi_last_data_sent;
     l->each(l->arg, &found);
     return MNL_CB_OK;
 }
@@ -132,6 +138,8 @@ static int list_sockets(struct sockdiag *s, uint8_t proto, uint32_t states, stru
         req->sdiag_family = families[i];
         req->sdiag_protocol = proto;
         req->idiag_states = states;
+        if ((states & 1U << TCP_ESTABLISHED) != 0)
+            req->idiag_ext = 1U << (INET_DIAG_INFO - 1);
         error = netlink_ask(s->socket, nlh, on_listener, &l);
     }
     return error == 0 ? 0 : err_errno(e, error, "list the listening sockets");

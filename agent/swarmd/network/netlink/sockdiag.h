@@ -28,10 +28,11 @@ bool sockdiag_end(struct sockdiag *s, struct ip local, uint16_t local_port, stru
 struct sockdiag_listener {
     struct ip ip; /* that it is bound to: 0.0.0.0 and :: are all */
     uint16_t port;
-    uint32_t inode;                /* 0: the kernel's own */
-    uint32_t uid;                  /* whose it is */
-    bool has_bind_address_no_port; /* that socket option */
-    bool is_v6_only;               /* IPV6_V6ONLY */
+    uint32_t inode;                        /* 0: the kernel's own */
+    uint32_t uid;                          /* whose it is */
+    bool has_bind_address_no_port;         /* that socket option */
+    bool is_v6_only;                       /* IPV6_V6ONLY */
+    uint32_t received_ms_ago, sent_ms_ago; /* of a connection: its last data; UINT32_MAX: unknown */
 };
 /* Shows those of IPPROTO_TCP that listen, or those of IPPROTO_UDP that have called nobody. */
 int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
