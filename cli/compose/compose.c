@@ -102,12 +102,12 @@ static int check_guards_stay(const struct compose *c, const char *file, const js
         const json_t *earlier = json_object_get(json_object_get(c->model, "services"), name);
         struct err why = {0};
         if (route_guards_check_kept(routes_of(earlier), routes_of(service), &why) < 0)
-            return err_set(e, ERR_INVALID,
-                           "%s: services.%s: label " ROUTE_LABEL
-                           " replaces that of an earlier file, so %s: "
-                           "repeat the route with that option here, or take the option out of the "
-                           "earlier file",
-                           file, name, why.msg);
+            return err_because(
+                e, why.code, why.reason,
+                "%s: services.%s: label " ROUTE_LABEL " replaces that of an earlier file, so %s: "
+                "repeat the route with that option here, or take the option out of the "
+                "earlier file",
+                file, name, why.msg);
     }
     return 0;
 }
