@@ -60,6 +60,7 @@ def test_a_pipeline_goes_through_more_versions_than_the_disk_holds(lab, registry
     assert versions[0] not in images(lab)
     assert images(lab) >= {"own:1", *versions[-2:]}
     assert metric(lab, 'swarm_disk_collected_total{kind="image"}') >= 2
+    wait_until(lambda: "deleted unused images" in lab.api("h1").get("/swarm.v1/timeline").text, 30)
 
 
 def test_a_pull_that_runs_out_of_space_is_repeated_after_images_were_removed(lab, registry):

@@ -213,6 +213,7 @@ def test_a_failed_backup_is_red_and_displaces_no_good_one(shop):
     # A restore replaces the volumes, so the backups that stored them are held: the pair's, and the others'.
     assert states(lab) == ["complete", "incomplete", "complete"]
     assert len(json.loads(restic(access, "snapshots", "--json"))) == 6 + 4 + 6  # an index, the state and volumes
+    wait_until(lambda: "deleted off-site snapshots" in lab.api("h1").get("/swarm.v1/timeline").text, 30)
 
 
 @pytest.mark.long
