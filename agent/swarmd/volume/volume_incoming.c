@@ -167,8 +167,7 @@ static int commit_download(struct volumes *vs, struct volume *old, const VolumeO
     if (v == old || v->driver != NULL || v->options != NULL)
         return err_set(e, ERR_PRECONDITION, "volume %s is no download", order->download);
     CLEANUP(freep)
-    char *present = volumes_path(vs, order->volume),
-         *download = volumes_path(vs, v->name);
+    char *present = volumes_path(vs, order->volume), *download = volumes_path(vs, v->name);
     if (check_name_is_free(vs, old, order, is_in_use, e) < 0 ||
         nested_restore_switch(present, download, e) < 0 ||
         volume_set_mark(vs, v, volume_mark_of_order(order, MARK_ARRIVED), e) < 0 ||

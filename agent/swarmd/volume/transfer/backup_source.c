@@ -99,8 +99,8 @@ char *backup_source_word_for_restore(struct transfer_context *c, const char *nam
 {
     const char *infix = strstr(name, RESTORE_DOWNLOAD_INFIX);
     CLEANUP(freep)
-    char *handle =
-        name[0] == '/' ? mount_handle(&(Mount){.type = MOUNT__TYPE__BIND, .source = (char *)name})
+    char *handle = name[0] == '/'
+                       ? mount_handle(&(Mount){.type = MOUNT__TYPE__BIND, .source = (char *)name})
                        : xstrndup(name, infix != NULL ? (size_t)(infix - name) : strlen(name));
     CLEANUP(freep)
     char *dir = name[0] == '/' ? xstrdup(name) : volumes_path(c->opt.volumes, handle);

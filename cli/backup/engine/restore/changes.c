@@ -106,8 +106,8 @@ static void compare(struct restore_plan *p, const json_t *then, const json_t *no
     if (then == NULL || now == NULL)
         return;
     CLEANUP(json_decrefp)
-    json_t *before = facts_of(then),
-           *after = facts_of(now), *all = json_copy(before), *found = json_array();
+    json_t *before = facts_of(then), *after = facts_of(now), *all = json_copy(before),
+           *found = json_array();
     const char *subject;
     json_t *unused;
     json_object_update(all, after);
