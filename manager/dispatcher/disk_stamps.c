@@ -112,7 +112,8 @@ int disk_stamps_check(struct peer *p, const struct node *n, const SessionRequest
 {
     /* A disk with a volatile cache may lose its last stamp in a power cut, although it was synced.
      * A power cut rarely changes the address. */
-    int64_t least_ns = strcmp(addr, n->o->addr) == 0 ? p->disk.required_ns : p->disk.confirmed_ns;
+    int64_t least_ns =
+        q->is_relayed || strcmp(addr, n->o->addr) == 0 ? p->disk.required_ns : p->disk.confirmed_ns;
     if (!q->knows_disk_stamp || q->disk_stamp_ns >= least_ns)
         return 0;
     const char *name = dispatcher_name_of(p->dispatcher, p->id);

@@ -45,6 +45,18 @@ static bool is_a_copy(struct peer *p, const SessionRequest *q, const struct wire
     return true;
 }
 
+/* The TCP peer of a relayed session is a follower, so only the host can say where it is. A clone
+ * may repeat the data path address of its original. */
+static const char *relayed_address(const struct peer *p, const struct node *n,
+                                   const SessionRequest *q)
+{
+    struct ip ip;
+    if (ip_parse(q->data_addr, &ip) && !ip_equal(ip, p->data_address))
+        return q->data_addr;
+    return p->conn == NULL || peer_is_silent(p) ? n->o->addr
+                                                : "an address that the leader cannot see";
+}
+
 /* Answers the call if its host may not have the node's session. */
 static bool is_refused(struct peer *p, const struct node *n, const SessionRequest *q,
                        const struct wire_ops *wire, void *conn, uint64_t call_id)
@@ -52,13 +64,12 @@ static bool is_refused(struct peer *p, const struct node *n, const SessionReques
     char seen[64];
     struct err e = {0};
     wire->address(conn, seen, sizeof(seen));
-    /* The TCP peer of a relayed session is a follower. */
-    const char *addr = !q->is_relayed ? seen : "an address that the leader cannot see";
+    const char *addr = !q->is_relayed ? seen : relayed_address(p, n, q);
     if (!q->accepts_disk && disk_stamps_check(p, n, q, addr, &e) < 0) {
         wire->fail(conn, call_id, e.code, e.msg);
         return true;
     }
-    if (!q->accepts_disk && is_a_copy(p, q, wire, conn, call_id)) {
+    if (is_a_copy(p, q, wire, conn, call_id)) {
         disk_stamps_on_second_host(p, q, addr);
         return true;
     }

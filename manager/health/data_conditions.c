@@ -83,10 +83,14 @@ static void check_outdated_volume(struct check *c, const struct volume_reports *
                               id_text(n->id).s, id_text(to).s, name);
     const struct failure f = {
         .key = key, .subject = name, .stack = check_stack_of_volume(c, name), .command = command};
-    check_fails(c, f,
-                "has gone back in time on node %s, as to a snapshot of its disk: no task starts on "
-                "it, and it replaces no other copy",
-                host);
+    check_fails(
+        c, f,
+        "has gone back in time on node %s, as to a snapshot of its disk: no task starts on "
+        "it, and it replaces no other copy%s",
+        host,
+        row != NULL
+            ? "; if the snapshot is later than the standby, release the volume to this node instead"
+            : "");
 }
 
 void check_outdated_volumes(struct check *c)

@@ -291,8 +291,9 @@ void rejoin_on_timeout(struct node *n)
     if (n->rejoin.accepts_disk) {
         finish(n,
                err_set(&e, ERR_TIMEOUT,
-                       "the disk was not accepted, because no leader has answered: see `swarm "
-                       "doctor`, and run the command again"),
+                       "the disk was not accepted, because another host still runs as this node, "
+                       "or no leader has answered: shut that host down or see `swarm doctor`, and "
+                       "run the command again"),
                &e);
         return;
     }

@@ -17,7 +17,8 @@
 #include "proto/node/leader_hint.h"
 #include "proto/port.h"
 
-#define LINGER_MS       200 /* after GOODBYE the leader keeps its end open, to watch this host */
+#define CONTESTED_MS    20000 /* ends by itself: the host may only have moved, and the leader died */
+#define LINGER_MS       200   /* after GOODBYE the leader keeps its end open, to watch this host */
 #define USER_TIMEOUT_MS 5000
 #define BACK_WITHIN_NS  (INT64_C(30) * 1000000000)
 #define WRONG_CLOCK_MS  60000 /* until the next try, where even a new certificate has ended */
@@ -324,6 +325,8 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
         if (rv == ERR_EXISTS && s->ops->on_clone != NULL)
             s->ops->on_clone(s->arg);
     }
+    if (rv == 0 || (rv == ERR_PRECONDITION && is_answer(s)))
+        s->contested_until_ms = rv == 0 ? 0 : loop_now_ms(s->loop) + CONTESTED_MS;
     s->retry.timeouts += rv == ERR_TIMEOUT;
     SessionReply *r = rv == 0 ? session_reply__unpack(NULL, n, p) : NULL;
     if (r == NULL) {
@@ -577,6 +580,11 @@ bool session_is_attached(const struct session *s)
 bool session_is_outdated(const struct session *s)
 {
     return s->disk->wanted.is_refused;
+}
+
+bool session_is_refused(const struct session *s)
+{
+    return session_is_outdated(s) || loop_now_ms(s->loop) < s->contested_until_ms;
 }
 
 const char *session_error(const struct session *s)

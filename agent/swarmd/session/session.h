@@ -125,6 +125,8 @@ void session_forget(struct session *s);
 bool session_is_attached(const struct session *s);
 /* Has the last leader that answered found this host's disk outdated? That outlasts a reboot. */
 bool session_is_outdated(const struct session *s);
+/* Is it outdated, or has a leader just answered that another host has this node's session? */
+bool session_is_refused(const struct session *s);
 /* This host's data path address; behind NAT, the address that it calls the leader from.
  * False: it is not known now. */
 struct ip;

@@ -43,9 +43,10 @@ struct session {
     struct search search;
     struct dialer dialer;
     struct disk_stamp *disk;
-    char data_addr[HOST_BYTES]; /* as the leader was told */
-    struct id last;             /* session, by its leader's number */
-    bool wants_tasks;           /* the manager asked last: SESSION is to report them */
+    uint64_t contested_until_ms; /* the leader hears this node at another address */
+    char data_addr[HOST_BYTES];  /* as the leader was told */
+    struct id last;              /* session, by its leader's number */
+    bool wants_tasks;            /* the manager asked last: SESSION is to report them */
 
     enum phase phase;
     struct rpc *conn;          /* from ASKING on; NULL otherwise, and while an old one is closing */

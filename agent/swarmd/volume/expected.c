@@ -25,8 +25,9 @@
 #define NOTE_BYTES_MAX 4096
 #define REPORTED_MAX   256u /* in one report; further ones are refused all the same */
 
-/* No move, standby or backup copies an attribute of this name, and no container can set it. */
+/* No move, standby or backup copies attributes of these names, and no container can set them. */
 #define STAMP_XATTR "security.swarm.stamp"
+#define ROUND_XATTR "security.swarm.round"
 
 static const char outdated[] = "has gone back in time, as to a snapshot of its disk";
 
@@ -187,18 +188,32 @@ static int open_stamped(const struct volumes *vs, const char *name)
 }
 
 /* 0: the directory has none. Below 0: it cannot be read. */
-static int64_t read_stamp(int fd)
+static int64_t read_count(int fd, const char *xattr)
 {
     uint64_t value = 0;
-    if (fgetxattr(fd, STAMP_XATTR, &value, sizeof(value)) < 0 && errno != ENODATA)
+    if (fgetxattr(fd, xattr, &value, sizeof(value)) < 0 && errno != ENODATA)
         return -1;
     return (int64_t)le64toh(value);
+}
+
+static bool sync_count(int fd, const char *xattr, uint64_t count)
+{
+    uint64_t value = htole64(count);
+    return fsetxattr(fd, xattr, &value, sizeof(value), 0) == 0 && fsync(fd) == 0;
+}
+
+/* A volume's own disk has the round too, because the data root may go back without it. */
+static int64_t own_round(const struct volumes *vs, const char *name, const struct note *note)
+{
+    CLEANUP(closep) int fd = note->data.is_apart ? open_stamped(vs, name) : -1;
+    int64_t on_disk = fd >= 0 ? read_count(fd, ROUND_XATTR) : 0;
+    return standby_round_is_before(note->round, on_disk) ? on_disk : note->round;
 }
 
 static bool lacks_stamp(const struct volumes *vs, const char *name, const struct note *note)
 {
     CLEANUP(closep) int fd = note->stamp > 0 ? open_stamped(vs, name) : -1;
-    int64_t stamp = fd >= 0 ? read_stamp(fd) : -1;
+    int64_t stamp = fd >= 0 ? read_count(fd, STAMP_XATTR) : -1;
     return stamp >= 0 && stamp < note->stamp;
 }
 
@@ -214,7 +229,7 @@ static const char *why_vanished(const struct volumes *vs, const char *name)
         return "is missing or unreadable";
     if (note->data.is_apart && !data.is_apart)
         return "is no longer on its own disk";
-    if (standby_round_is_before(note->round, note->standby_round))
+    if (standby_round_is_before(own_round(vs, name, note), note->standby_round))
         return outdated;
     /* Files that a person has copied to another disk are in another directory, and need no stamp.
      */
@@ -286,7 +301,7 @@ void expected_report(struct volumes *vs, VolumeReport *report)
 int64_t expected_round(const struct volumes *vs, const char *name)
 {
     const struct note *note = map_gets(&vs->expected, name);
-    return note != NULL ? note->round : 0;
+    return note != NULL ? own_round(vs, name, note) : 0;
 }
 
 void expected_compare_round(struct volumes *vs, const char *name, int64_t standby_round)
@@ -317,7 +332,10 @@ void expected_begin_round(struct volumes *vs, const char *name)
     if (note == NULL || note->round == 0)
         return;
     struct note next = *note;
-    next.round++;
+    next.round = own_round(vs, name, note) + 1;
+    CLEANUP(closep) int fd = note->data.is_apart ? open_stamped(vs, name) : -1;
+    if (fd >= 0)
+        (void)sync_count(fd, ROUND_XATTR, (uint64_t)next.round); /* or only the note has it */
     (void)replace_note(vs, name, &next, &(struct err){0}); /* a full disk needs its standby most */
 }
 
@@ -338,7 +356,7 @@ static struct note *stamped_note(const struct volumes *vs, const char *name)
     return note != NULL && note->data.is_apart && why_vanished(vs, name) == NULL ? note : NULL;
 }
 
-/* The stamp is synced before the note has it, so a power cut never leaves the disk behind. A disk
+/* The note stays one stamp behind, as a volatile cache may lose the last in a power cut. A disk
  * that is full, or has no extended attributes, keeps its last stamp. */
 void expected_stamp(struct volumes *vs, const char *name)
 {
@@ -348,16 +366,15 @@ void expected_stamp(struct volumes *vs, const char *name)
             return;
     }
     CLEANUP(closep) int fd = open_stamped(vs, name);
-    int64_t last = fd >= 0 ? read_stamp(fd) : -1;
-    uint64_t value = htole64((uint64_t)last + 1);
-    if (last < 0 || fsetxattr(fd, STAMP_XATTR, &value, sizeof(value), 0) < 0 || fsync(fd) < 0)
+    int64_t last = fd >= 0 ? read_count(fd, STAMP_XATTR) : -1;
+    if (last < 0 || !sync_count(fd, STAMP_XATTR, (uint64_t)last + 1))
         return;
     LOCKED(vs);
     struct note *note = stamped_note(vs, name);
     CLEANUP(closep) int now = open_stamped(vs, name); /* the volume may have been replaced */
-    if (note == NULL || now < 0 || read_stamp(now) <= last)
+    if (note == NULL || now < 0 || read_count(now, STAMP_XATTR) <= last)
         return;
-    note->stamp = last + 1;
+    note->stamp = last;
     (void)save_note(vs, name, note, &(struct err){0}); /* a lower stamp there refuses nothing */
 }
 

@@ -134,6 +134,20 @@ static bool standby_is_whole(const struct volume_start *st)
     return !id_equal(st->keeper, st->home);
 }
 
+/* What has gone back in time may still be later than the standby. The stamp of a host that was put
+ * back says nothing about its other disks; that of a clone does, as a clone has only copies. */
+static bool may_be_later_than_standby(const struct volume_start *st)
+{
+    for (size_t i = 0; i < st->uses.n; i++)
+        if (volume_age_is_outdated(st->reports, st->home, st->uses.v[i].name))
+            return true;
+    const struct node *n = store_node(st->store, st->home);
+    const NodeDisk *disk = n != NULL && volume_node_is_lost(n) ? n->o->disk : NULL;
+    return disk != NULL && disk->refused_addr[0] != '\0' &&
+           (strcmp(disk->refused_addr, n->o->addr) == 0 ||
+            disk->refused_stamp_ns > st->standby->taken_ns);
+}
+
 static enum standby_status find_standby(struct volume_start *st)
 {
     const struct store *s = st->store;
@@ -150,7 +164,9 @@ static enum standby_status find_standby(struct volume_start *st)
             return STANDBY_UNREPORTED;
         st->standby = volume_standby_of(s, st->reports, name, copy, &st->keeper);
         if (st->standby != NULL && standby_is_whole(st))
-            return STANDBY_USABLE;
+            return st->facts.request == START_BY_POLICY && may_be_later_than_standby(st)
+                       ? STANDBY_UNUSABLE
+                       : STANDBY_USABLE;
     }
     return is_expected ? STANDBY_UNUSABLE : STANDBY_NONE;
 }

@@ -1,10 +1,13 @@
 """Clones, and disks that are put back to a snapshot: docs/reference/snapshots.md."""
+from pathlib import Path
+
 import pytest
 
 from lib import snapshots
 from lib.backups import write_passphrase
 from lib.lab import Lab
 from lib.snapshots import PATIENCE_S, await_incident, incidents, settle
+from lib.storage import shared_dir
 from lib.wait import never, wait_until
 
 pytestmark = pytest.mark.timeout(400)
@@ -107,7 +110,7 @@ def test_a_volume_whose_own_disk_goes_back_waits_for_a_choice(hosts, mount_point
     snapshot = snapshots.take(hosts, "h1", "own", mount_point)
     boot()
     write(hosts, "new")
-    snapshots.await_changes(hosts, "h1", "expected-volumes/data", 1)
+    snapshots.await_changes(hosts, "h1", "expected-volumes/data", 2)
     snapshots.install(hosts, "h1", snapshot, "own")
     boot()
 
@@ -205,3 +208,21 @@ def test_a_restore_on_an_older_disk_needs_no_further_command(hosts):
 
     hosts.swarm("h1", "restore", "--force", *backup)
     assert shell(hosts, "ls /d") == ["old"]
+
+
+@pytest.mark.long
+def test_a_clone_that_runs_a_sole_writer_loses_its_lease_once_it_is_refused(hosts):
+    hosts.up(4, "--disks")
+    hosts.form_cluster(["h1"], ["h2", "h3"])
+    deploy(hosts, "h2", source=f"type=bind,src={shared_dir(hosts)}")
+    wait_until(lambda: "its node enforces it" in Path(hosts.dir, "h1", "daemon.log").read_text(), PATIENCE_S, "a lease")
+    original = containers(hosts, "h2")
+    snapshots.install(hosts, "h4", snapshots.take(hosts, "h2"))
+    hosts.restart("h4", "--no-daemon")
+    hosts.cut("h4", "--from", "h1")
+    hosts.daemon("h4", "start")
+    wait_until(lambda: containers(hosts, "h4"), PATIENCE_S, "the clone restarts db")
+
+    hosts.heal("h4")
+    wait_until(lambda: not containers(hosts, "h4"), PATIENCE_S, "the clone's db is killed")
+    assert containers(hosts, "h2") == original

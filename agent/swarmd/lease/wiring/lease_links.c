@@ -47,7 +47,9 @@ static void ask_leader(void *arg, const LeaseRequest *q)
 static void send_datagram(void *arg, struct ip to, const void *p, size_t n)
 {
     const struct lease_links *k = arg;
-    if (k->datagrams != NULL)
+    const struct session *s = k->agent->session;
+    /* A clone has its original's keys, so the witnesses would renew the leases of both. */
+    if (k->datagrams != NULL && (s == NULL || !session_is_outdated(s)))
         datagrams_send(k->datagrams, to, p, n);
 }
 

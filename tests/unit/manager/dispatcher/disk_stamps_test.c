@@ -61,7 +61,7 @@ static const char *refused_addr(void)
 
 START_TEST(an_older_disk_is_refused_until_it_is_accepted_and_then_the_other_one_is)
 {
-    enum { MOVES = 1, ELECTS = 2, CLOCK_JUMPS = 4, CASES = 8 };
+    enum { MOVES = 1, ELECTS = 2, CLOCK_JUMPS = 4, RELAYED = 8, CASES = 16 };
     for (unsigned k = 0; k < CASES; k++) {
         given_host(STORE_FEATURE_LEVEL);
         given_writer();
@@ -73,8 +73,10 @@ START_TEST(an_older_disk_is_refused_until_it_is_accepted_and_then_the_other_one_
         if ((k & ELECTS) != 0)
             elect();
         agents[1].address = (k & MOVES) != 0 ? ELSEWHERE : NULL;
+        agents[1].is_relayed = (k & RELAYED) != 0;
         ck_assert_int_eq(ask(1), ERR_CONFLICT);
-        ck_assert_str_ne(refused_addr(), "");
+        ck_assert_str_eq(refused_addr(),
+                         (k & (MOVES | RELAYED)) == MOVES ? ELSEWHERE : the_node(g, "a")->o->addr);
         given_snapshot_is_the_same_state(g->store);
 
         agents[1].accepts_disk = true;
@@ -95,6 +97,9 @@ START_TEST(a_clone_that_was_seen_beside_its_original_never_takes_over)
     ck_assert_int_eq(ask(1), ERR_PRECONDITION);
     pass_ms(1000, "a");
     ck_assert_int_eq(ask(1), ERR_EXISTS);
+    agents[1].accepts_disk = true;
+    ck_assert_int_eq(ask(1), ERR_PRECONDITION);
+    agents[1].accepts_disk = false;
     power_off(0);
     ck_assert_int_eq(ask(1), ERR_CONFLICT);
     ck_assert_int_eq(ask(0), 0);
@@ -109,7 +114,7 @@ END_TEST
 
 START_TEST(ordinary_returns_are_not_refused)
 {
-    enum { REBOOT, NEW_ADDRESS, LOST_LAST_STAMP, FULL_DISK, OLDER_RELEASE, CASES };
+    enum { REBOOT, NEW_ADDRESS, LOST_LAST_STAMP, RELAYED, FULL_DISK, OLDER_RELEASE, CASES };
     for (int k = 0; k < CASES; k++) {
         given_host(STORE_FEATURE_LEVEL);
         given_writer();
@@ -117,7 +122,8 @@ START_TEST(ordinary_returns_are_not_refused)
         agents[0].is_disk_full = k == FULL_DISK;
         if (k == FULL_DISK)
             pass_ms(WHILE_MS, "a");
-        if (k == LOST_LAST_STAMP) {
+        agents[1].is_relayed = k == RELAYED;
+        if (k == LOST_LAST_STAMP || k == RELAYED) {
             while (agents[0].disk_stamp_ns == agents[1].disk_stamp_ns)
                 pass_ms(500, "a");
             beat(0);

@@ -758,7 +758,55 @@ START_TEST(a_released_slot_keeps_its_data_if_its_node_returns_before_it_has_star
 }
 END_TEST
 
-UNIT_MAIN("manager/volumes/start", replicas_wait_for_a_slow_reboot_whatever_their_volumes_are_named,
+START_TEST(only_a_person_gives_up_an_outdated_volume_for_its_standby)
+{
+    struct rig *r = with(labelled(STANDBY | FAILOVER));
+    struct host_volume *v = volume_host_find(host(r, "a"), "wal");
+    power_off(r, "a");
+    v->has_vanished = v->is_outdated = true;
+    power_on(r, "a");
+    run_for(r, 90000);
+    assert_contains(error_of(r, "db"), "has gone back in time");
+    ck_assert_int_eq(release(r, START_BY_RELEASE), START_ON_STANDBY);
+    rig_free(r);
+}
+END_TEST
+
+static void set_refused(struct rig *r, const char *addr, int64_t stamp_ns)
+{
+    NodeDisk disk = NODE_DISK__INIT;
+    NodeReport report = NODE_REPORT__INIT;
+    disk.refused_addr = (char *)addr;
+    disk.refused_stamp_ns = stamp_ns;
+    report.node_id = the_node(r->g, "a")->o->id;
+    report.keep_state = true;
+    report.disk = &disk;
+    Change *c = given_change(r->g);
+    change_report_node(c, message_copy(&report.base));
+    given_update(r->g, c);
+}
+
+START_TEST(a_failover_waits_while_a_refused_host_may_have_later_data)
+{
+    enum { PUT_BACK, LATER_CLONE, OLDER_CLONE, CASES };
+    for (int k = 0; k < CASES; k++) {
+        struct rig *r = with(labelled(STANDBY | FAILOVER));
+        set_refused(r, k == PUT_BACK ? the_node(r->g, "a")->o->addr : "10.0.0.77",
+                    k == LATER_CLONE ? INT64_MAX : 1);
+        power_off(r, "a");
+        run_for(r, 90000);
+        ck_assert_int_eq(id_equal(home(r), host(r, "b")->node), k == OLDER_CLONE);
+        set_refused(r, "", 0);
+        run_for(r, 5000);
+        ck_assert_str_eq(nodes_of(r, "db"), "b");
+        rig_free(r);
+    }
+}
+END_TEST
+
+UNIT_MAIN("manager/volumes/start", a_failover_waits_while_a_refused_host_may_have_later_data,
+          only_a_person_gives_up_an_outdated_volume_for_its_standby,
+          replicas_wait_for_a_slow_reboot_whatever_their_volumes_are_named,
           a_drain_gives_a_member_neither_an_empty_volume_nor_that_of_another,
           a_slot_waits_for_its_disk_also_if_an_older_agent_does_not_miss_it,
           starting_empty_takes_the_flag_while_a_copy_is_known,

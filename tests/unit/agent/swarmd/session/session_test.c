@@ -545,7 +545,26 @@ START_TEST(a_relayed_leader_with_a_new_address_is_dialled_there)
 }
 END_TEST
 
+START_TEST(a_second_host_is_refused_but_not_outdated_until_it_gets_the_session)
+{
+    struct manager m = {.refuse = ERR_PRECONDITION};
+    given_session();
+    manager_start(&m);
+    session_add_manager(session, (struct id){0}, m.addr);
+    session_start(session);
+    run_until(session_is_refused(session));
+    ck_assert(!session_is_outdated(session));
+    m.refuse = 0;
+    run_until(attached == 1);
+    ck_assert(!session_is_refused(session));
+    close_session();
+    manager_stop(&m);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("agent/swarmd/session/session",
+          a_second_host_is_refused_but_not_outdated_until_it_gets_the_session,
           a_leader_that_does_not_answer_is_reached_through_a_follower,
           a_relayed_leader_with_a_new_address_is_dialled_there,
           a_session_attaches_beats_and_says_goodbye, a_follower_sends_it_to_the_leader,

@@ -3,8 +3,10 @@
 #include <sched.h>
 #include <stdio.h>
 #include <sys/mount.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "agent/swarmd/volume/expected.h"
 #include "agent/swarmd/volume/expected_bind.h"
 #include "agent/swarmd/volume/volume.h"
 #include "agent/swarmd/volume/volume_move.h"
@@ -241,7 +243,52 @@ START_TEST(a_volume_that_lacks_its_standbys_round_is_outdated_but_not_with_a_not
 }
 END_TEST
 
-UNIT_MAIN("agent/volume/expected",
+static void given_own_disk(void)
+{
+    ck_assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    given_rows();
+    ck_assert_int_eq(mount("disk", "volumes/db/_data", "tmpfs", 0, NULL), 0);
+    ck_assert_int_eq(fs_mkdirs("volumes/db/_data/rows", 0700, NULL), 0);
+    ck_assert_int_eq(reported_creation(), 100);
+}
+
+START_TEST(a_volume_on_its_own_disk_does_not_go_back_with_the_data_root)
+{
+    given_own_disk();
+    int64_t round = renew_standby(0);
+    ck_assert_int_eq(link("expected-volumes/db", "snapshot"), 0);
+    round = renew_standby(round);
+    ck_assert_int_eq(rename("snapshot", "expected-volumes/db"), 0);
+    restart();
+    ck_assert_int_eq(expected_round(vs, "db"), round);
+    ck_assert_int_eq(renew_standby(round), round + 1);
+    ck_assert_int_eq(renew_standby(round + 2), 0); /* as if both disks had gone back */
+    ck_assert_int_eq(umount("volumes/db/_data"), 0);
+    done();
+}
+END_TEST
+
+START_TEST(a_disk_may_lose_its_last_stamp_but_not_two)
+{
+    const char *data = "volumes/db/_data", *xattr = "security.swarm.stamp";
+    uint64_t stamp = 0;
+    given_own_disk();
+    expected_stamp(vs, "db");
+    ck_assert_int_gt(getxattr(data, xattr, &stamp, sizeof(stamp)), 0);
+    for (int lost = 1; lost <= 2; lost++) {
+        for (int i = 0; i < lost; i++)
+            expected_stamp(vs, "db");
+        ck_assert_int_eq(setxattr(data, xattr, &stamp, sizeof(stamp), 0), 0);
+        restart();
+        ck_assert_int_eq(reported_creation(), lost == 1 ? 100 : 0);
+    }
+    ck_assert_int_eq(umount(data), 0);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/volume/expected", a_disk_may_lose_its_last_stamp_but_not_two,
+          a_volume_on_its_own_disk_does_not_go_back_with_the_data_root,
           a_volume_that_lacks_its_standbys_round_is_outdated_but_not_with_a_note_of_0_4,
           a_bind_source_may_be_emptied_or_copied_but_not_lose_its_disk,
           nothing_uses_it_until_its_disk_returns, a_person_can_end_the_wait,
