@@ -108,6 +108,11 @@ static int check_guards_stay(const struct compose *c, const char *file, const js
                 "repeat the route with that option here, or take the option out of the "
                 "earlier file",
                 file, name, why.msg);
+        if (route_guards_check_moved(routes_of(earlier), routes_of(service), &why) < 0)
+            json_array_append_new(
+                c->notes,
+                json_sprintf("%s: services.%s: %s; repeat the option here if it still applies",
+                             file, name, why.msg));
     }
     return 0;
 }

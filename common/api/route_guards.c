@@ -28,11 +28,14 @@ static const struct route *find_cover(const struct route_list *list, const struc
     return best;
 }
 
-/* A redirect passes nothing to the tasks. */
-static bool is_weaker(const struct route *now, const struct route *was)
+/* The option of `was` that `now` lacks; NULL: none. A redirect passes nothing to the tasks. */
+static const char *lost_guard(const struct route *now, const struct route *was)
 {
-    return !route_authenticates(now) && route_option(now, "redirect") == NULL &&
-           (route_authenticates(was) || (was->n_allow > 0 && now->n_allow == 0));
+    if (route_option(now, "redirect") != NULL)
+        return NULL;
+    if (route_authenticates(was) && !route_authenticates(now))
+        return route_option(was, "basic-auth") != NULL ? "basic-auth" : "forward-auth";
+    return was->n_allow > 0 && now->n_allow == 0 ? "allow" : NULL;
 }
 
 int route_guards_check_kept(const char *before, const char *after, struct err *e)
@@ -46,13 +49,35 @@ int route_guards_check_kept(const char *before, const char *after, struct err *e
         const struct route *successor = find_cover(&has, was);
         for (size_t k = 0; k < has.n; k++) {
             const struct route *now = &has.v[k];
-            if (is_weaker(now, was) &&
+            if (lost_guard(now, was) != NULL &&
                 (successor != NULL ? now == successor
                                    : covers(was, now) && find_cover(&had, now) == was))
                 return err_set(e, ERR_INVALID, "route %s loses its option %s", was->name,
-                               route_option(was, "basic-auth") != NULL ? "basic-auth"
-                               : route_authenticates(was)              ? "forward-auth"
-                                                                       : "allow");
+                               lost_guard(now, was));
+        }
+    }
+    return 0;
+}
+
+int route_guards_check_moved(const char *before, const char *after, struct err *e)
+{
+    CLEANUP(route_list_done) struct route_list had = {0};
+    CLEANUP(route_list_done) struct route_list has = {0};
+    (void)route_list_parse(before, &had, NULL);
+    (void)route_list_parse(after, &has, NULL);
+    for (size_t i = 0; i < had.n; i++) {
+        const struct route *was = &had.v[i], *stays = find_cover(&has, was);
+        if (stays != NULL && route_option(stays, "redirect") == NULL)
+            continue;
+        for (size_t k = 0; k < has.n; k++) {
+            const struct route *now = &has.v[k];
+            struct route moved = *was;
+            moved.host = now->host;
+            const struct route *successor = find_cover(&has, &moved);
+            if (lost_guard(now, was) != NULL && find_cover(&had, now) == NULL &&
+                (successor != NULL ? now == successor : covers(&moved, now)))
+                return err_set(e, ERR_INVALID, "route %s loses its option %s as it becomes %s",
+                               was->name, lost_guard(now, was), now->name);
         }
     }
     return 0;

@@ -5,6 +5,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/wildcard.h"
 #include "proto/oidc/id_token.h"
 
 /* The client that a token was issued to: in OIDC Core, in RFC 9068, at Okta and at Entra. */
@@ -15,10 +16,24 @@ static const char *const project_claims[] = {"project_id", "project_path", "name
 /* Access tokens have scopes, and logout tokens have events. */
 static const char *const other_kinds_claims[] = {"scope", "scp", "events", NULL};
 
-static bool names_holder(const OidcRule *rule)
+/* A pattern that the console matches too, such as "*", names no other client. */
+static bool names_client(const OidcClaim *claim, const char *client, const char *console)
+{
+    for (size_t i = 0; i < claim->n_patterns; i++) {
+        const char *p = claim->patterns[i];
+        if (wildcard_matches(p, strlen(p), client, strlen(client)) &&
+            !wildcard_matches(p, strlen(p), console, strlen(console)))
+            return true;
+    }
+    return false;
+}
+
+static bool names_holder(const OidcRule *rule, const struct id_token *t)
 {
     for (size_t i = 0; i < rule->n_claims; i++)
-        if (strv_has(client_claims, rule->claims[i]->name) ||
+        if ((strv_has(client_claims, rule->claims[i]->name) &&
+             names_client(rule->claims[i], id_token_claim(t, rule->claims[i]->name),
+                          rule->audience)) ||
             strv_has(project_claims, rule->claims[i]->name))
             return true;
     return false;
@@ -64,7 +79,7 @@ static int check_client(const OidcRule *rule, const struct id_token *t, const ch
 
 int console_token_check(const OidcRule *rule, const struct id_token *t, struct err *e)
 {
-    if (names_holder(rule))
+    if (names_holder(rule, t))
         return 0;
     for (const char *const *claim = client_claims; *claim != NULL; claim++)
         if (check_client(rule, t, *claim, e) < 0)

@@ -315,7 +315,8 @@ static void warn_of_guards(const ServiceSpec *spec, const ServiceSpec *old, json
                            "label %s is Traefik's, and does not protect the routes of " ROUTE_LABEL
                            ": give them basic-auth or forward-auth",
                            label->key));
-    if (old != NULL && route_guards_check_kept(old->routes, spec->routes, &why) < 0)
+    if (old != NULL && (route_guards_check_kept(old->routes, spec->routes, &why) < 0 ||
+                        route_guards_check_moved(old->routes, spec->routes, &why) < 0))
         json_array_append_new(lines, json_sprintf("%s, and is served without it", why.msg));
 }
 

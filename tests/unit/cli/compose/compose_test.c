@@ -331,6 +331,9 @@ START_TEST(a_later_label_does_not_drop_a_password)
     ck_assert_int_eq(compose_add(&c, "g", later, strlen(later), &e), ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(e.msg, "a.test/x loses its option basic-auth"));
     given_file(&c, "services: {w: {deploy: {labels: [swarm.route=b.test, swarm.route=b.test]}}}");
+    const json_t *note = json_array_get(c.notes, json_array_size(c.notes) - 1);
+    ck_assert_ptr_nonnull(note);
+    ck_assert_ptr_nonnull(strstr(json_string_value(note), "basic-auth as it becomes b.test"));
 }
 END_TEST
 

@@ -11,6 +11,7 @@ START_TEST(a_later_label_must_keep_the_guard_of_what_it_serves)
         {"a.test,forward-auth=s/v", "A.test:81,compress"},
         {"a.test,allow=10.0.0.0/8", "a.test/api"},
         {"a.test,basic-auth=u", "a.test,allow=10.0.0.0/8"},
+        {"a.test,allow=10.0.0.0/8,basic-auth=u", "a.test,basic-auth=u"},
         {"a.test,basic-auth=u", "*.test"},
         {"*.test,basic-auth=u", "a.test"},
         {"a.test/x,basic-auth=u", "a.test/x,exact,basic-auth=u a.test"},
@@ -73,5 +74,16 @@ START_TEST(a_label_that_was_meant_for_a_route_is_told_from_other_programs)
 }
 END_TEST
 
+START_TEST(a_guard_is_followed_to_a_new_host)
+{
+    static const char before[] = "a.test/x,basic-auth=u c.test";
+    ck_assert_int_lt(route_guards_check_moved(before, "b.test", NULL), 0);
+    ck_assert_int_lt(route_guards_check_moved(before, "b.test/x/y", NULL), 0);
+    ck_assert_int_eq(route_guards_check_moved(before, "b.test b.test/x,basic-auth=v", NULL), 0);
+    ck_assert_int_eq(route_guards_check_moved(before, "b.test/y c.test", NULL), 0);
+}
+END_TEST
+
 UNIT_MAIN("common/api/route_guards", a_later_label_must_keep_the_guard_of_what_it_serves,
-          a_label_that_was_meant_for_a_route_is_told_from_other_programs)
+          a_label_that_was_meant_for_a_route_is_told_from_other_programs,
+          a_guard_is_followed_to_a_new_host)

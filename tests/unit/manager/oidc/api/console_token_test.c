@@ -15,7 +15,8 @@ static int check(const char *rule_claim, const char *type, const char *claims)
     CLEANUP(id_token_done)
     struct id_token t = {.claims = json_loads(text, 0, NULL),
                          .header = json_pack("{ss*}", "typ", type)};
-    OidcClaim claim = {.name = (char *)rule_claim};
+    OidcClaim claim = {
+        .name = (char *)rule_claim, .n_patterns = 3, .patterns = (char *[]){"console", "*", "ci"}};
     const OidcRule rule = {.audience = "console", .n_claims = 1, .claims = (OidcClaim *[]){&claim}};
     ck_assert_ptr_nonnull(t.claims);
     return console_token_check(&rule, &t, NULL);
@@ -57,6 +58,8 @@ END_TEST
 START_TEST(a_rule_that_names_a_pipeline_may_share_the_audience)
 {
     ck_assert_int_eq(check("azp", "JWT", "{'azp': 'ci', 'typ': 'Bearer'}"), 0);
+    ck_assert_int_eq(check("azp", "JWT", "{'azp': 'console', 'typ': 'Bearer'}"), ERR_DENIED);
+    ck_assert_int_eq(check("azp", "JWT", "{'azp': 'wiki'}"), ERR_DENIED);
     ck_assert_int_eq(check("project_id", "JWT", "{'project_id': '20'}"), 0);
 }
 END_TEST
