@@ -294,15 +294,18 @@ struct database database_of(const ContainerSpec *c)
         return (struct database){.role = DATABASE_RULED_OUT};
     const struct engine *engine =
         command.server != NULL || command.runs_tool ? command.server : engine_of_image(c);
+    char *wal_default = strstr(line, "wal_level=replica"); /* which is no sign of a cluster */
+    if (wal_default != NULL)
+        wal_default[strlen("wal_level=")] = '_';
     struct database d = {.may_be_cluster = has_mark(cluster_marks, whole(line)) ||
                                            has_mark(cluster_marks, image_name(c->image)) ||
                                            environment_has(c, cluster_marks)};
     if (engine != NULL) {
         /* With these options, two servers in one directory may have different files. */
         bool names_files = has_mark(".conf .cnf --config --dbfilename", whole(line));
-        d.role = (command.server != NULL || runs_default(engine, c)) && !names_files
-                     ? DATABASE_SERVER
-                     : DATABASE_LIKELY;
+        bool is_server = command.server != NULL || runs_default(engine, c);
+        d.is_sole_server = is_server && !engine->may_be_cache && !engine->is_cluster;
+        d.role = is_server && !names_files ? DATABASE_SERVER : DATABASE_LIKELY;
         d.may_be_cluster = d.may_be_cluster || engine->is_cluster;
         d.may_be_cache = engine->may_be_cache;
         (void)find_directory(engine, c, command.server_args, &d); /* it need not be mounted */
@@ -348,12 +351,16 @@ struct database database_after(const ContainerSpec *c, const struct database *d,
 
 bool database_collides(const ContainerSpec *c, const struct database *d, const ContainerSpec *next)
 {
-    /* A likely server may be a backup script, which must never keep the real one from starting. */
-    if (d->role < DATABASE_LIKELY ||
-        ((d->role != DATABASE_SERVER || database_of(next).role != DATABASE_SERVER) &&
-         !database_runs_same_program(c, next)))
+    if (d->role < DATABASE_LIKELY)
         return false;
-    const struct database after = database_after(c, d, next);
+    /* A likely server may be a backup script, which must never keep the real one from starting. One
+     * with a configuration file is taken to use the directory that its spec shows. */
+    struct database after = database_of(next);
+    if ((d->role == DATABASE_SERVER && after.role == DATABASE_SERVER) ||
+        database_runs_same_program(c, next))
+        after = database_after(c, d, next);
+    else if (d->role != DATABASE_SERVER || !after.is_sole_server)
+        return false;
     CLEANUP(data_location_done) struct data_location ours = data_location_of(c, d->directory);
     CLEANUP(data_location_done) struct data_location its = data_location_of(next, after.directory);
     return data_location_equal(&ours, &its);

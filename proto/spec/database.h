@@ -25,6 +25,7 @@ struct database {
     enum database_role role;
     bool may_be_cluster; /* its replicas may copy the data from each other */
     bool may_be_cache;
+    bool is_sole_server; /* its command is a server that never shares its directory */
     char directory[DATABASE_PATH_BYTES]; /* in the container; "" below DATABASE_LIKELY */
 };
 

@@ -545,8 +545,9 @@ void services_update(struct request *q)
         userns_spec_mark_role(q->api->store, svc, false, spec->task);
     if (!is_rollback)
         forced_update_follow_tag(q, svc->o->spec, spec);
+    const bool has_consent = is_rollback || request_flag(q, "restore");
     if (!schedule_spec_admit(q, spec, svc->o->spec) || !admission_admit(q, spec, svc, auth) ||
-        !check_data(q, &(struct data_change){.old = svc, .spec = spec, .has_consent = is_rollback}))
+        !check_data(q, &(struct data_change){.old = svc, .spec = spec, .has_consent = has_consent}))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);

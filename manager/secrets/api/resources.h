@@ -26,6 +26,7 @@ struct secret_version {
     Resource__Kind kind;
     const char *name;
     struct id id;
+    const struct volume_reports *reports; /* may be NULL */
 };
 
 /* Does `spec`, which may be NULL, follow the name and have another version? */

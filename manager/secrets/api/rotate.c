@@ -27,6 +27,7 @@
 #include "manager/secrets/api/resources.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/versions.h"
+#include "manager/volumes/state/database_use.h"
 #include "proto/spec/pairs.h"
 
 #define CHANGE_BYTES_MAX (VERSIONS_CHANGE_BYTES - (64u << 10)) /* change_bytes() is an estimate */
@@ -184,6 +185,7 @@ void secret_version_give(Change *c, const struct secret_version *t, const struct
                                       .what = what,
                                       .now_ns = now_ns};
     Service *o = service_copy(svc->o);
+    database_note_running(t->store, t->reports, svc, o);
     rollout_replace_spec(o, t->store, svc, &edit);
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, svc->o->version);
     change_put_service(c, o);
@@ -294,7 +296,7 @@ static void answer(struct request *q, bool is_changed)
     const struct resource *r = find_set(q);
     if (r == NULL)
         return;
-    const struct secret_version t = {q->api->store, r->o->kind, r->o->name, r->id};
+    const struct secret_version t = {q->api->store, r->o->kind, r->o->name, r->id, NULL};
     /* Made with the old version while our change was on its way. */
     if (!q->tried && q->done_index == 0 && q->choices < REQUEST_CHOICES_MAX && !q->api->closing &&
         has_latecomer(&t)) {
@@ -360,6 +362,8 @@ static void set(struct request *q)
     if (wanted == NULL)
         return;
     struct secret_version t = {.store = q->api->store, .kind = wanted->kind, .name = wanted->name};
+    if (q->api->ops->volume_reports != NULL)
+        t.reports = q->api->ops->volume_reports(q->api->arg);
     Change *c = change_new(loop_wall_ns(q->api->loop));
     subject_set(q, t.name, (ProtobufCBinaryData){0});
     /* Before data are compared: a refusal says nothing about them. */

@@ -228,6 +228,44 @@ static void warn_of_hidden(const ServiceSpec *spec, const ContainerSpec *after, 
     }
 }
 
+static bool is_deployed(const struct store *s, const char *stack)
+{
+    for (const struct service *svc = NULL; (svc = store_next_service(s, svc)) != NULL;)
+        if (!service_is_deleted(svc) && strcmp(scoped_stack_of(svc->o->spec), stack) == 0)
+            return true;
+    return false;
+}
+
+/* A stack's volumes begin with its name, so a renamed stack gets new ones. */
+static void warn_of_former_stack(const struct request *q, const ServiceSpec *spec,
+                                 const struct data_location *files, json_t *warnings)
+{
+    const struct store *s = q->api->store;
+    if (files->name == NULL || files->device != NULL)
+        return;
+    const char *name = files->mount->source, *key = after_prefix(name, scoped_stack_of(spec));
+    size_t n_copies = 0;
+    (void)volume_reports_holders(reports_of(q), name, &n_copies);
+    if (key == NULL || key[0] != '_' || n_copies > 0)
+        return;
+    for (const struct node *n = NULL; (n = store_next_node(s, n)) != NULL;) {
+        const VolumeReport *report = volume_reports_of(reports_of(q), n->id);
+        for (size_t i = 0; report != NULL && i < report->n_volumes; i++) {
+            const NodeVolume *v = report->volumes[i];
+            if (v->state != NODE_VOLUME__STATE__CURRENT ||
+                !is_same_text(after_prefix(v->name, v->stack), key) ||
+                !scope_has_stack(&q->scope, v->stack) || is_deployed(s, v->stack))
+                continue;
+            json_array_append_new(
+                warnings,
+                json_sprintf("%s starts an empty database on the new volume %s; to keep the data "
+                             "of the removed stack %s, give the volume `name: %s`",
+                             spec->name, name, v->stack, v->name));
+            return;
+        }
+    }
+}
+
 /* ---- a second server in the same service */
 
 static uint64_t most_replicas(const ServiceSpec *spec)
@@ -235,21 +273,30 @@ static uint64_t most_replicas(const ServiceSpec *spec)
     return spec->autoscale != NULL ? spec->autoscale->max : spec->replicas;
 }
 
-static int check_scale(const struct data_change *change, const struct comparison *c, struct err *e)
+static int check_scale(const struct data_change *change, const struct comparison *c,
+                       json_t *warnings, struct err *e)
 {
     const TaskSpec *task = change->spec->task;
     bool is_cluster = c->after.database.may_be_cluster ||
                       strstr(task->container->hostname, "{{") != NULL ||
                       (task->placement != NULL && task->placement->max_replicas == 1);
-    if (change->old == NULL || most_replicas(change->old->o->spec) != 1 ||
-        most_replicas(change->spec) <= 1 || c->has_own_files || is_cluster)
+    const uint64_t had = change->old != NULL ? most_replicas(change->old->o->spec) : 0;
+    if (had > 1 || most_replicas(change->spec) <= 1 || c->has_own_files ||
+        (is_cluster && !database_is_on_file_server(&c->after)))
         return 0;
-    return err_set(
-        e, ERR_PRECONDITION,
-        "cannot scale a database on %s: a second replica would corrupt the same files, "
-        "or serve an empty database on another node; keep one replica, or for a cluster, "
-        "put {{.Task.Slot}} in the volume's name or allow one replica per node",
-        c->after.files.name);
+    CLEANUP(freep)
+    char *why =
+        xasprintf("a database on %s: a second replica would corrupt the same files, or serve an "
+                  "empty database on another node; keep one replica, or for a cluster, put "
+                  "{{.Task.Slot}} in the volume's %s",
+                  c->after.files.name,
+                  database_is_on_file_server(&c->after) ? "name and device"
+                                                        : "name or allow one replica per node");
+    if (had == 1 && !change->has_consent)
+        return err_set(e, ERR_PRECONDITION, "cannot scale %s", why);
+    /* It may have run like this before it was stopped or removed. */
+    json_array_append_new(warnings, json_sprintf("%s runs %s", change->spec->name, why));
+    return 0;
 }
 
 static bool asks_to_start_first(const ServiceSpec *spec)
@@ -273,7 +320,7 @@ int data_check_change(const struct request *q, const struct data_change *change,
     if (spec_is_job(spec))
         return 0;
     CLEANUP(comparison_done) struct comparison c = compare_with(q, old, change);
-    if (check_scale(change, &c, e) < 0)
+    if (check_scale(change, &c, warnings, e) < 0)
         return e->code;
     if (old != NULL && renewal_keeps_tasks(old->o->spec->task, spec->task))
         return 0;
@@ -282,6 +329,8 @@ int data_check_change(const struct request *q, const struct data_change *change,
             return e->code;
         warn_of_unused(spec->name, &c, warnings);
     }
+    if (old == NULL)
+        warn_of_former_stack(q, spec, &c.after.files, warnings);
     warn_of_hidden(spec, c.after.container, warnings);
     if (c.after.files.name != NULL && asks_to_start_first(spec))
         json_array_append_new(
@@ -309,11 +358,11 @@ static bool keeps_running(const ServiceSpec *spec)
 static bool may_meet(const ServiceSpec *spec, const ServiceSpec *other)
 {
     return database_may_share(spec->task->container, other->task->container) &&
-           keeps_running(other) && !database_is_kept_apart(spec, other);
+           keeps_running(other);
 }
 
 static int check_rival(const struct request *q, const struct data_change *change,
-                       struct database_source rival, struct err *e)
+                       struct database_source rival, json_t *warnings, struct err *e)
 {
     CLEANUP(comparison_done)
     struct comparison c = compare(rival, planned_source(q, change->old, change->spec));
@@ -321,16 +370,21 @@ static int check_rival(const struct request *q, const struct data_change *change
     if (is_one_off && c.before.database.role == DATABASE_LIKELY &&
         strcmp(c.before.container->image, c.after.container->image) == 0)
         c.before.database.role = DATABASE_SERVER; /* refusing a command takes no service down */
-    if (!collides(&c))
+    if (!collides(&c) || (database_is_kept_apart(change->spec, rival.service) &&
+                          !database_is_on_file_server(&c.before)))
         return 0;
     const bool is_visible = scope_has_stack(&q->scope, scoped_stack_of(rival.service));
-    return err_set(
-        e, ERR_PRECONDITION,
+    CLEANUP(freep)
+    char *why = xasprintf(
         "service %s runs a database on %s, and a second server would corrupt it; %s; if "
         "this is no database server, set the container label " DATABASE_LABEL "=false",
         is_visible ? rival.service->name : "(outside this token's scope)", c.before.files.name,
         is_one_off ? "stop that service first, or use `swarm exec`"
                    : "to rename a service, remove the old one first (`stack deploy --prune` does)");
+    if (!change->has_consent)
+        return err_set(e, ERR_PRECONDITION, "%s", why);
+    json_array_append_new(warnings, json_string(why)); /* the scheduler and the node still guard */
+    return 0;
 }
 
 /* A service that goes on with its files adds no server, and must stay updatable. A stack's job may
@@ -391,13 +445,13 @@ int data_check_among(const struct request *q, const struct data_change *changes,
     for (const struct service *svc = NULL; (svc = store_next_service(s, svc)) != NULL;)
         if (!service_is_deleted(svc) && may_meet(change->spec, svc->o->spec) &&
             is_database(q, svc) && !is_changed(changes, n, svc) &&
-            check_rival(q, change, present_source(q, svc), e) < 0)
+            check_rival(q, change, present_source(q, svc), warnings, e) < 0)
             return e->code;
     for (const struct data_change *other = changes; other < changes + n; other++)
         if (other != change && other->spec != NULL && may_meet(change->spec, other->spec) &&
             ((other->old != NULL && is_database(q, other->old)) ||
              database_of(other->spec->task->container).role >= DATABASE_LIKELY) &&
-            check_rival(q, change, planned_source(q, other->old, other->spec), e) < 0)
+            check_rival(q, change, planned_source(q, other->old, other->spec), warnings, e) < 0)
             return e->code;
     return 0;
 }

@@ -4,12 +4,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/path.h"
+#include "manager/rules/affinity_rules.h"
 #include "manager/rules/rollout.h"
 #include "manager/rules/succession.h"
 #include "manager/store/objects/change_object.h"
 #include "manager/volumes/state/fence.h"
+#include "manager/volumes/state/host_data.h"
 #include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/message.h"
@@ -19,7 +22,7 @@
 #include "proto/spec/task_template.h"
 
 #define TASK_PLACEHOLDER "{task}"
-#define RIVAL_TASKS_MAX  64 /* that are examined in one service */
+#define RIVAL_TASKS_MAX  64 /* live tasks that are examined in one service */
 
 /* ---- one slot */
 
@@ -109,6 +112,17 @@ void database_use_done(struct database_use *use)
     container_spec__free_unpacked(use->container, NULL);
 }
 
+bool database_is_on_file_server(const struct database_use *use)
+{
+    static const char *const types[] = {"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", NULL};
+    const Mount *m = use->files.mount;
+    /* A directory that only the process reveals may be another one in each member. */
+    return use->database.role == DATABASE_SERVER && use->files.device != NULL &&
+           strstr(use->files.device, VOLUME_NODE_PLACEHOLDER) == NULL &&
+           strv_has(types, pairs_get(m->driver_options, m->n_driver_options, "type", "")) &&
+           strcmp(database_of(use->container).directory, use->database.directory) == 0;
+}
+
 const char *database_observed(const struct store *s, const struct volume_reports *reports,
                               const struct task *t)
 {
@@ -117,6 +131,20 @@ const char *database_observed(const struct store *s, const struct volume_reports
         if (volume_user_task(s, report->databases[i]->container) == t)
             return report->databases[i]->directory;
     return NULL;
+}
+
+void database_note_running(const struct store *s, const struct volume_reports *reports,
+                           const struct service *svc, Service *o)
+{
+    struct database_source from = {svc->o->spec, svc->o->spec->task, .slot = 1, .stored = svc};
+    if (o->database_directory[0] != '\0' || !data_any_mount_lasts(from.spec->container))
+        return;
+    for (const struct task *t = store_service_tasks(s, svc); t != NULL && from.observed == NULL;
+         t = store_next_of_service(s, t))
+        from.observed = database_observed(s, reports, t);
+    CLEANUP(database_use_done) struct database_use use = database_use_of(&from);
+    if (use.files.name != NULL)
+        field_set(&o->database_directory, use.database.directory);
 }
 
 /* ---- two services */
@@ -141,11 +169,19 @@ bool database_may_share(const ContainerSpec *a, const ContainerSpec *b)
     return false;
 }
 
+static bool avoids(const ServiceSpec *spec, const ServiceSpec *other)
+{
+    CLEANUP(affinity_rules_done) struct affinity_rules rules = affinity_rules_of(spec);
+    for (size_t i = 0; i < rules.n; i++)
+        if (rules.v[i].is_anti && affinity_rule_means(&rules.v[i], other))
+            return true;
+    return false;
+}
+
 bool database_is_kept_apart(const ServiceSpec *a, const ServiceSpec *b)
 {
     const Placement *x = a->task->placement, *y = b->task->placement;
-    if (spec_label(a, "swarm.anti-affinity") != NULL ||
-        spec_label(b, "swarm.anti-affinity") != NULL)
+    if (avoids(a, b) || avoids(b, a))
         return true;
     if (x == NULL || y == NULL || x->n_constraints == 0 || y->n_constraints == 0)
         return false;
@@ -168,6 +204,16 @@ static struct database_use use_of_task(const struct database_placing *p, const s
                                   .observed = database_observed(p->store, p->reports, t)});
 }
 
+/* Until `node` has looked, what another node has seen at that source counts. `r` may be NULL. */
+static bool was_seen_shared(const VolumeRecord *r, struct id node)
+{
+    const MountSite *own = host_site_on(r, node);
+    for (size_t i = 0; r != NULL && i < r->n_sites; i++)
+        if ((own == NULL || own == r->sites[i]) && r->sites[i]->kind == MOUNT_SITE__KIND__NETWORK)
+            return true;
+    return false;
+}
+
 enum reach { REACH_ONE_HOST, REACH_UNREPORTED, REACH_ALL_HOSTS };
 
 static enum reach reach_of(const struct database_placing *p, const struct task *t,
@@ -181,7 +227,8 @@ static enum reach reach_of(const struct database_placing *p, const struct task *
     CLEANUP(freep) char *plugin = mount_plugin_name(m->driver);
     if (strstr(path, VOLUME_NODE_PLACEHOLDER) != NULL)
         return REACH_ONE_HOST;
-    if (plugin != NULL || (v != NULL && v->kind >= NODE_VOLUME__KIND__FILE_SERVER))
+    if (plugin != NULL || database_is_on_file_server(use) ||
+        (v != NULL && v->kind >= NODE_VOLUME__KIND__FILE_SERVER))
         return REACH_ALL_HOSTS;
     for (size_t i = 0; report != NULL && i < report->n_observed; i++) {
         const ObservedMount *o = report->observed[i];
@@ -189,6 +236,12 @@ static enum reach reach_of(const struct database_placing *p, const struct task *
             use->container->mounts[o->index] == m && o->kind != MOUNT_SITE__KIND__UNKNOWN)
             return mount_storage_observed(m, o->kind) == STORAGE_SHARED ? REACH_ALL_HOSTS
                                                                         : REACH_ONE_HOST;
+    }
+    /* A lost node reports nothing to a new leader, but the store has what it last saw. */
+    for (size_t i = 0; i < use->container->n_mounts; i++) {
+        CLEANUP(host_mount_done) struct host_mount stored = host_mount_of_task(p->store, t, i);
+        if (use->container->mounts[i] == m && was_seen_shared(stored.record, t->node_id))
+            return REACH_ALL_HOSTS;
     }
     return names_path(m) ? REACH_UNREPORTED : REACH_ONE_HOST;
 }
@@ -199,6 +252,11 @@ static bool is_same_slot(const struct store *s, const struct task *a, const stru
            (a->slot != 0 || id_equal(a->node_id, b->node_id));
 }
 
+static bool is_on_lost_node(const struct store *s, const struct task *t)
+{
+    return !id_is_none(t->node_id) && volume_node_is_lost(store_node(s, t->node_id));
+}
+
 /* `other` serves the files that `t` would, if they are the same on both nodes. */
 static bool must_wait_for(const struct database_placing *p, const struct task *t,
                           const struct task *other, const struct database_use *theirs)
@@ -207,8 +265,14 @@ static bool must_wait_for(const struct database_placing *p, const struct task *t
     const struct service *own = store_task_service(s, t), *svc = store_task_service(s, other);
     const enum reach reach = reach_of(p, other, theirs);
     const bool is_removed = other->desired == TASK_STATE__REMOVE || service_is_deleted(svc);
-    if (!id_is_none(other->node_id) && volume_node_is_lost(store_node(s, other->node_id)))
-        return is_removed && task_awaits_fence(s, other);
+    /* Each host of a cluster may have its own network disk at the same path. */
+    const bool may_have_own_files =
+        !database_is_on_file_server(theirs) &&
+        (svc == own ? theirs->database.may_be_cluster
+                    : database_is_kept_apart(own->o->spec, svc->o->spec));
+    if (is_on_lost_node(s, other)) /* it may only be cut off, and write on */
+        return (is_removed && task_awaits_fence(s, other)) ||
+               (reach == REACH_ALL_HOSTS && !may_have_own_files);
     if (is_removed) /* it is about to stop, and its own node would refuse `t` until then */
         return true;
     /* The orchestrator keeps a task held until its slot is free, unless it starts first. It does so
@@ -217,9 +281,7 @@ static bool must_wait_for(const struct database_placing *p, const struct task *t
     if (is_same_slot(s, t, other))
         return (!task_is_held(t) || rollout_may_start_first(own->o)) && !task_is_held(other) &&
                reach != REACH_ONE_HOST;
-    /* Each host of a cluster may have its own network disk at the same path. */
-    if (svc == own ? theirs->database.may_be_cluster
-                   : database_is_kept_apart(own->o->spec, svc->o->spec))
+    if (may_have_own_files)
         return false;
     /* An agent before 0.5, which has no disk stamp either, will never report what the mount is. */
     bool report_is_due = other->state < TASK_STATE__STARTING
@@ -231,13 +293,12 @@ static bool must_wait_for(const struct database_placing *p, const struct task *t
 static char *wait_text_for(const struct database_placing *p, const struct task *t,
                            const struct database_use *ours, const struct task *other)
 {
-    if (other == t ||
-        (!task_state_holds_resources(task_state(other)) && !p->is_being_assigned(p->arg, other)))
-        return NULL;
     CLEANUP(database_use_done) struct database_use theirs = use_of_task(p, other);
     if (!database_collides(theirs.container, &theirs.database, ours->container) ||
         !must_wait_for(p, t, other, &theirs))
         return NULL;
+    if (is_on_lost_node(p->store, other))
+        return fence_lost_task_text(p->store, other); /* NULL once it is fenced or given up */
     return xasprintf("waiting for task %s: it runs a database on %s, and a second server would "
                      "corrupt it",
                      id_text(other->id).s, theirs.files.name);
@@ -261,10 +322,21 @@ char *database_wait_text(const struct database_placing *p, const struct task *t)
     char *text = NULL;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL && text == NULL;
          svc = store_next_service(s, svc)) {
-        size_t left = database_may_share(svc->o->spec->task->container, c) ? RIVAL_TASKS_MAX : 0;
-        for (const struct task *other = left > 0 ? store_service_tasks(s, svc) : NULL;
-             other != NULL && text == NULL && left-- > 0; other = store_next_of_service(s, other))
-            text = wait_text_for(p, t, &ours, other);
+        const ContainerSpec *its = svc->o->spec->task->container;
+        if (!database_may_share(its, c))
+            continue;
+        const bool is_known = svc == own || svc->o->database_directory[0] != '\0' ||
+                              database_of(its).role >= DATABASE_LIKELY;
+        size_t left = RIVAL_TASKS_MAX;
+        for (const struct task *other = store_service_tasks(s, svc);
+             other != NULL && text == NULL && left > 0; other = store_next_of_service(s, other)) {
+            if (other == t || (!task_state_holds_resources(task_state(other)) &&
+                               !p->is_being_assigned(p->arg, other)))
+                continue;
+            left--;
+            if (is_known || database_observed(s, p->reports, other) != NULL)
+                text = wait_text_for(p, t, &ours, other);
+        }
     }
     return text;
 }

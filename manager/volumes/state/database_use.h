@@ -31,6 +31,9 @@ struct database_source {
 
 struct database_use database_use_of(const struct database_source *from);
 void database_use_done(struct database_use *use);
+/* Does its spec put a server's directory on a file server? Then no host has its own files, whatever
+ * suggests a cluster. */
+bool database_is_on_file_server(const struct database_use *use);
 
 /* The data directory that the task's node reports for it, borrowed; NULL: none. */
 const char *database_observed(const struct store *s, const struct volume_reports *reports,
@@ -40,6 +43,10 @@ bool database_may_share(const ContainerSpec *a, const ContainerSpec *b);
 /* Do their placement rules show that they are meant for different nodes, each with its own files?
  */
 bool database_is_kept_apart(const ServiceSpec *a, const ServiceSpec *b);
+
+/* Sets o->database_directory from the tasks of `svc`, for an update that keeps their mounts. */
+void database_note_running(const struct store *s, const struct volume_reports *reports,
+                           const struct service *svc, Service *o);
 
 struct database_placing {
     const struct store *store;

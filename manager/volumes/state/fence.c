@@ -112,7 +112,7 @@ static bool may_run_on_lost_node(const struct store *s, const struct task *t)
                        (t->desired > TASK_STATE__COMPLETE && t->state < TASK_STATE__STARTING);
     if (is_given_up) { /* certainty is still worth half a minute */
         CLEANUP(message_freep) Lease *lease = fence_lease(s, t->id);
-        return can_expire(s, lease) && lease->duration_ms <= LEASE_MS;
+        return can_expire(s, lease) && (lease->duration_ms <= LEASE_MS || lease->is_holder_locked);
     }
     if (was_replaced(s, t, n, TASK_STATE__ASSIGNED))
         return false;
@@ -183,6 +183,11 @@ static char *lost_writer_text(const struct store *s, const struct task *t)
                      "storage; once you are sure that the host is off, run: swarm node update "
                      "--availability drain %s",
                      host, host);
+}
+
+char *fence_lost_task_text(const struct store *s, const struct task *t)
+{
+    return may_run_on_lost_node(s, t) ? lost_writer_text(s, t) : NULL;
 }
 
 static bool has_run_in_slot(const struct store *s, const struct service *svc, uint64_t slot)

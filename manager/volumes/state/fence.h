@@ -32,5 +32,7 @@ bool standby_awaits_fence(const struct store *s, const VolumeCopy *copy);
 /* Why `t` gets no successor yet or, if it has no node, why it must not start. The caller's to free.
  * NULL: no sole writer is in the way. */
 char *fence_wait_text(const struct store *s, const struct task *t);
+/* The same for any task that may still run on a lost node, sole writer or not. */
+char *fence_lost_task_text(const struct store *s, const struct task *t);
 
 #endif

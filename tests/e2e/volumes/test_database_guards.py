@@ -49,7 +49,8 @@ def on(host):
 
 def deploy(lab, stack, *options, refusal=None, client="swarm", **services):
     """Returns the warnings."""
-    file = {"version": "3.8", "services": services, "volumes": {"data": {}, "other": {}, "fixed": {"name": "fixed"}}}
+    volumes = {"data": {}, "other": {}, "left": {}, "fixed": {"name": "fixed"}}
+    file = {"version": "3.8", "services": services, "volumes": volumes}
     done = lab.run(client, "h1", "stack", "deploy", "--resolve-image", "never", *options, "-c", "-", stack,
                    stdin=json.dumps(file), check=refusal is None)
     assert refusal is None or (done.returncode != 0 and refusal in done.stderr), done
@@ -129,6 +130,17 @@ def test_a_database_leaves_its_data_only_with_consent(lab):
     assert "leave its data in f_other" in lab.swarm("h1", "service", "rollback", "f_db").stderr
     lab.swarm("h1", "stack", "rm", "f")
     deploy(lab, "f", db=service("data:/var/lib/postgresql"), refusal=f"VOLUME {DATA} would hide")
+
+
+def test_a_renamed_stack_is_told_of_the_volume_that_it_leaves(lab):
+    def plan():
+        file = json.dumps({"services": {"db": service("left:" + DATA)}, "volumes": {"left": {}}})
+        done = lab.swarm("h1", "stack", "plan", "--resolve-image", "never", "-c", "-", "new", stdin=file, check=False)
+        return done.stdout + done.stderr
+    deploy(lab, "old", db=service("left:" + DATA))
+    assert "old_left" not in plan()
+    lab.swarm("h1", "stack", "rm", "old")
+    wait_until(lambda: "name: old_left" in plan(), 30, "the plan names the unused volume")
 
 
 def test_other_data_that_goes_out_of_use_is_a_warning(lab):

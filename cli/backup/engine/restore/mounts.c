@@ -168,13 +168,17 @@ static void drop_stray_route_labels(json_t *spec, const char *path, json_t *chan
     }
 }
 
+void restore_drop_stray_labels(json_t *spec, json_t *changes)
+{
+    drop_stray_route_labels(spec, "Labels", changes);
+    drop_stray_route_labels(spec, "TaskTemplate.ContainerSpec.Labels", changes);
+}
+
 void restore_adapt_spec(json_t *spec, const json_t *items, json_t *changes)
 {
     const char *name = spec_text(spec, "Name");
     json_t *item;
     size_t i;
-    drop_stray_route_labels(spec, "Labels", changes);
-    drop_stray_route_labels(spec, "TaskTemplate.ContainerSpec.Labels", changes);
     json_array_foreach(items, i, item) {
         const char *host = spec_text(item, "To.Description.Hostname");
         if (!spec_says(item, "Service", name) &&

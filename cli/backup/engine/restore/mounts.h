@@ -20,6 +20,8 @@ json_t *restore_mounts_of(const json_t *services, const json_t *entry, const jso
 /* The source of the mount at `target`, with its templates filled in; the caller's. NULL: none. */
 char *restore_source_at(const json_t *spec, const char *target, long long slot, const json_t *node);
 
+/* Removes the labels that a new service is refused for, with a sentence in `changes` for each. */
+void restore_drop_stray_labels(json_t *spec, json_t *changes);
 /* Makes the tasks find the items that nothing binds them to: an anonymous volume gets a name, and
  * the only task of a directory a constraint. Adds a sentence to `changes` (may be NULL) for each.
  */

@@ -141,7 +141,7 @@ static int match_hosts(struct restore *r, struct err *e)
 static int update(struct restore *r, const char *kind, const json_t *object, struct err *e)
 {
     CLEANUP(freep)
-    char *path = xasprintf("/%s/%s/update?version=%lld", kind, spec_text(object, "ID"),
+    char *path = xasprintf("/%s/%s/update?version=%lld&restore=true", kind, spec_text(object, "ID"),
                            spec_number(object, "Version.Index"));
     return client_json(r->app->client, "POST", path, json_get(object, "Spec"), NULL, e);
 }

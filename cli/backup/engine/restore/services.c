@@ -78,6 +78,7 @@ int restore_services_to_create(struct restore_plan *p, json_t **ret, struct err 
                 json_sprintf("service %s is not created, because another one has its data now",
                              name));
         } else {
+            restore_drop_stray_labels(spec, p->notes);
             restore_adapt_spec(spec, is_copy ? NULL : p->items, p->notes);
             json_object_set(specs, name, spec);
         }
@@ -229,8 +230,8 @@ static int update_once(struct app *a, const char *name, json_t *stopped, const j
     }
     restore_adapt_spec(spec, items, changes);
     CLEANUP(freep)
-    char *path = xasprintf("/services/%s/update?version=%lld", spec_text(service, "ID"),
-                           spec_number(service, "Version.Index"));
+    char *path = xasprintf("/services/%s/update?version=%lld&restore=true",
+                           spec_text(service, "ID"), spec_number(service, "Version.Index"));
     if (!json_equal(spec, before) && client_json(a->client, "POST", path, spec, NULL, e) < 0)
         return e->code;
     for (size_t i = 0; i < json_array_size(changes); i++)

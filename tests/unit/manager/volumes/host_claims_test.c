@@ -327,6 +327,44 @@ START_TEST(no_history_starts_a_slot_in_another_hosts_directory_unasked)
 }
 END_TEST
 
+static ServiceSpec *as_database(ServiceSpec *spec)
+{
+    field_set(&spec->task->container->image, "postgres");
+    field_set(&spec->task->container->mounts[0]->target, "/var/lib/postgresql/data");
+    return spec;
+}
+
+static size_t tasks_off_a(struct rig *r)
+{
+    size_t n = 0;
+    for (const struct task *t = NULL; (t = store_next_task(r->g->store, t)) != NULL;)
+        n += t->state == TASK_STATE__RUNNING && !id_equal(t->node_id, the_node(r->g, "a")->id);
+    return n;
+}
+
+START_TEST(a_second_database_server_waits_until_the_lost_node_of_the_first_is_given_up)
+{
+    struct rig *r = observing(MOUNT_SITE__KIND__NETWORK, as_database(bound("db", 2)));
+    ck_assert_uint_eq(tasks_off_a(r), 0);
+    lose(r, "a");
+    ck_assert_uint_eq(tasks_off_a(r), 0);
+    resign(r); /* the next leader has no report of a */
+    lead(r);
+    run_for(r, 60000);
+    ck_assert_uint_eq(tasks_off_a(r), 0);
+    assert_contains(error_of(r, "db"), "--availability drain a");
+    set_availability(r, "a", DRAIN);
+    run_for(r, 20000);
+    ck_assert_uint_eq(tasks_off_a(r), 1);
+    rig_free(r);
+
+    r = observing(CHANGED, as_database(bound("db", 2))); /* each host has its own files */
+    lose(r, "a");
+    ck_assert_uint_eq(tasks_off_a(r), 2);
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/host_claims",
           what_the_node_saw_and_the_labels_decide_what_a_lost_host_means,
           replicas_that_share_a_path_are_held_only_if_they_are_members,
@@ -339,4 +377,5 @@ UNIT_MAIN("manager/volumes/host_claims",
           a_renamed_service_waits_for_the_removed_task_in_its_directory,
           a_share_inside_local_data_is_fenced_and_the_slot_stays_held,
           the_data_of_a_sole_replica_in_another_slot_holds_the_next_sole_replica,
-          no_history_starts_a_slot_in_another_hosts_directory_unasked)
+          no_history_starts_a_slot_in_another_hosts_directory_unasked,
+          a_second_database_server_waits_until_the_lost_node_of_the_first_is_given_up)

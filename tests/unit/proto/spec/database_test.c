@@ -128,7 +128,25 @@ START_TEST(volumes_of_two_stacks_are_the_same_if_they_name_one_export)
 }
 END_TEST
 
+START_TEST(a_configuration_file_hides_no_second_server_on_a_known_directory)
+{
+    CLEANUP(message_freep)
+    ContainerSpec *a = container_of((struct sample){
+        "postgres", "postgres -c config_file=/a.conf -c wal_level=replica", .target = PG});
+    CLEANUP(message_freep)
+    ContainerSpec *b =
+        container_of((struct sample){"pgvector", "-c config_file=/b.conf", .target = PG});
+    struct database d = database_of(a);
+    database_confirm(&d, PG);
+    ck_assert(database_collides(a, &d, b));
+    database_confirm(&d, PG "/a"); /* the files do choose the directories */
+    ck_assert(!database_collides(a, &d, b));
+    ck_assert(!d.may_be_cluster);
+}
+END_TEST
+
 UNIT_MAIN("proto/spec/database", servers_are_told_from_their_tools_and_from_other_programs,
           only_two_servers_on_the_same_files_collide,
           options_for_the_official_entrypoint_start_a_server,
-          volumes_of_two_stacks_are_the_same_if_they_name_one_export)
+          volumes_of_two_stacks_are_the_same_if_they_name_one_export,
+          a_configuration_file_hides_no_second_server_on_a_known_directory)

@@ -310,6 +310,22 @@ START_TEST(deploy_sets_nothing_that_an_admin_s_service_has_and_learns_nothing_by
 }
 END_TEST
 
+START_TEST(a_database_that_an_earlier_release_stored_stops_first)
+{
+    given_web();
+    given_user("pg",
+               ",\"Mounts\":[{\"Type\":\"volume\",\"Source\":\"d\",\"Target\":\"/var/lib/"
+               "postgresql/data\"}]",
+               ",\"UpdateConfig\":{\"Order\":\"start-first\"}");
+    service("pg")->database_directory[0] = '\0';
+    ck_assert(rollout_starts_first(service("pg")));
+    ck_assert_int_eq(set(TWO), 200);
+    ck_assert(!rollout_starts_first(service("pg")));
+    ck_assert_str_eq(service("web")->database_directory, "");
+    done(w);
+}
+END_TEST
+
 UNIT_MAIN("manager/api/rotate", the_name_and_all_its_services_move_in_one_change,
           the_same_data_change_nothing_and_wait_for_what_still_rolls,
           after_a_rollback_the_new_data_roll_again_and_the_old_ones_roll_nothing,
@@ -318,4 +334,5 @@ UNIT_MAIN("manager/api/rotate", the_name_and_all_its_services_move_in_one_change
           what_happens_to_services_meanwhile_is_not_lost,
           who_was_overtaken_before_his_answer_is_told,
           deploy_sets_nothing_that_an_admin_s_update_may_go_back_to,
-          deploy_sets_nothing_that_an_admin_s_service_has_and_learns_nothing_by_trying)
+          deploy_sets_nothing_that_an_admin_s_service_has_and_learns_nothing_by_trying,
+          a_database_that_an_earlier_release_stored_stops_first)

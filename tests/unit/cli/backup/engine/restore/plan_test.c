@@ -207,8 +207,21 @@ START_TEST(changes_since_the_backup_are_named_without_secret_values)
 }
 END_TEST
 
+START_TEST(only_a_service_that_is_created_loses_a_stray_label)
+{
+    CLEANUP(json_decrefp)
+    json_t *spec =
+        json_pack("{s{ss ss}}", "Labels", "swarm.route", "a.test", "swarm.routes", "b.test");
+    restore_adapt_spec(spec, NULL, NULL);
+    ck_assert_uint_eq(json_object_size(json_get(spec, "Labels")), 2);
+    restore_drop_stray_labels(spec, NULL);
+    ck_assert_uint_eq(json_object_size(json_get(spec, "Labels")), 1);
+}
+END_TEST
+
 UNIT_MAIN("cli/backup/engine/restore", changes_since_the_backup_are_named_without_secret_values,
           all_but_the_newest_quorum_are_late, a_task_and_a_cluster_go_back_whole,
           a_member_follows_its_volume_or_leaves_a_dead_node_for_a_free_one,
           data_of_another_time_is_a_gap, a_day_means_that_day_and_a_time_the_last_backup_until_then,
-          a_copy_keeps_nothing_that_leads_to_the_original)
+          a_copy_keeps_nothing_that_leads_to_the_original,
+          only_a_service_that_is_created_loses_a_stray_label)
