@@ -223,7 +223,7 @@ static void put(struct lessor *l, Change *c, Lease lease, Lease__State state, co
     const struct id task = field_id(lease.task_id);
     const struct resource *old = store_resource(l->store, task);
     assert(lease.state != LEASE__STATE__EXPIRED);
-    assert(state != LEASE__STATE__REVOKED || lease.state == LEASE__STATE__ACTIVE);
+    assert(state != LEASE__STATE__REVOKED || lease.state != LEASE__STATE__OFFERED);
     assert(state != LEASE__STATE__EXPIRED || lease.state == LEASE__STATE__REVOKED);
     log_info("lease of task %s: %s", id_text(task).s, why);
     lease.state = state;
@@ -322,6 +322,22 @@ static void decide_lost(struct writer *w, Change *c, const struct task *t)
         put(l, c, *w->lease, LEASE__STATE__EXPIRED, "every renewal has run out -> expired");
 }
 
+/* A drain of a node that is down normally means that the host is off. A locked one runs on, so the
+ * lease records that, and keeps it once the drain has begun. Returns whether the lease changes. */
+static bool decide_locked(struct writer *w, Change *c, const struct node *holder)
+{
+    Lease next = *w->lease;
+    const bool is_given_up =
+        holder == NULL || holder->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN;
+    next.is_holder_locked =
+        loop_now_ms(w->lessor->loop) < w->locked_until_ms || (next.is_holder_locked && is_given_up);
+    if (next.state == LEASE__STATE__OFFERED || next.is_holder_locked == w->lease->is_holder_locked)
+        return false;
+    put(w->lessor, c, next, next.state,
+        next.is_holder_locked ? "its node is locked" : "its node is no longer reported locked");
+    return true;
+}
+
 static void decide_writer(struct writer *w, Change *c)
 {
     struct lessor *l = w->lessor;
@@ -336,6 +352,8 @@ static void decide_writer(struct writer *w, Change *c)
         change_remove_resource(c, w->task);
     } else if (w->lease == NULL || w->lease->state != LEASE__STATE__EXPIRED) {
         const struct node *holder = store_node(l->store, t->node_id);
+        if (w->lease != NULL && decide_locked(w, c, holder))
+            return;
         if (holder != NULL && holder->o->state == NODE__STATE__READY)
             decide_ready(w, c, t, has_asked);
         else if (w->lease != NULL && volume_node_is_lost(holder))

@@ -38,6 +38,7 @@ struct leases {
     struct timer tick;
     struct defer flush;
     uint64_t ticked_ms;
+    uint64_t booted_ms; /* Unix time; added to the times in notices, so they grow across reboots */
     uint64_t request, asked_ms; /* the unanswered LeaseRequest; 0: none */
     uint64_t unnamed_ms; /* since when this session omits a lease that has run out; 0: none */
     bool is_unsaved, is_saving, is_guarded;
@@ -338,7 +339,7 @@ static void on_tick(struct timer *t)
         /* A locked manager has no session, so only a witness can tell the leader that it is well.
          */
         if (k->cgroup[0] != '\0' && l->ops->is_locked(l->arg))
-            ask_witnesses(l, k, RENEWAL_LOCKED_NOTICE, now_ms);
+            ask_witnesses(l, k, RENEWAL_LOCKED_NOTICE, l->booted_ms + now_ms);
     }
     l->ticked_ms = now_ms;
     ask_if_due(l);
@@ -383,6 +384,7 @@ struct leases *leases_new(struct loop *loop, KeptLeases *kept, const struct leas
                          .arg = arg,
                          .kept = kept != NULL ? kept : xmemdup(&none, sizeof(none)),
                          .run = id_new(loop)};
+    l->booted_ms = (uint64_t)loop_wall_ns(loop) / 1000000 - ops->now_ms(arg);
     timer_init(&l->tick, loop, on_tick);
     defer_init(&l->flush, loop, flush);
     for (size_t i = l->kept->n_leases; i-- > 0;) {

@@ -626,7 +626,25 @@ START_TEST(a_locked_holder_keeps_its_task_until_it_falls_silent_or_is_drained)
 }
 END_TEST
 
+START_TEST(a_drain_waits_for_a_long_lease_only_if_the_holder_is_still_locked)
+{
+    for (int stays_locked = 0; stays_locked <= 1; stays_locked++) {
+        begin(3, binding("/nas", "10m"));
+        when_is("a", NODE__STATE__DOWN);
+        is_holder_locked = true;
+        confirm("w");
+        is_holder_locked = false;
+        ck_assert(!has_successor_after(stays_locked ? 1000 : 20000));
+        given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+        ck_assert(fails_over_while_the_witness_answers() == !stays_locked);
+        ck_assert(has_successor_after(lease_wait_ms(600000)));
+        end();
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/leases/lessor",
+          a_drain_waits_for_a_long_lease_only_if_the_holder_is_still_locked,
           a_locked_holder_keeps_its_task_until_it_falls_silent_or_is_drained,
           a_successor_waits_for_the_last_renewal_by_the_leader, a_successor_waits_for_the_witness,
           a_new_leader_waits_a_whole_lease, a_deposed_leader_renews_nothing,

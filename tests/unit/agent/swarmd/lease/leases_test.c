@@ -12,7 +12,7 @@ struct host {
     struct leases *leases;
     KeptLeases *file;
     struct defer saved;
-    bool has_bad_disk;
+    bool has_bad_disk, has_rebooted;
     uint64_t number, confirmed; /* of its last request */
     size_t n_requests, n_locked;
     struct buf sent; /* its last datagram */
@@ -25,8 +25,8 @@ static bool is_cut, is_over, awaits_key;
 
 static uint64_t now_ms(void *arg)
 {
-    (void)arg;
-    return loop_now_ms(loop) + 1000000;
+    const struct host *h = arg;
+    return loop_now_ms(loop) + (h != NULL && h->has_rebooted ? 0 : 1000000);
 }
 
 static void ask_leader(void *arg, const LeaseRequest *q)
@@ -302,6 +302,10 @@ START_TEST(a_witness_reports_a_locked_holder_only_while_its_task_runs)
     leases_on_datagram(witness.leases, (struct ip){0}, notice.data, notice.len);
     ck_assert(!is_reported_locked());
     ck_assert(!leases_have_killed(holder.leases, task));
+    is_over = false;
+    holder.has_rebooted = true;
+    restart(&holder);
+    ck_assert(is_reported_locked());
     end();
 }
 END_TEST
