@@ -16,7 +16,7 @@ static enum start_right start_right(void *arg, const struct executor_task *t)
     if (g->closing || g->node == NULL || node_state(g->node) == NODE_LOCKED ||
         node_has_no_swarm(g->node) || !leases_allow_start(g->leases, t->id))
         return START_BARRED;
-    if (g->session != NULL && session_is_outdated(g->session))
+    if (g->session != NULL && session_is_refused(g->session))
         return START_BARRED;
     if (leases_is_held(g->leases, t->id))
         return START_LEASED;
@@ -29,7 +29,8 @@ static void on_serving(void *arg, struct id task, bool is_serving)
     overlay_set_serving(g->overlay, task, is_serving);
 }
 
-const struct tasks_ops agent_tasks_ops = {.start_right = start_right, .on_serving = on_serving};
+const struct tasks_ops agent_tasks_ops = {
+    .start_right = start_right, .on_serving = on_serving, .on_cleanup = agent_report_cleanup};
 
 void agent_on_task_stream(void *arg, struct stream *s)
 {

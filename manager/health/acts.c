@@ -32,6 +32,8 @@ static const char *eviction_reason(const struct store *s, const struct task *t,
         return "the node is down, and the task's lease has expired";
     if (n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN || n->o->left)
         return NULL;
+    if (t->slot == 0 && (n->o->state == NODE__STATE__DOWN || node_is_shutting_down(n)))
+        return NULL; /* a global task only ends with its host */
     if (n->o->state == NODE__STATE__DOWN)
         return "the node is down";
     if (node_is_shutting_down(n))
@@ -47,7 +49,7 @@ static void find_move(struct event_source *source, const struct task *t)
 {
     const struct store *s = source->store;
     const struct node *n = t != NULL ? store_node(s, t->node_id) : NULL;
-    if (n == NULL)
+    if (n == NULL || t->spec->spec->attachment != NULL)
         return;
     const struct draft d = {.kind = ENTRY_MOVE,
                             .at_ns = t->updated_at_ns,
@@ -66,7 +68,7 @@ static void find_move(struct event_source *source, const struct task *t)
 
 void acts_read_event(struct event_source *source, const struct store_event *e, int64_t now_ns)
 {
-    if (e->kind == OBJECT_KIND__OBJECT_TASK && e->slot != 0 && e->desired == TASK_STATE__SHUTDOWN &&
+    if (e->kind == OBJECT_KIND__OBJECT_TASK && e->desired == TASK_STATE__SHUTDOWN &&
         e->old_desired < TASK_STATE__SHUTDOWN && e->state >= TASK_STATE__STARTING &&
         !task_state_is_over(e->state))
         find_move(source, store_task(source->store, e->id));

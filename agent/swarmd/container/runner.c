@@ -45,6 +45,11 @@ static void take_in(void *arg, const struct container_info *info)
         if (info->note != NULL && o->adopt(o, info, &why))
             return;
     log_warn("container %.12s: not created by swarmd (%s) -> ignored", info->id, why.msg);
+    if (info->note == NULL && info->error != NULL && r->on_cleanup != NULL) { /* a damaged record */
+        CLEANUP(freep)
+        char *text = xasprintf("any processes of container %.12s: %s", info->id, info->error);
+        r->on_cleanup(r->on_event_arg, text);
+    }
 }
 
 static void on_taken_in(struct runner *r)

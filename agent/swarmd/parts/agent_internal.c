@@ -61,7 +61,7 @@ void agent_report_act(struct agent *g, NodeAct__Kind kind, struct id task, const
     NodeActs one = NODE_ACTS__INIT;
     one.acts = &list;
     one.n_acts = 1;
-    if (g->unsent_acts.len < UNSENT_BYTES_MAX && g->node != NULL && !node_has_no_swarm(g->node))
+    if (g->unsent_acts.len < UNSENT_BYTES_MAX && (g->node == NULL || !node_has_no_swarm(g->node)))
         message_pack(&one.base, &g->unsent_acts); /* joined messages read as one */
     agent_send_acts(g);
 }

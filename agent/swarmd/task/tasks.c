@@ -460,6 +460,14 @@ static void on_settled(struct timer *timer)
     for (size_t it = 0; (t = map_next(&ts->unnamed, &it, NULL, NULL)) != NULL;) {
         log_info("task %s: no longer assigned to this node -> removing",
                  id_text(task_identity(t)->id).s);
+        if (ts->ops != NULL && task_desired(t) <= TASK_STATE__COMPLETE &&
+            task_status(t)->state == TASK_STATE__RUNNING) {
+            CLEANUP(freep)
+            char *text =
+                xasprintf("the running task %s: the leader no longer assigns it to this node",
+                          id_text(task_identity(t)->id).s);
+            ts->ops->on_cleanup(ts->ops_arg, text);
+        }
         task_forget(t);
     }
     map_done(&ts->unnamed, NULL);

@@ -42,6 +42,8 @@ struct tasks_ops {
     enum start_right (*start_right)(void *arg, const struct executor_task *t);
     /* Of a task that has run: whether it is running and healthy now. May repeat itself. */
     void (*on_serving)(void *arg, struct id task, bool is_serving);
+    /* For the timeline: a task that was meant to run is removed without an order to stop it. */
+    void (*on_cleanup)(void *arg, const char *text);
 };
 
 /* Borrows loop, executor and reporter. `dir` is made if it is missing. */

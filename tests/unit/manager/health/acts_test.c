@@ -70,6 +70,26 @@ START_TEST(a_node_reports_kills_of_its_own_tasks_and_deletions_that_nobody_asked
 }
 END_TEST
 
-UNIT_MAIN("manager/health/acts", a_kill_by_the_node_is_no_crash,
+START_TEST(a_global_task_that_is_stopped_for_its_constraints_is_recorded)
+{
+    struct swarm *s = swarm_new();
+    char *constraint = (char *)"node.labels.edge==true";
+    Placement placement = PLACEMENT__INIT;
+    placement.constraints = &constraint;
+    placement.n_constraints = 1;
+    ServiceSpec *spec = given_spec("edge", 0);
+    spec->mode = SERVICE_SPEC__MODE__GLOBAL;
+    spec->task->placement = message_copy(&placement.base);
+    given_service_of(s->g, spec);
+    given_desired(s->g, given_task(s->g, "edge", 0, TASK_STATE__RUNNING, "a"),
+                  TASK_STATE__SHUTDOWN);
+    wait_s(s, 2);
+    then_entry(s, 1, "had a task taken off a: the node no longer meets its constraints");
+    swarm_free(s);
+}
+END_TEST
+
+UNIT_MAIN("manager/health/acts", a_global_task_that_is_stopped_for_its_constraints_is_recorded,
+          a_kill_by_the_node_is_no_crash,
           a_task_that_loses_its_node_is_recorded_and_an_ordinary_stop_is_not,
           a_node_reports_kills_of_its_own_tasks_and_deletions_that_nobody_asked_for)

@@ -230,7 +230,9 @@ START_TEST(a_service_that_is_deployed_anew_waits_for_its_forgotten_writer)
     set_task(&s, 2, TASK_STATE__RUNNING);
     assign(&s);
     fake_finish(&fake, 1, NULL);
+    n_cleanups = 0;
     pass(TASKS_SETTLE_MS);
+    ck_assert_uint_eq(n_cleanups, 1);
     ck_assert_str_eq(state_of(2), "ready");
     fake_end(&fake, 0, NULL);
     pass(0);

@@ -29,6 +29,7 @@ static inline struct id id_of(uint8_t n)
 
 static enum start_right right = START_AT_ANY_TIME;
 static bool is_serving;
+static unsigned n_cleanups;
 
 static inline enum start_right start_right(void *arg, const struct executor_task *t)
 {
@@ -42,9 +43,16 @@ static inline void on_serving(void *arg, struct id task, bool is_serving_now)
     is_serving = is_serving_now;
 }
 
+static inline void on_cleanup(void *arg, const char *text)
+{
+    (void)arg, (void)text;
+    n_cleanups++;
+}
+
 static inline void open_tasks(void)
 {
-    static const struct tasks_ops ops = {.start_right = start_right, .on_serving = on_serving};
+    static const struct tasks_ops ops = {
+        .start_right = start_right, .on_serving = on_serving, .on_cleanup = on_cleanup};
     struct err e = {0};
     fake_init(&fake);
     reporter = reporter_new(loop);
