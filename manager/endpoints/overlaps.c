@@ -63,10 +63,13 @@ static void release(struct overlap *v)
 static void on_clients(const struct node_call *call, const TaskSockets *reply)
 {
     struct overlap *v = call->arg;
-    if (reply == NULL)
+    if (reply == NULL || !reply->is_known)
         return;
     v->replied_ms = loop_now_ms(v->owner->loop);
-    if (reply->clients == 0)
+    /* A busy pool never closes its connections, but a server that shuts down gracefully does. That
+     * is the last resort, because a program may catch its stop signal only to exit. */
+    const bool ignores_pools = v->replied_ms - v->began_ms >= OVERLAP_POOLS_MS;
+    if (reply->clients <= (ignores_pools ? reply->pooled_clients : 0))
         release(v);
 }
 

@@ -295,7 +295,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
     l->scheduler = scheduler_new(loop, store);
-    l->respread = respread_new(loop, store, l->scheduler);
+    l->respread = respread_new(loop, store, l->scheduler, calls);
     scheduler_ask_ports(l->scheduler, port_user, l);
     scheduler_read_volumes(l->scheduler, volumes_reports(l->volumes));
     return l;

@@ -1,7 +1,6 @@
 /* relocation.c - see relocation.h. */
 #include "manager/rules/relocation.h"
 
-#include <fnmatch.h>
 #include <inttypes.h>
 
 #include "common/mem.h"
@@ -30,35 +29,6 @@ bool relocation_is_automatic(const struct service *svc)
     const ServiceSpec *spec = svc->o->spec;
     return !relocation_is_declined(svc) && spec->mode == SERVICE_SPEC__MODE__REPLICATED &&
            spec->replicas > 1 && !service_is_deleted(svc);
-}
-
-/* By its label, or by the range that Prometheus allocates to its exporters. */
-static bool is_metrics_port(const ServiceSpec *spec, const PortConfig *port)
-{
-    enum { EXPORTER_PORT_MIN = 9090, EXPORTER_PORT_MAX = 9999 };
-    for (size_t i = 0; i < spec->n_labels; i++)
-        if (fnmatch("prometheus*port", spec->labels[i]->key, 0) == 0 &&
-            strtoul(spec->labels[i]->value, NULL, 10) == port->target_port)
-            return true;
-    return strstr(port->name, "metrics") != NULL ||
-           (port->target_port >= EXPORTER_PORT_MIN && port->target_port <= EXPORTER_PORT_MAX);
-}
-
-/* A listening port proves nothing: a queue worker may have one for metrics or its health check. */
-bool relocation_serves_requests(const struct service *svc)
-{
-    static const char *const labels[] = {REBALANCE_LABEL, "traefik.http.routers.*",
-                                         "traefik.tcp.routers.*", "caddy*.reverse_proxy"};
-    const ServiceSpec *spec = svc->o->spec;
-    for (size_t i = 0; i < spec->n_labels; i++)
-        for (size_t k = 0; k < ARRAY_SIZE(labels); k++)
-            if (fnmatch(labels[k], spec->labels[i]->key, 0) == 0)
-                return true;
-    for (size_t i = 0; i < spec->n_ports; i++)
-        if (spec->ports[i]->protocol == PORT_CONFIG__PROTOCOL__TCP &&
-            !is_metrics_port(spec, spec->ports[i]))
-            return true;
-    return spec->routes[0] != '\0';
 }
 
 const struct task *relocation_spread_to(const struct store *s, const struct task *t)

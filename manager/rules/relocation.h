@@ -32,9 +32,6 @@ static inline bool task_is_relocated(const struct task *t)
 bool relocation_is_declined(const struct service *svc); /* by REBALANCE_LABEL */
 /* The service has several replicas, and REBALANCE_LABEL does not turn their spreading off. */
 bool relocation_is_automatic(const struct service *svc);
-/* Of such a service: clients are routed to it, or REBALANCE_LABEL allows its spreading. The swarm
- * can see when a task's requests have ended, but not when other work has. */
-bool relocation_serves_requests(const struct service *svc);
 /* The running task to which automatic spreading has handed the slot of `t`; else NULL. */
 const struct task *relocation_spread_to(const struct store *s, const struct task *t);
 

@@ -7,6 +7,7 @@
 #include "manager/rules/pass.h"
 #include "manager/rules/rollout.h"
 #include "manager/scheduler/eligible.h"
+#include "manager/scheduler/listeners.h"
 #include "manager/scheduler/rebalance.h"
 #include "manager/store/member.h"
 #include "manager/volumes/state/host_data_text.h"
@@ -82,7 +83,8 @@ static const struct node_view *find_empty(const struct nodeset *set, const struc
 }
 
 /* Why the service's tasks on the node stay, whichever other node there is; NULL: one may move. */
-static char *why_unmovable(const struct store *s, const struct service *svc, const struct node *n)
+static char *why_unmovable(const struct store *s, const struct listeners *listeners,
+                           const struct service *svc, const struct node *n)
 {
     if (rebalance_moves_volumes(svc))
         return xstrdup(ON_REQUEST);
@@ -102,17 +104,19 @@ static char *why_unmovable(const struct store *s, const struct service *svc, con
         if (risk == NULL)
             break;
     }
-    if (risk == NULL && !relocation_serves_requests(svc))
+    CLEANUP(freep) char *why_worker = listeners_hindrance(listeners, svc);
+    if (risk == NULL && why_worker != NULL)
         return xasprintf(
-            "it has no route or published port for requests, so a move could interrupt its work; "
+            "%s, so a move could interrupt its work; "
             "run `swarm rebalance --apply %s`, or allow moves with the label " REBALANCE_LABEL
             "=true",
-            svc->o->spec->name);
+            why_worker, svc->o->spec->name);
     return risk != NULL ? xstrdup(risk) : NULL;
 }
 
 /* NULL: the service is not piled up. */
-static char *describe(struct nodeset *set, const struct service *svc)
+static char *describe(struct nodeset *set, const struct listeners *listeners,
+                      const struct service *svc)
 {
     const struct counters *counts = counts_of(set, svc);
     const struct counter most = fullest(set, counts);
@@ -124,7 +128,7 @@ static char *describe(struct nodeset *set, const struct service *svc)
     const struct node_view *full = set->by_index[most.key], *empty = find_empty(set, counts, &wish);
     if (empty == NULL && counts->len > 1)
         return NULL;
-    CLEANUP(freep) char *why = why_unmovable(set->store, svc, full->node);
+    CLEANUP(freep) char *why = why_unmovable(set->store, listeners, svc, full->node);
     struct buf out = {0};
     buf_addf(&out, "has %" PRIu32 " of its %" PRIu64 " replicas on %s: ", most.count,
              svc->o->spec->replicas, node_view_name(full));
@@ -164,14 +168,15 @@ static char *describe_member(struct nodeset *set, const struct service *svc)
     return NULL;
 }
 
-void piles_list(struct nodeset *set, const struct rebalance_question *q, struct rebalance_plan *ret)
+void piles_list(struct nodeset *set, const struct listeners *listeners,
+                const struct rebalance_question *q, struct rebalance_plan *ret)
 {
     const uint64_t visits_end = store_visits(set->store) + PASS_VISITS_MAX;
     *ret = (struct rebalance_plan){.held = xcalloc(q->n + 1, sizeof(*ret->held))};
     while (ret->n_seen < q->n && store_visits(set->store) < visits_end) {
         const struct service *svc = q->services[ret->n_seen++];
         char *why = relocation_is_automatic(svc) && !rollout_is_under_way(svc->o)
-                        ? describe(set, svc)
+                        ? describe(set, listeners, svc)
                         : NULL;
         if (spec_is_single_member(svc->o->spec) && !relocation_is_declined(svc))
             why = describe_member(set, svc);

@@ -6,6 +6,7 @@
 
 #include "manager/rules/relocation.h"
 
+struct listeners;
 struct nodeset;
 
 /* False: no move could spread the service better. Reads none of its tasks. */
@@ -14,7 +15,7 @@ bool piles_may_be_uneven(struct nodeset *set, const struct service *svc);
 /* Lists in `ret->held`, with the reason, the services that have several replicas on one node,
  * either all of them or while another node that suits them has none. It stops after the work of
  * one pass: see `ret->n_seen`. */
-void piles_list(struct nodeset *set, const struct rebalance_question *q,
-                struct rebalance_plan *ret);
+void piles_list(struct nodeset *set, const struct listeners *listeners,
+                const struct rebalance_question *q, struct rebalance_plan *ret);
 
 #endif

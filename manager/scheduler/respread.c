@@ -9,6 +9,7 @@
 #include "common/mem.h"
 #include "manager/health/state/timeline.h"
 #include "manager/rules/pass.h"
+#include "manager/scheduler/listeners.h"
 #include "manager/scheduler/piles.h"
 #include "manager/scheduler/rebalance.h"
 #include "manager/scheduler/scheduler.h"
@@ -32,6 +33,7 @@ struct respread {
     struct pass pass;
     struct timer timer;
     struct steadiness steadiness;
+    struct listeners listeners;
     struct map cut_off;    /* during a pass: the set of nodes whose data path is broken */
     uint64_t sweep_due_ms; /* STEADY_NEVER: no further sweep is needed */
     uint64_t rests_until_ms;
@@ -57,6 +59,11 @@ static void sweep_at(struct respread *r, uint64_t due_ms)
         return;
     r->sweep_due_ms = due_ms;
     set_timer(r);
+}
+
+static void check_listeners_at(struct listeners *l, uint64_t due_ms)
+{
+    sweep_at(CONTAINER_OF(l, struct respread, listeners), due_ms);
 }
 
 static void on_timer(struct timer *t)
@@ -90,6 +97,8 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         note_failed_move(r, e);
     else if (e->kind == OBJECT_KIND__OBJECT_NODE)
         steadiness_note_node(&r->steadiness, e->id, store_node(r->store, e->id), now_ms);
+    else if (e->kind == OBJECT_KIND__OBJECT_SERVICE)
+        listeners_forget(&r->listeners, e->id);
     sweep_at(r, now_ms + GATHER_MS);
 }
 
@@ -98,6 +107,7 @@ static void on_reset(struct store_watcher *w)
     struct respread *r = CONTAINER_OF(w, struct respread, watcher);
     const uint64_t now_ms = loop_now_ms(r->loop);
     steadiness_done(&r->steadiness);
+    listeners_done(&r->listeners);
     for (const struct node *n = NULL; (n = store_next_node(r->store, n)) != NULL;)
         steadiness_note_node(&r->steadiness, n->id, n, now_ms);
     sweep_at(r, now_ms + STEADY_MS);
@@ -145,14 +155,14 @@ static void spread_service(struct respread *r, struct nodeset *set, const struct
     const int64_t now_ns = loop_wall_ns(r->loop);
     const bool is_settled =
         svc->tasks_running == svc->tasks_wanted && svc->tasks_wanted <= replicas;
-    if (!is_settled || !relocation_is_automatic(svc) || !relocation_serves_requests(svc))
+    if (!is_settled || !relocation_is_automatic(svc))
         return;
     const uint64_t age_ms = (uint64_t)llabs(now_ns - svc->o->updated_at_ns) / 1000000;
     if (age_ms < STEADY_MS) { /* whoever has changed the service may still be watching its tasks */
         sweep_at(r, now_ms + STEADY_MS - age_ms);
         return;
     }
-    if (!piles_may_be_uneven(set, svc))
+    if (!piles_may_be_uneven(set, svc) || !listeners_check(&r->listeners, svc))
         return;
     const struct rebalance_limits limits = {
         MIN((replicas + 1) / 2, RESPREAD_MOVES_MAX - r->n_successors), may_receive, r};
@@ -208,16 +218,20 @@ static void on_failed(struct pass *p)
     sweep_at(r, loop_now_ms(r->loop) + GATHER_MS);
 }
 
-struct respread *respread_new(struct loop *loop, struct store *store, struct scheduler *scheduler)
+struct respread *respread_new(struct loop *loop, struct store *store, struct scheduler *scheduler,
+                              struct node_calls *calls)
 {
     struct respread *r = xmalloc(sizeof(*r));
-    *r = (struct respread){.loop = loop,
-                           .store = store,
-                           .scheduler = scheduler,
-                           .watcher = {.on_event = on_event, .on_reset = on_reset},
-                           .sweep_due_ms = STEADY_NEVER};
+    *r = (struct respread){
+        .loop = loop,
+        .store = store,
+        .scheduler = scheduler,
+        .listeners = {.loop = loop, .store = store, .calls = calls, .check_at = check_listeners_at},
+        .watcher = {.on_event = on_event, .on_reset = on_reset},
+        .sweep_due_ms = STEADY_NEVER};
     timer_init(&r->timer, loop, on_timer);
     pass_init(&r->pass, loop, store, "respread", decide, on_failed);
+    scheduler_read_listeners(scheduler, &r->listeners);
     store_watch(store, &r->watcher);
     on_reset(&r->watcher);
     return r;
@@ -229,5 +243,7 @@ void respread_free(struct respread *r)
     timer_stop(&r->timer);
     pass_done(&r->pass);
     steadiness_done(&r->steadiness);
+    scheduler_read_listeners(r->scheduler, NULL);
+    listeners_done(&r->listeners);
     free(r);
 }

@@ -13,12 +13,14 @@
 #define RESPREAD_MOVES_MAX 200U /* under way at once, in the whole swarm */
 
 struct loop;
+struct node_calls;
 struct respread;
 struct scheduler;
 struct store;
 
 /* Borrows its arguments, which must outlive it. */
-struct respread *respread_new(struct loop *loop, struct store *store, struct scheduler *scheduler);
+struct respread *respread_new(struct loop *loop, struct store *store, struct scheduler *scheduler,
+                              struct node_calls *calls);
 void respread_free(struct respread *r);
 
 #endif

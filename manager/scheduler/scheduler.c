@@ -31,6 +31,7 @@ struct scheduler {
     struct store *store;
     struct store_watcher watcher;
     struct pass pass;
+    const struct listeners *listeners;
     struct nodeset nodes;
     struct backlog backlog;
     struct scan scan;
@@ -385,6 +386,11 @@ void scheduler_try_again(struct scheduler *s)
     wake(s, WAKE_PORTS | WAKE_VOLUMES);
 }
 
+void scheduler_read_listeners(struct scheduler *s, const struct listeners *listeners)
+{
+    s->listeners = listeners;
+}
+
 void scheduler_free(struct scheduler *s)
 {
     if (s == NULL)
@@ -425,7 +431,7 @@ bool scheduler_rebalance(struct scheduler *s, const struct rebalance_question *q
     if (scheduler_nodes(s) == NULL)
         return false;
     if (q->lists_piles)
-        piles_list(&s->nodes, q, ret);
+        piles_list(&s->nodes, s->listeners, q, ret);
     else
         rebalance_plan(&s->nodes, q, ret);
     nodeset_roll_back(&s->nodes);

@@ -46,7 +46,7 @@ static void on_connection(void *arg, const struct sockdiag_listener *l)
     if (!listening_has(&r->at_any_address, l->port) || !read_address(l, &ip))
         return;
     r->found->clients++;
-    if (l->received_ms_ago < RECENT_REQUEST_MS && l->sent_ms_ago <= l->received_ms_ago)
+    if (l->received_ms_ago < RECENT_REQUEST_MS && l->sent_ms_ago < l->received_ms_ago)
         r->found->answered_clients++;
 }
 
@@ -70,8 +70,10 @@ void listening_read(struct listening *l, struct listening_target target)
     CLEANUP(closep) int home_fd = netns_own(NULL);
     struct reading r = {.found = l, .ingress = target.ingress};
     struct sockdiag *diag = NULL;
-    if (netns_fd < 0 || home_fd < 0 || netns_enter(netns_fd, NULL) < 0)
-        return; /* the container has ended */
+    if (netns_fd < 0 || home_fd < 0 || netns_enter(netns_fd, NULL) < 0) {
+        l->is_unknown = l->is_unknown || target.counts_clients;
+        return; /* usually the container has ended */
+    }
     int rv = sockdiag_open(&diag, NULL);
     netns_return(home_fd);
     l->is_unknown = rv < 0 || sockdiag_listeners(diag, IPPROTO_TCP, on_listener, &r, NULL) < 0 ||

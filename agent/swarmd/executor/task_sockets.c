@@ -62,8 +62,8 @@ static void read_sockets(void *arg)
     s->reply.n_ports = ports.len / sizeof(*s->reply.ports);
     s->reply.listens = s->found.has_any;
     s->is_graceful = s->stop_signal > 0 && handles_signal(s->target.pid, s->stop_signal);
-    /* A busy pool never closes its connections, but a server that shuts down gracefully does. */
-    s->reply.clients = s->found.clients - (s->is_graceful ? s->found.answered_clients : 0);
+    s->reply.clients = s->found.clients;
+    s->reply.pooled_clients = s->is_graceful ? s->found.answered_clients : 0;
 }
 
 static void on_read(void *arg)

@@ -43,8 +43,10 @@ def test_spreading_waits_for_requests_and_leaves_a_worker_alone(swarm):
         return " ".join(swarm.swarm("h1", "report", check=False).stdout.split())
 
     swarm.swarm("h1", "node", "update", "--availability", "pause", "h2")
-    create(swarm, "worker", "--replicas", "2", "-p", "9100:9100")
-    create(swarm, "jobs", "--replicas", "2", "-p", "8082:80", "--init", script=FINISHER)
+    swarm.swarm("h1", "network", "create", "-d", "overlay", "net")
+    internal = ("--replicas", "2", "--network", "net")
+    create(swarm, "worker", *internal, script="httpd -p 127.0.0.1:80; exec httpd -f -p 9100")
+    create(swarm, "jobs", *internal, "--init", script=FINISHER)
     create(swarm, "web", "--replicas", "2", "-p", "8080:80", "-l", "swarm.route=web.test:80")
     old, workers, requests = containers(swarm, "h1", "web"), containers(swarm, "h1", "worker"), []
     for way, url in URLS.items():
@@ -66,6 +68,7 @@ def test_spreading_waits_for_requests_and_leaves_a_worker_alone(swarm):
     wait_until(lambda: len(containers(swarm, "h1", "web")) == 1, PATIENCE_S)
     wait_until(lambda: "web had a task killed on h1: it did not stop within its grace period" in report(), PATIENCE_S)
     assert containers(swarm, "h1", "worker") == workers and not containers(swarm, "h2", "worker")
+    assert "port 9100 counts as a metrics port" in " ".join(swarm.swarm("h1", "doctor", check=False).stdout.split())
 
 
 def test_a_successor_on_another_node_waits_only_for_the_ports_that_were_open(swarm):

@@ -11,7 +11,8 @@ static struct given *g;
 static struct overlaps *overlaps;
 static struct id old, successor;
 static uint64_t asked;
-static bool is_drained;
+static bool is_drained, is_known;
+static uint32_t pooled;
 
 static int on_send(void *arg, struct id node, uint16_t method, const void *p, size_t n)
 {
@@ -36,17 +37,21 @@ static void when_it_has_clients(uint32_t clients, unsigned seconds)
         TaskSockets reply = TASK_SOCKETS__INIT;
         reply.number = asked;
         reply.clients = clients;
+        reply.pooled_clients = pooled;
+        reply.is_known = is_known;
         message_pack(&reply.base, &packed);
         ck_assert(node_calls_on_note(g->calls, the_node(g, "a")->id, METHOD__TASK_SOCKETS,
                                      packed.data, packed.len));
     }
 }
 
-static void given_busy_after_a_move(void)
+static void given_a_move(void)
 {
     static const struct endpoints_ops ops = {.send = on_send, .on_drained = on_drained};
     g = given_new();
     is_drained = false;
+    is_known = true;
+    pooled = 0;
     given_node(g, "a");
     const struct id b = given_node(g, "b");
     given_service(g, "web", 1);
@@ -66,6 +71,11 @@ static void given_busy_after_a_move(void)
     given_desired(g, old, TASK_STATE__SHUTDOWN);
     overlaps = overlaps_new(g->loop, g->store, given_calls(g, on_send, NULL), &ops, NULL);
     ck_assert(!overlaps_may_stop(overlaps, old));
+}
+
+static void given_busy_after_a_move(void)
+{
+    given_a_move();
     when_it_has_clients(1, 600);
     ck_assert(!is_drained && !overlaps_may_stop(overlaps, old));
 }
@@ -116,5 +126,20 @@ START_TEST(its_clients_delay_no_update_drain_removal_or_restart)
 }
 END_TEST
 
-UNIT_MAIN("manager/endpoints/overlaps", the_old_task_stops_after_its_last_client_or_a_time_limit,
+START_TEST(a_busy_pool_or_an_unreadable_socket_table_delays_the_stop_for_a_minute)
+{
+    for (uint32_t clients = 0; clients <= 1; clients++) {
+        given_a_move();
+        pooled = clients;
+        is_known = clients > 0;
+        when_it_has_clients(clients, 59);
+        ck_assert(!is_drained);
+        then_it_stops();
+    }
+}
+END_TEST
+
+UNIT_MAIN("manager/endpoints/overlaps",
+          a_busy_pool_or_an_unreadable_socket_table_delays_the_stop_for_a_minute,
+          the_old_task_stops_after_its_last_client_or_a_time_limit,
           its_clients_delay_no_update_drain_removal_or_restart)

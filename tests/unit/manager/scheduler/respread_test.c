@@ -2,6 +2,7 @@
 #include "manager/scheduler/respread.h"
 
 #include "common/log.h"
+#include "manager/calls/node_calls.h"
 #include "manager/health/state/timeline.h"
 #include "manager/rules/relocation.h"
 #include "manager/scheduler/steadiness.h"
@@ -35,6 +36,28 @@ static TaskState next_state(const struct task *t)
     return on_c == REJECTS ? TASK_STATE__REJECTED : TASK_STATE__STARTING;
 }
 
+static struct id asked_node;
+static uint32_t open_port;
+static TaskSockets sockets = TASK_SOCKETS__INIT;
+
+static int on_send(void *arg, struct id node, uint16_t method, const void *p, size_t n)
+{
+    (void)arg, (void)method;
+    CLEANUP(message_freep) SocketsRequest *q = sockets_request__unpack(NULL, n, p);
+    sockets.number = q->number;
+    asked_node = node;
+    return 0;
+}
+
+static void reply_with_sockets(void)
+{
+    CLEANUP(buf_done) struct buf packed = {0};
+    sockets.ports = &open_port;
+    sockets.n_ports = open_port != 0;
+    message_pack(&sockets.base, &packed);
+    (void)node_calls_on_note(g->calls, asked_node, METHOD__TASK_SOCKETS, packed.data, packed.len);
+}
+
 static void when_seconds_pass(unsigned seconds)
 {
     for (unsigned i = 0; i < seconds; i++) {
@@ -52,13 +75,15 @@ static void when_seconds_pass(unsigned seconds)
         else
             given_update(g, c);
         given_wait(g, 1000);
+        if (sockets.number != 0)
+            reply_with_sockets();
     }
 }
 
 static void lead(void)
 {
     leader = leader_of(g);
-    respread = respread_new(g->loop, g->store, leader.s);
+    respread = respread_new(g->loop, g->store, leader.s, given_calls(g, on_send, NULL));
 }
 
 static void resign(void)
@@ -319,14 +344,51 @@ START_TEST(what_serves_no_requests_stays_with_a_warning)
         then_warned("a move could interrupt its work");
         end();
     }
-    given_stateless(with_port(PORT_CONFIG__PROTOCOL__TCP, 8000));
+    given_stateless(with_port(PORT_CONFIG__PROTOCOL__TCP, 9292));
     when_seconds_pass(45);
     then_running("111");
     end();
 }
 END_TEST
 
-UNIT_MAIN("manager/scheduler/respread", what_serves_no_requests_stays_with_a_warning,
+static void when_deployed_without_c(struct id network, uint64_t version)
+{
+    ServiceSpec *spec = given_spec("web", 3);
+    spec->task->force_update = version;
+    given_attached(spec, network);
+    given_availability(g, "c", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_update_service(g, spec);
+    when_seconds_pass(60);
+    given_availability(g, "c", NODE_SPEC__AVAILABILITY__ACTIVE);
+    when_seconds_pass(45);
+}
+
+START_TEST(an_internal_service_spreads_once_its_present_version_is_seen_to_listen)
+{
+    given_stateless(given_spec("web", 3));
+    const struct id network = given_network(g, "net", "10.0.1.0/24");
+    when_deployed_without_c(network, 1);
+    then_warned("its node has not reported");
+    sockets.is_known = true;
+    open_port = 9100;
+    when_seconds_pass(60);
+    then_warned("its port 9100 counts as a metrics port");
+    ck_assert_uint_eq(moves, 0);
+    open_port = 80;
+    when_seconds_pass(90);
+    then_running("111");
+
+    open_port = 0;
+    when_deployed_without_c(network, 2);
+    then_warned("it serves no requests");
+    ck_assert_uint_eq(moves, 1);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/scheduler/respread",
+          an_internal_service_spreads_once_its_present_version_is_seen_to_listen,
+          what_serves_no_requests_stays_with_a_warning,
           replicas_return_to_a_steady_node_new_ones_first_also_under_a_new_leader,
           a_node_receives_no_replica_until_its_data_path_works,
           every_drain_is_undone_within_a_minute, a_flapping_node_causes_no_churn,

@@ -186,7 +186,7 @@ START_TEST(a_sweep_for_piled_replicas_is_bounded_and_ends)
             change_report_task(c, t->id, t->node_id, &status);
         apply(c);
     }
-    struct respread *respread = respread_new(g->loop, g->store, scheduler);
+    struct respread *respread = respread_new(g->loop, g->store, scheduler, NULL);
     const uint64_t began_ms = loop_now_ms(g->loop), began_ns = metrics_now_ns();
     for (uint64_t last = store_visits(g->store); loop_manual_turn(g->loop, began_ms + 3600000);
          last = store_visits(g->store)) {
