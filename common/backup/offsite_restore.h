@@ -20,5 +20,11 @@
 #define RESTORE_LATE_SUFFIX "-late"
 /* The archive of a bind mount of a single file has that file under this name. */
 #define RESTORE_SINGLE_FILE "file"
+/* The `path` of a restore's request lists that word and these rules, with commas between. */
+#define RESTORE_WHOLE "whole" /* fail if the archive lacks a nested mount that has data */
+#define RESTORE_SPARE "spare" /* leave the data on network file systems as it is */
+
+/* A node's answer about a bound socket, pipe or device, which no backup needs. */
+#define BACKUP_SPECIAL_FILE "it is neither a directory nor a regular file"
 
 #endif

@@ -85,5 +85,7 @@ def test_an_incomplete_backup_of_0_4_is_kept_and_leaves_the_disk_that_it_lacks_a
     lab.use_programs(BUILT)
     lab.daemon("h1", "restart")
     wait_until(lambda: lab.swarm("h1", "backup", "--offsite"), 120, "a backup is complete")
-    assert "./disk is not restored" in lab.swarm("h1", "backup", "restore", "service", "shop", "--backup", first).stderr
+    restore = ("backup", "restore", "service", "shop", "--backup", first)
+    assert "no files of the mount ./disk" in lab.swarm("h1", *restore, check=False).stderr
+    assert "./disk is not restored" in lab.swarm("h1", *restore, "--allow-missing").stderr
     assert lab.swarm("h1", "exec", "shop", "cat", "/data/f", "/data/disk/f").stdout == "first\nlater\n"

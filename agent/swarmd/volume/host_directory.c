@@ -8,10 +8,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/swarmd/volume/mount_watch.h"
 #include "agent/swarmd/volume/nested_restore.h"
 #include "common/backup/offsite_restore.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/reason.h"
 
 #define STAGING ".swarm-restoring"
 #define READY   "ready"
@@ -49,6 +51,9 @@ int host_directory_begin(const char *volumes_dir, const struct volume_restore *r
     CLEANUP(freep) char *path = r->name[0] == '/' ? resolved(r->name, "") : xstrdup(r->name);
     CLEANUP(freep) char *staging = xasprintf("%s" STAGING, path);
     CLEANUP(freep) char *own = xasprintf("%s/%s", staging, id_text(r->ticket).s);
+    if (r->spares && nested_restore_is_spared(path))
+        return err_because(e, ERR_EXISTS, REASON_VOLUME_NOT_EMPTY, "%s has files on a file server",
+                           path);
     if (check_replaceable(volumes_dir, path, r->is_file ? S_IFREG : S_IFDIR, e) < 0 ||
         (r->directory_step != TRANSFER_REQUEST__DIRECTORY_STEP__REPLACE &&
          fs_remove_tree(AT_FDCWD, staging, e) < 0))
@@ -67,6 +72,19 @@ int host_directory_begin(const char *volumes_dir, const struct volume_restore *r
     }
     *ret_path = STEAL(own);
     return 0;
+}
+
+/* For NFS and FUSE, which lack the flags of renameat2(). Only with RESTORE_SPARE: `path` has no
+ * data then, so it may be absent for a moment. */
+static int fill_share(int staging_fd, const char *ready, const char *path, struct err *e)
+{
+    for (unsigned n = 1; access(path, F_OK) == 0; n++) {
+        CLEANUP(freep) char *old = xasprintf("%s.old-%u", path, n);
+        if (access(old, F_OK) < 0 && rename(path, old) < 0)
+            return err_errno(e, errno, "rename %s", path);
+    }
+    return renameat(staging_fd, ready, AT_FDCWD, path) < 0 ? err_errno(e, errno, "replace %s", path)
+                                                           : 0;
 }
 
 /* The old files never lie in the staging directory, which the next restore deletes. */
@@ -94,13 +112,15 @@ int host_directory_commit(const struct volume_restore *r, struct err *e)
     CLEANUP(closep) int fd = open(staging, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) < 0 || st.st_uid != geteuid())
         return err_set(e, ERR_NOT_FOUND, "the download for %s is gone: restore again", path);
+    bool fills = r->spares && mount_watch_is_network(staging);
     if (r->directory_step == TRANSFER_REQUEST__DIRECTORY_STEP__REPLACE) {
         CLEANUP(freep) char *download = xasprintf("/proc/self/fd/%d/" READY, fd);
+        const char *ready = r->is_file ? READY "/" RESTORE_SINGLE_FILE : READY;
         if (nested_restore_switch(path, download, e) < 0 ||
-            replace(fd, r->is_file ? READY "/" RESTORE_SINGLE_FILE : READY, path, e) < 0)
+            (fills ? fill_share(fd, ready, path, e) : replace(fd, ready, path, e)) < 0)
             return e->code;
         (void)unlinkat(fd, READY, AT_REMOVEDIR); /* a single file leaves it behind, empty */
-    } else if (renameat2(fd, id_text(r->ticket).s, fd, READY, RENAME_NOREPLACE) < 0) {
+    } else if (renameat2(fd, id_text(r->ticket).s, fd, READY, fills ? 0 : RENAME_NOREPLACE) < 0) {
         return err_errno(e, errno, "rename the download in %s", staging);
     }
     return syncfs(fd) < 0 ? err_errno(e, errno, "sync %s", path) : 0;

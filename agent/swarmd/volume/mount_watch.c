@@ -140,6 +140,12 @@ static MountSite__Kind kind_of_file_system(int fd)
     }
 }
 
+bool mount_watch_is_network(const char *path)
+{
+    CLEANUP(closep) int fd = open(path, O_PATH | O_CLOEXEC);
+    return kind_of_file_system(fd) == MOUNT_SITE__KIND__NETWORK;
+}
+
 static bool has_share_inside(const char *source)
 {
     CLEANUP(freep) char *top = realpath(source, NULL);

@@ -40,4 +40,7 @@ struct mount_watch *mount_watch_new(const char *source, const char *target,
 void mount_watch_look(struct mount_watch *w, int64_t now_ns);
 void mount_watch_free(struct mount_watch *w);
 
+/* Is the path on what MountSite calls NETWORK? Blocks likewise. */
+bool mount_watch_is_network(const char *path);
+
 #endif

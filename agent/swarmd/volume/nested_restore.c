@@ -4,12 +4,15 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/swarmd/volume/mount_watch.h"
+#include "common/backup/offsite_restore.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -132,9 +135,33 @@ int nested_restore_prepare(struct nested_mounts *m, const char *download, struct
     return 0;
 }
 
+/* Empty files and directories, as a new host's setup makes them, are no data. What cannot be read
+ * may be. */
+static bool has_data(const char *path)
+{
+    FTS *tree =
+        fts_open((char *[]){(char *)path, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+    if (tree == NULL)
+        return true;
+    bool is_found = false;
+    for (FTSENT *it; !is_found && (it = fts_read(tree)) != NULL;) {
+        if (strcmp(it->fts_name, NESTED_WORK_DIR) == 0 || strcmp(it->fts_name, "lost+found") == 0)
+            (void)fts_set(tree, it, FTS_SKIP);
+        else
+            is_found = it->fts_errno != 0 || (it->fts_info == FTS_F && it->fts_statp->st_size > 0);
+    }
+    (void)fts_close(tree);
+    return is_found;
+}
+
+bool nested_restore_is_spared(const char *path)
+{
+    return mount_watch_is_network(path) && has_data(path);
+}
+
 /* An empty share replaces nothing: the archive may be from a release that left the mount out. */
-int nested_restore_seal(const struct nested_mounts *m, const char *download, int warning_fd,
-                        struct err *e)
+int nested_restore_seal(const struct nested_mounts *m, const char *download, const char *rules,
+                        int warning_fd, struct err *e)
 {
     CLEANUP(closep) int root = open(download, O_PATH | O_CLOEXEC);
     for (size_t i = 0; i < m->n; i++) {
@@ -151,7 +178,15 @@ int nested_restore_seal(const struct nested_mounts *m, const char *download, int
         long count = it->source != NULL ? each_entry(m, it->path, share, COUNT, -1) : 0;
         if (count < 0 || (count > 0 && syncfs(share) < 0))
             return err_errno(e, errno, "write to the mount %s/%s", m->top, it->path);
-        if (count > 0)
+        CLEANUP(freep) char *present = xasprintf("%s/%s", m->top, it->path);
+        bool is_spared = strstr(rules, RESTORE_SPARE) != NULL && nested_restore_is_spared(present);
+        if (count == 0 && it->source != NULL && !is_spared &&
+            strstr(rules, RESTORE_WHOLE) != NULL && has_data(present))
+            return err_set(e, ERR_PRECONDITION,
+                           "the backup has no files of the mount ./%s, so the data would be of "
+                           "different times: choose another backup, or add --allow-missing",
+                           it->path);
+        if (count > 0 && !is_spared)
             dprintf(warning_fd,
                     "the mount ./%s keeps its replaced files in " NESTED_WORK_DIR "/old-N\n",
                     it->path);
@@ -160,8 +195,9 @@ int nested_restore_seal(const struct nested_mounts *m, const char *download, int
         else if (!it->is_of_kernel)
             dprintf(warning_fd, "the mount ./%s is not restored, and keeps its present files: %s\n",
                     it->path,
-                    it->source != NULL ? "the archive has none there"
-                                       : "it is no directory that the task can write to");
+                    is_spared            ? "it is on a file server"
+                    : it->source != NULL ? "the archive has none there"
+                                         : "it is no directory that the task can write to");
     }
     return 0;
 }

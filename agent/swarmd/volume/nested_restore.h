@@ -17,9 +17,12 @@
 /* Before an archive is unpacked into `download`: makes the directory for its share the `source` of
  * each selected mount that can take one. */
 int nested_restore_prepare(struct nested_mounts *m, const char *download, struct err *e);
-/* Afterwards: syncs the shares, and prints a warning about each mount to `warning_fd`. */
-int nested_restore_seal(const struct nested_mounts *m, const char *download, int warning_fd,
-                        struct err *e);
+/* Afterwards: syncs the shares, and prints a warning about each mount to `warning_fd`.
+ * `rules` may contain RESTORE_WHOLE and RESTORE_SPARE. */
+int nested_restore_seal(const struct nested_mounts *m, const char *download, const char *rules,
+                        int warning_fd, struct err *e);
+/* Has `path` data on a network file system? Other hosts may have written it since the backup. */
+bool nested_restore_is_spared(const char *path);
 /* Deletes the shares of all downloads for the directory. */
 void nested_restore_discard(const char *dir);
 

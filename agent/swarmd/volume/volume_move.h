@@ -101,6 +101,7 @@ struct volume_restore {
     int64_t now_ns;
     TransferRequest__DirectoryStep directory_step; /* not 0: see host_directory.h */
     bool is_file;                                  /* with that: `name` is a single file */
+    bool spares;                                   /* with that: RESTORE_SPARE */
 };
 /* Makes the empty directory `*ret_path` to unpack into; the caller frees the path. Fails if
  * volume_restore_commit() would. */

@@ -262,7 +262,7 @@ static bool is_kept(struct quota *q, const json_t *job, const json_t *backup)
     return keeps;
 }
 
-/* For each backup {file of a volume: {node: is it a new copy, and not an older backup's?}}. The
+/* For each backup {file of a volume: {node: is the copy whole, and no older backup's?}}. The
  * snapshots of every release say that, so no index is read. The caller's. */
 static json_t *volumes_of_backups(const struct offsite_catalog *c, const json_t *backups)
 {
@@ -275,10 +275,15 @@ static json_t *volumes_of_backups(const struct offsite_catalog *c, const json_t 
             const char *id = json_string_value(part);
             const json_t *snapshot = json_object_get(c->snapshots, id);
             const char *file = json_string_value(json_array_get(json_get(snapshot, "paths"), 0));
-            CLEANUP(freep) char *node = tag_value(snapshot, "node=");
+            CLEANUP(freep)
+            char *node = tag_value(snapshot, "node="),
+                 *partial = xasprintf("partial=%s", id);
+            bool is_whole =
+                !has_tag(json_object_get(c->snapshots, spec_text(backup, "ID")), partial);
             if (file != NULL && node != NULL)
-                json_object_set_new(json_inside(volumes, file), node,
-                                    json_boolean(json_object_get(older_parts, id) == NULL));
+                json_object_set_new(
+                    json_inside(volumes, file), node,
+                    json_boolean(is_whole && json_object_get(older_parts, id) == NULL));
             json_object_set_new(older_parts, id, json_true());
         }
     }

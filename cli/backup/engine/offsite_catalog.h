@@ -8,6 +8,7 @@
  *     index   swarm-backup  id=ID  at=TIME  [complete]  part=ID ...  hold=ID:UNIX_TIME:VOLUME ...
  *
  * Backups share parts: an image's, and the last good one of a volume that could not be read.
+ * An index also has partial=ID for each part whose unit lacks a nested mount.
  * `hold` says that another backup has the last copy of a volume. Each new index repeats these tags.
  */
 #ifndef CLI_BACKUP_ENGINE_OFFSITE_CATALOG_H

@@ -143,6 +143,44 @@ def test_only_mounts_with_data_are_named_and_a_slot_follows_its_restored_directo
         assert in_task(lab, "db", "cat /data/f") == ["good"] and lab.swarm(other, "ps", "-q").stdout
 
 
+def test_an_edited_file_keeps_its_copy_and_a_disk_of_another_time_stops_a_restore(lab):
+    on_host(lab, "echo first >conf")
+    lab.swarm("h1", "volume", "create", "data")
+    on_host(lab, "for d in wal unused; do mount --mkdir -t tmpfs none h1/data/volumes/data/_data/$d; done")
+    create(lab, "app", f"type=bind,src={lab.dir}/conf,dst=/conf", "src=data,dst=/data")
+    wait_until(lambda: '"Storage":"none"' in lab.api("h1").get("/swarm.v1/volumes?details=1").text, 60, "it is seen")
+    schedule(lab)
+    on_host(lab, "sed -i s/first/edited/ conf")
+    lab.swarm("h1", "backup", "--offsite")
+    assert "the file was replaced" in lab.swarm("h1", "backup", "ls", "--offsite").stderr
+
+    in_task(lab, "app", "echo later >/data/wal/f")
+    said = restore(lab, "service", "app", check=False).stderr
+    assert "no data was changed" in said and "no files of the mount ./wal" in said, said
+    in_task(lab, "app", "rm /data/wal/f")
+    assert "older copy" in restore(lab, "service", "app").stderr
+    assert on_host(lab, "cat conf conf.old-1").split() == ["first", "edited"]
+
+
+@pytest.mark.long
+def test_a_whole_restore_fills_only_those_bound_shares_that_are_empty(lab):
+    shared = shared_dir(lab)
+    mount = f"mkdir -p {shared}/kept {shared}/lost/d {shared}/inner; mount --mkdir --bind {shared}/inner srv/nas"
+    on_host(lab, mount)
+    create(lab, "app", f"type=bind,src={lab.dir}/srv,dst=/a",
+           *(f"type=bind,src={shared}/{name},dst=/{name}" for name in ("kept", "lost")))
+    files = "/a/f /lost/f /a/nas/f /kept/f"
+    in_task(lab, "app", f"echo saved | tee {files}; head -c 20000000 /dev/zero >/kept/large")
+    command = ("restore", *schedule(lab), "--advertise-addr", lab.ip("h1"))
+    lab.run("wipe", "h1")
+    lab.restart("h1")
+    on_host(lab, f"rm -r srv {shared}/lost; {mount}; echo newer | tee {shared}/kept/f {shared}/inner/f")
+
+    done = lab.swarm("h1", *command)
+    assert "kept keeps the present files" in done.stdout and "./nas is not restored" in done.stderr, done
+    assert in_task(lab, "app", f"cat {files}") == ["saved", "saved", "newer", "newer"]
+
+
 @pytest.mark.long
 def test_a_whole_restore_brings_host_directories_back_and_leaves_a_file_server_alone(lab):
     shared, bound = shared_dir(lab), "volume-opt=type=none,volume-opt=o=bind,volume-opt=device="

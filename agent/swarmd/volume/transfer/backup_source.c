@@ -95,7 +95,8 @@ char *backup_source_word(struct transfer_context *c, const char *handle)
     return word_with_containers(c, handle, json_object());
 }
 
-char *backup_source_word_for_restore(struct transfer_context *c, const char *name)
+char *backup_source_word_for_restore(struct transfer_context *c, const char *name,
+                                     const char *rules)
 {
     const char *infix = strstr(name, RESTORE_DOWNLOAD_INFIX);
     CLEANUP(freep)
@@ -106,6 +107,7 @@ char *backup_source_word_for_restore(struct transfer_context *c, const char *nam
     char *dir = name[0] == '/' ? xstrdup(name) : volumes_path(c->opt.volumes, handle);
     json_t *source = json_object();
     json_object_set_new(source, "Replaces", json_string(dir));
+    json_object_set_new(source, "Rules", json_string(rules));
     return word_with_containers(c, handle, source);
 }
 
@@ -141,7 +143,7 @@ static int open_bind(const struct backup_source *s, char **ret_path, struct err 
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", s->dir);
     if (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
-        return err_set(e, ERR_INVALID, "it is neither a directory nor a regular file");
+        return err_set(e, ERR_INVALID, BACKUP_SPECIAL_FILE);
     /* Editors replace a file. That must not keep the task's volumes out of the backup. */
     if (s->pid != 0 && S_ISREG(st.st_mode) && !is_what_the_task_sees(s, &st))
         return err_set(e, ERR_INVALID,

@@ -21,7 +21,8 @@ void backup_source_free(struct backup_source *s);
 /* On the loop. HELPER_SOURCE_WORD and {"Containers": as in nested_mounts.h}; the caller's. */
 char *backup_source_word(struct transfer_context *c, const char *handle);
 /* The same for a restore of a volume, a download or a path. "Replaces" is the present directory. */
-char *backup_source_word_for_restore(struct transfer_context *c, const char *name);
+char *backup_source_word_for_restore(struct transfer_context *c, const char *name,
+                                     const char *rules);
 
 /* On a thread, as volume_backup_begin() and volume_backup_end(). ERR_INVALID: a bind mount of a
  * kind that no backup can hold. */

@@ -555,7 +555,7 @@ static int verb_unpack(const struct call *c)
     nested_mounts_select(&nested, json_get(source, "Containers"));
     if (nested_restore_prepare(&nested, c->dir, &e) == 0 &&
         tarball_unpack(c->dir, &nested, &e) == 0 &&
-        nested_restore_seal(&nested, c->dir, STDERR_FILENO, &e) == 0)
+        nested_restore_seal(&nested, c->dir, json_str(source, "Rules"), STDERR_FILENO, &e) == 0)
         return HELPER_DONE;
     nested_restore_discard(json_str(source, "Replaces"));
     return fail(&e);

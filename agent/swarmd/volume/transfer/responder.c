@@ -90,7 +90,8 @@ static struct volume_restore restore_of(const struct responder *r)
                                    .ticket = r->ticket,
                                    .replaces = q->replaces,
                                    .labels = q->labels,
-                                   .is_file = strcmp(q->path, RESTORE_SINGLE_FILE) == 0,
+                                   .is_file = strstr(q->path, RESTORE_SINGLE_FILE) != NULL,
+                                   .spares = strstr(q->path, RESTORE_SPARE) != NULL,
                                    .directory_step = q->directory_step,
                                    .now_ns = r->now_ns};
 }
@@ -225,7 +226,7 @@ static void start_helper(struct responder *r, char **users)
     const char *live = accepted.uses_snapshot ? "before-snapshot" : "live";
     CLEANUP(freep) char *data = xasprintf("%s%s", r->path, reads_snapshot(r) ? "/_data" : "");
     CLEANUP(freep)
-    char *source = is_restore(r) ? backup_source_word_for_restore(r->context, q->volume)
+    char *source = is_restore(r) ? backup_source_word_for_restore(r->context, q->volume, q->path)
                                  : backup_source_word(r->context, q->volume);
     const char *const of_archive[] = {verbs[q->kind], data, source, NULL};
     const char *const words[] = {verbs[q->kind],

@@ -12,6 +12,7 @@
 #include "cli/backup/engine/restore/wait.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/spec/edit/spec.h"
 #include "common/backup/offsite.h"
@@ -258,7 +259,7 @@ static const char *host_path_of(const struct restore *r, const json_t *entry)
 }
 
 /* An entry that is no named local volume. A directory goes to its path, and an anonymous volume
- * gets a name. */
+ * gets a name. Returns 1 if a file server still has the files. */
 static int restore_mount(struct restore *r, const json_t *pair, const json_t *listed,
                          const json_t *entry, struct buf *progress, struct err *e)
 {
@@ -274,8 +275,12 @@ static int restore_mount(struct restore *r, const json_t *pair, const json_t *li
         spec_set(item, "Directory", json_string(host_path_of(r, entry)));
         if (strstr(buf_str(progress), mark) != NULL)
             return 0;
-        if (restore_directory(&r->source, item, "unpack", e) < 0 ||
-            restore_directory(&r->source, item, "replace", e) < 0 ||
+        int rv = restore_check_node(&r->source, item, e) < 0
+                     ? e->code
+                     : restore_directory(&r->source, item, "unpack", e);
+        if (rv == ERR_EXISTS && e->reason == REASON_VOLUME_NOT_EMPTY)
+            return restore_move_slots(r->app, item, spec_text(pair, "Old.ID"), e) < 0 ? e->code : 1;
+        if (rv < 0 || restore_directory(&r->source, item, "replace", e) < 0 ||
             restore_move_slots(r->app, item, spec_text(pair, "Old.ID"), e) < 0)
             return e->code;
         buf_adds(progress, mark + 1);
@@ -317,6 +322,21 @@ static void report_shortfalls(struct restore *r, const json_t *entry)
     report(r, &e);
 }
 
+static void say_spared(struct restore *r, const json_t *entry)
+{
+    const char *name = spec_text(entry, "Name");
+    restore_say(r->app,
+                "Volume %s keeps the present files on its server. For those of %.19sZ, run `%s "
+                "backup restore volume %s --as NEW`.",
+                name, spec_text(entry, "TakenAt"), r->app->prog, name);
+}
+
+/* A directory comes before those inside it, whose restored files would pass for a server's. */
+static int outer_first(const void *a, const void *b)
+{
+    return strcmp(spec_text(*(json_t *const *)a, "Name"), spec_text(*(json_t *const *)b, "Name"));
+}
+
 static void replace_node(struct restore *r, const json_t *pair)
 {
     CLEANUP(freep) char *key = xasprintf(OFFSITE_PROGRESS_LABEL "%s", spec_text(pair, "Old.ID"));
@@ -337,16 +357,24 @@ static void replace_node(struct restore *r, const json_t *pair)
     }
     restore_say(r->app, "%s takes the place of the lost node %s.", host,
                 spec_text(pair, "Old.Hostname"));
-    json_array_foreach(json_get(r->index, "Volumes"), i, volume) {
+    CLEANUP(json_decrefp)
+    json_t *volumes = format_sorted(json_get(r->index, "Volumes"), outer_first);
+    json_array_foreach(volumes, i, volume) {
         if (!spec_says(volume, "NodeID", spec_text(pair, "Old.ID")) ||
             offsite_hosts_is_shared(volume))
             continue;
         CLEANUP(freep)
         char *name = offsite_hosts_volume_name(pair, r->services, spec_text(volume, "Name"));
-        if (json_get(volume, "Kind") != NULL
-                ? restore_mount(r, pair, listed, volume, &progress, &e) == 0
-                : unpack_volume(r, pair, listed, volume, name, &progress, &e) == 0 &&
-                      hand_over(r, pair, volume, name, &e) == 0) {
+        int rv = json_get(volume, "Kind") != NULL
+                     ? restore_mount(r, pair, listed, volume, &progress, &e)
+                 : unpack_volume(r, pair, listed, volume, name, &progress, &e) < 0
+                     ? e.code
+                     : hand_over(r, pair, volume, name, &e);
+        if (rv > 0) {
+            say_spared(r, volume);
+            continue;
+        }
+        if (rv == 0) {
             restore_say(r->app, "Volume %s is on %s, as it was at %.19sZ.", name, host,
                         spec_text(volume, "TakenAt"));
             report_shortfalls(r, volume);
@@ -423,10 +451,7 @@ static void check_shared(struct restore *r, const json_t *entry)
                        name, r->app->prog, name);
         report(r, &e);
     } else {
-        restore_say(r->app,
-                    "Volume %s keeps the present files on its server. For those of %.19sZ, run `%s "
-                    "backup restore volume %s --as NEW`.",
-                    name, spec_text(entry, "TakenAt"), r->app->prog, name);
+        say_spared(r, entry);
     }
 }
 
@@ -558,7 +583,11 @@ int offsite_restore(struct app *a, const struct opts *o, offsite_state_cb *resto
     CLEANUP(restore_done) struct restore r = {.app = a, .opts = o, .mounts = json_array()};
     if (restic_access_read(o, PASSPHRASE_KNOWN, &r.access, e) < 0)
         return e->code;
-    r.source = (struct restore_source){a, r.access, &r.catalog, NULL};
+    r.source = (struct restore_source){.app = a,
+                                       .access = r.access,
+                                       .catalog = &r.catalog,
+                                       .is_whole = !opts_switch(o, "allow-missing"),
+                                       .spares = true};
     if (begin(&r, restore_state, e) < 0 || match_hosts(&r, e) < 0 ||
         app_get(a, "/services", &r.services, e) < 0)
         return e->code;

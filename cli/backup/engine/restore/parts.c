@@ -79,6 +79,21 @@ int restore_put_part(const struct restore_source *s, const json_t *entry, const 
                                 &(struct upload){s->app, path, s->warnings}, e);
 }
 
+int restore_check_node(const struct restore_source *s, const json_t *item, struct err *e)
+{
+    const char *version = spec_text(item, "To.Description.Engine.EngineVersion");
+    if (json_get(item, "Directory") == NULL || strcmp(version, SWARM_VERSION) == 0 ||
+        strverscmp(version, "0.5") >= 0 ||
+        (spec_get(item, "Census.IsFile") == NULL &&
+         !(s->spares && spec_says(item, "Storage", "shared"))))
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "%s is a single file or on a file server, which version %s of node %s would "
+                   "restore wrongly: upgrade the node",
+                   spec_text(item, "Directory"), version,
+                   spec_text(item, "To.Description.Hostname"));
+}
+
 int restore_directory(const struct restore_source *s, const json_t *item, const char *step,
                       struct err *e)
 {
@@ -87,8 +102,11 @@ int restore_directory(const struct restore_source *s, const json_t *item, const 
     query_add(&q, "node", spec_text(item, "To.ID"));
     query_add(&q, "directory", spec_text(item, "Directory"));
     query_add(&q, "step", step);
-    if (spec_get(item, "Census.IsFile") != NULL)
-        query_add(&q, "path", RESTORE_SINGLE_FILE);
+    CLEANUP(freep)
+    char *words =
+        xasprintf("%s,%s,%s", spec_get(item, "Census.IsFile") != NULL ? RESTORE_SINGLE_FILE : "",
+                  s->is_whole ? RESTORE_WHOLE : "", s->spares ? RESTORE_SPARE : "");
+    query_add(&q, "path", words);
     return strcmp(step, "unpack") == 0
                ? restore_put_part(s, item, query_path(&q), e)
                : client_json(s->app->client, "PUT", query_path(&q), NULL, NULL, e);

@@ -12,7 +12,8 @@ struct restore_source {
     struct app *app;
     const json_t *access;
     const struct offsite_catalog *catalog;
-    json_t *warnings; /* collects the nodes' warnings, which are also printed; may be NULL */
+    json_t *warnings;      /* collects the nodes' warnings, which are also printed; may be NULL */
+    bool is_whole, spares; /* RESTORE_WHOLE and RESTORE_SPARE */
 };
 
 /* Gives `in` the file of the swarm's state, and its key. */
@@ -25,6 +26,8 @@ int restore_describe_state(const struct restore_source *s, const json_t *index, 
 /* Sends the entry's part as the body of PUT `path`. */
 int restore_put_part(const struct restore_source *s, const json_t *entry, const char *path,
                      struct err *e);
+/* Refuses an item that the version of its node would restore wrongly. */
+int restore_check_node(const struct restore_source *s, const json_t *item, struct err *e);
 /* `item` has "Part", "To" and "Directory" (plan.h). `step` is "unpack", "replace" or "discard". */
 int restore_directory(const struct restore_source *s, const json_t *item, const char *step,
                       struct err *e);

@@ -286,6 +286,13 @@ static void note_older_day(struct restore_plan *p)
                 spec_text(p->backup, "CreatedAt"), at));
 }
 
+/* No task had written to it, so its older copy fits the other data. */
+static bool is_unwritten(const struct restore_plan *p, const json_t *item)
+{
+    return spec_says(restore_find(json_get(p->index, "LeftOut"), "Name", spec_text(item, "Name")),
+                     "Storage", "none");
+}
+
 /* An incomplete backup refers to older parts of what it could not read. */
 static void note_older_parts(struct restore_plan *p)
 {
@@ -298,7 +305,8 @@ static void note_older_parts(struct restore_plan *p)
     json_array_foreach(p->items, i, item)
         if (spec_time_ns(item, "TakenAt") < spec_time_ns(p->backup, "CreatedAt"))
             json_array_append_new(
-                spec_time_ns(item, "TakenAt") < newest_ns ? p->gaps : p->notes,
+                spec_time_ns(item, "TakenAt") < newest_ns && !is_unwritten(p, item) ? p->gaps
+                                                                                    : p->notes,
                 json_sprintf(
                     "the backup could not read %s, and has only its older copy from %.19sZ",
                     spec_text(item, "Name"), spec_text(item, "TakenAt")));

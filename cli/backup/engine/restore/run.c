@@ -259,6 +259,9 @@ static int make_plan(struct run *r, struct err *e)
         restore_plan_place(p, e) < 0 || restore_services_to_create(p, &r->specs, e) < 0 ||
         note_changes(r, e) < 0)
         return e->code;
+    for (size_t i = 0; i < json_array_size(p->items); i++)
+        if (restore_check_node(&r->source, json_array_get(p->items, i), e) < 0)
+            return e->code;
     r->affected = restore_services_affected(p, &r->must_stop);
     note_emptied(r);
     print_plan(r);
@@ -285,6 +288,8 @@ static int download(struct run *r, const json_t *item, struct err *e)
     query_init(&q, VOLUMES_PATH "/%s/archive", name);
     query_add(&q, "node", spec_text(item, "To.ID"));
     query_add(&q, "force", "1");
+    if (r->source.is_whole)
+        query_add(&q, "path", RESTORE_WHOLE);
     if (!restore_plan_is_copy(&r->plan))
         query_add(&q, "labels", spec_text(item, "Labels"));
     else if (json_object_size(r->specs) > 0)
@@ -459,7 +464,11 @@ int restore_run(struct app *a, const json_t *request, const json_t *access, stru
 {
     CLEANUP(closep) int signal_fd = open_signals(e);
     CLEANUP(run_done) struct run r = {.app = a, .plan.request = request, .stopped = json_object()};
-    r.source = (struct restore_source){a, access, &r.catalog, NULL};
+    r.source =
+        (struct restore_source){.app = a,
+                                .access = access,
+                                .catalog = &r.catalog,
+                                .is_whole = !json_is_true(json_get(request, "AllowMissing"))};
     if (signal_fd < 0 || restore_check_request(request, e) < 0)
         return e->code;
     client_set_interrupt(a->client, signal_fd);

@@ -9,7 +9,7 @@
  *
  *     {"Format", "State": part, "StateKey", "Nodes": [{"ID", "Hostname", "Role", "Labels"}],
  *      "Volumes": [{"Name", "Node", "NodeID", "TakenAt", "Unit", "Users", "Labels", "Part",
- *                   those of offsite_loss.h, and unless it is a plain volume
+ *                   "IsPartial", those of offsite_loss.h, and unless it is a plain volume
  *                   "Kind", "Service", "Slot", "Target", "Source", "Storage"}],
  *      "Images": [{"ID", "Tags", "Platforms", "Part"}],
  *      "HasVerdicts": "LeftOut" has all mounts with data, and no others,
@@ -196,8 +196,11 @@ static json_t *tags_of(const struct offsite_job *j, const json_t *index)
                              "part=", spec_text(index, "State"));
     json_t *entry;
     for (size_t i = 0, k; i < ARRAY_SIZE(lists); i++)
-        json_array_foreach(json_get(index, lists[i]), k, entry)
+        json_array_foreach(json_get(index, lists[i]), k, entry) {
             json_array_append_new(tags, json_sprintf("part=%s", spec_text(entry, "Part")));
+            if (json_get(entry, "IsPartial") != NULL)
+                json_array_append_new(tags, json_sprintf("partial=%s", spec_text(entry, "Part")));
+        }
     offsite_catalog_add_hold_tags(&j->catalog, tags);
     return tags;
 }
@@ -218,7 +221,8 @@ static int store_index(struct offsite_job *j, const char *id, struct offsite_not
             json_object_set_new(index, "Format", json_integer(OFFSITE_INDEX_FORMAT));
     json_array_foreach(json_get(j->last_index, "Volumes"), i, entry)
         if (offsite_loss_is_last_copy(entry, json_get(index, "Volumes")) ||
-            offsite_mounts_is_dormant(j->rows, j->services, entry))
+            (!spec_says(entry, "Storage", "none") &&
+             offsite_mounts_is_dormant(j->rows, j->services, entry)))
             offsite_catalog_hold(&j->catalog, spec_text(entry, "Part"), spec_text(entry, "Name"),
                                  j->began_ns);
     json_t *tags = tags_of(j, index);

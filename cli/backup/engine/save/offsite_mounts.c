@@ -231,7 +231,7 @@ bool offsite_mounts_is_dormant(const json_t *rows, const json_t *services, const
     const json_t *row = find_row(rows, spec_text(entry, "Name"), spec_text(entry, "NodeID"));
     return json_is_true(choice_of(spec, entry)) &&
            spec_says(entry, "Kind", kind_of(mount_at(spec, target))) &&
-           (row != NULL ? json_get(row, "Obstacle") != NULL && !spec_says(row, "Storage", "none")
+           (row != NULL ? json_get(row, "Obstacle") != NULL
                         : !has_mount(rows, service, target, "Handle"));
 }
 

@@ -7,6 +7,7 @@
 #include "cli/base/format.h"
 #include "cli/spec/edit/spec.h"
 #include "common/backup/offsite.h"
+#include "common/backup/offsite_restore.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -201,13 +202,16 @@ json_t *offsite_plan(const json_t *copies, const json_t *services)
         /* A label includes also files that no task has changed: a new host needs them. */
         if (reason == NULL)
             add_group(groups, group);
-        else if (!spec_says(copy, "Storage", "none"))
-            json_array_append_new(left_out, json_pack("{ss ss ss sO* sO* sO*}", "Name",
+        else if (!spec_says(copy, "Storage", "none") ||
+                 (json_is_true(json_get(copy, "IsIncluded")) &&
+                  strstr(spec_text(copy, "Obstacle"), BACKUP_SPECIAL_FILE) == NULL))
+            json_array_append_new(left_out, json_pack("{ss ss ss sO* sO* sO* sO*}", "Name",
                                                       spec_text(copy, "Name"), "Node",
                                                       spec_text(copy, "Node"), "Reason", reason,
                                                       "Service", json_get(copy, "Service"),
                                                       "IsIncluded", json_get(copy, "IsIncluded"),
-                                                      "Obstacle", json_get(copy, "Obstacle")));
+                                                      "Obstacle", json_get(copy, "Obstacle"),
+                                                      "Storage", json_get(copy, "Storage")));
     }
     return json_pack("{so so}", "Groups", format_sorted(groups, in_reading_order), "LeftOut",
                      left_out);

@@ -12,7 +12,7 @@
  *     {"Groups": [{"Node", "NodeID", "IsDown", "Volumes": [name], "Rows": {name: its row},
  *                  "Users": {user: service's spec}, "Owners": {service: spec}, if there is no
  * user}], "LeftOut": [{"Name", "Node", "Reason", and of its row "Service", "IsIncluded",
- * "Obstacle"}]}
+ * "Obstacle", "Storage"}]}
  *
  * Volumes that share a user or an owner on a node are one group, and are read at one instant. A
  * user that is no task has an empty spec. */

@@ -14,6 +14,7 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/time_units.h"
+#include "common/wording.h"
 
 #define PAUSE_NS_DEFAULT (30 * SECOND_NS)
 #define PROBE_MS         30000   /* a directory may be on a server that is gone */
@@ -128,6 +129,12 @@ int offsite_read_begin(struct offsite_job *j, const json_t *group, json_t *entri
     return 0;
 }
 
+void offsite_read_mark_partial(json_t *entries)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++)
+        json_object_set_new(json_array_get(entries, i), "IsPartial", json_true());
+}
+
 int offsite_read_volumes(struct offsite_job *j, const json_t *group, json_t *entries,
                          const struct shared_instant *shared, struct err *e)
 {
@@ -159,6 +166,10 @@ int offsite_read_volumes(struct offsite_job *j, const json_t *group, json_t *ent
         json_object_update_new(entry, json_pack("{ss ss}", "TakenAt", now.s, "Unit", instant));
         if (store_volume(j, row, &d, entry, e) < 0)
             return e->code;
+        if (spec_get(entry, "Census.Unreadable") != NULL ||
+            wording_matches(spec_text(d.headers, "swarm-volume-warning"),
+                            WORDING_ARCHIVE_OMITS_MOUNTS))
+            offsite_read_mark_partial(entries);
     }
     return 0;
 }

@@ -31,4 +31,7 @@ int offsite_read_begin(struct offsite_job *j, const json_t *group, json_t *entri
 int offsite_read_volumes(struct offsite_job *j, const json_t *group, json_t *entries,
                          const struct shared_instant *shared, struct err *e);
 
+/* The unit lacks a nested mount, so retention does not count its parts as good copies. */
+void offsite_read_mark_partial(json_t *entries);
+
 #endif

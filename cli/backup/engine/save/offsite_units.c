@@ -201,7 +201,11 @@ static int copy_members(struct offsite_job *j, struct offsite_unit **members, si
                            spec_text(u->group, "Node"));
         json_object_update(users, json_get(u->group, "Users"));
     }
-    return offsite_instant_take(j, instant, volumes, offsite_read_pause_ms(users), e);
+    size_t n_errors = j->errors.count; /* it grows if an older node omits a mount */
+    int rv = offsite_instant_take(j, instant, volumes, offsite_read_pause_ms(users), e);
+    for (size_t i = 0; i < n && j->errors.count > n_errors; i++)
+        offsite_read_mark_partial(members[i]->entries);
+    return rv;
 }
 
 /* Stores `first` and its peers from one instant. False: each has yet to be stored alone. */
@@ -388,10 +392,12 @@ static bool has_unit(const struct offsite_job *j, const json_t *group)
     return false;
 }
 
-/* It is left out although a label includes it. */
+/* It is left out although a label includes it. What no task has written, such as a
+ * configuration file that an editor has replaced, is worth only a warning. */
 static bool is_gap(const json_t *item)
 {
-    return json_is_true(json_get(item, "IsIncluded")) && !offsite_mounts_is_declined(item);
+    return json_is_true(json_get(item, "IsIncluded")) && !offsite_mounts_is_declined(item) &&
+           !spec_says(item, "Storage", "none");
 }
 
 /* A warning raises an alert, so it is for what a label can cure, and for a host's volume. */

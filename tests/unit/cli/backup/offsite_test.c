@@ -2,10 +2,12 @@
 #include "cli/backup/engine/offsite_catalog.h"
 #include "cli/backup/engine/restic_access.h"
 #include "cli/backup/engine/restore/offsite_hosts.h"
+#include "cli/backup/engine/restore/parts.h"
 #include "cli/backup/engine/save/offsite_loss.h"
 #include "cli/backup/engine/save/offsite_mounts.h"
 #include "cli/backup/engine/save/offsite_plan.h"
 #include "cli/spec/edit/spec.h"
+#include "common/backup/offsite_restore.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -89,8 +91,8 @@ START_TEST(incomplete_backups_displace_no_complete_one_and_keep_their_parts)
 END_TEST
 
 /* One letter for each backup, a day (d) or an hour (h) after the last: the volume is saved (s),
- * fails (f), is gone (-), or is saved on another node (m). In `kept`, x marks the backups that are
- * left in the end. */
+ * fails (f), lacks a mount (p), is gone (-), or is saved on another node (m). In `kept`, x marks
+ * the backups that are left in the end. */
 START_TEST(each_volume_keeps_its_days_whatever_failed_elsewhere)
 {
     static const struct {
@@ -105,6 +107,7 @@ START_TEST(each_volume_keeps_its_days_whatever_failed_elsewhere)
         {"{'Keep':2}",               "ddddddd",    {"sss----",    "sffffff"},    "x....xx"},
         {"{'Keep':1,'KeepDaily':3}", "ddhdhd",     {"ssssss",     "sffffs"},     "x.x.xx"},
         {"{'Keep':1,'KeepDaily':2}", "ddhdh",      {"ssfss",      "sfsss"},      "xxx.x"},
+        {"{'Keep':2}",               "ddddddd",    {"ssspppp",    "fffffff"},    ".xx..xx"},
         {"{'Keep':3}",               "ddddhhhh",   {"ssssssss",   "sfffffff"},   "xxx..xxx"},
         {"{'Keep':2}",               "dddhh",      {"sssss",      "sssss"},      "...xx"},
         /* clang-format on */
@@ -120,14 +123,16 @@ START_TEST(each_volume_keeps_its_days_whatever_failed_elsewhere)
             json_t *tags = json_pack("[s s+]", "swarm-backup", "at=", time_rfc3339(now_ns).s);
             for (size_t v = 0; v < 2; v++) {
                 char outcome = cases[i].volumes[v][k];
-                if (outcome == 's' || outcome == 'm') {
+                if (strchr("smp", outcome) != NULL) {
                     parts[v][1] = (char)('0' + k);
                     given_snapshot(
                         all, parts[v], "1970-01-01",
-                        json_pack("[ss]", "swarm-part", outcome == 's' ? "node=h1" : "node=h2"));
+                        json_pack("[ss]", "swarm-part", outcome != 'm' ? "node=h1" : "node=h2"));
                     spec_set(json_array_get(all, json_array_size(all) - 1), "paths",
                              json_pack("[o]", json_sprintf("/volume.%zu.tar", v)));
                 }
+                if (outcome == 'p')
+                    json_array_append_new(tags, json_sprintf("partial=%s", parts[v]));
                 if (outcome != '-')
                     json_array_append_new(tags, json_sprintf("part=%s", parts[v]));
             }
@@ -431,13 +436,15 @@ END_TEST
 START_TEST(mounts_without_data_are_not_named_and_no_members_directory_is_overlooked)
 {
     JSON services = parsed("[{'Spec':{'Name':'db','Labels':{}}}]");
-    JSON listed = parsed(
-        "{'Mounts':["
-        "{'Source':'/conf','Target':'/c','NodeID':'1','Storage':'none','IsRunning':true},"
-        "{'Source':'/fifo','NodeID':'1','Storage':'none','IsRunning':true,'Obstacle':'no file'},"
-        "{'NodeID':'1','Storage':'none','IsRunning':true},{'NodeID':'1','IsRunning':true},"
-        "{'NodeID':'2'},{'NodeID':'former'}],'HostData':["
-        "{'NodeID':'2'},{'NodeID':'down'},{'NodeID':'scaled down','Target':null}]}");
+    JSON listed =
+        parsed("{'Mounts':["
+               "{'Source':'/conf','Target':'/c','NodeID':'1','Storage':'none','IsRunning':true},"
+               "{'Source':'/fifo','NodeID':'1','Storage':'none','IsRunning':true,"
+               "'Obstacle':'" BACKUP_SPECIAL_FILE "'},"
+               "{'Source':'/edited','Storage':'none','IsRunning':true,'Obstacle':'replaced'},"
+               "{'NodeID':'1','Storage':'none','IsRunning':true},{'NodeID':'1','IsRunning':true},"
+               "{'NodeID':'2'},{'NodeID':'former'}],'HostData':["
+               "{'NodeID':'2'},{'NodeID':'down'},{'NodeID':'scaled down','Target':null}]}");
     JSON usual = parsed("{'Kind':'bind','Service':'db','Source':'/srv','Target':'/d'}");
     const char *key;
     json_t *list;
@@ -452,11 +459,26 @@ START_TEST(mounts_without_data_are_not_named_and_no_members_directory_is_overloo
     JSON included_rows = offsite_mounts_rows(listed, services);
     JSON included = offsite_plan(included_rows, services);
     ck_assert_uint_eq(json_array_size(json_get(included, "Groups")), 2);
-    ck_assert_uint_eq(json_array_size(json_get(included, "LeftOut")), 1);
+    ck_assert_uint_eq(json_array_size(json_get(included, "LeftOut")), 2);
 }
 END_TEST
 
-UNIT_MAIN("cli/offsite", mounts_without_data_are_not_named_and_no_members_directory_is_overlooked,
+START_TEST(an_older_node_gets_no_single_file)
+{
+    const struct restore_source s = {0};
+    struct err e = {0};
+    JSON item =
+        parsed("{'Directory':'/f','To':{'Description':{'Engine':{'EngineVersion':'0.4.9'}}}}");
+    ck_assert_int_eq(restore_check_node(&s, item, &e), 0);
+    spec_set(item, "Census.IsFile", json_true());
+    ck_assert_int_eq(restore_check_node(&s, item, &e), ERR_PRECONDITION);
+    spec_set(item, "To.Description.Engine.EngineVersion", json_string("0.10.0"));
+    ck_assert_int_eq(restore_check_node(&s, item, &e), 0);
+}
+END_TEST
+
+UNIT_MAIN("cli/offsite", an_older_node_gets_no_single_file,
+          mounts_without_data_are_not_named_and_no_members_directory_is_overlooked,
           each_volume_keeps_its_days_whatever_failed_elsewhere,
           a_kept_anonymous_volume_is_named_and_its_last_copy_stays,
           an_emptied_volume_is_noticed_also_if_it_was_initialised_anew,
