@@ -312,6 +312,7 @@ static int drain_and_wait(struct app *a, const struct opts *o, struct err *e)
     int rv = resolve(a, o->args[0], &name, e);
     if (rv == 0)
         rv = node_drain_tasks(a, name, &before, e);
+    node_drain_warn(a, before);
     if (rv == 0)
         rv = edit_node(a, o, name, change_from_flags, e);
     return rv != 0 ? rv : node_drain_wait(a, name, before, ns > 0 ? ns / 1000000 : -1, e);
@@ -324,9 +325,11 @@ static int node_update(struct app *a, const struct opts *o, struct err *e)
             return ERR_INVALID;
     const char *availability = opts_text(o, "availability");
     bool waits = opts_switch(o, "wait") || opts_is_set(o, "timeout");
+    CLEANUP(json_decrefp) json_t *tasks = NULL;
+    if (!waits && availability != NULL && strcmp(availability, "drain") == 0 &&
+        node_drain_tasks(a, o->args[0], &tasks, &(struct err){0}) == 0)
+        node_drain_warn(a, tasks);
     int rv = waits ? drain_and_wait(a, o, e) : edit_node(a, o, o->args[0], change_from_flags, e);
-    if (rv == 0 && !waits && availability != NULL && strcmp(availability, "drain") == 0)
-        node_drain_warn(a, o->args[0]);
     if (a->summary != NULL)
         row_set(a->summary, "Name", o->args[0]);
     else if (rv == 0)

@@ -323,16 +323,17 @@ static void warn_of_host_data(struct app *a, const json_t *task)
                 ": its data is in %s, on this host's own disk; see `%s service ps --no-trunc %s`",
                 spec_text(answer, "Name"), slot_of(task), spec_text(mount, "Source"), a->prog,
                 spec_text(answer, "Name"));
+        else if (json_is_true(json_get(mount, "StaysBehind")))
+            app_warn(a,
+                     "%s leaves %s behind, which no task was seen to write; make sure that the "
+                     "other hosts have those files",
+                     spec_text(answer, "Name"), spec_text(mount, "Source"));
 }
 
-void node_drain_warn(struct app *a, const char *node)
+void node_drain_warn(struct app *a, const json_t *tasks)
 {
-    CLEANUP(json_decrefp) json_t *tasks = NULL;
-    struct err e = {0};
     size_t i;
     json_t *t;
-    if (node_drain_tasks(a, node, &tasks, &e) < 0)
-        return;
     json_array_foreach(tasks, i, t)
         if (slot_of(t) != 0 && !task_list_has_ended(t) &&
             spec_get(t, "Spec.ContainerSpec.Mounts") != NULL)

@@ -71,13 +71,13 @@ char *host_data_wait_text(const struct store *s, const struct task *t)
                          word);
     /* With the first wording, the old task runs on. If no node could take it even with its data,
      * the drain or the constraint is meant to stop it. */
-    return xasprintf(
-        "%s %s: it is a directory on the disk of node %s, which %s); to move it, scale "
-        "the service to 0, copy it, and run: swarm volume release --to NODE %s",
-        any_node_accepts(s, t->spec->spec) ? VOLUME_WAIT_CANNOT_MOVE
-                                           : "no suitable node (its data is in",
-        name, host, volume_node_suits(n, t->spec->spec) ? "is drained" : "the constraints exclude",
-        word);
+    return xasprintf("%s %s: it is on the disk of node %s, which %s); to move it, scale "
+                     "the service to 0, copy it, and run: swarm volume release --to NODE %s",
+                     any_node_accepts(s, t->spec->spec) ? VOLUME_WAIT_CANNOT_MOVE
+                                                        : "no suitable node (its data is in",
+                     name, host,
+                     volume_node_suits(n, t->spec->spec) ? "is drained" : "the constraints exclude",
+                     word);
 }
 
 char *host_data_hindrance(const struct store *s, const struct service *svc)
@@ -165,6 +165,7 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
     enum task_storage storage = host_mount_storage(m, node);
     MountSite__Kind seen = host_mount_seen(m, node);
     bool is_unknown = storage == STORAGE_SHARED && seen == MOUNT_SITE__KIND__UNKNOWN;
+    bool stays_behind = seen == MOUNT_SITE__KIND__UNCHANGED && host_mount_may_hold(m);
     CLEANUP(buf_done) struct buf text = {0};
     if (is_unknown)
         buf_adds(&text, "not observed yet, so it counts as shared storage until its node reports");
@@ -180,10 +181,10 @@ static json_t *describe(const struct store *s, const struct host_mount *m, const
                      : "a device, a socket or the host's own files");
     if (!is_unknown)
         add_consequence(&text, s, m, t, node);
-    return json_pack("{ss ss ss sb ss}", "Source", m->name != NULL ? m->name : m->mount->source,
+    return json_pack("{ss ss ss sb sb ss}", "Source", m->name != NULL ? m->name : m->mount->source,
                      "Target", m->mount->target, "Kind",
                      is_unknown ? "unknown" : host_data_storage_name(storage), "IsImmovable",
-                     claim != NULL, "Text", buf_str(&text));
+                     claim != NULL, "StaysBehind", stays_behind, "Text", buf_str(&text));
 }
 
 json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint64_t slot)

@@ -19,7 +19,8 @@ const char *host_data_storage_name(enum task_storage storage);
 
 /* For the plan and `service explain`, an array with each writable mount of `spec` in `slot`:
  *
- *     {"Source", "Target", "Kind": "none" | "local" | "shared" | "unknown", "IsImmovable", "Text"}
+ *     {"Source", "Target", "Kind": "none" | "local" | "shared" | "unknown", "IsImmovable",
+ * "StaysBehind", "Text"}
  *
  * `Text` includes what the loss of the host means. `slot` 0: the service's first. */
 json_t *host_data_describe(const struct store *s, const ServiceSpec *spec, uint64_t slot);

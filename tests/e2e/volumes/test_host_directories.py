@@ -108,3 +108,7 @@ def test_a_host_that_joins_again_gets_its_task_back(swarm):
     swarm.swarm("h2", "join", "--token", token, f"{swarm.ip('h1')}:2377")
     wait_until(lambda: (swarm.srv["h2"] / "bound/rows").read_text() == "row\n" * 3, PATIENCE_S)
     assert not (swarm.srv["h1"] / "bound/rows").exists()
+
+
+def test_a_drain_names_the_unwritten_files_that_stay_behind(swarm):
+    assert "s_web leaves /srv/web behind" in availability(swarm, "h1", "drain")
