@@ -276,8 +276,7 @@ static json_t *volumes_of_backups(const struct offsite_catalog *c, const json_t 
             const json_t *snapshot = json_object_get(c->snapshots, id);
             const char *file = json_string_value(json_array_get(json_get(snapshot, "paths"), 0));
             CLEANUP(freep)
-            char *node = tag_value(snapshot, "node="),
-                 *partial = xasprintf("partial=%s", id);
+            char *node = tag_value(snapshot, "node="), *partial = xasprintf("partial=%s", id);
             bool is_whole =
                 !has_tag(json_object_get(c->snapshots, spec_text(backup, "ID")), partial);
             if (file != NULL && node != NULL)
