@@ -64,6 +64,8 @@ static const char tools[] =
     "mongos redis-cli valkey-cli redis-sentinel etcdctl tar rsync cron crond";
 /* Parts of the name of a program or an image. */
 static const char tool_marks[] = "backup dump restore backrest barman wal-g restic borg exporter";
+/* With these in their commands, two servers in one directory may have different files. */
+static const char file_marks[] = ".conf .cnf --config --dbfilename";
 static const char cluster_marks[] =
     "cluster galera wsrep patroni spilo repmgr replset replica slaveof";
 
@@ -149,9 +151,35 @@ struct command {
     bool runs_tool;
 };
 
+/* A shell without a script, as for `docker run -it`. */
+static bool is_bare_shell(const char *line)
+{
+    struct word last = {"", 0};
+    const char *at = line;
+    for (struct word w; (w = next_word(&at, BLANKS)).n > 0;)
+        last = w.text[0] != '-' ? last_component(w) : last;
+    return is_listed("sh bash ash dash", last) && program_of(&line).n == 0;
+}
+
+/* Do Redis's options turn off snapshots, with nothing that could turn on its append-only file? */
+static bool saves_nothing(const char *args)
+{
+    bool has_snapshots = true;
+    for (struct word w; (w = next_word(&args, BLANKS)).n > 0;) {
+        const char *rest = args;
+        const struct word value = next_word(&rest, BLANKS);
+        if (has_mark(".conf --include", w) ||
+            (is_listed("--appendonly", w) && !is_listed("no", value)))
+            return false;
+        if (is_listed("--save", w))
+            has_snapshots = value.n > 0 && value.text[0] != '-';
+    }
+    return !has_snapshots;
+}
+
 static struct command read_command(const char *line)
 {
-    struct command found = {.server_args = line};
+    struct command found = {.server_args = line, .runs_tool = is_bare_shell(line)};
     for (struct word part; (part = next_word(&line, SEPARATORS)).n > 0;) {
         CLEANUP(freep) char *simple = xstrndup(part.text, part.n);
         const char *args = simple;
@@ -294,6 +322,8 @@ struct database database_of(const ContainerSpec *c)
         return (struct database){.role = DATABASE_RULED_OUT};
     const struct engine *engine =
         command.server != NULL || command.runs_tool ? command.server : engine_of_image(c);
+    if (engine != NULL && engine->may_be_cache && saves_nothing(command.server_args))
+        engine = NULL;
     char *wal_default = strstr(line, "wal_level=replica"); /* which is no sign of a cluster */
     if (wal_default != NULL)
         wal_default[strlen("wal_level=")] = '_';
@@ -301,8 +331,7 @@ struct database database_of(const ContainerSpec *c)
                                            has_mark(cluster_marks, image_name(c->image)) ||
                                            environment_has(c, cluster_marks)};
     if (engine != NULL) {
-        /* With these options, two servers in one directory may have different files. */
-        bool names_files = has_mark(".conf .cnf --config --dbfilename", whole(line));
+        bool names_files = has_mark(file_marks, whole(line));
         bool is_server = command.server != NULL || runs_default(engine, c);
         d.is_sole_server = is_server && !engine->may_be_cache && !engine->is_cluster;
         d.role = is_server && !names_files ? DATABASE_SERVER : DATABASE_LIKELY;
@@ -349,18 +378,54 @@ struct database database_after(const ContainerSpec *c, const struct database *d,
     return after;
 }
 
-bool database_collides(const ContainerSpec *c, const struct database *d, const ContainerSpec *next)
+/* The options by which a server chooses its files, and where their contents come from. "" if the
+ * command has none, or shows no server. */
+static char *file_options(const ContainerSpec *c)
+{
+    CLEANUP(freep) char *line = command_line(c);
+    CLEANUP(buf_done) struct buf found = {0};
+    line[strnlen(line, COMMAND_BYTES_MAX)] = '\0';
+    const struct command command = read_command(line);
+    const char *at = command.server != NULL ? command.server_args : "";
+    for (struct word w; (w = next_word(&at, BLANKS "=")).n > 0;) {
+        if (!has_mark(file_marks, w))
+            continue;
+        w = w.text[0] == '-' ? next_word(&at, BLANKS "=") : w;
+        CLEANUP(freep) char *path = xstrndup(w.text, w.n);
+        CLEANUP(data_location_done) struct data_location l = data_location_of(c, path);
+        const char *source = l.mount != NULL ? l.mount->source : c->image;
+        for (size_t i = 0; i < c->n_configs; i++)
+            source = strstr(path, c->configs[i]->target) != NULL ? c->configs[i]->name : source;
+        for (size_t i = 0; i < c->n_secrets; i++)
+            source = strstr(path, c->secrets[i]->target) != NULL ? c->secrets[i]->name : source;
+        buf_addf(&found, "%s=%s ", path, source);
+    }
+    return xstrdup(buf_str(&found));
+}
+
+static bool has_same_file_options(const ContainerSpec *a, const ContainerSpec *b)
+{
+    CLEANUP(freep) char *of_a = file_options(a), *of_b = file_options(b);
+    return of_a[0] != '\0' && strcmp(of_a, of_b) == 0;
+}
+
+struct database database_rival(const ContainerSpec *c, const struct database *d,
+                               const ContainerSpec *next)
 {
     if (d->role < DATABASE_LIKELY)
-        return false;
+        return (struct database){0};
     /* A likely server may be a backup script, which must never keep the real one from starting. One
      * with a configuration file is taken to use the directory that its spec shows. */
     struct database after = database_of(next);
     if ((d->role == DATABASE_SERVER && after.role == DATABASE_SERVER) ||
-        database_runs_same_program(c, next))
-        after = database_after(c, d, next);
-    else if (d->role != DATABASE_SERVER || !after.is_sole_server)
-        return false;
+        database_runs_same_program(c, next) || has_same_file_options(c, next))
+        return database_after(c, d, next);
+    return d->role == DATABASE_SERVER && after.is_sole_server ? after : (struct database){0};
+}
+
+bool database_collides(const ContainerSpec *c, const struct database *d, const ContainerSpec *next)
+{
+    const struct database after = database_rival(c, d, next);
     CLEANUP(data_location_done) struct data_location ours = data_location_of(c, d->directory);
     CLEANUP(data_location_done) struct data_location its = data_location_of(next, after.directory);
     return data_location_equal(&ours, &its);

@@ -37,6 +37,9 @@ bool database_runs_same_program(const ContainerSpec *a, const ContainerSpec *b);
 /* What `next` is, given that it replaces or repeats `c`, which is known to be `d`. */
 struct database database_after(const ContainerSpec *c, const struct database *d,
                                const ContainerSpec *next);
+/* What `next` is, if it must not have the same directory as `c`; else all zero. */
+struct database database_rival(const ContainerSpec *c, const struct database *d,
+                               const ContainerSpec *next);
 /* Would `next` be a second server on the files of `c`, if both ran on one node? */
 bool database_collides(const ContainerSpec *c, const struct database *d, const ContainerSpec *next);
 
