@@ -320,6 +320,11 @@ static void look_first(struct mount_watch *w, const char *note_name)
     CLEANUP(closep) int outside = inside < 0 ? open(w->source, O_PATH | O_CLOEXEC) : -1;
     w->kind = kind_of_file_system(inside >= 0 ? inside : outside);
     if (w->kind != MOUNT_SITE__KIND__UNCHANGED) {
+        struct statx st;
+        /* A network disk may be this host's alone. A share has no block device. */
+        if (w->kind == MOUNT_SITE__KIND__NETWORK &&
+            statx(inside >= 0 ? inside : outside, "", AT_EMPTY_PATH, STATX_TYPE, &st) == 0)
+            w->has_share = st.stx_dev_major == 0;
         w->is_final = w->kind != MOUNT_SITE__KIND__UNKNOWN;
         return;
     }

@@ -205,16 +205,21 @@ static struct database_use use_of_task(const struct database_placing *p, const s
 }
 
 /* Until `node` has looked, what another node has seen at that source counts. `r` may be NULL. */
-static bool was_seen_shared(const VolumeRecord *r, struct id node)
+static const MountSite *network_site(const VolumeRecord *r, struct id node)
 {
     const MountSite *own = host_site_on(r, node);
     for (size_t i = 0; r != NULL && i < r->n_sites; i++)
         if ((own == NULL || own == r->sites[i]) && r->sites[i]->kind == MOUNT_SITE__KIND__NETWORK)
-            return true;
-    return false;
+            return r->sites[i];
+    return NULL;
 }
 
-enum reach { REACH_ONE_HOST, REACH_UNREPORTED, REACH_ALL_HOSTS };
+enum reach {
+    REACH_ONE_HOST,
+    REACH_UNREPORTED,
+    REACH_ALL_HOSTS, /* but each may have its own, as with a network disk */
+    REACH_SHARE,     /* a node has seen a network or FUSE file system there */
+};
 
 static enum reach reach_of(const struct database_placing *p, const struct task *t,
                            const struct database_use *use)
@@ -234,14 +239,16 @@ static enum reach reach_of(const struct database_placing *p, const struct task *
         const ObservedMount *o = report->observed[i];
         if (id_equal(field_id(o->task_id), t->id) && o->index < use->container->n_mounts &&
             use->container->mounts[o->index] == m && o->kind != MOUNT_SITE__KIND__UNKNOWN)
-            return mount_storage_observed(m, o->kind) == STORAGE_SHARED ? REACH_ALL_HOSTS
-                                                                        : REACH_ONE_HOST;
+            return mount_storage_observed(m, o->kind) != STORAGE_SHARED ? REACH_ONE_HOST
+                   : o->has_share                                       ? REACH_SHARE
+                                                                        : REACH_ALL_HOSTS;
     }
     /* A lost node reports nothing to a new leader, but the store has what it last saw. */
     for (size_t i = 0; i < use->container->n_mounts; i++) {
         CLEANUP(host_mount_done) struct host_mount stored = host_mount_of_task(p->store, t, i);
-        if (use->container->mounts[i] == m && was_seen_shared(stored.record, t->node_id))
-            return REACH_ALL_HOSTS;
+        const MountSite *site = network_site(stored.record, t->node_id);
+        if (use->container->mounts[i] == m && site != NULL)
+            return site->has_share ? REACH_SHARE : REACH_ALL_HOSTS;
     }
     return names_path(m) ? REACH_UNREPORTED : REACH_ONE_HOST;
 }
@@ -257,6 +264,15 @@ static bool is_on_lost_node(const struct store *s, const struct task *t)
     return !id_is_none(t->node_id) && volume_node_is_lost(store_node(s, t->node_id));
 }
 
+/* An agent before 0.5 never reports what a mount is. Only later ones get a disk stamp, and only
+ * once they have local data. */
+static bool observes_mounts(const struct node *n)
+{
+    const NodeDescription *d = n->o->description;
+    return n->o->disk != NULL ||
+           (d != NULL && d->engine != NULL && strverscmp(d->engine->version, SWARM_VERSION) >= 0);
+}
+
 /* `other` serves the files that `t` would, if they are the same on both nodes. */
 static bool must_wait_for(const struct database_placing *p, const struct task *t,
                           const struct task *other, const struct database_use *theirs)
@@ -265,14 +281,19 @@ static bool must_wait_for(const struct database_placing *p, const struct task *t
     const struct service *own = store_task_service(s, t), *svc = store_task_service(s, other);
     const enum reach reach = reach_of(p, other, theirs);
     const bool is_removed = other->desired == TASK_STATE__REMOVE || service_is_deleted(svc);
-    /* Each host of a cluster may have its own network disk at the same path. */
+    /* Each host of a cluster may have its own network disk at the same path. Placement rules
+     * alone do not make two directories out of one on a share. */
+    const bool may_be_cluster =
+        theirs->database.may_be_cluster || database_of(t->spec->spec->container).may_be_cluster;
+    const bool may_be_share = reach == REACH_SHARE || reach == REACH_UNREPORTED;
     const bool may_have_own_files =
         !database_is_on_file_server(theirs) &&
         (svc == own ? theirs->database.may_be_cluster
-                    : database_is_kept_apart(own->o->spec, svc->o->spec));
+                    : database_is_kept_apart(own->o->spec, svc->o->spec) &&
+                          (may_be_cluster || !may_be_share));
     if (is_on_lost_node(s, other)) /* it may only be cut off, and write on */
         return (is_removed && task_awaits_fence(s, other)) ||
-               (reach == REACH_ALL_HOSTS && !may_have_own_files);
+               (reach >= REACH_ALL_HOSTS && !may_have_own_files);
     if (is_removed) /* it is about to stop, and its own node would refuse `t` until then */
         return true;
     /* The orchestrator keeps a task held until its slot is free, unless it starts first. It does so
@@ -283,11 +304,10 @@ static bool must_wait_for(const struct database_placing *p, const struct task *t
                reach != REACH_ONE_HOST;
     if (may_have_own_files)
         return false;
-    /* An agent before 0.5, which has no disk stamp either, will never report what the mount is. */
     bool report_is_due = other->state < TASK_STATE__STARTING
                              ? !task_is_held(other)
-                             : store_node(s, other->node_id)->o->disk != NULL;
-    return reach == REACH_ALL_HOSTS || (reach == REACH_UNREPORTED && report_is_due);
+                             : observes_mounts(store_node(s, other->node_id));
+    return reach >= REACH_ALL_HOSTS || (reach == REACH_UNREPORTED && report_is_due);
 }
 
 static char *wait_text_for(const struct database_placing *p, const struct task *t,
@@ -299,9 +319,11 @@ static char *wait_text_for(const struct database_placing *p, const struct task *
         return NULL;
     if (is_on_lost_node(p->store, other))
         return fence_lost_task_text(p->store, other); /* NULL once it is fenced or given up */
-    return xasprintf("waiting for task %s: it runs a database on %s, and a second server would "
-                     "corrupt it",
-                     id_text(other->id).s, theirs.files.name);
+    return xasprintf(
+        "waiting for task %s: it runs a database on %s, and a second server would "
+        "corrupt it; if each host has its own files there, set the container label " DATABASE_LABEL
+        "=false",
+        id_text(other->id).s, theirs.files.name);
 }
 
 char *database_wait_text(const struct database_placing *p, const struct task *t)

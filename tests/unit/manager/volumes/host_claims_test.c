@@ -365,6 +365,21 @@ START_TEST(a_second_database_server_waits_until_the_lost_node_of_the_first_is_gi
 }
 END_TEST
 
+START_TEST(placement_rules_separate_databases_on_disks_but_not_on_a_share)
+{
+    for (int i = 0; i < 3; i++) {
+        const bool is_share = i == 2;
+        struct rig *r = rig_new();
+        host(r, "a")->binds = i == 0 ? CHANGED : MOUNT_SITE__KIND__NETWORK;
+        host(r, "a")->has_share = is_share;
+        deploy(r, as_database(bound("db", 1)));
+        deploy(r, with_label(as_database(bound("new", 1)), "swarm.anti-affinity", "db"));
+        ck_assert_uint_eq(tasks_off_a(r), !is_share);
+        rig_free(r);
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/host_claims",
           what_the_node_saw_and_the_labels_decide_what_a_lost_host_means,
           replicas_that_share_a_path_are_held_only_if_they_are_members,
@@ -377,5 +392,6 @@ UNIT_MAIN("manager/volumes/host_claims",
           a_renamed_service_waits_for_the_removed_task_in_its_directory,
           a_share_inside_local_data_is_fenced_and_the_slot_stays_held,
           the_data_of_a_sole_replica_in_another_slot_holds_the_next_sole_replica,
+          placement_rules_separate_databases_on_disks_but_not_on_a_share,
           no_history_starts_a_slot_in_another_hosts_directory_unasked,
           a_second_database_server_waits_until_the_lost_node_of_the_first_is_given_up)
