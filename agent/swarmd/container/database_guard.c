@@ -7,12 +7,14 @@
 #include "agent/swarmd/container/container.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/text/path.h"
 #include "proto/spec/data_location.h"
 
 /* An entrypoint may work for long before it starts the server, so the search is repeated, with
  * pauses that grow with the container's age. */
 #define SEARCH_FIRST_MS      250
 #define SEARCH_PROCESSES_MAX 32
+#define MOUNTINFO_BYTES_MAX  (1U << 20)
 #define COMM_BYTES_MAX       64
 
 static const ContainerSpec *spec_of(const struct container *c)
@@ -75,6 +77,44 @@ void database_guard_init(struct container *c)
     timer_init(&c->database.search, c->runner->loop, on_search);
 }
 
+/* Names a container's directory by its file system and its path there, whatever symbolic link or
+ * bind mount led to it. Unlike stat(2), mountinfo never waits for a file server. NULL: unknown. */
+static char *identify_directory(const struct container *c, const char *directory)
+{
+    enum { DEVICE = 2, ROOT, MOUNT_POINT, FIELDS };
+    CLEANUP(data_location_done) struct data_location l = data_location_of(spec_of(c), directory);
+    CLEANUP(freep) char *file = xasprintf("/proc/%d/mountinfo", container_runtime_info(c).pid);
+    CLEANUP(buf_done) struct buf table = {0};
+    if (l.name == NULL ||
+        fs_read_file(AT_FDCWD, file, MOUNTINFO_BYTES_MAX, &table, &(struct err){0}) < 0)
+        return NULL;
+    CLEANUP(freep) char *target = path_clean(l.mount->target), *path = path_clean(directory);
+    for (char *rest = (char *)buf_str(&table), *line; (line = strsep(&rest, "\n")) != NULL;) {
+        const char *fields[FIELDS];
+        for (size_t i = 0; i < FIELDS; i++)
+            fields[i] = strsep(&line, " ");
+        /* NFS shows the mounted directory in the source, and always has the root "/". */
+        const char *source = line != NULL ? strstr(line, " - ") : NULL;
+        if (source != NULL && strcmp(fields[MOUNT_POINT], target) == 0)
+            return xasprintf("%s%s %s%s", fields[DEVICE], source,
+                             strcmp(fields[ROOT], "/") == 0 ? "" : fields[ROOT],
+                             path + strlen(target));
+    }
+    return NULL;
+}
+
+static bool is_second_server(const struct container *c, const struct container *first)
+{
+    const struct database *known = &first->database.known;
+    const struct database rival = database_rival(spec_of(first), known, spec_of(c));
+    if (rival.role < DATABASE_LIKELY)
+        return false;
+    CLEANUP(freep) char *ours = identify_directory(c, rival.directory);
+    CLEANUP(freep) char *theirs = identify_directory(first, known->directory);
+    return (ours != NULL && theirs != NULL && strcmp(ours, theirs) == 0) ||
+           database_collides(spec_of(first), known, spec_of(c));
+}
+
 int database_guard_admit(struct container *c, struct err *e)
 {
     if (!data_any_mount_lasts(spec_of(c)))
@@ -83,7 +123,7 @@ int database_guard_admit(struct container *c, struct err *e)
     LIST_FOR_EACH(other, &c->runner->containers, struct container, link) {
         const struct database *theirs = &other->database.known;
         if (other == c || !other->life.is_alive || other->life.state < LIFE_STARTING ||
-            !database_collides(spec_of(other), theirs, spec_of(c)))
+            !is_second_server(c, other))
             continue;
         c->database.known = (struct database){0}; /* it is in nobody's way while it is killed */
         CLEANUP(data_location_done)
