@@ -3,16 +3,19 @@
 
 #include "common/mem.h"
 #include "common/text/compare.h"
+#include "common/text/path.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/scoped.h"
 #include "manager/images/state/image_index.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/job.h"
 #include "manager/volumes/state/database_use.h"
+#include "manager/volumes/state/volume_record.h"
 #include "manager/volumes/state/volume_use.h"
 #include "proto/spec/pairs.h"
 
-#define TASKS_MAX 64 /* that are examined to find out what a service runs */
+#define EMPTY_VOLUME_BYTES_MAX 16384 /* a few empty directories */
+#define TASKS_MAX              64    /* that are examined to find out what a service runs */
 
 /* ---- before and after */
 
@@ -167,19 +170,50 @@ static char *describe_new_files(const char *left, const struct database_use *aft
                      left, after->database.directory);
 }
 
+/* The mount that was meant for the database's files and does not get them, or NULL: the image's
+ * VOLUME hides it, or it is where PostgreSQL had its data before version 18. */
+static const Mount *missed_mount(const struct database_use *use)
+{
+    const Mount *hidden = data_mount_hidden_by(use->container, use->files.mount);
+    if (hidden != NULL || use->files.name != NULL ||
+        !starts_with(use->database.directory, "/var/lib/postgresql/"))
+        return hidden;
+    CLEANUP(data_location_done)
+    struct data_location former = data_location_of(use->container, "/var/lib/postgresql/data");
+    return former.name != NULL ? former.mount : NULL;
+}
+
+/* As after `stack rm`. A volume that was only created has no record, and nothing to lose. */
+static bool has_earlier_data(const struct request *q, const Mount *m)
+{
+    CLEANUP(freep)
+    char *name = m->type == MOUNT__TYPE__BIND ? path_clean(m->source) : xstrdup(m->source);
+    const VolumeRecord *record = volume_record(q->api->store, name);
+    size_t n = 0;
+    const struct id *holders = volume_reports_holders(reports_of(q), name, &n);
+    for (size_t i = 0; i < n; i++) {
+        const NodeVolume *v =
+            volume_reports_find(reports_of(q), holders[i], name, NODE_VOLUME__STATE__CURRENT);
+        if (record != NULL || (v != NULL && v->bytes > EMPTY_VOLUME_BYTES_MAX))
+            return true;
+    }
+    for (size_t i = 0; record != NULL && i < record->n_sites; i++)
+        if (record->sites[i]->kind >= MOUNT_SITE__KIND__CHANGED)
+            return true;
+    return false;
+}
+
 static int check_database(const struct request *q, const struct data_change *change,
                           const struct comparison *c, json_t *warnings, struct err *e)
 {
     const struct database_use *before = &c->before, *after = &c->after;
-    const Mount *hidden = data_mount_hidden_by(after->container, after->files.mount);
+    const Mount *missed = missed_mount(after);
     const char *left = before->files.name;
-    size_t n_copies = 0;
     if (after->database.role < DATABASE_LIKELY ||
         data_location_equal(&before->files, &after->files))
         return 0;
-    if (hidden != NULL && change->old == NULL) /* as after `stack rm` */
-        (void)volume_reports_holders(reports_of(q), hidden->source, &n_copies);
-    left = n_copies > 0 ? hidden->source : left;
+    if (missed != NULL && change->old == NULL && has_earlier_data(q, missed))
+        left = missed->source;
     if (left != NULL)
         return ask_consent(change, left, describe_new_files(left, after), warnings, e);
     const Mount *m = before->files.mount;
@@ -189,10 +223,9 @@ static int check_database(const struct request *q, const struct data_change *cha
     char *consequence = xasprintf("the database has its data in an anonymous volume at %s, which a "
                                   "new task does not get: see `swarm volume ls` to rescue it",
                                   m->target);
-    /* Without any mount the database is meant to be temporary, and a new mount may be the rescue.
-     */
+    /* Without any mount the database is meant to be temporary. */
     struct data_change asked = *change;
-    asked.has_consent = change->has_consent || hidden == NULL;
+    asked.has_consent = change->has_consent || (missed == NULL && missed_mount(before) == NULL);
     return ask_consent(&asked, m->target, consequence, warnings, e);
 }
 
@@ -332,6 +365,12 @@ int data_check_change(const struct request *q, const struct data_change *change,
     if (old == NULL)
         warn_of_former_stack(q, spec, &c.after.files, warnings);
     warn_of_hidden(spec, c.after.container, warnings);
+    const Mount *missed = missed_mount(&c.after);
+    if (missed != NULL)
+        json_array_append_new(warnings,
+                              json_sprintf("%s keeps its database in %s, which is not in %s, so "
+                                           "each new task starts empty; correct the mount's target",
+                                           spec->name, c.after.database.directory, missed->source));
     if (c.after.files.name != NULL && asks_to_start_first(spec))
         json_array_append_new(
             warnings,

@@ -17,6 +17,8 @@ IDLE = ["sh", "-c", "trap exit TERM; sleep 999 & wait"]
 IMAGES = {
     "postgres:17": {"Cmd": ["postgres"], "Env": [f"PGDATA={DATA}"], "Volumes": {DATA: {}}},
     "postgres:next": {"Cmd": ["postgres"], "Env": ["PGDATA=/var/lib/postgresql/18/docker"]},
+    "postgres:18": {"Cmd": ["postgres"], "Env": ["PGDATA=/var/lib/postgresql/18/docker"],
+                    "Volumes": {"/var/lib/postgresql": {}}},
     "opaque:1": {"Cmd": ["sh", "/start"]},  # only its process tells
     "web:1": {"Cmd": IDLE, "Volumes": {"/app/cache": {}}},
 }
@@ -61,6 +63,15 @@ def has_one_server(lab, name, directory=DATA):
     return wait_until(lambda: lab.swarm("h1", "exec", name, "ls", directory).stdout, 30, "it serves") == "lock\n"
 
 
+def test_new_replicas_wait_until_a_node_has_seen_what_their_mount_is(lab):
+    """It comes first, so that the swarm knows nothing of the nodes' disks."""
+    directory = shared_dir(lab) / "new"
+    lab.exec("h1", "mkdir", "-m", "777", directory)
+    deploy(lab, "i", "--detach", db=service(f"{directory}:{DATA}", deploy={"replicas": 2}))
+    assert has_one_server(lab, "i_db")
+    assert "Pending" in lab.swarm("h1", "service", "ps", "i_db").stdout
+
+
 def test_every_kind_of_update_stops_a_database_first(lab):
     deploy(lab, "a", db=service())
     assert "its old task stops first" in deploy(lab, "a", db=service(environment=["V=2"]))
@@ -95,9 +106,24 @@ def test_neither_scaling_nor_a_command_starts_a_server_that_only_its_process_rev
     assert lab.swarm("h1", "stack", "run", "c", "db", "ls", "/store").stdout == "lock\n"
 
 
+def test_another_path_to_the_same_directory_starts_no_second_server(lab):
+    lab.docker("h1", "run", "-d", "-v", f"aliased:{DATA}", "postgres:17")
+    path = lab.docker("h1", "volume", "inspect", "-f", "{{.Mountpoint}}", "aliased").stdout.strip()
+    link = pathlib.Path(lab.dir) / "link"
+    link.symlink_to(path)
+    for source in (path, link):
+        done = lab.docker("h1", "run", "-d", "-v", f"{source}:{DATA}", "postgres:17", check=False)
+        assert "second server" in done.stderr
+    lab.docker("h1", "run", "-d", "-v", f"{link}:{DATA}", "-e", f"PGDATA={DATA}/own", "postgres:17")
+
+
 def test_servers_on_two_hosts_take_turns_on_shared_storage(lab):
-    share = shared_dir(lab)
+    share = shared_dir(lab) / "turns"
+    lab.exec("h1", "mkdir", "-m", "777", share)
     deploy(lab, "d", db=service(f"{share}:{DATA}", deploy=on("h1")))
+    deploy(lab, "d", "--detach", database=service(f"{share}:{DATA}", deploy=on("h2")))
+    wait_until(lambda: "second server" in lab.swarm("h1", "service", "ps", "--no-trunc", "d_database").stdout,
+               30, "it waits despite its constraint")
     deploy(lab, "d", "--prune", database=service(f"{share}:{DATA}", deploy=on("h2")))
     deploy(lab, "d", "--prune", "--detach", pair=service(f"{share}:{DATA}", deploy={"replicas": 2}))
     wait_until(lambda: all(text in lab.swarm("h1", "service", "ps", "--no-trunc", "--format",
@@ -130,6 +156,15 @@ def test_a_database_leaves_its_data_only_with_consent(lab):
     assert "leave its data in f_other" in lab.swarm("h1", "service", "rollback", "f_db").stderr
     lab.swarm("h1", "stack", "rm", "f")
     deploy(lab, "f", db=service("data:/var/lib/postgresql"), refusal=f"VOLUME {DATA} would hide")
+    deploy(lab, "f", db=service(image="postgres:18"), refusal="swarm.volume.leave=f_data")
+
+
+def test_a_mount_that_misses_the_data_is_a_warning_until_there_is_data_to_lose(lab):
+    assert "not in h_data" in deploy(lab, "h", db=service(image="postgres:18"))
+    for db in (service(image="postgres:18", environment=["V=2"]), service("data:/var/lib/postgresql", "postgres:18")):
+        deploy(lab, "h", db=db, refusal="anonymous volume")
+    for version in ("V=1", "V=2"):
+        deploy(lab, "throwaway", db=service(None, environment=[version]))
 
 
 def test_a_renamed_stack_is_told_of_the_volume_that_it_leaves(lab):
