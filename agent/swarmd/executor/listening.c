@@ -46,7 +46,8 @@ static void on_connection(void *arg, const struct sockdiag_listener *l)
     if (!listening_has(&r->at_any_address, l->port) || !read_address(l, &ip))
         return;
     r->found->clients++;
-    if (l->received_ms_ago < RECENT_REQUEST_MS && l->sent_ms_ago < l->received_ms_ago)
+    /* Equal times count, because a fast server replies within one tick of the kernel's clock. */
+    if (l->received_ms_ago < RECENT_REQUEST_MS && l->sent_ms_ago <= l->received_ms_ago)
         r->found->answered_clients++;
 }
 

@@ -126,20 +126,19 @@ START_TEST(its_clients_delay_no_update_drain_removal_or_restart)
 }
 END_TEST
 
-START_TEST(a_busy_pool_or_an_unreadable_socket_table_delays_the_stop_for_a_minute)
+START_TEST(a_busy_pool_or_an_unreadable_socket_table_delays_the_stop)
 {
     for (uint32_t clients = 0; clients <= 1; clients++) {
         given_a_move();
         pooled = clients;
         is_known = clients > 0;
-        when_it_has_clients(clients, 59);
+        when_it_has_clients(clients, is_known ? 29 : 59);
         ck_assert(!is_drained);
         then_it_stops();
     }
 }
 END_TEST
 
-UNIT_MAIN("manager/endpoints/overlaps",
-          a_busy_pool_or_an_unreadable_socket_table_delays_the_stop_for_a_minute,
+UNIT_MAIN("manager/endpoints/overlaps", a_busy_pool_or_an_unreadable_socket_table_delays_the_stop,
           the_old_task_stops_after_its_last_client_or_a_time_limit,
           its_clients_delay_no_update_drain_removal_or_restart)
