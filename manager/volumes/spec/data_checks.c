@@ -221,7 +221,8 @@ static int check_database(const struct request *q, const struct data_change *cha
         before->database.may_be_cache)
         return 0;
     char *consequence = xasprintf("the database has its data in an anonymous volume at %s, which a "
-                                  "new task does not get: see `swarm volume ls` to rescue it",
+                                  "new task does not get, even with the right mount: dump it "
+                                  "first, or see `swarm volume ls` to rescue it",
                                   m->target);
     /* Without any mount the database is meant to be temporary. */
     struct data_change asked = *change;
