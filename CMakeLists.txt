@@ -8,7 +8,7 @@
 # check is installed), -DCMAKE_UNITY_BUILD=ON (the quickstart's: see cmake/unity-cc). The target `programs`
 # builds only what is installed.
 cmake_minimum_required(VERSION 3.25)
-project(swarm VERSION 0.4.0 LANGUAGES C)
+project(swarm VERSION 0.5.0 LANGUAGES C)
 
 option(SANITIZE "build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(THREAD_SANITIZE "build with ThreadSanitizer" OFF)

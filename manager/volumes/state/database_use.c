@@ -270,7 +270,7 @@ static bool observes_mounts(const struct node *n)
 {
     const NodeDescription *d = n->o->description;
     return n->o->disk != NULL ||
-           (d != NULL && d->engine != NULL && strverscmp(d->engine->version, SWARM_VERSION) >= 0);
+           (d != NULL && d->engine != NULL && strverscmp(d->engine->version, "0.5") >= 0);
 }
 
 /* `other` serves the files that `t` would, if they are the same on both nodes. */

@@ -82,8 +82,7 @@ int restore_put_part(const struct restore_source *s, const json_t *entry, const 
 int restore_check_node(const struct restore_source *s, const json_t *item, struct err *e)
 {
     const char *version = spec_text(item, "To.Description.Engine.EngineVersion");
-    if (json_get(item, "Directory") == NULL || strcmp(version, SWARM_VERSION) == 0 ||
-        strverscmp(version, "0.5") >= 0 ||
+    if (json_get(item, "Directory") == NULL || strverscmp(version, "0.5") >= 0 ||
         (spec_get(item, "Census.IsFile") == NULL &&
          !(s->spares && spec_says(item, "Storage", "shared"))))
         return 0;
