@@ -75,6 +75,7 @@ void disk_stamps_init(struct peer *p)
     const struct node *n = store_node(p->dispatcher->store, p->id);
     timer_init(&s->refusal_timer, p->dispatcher->loop, on_refusal_over);
     set_refused(s, "", 0);
+    s->may_have_mounts = store_tasks_on(p->dispatcher->store, p->id) != NULL;
     if (n == NULL || n->o->disk == NULL)
         return;
     s->issued_ns = s->confirmed_ns = s->required_ns = n->o->disk->stamp_ns;
@@ -163,6 +164,20 @@ void disk_stamps_on_session(struct peer *p, const SessionRequest *q, const char 
     (void)commit(p); /* or with a later heartbeat */
 }
 
+static bool has_mounts(const struct task *t)
+{
+    return t != NULL && t->spec->spec->container != NULL && t->spec->spec->container->n_mounts > 0;
+}
+
+void disk_stamps_on_task(struct dispatcher *d, const struct store_event *ev)
+{
+    bool has_arrived = !id_is_none(ev->node_id) &&
+                       (ev->type == STORE_CREATED || (ev->changed & CHANGED_NODE) != 0);
+    struct peer *p = has_arrived ? dispatcher_peer(d, ev->node_id) : NULL;
+    if (p != NULL && !p->disk.may_have_mounts)
+        p->disk.may_have_mounts = has_mounts(store_task(d->store, ev->id));
+}
+
 static bool keeps_local_data(const struct store *s, const struct task *t)
 {
     const ContainerSpec *c = t->spec->spec->container;
@@ -173,13 +188,16 @@ static bool keeps_local_data(const struct store *s, const struct task *t)
 }
 
 /* A task that has ended counts until the next stamp, so a short job is not missed. */
-static bool may_have_written(const struct peer *p)
+static bool may_have_written(struct peer *p)
 {
     const struct store *s = p->dispatcher->store;
-    for (const struct task *t = store_tasks_on(s, p->id); t != NULL; t = store_next_of_node(s, t))
+    p->disk.may_have_mounts = false;
+    for (const struct task *t = store_tasks_on(s, p->id); t != NULL; t = store_next_of_node(s, t)) {
+        p->disk.may_have_mounts |= has_mounts(t);
         if ((!task_state_is_over(task_state(t)) || t->version > p->disk.checked_index) &&
             task_has_run(t) && keeps_local_data(s, t))
             return true;
+    }
     return false;
 }
 
@@ -192,7 +210,7 @@ void disk_stamps_on_heartbeat(struct peer *p, int64_t stamp_ns)
         s->required_ns = s->confirmed_ns;
         if (++s->periods % PERIODS_PER_COMMIT == 0)
             (void)commit(p);
-        if (may_have_written(p))
+        if (s->may_have_mounts && may_have_written(p))
             issue(p);
         s->checked_index = store_index(p->dispatcher->store);
     }

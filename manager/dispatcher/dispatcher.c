@@ -265,6 +265,8 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         on_node_event(d, ev);
         return;
     }
+    if (ev->kind == OBJECT_KIND__OBJECT_TASK)
+        disk_stamps_on_task(d, ev);
     unsigned marks = ev->kind == OBJECT_KIND__OBJECT_TASK ? marks_of(ev) : 0;
     struct peer *p = marks != 0 ? look_at(d, ev->node_id, ev->id, marks) : NULL;
     if (p != NULL)

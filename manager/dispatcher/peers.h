@@ -40,6 +40,7 @@ struct goodbye {
 struct disk_stamps {
     int64_t issued_ns, confirmed_ns, required_ns; /* none is above the one before it */
     uint64_t due_ms, periods;
+    bool may_have_mounts;    /* false: no task of the node has one, so none needs to be looked at */
     uint64_t checked_index;  /* of the store, when the node's tasks were last looked at */
     uint64_t second_host_ms; /* when another host last asked during this session; 0: none has */
     char *refused_addr;      /* these two: as in NodeDisk */
@@ -196,6 +197,7 @@ int disk_stamps_check(struct peer *p, const struct node *n, const SessionRequest
 /* `q` has passed that check, and was refused because the node is heard at another address. */
 void disk_stamps_on_second_host(struct peer *p, const SessionRequest *q, const char *addr);
 void disk_stamps_on_session(struct peer *p, const SessionRequest *q, const char *addr);
+void disk_stamps_on_task(struct dispatcher *d, const struct store_event *ev);
 void disk_stamps_on_heartbeat(struct peer *p, int64_t stamp_ns);
 
 /* goodbye.c */
