@@ -204,4 +204,5 @@ def test_an_agent_keeps_containers_and_evidence_when_its_files_are_damaged(own_l
     wait_until(lambda: (root / "agent/tasks" / f"{task}.task").exists(), 20, "the leader has sent the task again")
     wait_until(lambda: len(containers("second")) == 1 and containers("second") != [second], 20, "a new container")
     wait_until(lambda: containers("first") == [first] and running(lab, "h1", "first") == 1, 20, "the same container")
-    wait_until(lambda: f"container {second[:12]}: its record" in " ".join(lab.swarm("h1", "report", check=False).stdout.split()), 60)
+    wait_until(lambda: f"container {second[:12]}: its record"
+               in " ".join(lab.swarm("h1", "report", check=False).stdout.split()), 60)
