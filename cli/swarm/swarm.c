@@ -16,11 +16,13 @@
 #include "cli/swarm/swarm_rejoin.h"
 #include "cli/swarm/unlock_key.h"
 #include "common/api/route_label.h"
+#include "common/api/swarm_name.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/net/public_ip.h"
 #include "common/text/units.h"
+#include "common/utf8.h"
 
 #define MANAGER_PORT   2377
 #define DATA_PATH_PORT 4789LL /* where init names none */
@@ -39,6 +41,8 @@ static const struct flag spec_own[] = {
      NULL},
     {"max-snapshots", 0, FLAG_TEXT, "uint", "Number of old Raft snapshots to keep (no effect)",
      NULL},
+    {"name", 0, FLAG_TEXT, "string",
+     "Name of the swarm, such as production (default, or \"\": after its first host)", NULL},
     {"proxy-protocol", 0, FLAG_LIST, "networks",
      "TCP balancers in front of the routes, which send the PROXY protocol (\"\" = none)", NULL},
     {"proxy-trusted", 0, FLAG_LIST, "networks",
@@ -80,9 +84,29 @@ static int apply_label(json_t *spec, const struct opts *o, const char *flag, con
     return 0;
 }
 
+static int apply_name(json_t *spec, const struct opts *o, struct err *e)
+{
+    const char *name = opts_has_flag(o, "name") ? opts_text(o, "name") : NULL;
+    if (name == NULL)
+        return 0;
+    if (strlen(name) > SWARM_NAME_BYTES_MAX || !utf8_is_whole(name) || strpbrk(name, "\r\n"))
+        return err_set(e, ERR_INVALID, "--name must be one line of UTF-8, of at most %d bytes",
+                       SWARM_NAME_BYTES_MAX);
+    if (opts_has_flag(o, "force-new-cluster") && opts_switch(o, "force-new-cluster"))
+        return err_set(e, ERR_INVALID,
+                       "--force-new-cluster keeps the swarm's name: change it afterwards, with "
+                       "`swarm update --name`");
+    if (name[0] == '\0')
+        json_object_del(json_get(spec, "Labels"), SWARM_NAME_LABEL);
+    else
+        json_object_set_new(spec_object(spec, "Labels"), SWARM_NAME_LABEL, json_string(name));
+    return 0;
+}
+
 static int apply_settings(json_t *spec, const struct opts *o, struct err *e)
 {
-    if (apply_label(spec, o, "proxy-trusted", PROXY_TRUSTED_LABEL, e) < 0 ||
+    if (apply_name(spec, o, e) < 0 ||
+        apply_label(spec, o, "proxy-trusted", PROXY_TRUSTED_LABEL, e) < 0 ||
         apply_label(spec, o, "proxy-protocol", PROXY_PROTOCOL_LABEL, e) < 0)
         return ERR_INVALID;
     for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {

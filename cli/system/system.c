@@ -104,6 +104,7 @@ static const struct {
     {"Cgroup Driver", "CgroupDriver"},
     {"Cgroup Version", "CgroupVersion"},
     {"Swarm", "Swarm.LocalNodeState"},
+    {" Swarm Name", "Swarm.Name"},
     {" NodeID", "Swarm.NodeID"},
     {" Error", "Swarm.Error"},
     {" Is Manager", "Swarm.ControlAvailable"},

@@ -97,3 +97,21 @@ def test_info_shows_what_the_swarm_really_does(host):
     raft = host.api("h1").get("/v1.47/swarm").json
     assert raft["Spec"]["Raft"]["ElectionTick"] == 10 and raft["DefaultAddrPool"] == ["10.0.0.0/8"]
     wait_until(lambda: host.api("h1").get("/v1.47/info").json["Swarm"]["Cluster"]["SubnetSize"] == 24, 5)
+
+
+def test_a_swarm_has_a_name_and_dockers_spec_keeps_its_own(host):
+    def name():
+        return host.swarm("h1", "info", "--format", "{{.Swarm.Name}}").stdout.strip()
+
+    default = "h1-" + host.api("h1").get("/swarm").json["ID"][:4]
+    wait_until(lambda: name() == default, 5)
+    host.swarm("h1", "update", "--name", "ignored", "--name", "Shop, Köln")
+    host.swarm("h1", "update", "--task-history-limit", "5")
+    assert " Swarm Name: Shop, Köln\n" in host.swarm("h1", "info").stdout
+    assert host.api("h1").get("/swarm").json["Spec"]["Name"] == "default"
+    for bad in ("x" * 64, "two\nlines"):
+        code, words = said(host, "update", "--name", bad)
+        assert code == 2 and "at most 63 bytes" in words
+    assert "keeps the swarm's name" in said(host, "init", "--force-new-cluster", "--name", "other")[1]
+    host.swarm("h1", "update", "--name", "")
+    assert name() == default
