@@ -11,6 +11,7 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/base/row.h"
 #include "cli/compose/compose.h"
 #include "cli/compose/source.h"
 #include "cli/compose/wanted.h"
@@ -235,14 +236,24 @@ static int stack_list_services(struct app *a, const struct opts *o, struct err *
     return 0;
 }
 
+/* Turns the row's commit into cells, which are empty without one. Returns whether it has one. */
+static bool flatten_commit(json_t *row)
+{
+    CLEANUP(json_decrefp) json_t *commit = json_incref(json_get(row, "Commit"));
+    const char *id = spec_text(commit, "ID");
+    row_set(row, "CommitID", id);
+    row_set(row, "Author", spec_text(commit, "Author"));
+    row_set(row, "Subject", spec_text(commit, "Subject"));
+    CLEANUP(freep)
+    char *text = xasprintf("%.7s%s", id, json_is_true(json_get(commit, "Dirty")) ? "-dirty" : "");
+    row_set(row, "Commit", text);
+    return commit != NULL;
+}
+
 static int stack_history(struct app *a, const struct opts *o, struct err *e)
 {
-    static const struct column columns[] = {
-        {"Revision", "REVISION", true}, {"CreatedAt", "CREATED", true},
-        {"Who", "WHO", true},           {"Action", "ACTION", true},
-        {"Outcome", "OUTCOME", true},   {"Changes", "CHANGES", true},
-        {"Message", "MESSAGE", true},   {0}};
     CLEANUP(json_decrefp) json_t *rows = NULL;
+    bool has_commits = false;
     size_t i;
     json_t *row;
     int rv = app_getf(a, "/swarm.v1/stacks/%s", o->args[0], &rows, e);
@@ -258,7 +269,20 @@ static int stack_history(struct app *a, const struct opts *o, struct err *e)
         spec_set(row, "CreatedAt", json_sprintf("%.19sZ", spec_text(row, "CreatedAt")));
         spec_remove(row, "Good");
         spec_remove(row, "Requests");
+        has_commits |= flatten_commit(row);
     }
+    const struct column columns[] = {{"Revision", "REVISION", true},
+                                     {"CreatedAt", "CREATED", true},
+                                     {"Who", "WHO", true},
+                                     {"Action", "ACTION", true},
+                                     {"Outcome", "OUTCOME", true},
+                                     {"Changes", "CHANGES", true},
+                                     {"Message", "MESSAGE", true},
+                                     {"Commit", "COMMIT", has_commits},
+                                     {"Author", "AUTHOR", has_commits},
+                                     {"Subject", "SUBJECT", has_commits},
+                                     {"CommitID", "COMMIT ID", false},
+                                     {0}};
     return format_rows(a, o, false, columns, rows, e);
 }
 

@@ -170,6 +170,8 @@ static int post_revision(struct pipeline *p, const char *name, const struct targ
     json_t *body =
         json_pack("{sO sO* ss ss ss ss*}", "Wanted", t->wanted, "Source", t->source, "Action",
                   action, "Message", message, "Changes", changes, "Request", command);
+    if (t->commit != NULL && json_is_true(json_get(p->began, "Commits")))
+        json_object_set(body, "Commit", t->commit);
     struct query q;
     query_init(&q, "/swarm.v1/stacks/%s/revisions", p->stack);
     return pipeline_call_named(p, name, "POST", &q, body, NULL, ret, e);

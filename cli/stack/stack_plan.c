@@ -1,7 +1,7 @@
 /* stack_plan.c - `stack plan` and `apply`: a target's changes, shown, saved, and made later.
  *
  * A plan's file is JSON: {"Format", "Stack", "Prune", "Wanted", "Changes", "Configs", "Secrets",
- * "Source", "RunJobs"}.
+ * "Source", "Commit", "RunJobs"}.
  * Its images have their digests. Of a secret with new data it has the path alone, and no digest:
  * `apply` reads the file again, and the managers' seal in "Changes" tells whether it is the same.
  * `apply` has the changes worked out anew, in its turn, and goes on only if they are the plan's. */
@@ -120,6 +120,8 @@ static int save(struct target *t, const struct pipeline *p, const char *path, st
         json_object_set(plan, "MissingImages", t->missing);
     if (t->source != NULL)
         json_object_set(plan, "Source", t->source);
+    if (t->commit != NULL)
+        json_object_set(plan, "Commit", t->commit);
     if (!t->runs_jobs)
         json_object_set_new(plan, "RunJobs", json_false());
     save_files(t, &stack_secrets, json_get(plan, "Secrets"));
@@ -196,6 +198,7 @@ static int load(struct target *t, const char *path, json_t **ret, struct err *e)
     t->prunes = json_is_true(json_get(saved, "Prune"));
     t->runs_jobs = !json_is_false(json_get(saved, "RunJobs"));
     t->source = json_incref(json_get(saved, "Source"));
+    t->commit = json_incref(json_get(saved, "Commit"));
     json_object_foreach(json_get(saved, "Secrets"), name, v)
         if (load_secret(t, name, json_is_string(v) ? json_string_value(v) : "", e) < 0)
             return e->code;

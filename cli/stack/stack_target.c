@@ -15,6 +15,7 @@
 #include "cli/service/service_image.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
+#include "cli/stack/stack_commit.h"
 #include "cli/stack/stack_pipeline.h"
 #include "common/api/image_pin.h"
 #include "common/json.h"
@@ -28,8 +29,8 @@ static int begin_edit(struct target *t, struct pipeline *p, json_int_t revision,
 
 void target_done(struct target *t)
 {
-    json_t *all[] = {t->wanted, t->data,     t->paths,   t->builds,  t->source,
-                     t->edited, t->services, t->changes, t->missing, t->places};
+    json_t *all[] = {t->wanted,   t->data,    t->paths,   t->builds, t->source, t->edited,
+                     t->services, t->changes, t->missing, t->places, t->commit};
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         json_decref(all[i]);
 }
@@ -123,6 +124,8 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
     if (target_check_users(t, e) < 0 || pipeline_open(p, stack, e) < 0 ||
         target_check_privileges(t, p, &c, e) < 0 || target_check_protection(p, &c, &w, e) < 0)
         return e->code;
+    if (p->history != NULL && !p->a->reads_uploads)
+        t->commit = stack_commit_find(c.dir);
     if (t->source == NULL && p->history != NULL)
         app_warn(p->a, "the compose files are not stored, so the console cannot edit them: %s",
                  unstored.msg);

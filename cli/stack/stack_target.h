@@ -23,6 +23,7 @@ struct target {
     json_t *paths;  /* the same with the files that they came from */
     json_t *builds; /* cli/compose/builds.h; NULL: nothing is built */
     json_t *source; /* cli/compose/source.h; NULL: the revision gets none */
+    json_t *commit; /* stack_commit.h; NULL: none is known */
     json_t *places; /* of struct compose; NULL: it is from no files */
     json_t *edited; /* the services of the revision that is edited: name -> spec; or NULL */
     bool prunes, runs_jobs;

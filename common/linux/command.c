@@ -56,6 +56,12 @@ static int failure(const struct command *c, int errors_fd, struct err *e)
 
 int command_run(const struct command *c, struct buf *ret_output, struct err *e)
 {
+    return command_run_in(c, (const char *[]){SPAWN_SYSTEM_PATH, "LC_ALL=C", NULL}, ret_output, e);
+}
+
+int command_run_in(const struct command *c, const char *const *env, struct buf *ret_output,
+                   struct err *e)
+{
     CLEANUP(freep)
     char *path = c->argv[0][0] == '/' ? xstrdup(c->argv[0]) : spawn_find(c->argv[0], SYSTEM_DIRS);
     if (path == NULL)
@@ -64,7 +70,7 @@ int command_run(const struct command *c, struct buf *ret_output, struct err *e)
     CLEANUP(closep) int output_fd = -1;
     const struct spawn s = {.argv = c->argv,
                             .program = path,
-                            .env = (const char *[]){SPAWN_SYSTEM_PATH, "LC_ALL=C", NULL},
+                            .env = env,
                             SPAWN_FDS(SPAWN_INPUT, SPAWN_PIPE, errors_fd),
                             .input = c->input,
                             .input_bytes = c->input != NULL ? strlen(c->input) : 0,

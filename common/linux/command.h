@@ -17,5 +17,8 @@ struct command {
  * ERR_LIMIT, ERR_TIMEOUT, ERR_CANCELED: it was killed. ERR_IO: it failed, and `e` has the first
  * line of its standard error. */
 int command_run(const struct command *c, struct buf *ret_output, struct err *e);
+/* The same in the environment `env`, instead of one with only the system's PATH and locale C. */
+int command_run_in(const struct command *c, const char *const *env, struct buf *ret_output,
+                   struct err *e);
 
 #endif

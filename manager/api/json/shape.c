@@ -23,7 +23,9 @@ static const struct shape source_file[] = {TEXT("Name"), TEXT("Text"), {0}};
 static const struct shape source[] = {
     UINT("Format"), TEXT("Directory"), BOOL("Built"), OBJECTS("ComposeFiles", source_file), OBJECTS("Files", source_file),
     TEXT("Variables"), LABELS("Secrets"), LABELS("Configs"), BOOL("AllowPrivileged"), {0}};
+static const struct shape commit[] = {TEXT("ID"), TEXT("Subject"), TEXT("Author"), BOOL("Dirty"), {0}};
 const struct shape stack_revision_shape[] = {
-    OBJECT("Wanted", wanted), OBJECT("Source", source), TEXT("Message"), TEXT("Action"), TEXT("Changes"), TEXT("Request"), {0}};
+    OBJECT("Wanted", wanted), OBJECT("Source", source), OBJECT("Commit", commit), TEXT("Message"), TEXT("Action"),
+    TEXT("Changes"), TEXT("Request"), {0}};
 const struct shape stack_turn_shape[] = {TEXT("OnConflict"), INT("LeaseMs"), TEXT("Began"), TEXT("Message"), {0}};
 /* clang-format on */

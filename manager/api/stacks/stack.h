@@ -97,6 +97,8 @@ int stack_plan_read_spec(struct request *q, json_t *j, const struct service *old
 /* The services of q's stack that are not as `wanted` has them: a new {NAME: [reasons]}. Also
  * adds them to `to_send`, which may be NULL, in the form of DEPLOY_TO_SEND. */
 json_t *stack_drift(struct request *q, const json_t *wanted, json_t *to_send);
+/* Whether `svc` has the tasks that `spec`, of a wanted, asks for. Their number does not count. */
+bool stack_has_tasks_of(struct request *q, const struct service *svc, const json_t *spec);
 
 /* ---- stack_reasons.c */
 

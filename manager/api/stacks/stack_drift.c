@@ -46,6 +46,13 @@ static json_t *reasons_of(struct request *q, const json_t *wanted_spec, const st
     return reasons;
 }
 
+bool stack_has_tasks_of(struct request *q, const struct service *svc, const json_t *spec)
+{
+    bool tasks_differ = true; /* also if the spec can no longer be read */
+    json_decref(reasons_of(q, spec, svc, &tasks_differ));
+    return !tasks_differ;
+}
+
 json_t *stack_drift(struct request *q, const json_t *wanted, json_t *to_send)
 {
     const struct store *s = q->api->store;

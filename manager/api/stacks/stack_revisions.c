@@ -2,6 +2,7 @@
  *
  *     GET    {name}              [{"Revision", "CreatedAt", "Who", "Message", "Action", "Changes",
  *                                  "Outcome", "Good", "Requests"}], the oldest first
+ *     GET    {name}?running=1    the same, each with the "Services" that run it
  *     GET    {name}?revision=N   its wanted
  *     GET    source?revision=N   its row, with "Source" and, for the last one, "Drift"
  *     POST   revisions?turn=ID   {"Wanted", "Message", "Action", "Changes"} -> {"Revision"}
@@ -12,7 +13,8 @@
  * "found" it is what another client has deployed, and has no turn.
  *
  * Its `source` is the POST's "Source": the compose files (cli/compose/source.h), which the managers
- * do not interpret.
+ * do not interpret. Its "Commit" is what the client says of its checkout. That is in no spec, so a
+ * commit that changes nothing else restarts no task.
  *
  * A POST may have a "Request", the name (repeat.h) of a command that may be run again. "Requests"
  * has, by id, how each of those has ended ("": it has not); there are several where commands
@@ -235,6 +237,47 @@ static void show_one(struct request *q, const char *number)
         reply_text(q, 200, text);
 }
 
+/* Moves the services that run the revision of `row` from the set `unclaimed` to its list. */
+static void claim_services(struct request *q, json_t *row, json_t *unclaimed)
+{
+    CLEANUP(freep) char *number = json_dumps(json_get(row, "Revision"), JSON_ENCODE_ANY);
+    const ProtobufCBinaryData data = revision_numbered(q, number)->o->data;
+    CLEANUP(json_decrefp) json_t *wanted = json_parse((const char *)data.data, data.len, NULL);
+    (void)port_runs_unfold(&wanted);
+    size_t i;
+    json_t *service;
+    json_array_foreach(json_get(wanted, "Services"), i, service) {
+        const json_t *spec = json_get(service, "Spec");
+        const char *name = json_str(spec, "Name");
+        const struct service *svc = json_object_get(unclaimed, name) == NULL
+                                        ? NULL
+                                        : store_service_named(q->api->store, name);
+        if (svc != NULL && stack_has_tasks_of(q, svc, spec)) {
+            json_object_del(unclaimed, name);
+            json_array_append_new(json_get(row, "Services"), json_string(name));
+        }
+    }
+}
+
+/* Only a comparison tells what runs: a service may have rolled back by itself, or been updated
+ * without a revision. It runs the newest revision that has its tasks. Good ones come first, so that
+ * a failed deploy does not claim the services that it left as they were. */
+static void add_running(struct request *q, json_t *rows)
+{
+    const struct store *s = q->api->store;
+    CLEANUP(json_decrefp) json_t *unclaimed = json_object();
+    for (const struct service *svc = NULL; (svc = stack_next_service(s, q->word, svc)) != NULL;)
+        json_object_set_new(unclaimed, svc->o->spec->name, json_true());
+    for (int good = 1; good >= 0; good--) {
+        for (size_t i = json_array_size(rows); i-- > 0;) {
+            json_t *row = json_array_get(rows, i);
+            json_fill(row, "Services", json_array());
+            if (json_object_size(unclaimed) > 0 && json_is_true(json_get(row, "Good")) == good)
+                claim_services(q, row, unclaimed);
+        }
+    }
+}
+
 void stacks_history(struct request *q)
 {
     if (!stack_admit(q))
@@ -246,7 +289,7 @@ void stacks_history(struct request *q)
     if (request_flag(q, "stamp")) {
         CLEANUP(freep) char *stamp = stack_stamp(q);
         reply_value(q, 200,
-                    json_pack("{ss sb ss}", "Stamp", stamp, "OwnBuilds",
+                    json_pack("{ss sb sb ss}", "Stamp", stamp, "Commits", true, "OwnBuilds",
                               store_has_level(q->api->store, STORE_LEVEL_OBSERVED), "Time",
                               time_rfc3339(loop_wall_ns(q->api->loop)).s));
         return;
@@ -254,6 +297,8 @@ void stacks_history(struct request *q)
     json_t *rows = json_array();
     for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
         json_array_append_new(rows, row_of(q, r));
+    if (request_flag(q, "running"))
+        add_running(q, rows);
     reply_value(q, 200, rows);
 }
 
@@ -397,14 +442,42 @@ static char *signed_source(const struct request *q, const json_t *body)
     return json_dumps(source, JSON_COMPACT);
 }
 
+/* The revision that the body's rollback restores; NULL: none. */
+static const struct resource *restored_by(const struct request *q, const json_t *body)
+{
+    const char *action = json_str(body, "Action");
+    return strncmp(action, ROLLBACK_ACTION, strlen(ROLLBACK_ACTION)) == 0
+               ? revision_numbered(q, action + strlen(ROLLBACK_ACTION))
+               : NULL;
+}
+
+/* A rollback gets the commit of what it restores, also from older clients. `same` is the last
+ * revision if it wants the same, or NULL: its commit still holds if this deploy names none, or has
+ * uncommitted changes that evidently made no difference. */
+static void note_commit(const struct request *q, json_t *about, const json_t *body,
+                        const struct resource *same)
+{
+    const struct resource *earlier = restored_by(q, body);
+    CLEANUP(json_decrefp) json_t *restored = earlier != NULL ? stack_record_about(earlier) : NULL;
+    CLEANUP(json_decrefp) json_t *last = same != NULL ? stack_record_about(same) : NULL;
+    const json_t *commit = json_get(restored != NULL ? restored : body, "Commit");
+    if (json_get(last, "Commit") != NULL &&
+        (commit == NULL || json_is_true(json_get(commit, "Dirty"))))
+        commit = json_get(last, "Commit");
+    if (json_str(commit, "ID")[0] == '\0')
+        return;
+    json_t *kept = json_pack("{sO*}", "Dirty", json_get(commit, "Dirty"));
+    copy_words(kept, commit, "ID");
+    copy_words(kept, commit, "Subject");
+    copy_words(kept, commit, "Author");
+    json_object_set_new(about, "Commit", kept);
+}
+
 /* `sent` is the body's source, or NULL. A rollback takes that of its revision here, so that older
  * clients bring it back too. An older manager would drop it, so none is stored beside one. */
 static ProtobufCBinaryData source_for(const struct request *q, const json_t *body, char *sent)
 {
-    const char *action = json_str(body, "Action");
-    const struct resource *earlier = strncmp(action, ROLLBACK_ACTION, strlen(ROLLBACK_ACTION)) == 0
-                                         ? revision_numbered(q, action + strlen(ROLLBACK_ACTION))
-                                         : NULL;
+    const struct resource *earlier = restored_by(q, body);
     if (sent != NULL && store_has_level(q->api->store, STORE_LEVEL_LIFETIME))
         return (ProtobufCBinaryData){strlen(sent), (uint8_t *)sent};
     return earlier != NULL ? earlier->o->source : (ProtobufCBinaryData){0};
@@ -427,9 +500,11 @@ static Change *record(struct request *q, const json_t *body, const char *text, j
     CLEANUP(freep) char *sent = signed_source(q, body);
     const ProtobufCBinaryData source = source_for(q, body, sent);
     Change *c = change_new(loop_wall_ns(q->api->loop));
-    if (last != NULL && json_str(body, "Changes")[0] == '\0' && last->o->data.len == strlen(text) &&
-        memcmp(last->o->data.data, text, strlen(text)) == 0) {
+    const bool is_same = last != NULL && last->o->data.len == strlen(text) &&
+                         memcmp(last->o->data.data, text, strlen(text)) == 0;
+    if (is_same && json_str(body, "Changes")[0] == '\0') {
         json_t *about = stack_record_about(last);
+        note_commit(q, about, body, last);
         json_object_set_new(about, "Turn", json_string(turn));
         note_request(q, about, body);
         if (json_str(body, "Action")[0] != '\0') /* else an earlier command is only resumed */
@@ -440,6 +515,7 @@ static Change *record(struct request *q, const json_t *body, const char *text, j
     json_t *about = stack_signature(q, body);
     bool is_found = strcmp(json_str(body, "Action"), "found") == 0;
     note_request(q, about, body);
+    note_commit(q, about, body, is_same ? last : NULL);
     copy_words(about, body, "Action");
     copy_words(about, body, "Changes");
     if (!is_found) {
