@@ -29,7 +29,7 @@ extern const struct command container_commands[], image_commands[], network_comm
     task_commands[];
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
 extern const struct command token_commands[], person_commands[], route_commands[];
-extern const struct command alert_commands[], job_commands[];
+extern const struct command alert_commands[], job_commands[], context_commands[];
 extern const struct command certificate_commands[], rotate_keys_commands[];
 extern const struct command backup_commands[], backup_restore_commands[], restore_commands[],
     recover_commands[];
@@ -68,13 +68,15 @@ static const struct command *const tables[] = {
     console_commands,    oidc_rule_commands,   token_exchange_commands,
     plugin_commands,     migrate_commands,     alert_commands,
     upgrade_commands,    certificate_commands, route_commands,
-    job_commands,        reboot_commands,      help_commands};
+    job_commands,        reboot_commands,      context_commands,
+    help_commands};
 
 static const struct {
     const char *noun, *help;
     const char *also; /* the same, shorter; NULL: nothing is */
 } nouns[] = {
     {"swarm", "Manage the swarm: init, join, leave", NULL},
+    {"context", "Name the swarms that you work with, and choose one", NULL},
     {"node", "Manage the nodes of the swarm", NULL},
     {"service", "Manage services", NULL},
     {"route", "List the host names at which services answer over HTTPS", NULL},
@@ -308,7 +310,8 @@ static void print_usage(const struct app *a, FILE *f)
         f,
         "\nOptions:\n"
         "%s\n"
-        "Without -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
+        "Without -H or --context: the file .swarm-context, $SWARM_CONTEXT, $SWARM_HOST,\n"
+        "            $DOCKER_HOST, the current context, or else %s\n"
         "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image or policy, 6 placement,\n"
         "            7 rolled back, 8 update paused or not routed, 9 timed out, 10 superseded,\n"
         "            11 no manager, 12 job failed, 13 crash loop;\n"
@@ -389,17 +392,49 @@ static int check_args(const struct command *c, const struct opts *o, struct err 
     return 0;
 }
 
+static bool is_one_of(const char *word, const char *const *words)
+{
+    while (*words != NULL && strcmp(*words, word) != 0)
+        words++;
+    return *words != NULL;
+}
+
+/* A context's hosts stand in for each other only in what concerns the whole swarm. What changes one
+ * host's containers, volumes or images stays with the first, and what changes a host's membership
+ * must name that host. */
+static int narrow_to_one_host(struct app *a, const struct command *c, struct err *e)
+{
+    static const char *const membership[] = {"init",    "join",    "rejoin", "leave",
+                                             "restore", "recover", "unlock", NULL};
+    static const char *const shared[] = {"ls", "inspect", "move", "scan", "build", NULL};
+    static const char *const local[] = {"image", "volume", "plugin", NULL};
+    if (client_count_hosts(a->client) == 1)
+        return 0;
+    if (strcmp(c->noun, "swarm") == 0 && is_one_of(c->verb, membership))
+        return err_set(e, ERR_PRECONDITION,
+                       "%s acts on one host, and the context %s has several: name the host, as in "
+                       "`swarm -H %s %s`",
+                       c->verb, a->context, client_host(a->client), c->verb);
+    if (strcmp(c->verb, "prune") == 0 ||
+        ((ends_as_docker(c) || is_one_of(c->noun, local)) && !is_one_of(c->verb, shared))) {
+        struct client *first = client_for_host(a->client, 0, 0);
+        client_free(a->client);
+        a->client = first;
+    }
+    return 0;
+}
+
 /* A --timeout that is no duration is the command's to refuse. */
 static int run_connected(struct app *a, const struct command *c, const struct opts *o,
                          struct err *e)
 {
-    if (is_in(help_commands, c) ||
+    if (is_in(help_commands, c) || is_in(context_commands, c) || c == find_exact("", "setup") ||
         (c == find_exact("backup", "verify") && !opts_switch(o, "offsite")) ||
         c == find_exact("backup", "prune") || c == find_exact("", "logout") ||
         (c == find_exact("audit", "verify") && o->n_args > 0))
         return c->run(a, o, e);
     int rv = context_open_client(a, &a->client, e);
-    if (rv < 0)
+    if (rv < 0 || (rv = narrow_to_one_host(a, c, e)) < 0)
         return rv;
     const char *timeout = opts_has_flag(o, "timeout") ? opts_text(o, "timeout") : NULL;
     int64_t ns;
@@ -460,6 +495,7 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
     }
     summary_end(a, app_exit_code(rv), has_error ? &e : NULL);
     client_free(STEAL(a->client));
+    free(STEAL(a->context));
     opts_done(&o);
     return app_exit_code(rv);
 }

@@ -85,6 +85,10 @@ static bool is_closed(const struct app *a, struct client *c, const struct source
 json_t *object_names(struct app *a, const char *kind, size_t kind_len)
 {
     json_t *names = json_object();
+    if (kind_len == strlen("context") && strncasecmp(kind, "context", kind_len) == 0) {
+        CLEANUP(json_decrefp) json_t *contexts = context_names(a);
+        add_names(names, contexts, (const char *[]){NULL});
+    }
     for (const struct source *s = sources; s < sources + ARRAY_SIZE(sources); s++) {
         if (strlen(s->kind) != kind_len || strncasecmp(s->kind, kind, kind_len) != 0)
             continue;

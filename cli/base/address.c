@@ -1,21 +1,25 @@
 /* address.c - see address.h. */
 #include "cli/base/address.h"
 
+#include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/base/ssh.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 
-#define PORT_PLAIN "2375"
+#define PORT_PLAIN      "2375"
+#define NEXT_ADDRESS_MS 2000
 
 static int parse_unix(const char *path, struct address *ret, struct err *e)
 {
@@ -130,19 +134,49 @@ static int connect_unix(const struct address *a, int *ret_fd, struct err *e)
     return 0;
 }
 
-static int connect_tcp(const struct address *a, int *ret_fd, struct err *e)
+static uint64_t hash_of(const struct addrinfo *ai)
 {
+    return hash_bytes(ai->ai_addr, ai->ai_addrlen, 0);
+}
+
+/* Returns a blocking socket, or -1 with errno set. `timeout_ms` may be -1. */
+static int connect_within(const struct addrinfo *ai, int timeout_ms)
+{
+    int fd = socket(ai->ai_family, ai->ai_socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, ai->ai_protocol);
+    int failure = fd < 0 || connect(fd, ai->ai_addr, ai->ai_addrlen) < 0 ? errno : 0;
+    if (failure == EINPROGRESS) {
+        struct pollfd p = {.fd = fd, .events = POLLOUT};
+        failure = ETIMEDOUT;
+        if (TEMP_FAILURE_RETRY(poll(&p, 1, timeout_ms)) > 0)
+            (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &failure, &(socklen_t){sizeof(failure)});
+    }
+    if (failure == 0 && fcntl(fd, F_SETFL, 0) == 0)
+        return fd;
+    closep(&fd);
+    errno = failure;
+    return -1;
+}
+
+/* A name may stand for several managers. The one that answered last is asked first, because a
+ * command's later requests may need that host. Each address then gets a short time, so that a dead
+ * one is skipped, and at last the full time, so that a slow one is still reached. */
+static int connect_tcp(struct address *a, int patience_ms, int *ret_fd, struct err *e)
+{
+    enum { LAST_REACHED, QUICKLY, PATIENTLY };
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list;
     int rv = getaddrinfo(a->host, a->port, &hints, &list);
     if (rv != 0)
         return err_set(e, ERR_UNAVAILABLE, "cannot connect to %s: %s", a->text, gai_strerror(rv));
     int fd = -1, last = 0;
-    for (const struct addrinfo *ai = list; ai != NULL && fd < 0; ai = ai->ai_next) {
-        fd = socket(ai->ai_family, ai->ai_socktype | SOCK_CLOEXEC, ai->ai_protocol);
-        if (fd < 0 || connect(fd, ai->ai_addr, ai->ai_addrlen) < 0) {
+    for (int pass = list->ai_next != NULL ? LAST_REACHED : PATIENTLY; pass <= PATIENTLY; pass++) {
+        int timeout_ms = pass != PATIENTLY ? NEXT_ADDRESS_MS : patience_ms > 0 ? patience_ms : -1;
+        for (const struct addrinfo *ai = list; ai != NULL && fd < 0; ai = ai->ai_next) {
+            if (pass == LAST_REACHED && hash_of(ai) != a->reached)
+                continue;
+            fd = connect_within(ai, timeout_ms);
             last = errno;
-            closep(&fd);
-            fd = -1;
+            if (fd >= 0)
+                a->reached = hash_of(ai);
         }
     }
     freeaddrinfo(list);
@@ -154,9 +188,8 @@ static int connect_tcp(const struct address *a, int *ret_fd, struct err *e)
     return 0;
 }
 
-int address_connect(const struct address *a, int *ret_fd, struct err *e)
+int address_connect(struct address *a, int patience_ms, int *ret_fd, struct err *e)
 {
-    if (a->is_ssh)
-        return ssh_connect(a, ret_fd, e);
-    return a->path[0] != '\0' ? connect_unix(a, ret_fd, e) : connect_tcp(a, ret_fd, e);
+    assert(!a->is_ssh);
+    return a->path[0] != '\0' ? connect_unix(a, ret_fd, e) : connect_tcp(a, patience_ms, ret_fd, e);
 }

@@ -4,6 +4,7 @@
 #define CLI_ADDRESS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/err.h"
 
@@ -18,11 +19,13 @@ struct address {
     bool port_is_given;
     bool is_ssh; /* `path`, if any, is on that host */
     char user[ADDRESS_TEXT_MAX];
+    _Atomic uint64_t reached; /* the hash of the IP address that answered last */
 };
 
 int address_parse(const char *s, struct address *ret, struct err *e);
 
-/* A connected blocking socket; the message says which address, why, and what to do about it. */
-int address_connect(const struct address *a, int *ret_fd, struct err *e);
+/* A connected blocking socket; the message says which address, why, and what to do about it. It
+ * gives up after `patience_ms`, unless that is 0. An ssh:// address is for ssh.h. */
+int address_connect(struct address *a, int patience_ms, int *ret_fd, struct err *e);
 
 #endif

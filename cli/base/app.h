@@ -42,6 +42,7 @@ int app_exit_code(int code);
 struct app {
     const char *prog;          /* "swarm" or "docker", for messages */
     const char *host;          /* what -H or the environment says */
+    char *context;             /* the name of the context in use; NULL: none */
     const struct opts *global; /* the flags before the command */
     FILE *out, *err;
     bool out_is_tty, err_is_tty;

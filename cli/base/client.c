@@ -4,14 +4,19 @@
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "cli/base/address.h"
+#include "cli/base/app.h"
+#include "cli/base/failover.h"
 #include "cli/base/retry.h"
+#include "cli/base/ssh.h"
 #include "cli/base/tunnel.h"
 #include "common/api/api_version.h"
 #include "common/api/bearer.h"
@@ -27,16 +32,27 @@
 #define READ_BYTES         65536
 #define ERROR_BODY_MAX     65536
 #define HTTP_FIRST_FAILURE 400
+#define FRESH_MS           1000
+
+struct host {
+    struct address address;
+    struct ssh *ssh; /* NULL unless it is an ssh:// host */
+};
 
 struct client {
     char command[64]; /* AUDIT_COMMAND_HEADER; "": none */
-    struct address address;
-    struct tls_ctx *tls; /* NULL: plain */
-    char *token;         /* NULL: none */
-    int fd;              /* the kept connection, -1 if none */
-    int interrupt_fd;    /* -1 if none */
-    char *warning;       /* of the last answer, NULL */
-    struct app *retries; /* NULL: nothing is sent again */
+    struct host *hosts;
+    size_t n_hosts;
+    _Atomic size_t at;      /* the host in use. The console's gateway dials from several threads */
+    _Atomic bool is_chosen; /* failover.h has chosen it, and it has not failed since */
+    int patience_ms;        /* for connecting; 0: as long as it takes */
+    int64_t kept_ms;        /* when the kept connection's last response ended */
+    struct tls_ctx *tls;    /* NULL: plain */
+    char *token;            /* NULL: none */
+    int fd;                 /* the kept connection, -1 if none */
+    int interrupt_fd;       /* -1 if none */
+    char *warning;          /* of the last answer, NULL */
+    struct app *retries;    /* NULL: nothing is sent again */
     bool has_sent;
     bool has_connected;
 };
@@ -59,7 +75,7 @@ int client_new(struct client **ret, const char *host, struct err *e)
 {
     struct client *c = xcalloc(1, sizeof(*c));
     c->fd = c->interrupt_fd = -1;
-    int rv = address_parse(host, &c->address, e);
+    int rv = client_add_host(c, host, e);
     if (rv < 0) {
         client_free(c);
         return rv;
@@ -68,14 +84,36 @@ int client_new(struct client **ret, const char *host, struct err *e)
     return 0;
 }
 
+int client_add_host(struct client *c, const char *host, struct err *e)
+{
+    struct host h = {0};
+    int rv = address_parse(host, &h.address, e);
+    if (rv < 0)
+        return rv;
+    h.ssh = h.address.is_ssh ? ssh_new(&h.address) : NULL;
+    c->hosts = xreallocarray(c->hosts, c->n_hosts + 1, sizeof(h));
+    c->hosts[c->n_hosts++] = h;
+    return 0;
+}
+
+size_t client_count_hosts(const struct client *c)
+{
+    return c->n_hosts;
+}
+
+static struct address *address_of(const struct client *c)
+{
+    return &c->hosts[c->at].address;
+}
+
 static bool is_tcp(const struct client *c)
 {
-    return c->address.path[0] == '\0' && !c->address.is_ssh;
+    return address_of(c)->path[0] == '\0' && !address_of(c)->is_ssh;
 }
 
 bool client_is_remote(const struct client *c)
 {
-    return is_tcp(c) || c->address.is_ssh;
+    return is_tcp(c) || address_of(c)->is_ssh;
 }
 
 int client_use_tls(struct client *c, const struct opts *global, struct err *e)
@@ -95,8 +133,9 @@ void client_take_tls(struct client *c, struct tls_ctx *tls)
         tls_ctx_unref(tls);
         return;
     }
-    if (!c->address.port_is_given)
-        (void)snprintf(c->address.port, sizeof(c->address.port), "2376");
+    for (struct host *h = c->hosts; h < c->hosts + c->n_hosts; h++)
+        if (!h->address.port_is_given)
+            (void)snprintf(h->address.port, sizeof(h->address.port), "2376");
     c->tls = tls;
 }
 
@@ -120,7 +159,7 @@ bool client_has_token(const struct client *c)
 /* On TLS, swarmd serves a client without a certificate only under a name of its own. */
 void client_set_headers(const struct client *c, struct http_fields *headers)
 {
-    const struct address *a = &c->address;
+    const struct address *a = address_of(c);
     CLEANUP(freep)
     char *host = xasprintf(strchr(a->host, ':') ? "[%s]:%s" : "%s:%s", a->host, a->port);
     CLEANUP(bearer_freep) char *bearer = c->token != NULL ? xasprintf("Bearer %s", c->token) : NULL;
@@ -137,15 +176,37 @@ void client_set_command(struct client *c, const char *noun, const char *verb, in
              (long long)began_ns);
 }
 
-struct client *client_twin(const struct client *c)
+/* A copy of `c` with `n` of its hosts, whose ssh logins it shares. */
+static struct client *copy_with(const struct client *c, size_t first, size_t n)
 {
     struct client *twin = xcalloc(1, sizeof(*twin));
     twin->fd = twin->interrupt_fd = -1;
-    twin->address = c->address;
+    twin->hosts = xcalloc(n, sizeof(*twin->hosts));
+    twin->n_hosts = n;
+    for (size_t i = 0; i < n; i++) {
+        const struct host *h = &c->hosts[first + i];
+        twin->hosts[i] = (struct host){h->address, h->ssh != NULL ? ssh_ref(h->ssh) : NULL};
+    }
     memcpy(twin->command, c->command, sizeof(c->command));
     twin->tls = c->tls != NULL ? tls_ctx_ref(c->tls) : NULL;
     twin->token = c->token != NULL ? xstrdup(c->token) : NULL;
     return twin;
+}
+
+struct client *client_twin(const struct client *c)
+{
+    struct client *twin = copy_with(c, 0, c->n_hosts);
+    twin->at = c->at;
+    twin->is_chosen = c->is_chosen;
+    return twin;
+}
+
+struct client *client_for_host(const struct client *c, size_t index, int patience_ms)
+{
+    struct client *one = copy_with(c, index, 1);
+    one->patience_ms = patience_ms;
+    one->interrupt_fd = c->interrupt_fd;
+    return one;
 }
 
 void client_free(struct client *c)
@@ -153,6 +214,9 @@ void client_free(struct client *c)
     if (c == NULL)
         return;
     closep(&c->fd);
+    for (size_t i = 0; i < c->n_hosts; i++)
+        ssh_unref(c->hosts[i].ssh);
+    free(c->hosts);
     tls_ctx_unref(c->tls);
     bearer_freep(&c->token);
     free(c->warning);
@@ -166,7 +230,7 @@ const char *client_warning(const struct client *c)
 
 const char *client_host(const struct client *c)
 {
-    return c->address.text;
+    return address_of(c)->text;
 }
 
 void client_set_interrupt(struct client *c, int fd)
@@ -174,25 +238,45 @@ void client_set_interrupt(struct client *c, int fd)
     c->interrupt_fd = fd;
 }
 
-int client_dial(struct client *c, int *ret_fd, struct err *e)
+static int dial_host(struct client *c, int patience_ms, int *ret_fd, struct err *e)
 {
     struct err why; /* `e` may be NULL */
-    int fd, rv = address_connect(&c->address, &fd, e);
+    struct host *h = &c->hosts[c->at];
+    int fd, rv = h->ssh != NULL ? ssh_connect(h->ssh, patience_ms, &fd, e)
+                                : address_connect(&h->address, patience_ms, &fd, e);
     if (rv < 0)
         return rv;
-    if (c->tls != NULL && tunnel_open(c->tls, c->address.host, &fd, &why) < 0) {
+    if (c->tls != NULL && tunnel_open(c->tls, h->address.host, patience_ms, &fd, &why) < 0) {
         closep(&fd);
         if (wording_matches(why.msg, WORDING_PLACEHOLDER_CERTIFICATE))
             why.reason = REASON_NO_API_CERTIFICATE;
         /* A manager that has restarted gets its certificate again once it reaches the leader. */
         if (why.reason == REASON_NO_API_CERTIFICATE && c->has_connected)
             why.code = ERR_UNAVAILABLE;
-        return err_because(e, why.code, why.reason, "cannot connect to %s: %s", c->address.text,
+        return err_because(e, why.code, why.reason, "cannot connect to %s: %s", address_of(c)->text,
                            why.msg);
     }
     c->has_connected = true;
     *ret_fd = fd;
     return 0;
+}
+
+int client_dial(struct client *c, int *ret_fd, struct err *e)
+{
+    if (c->n_hosts == 1)
+        return dial_host(c, c->patience_ms, ret_fd, e);
+    if (c->is_chosen && dial_host(c, FAILOVER_ALIVE_MS, ret_fd, e) == 0)
+        return 0;
+    struct client *probe = NULL;
+    int index = failover_choose(c, c->at, &probe, e);
+    if (index < 0)
+        return index;
+    c->at = (size_t)index;
+    c->is_chosen = true;
+    *ret_fd = probe->fd;
+    probe->fd = -1;
+    client_free(probe);
+    return *ret_fd >= 0 ? 0 : dial_host(c, 0, ret_fd, e);
 }
 
 void response_done(struct response *r)
@@ -211,7 +295,7 @@ static int wait_readable(const struct client *c, int fd, int silence_ms, struct 
     for (;;) {
         int n = poll(fds, 2, silence_ms > 0 ? silence_ms : -1);
         if (n == 0)
-            return err_set(e, ERR_UNAVAILABLE, "%s does not answer", c->address.text);
+            return err_set(e, ERR_UNAVAILABLE, "%s does not answer", address_of(c)->text);
         if (n < 0 && errno != EINTR)
             return err_errno(e, errno, "poll");
         if (n > 0 && fds[1].revents != 0)
@@ -221,17 +305,35 @@ static int wait_readable(const struct client *c, int fd, int silence_ms, struct 
     }
 }
 
+/* A response may take long, and a host that dies closes no connection. So while there are other
+ * hosts to turn to, a silent one is asked whether it is alive. */
+static int wait_for_response(const struct reader *rd, struct err *e)
+{
+    const struct client *c = rd->client;
+    int left_ms = rd->silence_ms > 0 ? rd->silence_ms : INT_MAX;
+    for (int ms = FAILOVER_CHECK_MS; c->n_hosts > 1 && ms < left_ms;
+         ms = MIN(2 * ms, FAILOVER_CHECK_MS_MAX)) {
+        int rv = wait_readable(c, rd->fd, ms, e);
+        if (rv != ERR_UNAVAILABLE)
+            return rv;
+        if (!failover_is_alive(c, c->at))
+            return wait_readable(c, rd->fd, 1, e);
+        left_ms -= rd->silence_ms > 0 ? ms : 0;
+    }
+    return wait_readable(c, rd->fd, rd->silence_ms > 0 ? left_ms : 0, e);
+}
+
 static ssize_t receive(void *arg, void *p, size_t n, struct err *e)
 {
     struct reader *rd = arg;
-    int rv = wait_readable(rd->client, rd->fd, rd->silence_ms, e);
+    int rv = wait_for_response(rd, e);
     rd->is_silent = rv == ERR_UNAVAILABLE;
     if (rv < 0)
         return rv;
     /* What follows the head of a hijack is not ours. */
     ssize_t got = TEMP_FAILURE_RETRY(recv(rd->fd, p, rd->is_hijack ? 1 : n, 0));
     if (got < 0)
-        return err_set(e, ERR_UNAVAILABLE, "read from %s: %s", rd->client->address.text,
+        return err_set(e, ERR_UNAVAILABLE, "read from %s: %s", address_of(rd->client)->text,
                        strerror(errno));
     rd->any_bytes = rd->any_bytes || got > 0;
     return got;
@@ -268,7 +370,7 @@ static int take_body(struct reader *rd, struct err *e)
 
 static int explain_bad_response(const struct reader *rd, int code, struct err *e)
 {
-    const char *host = rd->client->address.text;
+    const char *host = address_of(rd->client)->text;
     if (code == ERR_LIMIT)
         return err_set(e, ERR_LIMIT, "the response has too many headers");
     if (code == ERR_EOF)
@@ -412,10 +514,19 @@ static int exchange(const struct client *c, int fd, const struct request *r, str
     return rv;
 }
 
+/* A change must not be lost in a connection that the server is closing, so it usually gets a new
+ * one. From afar that costs three round trips or more, and one that has just answered is used. */
+static bool may_use_kept(const struct client *c, const struct request *r)
+{
+    struct pollfd closed = {.fd = c->fd, .events = POLLIN};
+    return is_repeatable(r) || (client_is_remote(c) && app_monotonic_ms() - c->kept_ms < FRESH_MS &&
+                                poll(&closed, 1, 0) == 0);
+}
+
 static int run(struct client *c, const struct request *r, struct reader *rd, struct err *e)
 {
     CLEANUP(closep) int fd = -1;
-    bool kept = c->fd >= 0 && is_repeatable(r);
+    bool kept = c->fd >= 0 && may_use_kept(c, r);
     if (kept) {
         fd = c->fd;
         c->fd = -1;
@@ -429,7 +540,14 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
     c->has_sent = true;
     int rv = exchange(c, fd, r, rd, e);
     http_reader_done(&rd->http);
-    if (rv < 0 && kept && !rd->any_bytes && !rd->is_silent && rv != ERR_CANCELED) {
+    /* A manager that has lost the others answers 503. The next connection looks for a better one.
+     */
+    if (c->n_hosts > 1 && (rv == ERR_UNAVAILABLE || rd->response->status == 503)) {
+        c->is_chosen = false;
+        rd->http.parse.keep_alive = false;
+    }
+    if (rv < 0 && kept && is_repeatable(r) && !rd->any_bytes && !rd->is_silent &&
+        rv != ERR_CANCELED) {
         /* The server closed the kept connection: ask again on a new one. */
         response_done(rd->response);
         return run(c, r, rd, e);
@@ -438,6 +556,7 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
         return rv;
     if (rd->http.parse.keep_alive) {
         c->fd = fd;
+        c->kept_ms = app_monotonic_ms();
         fd = -1;
     }
     return 0;
@@ -541,7 +660,7 @@ int client_hijack(struct client *c, const char *path, const json_t *body, int *r
         return rv;
     if (q->response.status != 101)
         return err_set(e, ERR_CORRUPT, "%s did not upgrade the connection (status %d)",
-                       c->address.text, q->response.status);
+                       address_of(c)->text, q->response.status);
     *ret_has_heartbeats = json_object_get(q->response.headers, HEARTBEAT_HEADER) != NULL;
     *ret_fd = q->reader.fd;
     q->reader.fd = -1;
@@ -561,9 +680,9 @@ int client_answer(struct client *c, struct question *q, json_t **ret, struct err
     if (rv < 0)
         return rv;
     *ret = json_parse(buf_str(&q->response.body), q->response.body.len, e);
-    return *ret != NULL
-               ? 0
-               : err_set(e, ERR_CORRUPT, "the response from %s is not valid JSON", c->address.text);
+    return *ret != NULL ? 0
+                        : err_set(e, ERR_CORRUPT, "the response from %s is not valid JSON",
+                                  address_of(c)->text);
 }
 
 struct question *client_send_ahead(struct client *c, const struct request *r)
@@ -575,7 +694,7 @@ struct question *client_send_ahead(struct client *c, const struct request *r)
     q->reader = (struct reader){
         .client = c, .fd = -1, .response = &q->response, .silence_ms = r->silence_ms};
     http_reader_start(&q->reader.http, r->method);
-    if (c->address.is_ssh || client_dial(c, &q->reader.fd, &ignored) < 0 ||
+    if (address_of(c)->is_ssh || client_dial(c, &q->reader.fd, &ignored) < 0 ||
         send_request(c, q->reader.fd, r, &ignored) < 0)
         return NULL;
     return STEAL(q);

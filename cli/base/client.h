@@ -49,6 +49,13 @@ struct response {
 
 /* Connects with the first request. `host` as -H takes it. */
 int client_new(struct client **ret, const char *host, struct err *e);
+/* Adds a host to turn to if the earlier ones fail (failover.h), before TLS is set. It has the same
+ * scheme as they. */
+int client_add_host(struct client *c, const char *host, struct err *e);
+size_t client_count_hosts(const struct client *c);
+/* A twin for only one of the hosts, which gives up connecting after `patience_ms` unless that is 0.
+ */
+struct client *client_for_host(const struct client *c, size_t index, int patience_ms);
 /* Speaks TLS from now on if the address is TCP and `global`, which has tunnel_flags, or the
  * environment asks for it; the port is 2376 then, unless one was given. */
 int client_use_tls(struct client *c, const struct opts *global, struct err *e);
@@ -66,7 +73,7 @@ void client_set_command(struct client *c, const char *noun, const char *verb, in
 /* Another one to the same server, with the same credentials. */
 struct client *client_twin(const struct client *c);
 void client_free(struct client *c);
-const char *client_host(const struct client *c);
+const char *client_host(const struct client *c); /* the one in use */
 
 /* From now on, a request in progress ends with ERR_CANCELED as soon as `fd` is readable (a
  * signalfd). -1 turns it off. Borrows fd. */
@@ -110,7 +117,7 @@ int client_answer(struct client *c, struct question *q, json_t **ret, struct err
 void question_freep(struct question **q);
 
 /* Sends a GET on a connection of its own, and does not wait: the server works on it beside later
- * requests. NULL if it was not sent, as over ssh, where each connection may ask for a password. */
+ * requests. NULL if it was not sent, as over ssh, where a new session costs more than it saves. */
 struct question *client_send_ahead(struct client *c, const struct request *r);
 /* Waits for its response. Any status is a success here. */
 int client_receive(struct question *q, struct response *ret, struct err *e);

@@ -236,7 +236,7 @@ static void *run(void *arg)
 
 /* ---- the beginning ---- */
 
-static int shake_hands(struct tunnel *t, struct err *e)
+static int shake_hands(struct tunnel *t, int patience_ms, struct err *e)
 {
     for (;;) {
         int rv = tls_session_handshake(t->session, e);
@@ -245,7 +245,7 @@ static int shake_hands(struct tunnel *t, struct err *e)
         if (rv != TLS_NEEDS_MORE)
             return rv < 0 ? rv : 0;
         struct pollfd p = {t->net, (short)(POLLIN | (t->to_net.len > 0 ? POLLOUT : 0)), 0};
-        if (is_open && poll(&p, 1, HANDSHAKE_MS) == 0)
+        if (is_open && poll(&p, 1, patience_ms > 0 ? patience_ms : HANDSHAKE_MS) == 0)
             return err_set(e, ERR_UNAVAILABLE, "TLS handshake: no answer");
         if (!is_open || !feed(t))
             return err_set(e, ERR_UNAVAILABLE, "TLS handshake: the server closed the connection");
@@ -264,13 +264,13 @@ static int start(struct tunnel *t)
     return rv == 0 ? pthread_detach(thread) : rv;
 }
 
-int tunnel_open(struct tls_ctx *tls, const char *host, int *fd, struct err *e)
+int tunnel_open(struct tls_ctx *tls, const char *host, int patience_ms, int *fd, struct err *e)
 {
     CLEANUP(tunnel_freep) struct tunnel *t = xcalloc(1, sizeof(*t));
     int pair[2];
     t->net = *fd;
     t->app = *fd = -1;
-    if (tls_session_new(&t->session, tls, host, e) < 0 || shake_hands(t, e) < 0)
+    if (tls_session_new(&t->session, tls, host, e) < 0 || shake_hands(t, patience_ms, e) < 0)
         return e->code;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
         return err_errno(e, errno, "socketpair");

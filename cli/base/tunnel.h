@@ -25,9 +25,10 @@ int tunnel_papers(const struct opts *o, struct tls_ctx **ret, struct err *e);
 
 /* Shakes hands on *fd, a connected socket, with a server that must be `host`, and puts the
  * command's end in its place; closing that ends the thread. *fd is the caller's either way.
+ * A server may be silent for `patience_ms`, or for 30 s if that is 0.
  *
  * A server judges our certificate after the handshake: its refusal is read as an HTTP answer, 403.
  */
-int tunnel_open(struct tls_ctx *tls, const char *host, int *fd, struct err *e);
+int tunnel_open(struct tls_ctx *tls, const char *host, int patience_ms, int *fd, struct err *e);
 
 #endif

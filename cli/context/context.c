@@ -1,59 +1,152 @@
-/* context.c - see context.h. With ID as the SHA-256 of its name, a context is
- * contexts/meta/ID/meta.json, and ca.pem, cert.pem and key.pem in contexts/tls/ID/docker. */
+/* context.c - see context.h. */
 #include "cli/context/context.h"
 
 #include <fcntl.h>
-#include <openssl/crypto.h>
-#include <openssl/sha.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cli/base/api_token.h"
 #include "cli/base/client.h"
-#include "cli/base/config_file.h"
+#include "cli/flags/user_text.h"
 #include "cli/spec/edit/spec.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/text/hex.h"
 #include "common/tls/ca_bundle.h"
 #include "common/tls/tls.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
+#define PROJECT_FILE   ".swarm-context"
+#define WHITE_SPACE    " \t\r\n"
 
 const struct flag context_flags[] = {
-    {"context", 'c', FLAG_TEXT, "string", "Use the address and certificates of a docker context",
-     NULL},
+    {"context", 'c', FLAG_TEXT, "string", "The context to use (default $SWARM_CONTEXT)", NULL},
     {0},
 };
 
-static bool is_given(const char *text)
+/* NULL if it is empty. */
+static const char *given(const char *text)
 {
-    return text != NULL && text[0] != '\0';
+    return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
-/* "" if there is none. The caller frees. */
-static char *choose_name(struct app *a)
+static const char *host_variable(void)
 {
-    if (is_given(opts_text(a->global, "context")))
-        return xstrdup(opts_text(a->global, "context"));
-    if (strcmp(a->prog, "docker") != 0 || opts_is_set(a->global, "host") ||
-        is_given(getenv("SWARM_HOST")) || is_given(getenv("DOCKER_HOST")))
-        return xstrdup("");
-    const char *variable = getenv("DOCKER_CONTEXT");
-    if (is_given(variable))
-        return xstrdup(variable);
-    CLEANUP(json_decrefp) json_t *config = config_file_read(a);
-    return xstrdup(spec_text(config, "currentContext"));
+    return given(getenv("SWARM_HOST"))    ? "SWARM_HOST"
+           : given(getenv("DOCKER_HOST")) ? "DOCKER_HOST"
+                                          : NULL;
 }
+
+/* ---- a project's context ---- */
+
+/* The nearest PROJECT_FILE in or above `start`, or NULL. One in a directory such as /tmp does not
+ * count, because any user could have put it there. */
+static char *find_project_file(const char *start)
+{
+    CLEANUP(freep) char *dir = realpath(start, NULL);
+    for (char *end = dir != NULL ? dir + strlen(dir) : NULL; end != NULL; end = strrchr(dir, '/')) {
+        struct stat st;
+        *end = '\0';
+        CLEANUP(freep) char *path = xasprintf("%s/" PROJECT_FILE, dir);
+        if (lstat(path, &st) == 0 && (stat(dir, &st) < 0 || (st.st_mode & S_ISVTX) == 0))
+            return STEAL(path);
+    }
+    return NULL;
+}
+
+/* The file has a name, and may have comments. */
+static int read_project_file(const char *path, char **ret, struct err *e)
+{
+    CLEANUP(buf_done) struct buf text = {0}, name = {0};
+    if (user_text_read(path, FILE_BYTES_MAX, &text, e) < 0)
+        return e->code;
+    for (const char *at = buf_str(&text); *(at += strspn(at, WHITE_SPACE)) != '\0';) {
+        size_t n = strcspn(at, *at == '#' ? "\n" : WHITE_SPACE);
+        if (*at != '#')
+            buf_addf(&name, "%s%.*s", name.len > 0 ? " " : "", (int)n, at);
+        at += n;
+    }
+    if (context_check_name(buf_str(&name), NULL) < 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "%s must hold the name of one context: correct or remove the file", path);
+    *ret = buf_steal_str(&name);
+    return 0;
+}
+
+/* A variable that was exported an hour ago for production must not win over the project, and one
+ * that a script has just set must not be ignored. So if they differ, the user has to choose. */
+static int check_variables(const struct app *a, const char *path, const char *name, struct err *e)
+{
+    const char *context = given(getenv("SWARM_CONTEXT"));
+    const char *variable = context != NULL ? "SWARM_CONTEXT" : host_variable();
+    CLEANUP(json_decrefp) json_t *hosts = context_hosts(a, name);
+    bool agrees =
+        variable == NULL || strcmp(context != NULL ? context : CONTEXT_DEFAULT, name) == 0;
+    for (size_t i = 0; context == NULL && i < json_array_size(hosts); i++)
+        agrees = agrees || strcmp(json_string_value(json_array_get(hosts, i)), a->host) == 0;
+    if (!agrees)
+        return err_set(e, ERR_PRECONDITION,
+                       "%s names the context %s, but $%s names another: unset it, or put "
+                       "`--context %s` before the command to follow it",
+                       path, name, variable, context != NULL ? context : CONTEXT_DEFAULT);
+    if (hosts == NULL && strcmp(name, CONTEXT_DEFAULT) != 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "%s names the context %s, which you do not have: create it with `swarm "
+                       "context create %s ssh://USER@MANAGER`",
+                       path, name, name);
+    return 0;
+}
+
+/* *ret stays NULL if `dir` is in no project, or a flag comes first. */
+static int project_context(const struct app *a, const char *dir, char **ret, struct err *e)
+{
+    if (strcmp(a->prog, "docker") == 0 || a->reads_uploads || opts_is_set(a->global, "host") ||
+        given(opts_text(a->global, "context")))
+        return 0;
+    CLEANUP(freep) char *path = find_project_file(dir), *name = NULL;
+    if (path != NULL &&
+        (read_project_file(path, &name, e) < 0 || check_variables(a, path, name, e) < 0))
+        return e->code;
+    *ret = STEAL(name);
+    return 0;
+}
+
+/* ---- the choice ---- */
+
+static char *context_outside_projects(const struct app *a)
+{
+    const bool is_docker = strcmp(a->prog, "docker") == 0;
+    const char *flag = given(opts_text(a->global, "context"));
+    const char *variable = given(getenv(is_docker ? "DOCKER_CONTEXT" : "SWARM_CONTEXT"));
+    if (flag != NULL)
+        return xstrdup(flag);
+    if (opts_is_set(a->global, "host") || a->reads_uploads ||
+        (host_variable() != NULL && (is_docker || variable == NULL)))
+        return NULL;
+    return variable != NULL ? xstrdup(variable) : context_current(a);
+}
+
+int context_choose(struct app *a, const char *dir, char **ret, struct err *e)
+{
+    CLEANUP(freep) char *name = NULL;
+    struct err why = {0}; /* `e` may be NULL */
+    if (given(opts_text(a->global, "context")) && opts_is_set(a->global, "host"))
+        return err_set(e, ERR_INVALID,
+                       "conflicting options: cannot specify both --host and --context");
+    if (project_context(a, dir, &name, &why) < 0)
+        return err_copy(e, why.code, &why);
+    name = name != NULL ? name : context_outside_projects(a);
+    *ret = name != NULL && strcmp(name, CONTEXT_DEFAULT) != 0 ? STEAL(name) : NULL;
+    return 0;
+}
+
+/* ---- its client ---- */
 
 /* A missing file is empty. */
-static int read_file(const struct app *a, const char *name, const char *kind, const char *file,
-                     struct buf *ret, struct err *e)
+static int read_pem(const struct app *a, const char *name, const char *file, struct buf *ret,
+                    struct err *e)
 {
-    unsigned char digest[SHA256_DIGEST_LENGTH];
-    SHA256((const unsigned char *)name, strlen(name), digest);
-    CLEANUP(freep) char *dir = config_file_dir(a->global), *id = hex_text(digest, sizeof(digest));
-    CLEANUP(freep) char *path = xasprintf("%s/contexts/%s/%s/%s", dir, kind, id, file);
+    CLEANUP(freep) char *path = context_path(a, name, "tls", file);
     int rv = fs_read_file(AT_FDCWD, path, FILE_BYTES_MAX, ret, e);
     return rv == ERR_NOT_FOUND ? 0 : rv;
 }
@@ -64,9 +157,9 @@ static int use_tls(const struct app *a, const char *name, const json_t *endpoint
 {
     CLEANUP(buf_wipe) struct buf ca = {0}, chain = {0}, key = {0};
     bool verifies = !json_is_true(json_get(endpoint, "SkipTLSVerify"));
-    if (read_file(a, name, "tls", "docker/ca.pem", &ca, e) < 0 ||
-        read_file(a, name, "tls", "docker/cert.pem", &chain, e) < 0 ||
-        read_file(a, name, "tls", "docker/key.pem", &key, e) < 0)
+    if (read_pem(a, name, "docker/ca.pem", &ca, e) < 0 ||
+        read_pem(a, name, "docker/cert.pem", &chain, e) < 0 ||
+        read_pem(a, name, "docker/key.pem", &key, e) < 0)
         return e->code;
     if (verifies && ca.len + chain.len + key.len == 0)
         return 0;
@@ -87,36 +180,47 @@ static int use_tls(const struct app *a, const char *name, const json_t *endpoint
 
 int context_open_named(const struct app *a, const char *name, struct client **ret, struct err *e)
 {
-    CLEANUP(buf_done) struct buf text = {0};
-    /* Before the first use of OpenSSL: the threads of TLS connections may outlive main(). */
-    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-    if (read_file(a, name, "meta", "meta.json", &text, e) < 0)
+    CLEANUP(json_decrefp) json_t *meta = NULL, *hosts = context_hosts(a, name);
+    if (context_load(a, name, &meta, e) < 0 ||
+        client_new(ret, spec_text(meta, "Endpoints.docker.Host"), e) < 0)
         return e->code;
-    if (text.len == 0)
-        return err_set(e, ERR_NOT_FOUND, "it does not exist; --context default selects this host");
-    CLEANUP(json_decrefp) json_t *meta = json_parse(buf_str(&text), text.len, NULL);
-    const json_t *endpoint = json_get(json_get(meta, "Endpoints"), "docker");
-    if (spec_text(endpoint, "Host")[0] == '\0')
-        return err_set(e, ERR_CORRUPT, "its meta.json names no host; create it again");
-    if (client_new(ret, spec_text(endpoint, "Host"), e) < 0)
-        return e->code;
-    return use_tls(a, name, endpoint, *ret, e);
+    for (size_t i = 1; i < json_array_size(hosts); i++)
+        if (client_add_host(*ret, json_string_value(json_array_get(hosts, i)), e) < 0)
+            return e->code;
+    return use_tls(a, name, spec_get(meta, "Endpoints.docker"), *ret, e);
 }
 
-static int open_chosen(struct app *a, struct client **ret, struct err *e)
+static int open_in(struct app *a, const char *dir, struct client **ret, struct err *e)
 {
-    if (is_given(opts_text(a->global, "context")) && opts_is_set(a->global, "host"))
-        return err_set(e, ERR_INVALID,
-                       "conflicting options: cannot specify both --host and --context");
-    CLEANUP(freep) char *name = choose_name(a);
-    if (name[0] != '\0' && strcmp(name, "default") != 0)
-        return context_open_named(a, name, ret, e) < 0 ? err_wrap(e, "context \"%s\"", name) : 0;
-    int rv = client_new(ret, a->host, e);
-    return rv < 0 ? rv : client_use_tls(*ret, a->global, e);
+    CLEANUP(freep) char *name = NULL;
+    if (context_choose(a, dir, &name, e) < 0)
+        return e->code;
+    if (name != NULL && context_open_named(a, name, ret, e) < 0)
+        return err_wrap(e, "context \"%s\"", name);
+    if (name == NULL && (client_new(ret, a->host, e) < 0 || client_use_tls(*ret, a->global, e) < 0))
+        return e->code;
+    if (ret == &a->client) {
+        free(a->context);
+        a->context = STEAL(name);
+    }
+    return api_token_use(a, *ret, e);
 }
 
 int context_open_client(struct app *a, struct client **ret, struct err *e)
 {
-    int rv = open_chosen(a, ret, e);
-    return rv < 0 ? rv : api_token_use(a, *ret, e);
+    return open_in(a, ".", ret, e);
+}
+
+int context_for_project(struct app *a, const char *dir, struct err *e)
+{
+    CLEANUP(freep) char *name = NULL;
+    if (project_context(a, dir, &name, e) < 0)
+        return e->code;
+    if (name == NULL || strcmp(name, a->context != NULL ? a->context : CONTEXT_DEFAULT) == 0)
+        return 0;
+    client_free(STEAL(a->client));
+    if (open_in(a, dir, &a->client, e) < 0)
+        return e->code;
+    client_set_retry(a->client, a);
+    return 0;
 }

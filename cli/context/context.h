@@ -1,22 +1,35 @@
-/* context.h - chooses the daemon: an address, or one of the contexts that docker keeps beside
- * config.json.
+/* context.h - chooses the daemon: an address, or a context, which is a name for a swarm's managers.
+ * Contexts are stored as docker stores them, beside config.json.
  *
- * In this order: --context, -H, $SWARM_HOST, $DOCKER_HOST, $DOCKER_CONTEXT, currentContext, the
- * default socket. $DOCKER_CONTEXT and currentContext count only under the name `docker`: they were
- * set for that program, and a script that runs `swarm` means this host. */
+ * Under the name `swarm`, in this order: --context or -H, the project's file .swarm-context,
+ * $SWARM_CONTEXT, $SWARM_HOST, $DOCKER_HOST, the choice of `swarm context use`, the default socket.
+ * A variable that contradicts the project's file is an error.
+ *
+ * Under the name `docker`: --context or -H, $SWARM_HOST, $DOCKER_HOST, $DOCKER_CONTEXT,
+ * currentContext, the default socket. The last two were set for that program, and a script that
+ * runs `swarm` does not mean them. */
 #ifndef CLI_CONTEXT_H
 #define CLI_CONTEXT_H
 
 #include "cli/base/app.h"
+#include "cli/context/context_store.h"
 #include "cli/flags/opt.h"
 
 extern const struct flag context_flags[]; /* --context, before the command */
 
-/* A client for that daemon, which is a->host unless a context applies. The caller frees *ret, after
- * a failure too. */
+/* The name of the context that applies in the directory `dir`, or NULL for a->host. The caller
+ * frees. */
+int context_choose(struct app *a, const char *dir, char **ret, struct err *e);
+
+/* A client for that daemon. The caller frees *ret, after a failure too. If `ret` is &a->client,
+ * a->context is set. */
 int context_open_client(struct app *a, struct client **ret, struct err *e);
 
 /* The same for the context `name`. */
 int context_open_named(const struct app *a, const char *name, struct client **ret, struct err *e);
+
+/* For a command that deploys files from `dir`, before its first request: if that project names a
+ * context, a->client and a->context become that context's. */
+int context_for_project(struct app *a, const char *dir, struct err *e);
 
 #endif

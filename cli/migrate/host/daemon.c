@@ -184,7 +184,7 @@ int daemon_describe(const char *socket, enum daemon_kind kind, struct daemon *re
     if (address_parse(socket, &address, e) < 0 || address.path[0] == '\0' || address.is_ssh)
         return err_set(e, ERR_INVALID, "%s is no unix socket: run this on the host itself", socket);
     int rv = get_info(socket, &info, e);
-    if (rv < 0 || (rv = address_connect(&address, &fd, e)) < 0)
+    if (rv < 0 || (rv = address_connect(&address, 0, &fd, e)) < 0)
         return rv;
     if (spec_says(info, "DockerRootDir", ""))
         return err_set(e, ERR_PRECONDITION, "the daemon at %s reports no data root", socket);

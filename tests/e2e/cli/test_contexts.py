@@ -1,6 +1,7 @@
 """Which daemon our CLI addresses: contexts that docker has created, and ssh:// hosts. Every daemon is a
 server of this test, and ssh is a script that records its arguments and relays to one."""
 import os
+import socket
 import subprocess
 import sys
 
@@ -71,3 +72,54 @@ def test_an_ssh_host_is_reached_by_dial_stdio(tmp_path, daemons):
     ssh.write_text("#!/bin/sh\necho Permission denied >&2\nexit 255\n")
     done = run(tmp_path, "docker", "-H", "ssh://localhost", "service", "rm", "web")
     assert done.returncode == 11 and done.stderr.count("Permission denied") == 1
+
+
+def test_contexts_are_made_listed_and_chosen_and_docker_reads_them(tmp_path, daemons):
+    swarm, hosts = f"{BUILT}/swarm", [daemons("first"), daemons("second")]
+    assert run(tmp_path, swarm, "context", "create", "shop", *hosts).returncode == 0
+    assert run(tmp_path, swarm, "context", "create", "shop", hosts[1]).returncode == 1
+    for bad in (["default", hosts[0]], ["a/b", hosts[0]], ["mixed", hosts[0], "ssh://localhost"], ["bare", "me@a"]):
+        assert run(tmp_path, swarm, "context", "create", *bad).returncode == 2
+    assert run(tmp_path, swarm, "context", "use", "shopp").returncode == 1
+    run(tmp_path, swarm, "context", "use", "shop")
+    assert run(tmp_path, swarm, "context", "ls", "--format", "{{.Name}}{{.Current}}").stdout == "default\nshop*\n"
+    assert reached(tmp_path, swarm) == "first"
+    assert reached(tmp_path, swarm, DOCKER_HOST=hosts[1]) == "second"
+    assert run(tmp_path, "docker", "context", "show").stdout == "default\n"
+    assert hosts[0] in run(tmp_path, "/usr/bin/docker", "context", "ls").stdout
+    assert run(tmp_path, "/usr/bin/docker", "context", "update", "shop", "--docker", "host=" + hosts[1]).returncode == 0
+    assert run(tmp_path, swarm, "context", "ls", "--format", "{{.Hosts}}").stdout.splitlines()[1] == hosts[1]
+    assert "in use" in run(tmp_path, swarm, "context", "rm", "shop").stderr
+    assert run(tmp_path, swarm, "context", "rm", "-f", "shop").returncode == 0
+    assert run(tmp_path, swarm, "context", "show").stdout == "default\n"
+
+
+@pytest.mark.parametrize("text", [b"staging", b"\xef\xbb\xbf# ours\r\n staging \r\n\r\n", "staging\r\n".encode("utf-16")])
+def test_a_project_names_its_context_and_no_variable_leads_elsewhere(tmp_path, daemons, text):
+    staging, production = daemons("staging"), daemons("production")
+    (tmp_path / "shop/src").mkdir(parents=True)
+    (tmp_path / "shop/.swarm-context").write_bytes(text)
+    swarm = ["env", "-C", tmp_path / "shop/src", f"{BUILT}/swarm"]
+    run(tmp_path, *swarm, "context", "create", "production", production)
+    run(tmp_path, *swarm, "context", "use", "production")
+    assert "context create staging" in reached(tmp_path, *swarm)
+    run(tmp_path, *swarm, "context", "create", "staging", staging)
+    assert reached(tmp_path, *swarm) == reached(tmp_path, *swarm, DOCKER_HOST=staging) == "staging"
+    assert "$DOCKER_HOST names another" in reached(tmp_path, *swarm, DOCKER_HOST=production)
+    assert "$SWARM_CONTEXT names another" in reached(tmp_path, *swarm, SWARM_CONTEXT="production")
+    assert reached(tmp_path, *swarm, "--context", "default", DOCKER_HOST=production) == "production"
+    assert reached(tmp_path, *swarm, "--context", "production") == "production"
+    assert reached(tmp_path, "env", "-C", tmp_path, f"{BUILT}/swarm") == "production"
+    (tmp_path / "shop/.swarm-context").write_text("")
+    assert "the name of one context" in reached(tmp_path, *swarm)
+
+
+def test_a_context_skips_hosts_that_refuse_or_stay_silent(tmp_path, daemons):
+    with socket.create_server(("127.0.0.1", 0)) as silent, socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        dead = [f"tcp://127.0.0.1:{s.getsockname()[1]}" for s in (closed, silent)]
+        run(tmp_path, f"{BUILT}/swarm", "context", "create", "shop", *dead, daemons("alive"))
+        assert reached(tmp_path, f"{BUILT}/swarm", SWARM_CONTEXT="shop") == "alive"
+        run(tmp_path, f"{BUILT}/swarm", "context", "update", "shop", dead[0], dead[0])
+        done = run(tmp_path, f"{BUILT}/swarm", "-c", "shop", "service", "rm", "web")
+        assert done.returncode == 11 and "none of the context's 2 hosts answers" in done.stderr

@@ -1,0 +1,34 @@
+/* context_store.h - the contexts on disk, which docker reads and writes too.
+ *
+ * With ID as the SHA-256 of its name, a context is contexts/meta/ID/meta.json, and ca.pem, cert.pem
+ * and key.pem in contexts/tls/ID/docker. Docker knows one host for each. We keep all of them in
+ * Metadata.SwarmHosts, which counts only while it begins with Docker's. */
+#ifndef CLI_CONTEXT_STORE_H
+#define CLI_CONTEXT_STORE_H
+
+#include "cli/base/app.h"
+#include "common/buf.h"
+
+#define CONTEXT_DEFAULT "default" /* no context: this host, or the variables' */
+
+int context_check_name(const char *name, struct err *e);
+
+/* The path of a context's file or directory; `kind` is "meta" or "tls". The caller frees. */
+char *context_path(const struct app *a, const char *name, const char *kind, const char *file);
+
+/* Its meta.json, a new reference. ERR_NOT_FOUND if there is no such context. */
+int context_load(const struct app *a, const char *name, json_t **ret, struct err *e);
+
+/* These return new references. NULL if there is no such context; the names are sorted. */
+json_t *context_hosts(const struct app *a, const char *name);
+json_t *context_names(const struct app *a);
+
+/* Creates a context, or replaces its hosts: an array of addresses as -H takes them. */
+int context_save(const struct app *a, const char *name, const json_t *hosts, struct err *e);
+int context_remove(const struct app *a, const char *name, struct err *e);
+
+/* What `context use` chose, under this program's name; NULL: nothing. The caller frees. */
+char *context_current(const struct app *a);
+int context_use(const struct app *a, const char *name, struct err *e);
+
+#endif
