@@ -15,6 +15,7 @@
 #include "agent/swarm-build/engine/engine.h"
 #include "agent/swarm-build/engine/service.h"
 #include "agent/swarm-build/protocol/protocol.h"
+#include "common/api/build_files.h"
 #include "common/fs.h"
 #include "common/http/http_server.h"
 #include "common/json.h"
@@ -62,10 +63,12 @@ static void on_head(struct http_request *r, void *arg)
     } else if (strcmp(path, "/build/cancel") == 0) {
         buildkit_cancel(p->buildkit, id);
         http_reply(r, 200, NULL, NULL, 0);
+    } else if (strcmp(path, BUILD_FILES_PATH) == 0) {
+        classic_serve_upload(p->engine, p->loop, r);
     } else if (version != NULL && strcmp(version, "2") == 0) {
         buildkit_serve_build(p->buildkit, r);
     } else {
-        classic_serve_build(p->engine, r);
+        classic_serve_build(p->engine, p->loop, r);
     }
 }
 

@@ -204,7 +204,7 @@ int build_context_add_named(struct build_context *c, const char *dir, char **ret
     if (resolve_directory(dir, &real, e) < 0 || read_patterns(real, "/", &ignore, e) < 0 ||
         open_extras(c, e) < 0)
         return e->code;
-    *ret_name = xasprintf(".build-context-%zu", c->n_named++);
+    *ret_name = xasprintf(BUILD_CONTEXT_NAMED "%zu", c->n_named++);
     CLEANUP(freep) char *link = xasprintf("%s/%s", c->extras.path, *ret_name);
     if (symlink(real, link) < 0)
         return err_errno(e, errno, "create %s", link);

@@ -7,6 +7,8 @@
 #include "cli/image/temp_dir.h"
 #include "common/buf.h"
 
+#define BUILD_CONTEXT_NAMED ".build-context-" /* and a number: a named context in `extras` */
+
 struct build_context {
     char *dir;              /* absolute */
     char *dockerfile;       /* its name in the archive; "": the daemon's default */

@@ -5,15 +5,18 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/proxies.h"
 #include "cli/image/build_context.h"
+#include "cli/image/build_upload.h"
 #include "cli/image/image.h"
 #include "cli/image/registry.h"
 #include "cli/spec/edit/spec.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
+#include "common/utf8.h"
 
 #define SECRET_BYTES_MAX ((size_t)500 << 10)
 
@@ -73,13 +76,20 @@ static char *secrets_header(const struct build_request *b)
     return base64_encode_url(text);
 }
 
+static void complete_query(struct build_request *b, const char *dockerfile)
+{
+    query_add(&b->query, "dockerfile", dockerfile);
+    if (b->stack != NULL)
+        query_add(&b->query, "stack", b->stack);
+    build_request_add_json(b, "buildargs", b->arguments);
+    build_request_add_json(b, "labels", b->labels);
+    build_request_add_json(b, "buildcontexts", b->named_contexts);
+}
+
 /* `archive_fd` -1: no body. */
 static int post(struct app *a, struct build_request *b, int archive_fd, bool quiet, char **ret_id,
                 struct err *e)
 {
-    build_request_add_json(b, "buildargs", b->arguments);
-    build_request_add_json(b, "labels", b->labels);
-    build_request_add_json(b, "buildcontexts", b->named_contexts);
     CLEANUP(freep) char *logins = registry_config(a), *secrets = secrets_header(b);
     const struct request r = {.method = "POST",
                               .path = query_path(&b->query),
@@ -110,6 +120,26 @@ static int add_named_directories(struct build_request *b, struct build_context *
     return 0;
 }
 
+/* 1: the daemon needs the files as one archive. */
+static int post_with_upload(struct app *a, struct build_request *b,
+                            const struct build_context *files, bool quiet, char **ret_id,
+                            struct err *e)
+{
+    CLEANUP(freep) char *list = NULL;
+    if (!client_is_remote(a->client) || files->dir == NULL)
+        return 1;
+    int rv = build_upload(a, files, b->stack, b->uploaded, &list, e);
+    if (rv < 0 || list == NULL)
+        return rv < 0 ? rv : 1;
+    size_t plain_len = b->query.path.len;
+    query_add(&b->query, "files", list);
+    const char *project = basename(files->dir);
+    query_add(&b->query, "project", utf8_is_whole(project) ? project : "");
+    rv = post(a, b, -1, quiet, ret_id, e);
+    b->query.path.len = plain_len;
+    return rv == ERR_EXISTS ? 1 : rv; /* 409: the node has pruned the upload */
+}
+
 int build_request_send(struct app *a, struct build_request *b, bool quiet, char **ret_id,
                        struct err *e)
 {
@@ -119,7 +149,7 @@ int build_request_send(struct app *a, struct build_request *b, bool quiet, char 
             return err_set(e, ERR_INVALID,
                            "the Dockerfile must be a file of the context, unless the context is a "
                            "directory");
-        query_add(&b->query, "dockerfile", b->dockerfile != NULL ? b->dockerfile : "");
+        complete_query(b, b->dockerfile != NULL ? b->dockerfile : "");
         if (!is_piped)
             query_add(&b->query, "remote", b->context);
         int rv = add_named_directories(b, NULL, e);
@@ -128,8 +158,13 @@ int build_request_send(struct app *a, struct build_request *b, bool quiet, char 
     CLEANUP(build_context_done) struct build_context files = {0};
     struct tar tar;
     if (build_context_list(&files, b->context, b->dockerfile, b->dockerfile_text, e) < 0 ||
-        add_named_directories(b, &files, e) < 0 || build_context_pack(&files, &tar, e) < 0)
+        add_named_directories(b, &files, e) < 0)
         return e->code;
-    query_add(&b->query, "dockerfile", files.dockerfile);
+    complete_query(b, files.dockerfile);
+    int rv = post_with_upload(a, b, &files, quiet, ret_id, e);
+    if (rv <= 0)
+        return rv;
+    if (build_context_pack(&files, &tar, e) < 0)
+        return e->code;
     return tar_finish(&tar, post(a, b, tar.fd, quiet, ret_id, e), e);
 }

@@ -72,8 +72,14 @@ static int add_options(struct build_request *b, const json_t *build, struct err 
     return 0;
 }
 
-static int build_one(struct pipeline *p, const char *image, const json_t *build, char **ret_id,
-                     struct err *e)
+/* What the builds of one deploy share. */
+struct builds {
+    const char *stack; /* NULL for an older leader, which would not find a stack's own build */
+    json_t *uploaded;
+};
+
+static int build_one(struct pipeline *p, const struct builds *all, const json_t *images,
+                     const json_t *build, char **ret_id, struct err *e)
 {
     CLEANUP(build_request_done) struct build_request b;
     CLEANUP(buf_done) struct buf inline_text = {0};
@@ -87,15 +93,11 @@ static int build_one(struct pipeline *p, const char *image, const json_t *build,
     b.dockerfile = json_string_value(json_get(build, "dockerfile"));
     buf_adds(&inline_text, spec_text(build, "dockerfile_inline"));
     b.dockerfile_text = inline_text.len > 0 ? &inline_text : NULL;
-    query_add(&b.query, "t", image);
-    /* An older leader would not find a build that is the stack's own. */
-    CLEANUP(json_decrefp) json_t *leader = NULL;
-    if (p->history != NULL &&
-        app_getf(p->a, "/swarm.v1/stacks/%s?stamp=1", p->stack, &leader, e) < 0)
-        return e->code;
-    if (json_is_true(json_object_get(leader, "OwnBuilds")))
-        query_add(&b.query, "stack", p->stack);
-    pipeline_say_change(p, "Building", "image", image);
+    b.stack = all->stack;
+    b.uploaded = all->uploaded;
+    add_parameter(&b.query, "t", images);
+    for (size_t i = 0; i < json_array_size(images); i++)
+        pipeline_say_change(p, "Building", "image", json_string_value(json_array_get(images, i)));
     bool quiet = opts_has_flag(p->o, "quiet") && opts_switch(p->o, "quiet");
     int rv = add_options(&b, build, e);
     return rv < 0 ? rv : build_request_send(&shown, &b, quiet, ret_id, e);
@@ -127,14 +129,34 @@ static void pin_services(struct target *t, struct pipeline *p, const char *image
     }
 }
 
+static json_t *images_built_by(const struct target *t, const json_t *build)
+{
+    json_t *images = json_array(), *other;
+    const char *image;
+    json_object_foreach(t->builds, image, other)
+        if (json_equal(other, build))
+            json_array_append_new(images, json_string(image));
+    return images;
+}
+
 int target_build(struct target *t, struct pipeline *p, struct err *e)
 {
+    CLEANUP(json_decrefp) json_t *leader = NULL;
+    CLEANUP(json_decrefp) json_t *uploaded = json_object();
+    if (json_object_size(t->builds) > 0 && p->history != NULL &&
+        app_getf(p->a, "/swarm.v1/stacks/%s?stamp=1", p->stack, &leader, e) < 0)
+        return e->code;
+    const struct builds all = {json_is_true(json_get(leader, "OwnBuilds")) ? p->stack : NULL,
+                               uploaded};
     const char *image;
     json_t *build;
     json_object_foreach(t->builds, image, build) {
+        CLEANUP(json_decrefp) json_t *images = images_built_by(t, build);
+        if (strcmp(json_string_value(json_array_get(images, 0)), image) != 0)
+            continue; /* it was built together with that first one */
         CLEANUP(freep) char *id = NULL;
         int64_t began_ms = app_monotonic_ms();
-        int rv = build_one(p, image, build, &id, e);
+        int rv = build_one(p, &all, images, build, &id, e);
         if (rv == 0 && id == NULL)
             rv = err_set(e, ERR_CORRUPT, "the daemon sent no image ID");
         if (rv < 0) {
@@ -144,7 +166,8 @@ int target_build(struct target *t, struct pipeline *p, struct err *e)
         int64_t took_ms = app_monotonic_ms() - began_ms; /* does not count against --timeout */
         p->deadline_ms += p->deadline_ms >= 0 ? took_ms : 0;
         p->a->deadline_ms += p->a->deadline_ms != 0 ? took_ms : 0;
-        pin_services(t, p, image, id);
+        for (size_t i = 0; i < json_array_size(images); i++)
+            pin_services(t, p, json_string_value(json_array_get(images, i)), id);
     }
     return 0;
 }

@@ -15,9 +15,6 @@
 
 #include "common/err.h"
 
-#define SYNC_FILES_MAX      2000000
-#define SYNC_LIST_BYTES_MAX (512u << 20) /* of all STAT packets */
-
 /* Makes `dir` equal to the sender's tree, except for owners. A file with the same size, mode and
  * time is left untouched. Nothing outside `dir` is written, whatever the sender says. */
 int sync_receive(int fd, const char *dir, struct err *e);

@@ -10,6 +10,7 @@
 
 #include "agent/swarm-build/buildkit/sync.h"
 #include "agent/swarm-build/buildkit/sync_packet.h"
+#include "agent/swarm-build/files/file_tree.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

@@ -3,6 +3,9 @@
  *     RECEIVING ─► IGNORING ─► BUILDING ─► (freed)
  *     the body     what .dockerignore excludes is deleted
  *
+ * With the parameter `files`, the context comes from earlier uploads (uploads.h) and not from the
+ * body. An upload itself ends after RECEIVING.
+ *
  * The status is decided when there is something to say. So a request or a Dockerfile that cannot be
  * read gets an HTTP error, and a step that fails gets a last line with errorDetail. */
 #include "agent/swarm-build/classic/classic.h"
@@ -15,27 +18,35 @@
 #include "agent/swarm-build/classic/credentials.h"
 #include "agent/swarm-build/classic/query.h"
 #include "agent/swarm-build/classic/transcript.h"
+#include "agent/swarm-build/classic/uploads.h"
 #include "agent/swarm-build/dockerfile/plan.h"
 #include "agent/swarm-build/files/files.h"
+#include "common/api/build_files.h"
 #include "common/http/http_server.h"
+#include "common/json.h"
 #include "common/mem.h"
 #include "common/text/dockerignore.h"
+#include "common/work.h"
 
 #define IMAGE_CONTEXT    "docker-image://"
 #define ADDED_DOCKERFILE ".dockerfile."
 
 struct classic_build {
     struct engine *engine;
+    struct loop *loop;
     struct http_request *request;
     struct classic_query query;
     struct classic_credentials credentials;
     struct transcript transcript;
-    const char *remote; /* the context's URL; NULL: it is the body */
-    json_t *named;      /* name -> image, URL, or a directory of the tar and later its path */
+    const char *remote;      /* the context's URL; NULL: it is the body */
+    json_t *named;           /* name -> image, URL, or a directory of the tar and later its path */
+    struct uploads *uploads; /* NULL: the request has no `files` */
+    bool is_upload;          /* the body has files for later builds */
 
     enum { RECEIVING, IGNORING, BUILDING } state;
     struct files_workspace *workspace;
     struct files_op *op; /* in flight */
+    bool is_working;     /* a thread has `uploads` */
     struct build *build;
     char *context_dir;
     struct buf dockerfile;
@@ -54,24 +65,34 @@ static void on_unpacker_drained(void *arg);
 static void on_files_done(void *arg, int rv, const struct err *e,
                           const struct files_result *result);
 
-void classic_serve_build(struct engine *en, struct http_request *r)
+static void serve(struct classic_build *b)
 {
     static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_client_drained};
     static const struct http_body_ops body = {.on_data = on_body, .on_end = on_body_end};
-    struct classic_build *b = xcalloc(1, sizeof(*b));
-    b->engine = en;
-    b->request = r;
+    struct http_request *r = b->request;
     transcript_init(&b->transcript, on_write, b);
     if (read_request(b, &b->error) == 0 && b->remote == NULL)
-        b->workspace = engine_workspace(en, &b->error);
+        b->workspace = engine_workspace(b->engine, &b->error);
     if (b->error.code != 0) {
         advance(b);
         return;
     }
-    if (b->workspace != NULL)
+    if (b->workspace != NULL && (b->uploads == NULL || b->is_upload))
         b->op = files_unpack_context(b->workspace, on_unpacker_drained, on_files_done, b);
     http_body_stream(r, &body, b);
     http_watch(r, &watch, b);
+}
+
+void classic_serve_build(struct engine *en, struct loop *loop, struct http_request *r)
+{
+    const struct classic_build b = {.engine = en, .loop = loop, .request = r};
+    serve(xmemdup(&b, sizeof(b)));
+}
+
+void classic_serve_upload(struct engine *en, struct loop *loop, struct http_request *r)
+{
+    const struct classic_build b = {.engine = en, .loop = loop, .request = r, .is_upload = true};
+    serve(xmemdup(&b, sizeof(b)));
 }
 
 /* ---------------------------------------------------------------- the request */
@@ -119,6 +140,12 @@ static int read_request(struct classic_build *b, struct err *e)
         return err_set(e, ERR_INVALID, "remote must be an HTTP, HTTPS or Git URL");
     if (json_array_size(outputs) > 0)
         return err_set(e, ERR_INVALID, "outputs needs BuildKit's API: use docker buildx build");
+    if (b->is_upload || http_param_get(query, "files") != NULL) {
+        if (b->remote != NULL)
+            return err_set(e, ERR_INVALID, "files and remote exclude each other");
+        if (uploads_open(&b->uploads, b->engine, b->request, !b->is_upload, e) < 0)
+            return e->code;
+    }
     b->transcript.is_quiet = http_param_bool(query, "q", false);
     b->transcript.colors_stderr = b->query.build.is_classic;
     return classic_credentials_read(&b->credentials, &b->request->headers, e);
@@ -129,6 +156,8 @@ static int read_request(struct classic_build *b, struct err *e)
 /* Moves the directory `name` out of the main context, to beside it. Returns its path, or NULL. */
 static char *take_directory(const struct classic_build *b, const char *name, struct err *e)
 {
+    if (b->uploads != NULL)
+        return uploads_context(b->uploads, name, e);
     CLEANUP(freep) char *from = xasprintf("%s/%s", b->context_dir, name);
     CLEANUP(freep) char *to = xasprintf("%s.named.%s", b->context_dir, name);
     struct stat st;
@@ -179,6 +208,8 @@ static int prepare_context(struct classic_build *b, struct err *e)
 {
     CLEANUP(buf_done) struct buf patterns = {0};
     struct err why = {0};
+    if (b->uploads != NULL && (b->context_dir = take_directory(b, BUILD_FILES_MAIN, e)) == NULL)
+        return e->code;
     if (take_named_directories(b, &why) < 0 || read_dockerfile(b, &why) < 0)
         return err_copy(e, why.code, &why);
     int rv = files_read(b->context_dir, ".dockerignore", DOCKERIGNORE_BYTES_MAX, &patterns, &why);
@@ -197,6 +228,7 @@ static void classic_free(struct classic_build *b)
         build_free(b->build);
     if (b->workspace != NULL)
         files_workspace_close(b->workspace, NULL, NULL);
+    uploads_free(b->uploads);
     classic_query_done(&b->query);
     classic_credentials_done(&b->credentials);
     transcript_done(&b->transcript);
@@ -217,6 +249,9 @@ static void finish(struct classic_build *b, const struct build_result *result)
         http_drop(b->request);
     } else if (e->code != 0 && !has_begun) {
         http_reply_err(b->request, e->code == ERR_LIMIT ? 400 : err_http_status(e->code), e);
+    } else if (b->is_upload) {
+        CLEANUP(freep) char *text = json_text(uploads_answer(b->uploads));
+        http_reply(b->request, 200, "application/json", text, strlen(text));
     } else {
         transcript_result(&b->transcript, result, b->query.tags);
         http_reply_end(b->request);
@@ -291,19 +326,41 @@ static void start_build(struct classic_build *b)
     b->build = engine_build(b->engine, &options, &ops, b);
 }
 
+static void run_uploads(void *arg)
+{
+    struct classic_build *b = arg;
+    uploads_run(b->uploads, b->context_dir);
+}
+
+static void on_uploads_done(void *arg)
+{
+    struct classic_build *b = arg;
+    b->is_working = false;
+    if (b->error.code == 0)
+        b->error = *uploads_error(b->uploads);
+    if (b->error.code == 0 && !b->is_upload)
+        (void)prepare_context(b, &b->error); /* advance() reports the error */
+    advance(b);
+}
+
 /* Takes the next step once nothing is in flight. It may free `b`. */
 static void advance(struct classic_build *b)
 {
-    if (b->op != NULL || b->state == BUILDING)
+    if (b->op != NULL || b->is_working || b->state == BUILDING)
         return;
     if (b->error.code == 0 && b->state == RECEIVING) {
         if (!b->has_body_ended)
             return;
         b->state = IGNORING;
+        b->is_working = b->uploads != NULL;
+        if (b->is_working) {
+            work_start(b->loop, WORK_POOL, run_uploads, on_uploads_done, b);
+            return;
+        }
         if (b->remote == NULL && prepare_context(b, &b->error) == 0 && b->op != NULL)
             return;
     }
-    if (b->error.code != 0) {
+    if (b->error.code != 0 || b->is_upload) {
         finish(b, &(struct build_result){.error = b->error});
         return;
     }

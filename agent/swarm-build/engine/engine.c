@@ -201,10 +201,12 @@ struct engine_dir {
     char *path;
 };
 
-static int acquire_kept(struct engine_dir *d, const struct digest *key, struct err *e)
+static int acquire_kept(struct engine_dir *d, const struct digest *key, enum cache_sharing sharing,
+                        struct err *e)
 {
     struct cache *cache = d->engine->cache;
-    d->record = cache_dir_acquire(cache, CACHE_CONTEXT, key, CACHE_LOCKED, "build context", e);
+    const char *description = sharing == CACHE_SHARED ? "uploaded files" : "build context";
+    d->record = cache_dir_acquire(cache, CACHE_CONTEXT, key, sharing, description, e);
     if (d->record == NULL)
         return e->code;
     d->path = cache_dir_path(cache, d->record);
@@ -223,18 +225,29 @@ static int acquire_temporary(struct engine_dir *d, struct err *e)
     return chmod(d->path, 0755) < 0 ? err_errno(e, errno, "chmod %s", d->path) : 0;
 }
 
-struct engine_dir *engine_dir_acquire(struct engine *en, const char *key, struct err *e)
+static struct engine_dir *acquire(struct engine *en, const char *key, enum cache_sharing sharing,
+                                  struct err *e)
 {
     CLEANUP(freep) char *text = xasprintf("context %s", key != NULL ? key : "");
     const struct digest digest = digest_of(text, strlen(text));
-    bool is_kept = key != NULL && cache_dir_is_available(en->cache, &digest, CACHE_LOCKED);
+    bool is_kept = key != NULL && cache_dir_is_available(en->cache, &digest, sharing);
     struct engine_dir *d = xcalloc(1, sizeof(*d));
     d->engine = en;
     en->n_dirs++;
-    if ((is_kept ? acquire_kept(d, &digest, e) : acquire_temporary(d, e)) == 0)
+    if ((is_kept ? acquire_kept(d, &digest, sharing, e) : acquire_temporary(d, e)) == 0)
         return d;
     engine_dir_release(d);
     return NULL;
+}
+
+struct engine_dir *engine_dir_acquire(struct engine *en, const char *key, struct err *e)
+{
+    return acquire(en, key, CACHE_LOCKED, e);
+}
+
+struct engine_dir *engine_dir_share(struct engine *en, const char *key, struct err *e)
+{
+    return acquire(en, key, CACHE_SHARED, e);
 }
 
 const char *engine_dir_path(const struct engine_dir *d)
@@ -251,6 +264,7 @@ void engine_dir_release(struct engine_dir *d)
         cache_dir_release(en->cache, d->record);
     else if (d->path != NULL)
         cache_delete(en->cache, STEAL(d->path));
+    en->must_collect = true; /* an upload fills the cache also if no build follows */
     en->n_dirs--;
     engine_wake(en);
     free(d->path);

@@ -225,6 +225,8 @@ struct engine_dir;
  * what was left in it under that key, as long as the cache keeps it; if that one is in use, or
  * `key` is NULL, it is empty and is deleted on release. NULL on failure. */
 struct engine_dir *engine_dir_acquire(struct engine *en, const char *key, struct err *e);
+/* The same for a directory that all who have the `key` use at once. */
+struct engine_dir *engine_dir_share(struct engine *en, const char *key, struct err *e);
 const char *engine_dir_path(const struct engine_dir *d);
 void engine_dir_release(struct engine_dir *d); /* NULL is fine */
 

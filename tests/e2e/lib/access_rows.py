@@ -206,6 +206,7 @@ GET    /swarm.v1/images                        read    list
 POST   /swarm.v1/images/present-layers         admin   closed
 POST   /commit                                 admin   closed
 POST   /build                                  admin   closed
+POST   /swarm.v1/build/files                   admin   closed
 POST   /build/prune                            admin   closed
 POST   /build/cancel                           admin   closed
 POST   /grpc                                   admin   closed

@@ -317,6 +317,7 @@ GOOD = {
     "POST /commit": Good(201, "container=still&repo=new&tag=&author=&comment=&changes=&pause=", CONFIG),
     "POST /build": Good(query="t=new&dockerfile=&buildargs=&labels=&target=&platform=&networkmode=", slow=True,
                         body=tar(("Dockerfile", "FROM scratch\nCOPY Dockerfile /\n"))),
+    "POST /swarm.v1/build/files": Good(query="files=" + "0" * 64 + "&stack=", slow=True, body=tar(("blob", "x"))),
     "POST /build/prune": Good(query="all=&keep-storage=&reserved-space=&max-used-space=&min-free-space=&" + FILTERS),
     "POST /build/cancel": Good(query="id=unknown"),
     "POST /grpc": Good(400),  # without the upgrade to HTTP/2

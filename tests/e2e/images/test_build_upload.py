@@ -1,0 +1,260 @@
+"""A remote client sends only the files that the node lacks, and the image has exactly the client's files.
+h1 builds; h3 is the laptop, with TLS."""
+import hashlib
+import json
+import os
+import pathlib
+import shutil
+import stat
+import subprocess
+import sys
+
+import pytest
+
+from lib.clients import certificate, command
+from lib.lab import ROOT, Lab
+from lib.wait import wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
+from image_tools import Image, entry, symlink, tar  # noqa: E402
+
+MIB = 1 << 20
+DOCKERFILE = "FROM base\nCOPY . /app\n"
+DESCRIBE = """cd "$0"; busybox find . -mindepth 1 | busybox sort | busybox xargs busybox stat -c '%N %A'
+busybox find . -type f | busybox sort | busybox xargs busybox stat -c '%n %h %Y'
+busybox find . -type f | busybox sort | busybox xargs busybox md5sum"""
+
+
+def write(folder, files):
+    for name, content in files.items():
+        path = pathlib.Path(folder, name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content if isinstance(content, bytes) else content.encode())
+
+
+class Laptop:
+    def __init__(self, lab):
+        self.lab = lab
+        self.papers = certificate(lab, "laptop", "admin")
+
+    def sent(self):
+        return int(self.lab.exec("h3", "awk", "/eth0:/ {print $10}", "/proc/net/dev").stdout)
+
+    def start(self, *args):
+        return self.lab.popen(*command(self.lab, self.papers, "swarm", *args, to="h1"),
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def run(self, *args):
+        """Gives the bytes that it sent."""
+        before = self.sent()
+        done = self.lab.run(*command(self.lab, self.papers, "swarm", *args, to="h1"))
+        assert done.stderr == ""
+        return self.sent() - before
+
+    def in_image(self, image, script, *args):
+        return self.lab.swarm("h1", "run", "--rm", "--network", "none", image, "sh", "-c", script, *args).stdout
+
+    def assert_has(self, image, folder):
+        assert self.in_image(image, DESCRIBE, "/app") == self.lab.exec("h3", "sh", "-c", DESCRIBE, folder).stdout
+
+
+def start_lab(made):
+    made.up(3)
+    made.form_cluster(managers=("h1",))
+    program = pathlib.Path(shutil.which("busybox")).read_bytes()
+    base = Image(tar((entry("bin/busybox", mode=0o755), program), symlink("bin/sh", "busybox")))
+    write(made.dir, {"h1/base.tar": base.docker_archive("base:latest")})
+    made.swarm("h1", "load", "-i", made.dir + "/h1/base.tar")
+    return Laptop(made)
+
+
+@pytest.fixture(scope="module")
+def lab():
+    made = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify")
+    yield made
+    made.down()
+
+
+@pytest.fixture(scope="module")
+def laptop(lab):
+    return start_lab(lab)
+
+
+@pytest.fixture
+def app(laptop, request):
+    path = pathlib.Path(laptop.lab.dir, "h3", request.node.originalname, "app")
+    write(path, {"Dockerfile": DOCKERFILE})
+    return path
+
+
+def test_each_kind_of_edit_sends_little_and_is_in_the_image(laptop, app):
+    def build():
+        sent = laptop.run("build", "-q", "--no-cache", "-t", "edited", app)
+        laptop.assert_has("edited", app)
+        return sent
+
+    write(app, {"assets": os.urandom(2 * MIB), "version": "1.2.3", "gone/deep/file": "x", "run": "", "empty": "",
+                "turns": "into a directory", **{f"later/{n}": str(n) for n in range(8)}})
+    (app / "link").symlink_to("version")
+    os.link(app / "run", app / "twin")
+    os.mkfifo(app / "pipe")
+    assert build() > 2 * MIB
+
+    before = (app / "version").stat()
+    write(app, {"version": "1.2.4"})
+    os.utime(app / "version", ns=(before.st_atime_ns, before.st_mtime_ns))
+    (app / "assets").rename(app / "renamed")
+    shutil.rmtree(app / "gone")
+    (app / "empty").chmod(0o755)
+    (app / "link").unlink()
+    (app / "link").symlink_to("/etc/passwd")
+    (app / "turns").unlink()
+    write(app, {"turns/file": "x"})
+    (app / "twin").unlink()
+    shutil.copy2(app / "run", app / "twin")
+    for path in (app / "later").iterdir():  # so the edits are not among the files that are sent unasked
+        path.touch()
+    assert build() < MIB / 16
+
+
+@pytest.mark.parametrize("count", [2000, pytest.param(30000, marks=pytest.mark.skipif(
+    not os.environ.get("SWARM_TEST_LONG"), reason="set SWARM_TEST_LONG=1"))])
+def test_many_files_and_a_fresh_checkout_cost_little(laptop, app, count):
+    write(app, {f"modules/{n % 97}/source-{n}.js": os.urandom(40) for n in range(count)})
+    laptop.run("build", "-q", app)
+    write(app, {"modules/5/source-5.js": "edited"})
+    edit = laptop.run("build", "-q", app)
+    checkout = app.parent / f"runner-{count}"
+    shutil.copytree(app, checkout)
+    for n, path in enumerate(checkout.rglob("*")):
+        os.utime(path, (0, 2_000_000_000 + n // 1000))
+    fresh = laptop.run("build", "-q", "--no-cache", "-t", "many", checkout)
+    print(f"{count} files: an edit sent {edit} bytes, a fresh checkout {fresh}")
+    assert max(edit, fresh) < 50_000 + 5 * count
+    laptop.assert_has("many", checkout)
+
+
+def test_services_share_one_upload_and_identical_ones_a_build(laptop, app):
+    stages = ("FROM base AS one\nARG WORD\nCOPY . /app\nRUN echo $WORD $(busybox cat /proc/sys/kernel/random/uuid) >/word\n"
+              "FROM one AS two\nCOPY --from=shared . /shared\n")
+    builds = {"web": {"target": "one", "no_cache": True}, "twin": {"target": "one", "no_cache": True},
+              "args": {"target": "one", "args": {"WORD": "other"}},
+              "more": {"additional_contexts": {"shared": "shared"}},
+              "own": {"dockerfile": "../own.Dockerfile"}}
+    services = {name: {"build": {"context": "app", **build}, "deploy": {"replicas": 0}} for name, build in builds.items()}
+    write(app.parent, {"app/Dockerfile": stages, "app/assets": os.urandom(MIB), "shared/fonts": os.urandom(MIB),
+                       "app/docs/kept": "", "app/docs/draft": "", "own.Dockerfile": DOCKERFILE,
+                       "own.Dockerfile.dockerignore": "*\n!assets\n!docs/kept\n",
+                       "stack.yml": json.dumps({"services": services})})
+    deploy = ("stack", "deploy", "-q", "--build", "-c", app.parent / "stack.yml", "shop")
+    assert 2 * MIB < laptop.run(*deploy) < 3 * MIB
+    write(app, {"code": "new"})
+    assert laptop.run(*deploy) < MIB / 4
+    laptop.assert_has("shop-more", app)
+    assert laptop.in_image("shop-web", "busybox cat /word") == laptop.in_image("shop-twin", "busybox cat /word")
+    assert laptop.in_image("shop-args", "busybox cat /word").startswith("other ")
+    assert laptop.in_image("shop-more", "busybox ls -A /shared") == "fonts\n"
+    assert laptop.in_image("shop-own", "busybox find /app -type f | busybox sort").split() == ["/app/assets", "/app/docs/kept"]
+
+
+def test_two_builds_at_once_get_their_own_files(laptop, app):
+    folders = {name: app.parent / name / "app" for name in ("left", "right")}
+    for name, folder in folders.items():
+        write(folder, {"Dockerfile": "FROM base\nRUN busybox sleep 0.5\nCOPY . /app\n", "who": name, name: ""})
+    for build in [laptop.start("build", "-q", "--no-cache", "-t", name, folder) for name, folder in folders.items()]:
+        assert build.communicate(timeout=60)[1] == "" and build.returncode == 0
+    for name, folder in folders.items():
+        laptop.assert_has(name, folder)
+
+
+def test_an_interrupted_upload_goes_on_and_takes_a_file_that_changes_meanwhile(laptop, app):
+    write(app, {f"{n}.bin": os.urandom(8 * MIB) for n in range(5)})
+    laptop.lab.degrade("h3", rate="200mbit")
+    try:
+        before = laptop.sent()
+        build = laptop.start("build", "-q", app)
+        wait_until(lambda: laptop.sent() - before > 19 * MIB, 30, interval_s=0.01)
+        pid = subprocess.check_output(["pgrep", "-f", f"^/run/lab-bin/swarm build -q {app}$", "-o"])
+        os.kill(int(pid), 9)
+        build.communicate()
+
+        before = laptop.sent()
+        build = laptop.start("build", "-q", "-t", "resumed", app)
+        wait_until(lambda: laptop.sent() - before > MIB, 30, interval_s=0.01)
+        write(app, {"4.bin": "edited after it was listed"})
+        assert build.communicate(timeout=60)[1] == "" and build.returncode == 0
+        assert laptop.sent() - before < 20 * MIB
+    finally:
+        laptop.lab.heal("h3")
+    laptop.assert_has("resumed", app)
+
+
+def test_uploads_are_counted_and_pruned_with_the_build_cache(laptop, app):
+    write(app, {"Dockerfile": "FROM base\n", "assets": os.urandom(MIB)})
+    laptop.run("build", "-q", app)
+    records = laptop.lab.api("h1").get("/system/df").json["BuildCache"]
+    assert max(r["Size"] for r in records if r["Description"] == "uploaded files") > MIB
+    laptop.lab.swarm("h1", "builder", "prune", "-af")
+    assert laptop.run("build", "-q", app) > MIB
+
+
+def sha(data):
+    return hashlib.sha256(data).hexdigest()
+
+
+def blobs_of(*files):
+    """Of (path, mode, content, link). The list is the last."""
+    entries = "".join(f"{path}\0{mode}\0{len(content)}\0{sha(content)}\0{link}\0" for path, mode, content, link in files).encode()
+    times = b"0\0" * len(files)
+    return [content for _, _, content, _ in files] + [entries, times, f"{sha(entries)}\0{sha(times)}\0".encode()]
+
+
+def upload(api, blobs, stack=""):
+    return api.post(f"/swarm.v1/build/files?stack={stack}&files={sha(blobs[-1])}",
+                    tar(*((f"{n}", blob) for n, blob in enumerate(blobs))))
+
+
+CONTEXT = ("context", stat.S_IFDIR | 0o755, b"", "")
+
+
+def test_a_blob_has_its_true_name_and_stays_in_its_stack(laptop):
+    api = laptop.lab.api("h1")
+    blobs = blobs_of(CONTEXT, ("context/Dockerfile", stat.S_IFREG | 0o644, b"FROM base\n", ""))
+    assert upload(api, blobs, "one").json == {"Missing": []}
+    forged = tar((sha(blobs[1]), "FROM other\n"), *((f"{n}", blob) for n, blob in enumerate(blobs[2:])))
+    answer = api.post(f"/swarm.v1/build/files?stack=two&files={sha(blobs[-1])}", forged)
+    assert answer.json == {"Missing": [sha(blobs[1])]}
+    assert api.post(f"/build?stack=two&t=two&files={sha(blobs[-1])}").status == 409
+    assert "errorDetail" not in api.post(f"/build?stack=one&t=one&files={sha(blobs[-1])}").text
+
+
+@pytest.mark.parametrize("files", [
+    [CONTEXT, ("context/../out", stat.S_IFREG, b"x", "")],
+    [CONTEXT, ("context/link", stat.S_IFLNK, b"", "target"), ("context/link/out", stat.S_IFREG, b"x", "")],
+    [CONTEXT, ("context/hard", stat.S_IFREG, b"x", "../../digests")],
+    [CONTEXT, ("context/disk", stat.S_IFBLK, b"", "")],
+    [("context", stat.S_IFLNK, b"", "..")],
+    [CONTEXT, CONTEXT],
+    [],
+])
+def test_a_list_cannot_lead_out_of_its_directory(laptop, files):
+    api = laptop.lab.api("h1")
+    blobs = blobs_of(*files)
+    upload(api, blobs)
+    refused = api.post(f"/build?files={sha(blobs[-1])}")
+    assert refused.status == 400 and "Dockerfile" not in refused.text, refused
+
+
+@pytest.mark.skipif(not os.environ.get("RELEASE_0_4_BIN"), reason="set RELEASE_0_4_BIN")
+def test_an_older_daemon_gets_a_plain_archive(laptop, app):
+    lab = laptop.lab
+    write(app, {"assets": os.urandom(MIB)})
+    old = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify", LAB_BIN=os.environ["RELEASE_0_4_BIN"])
+    try:
+        papers = start_lab(old).papers
+        shutil.copytree(app, old.dir + "/h3/app")
+        shutil.copy(f"/proc/{lab.init_pid('h3')}/root/run/lab-bin/swarm", old.dir + "/h3/new-swarm")
+        done = old.run(*command(old, papers, old.dir + "/h3/new-swarm", "build", "-q", old.dir + "/h3/app", to="h1"))
+        assert done.stderr == "" and done.stdout.startswith("sha256:")
+    finally:
+        old.down()
