@@ -1,6 +1,8 @@
 /* failover.c - see failover.h. */
 #include "cli/base/failover.h"
 
+#include <assert.h>
+
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "common/api/api_version.h"
@@ -30,6 +32,7 @@ bool failover_is_alive(const struct client *c, size_t index)
 int failover_choose(const struct client *c, size_t first, struct client **ret_probe, struct err *e)
 {
     const size_t n = client_count_hosts(c);
+    assert(first < n);
     const struct app warnings = {.err = stderr};
     CLEANUP(freep) bool *is_worth_waiting = xcalloc(n, sizeof(bool));
     struct err why = {0}, later = {0};

@@ -34,9 +34,10 @@ struct ssh {
     atomic_int refs;
     pthread_mutex_t lock; /* for what follows */
     bool has_read_config, has_several_addresses;
-    bool lacks_docker; /* the host has no program of that name */
-    char *sockets;     /* the control sockets' path, less a login's number; NULL: we share none */
-    pid_t *sessions;   /* SESSIONS_PER_LOGIN for each login; 0: free */
+    bool lacks_docker;  /* the host has no program of that name */
+    char *sockets;      /* the control sockets' path, less a login's number; NULL: we share none */
+    char *users_socket; /* the control socket of the user's own master, if that is used */
+    pid_t *sessions;    /* SESSIONS_PER_LOGIN for each login; 0: free */
     size_t n_logins;
 };
 
@@ -65,6 +66,7 @@ void ssh_unref(struct ssh *s)
     pthread_mutex_destroy(&s->lock);
     free(s->sessions);
     free(s->sockets);
+    free(s->users_socket);
     free(s);
 }
 
@@ -151,6 +153,7 @@ static void read_config(struct ssh *s)
     bool makes_one = strcmp(persists, "no") != 0 && strcmp(master, "false") != 0;
     bool has_own = path[0] != '\0' && (makes_one || access(path, F_OK) == 0);
     s->sockets = master[0] != '\0' && !has_own ? new_socket_prefix() : NULL;
+    s->users_socket = has_own ? STEAL(path) : NULL;
     s->has_several_addresses = resolves_to_several(buf_str(&text));
 }
 
@@ -159,7 +162,8 @@ static void read_config(struct ssh *s)
 static bool is_logged_in(const struct ssh *s, size_t login)
 {
     CLEANUP(freep) char *path = s->sockets != NULL ? xasprintf("%s%zu", s->sockets, login) : NULL;
-    return path != NULL && access(path, F_OK) == 0;
+    const char *socket = path != NULL ? path : s->users_socket;
+    return socket != NULL && access(socket, F_OK) == 0;
 }
 
 /* If we are killed before ssh_logout(), the master ends by itself after ControlPersist. */
@@ -186,7 +190,7 @@ pid_t ssh_start(struct ssh *s, const char *command, int in, int out, int err_fd)
 void ssh_logout(struct ssh *s)
 {
     pthread_mutex_lock(&s->lock);
-    for (size_t login = 0; login < s->n_logins; login++) {
+    for (size_t login = 0; s->sockets != NULL && login < s->n_logins; login++) {
         if (!is_logged_in(s, login))
             continue;
         CLEANUP(freep) char *path = xasprintf("%s%zu", s->sockets, login);

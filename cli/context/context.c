@@ -222,5 +222,6 @@ int context_for_project(struct app *a, const char *dir, struct err *e)
     if (open_in(a, dir, &a->client, e) < 0)
         return e->code;
     client_set_retry(a->client, a);
+    client_set_command(a->client, "stack", "deploy", app_now_ns());
     return 0;
 }

@@ -94,7 +94,8 @@ def test_contexts_are_made_listed_and_chosen_and_docker_reads_them(tmp_path, dae
     assert run(tmp_path, swarm, "context", "show").stdout == "default\n"
 
 
-@pytest.mark.parametrize("text", [b"staging", b"\xef\xbb\xbf# ours\r\n staging \r\n\r\n", "staging\r\n".encode("utf-16")])
+@pytest.mark.parametrize("text", [b"staging", b"\xef\xbb\xbf# ours\r\n staging \r\n\r\n",
+                                  "staging\r\n".encode("utf-16")])
 def test_a_project_names_its_context_and_no_variable_leads_elsewhere(tmp_path, daemons, text):
     staging, production = daemons("staging"), daemons("production")
     (tmp_path / "shop/src").mkdir(parents=True)
