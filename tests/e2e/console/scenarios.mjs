@@ -7,6 +7,7 @@ import { LAB, lab } from "./visit.mjs";
 export * from "./edits.mjs";
 export * from "./labels.mjs";
 export { workAsATeam } from "./team.mjs";
+export * from "./troubles.mjs";
 
 const swarm = (...args) => lab("swarm", "h1", ...args);
 

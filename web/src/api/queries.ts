@@ -1,14 +1,20 @@
 // The queries that several pages share.
-import { byName } from "../model/format";
+import { byName, visible } from "../model/format";
 import type { RouteList } from "../model/routes";
 import { type ListHead, listHead } from "../model/streams";
 import { chunksOf, get, getOr, path, request } from "./client";
-import type { Query } from "./resource";
+import { type Query, useResource } from "./resource";
 import type { Caller, Network, NodeRow, Quorum, Service, ServiceRow, Task, Trust } from "./types";
 
 export const TASKS_MAX = 2000;
 
 export const callerQuery: Query<Caller> = { key: "/swarm.v1/whoami", pollMs: 60_000 };
+
+/** A manager before 0.5 sends no name, so its host's stands in. */
+export function useSwarmName(): string {
+    const { data: info } = useResource<{ Name: string; Swarm: { Name?: string } }>({ key: "/info", pollMs: 60_000 });
+    return visible(info?.Swarm.Name ?? info?.Name ?? "Swarm");
+}
 
 export const quorumQuery: Query<Quorum> = { key: "/swarm.v1/quorum", topics: ["node"], pollMs: 5000 };
 

@@ -77,6 +77,20 @@ export interface ServiceRow {
     ServiceStatus: { RunningTasks: number; DesiredTasks: number; CompletedTasks: number; Health?: ServiceHealth };
 }
 
+export interface StackRevision {
+    Revision: number;
+    CreatedAt: string;
+    Who: string;
+    Message: string;
+    Action: string;
+    Changes: string;
+    Outcome: string;
+    Good: boolean;
+    Commit?: { ID: string; Subject: string; Author: string; Dirty?: boolean };
+    /** Those that run it now. A manager before 0.5 sends none. */
+    Services?: string[];
+}
+
 interface Resources {
     NanoCPUs?: number;
     MemoryBytes?: number;

@@ -4,7 +4,7 @@ import { ApiError, asError } from "../api/client";
 import { eventStream } from "../api/events";
 import { useObservable } from "../api/observable";
 import { endSession } from "../api/oidc";
-import { quorumQuery } from "../api/queries";
+import { quorumQuery, useSwarmName } from "../api/queries";
 import { invalidate, useResource } from "../api/resource";
 import { credentials, signOut } from "../api/token";
 import type { Caller } from "../api/types";
@@ -126,6 +126,7 @@ export function Shell({ caller }: { caller: Caller }) {
     const [sectionId, id, tab] = useObservable(route);
     const section = SECTIONS.find((candidate) => candidate.id === sectionId);
     const page = href(sectionId, id ?? "");
+    const swarm = useSwarmName();
     const [isMenuOpen, setMenuOpen] = useState(false);
     const main = useRef<HTMLElement>(null);
     const shownPage = useRef(page);
@@ -141,7 +142,7 @@ export function Shell({ caller }: { caller: Caller }) {
             <header class={isMenuOpen ? "sidebar open" : "sidebar"}>
                 <button type="button" class="skip" onClick={() => main.current?.focus()}>Skip to the content</button>
                 <div class="sidebar-head">
-                    <Brand />
+                    <Brand name={swarm} />
                     <StreamState />
                     <button type="button" class="quiet menu" aria-label="Menu" aria-expanded={isMenuOpen} onClick={() => setMenuOpen(!isMenuOpen)}>
                         <Icon name={isMenuOpen ? "close" : "menu"} />

@@ -7,8 +7,8 @@ import { sentence, visible } from "../model/format";
 import { Field, textOf } from "../ui/dialog";
 import { Notice } from "../ui/states";
 
-export function Brand() {
-    return <span class="brand"><img src="/console/logo.svg" alt="" width="26" height="26" />Swarm</span>;
+export function Brand({ name = "Swarm" }: { name?: string }) {
+    return <span class="brand"><img src="/console/logo.svg" alt="" width="26" height="26" />{name}</span>;
 }
 
 function signIn(form: HTMLFormElement): void {

@@ -1,6 +1,6 @@
 // The state of a node, service, stack or task, as a tone and a word.
-import type { NodeRow, Quorum, ServiceRow, Task } from "../api/types";
-import { capitalized, count, groupBy, sum } from "./format";
+import type { NodeRow, Quorum, ServiceRow, StackRevision, Task } from "../api/types";
+import { capitalized, count, groupBy, sum, visible } from "./format";
 
 /** From the most urgent to the least. Each has its own color and shape. */
 export const TONES = ["bad", "warn", "busy", "good", "idle"] as const;
@@ -17,6 +17,12 @@ export function urgency({ tone }: Health): number {
 
 export function needsAttention({ tone }: Health): boolean {
     return tone === "bad" || tone === "warn";
+}
+
+/** The rows that need attention come first, the worst ahead. The others keep their order, so that a busy row does not jump. */
+export function troubleFirst<T>(rows: T[], healthOf: (row: T) => Health): T[] {
+    const rank = (health: Health) => (needsAttention(health) ? urgency(health) : TONES.length);
+    return rows.map((row) => ({ row, rank: rank(healthOf(row)) })).sort((a, b) => a.rank - b.rank).map(({ row }) => row);
 }
 
 export function nodeHealth(node: Pick<NodeRow, "State" | "Availability" | "Message" | "ManagerStatus">): Health {
@@ -61,6 +67,19 @@ export function serviceHealth({ ServiceStatus: { Health: health } }: ServiceRow)
     return { tone: health.Level === "error" ? "bad" : "warn", label };
 }
 
+/** Why it needs attention, as a sentence. */
+export function serviceReason({ ServiceStatus: { Health: health } }: ServiceRow): string | undefined {
+    return health?.Message && `It ${visible(health.Message)}.`;
+}
+
+export const DEPLOY_FAILED: Health = { tone: "warn", label: "Deploy failed" };
+
+/** The last revision, if it has ended badly. One that is held awaits its promotion. */
+export function failedDeploy(revisions: StackRevision[] = []): StackRevision | undefined {
+    const last = revisions.at(-1);
+    return last && !last.Good && last.Outcome !== "in progress" && last.Outcome !== "held" ? last : undefined;
+}
+
 export interface Stack {
     name: string;
     services: ServiceRow[];
@@ -69,19 +88,20 @@ export interface Stack {
     desired: number;
 }
 
-export function stackOf(name: string, services: ServiceRow[]): Stack {
+export function stackOf(name: string, services: ServiceRow[], revisions?: StackRevision[]): Stack {
     const jobsLast = [...services].sort((a, b) => Number(isJob(a)) - Number(isJob(b))); // a stack that runs is not "Scheduled"
     const worst = jobsLast.map(serviceHealth).sort((a, b) => urgency(a) - urgency(b))[0] ?? { tone: "idle", label: "No services" };
     const lasting = services.filter((service) => !isJob(service));
     const running = sum(lasting, (service) => service.ServiceStatus.RunningTasks);
-    const health: Health = worst.label === "Down" && running > 0 ? { tone: "bad", label: "Degraded" } : worst;
+    let health: Health = worst.label === "Down" && running > 0 ? { tone: "bad", label: "Degraded" } : worst;
+    if (!needsAttention(health) && failedDeploy(revisions)) health = DEPLOY_FAILED;
     return { name, services, health, running, desired: sum(lasting, (service) => service.ServiceStatus.DesiredTasks) };
 }
 
-export function stacksOf(services: ServiceRow[]): Stack[] {
+export function stacksOf(services: ServiceRow[], revisions?: Map<string | undefined, StackRevision[]>): Stack[] {
     const groups = groupBy(services, (service) => service.Stack ?? "");
     groups.delete("");
-    return [...groups].map(([name, members]) => stackOf(name, members));
+    return [...groups].map(([name, members]) => stackOf(name, members, revisions?.get(name)));
 }
 
 /** Any text can be in a service's stack label, but only these names have revisions and commands. */

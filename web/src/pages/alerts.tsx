@@ -93,7 +93,7 @@ export function AlertsPage() {
             <Card title="Receivers">
                 <Await resource={alerts} what="the receivers">
                     {({ Receivers: rows }) => (
-                        <Table noun="receivers" rows={rows} rowKey={(r) => r.Name}
+                        <Table noun="receivers" rows={rows} rowKey={(r) => r.Name} healthOf={(r) => ({ tone: r.Error ? "bad" : "good", label: "" })}
                             empty={<Empty icon="alerts" title="Nobody is alerted">Add a chat, a mail address or a pager.</Empty>}
                             columns={[
                                 { title: "Name", cell: (r) => <><strong>{visible(r.Name)}</strong><small class="detail">{r.Type}</small></> },

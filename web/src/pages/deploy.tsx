@@ -1,6 +1,7 @@
 // Paste a compose file or edit the stored ones, see the plan, apply it.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { get, path } from "../api/client";
+import { useSwarmName } from "../api/queries";
 import type { Source, SourceFile, StackCommand } from "../api/stack_command";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
@@ -9,6 +10,7 @@ import { bytes, plural, visible } from "../model/format";
 import { RegistryLogin, loginOf } from "../panels/registry_login";
 import { PlanList, RunProgress, useStackRun } from "../panels/stack_run";
 import { Field, textOf } from "../ui/dialog";
+import { MaskedArea } from "../ui/masked";
 import { Card, Page } from "../ui/page";
 import { Empty } from "../ui/states";
 import { showToast } from "../ui/toasts";
@@ -90,9 +92,7 @@ function StackName({ stack }: { stack?: string }) {
 }
 
 function StoredFiles({ field, files, rows }: { field: string; files: SourceFile[]; rows: number }) {
-    return files.map(({ Name: name, Text: text }, i) => (
-        <Field key={i} label={visible(name)}><textarea name={`${field} ${i}`} rows={rows} spellcheck={false} autocapitalize="off" wrap="off" defaultValue={text} /></Field>
-    ));
+    return files.map(({ Name: name, Text: text }, i) => <MaskedArea key={i} label={visible(name)} name={`${field} ${i}`} rows={rows} text={text} />);
 }
 
 function editSummary({ Secrets: secrets, Configs: configs, Built: isBuilt }: Source): string {
@@ -103,6 +103,7 @@ function editSummary({ Secrets: secrets, Configs: configs, Built: isBuilt }: Sou
 /** With `source` it edits those files of `stack`. */
 export function DeployPage({ stack, source }: { stack?: string; source?: Source }) {
     const { run, start, clear } = useStackRun();
+    const swarm = useSwarmName();
     const [uploads, setUploads] = useState<Upload[]>([]);
     const planned = useRef({ stack: "", input: {} as Input });
     const result = useRef<HTMLDivElement>(null);
@@ -156,7 +157,7 @@ export function DeployPage({ stack, source }: { stack?: string; source?: Source 
         );
     return (
         <Page title={source ? `Edit ${stack}` : "Deploy a stack"} parents={source && stack ? [["Stacks", "stacks"], [stack, "stacks", stack]] : [["Stacks", "stacks"]]}
-            summary={`Nothing changes until you apply the plan.${source ? editSummary(source) : ""}`}>
+            summary={`Nothing changes on the swarm ${swarm} until you apply the plan.${source ? editSummary(source) : ""}`}>
             <div class="split editor">
                 <form class="card card-body" onInput={onEdit} onSubmit={(event) => { event.preventDefault(); if (!isApplying) makePlan(new FormData(event.currentTarget)); }}>
                     {source ? <StoredFiles field="ComposeFiles" files={source.ComposeFiles} rows={source.ComposeFiles.length > 1 ? 16 : 24} /> : (
@@ -167,7 +168,7 @@ export function DeployPage({ stack, source }: { stack?: string; source?: Source 
                     )}
                     <details>
                         <summary>Variables and files</summary>
-                        <Field label="Variables" hint="As in a .env file: one NAME=value on each line."><textarea name="variables" rows={3} spellcheck={false} defaultValue={source?.Variables} /></Field>
+                        <MaskedArea label="Variables" hint="As in a .env file: one NAME=value on each line." name="variables" rows={3} text={source?.Variables} />
                         {source && <StoredFiles field="Files" files={source.Files} rows={5} />}
                         <Uploads uploads={uploads} onChange={(next) => { setUploads(next); onEdit(); }} />
                     </details>

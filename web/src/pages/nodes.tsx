@@ -11,7 +11,8 @@ import { needsAttention, nodeHealth, nodeRole, urgency } from "../model/health";
 import { taskSummary } from "../panels/node_grid";
 import { TaskCard } from "../panels/task_table";
 import { UsagePlots } from "../panels/usage";
-import { ActionButton, Field, FormButton, textOf } from "../ui/dialog";
+import { ActionButton, FormButton, textOf } from "../ui/dialog";
+import { MaskedArea } from "../ui/masked";
 import { Card, Page } from "../ui/page";
 import { Await, Empty, Notice } from "../ui/states";
 import { Table } from "../ui/table";
@@ -19,7 +20,7 @@ import { Facts, LabelTags, Status, Time } from "../ui/text";
 
 function NodeTable({ nodes }: { nodes: NodeRow[] }) {
     return (
-        <Table noun="nodes" rows={nodes} rowKey={(n) => n.ID} searchText={(n) => `${n.Hostname} ${n.ID} ${n.Addr} ${n.Role} ${nodeRole(n)} ${nodeHealth(n).label}`}
+        <Table noun="nodes" rows={nodes} rowKey={(n) => n.ID} healthOf={nodeHealth} searchText={(n) => `${n.Hostname} ${n.ID} ${n.Addr} ${n.Role} ${nodeRole(n)} ${nodeHealth(n).label}`}
             empty={<Empty icon="nodes" title="No nodes">Add one with <code>swarm join</code>.</Empty>}
             columns={[
                 { title: "Node", sortKey: (n) => n.Hostname, cell: (n) => <a class="name" href={href("nodes", n.ID)}>{visible(n.Hostname || n.ID)}</a> },
@@ -77,9 +78,7 @@ function LabelsField({ labels = {} }: { labels?: Labels }) {
     const [shown] = useState(Object.entries(labels).map(([key, value]) => `${key}=${value}`).join("\n"));
     return (
         <>
-            <Field label="Labels" hint="One key=value on each line. Tasks whose constraints no longer hold are moved.">
-                <textarea name="labels" rows={6} spellcheck={false} defaultValue={shown} />
-            </Field>
+            <MaskedArea label="Labels" hint="One key=value on each line. Tasks whose constraints no longer hold are moved." name="labels" rows={6} text={shown} />
             <input type="hidden" name="shown" value={shown} />
         </>
     );

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { nodesQuery, quorumQuery, servicesQuery } from "../api/queries";
 import { type Loaded, useResource } from "../api/resource";
+import { useRevisions } from "../api/revisions";
 import type { NodeRow, Quorum, ServiceRow } from "../api/types";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
@@ -10,6 +11,7 @@ import { type Health, isJob, lacksVoters, needsAttention, quorumHealth, serviceH
 import { DoctorCard } from "../panels/doctor";
 import { NodeGrid } from "../panels/node_grid";
 import { ServiceTable } from "../panels/service_table";
+import { Troubles } from "../panels/troubles";
 import { Card, Page } from "../ui/page";
 import { Await } from "../ui/states";
 import { Status } from "../ui/text";
@@ -96,8 +98,11 @@ export function OverviewPage() {
     const nodes = useResource(nodesQuery);
     const services = useResource(servicesQuery);
     const quorum = useResource(seeSwarm && quorumQuery);
+    // Only the stacks that show a sign of a failed deploy are read.
+    const revisions = useRevisions(services.data?.filter((s) => s.UpdateState?.startsWith("rollback") || needsAttention(serviceHealth(s))));
     return (
         <Page title="Overview">
+            <Troubles nodes={nodes.data} services={services.data} revisions={revisions} />
             <ul class="tiles" aria-label="Summary" aria-busy={nodes.isLoading || services.isLoading}>
                 <Tile title="Nodes ready" resource={nodes} figureOf={nodeFigure} />
                 {seeSwarm && <Tile title="Managers" resource={quorum} figureOf={quorumFigure} />}

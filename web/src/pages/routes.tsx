@@ -57,7 +57,7 @@ function CertificateCards({ all: { Certificates: hosts, Own: own, LocalCA: ca } 
         <>
             {hosts.length > 0 && (
                 <Card title="Certificates" actions={download}>
-                    <Table noun="certificates" rows={hosts} rowKey={(c) => c.Host} empty={null} columns={[
+                    <Table noun="certificates" rows={hosts} rowKey={(c) => c.Host} healthOf={certificateHealth} empty={null} columns={[
                         { title: "Host", sortKey: (c) => c.Host, cell: (c) => <strong>{visible(c.Host)}</strong> },
                         { title: "State", sortKey: (c) => urgency(certificateHealth(c)), cell: (c) => <CertificateState certificate={c} /> },
                         { title: "Source", cell: (c) => `${SOURCES.get(c.Source) ?? c.Source}${c.Own && `: ${visible(c.Own)}`}` },

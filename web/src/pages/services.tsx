@@ -2,12 +2,15 @@
 import { path } from "../api/client";
 import { networksQuery, serviceQuery, servicesQuery } from "../api/queries";
 import { useResource } from "../api/resource";
+import { useRevisions } from "../api/revisions";
 import { STACK_LABEL, type Service, type ServiceRow, type TaskSpec } from "../api/types";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { bytes, capitalized, imageName, plural, runningText, shortId, visible, withShortDigests } from "../model/format";
-import { isJob, jobTasks, needsAttention, serviceHealth } from "../model/health";
+import { isJob, jobTasks, needsAttention, serviceHealth, serviceReason } from "../model/health";
 import { jsonText } from "../model/json";
+import { maskedJson } from "../model/mask";
+import { CodeCard } from "../panels/commits";
 import { Diagnosis } from "../panels/diagnosis";
 import { DiffView } from "../panels/diff_view";
 import { JobsCard, ScheduleCards, useJobs } from "../panels/jobs";
@@ -21,7 +24,7 @@ import { AddressCard, AutoscaleCard, PlacementCard } from "../panels/service_tra
 import { TaskCard } from "../panels/task_table";
 import { UsagePlots } from "../panels/usage";
 import { Card, Page, Tabs } from "../ui/page";
-import { Await, Empty } from "../ui/states";
+import { Await, Empty, Notice } from "../ui/states";
 import { Table } from "../ui/table";
 import { Facts, LabelTags, None, Output, Ports, Tags, Time } from "../ui/text";
 
@@ -98,17 +101,19 @@ function Configuration({ service: { ID, CreatedAt, Spec: spec, Endpoint: endpoin
                     ["ID", <code>{ID}</code>],
                 ]} />
             </Card>
-            <Card title="Spec"><div class="card-body"><Output label="The spec as JSON" text={jsonText(spec, 2)} /></div></Card>
+            <Card title="Spec"><div class="card-body"><Output label="The spec as JSON" text={jsonText(spec, 2)} masked={jsonText(maskedJson(spec), 2)} /></div></Card>
         </>
     );
 }
 
 function Overview({ service, row }: { service: Service; row?: ServiceRow }) {
+    const revisions = useRevisions(row && [row]);
     return (
         <>
             {service.JobStatus?.Schedule ? <ScheduleCards id={service.ID} /> : <Rollout service={service} />}
             <Diagnosis serviceId={service.ID} lacksTasks={row !== undefined && needsAttention(serviceHealth(row))}
                 isLoop={row?.ServiceStatus.Health?.State === "crash-loop"} />
+            {row && <CodeCard revisions={revisions.get(row.Stack)} services={[row]} />}
             {service.Spec.Labels?.["swarm.route"] && <RouteCard serviceId={service.ID} />}
             {service.Autoscale && <AutoscaleCard name={service.Spec.Name} autoscale={service.Autoscale} />}
             <PlacementCard service={service} />
@@ -134,6 +139,7 @@ export function ServicePage({ id, tab }: { id: string; tab?: string }) {
     return (
         <Page title={service?.Spec.Name ?? "Service"} parents={stack ? [["Stacks", "stacks"], [stack, "stacks", stack]] : [["Services", "services"]]}
             health={row && serviceHealth(row)} summary={row && summaryOf(row, service)} actions={service && deploy && <ServiceActions service={service} />}>
+            {row && serviceReason(row) && <Notice tone={serviceHealth(row).tone}><span class="story">{serviceReason(row)}</span></Notice>}
             <Await resource={resource} what="the service">
                 {(service) => (
                     <Tabs base={["services", id]} current={tab} tabs={[

@@ -3,17 +3,20 @@ import { useState } from "preact/hooks";
 import { path } from "../api/client";
 import { servicesQuery } from "../api/queries";
 import { useResource } from "../api/resource";
+import { useRevisions } from "../api/revisions";
 import type { StackCommand } from "../api/stack_command";
-import { STACK_LABEL } from "../api/types";
+import { STACK_LABEL, type ServiceRow, type StackRevision as Revision } from "../api/types";
 import { useRights } from "../app/rights";
 import { href, navigate } from "../app/router";
-import { capitalized, count, plural, runningText, visible } from "../model/format";
-import { type Stack, isStackName, stackOf, stacksOf, urgency } from "../model/health";
+import { capitalized, count, plural, runningText, someNames, visible } from "../model/format";
+import { type Stack, isStackName, needsAttention, serviceHealth, stackOf, stacksOf, urgency } from "../model/health";
+import { CodeCard, CommitOf, RunningCommits } from "../panels/commits";
 import { DiffView } from "../panels/diff_view";
 import { useJobs } from "../panels/jobs";
 import { Logs } from "../panels/logs";
 import { NothingDeployed, ServiceTable } from "../panels/service_table";
 import { RunProgress, useStackRun } from "../panels/stack_run";
+import { Troubles } from "../panels/troubles";
 import { UsagePlots } from "../panels/usage";
 import { FormButton } from "../ui/dialog";
 import { Icon } from "../ui/icon";
@@ -23,17 +26,6 @@ import { Table } from "../ui/table";
 import { Ports, Ratio, Status, Time } from "../ui/text";
 import { showToast } from "../ui/toasts";
 
-interface Revision {
-    Revision: number;
-    CreatedAt: string;
-    Who: string;
-    Message: string;
-    Action: string;
-    Changes: string;
-    Outcome: string;
-    Good: boolean;
-}
-
 /** Starts a command, whose progress the page then shows. */
 type Start = (command: StackCommand) => Promise<void>;
 
@@ -41,12 +33,20 @@ function changedAt({ services }: Stack): string {
     return services.map((service) => service.UpdatedAt).sort().at(-1) ?? "";
 }
 
-function StackTable({ stacks }: { stacks: Stack[] }) {
+function StackState({ stack: { health, services } }: { stack: Stack }) {
+    const troubled = services.filter((service) => needsAttention(serviceHealth(service)));
+    return <><Status {...health} /><small class="detail">{someNames(troubled.map((service) => service.Name))}</small></>;
+}
+
+function StackTable({ services }: { services: ServiceRow[] }) {
+    const revisions = useRevisions(services);
     return (
-        <Table noun="stacks" rows={stacks} rowKey={(s) => s.name} searchText={(s) => `${s.name} ${s.health.label}`} empty={<NothingDeployed noun="stacks" />}
+        <Table noun="stacks" rows={stacksOf(services, revisions)} rowKey={(s) => s.name} healthOf={(s) => s.health}
+            searchText={(s) => `${s.name} ${s.health.label}`} empty={<NothingDeployed noun="stacks" />}
             columns={[
                 { title: "Stack", sortKey: (s) => s.name, cell: (s) => <a class="name" href={href("stacks", s.name)}>{visible(s.name)}</a> },
-                { title: "State", sortKey: (s) => urgency(s.health), cell: (s) => <Status {...s.health} /> },
+                { title: "State", sortKey: (s) => urgency(s.health), cell: (s) => <StackState stack={s} /> },
+                [...revisions.values()].flat().some((r) => r.Commit) && { title: "Commit", cell: (s) => <RunningCommits revisions={revisions.get(s.name)} services={s.services} /> },
                 { title: "Services", sortKey: (s) => s.services.length, cell: (s) => count(s.services.length) },
                 { title: "Tasks", sortKey: (s) => s.desired, cell: (s) => <Ratio part={s.running} whole={s.desired} tone={s.health.tone} /> },
                 { title: "Ports", cell: (s) => <Ports ports={s.services.flatMap((service) => service.Ports ?? [])} /> },
@@ -60,7 +60,7 @@ export function StacksPage() {
     return (
         <Page title="Stacks" summary="Applications that were deployed from compose files."
             actions={useRights().deploy && <a class="button primary" href={href("deploy")}><Icon name="plus" />Deploy a stack</a>}>
-            <Card><Await resource={services} what="the stacks">{(rows) => <StackTable stacks={stacksOf(rows)} />}</Await></Card>
+            <Card><Await resource={services} what="the stacks">{(rows) => <StackTable services={rows} />}</Await></Card>
         </Page>
     );
 }
@@ -105,6 +105,7 @@ function Revisions({ name, start }: { name: string; start: Start }) {
                             columns={[
                                 { title: "Revision", cell: (r) => <><strong>{r.Revision}</strong> <span class="muted">{visible(r.Action)}</span></> },
                                 { title: "Outcome", cell: (r) => <Status tone={r.Good ? "good" : r.Outcome === "in progress" ? "busy" : "warn"} label={capitalized(r.Outcome)} /> },
+                                rows.some((r) => r.Commit) && { title: "Commit", cell: (r) => <CommitOf revision={r} /> },
                                 { title: "Changes", cell: (r) => <>{visible(r.Changes)}{r.Message && <small class="detail">{visible(r.Message)}</small>}</> },
                                 { title: "By", cell: (r) => visible(r.Who) },
                                 { title: "When", cell: (r) => <Time at={r.CreatedAt} /> },
@@ -139,7 +140,8 @@ export function StackPage({ name, tab }: { name: string; tab?: string }) {
     const { deploy } = useRights();
     const services = useResource(servicesQuery);
     const { run, start: startRun, clear } = useStackRun();
-    const stack = services.data && stackOf(name, services.data.filter((service) => service.Stack === name));
+    const revisions = useRevisions([{ Stack: name }]);
+    const stack = services.data && stackOf(name, services.data.filter((service) => service.Stack === name), revisions.get(name));
     const isManaged = isStackName(name);
     const start: Start = async (command) => void startRun(name, command).then((isDone) => {
         if (!isDone || command.Command !== "rm") return;
@@ -148,7 +150,13 @@ export function StackPage({ name, tab }: { name: string; tab?: string }) {
     });
     const overview = ({ services }: Stack) => (services.length === 0
         ? <Card><Empty icon="stacks" title="This stack has no services">It was removed, has not been deployed, or is outside your stacks.</Empty></Card>
-        : <>{isManaged && <UsagePlots of="stack" id={name} />}<Card title="Services"><ServiceTable services={services} /></Card></>);
+        : (
+            <>
+                <CodeCard revisions={revisions.get(name)} services={services} />
+                <Card title="Services"><ServiceTable services={services} /></Card>
+                {isManaged && <UsagePlots of="stack" id={name} />}
+            </>
+        ));
     return (
         <Page title={name} parents={[["Stacks", "stacks"]]} health={stack?.health}
             summary={stack && `${plural(stack.services.length, "service")} · ${runningText(stack.running, stack.desired)}`}
@@ -158,6 +166,7 @@ export function StackPage({ name, tab }: { name: string; tab?: string }) {
                     <RunProgress run={run} />
                 </Card>
             )}
+            <Troubles services={stack?.services} revisions={revisions} />
             <Await resource={services} what="the stack">
                 {() => stack && (
                     <Tabs base={["stacks", name]} current={tab} tabs={[

@@ -73,7 +73,7 @@ function NewToken() {
             {made && (
                 <Dialog title={`The token for ${made.Name}`} onClose={close}>
                     <p>Copy it now. The swarm keeps only its hash, and cannot show it again.</p>
-                    <Output label="The new token" text={made.Token ?? ""} />
+                    <Output label="The new token" text={made.Token ?? ""} masked={made.Token} />
                     <div class="actions">
                         <CopyButton text={made.Token ?? ""} />
                         <button type="button" class="primary" onClick={close}>Done</button>

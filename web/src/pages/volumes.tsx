@@ -93,7 +93,7 @@ export function VolumesPage() {
                 <Await resource={volumes} what="the volumes">
                     {({ Volumes: rows }) => (
                         <Table noun="volumes" rows={[...rows].sort((a, b) => byName(a.Name, b.Name))} rowKey={(v) => `${v.NodeID} ${v.Name} ${v.State === "standby" ? `standby ${v.Standby?.IsRenewed}` : ""}`}
-                            searchText={(v) => `${v.Name} ${v.Node} ${v.Users.join(" ")} ${volumeHealth(v).label}`}
+                            healthOf={volumeHealth} searchText={(v) => `${v.Name} ${v.Node} ${v.Users.join(" ")} ${volumeHealth(v).label}`}
                             empty={<Empty icon="volumes" title="No volumes">A node creates a volume when a task first mounts it.</Empty>}
                             columns={[
                                 { title: "Volume", sortKey: (v) => v.Name, cell: (v) => <><strong>{visible(v.Name)}</strong><small class="detail">{visible(v.Driver)}, {v.Kind}</small></> },

@@ -77,7 +77,7 @@ export function JobsCard({ jobs }: { jobs: Loaded<Job[]> }) {
         <Card title="Scheduled jobs">
             <Await resource={jobs} what="the scheduled jobs">
                 {(rows) => (
-                    <Table noun="scheduled jobs" rows={rows} rowKey={(job) => job.ID} empty={null} columns={[
+                    <Table noun="scheduled jobs" rows={rows} rowKey={(job) => job.ID} healthOf={(job) => ({ tone: TONES.get(job.LastRun?.Result ?? "") ?? "idle", label: "" })} empty={null} columns={[
                         { title: "Job", sortKey: (job) => job.Name, cell: (job) => <a class="name" href={href("services", job.ID)}>{job.Name}</a> },
                         { title: "Schedule", cell: (job) => <Schedule job={job} /> },
                         { title: "Last run", cell: ({ LastRun: run }) => (run ? <RunTime run={run} /> : <None />) },

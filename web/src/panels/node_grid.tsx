@@ -4,7 +4,7 @@ import { useResource } from "../api/resource";
 import type { NodeRow, ServiceRow, Task } from "../api/types";
 import { href, navigate } from "../app/router";
 import { byName, bytes, count, groupBy, plural, sum, visible } from "../model/format";
-import { type Health, isCurrent, needsAttention, nodeHealth, nodeRole, taskHealth, urgency } from "../model/health";
+import { type Health, isCurrent, needsAttention, nodeHealth, nodeRole, taskHealth, troubleFirst, urgency } from "../model/health";
 import { Icon } from "../ui/icon";
 import { Status, Time } from "../ui/text";
 
@@ -87,7 +87,7 @@ export function NodeGrid({ nodes, services = [] }: { nodes: NodeRow[]; services?
     const tasks = useResource(namesTasks && tasksQuery({ "desired-state": ["running", "ready"] })).data?.items;
     const byNode = tasks && groupBy(tasks.filter(isCurrent), (task) => task.NodeID ?? "");
     const names = new Map(services.map((service) => [service.ID, service.Name]));
-    const carded = isSmall ? nodes : nodes.filter((node) => needsAttention(cellHealth(node))).slice(0, TROUBLED_CARDS_MAX);
+    const carded = isSmall ? troubleFirst(nodes, cellHealth) : nodes.filter((node) => needsAttention(cellHealth(node))).slice(0, TROUBLED_CARDS_MAX);
     return (
         <>
             {!isSmall && <NodeMap nodes={nodes} />}

@@ -33,7 +33,7 @@ export function OpenRoute({ route }: { route: Route }) {
 
 export function RouteTable({ routes, showsServices = false }: { routes: Route[]; showsServices?: boolean }) {
     return (
-        <Table noun="routes" rows={routes} rowKey={(r) => r.Name} searchText={showsServices ? (r) => `${r.Name} ${r.Service} ${routeHealth(r).label}` : undefined}
+        <Table noun="routes" rows={routes} rowKey={(r) => r.Name} healthOf={routeHealth} searchText={showsServices ? (r) => `${r.Name} ${r.Service} ${routeHealth(r).label}` : undefined}
             empty={<Empty icon="routes" title="No routes">Serve a service over HTTPS with <code>swarm service update --route-add HOST:PORT</code>.</Empty>}
             columns={[
                 { title: "Route", sortKey: (r) => r.Name, cell: (r) => <a class="name" href={href("routes", r.Name)}>{visible(r.Name)}</a> },

@@ -5,9 +5,11 @@ import { type Mount, type Port, STACK_LABEL, type Service } from "../api/types";
 import { href, navigate } from "../app/router";
 import { count, visible } from "../model/format";
 import { isStackName } from "../model/health";
+import { maskedValue } from "../model/mask";
 import { AMOUNTS, type Settings, type Variable, applySettings, changedParts, settingsOf } from "../model/settings";
 import { Field, useChange } from "../ui/dialog";
 import { Icon } from "../ui/icon";
+import { useReveal } from "../ui/masked";
 import { Notice } from "../ui/states";
 import { forgetUnsaved, useUnsaved } from "../ui/unsaved";
 import { updateSpec } from "./service_actions";
@@ -49,13 +51,16 @@ function Choice({ label, value, options, onChange }: { label: string; value: str
     );
 }
 
-function variableRow(row: Variable, replace: (row: Variable) => void, of: string) {
+/** Only the style masks the value, so the form has the real one. */
+function VariableRow({ row, replace, of }: { row: Variable; replace: (row: Variable) => void; of: string }) {
+    const [isRevealed, button] = useReveal(maskedValue(row.name, row.value ?? "") !== (row.value ?? ""));
     return (
         <>
             <input aria-label={`Name ${of}`} placeholder="Name" required pattern="[^=]+" title="A name without =" {...PLAIN} value={row.name}
                 onInput={(event) => replace({ ...row, name: event.currentTarget.value })} />
-            <textarea aria-label={`Value ${of}`} placeholder={row.value === undefined ? "Not set" : "Value"} {...PLAIN} value={row.value ?? ""}
+            <textarea aria-label={`Value ${of}`} placeholder={row.value === undefined ? "Not set" : "Value"} {...PLAIN} value={row.value ?? ""} class={isRevealed ? undefined : "masked"}
                 rows={Math.min(row.value?.split("\n").length ?? 1, 6)} onInput={(event) => replace({ ...row, value: event.currentTarget.value })} />
+            {button}
         </>
     );
 }
@@ -129,7 +134,9 @@ export function ServiceForm({ service }: { service: Service }) {
                     To keep them, {isStackName(stack) ? <a href={href("deploy", stack, "edit")}>edit the file of {stack}</a> : "change its compose file"} instead.
                 </Notice>
             )}
-            <Rows title="Variables" noun="variable" rows={after.variables} blank={{ name: "", value: "" }} onChange={(variables) => set({ variables })}>{variableRow}</Rows>
+            <Rows title="Variables" noun="variable" rows={after.variables} blank={{ name: "", value: "" }} onChange={(variables) => set({ variables })}>
+                {(row, replace, of) => <VariableRow {...{ row, replace, of }} />}
+            </Rows>
             <Rows title="Mounts" noun="mount" rows={after.mounts} blank={newMount} onChange={(mounts) => set({ mounts })}>{mountRow}</Rows>
             <Rows title="Ports" noun="port" rows={after.ports} blank={{ Protocol: "tcp", TargetPort: 0, PublishMode: "ingress" }} onChange={(ports) => set({ ports })}>{portRow}</Rows>
             <fieldset>

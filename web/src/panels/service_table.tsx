@@ -1,12 +1,14 @@
 // The table of services that the overview, the list of services and a stack share.
+import { useRevisions } from "../api/revisions";
 import type { ServiceRow } from "../api/types";
 import { useRights } from "../app/rights";
 import { href } from "../app/router";
 import { imageName, visible } from "../model/format";
-import { isJob, jobTasks, serviceHealth, urgency } from "../model/health";
+import { isJob, jobTasks, serviceHealth, serviceReason, urgency } from "../model/health";
 import { Empty } from "../ui/states";
 import { Table } from "../ui/table";
 import { Ports, Ratio, Status, Time } from "../ui/text";
+import { RunningCommits } from "./commits";
 import { StackLink } from "./names";
 
 export function NothingDeployed({ noun }: { noun: string }) {
@@ -33,15 +35,18 @@ interface Props {
 }
 
 export function ServiceTable({ services, isBrief = false, showsStacks = false }: Props) {
+    const revisions = useRevisions(isBrief ? [] : services);
+    const state = (s: ServiceRow) => <><Status {...serviceHealth(s)} />{showsStacks && <small class="detail story">{serviceReason(s)}</small>}</>;
+    const image = (s: ServiceRow) => <><span title={s.Image}>{visible(imageName(s.Image))}</span><RunningCommits revisions={revisions.get(s.Stack)} services={[s]} isBrief /></>;
     return (
-        <Table noun="services" rows={services} rowKey={(s) => s.ID} empty={<NothingDeployed noun="services" />}
+        <Table noun="services" rows={services} rowKey={(s) => s.ID} healthOf={serviceHealth} empty={<NothingDeployed noun="services" />}
             searchText={isBrief ? undefined : (s) => `${s.Name} ${s.Stack ?? ""} ${imageName(s.Image)} ${s.Mode} ${serviceHealth(s).label}`}
             columns={[
                 { title: "Service", sortKey: (s) => s.Name, cell: (s) => <a class="name" href={href("services", s.ID)}>{s.Name}</a> },
                 showsStacks && { title: "Stack", sortKey: (s) => s.Stack ?? "", cell: (s) => <StackLink name={s.Stack} /> },
-                { title: "State", sortKey: (s) => urgency(serviceHealth(s)), cell: (s) => <Status {...serviceHealth(s)} /> },
+                { title: "State", sortKey: (s) => urgency(serviceHealth(s)), cell: state },
                 { title: "Tasks", sortKey: (s) => s.ServiceStatus.DesiredTasks, cell: (s) => <Replicas service={s} /> },
-                !isBrief && { title: "Image", sortKey: (s) => s.Image, cell: (s) => <span title={s.Image}>{visible(imageName(s.Image))}</span> },
+                !isBrief && { title: "Image", sortKey: (s) => s.Image, cell: image },
                 { title: "Ports", cell: (s) => <Ports ports={s.Ports} /> },
                 { title: "Changed", sortKey: (s) => s.UpdatedAt, cell: (s) => <Time at={s.UpdatedAt} /> },
             ]} />

@@ -49,7 +49,7 @@ export function TaskCard({ of, id, name }: { of: "service" | "node"; id: string;
             {tasks.data?.isCut && <Notice tone="idle">Only the first {count(TASKS_MAX)} tasks were read. Find others by their slot, or on their node's page.</Notice>}
             <Await resource={tasks} what="the tasks">
                 {({ items }) => (
-                    <Table noun="tasks" rows={inOrder(items)} rowKey={({ task }) => task.ID}
+                    <Table noun="tasks" rows={inOrder(items)} rowKey={({ task }) => task.ID} healthOf={({ task }) => taskHealth(task)}
                         searchText={items.length > 20 ? ({ task, name }) => `${name} ${task.ID} ${names.node(task.NodeID ?? "")} ${task.Status.State}` : undefined}
                         empty={<Empty icon="services" title="No tasks run here">{items.length > 0 && "Show the ended tasks to see what ran before."}</Empty>}
                         columns={[

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { asError } from "../api/client";
+import { useSwarmName } from "../api/queries";
 import { invalidate } from "../api/resource";
 import { sentence, visible } from "../model/format";
 import { Icon, type IconName } from "./icon";
@@ -79,10 +80,12 @@ interface FormProps extends ButtonProps {
 function FormDialog({ title, label, confirm = label, look, action, onClose, children }: FormProps & { onClose: () => void }) {
     const [failure, setFailure] = useState<string>();
     const [isEdited, setEdited] = useState(false);
+    const swarm = useSwarmName();
     const { isBusy, run } = useChange(action, (message) => (message === undefined ? onClose() : setFailure(message)));
     return (
         <Dialog title={title} onClose={onClose} isEdited={isEdited && !isBusy}>
             <form onInput={() => setEdited(true)} onSubmit={(event) => { event.preventDefault(); void run(new FormData(event.currentTarget)); }}>
+                <p class="story">On the swarm <strong>{swarm}</strong></p>
                 {children}
                 {failure && <Notice tone="bad">{visible(failure)}</Notice>}
                 <div class="actions">

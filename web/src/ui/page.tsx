@@ -1,6 +1,7 @@
 // The frame of a page: its heading, tabs and cards.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
+import { useSwarmName } from "../api/queries";
 import { href } from "../app/router";
 import { visible } from "../model/format";
 import type { Health } from "../model/health";
@@ -17,7 +18,8 @@ interface PageProps {
 }
 
 export function Page({ title, parents, health, summary, actions, children }: PageProps) {
-    useEffect(() => void (document.title = `${visible(title)} · Swarm`), [title]);
+    const swarm = useSwarmName();
+    useEffect(() => void (document.title = `${swarm} · ${visible(title)}`), [swarm, title]); // a narrow tab shows only the start
     return (
         <>
             <div class="page-head">

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { byName, count } from "../model/format";
+import { type Health, troubleFirst } from "../model/health";
 import { Icon } from "./icon";
 import { Empty } from "./states";
 
@@ -24,6 +25,8 @@ interface TableProps<T> {
     columns: (Column<T> | false)[];
     /** The text that the filter searches. Without it there is no filter. */
     searchText?: (row: T) => string;
+    /** With it, rows in trouble come first until the user sorts by a column. */
+    healthOf?: (row: T) => Health;
     empty: ComponentChildren;
 }
 
@@ -62,7 +65,7 @@ export function SearchBox({ label, value, onChange }: { label: string; value: st
     );
 }
 
-export function Table<T>({ noun, rows, rowKey, columns, searchText, empty }: TableProps<T>) {
+export function Table<T>({ noun, rows, rowKey, columns, searchText, healthOf, empty }: TableProps<T>) {
     const [filter, setFilter] = useState("");
     const [order, setOrder] = useState<Order>();
     const [wantedPage, setPage] = useState(0);
@@ -74,7 +77,7 @@ export function Table<T>({ noun, rows, rowKey, columns, searchText, empty }: Tab
     const page = Math.max(0, Math.min(wantedPage, pages - 1));
     const first = page * PAGE_ROWS;
     const sortKey = shownColumns.find((column) => column.title === order?.title)?.sortKey;
-    const shown = sorted(matching, sortKey, order?.isDescending ?? false).slice(first, first + PAGE_ROWS);
+    const shown = sorted(healthOf ? troubleFirst(matching, healthOf) : matching, sortKey, order?.isDescending ?? false).slice(first, first + PAGE_ROWS);
     return (
         <>
             {searchText && rows.length > 0 && (

@@ -1,10 +1,13 @@
 // Small pieces of text: states, times, tags and lists of facts.
 import type { ComponentChildren } from "preact";
+import { useMemo } from "preact/hooks";
 import { Observable, useObservable } from "../api/observable";
 import type { Labels, Port } from "../api/types";
 import { count, relativeTime, visible } from "../model/format";
 import type { Health, Tone } from "../model/health";
+import { maskedList, maskedText } from "../model/mask";
 import { Icon } from "./icon";
+import { useReveal } from "./masked";
 
 const clock = new Observable(0);
 setInterval(() => document.hidden || clock.set(Date.now()), 5000);
@@ -23,8 +26,10 @@ export function None({ children = "–" }: { children?: ComponentChildren }) {
 }
 
 export function Tags({ items }: { items: string[] }) {
+    const masked = maskedList(items);
+    const [isRevealed, button] = useReveal(masked.some((item, i) => item !== items[i]));
     if (items.length === 0) return <None />;
-    return <span class="tags">{items.map((item) => <span class="tag">{visible(item)}</span>)}</span>;
+    return <span class="tags">{(isRevealed ? items : masked).map((item) => <span class="tag">{visible(item)}</span>)}{button}</span>;
 }
 
 export function LabelTags({ labels }: { labels?: Labels | null }) {
@@ -53,7 +58,9 @@ export function Ratio({ part, whole, tone }: { part: number; whole: number; tone
     return <span class="ratio"><Bar share={whole > 0 ? part / whole : 0} tone={tone} />{count(part)}/{count(whole)}</span>;
 }
 
-/** Text that a program or a user wrote. It takes the focus, so that the keyboard can scroll it. */
-export function Output({ text, label }: { text: string; label: string }) {
-    return <pre class="output" role="group" aria-label={label} tabIndex={0}>{visible(text)}</pre>;
+/** Text that a program or a user wrote. It takes the focus, so that the keyboard can scroll it. `masked` replaces its own masking. */
+export function Output({ text, label, masked }: { text: string; label: string; masked?: string }) {
+    const shown = useMemo(() => masked ?? maskedText(text), [masked, text]);
+    const [isRevealed, button] = useReveal(shown !== text);
+    return <>{button}<pre class="output" role="group" aria-label={label} tabIndex={0}>{visible(isRevealed ? text : shown)}</pre></>;
 }
