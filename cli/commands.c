@@ -29,7 +29,7 @@ extern const struct command container_commands[], image_commands[], network_comm
     task_commands[];
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
 extern const struct command token_commands[], person_commands[], route_commands[];
-extern const struct command alert_commands[], job_commands[], context_commands[];
+extern const struct command alert_commands[], job_commands[], context_commands[], setup_commands[];
 extern const struct command certificate_commands[], rotate_keys_commands[];
 extern const struct command backup_commands[], backup_restore_commands[], restore_commands[],
     recover_commands[];
@@ -69,7 +69,7 @@ static const struct command *const tables[] = {
     plugin_commands,     migrate_commands,     alert_commands,
     upgrade_commands,    certificate_commands, route_commands,
     job_commands,        reboot_commands,      context_commands,
-    help_commands};
+    setup_commands,      help_commands};
 
 static const struct {
     const char *noun, *help;

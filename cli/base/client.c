@@ -106,6 +106,11 @@ static struct address *address_of(const struct client *c)
     return &c->hosts[c->at].address;
 }
 
+struct ssh *client_ssh(const struct client *c)
+{
+    return c->hosts[c->at].ssh;
+}
+
 static bool is_tcp(const struct client *c)
 {
     return address_of(c)->path[0] == '\0' && !address_of(c)->is_ssh;

@@ -21,6 +21,7 @@ struct app;
 struct client;
 struct http_fields;
 struct opts;
+struct ssh;
 struct tls_ctx;
 
 /* Called with pieces of a streamed body. A negative answer ends the request with that code. */
@@ -74,6 +75,8 @@ void client_set_command(struct client *c, const char *noun, const char *verb, in
 struct client *client_twin(const struct client *c);
 void client_free(struct client *c);
 const char *client_host(const struct client *c); /* the one in use */
+/* Its login, borrowed; NULL unless it is an ssh:// host. */
+struct ssh *client_ssh(const struct client *c);
 
 /* From now on, a request in progress ends with ERR_CANCELED as soon as `fd` is readable (a
  * signalfd). -1 turns it off. Borrows fd. */

@@ -1,0 +1,84 @@
+/* release.c - see release.h. */
+#include "cli/setup/release.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <openssl/sha.h>
+#include <strings.h>
+
+#include "cli/flags/user_text.h"
+#include "common/fs.h"
+#include "common/linux/spawn.h"
+#include "common/mem.h"
+#include "common/text/hex.h"
+
+#define FILE_BYTES_MAX ((size_t)1 << 30)
+#define SUMS_BYTES_MAX ((size_t)1 << 20)
+
+/* The path of the highest version that matches; NULL if none does. */
+static char *find_file(const char *dir, const char *pattern)
+{
+    struct dirent **names = NULL;
+    char *path = NULL;
+    for (int i = scandir(dir, &names, NULL, versionsort) - 1; i >= 0; i--) {
+        if (path == NULL && fnmatch(pattern, names[i]->d_name, 0) == 0)
+            path = xasprintf("%s/%s", dir, names[i]->d_name);
+        free(names[i]);
+    }
+    free(names);
+    return path;
+}
+
+static int read_and_check(const char *dir, struct release *r, struct err *e)
+{
+    CLEANUP(freep) char *sums_path = xasprintf("%s/SHA256SUMS", dir);
+    CLEANUP(buf_done) struct buf sums = {0};
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    if (fs_read_file(AT_FDCWD, r->path, FILE_BYTES_MAX, &r->content, e) < 0)
+        return e->code;
+    r->sha256 = hex_text(SHA256(r->content.data, r->content.len, digest), sizeof(digest));
+    int rv = user_text_read(sums_path, SUMS_BYTES_MAX, &sums, e);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? 0 : rv;
+    r->is_checked = strcasestr(buf_str(&sums), r->sha256) != NULL;
+    return r->is_checked ? 0
+                         : err_set(e, ERR_CORRUPT, "%s does not match %s: fetch both again",
+                                   r->path, sums_path);
+}
+
+int release_find(const char *dir, const struct facts *host, struct release *ret, struct err *e)
+{
+    /* From the program's directory: in the client image, and in a build directory. */
+    static const char *const nearby[] = {"../share/swarm/release", ".", "../release", ".."};
+    const char *version = dir != NULL ? "*" : SWARM_VERSION;
+    CLEANUP(freep) char *package = xasprintf("swarmd_%s_%s.deb", version, host->architecture);
+    CLEANUP(freep)
+    char *tarball = xasprintf("swarm-%s-linux-%s.tar.gz", version, host->architecture);
+    for (size_t i = 0; i <= (dir != NULL ? 0 : ARRAY_SIZE(nearby)); i++) {
+        CLEANUP(freep)
+        char *near = dir == NULL && i < ARRAY_SIZE(nearby) ? spawn_sibling(nearby[i], NULL)
+                                                           : xstrdup(dir != NULL ? dir : ".");
+        CLEANUP(freep) char *real = realpath(near, NULL);
+        if (real == NULL)
+            continue;
+        ret->path = host->takes_package ? find_file(real, package) : NULL;
+        ret->is_package = ret->path != NULL;
+        if (ret->path == NULL)
+            ret->path = find_file(real, tarball);
+        if (ret->path != NULL)
+            return read_and_check(real, ret, e);
+    }
+    return err_set(
+        e, ERR_NOT_FOUND,
+        "it needs %s, which is not in %s. Name the directory of the release's files with --from",
+        host->takes_package ? package : tarball,
+        dir != NULL ? dir : "the current directory or beside this program");
+}
+
+void release_done(struct release *r)
+{
+    free(r->path);
+    free(r->sha256);
+    buf_done(&r->content);
+}

@@ -1,0 +1,314 @@
+/* setup.c - `swarm setup`: examines the hosts, shows the plan, has it carried out, and saves the
+ * context. */
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/context/context.h"
+#include "cli/setup/steps.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/net/public_ip.h"
+
+#define DEFAULT_CONTEXT "swarm"
+
+static void setup_done(struct setup *s)
+{
+    for (size_t i = 0; i < s->n; i++) {
+        facts_done(&s->facts[i]);
+        buf_wipe(&s->remotes[i].password);
+        release_done(&s->releases[i]);
+        client_free(s->remotes[i].client);
+    }
+    plan_done(&s->plan);
+    free(s->facts);
+    free(s->remotes);
+    free(s->releases);
+}
+
+/* ---- which hosts ---- */
+
+/* Returns the host's facts, or NULL after an error. A host that was added before gets this login.
+ */
+static struct facts *add_host(struct setup *s, const char *text, struct err *e)
+{
+    CLEANUP(freep) char *url = xasprintf("%s%s", strstr(text, "://") == NULL ? "ssh://" : "", text);
+    struct address *a = &s->remotes[s->n].address;
+    if (address_parse(url, a, e) < 0)
+        return NULL;
+    if (!a->is_ssh) {
+        (void)err_set(e, ERR_INVALID, "%s is not reached by ssh", text);
+        return NULL;
+    }
+    size_t i = 0;
+    while (strcmp(a->host, s->remotes[i].address.host) != 0 ||
+           strcmp(a->port, s->remotes[i].address.port) != 0)
+        i++;
+    s->remotes[i].address = *a;
+    s->n += i == s->n;
+    struct facts *f = &s->facts[i];
+    (void)snprintf(f->name, sizeof(f->name), "%.*s", (int)strcspn(url + 6, "/"), url + 6);
+    (void)ip_parse(a->host, &f->login_address); /* it may be a name */
+    facts_read(f, "");
+    return f;
+}
+
+static int give_address(struct setup *s, const char *pair, struct err *e)
+{
+    CLEANUP(freep) char *host = xstrndup(pair, strcspn(pair, "="));
+    for (size_t i = 0; i < s->n && strchr(pair, '=') != NULL; i++)
+        if ((strcmp(host, s->facts[i].name) == 0 ||
+             strcmp(host, s->remotes[i].address.host) == 0) &&
+            ip_parse(strchr(pair, '=') + 1, &s->facts[i].given_address))
+            return 0;
+    return err_set(e, ERR_INVALID,
+                   "--advertise-addr %s: expected HOST=IP, with one of the named hosts", pair);
+}
+
+/* The context's come first, so that their order stays. */
+static int list_hosts(struct setup *s, const struct opts *o, const char *context, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *saved = context_hosts(s->app, context);
+    const size_t most = (size_t)o->n_args + json_array_size(saved);
+    const char *pair;
+    s->facts = xcalloc(most, sizeof(*s->facts));
+    s->remotes = xcalloc(most, sizeof(*s->remotes));
+    s->releases = xcalloc(most, sizeof(*s->releases));
+    for (size_t i = 0; i < json_array_size(saved); i++) {
+        struct facts *f = add_host(s, json_string_value(json_array_get(saved, i)), e);
+        if (f == NULL)
+            return err_wrap(e, "setup cannot extend the context %s; choose another with --name",
+                            context);
+        f->is_in_context = true;
+    }
+    for (int i = 0; i < o->n_args; i++) {
+        struct facts *f = add_host(s, o->args[i], e);
+        if (f == NULL)
+            return e->code;
+        f->is_named = true;
+    }
+    for (size_t it = 0; (pair = opts_next(o, "advertise-addr", &it)) != NULL;)
+        if (give_address(s, pair, e) < 0)
+            return e->code;
+    return 0;
+}
+
+/* ---- the facts ---- */
+
+static void ask_all(struct setup *s, const char *call)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (s->facts[i].failure == NULL)
+            remote_start(&s->remotes[i], call, NULL);
+    for (size_t i = 0; i < s->n; i++) {
+        CLEANUP(buf_done) struct buf output = {0};
+        struct err e = {0};
+        if (remote_finish(&s->remotes[i], &output, &e) < 0)
+            s->facts[i].failure = xstrdup(e.msg);
+        else
+            facts_read(&s->facts[i], buf_str(&output));
+    }
+}
+
+static void examine(struct setup *s)
+{
+    CLEANUP(buf_wipe) struct buf password = {0};
+    CLEANUP(buf_done) struct buf scan = {0};
+    bool has_new_hosts = false;
+    for (size_t i = 0; i < s->n; i++) { /* in turn, for ssh and sudo may ask questions */
+        struct err e = {0};
+        if (remote_open(&s->remotes[i], &password, &e) < 0)
+            s->facts[i].failure = xstrdup(e.msg);
+    }
+    ask_all(s, "facts; ");
+    buf_adds(&scan, "scan");
+    for (const struct facts *f = s->facts; f < s->facts + s->n; f++) {
+        has_new_hosts |= f->is_named && f->node_id[0] == '\0';
+        for (size_t k = 0; k < f->n_addresses; k++)
+            if (!public_ip_is_in(ip_text(f->addresses[k]).s))
+                buf_addf(&scan, " %ld %s", f->ssh_port, ip_text(f->addresses[k]).s);
+    }
+    buf_adds(&scan, "; ");
+    if (has_new_hosts && s->n > 1)
+        ask_all(s, buf_str(&scan));
+}
+
+/* ---- the plan ---- */
+
+static void find_releases(struct setup *s, const char *dir)
+{
+    for (size_t i = 0; i < s->n; i++) {
+        struct err e = {0};
+        if (s->plan.hosts[i].installs && release_find(dir, &s->facts[i], &s->releases[i], &e) < 0)
+            json_array_append_new(s->plan.obstacles,
+                                  json_sprintf("%s: %s", s->facts[i].name, e.msg));
+    }
+}
+
+/* Returns whether anything changes there. */
+static bool show_host(struct setup *s, size_t i)
+{
+    const struct facts *f = &s->facts[i];
+    const struct host_plan *h = &s->plan.hosts[i];
+    const struct release *r = &s->releases[i];
+    const char *role = h->is_manager ? "manager" : "worker";
+    setup_say(s, "%s (%s)%s%s", f->name, f->hostname, h->membership == HOST_STAYS ? " is a " : "",
+              h->membership == HOST_STAYS ? role : "");
+    if (h->installs)
+        setup_say(s, "  install %s (%s)%s", r->path,
+                  r->is_checked ? "matches SHA256SUMS" : "not checked: no SHA256SUMS",
+                  f->has_docker ? ", beside Docker" : "");
+    if ((h->installs_helpers || r->is_package) && f->missing_helpers[0] != '\0')
+        setup_say(s, "  install with apt: %s", f->missing_helpers);
+    if (h->adds_user)
+        setup_say(s, "  add %s to the group swarm, which is equivalent to root", f->user_to_add);
+    if (h->opens_to_nodes)
+        setup_say(s, "  in %s, open 2377/tcp, 7946/tcp, 4788/udp and 4789/udp to the other hosts",
+                  f->firewall);
+    if (h->opens_web)
+        setup_say(s, "  in %s, open 80/tcp and 443/tcp to everyone", f->firewall);
+    if (h->membership != HOST_STAYS)
+        setup_say(s, "  %s the swarm as a %s, at %s",
+                  h->membership == HOST_CREATES ? "create" : "join", role, ip_text(h->address).s);
+    return h->membership != HOST_STAYS || h->installs_helpers || h->adds_user;
+}
+
+static bool show_plan(struct setup *s, const char *context, bool extends_context)
+{
+    bool changes = false;
+    for (size_t i = 0; i < s->n; i++)
+        if (plan_includes(&s->plan.hosts[i]))
+            changes |= show_host(s, i);
+    if (s->plan.is_private)
+        setup_say(s, "Traffic between the hosts stays on their private network.");
+    if (s->plan.encrypts)
+        setup_say(s,
+                  "The hosts share no private network, so traffic between them will be encrypted.");
+    if (extends_context)
+        setup_say(s, "This extends the swarm of the context %s. For a new swarm, add --name NAME.",
+                  context);
+    for (size_t i = 0; i < json_array_size(s->plan.notes); i++)
+        setup_say(s, "Note: %s.", json_string_value(json_array_get(s->plan.notes, i)));
+    if (!changes)
+        setup_say(s, "No host needs a change.");
+    return changes;
+}
+
+/* Whether only the context says which swarm the named hosts join. */
+static bool relies_on_context(const struct setup *s)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (s->facts[i].is_named && s->plan.hosts[i].membership != HOST_JOINS)
+            return false;
+    return true;
+}
+
+static int report_obstacles(struct setup *s, struct err *e)
+{
+    for (size_t i = 0; i < json_array_size(s->plan.obstacles); i++) {
+        CLEANUP(freep)
+        char *line = app_escaped(json_string_value(json_array_get(s->plan.obstacles, i)));
+        (void)fprintf(s->app->err, "%s\n", line);
+    }
+    return err_set(e, ERR_PRECONDITION,
+                   "nothing was changed: remove the obstacles above, and run this again");
+}
+
+/* ---- the command ---- */
+
+static int save_context(struct setup *s, const char *name, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *managers = json_array(), *before = context_hosts(s->app, name);
+    CLEANUP(freep) char *current = context_current(s->app);
+    for (size_t i = 0; i < s->n; i++) {
+        CLEANUP(freep)
+        char *address = s->facts[i].has_docker ? remote_socket_address(&s->remotes[i])
+                                               : xstrdup(s->remotes[i].address.text);
+        if (s->plan.hosts[i].is_saved)
+            json_array_append_new(managers, json_string(address));
+    }
+    if ((!json_equal(managers, before) && context_save(s->app, name, managers, e) < 0) ||
+        (current == NULL && context_use(s->app, name, e) < 0))
+        return e->code;
+    if (current == NULL || strcmp(current, name) == 0)
+        setup_say(s, "Your commands go to this swarm, by the context %s.", name);
+    else
+        setup_say(
+            s, "Your commands still go to the context %s. For this swarm, run: %s context use %s",
+            current, s->app->prog, name);
+    return 0;
+}
+
+static int carry_out(struct setup *s, const char *context, struct err *e)
+{
+    int rv = steps_prepare_hosts(s);
+    if (rv == 0)
+        rv = steps_check_hosts(s);
+    if (rv == 0)
+        rv = steps_form_swarm(s, e);
+    if (rv == 0)
+        rv = save_context(s, context, e);
+    if (rv == 0)
+        rv = steps_check_swarm(s);
+    if (rv > 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "the setup is not finished: correct the errors above, and run this again");
+    if (rv == 0)
+        setup_say(s,
+                  "The swarm is ready. Point your name at the hosts, allow 80/tcp and 443/tcp at "
+                  "your provider, and run: %s deploy",
+                  s->app->prog);
+    return rv;
+}
+
+static int setup(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(setup_done) struct setup s = {.app = a, .swarm_name = opts_text(o, "name")};
+    CLEANUP(freep) char *chosen = NULL;
+    if (s.swarm_name == NULL && context_choose(a, ".", &chosen, e) < 0)
+        return e->code;
+    const char *context = s.swarm_name != NULL ? s.swarm_name
+                          : chosen != NULL     ? chosen
+                                               : DEFAULT_CONTEXT;
+    if (context_check_name(context, e) < 0)
+        return ERR_INVALID;
+    if (list_hosts(&s, o, context, e) < 0)
+        return e->code;
+    examine(&s);
+    plan_make(s.facts, s.n, &s.plan);
+    find_releases(&s, opts_text(o, "from"));
+    if (json_array_size(s.plan.obstacles) > 0)
+        return report_obstacles(&s, e);
+    const bool changes = show_plan(&s, context, relies_on_context(&s));
+    if (opts_switch(o, "dry-run"))
+        return 0;
+    /* Several hosts are as likely a new swarm, and staging must not get production's secrets. */
+    if (opts_switch(o, "yes") && relies_on_context(&s) && o->n_args > 1 && s.swarm_name == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "nothing was changed: with --yes, say which swarm these hosts are for, by "
+                       "--name %s or a new name",
+                       context);
+    if (changes && !opts_switch(o, "yes") && !app_ask_to_continue(a, ""))
+        return err_set(e, ERR_CANCELED, "nothing was changed%s",
+                       feof(stdin) ? ", because the question got no answer: add --yes" : "");
+    return carry_out(&s, context, e);
+}
+
+static const struct flag own_flags[] = {
+    {"advertise-addr", 0, FLAG_LIST, "host=ip",
+     "Address at which the others reach a host, as behind a NAT", NULL},
+    {"dry-run", 0, FLAG_SWITCH, NULL, "Show the plan, and change nothing", NULL},
+    {"from", 0, FLAG_TEXT, "directory", "Directory with the release's packages or tarballs", NULL},
+    {"name", 0, FLAG_TEXT, "string",
+     "Name of the context, and of a new swarm (default: the current context, or " DEFAULT_CONTEXT
+     ")",
+     NULL},
+    {"yes", 'y', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
+    {0},
+};
+static const struct flag *const flags[] = {own_flags, NULL};
+
+const struct command setup_commands[] = {
+    {"", "setup", "[USER@]HOST[:PORT]...", 1, ARGS_ANY, false, flags, setup,
+     "Install Swarm on hosts over ssh, and form or extend a swarm"},
+    {0},
+};

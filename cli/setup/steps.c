@@ -1,0 +1,245 @@
+/* steps.c - see steps.h. */
+#include "cli/setup/steps.h"
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/format.h"
+#include "cli/health/doctor.h"
+#include "cli/network/network.h"
+#include "cli/spec/edit/spec.h"
+#include "common/api/swarm_name.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define SELF_TEST_ROUNDS 10 /* doctor does not wait for the self-test of a slow host */
+
+void setup_say(struct setup *s, const char *format, ...)
+{
+    va_list ap;
+    va_start(ap, format);
+    CLEANUP(freep) char *line = xvasprintf(format, ap);
+    va_end(ap);
+    app_print_line(s->app, line);
+    (void)fflush(s->app->out);
+}
+
+/* ---- as root, by host.sh ---- */
+
+static char *calls_for(const struct setup *s, size_t i)
+{
+    const struct host_plan *h = &s->plan.hosts[i];
+    const char *firewall = strcmp(s->facts[i].firewall, "ufw") == 0 ? "ufw" : "firewalld";
+    struct buf b = {0};
+    if (h->installs)
+        buf_addf(&b, "install_release %s %s; ", s->releases[i].is_package ? "deb" : "tar",
+                 s->releases[i].sha256);
+    if (h->installs_helpers)
+        buf_adds(&b, "install_helpers; ");
+    if (h->adds_user)
+        buf_adds(&b, "add_user; ");
+    if (h->opens_web)
+        buf_addf(&b, "open_web %s; ", firewall);
+    if (h->opens_to_nodes) {
+        const struct facts *manager = &s->facts[s->plan.manager];
+        buf_addf(&b, "open_to_nodes %s", firewall);
+        for (size_t k = 0; k < s->n; k++)
+            if (k != i && s->plan.hosts[k].membership > HOST_STAYS)
+                buf_addf(&b, " %s", ip_text(s->plan.hosts[k].address).s);
+        for (size_t k = 0; k < manager->n_nodes && h->membership > HOST_STAYS; k++)
+            buf_addf(&b, " %s", ip_text(manager->nodes[k].address).s);
+        buf_adds(&b, "; ");
+    }
+    return b.len > 0 ? buf_steal_str(&b) : NULL;
+}
+
+int steps_prepare_hosts(struct setup *s)
+{
+    int rv = 0;
+    for (size_t i = 0; i < s->n; i++) {
+        CLEANUP(freep) char *calls = calls_for(s, i);
+        if (calls == NULL)
+            continue;
+        setup_say(s, "%s: %s", s->facts[i].name,
+                  s->plan.hosts[i].installs ? "installing" : "preparing");
+        remote_start(&s->remotes[i], calls, &s->releases[i].content);
+        buf_done(&s->releases[i].content);
+    }
+    for (size_t i = 0; i < s->n; i++) {
+        CLEANUP(buf_done) struct buf output = {0};
+        struct err e = {0};
+        if (remote_finish(&s->remotes[i], &output, &e) < 0) {
+            (void)err_wrap(&e, "%s", s->facts[i].name);
+            app_report(s->app, &e);
+            rv = EXIT_ERROR;
+        }
+        if (s->plan.hosts[i].adds_user) /* a login keeps the groups that it began with */
+            remote_logout(&s->remotes[i]);
+    }
+    return rv;
+}
+
+/* ---- as the user, by the API ---- */
+
+static void print_finding(struct setup *s, const char *level, const char *where, const json_t *f)
+{
+    setup_say(s, "%s: %s: %s: %s", level, where[0] != '\0' ? where : "swarm", spec_text(f, "Check"),
+              spec_text(f, "Message"));
+    if (spec_text(f, "Remedy")[0] != '\0')
+        setup_say(s, "  fix: %s", spec_text(f, "Remedy"));
+}
+
+/* NULL if the daemon has no self-test, or has it turned off. */
+static const json_t *find_self_test(const json_t *host)
+{
+    size_t i;
+    json_t *f;
+    json_array_foreach(json_get(host, "Findings"), i, f)
+        if (spec_says(f, "Check", "self-test"))
+            return f;
+    return NULL;
+}
+
+static int check_new_host(struct setup *s, size_t i, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *host = NULL;
+    const json_t *test = NULL;
+    size_t k, errors = 0;
+    json_t *f;
+    for (int round = 0;
+         round < SELF_TEST_ROUNDS && (round == 0 || spec_says(test, "Level", "warning")); round++) {
+        json_decref(STEAL(host));
+        if (client_json(s->remotes[i].client, "GET", "/swarm.v1/doctor/host", NULL, &host, e) < 0)
+            return e->code;
+        test = find_self_test(host);
+    }
+    json_array_foreach(json_get(host, "Findings"), k, f) {
+        if (spec_says(f, "Level", "error") || (f == test && !spec_says(f, "Level", "ok"))) {
+            print_finding(s, "error", s->facts[i].name, f);
+            errors++;
+        }
+    }
+    if (errors > 0)
+        return err_set(e, ERR_PRECONDITION, "it is not fit to run containers");
+    setup_say(s, "%s: %s", s->facts[i].name,
+              test != NULL ? spec_text(test, "Message")
+                           : "not tested: its swarmd runs no self-test");
+    return 0;
+}
+
+int steps_check_hosts(struct setup *s)
+{
+    int rv = 0;
+    for (size_t i = 0; i < s->n; i++) {
+        const struct host_plan *h = &s->plan.hosts[i];
+        struct err e = {0};
+        if (plan_includes(h) &&
+            (h->membership == HOST_STAYS
+                 ? client_json(s->remotes[i].client, "GET", "/version", NULL, NULL, &e)
+                 : check_new_host(s, i, &e)) < 0) {
+            (void)err_wrap(&e, "%s", s->facts[i].name);
+            app_report(s->app, &e);
+            rv = EXIT_ERROR;
+        }
+    }
+    return rv;
+}
+
+static json_t *node_request(const struct host_plan *h)
+{
+    CLEANUP(freep) char *address = host_port_text(ip_text(h->address).s, 2377);
+    return json_pack("{ss ss}", "ListenAddr", "0.0.0.0:2377", "AdvertiseAddr", address);
+}
+
+static int create(struct setup *s, size_t i, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *body = node_request(&s->plan.hosts[i]);
+    if (s->swarm_name != NULL)
+        spec_set(body, "Spec.Labels", json_pack("{ss}", SWARM_NAME_LABEL, s->swarm_name));
+    if (client_json(s->remotes[i].client, "POST", "/swarm/init", body, NULL, e) < 0)
+        return err_wrap(e, "%s cannot create the swarm", s->facts[i].name);
+    setup_say(s, "%s: created the swarm", s->facts[i].name);
+    return 0;
+}
+
+static int encrypt_traffic(struct app *a, struct err *e)
+{
+    static const struct flag *const flags[] = {format_flags, NULL};
+    return network_encryption(
+        a, &(struct opts){.tables = flags, .args = (char *[]){(char[]){"on"}, NULL}, .n_args = 1},
+        e);
+}
+
+static int join(struct setup *s, size_t i, struct err *e)
+{
+    const struct host_plan *h = &s->plan.hosts[i];
+    const char *name = s->facts[i].name;
+    CLEANUP(json_decrefp) json_t *swarm = NULL, *self = NULL, *body = node_request(h);
+    CLEANUP(freep) char *id = NULL;
+    if (app_get(s->app, "/swarm", &swarm, e) < 0 || app_self_id(s->app, &id, e) < 0 ||
+        app_getf(s->app, "/nodes/%s", id, &self, e) < 0)
+        return e->code;
+    const char *manager = spec_text(self, "ManagerStatus.Addr");
+    spec_set(body, "RemoteAddrs", json_pack("[s]", manager));
+    spec_set(
+        body, "JoinToken",
+        json_string(spec_text(swarm, h->is_manager ? "JoinTokens.Manager" : "JoinTokens.Worker")));
+    if (client_json(s->remotes[i].client, "POST", "/swarm/join", body, NULL, e) == 0) {
+        setup_say(s, "%s: joined as a %s", name, h->is_manager ? "manager" : "worker");
+        return 0;
+    }
+    (void)err_wrap(e, "%s cannot join", name);
+    app_report(s->app, e);
+    setup_say(s,
+              "%s (%s) must reach %s by TCP at %s. In your provider's firewall, allow 2377/tcp, "
+              "7946/tcp and %s between all hosts.",
+              name, ip_text(h->address).s, s->facts[s->plan.manager].name, manager,
+              s->plan.is_private ? "4789/udp" : "4788/udp");
+    return EXIT_ERROR;
+}
+
+/* Encryption comes before the first join. A run that is interrupted therefore never leaves two
+ * nodes that talk in clear, which the next run would take for the user's choice. */
+int steps_form_swarm(struct setup *s, struct err *e)
+{
+    const size_t first = s->plan.manager;
+    int rv = s->plan.hosts[first].membership == HOST_CREATES ? create(s, first, e) : 0;
+    s->app->client = client_twin(s->remotes[first].client);
+    if (rv == 0 && s->plan.encrypts)
+        rv = encrypt_traffic(s->app, e);
+    for (size_t i = 0; i < s->n && rv == 0; i++)
+        if (s->plan.hosts[i].membership == HOST_JOINS)
+            rv = join(s, i, e);
+    return rv;
+}
+
+/* A failing service, or a node that was down before, is not setup's failure. */
+static bool is_ours(const struct setup *s, const json_t *f)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (plan_includes(&s->plan.hosts[i]) && spec_says(f, "Node", s->facts[i].hostname))
+            return true;
+    return spec_says(f, "Node", "") &&
+           (spec_says(f, "Check", "data path") || spec_says(f, "Check", "quorum") ||
+            spec_says(f, "Check", "nodes") || spec_says(f, "Check", "daemon"));
+}
+
+int steps_check_swarm(struct setup *s)
+{
+    CLEANUP(json_decrefp) json_t *findings = doctor_collect(s->app);
+    int rv = 0;
+    size_t i;
+    json_t *f;
+    json_array_foreach(findings, i, f) {
+        const bool is_path = spec_says(f, "Check", "data path");
+        if (spec_says(f, "Level", "ok")) {
+            if (is_path || spec_says(f, "Check", "quorum"))
+                setup_say(s, "%s", spec_text(f, "Message"));
+        } else if (is_ours(s, f) && (is_path || spec_says(f, "Level", "error"))) {
+            print_finding(s, "error", spec_text(f, "Node"), f);
+            rv = EXIT_ERROR;
+        } else if (!spec_says(f, "Node", "")) {
+            print_finding(s, "warning", spec_text(f, "Node"), f);
+        }
+    }
+    return rv;
+}
