@@ -8,6 +8,7 @@
 #include "cli/container/container_row.h"
 #include "cli/container/exec.h"
 #include "cli/container/joined.h"
+#include "cli/container/port_forward.h"
 #include "cli/logs/logs.h"
 #include "cli/spec/edit/spec.h"
 #include "common/json.h"
@@ -81,6 +82,7 @@ static const struct flag *const inspect_flags[] = {inspect_own, format_object_fl
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, NULL};
 
 static const struct flag *const exec_flags_all[] = {exec_flags, joined_flags, NULL};
+static const struct flag *const port_forward_flags_all[] = {port_forward_flags, NULL};
 
 const struct command container_commands[] = {
     /* clang-format off */
@@ -88,6 +90,7 @@ const struct command container_commands[] = {
     {"container", "inspect", "CONTAINER [CONTAINER...]", 1, ARGS_ANY, false, inspect_flags, container_inspect, "Show the details of containers"},
     {"container", "logs", "CONTAINER|SERVICE|TASK", 1, 1, false, logs_flags, logs_container, "Show the logs of a container, a service, or a task on any node"},
     {"container", "exec", "CONTAINER|SERVICE|TASK COMMAND [ARG...]", 2, ARGS_ANY, true, exec_flags_all, exec_container, "Run a command in a container, or in a service's task on any node"},
+    {"", "port-forward", "SERVICE|TASK [LOCAL:]PORT [[LOCAL:]PORT...]", 2, ARGS_ANY, false, port_forward_flags_all, port_forward, "Reach a TCP port of a task on any node through a local port"},
     {0},
     /* clang-format on */
 };

@@ -2,7 +2,10 @@
  * here, and no more is read meanwhile. */
 #include "cli/container/joined.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -20,20 +23,23 @@
 #include "cli/container/relay.h"
 #include "cli/spec/edit/spec.h"
 #include "common/api/detach_keys.h"
+#include "common/api/one_off.h"
 #include "common/http/heartbeat.h"
 #include "common/mem.h"
 
-#define CHUNK_BYTES 65536
+#define CHUNK_BYTES ONE_OFF_FRAME_BYTES_MAX
 
 struct pump {
     struct app *app;
     const struct joined *j;
     struct frames frames;
-    char in[CHUNK_BYTES]; /* for the process: in[sent..len) */
+    char in[FRAME_HEADER_BYTES + CHUNK_BYTES]; /* for the process: in[sent..len) */
     size_t len, sent;
     bool in_open; /* there may be more */
     bool hears_keys, has_left;
-    bool has_last_frame; /* with heartbeats */
+    bool awaits_last_frame, has_last_frame;
+    bool has_read; /* the process has taken input, or need not be waited for */
+    size_t peeked; /* bytes that were sent, and are still in stdin */
     int64_t heard_ms;
     struct detach_keys keys;
     size_t held; /* so many of the keys were typed last, and are not sent yet */
@@ -98,6 +104,16 @@ static int watch_windows(void)
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
+/* Makes a frame of what is to be sent. */
+static void add_header(struct pump *p, enum one_off_frame kind)
+{
+    const uint32_t header[] = {htonl((uint32_t)kind << 24), htonl((uint32_t)p->len)};
+    memmove(p->in + sizeof(header), p->in, p->len);
+    memcpy(p->in, header, sizeof(header));
+    p->len += sizeof(header);
+    p->sent = 0;
+}
+
 static void tell_window(struct pump *p)
 {
     struct signalfd_siginfo info;
@@ -105,6 +121,12 @@ static void tell_window(struct pump *p)
     (void)!read(p->windows, &info, sizeof(info)); /* if there was a change */
     if (!joined_window(&rows, &cols))
         return;
+    if (p->j->is_one_off) {
+        const uint16_t size[] = {htons(rows), htons(cols)};
+        memcpy(p->in, size, p->len = sizeof(size));
+        add_header(p, ONE_OFF_SIZE);
+        return;
+    }
     CLEANUP(freep)
     char *path = xasprintf("%s%ch=%u&w=%u", p->j->sizes,
                            strchr(p->j->sizes, '?') != NULL ? '&' : '?', rows, cols);
@@ -119,12 +141,14 @@ static void tell_window(struct pump *p)
 static void on_payload(void *arg, enum frame_stream stream, const char *bytes, size_t n)
 {
     struct pump *p = arg;
-    if (stream == FRAME_STDIN && p->j->has_heartbeats) {
-        p->has_last_frame = true;
+    if (stream == FRAME_STDIN && p->awaits_last_frame) {
+        p->has_read = true;
+        p->has_last_frame |= bytes[0] != ONE_OFF_HAS_READ[0];
         return;
     }
     FILE *f = stream == FRAME_STDOUT ? p->app->out : p->app->err;
-    (void)fwrite(bytes, 1, n, f); /* main() looks whether stdout took all */
+    if (!p->j->drops_output)
+        (void)fwrite(bytes, 1, n, f); /* main() looks whether stdout took all */
 }
 
 /* 1: goes on; 0: the process's side has ended. */
@@ -136,11 +160,11 @@ static int take_output(struct pump *p, struct err *e)
         return 1;
     if (n < 0)
         return err_set(e, ERR_UNAVAILABLE, "the connection was lost: %s", strerror(errno));
-    if (n == 0 && p->j->has_heartbeats)
+    if (n == 0 && p->awaits_last_frame)
         return err_set(e, ERR_UNAVAILABLE, "the connection was lost");
     if (n == 0)
         return p->j->tty ? 0 : frames_end(&p->frames, e);
-    if (p->j->tty && !p->j->has_heartbeats)
+    if (p->j->tty && !p->awaits_last_frame)
         on_payload(p, FRAME_STDOUT, bytes, (size_t)n);
     else if (frames_feed(&p->frames, bytes, (size_t)n, e) < 0)
         return e->code;
@@ -161,20 +185,57 @@ static void hear_keys(struct pump *p)
     p->len = keys != NULL ? (size_t)(keys - p->in) : p->len - p->held;
 }
 
-static void take_input(struct pump *p)
+/* Reads a pipe or a socket without taking the bytes out. Other kinds fail with EINVAL. */
+static ssize_t peek(char *bytes)
+{
+    int copy[2];
+    ssize_t n = recv(STDIN_FILENO, bytes, PIPE_BUF, MSG_PEEK);
+    if (n >= 0 || errno != ENOTSOCK || pipe2(copy, O_CLOEXEC) < 0)
+        return n;
+    n = tee(STDIN_FILENO, copy[1], PIPE_BUF, SPLICE_F_NONBLOCK);
+    n = n > 0 ? read(copy[0], bytes, (size_t)n) : n;
+    close(copy[0]);
+    close(copy[1]);
+    return n;
+}
+
+/* In `list | while read x; do swarm stack run ...; done`, and in a CI runner that pipes its script
+ * into the shell, stdin is not meant for the process. So its first bytes are only copied. */
+static ssize_t read_input(struct pump *p, char *bytes, size_t max)
+{
+    ssize_t n;
+    if (p->peeked > 0) {
+        n = read(STDIN_FILENO, bytes, p->peeked);
+        p->peeked -= n > 0 ? (size_t)n : 0;
+        errno = n > 0 ? EAGAIN : errno; /* these were sent already */
+        return n > 0 ? -1 : n;
+    }
+    if (!p->has_read && ((n = peek(bytes)) >= 0 || errno != EINVAL)) {
+        p->peeked = n > 0 ? (size_t)n : 0;
+        return n;
+    }
+    return read(STDIN_FILENO, bytes, max);
+}
+
+static int take_input(struct pump *p, struct err *e)
 {
     size_t held = p->held;
     memcpy(p->in, p->keys.bytes, held);
-    ssize_t n = read(STDIN_FILENO, p->in + held, sizeof(p->in) - held);
+    ssize_t n = read_input(p, p->in + held, CHUNK_BYTES - held);
     if (n < 0 && (errno == EINTR || errno == EAGAIN))
-        return;
+        return 0;
+    if (p->j->is_one_off && (n < 0 || (n == 0 && p->j->tty))) /* it must not pass for the end */
+        return err_errno(e, n < 0 ? errno : EIO, "read the standard input");
     p->sent = 0;
     p->len = n > 0 ? held + (size_t)n : 0;
     p->in_open = n > 0;
-    if (!p->in_open)
-        (void)shutdown(p->j->fd, SHUT_WR);
-    else if (p->hears_keys)
+    if (p->in_open && p->hears_keys)
         hear_keys(p);
+    if (p->j->is_one_off)
+        add_header(p, p->in_open ? ONE_OFF_DATA : ONE_OFF_END);
+    else if (!p->in_open)
+        (void)shutdown(p->j->fd, SHUT_WR);
+    return 0;
 }
 
 static void give_input(struct pump *p)
@@ -193,11 +254,13 @@ static int pump(struct pump *p, struct err *e)
     int more = 1;
     while (more > 0) {
         bool waits = p->sent < p->len;
+        bool reads = p->in_open && !waits && (p->has_read || p->peeked == 0);
         struct pollfd fds[] = {
             {.fd = p->j->fd, .events = (short)(POLLIN | (waits ? POLLOUT : 0))},
-            {.fd = p->in_open && !waits ? STDIN_FILENO : -1, .events = POLLIN},
-            {.fd = p->windows, .events = POLLIN},
+            {.fd = reads ? STDIN_FILENO : -1, .events = POLLIN},
+            {.fd = waits && p->j->is_one_off ? -1 : p->windows, .events = POLLIN},
             {.fd = p->j->relay != NULL ? p->j->relay->fd : -1, .events = POLLIN},
+            {.fd = p->j->is_one_off ? p->j->interrupt_fd : -1, .events = POLLIN},
         };
         int timeout_ms = patience_ms(p);
         if (poll(fds, ARRAY_SIZE(fds), timeout_ms) < 0) {
@@ -208,12 +271,14 @@ static int pump(struct pump *p, struct err *e)
         if (timeout_ms == 0 && (fds[0].revents & ~POLLOUT) == 0)
             return err_set(e, ERR_UNAVAILABLE, "the connection was lost (no heartbeat for %.1f s)",
                            HEARTBEAT_SILENCE_MS / 1000.0);
+        if (fds[4].revents != 0)
+            return err_set(e, ERR_CANCELED, "interrupted");
         if (fds[3].revents != 0 && relay_pass_on(p->j->relay, e) < 0)
             return e->code;
         if (fds[2].revents != 0)
             tell_window(p);
-        if (fds[1].revents != 0)
-            take_input(p);
+        else if (fds[1].revents != 0 && take_input(p, e) < 0)
+            return e->code;
         if ((fds[0].revents & POLLOUT) != 0 || p->has_left)
             give_input(p);
         if (p->has_left)
@@ -234,6 +299,11 @@ int joined_run(struct app *a, const struct joined *j, struct err *e)
     *p = (struct pump){.app = a, .j = j, .in_open = j->with_stdin, .keys = keys, .windows = -1};
     frames_init(&p->frames, on_payload, p);
     p->heard_ms = app_monotonic_ms();
+    p->awaits_last_frame = j->has_heartbeats || j->is_one_off;
+    p->has_read = !j->is_one_off;
+    const off_t offset = j->is_one_off && j->with_stdin ? lseek(STDIN_FILENO, 0, SEEK_CUR) : -1;
+    if (j->is_one_off && !j->with_stdin)
+        add_header(p, ONE_OFF_END);
     if (j->tty)
         p->windows = watch_windows();
     if (j->tty && j->tells_size)
@@ -243,6 +313,8 @@ int joined_run(struct app *a, const struct joined *j, struct err *e)
     int rv = pump(p, e);
     if (is_raw)
         (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &was);
+    if (offset >= 0) /* a file, from which a script's loop may read on */
+        (void)lseek(STDIN_FILENO, offset, SEEK_SET);
     closep(&p->windows);
     free(p);
     return rv;

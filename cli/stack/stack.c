@@ -437,7 +437,10 @@ static const struct flag plan_own[] = {
 static const struct flag run_own[] = {
     {"entrypoint", 0, FLAG_TEXT, "string", "Override the service's setting", NULL},
     {"env", 'e', FLAG_LIST, "list", "Set environment variables: NAME=VALUE, or NAME to pass on the current value", NULL},
+    {"interactive", 'i', FLAG_SWITCH, NULL, "Pass standard input on (the default for a file or a pipe); -i=false passes none", NULL},
+    {"no-tty", 'T', FLAG_SWITCH, NULL, "Do not allocate a terminal", NULL},
     {"timeout", 0, FLAG_TEXT, "duration", "Stop the command after this time (exit code 125)", NULL},
+    {"tty", 't', FLAG_SWITCH, NULL, "Allocate a terminal (the default at a terminal, unless $CI is set)", NULL},
     {"user", 'u', FLAG_TEXT, "string", "Override the service's setting", NULL},
     {"workdir", 'w', FLAG_TEXT, "string", "Override the service's setting", NULL},
     {0},

@@ -3,7 +3,8 @@
  *
  * It is a job of one task, made from the service's template and removed afterwards: so it runs on
  * any node that the service may run on, and takes no right but to make services. It gets no request
- * that is meant for the service (no alias, no port), has no health check, and no input. */
+ * that is meant for the service (no alias, no port), and has no health check. Its input and output
+ * are in stack_attach.c. */
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "cli/service/progress.h"
 #include "cli/spec/edit/spec.h"
 #include "cli/stack/stack.h"
+#include "cli/stack/stack_attach.h"
 #include "cli/stack/stack_pipeline.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -89,8 +91,8 @@ static void warn_of_new_volumes(struct pipeline *p, const json_t *job)
     }
 }
 
-/* The job's first task, once it has ended or, unless `to_its_end`, runs. */
-static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_t **ret,
+/* The job's first task, once it has ended or is in the state `wanted`. */
+static int await_task(struct pipeline *p, const char *id, const char *wanted, json_t **ret,
                       struct err *e)
 {
     CLEANUP(query_done) struct query q;
@@ -105,8 +107,7 @@ static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_
         if (json_array_size(tasks) > 1)
             return err_set(e, ERR_UNKNOWN,
                            "its node was lost or drained: the command may have run partially");
-        if (task != NULL &&
-            (!stack_any_task_lives(tasks) || (!to_its_end && strcmp(state, "running") == 0))) {
+        if (task != NULL && (!stack_any_task_lives(tasks) || strcmp(state, wanted) == 0)) {
             *ret = json_incref(task);
             return 0;
         }
@@ -119,24 +120,61 @@ static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_
     }
 }
 
-static int look_on(struct pipeline *p, const char *id, struct err *e)
+/* Also 0, without a connection, if the task has ended before it could start. */
+static int attach(struct pipeline *p, const char *id, struct stack_attach *at, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *begun = NULL, *task = NULL;
-    if (await_task(p, id, false, &begun, e) < 0 ||
-        logs_follow_task(p->a, spec_text(begun, "ID"), p->json, p->signal_fd, e) < 0 ||
-        await_task(p, id, true, &task, e) < 0)
+    for (;;) {
+        CLEANUP(json_decrefp) json_t *task = NULL;
+        if (await_task(p, id, "starting", &task, e) < 0)
+            return e->code;
+        if (!spec_says(task, "Status.State", "starting"))
+            return 0;
+        int rv = stack_attach_connect(at, spec_text(task, "ID"), e);
+        if (rv != ERR_EXISTS && !pipeline_may_retry(rv))
+            return rv;
+        if (pipeline_pause(p, e) < 0)
+            return e->code;
+    }
+}
+
+static int follow_log(struct pipeline *p, const char *id, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *task = NULL;
+    if (await_task(p, id, "running", &task, e) < 0)
+        return e->code;
+    return logs_follow_task(p->a, spec_text(task, "ID"), p->json, p->signal_fd, e);
+}
+
+static int look_on(struct pipeline *p, const char *id, struct stack_attach *at, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *task = NULL;
+    if (at->key != NULL && (attach(p, id, at, e) < 0 || stack_attach_begin(at, e) < 0))
+        return e->code;
+    if ((at->key == NULL || p->json) && follow_log(p, id, e) < 0)
+        return e->code;
+    /* Without a connection the node stops a command that lacks input, and lets any other finish. */
+    int rv = stack_attach_end(at, e);
+    const struct err loss = *e;
+    if ((rv < 0 && rv != ERR_UNAVAILABLE) || await_task(p, id, "complete", &task, e) < 0)
         return e->code;
     const char *state = spec_text(task, "Status.State");
     int code = (int)json_integer_value(spec_get(task, "Status.ContainerStatus.ExitCode"));
     if (strcmp(state, "complete") != 0 && (strcmp(state, "failed") != 0 || code <= 0))
         return err_set(e, ERR_UNKNOWN, "its task is %s: %s", state, spec_text(task, "Status.Err"));
+    if (rv < 0)
+        return err_set(e, ERR_UNKNOWN,
+                       "%s, so the command's input or output may be incomplete; it exited with %d",
+                       loss.msg, code);
     p->exit_code = code;
     p->result = code == 0 ? "completed" : "failed";
     return 0;
 }
 
-static int run_job(struct pipeline *p, const json_t *job, struct err *e)
+static int run_job(struct pipeline *p, json_t *job, struct err *e)
 {
+    CLEANUP(stack_attach_done) struct stack_attach at;
+    if (stack_attach_init(&at, p, spec_get(job, "TaskTemplate.ContainerSpec"), e) < 0)
+        return e->code;
     CLEANUP(freep) char *auth = registry_auth_for_nodes(p->a, p->o, spec_text(job, STACK_IMAGE));
     CLEANUP(json_decrefp) json_t *made = NULL;
     const char *name = spec_text(job, "Name");
@@ -150,9 +188,10 @@ static int run_job(struct pipeline *p, const json_t *job, struct err *e)
         if (p->deadline_ms >= 0) /* ends the reading of its output, too */
             alarm((unsigned)((p->deadline_ms - p->began_ms + 999) / 1000));
         pipeline_say(p, "run", json_pack("{ss}", "Name", name), NULL);
-        rv = look_on(p, spec_text(made, "ID"), e);
+        rv = look_on(p, spec_text(made, "ID"), &at, e);
     }
     alarm(0);
+    stack_attach_done(&at);
     int signal_number = pipeline_take_signal(p);
     if (rv == ERR_TIMEOUT || (rv == ERR_CANCELED && signal_number == SIGALRM)) {
         rv = err_set(e, ERR_TIMEOUT, "--timeout expired: the command was stopped");

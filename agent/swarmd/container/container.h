@@ -182,6 +182,8 @@ struct container {
     bool is_transient;      /* a build's: it has no image and no events, and clients never see it */
     bool removes_after_end; /* a task's, by `docker rm`: once the task has learned how it ended */
     bool is_in_freeze;      /* freeze.h */
+    enum { CLIENT_NONE, CLIENT_ATTACHING, CLIENT_ATTACHED } client; /* one_off.h */
+    struct timer client_wait;                                       /* likewise */
     struct draft draft;
     struct pull pull;
     struct verify verify;

@@ -12,6 +12,7 @@
 #include "agent/swarmd/container/container_log.h"
 #include "agent/swarmd/container/health_check.h"
 #include "agent/swarmd/container/image_mounts.h"
+#include "agent/swarmd/container/one_off.h"
 #include "agent/swarmd/container/teardown.h"
 #include "agent/swarmd/container/waiter.h"
 #include "common/log.h"
@@ -137,7 +138,7 @@ static enum life_state next_state(struct container *c)
     case LIFE_PREPARING:
         return is_prepared(c) ? LIFE_MOUNTING : l->state;
     case LIFE_CREATED:
-        return l->goal == LIFE_RUNNING ? LIFE_STARTING : l->state;
+        return l->goal == LIFE_RUNNING && !one_off_awaits_client(c) ? LIFE_STARTING : l->state;
     case LIFE_RUNNING:
     case LIFE_KILLING:
         return l->is_alive ? l->state : LIFE_DISCONNECTING;
@@ -476,6 +477,7 @@ struct container *container_new(struct runner *r, const char *id, const struct c
     timer_init(&c->stop.grace, r->loop, on_grace);
     health_check_init(c);
     database_guard_init(c);
+    one_off_init(c);
     return c;
 }
 
@@ -573,6 +575,7 @@ void container_stop_timers(struct container *c)
 {
     timer_stop(&c->stop.grace);
     timer_stop(&c->database.search);
+    timer_stop(&c->client_wait);
     health_stop(&c->health);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/swarmd/container/health_check.h"
+#include "agent/swarmd/container/one_off.h"
 #include "agent/swarmd/executor/renew.h"
 #include "agent/swarmd/executor/task_container.h"
 #include "agent/swarmd/secret/secrets.h"
@@ -75,6 +76,7 @@ static void watch(struct container *c)
     if (container_is_running(c) && c->health.state == HEALTH_NONE &&
         !container_runtime_info(c).paused)
         health_check_begin(c);
+    one_off_abandon_if_adopted(c);
     c->ops->changed(c);
 }
 

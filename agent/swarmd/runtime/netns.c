@@ -1,4 +1,4 @@
-/* netns.c - a container's network namespace, and never that of whoever got its pid after it.
+/* netns.c - a container's network namespace or stdin, never those of whoever got its pid after it.
  *
  * The shim reaps the first process before we hear of its end. What is opened below a directory of
  * /proc is of one process, whatever becomes of its number; and that process is the container's if
@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/swarmd/runtime/instance.h"
+#include "agent/swarmd/runtime/stdin_pipe.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -33,7 +34,8 @@ static bool is_child_of(int proc, int shim_pidfd)
     return parent > 0 && parent == pid_in(AT_FDCWD, of_shim, "\nPid:");
 }
 
-int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e)
+static int open_in_proc(const struct runtime *rt, const char *id, const char *file, int flags,
+                        struct err *e)
 {
     struct container_info info;
     const struct instance *c = instance_find(rt, id, e);
@@ -44,11 +46,21 @@ int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e)
         return err_set(e, ERR_PRECONDITION, "the container is not running");
     CLEANUP(freep) char *path = xasprintf("/proc/%d", (int)info.pid);
     CLEANUP(closep) int proc = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int fd = proc < 0 ? -1 : openat(proc, "ns/net", O_RDONLY | O_CLOEXEC);
+    int fd = proc < 0 ? -1 : openat(proc, file, flags | O_CLOEXEC);
     if (fd < 0)
-        return err_errno(e, errno, "open the container's network namespace");
+        return err_errno(e, errno, "open %s of the container's process", file);
     if (is_child_of(proc, shim_client_pidfd(c->shim)))
         return fd;
     closep(&fd);
     return err_set(e, ERR_PRECONDITION, "the container has just ended");
+}
+
+int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e)
+{
+    return open_in_proc(rt, id, "ns/net", O_RDONLY, e);
+}
+
+int runtime_open_stdin(const struct runtime *rt, const char *id, struct err *e)
+{
+    return open_in_proc(rt, id, "fd/0", O_WRONLY | O_NONBLOCK, e);
 }

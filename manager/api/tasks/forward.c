@@ -72,12 +72,16 @@ static int check_scope(const struct request *q, const struct task *t, const char
     return 0;
 }
 
-static void forward(struct request *q, const char *privilege)
+enum purpose { TO_ENTER, TO_CONNECT, TO_START };
+
+/* TO_START enters nothing that runs. The node admits only the holder of the job's key, whose rights
+ * were checked when it created the job. */
+static void forward_for(struct request *q, enum purpose purpose, const char *privilege)
 {
     struct api *a = q->api;
     const struct task *t = NULL;
     struct err e;
-    if (task_name_find(q, q->word, &t, &e) < 0) {
+    if ((purpose == TO_CONNECT ? task_name_find_primary : task_name_find)(q, q->word, &t, &e) < 0) {
         reply_error(q, &e);
         return;
     }
@@ -85,7 +89,8 @@ static void forward(struct request *q, const char *privilege)
     CLEANUP(freep) char *name = task_name_of(a->store, t);
     struct id id = t->id;
     subject_set(q, name, (ProtobufCBinaryData){ID_BYTES, id.b});
-    if (check_scope(q, t, privilege, &e) < 0 || task_node_check(n, &e) < 0) {
+    if ((purpose != TO_START && check_scope(q, t, privilege, &e) < 0) ||
+        task_node_check(n, &e) < 0) {
         err_wrap(&e, "task %s", name);
         reply_error(q, &e);
         return;
@@ -97,21 +102,32 @@ static void forward(struct request *q, const char *privilege)
 
 void task_forward(struct request *q)
 {
-    forward(q, NULL);
+    forward_for(q, TO_ENTER, NULL);
+}
+
+void task_forward_port(struct request *q)
+{
+    forward_for(q, TO_CONNECT, NULL);
+}
+
+void task_forward_attach(struct request *q)
+{
+    forward_for(q, TO_START, NULL);
 }
 
 void task_forward_exec(struct request *q)
 {
     CLEANUP(json_decrefp) json_t *body = request_json(q);
     if (body != NULL)
-        forward(q, json_is_true(json_get(body, "Privileged")) ? "a privileged command" : NULL);
+        forward_for(q, TO_ENTER,
+                    json_is_true(json_get(body, "Privileged")) ? "a privileged command" : NULL);
 }
 
 /* ps runs on the host, and its options can select other processes. */
 void task_forward_top(struct request *q)
 {
     const char *options = request_param(q, "ps_args");
-    forward(q, options != NULL && options[0] != '\0' ? "options for ps" : NULL);
+    forward_for(q, TO_ENTER, options != NULL && options[0] != '\0' ? "options for ps" : NULL);
 }
 
 /* Any page can open a WebSocket to any host, and the browser presents its client certificate. */
@@ -123,7 +139,7 @@ void task_forward_terminal(struct request *q)
     struct err e;
     if (origin == NULL ||
         (authority != NULL && host != NULL && strcasecmp(authority + strlen("://"), host) == 0)) {
-        forward(q, NULL);
+        task_forward(q);
         return;
     }
     err_set(&e, ERR_DENIED, "a page of another origin may not open a terminal");

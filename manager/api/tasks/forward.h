@@ -6,7 +6,7 @@
 #include "manager/api/request/request.h"
 
 request_handler task_forward_show, task_forward, task_forward_exec, task_forward_top,
-    task_forward_terminal;
+    task_forward_terminal, task_forward_port, task_forward_attach;
 
 /* /swarm.v1/plugins/...?node=NODE, which that node answers as its own /plugins/... */
 request_handler plugins_forward;

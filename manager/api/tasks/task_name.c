@@ -18,6 +18,7 @@ struct choice {
     const struct store *store;
     const struct service *service;
     const char *id_prefix; /* "": any */
+    bool wants_primary;
     const struct task *best;
     enum fitness fitness;
 };
@@ -38,6 +39,7 @@ static enum fitness fitness_of(const struct store *s, const struct task *t)
 static void consider(struct choice *c, const struct task *t)
 {
     if (!id_equal(t->spec->service_id, c->service->id) ||
+        (c->wants_primary && !task_is_primary(t)) ||
         (c->id_prefix[0] != '\0' &&
          strncmp(id_text(t->id).s, c->id_prefix, strlen(c->id_prefix)) != 0))
         return;
@@ -129,6 +131,28 @@ int task_name_find(const struct request *q, const char *name, const struct task 
     if (rv == ERR_INVALID)
         return err_set(e, rv, "several IDs begin with %s: give more of it", name);
     return rv < 0 ? err_set(e, rv, "service or task %s not found", name) : 0;
+}
+
+int task_name_find_primary(const struct request *q, const char *name, const struct task **ret,
+                           struct err *e)
+{
+    const struct store *s = q->api->store;
+    if (task_name_find(q, name, ret, e) < 0)
+        return e->code;
+    const struct service *svc = store_task_service(s, *ret);
+    const ContainerSpec *spec = (*ret)->spec->spec->container;
+    bool means_service = strcmp(name, svc->o->spec->name) == 0 ||
+                         strncmp(name, id_text(svc->id).s, strlen(name)) == 0;
+    if (!means_service || spec == NULL || spec->primary_check == NULL)
+        return 0;
+    struct choice c = {.store = s, .service = svc, .id_prefix = "", .wants_primary = true};
+    consider_service(&c);
+    if (c.best == NULL)
+        return err_set(e, ERR_EXISTS,
+                       "no task of %s is the primary: try again, or name one, such as %s.1", name,
+                       name);
+    *ret = c.best;
+    return 0;
 }
 
 char *task_name_of(const struct store *s, const struct task *t)

@@ -17,6 +17,10 @@
 int task_name_find(const struct request *q, const char *name, const struct task **ret,
                    struct err *e);
 
+/* The same, but a service that has a primary check means its primary: ERR_EXISTS if it has none. */
+int task_name_find_primary(const struct request *q, const char *name, const struct task **ret,
+                           struct err *e);
+
 /* "web.2", or "web.NODE-ID" in a global service. The caller frees it. */
 char *task_name_of(const struct store *s, const struct task *t);
 

@@ -95,6 +95,8 @@ GET    /swarm.v1/tasks/*/exec                  admin   task
 POST   /swarm.v1/tasks/*/exec/start            admin   task
 POST   /swarm.v1/tasks/*/exec/resize           admin   task
 GET    /swarm.v1/tasks/*/terminal              admin   task
+POST   /swarm.v1/tasks/*/port                  admin   task
+POST   /swarm.v1/tasks/*/attach                deploy  task
 GET    /swarm.v1/tasks/*/top                   admin   task
 HEAD   /swarm.v1/tasks/*/archive               admin   task
 GET    /swarm.v1/tasks/*/archive               admin   task

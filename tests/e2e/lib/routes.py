@@ -233,6 +233,8 @@ GOOD = {
     "POST /swarm.v1/tasks/*/exec/resize": Good(404, "id=unknown&h=24&w=80"),
     "GET /swarm.v1/tasks/*/exec": Good(404, "id=unknown"),
     "GET /swarm.v1/tasks/*/terminal": Good(400, "cmd=&user=&workdir=&h=&w="),  # without the upgrade to a WebSocket
+    "POST /swarm.v1/tasks/*/port": Good(204, "port=80"),
+    "POST /swarm.v1/tasks/*/attach": Good(403, "h=24&w=80", body={"Key": "not its own"}),
     "GET /swarm.v1/tasks/*/top": Good(query="ps_args="),
     "HEAD /swarm.v1/tasks/*/archive": Good(query="path=/etc"),
     "GET /swarm.v1/tasks/*/archive": Good(query="path=/etc", endless=True),

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/swarmd/api/exec/key_watch.h"
+#include "common/api/one_off.h"
 #include "common/http/heartbeat.h"
 #include "common/http/http_server.h"
 #include "common/loop.h"
@@ -21,7 +22,8 @@
 #define HEAD_LOOKS_MAX    1000
 #define GONE_LOOK_MS      1000 /* after a half-close nothing wakes us when the client goes */
 #define STALL_LOOK_MS     1000
-#define ERROR_FRAME       3 /* Docker's stream for an error of the daemon */
+#define READ_LOOK_MS      20 /* nothing wakes us when a process reads its stdin */
+#define ERROR_FRAME       3  /* Docker's stream for an error of the daemon */
 
 enum { IN, OUT, ERR, ENDS }; /* as the frames number them */
 
@@ -37,7 +39,9 @@ struct attach {
     struct end ends[ENDS];
     bool framed;
     bool is_terminal;
+    bool is_socket;
     bool is_relayed;
+    bool owes_last_frame;
     bool only_speaks; /* relayed, and wants no output */
     int window_fd;    /* the terminal once more, for its size; -1 = none */
     struct winsize size;
@@ -58,6 +62,12 @@ struct attach {
     unsigned stalled_s;
     bool is_cut, reads_ahead, is_closing;
 
+    const struct attach_input_ops *input_ops; /* NULL: the client sends bare bytes */
+    struct buf frames;                        /* the client's, as far as they are incomplete */
+    uint64_t input_bytes;
+    struct timer read_look; /* runs from the first input until the process reads */
+    bool has_input_ended;
+
     bool given;      /* the ends are here */
     bool client_eof; /* it will say no more */
     bool left;       /* it was there, and has gone */
@@ -77,6 +87,7 @@ static void on_head_look(struct timer *t);
 static void on_gone_look(struct timer *t);
 static void on_heartbeat(struct timer *t);
 static void on_stall_look(struct timer *t);
+static void on_read_look(struct timer *t);
 static void on_kick(struct defer *d);
 
 struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, unsigned api_minor,
@@ -89,6 +100,7 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
     timer_init(&a->gone_look, l, on_gone_look);
     timer_init(&a->heartbeat, l, on_heartbeat);
     timer_init(&a->stall_look, l, on_stall_look);
+    timer_init(&a->read_look, l, on_read_look);
     defer_init(&a->kick, l, on_kick);
     for (int i = 0; i < ENDS; i++)
         a->ends[i].attach = a;
@@ -100,6 +112,7 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
     if (has_heartbeats)
         http_reply_header(r, HEARTBEAT_HEADER, "1");
     a->framed |= has_heartbeats;
+    a->owes_last_frame = has_heartbeats;
     a->client =
         http_hijack(r, http_wants_upgrade(r) ? 101 : 200,
                     a->framed && api_minor >= 42 ? "application/vnd.docker.multiplexed-stream"
@@ -125,18 +138,27 @@ void attach_on_stall(struct attach *a, void (*stalled)(void *arg, unsigned stall
     a->stalled = stalled;
 }
 
+void attach_one_off(struct attach *a, const struct attach_input_ops *ops)
+{
+    a->input_ops = ops;
+    a->owes_last_frame = true;
+}
+
 /* ---- the process's side ---- */
 
 static struct stream *process_in(const struct attach *a)
 {
-    return a->ends[a->is_terminal ? OUT : IN].stream;
+    return a->ends[a->is_terminal || a->is_socket ? OUT : IN].stream;
 }
 
 /* Its stdin ends with what the client says; a terminal has no such end. */
 static void end_stdin(struct attach *a)
 {
-    if (a->ends[IN].stream != NULL)
-        stream_shutdown_write(a->ends[IN].stream); /* closes it when all is written */
+    struct stream *in = a->is_terminal ? NULL : process_in(a);
+    if (in != NULL && a->is_socket && a->client == NULL)
+        stream_finish(in); /* or a server would send to nobody for ever */
+    else if (in != NULL)
+        stream_shutdown_write(in); /* closes a pipe when all is written */
 }
 
 static void given(struct attach *a)
@@ -186,6 +208,13 @@ void attach_terminal(struct attach *a, int fd)
     a->window_fd = fcntl(fd, F_DUPFD_CLOEXEC, 3); /* the manager is started from here */
     open_end(a, OUT, fd);
     attach_resize(a, a->size.ws_row, a->size.ws_col);
+    given(a);
+}
+
+void attach_socket(struct attach *a, int fd)
+{
+    a->is_socket = true;
+    open_end(a, OUT, fd);
     given(a);
 }
 
@@ -248,8 +277,10 @@ static void on_heartbeat(struct timer *t)
 /* The last frame lets the client tell the end of the output from a connection that was cut. */
 static void end_heartbeats(struct attach *a)
 {
-    if (timer_running(&a->heartbeat))
+    if (a->owes_last_frame)
         (void)tell(a, IN, "end", strlen("end")); /* nothing follows */
+    a->owes_last_frame = false;
+    timer_stop(&a->read_look);
     timer_stop(&a->heartbeat);
 }
 
@@ -269,6 +300,14 @@ static void on_end_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
         stream_pause_read(s); /* until on_client_drain() */
 }
 
+static void on_end_eof(struct stream *s, void *arg)
+{
+    struct attach *a = ((struct end *)arg)->attach;
+    (void)s;
+    if (a->is_socket)
+        (void)tell(a, IN, "end", strlen("end")); /* nothing follows */
+}
+
 static void on_end_drain(struct stream *s, void *arg)
 {
     struct attach *a = ((struct end *)arg)->attach;
@@ -281,15 +320,20 @@ static void on_end_closed(struct stream *s, void *arg, int rv, const struct err 
 {
     struct end *end = arg;
     struct attach *a = end->attach;
-    (void)s, (void)rv, (void)e; /* a pipe's end, a terminal's hang-up: both are how it goes */
+    (void)s, (void)e; /* a pipe's end, a terminal's hang-up: both are how it goes */
     end->stream = NULL;
+    a->over |= a->is_socket;
+    if (end == &a->ends[IN] && a->has_input_ended && rv != ERR_CANCELED)
+        a->input_ops->on_complete(a->arg);
     if (a->client != NULL)
         stream_resume_read(a->client); /* what it still says goes nowhere */
     defer_call(&a->kick);
 }
 
-static const struct stream_ops end_ops = {
-    .on_data = on_end_data, .on_drain = on_end_drain, .on_closed = on_end_closed};
+static const struct stream_ops end_ops = {.on_data = on_end_data,
+                                          .on_eof = on_end_eof,
+                                          .on_drain = on_end_drain,
+                                          .on_closed = on_end_closed};
 
 /* ---- the client's side ---- */
 
@@ -300,9 +344,59 @@ static void write_stdin(struct attach *a, const uint8_t *p, size_t n)
         stream_pause_read(a->client); /* until on_end_drain() */
 }
 
+static void on_read_look(struct timer *t)
+{
+    struct attach *a = CONTAINER_OF(t, struct attach, read_look);
+    const struct stream *in = a->ends[IN].stream;
+    CLEANUP(closep) int fd = in != NULL ? stream_dup_fd(in) : -1;
+    int unread = 0;
+    if (fd < 0 || ioctl(fd, FIONREAD, &unread) < 0)
+        return;
+    if ((uint64_t)unread + stream_queued_bytes(in) < a->input_bytes)
+        (void)tell(a, IN, ONE_OFF_HAS_READ, strlen(ONE_OFF_HAS_READ)); /* one byte, once */
+    else
+        timer_start(t, READ_LOOK_MS);
+}
+
+static void take_frame(struct attach *a, uint8_t kind, const uint8_t *p, size_t n)
+{
+    if (kind == ONE_OFF_SIZE && n == 4) {
+        a->input_ops->on_size(a->arg, (uint16_t)(p[0] << 8 | p[1]), (uint16_t)(p[2] << 8 | p[3]));
+    } else if (kind == ONE_OFF_END) {
+        a->has_input_ended = true;
+        end_stdin(a);
+    } else if (kind == ONE_OFF_DATA && !a->has_input_ended) {
+        if (a->input_bytes == 0)
+            timer_start(&a->read_look, READ_LOOK_MS);
+        a->input_bytes += n;
+        write_stdin(a, p, n);
+    }
+}
+
+static void take_frames(struct attach *a, const uint8_t *p, size_t n)
+{
+    buf_add(&a->frames, p, n);
+    while (a->frames.len >= FRAME_BYTES) {
+        const uint8_t *head = a->frames.data;
+        size_t len = 0;
+        for (int i = 4; i < FRAME_BYTES; i++)
+            len = len << 8 | head[i];
+        if (len > ONE_OFF_FRAME_BYTES_MAX)
+            stream_close(a->client);
+        if (len > ONE_OFF_FRAME_BYTES_MAX || a->frames.len < FRAME_BYTES + len)
+            return;
+        take_frame(a, head[0], head + FRAME_BYTES, len);
+        buf_consume(&a->frames, FRAME_BYTES + len);
+    }
+}
+
 static void on_client_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
 {
     struct attach *a = arg;
+    if (a->input_ops != NULL) {
+        take_frames(a, p, n);
+        return;
+    }
     if (a->detached == NULL) {
         write_stdin(a, p, n);
         return;
@@ -320,7 +414,10 @@ static void on_client_data(struct stream *s, void *arg, const uint8_t *p, size_t
 static void on_client_eof(struct stream *s, void *arg)
 {
     struct attach *a = arg;
-    (void)s;
+    if (a->input_ops != NULL) { /* such a client never half-closes, so it is gone */
+        stream_close(s);
+        return;
+    }
     write_stdin(a, a->keys.keys.bytes, a->keys.held);
     a->client_eof = true;
     end_stdin(a);
@@ -331,7 +428,10 @@ static void on_client_eof(struct stream *s, void *arg)
 
 static void on_gone_look(struct timer *t)
 {
-    attach_look(CONTAINER_OF(t, struct attach, gone_look));
+    struct attach *a = CONTAINER_OF(t, struct attach, gone_look);
+    attach_look(a);
+    if (a->is_socket && !a->over && stream_queued_bytes(a->client) == 0)
+        (void)tell(a, IN, "", 0); /* behind a proxy, only a write finds that the client is gone */
     timer_start(t, GONE_LOOK_MS); /* until on_client_closed() */
 }
 
@@ -363,6 +463,8 @@ static void on_client_closed(struct stream *s, void *arg, int rv, const struct e
     timer_stop(&a->gone_look);
     timer_stop(&a->stall_look);
     timer_stop(&a->heartbeat);
+    if (a->input_ops != NULL && !a->has_input_ended)
+        a->input_ops->on_cut(a->arg);
     if (a->given)
         end_stdin(a);
     resume_ends(a); /* nobody holds the process back any more */
@@ -456,6 +558,7 @@ static void attach_advance(struct attach *a)
     timer_stop(&a->look);
     defer_cancel(&a->kick);
     closep(&a->window_fd);
+    buf_done(&a->frames);
     a->gone(a->arg);
     free(a);
 }
@@ -469,11 +572,14 @@ static void on_look(struct timer *t)
 {
     struct attach *a = CONTAINER_OF(t, struct attach, look);
     bool is_held = !a->is_closing && a->client != NULL && stream_queued_bytes(a->client) > 0;
+    /* Input that arrives after our close would reset the connection, with output still on its way.
+     */
+    bool may_still_send = a->input_ops != NULL && !a->is_closing;
     if (is_held)
         a->quiet = 0; /* what it has said waits for the client */
     else if (has_ends(a) && ++a->quiet > QUIET_LOOKS)
         close_ends(a);
-    else if (!has_ends(a) && a->client != NULL && !timer_running(&a->heartbeat))
+    else if (!has_ends(a) && a->client != NULL && !a->owes_last_frame && !may_still_send)
         stream_finish(a->client); /* it has all, and need not say that it goes */
     attach_advance(a);
 }

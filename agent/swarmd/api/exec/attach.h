@@ -52,6 +52,19 @@ void attach_relayed(struct attach *a, int in, int out, int err);
 void attach_look(struct attach *a);
 /* The far end of its terminal, which is all three. Takes it. Closing it hangs up. */
 void attach_terminal(struct attach *a, int fd);
+/* A connected socket, which it takes. The client's half-close is passed on to it. Its own reaches
+ * the client as a frame "end" of stream 0, since `dial-stdio` would end both directions. */
+void attach_socket(struct attach *a, int fd);
+
+/* What a client of common/api/one_off.h does. Each gets the `arg` of attach_new(). */
+struct attach_input_ops {
+    void (*on_size)(void *arg, uint16_t rows, uint16_t cols);
+    void (*on_complete)(void *arg); /* all of its input is in the pipe */
+    void (*on_cut)(void *arg);      /* it has gone before the end of its input */
+};
+/* The client speaks that protocol. Before the ends are given; borrows `ops`. */
+void attach_one_off(struct attach *a, const struct attach_input_ops *ops);
+
 /* How large the client's window is; kept for a terminal that is still to come. 0 changes nothing.
  */
 void attach_resize(struct attach *a, uint16_t rows, uint16_t cols);

@@ -1,7 +1,8 @@
 /* container_attach.c - `docker attach`, and that part of `docker run`: a client joined to a
  * container's first process by three pipes, whose far ends its shim serves. The connection is taken
  * from HTTP when the container has them, so that a refusal is an ordinary error. With logs=1
- * its log comes first, up to where the pipes begin; without stream=1 there are no pipes. */
+ * its log comes first, up to where the pipes begin; without stream=1 there are no pipes.
+ * `stack run` attaches to its task likewise. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,6 +15,9 @@
 #include "agent/swarmd/api/request/call.h"
 #include "agent/swarmd/api/request/reply.h"
 #include "agent/swarmd/container/container.h"
+#include "agent/swarmd/container/one_off.h"
+#include "agent/swarmd/runtime/stdin_pipe.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -176,6 +180,75 @@ void api_container_attach(struct api *a, struct http_request *r, const char *nam
         call_begun(c, join(c, &v, &e), &e);
     else
         c->waiter.cb(&c->waiter, 0, NULL); /* there is nothing to wait for */
+}
+
+/* ---- POST /swarm.v1/tasks/{name}/attach ---- */
+
+static struct container *container_of(const struct joined *j)
+{
+    return container_by_ref(j->api->runner, j->container_id, NULL);
+}
+
+static void on_size(void *arg, uint16_t rows, uint16_t cols)
+{
+    if (container_of(arg) != NULL)
+        one_off_resize(container_of(arg), rows, cols);
+}
+
+static void on_input_complete(void *arg)
+{
+    if (container_of(arg) != NULL)
+        one_off_end_input(container_of(arg));
+}
+
+static void on_input_cut(void *arg)
+{
+    if (container_of(arg) != NULL)
+        one_off_abandon(container_of(arg));
+}
+
+/* Without a terminal we write to the command's stdin ourselves, and so can see whether it reads. */
+static int make_one_off_pipes(struct container *c, int ours[3], struct runtime_stdio *theirs,
+                              struct err *e)
+{
+    const ContainerSpec *spec = c->record.spec->spec->container;
+    if (!spec->tty && spec->open_stdin &&
+        (ours[0] = runtime_open_stdin(c->runner->runtime, c->id, e)) < 0)
+        return e->code;
+    if (make_pipe(spec->tty, &theirs->in, &ours[0], e) < 0 ||
+        make_pipe(true, &ours[1], &theirs->out, e) < 0)
+        return e->code;
+    return make_pipe(!spec->tty, &ours[2], &theirs->err, e);
+}
+
+void api_task_attach(struct api *a, struct http_request *r, const char *container_id)
+{
+    static const struct attach_input_ops ops = {on_size, on_input_complete, on_input_cut};
+    struct runtime_stdio theirs = {.in = -1, .out = -1, .err = -1};
+    int ours[3] = {-1, -1, -1};
+    uint16_t rows, cols;
+    struct err e;
+    CLEANUP(json_decrefp) json_t *body = api_terminal_size(r, &rows, &cols) ? api_body(r) : NULL;
+    if (body == NULL)
+        return;
+    struct container *c = container_by_ref(a->runner, container_id, &e);
+    if (c == NULL || one_off_admit(c, json_str_exact(body, "Key"), &e) < 0 ||
+        make_one_off_pipes(c, ours, &theirs, &e) < 0) {
+        api_reply_err(r, &e);
+        for (int i = 0; i < 3; i++)
+            closep(&ours[i]);
+    } else {
+        struct joined *j = joined_new(a, r, true);
+        memcpy(j->container_id, c->id, sizeof(j->container_id));
+        attach_one_off(j->attach, &ops);
+        attach_relayed(j->attach, ours[0], ours[1], ours[2]);
+        one_off_resize(c, rows, cols);
+        if (attach_has_client(j->attach))
+            one_off_join(c, &theirs);
+    }
+    closep(&theirs.in);
+    closep(&theirs.out);
+    closep(&theirs.err);
 }
 
 void api_container_resize(struct api *a, struct http_request *r, const char *name)

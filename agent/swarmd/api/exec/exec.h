@@ -25,9 +25,13 @@ void api_execs_close(struct api *a);
 /* GET /swarm.v1/tasks/{name}/terminal, on the task's node. */
 void exec_serve_terminal(struct api *a, struct http_request *r, const struct container_view *v);
 
+/* ---- task_port.c ---- */
+
+api_handler api_task_port;
+
 /* ---- container_attach.c ---- */
 
-api_handler api_container_attach, api_container_resize;
+api_handler api_container_attach, api_container_resize, api_task_attach;
 
 /* As attach_new(). The api closes it when it stops, also if its exec has ended by then. */
 struct attach *api_attach_new(struct api *a, struct http_request *r, bool framed);

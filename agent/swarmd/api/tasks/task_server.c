@@ -48,6 +48,8 @@ static const struct task_route {
     {"POST", "/swarm.v1/tasks/*/exec/resize", SWARMD_BODY, EXEC,      api_exec_resize},
     {"GET",  "/swarm.v1/tasks/*/exec",        SWARMD_BODY, EXEC,      api_exec_inspect},
     {"GET",  "/swarm.v1/tasks/*/terminal",    SWARMD_BODY, CONTAINER, open_terminal},
+    {"POST", "/swarm.v1/tasks/*/port",        SWARMD_BODY, CONTAINER, api_task_port},
+    {"POST", "/swarm.v1/tasks/*/attach",      SWARMD_BODY, CONTAINER, api_task_attach},
     {"GET",  "/swarm.v1/tasks/*/top",         SWARMD_BODY, CONTAINER, api_container_top},
     {"HEAD", "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_stat},
     {"GET",  "/swarm.v1/tasks/*/archive",     SWARMD_BODY, CONTAINER, api_archive_get},

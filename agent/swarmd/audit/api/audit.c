@@ -441,6 +441,7 @@ static void set_detail(json_t *entry, const struct http_fields *query)
                                        "t",
                                        "container",
                                        "path",
+                                       "port",
                                        "rotateWorkerToken",
                                        "rotateManagerToken",
                                        "rotateManagerUnlockKey"};

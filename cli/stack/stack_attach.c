@@ -1,0 +1,135 @@
+/* stack_attach.c - see stack_attach.h. */
+#include "cli/stack/stack_attach.h"
+
+#include <errno.h>
+#include <openssl/sha.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/container/target.h"
+#include "cli/spec/edit/spec.h"
+#include "common/api/one_off.h"
+#include "common/mem.h"
+#include "common/text/hex.h"
+
+/* A background process would be stopped for using its terminal. CI runners may have one at which
+ * nobody sits, and a pager or a prompt would wait there for ever. */
+static bool wants_terminal(const struct pipeline *p)
+{
+    if (opts_switch(p->o, "no-tty") || p->json ||
+        (opts_is_set(p->o, "interactive") && !opts_switch(p->o, "interactive")))
+        return false;
+    if (opts_is_set(p->o, "tty"))
+        return opts_switch(p->o, "tty");
+    return getenv("CI") == NULL && tcgetpgrp(STDIN_FILENO) == getpgrp() && p->a->out_is_tty &&
+           p->a->err_is_tty;
+}
+
+/* In `swarm stack run ... | less` the keyboard is not the command's, unless -i says so. */
+static bool wants_input(const struct pipeline *p)
+{
+    struct stat in, null;
+    if (opts_is_set(p->o, "interactive"))
+        return opts_switch(p->o, "interactive");
+    return !isatty(STDIN_FILENO) && fstat(STDIN_FILENO, &in) == 0 &&
+           stat("/dev/null", &null) == 0 && !(S_ISCHR(in.st_mode) && in.st_rdev == null.st_rdev);
+}
+
+/* An unread file was redirected for the command. Anything else may be a script's own input, as
+ * under 0.4, so that only gets a warning. */
+static int do_without(struct pipeline *p, const char *why, struct err *e)
+{
+    struct stat in;
+    bool is_unread_file = fstat(STDIN_FILENO, &in) == 0 && S_ISREG(in.st_mode) && in.st_size > 0 &&
+                          lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
+    if (opts_switch(p->o, "interactive") || opts_switch(p->o, "tty") ||
+        (wants_input(p) && is_unread_file))
+        return err_set(e, ERR_UNIMPLEMENTED, "the command can get no input or terminal: %s", why);
+    if (wants_input(p))
+        app_warn(p->a, "the command gets no input: %s", why);
+    return 0;
+}
+
+int stack_attach_init(struct stack_attach *at, struct pipeline *p, json_t *container, struct err *e)
+{
+    uint8_t key[ONE_OFF_KEY_BYTES], digest[SHA256_DIGEST_LENGTH];
+    *at = (struct stack_attach){.p = p, .joined = {.fd = -1, .is_one_off = true}};
+    /* An older node would start the command at once, without its input. */
+    CLEANUP(freep) char *too_old = NULL;
+    if (container_target_old_node(p->a, &too_old, e) < 0)
+        return e->code;
+    if (too_old != NULL)
+        return do_without(p, too_old, e);
+    at->joined.tty = wants_terminal(p);
+    at->joined.with_stdin = at->joined.tty || wants_input(p);
+    if (at->joined.tty && !isatty(STDIN_FILENO))
+        return err_set(e, ERR_PRECONDITION, "the input device is not a TTY: omit -t");
+    if (getrandom(key, sizeof(key), 0) != sizeof(key))
+        return err_errno(e, errno, "get random bytes");
+    at->key = hex_text(key, sizeof(key));
+    SHA256((const uint8_t *)at->key, 2 * sizeof(key), digest);
+    CLEANUP(freep) char *label = hex_text(digest, sizeof(digest));
+    json_object_set_new(spec_object(container, "Labels"), ONE_OFF_LABEL, json_string(label));
+    spec_set(container, "TTY", json_boolean(at->joined.tty));
+    spec_set(container, "OpenStdin", json_boolean(at->joined.with_stdin));
+    /* Ctrl-C does nothing to a first process that has no handler for it. */
+    if (at->joined.tty && spec_get(container, "Init") == NULL)
+        spec_set(container, "Init", json_true());
+    return 0;
+}
+
+int stack_attach_connect(struct stack_attach *at, const char *task_id, struct err *e)
+{
+    uint16_t rows = 24, cols = 80;
+    (void)joined_window(&rows, &cols); /* else these will do */
+    CLEANUP(freep)
+    char *path = xasprintf("/swarm.v1/tasks/%s/attach?h=%u&w=%u", task_id, rows, cols);
+    CLEANUP(json_decrefp) json_t *body = json_pack("{ss}", "Key", at->key);
+    at->joined.interrupt_fd = at->p->signal_fd;
+    return client_hijack(at->p->a->client, path, body, &at->joined.fd, &at->joined.has_heartbeats,
+                         e);
+}
+
+static void *pass(void *arg)
+{
+    struct stack_attach *at = arg;
+    struct app a = {.out = at->p->a->out, .err = at->p->a->err};
+    at->joined.drops_output = at->p->json;
+    if (joined_run(&a, &at->joined, &at->outcome) == JOINED_LEFT)
+        err_set(&at->outcome, ERR_CANCELED, "detached");
+    (void)shutdown(at->joined.fd, SHUT_RDWR); /* the node stops a command that still lacks input */
+    return NULL;
+}
+
+int stack_attach_begin(struct stack_attach *at, struct err *e)
+{
+    if (at->joined.fd >= 0 && !at->p->json)
+        pass(at);
+    if (at->joined.fd < 0 || !at->p->json)
+        return 0;
+    int error = pthread_create(&at->thread, NULL, pass, at);
+    at->has_thread = error == 0;
+    return error == 0 ? 0 : err_errno(e, error, "start a thread");
+}
+
+int stack_attach_end(struct stack_attach *at, struct err *e)
+{
+    if (at->has_thread)
+        pthread_join(at->thread, NULL);
+    at->has_thread = false;
+    *e = at->outcome;
+    return e->code;
+}
+
+void stack_attach_done(struct stack_attach *at)
+{
+    if (at->joined.fd >= 0)
+        (void)shutdown(at->joined.fd, SHUT_RDWR); /* ends the thread */
+    (void)stack_attach_end(at, &(struct err){0}); /* the caller has its result */
+    closep(&at->joined.fd);
+    free(STEAL(at->key));
+}
