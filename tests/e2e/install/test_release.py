@@ -1,4 +1,4 @@
-"""deploy/make-release publishes all four files with their checksums, or nothing.
+"""deploy/make-release publishes all six files with their checksums, or nothing.
 
 The compilers are stand-ins here, as two real builds take too long. tests/vm installs what the real ones make.
 """
@@ -21,6 +21,7 @@ STEPS = {
     "make-deb": 'echo "$2/native.deb" | tee "$2/native.deb"',
     "make-tarball": 'echo "${SWARM_GO_LICENSES:?}" >"$2/native.tar.gz"; echo "$2/native.tar.gz"',
     "cross-build": 'for file in "$0.deb" "$0.tar.gz"; do echo "$file" | tee "$file"; done',
+    "make-client-image": 'cp "$2/SHA256SUMS" "$2/$1.image" && echo "$2/$1.image"',
 }
 
 
@@ -50,7 +51,7 @@ def test_a_failed_step_leaves_nothing_and_the_next_run_makes_the_whole_set(tmp_p
     again = run(script, out, PATH=path)
     assert again.returncode == 1 and "exists already" in again.stderr
     moved = out.rename(tmp_path / "elsewhere")
-    assert subprocess.check_output(["sha256sum", "--check", "SHA256SUMS"], cwd=moved).count(b": OK\n") == 4
+    assert subprocess.check_output(["sha256sum", "--check", "SHA256SUMS"], cwd=moved).count(b": OK\n") == 6
 
 
 @pytest.mark.timeout(600)
