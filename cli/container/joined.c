@@ -40,6 +40,7 @@ struct pump {
     bool awaits_last_frame, has_last_frame;
     bool has_read; /* the process has taken input, or need not be waited for */
     size_t peeked; /* bytes that were sent, and are still in stdin */
+    off_t offset;  /* ours, in a file whose own position must not move; else -1 */
     int64_t heard_ms;
     struct detach_keys keys;
     size_t held; /* so many of the keys were typed last, and are not sent yet */
@@ -200,10 +201,16 @@ static ssize_t peek(char *bytes)
 }
 
 /* In `list | while read x; do swarm stack run ...; done`, and in a CI runner that pipes its script
- * into the shell, stdin is not meant for the process. So its first bytes are only copied. */
+ * into the shell, stdin is not meant for the process. So a file, and the first bytes of a pipe, are
+ * only copied. */
 static ssize_t read_input(struct pump *p, char *bytes, size_t max)
 {
     ssize_t n;
+    if (p->offset >= 0) {
+        n = pread(STDIN_FILENO, bytes, max, p->offset);
+        p->offset += n > 0 ? n : 0;
+        return n;
+    }
     if (p->peeked > 0) {
         n = read(STDIN_FILENO, bytes, p->peeked);
         p->peeked -= n > 0 ? (size_t)n : 0;
@@ -301,7 +308,7 @@ int joined_run(struct app *a, const struct joined *j, struct err *e)
     p->heard_ms = app_monotonic_ms();
     p->awaits_last_frame = j->has_heartbeats || j->is_one_off;
     p->has_read = !j->is_one_off;
-    const off_t offset = j->is_one_off && j->with_stdin ? lseek(STDIN_FILENO, 0, SEEK_CUR) : -1;
+    p->offset = j->is_one_off ? lseek(STDIN_FILENO, 0, SEEK_CUR) : -1;
     if (j->is_one_off && !j->with_stdin)
         add_header(p, ONE_OFF_END);
     if (j->tty)
@@ -313,8 +320,6 @@ int joined_run(struct app *a, const struct joined *j, struct err *e)
     int rv = pump(p, e);
     if (is_raw)
         (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &was);
-    if (offset >= 0) /* a file, from which a script's loop may read on */
-        (void)lseek(STDIN_FILENO, offset, SEEK_SET);
     closep(&p->windows);
     free(p);
     return rv;

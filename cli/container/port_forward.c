@@ -18,6 +18,7 @@
 #include "cli/base/client.h"
 #include "cli/base/frames.h"
 #include "cli/base/query.h"
+#include "cli/base/ssh.h"
 #include "cli/container/target.h"
 #include "common/api/task_api.h"
 #include "common/fs.h"
@@ -227,5 +228,9 @@ int port_forward(struct app *a, const struct opts *o, struct err *e)
         (void)fprintf(a->out, "Forwarding %s\n", all[i].name);
     }
     (void)fflush(a->out);
-    return sigwait(&ending, &(int){0});
+    (void)sigwait(&ending, &(int){0});       /* it fails only for an invalid set */
+    sigprocmask(SIG_UNBLOCK, &ending, NULL); /* the logout may have to wait for a login */
+    if (client_ssh(a->client) != NULL)       /* the workers never let go of it */
+        ssh_logout(client_ssh(a->client));
+    return 0;
 }

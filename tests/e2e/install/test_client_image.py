@@ -80,7 +80,7 @@ def test_a_user_without_an_account_in_the_image_deploys_and_forwards_a_port(lab,
 
     def shell(line, uid=4321):
         """The daemon's socket is root's, so only the container gets the uid."""
-        return ("exec", "h2", "env", f"HOME={home}", "USER=alice", f"DOCKER_HOST=unix://{lab.socket('h2')}", "sh", "-ec",
+        return ("exec", "h2", "env", f"HOME={home}", "USER=alice", "DOCKER_HOST=unix:///run/swarm/swarm.sock", "sh", "-ec",
                 f"id() {{ echo {uid}; }}\n{FUNCTION}\ncd ~/shop\n{line}")
 
     def logins():

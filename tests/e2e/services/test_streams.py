@@ -225,6 +225,9 @@ def test_the_input_of_a_script_is_left_to_it(swarm, tmp_path):
     (tmp_path / "list").write_text("a\nb\n")
     loop = f"while read x; do {echo} $x; done"
     assert call(swarm, "sh", "-c", f"{loop} <{tmp_path}/list; cat {tmp_path}/list | {loop}").stdout == b"a\nb\n" * 2
+    unread = f"while read x; do {echo} $x | true; echo $x; done <{tmp_path}/list"  # SIGPIPE ends the client
+    assert call(swarm, "sh", "-c", unread).stdout == b"a\nb\n"
+    swarm.swarm("h1", "service", "rm", *jobs(swarm))
     ours, theirs = socket.socketpair()  # a runner that sends its script, and keeps the connection open
     with ours, theirs:
         ours.sendall(f"{echo} a\necho b; exit\n".encode())
